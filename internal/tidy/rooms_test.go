@@ -165,6 +165,7 @@ var rooms = map[string]room{
 		why: "a command parses words and calls rooms; libp2p is reached through them",
 	},
 	"internal/build":      {why: "what this binary was built from is asked by every room that writes a file"},
+	"internal/compat":     {why: "it has only tests, which compare the program with the released version"},
 	"internal/doctest":    {why: "the pages are held to the program that people run, not to its packages"},
 	"internal/subprocess": {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/seed": {

@@ -1,0 +1,92 @@
+package compat
+
+import (
+	"bytes"
+	"encoding/hex"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/wire"
+)
+
+var testSignature = wire.Signature{
+	{Name: "fc.weight", Shape: []int{2, 1}, DType: wire.Float32},
+	{Name: "fc.bias", Shape: []int{1}, DType: wire.Float32},
+}
+
+func testFormat() wire.Format {
+	return wire.Format{Run: wire.RunHash("digits-lab"), Signature: testSignature.Hash(), Params: testSignature.Params()}
+}
+
+// testPackets are the values of the files in testdata/wire.
+func testPackets() map[string]wire.Packet {
+	f := testFormat()
+	return map[string]wire.Packet{
+		"estimate": wire.Frame{Age: 7, Replace: true, Message: consensus.Estimate{
+			Epoch: 1, Round: 2, Seq: 3, Steps: 4, StepTime: 5, Degree: 6, Loss: 0.5, Params: []float32{1, -2, 3.5},
+		}},
+		"estimate-extra": wire.Frame{Message: consensus.Estimate{
+			Epoch: 1, Round: 2, Seq: 3, Steps: 4, StepTime: 5, Degree: 6, Loss: 0.5, Work: 7, Base: 8, Answer: 9,
+			Weight: 0.75, Last: true, Params: []float32{1, -2, 3.5}, Extra: []float32{-0.5, 0.25, 2},
+		}},
+		"estimate-frame": wire.Frame{Replace: true, Message: consensus.Estimate{
+			Epoch: 1, Round: 2, Seq: 3, Work: 7, Base: 2, Frame: []byte{0xff, 1, 2, 3, 4}, Extra: []float32{1, 2, 3},
+		}},
+		"established": wire.Frame{Message: consensus.Established{Epoch: 1, Cycle: 2, Round: 3, U: "a", V: "b"}},
+		"intent":      wire.Frame{Age: 9, Message: consensus.Intent{Epoch: 1, Round: 2, Include: true}},
+		"degree":      wire.Frame{Message: consensus.Degree{Epoch: 1, Round: 2, Active: 3}},
+		"done":        wire.Frame{Message: consensus.Done{Epoch: 1, Round: 2, Peer: "12D3KooW", Gone: true}},
+		"speed":       wire.Frame{Message: consensus.Speed{Epoch: 1, Peer: "12D3KooW", Version: 2, StepTime: 3}},
+		"leases": wire.Frame{Message: consensus.Leases{
+			Epoch: 1, Pass: 2, List: []consensus.Lease{{Shard: 3, Issued: 4, Holder: "12D3KooW", Done: 5}, {Shard: 6}},
+		}},
+		"hello": wire.Hello{
+			Version: 3, Software: "0.1.0", Name: "lab-pc", RunName: "digits-lab", Signature: testSignature,
+			Initial: wire.ParamsHash([]float32{1, 2, 3}), Recipe: "quorum", Habits: "train.lr=0.1", Epoch: 11,
+			Member: []byte{1, 2},
+		},
+		"welcome":   wire.Welcome{},
+		"refuse":    wire.Refuse{Code: wire.CodeModel, Text: "layer 3 differs"},
+		"ping":      wire.Ping{Nonce: 1},
+		"pong":      wire.Pong{Nonce: 2},
+		"ack":       wire.Ack{Seq: 3},
+		"nack":      wire.Ack{Seq: 3, Reason: wire.NaN},
+		"bye":       wire.Bye{Text: "leaving"},
+		"challenge": wire.Challenge{Nonce: [wire.NonceSize]byte{1, 2, 31: 32}},
+		"proof":     wire.Proof{Code: [wire.NonceSize]byte{3, 4, 31: 33}},
+		"summary": wire.Summary{
+			Run: f.Run, Name: "lab-pc", State: wire.Straggling, Epoch: 1, Round: 2, Steps: 3, StepTime: 4, Loss: 0.25,
+			Accuracy: -1, Waiting: 0.125, Distance: 2, Ages: []wire.Age{{Peer: wire.ShortID("a"), Age: 90 * time.Millisecond}},
+		},
+		"announce": wire.Announce{Member: []byte{1, 2, 3}, Age: 90 * time.Millisecond, Doubt: true},
+		"member": wire.Member{
+			Run: f.Run, Incarnation: 5, Beat: 6, Leaving: true, Name: "lab-pc", Addrs: []string{"/ip4/1.2.3.4/tcp/1"},
+		},
+		"ask":      wire.Ask{Round: 1},
+		"offer":    wire.Offer{Wait: 2, Snapshots: []wire.Snapshot{{Origin: "12D3KooW", Seq: 3, Round: 4, Steps: 5}}},
+		"take":     wire.Take{Origin: "12D3KooW", Seq: 3},
+		"contents": wire.Contents{Ranges: f.Hashes([]float32{1, -2, 3.5})},
+		"fetch":    wire.Fetch{Number: 0},
+		"range":    wire.Range{Number: 0, Values: []float32{1, -2, 3.5}},
+	}
+}
+
+// TestWireVersion3 checks both directions. Unlike the golden files of package wire, these have no rewrite flag.
+func TestWireVersion3(t *testing.T) {
+	t.Parallel()
+	for name, packet := range testPackets() {
+		t.Run(name, func(t *testing.T) {
+			released, err := hex.DecodeString(strings.ReplaceAll(read(t, "testdata", "wire", name+".hex"), "\n", ""))
+			check(t, err)
+			if got, err := testFormat().Decode(released); err != nil || !reflect.DeepEqual(got, packet) {
+				t.Errorf("decoded %+v, %v, want %+v", got, err, packet)
+			}
+			if got, err := testFormat().Append(nil, packet); err != nil || !bytes.Equal(got, released) {
+				t.Errorf("encoded %x, %v, want %x", got, err, released)
+			}
+		})
+	}
+}
