@@ -207,10 +207,11 @@ func (l *Loaded) checkExpectation(i int) {
 	if e.AtLeast == nil && e.AtMost == nil && e.LessThan == nil {
 		l.Document.Problem(path, "expects nothing", "add at_least, at_most or less_than")
 	}
-	for key, recipe := range map[string]string{"recipe": e.Recipe, "of": e.Of} {
-		if recipe != "" {
-			l.Document.OneOf(path+"."+key, recipe, l.recipes())
-		}
+	if e.Recipe != "" {
+		l.Document.OneOf(path+".recipe", e.Recipe, l.recipes())
+	}
+	for _, name := range e.baselines() {
+		l.Document.OneOf(path+".of", name, l.recipes())
 	}
 	switch {
 	case e.When != "" && !strings.Contains(e.When, "="):

@@ -13,7 +13,8 @@ type Expectation struct {
 	Metric string `yaml:"metric" json:"metric" jsonschema:"required"`
 	// Recipe limits the statement to one recipe; empty: it must hold for each.
 	Recipe string `yaml:"recipe,omitempty" json:"recipe,omitempty"`
-	// Of names the recipe whose metric the value is divided by.
+	// Of names the recipe whose metric the value is divided by. With several names, as in "dpsgd, quorum",
+	// the statement must hold against each that was run, and so against the best of them.
 	Of string `yaml:"of,omitempty" json:"of,omitempty"`
 	// When limits the statement to runs with one value of a swept key: "slow = 10x". The name may be
 	// any part of the key.
@@ -54,7 +55,7 @@ func Judge(e Expectation, results []Result) Verdict {
 		if e.Recipe != "" && first.Recipe != e.Recipe || !e.matches(first) {
 			continue
 		}
-		if e.Of != "" && first.Recipe == e.Of && e.Recipe == "" {
+		if e.Recipe == "" && slices.Contains(e.baselines(), first.Recipe) {
 			continue
 		}
 		verdict = e.judge(results, g)
@@ -68,10 +69,11 @@ func Judge(e Expectation, results []Result) Verdict {
 // judge checks an expectation on the runs of one recipe and one set of swept values.
 func (e Expectation) judge(results []Result, group []int) Verdict {
 	value := median(results, group, e.metric())
+	verdict := Verdict{Expectation: e, Runs: group}
 	if e.Of != "" {
-		value /= median(results, sibling(results, group[0], e.Of), e.metric())
+		e.Of, value = e.worstRatio(results, group[0], value)
 	}
-	verdict := Verdict{Expectation: e, OK: e.holds(value), Runs: group}
+	verdict.OK = e.holds(value)
 	is, expected := readable(value), e.bound()+e.relation()
 	if !math.IsInf(value, 0) && !math.IsNaN(value) {
 		verdict.Value = &value
@@ -79,6 +81,52 @@ func (e Expectation) judge(results []Result, group []int) Verdict {
 	}
 	verdict.Text = fmt.Sprintf("%s of %s is %s, expected %s", e.Metric, results[group[0]].label(), is, expected)
 	return verdict
+}
+
+// baselines returns the names in Of.
+func (e Expectation) baselines() []string {
+	if e.Of == "" {
+		return nil
+	}
+	names := strings.Split(e.Of, ",")
+	for i := range names {
+		names[i] = strings.TrimSpace(names[i])
+	}
+	return names
+}
+
+// worstRatio divides value by the median of each baseline with the swept values of run like. It returns the
+// baseline and ratio with the smallest margin; the ratio is NaN if no baseline was run.
+func (e Expectation) worstRatio(results []Result, like int, value float64) (baseline string, worst float64) {
+	baseline, worst = e.Of, math.NaN()
+	for _, name := range e.baselines() {
+		runs := sibling(results, like, name)
+		if runs == nil {
+			continue
+		}
+		ratio := value / median(results, runs, e.metric())
+		if math.IsNaN(ratio) {
+			return name, ratio
+		}
+		if math.IsNaN(worst) || !e.holds(ratio) && e.holds(worst) || e.margin(ratio) < e.margin(worst) {
+			baseline, worst = name, ratio
+		}
+	}
+	return baseline, worst
+}
+
+// margin returns the distance from value to the nearest bound, negative outside the bounds.
+func (e Expectation) margin(value float64) float64 {
+	margin := math.Inf(1)
+	if e.AtLeast != nil {
+		margin = value - *e.AtLeast
+	}
+	for _, upper := range []*float64{e.AtMost, e.LessThan} {
+		if upper != nil {
+			margin = min(margin, *upper-value)
+		}
+	}
+	return margin
 }
 
 func (e Expectation) holds(value float64) bool {
@@ -137,7 +185,7 @@ func (e Expectation) concerns(axes []axis) bool {
 		switch {
 		case a.key != recipeKey:
 			met = met || a.means(name) && a.has(value)
-		case e.Recipe != "" && !a.has(e.Recipe), e.Of != "" && !a.has(e.Of):
+		case e.Recipe != "" && !a.has(e.Recipe), e.Of != "" && !slices.ContainsFunc(e.baselines(), a.has):
 			return false
 		}
 	}

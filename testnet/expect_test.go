@@ -105,6 +105,34 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestJudgeAgainstSeveralBaselines(t *testing.T) {
+	t.Parallel()
+	results := []Result{
+		{Recipe: "dbw", TimeToTarget: pointer(4)},
+		{Recipe: "slow", TimeToTarget: pointer(8)},
+		{Recipe: "fast", TimeToTarget: pointer(2)},
+		{Recipe: "never"},
+	}
+	for _, c := range []struct {
+		e    Expectation
+		ok   bool
+		text string
+	}{
+		{Expectation{Recipe: "dbw", Of: "slow, fast, never", AtMost: pointer(1)}, false, "is 2 times that of fast,"},
+		{Expectation{Of: "slow,fast,never", AtMost: pointer(2)}, true, "of dbw is 2 times that of fast,"},
+		{Expectation{Recipe: "dbw", Of: "fast, slow", AtLeast: pointer(1)}, false, "is 0.5 times that of slow,"},
+		{Expectation{Recipe: "dbw", Of: "slow, fast", AtLeast: pointer(0.5), LessThan: pointer(2)}, false, "of fast,"},
+		{Expectation{Recipe: "dbw", Of: "skipped, slow", AtMost: pointer(1)}, true, "is 0.5 times that of slow,"},
+		{Expectation{Recipe: "dbw", Of: "skipped, absent", AtMost: pointer(1)}, false, "is unknown"},
+		{Expectation{Recipe: "never", Of: "slow, fast", AtMost: pointer(1)}, false, "is not reached"},
+	} {
+		c.e.Metric = "time_to_target_s"
+		if v := Judge(c.e, results); v.OK != c.ok || !strings.Contains(v.Text, c.text) || v.Of != c.e.Of {
+			t.Errorf("%v: got %t, %q; want %t, %q", c.e, v.OK, v.Text, c.ok, c.text)
+		}
+	}
+}
+
 func TestVerdictNamesTheRuns(t *testing.T) {
 	t.Parallel()
 	v := Judge(Expectation{Metric: "time_to_target_s", Recipe: "quorum", AtMost: pointer(12)}, slowdowns())
