@@ -229,3 +229,26 @@ func TestSuggestRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
+	t.Parallel()
+	for extra, want := range map[string]string{
+		"sweep: {peers.count: [4, 6, 8]}":                      "[[4] [6] [8]]",
+		"cases: [{name: a, set: {peers.count: 4}}, {name: b}]": "[[4] [4 8 16]]",
+		"cases: [{name: a}, {name: b, set: {peers.count: 8}}]": "[[4 8 16] [8]]",
+	} {
+		r, err := Grow(loaded(t, small+extra), 16)
+		if err != nil {
+			t.Fatal(err)
+		}
+		peers := make([][]int, len(r.Runs))
+		for i, g := range r.Runs {
+			for _, row := range g.Rows {
+				peers[i] = append(peers[i], row.Peers)
+			}
+		}
+		if got := fmt.Sprint(peers); got != want {
+			t.Errorf("%s: rows for %s peers, want %s", extra, got, want)
+		}
+	}
+}

@@ -47,7 +47,8 @@ type Omission struct {
 }
 
 // Grow estimates every recipe and case of a manifest with its own number of peers and with 4, 8, 16 ... up to
-// most. A recipe that is not covered is told in its Growth; it is an error when none is.
+// most. A recipe that is not covered is told in its Growth; it is an error when none is. A run whose sweep or
+// case sets peers.count has only that row.
 func Grow(l *testnet.Loaded, most int) (*Report, error) {
 	if most < 2 || most > MaxPeers {
 		return nil, fmt.Errorf("--peers %d: give 2 to %d", most, MaxPeers)
@@ -67,15 +68,21 @@ func Grow(l *testnet.Loaded, most int) (*Report, error) {
 		if err := Coverable(plan); err != nil {
 			g.Refused = err.Error()
 			refused++
+		} else {
+			figures, err := Of(plan)
+			if err != nil {
+				return nil, err
+			}
+			g.Rows = []Figures{figures}
 		}
 		report.Runs = append(report.Runs, g)
 	}
 	if refused == len(plans) {
 		return nil, errors.New(report.Runs[0].Refused)
 	}
-	for _, size := range sizes(l.Peers.Count, most) {
-		if err := report.add(l, plans, size); err != nil {
-			return nil, err
+	for size := 4; size <= most; size *= 2 {
+		if size != l.Peers.Count {
+			report.add(l, plans, size)
 		}
 	}
 	for i := range report.Runs {
@@ -100,56 +107,41 @@ func chosen(l *testnet.Loaded) ([]*testnet.Plan, error) {
 	return some, nil
 }
 
-// sizes are the numbers of peers of a report.
-func sizes(own, most int) []int {
-	all := []int{own}
-	for n := 4; n <= most; n *= 2 {
-		all = append(all, n)
+// add estimates all runs with another number of peers. It skips runs whose sweep or case sets that number.
+func (r *Report) add(l *testnet.Loaded, own []*testnet.Plan, size int) {
+	var plans []*testnet.Plan
+	resized, err := l.WithPeers(size)
+	if err == nil {
+		plans, err = chosen(resized)
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	for i := range r.Runs {
+		g := &r.Runs[i]
+		switch {
+		case g.Refused != "" || len(own[i].Members) != l.Peers.Count:
+		case err != nil:
+			g.omit(size, err)
+		case len(plans[i].Members) == size:
+			g.addRow(plans[i])
+		}
+	}
 }
 
-// add estimates all runs with another number of peers.
-func (r *Report) add(l *testnet.Loaded, own []*testnet.Plan, size int) error {
-	plans := own
-	if size != l.Peers.Count {
-		resized, err := l.WithPeers(size)
-		if err == nil {
-			plans, err = chosen(resized)
-		}
-		if err != nil {
-			for i := range r.Runs {
-				r.Runs[i].omit(size, err)
-			}
-			return nil
-		}
+// addRow adds the figures of a resized plan. Callers add sizes in ascending order.
+func (g *Growth) addRow(plan *testnet.Plan) {
+	figures, err := Of(plan)
+	switch {
+	case err != nil:
+		g.omit(len(plan.Members), err)
+	case figures.Peers < g.Rows[g.own].Peers:
+		g.Rows = slices.Insert(g.Rows, g.own, figures)
+		g.own++
+	default:
+		g.Rows = append(g.Rows, figures)
 	}
-	for i, plan := range plans {
-		g := &r.Runs[i]
-		if g.Refused != "" {
-			continue
-		}
-		figures, err := Of(plan)
-		switch {
-		case err == nil && size == l.Peers.Count:
-			g.own = len(g.Rows)
-			g.Rows = append(g.Rows, figures)
-		case err == nil:
-			g.Rows = append(g.Rows, figures)
-		case size == l.Peers.Count:
-			return err
-		default:
-			g.omit(size, err)
-		}
-	}
-	return nil
 }
 
 func (g *Growth) omit(size int, why error) {
-	if g.Refused == "" {
-		g.Omitted = append(g.Omitted, Omission{size, why.Error()})
-	}
+	g.Omitted = append(g.Omitted, Omission{size, why.Error()})
 }
 
 // speak says where communication dominates and what would help.
