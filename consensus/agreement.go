@@ -50,7 +50,7 @@ type standing struct {
 }
 
 func (a *agreement) steps(m *Machine) int {
-	if s := a.closer.standing(m); s.late && a.late == Abort {
+	if s := a.closer.standing(m); s.late && a.aborts(m) {
 		m.enter(s.round)
 	}
 	return m.pace.steps

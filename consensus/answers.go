@@ -10,8 +10,8 @@ func (a *agreement) hear(m *Machine, from *neighbour, message Message) string {
 	if !s.late || m.phase != training {
 		return reason
 	}
-	switch a.late {
-	case Abort:
+	switch {
+	case a.aborts(m):
 		m.cancel(ReasonAborted)
 		for _, n := range m.view.neighbours {
 			if n.live {
@@ -20,11 +20,15 @@ func (a *agreement) hear(m *Machine, from *neighbour, message Message) string {
 		}
 		m.enter(s.round)
 		m.begin()
-	case Cut:
+	case a.late == Cut:
 		m.cut()
 	}
 	return reason
 }
+
+// aborts reports whether a late peer abandons its round. A joining peer does not: it will adopt its neighbours'
+// round, and needs the answers that they have already sent for that round.
+func (a *agreement) aborts(m *Machine) bool { return a.late == Abort && !m.join }
 
 func (a *agreement) take(m *Machine, from *neighbour, message Message) string {
 	switch message := message.(type) {
@@ -48,6 +52,9 @@ func (m *Machine) takeIntent(from *neighbour, i Intent) string {
 	if i.Round < m.round {
 		if i.Include {
 			m.answer(from, i.Round, false)
+		}
+		if m.join { // a joining peer may still adopt that round, and the neighbour answers only once
+			from.inbox.open(i.Round, m.config.maxAhead()).intent = no
 		}
 		return ReasonOldRound
 	}

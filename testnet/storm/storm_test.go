@@ -40,7 +40,6 @@ func TestRegressions(t *testing.T) {
 }
 
 // A few of the seeds that make campaign runs by the thousand.
-// docs/RELIABILITY.md names those that still break a promise.
 func TestStorms(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(40)
