@@ -61,7 +61,10 @@ var budgetRecipe = composed{
 		Source:   "this project; FedNova 2007.07481",
 		When:     "to compare with: in our runs quorum and pulse were faster",
 		WhenNot:  "speeds change from block to block: everybody waits for whoever mistook its own",
-		Options:  []Option{optSteps, optBudget, optNormalise, optTimeout, optTimeoutFactor, optMomentum},
+		Options: []Option{
+			optBlockSteps, optBudget.withDefault("the median time of local_steps steps"),
+			optNormalise.withDefault("true; false with share"), optTimeout, optTimeoutFactor, optMomentum,
+		},
 	},
 	build: buildBudget, defaults: defaultBudget, pieces: piecesInStep,
 }

@@ -14,8 +14,8 @@ var localRecipe = composed{
 		When:    "sending takes as long as several local steps: a block of eight needs an eighth of the messages",
 		WhenNot: "data differ a lot: peers drift apart in long blocks; fewer steps, or a recipe that corrects the drift",
 		Options: []Option{
-			optSteps, optBudget, optNormalise, optQuorum, optGrace, optGraceFraction, optTimeout, optTimeoutFactor,
-			optLatestOrFresh, optWeights, optMomentum,
+			optBlockSteps, optBudget, optNormalise.withDefault("false; true with a budget and no share"), optQuorum,
+			optGrace, optGraceFraction, optTimeout, optTimeoutFactor, optLatestOrFresh, optWeights, optMomentum,
 		},
 	},
 	build: buildQuorum, defaults: defaultLocal, pieces: piecesQuorum,

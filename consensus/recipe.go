@@ -23,6 +23,12 @@ type Option struct {
 	set     func(o Options) bool // whether it differs from its zero value
 }
 
+// withDefault returns the option for a recipe that has another default.
+func (o Option) withDefault(text string) Option {
+	o.Default = text
+	return o
+}
+
 // composed is a recipe with what builds it.
 type composed struct {
 	RecipeInfo

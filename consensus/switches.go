@@ -17,9 +17,9 @@ var common = []struct {
 	{optAttackers, Options{Robust: NNA}},
 	{optShare, Options{Share: BySpeed}},
 	{optShards, Options{Share: ByShards}},
-	{optLease, Options{Share: ByShards}},
+	{optLease.withDefault("60s"), Options{Share: ByShards}},
 	{optCodec, Options{Codec: vec.Codec{Kind: vec.Int8}}},
-	{optGamma, Options{Gamma: 0.5}},
+	{optGamma.withDefault("1; less with codec top-k, slim or block"), Options{Gamma: 0.5}},
 	{optSchedule, Options{Schedule: topology.ScheduleSpec{Kind: "base"}}},
 }
 
@@ -41,6 +41,9 @@ func (r *composed) options() []Option {
 	for _, c := range common {
 		if slices.ContainsFunc(all, func(o Option) bool { return o.Name == c.Name }) {
 			continue
+		}
+		if kind := r.complete(Options{Recipe: r.Name}).Codec.Kind; c.Name == optCodec.Name && kind != vec.Dense {
+			c.Default = string(kind)
 		}
 		o := c.on
 		o.Recipe = r.Name

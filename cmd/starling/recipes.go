@@ -106,6 +106,9 @@ func recipeOptions(r consensus.RecipeInfo) []recipeOption {
 	for _, o := range r.Options {
 		if form, ok := otherForms[o.Name]; ok && len(list) > 0 {
 			list[len(list)-1].Meaning += "; " + form
+			if o.Default != "none" && o.Default != "0" {
+				list[len(list)-1].Default = o.Default + "x"
+			}
 			continue
 		}
 		list = append(list, recipeOption{settings.OptionKey(o.Name), o.Default, o.Meaning})
