@@ -16,9 +16,11 @@ type Descent struct {
 	Schedule Schedule
 	Momentum float64 // share of the last update that is repeated
 	Decay    float64 // weight decay: pulls every parameter to 0 by Rate*Decay of itself a step
+
+	Estimator Estimator
 }
 
-// Validate checks Batch >= 1, Rate > 0, 0 <= Momentum < 1, Decay >= 0 and the schedule.
+// Validate checks Batch >= 1, Rate > 0, 0 <= Momentum < 1, Decay >= 0, the estimator and the schedule.
 func (d Descent) Validate() error {
 	switch {
 	case d.Batch < 1:
@@ -29,6 +31,9 @@ func (d Descent) Validate() error {
 		return fmt.Errorf("momentum %g: must be 0 or more and below 1", d.Momentum)
 	case !(d.Decay >= 0 && d.Decay < 1e6):
 		return fmt.Errorf("weight decay %g: must be 0 or more and below 1e6", d.Decay)
+	}
+	if err := d.Estimator.validate(); err != nil {
+		return err
 	}
 	return d.Schedule.Validate()
 }
@@ -42,6 +47,7 @@ type SGD struct {
 	order    *rand.Rand
 	step     uint64
 	momentum []float32 // nil without momentum
+	spider   *spider   // nil with the mini-batch estimator
 	batch    Batch
 	grad     []float32
 
@@ -70,6 +76,9 @@ func NewSGD(model Model, samples Samples, d Descent, source *rand.PCG) (*SGD, er
 	if d.Momentum > 0 {
 		s.momentum = make([]float32, size)
 	}
+	if d.Estimator.Kind == Spider {
+		s.spider = newSpider(d, size, samples.Len())
+	}
 	return s, nil
 }
 
@@ -92,15 +101,24 @@ func (s *SGD) Step(params []float32) (float32, error) {
 	if len(params) != len(s.grad) {
 		return 0, fmt.Errorf("%d parameters for a model of %d", len(params), len(s.grad))
 	}
-	width := s.samples.Features()
-	for row := range s.batch.Rows {
-		x := s.batch.X[row*width : (row+1)*width]
-		s.batch.Y[row] = s.samples.Read(s.draw(), x)
+	s.fill(s.batch, func(int) int { return s.draw() })
+	var loss float32
+	if s.spider != nil {
+		loss = s.spiderGradient(params)
+	} else {
+		loss = s.model.Gradient(params, s.batch, s.grad)
 	}
-	loss := s.model.Gradient(params, s.batch, s.grad)
 	s.descend(params)
 	s.step++
 	return loss, nil
+}
+
+// fill reads a sample into each row of b.
+func (s *SGD) fill(b Batch, sample func(row int) int) {
+	width := s.samples.Features()
+	for row := range b.Rows {
+		b.Y[row] = s.samples.Read(sample(row), b.X[row*width:(row+1)*width])
+	}
 }
 
 // draw returns the next sample.

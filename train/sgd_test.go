@@ -189,7 +189,7 @@ func TestStepDoesNotAllocate(t *testing.T) {
 }
 
 func FuzzRestore(f *testing.F) {
-	d := train.Descent{Batch: 1, Rate: 0.1, Momentum: 0.5}
+	d := train.Descent{Batch: 1, Rate: 0.1, Momentum: 0.5, Estimator: train.Estimator{Kind: train.Spider}}
 	newTrainer := func(t testing.TB) *train.SGD {
 		samples := table{features: 1, x: []float32{1, 2}, y: []float32{1, 0}}
 		s, err := train.NewSGD(train.NewLinear(1), samples, d, rand.NewPCG(1, 2))
@@ -203,6 +203,9 @@ func FuzzRestore(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(state)
+	stepped := newTrainer(f)
+	steps(f, stepped, []float32{0, 0}, 1)
+	f.Add(stateOf(f, stepped))
 	f.Add([]byte("SGD1\x00\x00\x00\x00\x00\x00\x00\x00\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, state []byte) {
 		s := newTrainer(t)

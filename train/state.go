@@ -7,8 +7,12 @@ import (
 )
 
 // The state of an SGD: a magic that names the version, the step, the source of randomness (length and
-// bytes) and the momentum (length and values), all little-endian.
-const stateMagic = "SGD1"
+// bytes) and the momentum (length and values), all little-endian. The SPIDER estimator appends its own magic and
+// its vectors (length and values).
+const (
+	stateMagic  = "SGD1"
+	spiderMagic = "SPD1"
+)
 
 // State implements Trainer.
 func (s *SGD) State() ([]byte, error) {
@@ -19,12 +23,19 @@ func (s *SGD) State() ([]byte, error) {
 	state := append([]byte(stateMagic), binary.LittleEndian.AppendUint64(nil, s.step)...)
 	state = binary.LittleEndian.AppendUint32(state, uint32(len(source)))
 	state = append(state, source...)
-	state = binary.LittleEndian.AppendUint32(state, uint32(len(s.momentum)))
-	return binary.Append(state, binary.LittleEndian, s.momentum)
+	state, err = appendBlock(state, s.momentum)
+	if err != nil || s.spider == nil || !s.spider.valid {
+		return state, err
+	}
+	return appendBlock(append(state, spiderMagic...), s.spider.state)
+}
+
+func appendBlock(state []byte, values []float32) ([]byte, error) {
+	return binary.Append(binary.LittleEndian.AppendUint32(state, uint32(len(values))), binary.LittleEndian, values)
 }
 
 // Restore implements Trainer. On an error the trainer is as it was. Momentum that was switched on or off meanwhile
-// begins at zero.
+// begins at zero. A SPIDER estimator that the state lacks restarts with the next step.
 func (s *SGD) Restore(state []byte) error {
 	r := bytes.NewReader(state)
 	magic := make([]byte, len(stateMagic))
@@ -49,19 +60,42 @@ func (s *SGD) Restore(state []byte) error {
 		return fmt.Errorf("trainer state has %d momentum values, this trainer %d: was the model changed?",
 			len(values)/4, len(s.momentum))
 	}
-	if r.Len() > 0 {
-		return fmt.Errorf("trainer state has %d bytes too many", r.Len())
+	vectors, err := s.readSpider(state[len(state)-r.Len():])
+	if err != nil {
+		return err
 	}
 	if err := s.source.UnmarshalBinary(source); err != nil {
 		return fmt.Errorf("trainer state, sample order: %w", err)
 	}
 	s.step = step
+	if s.spider != nil {
+		_, err := binary.Decode(vectors, binary.LittleEndian, s.spider.state) // fails only without vectors
+		s.spider.valid = err == nil
+	}
 	if switched {
 		clear(s.momentum)
 		return nil
 	}
 	_, err = binary.Decode(values, binary.LittleEndian, s.momentum)
 	return err
+}
+
+// readSpider checks the end of a state and returns the estimator's vectors, if there are any.
+func (s *SGD) readSpider(rest []byte) (vectors []byte, err error) {
+	rest, found := bytes.CutPrefix(rest, []byte(spiderMagic))
+	r := bytes.NewReader(rest)
+	if found {
+		if vectors, err = readBlock(r, 4); err != nil {
+			return nil, fmt.Errorf("trainer state, estimator: %w", err)
+		}
+		if got, want := len(vectors)/4, 2*len(s.grad); got != want {
+			return nil, fmt.Errorf("trainer state has %d estimator values, this trainer %d: was the model changed?", got, want)
+		}
+	}
+	if r.Len() > 0 {
+		return nil, fmt.Errorf("trainer state has %d bytes too many", r.Len())
+	}
+	return vectors, nil
 }
 
 // readBlock reads a count and that many values of some bytes each.

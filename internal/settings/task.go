@@ -59,6 +59,7 @@ func (t Task) spec() task.Spec {
 var taskKeys = map[string]string{
 	"model": "task.model", "kind": "task.kind", "scale": "task.scale", "missing": "task.missing", "batch": "task.batch",
 	"learning": "lr", "schedule": "lr_schedule", "momentum": "momentum", "weight": "weight_decay",
+	"estimator": "estimator",
 }
 
 // validate reports what train/task finds wrong, at the key that it begins with.

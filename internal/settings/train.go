@@ -26,6 +26,8 @@ type Train struct {
 	Momentum float64 `yaml:"momentum,omitempty" jsonschema:"minimum=0,exclusiveMaximum=1"`
 	// WeightDecay pulls every parameter to 0 by lr * weight_decay of itself a step.
 	WeightDecay float64 `yaml:"weight_decay,omitempty" jsonschema:"minimum=0"`
+	// Estimator is how a local step of a built-in model estimates the gradient.
+	Estimator train.Estimator `yaml:"estimator,omitempty"`
 	// Wait is how long a peer waits for its neighbours.
 	Wait Wait `yaml:"wait,omitempty"`
 	// Late is what happens to a block that still runs when its round closes (backup, dybw).
@@ -198,6 +200,7 @@ func DefaultTrain() Train {
 func (t Train) Spec() task.Spec {
 	spec := t.Task.spec()
 	spec.LR, spec.Schedule, spec.Momentum, spec.WeightDecay = t.LR, t.LRSchedule, t.Momentum, t.WeightDecay
+	spec.Estimator = t.Estimator
 	return spec
 }
 

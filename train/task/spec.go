@@ -47,6 +47,8 @@ type Spec struct {
 	Schedule    train.Schedule `json:"schedule,omitzero"      yaml:"schedule,omitempty"`
 	Momentum    float64        `json:"momentum,omitempty"     yaml:"momentum,omitempty"`
 	WeightDecay float64        `json:"weight_decay,omitempty" yaml:"weight_decay,omitempty"`
+
+	Estimator train.Estimator `json:"estimator,omitzero" yaml:"estimator,omitempty"`
 }
 
 // Kinds of tasks and scales.
@@ -128,6 +130,7 @@ func (s Spec) Validate() error {
 func (s Spec) descent() train.Descent {
 	return train.Descent{
 		Batch: s.Batch, Rate: s.LR, Schedule: s.Schedule, Momentum: s.Momentum, Decay: s.WeightDecay,
+		Estimator: s.Estimator,
 	}
 }
 
