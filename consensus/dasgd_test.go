@@ -88,3 +88,40 @@ func TestDaSGDKeepsSlowPeersData(t *testing.T) {
 		t.Errorf("the average estimate settles at %.3f, the optimum is 1", got)
 	}
 }
+
+// However many blocks a message takes, the mean moves by one update a block and one exchange is in flight.
+func TestDaSGDDelayFollowsTheLatency(t *testing.T) {
+	for _, delay := range []uint64{1, 2, 5} {
+		w := newNetwork(t, ring(6, 1), Options{Recipe: "dasgd"}, spread)
+		w.latency = func(Peer, Peer) Duration { return Duration(1000*delay - 100) }
+		w.learn = func(_ Peer, x []float32, _ int) { x[0]++ }
+		start := mean(w)[0]
+		w.run(100_500)
+		if moved, sent := mean(w)[0]-start, w.peers["a"].seq; math.Abs(moved-100) > 0.01 || sent != 100/delay {
+			t.Errorf("delay %d: 100 blocks moved the mean by %.2f with %d publishes", delay, moved, sent)
+		}
+	}
+}
+
+func TestDaSGDRestoresAnExchangeInFlight(t *testing.T) {
+	c := Config{
+		Self: "a", Members: letters(2), Graph: ring(2, 1), Params: []float32{0},
+		Options: Options{Recipe: "dasgd"}, Connected: []Peer{"b"},
+	}
+	m, err := New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Step(0, Wake{})
+	m.Step(1000, Trained{Block: 1, Params: []float32{1}, Steps: 1})
+	m.Step(2000, Trained{Block: 2, Params: []float32{2}, Steps: 1})
+	if m, err = Restore(c, m.State()); err != nil {
+		t.Fatal(err)
+	}
+	m.Step(2000, Wake{})
+	m.Step(2500, Received{From: "b", Message: Estimate{Seq: 1, Degree: 1, StepTime: 1000, Params: []float32{5}}})
+	m.Step(3000, Trained{Block: 3, Params: []float32{3}, Steps: 1})
+	if got, want := float64(m.Params()[0]), 3+0.7*0.5*(5-1); math.Abs(got-want) > 1e-6 {
+		t.Errorf("merged to %v, want %v", got, want)
+	}
+}

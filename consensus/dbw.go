@@ -9,23 +9,28 @@ import "fmt"
 //
 // The paper's server sees the gradients of all workers at one point. A peer sees estimates that were trained and
 // mixed elsewhere, whose differences are no gradients. So G2 and V are those of its own last updates D = -eta g, in
-// which eta cancels. The paper fits L to the change of the loss, for which eta must be known; here L eta is taken to
-// be 1, the step size that gains most: a step gains as long as the mean update stands out of its noise.
+// which eta cancels. The paper fits L to the change of the loss, for which eta must be known; here the gain is that of
+// the best eta for each k, G2^2 / (2L (G2 + V/k)), whose maximum over k per unit of time depends on neither. It grows
+// at most in proportion to k, so noise never justifies a wait that lowers throughput. The paper's guard, one
+// more neighbour whenever the loss rises, is left out: on one peer's minibatch losses it fires at random.
 var dbwRecipe = composed{
 	RecipeInfo: RecipeInfo{
 		Name: "dbw", Title: "as many as pay, by forecast gain and time",
 		Wait: "for so many new estimates that the gain of the step divided by the expected time until then is largest",
-		Mix:  "the newest estimate of every live neighbour, damped by its age",
-		Equation: "p = argmax (G2 - V/(p+1)) / (t + E[R_(p)]), t and R as cutoff, " +
+		Mix:  "new estimates in full, older ones at an eighth or less; a late peer catches up before it publishes",
+		Equation: "p = argmax 1 / ((G2 + V/(p+1)) (t + E[R_(p)])), t and R as cutoff, " +
 			"G2 = max(|mean D|^2 - V/5, 0), V = var D over the last 5 updates; x += sum_j w_ij (rep_j - x)",
-		Source:  "DBW, 2004.14696; the estimators from own updates are ours",
-		When:    "slowness is random and data are alike: few are waited for early on, more near the optimum",
-		WhenNot: "a peer is always slow: near the optimum, where no step gains, all are waited for",
+		Source: "DBW, 2004.14696; the estimators from own updates are ours",
+		When:   "slowness is random and data are alike: few are waited for early on, more near the optimum",
+		WhenNot: "slow peers' data must count equally, as for cutoff. It matches the best fixed number (2.5 s against " +
+			"2.4 s, testnet/networks/dbw.yaml) but is not up to 3 times faster as in the paper: a mesh drops no late " +
+			"gradient, so waiting removes little noise",
 		Options: []Option{
-			optSteps, optBudget, optNormalise, optTimeout, optTimeoutFactor, optReplicaWeights, optMomentum,
+			optSteps, optBudget, optNormalise, optFixedQuorum, optTimeout, optTimeoutFactor, optForecastWeights,
+			optMomentum,
 		},
 	},
-	build: buildDBW, defaults: defaultReplicas, pieces: piecesQuorum,
+	build: buildDBW, defaults: defaultForecast, pieces: piecesQuorum,
 }
 
 // recent is the number of updates over which gradient and noise are estimated (D of the paper).
@@ -35,18 +40,11 @@ const recent = 5
 type dbw struct {
 	forecast
 	updates [][]float32 // the last ones, newest last
-	loss    [2]float64  // moving averages of the training loss: now and a block ago
-	last    int         // waited for
 }
 
 // apply learns from a block's update.
 func (d *dbw) apply(m *Machine, done Trained) {
 	d.updates = push(d.updates, difference(1, m.block.snapshot, done.Params), recent)
-	d.loss[1] = d.loss[0]
-	d.loss[0] += (float64(done.Loss) - d.loss[0]) / recent
-	if d.loss[1] == 0 {
-		d.loss = [2]float64{float64(done.Loss), float64(done.Loss)}
-	}
 	d.forecast.apply(m, done)
 }
 
@@ -68,11 +66,14 @@ func (d *dbw) moments() (squared, variance float64) {
 	return max(0, squared-variance/k), variance
 }
 
-// gain returns what a step with so many new estimates and the own one gains, in units of eta/2.
-func gain(squared, variance float64, heard int) float64 { return squared - variance/float64(heard+1) }
-
-// rose is by how much the loss must rise for one neighbour more to be waited for (beta of the paper).
-const rose = 1.01
+// gain returns the gain of a step with so many new estimates and the own one, up to a factor that does not depend on
+// their number.
+func gain(squared, variance float64, heard int) float64 {
+	if variance == 0 {
+		return 1
+	}
+	return 1 / (squared + variance/float64(heard+1))
+}
 
 func (d *dbw) begin(m *Machine) {
 	d.value = func(*Machine, int) float64 { return 1 }
@@ -81,26 +82,17 @@ func (d *dbw) begin(m *Machine) {
 		d.value = func(_ *Machine, heard int) float64 { return gain(squared, variance, heard) }
 	}
 	d.forecast.begin(m)
-	if d.loss[0] > rose*d.loss[1] {
-		d.need = max(d.need, d.last+1)
-	}
-	d.last = d.need
 }
 
 func (d *dbw) save(s *State) {
-	s.Gain = &GainState{Loss: d.loss, Waited: d.last}
 	for i, v := range d.updates {
 		s.Vectors[updateName(i)] = v
 	}
 }
 
-func (d *dbw) load(_ *Machine, s State) {
-	if s.Gain == nil {
-		return
-	}
-	d.loss, d.last = s.Gain.Loss, s.Gain.Waited
+func (d *dbw) load(m *Machine, s State) {
 	for i := range recent {
-		if v := s.Vectors[updateName(i)]; v != nil {
+		if v := s.Vectors[updateName(i)]; len(v) == len(m.x) {
 			d.updates = append(d.updates, v)
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// The paper's gain, (eta - L eta^2/2) G2 - (L eta^2/2) V/k, in units of eta/2 and with L eta = 1.
+// The paper's gain, (eta - L eta^2/2) G2 - (L eta^2/2) V/k, at the best eta and in units of G2^2/2L.
 func TestGain(t *testing.T) {
 	for _, c := range []struct {
 		squared, variance float64
 		heard             int
 		want              float64
 	}{
-		{4, 0, 3, 4}, {4, 8, 0, -4}, {4, 8, 3, 2}, {0, 8, 7, -1},
+		{0, 0, 3, 1}, {4, 8, 0, 1.0 / 12}, {4, 8, 3, 1.0 / 6}, {0, 8, 7, 1},
 	} {
 		if got := gain(c.squared, c.variance, c.heard); math.Abs(got-c.want) > 1e-12 {
 			t.Errorf("gain of %+v is %v", c, got)
@@ -23,14 +23,14 @@ func TestGain(t *testing.T) {
 }
 
 // The paper's behaviour: with a gradient that is large against its noise few are waited for, near the optimum many,
-// and all when no step gains anything.
+// and with pure noise the number that gives the highest throughput.
 func TestNoiseDecidesForHowManyToWait(t *testing.T) {
 	times := []Duration{200, 400, 700, 1100, 2000}
 	choose := func(squared, variance float64) int {
 		return bestCount(1000, times, func(heard int) float64 { return gain(squared, variance, heard) })
 	}
 	early, late, lost := choose(10, 1), choose(1, 2.5), choose(0, 1)
-	if early != 1 || late <= 2 || late == len(times) || lost != len(times) {
+	if early != 0 || late != 2 || lost != 4 {
 		t.Errorf("waits for %d, %d and %d", early, late, lost)
 	}
 }
@@ -60,8 +60,7 @@ func TestMomentsOfUpdates(t *testing.T) {
 	}
 }
 
-// The paper's claim: fewer neighbours are waited for early on than near the optimum. Ours: one more when the loss
-// has risen.
+// The paper's claim: fewer neighbours are waited for early on than near the optimum.
 func TestWaitsForMoreNearTheOptimum(t *testing.T) {
 	measured(t)
 	const dimension = 100
@@ -98,16 +97,14 @@ func TestWaitsForMoreNearTheOptimum(t *testing.T) {
 	}
 }
 
-func TestRisingLossWaitsForOneMore(t *testing.T) {
-	m := forecaster(t, 6, memory, laws["exponential"])
-	for rising, more := range map[bool]bool{false: false, true: true} {
-		d := &dbw{last: 5, loss: [2]float64{1, 1}}
-		if rising {
-			d.loss[0] = 1.1
-		}
-		d.begin(m)
-		if got := d.need == 6; got != more {
-			t.Errorf("loss rising %v: waits for %d after 5", rising, d.need)
-		}
+// Updates that are pure noise, as near the optimum, are no reason to wait for everybody.
+func TestNoiseDoesNotStallDBW(t *testing.T) {
+	w := newNetwork(t, ring(9, 4), Options{Recipe: "dbw"}, nil)
+	stream := seed.Stream(4, "noise")
+	w.learn = func(_ Peer, x []float32, _ int) { x[0] += float32(stream.NormFloat64()) }
+	w.step = func(Peer, uint64) Duration { return 1 + Duration(1000*stream.ExpFloat64()) }
+	w.run(300_000)
+	if steps := w.peers["a"].Steps(); steps < 225 {
+		t.Errorf("made %d of about 300 steps", steps)
 	}
 }

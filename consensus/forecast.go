@@ -71,6 +71,13 @@ func (f *forecast) hear(m *Machine, from *neighbour, message Message) string {
 	return reason
 }
 
+func (f *forecast) apply(m *Machine, done Trained) {
+	if set, ok := m.mix.(onTime); ok {
+		set.catchUp(m)
+	}
+	f.plain.apply(m, done)
+}
+
 func (f *forecast) begin(m *Machine) { f.plan(m) }
 
 func (f *forecast) open(m *Machine) bool {
@@ -89,10 +96,11 @@ func (f *forecast) open(m *Machine) bool {
 func (f *forecast) wake(m *Machine) Time { return min(f.until, m.overdueAt()) }
 
 // plan chooses for how many neighbours to wait from now on. As long as less than half of them are known it is half.
+// The option quorum fixes the number.
 func (f *forecast) plan(m *Machine) {
 	spent := Duration(m.now - m.block.began)
 	times := m.expectedArrivals()
-	if times == nil {
+	if times == nil || m.options.Quorum > 0 {
 		f.need, f.until = half(m), Never
 		return
 	}
@@ -110,21 +118,29 @@ const overdueShare = 4
 // the largest. If no value is positive it is all.
 func bestCount(spent Duration, times []Duration, value func(heard int) float64) int {
 	best, most := len(times), 0.0
-	for heard := len(times); heard >= 1; heard-- {
-		if rate := value(heard) / float64(max(spent+times[heard-1], 1)); rate > most {
+	for heard := len(times); heard >= 0; heard-- {
+		took := spent
+		if heard > 0 {
+			took += times[heard-1]
+		}
+		if rate := value(heard) / float64(max(took, 1)); rate > most {
 			best, most = heard, rate
 		}
 	}
 	return best
 }
 
+// lateAfter is the silence, in lengths of the present round, after which a neighbour is late.
+const lateAfter = 1.5
+
 // expectedArrivals returns when the first, second and so on new estimate of a live neighbour is expected, from now
-// on, those counted at 0 that are here; nil if less than half of the neighbours are known.
+// on, those counted at 0 that are here; nil if less than half of the neighbours are known. Late neighbours are
+// left out: their estimates are mixed when they arrive, so waiting for them gains nothing.
 //
 // Each of the draws takes one of the remaining times of every neighbour, all of them equally often.
 func (m *Machine) expectedArrivals() []Duration {
 	var all [][]Duration
-	unknown := 0
+	unknown, late := 0, 0
 	for _, n := range m.view.neighbours {
 		switch {
 		case !n.live:
@@ -132,11 +148,13 @@ func (m *Machine) expectedArrivals() []Duration {
 			all = append(all, []Duration{0})
 		case n.arrivals.times == nil:
 			unknown++
+		case float64(m.now-n.arrivals.last) > lateAfter*float64(m.now-m.block.began):
+			late++
 		default:
 			all = append(all, n.arrivals.remaining(m.now))
 		}
 	}
-	if len(all) == 0 || unknown > len(all) {
+	if known := len(all) + late; known == 0 || unknown > known {
 		return nil
 	}
 	sums, draw := make([]Duration, len(all)), make([]Duration, len(all))

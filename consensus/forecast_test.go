@@ -125,7 +125,7 @@ func TestBestCount(t *testing.T) {
 		{1000, []Duration{0, 100, 200}, count, 3},                            // all are nearly there
 		{0, []Duration{0, 0}, count, 2},                                      // no time is no division by zero
 		{1000, []Duration{0, 0, 9000}, func(int) float64 { return -1 }, 3},   // nothing is gained: all
-		{1000, []Duration{100, 200, 300}, func(int) float64 { return 1 }, 1}, // more is worth nothing
+		{1000, []Duration{100, 200, 300}, func(int) float64 { return 1 }, 0}, // more is worth nothing
 		{1000, []Duration{0, 0, 0}, func(int) float64 { return 1 }, 3},       // and costs nothing
 		{1000, []Duration{0, 0, 9000}, func(h int) float64 { return 1e9 }, 2},
 	} {
@@ -179,6 +179,59 @@ func TestForecastsLeaveTheSlowBehind(t *testing.T) {
 			if n := m.view.find("b"); n != nil && n.used == 0 {
 				t.Errorf("%s: %s never mixed the slow peer", recipe, p)
 			}
+		}
+	}
+}
+
+// A peer that was overtaken adds its update to a newer model, unless the options ask for the plain mix.
+func TestLatePeerCatchesUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		o    Options
+		seq  uint64
+		want float32
+	}{
+		"on time":  {Options{Recipe: "cutoff"}, 1, 1},
+		"late":     {Options{Recipe: "cutoff"}, 2, 8/4 + 1},
+		"late dbw": {Options{Recipe: "dbw"}, 2, 8/4 + 1},
+		"constant": {Options{Recipe: "cutoff", Weights: Constant}, 2, 1},
+		"robust":   {Options{Recipe: "cutoff", Robust: NNA}, 2, 1},
+	} {
+		m, err := New(Config{
+			Self: "a", Members: letters(4), Graph: ring(4, 3), Params: []float32{0}, Options: c.o, Connected: letters(4)[1:],
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Step(0, Wake{})
+		m.Step(500, Received{From: "b", Message: Estimate{Seq: c.seq, Degree: 3, StepTime: 200, Params: []float32{8}}})
+		m.Step(1000, Trained{Block: 1, Params: []float32{1}, Steps: 1})
+		if got := m.last.Params[0]; got != c.want {
+			t.Errorf("%s: published %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestForecastsDoNotWaitForALoneSlowNeighbour(t *testing.T) {
+	for _, recipe := range []string{"cutoff", "dbw"} {
+		for quorum, want := range map[int][2]uint64{0: {180, 210}, 1: {35, 45}} {
+			w := newNetwork(t, ring(2, 1), Options{Recipe: recipe, Quorum: quorum}, nil)
+			w.step = jitter(2, map[Peer]float64{"b": 5})
+			w.run(200_000)
+			if steps := w.peers["a"].Steps(); steps < want[0] || steps > want[1] {
+				t.Errorf("%s, quorum %d: %d steps, want within %v", recipe, quorum, steps, want)
+			}
+		}
+	}
+}
+
+// A slow peer's data count at least by its share of the steps, and with constant weights as much as any peer's.
+func TestForecastsKeepSlowPeersData(t *testing.T) {
+	for _, recipe := range []string{"cutoff", "dbw"} {
+		favoured := settledMean(t, Options{Recipe: recipe}, 4)
+		constant := settledMean(t, Options{Recipe: recipe, Weights: Constant}, 4)
+		t.Logf("%s settles at %.2f, with constant weights at %.2f", recipe, favoured, constant)
+		if favoured < 6*0.25/5.25 || math.Abs(constant-1) > 0.15 {
+			t.Errorf("%s is too far from the optimum, 1", recipe)
 		}
 	}
 }
