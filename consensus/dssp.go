@@ -1,9 +1,12 @@
 package consensus
 
 // dsspRecipe bounds how far a peer runs ahead of its slowest neighbour. The bound is chosen at run time as in
-// DSSP (Zhao et al. 2019, 1908.11848): gap_min blocks are always allowed, and up to gap_max when the next words
-// of the slow are expected to come nearer to the end of a later block than to now. DSSP has a server; here every
-// peer compares itself with its own neighbours, as in Hop (Luo et al. 2019, 1902.01064).
+// DSSP (Zhao et al. 2019, 1908.11848): gap_min blocks are always allowed, gap_max are never exceeded, and between
+// them a peer waits where waiting is short. DSSP has a server; here every peer compares itself with its own
+// neighbours, as in Hop (Luo et al. 2019, 1902.01064).
+//
+// The paper's worker then waits until the gap is back at gap_min. Here that would idle a peer for several slow blocks
+// while its neighbours mix its stale estimate, so it waits for one estimate, with a timeout.
 //
 // Hop's tokens are counters: the round in an estimate says how many tokens its sender has given so far. A lost
 // message takes none of them away, and a newer estimate may replace one that is still queued.
@@ -13,14 +16,16 @@ package consensus
 var dsspRecipe = composed{
 	RecipeInfo: RecipeInfo{
 		Name: "dssp", Title: "a bound on running ahead",
-		Wait: "until the slowest neighbour is at most gap_min blocks behind; up to gap_max where running on makes " +
-			"the wait shorter; a peer that is behind skips rounds",
+		Wait: "never up to gap_min blocks ahead of the slowest neighbour, always beyond gap_max, and between them " +
+			"briefly if that neighbour's estimate is due; a peer that is behind skips rounds",
 		Mix: "the newest estimate of every live neighbour",
-		Equation: "r* = argmin_r min_k |r I_i - (t_j + k I_j)|, 0 <= r <= gap_max + 1 - gap, j the slowest neighbour; " +
-			"wait if r* = 0; x += sum_j w_ij (rep_j - x)",
-		Source:  "DSSP, 1908.11848; tokens and skipping of Hop, 1902.01064",
-		When:    "slowness comes and goes, and no estimate in a mix may be older than a few blocks",
-		WhenNot: "a peer is always slower than gap_max blocks: the others still wait a part of each of its blocks",
+		Equation: "wait up to I_i/4 if |t_j - I_j| < I_i/4; j: the slowest neighbour, t_j: age of its estimate, " +
+			"I: block times; x += sum_j w_ij (rep_j - x)",
+		Source: "DSSP, 1908.11848; tokens and skipping of Hop, 1902.01064",
+		When:   "slowness comes and goes, and no estimate in a mix may be older than a few blocks",
+		WhenNot: "a peer is always slower than gap_max blocks: the others wait for it. It matches the best fixed bound " +
+			"(9.8 s against 9.9 s, testnet/networks/dssp.yaml) but does not beat it: waiting makes no slow " +
+			"neighbour's estimate newer",
 		Options: []Option{
 			optSteps, optBudget, optNormalise, optGapMin, optGapMax, optMaxSkip, optTimeout, optTimeoutFactor,
 			optReplicaWeights, optMomentum,
@@ -32,7 +37,9 @@ var dsspRecipe = composed{
 // dssp is the rule and the wait of a peer that may run ahead.
 type dssp struct {
 	plain
-	goesOn bool // running on is expected to make the wait shorter
+	awaited *neighbour // the slowest neighbour when the wait began, if its estimate is due; else nil
+	seq     uint64     // of its estimate at that time
+	until   Time       // when that estimate is no longer waited for
 }
 
 // completed returns how many blocks a neighbour has finished or skipped, as far as this peer knows.
@@ -63,42 +70,38 @@ func (n *neighbour) blockTime() Duration { return n.stepTime * Duration(max(n.re
 // gap returns by how many blocks this peer would be ahead of a neighbour in its next block.
 func (m *Machine) gap(n *neighbour) int { return int(int64(m.round+1) - int64(n.completed())) }
 
-// begin decides whether to run on, once for the whole wait.
+// dueShare is the fraction of its own block that a peer waits for an estimate that is due.
+const dueShare = 0.25
+
+// begin decides whether to wait for the next estimate of the slowest neighbour before gap_max forces it.
 func (d *dssp) begin(m *Machine) {
+	d.awaited = nil
 	n := m.slowest()
-	d.goesOn = n == nil || m.extra(n) > 0
+	if n == nil || n.blockTime() == 0 {
+		return
+	}
+	window := Time(dueShare * float64(m.pace.step*Duration(m.block.done)))
+	if due := n.replica.arrived + Time(n.blockTime()); due > m.now-window && due < m.now+window {
+		d.awaited, d.seq, d.until = n, n.replica.Seq, m.now+window
+	}
 }
 
-// extra returns how many more blocks to run before waiting for a neighbour: the number after which its next
-// estimate is expected at the nearest time, before or after.
-func (m *Machine) extra(n *neighbour) int {
-	mine, theirs := m.pace.step*Duration(m.block.done), n.blockTime()
-	if mine == 0 || theirs == 0 {
-		return 0
-	}
-	since := Duration(m.now-n.replica.arrived) % theirs
-	next := theirs - since // until its first estimate from now on
-	best, least := 0, next
-	for r := 1; r <= m.options.GapMax+1-m.gap(n); r++ {
-		off := Duration(r)*mine - next
-		if off < 0 {
-			off = -off
-		} else {
-			off = min(off%theirs, theirs-off%theirs)
-		}
-		if off < least {
-			best, least = r, off
-		}
-	}
-	return best
+// awaits reports whether the estimate chosen by begin is still worth waiting for.
+func (d *dssp) awaits(m *Machine) bool {
+	return d.awaited != nil && d.awaited.live && d.awaited.replica.Seq == d.seq && m.now < d.until
 }
 
 func (d *dssp) open(m *Machine) bool {
 	n := m.slowest()
-	return n == nil || m.gap(n) <= m.options.GapMin || d.goesOn || m.overdue()
+	return n == nil || m.gap(n) <= m.options.GapMin || m.gap(n) <= m.options.GapMax && !d.awaits(m) || m.overdue()
 }
 
-func (d *dssp) wake(m *Machine) Time { return m.overdueAt() }
+func (d *dssp) wake(m *Machine) Time {
+	if d.awaits(m) {
+		return min(d.until, m.overdueAt())
+	}
+	return m.overdueAt()
+}
 
 // apply skips the rounds that this peer is behind.
 func (d *dssp) apply(m *Machine, done Trained) {
@@ -106,18 +109,24 @@ func (d *dssp) apply(m *Machine, done Trained) {
 	d.plain.apply(m, done)
 }
 
-// long is the length of a block, in usual ones, from which on it is a reason to skip.
+// long is the length of a block, in blocks of the fastest neighbour, from which on a peer may skip.
 const long = 1.5
 
-// missed returns how many rounds may be skipped for a block of so many steps: those that the others had time for
-// meanwhile. A peer that is behind because it waited must not skip, or the blocks that it could still be ahead of
+// missed returns how many rounds may be skipped for a block of so many steps: those of the fastest neighbour in
+// that time. A peer that is behind because it waited must not skip, or the blocks that it could still be ahead of
 // the slow are gone.
 func (m *Machine) missed(steps int) int {
-	took, usual := float64(m.now-m.block.began), float64(m.medianStep()*Duration(steps))
-	if usual == 0 || took < long*usual {
+	step := m.pace.step
+	for _, n := range m.view.neighbours {
+		if n.live && n.stepTime > 0 {
+			step = min(step, n.stepTime)
+		}
+	}
+	took, fastest := float64(m.now-m.block.began), float64(step*Duration(steps))
+	if fastest == 0 || took < long*fastest {
 		return 0
 	}
-	return min(int(min(took/usual, mostSteps))+1, m.options.MaxSkip)
+	return min(int(min(took/fastest, mostSteps))+1, m.options.MaxSkip)
 }
 
 // skipTo returns the round in which this peer's block counts when it may skip some. A skip is no reason to be too

@@ -75,31 +75,48 @@ func TestGapHidesSlownessThatPasses(t *testing.T) {
 	}
 }
 
-// DSSP's controller: run on for as many blocks as end nearest to an expected estimate of the slowest.
-func TestExtraBlocksEndNearTheNextEstimate(t *testing.T) {
-	for _, c := range []struct {
-		since, mine, theirs Duration
-		gap, most           int
-		want                int
+// Between the bounds a peer waits only for an estimate that is due, and for a quarter of its block at most.
+func TestWaitBetweenTheBounds(t *testing.T) {
+	for name, c := range map[string]struct {
+		age, theirs Duration
+		gap         int
+		until       Time // 0: no wait
 	}{
-		{since: 0, mine: 100, theirs: 300, gap: 2, most: 4, want: 3},
-		{since: 200, mine: 100, theirs: 300, gap: 2, most: 4, want: 1},
-		{since: 280, mine: 100, theirs: 300, gap: 2, most: 4, want: 0}, // it is about to speak
-		{since: 0, mine: 100, theirs: 300, gap: 3, most: 4, want: 2},   // as near as the bound allows
-		{since: 0, mine: 100, theirs: 300, gap: 5, most: 4, want: 0},
-		{since: 0, mine: 100, theirs: 900, gap: 2, most: 4, want: 3},
-		{since: 30, mine: 100, theirs: 110, gap: 2, most: 9, want: 3},  // the second after the next
-		{since: 650, mine: 100, theirs: 300, gap: 2, most: 4, want: 2}, // overdue: counted on from the expected
-		{since: 0, mine: 0, theirs: 300, gap: 2, most: 4, want: 0},
-		{since: 0, mine: 100, theirs: 0, gap: 2, most: 4, want: 0},
+		"within gap_min":     {290, 300, 1, 0},
+		"due":                {290, 300, 2, 1025},
+		"slightly overdue":   {310, 300, 4, 1025},
+		"not due":            {200, 300, 4, 0},
+		"long overdue":       {590, 300, 2, 0},
+		"unknown block time": {0, 0, 2, 0},
+		"beyond gap_max":     {0, 300, 5, Never},
 	} {
-		m := &Machine{options: Options{GapMin: 1, GapMax: c.most}, now: Time(1000), round: 10}
-		m.pace.step, m.block.done = c.mine, 1
+		m := &Machine{options: Options{GapMin: 1, GapMax: 4}, now: 1000, round: 10}
+		m.pace.step, m.block.done = 100, 1
 		n := &neighbour{live: true, stepTime: c.theirs}
-		n.replica = replica{Estimate: Estimate{Seq: 1, Round: uint64(10 - c.gap), Work: 1}, arrived: m.now - Time(c.since)}
-		if got := m.extra(n); got != c.want {
-			t.Errorf("%+v: %d more blocks", c, got)
+		n.replica = replica{Estimate: Estimate{Seq: 1, Round: uint64(10 - c.gap), Work: 1}, arrived: m.now - Time(c.age)}
+		m.view.neighbours = []*neighbour{n}
+		d := &dssp{}
+		d.begin(m)
+		if open := d.open(m); open != (c.until == 0) || !open && d.wake(m) != c.until {
+			t.Errorf("%s: open %t, wakes at %d, want a wait until %d", name, open, d.wake(m), c.until)
 		}
+		m.now = 1025
+		if d.open(m) != (c.until != Never) {
+			t.Errorf("%s: open %t after the timeout", name, d.open(m))
+		}
+		m.now, n.replica.Seq, n.replica.Round = 1001, 2, n.replica.Round+1
+		if !d.open(m) {
+			t.Errorf("%s: still waits after the estimate arrived", name)
+		}
+	}
+}
+
+func TestSlowMajoritySkips(t *testing.T) {
+	w := newNetwork(t, ring(5, 2), Options{Recipe: "dssp"}, nil)
+	w.step = jitter(3, map[Peer]float64{"b": 3, "c": 3, "d": 3})
+	w.run(200_000)
+	if steps := w.peers["a"].Steps(); steps < 180 {
+		t.Errorf("a fast peer made %d of 200 steps", steps)
 	}
 }
 
@@ -128,7 +145,7 @@ func TestSkippingFreesTheOthersFromAStraggler(t *testing.T) {
 	bound, slow := blocks(Options{Recipe: "dssp", GapMax: 8})
 	skips, still := blocks(Options{Recipe: "dssp", GapMax: 8, MaxSkip: 8})
 	t.Logf("never waiting %d, a bound alone %d (the slow peer %d), skipping %d (%d)", free, bound, slow, skips, still)
-	if bound > slow+10 {
+	if bound > slow+2*(8+1) { // a is two hops from d
 		t.Errorf("a bound alone lets the others do %d blocks, the slow peer does %d", bound, slow)
 	}
 	if skips < free*95/100 || still < free/5 {
