@@ -43,7 +43,8 @@ func TestNetworks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !bytes.Contains(text, []byte("mixing:")) { // costs of mixing and links are simulated only
+			// The costs of mixing and links are simulated only.
+			if !bytes.Contains(text, []byte("mixing:")) && !bytes.Contains(text, []byte("link:")) {
 				open(t, path, "runtime=inproc")
 				open(t, path, "runtime=process")
 			}
