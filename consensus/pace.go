@@ -14,6 +14,9 @@ type pace struct {
 	steps int      // local steps per block by the options, at least 1
 	least Duration // a block is not shorter: pulse gives sending its time
 	all   []Duration
+
+	window int // blocks over which step is averaged; 0: as smoothing says
+	timed  int // blocks in that average, at most window
 }
 
 // longestStep is what a neighbour's step time counts as at most, so that no product of it leaves the range of
@@ -23,9 +26,15 @@ const longestStep Duration = 1 << 46
 func (p *pace) init(o Options) { p.steps = max(1, o.LocalSteps) }
 
 func (p *pace) trained(took Duration, steps int) {
-	if steps > 0 && took > 0 {
-		p.step = average(p.step, took/Duration(steps))
+	if steps <= 0 || took <= 0 {
+		return
 	}
+	if p.window == 0 {
+		p.step = average(p.step, took/Duration(steps))
+		return
+	}
+	p.timed = min(p.timed, p.window-1) + 1
+	p.step += (took/Duration(steps) - p.step) / Duration(p.timed)
 }
 
 func (p *pace) mixTook(took Duration) { p.mix = average(p.mix, took) }

@@ -24,6 +24,9 @@ func (m *Machine) publish(steps int, midBlock bool) {
 		Epoch: m.view.epoch, Round: m.round, Seq: m.seq, Steps: m.steps, StepTime: m.pace.step,
 		Degree: m.view.live(), Loss: m.loss, Work: steps, Params: m.x, Last: last,
 	}
+	if a, ok := m.rule.(*auto); ok {
+		m.last.Weight = float64(a.beatStep(m))
+	}
 	m.flight = flight{seq: m.seq, began: m.now}
 	to := 0
 	for i, n := range m.view.neighbours {

@@ -12,6 +12,7 @@ package consensus
 // mixing eats the beat cannot pulse, and their neighbours must not be held back by what they once were.
 type pulse struct {
 	plain
+	heldUpdate
 	options PulseOptions
 	set     *latest
 
@@ -19,9 +20,18 @@ type pulse struct {
 	beat   Duration // at the block's start
 	due    Time     // of the next pulse; Never: none in this block
 	calm   bool     // mixing eats the beat: no pulses and no scaling in this block
+}
 
-	piece []float32 // the held piece
-	left  int       // how often it has yet to be added
+// heldUpdate is an update that a slow peer adds in equal pieces, one a beat.
+type heldUpdate struct {
+	piece []float32
+	left  int // how often the piece has yet to be added
+}
+
+// hold splits gain times the block's update into pieces and adds the first.
+func (h *heldUpdate) hold(m *Machine, done Trained, gain float64, pieces int) {
+	h.piece, h.left = difference(float32(gain/float64(pieces)), m.block.snapshot, done.Params), pieces
+	h.push(m, 1)
 }
 
 // Constants of the recipe.
@@ -39,13 +49,18 @@ const (
 func (p *pulse) steps(m *Machine) int {
 	p.median, p.beat, p.due, p.calm = 0, 0, Never, false
 	p.learn(m)
+	return m.stepsPerBeat(p.beat)
+}
+
+// stepsPerBeat returns the number of local steps that fit a beat, unless the options fix it.
+func (m *Machine) stepsPerBeat(beat Duration) int {
 	if m.options.LocalSteps > 0 {
 		return m.options.LocalSteps
 	}
-	if p.beat == 0 || m.pace.step == 0 {
+	if beat == 0 || m.pace.step == 0 {
 		return 1
 	}
-	return min(max(int(float64(p.beat)/float64(m.pace.step)+rounding), 1), maxSteps)
+	return min(max(int(float64(beat)/float64(m.pace.step)+rounding), 1), maxSteps)
 }
 
 // learn computes the beat when the median step time is known for the first time in this block.
@@ -98,14 +113,14 @@ func (p *pulse) awake(m *Machine) {
 
 // push adds the held piece up to times times. What is more than the block has learned is for the neighbours: once all
 // have left, nobody averages it.
-func (p *pulse) push(m *Machine, times int) {
+func (h *heldUpdate) push(m *Machine, times int) {
 	if m.view.live() == 0 {
-		p.left = 0
+		h.left = 0
 	}
-	if times = min(times, p.left); times > 0 {
-		m.x = add(m.x, float32(times), p.piece)
+	if times = min(times, h.left); times > 0 {
+		m.x = add(m.x, float32(times), h.piece)
 		m.block.moved = true
-		p.left -= times
+		h.left -= times
 	}
 }
 
@@ -120,10 +135,7 @@ func (p *pulse) apply(m *Machine, done Trained) {
 		m.advance(done, float32(c))
 		return
 	}
-	pieces := int(c + 0.5)
-	p.piece = difference(float32(c/float64(pieces)), m.block.snapshot, done.Params)
-	p.left = pieces
-	p.push(m, 1)
+	p.hold(m, done, c, int(c+0.5))
 }
 
 // ratio returns how many times slower this peer is than its neighbourhood, within limits. Without

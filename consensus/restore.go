@@ -22,6 +22,7 @@ func Restore(c Config, s State) (*Machine, error) {
 	m.slow, m.saved, m.join = s.Slow, s.Saved, s.Join || c.Join
 	m.block.number = max(s.Block, 1) - 1 // begin counts the same block again
 	m.pace.step, m.pace.send, m.pace.mix, m.pace.whole = min(s.Step, longestStep), s.Send, s.Mix, s.Whole
+	m.pace.timed = max(s.Timed, 0)
 	m.shares.own, m.shares.some, m.shares.last = s.Influence, s.Influenced >= 0, s.Influenced
 	m.shares.period = s.MixPeriod
 	m.last = s.dress(s.Last, "last")
@@ -54,6 +55,7 @@ func (s *State) dress(e Estimate, name string) Estimate {
 
 func (n *neighbour) load(s State, saved NeighbourState) {
 	n.degree, n.stepTime, n.slow = saved.Degree, min(saved.StepTime, longestStep), saved.Slow
+	n.loss = saved.Loss
 	n.used, n.queued, n.resolved = saved.Used, saved.Queued, saved.Resolved
 	n.retry, n.share, n.missed = max(0, saved.Retry), saved.Share, saved.Missed
 	n.replica = replica{Estimate: s.dress(saved.Replica, "replica/"+string(n.name)), arrived: saved.Arrived}
@@ -106,16 +108,16 @@ type shifter interface {
 	shift(by Time)
 }
 
-func (p *pulse) save(s *State) {
-	s.Pieces = p.left
-	if p.left > 0 {
-		s.Vectors["piece"] = p.piece
+func (h *heldUpdate) save(s *State) {
+	s.Pieces = h.left
+	if h.left > 0 {
+		s.Vectors["piece"] = h.piece
 	}
 }
 
-func (p *pulse) load(_ *Machine, s State) {
+func (h *heldUpdate) load(_ *Machine, s State) {
 	if piece := s.Vectors["piece"]; piece != nil {
-		p.piece, p.left = piece, s.Pieces
+		h.piece, h.left = piece, s.Pieces
 	}
 }
 

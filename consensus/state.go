@@ -17,6 +17,7 @@ type State struct {
 	Slow, Join bool
 	Saved      Time
 	Step       Duration // measured times
+	Timed      int      // auto: blocks in the average Step
 	Send, Mix  Duration
 	Whole      Duration // sending, without a codec
 	Influence  float64
@@ -25,6 +26,7 @@ type State struct {
 	Last       Estimate
 	Neighbours []NeighbourState
 	Pieces     int            // pulse: held pieces to come
+	Balance    BalanceState   // auto
 	Stake      participation  // mutual: participation
 	Tree       *TreeState     // dybw, aau
 	Exchange   *ExchangeState // adpsgd: under way; nil: none
@@ -46,6 +48,7 @@ type NeighbourState struct {
 	Degree           int
 	StepTime         Duration
 	Slow             bool
+	Loss             float64  // auto
 	Replica          Estimate // its Params are the vector "replica/NAME"
 	Arrived          Time
 	Past             bool
@@ -105,7 +108,7 @@ func (m *Machine) State() State {
 	s := State{
 		Now: m.now, Epoch: m.view.epoch, Round: m.round, Seq: m.seq, Block: m.block.number, Steps: m.steps,
 		Loss: m.loss, Slow: m.slow, Join: m.join, Saved: m.saved,
-		Step: m.pace.step, Send: m.pace.send, Mix: m.pace.mix, Whole: m.pace.whole,
+		Step: m.pace.step, Timed: m.pace.timed, Send: m.pace.send, Mix: m.pace.mix, Whole: m.pace.whole,
 		Influence: m.shares.own, Influenced: -1, MixPeriod: m.shares.period,
 		Vectors: map[string][]float32{"estimate": m.x},
 	}
@@ -139,7 +142,7 @@ func (s *State) strip(e Estimate, name string) Estimate {
 
 func (s *State) neighbour(n *neighbour) NeighbourState {
 	saved := NeighbourState{
-		Name: n.name, Degree: n.degree, StepTime: n.stepTime, Slow: n.slow,
+		Name: n.name, Degree: n.degree, StepTime: n.stepTime, Slow: n.slow, Loss: n.loss,
 		Replica: s.strip(n.replica.Estimate, "replica/"+string(n.name)), Arrived: n.replica.arrived,
 		Past: n.past, Used: n.used, Queued: n.queued, Resolved: n.resolved, Retry: n.retry, Share: n.share,
 		Track: s.track(n), Ledger: s.ledger(n), Heard: n.arrivals.save(), Missed: n.missed,

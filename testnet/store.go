@@ -15,9 +15,12 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// Behaviour is the version of what runs show: it rises with every change of the program that gives
-// another result for the same manifest and seed, so that results of before are not taken for current.
+// Behaviour is the version of the results that the first release stored.
 const Behaviour = 1
+
+// resultsVersion rises with every change that gives another result for the same manifest and seed, so that a
+// resumed job does not mix results of different algorithms.
+const resultsVersion = Behaviour + 1
 
 // outcome is a finished run as it is kept in the folder of its job, in results/KEY.json.
 type outcome struct {
@@ -43,7 +46,7 @@ func (l *Loaded) key(p *Plan) (string, error) {
 	if err := settings.Write(&text, &m, defaults); err != nil {
 		return "", err
 	}
-	fmt.Fprintf(&text, "\nbehaviour %d, until target %t", Behaviour, p.Stop.AtTarget)
+	fmt.Fprintf(&text, "\nbehaviour %d, until target %t", resultsVersion, p.Stop.AtTarget)
 	sum := sha256.Sum256([]byte(text.String()))
 	return hex.EncodeToString(sum[:12]), nil
 }

@@ -1,0 +1,201 @@
+package consensus
+
+import (
+	"math"
+	"slices"
+)
+
+// The constants were chosen by simulation; docs/adr/0009-the-default-recipe.md has the alternatives.
+const (
+	// slowRatio is the ratio of step times from which a peer counts as slow.
+	slowRatio = 1.2
+	// maxGain bounds how many times over a slow peer adds its update.
+	maxGain = 8
+	// maxSlowShare bounds the total weight of slow peers in a mix.
+	maxSlowShare = 0.6
+	// lagGain is the part of BalanceState.Lag that larger updates make up for.
+	lagGain = 0.6
+	// skewRatio is the ratio of the slow peers' training loss to the fast peers' from which the data count as skewed.
+	skewRatio = 1.5
+	// lossWindow is the number of publishes over which a training loss is averaged.
+	lossWindow = 20
+)
+
+// BalanceState holds the measurements from which recipe auto scales a peer's updates.
+type BalanceState struct {
+	Loss float64 // moving average of the training loss; 0: the trainer reports none
+	Lag  float64 // weight of the last mix that went to estimates which trail those of the fast peers
+	Idle float64 // time that the last round waited, in beats
+}
+
+// balance decides how much fast and slow peers count under recipe auto.
+type balance BalanceState
+
+// staleBudget bounds the sum of weight times gain over the slow peers in a mix of n peers. At 1, their stale
+// gradients together move the model as far as one step of a peer that trains alone. A larger mix averages out more
+// noise and tolerates more.
+func staleBudget(n int) float64 { return min(0.55*math.Sqrt(float64(n)), 1.25) }
+
+// shorter returns the shorter of two step times, of which 0 means unknown.
+func shorter(a, b Duration) Duration {
+	if a == 0 || (b > 0 && b < a) {
+		return b
+	}
+	return a
+}
+
+// smoothLoss adds a training loss to a moving average. A negative loss has no meaningful ratio and resets it.
+func smoothLoss(mean float64, loss float32) float64 {
+	switch {
+	case !(loss >= 0 && loss <= math.MaxFloat32):
+		return 0
+	case mean == 0:
+		return float64(loss)
+	}
+	return mean + (float64(loss)-mean)/lossWindow
+}
+
+// hasMedianNeighbour reports whether a neighbour runs auto with equal weights at the median step time, as earlier
+// agents and those with a robust rule do. It would not scale down this peer's enlarged updates, so this peer follows
+// its rule.
+func (m *Machine) hasMedianNeighbour() bool {
+	return slices.ContainsFunc(m.view.neighbours, func(n *neighbour) bool {
+		return n.live && n.replica.StepTime > 0 && n.replica.Weight == 0
+	})
+}
+
+// fastestStep returns the shortest step time of this peer and its live neighbours, or 0 if none is known. A silent
+// neighbour counts as slower by the factor that damps its weight, because it no longer averages enlarged updates.
+func (m *Machine) fastestStep(beat Duration) Duration {
+	step := m.pace.step
+	for _, n := range m.view.neighbours {
+		if n.live {
+			aged := float64(n.stepTime) / damp(1, Duration(m.now-n.replica.arrived), beat)
+			step = shorter(step, Duration(min(aged, float64(longestStep))))
+		}
+	}
+	return step
+}
+
+// reference returns the step time at which the model advances, or 0 if none is known. It is that of the fastest
+// peer until the slow peers' training loss stays above that of the fast ones. The model then fits their data less
+// well, and the reference grows with the ratio, up to the mean step time: fast peers scale their updates down, and
+// slow peers gain weight.
+func (b *balance) reference(m *Machine, beat Duration) float64 {
+	if m.hasMedianNeighbour() {
+		return float64(m.medianStep())
+	}
+	fastest := float64(m.fastestStep(beat))
+	var fast, slow, steps runningMean
+	count := func(step Duration, loss float64) {
+		if step == 0 || loss <= 0 {
+			return
+		}
+		steps.add(float64(step))
+		if float64(step) < slowRatio*fastest {
+			fast.add(loss)
+		} else {
+			slow.add(loss)
+		}
+	}
+	count(m.pace.step, b.Loss)
+	for _, n := range m.view.neighbours {
+		if n.live {
+			count(n.stepTime, n.loss)
+		}
+	}
+	if fast.count == 0 || slow.count == 0 {
+		return fastest
+	}
+	return max(fastest, min(fastest*slow.value()/fast.value()/skewRatio, steps.value()))
+}
+
+type runningMean struct{ sum, count float64 }
+
+func (r *runningMean) add(x float64)  { r.sum, r.count = r.sum+x, r.count+1 }
+func (r *runningMean) value() float64 { return r.sum / r.count }
+
+// gain returns the factor on this peer's update. It makes up for a longer step than the reference, for waiting, and
+// for mixing with estimates that trail, so that the model advances as fast as it would on the fastest peer alone.
+func (b *balance) gain(m *Machine, beat Duration) float64 {
+	if m.pace.step == 0 || m.view.live() == 0 {
+		return 1
+	}
+	ratio := min(float64(m.pace.step)/b.reference(m, beat), maxGain)
+	return ratio * (1 + b.Idle) * (1 + float64(lagGain*b.Lag))
+}
+
+// term is one peer in a mix.
+type term struct {
+	weight   float64
+	slowness float64 // step time over the reference; exactly 1 for a peer that is not slow
+}
+
+func slownessOf(step Duration, reference float64) float64 {
+	switch {
+	case reference == 0:
+		return 1
+	case step == 0: // still in its first block
+		return maxGain
+	case float64(step) < slowRatio*reference:
+		return 1
+	}
+	return float64(step) / reference
+}
+
+// weigh adds the newest estimate of every live neighbour to the mix.
+func (b *balance) weigh(m *Machine, beat Duration) {
+	degree, reference := m.view.live(), b.reference(m, beat)
+	terms := append(make([]term, 0, 32), term{1, slownessOf(m.pace.step, reference)})
+	sources := make([]*neighbour, 0, 32)
+	for _, n := range m.view.neighbours {
+		switch {
+		case !n.live:
+		case n.replica.Params == nil:
+			m.miss(n)
+		default:
+			weight := metropolis(degree, n.degree)
+			terms[0].weight -= weight
+			terms, sources = append(terms, term{weight, slownessOf(n.stepTime, reference)}), append(sources, n)
+		}
+	}
+	if !m.hasMedianNeighbour() {
+		boundStaleness(terms)
+	}
+	b.Lag = 0
+	for _, t := range terms {
+		b.Lag += t.weight - t.weight/t.slowness
+	}
+	for i, n := range sources {
+		weight := damp(terms[i+1].weight, Duration(m.now-n.replica.arrived), beat)
+		m.take(n, &n.replica.Estimate, n.replica.arrived, weight)
+	}
+}
+
+// boundStaleness scales down the weights of slow peers, each in proportion to its speed, as far as staleBudget and
+// maxSlowShare require. Weights sum to 1 before and after.
+func boundStaleness(terms []term) {
+	var fast, slow, stale float64
+	for _, t := range terms {
+		if t.slowness == 1 {
+			fast += t.weight
+			continue
+		}
+		slow += t.weight / t.slowness
+		stale += t.weight * min(t.slowness, maxGain) / t.slowness
+	}
+	if fast == 0 || slow == 0 {
+		return
+	}
+	share := min(staleBudget(len(terms))*slow/stale, maxSlowShare)
+	scale, sum := fast*share/(1-share)/slow, 0.0
+	for i, t := range terms {
+		if t.slowness > 1 {
+			terms[i].weight = float64(t.weight * min(scale/t.slowness, 1))
+		}
+		sum += terms[i].weight
+	}
+	for i := range terms {
+		terms[i].weight /= sum
+	}
+}

@@ -1,0 +1,109 @@
+package consensus
+
+import (
+	"math"
+	"testing"
+
+	"github.com/starling-ml/starling/internal/seed"
+)
+
+// drifting returns a network under auto in which every local step adds 1/1000 to the first parameter. A peer with
+// steps of 1000 that trains alone advances by 1 in a time of 1e6.
+func drifting(t *testing.T, reach int, steps ...Duration) *network {
+	t.Helper()
+	w := newNetwork(t, ring(len(steps), reach), Options{Recipe: "auto"}, nil)
+	w.step = func(p Peer, _ uint64) Duration { return steps[p[0]-'a'] }
+	w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) / 1000 }
+	return w
+}
+
+// advanceOf runs the network on and returns how fast a peer's model advances, relative to steps of 1000.
+func advanceOf(w *network, p Peer, from, to Time) float64 {
+	w.run(from)
+	before := w.peers[p].Params()[0]
+	w.run(to)
+	return float64(w.peers[p].Params()[0]-before) * 1e6 / float64(to-from)
+}
+
+func TestAutoAdvancesAtThePaceOfTheFastestPeer(t *testing.T) {
+	for _, steps := range [][]Duration{
+		{1000, 1000, 1000},
+		{1000, 1100, 1150},
+		{1000, 1000, 5000},
+		{1000, 1500, 2500},
+		{1000, 5000, 5000},
+		{1000, 8000, 8000},
+		{1000, 30000, 30000},
+		{1000, 5000, 5000, 5000, 5000, 5000, 5000},
+	} {
+		got := advanceOf(drifting(t, len(steps)/2, steps...), "b", 100_000, 400_000)
+		if got < 0.95 || got > 1.2 {
+			t.Errorf("steps %v: the model advances %.2f times as fast as on the fastest peer alone", steps, got)
+		}
+	}
+}
+
+// Slow peers enlarge their updates only while a fast peer averages them.
+func TestAutoStopsEnlargingUpdatesWhenTheFastPeerIsSilent(t *testing.T) {
+	w := drifting(t, 1, 1000, 5000, 5000)
+	w.vanish = func(from, _ Peer) bool { return from == "a" && w.now > 50_000 }
+	if got := advanceOf(w, "b", 70_000, 400_000); got <= 0 || got > 0.22 {
+		t.Errorf("peers with a fifth of the speed advance at %.2f", got)
+	}
+}
+
+func TestARelayedStepTimeExpires(t *testing.T) {
+	steps := []Duration{1000, 5000, 5000, 5000, 5000}
+	w := drifting(t, 1, steps...)
+	w.run(50_000)
+	far := w.peers["c"].rule.(*auto)
+	if far.beat != 1100 {
+		t.Errorf("two hops from the fast peer the beat is %d, want 1100", far.beat)
+	}
+	steps[0] = 5000
+	if w.run(600_000); far.beat < 4900 {
+		t.Errorf("no peer is fast any more and the beat is %d, want 5000", far.beat)
+	}
+}
+
+func TestSkewedLossesSlowTheFastPeerDown(t *testing.T) {
+	w := drifting(t, 1, 1000, 7000, 7000)
+	w.run(50_000)
+	m := w.peers["a"]
+	for _, c := range []struct{ own, theirs, want float64 }{
+		{1, 1, 1000}, {1, 1.5, 1000}, {3, 1, 1000}, {1, 3, 2000}, {1, 100, 5000}, {0, 3, 1000}, {1, 0, 1000},
+	} {
+		for _, n := range m.view.neighbours {
+			n.loss = c.theirs
+		}
+		if got := (&balance{Loss: c.own}).reference(m, 1000); got != c.want {
+			t.Errorf("losses %v and %v: reference step time %v, want %v", c.own, c.theirs, got, c.want)
+		}
+	}
+}
+
+func TestBoundStaleness(t *testing.T) {
+	for s := range uint64(500) {
+		r := seed.Stream(s, "terms")
+		terms := make([]term, 2+r.IntN(20))
+		for i := range terms {
+			terms[i] = term{1 / float64(len(terms)), 1}
+			if i > 0 && r.IntN(3) > 0 {
+				terms[i].slowness = slowRatio + 20*r.Float64()*r.Float64()
+			}
+		}
+		boundStaleness(terms)
+		var sum, slow, stale float64
+		for _, x := range terms {
+			if sum += x.weight; x.slowness > 1 {
+				slow, stale = slow+x.weight, stale+x.weight*min(x.slowness, maxGain)
+			}
+			if x.weight <= 0 || x.weight > terms[0].weight {
+				t.Fatalf("seed %d: weight %v beside %v of a fast peer", s, x.weight, terms[0].weight)
+			}
+		}
+		if math.Abs(sum-1) > 1e-9 || slow > maxSlowShare+1e-9 || stale > staleBudget(len(terms))+0.01 {
+			t.Fatalf("seed %d: weights sum to %v, those of slow peers to %v, with their gains to %v", s, sum, slow, stale)
+		}
+	}
+}
