@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
@@ -68,4 +69,12 @@ func inspect(g *topology.Graph) (largest int, connected bool) {
 		connected = connected && reached
 	}
 	return largest, connected
+}
+
+// ScalingAdvice tells a user how to change a learning rate that was tuned for a run of from peers when the run has
+// to peers. Averaging enlarges the batch, not the step, so more peers at the same rate save little time.
+func ScalingAdvice(from, to int) string {
+	ratio := float64(to) / float64(from)
+	return fmt.Sprintf("%d peers average up to %.3g times the samples of %d in a step: if the learning rate was tuned "+
+		"for %d, multiply it by %.2g, or by up to %.3g with small batches", to, ratio, from, from, math.Sqrt(ratio), ratio)
 }

@@ -49,6 +49,7 @@ func (m *Machine) survives(done Trained) bool {
 	}
 	if what == "" {
 		m.gauge(m.x)
+		m.noteUpdate(done)
 		if m.trouble.since++; m.trouble.since >= sound {
 			m.trouble = trouble{}
 		}

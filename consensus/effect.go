@@ -91,6 +91,7 @@ type Mixed struct {
 	WaitedFor Peer        // whose message ended the wait; empty when nothing was waited for
 	Distance  float64     // root mean square over neighbours of the Euclidean distance to my estimate
 	Influence []Influence // share of each member in what I mix, damped by age, averaged over time; sums to 1
+	Suspects  []Peer      // neighbours whose estimates are too far away for training to explain; they were mixed
 }
 
 // Influence is the share of one peer in what another mixes.

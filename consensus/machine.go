@@ -49,6 +49,8 @@ type Machine struct {
 	guide    guide // whose word alone it began with
 	held     held  // messages of a member list that is not ours yet
 
+	updateLength float64 // of the longest recent update of a block
+
 	size      float32 // of the largest parameter here, at least 1
 	trouble   trouble // blocks that diverged lately
 	conserves bool    // sums over all peers must not change

@@ -4,11 +4,12 @@ import "github.com/starling-ml/starling/vec"
 
 // mixture is a mix being made. Its slices are reused from mix to mix.
 type mixture struct {
-	used    []Source
-	missing []Peer
-	weights []float32
-	inputs  [][]float32
-	base    []float32 // the estimate of this peer that inputs are compared with; nil: the newest
+	used      []Source
+	missing   []Peer
+	distances []float64 // from the origin to each input
+	weights   []float32
+	inputs    [][]float32
+	base      []float32 // the estimate of this peer that inputs are compared with; nil: the newest
 }
 
 // take adds an estimate of a neighbour to the mix.
@@ -43,6 +44,7 @@ func (m *Machine) mixNow(midBlock bool) {
 		Round: m.round, MidBlock: midBlock, Used: m.mixed.used, Missing: m.mixed.missing,
 		Distance: m.distance(), Influence: m.influence(),
 	}
+	seen.Suspects = m.screen()
 	if !midBlock {
 		seen.Waited = Duration(m.now - m.waited)
 		if seen.Waited > 0 {

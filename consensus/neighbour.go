@@ -17,6 +17,7 @@ type neighbour struct {
 	stepTime Duration // as it told last; 0: not yet
 	slow     bool     // it counts as a straggler
 	loss     float64  // auto: moving average of its training loss; 0: it reports none
+	outliers int      // consecutive estimates that were too far away; see screen
 
 	replica replica // its newest estimate here
 	past    bool    // the replica may be from before the link: the neighbour may count anew
@@ -59,7 +60,7 @@ func (n *neighbour) hears() {
 func (n *neighbour) drop() {
 	n.inbox = slices.DeleteFunc(n.inbox, func(l letter) bool { return l.estimate == nil })
 	n.live, n.expelled = false, false
-	n.loss = 0
+	n.loss, n.outliers = 0, 0
 	n.replica, n.used, n.stepTime, n.slow, n.arrivals = replica{}, 0, 0, false, arrivals{}
 	n.queued, n.resolved, n.retry, n.missed = 0, 0, Never, 0
 }

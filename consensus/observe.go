@@ -47,13 +47,17 @@ func (m *Machine) watch(name Peer, step, median Duration, slow bool) bool {
 const sampled, piece = 1 << 16, 256
 
 // distance returns the root mean square over the mixed neighbours of the distance to this estimate.
+// It leaves the single distances in the mixture.
 func (m *Machine) distance() float64 {
 	if len(m.mixed.inputs) == 0 {
 		return 0
 	}
 	from, sum := m.origin(), 0.0
+	m.mixed.distances = m.mixed.distances[:0]
 	for _, input := range m.mixed.inputs {
-		sum += squaredDistance(from, input)
+		squared := squaredDistance(from, input)
+		sum += squared
+		m.mixed.distances = append(m.mixed.distances, math.Sqrt(squared))
 	}
 	return math.Sqrt(sum / float64(len(m.mixed.inputs)))
 }

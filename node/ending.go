@@ -90,6 +90,7 @@ func (l *loop) ticked() {
 	l.announce()
 	l.report.tick(l)
 	l.trusts()
+	l.advise()
 	l.answers()
 	l.stalled()
 	l.figured()

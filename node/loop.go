@@ -60,6 +60,7 @@ type loop struct {
 	over    bool   // it was when this peer started, which has nothing to add
 	failed  error
 	report  report
+	advice  advice
 	trust   trust
 	met     trust            // of members that were announced
 	unmet   int              // announced, and not reached

@@ -30,6 +30,8 @@ type Standing struct {
 	Influence []consensus.Influence `json:"influence"`
 	Sent      uint64                `json:"sent_bytes"`
 	Links     int                   `json:"links"` // neighbours that are up
+	// Suspects are the neighbours that any mix has reported in consensus.Mixed.Suspects.
+	Suspects []consensus.Peer `json:"suspects,omitempty"`
 }
 
 // Overloaded tells whether paced steps took more than 1.3 times as long as asked for.
@@ -60,7 +62,7 @@ func (a *account) read() Standing {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.Standing
-	s.Influence = slices.Clone(s.Influence)
+	s.Influence, s.Suspects = slices.Clone(s.Influence), slices.Clone(s.Suspects)
 	return s
 }
 
@@ -87,6 +89,11 @@ func (a *account) effect(effect consensus.Effect) {
 			a.Rounds++
 		}
 		a.Influence = append(a.Influence[:0], e.Influence...) // the core reuses it
+		for _, peer := range e.Suspects {
+			if len(a.Suspects) < maxSuspects && !slices.Contains(a.Suspects, peer) {
+				a.Suspects = append(a.Suspects, peer)
+			}
+		}
 	}
 }
 

@@ -48,6 +48,8 @@ type Result struct {
 	// Passes is how often the pooled data were trained from the first shard to the last (share: shards).
 	Passes    uint64 `json:"passes,omitempty"`
 	ModelHash string `json:"model_hash"`
+	// Suspects is the largest number of neighbours that one honest peer reported in consensus.Mixed.Suspects.
+	Suspects int `json:"suspects,omitempty"`
 	// Usage is what the processes of the peers needed; nil where that was not measured.
 	Usage *Usage `json:"usage,omitempty"`
 	// Overloaded tells that the machine could not keep the pace asked for: times are not to be trusted.

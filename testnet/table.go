@@ -29,6 +29,9 @@ func (s *Summary) WriteTable(w io.Writer, style Style) error {
 	if err := write(w); err != nil {
 		return err
 	}
+	if err := s.writeAdvice(w); err != nil {
+		return err
+	}
 	return s.writeVerdicts(w, style.Repeat)
 }
 

@@ -17,6 +17,8 @@ type Tally struct {
 	most  uint64                                   // steps of one peer
 	by    map[consensus.Peer]uint64                // steps
 	share map[consensus.Peer][]consensus.Influence // what counts at each peer, as of its last mix
+
+	suspects map[consensus.Peer]map[consensus.Peer]bool // by the peer that reported them
 }
 
 // Sums are what one peer has done.
@@ -27,11 +29,16 @@ type Sums struct {
 	Waited      consensus.Duration
 	// Influence is the share of each member as of the last mix; nil: nothing was mixed.
 	Influence []consensus.Influence
+	// Suspects are the neighbours that the peer's mixes reported.
+	Suspects []consensus.Peer
 }
 
 // NewTally returns a tally for a network of some peers.
 func NewTally(peers int) *Tally {
-	return &Tally{peers: peers, share: map[consensus.Peer][]consensus.Influence{}, by: map[consensus.Peer]uint64{}}
+	return &Tally{
+		peers: peers, share: map[consensus.Peer][]consensus.Influence{}, by: map[consensus.Peer]uint64{},
+		suspects: map[consensus.Peer]map[consensus.Peer]bool{},
+	}
 }
 
 // Observe counts one event of a peer and its effects.
@@ -48,7 +55,7 @@ func (m *Tally) Observe(_ consensus.Time, self consensus.Peer, ev consensus.Even
 			s.Passes = e.Complete()
 		case consensus.Mixed:
 			s.Waited += e.Waited
-			s.Influence = e.Influence
+			s.Influence, s.Suspects = e.Influence, e.Suspects
 			if !e.MidBlock {
 				s.Rounds++
 			}
@@ -68,6 +75,12 @@ func (m *Tally) Add(self consensus.Peer, s Sums) {
 	m.all.Passes = max(m.all.Passes, s.Passes)
 	m.by[self] += s.Steps
 	m.most = max(m.most, m.by[self])
+	for _, suspect := range s.Suspects {
+		if m.suspects[self] == nil {
+			m.suspects[self] = map[consensus.Peer]bool{}
+		}
+		m.suspects[self][suspect] = true
+	}
 	if s.Influence != nil {
 		m.share[self] = s.Influence
 	}
@@ -98,6 +111,9 @@ func (m *Tally) Fill(r *Result, length consensus.Duration, live []consensus.Peer
 		r.RoundTime = seconds * float64(m.peers) / float64(m.all.Rounds)
 	}
 	r.InfluenceMin = m.influenceMin(live)
+	for _, name := range live {
+		r.Suspects = max(r.Suspects, len(m.suspects[name]))
+	}
 }
 
 // influenceMin returns the smallest influence of a live peer on the live peers relative to an equal

@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -190,6 +191,7 @@ func (r *referee) total(vertex int) node.Standing {
 	sum := r.past[vertex]
 	if s := r.last[vertex]; s != nil {
 		sum.Estimate, sum.Influence = s.Estimate, s.Influence
+		sum.Suspects = slices.Concat(sum.Suspects, s.Suspects)
 		sum.Trained += s.Trained
 		sum.Lost += s.Lost
 		sum.Rounds += s.Rounds
@@ -209,7 +211,7 @@ func (r *referee) tally() *testnet.Tally {
 		s := r.total(v)
 		t.Add(id, testnet.Sums{
 			Steps: s.Trained, Lost: s.Lost, Rounds: s.Rounds, Passes: s.Passes,
-			Waited: consensus.Duration(s.Waited), Influence: s.Influence,
+			Waited: consensus.Duration(s.Waited), Influence: s.Influence, Suspects: s.Suspects,
 		})
 	}
 	return t
