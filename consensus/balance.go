@@ -13,8 +13,6 @@ const (
 	maxGain = 8
 	// maxSlowShare bounds the total weight of slow peers in a mix.
 	maxSlowShare = 0.6
-	// lagGain is the part of BalanceState.Lag that larger updates make up for.
-	lagGain = 0.6
 	// skewRatio is the ratio of the slow peers' training loss to the fast peers' from which the data count as skewed.
 	skewRatio = 1.5
 	// lossWindow is the number of publishes over which a training loss is averaged.
@@ -122,7 +120,7 @@ func (b *balance) gain(m *Machine, beat Duration) float64 {
 		return 1
 	}
 	ratio := min(float64(m.pace.step)/b.reference(m, beat), maxGain)
-	return ratio * (1 + b.Idle) * (1 + float64(lagGain*b.Lag))
+	return ratio * (1 + b.Idle) * (1 + b.Lag)
 }
 
 // term is one peer in a mix.
@@ -164,7 +162,8 @@ func (b *balance) weigh(m *Machine, beat Duration) {
 	}
 	b.Lag = 0
 	for _, t := range terms {
-		b.Lag += t.weight - t.weight/t.slowness
+		// A slow peer's estimate is about a beat old, and stands still once its pieces are used up.
+		b.Lag += float64(t.weight * (1 - 1/t.slowness + max(0, 1-maxGain/t.slowness)))
 	}
 	for i, n := range sources {
 		weight := damp(terms[i+1].weight, Duration(m.now-n.replica.arrived), beat)
