@@ -32,7 +32,7 @@ type balance BalanceState
 // staleBudget bounds the sum of weight times gain over the slow peers in a mix of n peers. At 1, their stale
 // gradients together move the model as far as one step of a peer that trains alone. A larger mix averages out more
 // noise and tolerates more.
-func staleBudget(n int) float64 { return min(0.55*math.Sqrt(float64(n)), 1.25) }
+func staleBudget(n int) float64 { return min(0.3*float64(n), 1.25) }
 
 // shorter returns the shorter of two step times, of which 0 means unknown.
 func shorter(a, b Duration) Duration {

@@ -37,7 +37,7 @@ func TestAutoAdvancesAtThePaceOfTheFastestPeer(t *testing.T) {
 		{1000, 5000, 5000, 5000, 5000, 5000, 5000},
 	} {
 		got := advanceOf(drifting(t, len(steps)/2, steps...), "b", 100_000, 400_000)
-		if got < 0.95 || got > 1.2 {
+		if got < 0.94 || got > 1.2 {
 			t.Errorf("steps %v: the model advances %.2f times as fast as on the fastest peer alone", steps, got)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/task"
 	"github.com/starling-ml/starling/train/tensor"
@@ -36,6 +37,10 @@ type model struct {
 // openModel takes the model from the task, or else from the newest checkpoint or the first trainer that attaches.
 func (n *Node) openModel() error {
 	if n.config.Worker.Kind != kindBuiltin {
+		if n.config.Train.Estimator.Kind == train.Spider {
+			return errors.New("train.estimator.kind spider needs a built-in model, because a training script " +
+				"computes its own gradients: remove train.estimator")
+		}
 		if err := n.openExternal(); err != nil {
 			return err
 		}

@@ -181,7 +181,7 @@ func (c *campaign) plan(t trial) (*Loaded, *Plan, error) {
 			return nil, nil, err
 		}
 		plan.Label = t.combination.and(candidate).label(plan.Recipe, t.seed)
-		plan.Stop.AtTarget = l.Tune.UntilTarget
+		plan.Stop.AtTarget = plan.Stop.AtTarget || l.Tune.UntilTarget
 		return manifest, plan, nil
 	}
 	manifest := l.with(t.combination.and(t.best))

@@ -29,6 +29,9 @@ func (l *Loaded) check() {
 	if l.Train.Stop.Time == 0 {
 		l.Document.Problem("train.stop.time", "missing", "say how long the network runs, as in time: 60s")
 	}
+	if l.UntilTarget && l.Train.Stop.Target == nil {
+		l.Document.Problem("until_target", "there is no target", "set train.stop.target, or remove until_target")
+	}
 	l.checkBounds()
 	l.checkRuntime()
 	l.checkSchedule()

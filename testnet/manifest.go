@@ -24,8 +24,10 @@ type Manifest struct {
 	Topology settings.Topology `yaml:"topology,omitempty"`
 	// Train is what is learned and how. A network runs on when it has met the target, so that recipes
 	// are compared at the same time; the target is what time_to_target_s is measured to.
-	Train    settings.Train `yaml:"train,omitempty"`
-	Schedule []Perturbation `yaml:"schedule,omitempty"`
+	Train settings.Train `yaml:"train,omitempty"`
+	// UntilTarget ends every run when it meets train.stop.target, which saves time where only time_to_target_s counts.
+	UntilTarget bool           `yaml:"until_target,omitempty"`
+	Schedule    []Perturbation `yaml:"schedule,omitempty"`
 	// Cases are variants of the network: all that is swept is run in each of them.
 	Cases []Case `yaml:"cases,omitempty"`
 	// Sweep lists values for keys of the manifest, such as train.recipe: every combination is run. A

@@ -144,6 +144,7 @@ func (l *Loaded) plan(c combination, root uint64) (*Plan, error) {
 		Task: l.Train.Spec().WithDefaults(), Train: l.Train, Stop: stopOf(l.Train.Stop), MixCost: float64(l.Peers.Mixing),
 		Hash: l.Hash(),
 	}
+	p.Stop.AtTarget = l.UntilTarget
 	p.Label = c.label(p.Recipe, root)
 	if l.Output.Events != "none" {
 		if p.Events, err = observe.ParseLevel(l.Output.Events); err != nil {

@@ -138,9 +138,12 @@ func (n *network) steps(mean, usual float64) int {
 	return max(1, o.LocalSteps)
 }
 
-// usualStep is the median over peers of the mean time of a step.
+// usualStep is the median over peers of the mean time of a step, or the shortest where the beat follows that.
 func (n *network) usualStep() float64 {
 	left := float64(n.peers) / 2
+	if followsFastest(n.options) {
+		left = 0
+	}
 	for above := -1.0; ; {
 		next := math.Inf(1)
 		for _, k := range n.kinds {

@@ -9,6 +9,11 @@ import (
 // beats tells whether a recipe fits its blocks to a beat.
 func beats(o consensus.Options) bool { return o.Recipe == "pulse" || o.Recipe == "auto" }
 
+// followsFastest reports whether the beat is that of the fastest peer and not of the median one.
+func followsFastest(o consensus.Options) bool {
+	return o.Recipe == "auto" && o.Robust == "" && o.Share == ""
+}
+
 // firstPulse is the age, in beats, at which a block is interrupted by the first pulse.
 const firstPulse = 1.3
 
@@ -51,8 +56,12 @@ func (n *network) fitted(step, measured spread) (steps float64, block spread) {
 func (n *network) medianBeat(step, measured spread) spread {
 	usual := n.usualStep() / step.mean() // the others' steps, in those of this peer
 	around, d := measured.below(), math.Round(n.degree)
+	rank := math.Floor((d+1)/2) + 1
+	if followsFastest(n.options) {
+		rank = 1
+	}
 	median := spreadOf(measured.from, measured.to(), func(t float64) float64 {
-		return orderStatistic(around(t), math.Floor((d+1)/2)+1, d+1)
+		return orderStatistic(around(t), rank, d+1)
 	})
 	return median.times(usual).atLeast(n.beat(0))
 }

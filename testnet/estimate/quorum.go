@@ -77,6 +77,9 @@ func (n *network) mixture(all []func(float64) float64) func(float64) float64 {
 // has just begun a round of its own; the others are seen at a random moment.
 func (q *quorum) round(i int) spread {
 	k, share := q.kinds[i], q.waits[i]
+	if followsFastest(q.options) && k.law.Mean() >= slowRatio*q.usualStep() {
+		return k.block
+	}
 	block := k.block.below()
 	limit := q.limit()
 	round := spreadOf(k.block.from, q.longest(k), func(t float64) float64 {
@@ -138,6 +141,9 @@ func (n *network) need() float64 {
 	}
 	return math.Ceil(d / 2)
 }
+
+// slowRatio is the ratio to the shortest step time from which a peer of auto does not wait.
+const slowRatio = 1.2
 
 // straggler is how many times longer than the usual step one takes of a peer that auto does not wait for.
 const straggler = 2

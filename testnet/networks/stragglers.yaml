@@ -6,7 +6,7 @@
 #   dybw    the same with a number of backup neighbours that follows from the speeds
 #   quorum  waits for half of its neighbours, and mixes the last word of all of them
 #   pulse   the same, and the slow peer publishes and mixes in the middle of its steps
-#   auto    the default: pulse that waits a little for those who will soon be ready
+#   auto    the default: pulse at the pace of the fastest peer, with a bound on the weight of slow peers
 #
 #   starling testnet run testnet/networks/stragglers.yaml
 #   starling testnet run testnet/networks/stragglers.yaml --set runtime=process

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+)
+
+func TestAdviceIsGivenOnce(t *testing.T) {
+	t.Parallel()
+	var s said
+	n, err := Open(agent(t, "a"), Options{Minimal: true, Say: s.say})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	l := &loop{Node: n}
+	if l.advise(); s.text() != "" {
+		t.Errorf("a peer alone said %q", s.text())
+	}
+	n.members.list = []consensus.Peer{"a", "b", "c", "d"}
+	n.members.names["b"] = "lab-2"
+	for range 2 {
+		n.account.effect(consensus.Mixed{Suspects: []consensus.Peer{"b"}})
+		l.advise()
+	}
+	for _, want := range []string{"estimates of lab-2", "train.robust: nna and train.attackers: 1", "multiply it by 2,"} {
+		if strings.Count(s.text(), want) != 1 {
+			t.Errorf("want %q once in %q", want, s.text())
+		}
+	}
+	if n.State().Warning == "" {
+		t.Error("the state has no warning")
+	}
+}
