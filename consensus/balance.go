@@ -171,30 +171,27 @@ func (b *balance) weigh(m *Machine, beat Duration) {
 	}
 }
 
-// boundStaleness scales down the weights of slow peers, each in proportion to its speed, as far as staleBudget and
-// maxSlowShare require. Weights sum to 1 before and after.
+// boundStaleness moves weight from the slow peers to the fast ones, as far as staleBudget and maxSlowShare require.
+// Weights sum to 1 before and after.
 func boundStaleness(terms []term) {
 	var fast, slow, stale float64
 	for _, t := range terms {
 		if t.slowness == 1 {
 			fast += t.weight
-			continue
+		} else {
+			slow += t.weight
+			stale += float64(t.weight * min(t.slowness, maxGain))
 		}
-		slow += t.weight / t.slowness
-		stale += t.weight * min(t.slowness, maxGain) / t.slowness
 	}
 	if fast == 0 || slow == 0 {
 		return
 	}
-	share := min(staleBudget(len(terms))*slow/stale, maxSlowShare)
-	scale, sum := fast*share/(1-share)/slow, 0.0
+	keep := min(1, staleBudget(len(terms))/stale, maxSlowShare/slow)
 	for i, t := range terms {
-		if t.slowness > 1 {
-			terms[i].weight = float64(t.weight * min(scale/t.slowness, 1))
+		if t.slowness == 1 {
+			terms[i].weight *= 1 + slow*(1-keep)/fast
+		} else {
+			terms[i].weight *= keep
 		}
-		sum += terms[i].weight
-	}
-	for i := range terms {
-		terms[i].weight /= sum
 	}
 }

@@ -102,7 +102,7 @@ func TestBoundStaleness(t *testing.T) {
 				t.Fatalf("seed %d: weight %v beside %v of a fast peer", s, x.weight, terms[0].weight)
 			}
 		}
-		if math.Abs(sum-1) > 1e-9 || slow > maxSlowShare+1e-9 || stale > staleBudget(len(terms))+0.01 {
+		if math.Abs(sum-1) > 1e-9 || slow > maxSlowShare+1e-9 || stale > staleBudget(len(terms))+1e-9 {
 			t.Fatalf("seed %d: weights sum to %v, those of slow peers to %v, with their gains to %v", s, sum, slow, stale)
 		}
 	}

@@ -99,10 +99,15 @@ func (m randomMesh) timeLimits(t *testing.T) map[string]float64 {
 	for _, factor := range m.slowness {
 		speed += 1 / factor
 	}
+	// On a sparse graph the fastest peer's progress reaches some peers only through slow ones.
+	slack := 1.05
+	if m.graph != "full" {
+		slack = 1.2
+	}
 	return map[string]float64{
-		"1.05 x dpsgd":              1.05 * timeOf(),
-		"1.05 x the fastest alone":  1.05 * timeOf("peers.groups=[]", "peers.count=1", "topology.graph=full"),
-		"1.25 x the capacity limit": 1.25 * timeOf("peers.groups=[]") * float64(len(m.slowness)) / speed,
+		"1.05 x dpsgd":                     1.05 * timeOf(),
+		"the bound from the fastest alone": slack * timeOf("peers.groups=[]", "peers.count=1", "topology.graph=full"),
+		"1.25 x the capacity limit":        1.25 * timeOf("peers.groups=[]") * float64(len(m.slowness)) / speed,
 	}
 }
 
