@@ -76,7 +76,7 @@ soak: build ## sixteen processes under a punisher for SOAK (1h)
 	bin/starling testnet run testnet/soak.yaml --set train.stop.time=$(SOAK)
 
 .PHONY: compare
-compare: ## docs/RECIPES-COMPARED.md from all its runs: an hour and a half, goes on where it stopped
+compare: ## docs/RECIPES-COMPARED.md from all its runs: under 30 minutes, resumes when interrupted
 	scripts/compare.sh
 
 .PHONY: plots

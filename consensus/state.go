@@ -91,7 +91,7 @@ type HeardState struct {
 	Times []Duration
 }
 
-// GainState is what a dbw peer has learned. Its last updates are the vectors "update/N".
+// GainState is found in older dbw checkpoints. Restore ignores it.
 type GainState struct {
 	Loss   [2]float64
 	Waited int

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes docs/RECIPES-COMPARED.md: runs the grid, its main rows on seeds that were not used for choosing, on
-# MNIST, and with one process a peer. Hours on two cores; whatever was cut short goes on where it stopped.
+# Generates docs/RECIPES-COMPARED.md and its plot, in under 30 minutes on two cores. An interrupted call resumes;
+# delete FOLDER to measure again.
 #
 #   scripts/compare.sh [FOLDER]
 #
@@ -28,10 +28,12 @@ run() {
 	mv "$folder/$name.part" "$folder/$name.json"
 }
 
-run grid grid
-run held-out grid --set seed=901 --set seeds=15 \
-	--only 'dpsgd,cutoff,quorum,pulse,auto,case=iid,case=iid-fast,case=iid-10x,case=dirichlet,case=exclusive,case=exclusive-even'
-run mnist grid-mnist
-run real grid-real --set runtime=process
+run shares grid-shares
+run speedup speedup
+run grid grid --set until_target=true --set 'tune.keys={train.lr: [0.57, 1.13, 1.6]}' --set tune.seeds=1 \
+	--only iid,iid-10x,iid-random-10x,iid-comm-1to5,iid-death,dirichlet,dirichlet-10x,exclusive-even,exclusive
+run mnist grid-mnist --set 'tune.keys={train.lr: [0.4]}' --set seeds=2 --only dpsgd,auto
+run real grid-real --set runtime=process --set train.stop.time=10s --set seeds=1 --only dpsgd,auto
 go run ./scripts/compare "$folder" >"$folder/page.md"
 mv "$folder/page.md" docs/RECIPES-COMPARED.md
+mv "$folder/speedup.svg" docs/plots/speedup.svg

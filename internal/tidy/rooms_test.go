@@ -180,6 +180,8 @@ var rooms = map[string]room{
 		},
 		why: "settings are read by agents and testnets, which may not know each other",
 	},
-	"scripts/compare": {may: []string{"testnet"}, why: "a page is made of what a run printed"},
-	"internal/tidy":   {others: []string{"golang.org/x/"}, why: "the rules look at the code from outside"},
+	"scripts/compare": {
+		may: []string{"testnet"}, others: []string{"gonum.org/v1/plot"}, why: "a page is made of what a run printed",
+	},
+	"internal/tidy": {others: []string{"golang.org/x/"}, why: "the rules look at the code from outside"},
 }

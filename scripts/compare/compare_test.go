@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +16,7 @@ import (
 // another recipe always takes a share of that.
 func results(share, recall float64) []testnet.Result {
 	var all []testnet.Result
-	for _, s := range slices.Concat(alike, links, owned) {
+	for _, s := range append([]scene{{name: "1-of-2"}}, scenes...) {
 		for _, recipe := range []string{baseline, "quick"} {
 			for seed := range uint64(3) {
 				time := 10.0
@@ -39,34 +38,27 @@ func results(share, recall float64) []testnet.Result {
 	return all
 }
 
-func TestVerdicts(t *testing.T) {
-	for _, c := range []struct {
-		share, recall float64
-		keeps         bool
-	}{{1, 0.9, true}, {1.06, 0.9, false}, {0.5, 0.87, false}, {0.5, 0.89, true}} {
-		v := newGrid(results(c.share, c.recall)).judge("quick")
-		if v.keeps() != c.keeps || v.even != c.share {
-			t.Errorf("%+v: got %+v", c, v)
-		}
-		if v.worst < 5*c.share/1.9 || v.worst > 5*c.share {
-			t.Errorf("%+v: the worst is %v times the limit", c, v.worst)
+// scaling returns runs that take 32 s divided by the number of peers.
+func scaling() []testnet.Result {
+	var all []testnet.Result
+	for _, rule := range rateRules {
+		for _, peers := range peerCounts {
+			all = append(all, testnet.Result{
+				Recipe: "auto", Sweep: map[string]string{"case": fmt.Sprintf("%s-%d", rule.name, peers)},
+				TimeToTarget: new(32 / float64(peers)),
+			})
 		}
 	}
-	all := results(1, 0.9)
-	for i := range all {
-		if all[i].Recipe == "quick" && all[i].Sweep["case"] == "iid-4x" && all[i].Seed > 0 {
-			all[i].TimeToTarget = nil
-		}
-	}
-	if v := newGrid(all).judge("quick"); v.keeps() || v.unreached != 1 || v.worst != notReached {
-		t.Errorf("a target that most seeds miss: %+v", v)
-	}
+	return all
 }
 
-func TestThePageIsMadeOfFourGrids(t *testing.T) {
+func TestThePageHasEveryTable(t *testing.T) {
 	folder := t.TempDir()
-	for i, name := range []string{"grid", "held-out", "mnist", "real"} {
-		text, err := json.Marshal(testnet.Summary{V: 1, Runs: results(0.25*float64(i+1), 0.9)})
+	for name, runs := range map[string][]testnet.Result{
+		"shares": results(0.3, 0.9), "speedup": scaling(), "grid": results(0.5, 0.8),
+		"mnist": results(0.75, 0.9), "real": results(1, 0.9),
+	} {
+		text, err := json.Marshal(testnet.Summary{V: 1, Runs: runs})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,10 +70,16 @@ func TestThePageIsMadeOfFourGrids(t *testing.T) {
 	if err := compare(folder, &out); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 4 {
-		if row := fmt.Sprintf("| `quick` | %.2f [", 2*0.25*float64(i+1)); i > 0 && !strings.Contains(out.String(), row) {
-			t.Errorf("no row begins with %q", row)
+	for _, row := range []string{
+		"| `quick` | – | – | 3.0 |", "| 32.0 s | 16.0 s | 8.0 s |", "| `quick` | 0.50 | 2.22 |", "| `quick` | -0.100 |",
+		"| `quick` | 1.50 [", "| `quick` | 2.00 [",
+	} {
+		if !strings.Contains(out.String(), row) {
+			t.Errorf("no row has %q", row)
 		}
+	}
+	if svg, err := os.ReadFile(filepath.Join(folder, "speedup.svg")); err != nil || !bytes.Contains(svg, []byte("ideal")) {
+		t.Errorf("the plot lacks the ideal: %v", err)
 	}
 	if strings.Contains(out.String(), "{{") || !strings.Contains(out.String(), "| `quick` | 0.") {
 		t.Errorf("a table is missing:\n%s", out.String())
@@ -90,11 +88,11 @@ func TestThePageIsMadeOfFourGrids(t *testing.T) {
 
 func TestMissingAndBrokenSummaries(t *testing.T) {
 	folder := t.TempDir()
-	if err := compare(folder, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), "grid.json") {
+	if err := compare(folder, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), "shares.json") {
 		t.Errorf("an empty folder: %v", err)
 	}
 	for text, want := range map[string]string{"{": "--json", `{"v":1,"partial":true}`: "--resume", `{"v":1}`: "--resume"} {
-		if err := os.WriteFile(filepath.Join(folder, "grid.json"), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(folder, "shares.json"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := compare(folder, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), want) {

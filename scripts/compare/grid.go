@@ -18,43 +18,17 @@ type scene struct {
 	slowdown float64
 }
 
-// The scenes, by table. Step times of a tenth at 10x have mean 1.9, a quarter at 3x leaves 6 + 2/3 of 8.
-var (
-	alike = []scene{
-		{"iid", "iid", 1},
-		{"iid-4x", "iid", 8 / 7.25},
-		{"iid-10x", "iid", 8 / 7.1},
-		{"iid-quarter-3x", "iid", 8 / (6 + 2.0/3)},
-		{"iid-random-10x", "iid", 1.9},
-		{"iid-exponential", "iid", 1},
-		{"dirichlet", "dirichlet", 1},
-		{"dirichlet-10x", "dirichlet", 8 / 7.1},
-	}
-	links = []scene{
-		{"iid-fast", "iid-fast", 1},
-		{"iid-slow-link", "iid-slow-link", 1},
-		{"iid-comm-1to1", "iid-comm-1to1", 1},
-		{"iid-comm-1to5", "iid-comm-1to5", 1},
-		{"iid-death", "iid", 1},
-		{"iid-joiner", "iid", 1},
-	}
-	owned = []scene{
-		{"exclusive-even", "exclusive-even", 1},
-		{"exclusive", "exclusive-even", 8 / 7.1},
-		{"exclusive-4x", "exclusive-even", 8 / 7.25},
-		{"exclusive-random-10x", "exclusive-even", 1.9},
-		{"exclusive-fast", "exclusive-even", 8 / 7.1},
-		{"exclusive-slow-link", "iid-slow-link", 8 / 7.1},
-		{"exclusive-comm-1to1", "iid-comm-1to1", 8 / 7.1},
-		{"exclusive-comm-1to5", "iid-comm-1to5", 8 / 7.1},
-		{"exclusive-death", "exclusive-even", 8 / 7.1},
-		{"exclusive-joiner", "exclusive-even", 8 / 7.1},
-	}
-)
-
-// even are the cases in which nobody is slow.
-var even = []scene{
-	{"iid", "iid", 1}, {"iid-fast", "iid-fast", 1}, {"dirichlet", "dirichlet", 1}, {"exclusive-even", "exclusive-even", 1},
+// scenes are the cases of grid.yaml that scripts/compare.sh runs. Step times of a tenth at 10x have mean 1.9.
+var scenes = []scene{
+	{"iid", "iid", 1},
+	{"iid-10x", "iid", 8 / 7.1},
+	{"iid-random-10x", "iid", 1.9},
+	{"iid-comm-1to5", "iid-comm-1to5", 1},
+	{"iid-death", "iid", 1},
+	{"dirichlet", "dirichlet", 1},
+	{"dirichlet-10x", "dirichlet", 8 / 7.1},
+	{"exclusive-even", "exclusive-even", 1},
+	{"exclusive", "exclusive-even", 8 / 7.1},
 }
 
 // The recipe that everything is held against, and the class that the slow peer alone has.
@@ -117,24 +91,16 @@ func (g grid) recallGap(s scene, recipe string) float64 {
 // insert returns the table of that name.
 func (g grid) insert(name string) (string, error) {
 	switch name {
-	case "alike":
-		return g.table(alike, g.ratio, "%.2f"), nil
-	case "links":
-		return g.table(links, g.ratio, "%.2f"), nil
-	case "owned":
-		return g.table(owned, g.ratio, "%.2f"), nil
-	case "recall":
-		return g.table(owned, g.recallGap, "%+.3f"), nil
-	case "bytes":
-		return g.table(slices.Concat(alike[:1], links[1:4], owned[1:2]), g.megabytes, "%.1f"), nil
-	case "rates":
-		return g.rates(), nil
+	case "shares":
+		return g.shares(), nil
+	case "speedup":
+		return g.speedup(), nil
+	case "limits":
+		return g.table(scenes, g.ratio, "%.2f"), nil
+	case "costs":
+		return g.costs(), nil
 	case "times":
 		return g.times(), nil
-	case "choice":
-		return g.choice(), nil
-	case "even":
-		return g.table(even, g.ratio, "%.2f"), nil
 	case "main":
 		return g.main(), nil
 	}
@@ -178,23 +144,24 @@ func readable(x float64, format string) string {
 func (g grid) times() string {
 	var b strings.Builder
 	b.WriteString("| case | `" + baseline + "`, median [least, most] s |\n|---|---|\n")
-	for _, s := range slices.Concat(alike, links, owned) {
-		fmt.Fprintf(&b, "| %s | %s |\n", s.name, g.spread(s.name, baseline))
+	for _, s := range scenes {
+		if s.name == s.even {
+			fmt.Fprintf(&b, "| %s | %s |\n", s.name, g.spread(s.name, baseline))
+		}
 	}
 	return b.String()
 }
 
-// rates are the step sizes as tuned.
-func (g grid) rates() string {
-	return g.table(slices.Concat(alike, owned[:3], links[3:4]), func(s scene, recipe string) float64 {
-		return g.median(s.name, recipe, func(r testnet.Result) float64 {
-			var rate float64
-			if _, err := fmt.Sscan(r.Tuned["train.lr"], &rate); err != nil {
-				return math.NaN()
-			}
-			return rate
-		})
-	}, "%g")
+// costs is the table of what recipes lose of the slow peer's class, and what they send.
+func (g grid) costs() string {
+	var b strings.Builder
+	b.WriteString("| recipe | recall gap | iid, MB | iid-comm-1to5, MB |\n|---|---|---|---|\n")
+	for _, recipe := range g.recipes {
+		sent := func(name string) string { return readable(g.megabytes(scene{name: name}, recipe), "%.1f") }
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", recipe,
+			readable(g.recallGap(scene{name: "exclusive"}, recipe), "%+.3f"), sent("iid"), sent("iid-comm-1to5"))
+	}
+	return b.String()
 }
 
 // main has the few rows that are repeated under other circumstances: times, and how they stand to the limit.
@@ -221,8 +188,11 @@ func (g grid) spread(name, recipe string) string {
 	for _, r := range g.runs[[2]string{name, recipe}] {
 		all = append(all, timeToTarget(r))
 	}
-	if len(all) == 0 {
+	if len(all) == 0 || math.IsInf(slices.Min(all), 1) {
 		return "–"
+	}
+	if len(all) == 1 {
+		return readable(all[0], "%.2f")
 	}
 	return fmt.Sprintf("%s [%s, %s]", readable(g.median(name, recipe, timeToTarget), "%.2f"),
 		readable(slices.Min(all), "%.2f"), readable(slices.Max(all), "%.2f"))

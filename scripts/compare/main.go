@@ -1,6 +1,5 @@
-// Command compare prints docs/RECIPES-COMPARED.md: it reads what `starling testnet run --json` printed for
-// the grid and its repetitions, from a folder that holds grid.json, held-out.json, mnist.json and real.json.
-// scripts/compare.sh makes them and calls it.
+// Command compare prints docs/RECIPES-COMPARED.md from the output of `starling testnet run --json`, which
+// scripts/compare.sh collects in a folder. It also writes the page's plot to that folder, as speedup.svg.
 //
 //	go run ./scripts/compare FOLDER
 package main
@@ -59,7 +58,7 @@ func compare(folder string, out io.Writer) error {
 			return err
 		}
 	}
-	return nil
+	return grids["speedup"].plotSpeedup(filepath.Join(folder, "speedup.svg"))
 }
 
 func readGrid(path string) (grid, error) {

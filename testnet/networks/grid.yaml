@@ -1,4 +1,4 @@
-# Every recipe in every case: the comparison of docs/RECIPES-COMPARED.md. One thing at a time is changed
+# Every recipe in every case: docs/RECIPES-COMPARED.md shows nine of them. One thing at a time is changed
 # around two base cases: iid (nobody is slow, everybody's data are alike) and exclusive (peer 3 is ten times
 # slower and alone has the images of the digit 7). The step size is tuned for every recipe in every case,
 # on seeds that are used for nothing else.
@@ -83,10 +83,12 @@ cases:
   - name: exclusive
     description: peer 3 is ten times slower and alone has the digit 7; the base of what follows
     set:
+      until_target: false # recall is measured at the end
       peers.groups: [{name: slow, select: 3, compute: {step: 10x}, data: {only_classes: [7]}}]
   - name: exclusive-even
     description: peer 3 alone has the digit 7 and nobody is slow, what recall is held against
     set:
+      until_target: false # recall is measured at the end
       peers.groups: [{name: slow, select: 3, compute: {step: 1x}, data: {only_classes: [7]}}]
   - name: exclusive-4x
     description: peer 3 is four times slower
