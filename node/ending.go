@@ -89,6 +89,8 @@ func (l *loop) ticked() {
 	}
 	l.announce()
 	l.report.tick(l)
+	l.warnOutlasted()
+	l.expireFinals()
 	l.trusts()
 	l.advise()
 	l.answers()
@@ -167,22 +169,21 @@ func (l *loop) checkpointed(done observe.Checkpoint) {
 }
 
 // end says goodbye, keeps what was learned, and closes everything.
-func (l *loop) end() (Result, error) {
+func (l *loop) end(ctx context.Context) (Result, error) {
 	l.ready.Store(&errEnding)
 	l.stopWorker()
-	result := Result{
-		Reason: l.stop, Round: l.machine.Round(), Steps: l.machine.Steps(), Params: l.machine.Params(),
-	}
+	result := Result{Reason: l.stop, Round: l.machine.Round(), Steps: l.machine.Steps()}
 	if a := l.account.read(); a.Asked > 0 {
 		result.Late = float64(a.Late) / float64(a.Asked)
 	}
+	result.Params = l.conclude(ctx)
 	errs := []error{l.failed, l.part()}
 	if l.saving {
 		l.checkpointed(<-l.saved)
 	}
 	if !l.spoiled() && l.stop != killed {
-		result.Score = l.lastScore()
-		errs = append(errs, l.lastSave())
+		result.Score = l.lastScore(result.Params)
+		errs = append(errs, l.lastSave(result.Params))
 	}
 	if e := l.worker.external; e != nil {
 		e.place.Store(&remote.Place{Step: result.Steps, Round: result.Round, Data: e.place.Load().Data})
@@ -203,13 +204,27 @@ func (l *loop) end() (Result, error) {
 	return result, errors.Join(errs...)
 }
 
+// conclude does the last exchanges with the neighbours and returns the model that the run ends with.
+func (l *loop) conclude(ctx context.Context) []float32 {
+	if l.stop == killed || l.over {
+		return l.machine.Params()
+	}
+	l.handOver()
+	x := l.machine.Params()
+	if l.stop != "target" { // it is the estimate that reached the target
+		x = l.retention.model(x)
+	}
+	if l.completed() {
+		x = l.finalAverage(ctx, x)
+	}
+	l.estimate.Store(&Estimate{Round: l.machine.Round(), Steps: l.machine.Steps(), Params: x})
+	return x
+}
+
 // part leaves the network, with a goodbye unless the node is killed.
 func (l *loop) part() error {
 	if l.stop == killed {
 		return l.mesh.Kill()
-	}
-	if !l.over {
-		l.handOver()
 	}
 	return l.mesh.Close()
 }
@@ -228,11 +243,11 @@ func (l *loop) stopWorker() {
 	}
 }
 
-func (l *loop) lastScore() *train.Score {
+func (l *loop) lastScore(params []float32) *train.Score {
 	if l.task == nil {
 		return nil
 	}
-	s, err := l.task.Evaluate(l.machine.Params())
+	s, err := l.task.Evaluate(params)
 	if err != nil {
 		l.options.Say("evaluation %v", err)
 		return nil
@@ -241,11 +256,13 @@ func (l *loop) lastScore() *train.Score {
 	return &s
 }
 
-func (l *loop) lastSave() error {
+func (l *loop) lastSave(params []float32) error {
 	if l.store == nil || l.machine.Steps() == 0 || l.over {
 		return nil
 	}
-	done := l.Node.save(l.snapshot())
+	s := l.snapshot()
+	s.model, s.state.Vectors[estimateVector] = params, params
+	done := l.Node.save(s)
 	l.meter.Emit(l.now(), done)
 	if done.Outcome != "ok" {
 		return fmt.Errorf("%w: %s", ErrStorage, done.Error)

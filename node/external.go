@@ -173,7 +173,7 @@ func (e *external) train(w *worker, job consensus.Train, r *result) error {
 		e.longest.Store(max(e.longest.Load(), int64(took)))
 		e.count(r, done)
 		if job.Drift != nil {
-			if err := drift(t, job.Drift); err != nil {
+			if err := addDrift(t, job.Drift); err != nil {
 				return err
 			}
 		}
@@ -235,8 +235,8 @@ func (e *external) forget(job consensus.Train) error {
 	return e.trainer.SetParams(job.Params)
 }
 
-// drift adds a vector to the parameters between two steps.
-func drift(t *remote.Trainer, by []float32) error {
+// addDrift adds a vector to the parameters between two steps.
+func addDrift(t *remote.Trainer, by []float32) error {
 	params, err := t.Params()
 	if err != nil {
 		return err

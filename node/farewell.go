@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -18,16 +19,10 @@ func (l *loop) handOver() {
 	}
 	l.handing = map[consensus.Peer]uint64{}
 	l.feed(consensus.Leaving{})
-	patience := time.NewTimer(farewellPatience)
-	defer patience.Stop()
-	for len(l.handing) > 0 {
-		select {
-		case ev := <-l.mesh.Events():
-			l.handed(ev)
-		case <-patience.C:
-			l.options.Say("leaving    %d neighbours have not taken what this peer hands over", len(l.handing))
-			return
-		}
+	ctx, cancel := context.WithTimeout(context.Background(), farewellPatience)
+	defer cancel()
+	if l.drain(ctx, func() bool { return len(l.handing) > 0 }); len(l.handing) > 0 {
+		l.options.Say("leaving    %d neighbours have not taken what this peer hands over", len(l.handing))
 	}
 }
 

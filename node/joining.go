@@ -99,6 +99,7 @@ func (l *loop) adopt(s consensus.Snapshot) {
 	if err != nil {
 		panic("node: a state that fits the model cannot be begun with: " + err.Error())
 	}
+	l.retention.Together = s.Steps
 	l.keep()
 }
 

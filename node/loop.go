@@ -72,6 +72,11 @@ type loop struct {
 	reached    map[consensus.Peer]bool
 	arrived    chan arrival              // nil unless this peer joins
 	handing    map[consensus.Peer]uint64 // estimates by which this peer hands over what it has, until they arrive
+
+	job       consensus.Train // the block in flight
+	progress  map[consensus.Peer]progress
+	finals    map[consensus.Peer]finalEstimate
+	outlasted string // the warning in force about neighbours that have left
 }
 
 // Run trains until the context ends, a stop condition is met, or training fails. It then tells the
@@ -81,7 +86,7 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second), judge: newJudge(n.task),
 		saved: make(chan observe.Checkpoint, 1), reached: map[consensus.Peer]bool{}, listed: n.members.list,
 		format: wire.Format{Params: n.model.Params}, trust: trust{needed: complete(n.config.Train.Options()).Least()},
-		met: trust{needed: 1},
+		met: trust{needed: 1}, progress: map[consensus.Peer]progress{}, finals: map[consensus.Peer]finalEstimate{},
 	}
 	l.frameBytes = int64(l.format.EstimateSize())
 	defer l.timer.Stop()
@@ -92,7 +97,7 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	for l.stop == "" {
 		l.once(ctx)
 	}
-	return l.end()
+	return l.end(ctx)
 }
 
 // once waits for one input and takes it. This is all that a peer does.
@@ -170,6 +175,10 @@ func (l *loop) carryOut(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.Train:
 		if l.stop == "" {
+			l.checkStop() // before the worker can take a step too many
+		}
+		if l.stop == "" {
+			l.job = e
 			l.place(e.Share)
 			l.worker.begin(e)
 		}
@@ -192,8 +201,11 @@ func (l *loop) carryOut(effect consensus.Effect) {
 	case consensus.Expel:
 		l.expel(e)
 	case consensus.Diverged:
+		l.retention.diverged()
 		l.diverged(e)
-	case consensus.Published, consensus.Mixed, consensus.Lost, consensus.Straggling,
+	case consensus.Mixed:
+		l.retention.mixed(l.linked(e.Used), l.machine.Params())
+	case consensus.Published, consensus.Lost, consensus.Straggling,
 		consensus.Leased, consensus.Pass, consensus.Ignored:
 	default:
 		panic(fmt.Sprintf("node: unknown effect %T", effect))
@@ -251,6 +263,7 @@ func (l *loop) trained(r result) {
 		Step: l.machine.Steps() + uint64(r.Steps), Steps: r.Steps, Loss: loss,
 		Compute: observe.Number(r.took().Seconds()),
 	})
+	r.Params = l.retention.trained(l.job, r.Trained)
 	l.feed(r.Trained)
 }
 
@@ -263,7 +276,7 @@ func (l *loop) heard(ev gossip.Event) {
 		l.down(e)
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
-		l.feed(consensus.Received{From: e.From, Message: e.Message})
+		l.feed(l.track(e))
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")
 		l.feed(consensus.Sent{To: e.To, Seq: e.Seq})
@@ -302,6 +315,8 @@ func (l *loop) up(e gossip.Up) {
 		again = " again"
 	}
 	l.reached[e.Peer] = true
+	l.progress[e.Peer] = progress{}
+	delete(l.finals, e.Peer)
 	l.options.Say("joined     %s%s (%s)", l.members.name(e.Peer), again, e.Path)
 	l.report.unlike(l, e)
 	l.feed(consensus.Joined{Peer: e.Peer})
@@ -312,6 +327,7 @@ func (l *loop) down(e gossip.Down) {
 	if e.Reason != gossip.DownRewired {
 		l.options.Say("left       %s: %s", l.members.name(e.Peer), e.Reason)
 	}
+	l.departed(e.Peer, l.leftLate(e))
 	l.feed(consensus.Left{Peer: e.Peer})
 	if e.Reason == gossip.DownLeft && l.members.leave(e.Peer, time.Now(), l.config.Topology.ForgetAfter.Std()) {
 		l.rewired()

@@ -69,6 +69,7 @@ type Node struct {
 	worker     *worker
 	machine    *consensus.Machine
 	members    members
+	retention  retention
 	joining    bool             // looking for the state of the run: no links, no training
 	heldOut    *float64         // loss of the last evaluation; nil: none yet
 	gap        float64          // spectral gap of the graph in force

@@ -74,6 +74,7 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
+	n.retention = retention{drift: newDrift(n.model.Layout), options: complete(config.Options)}
 	if n.machine, err = n.resume(config); err != nil {
 		return err
 	}

@@ -24,19 +24,22 @@ const (
 	trainerFile = "trainer.bin"
 )
 
-// estimateVector is the vector of the core's state that the model file holds.
+// estimateVector is the vector of the core's state that training resumes from.
 const estimateVector = "estimate"
 
 // snapshot is a peer between two blocks. Nothing in it is written again.
 type snapshot struct {
-	state consensus.State
+	state    consensus.State
+	model    []float32       // for the model file: the estimate, or its moving average
+	retained *retentionState // nil: drift is low
 	// trainer may take its time, as it may be in another process.
 	trainer func() (trainerState, error)
 	loss    *float64 // on held-out samples, or where there are none that of the last block; nil: not known yet
 }
 
 func (n *Node) snapshot() snapshot {
-	s := snapshot{state: n.machine.State()}
+	s := snapshot{state: n.machine.State(), model: n.retention.model(n.machine.Params())}
+	s.retained = n.retention.save(s.state.Vectors)
 	s.loss = n.heldOut
 	if n.worker.external != nil {
 		if loss := float64(s.state.Loss); loss > 0 {
@@ -58,7 +61,7 @@ func (n *Node) save(s snapshot) observe.Checkpoint {
 	trainer, failed := s.trainer()
 	if err = errors.Join(err, failed); err == nil {
 		var saved checkpoint.Saved
-		saved, err = n.store.Save(n.manifest(s), append(n.ledgerContent(s.state),
+		saved, err = n.store.Save(n.manifest(s), append(append(n.ledgerContent(s.state), s.retained.files()...),
 			n.modelContent(s, trainer.kept), n.vectorsContent(s),
 			checkpoint.Bytes(machineFile, machine), checkpoint.Bytes(trainerFile, trainer.state))...)
 		done.Bytes = saved.Bytes
@@ -86,7 +89,7 @@ func (n *Node) manifest(s snapshot) checkpoint.Manifest {
 
 // modelContent is the whole model as its own framework would save it, with the types that it has there.
 func (n *Node) modelContent(s snapshot, kept []byte) checkpoint.File {
-	values := s.state.Vectors[estimateVector]
+	values := s.model
 	var tensors []checkpoint.Tensor
 	for _, t := range n.model.Specs {
 		content := checkpoint.Tensor{Name: t.Name, Shape: t.Shape, Type: t.Type}
@@ -120,8 +123,7 @@ func (n *Node) modelContent(s snapshot, kept []byte) checkpoint.File {
 func (n *Node) vectorsContent(s snapshot) checkpoint.File {
 	var tensors []checkpoint.Tensor
 	for _, name := range slices.Sorted(maps.Keys(s.state.Vectors)) {
-		if name != estimateVector || !n.model.Exact() {
-			v := s.state.Vectors[name]
+		if v := s.state.Vectors[name]; name != estimateVector || !n.model.Exact() || !slices.Equal(v, s.model) {
 			tensors = append(tensors, checkpoint.Tensor{Name: name, Shape: []int{len(v)}, Values: v})
 		}
 	}
@@ -195,7 +197,11 @@ func (n *Node) restore(c consensus.Config, loaded *checkpoint.Loaded) (*consensu
 		return nil, err
 	}
 	c.Join = false
-	return consensus.Restore(c, s)
+	restored, err := consensus.Restore(c, s)
+	if err != nil {
+		return nil, err
+	}
+	return restored, n.retention.load(loaded, s.Vectors)
 }
 
 // restoreTrainer gives the trainer its state, at once or when it attaches.

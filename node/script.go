@@ -35,6 +35,9 @@ type script struct {
 	done     chan struct{}   // no process of it runs any more
 }
 
+// trainerDone is the reason of a run whose script ended by itself.
+const trainerDone = "trainer done"
+
 // Pauses between two starts of a script that fails, and the time in which it may end by itself.
 const (
 	firstPause = time.Second
@@ -108,7 +111,7 @@ func (s *script) run() {
 		default:
 		}
 		if err == nil {
-			s.ended <- ending{reason: "trainer done"}
+			s.ended <- ending{reason: trainerDone}
 			return
 		}
 		if time.Since(began) > mostPause {

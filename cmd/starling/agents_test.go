@@ -1,0 +1,103 @@
+//go:build !race
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+)
+
+// agentProcess is an agent on loopback with a folder of its own.
+type agentProcess struct {
+	tb   testing.TB
+	dir  string
+	cmd  *exec.Cmd
+	done chan struct{}
+}
+
+// newAgentProcess writes the configuration of an agent, with some more sections in YAML.
+func newAgentProcess(tb testing.TB, sections string, args ...any) *agentProcess {
+	tb.Helper()
+	a := &agentProcess{tb: tb, dir: tb.TempDir()}
+	const common = "version: 1\nrun: test\nnetwork: {listen: [/ip4/127.0.0.1/tcp/0], discovery: {mdns: false}}\n"
+	text := fmt.Appendf(nil, common+sections, args...)
+	if err := os.WriteFile(filepath.Join(a.dir, "agent.yaml"), text, 0o600); err != nil {
+		tb.Fatal(err)
+	}
+	return a
+}
+
+// up starts the agent, or starts it again, and returns its address.
+func (a *agentProcess) up(args ...string) string {
+	a.tb.Helper()
+	log, err := os.Create(filepath.Join(a.dir, "log"))
+	if err != nil {
+		a.tb.Fatal(err)
+	}
+	defer log.Close()
+	cmd := exec.Command("starling", append([]string{"up", "-f", "agent.yaml", "--http", "127.0.0.1:0"}, args...)...)
+	cmd.Dir, cmd.Stderr = a.dir, log
+	if err := cmd.Start(); err != nil {
+		a.tb.Fatal(err)
+	}
+	done := make(chan struct{})
+	a.cmd, a.done = cmd, done
+	go func() {
+		_ = cmd.Wait() // tests read ProcessState
+		close(done)
+	}()
+	a.tb.Cleanup(a.kill)
+	return a.find(`listening +(\S+)`)
+}
+
+func (a *agentProcess) kill() {
+	_ = a.cmd.Process.Kill() // it may have ended
+	<-a.done
+}
+
+func (a *agentProcess) log() string {
+	text, err := os.ReadFile(filepath.Join(a.dir, "log"))
+	if err != nil {
+		a.tb.Fatal(err)
+	}
+	return string(text)
+}
+
+// until polls a condition that must hold by the time the agent ends.
+func (a *agentProcess) until(what string, met func() bool) {
+	a.tb.Helper()
+	for !met() {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-a.done:
+			if !met() {
+				a.tb.Fatalf("the agent ended without %s:\n%s", what, a.log())
+			}
+		}
+	}
+}
+
+// find waits for a match in the log and returns its first group.
+func (a *agentProcess) find(pattern string) string {
+	a.tb.Helper()
+	re := regexp.MustCompile(pattern)
+	a.until(pattern, func() bool { return re.MatchString(a.log()) })
+	return re.FindStringSubmatch(a.log())[1]
+}
+
+// run runs a command in the folder of the agent and returns its output.
+func (a *agentProcess) run(args ...string) string {
+	a.tb.Helper()
+	cmd := exec.Command("starling", args...)
+	cmd.Dir = a.dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		a.tb.Fatalf("starling %v: %v\n%s", args, err, out)
+	}
+	return string(out)
+}

@@ -1,0 +1,156 @@
+package node
+
+import (
+	"math"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/train/tensor"
+	"github.com/starling-ml/starling/vec"
+)
+
+// drift measures client drift: the part of a peer's local updates that mixing cancels because its neighbours have
+// other data. When those neighbours leave nothing cancels it, and the peer forgets their data within tens of steps.
+// docs/ENDING.md has the rules and the measurements behind the constants.
+type drift struct {
+	tensors []vec.Range // all but counters
+
+	mean   []float32 // moving average of the estimate; nil until the first mix
+	sum    []float32 // of local updates, decayed at the same rate; constant while there is an anchor
+	anchor []float32 // mean at the time the neighbours left; nil: training is unconstrained
+
+	pending  int  // local steps since mean was updated
+	measured int  // local steps in sum
+	high     bool // mixing cancels most of sum, or it is too early to tell
+	// survival is the smoothed share of sum that mixing leaves, times the number of peers: about 1 for independent
+	// updates, 0 for opposed ones and until it is measured.
+	survival float64
+}
+
+const (
+	driftWindow  = 100 // local steps that the moving averages span, once the run is long enough
+	driftBlocks  = 8   // or so many blocks, if that is more
+	driftStride  = 4   // local steps between two updates of them at least: each reads three vectors
+	driftSamples = 30  // local steps before the measurement counts
+	// driftLimit is the survival below which drift is high.
+	driftLimit = 0.7
+)
+
+func newDrift(layout tensor.Layout) drift {
+	var d drift
+	at := 0
+	for _, s := range layout.Specs {
+		if !s.Shared() {
+			continue
+		}
+		if s.Policy != tensor.Maximum {
+			d.tensors = append(d.tensors, vec.Range{Lo: at, Hi: at + s.Size()})
+		}
+		at += s.Size()
+	}
+	return d
+}
+
+// record adds the update of a block to sum, without the correction that the recipe applied to it.
+func (d *drift) record(job consensus.Train, done consensus.Trained) {
+	for i := range d.sum {
+		d.sum[i] += done.Params[i] - job.Params[i]
+	}
+	if job.Drift != nil {
+		vec.Axpy(d.sum, -float32(done.Steps), job.Drift)
+	}
+	d.pending += done.Steps
+	d.measured += done.Steps
+}
+
+// update moves the averages to x, the estimate after a mix among so many peers.
+func (d *drift) update(x []float32, peers int) {
+	if d.mean == nil {
+		d.mean, d.sum = vec.Clone(x), make([]float32, len(x))
+		d.pending, d.measured, d.high = 0, 0, true
+	}
+	if d.pending < driftStride {
+		return
+	}
+	window := min(driftWindow, d.measured/20)
+	window = max(window, min(driftBlocks*d.pending, d.measured/8))
+	rate := float32(d.pending) / float32(d.pending+window)
+	d.pending = 0
+	if d.anchor == nil {
+		if d.measured >= driftSamples {
+			now := min(max(d.moved(x)*float64(peers), -1), 1)
+			d.survival += float64(float64(rate) / 2 * (now - d.survival))
+		}
+		d.high = d.survival < driftLimit
+		vec.Axpy(d.sum, -rate, d.sum)
+	}
+	for i, v := range x {
+		d.mean[i] += float32(rate * (v - d.mean[i]))
+	}
+}
+
+// moved returns how far the estimate moved along sum, as a fraction of sum. Tensors count by their size and not by
+// their scale, so that the statistics of batch normalisation do not decide.
+func (d *drift) moved(x []float32) float64 {
+	total, size := 0.0, 0
+	for _, t := range d.tensors {
+		if share, ok := d.along(t, d.mean, x); ok {
+			total += float64(share * float64(t.Hi-t.Lo))
+			size += t.Hi - t.Lo
+		}
+	}
+	return total / float64(max(size, 1))
+}
+
+// along returns the projection of to - from on sum in one tensor, as a multiple of sum; false if there is none.
+func (d *drift) along(t vec.Range, from, to []float32) (float64, bool) {
+	var dot, norm float64
+	for i := t.Lo; i < t.Hi; i++ {
+		s := float64(d.sum[i])
+		dot += float64(s * float64(to[i]-from[i]))
+		norm += float64(s * s)
+	}
+	if norm == 0 || math.IsNaN(dot/norm) {
+		return 0, false
+	}
+	return dot / norm, true
+}
+
+// constrain returns the result of a block without its component along sum, as in A-GEM (1812.00420), and decayed
+// towards the anchor with a time constant of horizon local steps, as in FedProx (1812.06127). The share leak of
+// that component stays.
+func (d *drift) constrain(from []float32, done consensus.Trained, horizon, leak float64) []float32 {
+	pull := float32(-math.Expm1(-float64(done.Steps) / horizon))
+	x := vec.Clone(done.Params)
+	for _, t := range d.tensors {
+		share, _ := d.along(t, from, x)
+		for i := t.Lo; i < t.Hi; i++ {
+			x[i] -= float32(float32(share*(1-leak)) * d.sum[i])
+			x[i] += float32(pull * (d.anchor[i] - x[i]))
+		}
+	}
+	d.pending += done.Steps
+	return x
+}
+
+// model returns the best guess at the shared model. Under high drift the estimate x oscillates between the optima of
+// the peers, and its moving average is better.
+func (d *drift) model(x []float32) []float32 {
+	if !d.high {
+		return x
+	}
+	x = vec.Clone(x)
+	for _, t := range d.tensors {
+		copy(x[t.Lo:t.Hi], d.mean[t.Lo:t.Hi])
+	}
+	return x
+}
+
+// restart begins the averages anew at x and keeps what was measured.
+func (d *drift) restart(x []float32) {
+	copy(d.mean, x)
+	clear(d.sum)
+	d.measured, d.pending = max(0, d.measured-d.pending), 0
+}
+
+// reset discards the measurement.
+func (d *drift) reset() { *d = drift{tensors: d.tensors} }

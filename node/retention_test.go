@@ -1,0 +1,124 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/train/data"
+	"github.com/starling-ml/starling/train/task"
+	"github.com/starling-ml/starling/vec"
+)
+
+// outlast trains the digits on two peers in lockstep, then on one of them up to step 3000. It returns the scores of
+// the shared model and of the final one.
+func outlast(t *testing.T, parts []data.Partition, together int) (shared, final train.Score) {
+	check := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	digits, err := task.Load(t.Context(), settings.DefaultTrain().Spec())
+	check(err)
+	shards, err := digits.Split(parts, 1)
+	check(err)
+	a, err := digits.Trainer(shards[0], 1, "a")
+	check(err)
+	b, err := digits.Trainer(shards[1], 1, "b")
+	check(err)
+	r, x := retention{drift: newDrift(builtinModel(digits, 1).Layout)}, digits.Initial(1)
+	step := func(trainer train.Trainer) []float32 {
+		next := vec.Clone(x)
+		_, err := trainer.Step(next)
+		check(err)
+		return next
+	}
+	own := func() []float32 {
+		return r.trained(consensus.Train{Params: x}, consensus.Trained{Params: step(a), Steps: 1})
+	}
+	for range together {
+		x = vec.Mix(make([]float32, len(x)), own(), []float32{0.5}, [][]float32{step(b)})
+		r.mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
+	}
+	shared, err = digits.Evaluate(x)
+	check(err)
+	r.left("b", 1, false)
+	for range 3000 - together {
+		x = own()
+		r.mixed(nil, x)
+	}
+	final, err = digits.Evaluate(r.model(x))
+	check(err)
+	t.Logf("left at step %d: accuracy %.3f to %.3f, loss %.3f to %.3f",
+		together, shared.Accuracy, final.Accuracy, shared.Loss, final.Loss)
+	return shared, final
+}
+
+func TestASurvivorKeepsTheClassesOfOthers(t *testing.T) {
+	t.Parallel()
+	halves := []data.Partition{
+		{OnlyClasses: []string{"0", "1", "2", "3", "4"}}, {OnlyClasses: []string{"5", "6", "7", "8", "9"}},
+	}
+	for _, together := range []int{600, 1000, 2500} {
+		if _, final := outlast(t, halves, together); final.Accuracy <= 0.95 {
+			t.Error("want an accuracy above 0.95")
+		}
+	}
+}
+
+func TestASurvivorThatIsLeftEarlyKeepsLearning(t *testing.T) {
+	t.Parallel()
+	halves := make([]data.Partition, 2)
+	_, alone := outlast(t, halves, 0)
+	for _, together := range []int{10, 300, 1000} {
+		if _, final := outlast(t, halves, together); final.Loss > 1.1*alone.Loss {
+			t.Error("want a loss within 10 % of that of a peer that was always alone")
+		}
+	}
+}
+
+func TestWhenTrainingIsAnchored(t *testing.T) {
+	robust := consensus.Options{Robust: consensus.NNA, Attackers: 1}
+	for _, c := range []struct {
+		name           string
+		options        consensus.Options
+		leave          int // of five neighbours
+		finished, want bool
+	}{
+		{name: "one fails", leave: 1},
+		{name: "all fail", leave: 5, want: true},
+		{name: "one finishes", leave: 1, finished: true, want: true},
+		{name: "pooled data", options: consensus.Options{Share: "speed"}, leave: 5},
+		{name: "an attacker may have finished", options: robust, leave: 1, finished: true},
+		{name: "too few for the rule", options: robust, leave: 3, want: true},
+	} {
+		r, x := retention{options: c.options}, []float32{0}
+		var all []consensus.Source
+		for _, name := range "abcde" {
+			all = append(all, consensus.Source{Peer: consensus.Peer(name), Weight: 0.1, Fresh: true})
+		}
+		r.mixed(all, x)
+		for _, s := range all[:c.leave] {
+			r.left(s.Peer, 1, c.finished)
+		}
+		if r.decide(); (r.anchor != nil) != c.want {
+			t.Errorf("%s: anchored is %t", c.name, !c.want)
+		}
+		r.mixed(all, x)
+		if r.decide(); r.anchor != nil {
+			t.Errorf("%s: still anchored after all came back", c.name)
+		}
+	}
+}
+
+func TestANeighbourThatSendsNothingLeavesNoStaleModel(t *testing.T) {
+	r, x := retention{drift: drift{tensors: []vec.Range{{Hi: 1}}}}, []float32{0}
+	r.mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
+	for range 500 {
+		x = r.trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{x[0] + 1}, Steps: 1})
+	}
+	if got := r.model(x)[0]; got < 500-driftWindow-1 {
+		t.Errorf("the model is that of step %g of 500", got)
+	}
+}
