@@ -58,8 +58,9 @@ func lone(t *testing.T, c *Config) (Result, string, error) {
 func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
 	c := alone(t)
 	c.Train.Stop.Steps = 30
+	c.Train.Recipe = "local" // blocks of eight steps
 	result, text, err := lone(t, c)
-	if err != nil || result.Reason != "steps" || result.Steps < 30 || result.Score == nil {
+	if err != nil || result.Reason != "steps" || result.Steps != 30 || result.Score == nil {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
 	if !strings.Contains(text, "done       steps at step") {

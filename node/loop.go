@@ -175,12 +175,7 @@ func (l *loop) carryOut(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.Train:
 		if l.stop == "" {
-			l.checkStop() // before the worker can take a step too many
-		}
-		if l.stop == "" {
-			l.job = e
-			l.place(e.Share)
-			l.worker.begin(e)
+			l.beginBlock(e)
 		}
 	case consensus.CancelTrain:
 		l.worker.stop(e.Block)
@@ -210,6 +205,19 @@ func (l *loop) carryOut(effect consensus.Effect) {
 	default:
 		panic(fmt.Sprintf("node: unknown effect %T", effect))
 	}
+}
+
+// beginBlock gives the worker as much of a block as train.stop allows.
+func (l *loop) beginBlock(job consensus.Train) {
+	if l.checkStop(); l.stop != "" {
+		return
+	}
+	if limit := l.config.Train.Stop.Steps; limit > 0 {
+		job.Steps = min(job.Steps, limit-int(l.machine.Steps()))
+	}
+	l.job = job
+	l.place(job.Share)
+	l.worker.begin(job)
 }
 
 // schedule sets the one timer to the time at which the machine wants to be woken or the run is over.
