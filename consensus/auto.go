@@ -5,7 +5,7 @@ import "github.com/starling-ml/starling/vec"
 var autoRecipe = composed{
 	RecipeInfo: RecipeInfo{
 		Name: "auto", Title: "the pace of the fastest peer, with bounded staleness",
-		Wait: "for the neighbours that are about as fast as the fastest, a quarter of a beat at most; " +
+		Wait: "for the neighbours that are about as fast as the fastest, half a beat at most; " +
 			"a slower peer publishes and mixes in the middle of its block",
 		Mix: "the newest estimate of every live neighbour, with a bound on the total weight of slow peers; " +
 			"in int8 where sending takes more than a quarter of a block",
@@ -153,12 +153,6 @@ func (a *auto) apply(m *Machine, done Trained) {
 
 func (a *auto) gather(m *Machine) { a.weigh(m, a.beat) }
 
-func (a *auto) mixed(m *Machine) {
-	if a.beat > 0 {
-		a.Idle = min(float64(m.now-m.waited)/float64(a.beat), 1.0/waitShare)
-	}
-}
-
 func (a *auto) save(s *State) {
 	a.heldUpdate.save(s)
 	s.Balance = BalanceState(a.balance)
@@ -177,7 +171,7 @@ func (*fastWait) begin(*Machine) {}
 
 func (w *fastWait) open(m *Machine) bool {
 	beat := w.rule.beat
-	fast := Duration(slowRatio * float64(m.fastestStep(beat)))
+	fast := Duration(m.slowFrom() * float64(m.fastestStep(beat)))
 	if m.pace.step >= fast || m.now >= w.wake(m) {
 		return true
 	}
@@ -189,4 +183,8 @@ func (w *fastWait) open(m *Machine) bool {
 	return true
 }
 
-func (w *fastWait) wake(m *Machine) Time { return m.waited + Time(w.rule.beat/waitShare) }
+// wake ends the wait after half a beat, which covers jitter. On a slow link it ends sooner, because staying in step
+// would cost the time of sending in every round.
+func (w *fastWait) wake(m *Machine) Time {
+	return m.waited + Time(max(w.rule.beat/2-m.pace.send, w.rule.beat/waitShare))
+}

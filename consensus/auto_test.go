@@ -48,7 +48,7 @@ func TestAutoMixesYoungEstimates(t *testing.T) {
 	}
 }
 
-// A straggler is not waited for, and nobody for longer than a quarter of a beat.
+// A straggler is not waited for, nor is a peer that is only somewhat slower.
 func TestAutoWaitsForNoStraggler(t *testing.T) {
 	slow := func(factor float64) func(p Peer, _ uint64) Duration {
 		return func(p Peer, _ uint64) Duration {
@@ -61,7 +61,7 @@ func TestAutoWaitsForNoStraggler(t *testing.T) {
 	if got := waitsOf(t, "auto", slow(10), nil); got > 0.05 {
 		t.Errorf("one peer ten times slower: a waits %.2f beats", got)
 	}
-	if got := waitsOf(t, "auto", slow(1.8), nil); got > 0.251 {
+	if got := waitsOf(t, "auto", slow(1.8), nil); got > 0.05 {
 		t.Errorf("one peer 1.8 times slower: a waits %.2f beats", got)
 	}
 }

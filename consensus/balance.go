@@ -7,6 +7,9 @@ import (
 
 // The constants were chosen by simulation; docs/adr/0009-the-default-recipe.md has the alternatives.
 const (
+	// stepNoise is the relative difference between two single step times that counts as noise. Equally fast peers
+	// must not enlarge their updates: their learning rate may be tuned to the limit of stability.
+	stepNoise = 0.3
 	// slowRatio is the ratio of step times from which a peer counts as slow.
 	slowRatio = 1.2
 	// maxGain bounds how many times over a slow peer adds its update.
@@ -23,7 +26,6 @@ const (
 type BalanceState struct {
 	Loss float64 // moving average of the training loss; 0: the trainer reports none
 	Lag  float64 // weight of the last mix that went to estimates which trail those of the fast peers
-	Idle float64 // time that the last round waited, in beats
 }
 
 // balance decides how much fast and slow peers count under recipe auto.
@@ -33,6 +35,12 @@ type balance BalanceState
 // gradients together move the model as far as one step of a peer that trains alone. A larger mix averages out more
 // noise and tolerates more.
 func staleBudget(n int) float64 { return min(0.3*float64(n), 1.25) }
+
+// noiseRatio is the ratio of two measured step times that noise can explain. It shrinks as blocks are measured.
+func (m *Machine) noiseRatio() float64 { return 1 + stepNoise/math.Sqrt(float64(max(m.pace.timed, 1))) }
+
+// slowFrom is the ratio of measured step times from which a peer counts as slow.
+func (m *Machine) slowFrom() float64 { return max(slowRatio, m.noiseRatio()) }
 
 // shorter returns the shorter of two step times, of which 0 means unknown.
 func shorter(a, b Duration) Duration {
@@ -90,7 +98,7 @@ func (b *balance) reference(m *Machine, beat Duration) float64 {
 			return
 		}
 		steps.add(float64(step))
-		if float64(step) < slowRatio*fastest {
+		if float64(step) < m.slowFrom()*fastest {
 			fast.add(loss)
 		} else {
 			slow.add(loss)
@@ -113,14 +121,17 @@ type runningMean struct{ sum, count float64 }
 func (r *runningMean) add(x float64)  { r.sum, r.count = r.sum+x, r.count+1 }
 func (r *runningMean) value() float64 { return r.sum / r.count }
 
-// gain returns the factor on this peer's update. It makes up for a longer step than the reference, for waiting, and
+// gain returns the factor on this peer's update. It makes up for a longer step than the reference, and
 // for mixing with estimates that trail, so that the model advances as fast as it would on the fastest peer alone.
 func (b *balance) gain(m *Machine, beat Duration) float64 {
 	if m.pace.step == 0 || m.view.live() == 0 {
 		return 1
 	}
 	ratio := min(float64(m.pace.step)/b.reference(m, beat), maxGain)
-	return ratio * (1 + b.Idle) * (1 + b.Lag)
+	if ratio > 1 && ratio < m.noiseRatio() {
+		ratio = 1
+	}
+	return ratio * (1 + b.Lag)
 }
 
 // term is one peer in a mix.
@@ -129,13 +140,13 @@ type term struct {
 	slowness float64 // step time over the reference; exactly 1 for a peer that is not slow
 }
 
-func slownessOf(step Duration, reference float64) float64 {
+func (m *Machine) slownessOf(step Duration, reference float64) float64 {
 	switch {
 	case reference == 0:
 		return 1
 	case step == 0: // still in its first block
 		return maxGain
-	case float64(step) < slowRatio*reference:
+	case float64(step) < m.slowFrom()*reference:
 		return 1
 	}
 	return float64(step) / reference
@@ -144,7 +155,7 @@ func slownessOf(step Duration, reference float64) float64 {
 // weigh adds the newest estimate of every live neighbour to the mix.
 func (b *balance) weigh(m *Machine, beat Duration) {
 	degree, reference := m.view.live(), b.reference(m, beat)
-	terms := append(make([]term, 0, 32), term{1, slownessOf(m.pace.step, reference)})
+	terms := append(make([]term, 0, 32), term{1, m.slownessOf(m.pace.step, reference)})
 	sources := make([]*neighbour, 0, 32)
 	for _, n := range m.view.neighbours {
 		switch {
@@ -154,7 +165,7 @@ func (b *balance) weigh(m *Machine, beat Duration) {
 		default:
 			weight := metropolis(degree, n.degree)
 			terms[0].weight -= weight
-			terms, sources = append(terms, term{weight, slownessOf(n.stepTime, reference)}), append(sources, n)
+			terms, sources = append(terms, term{weight, m.slownessOf(n.stepTime, reference)}), append(sources, n)
 		}
 	}
 	if !m.hasMedianNeighbour() {

@@ -36,8 +36,11 @@ func TestAutoAdvancesAtThePaceOfTheFastestPeer(t *testing.T) {
 		{1000, 30000, 30000},
 		{1000, 5000, 5000, 5000, 5000, 5000, 5000},
 	} {
-		got := advanceOf(drifting(t, len(steps)/2, steps...), "b", 100_000, 400_000)
-		if got < 0.94 || got > 1.2 {
+		w, r := drifting(t, len(steps)/2, steps...), seed.Stream(1, "jitter")
+		// Jitter averages over the phase between the pulses of slow peers and the steps of fast ones.
+		w.step = func(p Peer, _ uint64) Duration { return steps[p[0]-'a'] * Duration(95+r.IntN(11)) / 100 }
+		got := advanceOf(w, "b", 100_000, 400_000)
+		if got < 0.93 || got > 1.2 {
 			t.Errorf("steps %v: the model advances %.2f times as fast as on the fastest peer alone", steps, got)
 		}
 	}

@@ -1,7 +1,9 @@
 package estimate
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 )
@@ -23,7 +25,7 @@ const firstPulse = 1.3
 func (n *network) pulseBlock(step spread) (steps float64, block spread) {
 	for h := 1.0; ; h = math.Round(steps) {
 		many := step.repeated(int(h)).times(1 / h)
-		steps, block = n.fitted(step, many.averaged())
+		steps, block = n.fitted(step, many.averaged(n.smoothing()))
 		if math.Round(steps) <= h {
 			return steps, block
 		}
@@ -66,11 +68,18 @@ func (n *network) medianBeat(step, measured spread) spread {
 	return median.times(usual).atLeast(n.beat(0))
 }
 
-// averaged is the spread of a moving average of such times in which the newest has a fifth of the weight.
-func (s spread) averaged() spread {
-	const smoothing = 0.2
+// smoothing is the weight of the newest block in a peer's average of its step time.
+func (n *network) smoothing() float64 {
+	if followsFastest(n.options) {
+		return 0.05
+	}
+	return 0.2
+}
+
+// averaged is the spread of a moving average of such times in which the newest has the weight smoothing.
+func (s spread) averaged(smoothing float64) spread {
 	average := s
-	for range 12 {
+	for range int(math.Round(2.4 / smoothing)) {
 		average = average.times(1 - smoothing).plus(s.times(smoothing))
 	}
 	return average
@@ -83,4 +92,16 @@ func (n *network) beat(usual float64) float64 {
 		least = max(least, n.sending(k)/0.8)
 	}
 	return max(usual*float64(max(1, n.options.LocalSteps)), least)
+}
+
+// inStep is the probability that the measured step time of a fast peer is within slowRatio of the shortest in its
+// neighbourhood. Only then does it wait under auto.
+func (n *network) inStep() float64 {
+	k := slices.MinFunc(n.kinds, func(a, b kind) int { return cmp.Compare(a.law.Mean(), b.law.Mean()) })
+	measured := k.block.averaged(n.smoothing())
+	below, share := measured.below(), 0.0
+	for at, m := range measured.mass {
+		share += m * math.Pow(max(0, 1-below((measured.from+float64(at)*measured.step)/slowRatio)), n.degree)
+	}
+	return share
 }

@@ -18,7 +18,7 @@ func quorate(n *network) rounds {
 	if n.degree == 0 {
 		return free(n)
 	}
-	q := quorum{network: n, need: n.need(), of: math.Round(n.degree), waits: make([]float64, len(n.kinds))}
+	q := quorum{longestWait: n.limit(), network: n, need: n.need(), of: math.Round(n.degree), waits: make([]float64, len(n.kinds))}
 	for last := 0.0; ; {
 		q.listen(current)
 		mean := 0.0
@@ -41,11 +41,12 @@ func quorate(n *network) rounds {
 // quorum is a wait for some of one's neighbours.
 type quorum struct {
 	*network
-	need, of float64
-	turns    int
-	waits    []float64             // by kind, the share of rounds that a neighbour's estimate ends
-	left     func(float64) float64 // until a random neighbour speaks next, at a random moment
-	whole    func(float64) float64 // the same from when it has just spoken
+	need, of    float64
+	turns       int
+	longestWait float64               // 0: no limit
+	waits       []float64             // by kind, the share of rounds that a neighbour's estimate ends
+	left        func(float64) float64 // until a random neighbour speaks next, at a random moment
+	whole       func(float64) float64 // the same from when it has just spoken
 }
 
 // listen takes the rounds of all kinds and works out when neighbours speak. They do so once a round, or as
@@ -81,7 +82,7 @@ func (q *quorum) round(i int) spread {
 		return k.block
 	}
 	block := k.block.below()
-	limit := q.limit()
+	limit := q.longestWait
 	round := spreadOf(k.block.from, q.longest(k), func(t float64) float64 {
 		gaveUp := 0.0
 		if limit > 0 {
@@ -175,6 +176,10 @@ func (n *network) grace() float64 {
 
 // limit is the longest wait; 0: none.
 func (n *network) limit() float64 {
+	if followsFastest(n.options) {
+		beat := n.beat(n.usualStep())
+		return max(beat/2-n.beat(0), beat/4) * n.inStep()
+	}
 	if beats(n.options) {
 		return n.beat(n.usualStep()) / 4
 	}

@@ -56,7 +56,7 @@ func TestSumsKeepMeansAndSpreads(t *testing.T) {
 	near(t, "variance of a sum", square, 7, .02)
 	near(t, "a sum of what does not vary", always(.2).repeated(5).mean(), 1, 1e-9)
 	near(t, "a fixed time and one that varies", always(.5).plus(uniform()).mean(), 1.5, .002)
-	near(t, "an average", exponential().averaged().mean(), 1, .01)
+	near(t, "an average", exponential().averaged(0.2).mean(), 1, .01)
 }
 
 func TestBoundsMoveTheMean(t *testing.T) {
