@@ -186,5 +186,8 @@ func (w *fastWait) open(m *Machine) bool {
 // wake ends the wait after half a beat, which covers jitter. On a slow link it ends sooner, because staying in step
 // would cost the time of sending in every round.
 func (w *fastWait) wake(m *Machine) Time {
-	return m.waited + Time(max(w.rule.beat/2-m.pace.send, w.rule.beat/waitShare))
+	if short := w.rule.beat / waitShare; m.pace.send > short/2 {
+		return m.waited + Time(short)
+	}
+	return m.waited + Time(w.rule.beat/2)
 }

@@ -25,7 +25,7 @@ const (
 // BalanceState holds the measurements from which recipe auto scales a peer's updates.
 type BalanceState struct {
 	Loss float64 // moving average of the training loss; 0: the trainer reports none
-	Lag  float64 // weight of the last mix that went to estimates which trail those of the fast peers
+	Lag  float64 // fraction by which updates are enlarged for the slow peers in the last mix
 }
 
 // balance decides how much fast and slow peers count under recipe auto.
@@ -34,7 +34,7 @@ type balance BalanceState
 // staleBudget bounds the sum of weight times gain over the slow peers in a mix of n peers. At 1, their stale
 // gradients together move the model as far as one step of a peer that trains alone. A larger mix averages out more
 // noise and tolerates more.
-func staleBudget(n int) float64 { return min(0.3*float64(n), 1.25) }
+func staleBudget(n int) float64 { return min(0.3*float64(n), 1.5) }
 
 // noiseRatio is the ratio of two measured step times that noise can explain. It shrinks as blocks are measured.
 func (m *Machine) noiseRatio() float64 { return 1 + stepNoise/math.Sqrt(float64(max(m.pace.timed, 1))) }
@@ -171,11 +171,7 @@ func (b *balance) weigh(m *Machine, beat Duration) {
 	if !m.hasMedianNeighbour() {
 		boundStaleness(terms)
 	}
-	b.Lag = 0
-	for _, t := range terms {
-		// A slow peer's estimate is about a beat old, and stands still once its pieces are used up.
-		b.Lag += float64(t.weight * (1 - 1/t.slowness + max(0, 1-maxGain/t.slowness)))
-	}
+	b.Lag = lagOf(terms)
 	for i, n := range sources {
 		weight := damp(terms[i+1].weight, Duration(m.now-n.replica.arrived), beat)
 		m.take(n, &n.replica.Estimate, n.replica.arrived, weight)
@@ -205,4 +201,17 @@ func boundStaleness(terms []term) {
 			terms[i].weight *= keep
 		}
 	}
+}
+
+// lagOf returns the fraction by which updates must grow to make up for slow peers, whose estimates are about a beat
+// old and stand still once their pieces are used up. Several fast peers need less, because they average out noise.
+func lagOf(terms []term) float64 {
+	var lag, fast float64
+	for _, t := range terms {
+		lag += float64(t.weight * (1 - 1/t.slowness + max(0, 1-maxGain/t.slowness)))
+		if t.slowness == 1 {
+			fast++
+		}
+	}
+	return lag / math.Sqrt(max(fast, 1))
 }

@@ -178,7 +178,10 @@ func (n *network) grace() float64 {
 func (n *network) limit() float64 {
 	if followsFastest(n.options) {
 		beat := n.beat(n.usualStep())
-		return max(beat/2-n.beat(0), beat/4) * n.inStep()
+		if 0.8*n.beat(0) > beat/8 { // a slow link
+			return beat / 4 * n.inStep()
+		}
+		return beat / 2 * n.inStep()
 	}
 	if beats(n.options) {
 		return n.beat(n.usualStep()) / 4

@@ -26,8 +26,10 @@ var (
 )
 
 // studySeeds are three, or as many as STARLING_SEEDS says. The claims of the study were made with ten.
-func studySeeds() []uint64 {
-	count := 3
+func studySeeds() []uint64 { return seedsOr(3) }
+
+// seedsOr returns as many seeds as STARLING_SEEDS says, or count.
+func seedsOr(count int) []uint64 {
 	if asked, err := strconv.Atoi(os.Getenv("STARLING_SEEDS")); err == nil && asked > 0 {
 		count = asked
 	}
@@ -154,7 +156,7 @@ func TestStudyStarvation(t *testing.T) {
 // slow peer stays known.
 func TestStudyAuto(t *testing.T) {
 	heavy(t)
-	seeds := studySeeds()
+	seeds := seedsOr(10) // at this learning rate a median of three varies by a fifth
 	for _, excl := range []bool{false, true} {
 		even := study{excl: excl, options: dpsgd}.over(t, seeds)
 		evenAuto := study{excl: excl, options: auto}.over(t, seeds)
