@@ -79,7 +79,7 @@ func (n *Network) save(p *peer) {
 
 // leave tells the neighbours of p that it is gone, one latency later.
 func (n *Network) leave(p *peer) {
-	p.away = true
+	p.away, p.missed = true, n.now+consensus.Time(p.Link.Latency)
 	for _, j := range n.config.Graph.Neighbours(p.vertex) {
 		n.part(p, n.peers[j], p.Link.Latency)
 	}
@@ -113,8 +113,9 @@ func (n *Network) meet(p, q *peer) {
 		p.unmet = append(p.unmet, q)
 		return
 	}
-	n.after(q, p.Link.Latency, func() { n.step(q, consensus.Joined{Peer: p.Name}) })
-	n.after(p, p.Link.Latency, func() { n.step(p, consensus.Joined{Peer: q.Name}) })
+	wait := max(p.Link.Latency, consensus.Duration(max(p.missed, q.missed)-n.now)) // Joined must not overtake Left
+	n.after(q, wait, func() { n.step(q, consensus.Joined{Peer: p.Name}) })
+	n.after(p, wait, func() { n.step(p, consensus.Joined{Peer: q.Name}) })
 }
 
 // remove takes a silent peer off the member list.

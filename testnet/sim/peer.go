@@ -55,6 +55,8 @@ type peer struct {
 	away     bool   // its neighbours have been told that it left
 	removed  bool   // not on the member list
 
+	missed consensus.Time // when its neighbours learn of its latest absence
+
 	side  int            // of the partition; 0: no partition, or with all those that are on no side
 	sided consensus.Time // when it came to its side
 	seen  int            // the side as peers know it: they have to miss each other first
