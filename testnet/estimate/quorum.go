@@ -18,7 +18,9 @@ func quorate(n *network) rounds {
 	if n.degree == 0 {
 		return free(n)
 	}
-	q := quorum{longestWait: n.limit(), network: n, need: n.need(), of: math.Round(n.degree), waits: make([]float64, len(n.kinds))}
+	q := quorum{
+		longestWait: n.limit(), network: n, need: n.need(), of: math.Round(n.degree), waits: make([]float64, len(n.kinds)),
+	}
 	for last := 0.0; ; {
 		q.listen(current)
 		mean := 0.0
