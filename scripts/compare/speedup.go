@@ -45,7 +45,7 @@ func (g grid) speedup() string {
 func (g grid) plotSpeedup(path string) error {
 	p := plot.New()
 	p.X.Label.Text, p.Y.Label.Text = "peers", "speed-up over one peer"
-	p.Legend.Top, p.Legend.Left = true, true
+	p.Legend.Top, p.Legend.Left, p.Legend.Padding = true, true, 4
 	ideal := plotter.NewFunction(func(peers float64) float64 { return peers })
 	ideal.Color = color.Gray{0x55}
 	p.Add(ideal)
@@ -66,6 +66,7 @@ func (g grid) plotSpeedup(path string) error {
 	for _, peers := range peerCounts {
 		ticks = append(ticks, plot.Tick{Value: float64(peers), Label: strconv.Itoa(peers)})
 	}
+	p.X.Max += 0.5 // room for the last label
 	p.X.Tick.Marker, p.Y.Tick.Marker, p.Y.Max = ticks, ticks, p.X.Max
 	return p.Save(460, 300, path)
 }
