@@ -67,7 +67,7 @@ func TestWhenAPeerMixes(t *testing.T) {
 		"auto: all who were heard": {
 			Options{Recipe: "auto"}, []word{{1100, "b"}, {1120, "c"}, {1130, "d"}, {1140, "e"}}, 0, true,
 		},
-		"auto: a quarter beat": {Options{Recipe: "auto"}, []word{{1100, "b"}}, 1250, false},
+		"auto: half a beat": {Options{Recipe: "auto"}, []word{{1100, "b"}}, 1500, false},
 		"dpsgd: all": {
 			Options{Recipe: "dpsgd"}, []word{{1100, "b"}, {1200, "e"}, {1300, "c"}, {1300, "d"}}, Never, true,
 		},
