@@ -102,21 +102,26 @@ func (j *joiner) advanced() bool {
 	return j.left < before
 }
 
-// meet waits until a contact has introduced the members, or none can.
+// meet waits until a contact has introduced the members, or none can. The other contacts then get a short time to
+// connect, because one of them may have the only state or the latest.
 func (j *joiner) meet() {
 	m := j.mesh
 	m.mu.Lock()
 	contacts := slices.Collect(maps.Values(m.contacts))
 	m.mu.Unlock()
-	for _, c := range contacts {
-		select {
-		case <-c.tried:
-		case <-m.acquainted:
-			return
-		case <-j.ctx.Done():
-			return
+	await := func(limit <-chan struct{}) {
+		for _, c := range contacts {
+			select {
+			case <-c.tried:
+			case <-limit:
+			case <-j.ctx.Done():
+			}
 		}
 	}
+	await(m.acquainted)
+	grace, cancel := context.WithTimeout(j.ctx, m.timing.Handshake/10)
+	defer cancel()
+	await(grace.Done())
 }
 
 // isFirst tells whether there is no other peer, as far as one can know that was told of none, or of such alone that
