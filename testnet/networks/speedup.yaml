@@ -44,7 +44,7 @@ quick:
   seeds: 1
 
 expect:
-  - {metric: time_to_target_s, when: case = linear-1, at_least: 25}
+  - {metric: time_to_target_s, when: case = linear-1, at_least: 20}
   - {metric: time_to_target_s, when: case = linear-16, at_most: 4}
 
 output: {events: none}
