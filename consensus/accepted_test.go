@@ -87,6 +87,8 @@ func promised(c Composition) float64 {
 		return 0.75 // its share shrinks
 	case o.Recipe == "noloco":
 		return 0.6 // beyond rate_cap its share shrinks; its blocks are long
+	case (o.Recipe == "cutoff" || o.Recipe == "dbw") && o.Weights == InverseAge:
+		return 0.8 // it counts by its work, 0.25 of 5.25, which puts the optimum at 0.29
 	case o.Weights == InverseAge:
 		return 0.3 // its share is damped
 	}
