@@ -1,12 +1,14 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"go/importer"
 	"go/token"
 	"go/types"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,16 +21,31 @@ const module = "github.com/starling-ml/starling/"
 // versions of golang.org/x/tools.
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
-	current := moduleAPI(t, root)
+	current, aliases := moduleAPI(t, root)
+	for i, line := range current {
+		current[i] = resolve(line, aliases)
+	}
 	for _, line := range lines(read(t, "testdata", "api.txt")) {
-		if !slices.Contains(current, line) {
+		if !slices.Contains(current, resolve(line, aliases)) {
 			t.Errorf("released, but missing or changed: %s", line)
 		}
 	}
 }
 
-func moduleAPI(t *testing.T, dir string) (api []string) {
+var qualifiedName = regexp.MustCompile(`\w+\.\w+`)
+
+// resolve replaces the aliases in a feature by the types they denote. A released type may move to another package
+// if it leaves an alias behind.
+func resolve(line string, aliases map[string]string) string {
+	name, feature, _ := strings.Cut(line, " ")
+	return name + " " + qualifiedName.ReplaceAllStringFunc(feature, func(s string) string {
+		return cmp.Or(aliases[s], s)
+	})
+}
+
+func moduleAPI(t *testing.T, dir string) (api []string, aliases map[string]string) {
 	t.Helper()
+	aliases = map[string]string{}
 	files := map[string]string{}
 	list := command(t, dir, "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...")
 	for _, line := range lines(output(t, list)) {
@@ -46,12 +63,15 @@ func moduleAPI(t *testing.T, dir string) (api []string) {
 		p, err := packages.Import(path)
 		check(t, err)
 		for _, o := range exported(p) {
+			if name, ok := o.(*types.TypeName); ok && name.IsAlias() {
+				aliases[p.Name()+"."+o.Name()] = typeString(types.Unalias(o.Type()))
+			}
 			for _, feature := range features(o) {
 				api = append(api, short+"."+o.Name()+" "+feature)
 			}
 		}
 	}
-	return api
+	return api, aliases
 }
 
 func exported(p *types.Package) (objects []types.Object) {
