@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// imports holds a file to the row of its room. Tests may import what they like.
+// imports holds a file to the row of its package. Tests may import what they like.
 func imports(s *source) []string {
-	row, known := rooms[s.room()]
+	row, known := table[s.pkg()]
 	if !known {
-		return []string{fmt.Sprintf("%s: room %s is not in the import table: add it with its reason", s.path, s.room())}
+		return []string{fmt.Sprintf("%s: package %s is not in the import table: add it with its reason", s.path, s.pkg())}
 	}
 	if s.isTest() {
 		return nil
@@ -23,13 +23,13 @@ func imports(s *source) []string {
 		imported, err := strconv.Unquote(spec.Path.Value)
 		if err == nil && !row.allows(imported) {
 			found = append(found, fmt.Sprintf("%s: %s may not import %s: %s",
-				s.line(spec.Pos()), s.room(), imported, row.why))
+				s.line(spec.Pos()), s.pkg(), imported, row.why))
 		}
 	}
 	return found
 }
 
-func (r room) allows(imported string) bool {
+func (r importRule) allows(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, module+"/"); ok {
 		return slices.ContainsFunc(r.may, func(pattern string) bool { return matches(pattern, ours) })
 	}
@@ -39,10 +39,10 @@ func (r room) allows(imported string) bool {
 	return slices.ContainsFunc(r.others, func(prefix string) bool { return strings.HasPrefix(imported, prefix) })
 }
 
-// matches tells whether pattern is the room, or a/... and the room below a.
-func matches(pattern, room string) bool {
+// matches tells whether pattern is the package, or a/... and the package below a.
+func matches(pattern, pkg string) bool {
 	parent, below := strings.CutSuffix(pattern, "...")
-	return pattern == room || below && strings.HasPrefix(room, parent)
+	return pattern == pkg || below && strings.HasPrefix(pkg, parent)
 }
 
 // impure tells the packages of the standard library that reach out of a function: clock, environment,
@@ -82,7 +82,7 @@ func TestImportsCatches(t *testing.T) {
 		trial{c.at, file(c.bad), c.why, file(c.good)}.run(t, imports)
 	}
 	if got := offences(t, imports, "attic/x.go", "package x"); !strings.Contains(got, "attic is not in the import table") {
-		t.Errorf("an unknown room: %q", got)
+		t.Errorf("an unknown package: %q", got)
 	}
 }
 
@@ -100,40 +100,40 @@ func TestTheTableHasNoCycle(t *testing.T) {
 			return
 		}
 		state[name] = open
-		for _, next := range sortedRooms() {
-			if slices.ContainsFunc(rooms[name].may, func(p string) bool { return matches(p, next) }) && next != name {
+		for _, next := range sortedPackages() {
+			if slices.ContainsFunc(table[name].may, func(p string) bool { return matches(p, next) }) && next != name {
 				visit(next, append(trail, name))
 			}
 		}
 		state[name] = done
 	}
-	for _, name := range sortedRooms() {
+	for _, name := range sortedPackages() {
 		visit(name, nil)
 	}
 }
 
-// TestTheTableNamesRealRooms: a row of a room that is gone would let its name be taken for anything.
-func TestTheTableNamesRealRooms(t *testing.T) {
+// TestTheTableNamesRealPackages: a row of a package that is gone would let its name be taken for anything.
+func TestTheTableNamesRealPackages(t *testing.T) {
 	t.Parallel()
 	exists := map[string]bool{}
 	for _, s := range load(t) {
-		for dir := s.room(); dir != "."; dir = path.Dir(dir) {
+		for dir := s.pkg(); dir != "."; dir = path.Dir(dir) {
 			exists[dir] = true
 		}
 	}
-	for _, name := range sortedRooms() {
+	for _, name := range sortedPackages() {
 		if !exists[name] {
-			t.Errorf("room %s of the import table does not exist", name)
+			t.Errorf("package %s of the import table does not exist", name)
 		}
-		if rooms[name].why == "" {
-			t.Errorf("room %s has no reason", name)
+		if table[name].why == "" {
+			t.Errorf("package %s has no reason", name)
 		}
 	}
 }
 
-func sortedRooms() []string {
+func sortedPackages() []string {
 	var names []string
-	for name := range rooms {
+	for name := range table {
 		names = append(names, name)
 	}
 	slices.Sort(names)

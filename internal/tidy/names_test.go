@@ -132,7 +132,7 @@ func unfinished(s *source) []string {
 	var found []string
 	for _, group := range s.tree.Comments {
 		for _, comment := range group.List {
-			if s.room() != "internal/tidy" && note.MatchString(comment.Text) {
+			if s.pkg() != "internal/tidy" && note.MatchString(comment.Text) {
 				found = append(found, fmt.Sprintf("%s: finish it or write an issue: %s", s.line(comment.Pos()), comment.Text))
 			}
 		}
@@ -183,30 +183,30 @@ func TestUnfinishedCatches(t *testing.T) {
 // TestPackageComments wants one comment a package that says what it is.
 func TestPackageComments(t *testing.T) {
 	t.Parallel()
-	comments := map[string][]string{} // room -> files that have one
+	comments := map[string][]string{} // package -> files that have one
 	packages := map[string]string{}
 	for _, s := range load(t) {
 		if s.isTest() {
 			continue
 		}
-		packages[s.room()] = s.tree.Name.Name
+		packages[s.pkg()] = s.tree.Name.Name
 		if s.tree.Doc != nil {
-			comments[s.room()] = append(comments[s.room()], s.path)
+			comments[s.pkg()] = append(comments[s.pkg()], s.path)
 			if want := packageOpening(s); !strings.HasPrefix(s.tree.Doc.Text(), want) {
 				t.Errorf("%s: the package comment does not begin with %q", s.path, want)
 			}
 		}
 	}
-	for room := range packages {
-		if n := len(comments[room]); n != 1 {
-			t.Errorf("%s: %d package comments, want one: %v", room, n, comments[room])
+	for pkg := range packages {
+		if n := len(comments[pkg]); n != 1 {
+			t.Errorf("%s: %d package comments, want one: %v", pkg, n, comments[pkg])
 		}
 	}
 }
 
 func packageOpening(s *source) string {
 	if s.tree.Name.Name == "main" {
-		return "Command " + s.room()[strings.LastIndex(s.room(), "/")+1:] + " "
+		return "Command " + s.pkg()[strings.LastIndex(s.pkg(), "/")+1:] + " "
 	}
 	return "Package " + s.tree.Name.Name + " "
 }

@@ -12,29 +12,29 @@ import (
 	"testing"
 )
 
-// concurrency refuses goroutines and channels in the pure rooms: one call, one answer.
+// concurrency refuses goroutines and channels in the pure packages: one call, one answer.
 func concurrency(s *source) []string {
-	if s.isTest() || !rooms[s.room()].pure {
+	if s.isTest() || !table[s.pkg()].pure {
 		return nil
 	}
 	var found []string
 	ast.Inspect(s.tree, func(n ast.Node) bool {
 		switch n.(type) {
 		case *ast.GoStmt, *ast.ChanType, *ast.SelectStmt, *ast.SendStmt:
-			found = append(found, fmt.Sprintf("%s: a goroutine or a channel in a pure room", s.line(n.Pos())))
+			found = append(found, fmt.Sprintf("%s: a goroutine or a channel in a pure package", s.line(n.Pos())))
 		}
 		return true
 	})
 	return found
 }
 
-// replayed are the rooms whose numbers reach a simulated result: the pure ones and these.
+// replayed are the packages whose numbers reach a simulated result: the pure ones and these.
 var replayed = []string{"train/data", "train/pace", "train/task", "testnet/sim"}
 
 // instructions refuses the functions of the standard library that choose their instructions at run
 // time, or call one that does: their bits differ from machine to machine.
 func instructions(s *source) []string {
-	if s.isTest() || !rooms[s.room()].pure && !slices.Contains(replayed, s.room()) {
+	if s.isTest() || !table[s.pkg()].pure && !slices.Contains(replayed, s.pkg()) {
 		return nil
 	}
 	bad := map[string]string{
@@ -105,7 +105,7 @@ func TestPurityCatches(t *testing.T) {
 		trial{"vec/x.go", "package x\n" + bad, "a goroutine or a channel", "package x\nvar _ []int"}.run(t, concurrency)
 	}
 	if got := offences(t, concurrency, "gossip/x.go", "package x\nvar c chan int"); got != "" {
-		t.Errorf("a channel outside the pure rooms: %s", got)
+		t.Errorf("a channel outside the pure packages: %s", got)
 	}
 	const imports = "package x\nimport (\"math\"; \"math/rand/v2\")\n"
 	trial{
@@ -127,20 +127,20 @@ func TestPurityCatches(t *testing.T) {
 	}.run(t, globalRandomness)
 }
 
-// drawings are files of the pure rooms whose numbers are looked at and never exchanged.
+// drawings are files of the pure packages whose numbers are looked at and never exchanged.
 var drawings = []string{"topology/place.go"}
 
-// TestNothingIsFused compiles the rooms whose bits count for a processor that can fuse x*y+z, and looks
+// TestNothingIsFused compiles the packages whose bits count for a processor that can fuse x*y+z, and looks
 // at the instructions: a fused product rounds once instead of twice, so the same seed would give other
 // bits than on a processor that cannot.
 func TestNothingIsFused(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("compiles the pure rooms once more")
+		t.Skip("compiles the pure packages once more")
 	}
 	args := []string{"build", "-gcflags=-S"}
-	for _, name := range sortedRooms() {
-		if rooms[name].pure || slices.Contains(replayed, name) {
+	for _, name := range sortedPackages() {
+		if table[name].pure || slices.Contains(replayed, name) {
 			args = append(args, "./"+name)
 		}
 	}
@@ -167,7 +167,7 @@ func fused(listing []byte) []string {
 	var places []string
 	for _, m := range instruction.FindAllSubmatch(listing, -1) {
 		place := string(m[1])
-		for _, name := range sortedRooms() {
+		for _, name := range sortedPackages() {
 			if at := strings.Index(place, "/"+name+"/"); at >= 0 && !strings.Contains(place, "@") {
 				places = append(places, place[at+1:])
 				break

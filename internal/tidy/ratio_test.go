@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// minRatio is the least number of lines of test for a line of code in the rooms where a mistake would
+// minRatio is the least number of lines of test for a line of code in the packages where a mistake would
 // train a wrong model without a sound.
 const minRatio = 1.0
 
@@ -31,11 +31,11 @@ func codeLines(text []byte) int {
 
 func TestRatioOfTestToCode(t *testing.T) {
 	t.Parallel()
-	for _, room := range []string{"vec", "topology", "consensus", "wire"} {
+	for _, pkg := range []string{"vec", "topology", "consensus", "wire"} {
 		code, test := 0, 0
 		for _, s := range load(t) {
 			switch {
-			case s.room() != room:
+			case s.pkg() != pkg && !matches(pkg+"/...", s.pkg()):
 			case s.isTest():
 				test += codeLines(s.text)
 			default:
@@ -43,7 +43,7 @@ func TestRatioOfTestToCode(t *testing.T) {
 			}
 		}
 		if ratio := float64(test) / float64(code); ratio < minRatio {
-			t.Errorf("%s has %d lines of code and %d of tests: ratio %.2f, at least %.1f", room, code, test, ratio, minRatio)
+			t.Errorf("%s has %d lines of code and %d of tests: ratio %.2f, at least %.1f", pkg, code, test, ratio, minRatio)
 		}
 	}
 }

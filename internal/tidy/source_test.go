@@ -26,8 +26,8 @@ type source struct {
 	set  *token.FileSet
 }
 
-// room is the directory, which is the import path less the module's.
-func (s *source) room() string { return path.Dir(s.path) }
+// package is the directory, which is the import path less the module's.
+func (s *source) pkg() string { return path.Dir(s.path) }
 
 func (s *source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
 
@@ -139,16 +139,16 @@ func (c trial) run(t *testing.T, r rule) {
 
 func TestSourcesAreFound(t *testing.T) {
 	t.Parallel()
-	var rooms []string
+	var table []string
 	for _, s := range load(t) {
-		rooms = append(rooms, s.room())
+		packages = append(packages, s.pkg())
 		if len(bytes.TrimSpace(s.text)) == 0 {
 			t.Errorf("%s is empty", s.path)
 		}
 	}
 	for _, want := range []string{"vec", "topology", "consensus", "internal/tidy"} {
-		if !slices.Contains(rooms, want) {
-			t.Errorf("%s is not among the rooms found", want)
+		if !slices.Contains(packages, want) {
+			t.Errorf("%s is not among the packages found", want)
 		}
 	}
 }
