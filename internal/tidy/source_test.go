@@ -139,7 +139,7 @@ func (c trial) run(t *testing.T, r rule) {
 
 func TestSourcesAreFound(t *testing.T) {
 	t.Parallel()
-	var table []string
+	var packages []string
 	for _, s := range load(t) {
 		packages = append(packages, s.pkg())
 		if len(bytes.TrimSpace(s.text)) == 0 {
