@@ -12,23 +12,26 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// ConfigVersion is the version of the configuration that this program reads.
+// ConfigVersion is the version of the configuration format.
 const ConfigVersion = 1
 
 // Config is the configuration of an agent, agent.yaml.
 type Config struct {
+	// Version is the version of the file format. It must be 1.
 	Version int `yaml:"version" jsonschema:"required"`
-	// Run names what is trained together; it must be the same on every peer.
+	// Run is the name of the training run. It must be the same on every peer.
 	Run string `yaml:"run" jsonschema:"required"`
-	// Name is what people call this peer; by default the host name. It is never an identity.
+	// Name labels this peer in logs and status output; it is not used for authentication. The default is the host
+	// name.
 	Name     string   `yaml:"name,omitempty"`
 	Identity Identity `yaml:"identity,omitempty"`
 	Access   Access   `yaml:"access,omitempty"`
 	Network  Network  `yaml:"network,omitempty"`
 	Topology Topology `yaml:"topology,omitempty"`
-	// Train is what is learned and how; it must agree on all peers of a run.
+	// Train configures the model, the optimizer and the recipe. Peers with a different model or recipe reject each
+	// other.
 	Train Train `yaml:"train,omitempty"`
-	// Data is which part of the data set this peer trains on; by default all of it.
+	// Data selects this peer's part of the data set. By default the peer trains on all of it.
 	Data       Data       `yaml:"data,omitempty"`
 	Worker     Worker     `yaml:"worker,omitempty"`
 	Checkpoint Checkpoint `yaml:"checkpoint,omitempty"`
@@ -36,153 +39,159 @@ type Config struct {
 	Testnet    *Testnet   `yaml:"testnet,omitempty"`
 }
 
-// Identity is the key that makes a peer the same peer after a restart.
+// Identity configures the private key from which the peer ID is derived.
 type Identity struct {
-	// KeyFile holds an Ed25519 key that only its owner may read; it is made at the first start.
+	// KeyFile is the path of the peer's Ed25519 key, which only its owner may read. It is created on first start.
 	KeyFile settings.Path `yaml:"key_file,omitempty"`
 }
 
-// Access is who may take part; by default everybody who trains the same model under the same run name.
+// Access restricts which peers may join. By default any peer with the same run name and model may.
 type Access struct {
-	// KeyFile holds the key of a private run, the same on every peer; the variable STARLING_RUN_KEY may hold
-	// it instead. Whoever has not got it learns nothing about the run.
+	// KeyFile is the path of the shared key of a private run. The variable STARLING_RUN_KEY may hold the key instead.
+	// A peer without the key is rejected before it learns anything about the run.
 	KeyFile settings.Path `yaml:"key_file,omitempty"`
-	// Allow lists the ids of the only peers that may take part; empty: every peer may.
+	// Allow lists the IDs of the peers that may join. If it is empty, any peer may.
 	Allow []string `yaml:"allow,omitempty"`
 }
 
-// Network is how the peer is reached and whom it knows.
+// Network configures addresses, discovery, failure detection and bandwidth.
 type Network struct {
-	// Listen are multiaddrs to listen on.
+	// Listen lists the multiaddrs to listen on.
 	Listen []string `yaml:"listen,omitempty"`
-	// Announce replaces the addresses told to others, for a peer behind a forwarded port.
+	// Announce lists the multiaddrs to advertise in place of the listen addresses, for a peer behind a forwarded port.
 	Announce []string `yaml:"announce,omitempty"`
-	// Peers are multiaddrs ending in /p2p/ID; one that can be reached is enough.
+	// Peers lists the bootstrap peers as multiaddrs ending in /p2p/ID. One reachable peer is enough.
 	Peers     []string  `yaml:"peers,omitempty"`
 	Discovery Discovery `yaml:"discovery,omitempty"`
-	// DeadAfter is the silence after which a neighbour is gone. Slow peers are not silent: heartbeats do
-	// not wait for training. Too short loses neighbours on busy machines; too long lets a dead one
-	// hold up recipes that wait for all.
+	// DeadAfter is how long a neighbour may be silent before it is considered failed; at least 100ms. Heartbeats do
+	// not wait for training, so slow peers are not affected. Too low a value drops neighbours on busy machines; too
+	// high a value lets a failed peer stall recipes that wait for all neighbours.
 	DeadAfter settings.Duration `yaml:"dead_after,omitempty"`
-	// UploadLimit and DownloadLimit bound the models that cross the network, for all neighbours together,
-	// who share them equally; 0: no limit. What keeps links alive does not wait for it.
-	UploadLimit   settings.Rate `yaml:"upload_limit,omitempty"`
+	// UploadLimit caps the rate at which models are sent, divided equally among the neighbours. Heartbeats are exempt.
+	// The minimum is 800kbit; 0 means no limit.
+	UploadLimit settings.Rate `yaml:"upload_limit,omitempty"`
+	// DownloadLimit caps the rate at which models are received, in the same way as upload_limit.
 	DownloadLimit settings.Rate `yaml:"download_limit,omitempty"`
 }
 
-// Discovery is how peers are found that are not listed.
+// Discovery configures how peers are found without a bootstrap address.
 type Discovery struct {
-	// MDNS finds peers of the run in the local network.
+	// MDNS enables discovery of the run's peers on the local network by multicast DNS.
 	MDNS bool `yaml:"mdns,omitempty"`
 }
 
-// Topology is who is whose neighbour among the members of the run.
+// Topology configures the communication graph over the members of the run.
 type Topology struct {
 	settings.Topology `yaml:",inline"`
-	// Members fixes the peer ids at the vertices of the graph; by default the graph is made anew over
-	// the sorted ids of all live members whenever they change.
+	// Members lists the peer ID at each vertex of the graph, and is required for the graphs edges and file. By default
+	// the graph is rebuilt over the sorted IDs of the live members whenever they change.
 	Members []string `yaml:"members,omitempty"`
-	// Slow lists members known to be slow, the same list at every peer; recipes that span a tree make
-	// them its leaves. It needs members.
+	// Slow lists the IDs of members that are known to be slow, which tree-based recipes place at the leaves. It
+	// requires members and must be the same on every peer.
 	Slow []string `yaml:"slow,omitempty"`
-	// ForgetAfter is how long a silent member keeps its place in the graph.
+	// ForgetAfter is how long an unresponsive member keeps its place in the graph.
 	ForgetAfter settings.Duration `yaml:"forget_after,omitempty"`
 }
 
-// Train adds to the shared section what only an agent needs.
+// Train extends the section that agents share with testnet manifests.
 type Train struct {
 	settings.Train `yaml:",inline"`
-	// Seed is where the initial parameters, the deal of the data and all batches come from; it must be
-	// the same on every peer.
+	// Seed determines the initial parameters, the data partitions and the order of batches. It must be the same on
+	// every peer.
 	Seed uint64 `yaml:"seed,omitempty"`
-	// Initial is a model to start from, the same on every peer: a safetensors file, or a checkpoint.
+	// Initial is the path of a safetensors file or checkpoint to start from. Its content must be the same on every
+	// peer.
 	Initial settings.Path `yaml:"initial,omitempty"`
-	// EvalEvery is the time between two evaluations on the held-out samples; 0: only at the end.
+	// EvalEvery is the interval between evaluations on the held-out samples. 0 evaluates only at the end.
 	EvalEvery settings.Duration `yaml:"eval_every,omitempty"`
 }
 
-// Data is a peer's part of a data set that all peers can read. Without partitions the peer trains on
-// all of the data it has.
+// Data selects a peer's part of a data set that all peers can read.
 type Data struct {
-	// Index is this peer's place among the partitions.
+	// Index is the position of this peer's entry in partitions, counted from 0.
 	Index int `yaml:"index,omitempty" jsonschema:"minimum=0"`
-	// Samples is how many samples a training script shares with those of all peers; needed with train.share and a
-	// worker that is not builtin.
+	// Samples is the size of the data set that train.share divides. It is required with train.share unless the model
+	// is built in.
 	Samples int `yaml:"samples,omitempty" jsonschema:"minimum=0"`
-	// Batch is how many samples such a script takes a step.
+	// Batch is the number of samples per step. It is required whenever samples is.
 	Batch int `yaml:"batch,omitempty" jsonschema:"minimum=0"`
-	// Partitions hold one entry for every peer of the run, the same list at every peer.
+	// Partitions has one entry for each peer of the run, and must be the same on every peer. If it is empty, the peer
+	// trains on all of its data.
 	Partitions []settings.Partition `yaml:"partitions,omitempty"`
 }
 
-// Worker is what computes gradients.
+// Worker configures the trainer that runs the local steps.
 type Worker struct {
-	// Kind is builtin (the models of this program), attach (a training script that somebody starts attaches
-	// at the socket) or exec (this agent starts it).
+	// Kind selects the trainer: builtin trains in the agent's process, attach waits for a training script to connect
+	// to the socket, and exec starts and supervises the script.
 	Kind string `yaml:"kind,omitempty" jsonschema:"enum=builtin,enum=attach,enum=exec"`
-	// Command is the training script of exec with its arguments.
+	// Command is the training script and its arguments, for kind exec.
 	Command []string `yaml:"command,omitempty"`
-	// Env is added to its environment.
+	// Env holds additional environment variables for the script.
 	Env map[string]string `yaml:"env,omitempty"`
-	// Restarts is how often in a row a script that has trained and fails is started again.
+	// Restarts is the maximum number of consecutive restarts of a failing script. A script that has never completed a
+	// step is not restarted.
 	Restarts int `yaml:"restarts,omitempty" jsonschema:"minimum=0"`
-	// Socket is where scripts attach; by default it lies beside identity.key_file and has its name, ending in .sock,
-	// because every agent of a machine needs one of its own.
+	// Socket is the path of the Unix socket that scripts connect to. Each agent needs its own. The default is
+	// identity.key_file with the extension .sock.
 	Socket settings.Path `yaml:"socket,omitempty"`
-	// Memory is a folder for the parameters that are shared with a script; by default /dev/shm.
+	// Memory is the directory for the memory-mapped parameters shared with a script. The default is /dev/shm.
 	Memory settings.Path `yaml:"memory,omitempty"`
-	// Timeout ends a script whose step takes longer, and starts it again; 0: steps may take what they take.
+	// Timeout is the maximum duration of one step of a script. A script that exceeds it is disconnected and, with kind
+	// exec, restarted. 0 means no limit.
 	Timeout settings.Duration `yaml:"timeout,omitempty"`
-	// Overlap lets a script go on while its peer waits and mixes; what comes of the mix is added to its
-	// parameters some steps later.
+	// Overlap lets a script keep training while the agent waits and mixes. The result of the mix is applied to its
+	// parameters a few steps later.
 	Overlap bool `yaml:"overlap,omitempty"`
-	// Compute makes local steps take a given time, for experiments; by default they take what they take.
+	// Compute stretches local steps to a given duration, for experiments. By default they run at full speed.
 	Compute settings.Compute `yaml:"compute,omitempty"`
 }
 
-// Checkpoint is where a peer keeps its state.
+// Checkpoint configures how a peer saves its state.
 type Checkpoint struct {
-	// Dir is the folder of the checkpoints; empty: none are kept.
+	// Dir is the directory for checkpoints. An empty value disables them.
 	Dir settings.Path `yaml:"dir,omitempty"`
-	// Every is the least time between two checkpoints.
+	// Every is the minimum interval between checkpoints.
 	Every settings.Duration `yaml:"every,omitempty"`
-	// Keep is how many of the newest are kept, beside the one with the least loss; with 1 a disk error in the
-	// newest loses the run.
+	// Keep is the number of recent checkpoints to keep, in addition to the one with the lowest loss. With 1, a damaged
+	// checkpoint may leave nothing to resume from.
 	Keep int `yaml:"keep,omitempty" jsonschema:"minimum=1,maximum=1000"`
 }
 
-// Observe is what others may see of the peer.
+// Observe configures the HTTP endpoints and the event log.
 type Observe struct {
-	// HTTP is host:port of /metrics, /healthz, /readyz and /api/v1/state; empty: none.
+	// HTTP is the host:port that serves /metrics, /healthz, /readyz and /api/v1/state. An empty value disables the
+	// server.
 	HTTP string `yaml:"http,omitempty"`
-	// PasswordFile is needed when HTTP can be reached from other machines.
+	// PasswordFile is the path of a file with the HTTP password. It is required unless the server listens on loopback.
 	PasswordFile settings.Path `yaml:"password_file,omitempty"`
-	// Hosts are names under which clients may ask for HTTP, beside localhost and plain addresses.
+	// Hosts lists the accepted values of the Host header, in addition to localhost and IP addresses.
 	Hosts  []string `yaml:"hosts,omitempty"`
 	Events Events   `yaml:"events,omitempty"`
 }
 
-// Events is the event log.
+// Events configures the event log.
 type Events struct {
-	// File is the event log in JSON lines; empty: none.
+	// File is the path of the event log, written as JSON lines. An empty value disables the log.
 	File settings.Path `yaml:"file,omitempty"`
-	// Level is always (what is rare), window (a line a second) or step.
+	// Level selects the detail: always logs only rare events, window adds one summary a second, and step logs every
+	// block and mix.
 	Level string `yaml:"level,omitempty" jsonschema:"enum=always,enum=window,enum=step"`
-	// Rotate closes the file when it grows beyond.
+	// Rotate is the size at which the log is rotated.
 	Rotate settings.Bytes `yaml:"rotate,omitempty"`
-	// Keep is the number of closed files kept; 0: all.
+	// Keep is the number of rotated files to keep. 0 keeps all.
 	Keep int `yaml:"keep,omitempty" jsonschema:"minimum=0"`
 }
 
-// Testnet is set by testnets, which start peers together and disturb them.
+// Testnet holds the keys that a testnet sets on the agents it starts.
 type Testnet struct {
-	// StartAt is the instant at which all peers begin to train (RFC 3339); the run's clock is 0 there.
+	// StartAt is the time, in RFC 3339 format, at which all peers start training and the run's clock reads 0.
 	StartAt string `yaml:"start_at,omitempty"`
-	// Control lets a loopback client slow this peer down and read its estimate.
+	// Control enables the HTTP routes by which a testnet injects faults into this peer and reads its estimate.
 	Control bool `yaml:"control,omitempty"`
 }
 
-// DefaultConfig returns what holds where a file says nothing.
+// DefaultConfig returns the default configuration.
 func DefaultConfig() *Config {
 	train := settings.DefaultTrain()
 	return &Config{
@@ -205,8 +214,8 @@ func DefaultConfig() *Config {
 	}
 }
 
-// Load reads an agent's configuration. The error lists all mistakes, each with its place; warnings are
-// in the document.
+// Load reads and validates an agent's configuration. The error lists every problem with its position; warnings are in
+// the document.
 func Load(sources settings.Sources) (*Config, *settings.Document, error) {
 	sources.Version = ConfigVersion
 	c := DefaultConfig()
@@ -218,7 +227,7 @@ func Load(sources settings.Sources) (*Config, *settings.Document, error) {
 	return c, d, d.Err()
 }
 
-// socket is where scripts attach.
+// socket returns the path of the socket that training scripts connect to.
 func (c *Config) socket() string {
 	if c.Worker.Socket != "" {
 		return string(c.Worker.Socket)

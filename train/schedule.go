@@ -10,16 +10,18 @@ import (
 // Schedule changes the learning rate over a trainer's own count of steps, so that a straggler's rate
 // falls with what it has done and not with what its neighbours have done. The zero value is constant.
 type Schedule struct {
-	// Kind is constant (also ""), step, exponential or cosine.
+	// Kind is constant (the default), step, exponential or cosine.
 	Kind string `json:"kind,omitempty" yaml:"kind,omitempty"`
-	// Warmup is the number of first steps over which the rate rises in a line from near 0.
+	// Warmup is the number of initial steps over which the rate rises linearly from near 0.
 	Warmup int `json:"warmup,omitempty" yaml:"warmup,omitempty"`
-	// Every is the number of steps in which step and exponential multiply the rate by Factor once: step
-	// all at once, exponential a little with every step.
-	Every  int     `json:"every,omitempty"  yaml:"every,omitempty"`
+	// Every is the number of steps over which the rate is multiplied by the factor: at once for step, gradually for
+	// exponential.
+	Every int `json:"every,omitempty"  yaml:"every,omitempty"`
+	// Factor is the decay factor of step and exponential.
 	Factor float64 `json:"factor,omitempty" yaml:"factor,omitempty"`
-	// Steps is when cosine has brought the rate to Floor times the first one, where it stays.
-	Steps int     `json:"steps,omitempty" yaml:"steps,omitempty"`
+	// Steps is the number of steps after which cosine reaches its floor.
+	Steps int `json:"steps,omitempty" yaml:"steps,omitempty"`
+	// Floor is the final rate of cosine, as a fraction of the initial rate.
 	Floor float64 `json:"floor,omitempty" yaml:"floor,omitempty"`
 }
 

@@ -71,22 +71,22 @@ func schemaOf(t *testing.T, title string, of any) []byte {
 	return append(text, '\n')
 }
 
-// described returns the comment of a field, or that of its type.
+// described returns the comment of a field, or else that of its type, with the YAML key in place of the leading
+// Go name.
 func described(comments map[string]string, of reflect.Type, field string) string {
-	name := of.PkgPath() + "." + of.Name()
+	text := comments[of.PkgPath()+"."+of.Name()]
 	if field != "" {
-		name += "." + field
-	}
-	text := comments[name]
-	if text != "" || field == "" {
-		return strings.ReplaceAll(text, "\n", " ")
-	}
-	if f, ok := of.FieldByName(field); ok {
-		kind := f.Type
-		if kind.Kind() == reflect.Pointer {
-			kind = kind.Elem()
+		f, _ := of.FieldByName(field)
+		if text = comments[of.PkgPath()+"."+of.Name()+"."+field]; text == "" {
+			if f.Type.Kind() == reflect.Pointer {
+				f.Type = f.Type.Elem()
+			}
+			field, text = f.Type.Name(), comments[f.Type.PkgPath()+"."+f.Type.Name()]
 		}
-		text = comments[kind.PkgPath()+"."+kind.Name()]
+		if rest, ok := strings.CutPrefix(text, field+" "); ok {
+			key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+			text = key + " " + rest
+		}
 	}
 	return strings.ReplaceAll(text, "\n", " ")
 }
@@ -157,13 +157,13 @@ func fits(s *validate.Schema, text []byte) error {
 	return s.Validate(instance)
 }
 
-// obvious are keys whose name says it all, or that are described with the key before them.
+// obvious lists the keys of a manifest that need no description.
 var obvious = []string{
 	"version", "name", "description", "count", "schedule", "expect", "metric", "at", "do", "every",
 	"at_least", "at_most", "less_than", "factor", "floor",
 }
 
-// TestEveryKeyIsDescribed: what is not in the schema's words is a riddle in an editor.
+// Editors and the configuration reference show the descriptions.
 func TestEveryKeyIsDescribed(t *testing.T) {
 	for _, kind := range kinds {
 		text, err := schemas.ReadFile("schema/" + kind + "-v1.json")
@@ -175,7 +175,7 @@ func TestEveryKeyIsDescribed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, path := range undescribed("", tree) {
-			if last := path[strings.LastIndex(path, ".")+1:]; !slices.Contains(obvious, last) {
+			if last := path[strings.LastIndex(path, ".")+1:]; kind == kindAgent || !slices.Contains(obvious, last) {
 				t.Errorf("%s: %s has no description: comment its field", kind, path)
 			}
 		}

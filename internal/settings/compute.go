@@ -6,35 +6,36 @@ import (
 	"github.com/starling-ml/starling/train/pace"
 )
 
-// Compute is how long the local steps of a peer take, where that is not left to its processor.
+// Compute sets the duration of a peer's local steps, to model slow or irregular hardware.
 type Compute struct {
-	// Step is the time of a normal step: a time, or a multiple of the default one, such as 10x; 0: the
-	// default one.
+	// Step is the duration of a normal step, such as 40ms. A group in a manifest may give a multiple of the default
+	// step instead, such as 10x. 0 keeps the default.
 	Step Span `yaml:"step,omitempty"`
-	// Law of the times: constant, exponential, shifted, occasional or trace.
+	// Law is the distribution of step durations: constant (the default), exponential, shifted (a constant plus an
+	// exponential), occasional (constant with rare slow steps) or trace.
 	Law Law `yaml:"law,omitempty"`
-	// Jitter spreads the steps of a constant or occasional law evenly, by this share up and down.
+	// Jitter varies each step uniformly by up to this percentage, for the laws constant and occasional.
 	Jitter Percent `yaml:"jitter,omitempty"`
-	// Fixed is the part of a shifted step that is always the same, in steps.
+	// Fixed is the constant part of the law shifted, as a multiple of step.
 	Fixed Factor `yaml:"fixed,omitempty"`
-	// Tail is the mean of the exponential part of a shifted step, in steps.
+	// Tail is the mean of the exponential part of the law shifted, as a multiple of step.
 	Tail Factor `yaml:"tail,omitempty"`
-	// Probability is the share of occasional steps that take Times as long.
+	// Probability is the percentage of steps that are slow, for the law occasional.
 	Probability Percent `yaml:"probability,omitempty"`
-	// Times is how many times longer an occasional slow step takes.
+	// Times is the duration of a slow step as a multiple of step, for the law occasional.
 	Times Factor `yaml:"times,omitempty"`
-	// Trace holds measured quantiles as pairs of probability and time, from 0 to 1, in any unit of time;
-	// by default a trace of a Spark cluster.
+	// Trace lists the quantiles of the law trace as [probability, duration] pairs, with probabilities from 0 to 1.
+	// Durations are rescaled to a mean of one step. The default is a trace of a Spark cluster.
 	Trace [][]float64 `yaml:"trace,omitempty"`
 }
 
-// Law is the name of a law of compute times.
+// Law names a distribution of step durations.
 type Law string
 
 // Choices lists the laws.
 func (Law) Choices() []string { return pace.Kinds() }
 
-// Pace is the law as train/pace reads it. A step that is a multiple is one of base, the default.
+// Pace converts c to a pace.Law. A step given as a multiple is relative to base.
 func (c Compute) Pace(base Duration) (pace.Law, error) {
 	law := pace.Law{
 		Kind: string(c.Law), Step: c.Step.Duration.Std(), Factor: 1, Jitter: float64(c.Jitter),
@@ -56,7 +57,7 @@ func (c Compute) Pace(base Duration) (pace.Law, error) {
 	return law, law.Validate()
 }
 
-// Check reports what is no law.
+// Check reports an invalid distribution.
 func (c Compute) Check(d *Document, path string, base Duration) {
 	_, err := c.Pace(base)
 	d.Check(path, err)

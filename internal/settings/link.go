@@ -1,16 +1,16 @@
 package settings
 
-// Link is how a peer is attached to the network.
+// Link models a peer's network connection.
 type Link struct {
-	// Latency is the time from the end of a transmission to the arrival.
+	// Latency is the one-way delay from the end of a transmission to its arrival.
 	Latency Duration `yaml:"latency,omitempty"`
-	// Jitter is how much the latency varies up and down.
+	// Jitter is the maximum random deviation from the latency.
 	Jitter Duration `yaml:"jitter,omitempty"`
-	// Up is the rate of the uplink, which carries one message after the other; 0: no limit.
+	// Up is the bandwidth of the uplink, which sends one message at a time. 0 means no limit.
 	Up Rate `yaml:"up,omitempty"`
-	// Loss is the share of the peer's estimates that do not arrive; it sends what matters again.
+	// Loss is the percentage of the peer's estimates that are dropped. The peer resends those that the recipe needs.
 	Loss Percent `yaml:"loss,omitempty"`
 }
 
-// IsZero tells whether nothing was given.
+// IsZero reports whether no field is set.
 func (l Link) IsZero() bool { return l == Link{} }

@@ -10,33 +10,36 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// Task is what is learned: data, model and the size of a mini-batch.
+// Task selects the data set, the built-in model and the batch size.
 type Task struct {
-	// Dataset is digits (built in), mnist, fashion-mnist, idx (a folder in MNIST's format) or csv.
+	// Dataset is digits (built in), mnist, fashion-mnist, idx (a directory in MNIST's format) or csv.
 	Dataset Dataset `yaml:"dataset,omitempty"`
-	// Path is the file of csv or the folder of idx; optional for mnist and fashion-mnist.
+	// Path is the file of a csv data set or the directory of an idx one. It is optional for mnist and fashion-mnist.
 	Path Path `yaml:"path,omitempty"`
-	// Label is the column of a csv file to be learned.
+	// Label is the CSV column to predict.
 	Label Word `yaml:"label,omitempty"`
-	// Kind is classification or regression; by default regression for model linear.
+	// Kind is classification or regression. The default is regression for the model linear and classification
+	// otherwise.
 	Kind string `yaml:"kind,omitempty" jsonschema:"enum=classification,enum=regression"`
-	// Scale of the columns of a csv file: standard (mean 0, deviation 1 over the training part) or none.
+	// Scale is the scaling of CSV columns: standard (mean 0 and standard deviation 1 over the training rows) or none.
 	Scale string `yaml:"scale,omitempty" jsonschema:"enum=standard,enum=none"`
-	// ScaleBy is a csv file over whose rows columns are scaled instead, the same on all peers; a row with the least
-	// values and one with the largest will do.
+	// ScaleBy is the path of a CSV file from which the scaling is computed instead, so that all peers scale alike. Two
+	// rows, with the minimum and the maximum of each column, are enough.
 	ScaleBy Path `yaml:"scale_by,omitempty"`
-	// Classes are the classes of a csv file in order; by default those of the file, sorted.
+	// Classes lists the classes of a CSV file in order. The default is the sorted values of the label column.
 	Classes []Word `yaml:"classes,omitempty"`
-	// Columns are those of a csv file to learn from, in order; by default all but the label.
+	// Columns lists the CSV columns to use as features, in order. The default is every column except the label.
 	Columns []Word `yaml:"columns,omitempty"`
-	// Missing is what becomes of empty cells in the columns of a csv file to learn from: refuse (the file), which is the
-	// default, or mean (they are taken for the mean of their column).
+	// Missing selects how empty feature cells are handled: refuse (the default) rejects the file, and mean substitutes
+	// the mean of the column.
 	Missing string `yaml:"missing,omitempty" jsonschema:"enum=refuse,enum=mean"`
-	// TestFraction is the share of digits and csv that is held out; the others come with a test part.
+	// TestFraction is the fraction of digits or of a CSV file that is held out. The other data sets have their own
+	// test split.
 	TestFraction float64 `yaml:"test_fraction,omitempty" jsonschema:"exclusiveMinimum=0,exclusiveMaximum=1"`
-	// Model is softmax, linear, or mlp- and the widths of the hidden layers: mlp-48, mlp-256-256.
+	// Model is softmax, linear, or mlp- followed by the widths of the hidden layers, as in mlp-256-256. The default is
+	// mlp-48 for classification and linear for regression.
 	Model string `yaml:"model,omitempty"`
-	// Batch is the number of samples of one step.
+	// Batch is the number of samples per local step.
 	Batch int `yaml:"batch,omitempty" jsonschema:"minimum=1,maximum=65536"`
 }
 
@@ -46,7 +49,7 @@ type Dataset string
 // Choices lists the data sets.
 func (Dataset) Choices() []string { return task.Datasets() }
 
-// spec is the part of a task that this section says.
+// spec converts t to a task.Spec without the optimizer's fields.
 func (t Task) spec() task.Spec {
 	return task.Spec{
 		Dataset: string(t.Dataset), Path: string(t.Path), Label: string(t.Label), Kind: t.Kind,
@@ -55,14 +58,14 @@ func (t Task) spec() task.Spec {
 	}
 }
 
-// taskKeys says where the section train keeps what messages of train/task begin with.
+// taskKeys maps the first word of an error of train/task to a key of the train section.
 var taskKeys = map[string]string{
 	"model": "task.model", "kind": "task.kind", "scale": "task.scale", "missing": "task.missing", "batch": "task.batch",
 	"learning": "lr", "schedule": "lr_schedule", "momentum": "momentum", "weight": "weight_decay",
 	"estimator": "estimator",
 }
 
-// validate reports what train/task finds wrong, at the key that it begins with.
+// validate reports an invalid spec at the key that the error names.
 func validate(d *Document, path string, spec task.Spec) {
 	err := spec.Validate()
 	if err == nil {
@@ -72,7 +75,7 @@ func validate(d *Document, path string, spec task.Spec) {
 	d.Check(join(path, cmp.Or(taskKeys[word], "task")), err)
 }
 
-// check reports a path that leads nowhere.
+// check reports a data path that does not exist.
 func (t Task) check(d *Document, path string) {
 	if t.Path == "" {
 		return

@@ -8,25 +8,25 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Topology is who is whose neighbour.
+// Topology describes the communication graph.
 type Topology struct {
-	// Graph is a generator, edges (given in place) or file.
+	// Graph is the name of a generator, or edges or file for an explicit graph. The default is exponential.
 	Graph GraphKind `yaml:"graph,omitempty"`
-	// Degree of random-regular, small-world and circulant; 0: 4.
+	// Degree is the number of neighbours per peer in random-regular, small-world and circulant. The default is 4.
 	Degree int `yaml:"degree,omitempty" jsonschema:"minimum=0"`
-	// Clusters is the number of groups of the graph clusters; 0: the square root of the number of peers.
+	// Clusters is the number of groups in the graph clusters. The default is the square root of the number of peers.
 	Clusters int `yaml:"clusters,omitempty" jsonschema:"minimum=0"`
-	// Rewire is the rewiring probability of small-world; 0: 0.1.
+	// Rewire is the rewiring probability of small-world. The default is 0.1.
 	Rewire float64 `yaml:"rewire,omitempty" jsonschema:"minimum=0,maximum=1"`
-	// Seed of the random generators.
+	// Seed is the seed of the random graph generators.
 	Seed uint64 `yaml:"seed,omitempty"`
-	// File is a topology file: .edges, .dot or node-link .json.
+	// File is the path of the graph file: .edges, .dot or node-link .json.
 	File Path `yaml:"file,omitempty"`
-	// Undirected takes a directed edge of the file for both directions.
+	// Undirected treats each directed edge of the file as undirected.
 	Undirected bool `yaml:"undirected,omitempty"`
-	// Edges are pairs of peers, each with a weight if you like: [[0, 1], [1, 2, 0.5]].
+	// Edges lists pairs of vertices, each with an optional weight, as in [[0, 1], [1, 2, 0.5]].
 	Edges [][]float64 `yaml:"edges,omitempty"`
-	// AddEdges are pairs of peers that are joined in any graph.
+	// AddEdges lists pairs of vertices to connect in addition to the edges of the graph.
 	AddEdges [][]int `yaml:"add_edges,omitempty"`
 }
 
@@ -36,7 +36,7 @@ type GraphKind string
 // Choices lists the graphs.
 func (GraphKind) Choices() []string { return append(topology.Kinds(), "edges", "file") }
 
-// kind is the graph that is meant when only a file or edges are given.
+// kind returns Graph, or infers it from the other fields.
 func (t Topology) kind() string {
 	switch {
 	case t.Graph != "":
@@ -50,8 +50,8 @@ func (t Topology) kind() string {
 	}
 }
 
-// Build makes the graph of n peers; 0 takes as many as a file or the edges have. With a schedule it is the
-// graph of all pairs that ever mix.
+// Build returns the graph for n peers. If n is 0, the file or the edges determine it. With a schedule, the result
+// connects all pairs that mix in any round.
 func (t Topology) Build(n int, s Schedule) (*topology.Graph, error) {
 	g, err := t.build(n)
 	if err != nil {
@@ -81,7 +81,6 @@ func (t Topology) build(n int) (*topology.Graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The file's edges and those to add make one graph.
 	for _, e := range t.AddEdges {
 		if len(e) != 2 {
 			return nil, fmt.Errorf("add_edges: %v; give two peers, as in [0, 4]", e)
@@ -102,8 +101,8 @@ func (t Topology) read() (*topology.Graph, error) {
 	return topology.Read(string(t.File), file, topology.ReadOptions{Undirected: t.Undirected})
 }
 
-// Check reports a graph that cannot be built, and returns it if it can. A schedule that does not suit it is
-// told with the options: see Train.Check.
+// Check returns the graph, or reports why it cannot be built and returns nil. Train.Check reports a schedule that does
+// not fit the graph.
 func (t Topology) Check(d *Document, path string, n int, s Schedule) *topology.Graph {
 	switch kind := t.kind(); kind {
 	case "random-regular", "small-world", "circulant":
