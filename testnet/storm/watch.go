@@ -232,7 +232,7 @@ func (w *watch) parts(running []consensus.Peer) [][]int {
 func (w *watch) checkMean() {
 	// Where rounds are in step, a neighbour whose estimate was lost is mixed with its next one, and the ends of a new link
 	// count it from different rounds on: they move by different amounts. Where they agree on edges, neither moves.
-	agree := slices.Contains([]string{"backup", "dybw", "aau"}, w.plan.Options.Recipe)
+	agree := w.plan.Options.Late != "" // only recipes that agree on edges have a policy for late peers
 	if !w.plan.Options.KeepsMean() || w.uneven && !agree {
 		return
 	}
