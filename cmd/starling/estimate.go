@@ -11,10 +11,10 @@ func newEstimate() *cobra.Command {
 	var m manifest
 	var most int
 	cmd := &cobra.Command{
-		Use: "estimate FILE", Short: "tell how fast a network of a manifest will be, without running it",
-		Long: "Answers from a model of costs how the time of a round and the throughput grow\n" +
-			"with the number of peers, and from where on sending takes longer than training.\n" +
-			"docs/ESTIMATE.md has the equations, and how far they are from the simulator.",
+		Use: "estimate FILE", Short: "predict round time and throughput of a manifest, without training",
+		Long: "Simulates the network without training to show how round time and throughput\n" +
+			"change with the number of peers, and where sending takes longer than training.\n" +
+			"docs/TESTNETS.md describes the method and its accuracy.",
 		Example: "  starling estimate stragglers.yaml --only dpsgd\n" +
 			"  starling estimate stragglers.yaml --set peers.defaults.link.up=8Mbit/s --json",
 		Args: arguments(1, 1),

@@ -23,11 +23,11 @@ func newTopologySuggest() *cobra.Command {
 	var q question
 	var format string
 	cmd := &cobra.Command{
-		Use: "suggest", Short: "rank graphs by how fast peers agree on them, in time", Args: arguments(0, 0),
-		Long: "Ranks graphs by spectral gap x throughput: how much nearer to their mean a round\n" +
-			"brings the peers, and how many rounds they do. Throughput is from a model of\n" +
-			"costs (docs/ESTIMATE.md), relative to peers that never wait. --law is written as\n" +
-			"in the section compute of a manifest, where more keys may follow the name.",
+		Use: "suggest", Short: "rank graphs by how fast peers reach consensus", Args: arguments(0, 0),
+		Long: "Ranks graphs by spectral gap x throughput: how much closer to their mean a round\n" +
+			"brings the peers, and how many rounds they do. Throughput is simulated without\n" +
+			"training, relative to peers that never wait. --law is written as in the compute\n" +
+			"section of a manifest, so more keys may follow the name.",
 		Example: "  starling topology suggest -n 16 --law exponential\n" +
 			"  starling topology suggest -n 32 --law trace --up 8Mbit/s --degree-max 8",
 	}

@@ -43,11 +43,11 @@ var testnetRules = map[string]importRule{
 	},
 	"testnet/estimate": {
 		may: []string{
-			"testnet", "consensus", "topology", "train/pace", "train/task", "wire", "vec", "internal/seed",
+			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
 			"internal/settings",
 		},
-		others: []string{gonum},
-		why:    "an estimate is made of a plan and a law; a simulation or a socket would make it slow or random",
+		others: []string{"golang.org/x/sync/"},
+		why:    "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},
 	"testnet/demo": {
 		may:    []string{"testnet", "consensus", "internal/settings"},

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/train/pace"
 )
 
@@ -28,44 +31,68 @@ train:
 
 func grown(t *testing.T, set ...string) *Report {
 	t.Helper()
-	r, err := Grow(loaded(t, small, set...), 64)
+	r, err := Grow(loaded(t, small, set...), 16)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
+// estimateSmall estimates the small manifest at its own size only.
+func estimateSmall(t *testing.T, set ...string) Figures {
+	t.Helper()
+	f, err := Of(planOf(t, small, set...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func near(t *testing.T, what string, got, want, share float64) {
+	t.Helper()
+	if !(math.Abs(got-want) <= share*math.Abs(want)+1e-12) {
+		t.Errorf("%s: %.6g, want %.6g to within %g", what, got, want, share)
+	}
+}
+
+func harmonic(n int) (sum float64) {
+	for i := 1; i <= n; i++ {
+		sum += 1 / float64(i)
+	}
+	return sum
+}
+
 // own is the row with the manifest's own number of peers.
 func own(r *Report) Figures { return r.Runs[0].Rows[r.Runs[0].own] }
 
-// A round that everybody waits for is as long as the slowest of N blocks (Neglia et al. 2019).
+// A barrier round is as long as the slowest of N blocks (Neglia et al. 2019). The tolerance is two standard errors of
+// the 50 rounds that are sampled with 16 peers.
 func TestBarrierIsTheSlowestOfAll(t *testing.T) {
 	t.Parallel()
 	r := grown(t, "train.recipe=barrier", "peers.defaults.compute.law=exponential", "peers.defaults.link.up=0bit/s",
 		"peers.defaults.link.latency=0s")
 	for _, f := range r.Runs[0].Rows {
-		near(t, fmt.Sprint(f.Peers, " peers"), f.Round, .1*harmonic(f.Peers), .02)
+		near(t, fmt.Sprint(f.Peers, " peers"), f.Round, .1*harmonic(f.Peers), .1)
 		near(t, fmt.Sprint(f.Peers, " peers, gradients"), f.Gradients, float64(f.Peers)/f.Round, 1e-9)
 	}
 }
 
-// Where nothing varies, nothing is estimated: block, the turns in the uplink, the latency.
-func TestRoundsThatDoNotVaryAreSums(t *testing.T) {
+// With constant step times, a round is exactly the block plus the latency.
+func TestConstantRoundsAreExact(t *testing.T) {
 	t.Parallel()
-	f := own(grown(t, "peers.defaults.link.up=0bit/s"))
+	f := estimateSmall(t, "peers.defaults.link.up=0bit/s")
 	near(t, "round", f.Round, .102, .001)
 	near(t, "waiting for links", f.Communication, .002, .01)
 	near(t, "waiting for peers", f.Waiting, 0, 0)
-	f = own(grown(t, "train.recipe=swift", "train.local_steps=3"))
+	f = estimateSmall(t, "train.recipe=swift", "train.local_steps=3")
 	near(t, "round of nobody who waits", f.Round, .3, .001)
 	near(t, "gradients", f.Gradients, 80, .001)
 }
 
-// The rate at which sending is said to take as long as training is that rate.
-func TestWhereCommunicationDominatesIsTrue(t *testing.T) {
+func TestBottleneckAdvice(t *testing.T) {
 	t.Parallel()
-	rate := own(grown(t)).enoughRate()
-	f := own(grown(t, fmt.Sprintf("peers.defaults.link.up=%.0fbit/s", rate)))
+	rate := estimateSmall(t).breakEvenRate()
+	f := estimateSmall(t, fmt.Sprintf("peers.defaults.link.up=%.0fbit/s", rate))
 	near(t, "sending", f.Sending, f.Training, .001)
 
 	fast, slow := grown(t, "peers.defaults.link.up=1Gbit/s"), grown(t, "peers.defaults.link.up=0.1Mbit/s")
@@ -85,8 +112,7 @@ func TestWhereCommunicationDominatesIsTrue(t *testing.T) {
 	}
 }
 
-// What is said to help does what is said of it.
-func TestHelpHelps(t *testing.T) {
+func TestRemediesHaveTheStatedEffect(t *testing.T) {
 	t.Parallel()
 	before := grown(t, "peers.defaults.link.up=0.2Mbit/s")
 	words := strings.Join(before.Runs[0].Words, "\n")
@@ -105,26 +131,21 @@ func TestHelpHelps(t *testing.T) {
 	if sending != Seconds(own(before).Sending) {
 		t.Errorf("sending takes %v: %s", own(before).Sending, words)
 	}
-	eight := own(grown(t, "peers.defaults.link.up=0.2Mbit/s", "train.codec.kind=int8"))
+	eight := estimateSmall(t, "peers.defaults.link.up=0.2Mbit/s", "train.codec.kind=int8")
 	if Seconds(eight.Sending) != lean {
 		t.Errorf("with int8 sending takes %s: %s", Seconds(eight.Sending), words)
 	}
-	longer := own(grown(t, "peers.defaults.link.up=0.2Mbit/s", fmt.Sprint("train.local_steps=", steps)))
-	shorter := own(grown(t, "peers.defaults.link.up=0.2Mbit/s", fmt.Sprint("train.local_steps=", steps-1)))
+	longer := estimateSmall(t, "peers.defaults.link.up=0.2Mbit/s", fmt.Sprint("train.local_steps=", steps))
+	shorter := estimateSmall(t, "peers.defaults.link.up=0.2Mbit/s", fmt.Sprint("train.local_steps=", steps-1))
 	if longer.Sending > longer.Training || shorter.Sending <= shorter.Training {
 		t.Errorf("with %d local steps training takes %v, sending %v", steps, longer.Training, longer.Sending)
 	}
 }
 
-func TestWhatIsNotCoveredIsRefusedWithTheReason(t *testing.T) {
+func TestPlansBeyondTheLimitsAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ set, want string }{
-		{"train.recipe=dybw", "train.recipe dybw is not covered by the cost model: a round ends when both ends"},
-		{"train.recipe=cutoff", "follows from its own forecasts; starling testnet run simulates it"},
-		{"train.recipe=backup", "peers.defaults.link.up 1 Mbit/s is not covered by the cost model of recipe backup"},
-		{"train.wait.timeout=1s", "train.wait.timeout 1s is not covered by the cost model: rounds that are given up"},
-		{"train.schedule.kind=matching", "train.schedule.kind matching is not covered"},
-		{"peers.count=600", "peers.count 600: estimates are of 2 to 512 peers"},
+		{"peers.count=1", "peers.count 1: estimates are of 2 to 10000 peers"},
 		{"train.local_steps=5000", "a block of 5000 local steps"},
 	} {
 		l := loaded(t, small, c.set)
@@ -139,21 +160,20 @@ func TestWhatIsNotCoveredIsRefusedWithTheReason(t *testing.T) {
 	if _, err := Grow(unknown, 8); err == nil || !strings.Contains(err.Error(), "compute.step is not given") {
 		t.Error(err)
 	}
-	some := grown(t, "sweep={train.recipe: [dssp, dpsgd]}")
+	some := grown(t, "sweep={train.local_steps: [5000, 1]}")
 	if some.Runs[0].Refused == "" || some.Runs[1].Refused != "" || len(some.Runs[1].Rows) == 0 {
-		t.Errorf("of two recipes one is covered: %+v", some.Runs)
+		t.Errorf("want only the first run refused: %+v", some.Runs)
 	}
 }
 
-// Sizes that the manifest does not suit are left out, with the reason.
-func TestSizesThatDoNotSuitAreLeftOut(t *testing.T) {
+func TestInvalidSizesAreOmitted(t *testing.T) {
 	t.Parallel()
 	r := grown(t, "peers.groups=[{name: slow, select: 6, compute: {step: 4x}}]")
 	g := r.Runs[0]
 	if len(g.Omitted) != 1 || g.Omitted[0].Peers != 4 || !strings.Contains(g.Omitted[0].Why, "select") {
 		t.Errorf("omitted: %+v", g.Omitted)
 	}
-	if len(g.Rows) != 4 || g.Rows[0].Peers != 8 {
+	if len(g.Rows) != 2 || g.Rows[0].Peers != 8 {
 		t.Errorf("rows: %+v", g.Rows)
 	}
 	var text, object bytes.Buffer
@@ -172,6 +192,47 @@ func TestSizesThatDoNotSuitAreLeftOut(t *testing.T) {
 	}
 }
 
+func TestEveryRecipeHasAnEstimate(t *testing.T) {
+	t.Parallel()
+	if raceEnabled {
+		t.Skip("simulates every recipe; run it without -race")
+	}
+	for i, recipe := range consensus.Recipes() {
+		set := []string{"train.recipe=" + recipe.Name, "peers.defaults.compute.jitter=10%"}
+		f := estimateSmall(t, set...)
+		if !(f.Round > 0 && f.MessageSize > 0 && f.Gradients > 0 && f.Gradients < 81) {
+			t.Errorf("%s, 8 peers with steps of 100 ms: %+v", recipe.Name, f)
+		}
+		if i == 0 && f != estimateSmall(t, set...) {
+			t.Errorf("%s: two estimates differ", recipe.Name)
+		}
+	}
+}
+
+func TestMessageSizesMatchTheCodecs(t *testing.T) {
+	t.Parallel()
+	for _, kind := range settings.CodecKind("").Choices() {
+		plan := planOf(t, small, "train.codec.kind="+kind, "peers.count=2", "topology.graph=full",
+			"train.task.model=softmax", "train.task.batch=1", "train.stop.time=30s")
+		plan.Stop.Metric = "accuracy" // met at once, which saves the evaluations
+		run, err := testnet.Virtual{}.Run(t.Context(), plan)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := Of(plan)
+		if err != nil {
+			t.Fatal(err)
+		}
+		near(t, kind, f.MessageSize, float64(run.SentBytes)/float64(run.Steps), .08)
+	}
+}
+
+func TestStragglerThatFinishesNoBlock(t *testing.T) {
+	t.Parallel()
+	f := estimateSmall(t, "train.recipe=swift", "peers.groups=[{name: slow, select: 0, compute: {step: 5000x}}]")
+	near(t, "gradients of the other seven", f.Gradients, 70, .01)
+}
+
 func ranked(t *testing.T, change func(*Question)) *Ranking {
 	t.Helper()
 	q := Question{Peers: 16, Law: pace.Law{Step: 40 * time.Millisecond}, Params: 3610, Seed: 1}
@@ -185,15 +246,15 @@ func ranked(t *testing.T, change func(*Question)) *Ranking {
 	return r
 }
 
-// Links that cost nothing and steps that do not vary make the densest graph the best; slow uplinks do not.
+// With ideal links and constant steps the full graph is best; with slow uplinks it is not.
 func TestSuggestWeighsMixingAgainstThroughput(t *testing.T) {
 	t.Parallel()
 	free := ranked(t, nil)
 	if best := free.Graphs[0]; best.Graph != "full" || math.Abs(best.Score-1) > 1e-6 {
 		t.Errorf("free links: %+v", best)
 	}
-	slow := ranked(t, func(q *Question) { q.Up, q.Law.Kind, q.Peers = 1e5, "exponential", 64 })
-	if best := slow.Graphs[0]; best.Degree >= 32 {
+	slow := ranked(t, func(q *Question) { q.Up, q.Law.Kind, q.Peers = 1e5, "exponential", 32 })
+	if best := slow.Graphs[0]; best.Degree >= 16 {
 		t.Errorf("slow links: %+v", best)
 	}
 	for _, r := range []*Ranking{free, slow} {
@@ -221,7 +282,7 @@ func TestSuggestRefuses(t *testing.T) {
 	}{
 		{Question{Peers: 1, Law: law, Params: 1}, "1 peers: a network to suggest graphs for has 2 to 256"},
 		{Question{Peers: 9, DegreeMax: 1, Law: law, Params: 1}, "a degree of at most 1"},
-		{Question{Peers: 9, Law: law, Params: 1, Recipe: "dybw"}, "train.recipe dybw is not covered"},
+		{Question{Peers: 9, Law: law, Params: 1, LocalSteps: 5000}, "a block of 5000 local steps"},
 		{Question{Peers: 9, Params: 1}, "step"},
 	} {
 		if _, err := Suggest(c.q); err == nil || !strings.Contains(err.Error(), c.want) {

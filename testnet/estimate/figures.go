@@ -1,33 +1,50 @@
+// Package estimate predicts round times and throughput by running the simulator without training. Peers exchange
+// short vectors, and links charge for the messages of the real model. It works for any recipe.
+//
+// [Of] estimates one plan, [Grow] a manifest at several sizes, and [Suggest] ranks graphs. Start reading at Of, then
+// dryrun.go.
 package estimate
 
 import (
-	"errors"
+	"cmp"
+	"context"
 	"fmt"
-	"math"
+	"slices"
+	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/train/task"
 )
 
-// MaxPeers is the number of peers up to which networks are estimated: what neighbours have in common is worked
-// out for every pair of peers.
+// MaxPeers is the largest size to which Grow scales a manifest. The manifest's own size may be larger.
 const MaxPeers = 512
 
-// Figures are what is expected of a network of one size. Its JSON names are stable within version 1.
+// Limits on a plan, which bound the memory of a dry run.
+const (
+	maxMembers    = 10_000
+	maxEdges      = MaxPeers * MaxPeers / 2
+	maxLocalSteps = 4096
+)
+
+// Figures is the estimate for a network of one size. Its JSON names are stable within version 1.
 type Figures struct {
 	Peers  int     `json:"peers"`
 	Degree float64 `json:"degree"` // mean number of neighbours
-	// Round is the mean time of a peer from one mix at the end of a block to the next, in seconds, and the sum
-	// of the three that follow: training and mixing; waiting that would remain if links took no time;
-	// waiting because of links.
+	// Round is the mean time between a peer's end-of-block mixes, in seconds. It is the sum of Compute (training and
+	// mixing), Waiting (which would remain with ideal links) and Communication (waiting caused by links).
 	Round         float64 `json:"round_s"`
 	Compute       float64 `json:"compute_s"`
 	Waiting       float64 `json:"waiting_s"`
 	Communication float64 `json:"communication_s"`
-	// Sending is how long what a peer sends for one block takes to leave its uplink and arrive, in seconds,
-	// whether anybody waits for it or not.
+	// Sending is the time in seconds for the messages of one block to leave the uplink and arrive, whether or not a
+	// peer waits for them.
 	Sending float64 `json:"sending_s"`
-	// Training is the time of a block that Sending is compared with, in seconds: that of pulse is not made
-	// longer for the uplink.
+	// Training is the time of a block with ideal links, in seconds. It is less than Compute if the recipe lengthens
+	// its blocks on a slow uplink.
 	Training    float64 `json:"training_s"`
 	PeerBlocks  float64 `json:"blocks_per_s_per_peer"`
 	Blocks      float64 `json:"blocks_per_s"`
@@ -36,81 +53,80 @@ type Figures struct {
 	Rate        float64 `json:"uplink_bits_per_s"` // of the slowest uplink; 0: no limit
 	Copies      float64 `json:"messages_per_block"`
 	Latency     float64 `json:"latency_s"`
-	Steps       float64 `json:"local_steps"` // of a block, mean
+	Steps       float64 `json:"local_steps"` // mean per block
 }
 
-// Of estimates a run.
+// Of estimates a run. It ignores the plan's schedule. The same plan always gives the same figures.
 func Of(plan *testnet.Plan) (Figures, error) {
 	if err := Coverable(plan); err != nil {
 		return Figures{}, err
 	}
-	m, _ := modelOf(plan.Options, plan.Graph)
-	n, err := networkOf(plan)
+	t, err := task.Load(context.Background(), plan.Task)
 	if err != nil {
 		return Figures{}, err
 	}
-	return n.figures(m)
+	w := workload{params: t.Size(), pool: consensus.Pool{Samples: t.Train().Len(), Batch: t.Spec.Batch}}
+	var actual, ideal counters
+	var runs errgroup.Group
+	runs.Go(func() (err error) { actual, err = w.simulate(*plan); return err })
+	runs.Go(func() (err error) { ideal, err = w.simulate(withIdealLinks(*plan)); return err })
+	if err := runs.Wait(); err != nil {
+		return Figures{}, fmt.Errorf("%s with %d peers: %w", plan.Recipe, len(plan.Members), err)
+	}
+	return newFigures(plan, actual, ideal), nil
 }
 
-// Coverable returns why a run cannot be estimated, or nil.
+// Coverable returns an error if the plan is outside the size limits of Of.
 func Coverable(plan *testnet.Plan) error {
-	if n := len(plan.Members); n < 2 || n > MaxPeers {
-		return fmt.Errorf("peers.count %d: estimates are of 2 to %d peers; give another number", n, MaxPeers)
+	if n := len(plan.Members); n < 2 || n > maxMembers {
+		return fmt.Errorf("peers.count %d: estimates are of 2 to %d peers; give another number", n, maxMembers)
 	}
-	if up := limited(plan); plan.Options.Recipe == "backup" && up > 0 {
-		return fmt.Errorf("peers.defaults.link.up %s is not covered by the cost model of recipe backup: which message "+
-			"closes a round depends on all queues; %s, or set it to 0bit/s", Bits(up), simulate)
+	if n := len(plan.Graph.Edges()); n > maxEdges {
+		return fmt.Errorf("a graph of %d edges: estimates go up to %d; use a sparser topology.graph", n, maxEdges)
 	}
-	_, err := modelOf(plan.Options, plan.Graph)
-	return err
+	if n := plan.Options.LocalSteps; n > maxLocalSteps {
+		return fmt.Errorf("a block of %d local steps: estimates go up to %d; set train.local_steps", n, maxLocalSteps)
+	}
+	return nil
 }
 
-// limited is the rate of an uplink that has a limit, in bits per second; 0: none has.
-func limited(plan *testnet.Plan) float64 {
+// withIdealLinks returns plan with links that take no time and lose nothing.
+func withIdealLinks(plan testnet.Plan) testnet.Plan {
+	plan.Members = slices.Clone(plan.Members)
 	for i := range plan.Members {
-		if up := plan.Members[i].Link.Up; up > 0 {
-			return 8 * float64(up)
-		}
+		plan.Members[i].Link = settings.Link{}
 	}
-	return 0
+	return plan
 }
 
-// figures works out what a model says.
-func (n *network) figures(m model) (Figures, error) {
-	ideal := n.ideal()
-	if err := ideal.blocks(); err != nil {
-		return Figures{}, err
+// newFigures derives the figures from a run with the plan's links and one with ideal links.
+func newFigures(plan *testnet.Plan, actual, ideal counters) Figures {
+	n := float64(len(plan.Members))
+	f := Figures{
+		Peers: len(plan.Members), Degree: 2 * float64(len(plan.Graph.Edges())) / n,
+		Round:       actual.elapsed / actual.rounds,
+		Compute:     min(actual.compute, actual.elapsed) / actual.rounds,
+		Training:    ideal.compute / ideal.rounds,
+		PeerBlocks:  actual.rounds / actual.elapsed,
+		Blocks:      n * actual.rounds / actual.elapsed,
+		Gradients:   n * actual.steps / actual.elapsed,
+		Steps:       actual.steps / actual.rounds,
+		MessageSize: actual.bytes / max(1, actual.messages),
 	}
-	f, bare := n.rates(m), ideal.rates(m)
-	f.Waiting = max(0, min(bare.Round-bare.Compute, f.Round-f.Compute))
-	f.Communication = max(0, f.Round-f.Compute-f.Waiting)
-	f.Sending, f.Training, f.Steps = n.mean(n.sendingTime), bare.Compute, f.Gradients/f.Blocks
-	f.Latency = n.mean(func(k kind) float64 { return k.latency })
-	f.MessageSize, f.Copies = n.bytes, n.copies()
-	for _, k := range n.kinds {
-		if k.rate > 0 && (f.Rate == 0 || k.rate < f.Rate) {
-			f.Rate = k.rate
+	// Peers skip messages on a busy uplink, and may publish several times per block on an idle one.
+	f.Copies = min(ideal.messages/ideal.rounds, f.Degree)
+	f.Waiting = max(0, min((ideal.elapsed-ideal.compute)/ideal.rounds, f.Round-f.Compute))
+	f.Communication = f.Round - f.Compute - f.Waiting
+	var latency time.Duration
+	for i := range plan.Members {
+		link := plan.Members[i].Link
+		latency += link.Latency.Std()
+		if rate := 8 * float64(link.Up); rate > 0 {
+			f.Sending += f.Copies * 8 * f.MessageSize / rate / n
+			f.Rate = min(cmp.Or(f.Rate, rate), rate)
 		}
 	}
-	if math.IsNaN(f.Round) || math.IsInf(f.Round, 0) {
-		return Figures{}, errors.New("the model has no answer for this network; " + simulate)
-	}
-	return f, nil
-}
-
-func (n *network) sendingTime(k kind) float64 { return n.sending(k) + k.latency }
-
-// rates are the rounds and the work of all peers.
-func (n *network) rates(m model) Figures {
-	f := Figures{Peers: n.peers, Degree: n.degree}
-	trained := 0.0
-	for i, round := range m(n) {
-		k := n.kinds[i]
-		f.Blocks += k.count / round
-		f.Gradients += k.count * k.steps / round
-		trained += k.count * k.block.mean() / round
-	}
-	f.PeerBlocks = f.Blocks / float64(n.peers)
-	f.Round, f.Compute = 1/f.PeerBlocks, trained/f.Blocks
+	f.Latency = latency.Seconds() / n
+	f.Sending += f.Latency
 	return f
 }

@@ -11,33 +11,31 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Version is the version of the format of a Report in JSON.
+// Version is the version of the JSON format of a Report.
 const Version = 1
 
-// Report is what is expected of every recipe and case of a manifest.
+// Report holds the estimates for every recipe and case of a manifest.
 type Report struct {
 	V    int      `json:"v"`
 	Name string   `json:"name"`
 	Runs []Growth `json:"runs"`
 }
 
-// Growth is how one run of a manifest grows with the number of its peers.
+// Growth shows how one run of a manifest scales with the number of peers.
 type Growth struct {
 	Recipe   string            `json:"recipe"`
 	Sweep    map[string]string `json:"sweep,omitempty"`
 	Topology string            `json:"topology"`
-	// Refused says why there is no estimate; empty: there is one.
+	// Refused, if not empty, says why there is no estimate.
 	Refused string `json:"refused,omitempty"`
-	// Rows are by the number of peers, that of the manifest among them.
+	// Rows are sorted by number of peers and include the manifest's own size.
 	Rows []Figures `json:"rows,omitempty"`
-	// Omitted are numbers of peers that the manifest does not suit, and why.
+	// Omitted lists the sizes that could not be estimated.
 	Omitted []Omission `json:"omitted,omitempty"`
-	// Words are sentences for people: where communication dominates, and what would help.
+	// Words holds advice: where communication dominates, and what would help.
 	Words []string `json:"words,omitempty"`
 
-	own int // the place of the manifest's size in Rows
-	// leaner is the size of a message with codec int8 as a share of what it is; 0: the recipe takes no codec.
-	leaner float64
+	own int // index of the manifest's own size in Rows
 }
 
 // Omission is a number of peers that is left out.
@@ -46,9 +44,9 @@ type Omission struct {
 	Why   string `json:"why"`
 }
 
-// Grow estimates every recipe and case of a manifest with its own number of peers and with 4, 8, 16 ... up to
-// most. A recipe that is not covered is told in its Growth; it is an error when none is. A run whose sweep or
-// case sets peers.count has only that row.
+// Grow estimates every recipe and case of a manifest at its own size and with 4, 8, 16, ... peers up to most. A run
+// whose sweep or case sets peers.count has only that row. A run that cannot be estimated has Growth.Refused set; Grow
+// fails if all do.
 func Grow(l *testnet.Loaded, most int) (*Report, error) {
 	if most < 2 || most > MaxPeers {
 		return nil, fmt.Errorf("--peers %d: give 2 to %d", most, MaxPeers)
@@ -58,21 +56,17 @@ func Grow(l *testnet.Loaded, most int) (*Report, error) {
 			"step takes; measure one and write it in the manifest, or give --set peers.defaults.compute.step=40ms")
 	}
 	report := &Report{V: Version, Name: l.Name}
-	plans, err := chosen(l)
+	plans, err := firstSeedPlans(l)
 	if err != nil {
 		return nil, err
 	}
 	refused := 0
 	for _, plan := range plans {
 		g := Growth{Recipe: plan.Recipe, Sweep: plan.Sweep, Topology: plan.Kind}
-		if err := Coverable(plan); err != nil {
+		if figures, err := Of(plan); err != nil {
 			g.Refused = err.Error()
 			refused++
 		} else {
-			figures, err := Of(plan)
-			if err != nil {
-				return nil, err
-			}
 			g.Rows = []Figures{figures}
 		}
 		report.Runs = append(report.Runs, g)
@@ -86,13 +80,13 @@ func Grow(l *testnet.Loaded, most int) (*Report, error) {
 		}
 	}
 	for i := range report.Runs {
-		report.Runs[i].speak(plans[i])
+		report.Runs[i].advise(plans[i])
 	}
 	return report, nil
 }
 
-// chosen are the plans of a manifest, one for each combination: all seeds are expected to be alike.
-func chosen(l *testnet.Loaded) ([]*testnet.Plan, error) {
+// firstSeedPlans returns one plan for each combination of cases and sweep.
+func firstSeedPlans(l *testnet.Loaded) ([]*testnet.Plan, error) {
 	plans, err := l.Plans()
 	if err != nil {
 		return nil, err
@@ -112,7 +106,7 @@ func (r *Report) add(l *testnet.Loaded, own []*testnet.Plan, size int) {
 	var plans []*testnet.Plan
 	resized, err := l.WithPeers(size)
 	if err == nil {
-		plans, err = chosen(resized)
+		plans, err = firstSeedPlans(resized)
 	}
 	for i := range r.Runs {
 		g := &r.Runs[i]
@@ -144,32 +138,29 @@ func (g *Growth) omit(size int, why error) {
 	g.Omitted = append(g.Omitted, Omission{size, why.Error()})
 }
 
-// speak says where communication dominates and what would help.
-func (g *Growth) speak(plan *testnet.Plan) {
+// advise fills in Words.
+func (g *Growth) advise(plan *testnet.Plan) {
 	if g.Refused != "" {
 		return
 	}
-	g.leaner = leaner(plan)
-	g.Words = append([]string{g.dominates()}, g.help(plan)...)
+	g.Words = append([]string{g.bottleneck()}, g.remedies(plan)...)
 }
 
-// leaner composes the run with codec int8 and returns how much smaller its messages are.
-func leaner(plan *testnet.Plan) float64 {
-	o := plan.Options
-	if o.Codec.Kind != vec.Dense {
+// int8Ratio returns the message size with codec int8 relative to the plan's, or 0 if the plan already has a codec or
+// its recipe takes none.
+func (g *Growth) int8Ratio(plan testnet.Plan) float64 {
+	if plan.Options.Codec.Kind != vec.Dense {
 		return 0
 	}
-	o.Codec = vec.Codec{Kind: vec.Int8}
-	composed, err := consensus.Compose(o, plan.Graph)
+	plan.Options.Codec = vec.Codec{Kind: vec.Int8}
+	composed, err := consensus.Compose(plan.Options, plan.Graph)
 	if err != nil {
 		return 0
 	}
-	lean := *plan
-	lean.Options = composed.Options
-	n, err := networkOf(&lean)
-	dense, errDense := networkOf(plan)
-	if err != nil || errDense != nil {
+	plan.Options = composed.Options
+	f, err := Of(&plan)
+	if err != nil {
 		return 0
 	}
-	return n.bytes / dense.bytes
+	return f.MessageSize / g.Rows[g.own].MessageSize
 }

@@ -2,13 +2,8 @@ package estimate
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math"
-	"os"
-	"runtime"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
@@ -16,9 +11,9 @@ import (
 )
 
 // planOf is the only plan of a manifest.
-func planOf(t *testing.T, text string) *testnet.Plan {
+func planOf(t *testing.T, text string, set ...string) *testnet.Plan {
 	t.Helper()
-	plans, err := loaded(t, text).Plans()
+	plans, err := loaded(t, text, set...).Plans()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +60,7 @@ output: {keep: none, events: none}
 `, peers, law, link, c.groups, kind, c.recipe, c.options, cmp.Or(c.time, "20s"))
 }
 
-// laws are the columns of the table.
+// laws are the step time distributions that the rows cycle through.
 var laws = []struct{ name, text string }{
 	{"constant", "law: constant, jitter: 10%"},
 	{"exponential", "law: exponential"},
@@ -131,78 +126,38 @@ var table = []simulated{
 		recipe: "pulse", graph: "torus 16", up: "8Mbit/s",
 		groups: "  groups: [{name: slow, select: 0-3, compute: {step: 4x}}]",
 	},
-}
-
-func (c simulated) label() string {
-	up := c.up
-	if up == "" {
-		up = "no limit"
-	}
-	text := fmt.Sprintf("| `%s`", c.recipe)
-	if c.options != "" {
-		text += " " + strings.NewReplacer("  ", "", "{kind: ", "", "}", "").Replace(c.options)
-	}
-	if c.groups != "" {
-		_, slow, _ := strings.Cut(c.groups, "select: ")
-		peers, _, _ := strings.Cut(slow, ",")
-		_, factor, _ := strings.Cut(slow, "step: ")
-		factor, _, _ = strings.Cut(factor, "}")
-		text += ", peers " + peers + " " + factor + " slower"
-	}
-	return text + fmt.Sprintf(" | %s | %s |", c.graph, up)
+	{recipe: "dybw", graph: "ring 8", up: "8Mbit/s"},
+	{recipe: "aau", graph: "ring 8"},
+	{recipe: "cutoff", graph: "full 8"},
+	{recipe: "dbw", graph: "full 8"},
+	{recipe: "dssp", graph: "ring 8", up: "8Mbit/s"},
+	{recipe: "backup", graph: "ring 8", up: "1Mbit/s"},
+	{recipe: "dpsgd", graph: "ring 8", options: "  wait: {timeout: 50ms}"},
+	{recipe: "dpsgd", graph: "ring 8", options: "  schedule: {kind: matching}"},
+	{recipe: "auto", graph: "ring 8", options: "  share: shards"},
 }
 
 // tolerance is how far an estimate may be from the simulator.
 const tolerance = 0.15
 
-var rewrite = flag.Bool("rewrite", false, "simulate every cell of the table in docs/ESTIMATE.md and write it there")
-
-// Estimates of the time of a round over simulated ones, as the table of docs/ESTIMATE.md has them. Every row is
-// simulated under one of the laws; -rewrite takes all.
-func TestEstimatesHoldAgainstTheSimulator(t *testing.T) {
+// Each row is compared with a full simulation under one of the laws.
+func TestEstimatesMatchFullSimulations(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("dozens of networks are simulated; run it without -short and -race")
 	}
-	const name = "../../docs/ESTIMATE.md"
-	page, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	lines := strings.Split(string(page), "\n")
-	t.Run("rows", func(t *testing.T) {
-		for i, c := range table {
-			at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, c.label()) })
-			if at < 0 {
-				t.Errorf("docs/ESTIMATE.md has no row %s", c.label())
-				continue
-			}
-			t.Run(c.recipe, func(t *testing.T) {
-				t.Parallel()
-				cells := strings.Split(strings.TrimPrefix(lines[at], c.label()), "|")
-				for j, law := range laws {
-					if !*rewrite && j != i%len(laws) {
-						continue
-					}
-					ratio, written := fmt.Sprintf(" %.2f ", c.ratio(t, law.text)), cells[j]
-					if cells[j] = ratio; ratio != written && !*rewrite && runtime.GOARCH == "amd64" {
-						t.Errorf("%s under %s: the page has%sand it is%s: run this test with -rewrite",
-							c.label(), law.name, written, ratio)
-					}
-				}
-				lines[at] = c.label() + strings.Join(cells, "|")
-			})
-		}
-	})
-	if *rewrite {
-		if err := os.WriteFile(name, []byte(strings.Join(lines, "\n")), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	for i, c := range table {
+		t.Run(c.recipe+" "+c.graph, func(t *testing.T) {
+			t.Parallel()
+			law := laws[i%len(laws)]
+			t.Logf("%s: estimated / simulated round = %.3f", law.name, c.ratio(t, law.text))
+		})
 	}
 }
 
 func (c simulated) ratio(t *testing.T, law string) float64 {
 	t.Helper()
 	plan := planOf(t, manifestOf(c, law))
+	plan.Stop.Metric = "accuracy" // met at once, which saves the evaluations
 	run, err := testnet.Virtual{}.Run(t.Context(), plan)
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +171,7 @@ func (c simulated) ratio(t *testing.T, law string) float64 {
 	}
 	for what, r := range map[string]float64{"round": f.Round / run.RoundTime, "gradients": f.Gradients / run.StepRate} {
 		if math.Abs(r-1) > tolerance {
-			t.Errorf("%s under %s: %s estimated %.3f times as simulated", c.label(), law, what, r)
+			t.Errorf("%v under %s: %s estimated %.3f times as simulated", c, law, what, r)
 		}
 	}
 	return f.Round / run.RoundTime

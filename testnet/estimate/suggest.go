@@ -4,9 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"runtime"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/train/pace"
 )
@@ -15,7 +21,7 @@ import (
 type Question struct {
 	Peers     int
 	DegreeMax int // most neighbours of a peer; 0: any number
-	// Recipe waits for neighbours; empty: dpsgd.
+	// Recipe is the name of a recipe. The default is dpsgd.
 	Recipe     string
 	LocalSteps int // of a block; 0: the recipe's default
 	Law        pace.Law
@@ -25,69 +31,67 @@ type Question struct {
 	Seed       uint64  // of the random graphs
 }
 
-// Ranking are graphs, the best first.
+// Ranking lists graphs, best first.
 type Ranking struct {
 	V      int         `json:"v"`
 	Recipe string      `json:"recipe"`
 	Law    string      `json:"law"`
 	Graphs []Candidate `json:"graphs"`
-	Words  string      `json:"words"` // a sentence on the first one
+	Words  string      `json:"words"` // explains the first graph's rank
 }
 
-// Candidate is a graph and what it is worth.
+// Candidate is a graph with its score.
 type Candidate struct {
 	Graph  string `json:"graph"`
 	Degree int    `json:"degree"`
-	// Command makes it.
+	// Command is the command line that generates the graph.
 	Command string `json:"command"`
-	// Gap is the spectral gap of its Metropolis weights: by which share of the distance to the mean a round
-	// comes nearer to it.
+	// Gap is the spectral gap of the Metropolis weights: the fraction by which a round reduces the consensus distance.
 	Gap float64 `json:"spectral_gap"`
-	// Throughput is the number of blocks in a time, relative to that of peers that never wait.
+	// Throughput is the rate of local steps relative to peers that never wait.
 	Throughput float64 `json:"throughput"`
-	// Score is Gap * Throughput, how fast peers agree in the time of a block.
+	// Score is Gap * Throughput.
 	Score float64 `json:"score"`
 	Round float64 `json:"round_s"`
 
 	edges int
 }
 
-// Suggest ranks graphs by how fast a network agrees on them in time: spectral gap times throughput. Only
-// graphs whose peers have equally many neighbours are ranked.
+// Suggest ranks regular graphs by how fast peers reach consensus: spectral gap times throughput.
 func Suggest(q Question) (*Ranking, error) {
-	if q.Peers < 2 || q.Peers > mostRanked {
-		return nil, fmt.Errorf("%d peers: a network to suggest graphs for has 2 to %d", q.Peers, mostRanked)
+	if q.Peers < 2 || q.Peers > maxRankedPeers {
+		return nil, fmt.Errorf("%d peers: a network to suggest graphs for has 2 to %d", q.Peers, maxRankedPeers)
 	}
 	if q.DegreeMax < 0 || q.DegreeMax == 1 && q.Peers > 2 {
-		return nil, fmt.Errorf("a degree of at most %d: graphs of %d peers that hang together need 2 or more",
+		return nil, fmt.Errorf("a degree of at most %d: connected graphs of %d peers need 2 or more",
 			q.DegreeMax, q.Peers)
 	}
 	if err := q.Law.Validate(); err != nil {
 		return nil, err
 	}
 	r := &Ranking{V: Version, Recipe: cmp.Or(q.Recipe, "dpsgd"), Law: cmp.Or(q.Law.Kind, "constant")}
-	seen := map[string]bool{}
-	var refused error
-	for _, spec := range q.specs() {
-		g, err := topology.Generate(spec)
-		if err != nil { // no torus of a prime number of peers
-			continue
+	specs, graphs := q.graphs()
+	candidates, errs := make([]Candidate, len(specs)), make([]error, len(specs))
+	var workers sync.WaitGroup
+	slots := make(chan struct{}, min(runtime.GOMAXPROCS(0), maxWorkers))
+	for i := range specs {
+		slots <- struct{}{}
+		workers.Go(func() {
+			candidates[i], errs[i] = q.score(specs[i], graphs[i])
+			<-slots
+		})
+	}
+	workers.Wait()
+	var skipped []string
+	for i, c := range candidates {
+		if errs[i] == nil {
+			r.Graphs = append(r.Graphs, c)
+		} else if errors.Is(errs[i], errTooLarge) {
+			skipped = append(skipped, fmt.Sprintf("%s of degree %d", c.Graph, c.Degree))
 		}
-		most := g.Degree(0)
-		key := fmt.Sprint(g.Edges())
-		if q.DegreeMax > 0 && most > q.DegreeMax || !regular(g) || seen[key] {
-			continue
-		}
-		seen[key] = true
-		c, err := q.weigh(spec, g)
-		if err != nil {
-			refused = err
-			continue
-		}
-		r.Graphs = append(r.Graphs, c)
 	}
 	if len(r.Graphs) == 0 {
-		return nil, cmp.Or(refused, errors.New("no graph has so few neighbours; raise --degree-max"))
+		return nil, cmp.Or(cmp.Or(errs...), errors.New("no graph has so few neighbours; raise --degree-max"))
 	}
 	slices.SortStableFunc(r.Graphs, func(a, b Candidate) int {
 		if d := b.Score - a.Score; d > tie*a.Score || d < -tie*a.Score {
@@ -95,23 +99,44 @@ func Suggest(q Question) (*Ranking, error) {
 		}
 		return cmp.Compare(a.edges, b.edges)
 	})
-	r.Words = r.winner()
+	r.Words = r.explain()
+	if skipped != nil {
+		r.Words += "; too many messages to simulate, and not ranked: " + strings.Join(skipped, ", ")
+	}
 	return r, nil
 }
 
-// mostRanked is the number of peers up to which graphs are ranked: some seconds for all of them.
-const mostRanked = 256
+// graphs generates the distinct regular graphs within the degree limit.
+func (q Question) graphs() (specs []topology.Spec, graphs []*topology.Graph) {
+	for _, spec := range q.specs() {
+		g, err := topology.Generate(spec)
+		if err != nil { // for example, a torus of a prime number of peers
+			continue
+		}
+		same := func(h *topology.Graph) bool { return h.Degree(0) == g.Degree(0) && slices.Equal(h.Edges(), g.Edges()) }
+		if regular(g) && (q.DegreeMax == 0 || g.Degree(0) <= q.DegreeMax) && !slices.ContainsFunc(graphs, same) {
+			specs, graphs = append(specs, spec), append(graphs, g)
+		}
+	}
+	return specs, graphs
+}
 
-// tie is the share by which scores must differ to count as different: rounding differs between machines.
+// maxWorkers bounds the memory of concurrent dry runs.
+const maxWorkers = 4
+
+// maxRankedPeers is the largest network for which Suggest ranks graphs.
+const maxRankedPeers = 256
+
+// tie is the relative difference below which two scores are equal. Rounding differs between machines.
 const tie = 1e-9
 
-// specs are the graphs that are ranked, the simplest first; of equal ones the first counts.
+// specs lists the graphs to rank, simplest first, so that a duplicate gets the simpler name.
 func (q Question) specs() []topology.Spec {
 	one := func(kind string, degree int) topology.Spec {
 		return topology.Spec{Graph: kind, N: q.Peers, Degree: degree, Seed: q.Seed}
 	}
 	all := []topology.Spec{one("full", 0), one("ring", 0), one("torus", 0), one("exponential", 0)}
-	for degree := 3; degree < q.Peers-1; degree = next(degree) {
+	for degree := 3; degree < q.Peers-1; degree = nextDegree(degree) {
 		if degree%2 == 0 {
 			all = append(all, one("circulant", degree))
 		}
@@ -120,8 +145,8 @@ func (q Question) specs() []topology.Spec {
 	return all
 }
 
-// next is the degree that is tried next: 3, 4, 6, 8, 12, 16, 24, ...
-func next(degree int) int {
+// nextDegree steps through 3, 4, 6, 8, 12, 16, 24, ...
+func nextDegree(degree int) int {
 	if degree == 3 || degree&(degree-1) != 0 {
 		return degree / 3 * 4
 	}
@@ -137,8 +162,8 @@ func regular(g *topology.Graph) bool {
 	return true
 }
 
-// weigh works out what a graph is worth.
-func (q Question) weigh(spec topology.Spec, g *topology.Graph) (Candidate, error) {
+// score measures a graph's spectral gap and throughput.
+func (q Question) score(spec topology.Spec, g *topology.Graph) (Candidate, error) {
 	report := topology.Inspect(g)
 	c := Candidate{
 		Graph: spec.Graph, Degree: g.Degree(0), Gap: report.SpectralGap, edges: report.Edges,
@@ -158,32 +183,29 @@ func (q Question) weigh(spec topology.Spec, g *topology.Graph) (Candidate, error
 	if err != nil {
 		return c, err
 	}
-	m, err := modelOf(composed.Options, g)
+	plan := testnet.Plan{Seed: q.Seed, Graph: g, Options: composed.Options}
+	link := settings.Link{Up: settings.Rate(q.Up / 8), Latency: settings.Duration(math.Round(q.Latency * 1e9))}
+	for i := range q.Peers {
+		plan.Members = append(plan.Members, testnet.Member{Name: fmt.Sprintf("%03d", i), Compute: q.Law, Link: link})
+	}
+	if err := Coverable(&plan); err != nil {
+		return c, err
+	}
+	sum, err := workload{params: q.Params}.simulate(plan)
 	if err != nil {
 		return c, err
 	}
-	n := &network{options: composed.Options}
-	n.lay(g)
-	n.kinds = []kind{{count: float64(q.Peers), law: q.Law, rate: q.Up, latency: q.Latency}}
-	n.write(q.Params)
-	if err := n.blocks(); err != nil {
-		return c, err
-	}
-	f, err := n.figures(m)
-	if err != nil {
-		return c, err
-	}
-	c.Round, c.Throughput = f.Round, f.Gradients*q.Law.Mean()/float64(q.Peers)
+	c.Round, c.Throughput = sum.elapsed/sum.rounds, min(1, sum.steps*q.Law.Mean()/sum.elapsed)
 	c.Score = c.Gap * c.Throughput
 	return c, nil
 }
 
-// winner says in a sentence why the first graph is the first.
-func (r *Ranking) winner() string {
+// explain returns a sentence that says why the first graph ranks first.
+func (r *Ranking) explain() string {
 	best := r.Graphs[0]
 	text := fmt.Sprintf("%s of degree %d wins: a round takes %s off the distance to the mean, and peers do %s of the "+
 		"work of peers that never wait", best.Graph, best.Degree, percent(best.Gap), percent(best.Throughput))
-	other := r.opposite()
+	other := r.contrast()
 	if other == nil {
 		return text
 	}
@@ -195,7 +217,7 @@ func (r *Ranking) winner() string {
 		other.Graph, other.Gap/best.Gap, but, other.Round/best.Round)
 }
 
-// percent prints a share with two digits, of all as 100.
+// percent formats a fraction with two digits, and 100 % as "all".
 func percent(share float64) string {
 	if share > 0.995 {
 		return "all"
@@ -203,8 +225,8 @@ func percent(share float64) string {
 	return fmt.Sprintf("%.2g %%", 100*share)
 }
 
-// opposite is the graph to compare the first with: the densest, or the sparsest where that one wins.
-func (r *Ranking) opposite() *Candidate {
+// contrast returns the graph to compare the best with: the densest, or the sparsest if the densest is best.
+func (r *Ranking) contrast() *Candidate {
 	var dense, sparse *Candidate
 	for i := range r.Graphs {
 		c := &r.Graphs[i]

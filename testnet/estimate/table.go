@@ -17,7 +17,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 	return encoder.Encode(r)
 }
 
-// WriteTable writes the report for people.
+// WriteTable writes the report as text.
 func (r *Report) WriteTable(w io.Writer) error {
 	var text strings.Builder
 	for i := range r.Runs {
@@ -78,13 +78,40 @@ func (g *Growth) write(text *strings.Builder) error {
 	return nil
 }
 
-// part is a share of the round.
+// part formats a time as a percentage of the round.
 func (f Figures) part(of float64) string { return fmt.Sprintf("%.0f %%", 100*of/f.Round) }
 
-// number prints three digits, never as a power of ten.
+// number formats v with at least three digits and no exponent.
 func number(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)
 	}
 	return fmt.Sprintf("%.3g", v)
+}
+
+// WriteJSON writes the ranking as one object on one line.
+func (r *Ranking) WriteJSON(w io.Writer) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(r)
+}
+
+// WriteTable writes the ranking as text.
+func (r *Ranking) WriteTable(w io.Writer) error {
+	var text strings.Builder
+	width := 0
+	for _, c := range r.Graphs {
+		width = max(width, len(c.Graph))
+	}
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintf(table, "%-*s\tdegree\tspectral gap\tround\tthroughput\tgap x throughput\t\n", width, "graph")
+	for _, c := range r.Graphs {
+		fmt.Fprintf(table, "%-*s\t%d\t%.3f\t%s\t%.3f\t%.4f\t\n", width, c.Graph, c.Degree, c.Gap, Seconds(c.Round),
+			c.Throughput, c.Score)
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%s%s\n%s\n", text.String(), r.Words, r.Graphs[0].Command)
+	return err
 }

@@ -25,6 +25,9 @@ type Config struct {
 	Pool consensus.Pool
 	// FrameBytes is the size of one estimate on the wire; 0: four bytes a parameter.
 	FrameBytes int
+	// MessageSize, if set, overrides FrameBytes and returns the wire size of an estimate in bytes. It lets short
+	// vectors stand in for a large model.
+	MessageSize func(consensus.Estimate) int
 	// MixCost is the time in which a peer mixes four replicas, in steps of its own.
 	MixCost float64
 	// Silence is how long a paused or killed peer goes unnoticed; 0: 3 s.

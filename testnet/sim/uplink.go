@@ -109,6 +109,9 @@ func (n *Network) airtime(p *peer, s consensus.Send) consensus.Duration {
 // size is the length of an estimate in bytes: Config.FrameBytes is that of dense parameters alone.
 func (n *Network) size(s consensus.Send) int {
 	e := s.Message.(consensus.Estimate)
+	if n.config.MessageSize != nil {
+		return n.config.MessageSize(e)
+	}
 	payload := 4*len(e.Params) + len(e.Frame) + 4*len(e.Extra)
 	return max(0, n.config.FrameBytes-4*len(n.config.Params)+payload)
 }

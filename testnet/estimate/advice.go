@@ -7,14 +7,14 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// dominates says in a sentence where sending takes longer than training.
-func (g *Growth) dominates() string {
+// bottleneck returns a sentence that says where sending takes longer than training.
+func (g *Growth) bottleneck() string {
 	own := g.Rows[g.own]
 	slower := fmt.Sprintf("with %d peers whatever the uplinks, for the latency alone is longer", own.Peers)
-	if rate := own.enoughRate(); rate > 0 {
+	if rate := own.breakEvenRate(); rate > 0 {
 		slower = fmt.Sprintf("with %d peers and less than %s each", own.Peers, Bits(rate))
 	}
-	switch from := g.from(); from {
+	switch from := g.crossover(); from {
 	case 0:
 		return "training takes longer than sending at every size here; sending would take longer " + slower
 	case g.Rows[0].Peers:
@@ -24,8 +24,8 @@ func (g *Growth) dominates() string {
 	}
 }
 
-// from is the number of peers from which on sending takes longer than training; 0: none in the table.
-func (g *Growth) from() int {
+// crossover returns the smallest size from which sending takes longer than training, or 0 if there is none.
+func (g *Growth) crossover() int {
 	from := 0
 	for i := len(g.Rows) - 1; i >= 0 && g.Rows[i].Sending > g.Rows[i].Training; i-- {
 		from = g.Rows[i].Peers
@@ -33,9 +33,9 @@ func (g *Growth) from() int {
 	return from
 }
 
-// enoughRate is the rate of an uplink, in bits per second, at which sending takes as long as training; 0:
-// no rate is enough.
-func (f Figures) enoughRate() float64 {
+// breakEvenRate returns the uplink rate, in bits per second, at which sending takes as long as training. It returns 0
+// if the latency alone takes longer.
+func (f Figures) breakEvenRate() float64 {
 	left := f.Training - f.Latency
 	if left <= 0 {
 		return 0
@@ -43,8 +43,8 @@ func (f Figures) enoughRate() float64 {
 	return f.Copies * 8 * f.MessageSize / left
 }
 
-// help says what would make sending shorter than training where it is not.
-func (g *Growth) help(plan *testnet.Plan) []string {
+// remedies suggests settings for a network in which sending takes longer than training.
+func (g *Growth) remedies(plan *testnet.Plan) []string {
 	worst := g.Rows[g.own]
 	if last := g.Rows[len(g.Rows)-1]; worst.Sending <= worst.Training {
 		worst = last
@@ -54,18 +54,19 @@ func (g *Growth) help(plan *testnet.Plan) []string {
 	}
 	var all []string
 	what := fmt.Sprintf("with %d peers, ", worst.Peers)
-	if g.leaner > 0 {
-		lean := (worst.Sending-worst.Latency)*g.leaner + worst.Latency
+	if ratio := g.int8Ratio(*plan); ratio > 0 {
+		lean := (worst.Sending-worst.Latency)*ratio + worst.Latency
 		all = append(all, fmt.Sprintf("%strain.codec.kind int8 cuts sending from %s to %s", what,
 			Seconds(worst.Sending), Seconds(lean)))
 	}
-	if !beats(plan.Options) && plan.Options.Budget == 0 {
+	switch o := plan.Options; {
+	case o.Budget > 0: // the budget sets the length of a block
+	case o.LocalSteps == 0 && worst.Steps > 1 && worst.Compute > 1.2*worst.Training:
+		all = append(all, o.Recipe+" chooses longer blocks by itself where sending is slow")
+	default:
 		h := max(1, plan.Options.LocalSteps)
 		need := math.Ceil(float64(h) * worst.Sending / worst.Training)
 		all = append(all, fmt.Sprintf("%strain.local_steps %.0f makes training as long as sending", what, need))
-	}
-	if beats(plan.Options) && plan.Options.LocalSteps == 0 {
-		all = append(all, plan.Options.Recipe+" chooses longer blocks by itself where sending is slow")
 	}
 	if worst.Degree > 2 && worst.Copies > 2 {
 		all = append(all, fmt.Sprintf("%sa sparser graph: each neighbour costs %s for every block; "+
@@ -74,7 +75,7 @@ func (g *Growth) help(plan *testnet.Plan) []string {
 	return all
 }
 
-// Seconds prints a time with three digits.
+// Seconds formats a time with three significant digits.
 func Seconds(s float64) string {
 	switch {
 	case s == 0:
@@ -89,7 +90,7 @@ func Seconds(s float64) string {
 	return fmt.Sprintf("%.0f s", s)
 }
 
-// Bits prints a rate of bits per second with three digits.
+// Bits formats a rate in bits per second with three significant digits.
 func Bits(rate float64) string {
 	for _, unit := range []struct {
 		size float64
