@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// writeAdvice names the settings that the results call for.
+// writeAdvice suggests settings based on the results.
 func (s *Summary) writeAdvice(w io.Writer) error {
 	_, err := io.WriteString(w, s.suspectAdvice()+s.scalingAdvice())
 	return err

@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-func TestTheTableAdvises(t *testing.T) {
+func TestTableIncludesAdvice(t *testing.T) {
 	t.Parallel()
 	const manifest = `version: 1
 name: advice
@@ -16,14 +16,14 @@ topology: {graph: full}
 train: {task: {dataset: digits, model: mlp-48}, lr: 0.8, stop: {time: 190ms}}
 output: {events: none, keep: none}
 `
-	const liars = `peers.groups=[{name: liars, select: "0, 4", attack: sign-flip}]`
+	const attackers = `peers.groups=[{name: attackers, select: "0, 4", attack: sign-flip}]`
 	for _, c := range []struct {
 		set  []string
 		want string // empty: no advice
 	}{
 		{[]string{"peers.defaults.data={partition: dirichlet, alpha: 0.1}"}, ""},
-		{[]string{liars}, "train.robust: nna and train.attackers: 2"},
-		{[]string{liars, "train.robust=nna", "train.attackers=2"}, ""},
+		{[]string{attackers}, "train.robust: nna and train.attackers: 2"},
+		{[]string{attackers, "train.robust=nna", "train.attackers=2"}, ""},
 		{[]string{"sweep={peers.count: [2, 8]}"}, "multiply it by 2, or by up to 4"},
 		{[]string{"sweep={peers.count: [2, 8], train.lr: [0.4]}"}, ""},
 	} {

@@ -13,7 +13,7 @@ import (
 
 const recipeKey = "train.recipe"
 
-// axis is one thing in which the runs of a manifest differ: the case, the recipe, or another swept key.
+// axis is one dimension of a sweep: the case, the recipe, or another swept key.
 type axis struct {
 	key    string
 	values []choice
@@ -22,14 +22,14 @@ type axis struct {
 // choice is one value of an axis.
 type choice struct {
 	key   string
-	label string // how results, conditions and --only call it
+	label string // its name in results, conditions and --only
 	set   []settings.Override
 }
 
 // combination is one choice of every axis.
 type combination []choice
 
-// axes returns what the runs differ in, in a fixed order: the case, the recipe, other keys.
+// axes returns the manifest's axes in a fixed order: the case, the recipe, then other keys.
 func (m *Manifest) axes() []axis {
 	var all []axis
 	if len(m.Cases) > 0 {
@@ -53,7 +53,7 @@ func (m *Manifest) axes() []axis {
 	return all
 }
 
-// sweptChoice is one value of a swept key. A recipe may be a map: a variant with a name of its own.
+// sweptChoice returns the choice for one value of a swept key. A recipe may be a map, which defines a named variant.
 func sweptChoice(key string, value settings.Tree) choice {
 	c := choice{key: key, label: value.String()}
 	over := settings.Override{Origin: "sweep", Path: key, Tree: value}
@@ -79,7 +79,7 @@ func (a axis) means(word string) bool {
 	return a.key == word || slices.Contains(strings.Split(a.key, "."), word)
 }
 
-// has tells whether a choice has this name.
+// has reports whether the axis has a choice with this label.
 func (a axis) has(label string) bool { return slices.Contains(a.labels(), label) }
 
 // product returns the combinations of some axes; the last axis changes fastest. Without axes there is
@@ -98,7 +98,7 @@ func product(axes []axis) []combination {
 	return all
 }
 
-// overrides are the values of all choices.
+// overrides returns the settings of all choices.
 func (c combination) overrides() []settings.Override {
 	var all []settings.Override
 	for _, one := range c {
@@ -107,7 +107,7 @@ func (c combination) overrides() []settings.Override {
 	return all
 }
 
-// recipe is the name of the recipe that the combination chooses, "" if it leaves it to the manifest.
+// recipe returns the combination's recipe, or "" if the recipe is not swept.
 func (c combination) recipe() string {
 	for _, one := range c {
 		if one.key == recipeKey {
@@ -128,10 +128,10 @@ func (c combination) swept() map[string]string {
 	return values
 }
 
-// longestLabel keeps names of folders within what file systems take.
-const longestLabel = 120
+// maxLabelLen keeps folder names within file system limits.
+const maxLabelLen = 120
 
-// label names a run among those of its manifest by a file name.
+// label returns a file name that identifies a run within its manifest.
 func (c combination) label(recipe string, root uint64) string {
 	text := recipe
 	for _, one := range c {
@@ -139,8 +139,8 @@ func (c combination) label(recipe string, root uint64) string {
 			text += fmt.Sprintf("-%s=%s", lastKey(one.key), one.label)
 		}
 	}
-	if len(text) > longestLabel {
-		text = fmt.Sprintf("%s-%x", text[:longestLabel], seed.Derive(0, text))
+	if len(text) > maxLabelLen {
+		text = fmt.Sprintf("%s-%x", text[:maxLabelLen], seed.Derive(0, text))
 	}
 	return fileName(text + "-" + strconv.FormatUint(root, 10))
 }

@@ -16,7 +16,7 @@ import (
 // printHashes asks TestPrintHashes to print.
 const printHashes = "STARLING_PRINT_HASHES"
 
-// The same manifest and seed give the same bits on every amd64 processor, whatever it can fuse.
+// The same manifest and seed give the same bits on every amd64 processor, with or without fused multiply-add.
 func TestBitsDoNotDependOnTheProcessor(t *testing.T) {
 	t.Parallel()
 	if testing.Short() || raceEnabled || runtime.GOARCH != "amd64" {

@@ -49,7 +49,7 @@ func newCampaign(j Job, dir *directory) *campaign {
 	l := j.Manifest
 	c := &campaign{job: j, dir: dir, all: l.Count()}
 	c.turn = sync.NewCond(&c.mu)
-	for _, combination := range product(l.chosenAxes()) {
+	for _, combination := range product(l.selectedAxes()) {
 		g := &group{combination: combination, virtual: l.with(combination).Runtime == VirtualTime}
 		c.groups = append(c.groups, g)
 		if l.Tune == nil {
@@ -167,7 +167,7 @@ func (c *campaign) do(ctx context.Context, t trial) (*Plan, Result, error) {
 	if err != nil {
 		return nil, Result{}, fmt.Errorf("%s: %w", plan.Label, err)
 	}
-	return plan, result, c.dir.keep(outcome{Key: key, Label: plan.Label, Result: result})
+	return plan, result, c.dir.keep(storedResult{Key: key, Label: plan.Label, Result: result})
 }
 
 // plan decides everything for one run.
@@ -176,7 +176,7 @@ func (c *campaign) plan(t trial) (*Loaded, *Plan, error) {
 	if t.candidate >= 0 {
 		candidate := l.Tune.candidates()[t.candidate]
 		manifest := l.with(t.combination.and(candidate))
-		plan, err := manifest.plan(t.combination, t.seed)
+		plan, err := manifest.resolve(t.combination, t.seed)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -185,7 +185,7 @@ func (c *campaign) plan(t trial) (*Loaded, *Plan, error) {
 		return manifest, plan, nil
 	}
 	manifest := l.with(t.combination.and(t.best))
-	plan, err := manifest.plan(t.combination, t.seed)
+	plan, err := manifest.resolve(t.combination, t.seed)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -13,21 +13,21 @@ import (
 
 // Case is a variant of a network, such as one slow peer or another split of the data.
 type Case struct {
+	// Name identifies the case in results and in --only.
 	Name string `yaml:"name" jsonschema:"required"`
-	// Description is for people.
+	// Description is free text.
 	Description string `yaml:"description,omitempty"`
-	// Set holds values for keys of the manifest, as --set does: maps are laid over those of the manifest,
-	// everything else takes their place.
+	// Set overrides manifest keys, as --set does. Maps are merged; other values are replaced.
 	Set map[string]settings.Tree `yaml:"set,omitempty"`
 }
 
 // caseKey is how results, conditions and --only call the case.
 const caseKey = "case"
 
-// caseName keeps names fit for the command line, where commas and equals signs mean something.
+// caseName excludes the separators that --only uses.
 var caseName = regexp.MustCompile(`^[^\s,=]+$`)
 
-// overrides are the values of the case, keys that lie above others first.
+// overrides returns the case's settings, parent keys first.
 func (c Case) overrides() []settings.Override {
 	var all []settings.Override
 	for _, key := range slices.Sorted(maps.Keys(c.Set)) {
@@ -36,13 +36,13 @@ func (c Case) overrides() []settings.Override {
 	return all
 }
 
-// checkCases reports names that are no names, and values that nobody would see.
+// checkCases reports invalid or duplicate names, and settings that would have no effect.
 func (l *Loaded) checkCases() {
 	seen := map[string]bool{}
 	for i, c := range l.Cases {
 		path := "cases." + strconv.Itoa(i)
 		if !caseName.MatchString(c.Name) {
-			l.Document.Problem(path+".name", fmt.Sprintf("%q is no name of a case", c.Name),
+			l.Document.Problem(path+".name", fmt.Sprintf("%q is not a valid case name", c.Name),
 				"leave spaces, commas and equals signs out")
 		}
 		if seen[c.Name] {
@@ -50,7 +50,7 @@ func (l *Loaded) checkCases() {
 		}
 		seen[c.Name] = true
 		for _, key := range slices.Sorted(maps.Keys(c.Set)) {
-			l.checkChosen(path+".set."+key, key, "set by a case")
+			l.checkVariable(path+".set."+key, key, "set by a case")
 			if _, swept := l.Sweep[key]; swept {
 				l.Document.Problem(path+".set."+key, key+" is swept too", "remove one of the two")
 			}
@@ -58,15 +58,15 @@ func (l *Loaded) checkCases() {
 	}
 }
 
-// neverChosen are keys that say which runs there are.
-var neverChosen = []string{
+// fixedKeys cannot differ between the runs of a manifest.
+var fixedKeys = []string{
 	"sweep", "seeds", "seed", "expect", "output", "version", "name", "cases", "tune", "quick", caseKey,
 }
 
-// checkChosen reports a key whose value cannot differ between the runs of one manifest.
-func (l *Loaded) checkChosen(path, key, how string) {
+// checkVariable reports a key that cannot differ between the runs of a manifest.
+func (l *Loaded) checkVariable(path, key, how string) {
 	first, _, _ := strings.Cut(key, ".")
-	if slices.Contains(neverChosen, first) {
+	if slices.Contains(fixedKeys, first) {
 		l.Document.Problem(path, fmt.Sprintf("%s cannot be %s", key, how), "seeds: 5 runs five seeds")
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// check reports what a schema cannot see: references, bounds across keys, and what the runtime cannot
-// do.
+// check reports the errors that the schema cannot express: references, limits across keys, and features that the
+// runtime lacks. It returns the graph that it checked, or nil if the topology is invalid.
 func (l *Loaded) check() {
 	if l.Document.Has("name") && strings.TrimSpace(l.Name) == "" {
-		l.Document.Problem("name", "empty", "name the network, as folders and reports will")
+		l.Document.Problem("name", "empty", "name the network; folders and reports use the name")
 	}
 	if l.Peers.Count < 1 {
 		return // reported already, and everything depends on it
@@ -37,7 +37,7 @@ func (l *Loaded) check() {
 	l.checkSchedule()
 }
 
-// checkChoices reports what is wrong with the choice of the runs. It is the same in all of them.
+// checkChoices checks the sections that are common to all runs: cases, sweep, tune, quick and expect.
 func (l *Loaded) checkChoices() {
 	l.checkCases()
 	l.checkSweep()
@@ -49,7 +49,7 @@ func (l *Loaded) checkChoices() {
 	}
 }
 
-// checkPeers reports selectors that select nobody and laws of time that are none.
+// checkPeers reports invalid groups, step time distributions and data partitions.
 func (l *Loaded) checkPeers() {
 	base := l.Peers.Defaults.Compute.Step.Duration
 	if base == 0 {
@@ -59,7 +59,7 @@ func (l *Loaded) checkPeers() {
 	l.Peers.Defaults.Compute.Check(l.Document, "peers.defaults.compute", base)
 	l.Peers.Defaults.Data.Check(l.Document, "peers.defaults.data")
 	l.Train.CheckPooled(l.Document, "train", "peers.defaults.data", l.Peers.Defaults.Data)
-	choose := l.chooser(l.Seed)
+	selectors := l.newResolver(l.Seed)
 	seen := map[string]bool{}
 	for i, g := range l.Peers.Groups {
 		path := l.groupPath(i)
@@ -67,23 +67,23 @@ func (l *Loaded) checkPeers() {
 			l.Document.Problem(path+".name", fmt.Sprintf("two groups are called %q", g.Name), "rename one")
 		}
 		seen[g.Name] = true
-		members, err := choose.choose(g.Select)
+		members, err := selectors.resolve(g.Select)
 		l.Document.Check(path+".select", err)
-		choose.groups[g.Name] = members
+		selectors.groups[g.Name] = members
 		peer := l.peerOf(i)
 		peer.Compute.Check(l.Document, path+".compute", base)
 		peer.Data.Check(l.Document, path+".data")
 		l.Train.CheckPooled(l.Document, "train", path+".data", peer.Data)
 		if peer.Data.Partition != l.Peers.Defaults.Data.Partition {
-			l.Document.Problem(path+".data.partition", "the partition is of the whole run",
+			l.Document.Problem(path+".data.partition", "all peers must use the same partition",
 				"set it in peers.defaults.data")
 		}
 	}
 }
 
-// chooser returns a chooser that knows no group yet.
-func (l *Loaded) chooser(root uint64) *chooser {
-	return &chooser{count: l.Peers.Count, groups: map[string][]int{}, random: seed.Stream(root, "choose")}
+// newResolver returns a selector resolver with no groups.
+func (l *Loaded) newResolver(root uint64) *resolver {
+	return &resolver{count: l.Peers.Count, groups: map[string][]int{}, random: seed.Stream(root, "choose")}
 }
 
 // groupPath is the path of a group in the document.
@@ -95,14 +95,14 @@ func (l *Loaded) groupPath(i int) string {
 	return "peers.groups." + name
 }
 
-// peerOf returns the settings of a group's peers: the group's over the defaults.
+// peerOf returns the defaults merged with a group's settings.
 func (l *Loaded) peerOf(group int) Peer {
 	peer := l.Peers.Defaults
 	l.Document.Overlay(l.groupPath(group), &peer)
 	return peer
 }
 
-// checkRuntime reports what the runtime cannot do: better before the start than in the middle.
+// checkRuntime reports settings that only the virtual runtime supports.
 func (l *Loaded) checkRuntime() {
 	if l.Runtime == VirtualTime {
 		return
@@ -120,24 +120,24 @@ func (l *Loaded) checkRuntime() {
 }
 
 func (l *Loaded) checkSchedule() {
-	choose := l.chooser(l.Seed)
+	selectors := l.newResolver(l.Seed)
 	for i, g := range l.Peers.Groups {
-		members, err := choose.choose(g.Select)
+		members, err := selectors.resolve(g.Select)
 		if err != nil {
 			return // reported with the group
 		}
-		choose.groups[l.Peers.Groups[i].Name] = members
+		selectors.groups[l.Peers.Groups[i].Name] = members
 	}
 	for i := range l.Schedule {
 		p := &l.Schedule[i]
 		path := "schedule." + strconv.Itoa(i)
 		p.check(func(key, what, hint string) { l.Document.Problem(path+"."+key, what, hint) })
-		l.checkAbility(path, p.Do)
+		l.checkSupported(path, p.Do)
 		if p.Do == Partition {
-			_, err := p.cut(0, choose)
+			_, err := p.partition(0, selectors)
 			l.Document.Check(path+".groups", err)
 		} else if p.Peers != "" {
-			_, err := choose.choose(p.Peers)
+			_, err := selectors.resolve(p.Peers)
 			l.Document.Check(path+".peers", err)
 		}
 		if stop := l.Train.Stop.Time; stop > 0 && p.At > stop {
@@ -147,25 +147,25 @@ func (l *Loaded) checkSchedule() {
 	}
 }
 
-// checkAbility reports what the runtime cannot do to a peer.
-func (l *Loaded) checkAbility(path string, do Deed) {
+// checkSupported reports a scheduled action that the runtime does not support.
+func (l *Loaded) checkSupported(path string, do Deed) {
 	switch {
 	case l.Runtime == InProcess && (do == Pause || do == Resume):
 		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot %s a peer", l.Runtime, do),
 			"use runtime: process or virtual")
 	case l.Runtime != VirtualTime && do == Partition:
-		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot cut the network", l.Runtime),
+		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot partition the network", l.Runtime),
 			"use runtime: virtual")
 	case l.Runtime != VirtualTime && do == Relink:
 		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s has real links", l.Runtime), "use runtime: virtual")
 	}
 }
 
-// checkSweep reports keys that cannot be swept, values that are none, and variants without a name.
+// checkSweep reports keys that cannot be swept, invalid value lists and invalid recipe variants.
 func (l *Loaded) checkSweep() {
 	for _, key := range slices.Sorted(maps.Keys(l.Sweep)) {
 		path := "sweep." + key
-		l.checkChosen(path, key, "swept")
+		l.checkVariable(path, key, "swept")
 		l.checkValues(path, key, l.Sweep[key])
 		for i, value := range l.Sweep[key] {
 			if key == recipeKey && value.IsMap() {
@@ -175,7 +175,7 @@ func (l *Loaded) checkSweep() {
 	}
 }
 
-// checkValues reports an empty list, and a value that is there twice, whose runs would share a folder.
+// checkValues reports an empty list, and duplicate values, whose runs would share a folder.
 func (l *Loaded) checkValues(path, key string, values []settings.Tree) {
 	if len(values) == 0 {
 		l.Document.Problem(path, fmt.Sprintf("%s has no values", key), "list some, as in [1x, 10x]")
@@ -218,7 +218,7 @@ func (l *Loaded) checkExpectation(i int) {
 	}
 	switch {
 	case e.When != "" && !strings.Contains(e.When, "="):
-		l.Document.Problem(path+".when", fmt.Sprintf("%q is no condition", e.When), `write it as in "slow = 10x"`)
+		l.Document.Problem(path+".when", fmt.Sprintf("%q is not a condition", e.When), `write it as in "slow = 10x"`)
 	case !e.concerns(l.axes()):
 		l.Document.Problem(path+".when", fmt.Sprintf("no run has %q", e.When), "name a swept key and one of its values")
 	}
@@ -226,7 +226,7 @@ func (l *Loaded) checkExpectation(i int) {
 
 // recipes lists the names of the recipes that are run.
 func (l *Loaded) recipes() []string {
-	for _, a := range l.chosenAxes() {
+	for _, a := range l.selectedAxes() {
 		if a.key == recipeKey {
 			return a.labels()
 		}

@@ -18,17 +18,16 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// directory is the folder of one job: meta.json, config.yaml, topology.edges, summary.json and
-// summary.csv, and the event logs of the peers. The zero value keeps nothing.
+// directory writes the folder of a job. With an empty path it discards everything.
 type directory struct {
 	path string
 	meta Meta
 }
 
-// FolderVersion is the version of the files in the folder of a job: meta.json and summary.json.
+// FolderVersion is the format version of meta.json and summary.json.
 const FolderVersion = 1
 
-// Meta says what was run, with what, where, and how it ended: what meta.json holds.
+// Meta is the content of meta.json: the program, the host and the outcome of a job.
 type Meta struct {
 	V          int       `json:"v"`
 	Name       string    `json:"name"`
@@ -46,7 +45,7 @@ type Meta struct {
 	Verdict    string    `json:"verdict"` // running, ok, failed (an expectation) or error: ...
 }
 
-// Effective returns the manifest as YAML with every default filled in that the runtime has.
+// Effective returns the manifest as YAML, including the defaults that apply to its runtime.
 func (l *Loaded) Effective() (string, error) {
 	var text strings.Builder
 	m, defaults := *l.Manifest, DefaultManifest()
@@ -57,24 +56,24 @@ func (l *Loaded) Effective() (string, error) {
 	return text.String(), err
 }
 
-// Hash is a fingerprint of the effective manifest.
+// Hash returns a hash of the effective manifest.
 func (l *Loaded) Hash() string {
 	text, err := l.Effective()
 	if err != nil {
-		return "" // openDirectory reports it
+		return "" // creating the run folder reports the error
 	}
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:8])
 }
 
-// openDirectory makes the folder of a job, named after the time and the manifest, or opens the one that
-// is resumed, and writes what is known at the start.
+// openDirectory creates a folder named after the time and the manifest, or opens the one being resumed, and writes
+// meta.json and config.yaml.
 func openDirectory(l *Loaded) (*directory, error) {
 	if l.Output.Keep == "none" && l.resume == "" {
 		return &directory{}, nil
 	}
 	d := &directory{path: l.resume, meta: newMeta(l)}
-	if err := d.make(l); err != nil {
+	if err := d.mkdir(l); err != nil {
 		return nil, fmt.Errorf("make the folder of a run: %w; set output.dir, or output.keep: none", err)
 	}
 	config, err := l.Effective()
@@ -87,8 +86,8 @@ func openDirectory(l *Loaded) (*directory, error) {
 	}))
 }
 
-// make makes the folder, unless there is one, and the folder of results in it.
-func (d *directory) make(l *Loaded) error {
+// mkdir creates the folder, unless it is being resumed, and its results subfolder.
+func (d *directory) mkdir(l *Loaded) error {
 	if err := os.MkdirAll(l.Output.Dir, 0o755); err != nil {
 		return err
 	}
@@ -141,8 +140,8 @@ func (d *directory) finish(l *Loaded, s *Summary) (string, error) {
 	)
 }
 
-// leave notes why the job ended early, writes what there is, and returns the cause.
-func (d *directory) leave(s *Summary, cause error) error {
+// abort records why the job ended early, writes the partial summary, and returns the cause.
+func (d *directory) abort(s *Summary, cause error) error {
 	if d.path == "" {
 		return cause
 	}
@@ -153,7 +152,7 @@ func (d *directory) writeSummary(s *Summary) error {
 	return errors.Join(d.write("summary.json", s.WriteJSON), d.write("summary.csv", s.WriteCSV))
 }
 
-// fail notes why the job ended early and returns the cause.
+// fail records why the job ended early and returns the cause.
 func (d *directory) fail(cause error) error {
 	if d.path == "" {
 		return cause

@@ -7,24 +7,27 @@ import (
 	"strings"
 )
 
-// Expectation is a statement about the results that must hold, or the command exits with 4. The value
-// is the median over seeds; with Of it is divided by the same metric of another recipe.
+// Expectation is an assertion about the median of a metric over seeds. If it fails, the command exits with status 4.
 type Expectation struct {
+	// Metric names a result, such as accuracy, time_to_target_s or recall/CLASS.
 	Metric string `yaml:"metric" json:"metric" jsonschema:"required"`
-	// Recipe limits the statement to one recipe; empty: it must hold for each.
+	// Recipe limits the expectation to one recipe. By default it must hold for each.
 	Recipe string `yaml:"recipe,omitempty" json:"recipe,omitempty"`
-	// Of names the recipe whose metric the value is divided by. With several names, as in "dpsgd, quorum",
-	// the statement must hold against each that was run, and so against the best of them.
+	// Of names a baseline recipe, and the bounds then apply to the ratio to it. With several names, as in "dpsgd,
+	// quorum", the expectation must hold against each that was run.
 	Of string `yaml:"of,omitempty" json:"of,omitempty"`
-	// When limits the statement to runs with one value of a swept key: "slow = 10x". The name may be
-	// any part of the key.
-	When     string   `yaml:"when,omitempty" json:"when,omitempty"`
-	AtLeast  *float64 `yaml:"at_least,omitempty" json:"at_least,omitempty"`
-	AtMost   *float64 `yaml:"at_most,omitempty" json:"at_most,omitempty"`
+	// When limits the expectation to one value of a swept key, as in "slow = 10x". Any segment of the key may stand
+	// for it.
+	When string `yaml:"when,omitempty" json:"when,omitempty"`
+	// AtLeast is an inclusive lower bound.
+	AtLeast *float64 `yaml:"at_least,omitempty" json:"at_least,omitempty"`
+	// AtMost is an inclusive upper bound.
+	AtMost *float64 `yaml:"at_most,omitempty" json:"at_most,omitempty"`
+	// LessThan is an exclusive upper bound.
 	LessThan *float64 `yaml:"less_than,omitempty" json:"less_than,omitempty"`
 }
 
-// metric is the name of the metric as results know it.
+// metric returns the canonical name of the metric, as Result.Metric takes it.
 func (e Expectation) metric() string {
 	name := strings.TrimPrefix(e.Metric, "eval/")
 	if name == "time_to_target" {
@@ -33,21 +36,20 @@ func (e Expectation) metric() string {
 	return name
 }
 
-// Verdict says whether an expectation held, and for which runs it did not.
+// Verdict is the outcome of checking an expectation.
 type Verdict struct {
 	Expectation
 	OK bool `json:"ok"`
-	// Value is the median that decided; nil when it is infinite (a target never reached) or missing.
+	// Value is the checked median or ratio. It is nil if that is missing or infinite (a target never reached).
 	Value *float64 `json:"value"`
 	Text  string   `json:"text"`
 	// Runs are the indices, in the summary, of the runs that the value came from.
 	Runs []int `json:"runs"`
-	// Line of the manifest; 0 if unknown.
+	// Line is the expectation's line in the manifest, or 0 if unknown.
 	Line int `json:"line,omitempty"`
 }
 
-// Judge checks an expectation against all results. No matching run is a failure: a statement about
-// nothing is a mistake.
+// Judge checks an expectation against all results. It fails if no run matches.
 func Judge(e Expectation, results []Result) Verdict {
 	verdict := Verdict{Expectation: e, Text: e.String() + ": no run matches"}
 	for _, g := range groups(results) {
@@ -58,7 +60,7 @@ func Judge(e Expectation, results []Result) Verdict {
 		if e.Recipe == "" && slices.Contains(e.baselines(), first.Recipe) {
 			continue
 		}
-		verdict = e.judge(results, g)
+		verdict = e.checkGroup(results, g)
 		if !verdict.OK {
 			return verdict
 		}
@@ -66,15 +68,15 @@ func Judge(e Expectation, results []Result) Verdict {
 	return verdict
 }
 
-// judge checks an expectation on the runs of one recipe and one set of swept values.
-func (e Expectation) judge(results []Result, group []int) Verdict {
+// checkGroup checks the expectation on runs that differ only in the seed.
+func (e Expectation) checkGroup(results []Result, group []int) Verdict {
 	value := median(results, group, e.metric())
 	verdict := Verdict{Expectation: e, Runs: group}
 	if e.Of != "" {
 		e.Of, value = e.worstRatio(results, group[0], value)
 	}
 	verdict.OK = e.holds(value)
-	is, expected := readable(value), e.bound()+e.relation()
+	is, expected := formatValue(value), e.bound()+e.relation()
 	if !math.IsInf(value, 0) && !math.IsNaN(value) {
 		verdict.Value = &value
 		is, expected = is+e.relation(), e.bound() // a bare ratio reads as seconds
@@ -100,7 +102,7 @@ func (e Expectation) baselines() []string {
 func (e Expectation) worstRatio(results []Result, like int, value float64) (baseline string, worst float64) {
 	baseline, worst = e.Of, math.NaN()
 	for _, name := range e.baselines() {
-		runs := sibling(results, like, name)
+		runs := baselineRuns(results, like, name)
 		if runs == nil {
 			continue
 		}
@@ -136,7 +138,7 @@ func (e Expectation) holds(value float64) bool {
 		(e.LessThan == nil || value < *e.LessThan)
 }
 
-// bound says what was asked: "at least 0.95", "less than 0.6".
+// bound formats the bounds, as in "at least 0.95".
 func (e Expectation) bound() string {
 	var parts []string
 	for _, b := range []struct {
@@ -150,7 +152,7 @@ func (e Expectation) bound() string {
 	return strings.Join(parts, " and ")
 }
 
-// relation follows a number that is a ratio: " times that of dpsgd".
+// relation returns the suffix for a ratio, as in " times that of dpsgd".
 func (e Expectation) relation() string {
 	if e.Of == "" {
 		return ""
@@ -158,7 +160,7 @@ func (e Expectation) relation() string {
 	return " times that of " + e.Of
 }
 
-// String is the expectation as one reads it.
+// String returns the expectation as an English phrase.
 func (e Expectation) String() string {
 	text := e.Metric
 	if e.Recipe != "" {
@@ -192,7 +194,7 @@ func (e Expectation) concerns(axes []axis) bool {
 	return met
 }
 
-// matches tells whether the swept values of a run are those of When.
+// matches reports whether a run satisfies When.
 func (e Expectation) matches(r *Result) bool {
 	if e.When == "" {
 		return true
@@ -206,7 +208,7 @@ func (e Expectation) matches(r *Result) bool {
 	return false
 }
 
-// groups returns the indices of results that differ in the seed alone, in the order of first sight.
+// groups returns the indices of results that differ only in the seed, in order of first appearance.
 func groups(results []Result) [][]int {
 	var all [][]int
 	place := map[string]int{}
@@ -223,8 +225,8 @@ func groups(results []Result) [][]int {
 	return all
 }
 
-// sibling returns the runs of another recipe with the swept values of one run.
-func sibling(results []Result, like int, recipe string) []int {
+// baselineRuns returns the runs of recipe that have the same swept values as run like.
+func baselineRuns(results []Result, like int, recipe string) []int {
 	twin := results[like]
 	twin.Recipe = recipe
 	var group []int
@@ -236,8 +238,8 @@ func sibling(results []Result, like int, recipe string) []int {
 	return group
 }
 
-// median returns the median of a metric over some runs; of an even number it is the mean of the middle two. It is NaN
-// without any, and when one of them is.
+// median returns the median of a metric over the runs with the given indices. It is NaN if no run has the metric or
+// any value is NaN.
 func median(results []Result, group []int, metric string) float64 {
 	var values []float64
 	for _, i := range group {
@@ -259,7 +261,7 @@ func median(results []Result, group []int, metric string) float64 {
 	return (low + high) / 2
 }
 
-func readable(value float64) string {
+func formatValue(value float64) string {
 	switch {
 	case math.IsInf(value, 1):
 		return "not reached"

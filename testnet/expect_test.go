@@ -171,8 +171,8 @@ func TestEveryMetricHasAValue(t *testing.T) {
 	}
 }
 
-// TestDeadModelsKeepNoPromise: a run that diverged, or that nobody survived, has no accuracy and no error.
-func TestDeadModelsKeepNoPromise(t *testing.T) {
+// A run that diverged, or that no peer survived, has no model metrics.
+func TestDivergedRunsFailExpectations(t *testing.T) {
 	t.Parallel()
 	nan := observe.Number(math.NaN())
 	for _, results := range [][]Result{

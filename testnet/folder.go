@@ -14,28 +14,28 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// Folder is the folder of a job that has ended, read again.
+// Folder is the content of a finished job's folder.
 type Folder struct {
 	Path    string
 	Meta    Meta
 	Summary Summary
-	Config  string // the effective manifest; empty: it is not there
-	// Runs are the networks whose files are in the folder and in the folders in it, by the path of theirs.
+	Config  string // the effective manifest; empty if config.yaml is missing
+	// Runs maps the path of each run's folder to its network.
 	Runs map[string]Network
-	// Broken tells which of these folders could not be read, and why.
+	// Broken holds an error for each run that could not be read.
 	Broken []error
 }
 
-// ErrNoFolder tells that something is not the folder of a job: it has no meta.json.
+// ErrNoFolder means that a path is not the folder of a job.
 var ErrNoFolder = errors.New("not the folder of a run")
 
-// IsFolder tells whether a path looks like the folder of a job.
+// IsFolder reports whether path contains a meta.json.
 func IsFolder(path string) bool {
 	info, err := os.Stat(filepath.Join(path, "meta.json"))
 	return err == nil && info.Mode().IsRegular()
 }
 
-// OpenFolder reads the folder of a job. The error says what to do.
+// OpenFolder reads the folder of a job.
 func OpenFolder(path string) (*Folder, error) {
 	if !IsFolder(path) {
 		return nil, fmt.Errorf("%s: %w: it has no meta.json", path, ErrNoFolder)
@@ -57,10 +57,10 @@ func OpenFolder(path string) (*Folder, error) {
 		return nil, err
 	}
 	f.Config = string(config)
-	return f, f.networks()
+	return f, f.readNetworks()
 }
 
-// read reads one file of the folder and refuses a version that is not known.
+// read decodes one JSON file of the folder and checks its version.
 func (f *Folder) read(name string, target any, version *int) error {
 	path := filepath.Join(f.Path, name)
 	text, err := os.ReadFile(path)
@@ -80,7 +80,7 @@ func (f *Folder) read(name string, target any, version *int) error {
 	return nil
 }
 
-// Settings are the effective settings of the manifest by their paths; none if config.yaml cannot be read.
+// Settings returns the effective settings by key, or nil if config.yaml cannot be read.
 func (f *Folder) Settings() map[string]string {
 	d := settings.Load(DefaultManifest(), settings.Sources{Files: []settings.File{{Name: "-", Text: []byte(f.Config)}}})
 	if f.Config == "" || d.Err() != nil {
@@ -93,8 +93,8 @@ func (f *Folder) Settings() map[string]string {
 	return all
 }
 
-// networks finds the runs that left files.
-func (f *Folder) networks() error {
+// readNetworks fills in Runs and Broken.
+func (f *Folder) readNetworks() error {
 	entries, err := os.ReadDir(f.Path)
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func (f *Folder) networks() error {
 	return nil
 }
 
-// RunOf returns the folder of the files of a run, "" when it left none.
+// RunOf returns the folder and network of a run. The folder is "" if the run wrote no files.
 func (f *Folder) RunOf(r *Result) (string, Network) {
 	for _, folder := range slices.Sorted(maps.Keys(f.Runs)) {
 		n := f.Runs[folder]

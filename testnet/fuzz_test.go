@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// FuzzPlans lays a setting over a manifest: it is refused with a reason, or every run can be planned.
+// FuzzPlans checks that a manifest with one override is either rejected with a reason or can be planned.
 func FuzzPlans(f *testing.F) {
 	for _, set := range []string{
 		"topology={graph: torus}", "schedule=[{at: 1s, do: kill, peers: \"random: 2 of slow\", restart_after: 1s}]",
@@ -35,7 +35,7 @@ func FuzzPlans(f *testing.F) {
 		})
 		if err != nil {
 			if err.Error() == "" {
-				t.Fatal("an error without words")
+				t.Fatal("empty error message")
 			}
 			return
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-// Journal is the event log of a network as a whole, events.jsonl in the folder of a run: what the
-// schedule did, and how good the average model was. Without a folder it does nothing.
-type Journal struct{ log *log }
+// Journal is the network-wide event log, events.jsonl in the folder of a run. It records scheduled actions and
+// evaluations of the average model. If the plan has no folder, it does nothing.
+type Journal struct{ log *eventLog }
 
-// OpenJournal starts the journal of a plan whose clock is 0 at start.
+// OpenJournal creates the journal and network.json of a plan. The run's clock is 0 at start.
 func OpenJournal(plan *Plan, start time.Time) (*Journal, error) {
 	if plan.Dir == "" {
 		return &Journal{}, nil
@@ -27,7 +27,7 @@ func OpenJournal(plan *Plan, start time.Time) (*Journal, error) {
 	return &Journal{log: l}, writeNetwork(plan)
 }
 
-// Perturb notes an action of the schedule.
+// Perturb logs a scheduled action.
 func (j *Journal) Perturb(at consensus.Time, a Action, target consensus.Peer) {
 	if j.log == nil {
 		return
@@ -42,7 +42,7 @@ func (j *Journal) Perturb(at consensus.Time, a Action, target consensus.Peer) {
 	})
 }
 
-// Eval notes an evaluation of the average model.
+// Eval logs an evaluation of the average model.
 func (j *Journal) Eval(m Moment) {
 	if j.log == nil {
 		return
@@ -60,7 +60,7 @@ func (j *Journal) Eval(m Moment) {
 	j.log.meter.Emit(at, observe.Eval{On: "mean", Metrics: metrics})
 }
 
-// Close writes the last line, with the reason why the run ended early if it did.
+// Close writes the last line. A non-nil cause says why the run ended early.
 func (j *Journal) Close(at consensus.Time, cause error) error {
 	if j.log == nil {
 		return nil

@@ -41,12 +41,12 @@ func (j Judgement) Fill(r *Result) error {
 		r.AccuracyMin, loss = 0, math.NaN()
 	}
 	r.Loss = observe.Number(loss)
-	r.Distance = observe.Number(spread(j.Estimates))
+	r.Distance = observe.Number(consensusDistance(j.Estimates))
 	r.ModelHash = sim.Hash(j.Estimates)
 	return nil
 }
 
-// Average returns the unweighted mean of some estimates, of which there is at least one.
+// Average returns the unweighted mean of estimates, which must not be empty.
 func Average(estimates [][]float32) []float32 {
 	sum := make([]float64, len(estimates[0]))
 	for _, estimate := range estimates {
@@ -61,8 +61,8 @@ func Average(estimates [][]float32) []float32 {
 	return mean
 }
 
-// spread returns the root mean square distance of estimates to their average.
-func spread(estimates [][]float32) float64 {
+// consensusDistance returns the root mean square distance of the estimates to their average.
+func consensusDistance(estimates [][]float32) float64 {
 	if len(estimates) == 0 {
 		return 0
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/starling-ml/starling/testnet/sim"
 )
 
-// liars returns what makes the peers of groups lie from the start.
-func (l *Loaded) liars(choose *chooser) []Action {
+// initialAttacks returns the actions for groups that attack from the start.
+func (l *Loaded) initialAttacks(selectors *resolver) []Action {
 	var actions []Action
 	for i := range l.Peers.Groups {
 		g := &l.Peers.Groups[i]
@@ -15,7 +15,7 @@ func (l *Loaded) liars(choose *chooser) []Action {
 			continue
 		}
 		line := l.Document.Line(l.groupPath(i) + ".attack")
-		for _, peer := range choose.groups[g.Name] {
+		for _, peer := range selectors.groups[g.Name] {
 			actions = append(actions, Action{Do: Attack, Peer: peer, Kind: g.Attack, Line: line})
 		}
 	}
@@ -32,7 +32,8 @@ func (p *Plan) Liars() []bool {
 	return liars
 }
 
-// Turn makes a peer of a simulated network lie, or honest again. What an attack.Student learns is up to the caller.
+// Turn starts or ends a peer's attack in a simulated network. The caller must replace the training data of an
+// attack.Student.
 func (p *Plan) Turn(n *sim.Network, a Action) (attack.Adversary, error) {
 	name, link := consensus.Peer(p.Members[a.Peer].Name), linkOf(p.Members[a.Peer].Link)
 	adversary, err := attack.New(a.Kind, name, p.Seed)
@@ -47,8 +48,8 @@ func (p *Plan) Turn(n *sim.Network, a Action) (attack.Adversary, error) {
 	return adversary, nil
 }
 
-// turn makes a peer lie, or honest again, in what it learns too.
-func (r *virtualRun) turn(a Action, name consensus.Peer) error {
+// setAttack starts or ends a peer's attack, including any poisoning of its data.
+func (r *simulation) setAttack(a Action, name consensus.Peer) error {
 	adversary, err := r.plan.Turn(r.network, a)
 	if err != nil {
 		return err

@@ -7,9 +7,8 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// Every attack on the shipped network, with a smaller model: on the same step times, data and start a peer that
-// believes everybody is harmed by most of them, and with each rule the honest peers come as far as without the
-// attack, within what is stated here. docs/SECURITY.md has the figures of the whole network.
+// Runs every attack of byzantine.yaml with a smaller model. Several attacks must harm unprotected peers, and each
+// robust rule must keep accuracy near that without the attack. docs/SECURITY.md has the figures for the full model.
 func TestRulesHoldAgainstEveryAttack(t *testing.T) {
 	t.Parallel()
 	if raceEnabled || testing.Short() {

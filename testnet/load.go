@@ -7,18 +7,18 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Loaded is a manifest without mistakes, and where its values are from.
+// Loaded is a validated manifest with the origin of each value.
 type Loaded struct {
 	*Manifest
 	Document  *settings.Document
 	graph     *topology.Graph
 	sources   settings.Sources
 	selection selection
-	resume    string // the folder of the runs that are continued, "" for a new one
+	resume    string // the folder being resumed; empty for a new job
 }
 
-// Load reads and checks a manifest, every combination of its cases and its sweep included. The error
-// lists all mistakes, each with its place; warnings are in Document.
+// Load reads a manifest and validates every combination of its cases and sweep. The error lists all problems with
+// their positions. Warnings are in Document.
 func Load(sources settings.Sources) (*Loaded, error) {
 	sources.Version = ManifestVersion
 	l := load(sources)
@@ -26,7 +26,7 @@ func Load(sources settings.Sources) (*Loaded, error) {
 	if err := l.Document.Err(); err != nil {
 		return l, err
 	}
-	for _, c := range l.checked() {
+	for _, c := range l.combinationsToCheck() {
 		if err := l.with(c).Document.Err(); err != nil {
 			return l, err
 		}
@@ -34,7 +34,7 @@ func Load(sources settings.Sources) (*Loaded, error) {
 	return l, nil
 }
 
-// load reads one combination and notes its mistakes in the document.
+// load reads one combination and records its problems in the document.
 func load(sources settings.Sources) *Loaded {
 	m := DefaultManifest()
 	l := &Loaded{Manifest: m, sources: sources}
@@ -46,9 +46,9 @@ func load(sources settings.Sources) *Loaded {
 	return l
 }
 
-// checked are the combinations that Load looks at: all of them, with the first candidates of what is
-// tuned, and one with all candidates.
-func (l *Loaded) checked() []combination {
+// combinationsToCheck returns every combination with the first tuning candidate, and the first combination with every
+// candidate.
+func (l *Loaded) combinationsToCheck() []combination {
 	all := product(l.axes())
 	if l.Tune == nil {
 		return all
@@ -67,15 +67,15 @@ func (l *Loaded) checked() []combination {
 // and returns a combination with further choices.
 func (c combination) and(more combination) combination { return append(c[:len(c):len(c)], more...) }
 
-// with returns the manifest with one combination in force.
+// with returns the manifest with a combination applied.
 func (l *Loaded) with(c combination) *Loaded {
 	sources := l.sources
 	sources.Overrides = append(sources.Overrides[:len(sources.Overrides):len(sources.Overrides)], c.overrides()...)
 	return load(sources)
 }
 
-// WithPeers returns the manifest with another number of peers, narrowed as it is. Groups that name
-// peers beyond that number are mistakes.
+// WithPeers returns the manifest with another number of peers and the same selection of runs. It fails if a group
+// selects a peer beyond that number.
 func (l *Loaded) WithPeers(count int) (*Loaded, error) {
 	sources := l.sources
 	sources.Overrides = append(sources.Overrides[:len(sources.Overrides):len(sources.Overrides)], settings.Override{

@@ -55,11 +55,10 @@ func plansOf(t *testing.T, text string, set ...string) []*testnet.Plan {
 	return plans
 }
 
-// also returns the key output of the small manifest with something before it.
+// also returns a replacement for "output:" that inserts a section before it.
 func also(section string) string { return section + "\noutput:" }
 
-// What is wrong with a manifest is told with its place, all at once.
-func TestLoadReportsMistakes(t *testing.T) {
+func TestLoadReportsErrors(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ replace, with, want string }{
 		"unknown key": {"name: small", "name: small\nsede: 1", `small.yaml:3:1: unknown key "sede"; did you`},
@@ -70,7 +69,7 @@ func TestLoadReportsMistakes(t *testing.T) {
 		"selector":      {"select: 4-7", "select: 4-9", `small.yaml:10:29: peers.groups.homes.select: "4-9" is out`},
 		"group by name": {`"3, 5"`, "hoes", `"hoes" names no peer`},
 		"twice":         {"name: slow", "name: homes", `two groups are called "homes"`},
-		"partition":     {"only_classes: [7]", "partition: shards", "the partition is of the whole run"},
+		"partition":     {"only_classes: [7]", "partition: shards", "all peers must use the same partition"},
 		"no step":       {"step: 40ms, ", "step: 2x, ", "peers.defaults.compute.step: must be a time"},
 		"law":           {"jitter: 10%", "jitter: 110%", "peers.defaults.compute: jitter 1.1 of a step time"},
 		"graph":         {"ring}", "edges, edges: [[0, 9]]}", "topology"},
@@ -91,13 +90,13 @@ func TestLoadReportsMistakes(t *testing.T) {
 			"output:", also("expect: [{metric: loss, recipe: pulse, at_most: 1}]"), `is not one of quorum`,
 		},
 		"condition": {
-			"output:", also("expect: [{metric: loss, when: slow, at_most: 1}]"), `"slow" is no condition`,
+			"output:", also("expect: [{metric: loss, when: slow, at_most: 1}]"), `"slow" is not a condition`,
 		},
-		"deed": {"output:", also("schedule: [{at: 1s, do: kil, peers: 1}]"), `did you mean "kill"?`},
+		"action": {"output:", also("schedule: [{at: 1s, do: kil, peers: 1}]"), `did you mean "kill"?`},
 		"paused host": {
 			"output:", also("runtime: inproc\nschedule: [{at: 1s, do: pause, peers: 1}]"), "runtime inproc cannot pause",
 		},
-		"target of a deed": {"output:", also("schedule: [{at: 1s, do: kill, peers: 8}]"), `peers: "8" is out of range`},
+		"target of an action": {"output:", also("schedule: [{at: 1s, do: kill, peers: 8}]"), `peers: "8" is out of range`},
 		"too late": {
 			"output:", also("schedule: [{at: 3s, do: kill, peers: 1}]"), "after the end of the run at 2s",
 		},
@@ -145,7 +144,7 @@ func TestLoadReportsMistakes(t *testing.T) {
 	}
 }
 
-func TestPlanLaysGroupsOverDefaults(t *testing.T) {
+func TestGroupsOverrideDefaults(t *testing.T) {
 	t.Parallel()
 	plan := plansOf(t, small)[0]
 	if len(plan.Members) != 8 || plan.Members[3].Name != "3" {
@@ -249,7 +248,7 @@ func TestEffectiveManifestLoads(t *testing.T) {
 	if err != nil || again != effective {
 		t.Errorf("a second reading differs (%v):\n%s\n%s", err, effective, again)
 	}
-	for _, runtime := range []string{"inproc", "process"} { // which have no links to be set
+	for _, runtime := range []string{"inproc", "process"} { // these reject link settings
 		text := "version: 1\nname: real\nruntime: " + runtime +
 			"\npeers: {count: 2}\ntopology: {graph: full}\ntrain: {stop: {time: 1s}}\n"
 		if effective, err = mustLoad(t, text).Effective(); err != nil {
@@ -275,7 +274,7 @@ func TestHeadlineAndRepeat(t *testing.T) {
 	}
 }
 
-func TestQuickKeepsWhatWasChosen(t *testing.T) {
+func TestQuickRespectsOnly(t *testing.T) {
 	t.Parallel()
 	text := small + "sweep: {train.recipe: [dpsgd, pulse, quorum], train.lr: [0.1, 0.2]}\n" +
 		"quick: {sweep: {train.recipe: [dpsgd, pulse], train.lr: [0.2]}}\n"

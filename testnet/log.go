@@ -11,20 +11,20 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-// log is one event log and the meter that feeds it.
-type log struct {
+// eventLog is one event log file and the meter that feeds it.
+type eventLog struct {
 	file     *os.File
 	out      *bufio.Writer
 	stream   *observe.Stream
 	meter    *observe.Meter
-	began    consensus.Time // the block under way
+	began    consensus.Time // start of the current block
 	steps    uint64
 	sent     uint64 // bytes
 	received uint64
 }
 
-// openLog starts the event log in a folder with the line that says what runs.
-func openLog(plan *Plan, folder string, source observe.Source) (*log, error) {
+// openLog creates events.jsonl in folder and writes the run.start event.
+func openLog(plan *Plan, folder string, source observe.Source) (*eventLog, error) {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return nil, fmt.Errorf("make the folder of an event log: %w", err)
 	}
@@ -32,7 +32,7 @@ func openLog(plan *Plan, folder string, source observe.Source) (*log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open an event log: %w", err)
 	}
-	l := &log{file: file, out: bufio.NewWriter(file)}
+	l := &eventLog{file: file, out: bufio.NewWriter(file)}
 	l.stream = observe.NewStream(l.out, source, plan.Events)
 	l.meter = observe.NewMeter(observe.MeterConfig{Source: source, Sink: l.stream})
 	l.meter.Emit(0, observe.RunStart{
@@ -42,8 +42,8 @@ func openLog(plan *Plan, folder string, source observe.Source) (*log, error) {
 	return l, nil
 }
 
-// event logs what a driver knows and a machine does not tell.
-func (l *log) event(at consensus.Time, ev consensus.Event, frame int) {
+// event logs the inputs of a machine: completed steps, traffic and link changes.
+func (l *eventLog) event(at consensus.Time, ev consensus.Event, frame int) {
 	switch e := ev.(type) {
 	case consensus.Trained:
 		l.steps += uint64(e.Steps)
@@ -65,7 +65,7 @@ func (l *log) event(at consensus.Time, ev consensus.Event, frame int) {
 }
 
 // close writes the last line.
-func (l *log) close(at consensus.Time, cause error) error {
+func (l *eventLog) close(at consensus.Time, cause error) error {
 	reason := "done"
 	if cause != nil {
 		reason = cause.Error()

@@ -18,12 +18,12 @@ type matrix struct {
 	groups        map[[2]string][]int // of results, by row and recipe
 }
 
-// newMatrix sorts results into a matrix, in the order of first sight.
+// newMatrix arranges results in order of first appearance.
 func newMatrix(results []Result) matrix {
 	m := matrix{groups: map[[2]string][]int{}}
 	for _, group := range groups(results) {
 		first := &results[group[0]]
-		row := first.setting()
+		row := first.rowLabel()
 		if !slices.Contains(m.rows, row) {
 			m.rows = append(m.rows, row)
 		}
@@ -35,8 +35,8 @@ func newMatrix(results []Result) matrix {
 	return m
 }
 
-// setting names what differs between rows: the case, and other swept values.
-func (r *Result) setting() string {
+// rowLabel returns the case and the swept values other than the recipe.
+func (r *Result) rowLabel() string {
 	var parts []string
 	if name, ok := r.Sweep[caseKey]; ok {
 		parts = append(parts, name)
@@ -49,24 +49,24 @@ func (r *Result) setting() string {
 	return strings.Join(parts, " ")
 }
 
-// compares tells whether there is something to compare in both directions.
-func (m matrix) compares() bool { return len(m.rows) > 1 && len(m.recipes) > 1 }
+// twoDimensional reports whether the matrix has several rows and several columns.
+func (m matrix) twoDimensional() bool { return len(m.rows) > 1 && len(m.recipes) > 1 }
 
-// narrowest is the width of a table where that of the paper or the terminal is unknown.
-const narrowest = 80
+// defaultWidth is used when the width of the terminal is unknown.
+const defaultWidth = 80
 
-// write prints one figure of every cell. What is too wide continues below.
+// write prints one value per cell. Columns that do not fit continue in another block below.
 func (m matrix) write(w io.Writer, width int, cell func(group []int) string) error {
 	margin := 0
 	for _, row := range m.rows {
 		margin = max(margin, utf8.RuneCountInString(row))
 	}
-	width = cmp.Or(width, narrowest)
+	width = cmp.Or(width, defaultWidth)
 	var text strings.Builder
 	for from := 0; from < len(m.recipes); {
 		left, to := width-margin, from
-		for ; to < len(m.recipes) && (to == from || left >= m.column(to, cell)); to++ {
-			left -= m.column(to, cell)
+		for ; to < len(m.recipes) && (to == from || left >= m.columnWidth(to, cell)); to++ {
+			left -= m.columnWidth(to, cell)
 		}
 		m.block(&text, margin, m.recipes[from:to], cell)
 		from = to
@@ -80,7 +80,7 @@ func (m matrix) block(text *strings.Builder, margin int, recipes []string, cell 
 	line := func(label string, content func(recipe string) string) {
 		row := pad(label, -margin)
 		for _, recipe := range recipes {
-			row += pad(content(recipe), m.column(slices.Index(m.recipes, recipe), cell))
+			row += pad(content(recipe), m.columnWidth(slices.Index(m.recipes, recipe), cell))
 		}
 		text.WriteString(strings.TrimRight(row, " ") + "\n")
 	}
@@ -90,7 +90,7 @@ func (m matrix) block(text *strings.Builder, margin int, recipes []string, cell 
 	}
 }
 
-// cell is empty where nothing was run.
+// cell returns the text of a cell, which is empty if it has no runs.
 func (m matrix) cell(row, recipe string, cell func(group []int) string) string {
 	group := m.groups[[2]string{row, recipe}]
 	if group == nil {
@@ -99,8 +99,8 @@ func (m matrix) cell(row, recipe string, cell func(group []int) string) string {
 	return cell(group)
 }
 
-// column is the width of a column with the space before it.
-func (m matrix) column(i int, cell func(group []int) string) int {
+// columnWidth returns the width of column i, including its padding.
+func (m matrix) columnWidth(i int, cell func(group []int) string) int {
 	width := utf8.RuneCountInString(m.recipes[i])
 	for _, row := range m.rows {
 		width = max(width, utf8.RuneCountInString(m.cell(row, m.recipes[i], cell)))
@@ -117,24 +117,24 @@ func pad(text string, width int) string {
 	return spaces(width) + text
 }
 
-// panel is one figure of every cell and what it is.
+// panel is a titled matrix of one metric.
 type panel struct {
 	title  string
 	figure func(group []int) string
 }
 
-// panels are what is told of recipes in several cases.
+// panels returns the matrices to print.
 func (s *Summary) panels() []panel {
 	all := []panel{{"loss at the end, median over seeds", func(group []int) string {
 		return fmt.Sprintf("%.4g", median(s.Runs, group, "loss"))
 	}}}
-	if s.aims() {
+	if s.anyReachedTarget() {
 		all[0] = panel{
 			"time to target in seconds, median over seeds [least most]; - is not reached",
 			func(group []int) string { return strings.ReplaceAll(s.timeTo(group), " s", "") },
 		}
 	}
-	if s.classify() {
+	if s.isClassification() {
 		all = append(all, panel{"recall of the worst class, median over seeds", func(group []int) string {
 			class, recall := s.worstRecall(group)
 			return fmt.Sprintf("%.3f (%s)", recall, class)
@@ -162,8 +162,8 @@ func (s *Summary) writeMatrix(w io.Writer, m matrix, width int) error {
 	return nil
 }
 
-// aims tells whether any run has reached its target.
-func (s *Summary) aims() bool {
+// anyReachedTarget reports whether any run met its target.
+func (s *Summary) anyReachedTarget() bool {
 	return slices.ContainsFunc(s.Runs, func(r Result) bool {
 		at, _ := r.Metric("time_to_target_s")
 		return !math.IsInf(at, 1)

@@ -6,15 +6,15 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// Moment is where a run stands, for people who watch it.
+// Moment is a progress report of a run: an evaluation of the average model and the throughput so far.
 type Moment struct {
 	Reading
 	Recall   map[string]float64 // of the average model, by class
-	StepRate float64            // local steps of all peers a second, since the start
-	Waiting  float64            // share of the peers' time, since the start
+	StepRate float64            // local steps per second of all peers, since the start
+	Waiting  float64            // fraction of the peers' time, since the start
 }
 
-// MomentOf puts together an evaluation of the average model and what has been counted until then.
+// MomentOf builds a progress report from a score of the average model and the run's counters.
 func MomentOf(at consensus.Time, task *task.Task, score train.Score, tally *Tally) Moment {
 	m := Moment{
 		Reading: Reading{At: Seconds(at), Loss: score.Loss, Accuracy: score.Accuracy, RMSE: score.RMSE},
@@ -31,5 +31,5 @@ func MomentOf(at consensus.Time, task *task.Task, score train.Score, tally *Tall
 	return m
 }
 
-// Seconds is a time of the run's clock.
+// Seconds converts a time on the run's clock to seconds.
 func Seconds(at consensus.Time) float64 { return float64(at) / float64(consensus.Second) }

@@ -7,15 +7,13 @@ import (
 	"path/filepath"
 )
 
-// NetworkFile is the file in the folder of a run that says which network ran. Its presence makes a folder
-// that of a run.
+// NetworkFile is the name of the file that describes a run's network. It marks a folder as that of a run.
 const NetworkFile = "network.json"
 
-// NetworkVersion is the version of the format of the file.
+// NetworkVersion is the format version of NetworkFile.
 const NetworkVersion = 1
 
-// Network is what ran, as far as it can be told before the start: with the event logs beside it, all that
-// a report needs to know of one run.
+// Network is the content of NetworkFile. Together with the event logs, it is all that a report needs about a run.
 type Network struct {
 	V       int               `json:"v"`
 	Name    string            `json:"name"` // of the manifest
@@ -23,13 +21,13 @@ type Network struct {
 	Seed    uint64            `json:"seed"`
 	Sweep   map[string]string `json:"sweep,omitempty"`
 	Runtime string            `json:"runtime"`
-	Graph   string            `json:"topology"` // its name, for people
+	Graph   string            `json:"topology"` // display name
 	Peers   []NetworkPeer     `json:"peers"`    // by vertex
 	Edges   [][2]int          `json:"edges"`    // pairs of vertices
-	// Metric and Target are what time_to_target_s is measured to; empty and 0: nothing.
+	// Metric and Target define time_to_target_s. Metric is empty if there is no target.
 	Metric string  `json:"target_metric,omitempty"`
 	Target float64 `json:"target,omitempty"`
-	// Length is the longest time that the run may take, in seconds.
+	// Length is the time limit of the run in seconds.
 	Length float64 `json:"length_s"`
 }
 
@@ -41,7 +39,6 @@ type NetworkPeer struct {
 	Late bool    `json:"late,omitempty"` // it joins during the run
 }
 
-// network is the plan as the file holds it.
 func (p *Plan) network() Network {
 	n := Network{
 		V: NetworkVersion, Name: p.Name, Recipe: p.Recipe, Seed: p.Seed, Sweep: p.Sweep, Runtime: string(p.Runtime),
@@ -69,7 +66,7 @@ func writeNetwork(p *Plan) error {
 	return nil
 }
 
-// ReadNetwork reads the file in the folder of a run.
+// ReadNetwork reads the NetworkFile in the folder of a run.
 func ReadNetwork(folder string) (Network, error) {
 	var n Network
 	text, err := os.ReadFile(filepath.Join(folder, NetworkFile))

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// open loads a manifest of the folder networks.
+// open loads a manifest file.
 func open(t *testing.T, path string, set ...string) *testnet.Loaded {
 	t.Helper()
 	files, err := settings.Open(path)
@@ -26,7 +26,7 @@ func open(t *testing.T, path string, set ...string) *testnet.Loaded {
 
 var virtual = map[testnet.RuntimeName]testnet.Runtime{testnet.VirtualTime: testnet.Virtual{}}
 
-// Every network that is shipped is valid for every runtime and, unless it compares for minutes, keeps its promises.
+// Every shipped manifest is valid for every runtime, and the short ones meet their expectations.
 func TestNetworks(t *testing.T) {
 	t.Parallel()
 	if raceEnabled {

@@ -7,14 +7,14 @@ import (
 	"github.com/starling-ml/starling/testnet/attack"
 )
 
-// actions resolves the schedule for the peers of a plan.
-func (l *Loaded) actions(choose *chooser, members []Member) ([]Action, error) {
-	all := l.liars(choose)
+// actions expands the schedule into actions on single peers, sorted by time.
+func (l *Loaded) actions(selectors *resolver, members []Member) ([]Action, error) {
+	all := l.initialAttacks(selectors)
 	for i := range l.Schedule {
 		p := &l.Schedule[i]
 		line := l.Document.Line(fmt.Sprintf("schedule.%d.do", i))
 		for _, at := range p.times(l.Train.Stop.Time.Std()) {
-			actions, err := l.happen(i, at, choose, members)
+			actions, err := l.actionsAt(i, at, selectors, members)
 			if err != nil {
 				return nil, err
 			}
@@ -24,16 +24,16 @@ func (l *Loaded) actions(choose *chooser, members []Member) ([]Action, error) {
 			}
 		}
 	}
-	return inOrder(all), nil
+	return sortByTime(all), nil
 }
 
-// happen returns what a line of the schedule does at one time.
-func (l *Loaded) happen(i int, at time.Duration, choose *chooser, members []Member) ([]Action, error) {
+// actionsAt returns the actions of one occurrence of schedule entry i.
+func (l *Loaded) actionsAt(i int, at time.Duration, selectors *resolver, members []Member) ([]Action, error) {
 	p := &l.Schedule[i]
 	if p.Do == Partition {
-		return p.cut(at, choose)
+		return p.partition(at, selectors)
 	}
-	peers, err := choose.choose(p.Peers)
+	peers, err := selectors.resolve(p.Peers)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (l *Loaded) happen(i int, at time.Duration, choose *chooser, members []Memb
 	return actions, nil
 }
 
-// expand returns what is done to some peers at a time, and what ends it.
+// expand returns the actions on the given peers, followed by those that undo them.
 func (p *Perturbation) expand(at time.Duration, peers []int) []Action {
 	var actions []Action
 	kind := p.Kind
@@ -77,12 +77,12 @@ func (p *Perturbation) expand(at time.Duration, peers []int) []Action {
 	return actions
 }
 
-// cut puts every group of a partition on a side of its own.
-func (p *Perturbation) cut(at time.Duration, choose *chooser) ([]Action, error) {
+// partition returns the actions that put each group on its own side, followed by those that heal the partition.
+func (p *Perturbation) partition(at time.Duration, selectors *resolver) ([]Action, error) {
 	var actions []Action
 	side := map[int]int{}
 	for i, group := range p.Groups {
-		peers, err := choose.choose(group)
+		peers, err := selectors.resolve(group)
 		if err != nil {
 			return nil, err
 		}
@@ -103,8 +103,7 @@ func (p *Perturbation) cut(at time.Duration, choose *chooser) ([]Action, error) 
 	return actions, nil
 }
 
-// Late tells, by vertex, which peers are not there at the start: the first that happens to them is that
-// they join.
+// Late reports, by vertex, which peers are absent at the start because their first lifecycle action is a join.
 func (p *Plan) Late() []bool {
 	late, seen := make([]bool, len(p.Members)), make([]bool, len(p.Members))
 	for _, a := range p.Actions {

@@ -17,35 +17,35 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// Plan is one run of a manifest with everything decided: one recipe, one seed, every selector resolved,
-// every default filled in. It is all that a runtime needs to know. Nobody writes to a plan.
+// Plan is one fully resolved run of a manifest: one recipe and one seed, with selectors and defaults applied. Runtimes
+// must not modify it.
 type Plan struct {
 	Name    string // of the manifest
-	Label   string // of the run among those of its manifest, fit for a file name
+	Label   string // identifies the run within its manifest; valid as a file name
 	Runtime RuntimeName
 	Seed    uint64
-	Recipe  string            // its name among those compared: a recipe, or a variant of one
+	Recipe  string            // name of the recipe or recipe variant
 	Sweep   map[string]string // swept values other than the recipe, and the case
-	Tuned   map[string]string // the values that were chosen for this combination
+	Tuned   map[string]string // values selected by tuning
 	Members []Member          // by vertex
 	Graph   *topology.Graph
-	// Kind is the name of the graph, for people.
+	// Kind is the display name of the graph.
 	Kind    string
-	Options consensus.Options // complete
-	Task    task.Spec         // complete
-	// Train is the section of the manifest that Options and Task are from, for peers that read it again.
+	Options consensus.Options // with defaults applied
+	Task    task.Spec         // with defaults applied
+	// Train is the source of Options and Task. Real peers get it in their configuration.
 	Train   settings.Train
 	Stop    Stop
-	Actions []Action // in the order of time
-	// MixCost is the time of mixing four estimates in steps of a peer's own, in virtual time.
+	Actions []Action // sorted by time
+	// MixCost is the time to mix four estimates, as a multiple of the peer's step time. Virtual runtime only.
 	MixCost float64
 	Events  observe.Level
-	Dir     string // where the files of the run go; empty: nowhere
+	Dir     string // output folder; empty if no files are written
 	Hash    string // of the effective manifest
-	// Watch is told of every evaluation during the run, one call at a time; nil: nobody is.
+	// Watch, if not nil, is called after each evaluation. Calls are not concurrent.
 	Watch func(Moment)
-	// Orders are actions that somebody decides on while the run goes on; their times mean nothing. Only
-	// runtimes with a real clock take them. Peers take checkpoints only if the schedule restarts some.
+	// Orders delivers interactive actions during the run; their At is ignored. Only the real-time runtimes read it.
+	// Peers take periodic checkpoints only if the schedule contains a restart.
 	Orders <-chan Action
 }
 
@@ -53,11 +53,11 @@ type Plan struct {
 type Member struct {
 	Name    string
 	Compute pace.Law
-	Link    settings.Link // in virtual time
+	Link    settings.Link // virtual runtime only
 	Data    data.Partition
 }
 
-// Stop says when a run ends and what it aims at.
+// Stop holds the limits and the target of a run.
 type Stop struct {
 	Time  time.Duration
 	Steps uint64 // of the fastest peer; 0: no limit
@@ -68,10 +68,10 @@ type Stop struct {
 	AtTarget bool
 }
 
-// readings is how many evaluations of the average model a run gets.
-const readings = 200
+// evaluations is the number of times a run evaluates the average model.
+const evaluations = 200
 
-// Reached returns when the readings first met the target; nil when they did not or there is none.
+// Reached returns when the readings first met the target, or nil if they did not or there is no target.
 func (s Stop) Reached(readings []Reading) *float64 {
 	if s.Metric == "" {
 		return nil
@@ -80,9 +80,9 @@ func (s Stop) Reached(readings []Reading) *float64 {
 }
 
 // EvalEvery is the time between two evaluations of the average model.
-func (s Stop) EvalEvery() time.Duration { return max(s.Time/readings, time.Millisecond) }
+func (s Stop) EvalEvery() time.Duration { return max(s.Time/evaluations, time.Millisecond) }
 
-// Step is the typical time of a step of the member.
+// Step returns the member's typical step time.
 func (m *Member) Step() time.Duration {
 	if m.Compute.Factor == 0 {
 		return m.Compute.Step
@@ -90,10 +90,10 @@ func (m *Member) Step() time.Duration {
 	return time.Duration(float64(m.Compute.Step) * m.Compute.Factor)
 }
 
-// slowFactor is from how many times the usual step time on a peer counts as known to be slow.
+// slowFactor is the multiple of the median step time at which a peer is declared slow.
 const slowFactor = 2
 
-// Slow tells which members everybody knows to be slow, by vertex: the manifest says so.
+// Slow reports, by vertex, which members are declared slow to all peers from the start.
 func (p *Plan) Slow() []bool {
 	steps := make([]time.Duration, len(p.Members))
 	for i := range p.Members {
@@ -115,14 +115,13 @@ func (p *Plan) Result() Result {
 	}
 }
 
-// Plans returns the runs of a manifest: every combination of cases and sweep with every seed. What is
-// tuned has the value of the manifest.
+// Plans returns a plan for every selected combination and seed. Tuned keys keep the manifest's values.
 func (l *Loaded) Plans() ([]*Plan, error) {
 	var plans []*Plan
-	for _, c := range product(l.chosenAxes()) {
+	for _, c := range product(l.selectedAxes()) {
 		one := l.with(c)
 		for _, root := range l.seeds() {
-			plan, err := one.plan(c, root)
+			plan, err := one.resolve(c, root)
 			if err != nil {
 				return nil, err
 			}
@@ -132,8 +131,8 @@ func (l *Loaded) Plans() ([]*Plan, error) {
 	return plans, nil
 }
 
-// plan decides everything for one seed of a combination that is in force.
-func (l *Loaded) plan(c combination, root uint64) (*Plan, error) {
+// resolve returns the plan for one seed. The combination must already be applied to l.
+func (l *Loaded) resolve(c combination, root uint64) (*Plan, error) {
 	composed, err := consensus.Compose(l.Train.Options(), l.graph)
 	if err != nil {
 		return nil, err
@@ -151,11 +150,11 @@ func (l *Loaded) plan(c combination, root uint64) (*Plan, error) {
 			return nil, err
 		}
 	}
-	choose := l.chooser(root)
-	if p.Members, err = l.members(choose); err != nil {
+	selectors := l.newResolver(root)
+	if p.Members, err = l.members(selectors); err != nil {
 		return nil, err
 	}
-	p.Actions, err = l.actions(choose, p.Members)
+	p.Actions, err = l.actions(selectors, p.Members)
 	return p, err
 }
 
@@ -172,18 +171,18 @@ func stopOf(s settings.Stop) Stop {
 	return stop
 }
 
-// members returns the peers, with the groups laid over the defaults, and tells the chooser the groups.
-func (l *Loaded) members(choose *chooser) ([]Member, error) {
+// members returns the peers with their groups' settings applied, and registers the groups with the resolver.
+func (l *Loaded) members(selectors *resolver) ([]Member, error) {
 	peers := make([]Peer, l.Peers.Count)
 	for i := range peers {
 		peers[i] = l.Peers.Defaults
 	}
 	for i, g := range l.Peers.Groups {
-		selected, err := choose.choose(g.Select)
+		selected, err := selectors.resolve(g.Select)
 		if err != nil {
 			return nil, err
 		}
-		choose.groups[g.Name] = selected
+		selectors.groups[g.Name] = selected
 		for _, peer := range selected {
 			l.Document.Overlay(l.groupPath(i), &peers[peer])
 		}

@@ -11,29 +11,28 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// Quick is a part of the runs of a manifest, for a first look. What it does not say is as in the manifest.
+// Quick selects a subset of a manifest's runs. Omitted keys select everything.
 type Quick struct {
-	// Cases are the names of the cases that are run.
+	// Cases lists the names of the cases to run.
 	Cases []settings.Word `yaml:"cases,omitempty"`
-	// Sweep holds some of the values of swept keys: the names of variants of recipes, and others as they
-	// are written.
+	// Sweep lists the values of swept keys to run. Recipe variants are given by name.
 	Sweep map[string][]settings.Word `yaml:"sweep,omitempty"`
 	// Seeds is the number of seeds.
 	Seeds int `yaml:"seeds,omitempty" jsonschema:"minimum=0,maximum=10000"`
-	// Tune replaces what it holds of the section tune.
+	// Tune overrides keys of the tune section.
 	Tune *Tune `yaml:"tune,omitempty"`
 }
 
-// selection says which runs of a manifest are run.
+// selection is the subset of runs that the command line selected.
 type selection struct {
-	args   []string            // of the command line that chose them
+	args   []string            // the selecting flags, for ResumeCommand
 	labels map[string][]string // by the key of an axis; absent: all
 	seed   *uint64             // the only one; nil: all
 }
 
-// Only narrows a manifest to what some terms name: values of any swept key or cases, or key=value where
-// the key may be any part of a swept key, as in step=10x. Several values of one key are all kept.
-// Expectations about runs that are left out are not checked.
+// Only restricts the runs to those that the terms name. A term is a case, a swept value, or key=value with any segment
+// of a swept key, as in step=10x. Several values of one key are all kept. Expectations about excluded runs are
+// skipped.
 func (l *Loaded) Only(terms ...string) error {
 	kept := map[string][]string{}
 	for _, term := range terms {
@@ -41,31 +40,31 @@ func (l *Loaded) Only(terms ...string) error {
 		if !ok {
 			part, value = "", term
 		}
-		at := slices.IndexFunc(l.chosenAxes(), func(a axis) bool {
+		at := slices.IndexFunc(l.selectedAxes(), func(a axis) bool {
 			return (part == "" || a.means(part)) && a.has(value)
 		})
 		if at < 0 {
-			return fmt.Errorf("%s: no swept key has this value; swept are %s", term, l.sweptWords())
+			return fmt.Errorf("%s: no swept key has this value; swept are %s", term, l.describeAxes())
 		}
-		key := l.chosenAxes()[at].key
+		key := l.selectedAxes()[at].key
 		kept[key] = append(kept[key], value)
 		l.selection.args = append(l.selection.args, "--only "+quoted(term))
 	}
-	l.choose(kept)
+	l.restrict(kept)
 	return nil
 }
 
-// OnlySeed narrows a manifest to one seed.
+// OnlySeed restricts the runs to one seed.
 func (l *Loaded) OnlySeed(seed uint64) {
 	l.selection.seed = &seed
 	l.selection.args = append(l.selection.args, fmt.Sprintf("--seed %d", seed))
 }
 
-// Quickly narrows a manifest to its section quick, but not the keys of which Only has chosen values.
+// Quickly restricts the runs to the quick section. Keys already restricted by Only are left as they are.
 func (l *Loaded) Quickly() error {
 	q := l.Quick
 	if q == nil {
-		return errors.New("the manifest has no section quick: say there which part is run")
+		return errors.New("the manifest has no quick section: add one, or omit --quick")
 	}
 	l.selection.args = append(l.selection.args, "--quick")
 	kept := map[string][]string{}
@@ -76,7 +75,7 @@ func (l *Loaded) Quickly() error {
 		kept[key] = settings.Words(values)
 	}
 	maps.Copy(kept, l.selection.labels)
-	l.choose(kept)
+	l.restrict(kept)
 	l.Seeds = cmp.Or(q.Seeds, l.Seeds)
 	if q.Tune != nil {
 		tune := Tune{}
@@ -89,7 +88,7 @@ func (l *Loaded) Quickly() error {
 	return nil
 }
 
-func (l *Loaded) choose(kept map[string][]string) {
+func (l *Loaded) restrict(kept map[string][]string) {
 	labels := maps.Clone(l.selection.labels)
 	if labels == nil {
 		labels = map[string][]string{}
@@ -98,8 +97,8 @@ func (l *Loaded) choose(kept map[string][]string) {
 	l.selection.labels = labels
 }
 
-// chosenAxes are the axes with the choices that are run.
-func (l *Loaded) chosenAxes() []axis {
+// selectedAxes returns the axes with only the selected choices.
+func (l *Loaded) selectedAxes() []axis {
 	axes := l.axes()
 	for i, a := range axes {
 		kept, narrowed := l.selection.labels[a.key]
@@ -111,7 +110,7 @@ func (l *Loaded) chosenAxes() []axis {
 	return axes
 }
 
-// seeds are those of the reporting runs.
+// seeds returns the seeds of the reported runs.
 func (l *Loaded) seeds() []uint64 {
 	if l.selection.seed != nil {
 		return []uint64{*l.selection.seed}
@@ -123,9 +122,9 @@ func (l *Loaded) seeds() []uint64 {
 	return all
 }
 
-func (l *Loaded) sweptWords() string {
+func (l *Loaded) describeAxes() string {
 	var words []string
-	for _, a := range l.chosenAxes() {
+	for _, a := range l.selectedAxes() {
 		words = append(words, fmt.Sprintf("%s (%s)", a.key, strings.Join(a.labels(), ", ")))
 	}
 	if words == nil {

@@ -9,22 +9,22 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-// record writes the event logs of a simulated run: peers/NAME/events.jsonl for every peer, and the
-// journal of the network. Without a folder it does nothing.
+// record writes the event logs of a simulated run: the journal, and peers/NAME/events.jsonl for each peer. If the plan
+// has no folder, it does nothing.
 type record struct {
-	plan   *Plan
-	frame  int // bytes of an estimate
-	whole  *Journal
-	byPeer map[consensus.Peer]*log
+	plan    *Plan
+	frame   int // bytes of an estimate
+	journal *Journal
+	byPeer  map[consensus.Peer]*eventLog
 }
 
 // virtualStart is the wall time of virtual time zero, so that equal runs write equal bytes.
 var virtualStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func newRecord(plan *Plan, frame int) (*record, error) {
-	r := &record{plan: plan, frame: frame, byPeer: map[consensus.Peer]*log{}}
+	r := &record{plan: plan, frame: frame, byPeer: map[consensus.Peer]*eventLog{}}
 	var err error
-	if r.whole, err = OpenJournal(plan, virtualStart); err != nil || plan.Dir == "" {
+	if r.journal, err = OpenJournal(plan, virtualStart); err != nil || plan.Dir == "" {
 		return r, err
 	}
 	for _, m := range plan.Members {
@@ -53,9 +53,9 @@ func (r *record) observe(at consensus.Time, self consensus.Peer, ev consensus.Ev
 	}
 }
 
-// close ends all logs and returns the first error of any of them.
+// close closes all logs and returns the first error.
 func (r *record) close(at consensus.Time, cause error) error {
-	first := r.whole.Close(at, cause)
+	first := r.journal.Close(at, cause)
 	for _, m := range r.plan.Members {
 		l := r.byPeer[consensus.Peer(m.Name)]
 		if l == nil {

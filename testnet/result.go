@@ -8,14 +8,14 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-// Result is what one run showed. Its JSON names are stable within version 1 of the summary.
+// Result holds the measurements of one run. Its JSON names are stable within version 1 of the summary.
 type Result struct {
-	// Recipe is the name of the recipe, or of the variant of one that the manifest names.
+	// Recipe is the name of the recipe or recipe variant.
 	Recipe string `json:"recipe"`
 	Seed   uint64 `json:"seed"`
 	// Sweep holds the value of every swept key other than the recipe, and the name of the case.
 	Sweep map[string]string `json:"sweep,omitempty"`
-	// Tuned holds the values that were chosen for this combination, on other seeds.
+	// Tuned holds the values that tuning selected, using separate seeds.
 	Tuned   map[string]string `json:"tuned,omitempty"`
 	Runtime string            `json:"runtime"`
 	Peers   int               `json:"peers"`
@@ -25,14 +25,13 @@ type Result struct {
 	TimeToTarget *float64 `json:"time_to_target_s"`
 	Steps        uint64   `json:"steps_total"`
 	StepRate     float64  `json:"steps_per_s"`
-	// RoundTime is the mean time from one mix at the end of a block to the next on the same peer; 0
-	// when there was none.
+	// RoundTime is the mean time between a peer's end-of-block mixes, or 0 if there were none.
 	RoundTime float64 `json:"round_s"`
-	// WaitingRatio is the share of the peers' time that went by between the end of a block and the mix
-	// that followed.
+	// WaitingRatio is the fraction of the peers' time spent between the end of a block and the next mix.
 	WaitingRatio float64 `json:"waiting_ratio"`
-	// Accuracy, Loss, RMSE and Recall are means over the peers' own models on the held-out data; AccuracyMin
-	// is the worst peer's accuracy. A regression has an RMSE, in the unit of the data, and classes the others.
+	// Accuracy, Loss, RMSE and Recall are means over the peers' own models on the held-out data. AccuracyMin is the
+	// worst peer's accuracy. Only a classifier has accuracy and recall, and only a regression has an RMSE, in the unit
+	// of the data.
 	Accuracy    float64            `json:"accuracy,omitempty"`
 	AccuracyMin float64            `json:"accuracy_min,omitempty"`
 	Loss        observe.Number     `json:"loss"`
@@ -45,19 +44,19 @@ type Result struct {
 	InfluenceMin  float64 `json:"influence_min_ratio"`
 	SentBytes     uint64  `json:"sent_bytes"`
 	GradientsLost uint64  `json:"gradients_lost"`
-	// Passes is how often the pooled data were trained from the first shard to the last (share: shards).
+	// Passes is the number of complete passes over the pooled data (share: shards).
 	Passes    uint64 `json:"passes,omitempty"`
 	ModelHash string `json:"model_hash"`
 	// Suspects is the largest number of neighbours that one honest peer reported in consensus.Mixed.Suspects.
 	Suspects int `json:"suspects,omitempty"`
-	// Usage is what the processes of the peers needed; nil where that was not measured.
+	// Usage is the resource usage of the peer processes, or nil if it was not measured.
 	Usage *Usage `json:"usage,omitempty"`
-	// Overloaded tells that the machine could not keep the pace asked for: times are not to be trusted.
+	// Overloaded means that the machine could not sustain the configured step times, so timings are unreliable.
 	Overloaded bool `json:"overloaded,omitempty"`
 }
 
-// Usage is what a peer's process needs of its machine, on average. Growth is that of the peers that nobody killed:
-// the last quarter of the run over the second.
+// Usage is the mean resource usage of a peer process. Growth is the ratio of the last quarter of the run to the
+// second, over the peers that were not killed.
 type Usage struct {
 	Memory       float64 `json:"memory_mb"` // resident
 	MemoryGrowth float64 `json:"memory_growth"`
@@ -74,8 +73,8 @@ func Metrics() []string {
 	}
 }
 
-// Metric returns a metric by name; a target that was not reached is infinitely late. What is said of models is not a
-// number when they diverged, or when no peer was left.
+// Metric returns a metric by name. The time to a target that was not reached is +Inf. Model metrics are NaN if
+// training diverged or no peer survived.
 func (r *Result) Metric(name string) (float64, bool) {
 	if math.IsNaN(float64(r.Loss)) {
 		switch name {
@@ -143,7 +142,7 @@ func (r *Result) recall(metric string) (float64, bool) {
 	return value, ok
 }
 
-// label names the run among those of its manifest, without its seed.
+// label identifies the run within its manifest, ignoring the seed.
 func (r *Result) label() string {
 	text := r.Recipe
 	for _, key := range slices.Sorted(maps.Keys(r.Sweep)) {

@@ -8,25 +8,23 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Runtime runs one network to its end and measures it. With Plan.Dir it leaves the event logs of the
-// peers there.
+// Runtime runs one plan to completion and measures it. It writes event logs to Plan.Dir, if that is set.
 type Runtime interface {
 	Run(ctx context.Context, plan *Plan) (Result, error)
 }
 
-// Progress is told of every run that has ended, one call at a time.
+// Progress is called after each run. Calls are not concurrent.
 type Progress func(done, all int, plan *Plan, result Result)
 
-// Job is one call of a manifest.
+// Job is one execution of all selected runs of a manifest.
 type Job struct {
 	Manifest *Loaded
 	Runtimes map[RuntimeName]Runtime
-	Progress Progress // nil: nobody is told
+	Progress Progress // optional
 }
 
-// Run runs every plan of the manifest and judges the results. It returns the folder with the files of
-// the runs, "" when none is kept. Runs in virtual time share the processors; others go one by one. With
-// an error it also returns what was measured until then, if anything was.
+// Run executes the runs and checks the expectations. It returns the output folder, or "" if none is kept. Virtual runs
+// execute in parallel, real-time runs one at a time. On error it also returns any results so far.
 func (j Job) Run(ctx context.Context) (*Summary, string, error) {
 	dir, err := openDirectory(j.Manifest)
 	if err != nil {
@@ -40,18 +38,18 @@ func (j Job) Run(ctx context.Context) (*Summary, string, error) {
 	}
 	summary := &Summary{V: FolderVersion, Runs: results, Expectations: []Verdict{}, Partial: err != nil}
 	if err != nil {
-		return summary, dir.path, dir.leave(summary, err)
+		return summary, dir.path, dir.abort(summary, err)
 	}
 	summary.Expectations = j.Manifest.judge(results)
 	kept, err := dir.finish(j.Manifest, summary)
 	return summary, kept, err
 }
 
-// judge checks the expectations about the runs that were chosen.
+// judge checks the expectations that apply to the selected runs.
 func (l *Loaded) judge(results []Result) []Verdict {
 	verdicts := []Verdict{}
 	for i, e := range l.Expect {
-		if !e.concerns(l.chosenAxes()) {
+		if !e.concerns(l.selectedAxes()) {
 			continue
 		}
 		verdict := Judge(e, results)
@@ -61,23 +59,23 @@ func (l *Loaded) judge(results []Result) []Verdict {
 	return verdicts
 }
 
-// Count is the number of runs, those that tune included.
+// Count returns the number of runs, including tuning runs.
 func (l *Loaded) Count() int {
 	each := len(l.seeds())
 	if l.Tune != nil {
 		each += len(l.Tune.candidates()) * len(l.Tune.seeds(l.Seed))
 	}
-	return len(product(l.chosenAxes())) * each
+	return len(product(l.selectedAxes())) * each
 }
 
-// Graph is the graph of the manifest without its cases and its sweep.
+// Graph returns the manifest's graph, before cases and sweep are applied.
 func (l *Loaded) Graph() *topology.Graph { return l.graph }
 
-// Headline says in one line what is going to run.
+// Headline returns a one-line summary of the runs.
 func (l *Loaded) Headline() string {
 	text := fmt.Sprintf("%s  %d %s", l.Name, l.Count(), plural("run", l.Count()))
 	var parts []string
-	for _, a := range l.chosenAxes() {
+	for _, a := range l.selectedAxes() {
 		parts = append(parts, fmt.Sprintf("%d %s", len(a.values), plural(lastKey(a.key), len(a.values))))
 	}
 	each := ""
@@ -101,10 +99,10 @@ func (l *Loaded) Headline() string {
 	return text + "   " + clock[l.Runtime]
 }
 
-// Choices says what the runs differ in, a line for each key.
+// Choices returns a line for each key that varies between runs.
 func (l *Loaded) Choices() []string {
 	var lines []string
-	for _, a := range l.chosenAxes() {
+	for _, a := range l.selectedAxes() {
 		lines = append(lines, fmt.Sprintf("%s: %s", a.key, strings.Join(a.labels(), ", ")))
 	}
 	if l.Tune != nil {
@@ -118,7 +116,7 @@ func (l *Loaded) Choices() []string {
 	return lines
 }
 
-// command is the command that runs the manifest.
+// command returns the command line that runs the manifest.
 func (l *Loaded) command() string {
 	args := "starling testnet run"
 	for _, f := range l.sources.Files {
@@ -157,7 +155,7 @@ func quoted(word string) string {
 	return word
 }
 
-// plural is a word for several things.
+// plural returns word in the number that suits count.
 func plural(word string, count int) string {
 	if count == 1 || strings.HasSuffix(word, "s") {
 		return word

@@ -26,8 +26,8 @@ func run(t *testing.T, l *testnet.Loaded) (*testnet.Summary, string) {
 	return s, dir
 }
 
-// eventful is a manifest in which everything happens.
-const eventful = small + `schedule:
+// withFaults is the small manifest with several faults and recipes.
+const withFaults = small + `schedule:
   - {at: 200ms, do: slow, peers: 0, compute: 3x, for: 300ms}
   - {at: 400ms, do: pause, peers: 1, for: 300ms}
   - {at: 500ms, do: kill, peers: 2, restart_after: 400ms}
@@ -35,11 +35,11 @@ const eventful = small + `schedule:
 sweep: {train.recipe: [dpsgd, backup, dybw, quorum, pulse]}
 `
 
-func TestVirtualRunsRepeatToTheBit(t *testing.T) {
+func TestVirtualRunsAreDeterministic(t *testing.T) {
 	t.Parallel()
-	first, _ := run(t, mustLoad(t, eventful))
-	again, _ := run(t, mustLoad(t, eventful))
-	other, _ := run(t, mustLoad(t, eventful, "seed=43"))
+	first, _ := run(t, mustLoad(t, withFaults))
+	again, _ := run(t, mustLoad(t, withFaults))
+	other, _ := run(t, mustLoad(t, withFaults, "seed=43"))
 	for i, r := range first.Runs {
 		if r.ModelHash != again.Runs[i].ModelHash || r.Loss != again.Runs[i].Loss {
 			t.Errorf("%s: two runs of one seed differ", r.Recipe)
@@ -86,7 +86,7 @@ func TestStopAtSteps(t *testing.T) {
 	}
 }
 
-// The JSON names are a promise.
+// The JSON names are a stable interface.
 func TestSummaryNames(t *testing.T) {
 	t.Parallel()
 	s, _ := run(t, mustLoad(t, small, "train.stop.time=100ms"))
@@ -119,7 +119,7 @@ func TestSummaryNames(t *testing.T) {
 	}
 }
 
-// A model that has left the numbers is reported, not an error.
+// Divergence is a result, not an error.
 func TestDivergedRun(t *testing.T) {
 	t.Parallel()
 	s, _ := run(t, mustLoad(t, small, "train.lr=1e5", "train.stop.time=500ms"))
@@ -135,7 +135,7 @@ func TestDivergedRun(t *testing.T) {
 func TestRunFolder(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
-	l := mustLoad(t, eventful, "output.keep=all", "output.dir="+root, "output.events=step", "seeds=2")
+	l := mustLoad(t, withFaults, "output.keep=all", "output.dir="+root, "output.events=step", "seeds=2")
 	s, dir := run(t, l)
 	if filepath.Dir(dir) != root || !strings.HasSuffix(dir, "-small") {
 		t.Errorf("folder %s", dir)
@@ -185,7 +185,7 @@ func checkCSV(t *testing.T, path string) {
 	}
 }
 
-// checkLog demands a first and a last line, numbers without a gap, and some kinds of events.
+// checkLog checks that a log has run.start, run.end, consecutive sequence numbers and the given kinds of event.
 func checkLog(t *testing.T, path string, kinds ...string) {
 	t.Helper()
 	file, err := os.Open(path)
@@ -267,10 +267,10 @@ func TestRunErrors(t *testing.T) {
 	}
 }
 
-// breaking is a runtime in which the second run fails.
-type breaking struct{}
+// failingRuntime fails the second run.
+type failingRuntime struct{}
 
-func (breaking) Run(_ context.Context, p *testnet.Plan) (testnet.Result, error) {
+func (failingRuntime) Run(_ context.Context, p *testnet.Plan) (testnet.Result, error) {
 	if p.Seed == 43 {
 		return testnet.Result{}, errors.New("out of luck")
 	}
@@ -279,15 +279,14 @@ func (breaking) Run(_ context.Context, p *testnet.Plan) (testnet.Result, error) 
 
 func TestFirstErrorEndsTheJob(t *testing.T) {
 	t.Parallel()
-	runtimes := map[testnet.RuntimeName]testnet.Runtime{testnet.VirtualTime: breaking{}}
+	runtimes := map[testnet.RuntimeName]testnet.Runtime{testnet.VirtualTime: failingRuntime{}}
 	_, _, err := testnet.Job{Manifest: mustLoad(t, small, "seeds=3"), Runtimes: runtimes}.Run(t.Context())
 	if err == nil || err.Error() != "quorum-43: out of luck" {
 		t.Errorf("%v", err)
 	}
 }
 
-// TestResultsOutliveTheirFiles fails to write the summary: what was measured must not be lost.
-func TestResultsOutliveTheirFiles(t *testing.T) {
+func TestResultsSurviveAWriteError(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	job := testnet.Job{
@@ -343,8 +342,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestTableOfNumbers: a task without classes has neither accuracy nor recall.
-func TestTableOfNumbers(t *testing.T) {
+// A regression has neither accuracy nor recall.
+func TestTableOfRegression(t *testing.T) {
 	t.Parallel()
 	s := &testnet.Summary{Runs: []testnet.Result{
 		{Recipe: "pulse", Loss: 0.0125, RMSE: 2.5, StepRate: 30, InfluenceMin: 1},
@@ -360,8 +359,7 @@ func TestTableOfNumbers(t *testing.T) {
 	}
 }
 
-// TestCancelledInTheMiddle cancels a run that has a long way to go until its next evaluation.
-func TestCancelledInTheMiddle(t *testing.T) {
+func TestCancelBetweenEvaluations(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	plan := plansOf(t, small, "train.stop.time=8760h")[0]

@@ -9,24 +9,24 @@ import (
 	"github.com/starling-ml/starling/testnet/attack"
 )
 
-// Deed is what an action does to a peer.
+// Deed is the kind of an Action.
 type Deed string
 
-// Deeds. Partition and Relink happen in virtual time alone.
+// The kinds of action. Only the virtual runtime supports Partition and Relink.
 const (
-	Slow      Deed = "slow"      // multiply the time of its steps
-	Pause     Deed = "pause"     // stop it as SIGSTOP does
-	Resume    Deed = "resume"    // let it go on
-	Kill      Deed = "kill"      // end it as SIGKILL does
-	Restart   Deed = "restart"   // start it again
-	Join      Deed = "join"      // start it for the first time, or as a newcomer again
-	Leave     Deed = "leave"     // let it say goodbye and end
-	Attack    Deed = "attack"    // make it lie
-	Partition Deed = "partition" // cut the network in groups
-	Relink    Deed = "link"      // change how it is attached
+	Slow      Deed = "slow"      // multiply the peer's step times
+	Pause     Deed = "pause"     // suspend the peer, like SIGSTOP
+	Resume    Deed = "resume"    // continue after Pause
+	Kill      Deed = "kill"      // terminate the peer, like SIGKILL
+	Restart   Deed = "restart"   // start a terminated peer from its checkpoint
+	Join      Deed = "join"      // start the peer without a checkpoint
+	Leave     Deed = "leave"     // shut the peer down gracefully
+	Attack    Deed = "attack"    // start or end an attack by the peer
+	Partition Deed = "partition" // split the network
+	Relink    Deed = "link"      // change the peer's link
 )
 
-// Choices lists the deeds.
+// Choices lists the kinds of action.
 func (Deed) Choices() []string {
 	var all []string
 	for _, d := range []Deed{Slow, Pause, Resume, Kill, Restart, Join, Leave, Attack, Partition, Relink} {
@@ -35,48 +35,50 @@ func (Deed) Choices() []string {
 	return all
 }
 
-// Perturbation is one line of a schedule: what is done to some peers, once (at) or again and again
-// (every). A peer whose first line is do: join is not there before.
+// Perturbation is a schedule entry: an action on some peers, once (at) or periodically (every). A peer whose first
+// action is join is absent until then.
 type Perturbation struct {
-	At    settings.Duration `yaml:"at,omitempty" json:"at,omitempty"`
+	// At is the time of a single action, from the start of the run.
+	At settings.Duration `yaml:"at,omitempty" json:"at,omitempty"`
+	// Every is the interval of a periodic action.
 	Every settings.Duration `yaml:"every,omitempty" json:"every,omitempty"`
-	// Until ends Every; 0: the end of the run.
+	// Until is when a periodic action stops. The default is the end of the run.
 	Until settings.Duration `yaml:"until,omitempty" json:"until,omitempty"`
-	Do    Deed              `yaml:"do" json:"do" jsonschema:"required"`
-	// Peers selects whom: "3", "4-7", "0, 2", the name of a group, all, or "random: k", which is drawn
-	// anew every time.
+	// Do is the action. Partition and link need runtime virtual; pause and resume need virtual or process.
+	Do Deed `yaml:"do" json:"do" jsonschema:"required"`
+	// Peers selects the targets: "3", "4-7", "0, 2", a group name, all, or "random: k", which is drawn again at each
+	// occurrence.
 	Peers Selector `yaml:"peers,omitempty" json:"peers,omitempty"`
-	// Groups are what a partition cuts the network in, as selectors: [0-3, 4-7]. Peers in none of them are
-	// a group too.
+	// Groups lists the sides of a partition as selectors: [0-3, 4-7]. The remaining peers form another side.
 	Groups []Selector `yaml:"groups,omitempty" json:"groups,omitempty"`
-	// Compute is how many times longer the steps of slow peers take; 1x ends it.
+	// Compute is the factor on step times for do: slow. 1x restores the normal speed.
 	Compute settings.Factor `yaml:"compute,omitempty" json:"compute,omitempty"`
-	// Link is what changes with do: link; what it does not say stays as it is.
+	// Link holds the settings that do: link changes. Omitted keys keep the peer's configured values.
 	Link settings.Link `yaml:"link,omitempty" json:"link,omitzero"`
-	// Kind is how peers lie with do: attack; none ends it.
+	// Kind is the attack for do: attack. The value none ends an attack.
 	Kind attack.Kind `yaml:"kind,omitempty" json:"kind,omitempty"`
-	// For ends slow, pause, attack, partition and link after a while.
+	// For is the duration of a slow, pause, attack, partition or link action. By default it is not undone.
 	For settings.Duration `yaml:"for,omitempty" json:"for,omitempty"`
-	// RestartAfter restarts killed peers after a while.
+	// RestartAfter is the delay after which killed peers restart.
 	RestartAfter settings.Duration `yaml:"restart_after,omitempty" json:"restart_after,omitempty"`
-	// Fresh makes restarted peers forget their checkpoint.
+	// Fresh makes restarted peers discard their checkpoints.
 	Fresh bool `yaml:"fresh,omitempty" json:"fresh,omitempty"`
 }
 
-// Action is one deed to one peer at one time, as a runtime carries it out.
+// Action is one scheduled operation on one peer.
 type Action struct {
 	At     time.Duration // since the start of the run
 	Do     Deed
 	Peer   int            // its vertex
-	Factor float64        // slow: how many times slower than its own pace; 1 ends it
-	Side   int            // partition: the number of its group; 0 ends it
+	Factor float64        // slow: factor on step times; 1 restores them
+	Side   int            // partition: the peer's side; 0 reconnects it
 	Fresh  bool           // restart: without the checkpoint
-	Link   *settings.Link // link: how it is attached from now on
-	Kind   attack.Kind    // attack: how it lies
+	Link   *settings.Link // link: the new settings
+	Kind   attack.Kind    // attack: the kind of attack
 	Line   int            // of the manifest, 0 if unknown
 }
 
-// check reports what is missing from a perturbation or means nothing in it.
+// check reports missing and inapplicable keys.
 func (p *Perturbation) check(report func(key, what, hint string)) {
 	if p.At > 0 && p.Every > 0 {
 		report("every", "at and every are both given", "keep one")
@@ -88,40 +90,40 @@ func (p *Perturbation) check(report func(key, what, hint string)) {
 		report("compute", "missing", "say how many times slower, as in compute: 2x")
 	}
 	if p.Do != Slow && p.Compute != 0 {
-		report("compute", "means nothing for do: "+string(p.Do), "remove it")
+		report("compute", "does not apply to do: "+string(p.Do), "remove it")
 	}
 	if (p.Do == Partition) != (p.Groups != nil) {
-		report("groups", "groups and do: partition go together", "cut the network as in groups: [0-3, 4-7]")
+		report("groups", "groups and do: partition go together", "list the sides, as in groups: [0-3, 4-7]")
 	}
 	if (p.Do == Partition) == (p.Peers != "") {
-		report("peers", p.whom(), "select some, as in peers: 3 or 4-7")
+		report("peers", p.peersProblem(), "select some, as in peers: 3 or 4-7")
 	}
 	if (p.Do == Attack) != (p.Kind != "") {
-		report("kind", "kind and do: attack go together", "say how they lie, as in kind: sign-flip")
+		report("kind", "kind and do: attack go together", "name the attack, as in kind: sign-flip")
 	}
 	if (p.Do == Relink) == p.Link.IsZero() {
 		report("link", "link and do: link go together", "change it as in link: {latency: 200ms, loss: 2%}")
 	}
 	if p.For > 0 && !slices.Contains([]Deed{Slow, Pause, Attack, Partition, Relink}, p.Do) {
-		report("for", "means nothing for do: "+string(p.Do), "killed peers come back with restart_after")
+		report("for", "does not apply to do: "+string(p.Do), "killed peers come back with restart_after")
 	}
 	if p.RestartAfter > 0 && p.Do != Kill {
-		report("restart_after", "means nothing for do: "+string(p.Do), "remove it")
+		report("restart_after", "does not apply to do: "+string(p.Do), "remove it")
 	}
 	if p.Fresh && p.Do != Restart && p.RestartAfter == 0 {
 		report("fresh", "nothing is restarted here", "remove it")
 	}
 }
 
-// whom says what is wrong with the peers.
-func (p *Perturbation) whom() string {
+// peersProblem returns the message for a missing or inapplicable peers key.
+func (p *Perturbation) peersProblem() string {
 	if p.Do == Partition {
-		return "means nothing for do: partition"
+		return "does not apply to do: partition"
 	}
 	return "missing"
 }
 
-// times returns when a perturbation happens in a run of some length.
+// times returns the occurrences of the entry in a run of the given length.
 func (p *Perturbation) times(length time.Duration) []time.Duration {
 	if p.Every == 0 {
 		return []time.Duration{p.At.Std()}
@@ -137,8 +139,8 @@ func (p *Perturbation) times(length time.Duration) []time.Duration {
 	return all
 }
 
-// inOrder sorts actions by time; those of one time keep the order of the manifest.
-func inOrder(actions []Action) []Action {
+// sortByTime sorts actions by time. Simultaneous actions keep the manifest's order.
+func sortByTime(actions []Action) []Action {
 	slices.SortStableFunc(actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	return actions
 }

@@ -38,8 +38,8 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
-// Groups lie from the start and the schedule goes on from there; whoever lies at all is not measured.
-func TestLiars(t *testing.T) {
+// Groups attack from the start, and the schedule adds further attackers.
+func TestAttackers(t *testing.T) {
 	t.Parallel()
 	plan := plansOf(t, small+"schedule: [{at: 1s, do: attack, peers: 1, kind: noise, for: 500ms}]\n",
 		"peers.groups.slow.attack=alie")[0]
@@ -47,20 +47,20 @@ func TestLiars(t *testing.T) {
 	for _, a := range plan.Actions {
 		got = append(got, fmt.Sprintf("%v %s %d %s", a.At, a.Do, a.Peer, a.Kind))
 	}
-	lies := []string{"0s attack 3 alie", "0s attack 5 alie", "1s attack 1 noise", "1.5s attack 1 none"}
-	if !slices.Equal(got, lies) {
-		t.Errorf("got %q, want %q", got, lies)
+	attacks := []string{"0s attack 3 alie", "0s attack 5 alie", "1s attack 1 noise", "1.5s attack 1 none"}
+	if !slices.Equal(got, attacks) {
+		t.Errorf("got %q, want %q", got, attacks)
 	}
 	want := []bool{false, true, false, true, false, true, false, false}
-	if liars := plan.Liars(); !slices.Equal(liars, want) {
-		t.Errorf("liars are %v, want %v", liars, want)
+	if attackers := plan.Liars(); !slices.Equal(attackers, want) {
+		t.Errorf("attackers are %v, want %v", attackers, want)
 	}
 	if slices.Contains(plan.Late(), true) {
-		t.Error("a peer that lies is late")
+		t.Error("a peer that attacks is late")
 	}
 }
 
-func TestScheduleIsInTheOrderOfTime(t *testing.T) {
+func TestScheduleIsSortedByTime(t *testing.T) {
 	t.Parallel()
 	plan := plansOf(t, small+"schedule:\n"+
 		"  - {at: 1500ms, do: pause, peers: 1}\n"+
@@ -78,7 +78,7 @@ func TestScheduleIsInTheOrderOfTime(t *testing.T) {
 	}
 }
 
-// One seed draws one choice, every time anew.
+// Random targets depend on the seed and are drawn again at each occurrence.
 func TestRandomTargets(t *testing.T) {
 	t.Parallel()
 	entry := small + "schedule: [{every: 100ms, do: slow, peers: \"random: 2\", compute: 2x}]\n"
@@ -103,11 +103,11 @@ func TestScheduleRefuses(t *testing.T) {
 	for entry, want := range map[string]string{
 		"{at: 1s, every: 1s, do: kill, peers: 1}":          "at and every are both given",
 		"{at: 1s, until: 1s, do: kill, peers: 1}":          "until without every",
-		"{at: 1s, do: kill, peers: 1, compute: 2x}":        "means nothing for do: kill",
+		"{at: 1s, do: kill, peers: 1, compute: 2x}":        "does not apply to do: kill",
 		"{at: 1s, do: kill, peers: 1, for: 1s}":            "killed peers come back with restart_after",
-		"{at: 1s, do: pause, peers: 1, restart_after: 1s}": "means nothing for do: pause",
+		"{at: 1s, do: pause, peers: 1, restart_after: 1s}": "does not apply to do: pause",
 		"{at: 1s, do: kill, peers: 1, fresh: true}":        "nothing is restarted here",
-		"{at: 1s, do: attack, peers: 1}":                   "say how they lie, as in kind: sign-flip",
+		"{at: 1s, do: attack, peers: 1}":                   "name the attack, as in kind: sign-flip",
 		"{at: 1s, do: slow, peers: 1, kind: noise}":        "kind and do: attack go together",
 		"{at: 1s, do: attack, peers: 1, kind: krum}":       `"krum" is not one of`,
 		"{at: 1s, do: kill}":                               "schedule.0.peers: missing",

@@ -11,28 +11,27 @@ import (
 // Selector names peers: "3", "4-7", "0, 2", the name of a group, all, "random: k", or "random: k of 4-7".
 type Selector string
 
-// UnmarshalText takes a selector as it was written, numbers included.
+// UnmarshalText implements encoding.TextUnmarshaler. It also accepts a bare number.
 func (s *Selector) UnmarshalText(text []byte) error {
 	*s = Selector(text)
 	return nil
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (s Selector) MarshalText() ([]byte, error) { return []byte(s), nil }
 
-// Form is the pattern of the text and an example.
+// Form returns a pattern and an example for the schema.
 func (Selector) Form() (pattern, example string) { return `^.+$`, "4-7" }
 
-// chooser resolves the selectors of a manifest: "3", "4-7", "0, 2, 4-5", the name of a group, "all",
-// "random: k", or "random: k of" one of the others. Random choices come from its stream, so one seed makes one choice.
-type chooser struct {
+// resolver turns selectors into vertices. Random selections are determined by the seed.
+type resolver struct {
 	count  int
 	groups map[string][]int // of the groups resolved so far
 	random *rand.Rand
 }
 
-// choose returns the peers that a selector names, sorted, each once.
-func (c *chooser) choose(selector Selector) ([]int, error) {
+// resolve returns the sorted, distinct peers that a selector names.
+func (c *resolver) resolve(selector Selector) ([]int, error) {
 	var chosen []int
 	for part := range strings.SplitSeq(string(selector), ",") {
 		peers, err := c.part(strings.TrimSpace(part))
@@ -45,12 +44,12 @@ func (c *chooser) choose(selector Selector) ([]int, error) {
 	return slices.Compact(chosen), nil
 }
 
-func (c *chooser) part(text string) ([]int, error) {
+func (c *resolver) part(text string) ([]int, error) {
 	if members, ok := c.groups[text]; ok {
 		return members, nil
 	}
 	if k, ok := strings.CutPrefix(text, "random:"); ok {
-		return c.some(strings.TrimSpace(k))
+		return c.sample(strings.TrimSpace(k))
 	}
 	if text == "all" {
 		return span(0, c.count-1), nil
@@ -71,8 +70,8 @@ func (c *chooser) part(text string) ([]int, error) {
 	return span(first, last), nil
 }
 
-// some draws k different peers, "k of SELECTOR" among those of a selector.
-func (c *chooser) some(text string) ([]int, error) {
+// sample draws distinct peers for "k" or "k of SELECTOR".
+func (c *resolver) sample(text string) ([]int, error) {
 	number, of, narrowed := strings.Cut(text, " of ")
 	among := span(0, c.count-1)
 	if narrowed {

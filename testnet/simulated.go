@@ -9,8 +9,7 @@ import (
 	"github.com/starling-ml/starling/train/pace"
 )
 
-// Simulated returns the members of the plan as the simulator takes them: each with its clock, its link and
-// what it learns with.
+// Simulated returns the members as simulator peers. It calls trainer once for each.
 func (p *Plan) Simulated(trainer func(vertex int) (train.Trainer, error)) ([]sim.Peer, error) {
 	slow, late := p.Slow(), p.Late()
 	peers := make([]sim.Peer, len(p.Members))
@@ -40,7 +39,7 @@ func linkOf(l settings.Link) sim.Link {
 	}
 }
 
-// Perform carries out one line of the schedule in a simulated network.
+// Perform applies an action to a simulated network. Attacks are applied by Turn instead.
 func (p *Plan) Perform(n *sim.Network, a Action) error {
 	name := consensus.Peer(p.Members[a.Peer].Name)
 	switch a.Do {

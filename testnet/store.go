@@ -22,21 +22,20 @@ const Behaviour = 1
 // resumed job does not mix results of different algorithms.
 const resultsVersion = Behaviour + 1
 
-// outcome is a finished run as it is kept in the folder of its job, in results/KEY.json.
-type outcome struct {
+// storedResult is the content of results/KEY.json.
+type storedResult struct {
 	Key    string `json:"key"`
 	Label  string `json:"label"`
 	Result Result `json:"result"`
 }
 
-// resultsDir is where the outcomes are in the folder of a job.
+// resultsDir is the subfolder that holds one file per finished run.
 const resultsDir = "results"
 
-// choosing are the keys that say which runs there are, what they are expected to show and what is kept.
-// They make no difference to any one run.
-var choosing = []string{"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description"}
+// resumableKeys may change when a job is resumed. They select, check or store runs, and do not affect any one result.
+var resumableKeys = []string{"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description"}
 
-// key is a fingerprint of all that decides the result of a run of the combination that is in force.
+// key returns a hash of everything that determines a run's result. The run's combination must be applied to l.
 func (l *Loaded) key(p *Plan) (string, error) {
 	m, defaults := *l.Manifest, DefaultManifest()
 	m.Name, m.Description, m.Output = "", "", defaults.Output
@@ -51,21 +50,21 @@ func (l *Loaded) key(p *Plan) (string, error) {
 	return hex.EncodeToString(sum[:12]), nil
 }
 
-// recall returns the result of a run that the folder has.
+// recall returns the stored result with the given key, if there is a valid one.
 func (d *directory) recall(key string) (Result, bool) {
 	if d.path == "" {
 		return Result{}, false
 	}
-	text, err := os.ReadFile(d.outcome(key))
-	var o outcome
+	text, err := os.ReadFile(d.resultPath(key))
+	var o storedResult
 	if err != nil || json.Unmarshal(text, &o) != nil || o.Key != key {
-		return Result{}, false // it is run again
+		return Result{}, false // the caller repeats the run
 	}
 	return o.Result, true
 }
 
-// keep stores the result of a run. The file appears only when it is complete.
-func (d *directory) keep(o outcome) error {
+// keep stores the result of a run atomically.
+func (d *directory) keep(o storedResult) error {
 	if d.path == "" {
 		return nil
 	}
@@ -73,17 +72,19 @@ func (d *directory) keep(o outcome) error {
 	if err := d.write(name, func(w io.Writer) error { return json.NewEncoder(w).Encode(o) }); err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(d.path, name), d.outcome(o.Key)); err != nil {
+	if err := os.Rename(filepath.Join(d.path, name), d.resultPath(o.Key)); err != nil {
 		return fmt.Errorf("store a result: %w", err)
 	}
 	return nil
 }
 
-func (d *directory) outcome(key string) string { return filepath.Join(d.path, resultsDir, key+".json") }
+func (d *directory) resultPath(key string) string {
+	return filepath.Join(d.path, resultsDir, key+".json")
+}
 
-// Resume makes Job.Run continue the runs of a folder, or of the latest folder of this manifest in
-// output.dir: results that are there and are of the same settings, seed and behaviour of the program are
-// not computed again. Cases, sweep, tune and seeds may differ from those of before; nothing else may.
+// Resume makes the job continue in an existing folder, or with "latest" in this manifest's newest folder in
+// output.dir. Stored results with the same settings, seed and results version are reused. Cases, sweep, tune and seeds
+// may differ from the stored manifest; other settings that affect results may not.
 func (l *Loaded) Resume(folder string) error {
 	if folder == "latest" {
 		latest, err := l.latest()
@@ -99,17 +100,17 @@ func (l *Loaded) Resume(folder string) error {
 	if err != nil {
 		return err
 	}
-	// Its paths are as seen from the working directory, as are those of standard input.
+	// The name "-" makes paths relative to the working directory, which is how they were stored.
 	before := settings.Load(DefaultManifest(), settings.Sources{Files: []settings.File{{Name: "-", Text: text}}})
-	if path, mine, theirs := l.Document.Difference(before, choosing...); path != "" {
+	if path, mine, theirs := l.Document.Difference(before, resumableKeys...); path != "" {
 		return fmt.Errorf("%s is %s here and %s in %s: use the manifest of that folder, or start a new one",
-			path, given(mine), given(theirs), folder)
+			path, orNotGiven(mine), orNotGiven(theirs), folder)
 	}
 	l.resume = folder
 	return nil
 }
 
-func given(value string) string {
+func orNotGiven(value string) string {
 	if value == "" {
 		return "not given"
 	}

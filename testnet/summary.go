@@ -9,16 +9,16 @@ import (
 	"strconv"
 )
 
-// Summary is all that a manifest's runs showed: what summary.json holds and --json prints.
+// Summary holds the results of a job. It is the content of summary.json and the output of --json.
 type Summary struct {
 	V            int       `json:"v"`
 	Runs         []Result  `json:"runs"`
 	Expectations []Verdict `json:"expectations"`
-	// Partial tells that the job ended before all runs were done: expectations were not checked.
+	// Partial means that the job ended early and expectations were not checked.
 	Partial bool `json:"partial,omitempty"`
 }
 
-// OK tells whether every expectation held.
+// OK reports whether every expectation held.
 func (s *Summary) OK() bool {
 	return !slices.ContainsFunc(s.Expectations, func(v Verdict) bool { return !v.OK })
 }
@@ -30,8 +30,7 @@ func (s *Summary) WriteJSON(w io.Writer) error {
 	return encoder.Encode(s)
 }
 
-// WriteCSV writes one line a run, with the names of the JSON fields in the first line and one column
-// for each class and each swept key.
+// WriteCSV writes a header and one row per run. Columns have the JSON names, plus one per class and swept key.
 func (s *Summary) WriteCSV(w io.Writer) error {
 	classes, keys := s.columns()
 	header := []string{"recipe", "seed", "runtime", "peers"}
@@ -82,7 +81,7 @@ func (s *Summary) tuned() []string {
 	return slices.Sorted(maps.Keys(key))
 }
 
-// row is a run as CSV fields; a target that was not reached is an empty field.
+// row returns the CSV fields of a run. A target that was not reached is an empty field.
 func (r *Result) row(classes, keys, tuned []string) []string {
 	row := []string{r.Recipe, strconv.FormatUint(r.Seed, 10), r.Runtime, strconv.Itoa(r.Peers)}
 	for _, key := range keys {

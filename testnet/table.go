@@ -12,18 +12,17 @@ import (
 // padding is the space before each column. With short labels, a table is no wider than 80 columns.
 const padding = 2
 
-// Style is how a table is printed.
+// Style holds the options of WriteTable.
 type Style struct {
 	Width  int                 // of the terminal in columns; 0: 80
 	Repeat func(Result) string // the command that repeats a run
 }
 
-// WriteTable prints the summary for people, with medians over seeds: a row for each case and a column
-// for each recipe where there are several of both, else one line for each combination. Then it tells of
-// the expectations and how to repeat those that failed.
+// WriteTable prints medians over seeds: a matrix if there are several cases and several recipes, otherwise one line
+// per combination. It then lists the failed expectations with commands that repeat them.
 func (s *Summary) WriteTable(w io.Writer, style Style) error {
 	write := s.writeLines
-	if m := newMatrix(s.Runs); m.compares() {
+	if m := newMatrix(s.Runs); m.twoDimensional() {
 		write = func(w io.Writer) error { return s.writeMatrix(w, m, style.Width) }
 	}
 	if err := write(w); err != nil {
@@ -40,11 +39,11 @@ func (s *Summary) writeLines(w io.Writer) error {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, padding, ' ', tabwriter.AlignRight)
 	width := s.labelWidth()
-	judged := []string{"accuracy", "worst peer", "worst class"}
-	if !s.classify() {
-		judged = []string{"loss", "rmse"}
+	quality := []string{"accuracy", "worst peer", "worst class"}
+	if !s.isClassification() {
+		quality = []string{"loss", "rmse"}
 	}
-	header := slices.Concat([]string{strings.Repeat(" ", width)}, judged,
+	header := slices.Concat([]string{strings.Repeat(" ", width)}, quality,
 		[]string{"steps/s", "waits", "influence", "to target", ""})
 	fmt.Fprintln(table, strings.Join(header, "\t"))
 	for _, group := range groups(s.Runs) {
@@ -54,20 +53,20 @@ func (s *Summary) writeLines(w io.Writer) error {
 		return err
 	}
 	for line := range strings.Lines(text.String()) {
-		if _, err := io.WriteString(w, line[padding:]); err != nil { // before the labels
+		if _, err := io.WriteString(w, line[padding:]); err != nil { // drop the first column's padding
 			return err
 		}
 	}
 	return nil
 }
 
-// classify tells whether the task has classes; models of numbers are judged by their loss.
-func (s *Summary) classify() bool {
+// isClassification reports whether the task has classes.
+func (s *Summary) isClassification() bool {
 	classes, _ := s.columns()
 	return len(classes) > 0
 }
 
-// labelWidth is the length of the longest label; labels start at the left, figures end at the right.
+// labelWidth returns the length of the longest label.
 func (s *Summary) labelWidth() int {
 	width := 0
 	for i := range s.Runs {
@@ -76,12 +75,12 @@ func (s *Summary) labelWidth() int {
 	return width
 }
 
-// line is the row of runs that differ in the seed alone.
+// line formats the row for runs that differ only in the seed.
 func (s *Summary) line(group []int, width int) string {
 	first := &s.Runs[group[0]]
 	of := func(metric string) float64 { return median(s.Runs, group, metric) }
 	cells := []string{fmt.Sprintf("%-*s", width, first.label())}
-	if s.classify() {
+	if s.isClassification() {
 		class, recall := s.worstRecall(group)
 		cells = append(cells, fmt.Sprintf("%.3f", of("accuracy")), fmt.Sprintf("%.3f", of("accuracy_min")),
 			fmt.Sprintf("%.3f (%s)", recall, class))
@@ -112,7 +111,7 @@ func (s *Summary) worstRecall(group []int) (class string, recall float64) {
 	return class, recall
 }
 
-// timeTo is the median time to the target, with the range over seeds when there are several.
+// timeTo formats the median time to the target, with the range if there are several seeds.
 func (s *Summary) timeTo(group []int) string {
 	seconds := func(v float64) string {
 		if math.IsInf(v, 1) {
@@ -142,7 +141,7 @@ func (s *Summary) overloaded(group []int) bool {
 	return false
 }
 
-// writeVerdicts prints how the expectations went, the failed ones with a command that repeats them.
+// writeVerdicts prints the number of passed expectations, and each failed one with a command that repeats it.
 func (s *Summary) writeVerdicts(w io.Writer, repeat func(Result) string) error {
 	if len(s.Expectations) == 0 {
 		return nil

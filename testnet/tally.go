@@ -7,25 +7,24 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Tally adds up what the peers of one run do. Every driver feeds it the same way: each event that
-// reached a machine, with the effects that the machine answered, or sums of many of them. It is safe for
-// concurrent use.
+// Tally accumulates the counters of one run. A runtime feeds it single events with Observe or totals with Add. It is
+// safe for concurrent use.
 type Tally struct {
-	peers int
-	mu    sync.Mutex
-	all   Sums
-	most  uint64                                   // steps of one peer
-	by    map[consensus.Peer]uint64                // steps
-	share map[consensus.Peer][]consensus.Influence // what counts at each peer, as of its last mix
+	peers     int
+	mu        sync.Mutex
+	total     Sums
+	maxSteps  uint64 // of any one peer
+	steps     map[consensus.Peer]uint64
+	influence map[consensus.Peer][]consensus.Influence // as of each peer's last mix
 
 	suspects map[consensus.Peer]map[consensus.Peer]bool // by the peer that reported them
 }
 
-// Sums are what one peer has done.
+// Sums holds the counters of one peer.
 type Sums struct {
 	Steps, Lost uint64 // local steps, and those that entered no average
 	Rounds      uint64 // mixes at the end of a block
-	Passes      uint64 // over the pooled data, by all peers together, that are complete as far as it knows
+	Passes      uint64 // complete passes over the pooled data, as known to this peer
 	Waited      consensus.Duration
 	// Influence is the share of each member as of the last mix; nil: nothing was mixed.
 	Influence []consensus.Influence
@@ -33,10 +32,10 @@ type Sums struct {
 	Suspects []consensus.Peer
 }
 
-// NewTally returns a tally for a network of some peers.
+// NewTally returns empty counters for the given number of peers.
 func NewTally(peers int) *Tally {
 	return &Tally{
-		peers: peers, share: map[consensus.Peer][]consensus.Influence{}, by: map[consensus.Peer]uint64{},
+		peers: peers, influence: map[consensus.Peer][]consensus.Influence{}, steps: map[consensus.Peer]uint64{},
 		suspects: map[consensus.Peer]map[consensus.Peer]bool{},
 	}
 }
@@ -64,17 +63,17 @@ func (m *Tally) Observe(_ consensus.Time, self consensus.Peer, ev consensus.Even
 	m.Add(self, s)
 }
 
-// Add counts what a peer has done since it was counted last.
+// Add adds to a peer's counters.
 func (m *Tally) Add(self consensus.Peer, s Sums) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.all.Steps += s.Steps
-	m.all.Lost += s.Lost
-	m.all.Rounds += s.Rounds
-	m.all.Waited += s.Waited
-	m.all.Passes = max(m.all.Passes, s.Passes)
-	m.by[self] += s.Steps
-	m.most = max(m.most, m.by[self])
+	m.total.Steps += s.Steps
+	m.total.Lost += s.Lost
+	m.total.Rounds += s.Rounds
+	m.total.Waited += s.Waited
+	m.total.Passes = max(m.total.Passes, s.Passes)
+	m.steps[self] += s.Steps
+	m.maxSteps = max(m.maxSteps, m.steps[self])
 	for _, suspect := range s.Suspects {
 		if m.suspects[self] == nil {
 			m.suspects[self] = map[consensus.Peer]bool{}
@@ -82,7 +81,7 @@ func (m *Tally) Add(self consensus.Peer, s Sums) {
 		m.suspects[self][suspect] = true
 	}
 	if s.Influence != nil {
-		m.share[self] = s.Influence
+		m.influence[self] = s.Influence
 	}
 }
 
@@ -90,25 +89,24 @@ func (m *Tally) Add(self consensus.Peer, s Sums) {
 func (m *Tally) MostSteps() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.most
+	return m.maxSteps
 }
 
-// Fill writes what has been counted during a run of some length into a result. live are the peers that
-// were running at its end.
+// Fill writes the counters of a run of the given length into r. Live lists the peers that were running at the end.
 func (m *Tally) Fill(r *Result, length consensus.Duration, live []consensus.Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	seconds := float64(length) / float64(consensus.Second)
 	r.Time = seconds
-	r.Steps = m.all.Steps
-	r.GradientsLost = m.all.Lost
-	r.Passes = m.all.Passes
+	r.Steps = m.total.Steps
+	r.GradientsLost = m.total.Lost
+	r.Passes = m.total.Passes
 	if seconds > 0 {
-		r.StepRate = float64(m.all.Steps) / seconds
-		r.WaitingRatio = float64(m.all.Waited) / float64(length) / float64(m.peers)
+		r.StepRate = float64(m.total.Steps) / seconds
+		r.WaitingRatio = float64(m.total.Waited) / float64(length) / float64(m.peers)
 	}
-	if m.all.Rounds > 0 {
-		r.RoundTime = seconds * float64(m.peers) / float64(m.all.Rounds)
+	if m.total.Rounds > 0 {
+		r.RoundTime = seconds * float64(m.peers) / float64(m.total.Rounds)
 	}
 	r.InfluenceMin = m.influenceMin(live)
 	for _, name := range live {
@@ -116,12 +114,12 @@ func (m *Tally) Fill(r *Result, length consensus.Duration, live []consensus.Peer
 	}
 }
 
-// influenceMin returns the smallest influence of a live peer on the live peers relative to an equal
-// share: 1 when everybody counts the same, 0 when somebody's data has been averaged away.
+// influenceMin returns the smallest influence of a live peer on the live peers, relative to an equal share. It is 1 if
+// all peers count equally and 0 if one has no influence.
 func (m *Tally) influenceMin(live []consensus.Peer) float64 {
 	total := map[consensus.Peer]float64{}
 	for _, name := range live {
-		for _, share := range m.share[name] {
+		for _, share := range m.influence[name] {
 			total[share.Peer] += share.Value
 		}
 	}
@@ -129,5 +127,5 @@ func (m *Tally) influenceMin(live []consensus.Peer) float64 {
 	for _, name := range live {
 		lowest = min(lowest, total[name])
 	}
-	return min(lowest, float64(len(live))) // nobody live: 0
+	return min(lowest, float64(len(live))) // 0 if no peer is live
 }

@@ -37,8 +37,8 @@ func TestTally(t *testing.T) {
 	}
 }
 
-// A peer that is gone counts neither as one that is listened to nor as one that listens.
-func TestTallyCountsTheLiving(t *testing.T) {
+// A dead peer neither has influence nor reports it.
+func TestTallyIgnoresDeadPeers(t *testing.T) {
 	t.Parallel()
 	tally := NewTally(3)
 	for _, self := range []consensus.Peer{"a", "b", "dead"} {

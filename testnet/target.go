@@ -8,9 +8,8 @@ type Reading struct {
 	RMSE     float64 // of a regression, in the unit of the data
 }
 
-// TimeTo returns when a metric of the readings first met the target, interpolated between the reading
-// before and the one that met it; nil when none did. The metric is loss or rmse (met from above)
-// or accuracy (met from below).
+// TimeTo returns when the readings first met the target, interpolated linearly, or nil if they never did. The metric
+// is loss or rmse (at most the target) or accuracy (at least the target).
 func TimeTo(readings []Reading, metric string, target float64) *float64 {
 	short := func(r Reading) float64 { return target - r.Accuracy }
 	switch metric {
@@ -20,7 +19,7 @@ func TimeTo(readings []Reading, metric string, target float64) *float64 {
 		short = func(r Reading) float64 { return r.RMSE - target }
 	}
 	for i, r := range readings {
-		if !(short(r) <= 0) { // NaN has not met it
+		if !(short(r) <= 0) { // NaN never meets the target
 			continue
 		}
 		at := r.At

@@ -12,31 +12,28 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// Tune chooses values of some keys for every combination of case and sweep: each candidate is run with
-// seeds that are used for nothing else, and the reporting seeds are run with the best one.
+// Tune is a grid search for each combination of case and sweep. Candidates run with separate seeds, and the reported
+// runs use the best candidate.
 type Tune struct {
-	// Keys are the keys and their candidates: {train.lr: [0.2, 0.4, 0.8]}. Of several keys every
-	// combination is tried.
+	// Keys lists the candidates for each key: {train.lr: [0.2, 0.4, 0.8]}. Every combination is tried.
 	Keys map[string][]settings.Tree `yaml:"keys,omitempty"`
-	// Seeds is how many seeds each candidate is run with: seed + 1000000, seed + 1000001, ...; 0: 2.
+	// Seeds is the number of runs per candidate, with seeds from seed + 1000000. The default is 2.
 	Seeds int `yaml:"seeds,omitempty" jsonschema:"minimum=0,maximum=10000"`
-	// By is what the best candidate is best in, as the median over seeds: time_to_target (the default),
-	// loss or accuracy. Ties, and targets that no candidate reached, are decided by the loss at the end,
-	// and then for the smaller value.
+	// By is the objective, as a median over seeds: time_to_target (the default), loss or accuracy. Ties, including
+	// targets that no candidate reached, go to the lower final loss and then to the smaller value.
 	By string `yaml:"by,omitempty" jsonschema:"enum=time_to_target,enum=loss,enum=accuracy"`
-	// UntilTarget ends runs that tune as soon as the target is reached.
+	// UntilTarget ends each tuning run when it meets the target.
 	UntilTarget bool `yaml:"until_target,omitempty"`
 }
 
-// tuneSeeds is the distance from the first reporting seed to the first seed for tuning: more than there
-// can be reporting seeds.
-const tuneSeeds = 1_000_000
+// tuneSeedOffset keeps tuning seeds apart from reported ones.
+const tuneSeedOffset = 1_000_000
 
 // seeds returns the seeds for tuning of a manifest whose first seed is root.
 func (t *Tune) seeds(root uint64) []uint64 {
 	var all []uint64
 	for i := range cmp.Or(t.Seeds, 2) {
-		all = append(all, root+tuneSeeds+uint64(i))
+		all = append(all, root+tuneSeedOffset+uint64(i))
 	}
 	return all
 }
@@ -58,7 +55,7 @@ func (t *Tune) axes() []axis {
 	return axes
 }
 
-// names are the last words of the tuned keys.
+// names joins the last segments of the tuned keys.
 func (t *Tune) names() string {
 	var names []string
 	for _, key := range slices.Sorted(maps.Keys(t.Keys)) {
@@ -83,13 +80,13 @@ func (t *Tune) compare(candidates []combination, results [][]Result, i, j int) i
 	return cmp.Or(
 		cmp.Compare(cost(results[i], t.by()), cost(results[j], t.by())),
 		cmp.Compare(cost(results[i], "loss"), cost(results[j], "loss")),
-		slices.CompareFunc(candidates[i], candidates[j], smaller),
+		slices.CompareFunc(candidates[i], candidates[j], compareChoices),
 	)
 }
 
 func (t *Tune) by() string { return Expectation{Metric: cmp.Or(t.By, "time_to_target")}.metric() }
 
-// cost is the median of a metric, turned so that less is better; what is no number is worst.
+// cost returns the median of a metric, signed so that lower is better. NaN becomes +Inf.
 func cost(results []Result, metric string) float64 {
 	all := make([]int, len(results))
 	for i := range all {
@@ -105,8 +102,8 @@ func cost(results []Result, metric string) float64 {
 	return value
 }
 
-// smaller compares two candidates for one key as numbers, and by name if they are none.
-func smaller(a, b choice) int {
+// compareChoices compares two values as numbers if possible, and otherwise as strings.
+func compareChoices(a, b choice) int {
 	x, errA := strconv.ParseFloat(a.label, 64)
 	y, errB := strconv.ParseFloat(b.label, 64)
 	if errA != nil || errB != nil {
@@ -115,7 +112,7 @@ func smaller(a, b choice) int {
 	return cmp.Compare(x, y)
 }
 
-// checkTune reports keys that cannot be tuned, and an aim that cannot be missed or met.
+// checkTune reports keys that cannot be tuned and objectives that cannot be measured.
 func (l *Loaded) checkTune() {
 	t := l.Tune
 	if t == nil {
@@ -126,10 +123,10 @@ func (l *Loaded) checkTune() {
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.Keys)) {
 		path := "tune.keys." + key
-		l.checkChosen(path, key, "tuned")
+		l.checkVariable(path, key, "tuned")
 		l.checkValues(path, key, t.Keys[key])
 		if _, swept := l.Sweep[key]; swept || key == recipeKey {
-			l.Document.Problem(path, key+" is what is compared", "sweep a key or tune it, not both")
+			l.Document.Problem(path, key+" is compared and cannot be tuned", "sweep a key or tune it, not both")
 		}
 	}
 	if l.Train.Stop.Target == nil && (t.UntilTarget || t.by() == "time_to_target_s") {

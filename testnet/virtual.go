@@ -17,20 +17,20 @@ import (
 type Virtual struct{}
 
 const (
-	// virtualSilence is after what silence a peer counts as dead, as it is with real links.
-	virtualSilence = 5 * consensus.Second
-	// virtualSaves is the time between two checkpoints of a peer.
-	virtualSaves = consensus.Second
+	// failureTimeout is the silence after which a peer counts as dead. It matches real links.
+	failureTimeout = 5 * consensus.Second
+	// checkpointInterval is the time between two checkpoints of a peer.
+	checkpointInterval = consensus.Second
 )
 
-// Run implements Runtime.
+// Run implements testnet.Runtime.
 func (Virtual) Run(ctx context.Context, plan *Plan) (result Result, err error) {
-	r, err := newVirtualRun(ctx, plan)
+	r, err := newSimulation(ctx, plan)
 	if err != nil {
 		return Result{}, err
 	}
 	defer func() {
-		if closed := r.record.close(r.network.Now(), err); err == nil {
+		if closed := r.recorder.close(r.network.Now(), err); err == nil {
 			err = closed
 		}
 	}()
@@ -41,38 +41,38 @@ func (Virtual) Run(ctx context.Context, plan *Plan) (result Result, err error) {
 	return r.result()
 }
 
-// virtualRun is a run under way.
-type virtualRun struct {
-	plan     *Plan
-	task     *task.Task
-	network  *sim.Network
-	tally    *Tally
-	record   *record
-	shards   []data.Shard    // of every peer
-	trainers []train.Trainer // of every peer, as long as it is honest
-	liars    map[consensus.Peer]bool
-	readings []Reading
-	reached  *float64 // when the target was met
-	failed   error    // the first error of an action
-	// cancelled is asked at every event: between two evaluations there may be minutes.
+// simulation is the state of one run.
+type simulation struct {
+	plan      *Plan
+	task      *task.Task
+	network   *sim.Network
+	tally     *Tally
+	recorder  *record
+	shards    []data.Shard    // by vertex
+	trainers  []train.Trainer // by vertex, on unpoisoned data
+	attackers map[consensus.Peer]bool
+	readings  []Reading
+	reached   *float64 // when the target was met
+	failed    error    // the first error of an action
+	// cancelled is checked at every event, because evaluations can be minutes apart.
 	cancelled func() error
 }
 
-func newVirtualRun(ctx context.Context, plan *Plan) (*virtualRun, error) {
+func newSimulation(ctx context.Context, plan *Plan) (*simulation, error) {
 	loaded, err := task.Load(ctx, plan.Task)
 	if err != nil {
 		return nil, err
 	}
-	r := &virtualRun{plan: plan, task: loaded, tally: NewTally(len(plan.Members))}
-	r.liars = map[consensus.Peer]bool{}
-	for i, lies := range plan.Liars() {
-		r.liars[consensus.Peer(plan.Members[i].Name)] = lies
+	r := &simulation{plan: plan, task: loaded, tally: NewTally(len(plan.Members))}
+	r.attackers = map[consensus.Peer]bool{}
+	for i, attacks := range plan.Liars() {
+		r.attackers[consensus.Peer(plan.Members[i].Name)] = attacks
 	}
 	config := sim.Config{
 		Graph: plan.Graph, Params: loaded.Initial(plan.Seed), Options: plan.Options, Seed: plan.Seed,
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
-		MixCost:    plan.MixCost, Silence: virtualSilence, SaveEvery: virtualSaves, Observe: r.observe,
+		MixCost:    plan.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err
@@ -80,23 +80,23 @@ func newVirtualRun(ctx context.Context, plan *Plan) (*virtualRun, error) {
 	if r.network, err = sim.New(config); err != nil {
 		return nil, err
 	}
-	if r.record, err = newRecord(plan, config.FrameBytes); err != nil {
+	if r.recorder, err = newRecord(plan, config.FrameBytes); err != nil {
 		return nil, err
 	}
 	for _, a := range plan.Actions {
-		r.network.At(consensus.Time(a.At), func() { r.act(a) })
+		r.network.At(consensus.Time(a.At), func() { r.apply(a) })
 	}
 	return r, nil
 }
 
-// peers gives every member its shard, its trainer and its clock.
-func (r *virtualRun) peers() ([]sim.Peer, error) {
+// peers builds the simulator's peers with their data and trainers.
+func (r *simulation) peers() ([]sim.Peer, error) {
 	parts := make([]data.Partition, len(r.plan.Members))
 	for i, m := range r.plan.Members {
 		parts[i] = m.Data
 	}
 	var err error
-	if r.shards, err = r.deal(parts); err != nil {
+	if r.shards, err = r.splitData(parts); err != nil {
 		return nil, err
 	}
 	return r.plan.Simulated(func(vertex int) (train.Trainer, error) {
@@ -106,8 +106,8 @@ func (r *virtualRun) peers() ([]sim.Peer, error) {
 	})
 }
 
-// deal deals the data; pooled, every peer has all of it.
-func (r *virtualRun) deal(parts []data.Partition) ([]data.Shard, error) {
+// splitData partitions the training data. With pooled data, every peer gets all of it.
+func (r *simulation) splitData(parts []data.Partition) ([]data.Shard, error) {
 	if r.plan.Options.Share == "" {
 		return r.task.Split(parts, r.plan.Seed)
 	}
@@ -115,46 +115,46 @@ func (r *virtualRun) deal(parts []data.Partition) ([]data.Shard, error) {
 	return slices.Repeat([]data.Shard{pool}, len(parts)), err
 }
 
-func (r *virtualRun) observe(
+func (r *simulation) observe(
 	at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect,
 ) {
 	r.tally.Observe(at, self, ev, effects)
-	r.record.observe(at, self, ev, effects)
+	r.recorder.observe(at, self, ev, effects)
 	most := r.plan.Stop.Steps
 	if most > 0 && r.tally.MostSteps() >= most || r.cancelled() != nil {
 		r.network.Stop()
 	}
 }
 
-// act carries out one line of the schedule.
-func (r *virtualRun) act(a Action) {
+// apply logs and applies a scheduled action.
+func (r *simulation) apply(a Action) {
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
-	r.record.whole.Perturb(r.network.Now(), a, name)
+	r.recorder.journal.Perturb(r.network.Now(), a, name)
 	if a.Do == Attack {
-		r.fail(r.turn(a, name))
+		r.fail(r.setAttack(a, name))
 		return
 	}
 	r.fail(r.plan.Perform(r.network, a))
 }
 
 // fail keeps the first error of an action.
-func (r *virtualRun) fail(err error) {
+func (r *simulation) fail(err error) {
 	if r.failed == nil {
 		r.failed = err
 	}
 }
 
 // loop runs the network and evaluates the average model at fixed times.
-func (r *virtualRun) loop() error {
+func (r *simulation) loop() error {
 	stop := r.plan.Stop
-	if err := r.read(); err != nil {
+	if err := r.evaluate(); err != nil {
 		return err
 	}
 	for at := time.Duration(0); at < stop.Time; {
 		at = min(at+stop.EvalEvery(), stop.Time)
 		r.network.Run(consensus.Time(at))
-		if r.watched() {
-			if err := r.read(); err != nil {
+		if r.needsEvaluation() {
+			if err := r.evaluate(); err != nil {
 				return err
 			}
 		}
@@ -165,58 +165,58 @@ func (r *virtualRun) loop() error {
 			return r.failed
 		case stop.AtTarget && r.reached != nil:
 			return nil
-		case r.network.Now() < consensus.Time(at): // it stopped at its number of steps
+		case r.network.Now() < consensus.Time(at): // the step limit was reached
 			return nil
 		}
 	}
 	return nil
 }
 
-// watched tells whether anybody needs another evaluation: it takes as long as many steps.
-func (r *virtualRun) watched() bool {
+// needsEvaluation reports whether another evaluation would be used. One costs as much as many steps.
+func (r *simulation) needsEvaluation() bool {
 	return r.reached == nil || r.plan.Dir != "" || r.plan.Watch != nil
 }
 
-// read evaluates the average of all estimates now.
-func (r *virtualRun) read() error {
+// evaluate scores the average of the honest peers' estimates.
+func (r *simulation) evaluate() error {
 	estimates := r.estimates()
 	if len(estimates) == 0 {
-		return nil // everybody is dead
+		return nil // no honest peer is running
 	}
 	score, err := r.task.Evaluate(Average(estimates))
 	if err != nil {
 		return err
 	}
-	moment := MomentOf(r.network.Now(), r.task, score, r.tally)
-	r.readings = append(r.readings, moment.Reading)
+	progress := MomentOf(r.network.Now(), r.task, score, r.tally)
+	r.readings = append(r.readings, progress.Reading)
 	if r.reached == nil {
 		r.reached = r.plan.Stop.Reached(r.readings)
 	}
-	r.record.whole.Eval(moment)
+	r.recorder.journal.Eval(progress)
 	if r.plan.Watch != nil {
-		r.plan.Watch(moment)
+		r.plan.Watch(progress)
 	}
 	return nil
 }
 
-// estimates returns the estimates of the honest peers that run, in the order of vertices.
-func (r *virtualRun) estimates() [][]float32 {
+// estimates returns the estimates of the running honest peers, in vertex order.
+func (r *simulation) estimates() [][]float32 {
 	var all [][]float32
 	machines := r.network.Live()
 	for i, name := range r.network.Running() {
-		if !r.liars[name] {
+		if !r.attackers[name] {
 			all = append(all, machines[i].Params())
 		}
 	}
 	return all
 }
 
-// honest returns the names of the honest peers that run.
-func (r *virtualRun) honest() []consensus.Peer {
-	return slices.DeleteFunc(r.network.Running(), func(name consensus.Peer) bool { return r.liars[name] })
+// honest returns the names of the running honest peers.
+func (r *simulation) honest() []consensus.Peer {
+	return slices.DeleteFunc(r.network.Running(), func(name consensus.Peer) bool { return r.attackers[name] })
 }
 
-func (r *virtualRun) result() (Result, error) {
+func (r *simulation) result() (Result, error) {
 	result := r.plan.Result()
 	r.tally.Fill(&result, consensus.Duration(r.network.Now()), r.honest())
 	result.SentBytes = r.network.SentBytes()
