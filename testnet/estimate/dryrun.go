@@ -23,7 +23,7 @@ const (
 	steadyRounds = 30 // plus roundsPerHop for each hop across the graph
 	roundsPerHop = 4  // the delay that a straggler causes spreads by at most one hop per round
 
-	sparseDegree = 4                       // above this, the cost of an event grows with the degree, and softLimit shrinks with it
+	sparseDegree = 4                       // softLimit shrinks above this degree, where events cost more
 	stepsPerWork = 16                      // drawing a step time is much cheaper than handling an event
 	maxTime      = consensus.Time(1 << 60) // keeps the virtual clock from overflowing
 )
