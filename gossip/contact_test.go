@@ -33,7 +33,7 @@ func friend(t *testing.T, run wire.Hash, m wire.Member) statement {
 func TestContactIntroducesMembers(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute }) // nobody is silent for too long
-	told := friend(t, a.mesh.format.Run, wire.Member{Addrs: []string{"/ip4/1.1.1.1/tcp/1"}})
+	told := friend(t, a.mesh.format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
 	a.mesh.roster.hear(told, time.Now().Add(-time.Second))
 	s := newStranger(t, a)
 	p := s.open(helloProtocol)
@@ -58,7 +58,7 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	helper := newPeer(t, "helper") // lends the stranger its way of speaking
 	s := newStranger(t, helper)
 	run := helper.mesh.format.Run
-	told := friend(t, run, wire.Member{Addrs: []string{"/ip4/127.0.0.1/tcp/1", "not an address"}})
+	told := friend(t, run, wire.Member{Addrs: []string{refusingAddr(t), "not an address"}})
 	altered := bytes.Replace(told.sealed, []byte("friend"), []byte("fraud!"), 1)
 	c := testConfig(t, "a")
 	replayed := sealed(t, c.Key, helper.mesh.format, wire.Member{Run: run, Name: "impostor", Beat: 99}).sealed
@@ -148,7 +148,7 @@ func TestContactIsKept(t *testing.T) {
 func TestFoundInTheLocalNetwork(t *testing.T) {
 	t.Parallel()
 	b := newPeer(t, "b")
-	a := newPeer(t, "a", func(c *Config) { c.MDNS = true })
+	a := newPeer(t, "a")
 	found := (*finder)(a.mesh)
 	found.HandlePeerFound(peer.AddrInfo{ID: a.key.id})
 	for range 2 {

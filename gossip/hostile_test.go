@@ -318,16 +318,17 @@ func TestUnreachablePeersDoNotDelay(t *testing.T) {
 	a := newPeer(t, "a", func(c *Config) {
 		c.Timing.Handshake = time.Second
 		c.Peers = []string{
-			"/ip4/127.0.0.1/tcp/1/p2p/" + nobody, // nothing listens there
-			tcp + "/p2p/" + ghost,                // somebody else listens there
+			refusingAddr(t) + "/p2p/" + nobody, // nothing listens there
+			tcp + "/p2p/" + ghost,              // somebody else listens there
 		}
 	})
 	if n := len(a.mesh.Members()); n != 1 {
 		t.Errorf("%d members at the start", n)
 	}
-	for i, want := range []ContactState{ContactRefused, ContactWrongPeer} {
-		if got := awaitContact(t, a, i); got.State != want {
-			t.Errorf("%+v, want %s", got, want)
+	want := map[string]ContactState{nobody: ContactRefused, ghost: ContactWrongPeer}
+	for i := range len(want) {
+		if got := awaitContact(t, a, i); got.State != want[string(got.Peer)] {
+			t.Errorf("%+v, want %s", got, want[string(got.Peer)])
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -166,4 +167,22 @@ func connect(t testing.TB, peers ...*testPeer) {
 
 func estimate(seq uint64) consensus.Estimate {
 	return consensus.Estimate{Seq: seq, Round: seq, Params: []float32{1, 2, 3, float32(seq)}}
+}
+
+// refusingAddr reserves a loopback port for the test without listening on it, so connections to it are refused.
+func refusingAddr(t *testing.T) string {
+	t.Helper()
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { syscall.Close(socket) })
+	if err := syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		t.Fatal(err)
+	}
+	bound, err := syscall.Getsockname(socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint("/ip4/127.0.0.1/tcp/", bound.(*syscall.SockaddrInet4).Port)
 }
