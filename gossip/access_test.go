@@ -138,12 +138,12 @@ func TestRelayedProof(t *testing.T) {
 		fromA, atB := toB.pipe(stream), toB.open(helloProtocol)
 		var seen []wire.Packet
 		for _, way := range [][2]*pipe{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
-			packet, _, err := way[0].read()
+			packet, _, err := way[0].Receive()
 			if err != nil {
 				break
 			}
 			seen = append(seen, packet)
-			if way[1].write(packet) != nil {
+			if way[1].Send(packet) != nil {
 				break
 			}
 		}

@@ -128,7 +128,7 @@ func (a *assembly) fetch(p *pipe) (got int, err error) {
 				break
 			}
 			mine = append(mine, number)
-			if err := p.write(wire.Fetch{Number: number}); err != nil {
+			if err := p.Send(wire.Fetch{Number: number}); err != nil {
 				return got, err
 			}
 		}

@@ -19,15 +19,15 @@ import (
 func donates(p *testPeer, s consensus.Snapshot, send func(p *pipe, r wire.Range) error) {
 	m := p.mesh
 	m.serve(stateProtocol, m.admitContact, func(p *pipe, _ statement) {
-		defer p.stream.Close() // what was written arrives
+		defer p.Raw.Close() // what was written arrives
 		if _, err := expect[wire.Ask](p); err != nil {
 			return
 		}
 		offered := wire.Snapshot{Origin: s.Origin, Seq: s.Seq, Round: s.Round, Steps: s.Steps}
-		if p.write(wire.Offer{Snapshots: []wire.Snapshot{offered}}) != nil {
+		if p.Send(wire.Offer{Snapshots: []wire.Snapshot{offered}}) != nil {
 			return
 		}
-		if _, err := expect[wire.Take](p); err != nil || p.write(wire.Contents{Ranges: m.format.Hashes(s.Params)}) != nil {
+		if _, err := expect[wire.Take](p); err != nil || p.Send(wire.Contents{Ranges: m.format.Hashes(s.Params)}) != nil {
 			return
 		}
 		for {
@@ -59,7 +59,7 @@ func TestADonorThatFails(t *testing.T) {
 		"lies": {func(p *pipe, r wire.Range) error {
 			r.Values = slices.Clone(r.Values)
 			r.Values[7]++
-			return p.write(r)
+			return p.Send(r)
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestADonorThatFails(t *testing.T) {
 			var sent, failed atomic.Int64
 			donates(bad, s, func(p *pipe, r wire.Range) error {
 				if sent.Add(1) < 3 {
-					return p.write(r)
+					return p.Send(r)
 				}
 				failed.Add(1)
 				return c.fail(p, r)
@@ -78,7 +78,7 @@ func TestADonorThatFails(t *testing.T) {
 				for end := time.Now().Add(time.Second / 2); failed.Load() == 0 && time.Now().Before(end); {
 					time.Sleep(time.Millisecond) // the other one gets its turn
 				}
-				return p.write(r)
+				return p.Send(r)
 			})
 			var joiner *testPeer
 			var state State
@@ -113,14 +113,14 @@ func TestADonorThatDripsIsLeft(t *testing.T) {
 	donates(bad, published(bad, 1_000_000, params), func(p *pipe, r wire.Range) error {
 		packet, err := bad.mesh.format.Append(nil, r)
 		for i := 0; err == nil; i++ {
-			_, err = p.stream.Write(packet[i : i+1])
+			_, err = p.Raw.Write(packet[i : i+1])
 			dripped.Add(1)
 			time.Sleep(10 * time.Millisecond) // 4,000 bytes take 40 s
 		}
 		return err
 	})
 	s := published(good, 5, params)
-	donates(good, s, func(p *pipe, r wire.Range) error { return p.write(r) })
+	donates(good, s, func(p *pipe, r wire.Range) error { return p.Send(r) })
 	for dripped.Load() == 0 { // the good one may have been the only one to answer in time
 		gets(t, joins(t, "joiner", func(c *Config) {
 			wide(params)(c)
@@ -140,7 +140,7 @@ func TestAStateIsGoneOnWith(t *testing.T) {
 		if sent.Add(1)%3 == 0 { // it does not answer what else it was asked
 			return errGone
 		}
-		return p.write(r)
+		return p.Send(r)
 	})
 	gets(t, joins(t, "b", wide(params), a), s)
 	if n := sent.Load(); n != 7+3 {

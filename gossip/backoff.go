@@ -30,7 +30,7 @@ func (m *Mesh) newBackoff(peer peer.ID) *backoff {
 	}
 }
 
-func (b *backoff) reset() { b.next = b.least }
+func (b *backoff) Reset() { b.next = b.least }
 
 // delay returns how long to wait after an attempt that ended with err; nil means that it succeeded
 // and was lost later.
@@ -51,8 +51,8 @@ func (b *backoff) delay(err error) time.Duration {
 	return wait/2 + time.Duration(b.random.Int64N(int64(wait/2)+1))
 }
 
-// wait blocks for the delay, or until somebody kicks, though never less than a tenth of the least.
-func (b *backoff) wait(ctx context.Context, kick <-chan struct{}, err error) {
+// Wait blocks for the delay, or until somebody kicks, though never less than a tenth of the least.
+func (b *backoff) Wait(ctx context.Context, kick <-chan struct{}, err error) {
 	pause(ctx, b.least/10, nil)
 	pause(ctx, b.delay(err), kick)
 }

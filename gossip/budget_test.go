@@ -134,8 +134,8 @@ func TestTooManyHandshakes(t *testing.T) {
 		s.expect(p, wire.Welcome{})
 	}
 	p := s.open(helloProtocol)
-	p.write(s.hello())
-	if packet, _, err := p.read(); err == nil {
+	p.Send(s.hello())
+	if packet, _, err := p.Receive(); err == nil {
 		t.Errorf("answered by %+v", packet)
 	}
 	rejected := next[Rejected](t, a)
@@ -186,7 +186,7 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	victim := testConfig(t, "victim").Key
 	first := sealed(t, victim, a.mesh.format, said)
 	message := func(number byte, s statement) *pubsub.Message {
-		data, err := a.mesh.format.Append(nil, wire.Announce{Member: s.sealed})
+		data, err := a.mesh.format.Append(nil, wire.Announce{Member: s.Signed})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -204,12 +204,12 @@ func (c *bulletin) period() time.Duration {
 
 // speak announces this peer, or that it leaves.
 func (c *bulletin) speak(leaving bool) {
-	said, err := c.mesh.voice.speak(leaving)
+	said, err := c.mesh.voice.Next(leaving)
 	if err != nil {
 		c.mesh.log.Warn("cannot announce this peer", zap.Error(err))
 		return
 	}
-	c.send(wire.Announce{Member: said.sealed})
+	c.send(wire.Announce{Member: said.Signed})
 }
 
 func (c *bulletin) send(packet wire.Packet) {

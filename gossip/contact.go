@@ -73,14 +73,14 @@ func (c *contact) run() {
 		c.record(err)
 		if err != nil {
 			c.mesh.noteHandshake(c.info.ID, err)
-			retry.wait(c.mesh.ctx, c.kick, err)
+			retry.Wait(c.mesh.ctx, c.kick, err)
 			continue
 		}
-		retry.reset()
+		retry.Reset()
 		for c.mesh.ctx.Err() == nil && c.mesh.connected(c.info.ID) {
 			pause(c.mesh.ctx, c.mesh.timing.RetryMax, c.kick)
 		}
-		retry.wait(c.mesh.ctx, nil, nil)
+		retry.Wait(c.mesh.ctx, nil, nil)
 	}
 }
 
@@ -106,7 +106,7 @@ const introductions = 4096
 
 func (m *Mesh) takeIntroductions(p *pipe) error {
 	for range introductions {
-		packet, _, err := p.read()
+		packet, _, err := p.Receive()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -130,11 +130,11 @@ func (m *Mesh) takeIntroductions(p *pipe) error {
 func (m *Mesh) introduce(p *pipe, to consensus.Peer) error {
 	told := 0
 	for _, known := range m.roster.alive() {
-		if known.peer == m.ID() || known.peer == to || told == introductions {
+		if known.Peer == m.ID() || known.Peer == to || told == introductions {
 			continue
 		}
 		told++
-		if err := p.write(wire.Announce{Member: known.sealed, Age: time.Since(known.heard)}); err != nil {
+		if err := p.Send(wire.Announce{Member: known.Signed, Age: time.Since(known.heard)}); err != nil {
 			return fmt.Errorf("introduce members: %w", err)
 		}
 	}

@@ -39,15 +39,15 @@ func TestContactIntroducesMembers(t *testing.T) {
 	p := s.open(helloProtocol)
 	s.say(p, s.hello())
 	s.expect(p, wire.Welcome{})
-	packet, _, err := p.read()
+	packet, _, err := p.Receive()
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := packet.(wire.Announce)
-	if !bytes.Equal(got.Member, told.sealed) || got.Age < time.Second || got.Doubt {
+	if !bytes.Equal(got.Member, told.Signed) || got.Age < time.Second || got.Doubt {
 		t.Errorf("introduced %+v", got)
 	}
-	if packet, _, err := p.read(); err == nil {
+	if packet, _, err := p.Receive(); err == nil {
 		t.Errorf("and %+v", packet)
 	}
 }
@@ -59,19 +59,19 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	s := newStranger(t, helper)
 	run := helper.mesh.format.Run
 	told := friend(t, run, wire.Member{Addrs: []string{refusingAddr(t), "not an address"}})
-	altered := bytes.Replace(told.sealed, []byte("friend"), []byte("fraud!"), 1)
+	altered := bytes.Replace(told.Signed, []byte("friend"), []byte("fraud!"), 1)
 	c := testConfig(t, "a")
-	replayed := sealed(t, c.Key, helper.mesh.format, wire.Member{Run: run, Name: "impostor", Beat: 99}).sealed
+	replayed := sealed(t, c.Key, helper.mesh.format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
 	s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
 		p := s.with.mesh.newPipe(stream)
 		for _, packet := range []wire.Packet{
 			s.hello(),
 			wire.Welcome{},
 			wire.Announce{Member: replayed},
-			wire.Announce{Member: told.sealed},
+			wire.Announce{Member: told.Signed},
 			wire.Announce{Member: altered},
 		} {
-			if err := p.write(packet); err != nil {
+			if err := p.Send(packet); err != nil {
 				t.Error(err)
 			}
 		}
@@ -91,7 +91,7 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	if !knows(a, "stranger") {
 		t.Error("the contact itself is no member")
 	}
-	if addrs := a.mesh.host.Peerstore().Addrs(told.id); len(addrs) != 1 {
+	if addrs := a.mesh.host.Peerstore().Addrs(told.ID); len(addrs) != 1 {
 		t.Errorf("addresses for dialling: %v", addrs)
 	}
 }
@@ -118,7 +118,7 @@ func TestContactThatTalksNonsense(t *testing.T) {
 		s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
 			p := s.with.mesh.newPipe(stream)
 			for _, packet := range answer {
-				p.write(packet)
+				p.Send(packet)
 			}
 			stream.Close()
 		})
@@ -169,7 +169,7 @@ func TestClassify(t *testing.T) {
 	}{
 		{nil, ContactOK, ""},
 		{fmt.Errorf("dial: %w", context.DeadlineExceeded), ContactTimeout, ""},
-		{&refusal{Refuse: wire.Refuse{Text: "banned"}, by: "lab-pc"}, ContactRejected, "peer lab-pc refused: banned"},
+		{&refusal{Refuse: wire.Refuse{Text: "banned"}, By: "lab-pc"}, ContactRejected, "peer lab-pc refused: banned"},
 		{errors.New("no route\nto host"), ContactFailed, "no route to host"},
 	} {
 		if state, detail := classify(test.err, addr); state != test.state || detail != test.detail {

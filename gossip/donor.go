@@ -72,9 +72,9 @@ func (d *donations) end(id peer.ID) {
 func (m *Mesh) onState(p *pipe, theirs statement) {
 	p.patience, p.stall, p.up = m.timing.Stall, m.timing.Stall, m.upload
 	if err := m.donate(p, theirs); err != nil {
-		m.noteHandshake(p.peer(), err)
+		m.noteHandshake(p.Peer(), err)
 	}
-	p.stream.Close() //nolint:errcheck // lets the last packet arrive, unlike a reset
+	p.Raw.Close() //nolint:errcheck // lets the last packet arrive, unlike a reset
 }
 
 func (m *Mesh) donate(p *pipe, to statement) error {
@@ -84,18 +84,18 @@ func (m *Mesh) donate(p *pipe, to statement) error {
 	}
 	again := m.askAgain()
 	if m.fetching.Load() { // there will be something soon
-		return p.write(wire.Offer{Wait: consensus.Duration(again)})
+		return p.Send(wire.Offer{Wait: consensus.Duration(again)})
 	}
-	if wait := m.donations.admit(to.id, again, time.Now()); wait > 0 {
-		return p.write(wire.Offer{Wait: consensus.Duration(wait)})
+	if wait := m.donations.admit(to.ID, again, time.Now()); wait > 0 {
+		return p.Send(wire.Offer{Wait: consensus.Duration(wait)})
 	}
-	defer m.donations.end(to.id)
+	defer m.donations.end(to.ID)
 	held := m.snapshots(ask.Round)
 	var offer wire.Offer
 	for _, s := range held {
 		offer.Snapshots = append(offer.Snapshots, wire.Snapshot{Origin: s.Origin, Seq: s.Seq, Round: s.Round, Steps: s.Steps})
 	}
-	if err := p.write(offer); err != nil || len(held) == 0 {
+	if err := p.Send(offer); err != nil || len(held) == 0 {
 		return err
 	}
 	take, err := expect[wire.Take](p)
@@ -106,7 +106,7 @@ func (m *Mesh) donate(p *pipe, to statement) error {
 	if at < 0 {
 		return &wire.Error{Reason: wire.Schema, Detail: "a snapshot was taken that was not offered", Lost: true}
 	}
-	return m.handOver(p, Served{To: to.peer, Name: to.Name, Snapshot: held[at]})
+	return m.handOver(p, Served{To: to.Peer, Name: to.Name, Snapshot: held[at]})
 }
 
 // askAgain is when a joiner is to ask again that cannot be served.
@@ -134,7 +134,7 @@ func (m *Mesh) snapshots(after uint64) []consensus.Snapshot {
 func (m *Mesh) handOver(p *pipe, s Served) error {
 	began := time.Now()
 	params := s.Snapshot.Params
-	if err := p.write(wire.Contents{Ranges: m.format.Hashes(params)}); err != nil {
+	if err := p.Send(wire.Contents{Ranges: m.format.Hashes(params)}); err != nil {
 		return err
 	}
 	var err error
@@ -143,7 +143,7 @@ func (m *Mesh) handOver(p *pipe, s Served) error {
 		var fetch wire.Fetch
 		if fetch, err = expect[wire.Fetch](p); err == nil {
 			from, to := m.format.Range(fetch.Number)
-			err = p.write(wire.Range{Number: fetch.Number, Values: params[from:to]})
+			err = p.Send(wire.Range{Number: fetch.Number, Values: params[from:to]})
 			s.Bytes += 4 * int64(to-from)
 		}
 	}

@@ -57,10 +57,10 @@ func TestNobodyIsServedForEver(t *testing.T) {
 		s.say(p, packet)
 	}
 	for ranges := 0; ; {
-		if p.write(wire.Fetch{}) != nil {
+		if p.Send(wire.Fetch{}) != nil {
 			return
 		}
-		packet, _, err := p.read()
+		packet, _, err := p.Receive()
 		if err != nil {
 			return
 		}

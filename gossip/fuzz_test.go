@@ -53,7 +53,7 @@ func FuzzStatement(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		f.Add(said.sealed)
+		f.Add(said.Signed)
 		payload, err := format.Append(nil, m)
 		if err != nil {
 			f.Fatal(err)
@@ -61,7 +61,7 @@ func FuzzStatement(f *testing.F) {
 		f.Add(payload)
 	}
 	f.Fuzz(func(t *testing.T, told []byte) {
-		if s, err := unseal(format, told); err == nil && (s.Run != format.Run || s.id.Validate() != nil) {
+		if s, err := unseal(format, told); err == nil && (s.Run != format.Run || s.ID.Validate() != nil) {
 			t.Fatalf("%+v was taken", s)
 		}
 		envelope, err := record.Seal(&signed{payload: told}, key.private)
@@ -76,8 +76,8 @@ func FuzzStatement(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := format.Append(nil, s.Member); s.id != key.id || err != nil || !bytes.Equal(again, told) {
-			t.Fatalf("%x of %s was taken as %+v of %s, error %v", told, key.id, s.Member, s.id, err)
+		if again, err := format.Append(nil, s.Member); s.ID != key.id || err != nil || !bytes.Equal(again, told) {
+			t.Fatalf("%x of %s was taken as %+v of %s, error %v", told, key.id, s.Member, s.ID, err)
 		}
 	})
 }

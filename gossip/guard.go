@@ -27,7 +27,7 @@ func (c *bulletin) guard() {
 			return
 		case now := <-heartbeat.C:
 			for _, missed := range c.mesh.roster.untold() {
-				c.send(wire.Announce{Member: missed.sealed, Age: now.Sub(missed.heard), Doubt: true})
+				c.send(wire.Announce{Member: missed.Signed, Age: now.Sub(missed.heard), Doubt: true})
 			}
 			c.expire(now)
 			if now.Sub(sought) >= c.period() {

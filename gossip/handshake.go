@@ -15,16 +15,16 @@ import (
 // refusal is a handshake that ended with a reason.
 type refusal struct {
 	wire.Refuse
-	by string // name of the peer that refused; empty when it was this one
-	// proved says that another agent uses this identity: its own words sealed with the key, came too.
-	proved bool
+	By string // name of the peer that refused; empty when it was this one
+	// Proved says that another agent uses this identity: its own words sealed with the key, came too.
+	Proved bool
 }
 
 func (r *refusal) Error() string {
-	if r.by == "" {
+	if r.By == "" {
 		return r.Text
 	}
-	return fmt.Sprintf("peer %s refused: %s", r.by, r.Text)
+	return fmt.Sprintf("peer %s refused: %s", r.By, r.Text)
 }
 
 // greet is the handshake of the side that opened the stream: hello, hello back, verdict. It returns what
@@ -34,7 +34,7 @@ func (m *Mesh) greet(p *pipe) (statement, error) {
 		return statement{}, err
 	}
 	mine := m.myHello()
-	if err := p.write(mine); err != nil {
+	if err := p.Send(mine); err != nil {
 		return statement{}, fmt.Errorf("say hello: %w", err)
 	}
 	theirs, err := expect[wire.Hello](p)
@@ -44,7 +44,7 @@ func (m *Mesh) greet(p *pipe) (statement, error) {
 	if differs := wire.Compare(mine, theirs); differs != nil {
 		return statement{}, &refusal{Refuse: *differs}
 	}
-	packet, _, err := p.read()
+	packet, _, err := p.Receive()
 	if err != nil {
 		return statement{}, fmt.Errorf("read answer to hello: %w", err)
 	}
@@ -52,15 +52,15 @@ func (m *Mesh) greet(p *pipe) (statement, error) {
 	case wire.Welcome:
 		said, err := m.unsealHello(p, theirs)
 		if err == nil {
-			m.admit(p.peer())
+			m.admit(p.Peer())
 		}
 		return said, err
 	case wire.Refuse:
 		if packet.Code.Temporary() { // it is of this run all the same
-			m.admit(p.peer())
+			m.admit(p.Peer())
 		}
-		refused := &refusal{Refuse: packet, by: theirs.Name}
-		refused.proved = packet.Code == wire.CodeSameKey && m.hasTwin(p)
+		refused := &refusal{Refuse: packet, By: theirs.Name}
+		refused.Proved = packet.Code == wire.CodeSameKey && m.hasTwin(p)
 		return statement{}, refused
 	}
 	return statement{}, unexpected(packet)
@@ -79,18 +79,18 @@ func (m *Mesh) answer(p *pipe, admit func(statement) *wire.Refuse) (statement, e
 		if theirs, err = m.unsealHello(p, hello); err != nil {
 			return theirs, err
 		}
-		m.admit(p.peer())
+		m.admit(p.Peer())
 		differs = admit(theirs)
 	}
-	if err := p.write(mine); err != nil {
+	if err := p.Send(mine); err != nil {
 		return theirs, fmt.Errorf("answer hello: %w", err)
 	}
 	if differs == nil {
-		return theirs, p.write(wire.Welcome{})
+		return theirs, p.Send(wire.Welcome{})
 	}
-	err = errors.Join(&refusal{Refuse: *differs}, p.write(*differs))
+	err = errors.Join(&refusal{Refuse: *differs}, p.Send(*differs))
 	if differs.Code == wire.CodeSameKey {
-		err = errors.Join(err, p.write(wire.Announce{Member: m.link(theirs.id).said()}))
+		err = errors.Join(err, p.Send(wire.Announce{Member: m.link(theirs.ID).said()}))
 	}
 	return theirs, err
 }
@@ -98,10 +98,10 @@ func (m *Mesh) answer(p *pipe, admit func(statement) *wire.Refuse) (statement, e
 // unsealHello returns what the peer at the other end says of itself.
 func (m *Mesh) unsealHello(p *pipe, hello wire.Hello) (statement, error) {
 	s, err := unseal(m.format, hello.Member)
-	if err == nil && s.id != p.stream.Conn().RemotePeer() {
-		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(s.peer), Lost: true}
+	if err == nil && s.ID != p.Raw.Conn().RemotePeer() {
+		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(s.Peer), Lost: true}
 	}
-	s.habits, s.via, s.met = hello.Habits, p.stream.Conn().RemoteMultiaddr(), true
+	s.Habits, s.Via, s.Verified = hello.Habits, p.Raw.Conn().RemoteMultiaddr(), true
 	return s, err
 }
 
@@ -154,8 +154,8 @@ func unexpected(packet wire.Packet) *wire.Error {
 // hangUp ends a handshake that failed. A refusal of this side must still arrive, so its stream is not reset.
 func hangUp(p *pipe, err error) {
 	var refuse *refusal
-	if errors.As(err, &refuse) && refuse.by == "" {
-		p.stream.Close() //nolint:errcheck // already broken
+	if errors.As(err, &refuse) && refuse.By == "" {
+		p.Raw.Close() //nolint:errcheck // already broken
 		return
 	}
 	reset(p)
@@ -163,7 +163,7 @@ func hangUp(p *pipe, err error) {
 
 func (m *Mesh) myHello() wire.Hello {
 	hello := m.config.Hello
-	hello.Version, hello.Member = wire.Version, m.voice.said().sealed
+	hello.Version, hello.Member = wire.Version, m.voice.Latest().Signed
 	m.mu.Lock()
 	hello.Epoch = m.epoch
 	m.mu.Unlock()
@@ -176,9 +176,9 @@ func (m *Mesh) noteHandshake(id peer.ID, err error) {
 	var bad *wire.Error
 	switch {
 	case errors.As(err, &refuse) && refuse.Code == wire.CodeSameKey:
-		if refuse.proved {
-			m.sameKey(refuse.by, refuse.Text, true)
-		} else if refuse.by != "" {
+		if refuse.Proved {
+			m.sameKey(refuse.By, refuse.Text, true)
+		} else if refuse.By != "" {
 			m.offend(id, &wire.Error{Reason: wire.Token, Detail: "no proof that another agent uses this identity", Lost: true})
 		}
 	case errors.As(err, &refuse):

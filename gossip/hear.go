@@ -14,7 +14,7 @@ import (
 // heard takes what a member said of itself, from whoever passed it on.
 func (m *Mesh) heard(s statement, a wire.Announce) {
 	now := time.Now()
-	if s.id == m.host.ID() {
+	if s.ID == m.host.ID() {
 		if a.Doubt && m.bulletin != nil {
 			m.bulletin.refute()
 		}
@@ -23,10 +23,10 @@ func (m *Mesh) heard(s statement, a wire.Announce) {
 	if !m.roster.knows(s) && !m.mayJoin(s) { // whoever repeats old words spends nothing of their author's budget
 		return
 	}
-	s.met = m.lobby.holds(s.id)
+	s.Verified = m.lobby.holds(s.ID)
 	changed := m.roster.hear(s, now.Add(-a.Age))
-	if m.roster.has(s.peer) {
-		m.noteAddrs(s.id, s.Addrs)
+	if m.roster.has(s.Peer) {
+		m.noteAddrs(s.ID, s.Addrs)
 	}
 	if changed {
 		m.membersChanged()
@@ -35,7 +35,7 @@ func (m *Mesh) heard(s statement, a wire.Announce) {
 		m.roster.doubt(s, now)
 		return
 	}
-	if l := m.link(s.id); l != nil && !l.connected() {
+	if l := m.link(s.ID); l != nil && !l.connected() {
 		l.wake() // it is there: no reason to back off any more
 	}
 }
@@ -46,7 +46,7 @@ func (m *Mesh) met(s statement) {
 		return
 	}
 	changed := m.roster.meet(s, time.Now())
-	m.noteAddrs(s.id, s.Addrs)
+	m.noteAddrs(s.ID, s.Addrs)
 	if changed {
 		m.membersChanged()
 	}
@@ -54,7 +54,7 @@ func (m *Mesh) met(s statement) {
 
 // mayJoin tells whether a peer may be a member, unless it is one or says that it is none any more.
 func (m *Mesh) mayJoin(s statement) bool {
-	return m.config.Access.allows(s.peer) && (s.Leaving || m.roster.has(s.peer) || m.spends(s.id, m.joins))
+	return m.config.Access.allows(s.Peer) && (s.Leaving || m.roster.has(s.Peer) || m.spends(s.ID, m.joins))
 }
 
 // hearsayLife is how long an address of a peer is tried that this one has not met.

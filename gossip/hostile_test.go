@@ -89,7 +89,7 @@ func TestOtherVersion(t *testing.T) {
 	if rejected.Reason != wire.Schema || rejected.Detail != want {
 		t.Errorf("%+v, want %q", rejected, want)
 	}
-	if packet, _, err := p.read(); err != nil || packet.(wire.Hello).Version != wire.Version {
+	if packet, _, err := p.Receive(); err != nil || packet.(wire.Hello).Version != wire.Version {
 		t.Errorf("answer %+v, error %v", packet, err)
 	}
 	s.expect(p, wire.Refuse{Code: wire.CodeProtocol, Text: want})
@@ -116,7 +116,7 @@ func TestGarbageIsBanned(t *testing.T) {
 	s := newStranger(t, a)
 	for range 3 {
 		p := s.open(framesProtocol)
-		p.stream.Write([]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+		p.Raw.Write([]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"))
 		if got := next[Rejected](t, a); got.Reason != wire.Schema || got.Peer != s.id() {
 			t.Errorf("%+v", got)
 		}
@@ -157,7 +157,7 @@ func TestBadEstimatesAreAnswered(t *testing.T) {
 	}
 	for seq := uint64(8); seq < 20; seq++ {
 		bytes := withNaN(t, a.mesh.format, seq)
-		if _, err := mine.stream.Write(bytes); err != nil {
+		if _, err := mine.Raw.Write(bytes); err != nil {
 			break // banned
 		}
 	}
@@ -183,7 +183,7 @@ func withNaN(t *testing.T, f wire.Format, seq uint64) []byte {
 
 func writeRaw(t *testing.T, p *pipe, bytes []byte) {
 	t.Helper()
-	if _, err := p.stream.Write(bytes); err != nil {
+	if _, err := p.Raw.Write(bytes); err != nil {
 		t.Fatal(err)
 	}
 }

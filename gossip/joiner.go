@@ -87,7 +87,7 @@ func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
 		} else if tries++; tries == attempts {
 			break
 		}
-		retry.wait(ctx, nil, err)
+		retry.Wait(ctx, nil, err)
 	}
 	return State{}, fmt.Errorf("%w in %d attempts: %w", ErrNoDonor, attempts, err)
 }

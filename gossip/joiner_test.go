@@ -95,7 +95,7 @@ func TestASilentPeerIsAskedAgain(t *testing.T) {
 	s := published(b, 5, 4)
 	b.mesh.serve(stateProtocol, b.mesh.admitContact, func(p *pipe, _ statement) { // from the second time on
 		reset(p)
-		donates(b, s, func(p *pipe, r wire.Range) error { return p.write(r) })
+		donates(b, s, func(p *pipe, r wire.Range) error { return p.Send(r) })
 	})
 	gets(t, joins(t, "c", wide(4), a, b), s)
 }
@@ -105,9 +105,9 @@ func TestNobodyIsToldToWaitForHours(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", wide(4))
 	a.mesh.serve(stateProtocol, a.mesh.admitContact, func(p *pipe, _ statement) {
-		defer p.stream.Close()
+		defer p.Raw.Close()
 		if _, err := expect[wire.Ask](p); err == nil {
-			p.write(wire.Offer{Wait: math.MaxInt64})
+			p.Send(wire.Offer{Wait: math.MaxInt64})
 		}
 	})
 	b := joins(t, "b", wide(4), a)

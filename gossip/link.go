@@ -43,12 +43,12 @@ func (l *link) run() {
 		p, theirs, err := l.open()
 		if err != nil {
 			l.mesh.noteHandshake(l.id, err)
-			retry.wait(l.ctx, l.kick, err)
+			retry.Wait(l.ctx, l.kick, err)
 			continue
 		}
 		if l.outlived(theirs) != nil { // there are two connections, and this is the wrong one
-			p.stream.Conn().Close() //nolint:errcheck // already broken then
-			retry.wait(l.ctx, nil, nil)
+			p.Raw.Conn().Close() //nolint:errcheck // already broken then
+			retry.Wait(l.ctx, nil, nil)
 			continue
 		}
 		s := l.attach(outbound, p, theirs)
@@ -60,9 +60,9 @@ func (l *link) run() {
 		s.writeEstimates(p)
 		<-s.done
 		if s.wasUp() {
-			retry.reset()
+			retry.Reset()
 		}
-		retry.wait(l.ctx, l.kick, nil)
+		retry.Wait(l.ctx, l.kick, nil)
 	}
 }
 
@@ -145,9 +145,9 @@ func (l *link) attach(d direction, p *pipe, theirs statement) *session {
 	if s.pipes[outbound] != nil && s.pipes[inbound] != nil {
 		l.isUp = true
 		close(s.up)
-		path := pathOf(s.pipes[outbound].stream.Conn())
+		path := pathOf(s.pipes[outbound].Raw.Conn())
 		l.mesh.met(theirs) // first: whoever is up is a member
-		differs := wire.Differences(l.mesh.config.Hello.Habits, theirs.habits)
+		differs := wire.Differences(l.mesh.config.Hello.Habits, theirs.Habits)
 		l.mesh.queue.put(Up{Peer: l.peer, Name: l.name, Path: path, Differs: differs})
 		l.mesh.log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", l.name))
 	}
@@ -255,7 +255,7 @@ func (l *link) neighbour() (Neighbour, bool) {
 	return Neighbour{
 		Peer:     l.peer,
 		Name:     l.name,
-		Path:     pathOf(s.pipes[outbound].stream.Conn()),
+		Path:     pathOf(s.pipes[outbound].Raw.Conn()),
 		RTT:      time.Duration(s.rtt.Load()),
 		Sent:     s.sent.Load(),
 		Received: s.received.Load(),
@@ -271,7 +271,7 @@ func pathOf(c network.Conn) Path {
 
 // reset gives a stream up in both directions.
 func reset(p *pipe) {
-	if err := p.stream.Reset(); err != nil && !errors.Is(err, network.ErrReset) {
-		p.stream.Close() //nolint:errcheck // already broken
+	if err := p.Raw.Reset(); err != nil && !errors.Is(err, network.ErrReset) {
+		p.Raw.Close() //nolint:errcheck // already broken
 	}
 }

@@ -137,11 +137,11 @@ func newMesh(c Config) *Mesh {
 }
 
 func (m *Mesh) start() error {
-	myself, err := m.voice.speak(false)
+	myself, err := m.voice.Next(false)
 	if err != nil {
 		return err
 	}
-	myself.met = true
+	myself.Verified = true
 	m.roster.meet(myself, time.Now())
 	if m.door, err = m.newDoor(); err != nil {
 		return err

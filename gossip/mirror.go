@@ -62,7 +62,7 @@ func (m *Mesh) lookAt(addrs []ma.Multiaddr) {
 		if len(addrs) == 0 || m.ctx.Err() != nil {
 			return
 		}
-		retry.wait(m.ctx, nil, errNobody)
+		retry.Wait(m.ctx, nil, errNobody)
 	}
 }
 

@@ -174,7 +174,7 @@ func TestBackoff(t *testing.T) {
 	within("bounded", down, 10*time.Second)
 	within("temporary refusal", &refusal{Refuse: wire.Refuse{Code: wire.CodeStranger}}, hasty)
 	within("lost", nil, 100*time.Millisecond)
-	b.reset()
+	b.Reset()
 	within("after success", down, 100*time.Millisecond)
 }
 
@@ -182,8 +182,8 @@ func TestBackoffIsKicked(t *testing.T) {
 	b := &backoff{least: time.Millisecond, most: time.Hour, next: time.Hour, random: seed.Stream(1)}
 	kick := make(chan struct{}, 1)
 	kick <- struct{}{}
-	b.wait(t.Context(), kick, errors.New("down")) // returns
+	b.Wait(t.Context(), kick, errors.New("down")) // returns
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	b.wait(ctx, nil, errors.New("down")) // returns
+	b.Wait(ctx, nil, errors.New("down")) // returns
 }

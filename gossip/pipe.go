@@ -19,7 +19,7 @@ var started = time.Now()
 // pipe is one stream with packets in both directions, deadlines on every read and write, and byte
 // counts. One goroutine may read and one may write.
 type pipe struct {
-	stream   network.Stream
+	Raw   network.Stream
 	reader   *wire.Reader
 	writer   *wire.Writer
 	counters *counters
@@ -39,7 +39,7 @@ type pipe struct {
 
 func (m *Mesh) newPipe(stream network.Stream) *pipe {
 	p := &pipe{
-		stream:   stream,
+		Raw:   stream,
 		counters: &m.counters,
 		patience: m.timing.Handshake,
 		stall:    m.timing.Handshake,
@@ -53,8 +53,8 @@ func (m *Mesh) newPipe(stream network.Stream) *pipe {
 	return p
 }
 
-// peer is who is at the other end.
-func (p *pipe) peer() peer.ID { return p.stream.Conn().RemotePeer() }
+// Peer is who is at the other end.
+func (p *pipe) Peer() peer.ID { return p.Raw.Conn().RemotePeer() }
 
 // join makes the pipe one of the two of a session.
 func (p *pipe) join(s *session, t Timing) {
@@ -63,8 +63,8 @@ func (p *pipe) join(s *session, t Timing) {
 	p.readUntil, p.writeUntil = 0, 0
 }
 
-// read returns the next packet and counts it.
-func (p *pipe) read() (wire.Packet, int, error) {
+// Receive returns the next packet and counts it.
+func (p *pipe) Receive() (wire.Packet, int, error) {
 	packet, n, err := p.reader.Next()
 	if err != nil {
 		p.counters.receivedControl.Add(int64(n))
@@ -77,14 +77,14 @@ func (p *pipe) read() (wire.Packet, int, error) {
 	return packet, n, nil
 }
 
-// write sends a packet and counts it.
-func (p *pipe) write(packet wire.Packet) error {
-	_, err := p.send(packet)
+// Send sends a packet and counts it.
+func (p *pipe) Send(packet wire.Packet) error {
+	_, err := p.SendSized(packet)
 	return err
 }
 
-// send is write that tells how long the packet was.
-func (p *pipe) send(packet wire.Packet) (int, error) {
+// SendSized is write that tells how long the packet was.
+func (p *pipe) SendSized(packet wire.Packet) (int, error) {
 	n, err := p.writer.Write(packet)
 	p.counters.count(packet, true, n)
 	if p.session != nil {
@@ -106,11 +106,11 @@ func (p *pipeReader) Read(b []byte) (int, error) {
 		// The deadline is moved only when a quarter of it has passed: it costs a timer.
 		if until := heard + int64(p.patience); until > p.readUntil+int64(p.patience)/4 || p.readUntil == 0 {
 			p.readUntil = until
-			if err := p.stream.SetReadDeadline(deadline(until)); err != nil {
+			if err := p.Raw.SetReadDeadline(deadline(until)); err != nil {
 				return 0, err
 			}
 		}
-		n, err := p.stream.Read(b)
+		n, err := p.Raw.Read(b)
 		if n > 0 {
 			p.heard.Store(clock())
 			return n, p.down.wait(p.ctx, n)
@@ -149,11 +149,11 @@ func (p *pipeWriter) Write(b []byte) (int, error) {
 func (p *pipeWriter) writeAll(b []byte) (int, error) {
 	if until := clock() + int64(p.stall); until > p.writeUntil+int64(p.stall)/4 || p.writeUntil == 0 {
 		p.writeUntil = until
-		if err := p.stream.SetWriteDeadline(deadline(until)); err != nil {
+		if err := p.Raw.SetWriteDeadline(deadline(until)); err != nil {
 			return 0, err
 		}
 	}
-	return p.stream.Write(b)
+	return p.Raw.Write(b)
 }
 
 func deadline(at int64) time.Time { return time.Now().Add(time.Duration(at - clock())) }

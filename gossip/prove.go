@@ -19,12 +19,12 @@ import (
 
 // prove is the opener's part of it. It tells why the two may not speak, here and there.
 func (m *Mesh) prove(p *pipe) error {
-	key, them := m.config.Access.Key, p.peer()
+	key, them := m.config.Access.Key, p.Peer()
 	if !key.given() {
 		return m.dismiss(p, m.turnedAway(them))
 	}
 	r := rite{opener: m.host.ID(), answerer: them, asked: nonce()}
-	if err := p.write(wire.Challenge{Nonce: r.asked}); err != nil {
+	if err := p.Send(wire.Challenge{Nonce: r.asked}); err != nil {
 		return fmt.Errorf("ask for a proof: %w", err)
 	}
 	challenge, err := expect[wire.Challenge](p)
@@ -42,12 +42,12 @@ func (m *Mesh) prove(p *pipe) error {
 	if err := m.dismiss(p, m.turnedAway(them)); err != nil {
 		return err
 	}
-	return p.write(wire.Proof{Code: key.proof(opener, r)})
+	return p.Send(wire.Proof{Code: key.proof(opener, r)})
 }
 
 // demand is the answerer's part, up to the hello.
 func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
-	key, them := m.config.Access.Key, p.peer()
+	key, them := m.config.Access.Key, p.Peer()
 	first, err := take(p)
 	if err != nil {
 		return wire.Hello{}, err
@@ -65,10 +65,10 @@ func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
 		return hello, m.dismiss(p, m.turnedAway(them))
 	}
 	r := rite{opener: them, answerer: m.host.ID(), asked: challenge.Nonce, replied: nonce()}
-	if err := p.write(wire.Challenge{Nonce: r.replied}); err != nil {
+	if err := p.Send(wire.Challenge{Nonce: r.replied}); err != nil {
 		return hello, fmt.Errorf("ask for a proof: %w", err)
 	}
-	if err := p.write(wire.Proof{Code: key.proof(answerer, r)}); err != nil {
+	if err := p.Send(wire.Proof{Code: key.proof(answerer, r)}); err != nil {
 		return hello, fmt.Errorf("prove the run key: %w", err)
 	}
 	proof, err := expect[wire.Proof](p)
@@ -86,7 +86,7 @@ func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
 
 func (m *Mesh) otherKey(p *pipe) *wire.Refuse {
 	return wire.NewRefuse(wire.CodeKey,
-		"%s and %s have different run keys: copy the file of access.key_file from one to the other", p.peer(), m.ID())
+		"%s and %s have different run keys: copy the file of access.key_file from one to the other", p.Peer(), m.ID())
 }
 
 func keyless(id peer.ID) *wire.Refuse {
@@ -98,20 +98,20 @@ func (m *Mesh) dismiss(p *pipe, why *wire.Refuse) error {
 	if why == nil {
 		return nil
 	}
-	if err := p.write(*why); err != nil {
-		m.log.Debug("a refusal was not told", zap.Stringer("peer", p.peer()), zap.Error(err))
+	if err := p.Send(*why); err != nil {
+		m.log.Debug("a refusal was not told", zap.Stringer("peer", p.Peer()), zap.Error(err))
 	}
 	return &refusal{Refuse: *why}
 }
 
 // take reads a packet of a handshake; one that refuses is an error.
 func take(p *pipe) (wire.Packet, error) {
-	packet, _, err := p.read()
+	packet, _, err := p.Receive()
 	if err != nil {
 		return nil, fmt.Errorf("read the handshake: %w", err)
 	}
 	if refused, ok := packet.(wire.Refuse); ok {
-		return nil, &refusal{Refuse: refused, by: p.peer().String()}
+		return nil, &refusal{Refuse: refused, By: p.Peer().String()}
 	}
 	return packet, nil
 }

@@ -40,8 +40,8 @@ func newRoster(self consensus.Peer, limit int) *roster {
 func (r *roster) hear(s statement, heard time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	old := r.known[s.peer]
-	if s.peer == r.self || old != nil && !s.newer(old.statement) {
+	old := r.known[s.Peer]
+	if s.Peer == r.self || old != nil && !s.Newer(old.statement) {
 		return false
 	}
 	return r.note(&entry{statement: s, heard: heard})
@@ -52,7 +52,7 @@ func (r *roster) hear(s statement, heard time.Time) bool {
 func (r *roster) meet(s statement, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old := r.known[s.peer]; old != nil && old.Incarnation == s.Incarnation && old.newer(s) {
+	if old := r.known[s.Peer]; old != nil && old.Incarnation == s.Incarnation && old.Newer(s) {
 		s = old.statement
 	}
 	return r.note(&entry{statement: s, heard: now})
@@ -60,14 +60,14 @@ func (r *roster) meet(s statement, now time.Time) bool {
 
 // note enters what was heard and tells whether the list changed.
 func (r *roster) note(next *entry) bool {
-	old := r.known[next.peer]
-	if old == nil && len(r.known) >= r.limit && !(next.met && r.evict()) {
+	old := r.known[next.Peer]
+	if old == nil && len(r.known) >= r.limit && !(next.Verified && r.evict()) {
 		return false
 	}
 	if old != nil {
-		next.met, next.visits, next.visit, next.number = next.met || old.met, old.visits, old.visit, old.number
+		next.Verified, next.visits, next.visit, next.number = next.Verified || old.Verified, old.visits, old.visit, old.number
 	}
-	r.known[next.peer] = next
+	r.known[next.Peer] = next
 	if next.Leaving {
 		next.gone = next.heard
 		return old != nil && old.gone.IsZero()
@@ -79,8 +79,8 @@ func (r *roster) note(next *entry) bool {
 func (r *roster) leave(s statement, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known := r.known[s.peer]
-	if known == nil || s.peer == r.self || known.Incarnation != s.Incarnation { // the next one is here already
+	known := r.known[s.Peer]
+	if known == nil || s.Peer == r.self || known.Incarnation != s.Incarnation { // the next one is here already
 		return false
 	}
 	was := known.gone.IsZero()
@@ -101,8 +101,8 @@ func (r *roster) miss(p consensus.Peer, now time.Time) {
 func (r *roster) doubt(s statement, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known := r.known[s.peer]
-	if known != nil && known.gone.IsZero() && known.doubted.IsZero() && !known.newer(s) {
+	known := r.known[s.Peer]
+	if known != nil && known.gone.IsZero() && known.doubted.IsZero() && !known.Newer(s) {
 		known.doubted = now
 	}
 }
@@ -152,8 +152,8 @@ func (r *roster) expire(now time.Time, after silences, up map[consensus.Peer]boo
 func (r *roster) knows(s statement) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known := r.known[s.peer]
-	return known != nil && !s.newer(known.statement)
+	known := r.known[s.Peer]
+	return known != nil && !s.Newer(known.statement)
 }
 
 // has tells whether a peer is a member.
@@ -167,7 +167,7 @@ func (r *roster) has(p consensus.Peer) bool {
 // alive returns what is known of the members that this peer believes in, sorted by peer.
 func (r *roster) alive() []entry {
 	wary := r.wary()
-	return r.sorted(func(known *entry) bool { return known.gone.IsZero() && (known.met || !wary) })
+	return r.sorted(func(known *entry) bool { return known.gone.IsZero() && (known.Verified || !wary) })
 }
 
 func (r *roster) sorted(wanted func(*entry) bool) []entry {
@@ -179,7 +179,7 @@ func (r *roster) sorted(wanted func(*entry) bool) []entry {
 			records = append(records, *known)
 		}
 	}
-	slices.SortFunc(records, func(a, b entry) int { return cmp.Compare(a.peer, b.peer) })
+	slices.SortFunc(records, func(a, b entry) int { return cmp.Compare(a.Peer, b.Peer) })
 	return records
 }
 
@@ -198,11 +198,11 @@ func (r *roster) list() MembersChanged {
 	wary := r.wary()
 	for _, known := range r.sorted(func(known *entry) bool {
 		if known.gone.IsZero() {
-			return wary && !known.met
+			return wary && !known.Verified
 		}
 		return known.Leaving
 	}) {
-		changed.Left = append(changed.Left, known.peer)
+		changed.Left = append(changed.Left, known.Peer)
 		if known.gone.IsZero() {
 			changed.Unmet++
 		}

@@ -15,7 +15,7 @@ import (
 
 // saying is a statement that need not be signed, because a roster takes only what was checked.
 func saying(p consensus.Peer, incarnation, beat uint64) statement {
-	return statement{peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: "name of " + string(p)}}
+	return statement{Peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: "name of " + string(p)}}
 }
 
 var (

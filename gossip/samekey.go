@@ -20,13 +20,13 @@ const retirement = 30 * time.Second
 
 // place is where a peer is, for people.
 func (s statement) place() string {
-	if s.via == nil {
+	if s.Via == nil {
 		return s.Name
 	}
-	if ip, err := manet.ToIP(s.via); err == nil {
+	if ip, err := manet.ToIP(s.Via); err == nil {
 		return s.Name + " at " + ip.String()
 	}
-	return s.Name + " at " + s.via.String()
+	return s.Name + " at " + s.Via.String()
 }
 
 // outlived refuses a peer of which a later incarnation has this link and was heard just now, and tells both of
@@ -56,7 +56,7 @@ func (l *link) said() []byte {
 	if l.session == nil {
 		return nil
 	}
-	return l.session.theirs.sealed
+	return l.session.theirs.Signed
 }
 
 // hasTwin reads the proof that a later agent has this one's key: what that one says of itself. Without it anybody could
@@ -68,7 +68,7 @@ func (m *Mesh) hasTwin(p *pipe) bool {
 		return false
 	}
 	twin, err := unseal(m.format, proof.Member)
-	return err == nil && twin.id == m.host.ID() && twin.Incarnation > m.voice.incarnation
+	return err == nil && twin.ID == m.host.ID() && twin.Incarnation > m.voice.incarnation
 }
 
 // sameKeyKey is the key under which news of one other agent replace each other.

@@ -19,7 +19,7 @@ import (
 func (m *Mesh) serve(id protocol.ID, admit func(statement) *wire.Refuse, then func(*pipe, statement)) {
 	m.host.SetStreamHandler(id, func(stream network.Stream) {
 		p := m.newPipe(stream)
-		if !m.spends(p.peer(), m.hellos) {
+		if !m.spends(p.Peer(), m.hellos) {
 			reset(p)
 			return
 		}
@@ -34,8 +34,8 @@ func (m *Mesh) receive(p *pipe, admit func(statement) *wire.Refuse, then func(*p
 	theirs, err := m.answer(p, admit)
 	stop()
 	if err != nil {
-		m.noteHandshake(p.peer(), err)
-		p.stream.Close() //nolint:errcheck // lets the refusal arrive, unlike a reset
+		m.noteHandshake(p.Peer(), err)
+		p.Raw.Close() //nolint:errcheck // lets the refusal arrive, unlike a reset
 		return
 	}
 	p.reader.Restrict(0)
@@ -61,8 +61,8 @@ func (m *Mesh) call(ctx context.Context, id peer.ID, to protocol.ID) (*pipe, sta
 
 // onFrames serves a stream on which a neighbour sends its messages.
 func (m *Mesh) onFrames(p *pipe, theirs statement) {
-	l := m.link(p.peer())
-	if l == nil || !m.spends(p.peer(), m.returns) || !m.queue.awaitRoom() {
+	l := m.link(p.Peer())
+	if l == nil || !m.spends(p.Peer(), m.returns) || !m.queue.awaitRoom() {
 		reset(p)
 		return
 	}
@@ -79,10 +79,10 @@ func (m *Mesh) onFrames(p *pipe, theirs statement) {
 // onHello introduces the members to a peer that makes contact.
 func (m *Mesh) onHello(p *pipe, _ statement) {
 	defer m.limitHandshake(p)()
-	if err := m.introduce(p, consensus.Peer(p.peer().String())); err != nil {
-		m.noteHandshake(p.peer(), err)
+	if err := m.introduce(p, consensus.Peer(p.Peer().String())); err != nil {
+		m.noteHandshake(p.Peer(), err)
 	}
-	p.stream.Close() //nolint:errcheck // lets the last packet arrive, unlike a reset
+	p.Raw.Close() //nolint:errcheck // lets the last packet arrive, unlike a reset
 }
 
 func (m *Mesh) admitContact(statement) *wire.Refuse {
@@ -95,7 +95,7 @@ func (m *Mesh) admitContact(statement) *wire.Refuse {
 }
 
 func (m *Mesh) admitNeighbour(theirs statement) *wire.Refuse {
-	l := m.link(theirs.id)
+	l := m.link(theirs.ID)
 	if l == nil {
 		return &wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"}
 	}

@@ -86,7 +86,7 @@ func (s *session) writeLight(p *pipe) {
 		case <-heartbeat.C:
 			err = s.ping(p)
 		case reply := <-s.replies:
-			err = p.write(reply)
+			err = p.Send(reply)
 		case <-s.box.messages.ready:
 			err = s.flush(p, s.box.takeMessage, sent)
 		}
@@ -111,7 +111,7 @@ func (s *session) flush(p *pipe, take func() (letter, bool), sent *meter) error 
 		if !ok {
 			return nil
 		}
-		n, err := p.send(l.frame())
+		n, err := p.SendSized(l.frame())
 		sent.send(n, time.Now())
 		var unsendable *wire.Error
 		if errors.As(err, &unsendable) {
@@ -135,7 +135,7 @@ func (s *session) undeliverable(l letter, err *wire.Error) {
 func (s *session) ping(p *pipe) error {
 	now := clock()
 	s.pinged.CompareAndSwap(0, now)
-	return p.write(wire.Ping{Nonce: uint64(s.pinged.Load())})
+	return p.Send(wire.Ping{Nonce: uint64(s.pinged.Load())})
 }
 
 // byePatience is how long a goodbye may hold up Close.
@@ -151,7 +151,7 @@ func (s *session) awaitEstimates(p *pipe) {
 		case <-patience:
 			return
 		case reply := <-s.replies:
-			if p.write(reply) != nil {
+			if p.Send(reply) != nil {
 				return
 			}
 		case <-time.After(time.Millisecond):
@@ -161,7 +161,7 @@ func (s *session) awaitEstimates(p *pipe) {
 
 func (s *session) sayBye(p *pipe) {
 	p.stall, p.writeUntil = byePatience, 0
-	if p.write(wire.Bye{Text: "leaving"}) != nil {
+	if p.Send(wire.Bye{Text: "leaving"}) != nil {
 		return
 	}
 	select { // the neighbour ends the session once it has read it
@@ -174,7 +174,7 @@ func (s *session) sayBye(p *pipe) {
 func (s *session) readLight(p *pipe) {
 	received := newMeter(&s.link.mesh.pace)
 	for {
-		packet, n, err := p.read()
+		packet, n, err := p.Receive()
 		s.hold(received, n)
 		var bad *wire.Error
 		if errors.As(err, &bad) && !bad.Lost {
@@ -207,7 +207,7 @@ func (s *session) takeLight(packet wire.Packet, bytes int) error {
 			s.link.mesh.sameKey(s.link.called(), packet.Text, false)
 			return nil
 		}
-		return &refusal{Refuse: packet, by: s.link.called()}
+		return &refusal{Refuse: packet, By: s.link.called()}
 	case wire.Frame:
 		if isEstimate(packet) {
 			return unexpected(packet)
@@ -257,7 +257,7 @@ func (s *session) readEstimates(p *pipe) {
 	intake := intake{session: s}
 	received := newMeter(&s.link.mesh.pace)
 	for {
-		packet, n, err := p.read()
+		packet, n, err := p.Receive()
 		s.hold(received, n)
 		var bad *wire.Error
 		if errors.As(err, &bad) && !bad.Lost {

@@ -18,16 +18,16 @@ import (
 // can prove it, and cannot change it.
 type statement struct {
 	wire.Member
-	id     peer.ID
-	peer   consensus.Peer // the same as text
-	sealed []byte
-	habits string       // from its hello; empty: somebody told
-	via    ma.Multiaddr // the other end of the connection on which the member said so itself; nil: somebody told
-	met    bool         // it has shaken hands with this peer
+	ID     peer.ID
+	Peer   consensus.Peer // the same as text
+	Signed []byte
+	Habits string       // from its hello; empty: somebody told
+	Via    ma.Multiaddr // the other end of the connection on which the member said so itself; nil: somebody told
+	Verified    bool         // it has shaken hands with this peer
 }
 
-// newer tells whether s was said after an earlier statement of the same member.
-func (s statement) newer(than statement) bool {
+// Newer tells whether s was said after an earlier statement of the same member.
+func (s statement) Newer(than statement) bool {
 	if s.Incarnation != than.Incarnation {
 		return s.Incarnation > than.Incarnation
 	}
@@ -35,7 +35,7 @@ func (s statement) newer(than statement) bool {
 }
 
 func (s statement) member() Member {
-	return Member{Peer: s.peer, Name: s.Name, Addrs: s.Addrs}
+	return Member{Peer: s.Peer, Name: s.Name, Addrs: s.Addrs}
 }
 
 // envelope is a member as libp2p seals it. Its envelopes name the key, so nothing in the member need do so.
@@ -79,7 +79,7 @@ func (k Key) seal(f wire.Format, m wire.Member) (statement, error) {
 	if err != nil {
 		return statement{}, fmt.Errorf("encode the announcement: %w", err)
 	}
-	return statement{Member: m, id: k.id, peer: k.Peer(), sealed: sealed}, nil
+	return statement{Member: m, ID: k.id, Peer: k.Peer(), Signed: sealed}, nil
 }
 
 // unseal checks whose statement this is, and that it is of this run.
@@ -102,7 +102,7 @@ func unseal(f wire.Format, sealed []byte) (statement, error) {
 	if err != nil {
 		return statement{}, &wire.Error{Reason: wire.Token, Detail: "the key of a member is unusable: " + err.Error()}
 	}
-	return statement{Member: opened.member, id: id, peer: consensus.Peer(id.String()), sealed: sealed}, nil
+	return statement{Member: opened.member, ID: id, Peer: consensus.Peer(id.String()), Signed: sealed}, nil
 }
 
 // voice is what this peer says of itself.
@@ -116,8 +116,8 @@ type voice struct {
 
 func newVoice(m *Mesh) *voice { return &voice{mesh: m, incarnation: uint64(time.Now().UnixNano())} }
 
-// speak says something newer than ever before.
-func (v *voice) speak(leaving bool) (statement, error) {
+// Next says something newer than ever before.
+func (v *voice) Next(leaving bool) (statement, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s, err := v.mesh.config.Key.seal(v.mesh.format, wire.Member{
@@ -130,8 +130,8 @@ func (v *voice) speak(leaving bool) (statement, error) {
 	return s, err
 }
 
-// said is what was said last.
-func (v *voice) said() statement {
+// Latest is what was said last.
+func (v *voice) Latest() statement {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.last

@@ -68,7 +68,7 @@ func (s *stranger) hello() wire.Hello {
 func (s *stranger) says(m wire.Member) []byte {
 	s.t.Helper()
 	m.Run = s.with.mesh.format.Run
-	return sealed(s.t, s.key, s.with.mesh.format, m).sealed
+	return sealed(s.t, s.key, s.with.mesh.format, m).Signed
 }
 
 func sealed(t *testing.T, k Key, f wire.Format, m wire.Member) statement {
@@ -110,7 +110,7 @@ func (s *stranger) befriend() (mine, theirs *pipe) {
 	s.say(mine, s.hello())
 	s.expect(mine, wire.Welcome{})
 	theirs = s.pipe(<-s.seen)
-	if _, _, err := theirs.read(); err != nil {
+	if _, _, err := theirs.Receive(); err != nil {
 		s.t.Fatal(err)
 	}
 	s.say(theirs, s.hello())
@@ -121,7 +121,7 @@ func (s *stranger) befriend() (mine, theirs *pipe) {
 
 func (s *stranger) say(p *pipe, packet wire.Packet) {
 	s.t.Helper()
-	if err := p.write(packet); err != nil {
+	if err := p.Send(packet); err != nil {
 		s.t.Fatalf("write %+v: %v", packet, err)
 	}
 }
@@ -130,7 +130,7 @@ func (s *stranger) say(p *pipe, packet wire.Packet) {
 func (s *stranger) expect(p *pipe, want wire.Packet) {
 	s.t.Helper()
 	for {
-		got, _, err := p.read()
+		got, _, err := p.Receive()
 		if err != nil {
 			s.t.Fatalf("waiting for %+v: %v", want, err)
 		}

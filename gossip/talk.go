@@ -110,7 +110,7 @@ func (t *talk) open(ctx context.Context, m *Mesh, after uint64) error {
 	t.pipe.down = m.download
 	defer m.limitHandshake(t.pipe)()
 	return t.during(ctx, func() error {
-		if err := t.pipe.write(wire.Ask{Round: after}); err != nil {
+		if err := t.pipe.Send(wire.Ask{Round: after}); err != nil {
 			return err
 		}
 		t.offer, err = expect[wire.Offer](t.pipe)
@@ -121,7 +121,7 @@ func (t *talk) open(ctx context.Context, m *Mesh, after uint64) error {
 // take chooses a snapshot and gets its hashes.
 func (t *talk) take(ctx context.Context, s wire.Snapshot) error {
 	return t.during(ctx, func() (err error) {
-		if err = t.pipe.write(wire.Take{Origin: s.Origin, Seq: s.Seq}); err == nil {
+		if err = t.pipe.Send(wire.Take{Origin: s.Origin, Seq: s.Seq}); err == nil {
 			t.contents, err = expect[wire.Contents](t.pipe)
 		}
 		return err

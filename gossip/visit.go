@@ -27,7 +27,7 @@ func (r *roster) wary() bool {
 	for _, known := range r.known {
 		switch {
 		case !known.gone.IsZero():
-		case known.met:
+		case known.Verified:
 			met++
 		default:
 			told++
@@ -41,10 +41,10 @@ func (r *roster) greeted(p consensus.Peer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.known[p]
-	if known == nil || known.met {
+	if known == nil || known.Verified {
 		return false
 	}
-	known.met = true
+	known.Verified = true
 	return true
 }
 
@@ -52,13 +52,13 @@ func (r *roster) hasMet(p consensus.Peer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.known[p]
-	return known != nil && known.met
+	return known != nil && known.Verified
 }
 
 // evict forgets a member that was not met, if there is one.
 func (r *roster) evict() bool {
 	for p, known := range r.known {
-		if !known.met {
+		if !known.Verified {
 			delete(r.known, p)
 			return true
 		}
@@ -73,7 +73,7 @@ func (r *roster) stranger(now time.Time, t Timing) (Member, bool) {
 	defer r.mu.Unlock()
 	var next *entry
 	for p, known := range r.known {
-		if known.met || !known.gone.IsZero() {
+		if known.Verified || !known.gone.IsZero() {
 			continue
 		}
 		if known.visit.IsZero() {

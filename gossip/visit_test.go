@@ -40,7 +40,7 @@ func TestMembersThatDoNotExist(t *testing.T) {
 			t.Fatal(err)
 		}
 		ghost := wire.Member{Run: liar.format.Run, Incarnation: 1, Beat: 1, Name: "ghost", Addrs: liar.reachable()}
-		message, err := liar.format.Append(nil, wire.Announce{Member: sealed(t, key, liar.format, ghost).sealed})
+		message, err := liar.format.Append(nil, wire.Announce{Member: sealed(t, key, liar.format, ghost).Signed})
 		if err == nil {
 			err = liar.bulletin.topic.Publish(t.Context(), message, pubsub.WithSecretKeyAndPeerId(key.private, key.id))
 		}
@@ -64,7 +64,7 @@ func TestMembersThatDoNotExist(t *testing.T) {
 func TestFewAreBelievedUnmet(t *testing.T) {
 	r := newRoster("self", 12)
 	met := saying("self", 1, 1)
-	met.met = true
+	met.Verified = true
 	r.meet(met, noon)
 	for i := range unmet {
 		r.hear(saying(consensus.Peer(fmt.Sprint("told", i)), 1, 1), noon)
@@ -93,7 +93,7 @@ func TestThoseThatWereMetFindRoom(t *testing.T) {
 	}
 	for i := range 12 {
 		s := saying(consensus.Peer(fmt.Sprint("met", i)), 1, 1)
-		s.met = true
+		s.Verified = true
 		if took := r.hear(s, noon); took != (i < 10) {
 			t.Errorf("member %d was taken: %v", i, took)
 		}
