@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -137,7 +138,7 @@ func TestRelayedProof(t *testing.T) {
 	toB.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
 		fromA, atB := toB.pipe(stream), toB.open(helloProtocol)
 		var seen []wire.Packet
-		for _, way := range [][2]*pipe{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
+		for _, way := range [][2]*transport.Stream{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
 			packet, _, err := way[0].Receive()
 			if err != nil {
 				break

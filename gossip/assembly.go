@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -118,7 +119,7 @@ func (a *assembly) missing() int {
 }
 
 // fetch asks one donor for ranges until all are here. It returns the number of those it sent.
-func (a *assembly) fetch(p *pipe) (got int, err error) {
+func (a *assembly) fetch(p *transport.Stream) (got int, err error) {
 	var mine []int
 	defer func() { a.release(mine) }()
 	for {
@@ -135,12 +136,12 @@ func (a *assembly) fetch(p *pipe) (got int, err error) {
 		if len(mine) == 0 {
 			return got, nil
 		}
-		r, err := expect[wire.Range](p)
+		r, err := transport.Expect[wire.Range](p)
 		if err != nil {
 			return got, err
 		}
 		if r.Number != mine[0] {
-			return got, unexpected(r)
+			return got, transport.Unexpected(r)
 		}
 		if err := a.put(r); err != nil {
 			return got, err

@@ -11,31 +11,32 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // donates lets a peer serve a snapshot by a script of the test: send answers each fetch, and an error ends the
 // stream.
-func donates(p *testPeer, s consensus.Snapshot, send func(p *pipe, r wire.Range) error) {
+func donates(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
 	m := p.mesh
-	m.serve(stateProtocol, m.admitContact, func(p *pipe, _ statement) {
-		defer p.Raw.Close() // what was written arrives
-		if _, err := expect[wire.Ask](p); err != nil {
+	m.serve(stateProtocol, m.admitContact, func(p *transport.Stream, _ statement) {
+		defer p.Close() // what was written arrives
+		if _, err := transport.Expect[wire.Ask](p); err != nil {
 			return
 		}
 		offered := wire.Snapshot{Origin: s.Origin, Seq: s.Seq, Round: s.Round, Steps: s.Steps}
 		if p.Send(wire.Offer{Snapshots: []wire.Snapshot{offered}}) != nil {
 			return
 		}
-		if _, err := expect[wire.Take](p); err != nil || p.Send(wire.Contents{Ranges: m.format.Hashes(s.Params)}) != nil {
+		if _, err := transport.Expect[wire.Take](p); err != nil || p.Send(wire.Contents{Ranges: m.host.Format.Hashes(s.Params)}) != nil {
 			return
 		}
 		for {
-			fetch, err := expect[wire.Fetch](p)
+			fetch, err := transport.Expect[wire.Fetch](p)
 			if err != nil {
 				return
 			}
-			from, to := m.format.Range(fetch.Number)
+			from, to := m.host.Format.Range(fetch.Number)
 			if send(p, wire.Range{Number: fetch.Number, Values: s.Params[from:to]}) != nil {
 				return
 			}
@@ -51,12 +52,12 @@ func TestADonorThatFails(t *testing.T) {
 	t.Parallel()
 	const params = 9 * wire.RangeSize
 	for name, c := range map[string]struct {
-		fail  func(p *pipe, r wire.Range) error // the third range that it is asked for
+		fail  func(p *transport.Stream, r wire.Range) error // the third range that it is asked for
 		named bool
 	}{
-		"dies":  {func(*pipe, wire.Range) error { return errGone }, false},
-		"stops": {func(*pipe, wire.Range) error { return nil }, false},
-		"lies": {func(p *pipe, r wire.Range) error {
+		"dies":  {func(*transport.Stream, wire.Range) error { return errGone }, false},
+		"stops": {func(*transport.Stream, wire.Range) error { return nil }, false},
+		"lies": {func(p *transport.Stream, r wire.Range) error {
 			r.Values = slices.Clone(r.Values)
 			r.Values[7]++
 			return p.Send(r)
@@ -67,14 +68,14 @@ func TestADonorThatFails(t *testing.T) {
 			good, bad := newPeer(t, "good", wide(params)), newPeer(t, "bad", wide(params))
 			s := published(bad, 5, params)
 			var sent, failed atomic.Int64
-			donates(bad, s, func(p *pipe, r wire.Range) error {
+			donates(bad, s, func(p *transport.Stream, r wire.Range) error {
 				if sent.Add(1) < 3 {
 					return p.Send(r)
 				}
 				failed.Add(1)
 				return c.fail(p, r)
 			})
-			donates(good, s, func(p *pipe, r wire.Range) error {
+			donates(good, s, func(p *transport.Stream, r wire.Range) error {
 				for end := time.Now().Add(time.Second / 2); failed.Load() == 0 && time.Now().Before(end); {
 					time.Sleep(time.Millisecond) // the other one gets its turn
 				}
@@ -110,8 +111,8 @@ func TestADonorThatDripsIsLeft(t *testing.T) {
 	const params = 1000
 	good, bad := newPeer(t, "good", wide(params)), newPeer(t, "bad", wide(params))
 	var dripped atomic.Int64
-	donates(bad, published(bad, 1_000_000, params), func(p *pipe, r wire.Range) error {
-		packet, err := bad.mesh.format.Append(nil, r)
+	donates(bad, published(bad, 1_000_000, params), func(p *transport.Stream, r wire.Range) error {
+		packet, err := bad.mesh.host.Format.Append(nil, r)
 		for i := 0; err == nil; i++ {
 			_, err = p.Raw.Write(packet[i : i+1])
 			dripped.Add(1)
@@ -120,7 +121,7 @@ func TestADonorThatDripsIsLeft(t *testing.T) {
 		return err
 	})
 	s := published(good, 5, params)
-	donates(good, s, func(p *pipe, r wire.Range) error { return p.Send(r) })
+	donates(good, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 	for dripped.Load() == 0 { // the good one may have been the only one to answer in time
 		gets(t, joins(t, "joiner", func(c *Config) {
 			wide(params)(c)
@@ -136,7 +137,7 @@ func TestAStateIsGoneOnWith(t *testing.T) {
 	a := newPeer(t, "a", wide(params))
 	s := published(a, 5, params)
 	var sent atomic.Int64
-	donates(a, s, func(p *pipe, r wire.Range) error {
+	donates(a, s, func(p *transport.Stream, r wire.Range) error {
 		if sent.Add(1)%3 == 0 { // it does not answer what else it was asked
 			return errGone
 		}
@@ -152,7 +153,7 @@ func TestAJoinerGivesUpWhenAllDonorsAreGone(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	var asked atomic.Int64
-	donates(a, published(a, 5, 4), func(*pipe, wire.Range) error {
+	donates(a, published(a, 5, 4), func(*transport.Stream, wire.Range) error {
 		asked.Add(1)
 		return errGone
 	})

@@ -157,12 +157,12 @@ func TestRestlessMember(t *testing.T) {
 	for life := range uint64(10) {
 		for _, leaving := range []bool{false, true} {
 			said := wire.Member{
-				Run: a.mesh.format.Run, Incarnation: life + 1, Beat: 1, Name: "restless", Leaving: leaving,
+				Run: a.mesh.host.Format.Run, Incarnation: life + 1, Beat: 1, Name: "restless", Leaving: leaving,
 			}
 			if leaving {
 				said.Beat = 2
 			}
-			a.mesh.heard(sealed(t, restless, a.mesh.format, said), wire.Announce{})
+			a.mesh.heard(sealed(t, restless, a.mesh.host.Format, said), wire.Announce{})
 			if knows(a, "restless") {
 				joined++
 			}
@@ -182,11 +182,11 @@ func TestRestlessMember(t *testing.T) {
 func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute })
-	said := wire.Member{Run: a.mesh.format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
+	said := wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
 	victim := testConfig(t, "victim").Key
-	first := sealed(t, victim, a.mesh.format, said)
+	first := sealed(t, victim, a.mesh.host.Format, said)
 	message := func(number byte, s statement) *pubsub.Message {
-		data, err := a.mesh.format.Append(nil, wire.Announce{Member: s.Signed})
+		data, err := a.mesh.host.Format.Append(nil, wire.Announce{Member: s.Signed})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,12 +195,12 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	liar := testConfig(t, "liar").Key.id
 	a.mesh.heard(first, wire.Announce{})
 	said.Beat, said.Leaving = 2, true
-	a.mesh.heard(sealed(t, victim, a.mesh.format, said), wire.Announce{})
+	a.mesh.heard(sealed(t, victim, a.mesh.host.Format, said), wire.Announce{})
 	for range 4 * talkBurst {
 		a.mesh.validate(t.Context(), liar, message(1, first))
 		a.mesh.heard(first, wire.Announce{})
 	}
-	next := sealed(t, victim, a.mesh.format, wire.Member{Run: a.mesh.format.Run, Incarnation: 2, Name: "victim"})
+	next := sealed(t, victim, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 2, Name: "victim"})
 	if got := a.mesh.validate(t.Context(), liar, message(2, next)); got != pubsub.ValidationAccept {
 		t.Errorf("its next message is passed on: %v", got)
 	}

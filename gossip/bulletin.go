@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/wire"
 )
@@ -49,13 +50,13 @@ func (m *Mesh) startBulletin() (err error) {
 	}
 	b := m.bulletin
 	for _, run := range []func(){b.listen, b.publish, b.watch, b.guard, b.visit} {
-		m.begin(run)
+		m.host.Go(run)
 	}
 	return nil
 }
 
 func (m *Mesh) openBulletin() (*bulletin, error) {
-	router, err := pubsub.NewGossipSub(m.ctx, m.door,
+	router, err := pubsub.NewGossipSub(m.host.Context(), m.door,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(2*wire.MaxControl),
 		pubsub.WithLogger(slog.New(slog.DiscardHandler)),
@@ -64,7 +65,7 @@ func (m *Mesh) openBulletin() (*bulletin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the control topic: %w", err)
 	}
-	name := "starling/1/" + m.format.Run.String()
+	name := "starling/1/" + m.host.Format.Run.String()
 	if err := router.RegisterTopicValidator(name, m.validate, pubsub.WithValidatorInline(true)); err != nil {
 		return nil, fmt.Errorf("start the control topic: %w", err)
 	}
@@ -107,7 +108,7 @@ func (m *Mesh) validate(_ context.Context, from peer.ID, message *pubsub.Message
 			reason = bad.Reason
 		}
 		m.counters.reject(reason, 1)
-		m.log.Debug("bad message on the control topic", zap.Stringer("via", from), zap.Error(err))
+		m.host.Log.Debug("bad message on the control topic", zap.Stringer("via", from), zap.Error(err))
 		return pubsub.ValidationReject
 	}
 	message.ValidatorData = read
@@ -116,27 +117,27 @@ func (m *Mesh) validate(_ context.Context, from peer.ID, message *pubsub.Message
 
 // readBulletin decodes a message of the topic: a summary or an announcement of this run.
 func (m *Mesh) readBulletin(message []byte) (any, error) {
-	packet, err := m.format.Decode(message)
+	packet, err := m.host.Format.Decode(message)
 	if err != nil {
 		return nil, err
 	}
 	switch packet := packet.(type) {
 	case wire.Announce:
-		s, err := unseal(m.format, packet.Member)
+		s, err := unseal(m.host.Format, packet.Member)
 		return announced{s, packet}, err
 	case wire.Summary:
-		if packet.Run != m.format.Run {
+		if packet.Run != m.host.Format.Run {
 			return nil, &wire.Error{Reason: wire.Token, Detail: "summary of another run"}
 		}
 		return packet, nil
 	}
-	return nil, unexpected(packet)
+	return nil, transport.Unexpected(packet)
 }
 
 // listen takes what other members publish.
 func (c *bulletin) listen() {
 	for {
-		message, err := c.sub.Next(c.mesh.ctx)
+		message, err := c.sub.Next(c.mesh.host.Context())
 		if err != nil {
 			return
 		}
@@ -144,7 +145,7 @@ func (c *bulletin) listen() {
 		if author == c.mesh.host.ID() {
 			continue
 		}
-		c.mesh.counters.receivedControl.Add(int64(len(message.Data)))
+		c.mesh.host.Received.Control.Add(int64(len(message.Data)))
 		switch packet := message.ValidatorData.(type) {
 		case announced:
 			c.mesh.heard(packet.statement, packet.Announce)
@@ -169,14 +170,14 @@ func (c *bulletin) publish() {
 	var announced time.Time
 	for {
 		select {
-		case <-c.mesh.ctx.Done():
+		case <-c.mesh.host.Context().Done():
 			return
 		case s := <-c.summaries:
 			summary = &s
 		case <-c.announce:
 			due.Reset(max(0, max(announceGap, c.period()/silentPeriods)-time.Since(announced)) + c.upTo(announceShare))
 		case <-c.doubted:
-			due.Reset(max(0, c.mesh.timing.Heartbeat-time.Since(announced)))
+			due.Reset(max(0, c.mesh.host.Timing.Heartbeat-time.Since(announced)))
 		case <-due.C:
 			c.speak(false)
 			announced = time.Now()
@@ -199,36 +200,36 @@ func (c *bulletin) upTo(d time.Duration) time.Duration {
 
 // period is the time between two announcements of this peer.
 func (c *bulletin) period() time.Duration {
-	return max(c.mesh.timing.AnnounceEvery, announceShare*time.Duration(len(c.mesh.roster.alive())))
+	return max(c.mesh.host.Timing.AnnounceEvery, announceShare*time.Duration(len(c.mesh.roster.alive())))
 }
 
 // speak announces this peer, or that it leaves.
 func (c *bulletin) speak(leaving bool) {
 	said, err := c.mesh.voice.Next(leaving)
 	if err != nil {
-		c.mesh.log.Warn("cannot announce this peer", zap.Error(err))
+		c.mesh.host.Log.Warn("cannot announce this peer", zap.Error(err))
 		return
 	}
 	c.send(wire.Announce{Member: said.Signed})
 }
 
 func (c *bulletin) send(packet wire.Packet) {
-	message, err := c.mesh.format.Append(nil, packet)
+	message, err := c.mesh.host.Format.Append(nil, packet)
 	if err == nil {
-		err = c.topic.Publish(c.mesh.ctx, message)
+		err = c.topic.Publish(c.mesh.host.Context(), message)
 	}
-	if err != nil && c.mesh.ctx.Err() == nil {
-		c.mesh.log.Warn("cannot publish on the control topic", zap.Error(err))
+	if err != nil && c.mesh.host.Context().Err() == nil {
+		c.mesh.host.Log.Warn("cannot publish on the control topic", zap.Error(err))
 		return
 	}
-	c.mesh.counters.sentControl.Add(int64(len(message)))
+	c.mesh.host.Sent.Control.Add(int64(len(message)))
 }
 
 // watch announces this peer soon when another one appears on the topic next to it, since what was
 // said before did not reach that one.
 func (c *bulletin) watch() {
 	for {
-		neighbour, err := c.events.NextPeerEvent(c.mesh.ctx)
+		neighbour, err := c.events.NextPeerEvent(c.mesh.host.Context())
 		if err != nil {
 			return
 		}
@@ -238,15 +239,7 @@ func (c *bulletin) watch() {
 	}
 }
 
-func (c *bulletin) announceNow() { signal(c.announce) }
+func (c *bulletin) announceNow() { transport.Signal(c.announce) }
 
 // refute lets this peer say that it is there.
-func (c *bulletin) refute() { signal(c.doubted) }
-
-// signal leaves a token in a channel that holds one.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (c *bulletin) refute() { transport.Signal(c.doubted) }

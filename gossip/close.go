@@ -17,12 +17,10 @@ func (m *Mesh) Close() error { return m.end(true) }
 func (m *Mesh) Kill() error { return m.end(false) }
 
 func (m *Mesh) end(polite bool) error {
-	m.mu.Lock()
-	if m.closed {
-		m.mu.Unlock()
+	if !m.host.Seal() {
 		return nil
 	}
-	m.closed = true
+	m.mu.Lock()
 	links := slices.Collect(maps.Values(m.links))
 	m.mu.Unlock()
 
@@ -31,7 +29,7 @@ func (m *Mesh) end(polite bool) error {
 		m.sayLeaving()
 		awaitGoodbyes(links)
 	}
-	m.cancel()
+	m.host.Cancel()
 	m.queue.close()
 	for _, l := range links {
 		l.close(DownRewired)
@@ -41,7 +39,7 @@ func (m *Mesh) end(polite bool) error {
 		errs = append(errs, m.mdns.Close())
 	}
 	errs = append(errs, m.host.Close())
-	m.wg.Wait()
+	m.host.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("close mesh: %w", err)
 	}

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	"go.uber.org/zap"
 
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -189,4 +191,20 @@ func (t Timing) withDefaults() Timing {
 		}
 	}
 	return t
+}
+
+// LeastBandwidth is the lowest Upload or Download limit, in bytes per second. At this rate sixteen neighbours can
+// each still complete a write before it times out.
+const LeastBandwidth = 100e3
+
+// transport returns the settings of the host.
+func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
+	model := c.Hello.Signature
+	return transport.Config{
+		Key: c.Key.private, Software: c.Hello.Software,
+		Format: wire.Format{Run: wire.RunHash(c.Hello.RunName), Signature: model.Hash(), Params: model.Params()},
+		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
+		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal,
+		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, Extra: c.extra,
+	}
 }

@@ -10,13 +10,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -67,36 +67,36 @@ func (m *Mesh) newContact(info peer.AddrInfo) *contact {
 
 // run contacts the peer, and again whenever the connection is lost, until the mesh is closed.
 func (c *contact) run() {
-	retry := c.mesh.newBackoff(c.info.ID)
-	for c.mesh.ctx.Err() == nil {
+	retry := c.mesh.host.NewBackoff(c.info.ID)
+	for c.mesh.host.Context().Err() == nil {
 		err := c.reach()
 		c.record(err)
 		if err != nil {
 			c.mesh.noteHandshake(c.info.ID, err)
-			retry.Wait(c.mesh.ctx, c.kick, err)
+			retry.Wait(c.mesh.host.Context(), c.kick, err)
 			continue
 		}
 		retry.Reset()
-		for c.mesh.ctx.Err() == nil && c.mesh.connected(c.info.ID) {
-			pause(c.mesh.ctx, c.mesh.timing.RetryMax, c.kick)
+		for c.mesh.host.Context().Err() == nil && c.mesh.host.Connected(c.info.ID) {
+			transport.Sleep(c.mesh.host.Context(), c.mesh.host.Timing.RetryMax, c.kick)
 		}
-		retry.Wait(c.mesh.ctx, nil, nil)
+		retry.Wait(c.mesh.host.Context(), nil, nil)
 	}
 }
 
 // reach connects, shakes hands and takes the introductions to other members.
 func (c *contact) reach() error {
-	ctx, cancel := context.WithTimeout(c.mesh.ctx, 2*c.mesh.timing.Handshake)
+	ctx, cancel := context.WithTimeout(c.mesh.host.Context(), 2*c.mesh.host.Timing.Handshake)
 	defer cancel()
-	if err := c.mesh.dial(ctx, c.info); err != nil {
+	if err := c.mesh.host.Dial(ctx, c.info); err != nil {
 		return err
 	}
 	p, theirs, err := c.mesh.call(ctx, c.info.ID, helloProtocol)
 	if err != nil {
 		return err
 	}
-	defer reset(p)
-	defer c.mesh.limitHandshake(p)()
+	defer p.Reset()
+	defer p.ResetAfter(c.mesh.host.Timing.Handshake)()
 	c.mesh.met(theirs)
 	return c.mesh.takeIntroductions(p)
 }
@@ -104,7 +104,7 @@ func (c *contact) reach() error {
 // introductions is the largest number of members that one contact tells about.
 const introductions = 4096
 
-func (m *Mesh) takeIntroductions(p *pipe) error {
+func (m *Mesh) takeIntroductions(p *transport.Stream) error {
 	for range introductions {
 		packet, _, err := p.Receive()
 		if errors.Is(err, io.EOF) {
@@ -115,9 +115,9 @@ func (m *Mesh) takeIntroductions(p *pipe) error {
 		}
 		introduced, ok := packet.(wire.Announce)
 		if !ok {
-			return unexpected(packet)
+			return transport.Unexpected(packet)
 		}
-		s, err := unseal(m.format, introduced.Member)
+		s, err := unseal(m.host.Format, introduced.Member)
 		if err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (m *Mesh) takeIntroductions(p *pipe) error {
 }
 
 // introduce tells a new contact about the members.
-func (m *Mesh) introduce(p *pipe, to consensus.Peer) error {
+func (m *Mesh) introduce(p *transport.Stream, to consensus.Peer) error {
 	told := 0
 	for _, known := range m.roster.alive() {
 		if known.Peer == m.ID() || known.Peer == to || told == introductions {
@@ -162,7 +162,7 @@ func (c *contact) contacts() []Contact {
 
 // classify tells how an attempt ended for one of the peer's addresses.
 func classify(err error, addr ma.Multiaddr) (ContactState, string) {
-	var refuse *refusal
+	var refuse *transport.Refusal
 	var bad *wire.Error
 	var dial *swarm.DialError
 	var wrong sec.ErrPeerIDMismatch
@@ -188,33 +188,10 @@ func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 		return ContactWrongPeer, fmt.Sprintf("%s answers there", wrong.Actual)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return ContactRefused, ""
-	case isTimeout(err):
+	case transport.IsTimeout(err):
 		return ContactTimeout, ""
 	}
 	return ContactFailed, strings.ReplaceAll(err.Error(), "\n", " ")
-}
-
-func isTimeout(err error) bool {
-	var timeout interface{ Timeout() bool }
-	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
-}
-
-// dial connects to a peer unless there is a connection. It clears libp2p's own back-off, which would
-// refuse an address for seconds after one failure; ours spaces the attempts.
-func (m *Mesh) dial(ctx context.Context, info peer.AddrInfo) error {
-	if m.connected(info.ID) {
-		return nil
-	}
-	if s, ok := m.host.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(info.ID)
-	}
-	ctx, cancel := context.WithTimeout(ctx, m.timing.Handshake)
-	defer cancel()
-	return m.host.Connect(network.WithDialPeerTimeout(ctx, m.timing.Handshake), info)
-}
-
-func (m *Mesh) connected(id peer.ID) bool {
-	return m.host.Network().Connectedness(id) == network.Connected
 }
 
 // addressLife is how long an address that was heard of is tried.

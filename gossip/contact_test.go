@@ -15,6 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -33,7 +34,7 @@ func friend(t *testing.T, run wire.Hash, m wire.Member) statement {
 func TestContactIntroducesMembers(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute }) // nobody is silent for too long
-	told := friend(t, a.mesh.format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
+	told := friend(t, a.mesh.host.Format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
 	a.mesh.roster.hear(told, time.Now().Add(-time.Second))
 	s := newStranger(t, a)
 	p := s.open(helloProtocol)
@@ -57,13 +58,13 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	t.Parallel()
 	helper := newPeer(t, "helper") // lends the stranger its way of speaking
 	s := newStranger(t, helper)
-	run := helper.mesh.format.Run
+	run := helper.mesh.host.Format.Run
 	told := friend(t, run, wire.Member{Addrs: []string{refusingAddr(t), "not an address"}})
 	altered := bytes.Replace(told.Signed, []byte("friend"), []byte("fraud!"), 1)
 	c := testConfig(t, "a")
-	replayed := sealed(t, c.Key, helper.mesh.format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
+	replayed := sealed(t, c.Key, helper.mesh.host.Format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
 	s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
-		p := s.with.mesh.newPipe(stream)
+		p := s.with.mesh.host.Wrap(stream)
 		for _, packet := range []wire.Packet{
 			s.hello(),
 			wire.Welcome{},
@@ -98,7 +99,7 @@ func TestIntroductionsAreTaken(t *testing.T) {
 
 func listenAddr(t *testing.T, s *stranger) string {
 	t.Helper()
-	if err := listen(s.host, []string{"/ip4/127.0.0.1/tcp/0"}); err != nil {
+	if err := s.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
 	return s.host.Addrs()[0].String()
@@ -116,7 +117,7 @@ func TestContactThatTalksNonsense(t *testing.T) {
 		"no introductions": {s.hello(), wire.Welcome{}, wire.Ping{}},
 	} {
 		s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
-			p := s.with.mesh.newPipe(stream)
+			p := s.with.mesh.host.Wrap(stream)
 			for _, packet := range answer {
 				p.Send(packet)
 			}
@@ -169,7 +170,7 @@ func TestClassify(t *testing.T) {
 	}{
 		{nil, ContactOK, ""},
 		{fmt.Errorf("dial: %w", context.DeadlineExceeded), ContactTimeout, ""},
-		{&refusal{Refuse: wire.Refuse{Text: "banned"}, By: "lab-pc"}, ContactRejected, "peer lab-pc refused: banned"},
+		{&transport.Refusal{Refuse: wire.Refuse{Text: "banned"}, By: "lab-pc"}, ContactRejected, "peer lab-pc refused: banned"},
 		{errors.New("no route\nto host"), ContactFailed, "no route to host"},
 	} {
 		if state, detail := classify(test.err, addr); state != test.state || detail != test.detail {

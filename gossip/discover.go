@@ -51,7 +51,7 @@ func (m *Mesh) contact(info peer.AddrInfo) {
 	// Connecting would keep them for two minutes only.
 	m.host.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.PermanentAddrTTL)
 	c := m.newContact(info)
-	if m.beginLocked(c.run) {
+	if m.host.Go(c.run) {
 		m.contacts[info.ID] = c
 	}
 }
@@ -62,14 +62,14 @@ func (m *Mesh) startMDNS() {
 	if !m.config.MDNS {
 		return
 	}
-	run := m.format.Run
+	run := m.host.Format.Run
 	if key := m.config.Access.Key; key.given() {
 		run = key.alias(run)
 	}
 	service := fmt.Sprintf("_starling-%s._udp", run.String()[:8])
 	m.mdns = mdns.NewMdnsService(m.host, service, (*finder)(m))
 	if err := m.mdns.Start(); err != nil {
-		m.log.Warn("cannot look for peers in the local network", zap.Error(err))
+		m.host.Log.Warn("cannot look for peers in the local network", zap.Error(err))
 		m.mdns = nil
 	}
 }
@@ -85,6 +85,6 @@ func (f *finder) HandlePeerFound(info peer.AddrInfo) {
 	if info.ID == m.host.ID() || !m.allowed(info.ID) {
 		return
 	}
-	m.log.Info("found in the local network", zap.Stringer("peer", info.ID))
+	m.host.Log.Info("found in the local network", zap.Stringer("peer", info.ID))
 	m.contact(peer.AddrInfo{ID: info.ID, Addrs: ma.Unique(info.Addrs)})
 }

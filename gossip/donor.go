@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -69,16 +70,18 @@ func (d *donations) end(id peer.ID) {
 }
 
 // onState serves a peer that joins.
-func (m *Mesh) onState(p *pipe, theirs statement) {
-	p.patience, p.stall, p.up = m.timing.Stall, m.timing.Stall, m.upload
+func (m *Mesh) onState(p *transport.Stream, theirs statement) {
+	p.SetIdleTimeout(m.host.Timing.Stall)
+	p.SetWriteTimeout(m.host.Timing.Stall)
+	p.LimitUpload()
 	if err := m.donate(p, theirs); err != nil {
 		m.noteHandshake(p.Peer(), err)
 	}
-	p.Raw.Close() //nolint:errcheck // lets the last packet arrive, unlike a reset
+	p.Close()
 }
 
-func (m *Mesh) donate(p *pipe, to statement) error {
-	ask, err := expect[wire.Ask](p)
+func (m *Mesh) donate(p *transport.Stream, to statement) error {
+	ask, err := transport.Expect[wire.Ask](p)
 	if err != nil {
 		return err
 	}
@@ -98,7 +101,7 @@ func (m *Mesh) donate(p *pipe, to statement) error {
 	if err := p.Send(offer); err != nil || len(held) == 0 {
 		return err
 	}
-	take, err := expect[wire.Take](p)
+	take, err := transport.Expect[wire.Take](p)
 	if err != nil {
 		return ended(err)
 	}
@@ -110,7 +113,7 @@ func (m *Mesh) donate(p *pipe, to statement) error {
 }
 
 // askAgain is when a joiner is to ask again that cannot be served.
-func (m *Mesh) askAgain() time.Duration { return 5 * m.timing.RetryMin }
+func (m *Mesh) askAgain() time.Duration { return 5 * m.host.Timing.RetryMin }
 
 // snapshots asks the reader of events what this peer can hand on, the latest rounds first.
 func (m *Mesh) snapshots(after uint64) []consensus.Snapshot {
@@ -119,8 +122,8 @@ func (m *Mesh) snapshots(after uint64) []consensus.Snapshot {
 	var held []consensus.Snapshot
 	select {
 	case held = <-answer:
-	case <-m.ctx.Done():
-	case <-time.After(m.timing.Handshake):
+	case <-m.host.Context().Done():
+	case <-time.After(m.host.Timing.Handshake):
 	}
 	held = slices.DeleteFunc(slices.Clone(held), func(s consensus.Snapshot) bool { return s.Round <= after })
 	slices.SortStableFunc(held, func(a, b consensus.Snapshot) int {
@@ -131,18 +134,18 @@ func (m *Mesh) snapshots(after uint64) []consensus.Snapshot {
 
 // handOver answers fetches until the joiner has all it wants. Whoever asks for everything a third time keeps the place
 // from others.
-func (m *Mesh) handOver(p *pipe, s Served) error {
+func (m *Mesh) handOver(p *transport.Stream, s Served) error {
 	began := time.Now()
 	params := s.Snapshot.Params
-	if err := p.Send(wire.Contents{Ranges: m.format.Hashes(params)}); err != nil {
+	if err := p.Send(wire.Contents{Ranges: m.host.Format.Hashes(params)}); err != nil {
 		return err
 	}
 	var err error
-	for left := 2*m.format.Ranges() + underWay; err == nil && left > 0; left-- {
-		p.heard.Store(clock()) // the joiner was busy reading, not silent
+	for left := 2*m.host.Format.Ranges() + underWay; err == nil && left > 0; left-- {
+		p.Touch() // the joiner was busy reading, not silent
 		var fetch wire.Fetch
-		if fetch, err = expect[wire.Fetch](p); err == nil {
-			from, to := m.format.Range(fetch.Number)
+		if fetch, err = transport.Expect[wire.Fetch](p); err == nil {
+			from, to := m.host.Format.Range(fetch.Number)
 			err = p.Send(wire.Range{Number: fetch.Number, Values: params[from:to]})
 			s.Bytes += 4 * int64(to-from)
 		}

@@ -39,13 +39,13 @@ func (d *door) EventBus() event.Bus { return d.bus }
 func (d *door) open(id peer.ID) {
 	err := d.arrived.Emit(event.EvtPeerIdentificationCompleted{Peer: id, Protocols: pubsub.GossipSubDefaultProtocols})
 	if err != nil {
-		d.mesh.log.Debug("the control topic is closed")
+		d.mesh.host.Log.Debug("the control topic is closed")
 	}
 }
 
 // NewStream opens a stream once the peer is admitted.
 func (d *door) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
-	if !d.mesh.connected(id) || !d.mesh.lobby.await(ctx, id) {
+	if !d.mesh.host.Connected(id) || !d.mesh.lobby.await(ctx, id) {
 		return nil, errors.New("the peer was not admitted")
 	}
 	return d.Host.NewStream(ctx, id, protocols...)
@@ -54,7 +54,7 @@ func (d *door) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.
 // SetStreamHandler serves streams once their peer is admitted: it may say hello and this at the same time.
 func (d *door) SetStreamHandler(id protocol.ID, serve network.StreamHandler) {
 	d.Host.SetStreamHandler(id, func(stream network.Stream) {
-		ctx, cancel := context.WithTimeout(d.mesh.ctx, d.mesh.timing.Handshake)
+		ctx, cancel := context.WithTimeout(d.mesh.host.Context(), d.mesh.host.Timing.Handshake)
 		admitted := d.mesh.lobby.await(ctx, stream.Conn().RemotePeer())
 		cancel()
 		if !admitted {

@@ -24,12 +24,12 @@ func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
 
 // shutOut tells a peer that its ban has begun, and ends what there is with it.
 func (m *Mesh) shutOut(id peer.ID, length time.Duration, detail string) {
-	m.log.Warn("peer banned", zap.Stringer("peer", id), zap.Duration("for", length), zap.String("after", detail))
+	m.host.Log.Warn("peer banned", zap.Stringer("peer", id), zap.Duration("for", length), zap.String("after", detail))
 	why := wire.NewRefuse(wire.CodeBanned, "banned for %v after %s", length, detail)
-	m.begin(func() { // not waited for: the caller may be a stream of this connection
+	m.host.Go(func() { // not waited for: the caller may be a stream of this connection
 		if l := m.link(id); l != nil {
 			l.expel(*why)
 		}
-		m.host.Network().ClosePeer(id) //nolint:errcheck // already broken then
+		m.host.Disconnect(id)
 	})
 }

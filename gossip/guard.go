@@ -18,12 +18,12 @@ import (
 // Nobody is dropped because one peer has lost it: the member hears that it is missed from whoever it still
 // reaches, and says something newer.
 func (c *bulletin) guard() {
-	heartbeat := time.NewTicker(c.mesh.timing.Heartbeat)
+	heartbeat := time.NewTicker(c.mesh.host.Timing.Heartbeat)
 	defer heartbeat.Stop()
 	sought := time.Now()
 	for {
 		select {
-		case <-c.mesh.ctx.Done():
+		case <-c.mesh.host.Context().Done():
 			return
 		case now := <-heartbeat.C:
 			for _, missed := range c.mesh.roster.untold() {
@@ -44,7 +44,7 @@ func (c *bulletin) expire(now time.Time) {
 	for _, n := range c.mesh.neighbours() {
 		up[n.Peer] = true
 	}
-	after := silences{most: silentPeriods * c.period(), doubted: c.mesh.timing.DeadAfter}
+	after := silences{most: silentPeriods * c.period(), doubted: c.mesh.host.Timing.DeadAfter}
 	expired := c.mesh.roster.expire(now, after, up)
 	if len(expired) == 0 {
 		return
@@ -99,7 +99,7 @@ func (l *lost) seek(now time.Time) {
 	}
 	over := make(chan struct{})
 	l.seeking = over
-	l.mesh.begin(func() {
+	l.mesh.host.Go(func() {
 		defer close(over)
 		l.mesh.newContact(info).reach() //nolint:errcheck // it is lost: no answer is what is expected
 	})

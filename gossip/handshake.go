@@ -9,27 +9,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
-// refusal is a handshake that ended with a reason.
-type refusal struct {
-	wire.Refuse
-	By string // name of the peer that refused; empty when it was this one
-	// Proved says that another agent uses this identity: its own words sealed with the key, came too.
-	Proved bool
-}
-
-func (r *refusal) Error() string {
-	if r.By == "" {
-		return r.Text
-	}
-	return fmt.Sprintf("peer %s refused: %s", r.By, r.Text)
-}
-
 // greet is the handshake of the side that opened the stream: hello, hello back, verdict. It returns what
 // the other one says of itself.
-func (m *Mesh) greet(p *pipe) (statement, error) {
+func (m *Mesh) greet(p *transport.Stream) (statement, error) {
 	if err := m.prove(p); err != nil {
 		return statement{}, err
 	}
@@ -37,12 +23,12 @@ func (m *Mesh) greet(p *pipe) (statement, error) {
 	if err := p.Send(mine); err != nil {
 		return statement{}, fmt.Errorf("say hello: %w", err)
 	}
-	theirs, err := expect[wire.Hello](p)
+	theirs, err := transport.Expect[wire.Hello](p)
 	if err != nil {
 		return statement{}, err
 	}
 	if differs := wire.Compare(mine, theirs); differs != nil {
-		return statement{}, &refusal{Refuse: *differs}
+		return statement{}, &transport.Refusal{Refuse: *differs}
 	}
 	packet, _, err := p.Receive()
 	if err != nil {
@@ -59,15 +45,15 @@ func (m *Mesh) greet(p *pipe) (statement, error) {
 		if packet.Code.Temporary() { // it is of this run all the same
 			m.admit(p.Peer())
 		}
-		refused := &refusal{Refuse: packet, By: theirs.Name}
+		refused := &transport.Refusal{Refuse: packet, By: theirs.Name}
 		refused.Proved = packet.Code == wire.CodeSameKey && m.hasTwin(p)
 		return statement{}, refused
 	}
-	return statement{}, unexpected(packet)
+	return statement{}, transport.Unexpected(packet)
 }
 
 // answer is the handshake of the other side. admit may refuse a peer that matches in all else.
-func (m *Mesh) answer(p *pipe, admit func(statement) *wire.Refuse) (statement, error) {
+func (m *Mesh) answer(p *transport.Stream, admit func(statement) *wire.Refuse) (statement, error) {
 	hello, err := m.demand(p)
 	if err != nil {
 		return statement{}, err
@@ -88,7 +74,7 @@ func (m *Mesh) answer(p *pipe, admit func(statement) *wire.Refuse) (statement, e
 	if differs == nil {
 		return theirs, p.Send(wire.Welcome{})
 	}
-	err = errors.Join(&refusal{Refuse: *differs}, p.Send(*differs))
+	err = errors.Join(&transport.Refusal{Refuse: *differs}, p.Send(*differs))
 	if differs.Code == wire.CodeSameKey {
 		err = errors.Join(err, p.Send(wire.Announce{Member: m.link(theirs.ID).said()}))
 	}
@@ -96,8 +82,8 @@ func (m *Mesh) answer(p *pipe, admit func(statement) *wire.Refuse) (statement, e
 }
 
 // unsealHello returns what the peer at the other end says of itself.
-func (m *Mesh) unsealHello(p *pipe, hello wire.Hello) (statement, error) {
-	s, err := unseal(m.format, hello.Member)
+func (m *Mesh) unsealHello(p *transport.Stream, hello wire.Hello) (statement, error) {
+	s, err := unseal(m.host.Format, hello.Member)
 	if err == nil && s.ID != p.Raw.Conn().RemotePeer() {
 		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(s.Peer), Lost: true}
 	}
@@ -132,7 +118,7 @@ func (m *Mesh) clearLobby() {
 	defer tick.Stop()
 	for {
 		select {
-		case <-m.ctx.Done():
+		case <-m.host.Context().Done():
 			return
 		case now := <-tick.C:
 			dismissed(m.lobby.overdue(now)...)
@@ -140,25 +126,14 @@ func (m *Mesh) clearLobby() {
 	}
 }
 
-// limitHandshake resets the stream when the whole handshake takes too long, until the function that
-// it returns is called.
-func (m *Mesh) limitHandshake(p *pipe) (stop func()) {
-	timer := time.AfterFunc(m.timing.Handshake, func() { reset(p) })
-	return func() { timer.Stop() }
-}
-
-func unexpected(packet wire.Packet) *wire.Error {
-	return &wire.Error{Reason: wire.Schema, Detail: fmt.Sprintf("%T at the wrong place", packet), Lost: true}
-}
-
 // hangUp ends a handshake that failed. A refusal of this side must still arrive, so its stream is not reset.
-func hangUp(p *pipe, err error) {
-	var refuse *refusal
+func hangUp(p *transport.Stream, err error) {
+	var refuse *transport.Refusal
 	if errors.As(err, &refuse) && refuse.By == "" {
-		p.Raw.Close() //nolint:errcheck // already broken
+		p.Close()
 		return
 	}
-	reset(p)
+	p.Reset()
 }
 
 func (m *Mesh) myHello() wire.Hello {
@@ -172,7 +147,7 @@ func (m *Mesh) myHello() wire.Hello {
 
 // noteHandshake counts and logs a handshake that failed, unless it only came too early.
 func (m *Mesh) noteHandshake(id peer.ID, err error) {
-	var refuse *refusal
+	var refuse *transport.Refusal
 	var bad *wire.Error
 	switch {
 	case errors.As(err, &refuse) && refuse.Code == wire.CodeSameKey:
@@ -188,6 +163,6 @@ func (m *Mesh) noteHandshake(id peer.ID, err error) {
 	case errors.As(err, &bad):
 		m.offend(id, bad)
 	default:
-		m.log.Debug("handshake broke off", zap.Stringer("peer", id), zap.Error(err))
+		m.host.Log.Debug("handshake broke off", zap.Stringer("peer", id), zap.Error(err))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -35,8 +36,8 @@ func (m *Mesh) heard(s statement, a wire.Announce) {
 		m.roster.doubt(s, now)
 		return
 	}
-	if l := m.link(s.ID); l != nil && !l.connected() {
-		l.wake() // it is there: no reason to back off any more
+	if l := m.link(s.ID); l != nil && !l.mesh.host.Connected(l.id) {
+		transport.Signal(l.kick) // it is there: no reason to back off any more
 	}
 }
 
@@ -109,7 +110,7 @@ func (w *watcher) Connected(_ network.Network, c network.Conn) {
 
 // Disconnected wakes the link and the contact with the peer.
 func (w *watcher) Disconnected(_ network.Network, c network.Conn) {
-	w.lobby.leave(c.RemoteMultiaddr(), c.RemotePeer(), (*Mesh)(w).connected)
+	w.lobby.leave(c.RemoteMultiaddr(), c.RemotePeer(), (*Mesh)(w).host.Connected)
 	(*Mesh)(w).nudge(c.RemotePeer())
 }
 
@@ -123,7 +124,7 @@ func (m *Mesh) nudge(id peer.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if l := m.links[id]; l != nil {
-		l.wake()
+		transport.Signal(l.kick)
 	}
 	if c := m.contacts[id]; c != nil {
 		select {

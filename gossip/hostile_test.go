@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -144,7 +145,7 @@ func TestBadEstimatesAreAnswered(t *testing.T) {
 	s.expect(mine, wire.Ack{Seq: 5})
 	s.say(mine, wire.Frame{Message: estimate(5)})
 	s.expect(mine, wire.Ack{Seq: 5, Reason: wire.Replay})
-	writeRaw(t, mine, withNaN(t, a.mesh.format, 6))
+	writeRaw(t, mine, withNaN(t, a.mesh.host.Format, 6))
 	s.expect(mine, wire.Ack{Seq: 6, Reason: wire.NaN})
 	s.say(mine, wire.Frame{Message: estimate(7)})
 	s.expect(mine, wire.Ack{Seq: 7})
@@ -156,7 +157,7 @@ func TestBadEstimatesAreAnswered(t *testing.T) {
 		t.Errorf("estimates %v were let through", got)
 	}
 	for seq := uint64(8); seq < 20; seq++ {
-		bytes := withNaN(t, a.mesh.format, seq)
+		bytes := withNaN(t, a.mesh.host.Format, seq)
 		if _, err := mine.Raw.Write(bytes); err != nil {
 			break // banned
 		}
@@ -181,7 +182,7 @@ func withNaN(t *testing.T, f wire.Format, seq uint64) []byte {
 	return binary.LittleEndian.AppendUint32(content, crc32.Checksum(content, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-func writeRaw(t *testing.T, p *pipe, bytes []byte) {
+func writeRaw(t *testing.T, p *transport.Stream, bytes []byte) {
 	t.Helper()
 	if _, err := p.Raw.Write(bytes); err != nil {
 		t.Fatal(err)
@@ -209,7 +210,7 @@ func TestFloodOfStreams(t *testing.T) {
 	connect(t, a, b)
 	s := newStranger(t, a)
 	refused := 0
-	for range 4 * perPeer {
+	for range 4 * transport.MaxPeerStreams {
 		stream, err := s.host.NewStream(s.ctx(), a.key.id, framesProtocol)
 		if err == nil {
 			defer stream.Reset()
@@ -225,11 +226,11 @@ func TestFloodOfStreams(t *testing.T) {
 		for _, c := range a.mesh.host.Network().ConnsToPeer(s.host.ID()) {
 			n += len(c.GetStreams())
 		}
-		return n <= 2*perPeer
+		return n <= 2*transport.MaxPeerStreams
 	})
 	a.mesh.Send(b.id(), estimate(1), false)
 	await(t, a, func(e Delivered) bool { return e.Seq == 1 })
-	t.Logf("%d of %d streams were refused at once", refused, 4*perPeer)
+	t.Logf("%d of %d streams were refused at once", refused, 4*transport.MaxPeerStreams)
 }
 
 // TestFloodOfMessages sends more messages than the reader of events takes: they wait at the sender.
@@ -243,7 +244,7 @@ func TestFloodOfMessages(t *testing.T) {
 	c := testConfig(t, "b")
 	c.Timing.DeadAfter = time.Minute
 	b := openPeer(t, c)
-	b.mesh.noteAddrs(a.host.ID(), a.reachable())
+	b.mesh.noteAddrs(a.host.ID(), a.host.DialableAddrs())
 	a.SetNeighbours(1, []consensus.Peer{b.id()})
 	b.mesh.SetNeighbours(1, []consensus.Peer{a.ID()})
 	next[Up](t, b)
@@ -347,7 +348,7 @@ func TestBadSummariesAreNotPassedOn(t *testing.T) {
 
 func encoded(t *testing.T, p *testPeer, packet wire.Packet) []byte {
 	t.Helper()
-	b, err := p.mesh.format.Append(nil, packet)
+	b, err := p.mesh.host.Format.Append(nil, packet)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -60,11 +61,11 @@ type joiner struct {
 func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(m.ctx, cancel)()
+	defer context.AfterFunc(m.host.Context(), cancel)()
 	defer m.fetching.Store(false)
 	j := &joiner{mesh: m, ctx: ctx, began: time.Now(), after: after}
 	j.meet()
-	retry := m.newBackoff(m.host.ID())
+	retry := m.host.NewBackoff(m.host.ID())
 	var err error
 	for tries, waits := 0, 0; tries < attempts && waits < mostWaits; {
 		var state State
@@ -75,7 +76,7 @@ func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
 			return State{}, ctx.Err()
 		case wait > 0:
 			waits++
-			pause(ctx, wait, nil)
+			transport.Sleep(ctx, wait, nil)
 			continue
 		case err == nil || errors.Is(err, ErrNoState):
 			return state, err
@@ -119,7 +120,7 @@ func (j *joiner) meet() {
 		}
 	}
 	await(m.acquainted)
-	grace, cancel := context.WithTimeout(j.ctx, m.timing.Handshake/10)
+	grace, cancel := context.WithTimeout(j.ctx, m.host.Timing.Handshake/10)
 	defer cancel()
 	await(grace.Done())
 }
@@ -128,7 +129,7 @@ func (j *joiner) meet() {
 // train something else. Peers in the local network answer within a second.
 func (j *joiner) isFirst() bool {
 	m := j.mesh
-	searched := m.mdns == nil || time.Since(j.began) > m.timing.Handshake/10
+	searched := m.mdns == nil || time.Since(j.began) > m.host.Timing.Handshake/10
 	possible := slices.ContainsFunc(m.Contacts(), func(c Contact) bool { return c.State != ContactRejected })
 	return searched && !possible && len(m.Members()) == 1
 }
@@ -146,7 +147,7 @@ func (j *joiner) try() (State, time.Duration, error) {
 	best, donors := pick(j.slow.last(talks), j.begun)
 	if len(donors) > 0 {
 		j.mesh.fetching.Store(true)
-		stop := j.slow.watch(talks, donors, j.mesh.timing.Handshake)
+		stop := j.slow.watch(talks, donors, j.mesh.host.Timing.Handshake)
 		state, err := j.fetch(best, donors)
 		return state, 0, stop(err)
 	}
@@ -181,9 +182,9 @@ func (j *joiner) fetch(s wire.Snapshot, donors []*talk) (State, error) {
 		if j.begun != nil {
 			memory = j.begun.params
 		}
-		j.begun = newAssembly(j.mesh.format, s, contents, memory)
+		j.begun = newAssembly(j.mesh.host.Format, s, contents, memory)
 		j.left = 0
-		j.begun.hedge, j.begun.arrived = j.mesh.timing.Handshake/5, &j.slow.arrived
+		j.begun.hedge, j.begun.arrived = j.mesh.host.Timing.Handshake/5, &j.slow.arrived
 	}
 	j.begun.snapshot = s
 	if err := j.assemble(donors); err != nil {
@@ -217,7 +218,7 @@ func (j *joiner) assemble(donors []*talk) error {
 				resetAll(donors) // some may still owe a range that another one has sent
 				return
 			}
-			reset(t.pipe)
+			t.pipe.Reset()
 			j.mesh.noteHandshake(t.id, err)
 			errs[i] = err
 		})

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -32,13 +32,15 @@ type link struct {
 
 func (m *Mesh) newLink(id peer.ID) *link {
 	l := &link{mesh: m, id: id, peer: consensus.Peer(id.String()), kick: make(chan struct{}, 1)}
-	l.ctx, l.stop = context.WithCancel(m.ctx)
+	l.ctx, l.stop = context.WithCancel(m.host.Context())
 	return l
 }
 
 // run opens this side's stream again and again until the link is closed.
 func (l *link) run() {
-	retry := l.mesh.newBackoff(l.id)
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	retry := l.mesh.host.NewBackoff(l.id)
 	for l.ctx.Err() == nil {
 		p, theirs, err := l.open()
 		if err != nil {
@@ -53,10 +55,10 @@ func (l *link) run() {
 		}
 		s := l.attach(outbound, p, theirs)
 		if s == nil {
-			reset(p)
+			p.Reset()
 			return
 		}
-		l.mesh.wg.Go(func() { s.readLight(p) }) // run itself is waited for, so this is in time
+		readers.Go(func() { s.readLight(p) })
 		s.writeEstimates(p)
 		<-s.done
 		if s.wasUp() {
@@ -76,11 +78,11 @@ func (s *session) wasUp() bool {
 }
 
 // open returns a stream to the neighbour on which both sides have accepted each other.
-func (l *link) open() (*pipe, statement, error) {
+func (l *link) open() (*transport.Stream, statement, error) {
 	if err := l.connect(); err != nil {
 		return nil, statement{}, err
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, l.mesh.timing.Handshake)
+	ctx, cancel := context.WithTimeout(l.ctx, l.mesh.host.Timing.Handshake)
 	defer cancel()
 	return l.mesh.call(ctx, l.id, framesProtocol)
 }
@@ -88,13 +90,13 @@ func (l *link) open() (*pipe, statement, error) {
 // connect returns when there is a connection. The peer with the lower id dials at once; the other one
 // leaves it to it for a while, because two that dial at the same time may end up with two connections.
 func (l *link) connect() error {
-	if l.connected() {
+	if l.mesh.host.Connected(l.id) {
 		return nil
 	}
 	if l.mesh.ID() > l.peer {
-		delay := time.NewTimer(l.mesh.timing.DialDelay)
+		delay := time.NewTimer(l.mesh.host.Timing.DialDelay)
 		defer delay.Stop()
-		for waiting := true; waiting && !l.connected(); {
+		for waiting := true; waiting && !l.mesh.host.Connected(l.id); {
 			select {
 			case <-l.ctx.Done():
 				return l.ctx.Err()
@@ -104,24 +106,12 @@ func (l *link) connect() error {
 			}
 		}
 	}
-	return l.mesh.dial(l.ctx, peer.AddrInfo{ID: l.id})
-}
-
-func (l *link) connected() bool {
-	return l.mesh.host.Network().Connectedness(l.id) == network.Connected
-}
-
-// wake lets the next attempt start now.
-func (l *link) wake() {
-	select {
-	case l.kick <- struct{}{}:
-	default:
-	}
+	return l.mesh.host.Dial(l.ctx, peer.AddrInfo{ID: l.id})
 }
 
 // attach adds an accepted stream to the session, or to a new one when the present one already has a
 // stream in that direction: then the neighbour has begun anew. It returns nil when the link is closed.
-func (l *link) attach(d direction, p *pipe, theirs statement) *session {
+func (l *link) attach(d direction, p *transport.Stream, theirs statement) *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -135,11 +125,14 @@ func (l *link) attach(d direction, p *pipe, theirs statement) *session {
 	}
 	s := l.session
 	s.pipes[d] = p
-	p.join(s, l.mesh.timing)
+	p.SetActivity(s.activity)
+	p.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
+	p.SetWriteTimeout(l.mesh.host.Timing.Stall)
+	p.SetThrottle(transport.Throttle{Rate: &l.mesh.rate, Done: s.done})
 	if d == outbound { // estimates alone are bulk
-		p.up = l.mesh.upload
+		p.LimitUpload()
 	} else {
-		p.down = l.mesh.download
+		p.LimitDownload()
 	}
 	l.name = theirs.Name
 	if s.pipes[outbound] != nil && s.pipes[inbound] != nil {
@@ -149,7 +142,7 @@ func (l *link) attach(d direction, p *pipe, theirs statement) *session {
 		l.mesh.met(theirs) // first: whoever is up is a member
 		differs := wire.Differences(l.mesh.config.Hello.Habits, theirs.Habits)
 		l.mesh.queue.put(Up{Peer: l.peer, Name: l.name, Path: path, Differs: differs})
-		l.mesh.log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", l.name))
+		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", l.name))
 	}
 	return s
 }
@@ -180,7 +173,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	close(s.done)
 	for _, p := range s.pipes {
 		if p != nil {
-			go reset(p)
+			go p.Reset()
 		}
 	}
 	for _, letter := range s.box.close() {
@@ -190,7 +183,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 		l.isUp = false
 		l.mesh.queue.seal(latestEstimate(l.peer))
 		l.mesh.queue.put(Down{Peer: l.peer, Reason: reason, Detail: detail})
-		l.mesh.log.Info("neighbour down", zap.String("peer", string(l.peer)),
+		l.mesh.host.Log.Info("neighbour down", zap.String("peer", string(l.peer)),
 			zap.String("reason", string(reason)), zap.String("detail", detail))
 	}
 	switch reason {
@@ -257,8 +250,8 @@ func (l *link) neighbour() (Neighbour, bool) {
 		Name:     l.name,
 		Path:     pathOf(s.pipes[outbound].Raw.Conn()),
 		RTT:      time.Duration(s.rtt.Load()),
-		Sent:     s.sent.Load(),
-		Received: s.received.Load(),
+		Sent:     s.activity.Sent.Load(),
+		Received: s.activity.Received.Load(),
 	}, true
 }
 
@@ -267,11 +260,4 @@ func pathOf(c network.Conn) Path {
 		return Relayed
 	}
 	return Direct
-}
-
-// reset gives a stream up in both directions.
-func reset(p *pipe) {
-	if err := p.Raw.Reset(); err != nil && !errors.Is(err, network.ErrReset) {
-		p.Raw.Close() //nolint:errcheck // already broken
-	}
 }

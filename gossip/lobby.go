@@ -48,9 +48,6 @@ func newLobby(room int, patience time.Duration) *lobby {
 	return &lobby{room: room, patience: patience, waiting: map[string]*visitor{}, guests: map[peer.ID]*guest{}}
 }
 
-// lobbyRoom lets a whole mesh come back at once, with some strangers.
-func lobbyRoom(members int) int { return members + 32 }
-
 // enter takes a connection in, at first as an address alone, and returns the one that must go for it.
 func (l *lobby) enter(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
 	l.mu.Lock()

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,13 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
-	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -32,12 +30,9 @@ const (
 // Mesh is a running host with its links. All methods may be called from any goroutine.
 type Mesh struct {
 	config Config
-	timing Timing
-	format wire.Format
 	// longestHello is the body that a handshake may have: a longer one is of a much larger model.
 	longestHello int
-	log          *zap.Logger
-	host         host.Host
+	host         *transport.Host
 	door         *door
 	bulletin     *bulletin    // nil when the members are fixed
 	mdns         mdns.Service // nil when off
@@ -57,38 +52,33 @@ type Mesh struct {
 	joins        *budget
 	excess       *excess
 	pace         pace
-	upload       *bandwidth // of bulk data; nil: no limit
-	download     *bandwidth
 
 	donations       donations
 	fetching        atomic.Bool   // a state is on its way here
 	acquainted      chan struct{} // closed when a contact has introduced the members
 	closeAcquainted func()
 
-	ctx     context.Context
-	cancel  context.CancelFunc
 	leaving chan struct{} // closed first by Close: say goodbye
-	wg      sync.WaitGroup
 
 	mu       sync.Mutex
-	closed   bool
 	epoch    uint64
 	links    map[peer.ID]*link
 	contacts map[peer.ID]*contact
 }
 
+// ErrInUse is wrapped in the error of Open if another process listens on one of the addresses.
+var ErrInUse = transport.ErrInUse
+
 // Open starts a host, listens, and begins to contact peers. It fails only for what this machine
 // can know at once: a bad Config, or an address that cannot be listened on.
 func Open(c Config) (*Mesh, error) {
-	quiet()
 	c = c.withDefaults()
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("open mesh: %w", err)
 	}
 	m := newMesh(c)
 	var err error
-	if m.host, err = newHost(c, gate{m.offences, m.lobby, m.mirror}); err != nil {
-		m.cancel()
+	if m.host, err = transport.NewHost(c.transport(gate{m.offences, m.lobby, m.mirror})); err != nil {
 		return nil, err
 	}
 	if err := m.start(); err != nil {
@@ -99,20 +89,11 @@ func Open(c Config) (*Mesh, error) {
 
 func newMesh(c Config) *Mesh {
 	m := &Mesh{
-		config: c,
-		timing: c.Timing,
-		format: wire.Format{
-			Run:       wire.RunHash(c.Hello.RunName),
-			Signature: c.Hello.Signature.Hash(),
-			Params:    c.Hello.Signature.Params(),
-		},
-		log:      c.Log,
+		config:   c,
 		queue:    newQueue(),
 		events:   make(chan Event),
 		offences: newOffences(c.Timing.Ban),
-		lobby:    newLobby(lobbyRoom(c.Members), 2*c.Timing.Handshake),
-		upload:   newBandwidth(c.Upload),
-		download: newBandwidth(c.Download),
+		lobby:    newLobby(transport.MaxPendingConns(c.Members), 2*c.Timing.Handshake),
 		hellos:   helloBudget(c.Timing),
 		talks:    talkBudget(c.Timing),
 		hearsay:  hearsayBudget(c.Timing),
@@ -128,7 +109,6 @@ func newMesh(c Config) *Mesh {
 		contacts: map[peer.ID]*contact{},
 	}
 	m.closeAcquainted = sync.OnceFunc(func() { close(m.acquainted) })
-	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.longestHello = max(leastHello, 2*helloSize(m.config.Hello))
 	m.roster = newRoster(c.Key.Peer(), max(4*c.Members, introductions))
 	m.voice = newVoice(m)
@@ -150,8 +130,8 @@ func (m *Mesh) start() error {
 	m.serve(framesProtocol, m.admitNeighbour, m.onFrames)
 	m.serve(helloProtocol, m.admitContact, m.onHello)
 	m.serve(stateProtocol, m.admitContact, m.onState)
-	m.begin(m.pump)
-	m.begin(m.clearLobby)
+	m.host.Go(m.pump)
+	m.host.Go(m.clearLobby)
 	if !m.config.Fixed {
 		if err := m.startBulletin(); err != nil {
 			return err
@@ -161,25 +141,10 @@ func (m *Mesh) start() error {
 		m.contact(info)
 	}
 	if own := m.config.own(); len(own) > 0 {
-		m.begin(func() { m.lookAt(own) })
+		m.host.Go(func() { m.lookAt(own) })
 	}
 	m.startMDNS()
 	return nil
-}
-
-// begin runs f in a goroutine that Close waits for; false means that the mesh is closed.
-func (m *Mesh) begin(f func()) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.beginLocked(f)
-}
-
-func (m *Mesh) beginLocked(f func()) bool {
-	if m.closed {
-		return false
-	}
-	m.wg.Go(f)
-	return true
 }
 
 // pump moves events to their reader.
@@ -195,7 +160,7 @@ func (m *Mesh) pump() {
 		}
 		select {
 		case m.events <- event:
-		case <-m.ctx.Done():
+		case <-m.host.Context().Done():
 			return
 		}
 	}
@@ -251,7 +216,7 @@ func (m *Mesh) rewire(epoch uint64, wanted map[peer.ID]bool) (unwanted []*link) 
 	for id := range wanted {
 		if m.links[id] == nil {
 			l := m.newLink(id)
-			if m.beginLocked(l.run) {
+			if m.host.Go(l.run) {
 				m.links[id] = l
 				m.host.ConnManager().Protect(id, "neighbour")
 			}
@@ -284,7 +249,7 @@ func (m *Mesh) Announce(summary wire.Summary) {
 	if m.bulletin == nil {
 		return
 	}
-	summary.Run, summary.Name = m.format.Run, m.config.Hello.Name
+	summary.Run, summary.Name = m.host.Format.Run, m.config.Hello.Name
 	for {
 		select {
 		case m.bulletin.summaries <- summary:
@@ -312,7 +277,7 @@ func (m *Mesh) Contacts() []Contact {
 
 // Stats returns totals and the links that are up.
 func (m *Mesh) Stats() Stats {
-	stats := m.counters.stats()
+	stats := m.counters.stats(m.host)
 	stats.Neighbours = m.neighbours()
 	return stats
 }
@@ -330,3 +295,7 @@ func (m *Mesh) neighbours() []Neighbour {
 	slices.SortFunc(up, func(a, b Neighbour) int { return cmp.Compare(a.Peer, b.Peer) })
 	return up
 }
+
+// Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
+// keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
+func (m *Mesh) Dawdle(rate int) { m.rate.Store(int64(rate)) }

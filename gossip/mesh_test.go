@@ -23,7 +23,7 @@ func TestFramesArriveInOrderAndAreAcknowledged(t *testing.T) {
 		a.mesh.Send(b.id(), consensus.Intent{Round: uint64(i)}, false)
 		a.mesh.Send(b.id(), estimate(uint64(i+1)), false)
 		await(t, a, func(e Delivered) bool {
-			if e.To != b.id() || e.Bytes != a.mesh.format.EstimateSize() || e.Took <= 0 {
+			if e.To != b.id() || e.Bytes != a.mesh.host.Format.EstimateSize() || e.Took <= 0 {
 				t.Errorf("delivered %+v", e)
 			}
 			return e.Seq == uint64(i+1)
@@ -44,7 +44,7 @@ func TestFramesArriveInOrderAndAreAcknowledged(t *testing.T) {
 		}
 	}
 	stats := a.mesh.Stats()
-	if stats.SentFrame != n*int64(a.mesh.format.EstimateSize()) || stats.SentControl == 0 {
+	if stats.SentFrame != n*int64(a.mesh.host.Format.EstimateSize()) || stats.SentControl == 0 {
 		t.Errorf("sent %d bytes of frames, %d of control", stats.SentFrame, stats.SentControl)
 	}
 	if len(stats.Neighbours) != 1 || stats.Neighbours[0].Path != Direct || stats.Neighbours[0].Name != "b" {
@@ -73,10 +73,10 @@ func TestSlowReaderGetsTheLatest(t *testing.T) {
 	defer slow.Close()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	for _, p := range []*testPeer{a, b} {
-		p.mesh.noteAddrs(slow.host.ID(), slow.reachable())
+		p.mesh.noteAddrs(slow.host.ID(), slow.host.DialableAddrs())
 	}
 	slow.SetNeighbours(1, []consensus.Peer{a.id(), b.id()})
-	b.mesh.noteAddrs(a.key.id, a.mesh.reachable())
+	b.mesh.noteAddrs(a.key.id, a.mesh.host.DialableAddrs())
 	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID(), b.id()})
 	b.mesh.SetNeighbours(1, []consensus.Peer{slow.ID(), a.id()})
 	for _, p := range []*testPeer{a, b} {
@@ -119,7 +119,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 	}
 	defer slow.Close()
 	a := newPeer(t, "a")
-	a.mesh.noteAddrs(slow.host.ID(), slow.reachable())
+	a.mesh.noteAddrs(slow.host.ID(), slow.host.DialableAddrs())
 	slow.SetNeighbours(1, []consensus.Peer{a.id()})
 	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID()})
 	next[Up](t, a)
@@ -232,7 +232,7 @@ func TestKillAndRestart(t *testing.T) {
 		}
 		b.mesh.Close()
 		b = openPeer(t, c) // the same key, another port
-		b.mesh.noteAddrs(a.key.id, a.mesh.reachable())
+		b.mesh.noteAddrs(a.key.id, a.mesh.host.DialableAddrs())
 		b.mesh.SetNeighbours(1, []consensus.Peer{a.id()})
 		next[Up](t, a)
 		next[Up](t, b)
@@ -291,7 +291,7 @@ func TestRandomStartOrder(t *testing.T) {
 			var neighbours []consensus.Peer
 			for _, step := range []int{1, 2, 4, n - 1, n - 2} {
 				other := peers[(i+step)%n]
-				peers[i].mesh.noteAddrs(other.key.id, other.mesh.reachable())
+				peers[i].mesh.noteAddrs(other.key.id, other.mesh.host.DialableAddrs())
 				neighbours = append(neighbours, other.id())
 			}
 			if err := peers[i].mesh.SetNeighbours(1, neighbours); err != nil {

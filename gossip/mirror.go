@@ -11,7 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // mirror finds out who answers at an address that has this peer's own id. Most often it is the peer itself, by a list
@@ -37,32 +38,24 @@ func (r *mirror) secured(direction network.Direction, at ma.Multiaddr) bool {
 	case r.looking.Load():
 		r.met.Store(true)
 	default:
-		r.twin(whereabouts(at))
+		r.twin(transport.Location(at))
 	}
 	return false
-}
-
-// whereabouts is an address for people.
-func whereabouts(at ma.Multiaddr) string {
-	if ip, err := manet.ToIP(at); err == nil {
-		return ip.String()
-	}
-	return at.String()
 }
 
 var errNobody = errors.New("nobody answers")
 
 // lookAt tries addresses with this peer's own id until somebody has answered at each.
 func (m *Mesh) lookAt(addrs []ma.Multiaddr) {
-	retry := m.newBackoff(m.host.ID())
+	retry := m.host.NewBackoff(m.host.ID())
 	for {
 		addrs = slices.DeleteFunc(addrs, func(a ma.Multiaddr) bool {
 			return ma.Contains(m.host.Addrs(), a) || m.answeredAt(a)
 		})
-		if len(addrs) == 0 || m.ctx.Err() != nil {
+		if len(addrs) == 0 || m.host.Context().Err() != nil {
 			return
 		}
-		retry.Wait(m.ctx, nil, errNobody)
+		retry.Wait(m.host.Context(), nil, errNobody)
 	}
 }
 
@@ -72,11 +65,11 @@ func (m *Mesh) answeredAt(addr ma.Multiaddr) bool {
 	if !ok {
 		return true
 	}
-	transport := s.TransportForDialing(addr)
-	if transport == nil {
+	dialer := s.TransportForDialing(addr)
+	if dialer == nil {
 		return true // a name, or something else that cannot be dialled as it is
 	}
-	ctx, cancel := context.WithTimeout(m.ctx, m.timing.Handshake)
+	ctx, cancel := context.WithTimeout(m.host.Context(), m.host.Timing.Handshake)
 	defer cancel()
 	r := m.mirror
 	r.mu.Lock()
@@ -85,20 +78,20 @@ func (m *Mesh) answeredAt(addr ma.Multiaddr) bool {
 	r.met.Store(false)
 	r.looking.Store(true)
 	defer r.looking.Store(false)
-	if conn, err := transport.Dial(ctx, addr, m.host.ID()); err == nil {
+	if conn, err := dialer.Dial(ctx, addr, m.host.ID()); err == nil {
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
 		_, _ = conn.AcceptStream() // ends when the other end has looked and closed it
 	}
 	if ctx.Err() != nil {
-		pause(m.ctx, m.timing.Handshake, nil) // a machine that slow may still meet itself
+		transport.Sleep(m.host.Context(), m.host.Timing.Handshake, nil) // a machine that slow may still meet itself
 		return false
 	}
 	if !r.proved.Load() {
 		return false
 	}
 	if !r.met.Load() {
-		r.twin(whereabouts(addr))
+		r.twin(transport.Location(addr))
 	}
 	return true
 }

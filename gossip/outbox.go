@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -95,20 +96,13 @@ func (o *outbox) put(l letter) (dropped *letter, reason UndeliveredReason, full 
 
 func (t *tray) add(l letter) {
 	t.letters = append(t.letters, l)
-	t.signal()
+	transport.Signal(t.ready)
 }
 
 func (t *tray) take() letter {
 	l := t.letters[0]
 	t.letters = slices.Delete(t.letters, 0, 1)
 	return l
-}
-
-func (t *tray) signal() {
-	select {
-	case t.ready <- struct{}{}:
-	default:
-	}
 }
 
 // takeMessage returns the next letter that is no estimate.
@@ -143,7 +137,7 @@ func (o *outbox) landed(seq uint64) (letter, bool) {
 	}
 	l := o.flying[i]
 	o.flying = slices.Delete(o.flying, i, i+1)
-	o.estimates.signal()
+	transport.Signal(o.estimates.ready)
 	return l, true
 }
 

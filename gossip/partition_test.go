@@ -39,7 +39,7 @@ func (l *lab) follow(p *testPeer) *testPeer {
 	l.peers = append(l.peers, p)
 	l.nodes.Go(func() {
 		var list []consensus.Peer
-		for p.mesh.ctx.Err() == nil {
+		for p.mesh.host.Context().Err() == nil {
 			if now := who(p.mesh.Members()); !slices.Equal(now, list) {
 				list = now
 				if err := p.mesh.SetNeighbours(uint64(len(list)), besides(list, p.id())); err != nil {

@@ -23,7 +23,7 @@ func TestBytesAreThoseOfEachEstimate(t *testing.T) {
 		{Seq: 4, Base: 3, Frame: make([]byte, 500), Extra: extra},
 	} {
 		a.mesh.Send(b.id(), e, i%2 == 0)
-		size := a.mesh.format.EstimateSize() - 4*4 + 4*len(e.Params) + len(e.Frame) + 4*len(e.Extra)
+		size := a.mesh.host.Format.EstimateSize() - 4*4 + 4*len(e.Params) + len(e.Frame) + 4*len(e.Extra)
 		if got := next[Delivered](t, a); got.Seq != e.Seq || got.Bytes != size {
 			t.Errorf("estimate %d of %d bytes: delivered %+v", e.Seq, size, got)
 		}
@@ -53,7 +53,7 @@ func TestBasesAreKept(t *testing.T) {
 	}
 	defer slow.Close()
 	a := newPeer(t, "a")
-	a.mesh.noteAddrs(slow.host.ID(), slow.reachable())
+	a.mesh.noteAddrs(slow.host.ID(), slow.host.DialableAddrs())
 	slow.SetNeighbours(1, []consensus.Peer{a.id()})
 	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID()})
 	next[Up](t, a)

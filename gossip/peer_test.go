@@ -150,7 +150,7 @@ func connect(t testing.TB, peers ...*testPeer) {
 		var others []consensus.Peer
 		for j, other := range peers {
 			if i != j {
-				p.mesh.noteAddrs(other.key.id, other.mesh.reachable())
+				p.mesh.noteAddrs(other.key.id, other.mesh.host.DialableAddrs())
 				others = append(others, other.id())
 			}
 		}

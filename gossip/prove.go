@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/zap"
 
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -18,7 +19,7 @@ import (
 // In a run without a key the hello comes first.
 
 // prove is the opener's part of it. It tells why the two may not speak, here and there.
-func (m *Mesh) prove(p *pipe) error {
+func (m *Mesh) prove(p *transport.Stream) error {
 	key, them := m.config.Access.Key, p.Peer()
 	if !key.given() {
 		return m.dismiss(p, m.turnedAway(them))
@@ -27,12 +28,12 @@ func (m *Mesh) prove(p *pipe) error {
 	if err := p.Send(wire.Challenge{Nonce: r.asked}); err != nil {
 		return fmt.Errorf("ask for a proof: %w", err)
 	}
-	challenge, err := expect[wire.Challenge](p)
+	challenge, err := transport.Expect[wire.Challenge](p)
 	if err != nil {
 		return err
 	}
 	r.replied = challenge.Nonce
-	proof, err := expect[wire.Proof](p)
+	proof, err := transport.Expect[wire.Proof](p)
 	if err != nil {
 		return err
 	}
@@ -46,9 +47,9 @@ func (m *Mesh) prove(p *pipe) error {
 }
 
 // demand is the answerer's part, up to the hello.
-func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
+func (m *Mesh) demand(p *transport.Stream) (wire.Hello, error) {
 	key, them := m.config.Access.Key, p.Peer()
-	first, err := take(p)
+	first, err := transport.Expect[wire.Packet](p)
 	if err != nil {
 		return wire.Hello{}, err
 	}
@@ -56,7 +57,7 @@ func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
 	challenge, private := first.(wire.Challenge)
 	switch {
 	case !open && !private:
-		return hello, unexpected(first)
+		return hello, transport.Unexpected(first)
 	case open && key.given():
 		return hello, m.dismiss(p, keyless(them))
 	case private && !key.given():
@@ -71,7 +72,7 @@ func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
 	if err := p.Send(wire.Proof{Code: key.proof(answerer, r)}); err != nil {
 		return hello, fmt.Errorf("prove the run key: %w", err)
 	}
-	proof, err := expect[wire.Proof](p)
+	proof, err := transport.Expect[wire.Proof](p)
 	if err != nil {
 		return hello, err
 	}
@@ -81,10 +82,10 @@ func (m *Mesh) demand(p *pipe) (wire.Hello, error) {
 	if err := m.dismiss(p, m.turnedAway(them)); err != nil {
 		return hello, err
 	}
-	return expect[wire.Hello](p)
+	return transport.Expect[wire.Hello](p)
 }
 
-func (m *Mesh) otherKey(p *pipe) *wire.Refuse {
+func (m *Mesh) otherKey(p *transport.Stream) *wire.Refuse {
 	return wire.NewRefuse(wire.CodeKey,
 		"%s and %s have different run keys: copy the file of access.key_file from one to the other", p.Peer(), m.ID())
 }
@@ -94,39 +95,14 @@ func keyless(id peer.ID) *wire.Refuse {
 }
 
 // dismiss tells the other side why it is refused, if it is.
-func (m *Mesh) dismiss(p *pipe, why *wire.Refuse) error {
+func (m *Mesh) dismiss(p *transport.Stream, why *wire.Refuse) error {
 	if why == nil {
 		return nil
 	}
 	if err := p.Send(*why); err != nil {
-		m.log.Debug("a refusal was not told", zap.Stringer("peer", p.Peer()), zap.Error(err))
+		m.host.Log.Debug("a refusal was not told", zap.Stringer("peer", p.Peer()), zap.Error(err))
 	}
-	return &refusal{Refuse: *why}
-}
-
-// take reads a packet of a handshake; one that refuses is an error.
-func take(p *pipe) (wire.Packet, error) {
-	packet, _, err := p.Receive()
-	if err != nil {
-		return nil, fmt.Errorf("read the handshake: %w", err)
-	}
-	if refused, ok := packet.(wire.Refuse); ok {
-		return nil, &refusal{Refuse: refused, By: p.Peer().String()}
-	}
-	return packet, nil
-}
-
-// expect reads the packet that must come next.
-func expect[P wire.Packet](p *pipe) (P, error) {
-	packet, err := take(p)
-	if err != nil {
-		return *new(P), err
-	}
-	wanted, ok := packet.(P)
-	if !ok {
-		return wanted, unexpected(packet)
-	}
-	return wanted, nil
+	return &transport.Refusal{Refuse: *why}
 }
 
 func nonce() (n [wire.NonceSize]byte) {

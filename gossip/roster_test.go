@@ -186,7 +186,7 @@ func TestManyMembersAtOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all[i] = sealed(t, key, m.format, wire.Member{Run: m.format.Run, Beat: 1})
+		all[i] = sealed(t, key, m.host.Format, wire.Member{Run: m.host.Format.Run, Beat: 1})
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -6,6 +6,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"go.uber.org/zap"
 
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -35,8 +36,8 @@ func (l *link) outlived(theirs statement) *wire.Refuse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.session
-	alive := 2 * int64(l.mesh.timing.Heartbeat)
-	if s == nil || theirs.Incarnation >= s.theirs.Incarnation || clock()-s.heard.Load() > alive {
+	alive := 2 * l.mesh.host.Timing.Heartbeat
+	if s == nil || theirs.Incarnation >= s.theirs.Incarnation || s.activity.Idle() > alive {
 		return nil
 	}
 	select {
@@ -61,13 +62,13 @@ func (l *link) said() []byte {
 
 // hasTwin reads the proof that a later agent has this one's key: what that one says of itself. Without it anybody could
 // make this peer retire.
-func (m *Mesh) hasTwin(p *pipe) bool {
-	p.reader.Restrict(0) // the handshake is over
-	proof, err := expect[wire.Announce](p)
+func (m *Mesh) hasTwin(p *transport.Stream) bool {
+	p.Restrict(0) // the handshake is over
+	proof, err := transport.Expect[wire.Announce](p)
 	if err != nil {
 		return false
 	}
-	twin, err := unseal(m.format, proof.Member)
+	twin, err := unseal(m.host.Format, proof.Member)
 	return err == nil && twin.ID == m.host.ID() && twin.Incarnation > m.voice.incarnation
 }
 
@@ -77,14 +78,14 @@ type sameKeyKey struct{ other string }
 // sameKey reports that another agent uses this peer's identity. The earlier of the two retires.
 func (m *Mesh) sameKey(by, other string, earlier bool) {
 	m.queue.replace(sameKeyKey{other}, func(Event) Event { return SameKey{Other: other, By: by, Earlier: earlier} })
-	m.log.Info("another agent uses this identity", zap.String("other", other), zap.String("by", by))
+	m.host.Log.Info("another agent uses this identity", zap.String("other", other), zap.String("by", by))
 	if !earlier {
 		return
 	}
 	m.offences.retire(time.Now().Add(retirement))
-	m.begin(func() { // not waited for: the caller may be a stream of one of them
+	m.host.Go(func() { // not waited for: the caller may be a stream of one of them
 		for _, id := range m.host.Network().Peers() {
-			m.host.Network().ClosePeer(id) //nolint:errcheck // already broken then
+			m.host.Disconnect(id)
 		}
 	})
 }

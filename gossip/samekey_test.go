@@ -109,9 +109,9 @@ func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 	for name, tell := range map[string]func(a *testPeer, s *stranger){
 		"stranger": func(_ *testPeer, s *stranger) { s.say(s.open(helloProtocol), lie) },
 		"contact": func(a *testPeer, s *stranger) {
-			other := sealed(t, s.key, a.mesh.format, wire.Member{Run: a.mesh.format.Run, Incarnation: 1 << 63}).Signed
+			other := sealed(t, s.key, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1 << 63}).Signed
 			s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
-				p := a.mesh.newPipe(stream)
+				p := a.mesh.host.Wrap(stream)
 				for _, packet := range []wire.Packet{s.hello(), lie, wire.Announce{Member: other}} {
 					p.Send(packet)
 				}

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -10,79 +11,84 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // serve answers the streams of one protocol. Every protocol between peers goes through here: then gets
 // only streams whose opener has passed the handshake and admit, which may refuse a peer of the run. Close
 // waits for it. A protocol that moves models sets the pipe's up and down to the mesh's upload and download.
-func (m *Mesh) serve(id protocol.ID, admit func(statement) *wire.Refuse, then func(*pipe, statement)) {
+func (m *Mesh) serve(id protocol.ID, admit func(statement) *wire.Refuse, then func(*transport.Stream, statement)) {
 	m.host.SetStreamHandler(id, func(stream network.Stream) {
-		p := m.newPipe(stream)
+		p := m.host.Wrap(stream)
+		p.Restrict(m.longestHello)
 		if !m.spends(p.Peer(), m.hellos) {
-			reset(p)
+			p.Reset()
 			return
 		}
-		if !m.begin(func() { m.receive(p, admit, then) }) {
-			reset(p)
+		if !m.host.Go(func() { m.receive(p, admit, then) }) {
+			p.Reset()
 		}
 	})
 }
 
-func (m *Mesh) receive(p *pipe, admit func(statement) *wire.Refuse, then func(*pipe, statement)) {
-	stop := m.limitHandshake(p)
+func (m *Mesh) receive(p *transport.Stream, admit func(statement) *wire.Refuse, then func(*transport.Stream, statement)) {
+	stop := p.ResetAfter(m.host.Timing.Handshake)
 	theirs, err := m.answer(p, admit)
 	stop()
 	if err != nil {
 		m.noteHandshake(p.Peer(), err)
-		p.Raw.Close() //nolint:errcheck // lets the refusal arrive, unlike a reset
+		p.Close()
 		return
 	}
-	p.reader.Restrict(0)
+	p.Restrict(0)
 	then(p, theirs)
 }
 
 // call opens a stream of a protocol that the other side serves, and passes its handshake before ctx ends.
-func (m *Mesh) call(ctx context.Context, id peer.ID, to protocol.ID) (*pipe, statement, error) {
+func (m *Mesh) call(ctx context.Context, id peer.ID, to protocol.ID) (*transport.Stream, statement, error) {
 	stream, err := m.host.NewStream(network.WithNoDial(ctx, "who calls has dialled"), id, to)
 	if err != nil {
 		return nil, statement{}, err
 	}
-	p := m.newPipe(stream)
-	defer m.limitHandshake(p)()
-	defer context.AfterFunc(ctx, func() { reset(p) })()
+	p := m.host.Wrap(stream)
+	p.Restrict(m.longestHello)
+	defer p.ResetAfter(m.host.Timing.Handshake)()
+	defer context.AfterFunc(ctx, p.Reset)()
 	theirs, err := m.greet(p)
 	if err != nil {
 		hangUp(p, err)
 	}
-	p.reader.Restrict(0)
+	p.Restrict(0)
 	return p, theirs, err
 }
 
 // onFrames serves a stream on which a neighbour sends its messages.
-func (m *Mesh) onFrames(p *pipe, theirs statement) {
+func (m *Mesh) onFrames(p *transport.Stream, theirs statement) {
 	l := m.link(p.Peer())
 	if l == nil || !m.spends(p.Peer(), m.returns) || !m.queue.awaitRoom() {
-		reset(p)
+		p.Reset()
 		return
 	}
 	s := l.attach(inbound, p, theirs)
 	if s == nil {
-		reset(p)
+		p.Reset()
 		return
 	}
-	l.wake()
-	m.wg.Go(func() { s.writeLight(p) }) // this is waited for, so that is in time
+	transport.Signal(l.kick)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writer.Go(func() { s.writeLight(p) })
 	s.readEstimates(p)
 }
 
 // onHello introduces the members to a peer that makes contact.
-func (m *Mesh) onHello(p *pipe, _ statement) {
-	defer m.limitHandshake(p)()
+func (m *Mesh) onHello(p *transport.Stream, _ statement) {
+	defer p.ResetAfter(m.host.Timing.Handshake)()
 	if err := m.introduce(p, consensus.Peer(p.Peer().String())); err != nil {
 		m.noteHandshake(p.Peer(), err)
 	}
-	p.Raw.Close() //nolint:errcheck // lets the last packet arrive, unlike a reset
+	p.Close()
 }
 
 func (m *Mesh) admitContact(statement) *wire.Refuse {
@@ -163,5 +169,5 @@ func (m *Mesh) reject(id peer.ID, reason wire.Reason, detail string, count int) 
 		}
 		return rejected
 	})
-	m.log.Info("rejected", zap.Stringer("peer", id), zap.String("reason", string(reason)), zap.String("detail", detail))
+	m.host.Log.Info("rejected", zap.Stringer("peer", id), zap.String("reason", string(reason)), zap.String("detail", detail))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -28,12 +29,11 @@ type session struct {
 	box    *outbox
 
 	up, done chan struct{}
-	pipes    [2]*pipe // by direction; guarded by link.mu
+	pipes    [2]*transport.Stream // by direction; guarded by link.mu
 
-	heard          atomic.Int64 // clock of the last byte
-	sent, received atomic.Int64 // bytes
-	rtt            atomic.Int64
-	pinged         atomic.Int64 // clock of the ping under way; 0: none
+	activity *transport.Activity // of both streams
+	rtt      atomic.Int64
+	pinged   atomic.Int64 // clock of the ping under way; 0: none
 
 	replies chan wire.Packet // acknowledgements and pongs, for the writer of light packets
 }
@@ -43,16 +43,14 @@ type session struct {
 const waitingReplies = 16
 
 func newSession(l *link, theirs statement) *session {
-	s := &session{
+	return &session{
 		link: l, theirs: theirs, box: newOutbox(), up: make(chan struct{}), done: make(chan struct{}),
-		replies: make(chan wire.Packet, waitingReplies),
+		replies: make(chan wire.Packet, waitingReplies), activity: transport.NewActivity(),
 	}
-	s.heard.Store(clock())
-	return s
 }
 
 // writeEstimates sends the estimates of the outbox until the session ends.
-func (s *session) writeEstimates(p *pipe) {
+func (s *session) writeEstimates(p *transport.Stream) {
 	sent := newMeter(&s.link.mesh.pace)
 	for {
 		select {
@@ -68,9 +66,9 @@ func (s *session) writeEstimates(p *pipe) {
 }
 
 // writeLight sends everything else, and heartbeats, until the session ends.
-func (s *session) writeLight(p *pipe) {
+func (s *session) writeLight(p *transport.Stream) {
 	sent := newMeter(&s.link.mesh.pace)
-	heartbeat := time.NewTicker(s.link.mesh.timing.Heartbeat)
+	heartbeat := time.NewTicker(s.link.mesh.host.Timing.Heartbeat)
 	defer heartbeat.Stop()
 	for {
 		var err error
@@ -105,7 +103,7 @@ func (s *session) reply(packet wire.Packet) {
 	}
 }
 
-func (s *session) flush(p *pipe, take func() (letter, bool), sent *meter) error {
+func (s *session) flush(p *transport.Stream, take func() (letter, bool), sent *meter) error {
 	for {
 		l, ok := take()
 		if !ok {
@@ -132,8 +130,8 @@ func (s *session) undeliverable(l letter, err *wire.Error) {
 	}
 }
 
-func (s *session) ping(p *pipe) error {
-	now := clock()
+func (s *session) ping(p *transport.Stream) error {
+	now := transport.Clock()
 	s.pinged.CompareAndSwap(0, now)
 	return p.Send(wire.Ping{Nonce: uint64(s.pinged.Load())})
 }
@@ -142,7 +140,7 @@ func (s *session) ping(p *pipe) error {
 const byePatience = 500 * time.Millisecond
 
 // awaitEstimates lets what was sent before a goodbye arrive: the goodbye would pass it.
-func (s *session) awaitEstimates(p *pipe) {
+func (s *session) awaitEstimates(p *transport.Stream) {
 	patience := time.After(byePatience / 2)
 	for !s.box.empty() {
 		select {
@@ -159,8 +157,8 @@ func (s *session) awaitEstimates(p *pipe) {
 	}
 }
 
-func (s *session) sayBye(p *pipe) {
-	p.stall, p.writeUntil = byePatience, 0
+func (s *session) sayBye(p *transport.Stream) {
+	p.SetWriteTimeout(byePatience)
 	if p.Send(wire.Bye{Text: "leaving"}) != nil {
 		return
 	}
@@ -171,7 +169,7 @@ func (s *session) sayBye(p *pipe) {
 }
 
 // readLight reads everything but estimates, from the stream that this side opened.
-func (s *session) readLight(p *pipe) {
+func (s *session) readLight(p *transport.Stream) {
 	received := newMeter(&s.link.mesh.pace)
 	for {
 		packet, n, err := p.Receive()
@@ -198,7 +196,7 @@ func (s *session) takeLight(packet wire.Packet, bytes int) error {
 		s.reply(wire.Pong(packet))
 	case wire.Pong:
 		if sent := s.pinged.Swap(0); sent != 0 && uint64(sent) == packet.Nonce {
-			s.rtt.Store(clock() - sent)
+			s.rtt.Store(transport.Clock() - sent)
 		}
 	case wire.Bye:
 		return goodbye(packet)
@@ -207,14 +205,14 @@ func (s *session) takeLight(packet wire.Packet, bytes int) error {
 			s.link.mesh.sameKey(s.link.called(), packet.Text, false)
 			return nil
 		}
-		return &refusal{Refuse: packet, By: s.link.called()}
+		return &transport.Refusal{Refuse: packet, By: s.link.called()}
 	case wire.Frame:
-		if isEstimate(packet) {
-			return unexpected(packet)
+		if transport.HasParams(packet) {
+			return transport.Unexpected(packet)
 		}
 		s.deliver(s.inbound(packet, bytes), false)
 	default:
-		return unexpected(packet)
+		return transport.Unexpected(packet)
 	}
 	return nil
 }
@@ -247,13 +245,13 @@ func (s *session) landed(seq uint64, reason wire.Reason) {
 			queue.put(Undelivered{To: to, Seq: seq, Reason: Refused})
 			return
 		}
-		size := s.link.mesh.format.SizeOf(l.message.(consensus.Estimate))
+		size := s.link.mesh.host.Format.SizeOf(l.message.(consensus.Estimate))
 		queue.put(Delivered{To: to, Seq: seq, Bytes: size, Took: time.Since(l.queued)})
 	})
 }
 
 // readEstimates reads the stream that the neighbour opened, until the session ends.
-func (s *session) readEstimates(p *pipe) {
+func (s *session) readEstimates(p *transport.Stream) {
 	intake := intake{session: s}
 	received := newMeter(&s.link.mesh.pace)
 	for {
@@ -281,7 +279,7 @@ func (g goodbye) Error() string { return "said goodbye: " + g.Text }
 func (s *session) fail(err error) {
 	var bad *wire.Error
 	var bye goodbye
-	var refuse *refusal
+	var refuse *transport.Refusal
 	switch {
 	case errors.Is(err, errBanned): // it is told why, and then this ends
 	case s.link.mesh.offences.banned(s.link.id, time.Now()):
@@ -295,8 +293,8 @@ func (s *session) fail(err error) {
 		if !s.link.mesh.offend(s.link.id, bad) {
 			s.link.end(s, DownLost, bad.Error())
 		}
-	case isTimeout(err):
-		silent := time.Duration(clock() - s.heard.Load()).Round(100 * time.Millisecond)
+	case transport.IsTimeout(err):
+		silent := s.activity.Idle().Round(100 * time.Millisecond)
 		s.link.end(s, DownSilent, fmt.Sprintf("no byte for %v", silent))
 	case errors.Is(err, io.EOF):
 		s.link.end(s, DownLost, "the neighbour closed the stream")
@@ -315,8 +313,8 @@ type intake struct {
 // take handles one packet; an error ends the session.
 func (in *intake) take(packet wire.Packet, bytes int) error {
 	frame, ok := packet.(wire.Frame)
-	if !ok || !isEstimate(packet) {
-		return unexpected(packet)
+	if !ok || !transport.HasParams(packet) {
+		return transport.Unexpected(packet)
 	}
 	return in.estimate(in.session.inbound(frame, bytes), frame.Message.(consensus.Estimate), frame.Replace)
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // knock dials a mesh with a made-up key, as cheaply as an attacker would: TCP, TLS and yamux by hand.
@@ -108,7 +110,7 @@ func TestSiege(t *testing.T) { // alone, because it measures memory
 	a.mesh.lobby.mu.Lock()
 	waiting := len(a.mesh.lobby.waiting)
 	a.mesh.lobby.mu.Unlock()
-	room := lobbyRoom(8)
+	room := transport.MaxPendingConns(8)
 	if waiting > room {
 		t.Errorf("%d strangers wait, %d may", waiting, room)
 	}

@@ -11,6 +11,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -18,12 +19,12 @@ import (
 // can prove it, and cannot change it.
 type statement struct {
 	wire.Member
-	ID     peer.ID
-	Peer   consensus.Peer // the same as text
-	Signed []byte
-	Habits string       // from its hello; empty: somebody told
-	Via    ma.Multiaddr // the other end of the connection on which the member said so itself; nil: somebody told
-	Verified    bool         // it has shaken hands with this peer
+	ID       peer.ID
+	Peer     consensus.Peer // the same as text
+	Signed   []byte
+	Habits   string       // from its hello; empty: somebody told
+	Via      ma.Multiaddr // the other end of the connection on which the member said so itself; nil: somebody told
+	Verified bool         // it has shaken hands with this peer
 }
 
 // Newer tells whether s was said after an earlier statement of the same member.
@@ -63,7 +64,7 @@ func (e *envelope) UnmarshalRecord(b []byte) error {
 	}
 	member, ok := packet.(wire.Member)
 	if !ok {
-		return unexpected(packet)
+		return transport.Unexpected(packet)
 	}
 	e.member = member
 	return nil
@@ -120,9 +121,9 @@ func newVoice(m *Mesh) *voice { return &voice{mesh: m, incarnation: uint64(time.
 func (v *voice) Next(leaving bool) (statement, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	s, err := v.mesh.config.Key.seal(v.mesh.format, wire.Member{
-		Run: v.mesh.format.Run, Incarnation: v.incarnation, Beat: v.last.Beat + 1, Leaving: leaving,
-		Name: v.mesh.config.Hello.Name, Addrs: v.mesh.reachable(),
+	s, err := v.mesh.config.Key.seal(v.mesh.host.Format, wire.Member{
+		Run: v.mesh.host.Format.Run, Incarnation: v.incarnation, Beat: v.last.Beat + 1, Leaving: leaving,
+		Name: v.mesh.config.Hello.Name, Addrs: v.mesh.host.DialableAddrs(),
 	})
 	if err == nil {
 		v.last = s
@@ -135,15 +136,4 @@ func (v *voice) Latest() statement {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.last
-}
-
-// reachable are the addresses at which others can dial this peer, as many as an announcement holds.
-func (m *Mesh) reachable() []string {
-	var addrs []string
-	for _, addr := range m.host.Addrs() {
-		if s := addr.String(); len(addrs) < wire.MaxAddresses && len(s) <= wire.MaxAddress {
-			addrs = append(addrs, s)
-		}
-	}
-	return addrs
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -33,9 +34,7 @@ type Neighbour struct {
 
 // counters are the totals behind Stats.
 type counters struct {
-	sentFrame, sentControl         atomic.Int64
-	receivedFrame, receivedControl atomic.Int64
-	staleSent, staleReceived       atomic.Int64
+	staleSent, staleReceived atomic.Int64
 
 	mu       sync.Mutex
 	rejected map[wire.Reason]int64
@@ -50,7 +49,7 @@ func (c *counters) reject(reason wire.Reason, count int) {
 	c.rejected[reason] += int64(count)
 }
 
-func (c *counters) stats() Stats {
+func (c *counters) stats(h *transport.Host) Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	rejected := map[wire.Reason]int64{}
@@ -58,37 +57,12 @@ func (c *counters) stats() Stats {
 		rejected[reason] = c.rejected[reason]
 	}
 	return Stats{
-		SentFrame:       c.sentFrame.Load(),
-		SentControl:     c.sentControl.Load(),
-		ReceivedFrame:   c.receivedFrame.Load(),
-		ReceivedControl: c.receivedControl.Load(),
+		SentFrame:       h.Sent.Frame.Load(),
+		SentControl:     h.Sent.Control.Load(),
+		ReceivedFrame:   h.Received.Frame.Load(),
+		ReceivedControl: h.Received.Control.Load(),
 		StaleSent:       c.staleSent.Load(),
 		StaleReceived:   c.staleReceived.Load(),
 		Rejected:        rejected,
 	}
-}
-
-// count adds the bytes of one packet.
-func (c *counters) count(p wire.Packet, sent bool, bytes int) {
-	frame, control := &c.receivedFrame, &c.receivedControl
-	if sent {
-		frame, control = &c.sentFrame, &c.sentControl
-	}
-	if isEstimate(p) {
-		frame.Add(int64(bytes))
-	} else {
-		control.Add(int64(bytes))
-	}
-}
-
-func isEstimate(p wire.Packet) bool {
-	if _, ok := p.(wire.Range); ok {
-		return true
-	}
-	frame, ok := p.(wire.Frame)
-	if !ok {
-		return false
-	}
-	_, ok = frame.Message.(consensus.Estimate)
-	return ok
 }

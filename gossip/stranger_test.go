@@ -3,22 +3,20 @@ package gossip
 import (
 	"context"
 	"testing"
-	"time"
 
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // stranger is a plain libp2p host under the test's control, for everything an honest mesh never does.
 type stranger struct {
 	t    *testing.T
-	host host.Host
+	host *transport.Host
 	key  Key
 	with *testPeer
 	seen chan network.Stream // streams that the mesh opened
@@ -27,11 +25,8 @@ type stranger struct {
 func newStranger(t *testing.T, with *testPeer) *stranger {
 	t.Helper()
 	c := testConfig(t, "stranger")
-	options, err := hostOptions(c.withDefaults(), gate{newOffences(time.Second), newLobby(1<<20, patience), &mirror{}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	h, err := libp2p.New(options...)
+	c.Listen, c.Hello = nil, with.mesh.config.Hello
+	h, err := transport.NewHost(c.withDefaults().transport(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +62,8 @@ func (s *stranger) hello() wire.Hello {
 // says seals something in the stranger's name.
 func (s *stranger) says(m wire.Member) []byte {
 	s.t.Helper()
-	m.Run = s.with.mesh.format.Run
-	return sealed(s.t, s.key, s.with.mesh.format, m).Signed
+	m.Run = s.with.mesh.host.Format.Run
+	return sealed(s.t, s.key, s.with.mesh.host.Format, m).Signed
 }
 
 func sealed(t *testing.T, k Key, f wire.Format, m wire.Member) statement {
@@ -81,7 +76,7 @@ func sealed(t *testing.T, k Key, f wire.Format, m wire.Member) statement {
 }
 
 // open opens a stream to the mesh; the two ends have not spoken yet.
-func (s *stranger) open(id protocol.ID) *pipe {
+func (s *stranger) open(id protocol.ID) *transport.Stream {
 	s.t.Helper()
 	stream, err := s.host.NewStream(s.ctx(), s.with.key.id, id)
 	if err != nil {
@@ -90,18 +85,17 @@ func (s *stranger) open(id protocol.ID) *pipe {
 	return s.pipe(stream)
 }
 
-func (s *stranger) pipe(stream network.Stream) *pipe {
+func (s *stranger) pipe(stream network.Stream) *transport.Stream {
 	s.t.Cleanup(func() { stream.Reset() })
-	p := s.with.mesh.newPipe(stream)
-	p.counters = &counters{}
-	p.reader.Restrict(0)
-	p.patience, p.stall = patience, patience
+	p := s.host.Wrap(stream)
+	p.SetIdleTimeout(patience)
+	p.SetWriteTimeout(patience)
 	return p
 }
 
 // befriend makes the mesh want this host as a neighbour and opens both streams. Frames go out on the
 // first; the second is the mesh's.
-func (s *stranger) befriend() (mine, theirs *pipe) {
+func (s *stranger) befriend() (mine, theirs *transport.Stream) {
 	s.t.Helper()
 	if err := s.with.mesh.SetNeighbours(1, []consensus.Peer{s.id()}); err != nil {
 		s.t.Fatal(err)
@@ -119,7 +113,7 @@ func (s *stranger) befriend() (mine, theirs *pipe) {
 	return mine, theirs
 }
 
-func (s *stranger) say(p *pipe, packet wire.Packet) {
+func (s *stranger) say(p *transport.Stream, packet wire.Packet) {
 	s.t.Helper()
 	if err := p.Send(packet); err != nil {
 		s.t.Fatalf("write %+v: %v", packet, err)
@@ -127,7 +121,7 @@ func (s *stranger) say(p *pipe, packet wire.Packet) {
 }
 
 // expect reads until the packet comes; hellos and heartbeats may come before it.
-func (s *stranger) expect(p *pipe, want wire.Packet) {
+func (s *stranger) expect(p *transport.Stream, want wire.Packet) {
 	s.t.Helper()
 	for {
 		got, _, err := p.Receive()

@@ -11,13 +11,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // talk is a joiner's stream with one donor.
 type talk struct {
 	id       peer.ID
-	pipe     *pipe
+	pipe     *transport.Stream
 	offer    wire.Offer
 	contents wire.Contents
 	got      int // ranges
@@ -67,7 +68,7 @@ func (j *joiner) ask() (answered []*talk, silent int) {
 // gather does something with all donors at once and returns those with which it went well in time: after the
 // first good answer the others have as long again, and a moment.
 func (j *joiner) gather(all []*talk, do func(context.Context, *talk) (good bool, err error)) []*talk {
-	moment := j.mesh.timing.Handshake / 20
+	moment := j.mesh.host.Timing.Handshake / 20
 	ctx, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	type answer struct {
@@ -100,20 +101,20 @@ func (j *joiner) gather(all []*talk, do func(context.Context, *talk) (good bool,
 
 // open connects to a donor and asks what it has.
 func (t *talk) open(ctx context.Context, m *Mesh, after uint64) error {
-	if err := m.dial(ctx, peer.AddrInfo{ID: t.id}); err != nil {
+	if err := m.host.Dial(ctx, peer.AddrInfo{ID: t.id}); err != nil {
 		return err
 	}
 	var err error
 	if t.pipe, _, err = m.call(ctx, t.id, stateProtocol); err != nil {
 		return err
 	}
-	t.pipe.down = m.download
-	defer m.limitHandshake(t.pipe)()
+	t.pipe.LimitDownload()
+	defer t.pipe.ResetAfter(m.host.Timing.Handshake)()
 	return t.during(ctx, func() error {
 		if err := t.pipe.Send(wire.Ask{Round: after}); err != nil {
 			return err
 		}
-		t.offer, err = expect[wire.Offer](t.pipe)
+		t.offer, err = transport.Expect[wire.Offer](t.pipe)
 		return err
 	})
 }
@@ -122,7 +123,7 @@ func (t *talk) open(ctx context.Context, m *Mesh, after uint64) error {
 func (t *talk) take(ctx context.Context, s wire.Snapshot) error {
 	return t.during(ctx, func() (err error) {
 		if err = t.pipe.Send(wire.Take{Origin: s.Origin, Seq: s.Seq}); err == nil {
-			t.contents, err = expect[wire.Contents](t.pipe)
+			t.contents, err = transport.Expect[wire.Contents](t.pipe)
 		}
 		return err
 	})
@@ -130,20 +131,20 @@ func (t *talk) take(ctx context.Context, s wire.Snapshot) error {
 
 // during resets the stream if the context ends before f does, or if f fails.
 func (t *talk) during(ctx context.Context, f func() error) error {
-	stop := context.AfterFunc(ctx, func() { reset(t.pipe) })
+	stop := context.AfterFunc(ctx, t.pipe.Reset)
 	err := f()
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
 	if err != nil {
-		reset(t.pipe)
+		t.pipe.Reset()
 	}
 	return err
 }
 
 func resetAll(talks []*talk) {
 	for _, t := range talks {
-		reset(t.pipe)
+		t.pipe.Reset()
 	}
 }
 

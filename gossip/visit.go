@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // Members that do not exist cost nobody anything but signatures, and would take the places of real ones in the graph.
@@ -68,7 +69,7 @@ func (r *roster) evict() bool {
 
 // stranger returns the member whose visit is due for longest. Of two members the one with the lower id visits first,
 // as they would otherwise end up with two connections.
-func (r *roster) stranger(now time.Time, t Timing) (Member, bool) {
+func (r *roster) stranger(now time.Time, t transport.Timing) (Member, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var next *entry
@@ -108,16 +109,16 @@ func (c *bulletin) visit() {
 	defer tick.Stop()
 	for {
 		select {
-		case <-c.mesh.ctx.Done():
+		case <-c.mesh.host.Context().Done():
 			return
 		case now := <-tick.C:
 			for len(under) < visits {
-				stranger, some := c.mesh.roster.stranger(now, c.mesh.timing)
+				stranger, some := c.mesh.roster.stranger(now, c.mesh.host.Timing)
 				if !some {
 					break
 				}
 				under <- struct{}{}
-				c.mesh.begin(func() {
+				c.mesh.host.Go(func() {
 					c.mesh.visit(stranger)
 					<-under
 				})
@@ -131,13 +132,13 @@ func (m *Mesh) visit(stranger Member) {
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(m.ctx, 2*m.timing.Handshake)
+	ctx, cancel := context.WithTimeout(m.host.Context(), 2*m.host.Timing.Handshake)
 	defer cancel()
-	if m.dial(ctx, info) != nil {
+	if m.host.Dial(ctx, info) != nil {
 		return
 	}
 	if p, _, err := m.call(ctx, info.ID, helloProtocol); err == nil {
-		reset(p)
+		p.Reset()
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -39,8 +40,8 @@ func TestMembersThatDoNotExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ghost := wire.Member{Run: liar.format.Run, Incarnation: 1, Beat: 1, Name: "ghost", Addrs: liar.reachable()}
-		message, err := liar.format.Append(nil, wire.Announce{Member: sealed(t, key, liar.format, ghost).Signed})
+		ghost := wire.Member{Run: liar.host.Format.Run, Incarnation: 1, Beat: 1, Name: "ghost", Addrs: liar.host.DialableAddrs()}
+		message, err := liar.host.Format.Append(nil, wire.Announce{Member: sealed(t, key, liar.host.Format, ghost).Signed})
 		if err == nil {
 			err = liar.bulletin.topic.Publish(t.Context(), message, pubsub.WithSecretKeyAndPeerId(key.private, key.id))
 		}
@@ -105,7 +106,7 @@ func TestThoseThatWereMetFindRoom(t *testing.T) {
 
 // TestVisits: a member that does not answer is tried ever less often.
 func TestVisits(t *testing.T) {
-	timing := DefaultTiming()
+	timing := transport.Timing(DefaultTiming())
 	r := newRoster("m", 10)
 	r.hear(saying("a", 1, 1), noon)
 	r.hear(saying("z", 1, 1), noon)

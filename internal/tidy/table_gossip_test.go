@@ -2,11 +2,18 @@ package tidy
 
 var gossipRules = map[string]importRule{
 	"gossip": {
-		may: []string{"consensus", "wire", "topology", "internal/seed"},
+		may: []string{"consensus", "wire", "gossip/internal/...", "internal/seed"},
 		others: []string{
 			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "github.com/quic-go/",
 			"golang.org/x/sync/", "golang.org/x/time/rate", "github.com/hashicorp/golang-lru/",
 		},
 		why: "the network carries messages and does not know what a model is",
+	},
+	"gossip/internal/transport": {
+		may: []string{"consensus", "wire", "internal/seed"},
+		others: []string{
+			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
+		},
+		why: "the transport moves packets and does not know who belongs to the run",
 	},
 }

@@ -1,10 +1,18 @@
-package gossip
+package transport
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
-// Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
-// keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
-func (m *Mesh) Dawdle(rate int) { m.rate.Store(int64(rate)) }
+// Throttle slows all writes of a stream. Testnets use it to simulate a slowloris attack.
+type Throttle struct {
+	Rate *atomic.Int64   // bytes per second; 0: off
+	Done <-chan struct{} // ends the pauses when closed
+}
+
+// SetThrottle applies t to the stream.
+func (p *Stream) SetThrottle(t Throttle) { p.throttle = &t }
 
 // sips is how many writes a second a dawdler makes: its neighbours hear something all the time.
 const sips = 2
@@ -20,7 +28,7 @@ func (p *pipeWriter) dawdle(b []byte, rate int) (int, error) {
 			return written, err
 		}
 		select {
-		case <-p.session.done:
+		case <-p.throttle.Done:
 		case <-time.After(time.Second / sips):
 		}
 	}

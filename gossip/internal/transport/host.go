@@ -1,18 +1,23 @@
-package gossip
+package transport
 
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/gologshim"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	basicconnmgr "github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -20,11 +25,47 @@ import (
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
+	"go.uber.org/zap"
+
+	"github.com/starling-ml/starling/wire"
 )
 
-// newHost makes a libp2p host that listens.
-func newHost(c Config, gate connmgr.ConnectionGater) (host.Host, error) {
-	options, err := hostOptions(c, gate)
+// Timing is gossip.Timing with the defaults filled in. The fields are documented there.
+type Timing struct {
+	Heartbeat, DeadAfter, Stall, Handshake, DialDelay, RetryMin, RetryMax, AnnounceEvery, Ban time.Duration
+}
+
+// Config configures a Host. Fields without a comment are documented in gossip.Config.
+type Config struct {
+	Key              crypto.PrivKey
+	Software         string      // version, for the user agent
+	Format           wire.Format // encodes the packets of the run
+	Listen, Announce []string
+	Upload, Download float64
+	Degree, Members  int
+	Minimal          bool
+	Timing           Timing
+	Log              *zap.Logger
+	Gater            connmgr.ConnectionGater // nil allows every connection
+	Extra            []libp2p.Option         // applied last
+}
+
+// Host is a libp2p host with the settings, counters and goroutines that all protocols of a mesh share.
+type Host struct {
+	host.Host
+	*Group
+	Format         wire.Format
+	Timing         Timing
+	Log            *zap.Logger
+	Sent, Received Traffic
+
+	upload, download *bandwidth
+}
+
+// NewHost starts a host that listens on c.Listen.
+func NewHost(c Config) (*Host, error) {
+	quiet()
+	options, err := hostOptions(c)
 	if err != nil {
 		return nil, err
 	}
@@ -35,13 +76,16 @@ func newHost(c Config, gate connmgr.ConnectionGater) (host.Host, error) {
 	if err := listen(h, c.Listen); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	return h, nil
+	return &Host{
+		Host: h, Group: newGroup(), Format: c.Format, Timing: c.Timing, Log: c.Log,
+		upload: newBandwidth(c.Upload), download: newBandwidth(c.Download),
+	}, nil
 }
 
-func hostOptions(c Config, gate connmgr.ConnectionGater) ([]libp2p.Option, error) {
+func hostOptions(c Config) ([]libp2p.Option, error) {
 	options := []libp2p.Option{
-		libp2p.Identity(c.Key.private),
-		libp2p.UserAgent("starling/" + c.Hello.Software),
+		libp2p.Identity(c.Key),
+		libp2p.UserAgent("starling/" + c.Software),
 		libp2p.NoListenAddrs,
 		// Without port reuse a second agent on the same port is an error, not a silent thief of half
 		// of the connections.
@@ -49,7 +93,7 @@ func hostOptions(c Config, gate connmgr.ConnectionGater) ([]libp2p.Option, error
 		libp2p.Security(libp2ptls.ID, libp2ptls.New),
 		libp2p.Muxer(yamux.ID, newMuxer(c.Timing)),
 		libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
-		libp2p.ConnectionGater(gate),
+		libp2p.ConnectionGater(c.Gater),
 		libp2p.DisableMetrics(),
 		libp2p.DisableIdentifyAddressDiscovery(),
 		libp2p.Ping(false),
@@ -66,7 +110,7 @@ func hostOptions(c Config, gate connmgr.ConnectionGater) ([]libp2p.Option, error
 		options = append(options, libp2p.AddrsFactory(func([]ma.Multiaddr) []ma.Multiaddr { return announced }))
 	}
 	resources, err := resourceOptions(c)
-	return slices.Concat(options, resources, c.extra), err
+	return slices.Concat(options, resources, c.Extra), err
 }
 
 func resourceOptions(c Config) ([]libp2p.Option, error) {
@@ -76,7 +120,7 @@ func resourceOptions(c Config) ([]libp2p.Option, error) {
 			libp2p.ConnectionManager(connmgr.NullConnMgr{}),
 		}, nil
 	}
-	limits, err := newLimits(c.Degree, c.Members)
+	limits, err := NewLimits(c.Degree, c.Members)
 	if err != nil {
 		return nil, err
 	}
@@ -141,3 +185,17 @@ func parseAddrs(addrs []string) ([]ma.Multiaddr, error) {
 	}
 	return parsed, nil
 }
+
+// quiet silences the logs of libp2p, which would mix with what an agent prints, unless the usual
+// variable GOLOG_LOG_LEVEL asks for them. What matters in them reaches the log of this package.
+var quiet = sync.OnceFunc(func() {
+	if os.Getenv("GOLOG_LOG_LEVEL") == "" {
+		gologshim.SetDefaultHandler(slog.DiscardHandler)
+	}
+	if os.Getenv(quicBufferWarning) == "" {
+		os.Setenv(quicBufferWarning, "true") //nolint:errcheck // a constant, valid name
+	}
+})
+
+// quicBufferWarning switches off a line about UDP buffers that quic-go prints by itself.
+const quicBufferWarning = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"

@@ -1,4 +1,4 @@
-package gossip
+package transport
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 // backoff spaces attempts to reach one peer: exponentially, with jitter, so that peers that failed
 // together do not try together.
-type backoff struct {
+type Backoff struct {
 	least, most, next time.Duration
 	random            *rand.Rand
 }
@@ -21,21 +21,21 @@ type backoff struct {
 // hasty is the most that attempts are spaced after a refusal that will pass by itself.
 const hasty = 2 * time.Second
 
-func (m *Mesh) newBackoff(peer peer.ID) *backoff {
-	return &backoff{
-		least:  m.timing.RetryMin,
-		most:   m.timing.RetryMax,
-		next:   m.timing.RetryMin,
-		random: seed.Stream(0, "backoff", string(m.ID()), peer.String()),
+func (h *Host) NewBackoff(peer peer.ID) *Backoff {
+	return &Backoff{
+		least:  h.Timing.RetryMin,
+		most:   h.Timing.RetryMax,
+		next:   h.Timing.RetryMin,
+		random: seed.Stream(0, "backoff", h.ID().String(), peer.String()),
 	}
 }
 
-func (b *backoff) Reset() { b.next = b.least }
+func (b *Backoff) Reset() { b.next = b.least }
 
 // delay returns how long to wait after an attempt that ended with err; nil means that it succeeded
 // and was lost later.
-func (b *backoff) delay(err error) time.Duration {
-	var refuse *refusal
+func (b *Backoff) delay(err error) time.Duration {
+	var refuse *Refusal
 	wait := b.next
 	switch {
 	case err == nil:
@@ -52,17 +52,7 @@ func (b *backoff) delay(err error) time.Duration {
 }
 
 // Wait blocks for the delay, or until somebody kicks, though never less than a tenth of the least.
-func (b *backoff) Wait(ctx context.Context, kick <-chan struct{}, err error) {
-	pause(ctx, b.least/10, nil)
-	pause(ctx, b.delay(err), kick)
-}
-
-func pause(ctx context.Context, d time.Duration, kick <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-kick:
-	case <-timer.C:
-	}
+func (b *Backoff) Wait(ctx context.Context, kick <-chan struct{}, err error) {
+	Sleep(ctx, b.least/10, nil)
+	Sleep(ctx, b.delay(err), kick)
 }

@@ -1,4 +1,4 @@
-package gossip
+package transport
 
 import (
 	"context"
@@ -18,9 +18,6 @@ const (
 	// pieceTime is how long a piece takes: short enough that nobody waits long for a turn.
 	pieceTime            = 50 * time.Millisecond
 	leastPiece, maxPiece = 1 << 10, 64 << 10
-	// LeastBandwidth is the smallest limit, in bytes per second, with which sixteen neighbours still get a piece
-	// through before a write is given up.
-	LeastBandwidth = 100e3
 )
 
 // newBandwidth returns a limit in bytes per second; 0 is none.

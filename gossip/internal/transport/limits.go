@@ -1,4 +1,4 @@
-package gossip
+package transport
 
 import (
 	"fmt"
@@ -14,10 +14,10 @@ import (
 // address and about 250 in all, so that a lab behind one router, or a test network on one machine,
 // would be refused; and a rate of new connections that a restart of the lab exceeds. Both the count
 // and the rate have to be set.
-func newLimits(degree, members int) (network.ResourceManager, error) {
+func NewLimits(degree, members int) (network.ResourceManager, error) {
 	// Members may be connected twice for a moment. The lobby bounds strangers, and closes them a little later
 	// than it lets others in.
-	strangers := 2 * lobbyRoom(members)
+	strangers := 2 * MaxPendingConns(members)
 	conns := 2*members + strangers
 	streams := 8*conns + 16*degree
 	scaling := rcmgr.DefaultLimits
@@ -25,13 +25,13 @@ func newLimits(degree, members int) (network.ResourceManager, error) {
 	limits := rcmgr.PartialLimitConfig{
 		System:      sized(conns, streams),
 		Transient:   sized(strangers, streams/4),
-		PeerDefault: sized(8, perPeer),
+		PeerDefault: sized(8, MaxPeerStreams),
 	}
 	// Protocol and service limits of the defaults are totals over all peers.
 	limits.ProtocolDefault = streamLimit(streams)
 	limits.ServiceDefault = streamLimit(streams)
-	limits.ProtocolPeerDefault = streamLimit(perPeer)
-	limits.ServicePeerDefault = streamLimit(perPeer)
+	limits.ProtocolPeerDefault = streamLimit(MaxPeerStreams)
+	limits.ServicePeerDefault = streamLimit(MaxPeerStreams)
 	manager, err := rcmgr.NewResourceManager(
 		rcmgr.NewFixedLimiter(limits.Build(scaling.AutoScale())),
 		rcmgr.WithLimitPerSubnet(
@@ -49,7 +49,7 @@ func newLimits(degree, members int) (network.ResourceManager, error) {
 
 // perPeer is how many streams one peer may have: two for frames, a few for the handshake of contacts,
 // the control topic and identification.
-const perPeer = 64
+const MaxPeerStreams = 64
 
 func sized(conns, streams int) rcmgr.ResourceLimits {
 	limits := streamLimit(streams)
@@ -83,3 +83,6 @@ func connRates(conns int) *rate.Limiter {
 		},
 	}
 }
+
+// lobbyRoom lets a whole mesh come back at once, with some strangers.
+func MaxPendingConns(members int) int { return members + 32 }

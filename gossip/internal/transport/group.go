@@ -1,0 +1,85 @@
+package transport
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Group tracks the goroutines of a mesh. To shut down, call Seal and Cancel, close whatever the goroutines may be
+// blocked on, and call Wait.
+type Group struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu     sync.Mutex
+	sealed bool
+}
+
+func newGroup() *Group {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Group{ctx: ctx, cancel: cancel}
+}
+
+// Context returns the context that Cancel ends.
+func (g *Group) Context() context.Context { return g.ctx }
+
+// Go runs f in a goroutine, unless the group is sealed, and reports whether it did.
+func (g *Group) Go(f func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.sealed {
+		g.wg.Go(f)
+	}
+	return !g.sealed
+}
+
+// Every calls f at each tick of the period, in one goroutine, until the group is cancelled.
+func (g *Group) Every(period time.Duration, f func(now time.Time)) {
+	g.Go(func() {
+		tick := time.NewTicker(period)
+		defer tick.Stop()
+		for {
+			select {
+			case <-g.ctx.Done():
+				return
+			case now := <-tick.C:
+				f(now)
+			}
+		}
+	})
+}
+
+// Seal prevents new goroutines and reports whether this was the first call.
+func (g *Group) Seal() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	first := !g.sealed
+	g.sealed = true
+	return first
+}
+
+// Cancel asks the goroutines to return.
+func (g *Group) Cancel() { g.cancel() }
+
+// Wait blocks until all goroutines have returned.
+func (g *Group) Wait() { g.wg.Wait() }
+
+// signal leaves a token in a channel that holds one.
+func Signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func Sleep(ctx context.Context, d time.Duration, kick <-chan struct{}) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-kick:
+	case <-timer.C:
+	}
+}

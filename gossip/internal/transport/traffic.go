@@ -1,0 +1,48 @@
+package transport
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/wire"
+)
+
+// Traffic counts a host's bytes in one direction. Frame counts packets with parameters, Control all others.
+type Traffic struct{ Frame, Control atomic.Int64 }
+
+func (t *Traffic) add(packet wire.Packet, bytes int) {
+	if HasParams(packet) {
+		t.Frame.Add(int64(bytes))
+	} else {
+		t.Control.Add(int64(bytes))
+	}
+}
+
+func HasParams(p wire.Packet) bool {
+	if _, ok := p.(wire.Range); ok {
+		return true
+	}
+	frame, ok := p.(wire.Frame)
+	if !ok {
+		return false
+	}
+	_, ok = frame.Message.(consensus.Estimate)
+	return ok
+}
+
+// Activity records the bytes of one or more streams, and when the last one arrived.
+type Activity struct {
+	Sent, Received atomic.Int64
+	lastRead       atomic.Int64 // a Clock value
+}
+
+// NewActivity returns an Activity whose idle time starts now.
+func NewActivity() *Activity {
+	a := &Activity{}
+	a.lastRead.Store(Clock())
+	return a
+}
+
+// Idle returns the time since the last byte arrived.
+func (a *Activity) Idle() time.Duration { return time.Duration(Clock() - a.lastRead.Load()) }
