@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -19,7 +20,7 @@ import (
 // stream.
 func donates(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
 	m := p.mesh
-	m.serve(stateProtocol, m.admitContact, func(p *transport.Stream, _ statement) {
+	m.serve(stateProtocol, m.admitContact, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close() // what was written arrives
 		if _, err := transport.Expect[wire.Ask](p); err != nil {
 			return

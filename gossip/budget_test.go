@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -185,7 +186,7 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	said := wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
 	victim := testConfig(t, "victim").Key
 	first := sealed(t, victim, a.mesh.host.Format, said)
-	message := func(number byte, s statement) *pubsub.Message {
+	message := func(number byte, s identity.Record) *pubsub.Message {
 		data, err := a.mesh.host.Format.Append(nil, wire.Announce{Member: s.Signed})
 		if err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/wire"
@@ -91,7 +92,7 @@ func (m *Mesh) openBulletin() (*bulletin, error) {
 
 // announced is an announcement whose seal was checked.
 type announced struct {
-	statement
+	identity.Record
 	wire.Announce
 }
 
@@ -123,7 +124,7 @@ func (m *Mesh) readBulletin(message []byte) (any, error) {
 	}
 	switch packet := packet.(type) {
 	case wire.Announce:
-		s, err := unseal(m.host.Format, packet.Member)
+		s, err := identity.Open(m.host.Format, packet.Member)
 		return announced{s, packet}, err
 	case wire.Summary:
 		if packet.Run != m.host.Format.Run {
@@ -148,7 +149,7 @@ func (c *bulletin) listen() {
 		c.mesh.host.Received.Control.Add(int64(len(message.Data)))
 		switch packet := message.ValidatorData.(type) {
 		case announced:
-			c.mesh.heard(packet.statement, packet.Announce)
+			c.mesh.heard(packet.Record, packet.Announce)
 		case wire.Summary:
 			from := consensus.Peer(author.String())
 			heard := Heard{From: from, Summary: packet}

@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -117,7 +118,7 @@ func (m *Mesh) takeIntroductions(p *transport.Stream) error {
 		if !ok {
 			return transport.Unexpected(packet)
 		}
-		s, err := unseal(m.host.Format, introduced.Member)
+		s, err := identity.Open(m.host.Format, introduced.Member)
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -24,7 +25,7 @@ func knows(p *testPeer, name string) bool {
 }
 
 // friend is a member that is known by hearsay alone.
-func friend(t *testing.T, run wire.Hash, m wire.Member) statement {
+func friend(t *testing.T, run wire.Hash, m wire.Member) identity.Record {
 	t.Helper()
 	m.Run, m.Name = run, "friend"
 	return sealed(t, testConfig(t, "friend").Key, wire.Format{Run: run}, m)

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -70,7 +71,7 @@ func (d *donations) end(id peer.ID) {
 }
 
 // onState serves a peer that joins.
-func (m *Mesh) onState(p *transport.Stream, theirs statement) {
+func (m *Mesh) onState(p *transport.Stream, theirs identity.Record) {
 	p.SetIdleTimeout(m.host.Timing.Stall)
 	p.SetWriteTimeout(m.host.Timing.Stall)
 	p.LimitUpload()
@@ -80,7 +81,7 @@ func (m *Mesh) onState(p *transport.Stream, theirs statement) {
 	p.Close()
 }
 
-func (m *Mesh) donate(p *transport.Stream, to statement) error {
+func (m *Mesh) donate(p *transport.Stream, to identity.Record) error {
 	ask, err := transport.Expect[wire.Ask](p)
 	if err != nil {
 		return err

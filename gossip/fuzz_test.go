@@ -1,14 +1,8 @@
 package gossip
 
 import (
-	"bytes"
-	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"github.com/libp2p/go-libp2p/core/record"
-
-	"github.com/starling-ml/starling/wire"
 )
 
 // FuzzRunKey reads anything as a key: what is one has one meaning, and what is none is not repeated.
@@ -23,61 +17,6 @@ func FuzzRunKey(f *testing.F) {
 		}
 		if word := strings.TrimSpace(text); err != nil && len(word) > 12 && strings.Contains(err.Error(), word) {
 			t.Fatalf("the error repeats the text: %v", err)
-		}
-	})
-}
-
-// signed is what a hostile member signs as what it says of itself.
-type signed struct {
-	envelope
-	payload []byte
-}
-
-// MarshalRecord takes anything.
-func (s *signed) MarshalRecord() ([]byte, error) { return s.payload, nil }
-
-// FuzzStatement reads what others tell of a member, as it came and once more as if a member had signed it: what is
-// taken is of this run and was said by its signer, in the one way in which it can be said.
-func FuzzStatement(f *testing.F) {
-	format := wire.Format{Run: wire.Hash{1}}
-	key, err := NewKey(rand.NewChaCha8([32]byte{1}))
-	if err != nil {
-		f.Fatal(err)
-	}
-	for _, m := range []wire.Member{
-		{Run: format.Run, Incarnation: 7, Beat: 1, Name: "a", Addrs: []string{"/ip4/127.0.0.1/tcp/4001"}},
-		{Run: format.Run, Leaving: true},
-		{Run: wire.Hash{2}, Name: "elsewhere"},
-	} {
-		said, err := key.seal(format, m)
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(said.Signed)
-		payload, err := format.Append(nil, m)
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(payload)
-	}
-	f.Fuzz(func(t *testing.T, told []byte) {
-		if s, err := unseal(format, told); err == nil && (s.Run != format.Run || s.ID.Validate() != nil) {
-			t.Fatalf("%+v was taken", s)
-		}
-		envelope, err := record.Seal(&signed{payload: told}, key.private)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sealed, err := envelope.Marshal()
-		if err != nil {
-			t.Fatal(err)
-		}
-		s, err := unseal(format, sealed)
-		if err != nil {
-			return
-		}
-		if again, err := format.Append(nil, s.Member); s.ID != key.id || err != nil || !bytes.Equal(again, told) {
-			t.Fatalf("%x of %s was taken as %+v of %s, error %v", told, key.id, s.Member, s.ID, err)
 		}
 	})
 }

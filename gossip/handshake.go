@@ -9,30 +9,31 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // greet is the handshake of the side that opened the stream: hello, hello back, verdict. It returns what
 // the other one says of itself.
-func (m *Mesh) greet(p *transport.Stream) (statement, error) {
+func (m *Mesh) greet(p *transport.Stream) (identity.Record, error) {
 	if err := m.prove(p); err != nil {
-		return statement{}, err
+		return identity.Record{}, err
 	}
 	mine := m.myHello()
 	if err := p.Send(mine); err != nil {
-		return statement{}, fmt.Errorf("say hello: %w", err)
+		return identity.Record{}, fmt.Errorf("say hello: %w", err)
 	}
 	theirs, err := transport.Expect[wire.Hello](p)
 	if err != nil {
-		return statement{}, err
+		return identity.Record{}, err
 	}
 	if differs := wire.Compare(mine, theirs); differs != nil {
-		return statement{}, &transport.Refusal{Refuse: *differs}
+		return identity.Record{}, &transport.Refusal{Refuse: *differs}
 	}
 	packet, _, err := p.Receive()
 	if err != nil {
-		return statement{}, fmt.Errorf("read answer to hello: %w", err)
+		return identity.Record{}, fmt.Errorf("read answer to hello: %w", err)
 	}
 	switch packet := packet.(type) {
 	case wire.Welcome:
@@ -47,20 +48,20 @@ func (m *Mesh) greet(p *transport.Stream) (statement, error) {
 		}
 		refused := &transport.Refusal{Refuse: packet, By: theirs.Name}
 		refused.Proved = packet.Code == wire.CodeSameKey && m.hasTwin(p)
-		return statement{}, refused
+		return identity.Record{}, refused
 	}
-	return statement{}, transport.Unexpected(packet)
+	return identity.Record{}, transport.Unexpected(packet)
 }
 
 // answer is the handshake of the other side. admit may refuse a peer that matches in all else.
-func (m *Mesh) answer(p *transport.Stream, admit func(statement) *wire.Refuse) (statement, error) {
+func (m *Mesh) answer(p *transport.Stream, admit func(identity.Record) *wire.Refuse) (identity.Record, error) {
 	hello, err := m.demand(p)
 	if err != nil {
-		return statement{}, err
+		return identity.Record{}, err
 	}
 	mine := m.myHello()
 	differs := wire.Compare(mine, hello)
-	theirs := statement{}
+	theirs := identity.Record{}
 	if differs == nil {
 		if theirs, err = m.unsealHello(p, hello); err != nil {
 			return theirs, err
@@ -82,8 +83,8 @@ func (m *Mesh) answer(p *transport.Stream, admit func(statement) *wire.Refuse) (
 }
 
 // unsealHello returns what the peer at the other end says of itself.
-func (m *Mesh) unsealHello(p *transport.Stream, hello wire.Hello) (statement, error) {
-	s, err := unseal(m.host.Format, hello.Member)
+func (m *Mesh) unsealHello(p *transport.Stream, hello wire.Hello) (identity.Record, error) {
+	s, err := identity.Open(m.host.Format, hello.Member)
 	if err == nil && s.ID != p.Raw.Conn().RemotePeer() {
 		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(s.Peer), Lost: true}
 	}

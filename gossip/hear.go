@@ -8,12 +8,13 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // heard takes what a member said of itself, from whoever passed it on.
-func (m *Mesh) heard(s statement, a wire.Announce) {
+func (m *Mesh) heard(s identity.Record, a wire.Announce) {
 	now := time.Now()
 	if s.ID == m.host.ID() {
 		if a.Doubt && m.bulletin != nil {
@@ -42,7 +43,7 @@ func (m *Mesh) heard(s statement, a wire.Announce) {
 }
 
 // met takes what a peer said of itself over a connection of its own.
-func (m *Mesh) met(s statement) {
+func (m *Mesh) met(s identity.Record) {
 	if !m.mayJoin(s) {
 		return
 	}
@@ -54,7 +55,7 @@ func (m *Mesh) met(s statement) {
 }
 
 // mayJoin tells whether a peer may be a member, unless it is one or says that it is none any more.
-func (m *Mesh) mayJoin(s statement) bool {
+func (m *Mesh) mayJoin(s identity.Record) bool {
 	return m.config.Access.allows(s.Peer) && (s.Leaving || m.roster.has(s.Peer) || m.spends(s.ID, m.joins))
 }
 
@@ -75,7 +76,7 @@ func (m *Mesh) noteAddrs(id peer.ID, addrs []string) {
 }
 
 // gone removes a member that said goodbye.
-func (m *Mesh) gone(s statement) {
+func (m *Mesh) gone(s identity.Record) {
 	if m.roster.leave(s, time.Now()) {
 		m.membersChanged()
 	}

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -78,9 +79,9 @@ func (s *session) wasUp() bool {
 }
 
 // open returns a stream to the neighbour on which both sides have accepted each other.
-func (l *link) open() (*transport.Stream, statement, error) {
+func (l *link) open() (*transport.Stream, identity.Record, error) {
 	if err := l.connect(); err != nil {
-		return nil, statement{}, err
+		return nil, identity.Record{}, err
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.mesh.host.Timing.Handshake)
 	defer cancel()
@@ -111,7 +112,7 @@ func (l *link) connect() error {
 
 // attach adds an accepted stream to the session, or to a new one when the present one already has a
 // stream in that direction: then the neighbour has begun anew. It returns nil when the link is closed.
-func (l *link) attach(d direction, p *transport.Stream, theirs statement) *session {
+func (l *link) attach(d direction, p *transport.Stream, theirs identity.Record) *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {

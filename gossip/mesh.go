@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -40,7 +41,7 @@ type Mesh struct {
 	events       chan Event
 	counters     counters
 	roster       *roster
-	voice        *voice
+	voice        *identity.Signer
 	offences     *offences
 	lobby        *lobby
 	mirror       *mirror
@@ -111,16 +112,15 @@ func newMesh(c Config) *Mesh {
 	m.closeAcquainted = sync.OnceFunc(func() { close(m.acquainted) })
 	m.longestHello = max(leastHello, 2*helloSize(m.config.Hello))
 	m.roster = newRoster(c.Key.Peer(), max(4*c.Members, introductions))
-	m.voice = newVoice(m)
 	m.mirror = &mirror{id: c.Key.id, twin: func(place string) { m.sameKey("", "an agent at "+place, false) }}
 	return m
 }
 
-func (m *Mesh) start() error {
-	myself, err := m.voice.Next(false)
-	if err != nil {
+func (m *Mesh) start() (err error) {
+	if m.voice, err = identity.NewSigner(m.host, m.config.Hello.Name); err != nil {
 		return err
 	}
+	myself := m.voice.Latest()
 	myself.Verified = true
 	m.roster.meet(myself, time.Now())
 	if m.door, err = m.newDoor(); err != nil {

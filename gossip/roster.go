@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 )
 
 // roster is what this peer knows of the members of the run: what each of them said of itself last. Only that
@@ -22,7 +23,7 @@ type roster struct {
 
 // entry is one member, or one that was a member a short while ago.
 type entry struct {
-	statement
+	identity.Record
 	heard   time.Time // when it said that
 	doubted time.Time // since when somebody misses it; zero: nobody does
 	missed  bool      // this peer does, and has told nobody yet
@@ -37,25 +38,25 @@ func newRoster(self consensus.Peer, limit int) *roster {
 }
 
 // hear takes what a member said of itself, from whomever, and tells whether the list of members changed.
-func (r *roster) hear(s statement, heard time.Time) bool {
+func (r *roster) hear(s identity.Record, heard time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	old := r.known[s.Peer]
-	if s.Peer == r.self || old != nil && !s.Newer(old.statement) {
+	if s.Peer == r.self || old != nil && !s.Newer(old.Record) {
 		return false
 	}
-	return r.note(&entry{statement: s, heard: heard})
+	return r.note(&entry{Record: s, heard: heard})
 }
 
 // meet takes what a peer says of itself over a connection of its own: it is there. That counts even when its clock
 // went back between two starts, and it seems to be older than what others have heard.
-func (r *roster) meet(s statement, now time.Time) bool {
+func (r *roster) meet(s identity.Record, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if old := r.known[s.Peer]; old != nil && old.Incarnation == s.Incarnation && old.Newer(s) {
-		s = old.statement
+		s = old.Record
 	}
-	return r.note(&entry{statement: s, heard: now})
+	return r.note(&entry{Record: s, heard: now})
 }
 
 // note enters what was heard and tells whether the list changed.
@@ -76,7 +77,7 @@ func (r *roster) note(next *entry) bool {
 }
 
 // leave removes a member that said goodbye over its link. In this incarnation it has nothing more to say.
-func (r *roster) leave(s statement, now time.Time) bool {
+func (r *roster) leave(s identity.Record, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.known[s.Peer]
@@ -98,7 +99,7 @@ func (r *roster) miss(p consensus.Peer, now time.Time) {
 }
 
 // doubt notes that another peer misses a member, unless it has said something since.
-func (r *roster) doubt(s statement, now time.Time) {
+func (r *roster) doubt(s identity.Record, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.known[s.Peer]
@@ -149,11 +150,11 @@ func (r *roster) expire(now time.Time, after silences, up map[consensus.Peer]boo
 }
 
 // knows tells whether a member has said that before, or something newer.
-func (r *roster) knows(s statement) bool {
+func (r *roster) knows(s identity.Record) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.known[s.Peer]
-	return known != nil && !s.Newer(known.statement)
+	return known != nil && !s.Newer(known.Record)
 }
 
 // has tells whether a peer is a member.
@@ -208,4 +209,8 @@ func (r *roster) list() MembersChanged {
 		}
 	}
 	return changed
+}
+
+func (s entry) member() Member {
+	return Member{Peer: s.Peer, Name: s.Name, Addrs: s.Addrs}
 }

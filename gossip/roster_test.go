@@ -10,12 +10,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/wire"
 )
 
 // saying is a statement that need not be signed, because a roster takes only what was checked.
-func saying(p consensus.Peer, incarnation, beat uint64) statement {
-	return statement{Peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: "name of " + string(p)}}
+func saying(p consensus.Peer, incarnation, beat uint64) identity.Record {
+	return identity.Record{Peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: "name of " + string(p)}}
 }
 
 var (
@@ -47,7 +48,7 @@ func TestRosterTellsChanges(t *testing.T) {
 	moved.Addrs = []string{"/ip4/1.1.1.1/tcp/1"}
 	for _, c := range []struct {
 		what string
-		s    statement
+		s    identity.Record
 		want bool
 	}{
 		{"new", saying("b", 1, 2), true},
@@ -148,7 +149,7 @@ func TestDoubtIsRefuted(t *testing.T) {
 // the same members.
 func TestRostersAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var words []statement
+		var words []identity.Record
 		for range rapid.IntRange(1, 12).Draw(t, "words") {
 			peer := rapid.SampledFrom([]consensus.Peer{"a", "b", "c"}).Draw(t, "peer")
 			s := saying(peer, rapid.Uint64Range(1, 3).Draw(t, "incarnation"), rapid.Uint64Range(1, 3).Draw(t, "beat"))
@@ -180,7 +181,7 @@ func TestManyMembersAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	all := make([]statement, 1000)
+	all := make([]identity.Record, 1000)
 	for i := range all {
 		key, err := NewKey(rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}))
 		if err != nil {

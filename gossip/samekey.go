@@ -3,9 +3,9 @@ package gossip
 import (
 	"time"
 
-	manet "github.com/multiformats/go-multiaddr/net"
 	"go.uber.org/zap"
 
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -19,20 +19,9 @@ import (
 // then, it is told again.
 const retirement = 30 * time.Second
 
-// place is where a peer is, for people.
-func (s statement) place() string {
-	if s.Via == nil {
-		return s.Name
-	}
-	if ip, err := manet.ToIP(s.Via); err == nil {
-		return s.Name + " at " + ip.String()
-	}
-	return s.Name + " at " + s.Via.String()
-}
-
 // outlived refuses a peer of which a later incarnation has this link and was heard just now, and tells both of
 // each other. A peer that has restarted is the later one itself, so it is never refused.
-func (l *link) outlived(theirs statement) *wire.Refuse {
+func (l *link) outlived(theirs identity.Record) *wire.Refuse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.session
@@ -41,10 +30,10 @@ func (l *link) outlived(theirs statement) *wire.Refuse {
 		return nil
 	}
 	select {
-	case s.replies <- *wire.NewRefuse(wire.CodeSameKey, "%s", theirs.place()):
+	case s.replies <- *wire.NewRefuse(wire.CodeSameKey, "%s", theirs.Location()):
 	default: // it is told the next time
 	}
-	return wire.NewRefuse(wire.CodeSameKey, "%s", s.theirs.place())
+	return wire.NewRefuse(wire.CodeSameKey, "%s", s.theirs.Location())
 }
 
 // said is what the neighbour has said of itself, sealed; nil when the link has just ended.
@@ -68,8 +57,8 @@ func (m *Mesh) hasTwin(p *transport.Stream) bool {
 	if err != nil {
 		return false
 	}
-	twin, err := unseal(m.host.Format, proof.Member)
-	return err == nil && twin.ID == m.host.ID() && twin.Incarnation > m.voice.incarnation
+	twin, err := identity.Open(m.host.Format, proof.Member)
+	return err == nil && twin.ID == m.host.ID() && twin.Incarnation > m.voice.Latest().Incarnation
 }
 
 // sameKeyKey is the key under which news of one other agent replace each other.

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -18,7 +19,7 @@ import (
 // serve answers the streams of one protocol. Every protocol between peers goes through here: then gets
 // only streams whose opener has passed the handshake and admit, which may refuse a peer of the run. Close
 // waits for it. A protocol that moves models sets the pipe's up and down to the mesh's upload and download.
-func (m *Mesh) serve(id protocol.ID, admit func(statement) *wire.Refuse, then func(*transport.Stream, statement)) {
+func (m *Mesh) serve(id protocol.ID, admit func(identity.Record) *wire.Refuse, then func(*transport.Stream, identity.Record)) {
 	m.host.SetStreamHandler(id, func(stream network.Stream) {
 		p := m.host.Wrap(stream)
 		p.Restrict(m.longestHello)
@@ -32,7 +33,7 @@ func (m *Mesh) serve(id protocol.ID, admit func(statement) *wire.Refuse, then fu
 	})
 }
 
-func (m *Mesh) receive(p *transport.Stream, admit func(statement) *wire.Refuse, then func(*transport.Stream, statement)) {
+func (m *Mesh) receive(p *transport.Stream, admit func(identity.Record) *wire.Refuse, then func(*transport.Stream, identity.Record)) {
 	stop := p.ResetAfter(m.host.Timing.Handshake)
 	theirs, err := m.answer(p, admit)
 	stop()
@@ -46,10 +47,10 @@ func (m *Mesh) receive(p *transport.Stream, admit func(statement) *wire.Refuse, 
 }
 
 // call opens a stream of a protocol that the other side serves, and passes its handshake before ctx ends.
-func (m *Mesh) call(ctx context.Context, id peer.ID, to protocol.ID) (*transport.Stream, statement, error) {
+func (m *Mesh) call(ctx context.Context, id peer.ID, to protocol.ID) (*transport.Stream, identity.Record, error) {
 	stream, err := m.host.NewStream(network.WithNoDial(ctx, "who calls has dialled"), id, to)
 	if err != nil {
-		return nil, statement{}, err
+		return nil, identity.Record{}, err
 	}
 	p := m.host.Wrap(stream)
 	p.Restrict(m.longestHello)
@@ -64,7 +65,7 @@ func (m *Mesh) call(ctx context.Context, id peer.ID, to protocol.ID) (*transport
 }
 
 // onFrames serves a stream on which a neighbour sends its messages.
-func (m *Mesh) onFrames(p *transport.Stream, theirs statement) {
+func (m *Mesh) onFrames(p *transport.Stream, theirs identity.Record) {
 	l := m.link(p.Peer())
 	if l == nil || !m.spends(p.Peer(), m.returns) || !m.queue.awaitRoom() {
 		p.Reset()
@@ -83,7 +84,7 @@ func (m *Mesh) onFrames(p *transport.Stream, theirs statement) {
 }
 
 // onHello introduces the members to a peer that makes contact.
-func (m *Mesh) onHello(p *transport.Stream, _ statement) {
+func (m *Mesh) onHello(p *transport.Stream, _ identity.Record) {
 	defer p.ResetAfter(m.host.Timing.Handshake)()
 	if err := m.introduce(p, consensus.Peer(p.Peer().String())); err != nil {
 		m.noteHandshake(p.Peer(), err)
@@ -91,7 +92,7 @@ func (m *Mesh) onHello(p *transport.Stream, _ statement) {
 	p.Close()
 }
 
-func (m *Mesh) admitContact(statement) *wire.Refuse {
+func (m *Mesh) admitContact(identity.Record) *wire.Refuse {
 	select {
 	case <-m.leaving:
 		return &wire.Refuse{Code: wire.CodeLeaving, Text: "shutting down"}
@@ -100,7 +101,7 @@ func (m *Mesh) admitContact(statement) *wire.Refuse {
 	}
 }
 
-func (m *Mesh) admitNeighbour(theirs statement) *wire.Refuse {
+func (m *Mesh) admitNeighbour(theirs identity.Record) *wire.Refuse {
 	l := m.link(theirs.ID)
 	if l == nil {
 		return &wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"}

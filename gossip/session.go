@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -25,7 +26,7 @@ const (
 // with either.
 type session struct {
 	link   *link
-	theirs statement // what the neighbour said of itself
+	theirs identity.Record // what the neighbour said of itself
 	box    *outbox
 
 	up, done chan struct{}
@@ -42,7 +43,7 @@ type session struct {
 // more waits for it.
 const waitingReplies = 16
 
-func newSession(l *link, theirs statement) *session {
+func newSession(l *link, theirs identity.Record) *session {
 	return &session{
 		link: l, theirs: theirs, box: newOutbox(), up: make(chan struct{}), done: make(chan struct{}),
 		replies: make(chan wire.Packet, waitingReplies), activity: transport.NewActivity(),

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -66,9 +67,9 @@ func (s *stranger) says(m wire.Member) []byte {
 	return sealed(s.t, s.key, s.with.mesh.host.Format, m).Signed
 }
 
-func sealed(t *testing.T, k Key, f wire.Format, m wire.Member) statement {
+func sealed(t *testing.T, k Key, f wire.Format, m wire.Member) identity.Record {
 	t.Helper()
-	said, err := k.seal(f, m)
+	said, err := identity.Sign(k.private, f, m)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,4 +16,9 @@ var gossipRules = map[string]importRule{
 		},
 		why: "the transport moves packets and does not know who belongs to the run",
 	},
+	"gossip/internal/identity": {
+		may:    []string{"consensus", "wire", "gossip/internal/transport"},
+		others: []string{"github.com/libp2p/", "github.com/multiformats/"},
+		why:    "admission and membership both use signed records, so records depend on neither",
+	},
 }
