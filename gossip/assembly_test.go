@@ -20,7 +20,7 @@ import (
 // stream.
 func donates(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
 	m := p.mesh
-	m.serve(stateProtocol, m.admitContact, func(p *transport.Stream, _ identity.Record) {
+	m.admission.Serve(stateProtocol, nil, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close() // what was written arrives
 		if _, err := transport.Expect[wire.Ask](p); err != nil {
 			return

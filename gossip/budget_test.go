@@ -1,70 +1,18 @@
 package gossip
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
-
-func TestBudget(t *testing.T) {
-	now := time.Unix(1000, 0)
-	b := newBudget("calls", time.Second, 3)
-	spent := 0
-	for range 5 {
-		if b.allows("fast", now) {
-			spent++
-		}
-	}
-	if spent != 3 || !b.allows("other", now) {
-		t.Errorf("%d at once, 3 are allowed; others have their own", spent)
-	}
-	for i := range 100 {
-		if !b.allows("slow", now.Add(time.Duration(i)*time.Second)) {
-			t.Fatalf("call %d of one a second is refused", i)
-		}
-	}
-	if now = now.Add(time.Hour); !b.allows("fast", now) {
-		t.Error("a budget does not grow again")
-	}
-	for i := range 3 * offenders {
-		b.allows(peer.ID(fmt.Sprint(i)), now)
-	}
-	if len(b.peers) > offenders {
-		t.Errorf("%d budgets are kept", len(b.peers))
-	}
-}
-
-// TestHonestPeersAreWithinTheBudgets runs the clocks of the protocol as fast as they go.
-func TestHonestPeersAreWithinTheBudgets(t *testing.T) {
-	for _, timing := range []Timing{DefaultTiming(), testConfig(t, "a").Timing.withDefaults()} {
-		hellos, talks := helloBudget(timing), talkBudget(timing)
-		now := time.Unix(1000, 0)
-		for range 1000 {
-			for range 2 { // a link and a contact that fail again and again
-				if !hellos.allows("honest", now) {
-					t.Fatal("a handshake is refused")
-				}
-			}
-			now = now.Add(timing.RetryMin / 2)
-		}
-		for range 1000 {
-			for range 3 { // announced, and three summaries in a period
-				if !talks.allows("honest", now) {
-					t.Fatal("an announcement is refused")
-				}
-			}
-			now = now.Add(min(timing.Heartbeat, timing.AnnounceEvery))
-		}
-	}
-}
 
 // TestPaceOfHonestPeers: whoever sends up to a hundred times as much as this peer never waits, nor does
 // anybody below the least pace.
@@ -108,26 +56,11 @@ func TestPaceOfHonestPeers(t *testing.T) {
 	}
 }
 
-func TestExcessIsToldOnceInAWhile(t *testing.T) {
-	e := newExcess()
-	now := time.Unix(1000, 0)
-	told := 0
-	for i := range 1000 {
-		told += e.add("p", "calls", now.Add(time.Duration(i)*time.Millisecond))
-	}
-	if told != 1 || e.add("p", "others", now) != 1 || e.add("q", "calls", now) != 1 {
-		t.Errorf("%d of a thousand in a second were told at once", told)
-	}
-	if count := e.add("p", "calls", now.Add(tellExcess)); count != 1000 {
-		t.Errorf("a minute later %d are told", count)
-	}
-}
-
 // TestTooManyHandshakes resets the streams of a peer that opens them without end, says so, and does not ban it.
 func TestTooManyHandshakes(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
-	a.mesh.hellos = newBudget("handshakes", time.Hour, 5)
+	a.mesh.admission.Limits.Handshakes = admission.NewRateLimit("handshakes", time.Hour, 5)
 	s := newStranger(t, a)
 	for range 5 {
 		p := s.open(helloProtocol)
@@ -143,7 +76,7 @@ func TestTooManyHandshakes(t *testing.T) {
 	if rejected.Reason != wire.Rate || rejected.Detail != "too many handshakes: some are ignored" {
 		t.Errorf("%+v", rejected)
 	}
-	if a.mesh.offences.banned(s.host.ID(), time.Now()) {
+	if a.mesh.admission.Banned(s.host.ID()) {
 		t.Error("it is banned")
 	}
 }
@@ -152,7 +85,7 @@ func TestTooManyHandshakes(t *testing.T) {
 func TestRestlessMember(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
-	a.mesh.joins = newBudget("joins", time.Hour, 3)
+	a.mesh.admission.Limits.Joins = admission.NewRateLimit("joins", time.Hour, 3)
 	restless := testConfig(t, "restless").Key
 	joined := 0
 	for life := range uint64(10) {
@@ -197,7 +130,7 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	a.mesh.heard(first, wire.Announce{})
 	said.Beat, said.Leaving = 2, true
 	a.mesh.heard(sealed(t, victim, a.mesh.host.Format, said), wire.Announce{})
-	for range 4 * talkBurst {
+	for range 256 { // four times the burst of Limits.Messages
 		a.mesh.validate(t.Context(), liar, message(1, first))
 		a.mesh.heard(first, wire.Announce{})
 	}
@@ -214,7 +147,7 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 func TestANeighbourThatComesAndGoes(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
-	a.mesh.returns = newBudget("links", time.Hour, 3)
+	a.mesh.admission.Limits.Links = admission.NewRateLimit("links", time.Hour, 3)
 	connect(t, a, b)
 	eventually(t, "the limit", func() bool {
 		b.mesh.SetNeighbours(2, nil)
@@ -234,5 +167,30 @@ func TestANeighbourThatComesAndGoes(t *testing.T) {
 	}
 	if ups > 3 {
 		t.Errorf("the link came up %d times, 3 are allowed", ups)
+	}
+}
+
+// TestHonestPeersAreWithinTheBudgets runs the clocks of the protocol as fast as they go.
+func TestHonestPeersAreWithinTheBudgets(t *testing.T) {
+	for _, timing := range []Timing{DefaultTiming(), testConfig(t, "a").Timing.withDefaults()} {
+		limits := admission.NewLimits(transport.Timing(timing))
+		hellos, talks := limits.Handshakes, limits.Messages
+		now := time.Unix(1000, 0)
+		for range 1000 {
+			for range 2 { // a link and a contact that fail again and again
+				if !hellos.AllowAt("honest", now) {
+					t.Fatal("a handshake is refused")
+				}
+			}
+			now = now.Add(timing.RetryMin / 2)
+		}
+		for range 1000 {
+			for range 3 { // announced, and three summaries in a period
+				if !talks.AllowAt("honest", now) {
+					t.Fatal("an announcement is refused")
+				}
+			}
+			now = now.Add(min(timing.Heartbeat, timing.AnnounceEvery))
+		}
 	}
 }

@@ -57,7 +57,7 @@ func (m *Mesh) startBulletin() (err error) {
 }
 
 func (m *Mesh) openBulletin() (*bulletin, error) {
-	router, err := pubsub.NewGossipSub(m.host.Context(), m.door,
+	router, err := pubsub.NewGossipSub(m.host.Context(), m.admission.PubsubHost(),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(2*wire.MaxControl),
 		pubsub.WithLogger(slog.New(slog.DiscardHandler)),
@@ -108,7 +108,7 @@ func (m *Mesh) validate(_ context.Context, from peer.ID, message *pubsub.Message
 		if errors.As(err, &bad) {
 			reason = bad.Reason
 		}
-		m.counters.reject(reason, 1)
+		m.admission.CountRejected(reason, 1)
 		m.host.Log.Debug("bad message on the control topic", zap.Stringer("via", from), zap.Error(err))
 		return pubsub.ValidationReject
 	}

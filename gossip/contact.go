@@ -73,7 +73,7 @@ func (c *contact) run() {
 		err := c.reach()
 		c.record(err)
 		if err != nil {
-			c.mesh.noteHandshake(c.info.ID, err)
+			c.mesh.admission.ReportError(c.info.ID, err)
 			retry.Wait(c.mesh.host.Context(), c.kick, err)
 			continue
 		}
@@ -92,7 +92,7 @@ func (c *contact) reach() error {
 	if err := c.mesh.host.Dial(ctx, c.info); err != nil {
 		return err
 	}
-	p, theirs, err := c.mesh.call(ctx, c.info.ID, helloProtocol)
+	p, theirs, err := c.mesh.admission.OpenStream(ctx, c.info.ID, helloProtocol)
 	if err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ var _ mdns.Notifee = (*finder)(nil)
 // HandlePeerFound contacts the peer.
 func (f *finder) HandlePeerFound(info peer.AddrInfo) {
 	m := (*Mesh)(f)
-	if info.ID == m.host.ID() || !m.allowed(info.ID) {
+	if info.ID == m.host.ID() || !m.admission.Permits(info.ID) {
 		return
 	}
 	m.host.Log.Info("found in the local network", zap.Stringer("peer", info.ID))

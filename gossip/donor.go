@@ -76,7 +76,7 @@ func (m *Mesh) onState(p *transport.Stream, theirs identity.Record) {
 	p.SetWriteTimeout(m.host.Timing.Stall)
 	p.LimitUpload()
 	if err := m.donate(p, theirs); err != nil {
-		m.noteHandshake(p.Peer(), err)
+		m.admission.ReportError(p.Peer(), err)
 	}
 	p.Close()
 }

@@ -3,7 +3,6 @@ package gossip
 import (
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -25,7 +24,7 @@ func (m *Mesh) heard(s identity.Record, a wire.Announce) {
 	if !m.roster.knows(s) && !m.mayJoin(s) { // whoever repeats old words spends nothing of their author's budget
 		return
 	}
-	s.Verified = m.lobby.holds(s.ID)
+	s.Verified = m.admission.Admitted(s.ID)
 	changed := m.roster.hear(s, now.Add(-a.Age))
 	if m.roster.has(s.Peer) {
 		m.noteAddrs(s.ID, s.Addrs)
@@ -56,7 +55,7 @@ func (m *Mesh) met(s identity.Record) {
 
 // mayJoin tells whether a peer may be a member, unless it is one or says that it is none any more.
 func (m *Mesh) mayJoin(s identity.Record) bool {
-	return m.config.Access.allows(s.Peer) && (s.Leaving || m.roster.has(s.Peer) || m.spends(s.ID, m.joins))
+	return m.admission.Permits(s.ID) && (s.Leaving || m.roster.has(s.Peer) || m.admission.Allow(s.ID, m.admission.Limits.Joins))
 }
 
 // hearsayLife is how long an address of a peer is tried that this one has not met.
@@ -97,29 +96,6 @@ func (moved) event() {}
 func (m *Mesh) membersChanged() {
 	m.queue.replace(membersKey{}, func(Event) Event { return moved{} })
 }
-
-// watcher wakes whoever waits for a connection to come or go.
-type watcher Mesh
-
-var _ network.Notifiee = (*watcher)(nil)
-
-// Connected wakes the link and the contact with the peer, which has to say hello in time.
-func (w *watcher) Connected(_ network.Network, c network.Conn) {
-	dismissed(w.lobby.enter(c.RemoteMultiaddr(), c.RemotePeer(), c, time.Now()))
-	(*Mesh)(w).nudge(c.RemotePeer())
-}
-
-// Disconnected wakes the link and the contact with the peer.
-func (w *watcher) Disconnected(_ network.Network, c network.Conn) {
-	w.lobby.leave(c.RemoteMultiaddr(), c.RemotePeer(), (*Mesh)(w).host.Connected)
-	(*Mesh)(w).nudge(c.RemotePeer())
-}
-
-// Listen does nothing.
-func (*watcher) Listen(network.Network, ma.Multiaddr) {}
-
-// ListenClose does nothing.
-func (*watcher) ListenClose(network.Network, ma.Multiaddr) {}
 
 func (m *Mesh) nudge(id peer.ID) {
 	m.mu.Lock()

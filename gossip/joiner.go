@@ -219,7 +219,7 @@ func (j *joiner) assemble(donors []*talk) error {
 				return
 			}
 			t.pipe.Reset()
-			j.mesh.noteHandshake(t.id, err)
+			j.mesh.admission.ReportError(t.id, err)
 			errs[i] = err
 		})
 	}

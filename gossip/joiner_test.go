@@ -95,7 +95,7 @@ func TestASilentPeerIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a", wide(4)), newPeer(t, "b", wide(4))
 	s := published(b, 5, 4)
-	b.mesh.serve(stateProtocol, b.mesh.admitContact, func(p *transport.Stream, _ identity.Record) { // from the second time on
+	b.mesh.admission.Serve(stateProtocol, nil, func(p *transport.Stream, _ identity.Record) { // from the second time on
 		p.Reset()
 		donates(b, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 	})
@@ -106,7 +106,7 @@ func TestASilentPeerIsAskedAgain(t *testing.T) {
 func TestNobodyIsToldToWaitForHours(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", wide(4))
-	a.mesh.serve(stateProtocol, a.mesh.admitContact, func(p *transport.Stream, _ identity.Record) {
+	a.mesh.admission.Serve(stateProtocol, nil, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close()
 		if _, err := transport.Expect[wire.Ask](p); err == nil {
 			p.Send(wire.Offer{Wait: math.MaxInt64})

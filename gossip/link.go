@@ -45,11 +45,11 @@ func (l *link) run() {
 	for l.ctx.Err() == nil {
 		p, theirs, err := l.open()
 		if err != nil {
-			l.mesh.noteHandshake(l.id, err)
+			l.mesh.admission.ReportError(l.id, err)
 			retry.Wait(l.ctx, l.kick, err)
 			continue
 		}
-		if l.outlived(theirs) != nil { // there are two connections, and this is the wrong one
+		if refuse, _ := l.outlived(theirs); refuse != nil { // there are two connections, and this is the wrong one
 			p.Raw.Conn().Close() //nolint:errcheck // already broken then
 			retry.Wait(l.ctx, nil, nil)
 			continue
@@ -85,7 +85,7 @@ func (l *link) open() (*transport.Stream, identity.Record, error) {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.mesh.host.Timing.Handshake)
 	defer cancel()
-	return l.mesh.call(ctx, l.id, framesProtocol)
+	return l.mesh.admission.OpenStream(ctx, l.id, framesProtocol)
 }
 
 // connect returns when there is a connection. The peer with the lower id dials at once; the other one
@@ -216,7 +216,7 @@ func (l *link) send(message consensus.Message, replace bool) {
 	dropped, reason, full := l.session.box.put(out)
 	if dropped != nil {
 		if reason == Replaced {
-			l.mesh.counters.staleSent.Add(1)
+			l.mesh.staleSent.Add(1)
 		}
 		l.mesh.undelivered(l.peer, *dropped, reason)
 	}
@@ -261,4 +261,42 @@ func pathOf(c network.Conn) Path {
 		return Relayed
 	}
 	return Direct
+}
+
+// expel ends the present session of a banned neighbour, once it has read why or shows no interest.
+func (l *link) expel(why wire.Refuse) {
+	l.mu.Lock()
+	s := l.session
+	l.mu.Unlock()
+	if s == nil {
+		return
+	}
+	patience := time.After(byePatience)
+	select {
+	case s.replies <- why:
+		select {
+		case <-s.done:
+		case <-patience:
+		}
+	case <-s.done:
+	case <-patience:
+	}
+	l.end(s, DownBanned, "too many bad packets")
+}
+
+// outlived refuses a peer of which a later incarnation has this link and was heard just now, and tells both of
+// each other. A peer that has restarted is the later one itself, so it is never refused.
+func (l *link) outlived(theirs identity.Record) (refuse *wire.Refuse, evidence []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.session
+	alive := 2 * l.mesh.host.Timing.Heartbeat
+	if s == nil || theirs.Incarnation >= s.theirs.Incarnation || s.activity.Idle() > alive {
+		return nil, nil
+	}
+	select {
+	case s.replies <- *wire.NewRefuse(wire.CodeSameKey, "%s", theirs.Location()):
+	default: // it is told the next time
+	}
+	return wire.NewRefuse(wire.CodeSameKey, "%s", s.theirs.Location()), s.theirs.Signed
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
@@ -30,29 +31,18 @@ const (
 
 // Mesh is a running host with its links. All methods may be called from any goroutine.
 type Mesh struct {
-	config Config
-	// longestHello is the body that a handshake may have: a longer one is of a much larger model.
-	longestHello int
-	host         *transport.Host
-	door         *door
-	bulletin     *bulletin    // nil when the members are fixed
-	mdns         mdns.Service // nil when off
-	queue        *queue
-	events       chan Event
-	counters     counters
-	roster       *roster
-	voice        *identity.Signer
-	offences     *offences
-	lobby        *lobby
-	mirror       *mirror
-	rate         atomic.Int64 // bytes a second on a stream, for dawdlers; 0: as many as it takes
-	hellos       *budget
-	talks        *budget
-	hearsay      *budget
-	returns      *budget
-	joins        *budget
-	excess       *excess
-	pace         pace
+	config                   Config
+	admission                *admission.Controller
+	host                     *transport.Host
+	bulletin                 *bulletin    // nil when the members are fixed
+	mdns                     mdns.Service // nil when off
+	queue                    *queue
+	events                   chan Event
+	staleSent, staleReceived atomic.Int64
+	roster                   *roster
+	voice                    *identity.Signer
+	rate                     atomic.Int64 // bytes a second on a stream, for dawdlers; 0: as many as it takes
+	pace                     pace
 
 	donations       donations
 	fetching        atomic.Bool   // a state is on its way here
@@ -62,7 +52,6 @@ type Mesh struct {
 	leaving chan struct{} // closed first by Close: say goodbye
 
 	mu       sync.Mutex
-	epoch    uint64
 	links    map[peer.ID]*link
 	contacts map[peer.ID]*contact
 }
@@ -78,11 +67,12 @@ func Open(c Config) (*Mesh, error) {
 		return nil, fmt.Errorf("open mesh: %w", err)
 	}
 	m := newMesh(c)
+	gater := admission.NewGater(c.Key.id, c.Members, transport.Timing(c.Timing), m.onDuplicate)
 	var err error
-	if m.host, err = transport.NewHost(c.transport(gate{m.offences, m.lobby, m.mirror})); err != nil {
+	if m.host, err = transport.NewHost(c.transport(gater)); err != nil {
 		return nil, err
 	}
-	if err := m.start(); err != nil {
+	if err := m.start(gater); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
 	return m, nil
@@ -90,18 +80,10 @@ func Open(c Config) (*Mesh, error) {
 
 func newMesh(c Config) *Mesh {
 	m := &Mesh{
-		config:   c,
-		queue:    newQueue(),
-		events:   make(chan Event),
-		offences: newOffences(c.Timing.Ban),
-		lobby:    newLobby(transport.MaxPendingConns(c.Members), 2*c.Timing.Handshake),
-		hellos:   helloBudget(c.Timing),
-		talks:    talkBudget(c.Timing),
-		hearsay:  hearsayBudget(c.Timing),
-		returns:  returnBudget(c.Timing),
-		joins:    joinBudget(c.Timing),
-		excess:   newExcess(),
-		leaving:  make(chan struct{}),
+		config:  c,
+		queue:   newQueue(),
+		events:  make(chan Event),
+		leaving: make(chan struct{}),
 
 		acquainted: make(chan struct{}),
 		donations:  donations{serving: map[peer.ID]bool{}},
@@ -110,28 +92,29 @@ func newMesh(c Config) *Mesh {
 		contacts: map[peer.ID]*contact{},
 	}
 	m.closeAcquainted = sync.OnceFunc(func() { close(m.acquainted) })
-	m.longestHello = max(leastHello, 2*helloSize(m.config.Hello))
 	m.roster = newRoster(c.Key.Peer(), max(4*c.Members, introductions))
-	m.mirror = &mirror{id: c.Key.id, twin: func(place string) { m.sameKey("", "an agent at "+place, false) }}
 	return m
 }
 
-func (m *Mesh) start() (err error) {
+func (m *Mesh) start(gater *admission.Gater) (err error) {
 	if m.voice, err = identity.NewSigner(m.host, m.config.Hello.Name); err != nil {
 		return err
 	}
 	myself := m.voice.Latest()
 	myself.Verified = true
 	m.roster.meet(myself, time.Now())
-	if m.door, err = m.newDoor(); err != nil {
+	m.admission, err = admission.New(m.host, gater, admission.Config{
+		Hello: m.config.Hello, Key: (*admission.RunKey)(m.config.Access.Key.secret), Allow: m.config.Access.Allow,
+		Signer: m.voice, Leaving: m.leaving, OnAdmit: m.onAdmit, OnReject: m.onReject, OnBan: m.onBan,
+	})
+	if err != nil {
 		return err
 	}
-	m.host.Network().Notify((*watcher)(m))
-	m.serve(framesProtocol, m.admitNeighbour, m.onFrames)
-	m.serve(helloProtocol, m.admitContact, m.onHello)
-	m.serve(stateProtocol, m.admitContact, m.onState)
+	m.host.OnConnectionChange(m.nudge)
+	m.admission.Serve(framesProtocol, m.admitNeighbour, m.onFrames)
+	m.admission.Serve(helloProtocol, nil, m.onHello)
+	m.admission.Serve(stateProtocol, nil, m.onState)
 	m.host.Go(m.pump)
-	m.host.Go(m.clearLobby)
 	if !m.config.Fixed {
 		if err := m.startBulletin(); err != nil {
 			return err
@@ -141,7 +124,7 @@ func (m *Mesh) start() (err error) {
 		m.contact(info)
 	}
 	if own := m.config.own(); len(own) > 0 {
-		m.host.Go(func() { m.lookAt(own) })
+		m.host.Go(func() { m.admission.ProbeSelf(own) })
 	}
 	m.startMDNS()
 	return nil
@@ -206,7 +189,7 @@ func (m *Mesh) SetNeighbours(epoch uint64, peers []consensus.Peer) error {
 func (m *Mesh) rewire(epoch uint64, wanted map[peer.ID]bool) (unwanted []*link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.epoch = epoch
+	m.admission.Epoch.Store(epoch)
 	for id, l := range m.links {
 		if !wanted[id] {
 			delete(m.links, id)
@@ -275,27 +258,14 @@ func (m *Mesh) Contacts() []Contact {
 	return all
 }
 
-// Stats returns totals and the links that are up.
-func (m *Mesh) Stats() Stats {
-	stats := m.counters.stats(m.host)
-	stats.Neighbours = m.neighbours()
-	return stats
-}
-
-func (m *Mesh) neighbours() []Neighbour {
-	m.mu.Lock()
-	links := slices.Collect(maps.Values(m.links))
-	m.mu.Unlock()
-	var up []Neighbour
-	for _, l := range links {
-		if n, ok := l.neighbour(); ok {
-			up = append(up, n)
-		}
-	}
-	slices.SortFunc(up, func(a, b Neighbour) int { return cmp.Compare(a.Peer, b.Peer) })
-	return up
-}
-
 // Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
 // keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
 func (m *Mesh) Dawdle(rate int) { m.rate.Store(int64(rate)) }
+
+// Expel ends the link with a neighbour and keeps it out as one that sent too many bad packets: what it sends is in
+// order and must not be used, which only the owner of the mesh can tell.
+func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
+	if id, err := peer.Decode(string(neighbour)); err == nil {
+		m.admission.Ban(id, detail)
+	}
+}

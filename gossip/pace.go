@@ -87,7 +87,7 @@ func (s *session) hold(m *meter, bytes int) {
 	if wait <= 0 {
 		return
 	}
-	s.link.mesh.limited(s.link.id, "sends more than a hundred times as fast as this peer: the rest is read later")
+	s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: the rest is read later")
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {

@@ -1,12 +1,10 @@
 package gossip
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/wire"
@@ -60,14 +58,6 @@ func TestTwinsMeet(t *testing.T) {
 			t.Errorf("%+v", told)
 		}
 	}
-	m := copied.mesh
-	own, err := ma.NewMultiaddr(strings.Split(m.Addrs()[0], "/p2p/")[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !m.answeredAt(own) || !m.mirror.met.Load() {
-		t.Error("a peer does not know itself")
-	}
 }
 
 // TestRejoin lets one peer leave, or die, and come back with the same identity, twenty times and at once.
@@ -117,8 +107,8 @@ func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 				}
 				stream.Close()
 			})
-			_, _, err := a.mesh.call(t.Context(), s.host.ID(), helloProtocol)
-			a.mesh.noteHandshake(s.host.ID(), err)
+			_, _, err := a.mesh.admission.OpenStream(t.Context(), s.host.ID(), helloProtocol)
+			a.mesh.admission.ReportError(s.host.ID(), err)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +119,7 @@ func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 			if told := next[Rejected](t, a); told.Reason != wire.Token {
 				t.Errorf("%+v", told)
 			}
-			if saw[SameKey](a) || a.mesh.offences.banned(b.key.id, time.Now()) {
+			if saw[SameKey](a) || a.mesh.admission.Banned(b.key.id) {
 				t.Error("the liar was believed")
 			}
 		})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
@@ -125,7 +126,7 @@ func (s *session) flush(p *transport.Stream, take func() (letter, bool), sent *m
 
 // undeliverable is a message that breaks a limit here, before a byte of it was written.
 func (s *session) undeliverable(l letter, err *wire.Error) {
-	s.link.mesh.reject(s.link.id, err.Reason, "cannot send: "+err.Detail, 1)
+	s.link.mesh.admission.Reject(s.link.id, err.Reason, "cannot send: "+err.Detail, 1)
 	if l.estimate() {
 		s.landed(l.seq, err.Reason)
 	}
@@ -203,7 +204,7 @@ func (s *session) takeLight(packet wire.Packet, bytes int) error {
 		return goodbye(packet)
 	case wire.Refuse:
 		if packet.Code == wire.CodeSameKey {
-			s.link.mesh.sameKey(s.link.called(), packet.Text, false)
+			s.link.mesh.onDuplicate(admission.Duplicate{Other: packet.Text, By: s.link.called()})
 			return nil
 		}
 		return &transport.Refusal{Refuse: packet, By: s.link.called()}
@@ -228,7 +229,7 @@ var errBanned = errors.New("banned for too many bad packets")
 
 // tolerate counts a bad packet that was read to its end, unless it was one too many.
 func (s *session) tolerate(bad *wire.Error) error {
-	if s.link.mesh.offend(s.link.id, bad) {
+	if s.link.mesh.admission.Penalise(s.link.id, bad) {
 		return errBanned
 	}
 	return nil
@@ -283,15 +284,15 @@ func (s *session) fail(err error) {
 	var refuse *transport.Refusal
 	switch {
 	case errors.Is(err, errBanned): // it is told why, and then this ends
-	case s.link.mesh.offences.banned(s.link.id, time.Now()):
+	case s.link.mesh.admission.Banned(s.link.id):
 		s.link.end(s, DownBanned, "too many bad packets")
 	case errors.As(err, &refuse):
-		s.link.mesh.noteHandshake(s.link.id, err)
+		s.link.mesh.admission.ReportError(s.link.id, err)
 		s.link.end(s, DownLost, err.Error())
 	case errors.As(err, &bye):
 		s.link.end(s, DownLeft, bye.Text)
 	case errors.As(err, &bad):
-		if !s.link.mesh.offend(s.link.id, bad) {
+		if !s.link.mesh.admission.Penalise(s.link.id, bad) {
 			s.link.end(s, DownLost, bad.Error())
 		}
 	case transport.IsTimeout(err):
@@ -374,7 +375,7 @@ func (s *session) deliverLatest(event Inbound) {
 	s.link.during(s, func() {
 		stale := s.link.mesh.queue.replace(latestEstimate(event.From), func(Event) Event { return event })
 		if stale {
-			s.link.mesh.counters.staleReceived.Add(1)
+			s.link.mesh.staleReceived.Add(1)
 		}
 	})
 }

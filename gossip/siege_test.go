@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"io"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -19,8 +18,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
-	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
@@ -85,7 +84,7 @@ func besiege(t *testing.T, p *testPeer) {
 					continue // turned out for another one while it knocked
 				}
 				t.Cleanup(func() { conn.Close() })
-				for range visitorStreams {
+				for range admission.MaxPendingStreams {
 					if stream, err := conn.OpenStream(t.Context()); err == nil {
 						stream.Write(make([]byte, 1000)) // the connection may be closed by now
 					}
@@ -107,9 +106,7 @@ func TestSiege(t *testing.T) { // alone, because it measures memory
 	connect(t, a, b)
 	before := heap()
 	besiege(t, a)
-	a.mesh.lobby.mu.Lock()
-	waiting := len(a.mesh.lobby.waiting)
-	a.mesh.lobby.mu.Unlock()
+	waiting := a.mesh.admission.Gater.Pending.Len()
 	room := transport.MaxPendingConns(8)
 	if waiting > room {
 		t.Errorf("%d strangers wait, %d may", waiting, room)
@@ -148,7 +145,9 @@ func TestStrangersAreShownOut(t *testing.T) {
 	if peers := a.mesh.bulletin.topic.ListPeers(); len(peers) != 1 || peers[0] != b.key.id {
 		t.Errorf("on the control topic are %v", peers)
 	}
-	dismissed(a.mesh.lobby.overdue(time.Now().Add(time.Minute))...)
+	for _, conn := range a.mesh.admission.Gater.Pending.Expire(time.Now().Add(time.Minute)) {
+		conn.Close()
+	}
 	if n, err := topic.Read(make([]byte, 1)); n != 0 || err == nil {
 		t.Errorf("read %d bytes of the control topic", n)
 	}
@@ -161,69 +160,3 @@ func TestStrangersAreShownOut(t *testing.T) {
 	default:
 	}
 }
-
-// TestLobby: whoever fills it most loses its oldest connection, and admitted peers are not in it.
-func TestLobby(t *testing.T) {
-	l := newLobby(4, time.Minute)
-	now := time.Unix(1000, 0)
-	conns := map[string]*closing{}
-	enter := func(at string, id peer.ID) string {
-		t.Helper()
-		now = now.Add(time.Second)
-		conns[at] = &closing{at}
-		out := l.enter(ma.StringCast(at), id, conns[at], now)
-		if out == nil {
-			return ""
-		}
-		return out.(*closing).at
-	}
-	for _, step := range []struct {
-		at  string
-		id  peer.ID
-		out string
-	}{
-		{"/ip4/1.1.1.1/tcp/1", "", ""},
-		{"/ip4/2.2.2.2/tcp/1", "", ""},
-		{"/ip4/2.2.2.2/tcp/2", "x", ""},
-		{"/ip4/2.2.2.2/tcp/2", "y", ""}, // the same connection, after TLS
-		{"/ip6/1:2:3:400::1/tcp/1", "", ""},
-		{"/ip4/3.3.3.3/tcp/1", "z", "/ip4/2.2.2.2/tcp/1"},
-		{"/ip6/1:2:3:4ff::2/tcp/1", "", "/ip4/1.1.1.1/tcp/1"}, // one of each: the oldest
-		{"/ip4/4.4.4.4/tcp/1", "", "/ip6/1:2:3:400::1/tcp/1"}, // the same network
-	} {
-		if out := enter(step.at, step.id); out != step.out {
-			t.Errorf("%s: %q had to go, want %q", step.at, out, step.out)
-		}
-	}
-	if !l.admit("y") || l.admit("y") || len(l.waiting) != 3 {
-		t.Errorf("after y was admitted %d wait", len(l.waiting))
-	}
-	if enter("/ip4/2.2.2.2/tcp/3", "y"); len(l.waiting) != 3 {
-		t.Error("a second connection of an admitted peer waits")
-	}
-	if out := l.overdue(now.Add(30 * time.Second)); len(out) != 0 {
-		t.Errorf("%d are overdue early", len(out))
-	}
-	if out := l.overdue(now.Add(2 * time.Minute)); len(out) != 3 || len(l.waiting) != 0 {
-		t.Errorf("%d are overdue", len(out))
-	}
-	asked := make(chan bool)
-	go func() { asked <- l.await(t.Context(), "late") }()
-	for { // until it waits
-		l.mu.Lock()
-		waits := l.guests["late"] != nil
-		l.mu.Unlock()
-		if waits {
-			break
-		}
-		runtime.Gosched()
-	}
-	l.leave(ma.StringCast("/ip4/5.5.5.5/tcp/1"), "late", func(peer.ID) bool { return false })
-	if <-asked || len(l.guests) != 1 {
-		t.Errorf("a peer that went was admitted, or is remembered: %d", len(l.guests))
-	}
-}
-
-type closing struct{ at string }
-
-func (*closing) Close() error { return nil }

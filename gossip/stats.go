@@ -1,12 +1,12 @@
 package gossip
 
 import (
-	"sync"
-	"sync/atomic"
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -32,37 +32,30 @@ type Neighbour struct {
 	Received int64         // bytes
 }
 
-// counters are the totals behind Stats.
-type counters struct {
-	staleSent, staleReceived atomic.Int64
-
-	mu       sync.Mutex
-	rejected map[wire.Reason]int64
-}
-
-func (c *counters) reject(reason wire.Reason, count int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.rejected == nil {
-		c.rejected = map[wire.Reason]int64{}
-	}
-	c.rejected[reason] += int64(count)
-}
-
-func (c *counters) stats(h *transport.Host) Stats {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	rejected := map[wire.Reason]int64{}
-	for _, reason := range wire.Reasons() {
-		rejected[reason] = c.rejected[reason]
-	}
+// Stats returns the traffic totals and the links that are up.
+func (m *Mesh) Stats() Stats {
 	return Stats{
-		SentFrame:       h.Sent.Frame.Load(),
-		SentControl:     h.Sent.Control.Load(),
-		ReceivedFrame:   h.Received.Frame.Load(),
-		ReceivedControl: h.Received.Control.Load(),
-		StaleSent:       c.staleSent.Load(),
-		StaleReceived:   c.staleReceived.Load(),
-		Rejected:        rejected,
+		SentFrame:       m.host.Sent.Frame.Load(),
+		SentControl:     m.host.Sent.Control.Load(),
+		ReceivedFrame:   m.host.Received.Frame.Load(),
+		ReceivedControl: m.host.Received.Control.Load(),
+		StaleSent:       m.staleSent.Load(),
+		StaleReceived:   m.staleReceived.Load(),
+		Rejected:        m.admission.Rejected(),
+		Neighbours:      m.neighbours(),
 	}
+}
+
+func (m *Mesh) neighbours() []Neighbour {
+	m.mu.Lock()
+	links := slices.Collect(maps.Values(m.links))
+	m.mu.Unlock()
+	var up []Neighbour
+	for _, l := range links {
+		if n, ok := l.neighbour(); ok {
+			up = append(up, n)
+		}
+	}
+	slices.SortFunc(up, func(a, b Neighbour) int { return cmp.Compare(a.Peer, b.Peer) })
+	return up
 }

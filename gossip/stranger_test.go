@@ -55,7 +55,7 @@ func (s *stranger) ctx() context.Context {
 func (s *stranger) id() consensus.Peer { return consensus.Peer(s.host.ID().String()) }
 
 func (s *stranger) hello() wire.Hello {
-	hello := s.with.mesh.myHello()
+	hello := s.with.mesh.admission.Hello()
 	hello.Name, hello.Member = "stranger", s.says(wire.Member{Incarnation: 1, Beat: 1, Name: "stranger"})
 	return hello
 }

@@ -105,7 +105,7 @@ func (t *talk) open(ctx context.Context, m *Mesh, after uint64) error {
 		return err
 	}
 	var err error
-	if t.pipe, _, err = m.call(ctx, t.id, stateProtocol); err != nil {
+	if t.pipe, _, err = m.admission.OpenStream(ctx, t.id, stateProtocol); err != nil {
 		return err
 	}
 	t.pipe.LimitDownload()

@@ -137,7 +137,7 @@ func (m *Mesh) visit(stranger Member) {
 	if m.host.Dial(ctx, info) != nil {
 		return
 	}
-	if p, _, err := m.call(ctx, info.ID, helloProtocol); err == nil {
+	if p, _, err := m.admission.OpenStream(ctx, info.ID, helloProtocol); err == nil {
 		p.Reset()
 	}
 }
@@ -151,10 +151,10 @@ func (m *Mesh) mayTalk(message *pubsub.Message, via peer.ID) bool {
 	}
 	name := consensus.Peer(author.String())
 	follows := m.roster.follows(name, message.GetSeqno())
-	if !m.allowed(author) || !follows && author != via || !m.spends(author, m.talks) {
+	if !m.admission.Permits(author) || !follows && author != via || !m.admission.Allow(author, m.admission.Limits.Messages) {
 		return false
 	}
-	return author == via || m.roster.hasMet(name) || m.spends(via, m.hearsay)
+	return author == via || m.roster.hasMet(name) || m.admission.Allow(via, m.admission.Limits.Forwarded)
 }
 
 // follows tells whether a message of a member comes after all that came from it before. GossipSub itself forgets

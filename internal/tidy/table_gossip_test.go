@@ -21,4 +21,11 @@ var gossipRules = map[string]importRule{
 		others: []string{"github.com/libp2p/", "github.com/multiformats/"},
 		why:    "admission and membership both use signed records, so records depend on neither",
 	},
+	"gossip/internal/admission": {
+		may: []string{"consensus", "wire", "gossip/internal/transport", "gossip/internal/identity"},
+		others: []string{
+			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
+		},
+		why: "every protocol passes through admission, which therefore knows none of them",
+	},
 }

@@ -1,4 +1,4 @@
-package gossip
+package admission
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // costs something and has proved nothing: its number, its time and its streams are bounded, and when it is
 // full whoever has waited longest goes, of the source that fills it most. Honest peers leave within
 // milliseconds.
-type lobby struct {
+type PendingConns struct {
 	room     int           // connections at a time
 	patience time.Duration // how long one may wait
 
@@ -42,14 +42,14 @@ type guest struct {
 
 // visitorStreams is how many streams a connection may have before a hello is through. On a slow machine an honest
 // peer has twelve: identification and its updates, a contact, a link, a state and the control topic, both ways.
-const visitorStreams = 16
+const MaxPendingStreams = 16
 
-func newLobby(room int, patience time.Duration) *lobby {
-	return &lobby{room: room, patience: patience, waiting: map[string]*visitor{}, guests: map[peer.ID]*guest{}}
+func newLobby(room int, patience time.Duration) *PendingConns {
+	return &PendingConns{room: room, patience: patience, waiting: map[string]*visitor{}, guests: map[peer.ID]*guest{}}
 }
 
-// enter takes a connection in, at first as an address alone, and returns the one that must go for it.
-func (l *lobby) enter(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
+// Add takes a connection in, at first as an address alone, and returns the one that must go for it.
+func (l *PendingConns) Add(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if g := l.guests[id]; id != "" && g != nil && g.admitted {
@@ -68,7 +68,7 @@ func (l *lobby) enter(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time
 }
 
 // evict removes whoever has waited longest of the source with most visitors.
-func (l *lobby) evict() io.Closer {
+func (l *PendingConns) evict() io.Closer {
 	crowd := map[netip.Prefix]int{}
 	for _, v := range l.waiting {
 		crowd[v.source]++
@@ -87,7 +87,7 @@ func (l *lobby) evict() io.Closer {
 }
 
 // leave forgets a connection that was closed; connected tells whether the peer has another.
-func (l *lobby) leave(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool) {
+func (l *PendingConns) leave(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.waiting, at.String())
@@ -99,8 +99,8 @@ func (l *lobby) leave(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool)
 	}
 }
 
-// admit lets a peer in whose hello was right, and tells whether it was not in before.
-func (l *lobby) admit(id peer.ID) bool {
+// Admit lets a peer in whose hello was right, and tells whether it was not in before.
+func (l *PendingConns) Admit(id peer.ID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.guest(id)
@@ -118,14 +118,14 @@ func (l *lobby) admit(id peer.ID) bool {
 }
 
 // holds tells whether a peer is connected and was admitted.
-func (l *lobby) holds(id peer.ID) bool {
+func (l *PendingConns) holds(id peer.ID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.guests[id]
 	return g != nil && g.admitted
 }
 
-func (l *lobby) guest(id peer.ID) *guest {
+func (l *PendingConns) guest(id peer.ID) *guest {
 	g := l.guests[id]
 	if g == nil {
 		g = &guest{decided: make(chan struct{})}
@@ -135,7 +135,7 @@ func (l *lobby) guest(id peer.ID) *guest {
 }
 
 // await blocks until a peer is admitted; false means that it went, or that the context ended.
-func (l *lobby) await(ctx context.Context, id peer.ID) bool {
+func (l *PendingConns) await(ctx context.Context, id peer.ID) bool {
 	l.mu.Lock()
 	g := l.guest(id)
 	l.mu.Unlock()
@@ -148,14 +148,14 @@ func (l *lobby) await(ctx context.Context, id peer.ID) bool {
 	return g.admitted
 }
 
-// overdue removes and returns those that waited too long or opened too many streams.
-func (l *lobby) overdue(now time.Time) []io.Closer {
+// Expire removes and returns those that waited too long or opened too many streams.
+func (l *PendingConns) Expire(now time.Time) []io.Closer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []io.Closer
 	for at, v := range l.waiting {
 		conn, connected := v.conn.(network.Conn)
-		if now.Sub(v.since) > l.patience || connected && len(conn.GetStreams()) > visitorStreams {
+		if now.Sub(v.since) > l.patience || connected && len(conn.GetStreams()) > MaxPendingStreams {
 			out = append(out, v.conn)
 			delete(l.waiting, at)
 		}
@@ -177,4 +177,11 @@ func sourceOf(at ma.Multiaddr) netip.Prefix {
 	}
 	prefix, _ := addr.Prefix(bits) // zero for an address that is none
 	return prefix
+}
+
+// Len returns the number of pending connections.
+func (l *PendingConns) Len() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.waiting)
 }

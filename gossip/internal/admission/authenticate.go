@@ -1,7 +1,6 @@
-package gossip
+package admission
 
 import (
-	"crypto/rand"
 	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,12 +18,12 @@ import (
 // In a run without a key the hello comes first.
 
 // prove is the opener's part of it. It tells why the two may not speak, here and there.
-func (m *Mesh) prove(p *transport.Stream) error {
-	key, them := m.config.Access.Key, p.Peer()
-	if !key.given() {
-		return m.dismiss(p, m.turnedAway(them))
+func (c *Controller) prove(p *transport.Stream) error {
+	key, them := c.config.Key, p.Peer()
+	if key == nil {
+		return c.dismiss(p, c.turnedAway(them))
 	}
-	r := rite{opener: m.host.ID(), answerer: them, asked: nonce()}
+	r := rite{opener: c.host.ID(), answerer: them, asked: nonce()}
 	if err := p.Send(wire.Challenge{Nonce: r.asked}); err != nil {
 		return fmt.Errorf("ask for a proof: %w", err)
 	}
@@ -38,17 +37,17 @@ func (m *Mesh) prove(p *transport.Stream) error {
 		return err
 	}
 	if !key.proved(answerer, r, proof) {
-		return m.dismiss(p, m.otherKey(p))
+		return c.dismiss(p, c.otherKey(p))
 	}
-	if err := m.dismiss(p, m.turnedAway(them)); err != nil {
+	if err := c.dismiss(p, c.turnedAway(them)); err != nil {
 		return err
 	}
 	return p.Send(wire.Proof{Code: key.proof(opener, r)})
 }
 
 // demand is the answerer's part, up to the hello.
-func (m *Mesh) demand(p *transport.Stream) (wire.Hello, error) {
-	key, them := m.config.Access.Key, p.Peer()
+func (c *Controller) demand(p *transport.Stream) (wire.Hello, error) {
+	key, them := c.config.Key, p.Peer()
 	first, err := transport.Expect[wire.Packet](p)
 	if err != nil {
 		return wire.Hello{}, err
@@ -58,14 +57,14 @@ func (m *Mesh) demand(p *transport.Stream) (wire.Hello, error) {
 	switch {
 	case !open && !private:
 		return hello, transport.Unexpected(first)
-	case open && key.given():
-		return hello, m.dismiss(p, keyless(them))
-	case private && !key.given():
-		return hello, m.dismiss(p, keyless(m.host.ID()))
+	case open && key != nil:
+		return hello, c.dismiss(p, keyless(them))
+	case private && key == nil:
+		return hello, c.dismiss(p, keyless(c.host.ID()))
 	case open:
-		return hello, m.dismiss(p, m.turnedAway(them))
+		return hello, c.dismiss(p, c.turnedAway(them))
 	}
-	r := rite{opener: them, answerer: m.host.ID(), asked: challenge.Nonce, replied: nonce()}
+	r := rite{opener: them, answerer: c.host.ID(), asked: challenge.Nonce, replied: nonce()}
 	if err := p.Send(wire.Challenge{Nonce: r.replied}); err != nil {
 		return hello, fmt.Errorf("ask for a proof: %w", err)
 	}
@@ -77,17 +76,17 @@ func (m *Mesh) demand(p *transport.Stream) (wire.Hello, error) {
 		return hello, err
 	}
 	if !key.proved(opener, r, proof) {
-		return hello, m.dismiss(p, m.otherKey(p))
+		return hello, c.dismiss(p, c.otherKey(p))
 	}
-	if err := m.dismiss(p, m.turnedAway(them)); err != nil {
+	if err := c.dismiss(p, c.turnedAway(them)); err != nil {
 		return hello, err
 	}
 	return transport.Expect[wire.Hello](p)
 }
 
-func (m *Mesh) otherKey(p *transport.Stream) *wire.Refuse {
+func (c *Controller) otherKey(p *transport.Stream) *wire.Refuse {
 	return wire.NewRefuse(wire.CodeKey,
-		"%s and %s have different run keys: copy the file of access.key_file from one to the other", p.Peer(), m.ID())
+		"%s and %s have different run keys: copy the file of access.key_file from one to the other", p.Peer(), c.host.ID())
 }
 
 func keyless(id peer.ID) *wire.Refuse {
@@ -95,17 +94,25 @@ func keyless(id peer.ID) *wire.Refuse {
 }
 
 // dismiss tells the other side why it is refused, if it is.
-func (m *Mesh) dismiss(p *transport.Stream, why *wire.Refuse) error {
+func (c *Controller) dismiss(p *transport.Stream, why *wire.Refuse) error {
 	if why == nil {
 		return nil
 	}
 	if err := p.Send(*why); err != nil {
-		m.host.Log.Debug("a refusal was not told", zap.Stringer("peer", p.Peer()), zap.Error(err))
+		c.host.Log.Debug("a refusal was not told", zap.Stringer("peer", p.Peer()), zap.Error(err))
 	}
 	return &transport.Refusal{Refuse: *why}
 }
 
-func nonce() (n [wire.NonceSize]byte) {
-	rand.Read(n[:])
-	return n
+// turnedAway is the refusal of a peer that the list does not name. The name of this peer is told to those
+// alone who have proved that they hold the run's key.
+func (c *Controller) turnedAway(id peer.ID) *wire.Refuse {
+	if c.Permits(id) {
+		return nil
+	}
+	self := c.host.ID().String()
+	if c.config.Key != nil {
+		self = c.config.Hello.Name
+	}
+	return wire.NewRefuse(wire.CodeAllow, "%s is not in the allow list of %s: add it to access.allow there", id, self)
 }

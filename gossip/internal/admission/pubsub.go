@@ -1,4 +1,4 @@
-package gossip
+package admission
 
 import (
 	"context"
@@ -12,19 +12,24 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
+
+// PubsubHost returns a view of the host in which only admitted peers exist.
+func (c *Controller) PubsubHost() host.Host { return c.door }
 
 // door is the host as the control topic sees it. GossipSub tells every peer that connects which topics it
 // follows, and takes messages from everybody; through the door it meets only peers whose hello was right.
 type door struct {
-	host.Host
-	mesh    *Mesh
+	*transport.Host
+	pending *PendingConns
 	bus     event.Bus
 	arrived event.Emitter
 }
 
-func (m *Mesh) newDoor() (*door, error) {
-	d := &door{Host: m.host, mesh: m, bus: eventbus.NewBus()}
+func newDoor(h *transport.Host, pending *PendingConns) (*door, error) {
+	d := &door{Host: h, pending: pending, bus: eventbus.NewBus()}
 	var err error
 	if d.arrived, err = d.bus.Emitter(&event.EvtPeerIdentificationCompleted{}); err != nil {
 		return nil, fmt.Errorf("start the control topic: %w", err)
@@ -39,13 +44,13 @@ func (d *door) EventBus() event.Bus { return d.bus }
 func (d *door) open(id peer.ID) {
 	err := d.arrived.Emit(event.EvtPeerIdentificationCompleted{Peer: id, Protocols: pubsub.GossipSubDefaultProtocols})
 	if err != nil {
-		d.mesh.host.Log.Debug("the control topic is closed")
+		d.Log.Debug("the control topic is closed")
 	}
 }
 
 // NewStream opens a stream once the peer is admitted.
 func (d *door) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
-	if !d.mesh.host.Connected(id) || !d.mesh.lobby.await(ctx, id) {
+	if !d.Connected(id) || !d.pending.await(ctx, id) {
 		return nil, errors.New("the peer was not admitted")
 	}
 	return d.Host.NewStream(ctx, id, protocols...)
@@ -54,8 +59,8 @@ func (d *door) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.
 // SetStreamHandler serves streams once their peer is admitted: it may say hello and this at the same time.
 func (d *door) SetStreamHandler(id protocol.ID, serve network.StreamHandler) {
 	d.Host.SetStreamHandler(id, func(stream network.Stream) {
-		ctx, cancel := context.WithTimeout(d.mesh.host.Context(), d.mesh.host.Timing.Handshake)
-		admitted := d.mesh.lobby.await(ctx, stream.Conn().RemotePeer())
+		ctx, cancel := context.WithTimeout(d.Context(), d.Timing.Handshake)
+		admitted := d.pending.await(ctx, stream.Conn().RemotePeer())
 		cancel()
 		if !admitted {
 			stream.Reset() //nolint:errcheck // already broken then

@@ -1,4 +1,4 @@
-package gossip
+package admission
 
 import (
 	"math"
@@ -11,7 +11,7 @@ import (
 const (
 	// tolerance is the score from which a peer is banned: ten bad packets at once, or a steady one
 	// every four seconds.
-	tolerance = 10.0
+	BanScore = 10.0
 	// forgiveness is the time in which a score halves.
 	forgiveness = 30 * time.Second
 	// offenders bounds the memory of scores.
@@ -58,10 +58,10 @@ func (o *offences) add(id peer.ID, weight float64, now time.Time) (banned bool, 
 		return true, 0
 	}
 	s.value, s.at = s.decayed(now)+weight, now
-	if s.value >= tolerance {
+	if s.value >= BanScore {
 		s.bans = o.earlier(s, now)
 		begun = o.ban << min(s.bans, longestBan)
-		s.until, s.value, s.bans = now.Add(begun), tolerance/2, s.bans+1
+		s.until, s.value, s.bans = now.Add(begun), BanScore/2, s.bans+1
 	}
 	o.scores[id] = s
 	return begun > 0, begun

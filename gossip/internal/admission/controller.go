@@ -1,0 +1,140 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/wire"
+)
+
+// Config configures a Controller.
+type Config struct {
+	Hello   wire.Hello       // must be encodable; Version, Epoch and Member are filled in
+	Key     *RunKey          // nil in a public run
+	Allow   []consensus.Peer // empty allows every peer
+	Signer  *identity.Signer
+	Leaving <-chan struct{} // once closed, new streams are refused
+
+	// OnAdmit is called after each handshake that shows that a peer belongs to the run.
+	OnAdmit func(peer.ID)
+	// OnReject is called with the number of packets or handshakes refused for one reason.
+	OnReject func(id peer.ID, reason wire.Reason, detail string, count int)
+	// OnBan is called before a banned peer is disconnected. It may block while it sends the reason to the peer.
+	OnBan func(peer.ID, wire.Refuse)
+}
+
+// Controller runs the handshake on the streams of a host and penalises peers that break the protocol.
+// It is safe for concurrent use.
+type Controller struct {
+	Gater  *Gater
+	Limits Limits
+	Epoch  atomic.Uint64 // fingerprint of the member list, sent in each hello
+
+	host         *transport.Host
+	config       Config
+	longestHello int // largest packet body accepted during a handshake
+	door         *door
+	excess       *excess
+
+	mu       sync.Mutex
+	rejected map[wire.Reason]int64
+}
+
+// New starts admission control on a host that was created with the gater g.
+func New(h *transport.Host, g *Gater, config Config) (*Controller, error) {
+	hello, err := h.Format.Append(nil, config.Hello)
+	if err != nil {
+		return nil, fmt.Errorf("encode hello: %w", err)
+	}
+	c := &Controller{
+		Gater: g, Limits: NewLimits(h.Timing), host: h, config: config,
+		longestHello: max(leastHello, 2*len(hello)),
+		excess:       newExcess(),
+		rejected:     map[wire.Reason]int64{},
+	}
+	for _, reason := range wire.Reasons() {
+		c.rejected[reason] = 0
+	}
+	if c.door, err = newDoor(h, g.Pending); err != nil {
+		return nil, err
+	}
+	g.watch(h)
+	return c, nil
+}
+
+// A Filter may refuse a stream of a peer that belongs to the run. With wire.CodeSameKey it also returns evidence:
+// the signed record of the later agent with that identity.
+type Filter func(identity.Record) (refuse *wire.Refuse, evidence []byte)
+
+// A Handler serves a stream after its handshake. The record is the remote peer's.
+type Handler func(*transport.Stream, identity.Record)
+
+// Serve answers the streams of one protocol. Every protocol between peers goes through here: then gets
+// only streams whose opener has passed the handshake and admit, which may refuse a peer of the run. Close
+// waits for it. A protocol that moves models sets the pipe's up and down to the mesh's upload and download.
+func (c *Controller) Serve(id protocol.ID, filter Filter, handle Handler) {
+	c.host.SetStreamHandler(id, func(stream network.Stream) {
+		p := c.host.Wrap(stream)
+		p.Restrict(c.longestHello)
+		if !c.Allow(p.Peer(), c.Limits.Handshakes) || !c.host.Go(func() { c.receive(p, filter, handle) }) {
+			p.Reset()
+		}
+	})
+}
+
+func (c *Controller) receive(p *transport.Stream, filter Filter, handle Handler) {
+	stop := p.ResetAfter(c.host.Timing.Handshake)
+	theirs, err := c.answer(p, filter)
+	stop()
+	if err != nil {
+		c.ReportError(p.Peer(), err)
+		p.Close()
+		return
+	}
+	p.Restrict(0)
+	handle(p, theirs)
+}
+
+// OpenStream opens a stream of a protocol that the other side serves, and passes its handshake before ctx ends.
+func (c *Controller) OpenStream(ctx context.Context, id peer.ID, to protocol.ID) (*transport.Stream, identity.Record, error) {
+	stream, err := c.host.NewStream(network.WithNoDial(ctx, "who calls has dialled"), id, to)
+	if err != nil {
+		return nil, identity.Record{}, err
+	}
+	p := c.host.Wrap(stream)
+	p.Restrict(c.longestHello)
+	defer p.ResetAfter(c.host.Timing.Handshake)()
+	defer context.AfterFunc(ctx, p.Reset)()
+	theirs, err := c.greet(p)
+	if err != nil {
+		hangUp(p, err)
+	}
+	p.Restrict(0)
+	return p, theirs, err
+}
+
+// Permits tells whether a peer that was heard of may be a member.
+func (c *Controller) Permits(id peer.ID) bool {
+	return len(c.config.Allow) == 0 || slices.Contains(c.config.Allow, consensus.Peer(id.String()))
+}
+
+// admit lets a peer of this run out of the lobby and to the control topic.
+func (c *Controller) admit(id peer.ID) {
+	if c.Gater.Pending.Admit(id) {
+		c.door.open(id)
+	}
+	c.config.OnAdmit(id)
+}
+
+// Admitted reports whether a peer is connected and has passed a handshake.
+func (c *Controller) Admitted(id peer.ID) bool { return c.Gater.Pending.holds(id) }

@@ -1,0 +1,82 @@
+package admission
+
+import (
+	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/control"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
+)
+
+// Gater filters connections before any packet is exchanged. It refuses banned peers and records each accepted
+// connection as pending. It is separate from Controller because libp2p needs it to create the host.
+type Gater struct {
+	Pending *PendingConns
+
+	offences *offences
+	mirror   mirror
+}
+
+// NewGater returns the gater of the peer self in a mesh of at most that many members. It calls onDuplicate when
+// another agent uses the same identity.
+func NewGater(self peer.ID, members int, t transport.Timing, onDuplicate func(Duplicate)) *Gater {
+	return &Gater{
+		Pending:  newLobby(transport.MaxPendingConns(members), 2*t.Handshake),
+		offences: newOffences(t.Ban),
+		mirror:   mirror{id: self, onDuplicate: onDuplicate},
+	}
+}
+
+// watch tracks the connections of h and closes those that complete no handshake in time.
+func (g *Gater) watch(h *transport.Host) {
+	h.Network().Notify(&network.NotifyBundle{
+		ConnectedF: func(_ network.Network, c network.Conn) {
+			dismissed(g.Pending.Add(c.RemoteMultiaddr(), c.RemotePeer(), c, time.Now()))
+		},
+		DisconnectedF: func(_ network.Network, c network.Conn) {
+			g.Pending.leave(c.RemoteMultiaddr(), c.RemotePeer(), h.Connected)
+		},
+	})
+	h.Every(min(time.Second, g.Pending.patience/4), func(now time.Time) { dismissed(g.Pending.Expire(now)...) })
+}
+
+var _ connmgr.ConnectionGater = (*Gater)(nil)
+
+// InterceptPeerDial keeps this peer from dialling banned ones.
+func (g *Gater) InterceptPeerDial(id peer.ID) bool { return !g.offences.banned(id, time.Now()) }
+
+// InterceptAddrDial allows every address.
+func (*Gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
+
+// InterceptAccept takes a connection in of which only the address is known. libp2p closes it if TLS is not
+// through after 15 s.
+func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
+	closer, _ := conn.(io.Closer) // it is the socket itself over TCP
+	dismissed(g.Pending.Add(conn.RemoteMultiaddr(), "", closer, time.Now()))
+	return true
+}
+
+// InterceptSecured refuses connections with banned peers, and with agents that use this one's identity.
+func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
+	if id == g.mirror.id {
+		return g.mirror.secured(direction, conn.RemoteMultiaddr())
+	}
+	return !g.offences.banned(id, time.Now())
+}
+
+// InterceptUpgraded allows what InterceptSecured allowed.
+func (*Gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
+
+// dismissed closes connections without waiting for them.
+func dismissed(conns ...io.Closer) {
+	for _, conn := range conns {
+		if conn != nil {
+			go conn.Close() //nolint:errcheck // already broken then
+		}
+	}
+}

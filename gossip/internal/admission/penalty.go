@@ -1,0 +1,98 @@
+package admission
+
+import (
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"go.uber.org/zap"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/wire"
+)
+
+// ReportError counts and logs a handshake that failed, unless it only came too early.
+func (c *Controller) ReportError(id peer.ID, err error) {
+	var refuse *transport.Refusal
+	var bad *wire.Error
+	switch {
+	case errors.As(err, &refuse) && refuse.Code == wire.CodeSameKey:
+		if refuse.Proved {
+			c.withdraw(refuse)
+		} else if refuse.By != "" {
+			c.Penalise(id, &wire.Error{Reason: wire.Token, Detail: "no proof that another agent uses this identity", Lost: true})
+		}
+	case errors.As(err, &refuse):
+		if !refuse.Code.Temporary() {
+			c.Reject(id, refuse.Code.Reason(), refuse.Error(), 1)
+		}
+	case errors.As(err, &bad):
+		c.Penalise(id, bad)
+	default:
+		c.host.Log.Debug("handshake broke off", zap.Stringer("peer", id), zap.Error(err))
+	}
+}
+
+// Weights of bad packets in the score of their sender.
+const (
+	smallOffence = 1.0
+	bigOffence   = 4.0 // the stream is lost
+)
+
+// Penalise counts a bad packet and bans its sender when there were too many; it tells whether it did.
+func (c *Controller) Penalise(id peer.ID, bad *wire.Error) bool {
+	c.Reject(id, bad.Reason, bad.Detail, 1)
+	weight := smallOffence
+	if bad.Lost {
+		weight = bigOffence
+	}
+	banned, begun := c.Gater.offences.add(id, weight, time.Now())
+	if begun == 0 {
+		return banned
+	}
+	c.shutOut(id, begun, "too many bad packets, the last: "+bad.Error())
+	return true
+}
+
+// Ban bans a peer regardless of its score.
+func (c *Controller) Ban(id peer.ID, detail string) {
+	if _, begun := c.Gater.offences.add(id, BanScore, time.Now()); begun > 0 {
+		c.shutOut(id, begun, detail)
+	}
+}
+
+// Banned reports whether connections with a peer are currently refused.
+func (c *Controller) Banned(id peer.ID) bool { return c.Gater.offences.banned(id, time.Now()) }
+
+// shutOut tells a peer that its ban has begun, and ends what there is with it.
+func (c *Controller) shutOut(id peer.ID, length time.Duration, detail string) {
+	c.host.Log.Warn("peer banned", zap.Stringer("peer", id), zap.Duration("for", length), zap.String("after", detail))
+	why := wire.NewRefuse(wire.CodeBanned, "banned for %v after %s", length, detail)
+	c.host.Go(func() { // not waited for: the caller may be a stream of this connection
+		c.config.OnBan(id, *why)
+		c.host.Disconnect(id)
+	})
+}
+
+// Reject counts, logs and reports refused packets or handshakes. It does not penalise the peer.
+func (c *Controller) Reject(id peer.ID, reason wire.Reason, detail string, count int) {
+	c.CountRejected(reason, count)
+	c.config.OnReject(id, reason, detail, count)
+	c.host.Log.Info("rejected",
+		zap.Stringer("peer", id), zap.String("reason", string(reason)), zap.String("detail", detail))
+}
+
+// CountRejected adds to the totals of Rejected without reporting a peer.
+func (c *Controller) CountRejected(reason wire.Reason, count int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rejected[reason] += int64(count)
+}
+
+// Rejected returns the number of rejections for every reason.
+func (c *Controller) Rejected() map[wire.Reason]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.rejected)
+}

@@ -1,0 +1,109 @@
+package admission
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
+)
+
+// TestLobby: whoever fills it most loses its oldest connection, and admitted peers are not in it.
+func TestLobby(t *testing.T) {
+	l := newLobby(4, time.Minute)
+	now := time.Unix(1000, 0)
+	conns := map[string]*closing{}
+	enter := func(at string, id peer.ID) string {
+		t.Helper()
+		now = now.Add(time.Second)
+		conns[at] = &closing{at}
+		out := l.Add(ma.StringCast(at), id, conns[at], now)
+		if out == nil {
+			return ""
+		}
+		return out.(*closing).at
+	}
+	for _, step := range []struct {
+		at  string
+		id  peer.ID
+		out string
+	}{
+		{"/ip4/1.1.1.1/tcp/1", "", ""},
+		{"/ip4/2.2.2.2/tcp/1", "", ""},
+		{"/ip4/2.2.2.2/tcp/2", "x", ""},
+		{"/ip4/2.2.2.2/tcp/2", "y", ""}, // the same connection, after TLS
+		{"/ip6/1:2:3:400::1/tcp/1", "", ""},
+		{"/ip4/3.3.3.3/tcp/1", "z", "/ip4/2.2.2.2/tcp/1"},
+		{"/ip6/1:2:3:4ff::2/tcp/1", "", "/ip4/1.1.1.1/tcp/1"}, // one of each: the oldest
+		{"/ip4/4.4.4.4/tcp/1", "", "/ip6/1:2:3:400::1/tcp/1"}, // the same network
+	} {
+		if out := enter(step.at, step.id); out != step.out {
+			t.Errorf("%s: %q had to go, want %q", step.at, out, step.out)
+		}
+	}
+	if !l.Admit("y") || l.Admit("y") || len(l.waiting) != 3 {
+		t.Errorf("after y was admitted %d wait", len(l.waiting))
+	}
+	if enter("/ip4/2.2.2.2/tcp/3", "y"); len(l.waiting) != 3 {
+		t.Error("a second connection of an admitted peer waits")
+	}
+	if out := l.Expire(now.Add(30 * time.Second)); len(out) != 0 {
+		t.Errorf("%d are overdue early", len(out))
+	}
+	if out := l.Expire(now.Add(2 * time.Minute)); len(out) != 3 || len(l.waiting) != 0 {
+		t.Errorf("%d are overdue", len(out))
+	}
+	asked := make(chan bool)
+	go func() { asked <- l.await(t.Context(), "late") }()
+	for { // until it waits
+		l.mu.Lock()
+		waits := l.guests["late"] != nil
+		l.mu.Unlock()
+		if waits {
+			break
+		}
+		runtime.Gosched()
+	}
+	l.leave(ma.StringCast("/ip4/5.5.5.5/tcp/1"), "late", func(peer.ID) bool { return false })
+	if <-asked || len(l.guests) != 1 {
+		t.Errorf("a peer that went was admitted, or is remembered: %d", len(l.guests))
+	}
+}
+
+// TestLabBehindOneRouter lets all members but one connect at once, twice, from one public address: after a power
+// cut, say. No limit turns any of them away.
+func TestLabBehindOneRouter(t *testing.T) {
+	for _, members := range []int{2, 40, 256} {
+		limits, err := transport.NewLimits(4, members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer limits.Close()
+		l := newLobby(transport.MaxPendingConns(members), time.Minute)
+		now := time.Unix(1000, 0)
+		for i := range 2 * (members - 1) {
+			at := ma.StringCast(fmt.Sprintf("/ip4/203.0.113.7/tcp/%d", 10_000+i))
+			id := peer.ID(fmt.Sprint(i % (members - 1)))
+			if out := l.Add(at, id, &closing{}, now); out != nil {
+				t.Fatalf("%d members: connection %d pushes another one out", members, i)
+			}
+			scope, err := limits.OpenConnection(network.DirInbound, true, at)
+			if err == nil {
+				err = scope.SetPeer(id)
+			}
+			if err != nil {
+				t.Fatalf("%d members: connection %d: %v", members, i, err)
+			}
+			l.Admit(id)
+		}
+	}
+}
+
+type closing struct{ at string }
+
+func (*closing) Close() error { return nil }
