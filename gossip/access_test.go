@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -111,8 +112,8 @@ func TestRelayedProof(t *testing.T) {
 	toB := newStranger(t, b)
 	addr := listenAddr(t, toB)
 	told := make(chan []wire.Packet, 1)
-	toB.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
-		fromA, atB := toB.pipe(stream), toB.open(helloProtocol)
+	toB.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
+		fromA, atB := toB.pipe(stream), toB.open(membership.Protocol)
 		var seen []wire.Packet
 		for _, way := range [][2]*transport.Stream{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
 			packet, _, err := way[0].Receive()
@@ -128,7 +129,7 @@ func TestRelayedProof(t *testing.T) {
 	})
 	info := toB.host.Peerstore().PeerInfo(toB.host.ID())
 	info.Addrs = toB.host.Addrs()
-	a.mesh.contact(info)
+	a.mesh.members.AddContact(info)
 	for _, packet := range <-told {
 		switch packet.(type) {
 		case wire.Challenge, wire.Proof, wire.Refuse:

@@ -4,12 +4,9 @@ import (
 	"testing"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	pb "github.com/libp2p/go-libp2p-pubsub/pb"
-
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/admission"
-	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -63,11 +60,11 @@ func TestTooManyHandshakes(t *testing.T) {
 	a.mesh.admission.Limits.Handshakes = admission.NewRateLimit("handshakes", time.Hour, 5)
 	s := newStranger(t, a)
 	for range 5 {
-		p := s.open(helloProtocol)
+		p := s.open(membership.Protocol)
 		s.say(p, s.hello())
 		s.expect(p, wire.Welcome{})
 	}
-	p := s.open(helloProtocol)
+	p := s.open(membership.Protocol)
 	p.Send(s.hello())
 	if packet, _, err := p.Receive(); err == nil {
 		t.Errorf("answered by %+v", packet)
@@ -96,7 +93,7 @@ func TestRestlessMember(t *testing.T) {
 			if leaving {
 				said.Beat = 2
 			}
-			a.mesh.heard(sealed(t, restless, a.mesh.host.Format, said), wire.Announce{})
+			a.mesh.members.Learn(sealed(t, restless, a.mesh.host.Format, said), wire.Announce{})
 			if knows(a, "restless") {
 				joined++
 			}
@@ -108,38 +105,6 @@ func TestRestlessMember(t *testing.T) {
 	rejected := next[Rejected](t, a)
 	if rejected.Reason != wire.Rate || rejected.Detail != "too many joins: some are ignored" {
 		t.Errorf("%+v", rejected)
-	}
-}
-
-// TestRepeatingOthersCostsThemNothing repeats old words of a member until its budgets would be spent: it can come back,
-// and what it says next is passed on.
-func TestRepeatingOthersCostsThemNothing(t *testing.T) {
-	t.Parallel()
-	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute })
-	said := wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
-	victim := testConfig(t, "victim").Key
-	first := sealed(t, victim, a.mesh.host.Format, said)
-	message := func(number byte, s identity.Record) *pubsub.Message {
-		data, err := a.mesh.host.Format.Append(nil, wire.Announce{Member: s.Signed})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return &pubsub.Message{Message: &pb.Message{From: []byte(victim.id), Seqno: []byte{number}, Data: data}}
-	}
-	liar := testConfig(t, "liar").Key.id
-	a.mesh.heard(first, wire.Announce{})
-	said.Beat, said.Leaving = 2, true
-	a.mesh.heard(sealed(t, victim, a.mesh.host.Format, said), wire.Announce{})
-	for range 256 { // four times the burst of Limits.Messages
-		a.mesh.validate(t.Context(), liar, message(1, first))
-		a.mesh.heard(first, wire.Announce{})
-	}
-	next := sealed(t, victim, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 2, Name: "victim"})
-	if got := a.mesh.validate(t.Context(), liar, message(2, next)); got != pubsub.ValidationAccept {
-		t.Errorf("its next message is passed on: %v", got)
-	}
-	if a.mesh.heard(next, wire.Announce{}); !knows(a, "victim") {
-		t.Error("it cannot come back")
 	}
 }
 

@@ -26,7 +26,7 @@ func (m *Mesh) end(polite bool) error {
 
 	if polite {
 		close(m.leaving)
-		m.sayLeaving()
+		m.members.Leave()
 		awaitGoodbyes(links)
 	}
 	m.host.Cancel()
@@ -35,8 +35,8 @@ func (m *Mesh) end(polite bool) error {
 		l.close(DownRewired)
 	}
 	var errs []error
-	if m.mdns != nil {
-		errs = append(errs, m.mdns.Close())
+	if m.members != nil { // nil if Open failed early
+		errs = append(errs, m.members.Close())
 	}
 	errs = append(errs, m.host.Close())
 	m.host.Wait()
@@ -44,13 +44,6 @@ func (m *Mesh) end(polite bool) error {
 		return fmt.Errorf("close mesh: %w", err)
 	}
 	return nil
-}
-
-// sayLeaving tells the members that are not neighbours.
-func (m *Mesh) sayLeaving() {
-	if m.bulletin != nil && len(m.bulletin.topic.ListPeers()) > 0 {
-		m.bulletin.speak(true)
-	}
 }
 
 // awaitGoodbyes waits until the links have said goodbye and the neighbours have taken it, or are too

@@ -1,14 +1,12 @@
 package gossip
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
-	"sync"
 	"syscall"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
@@ -16,7 +14,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -43,122 +40,21 @@ const (
 	ContactFailed    ContactState = "failed"        // anything else; see Detail
 )
 
-// contact keeps in touch with a peer through which this one reaches the mesh, neighbour or not.
-type contact struct {
-	mesh *Mesh
-	info peer.AddrInfo
-	kick chan struct{}
-	// tried is closed by the end of the first attempt.
-	tried      chan struct{}
-	closeTried func()
-
-	mu     sync.Mutex
-	states []Contact // one for each address
-}
-
-func (m *Mesh) newContact(info peer.AddrInfo) *contact {
-	c := &contact{mesh: m, info: info, kick: make(chan struct{}, 1), tried: make(chan struct{})}
-	c.closeTried = sync.OnceFunc(func() { close(c.tried) })
-	for _, addr := range info.Addrs {
-		full := addr.String() + "/p2p/" + info.ID.String()
-		c.states = append(c.states, Contact{Addr: full, Peer: consensus.Peer(info.ID.String()), State: ContactTrying})
-	}
-	return c
-}
-
-// run contacts the peer, and again whenever the connection is lost, until the mesh is closed.
-func (c *contact) run() {
-	retry := c.mesh.host.NewBackoff(c.info.ID)
-	for c.mesh.host.Context().Err() == nil {
-		err := c.reach()
-		c.record(err)
-		if err != nil {
-			c.mesh.admission.ReportError(c.info.ID, err)
-			retry.Wait(c.mesh.host.Context(), c.kick, err)
-			continue
-		}
-		retry.Reset()
-		for c.mesh.host.Context().Err() == nil && c.mesh.host.Connected(c.info.ID) {
-			transport.Sleep(c.mesh.host.Context(), c.mesh.host.Timing.RetryMax, c.kick)
-		}
-		retry.Wait(c.mesh.host.Context(), nil, nil)
-	}
-}
-
-// reach connects, shakes hands and takes the introductions to other members.
-func (c *contact) reach() error {
-	ctx, cancel := context.WithTimeout(c.mesh.host.Context(), 2*c.mesh.host.Timing.Handshake)
-	defer cancel()
-	if err := c.mesh.host.Dial(ctx, c.info); err != nil {
-		return err
-	}
-	p, theirs, err := c.mesh.admission.OpenStream(ctx, c.info.ID, helloProtocol)
-	if err != nil {
-		return err
-	}
-	defer p.Reset()
-	defer p.ResetAfter(c.mesh.host.Timing.Handshake)()
-	c.mesh.met(theirs)
-	return c.mesh.takeIntroductions(p)
-}
-
-// introductions is the largest number of members that one contact tells about.
-const introductions = 4096
-
-func (m *Mesh) takeIntroductions(p *transport.Stream) error {
-	for range introductions {
-		packet, _, err := p.Receive()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return fmt.Errorf("read introductions: %w", err)
-		}
-		introduced, ok := packet.(wire.Announce)
-		if !ok {
-			return transport.Unexpected(packet)
-		}
-		s, err := identity.Open(m.host.Format, introduced.Member)
-		if err != nil {
-			return err
-		}
-		m.heard(s, introduced)
-	}
-	return nil
-}
-
-// introduce tells a new contact about the members.
-func (m *Mesh) introduce(p *transport.Stream, to consensus.Peer) error {
-	told := 0
-	for _, known := range m.roster.alive() {
-		if known.Peer == m.ID() || known.Peer == to || told == introductions {
-			continue
-		}
-		told++
-		if err := p.Send(wire.Announce{Member: known.Signed, Age: time.Since(known.heard)}); err != nil {
-			return fmt.Errorf("introduce members: %w", err)
+// Contacts returns the state of every configured and discovered address, sorted by address.
+func (m *Mesh) Contacts() []Contact {
+	var all []Contact
+	for _, status := range m.members.Contacts() {
+		id := status.ID.String()
+		for _, addr := range status.Addrs {
+			c := Contact{Addr: addr.String() + "/p2p/" + id, Peer: consensus.Peer(id), State: ContactTrying}
+			if status.Tried {
+				c.State, c.Detail = classify(status.Err, addr)
+			}
+			all = append(all, c)
 		}
 	}
-	return nil
-}
-
-// record notes how the last attempt ended, for each address.
-func (c *contact) record(err error) {
-	if err == nil {
-		c.mesh.closeAcquainted()
-	}
-	c.closeTried()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i := range c.states {
-		c.states[i].State, c.states[i].Detail = classify(err, c.info.Addrs[i])
-	}
-}
-
-func (c *contact) contacts() []Contact {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return append([]Contact(nil), c.states...)
+	slices.SortFunc(all, func(a, b Contact) int { return cmp.Compare(a.Addr, b.Addr) })
+	return all
 }
 
 // classify tells how an attempt ended for one of the peer's addresses.
@@ -195,5 +91,43 @@ func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 	return ContactFailed, strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
-// addressLife is how long an address that was heard of is tried.
-const addressLife = time.Hour
+// contacts are the configured peers, with the addresses of one peer together.
+func (c Config) contacts() []peer.AddrInfo {
+	var all []peer.AddrInfo
+	for _, addr := range c.Peers {
+		info, err := peer.AddrInfoFromString(addr)
+		if err != nil || info.ID == c.Key.id { // Validate has refused the former
+			continue
+		}
+		i := slices.IndexFunc(all, func(other peer.AddrInfo) bool { return other.ID == info.ID })
+		if i < 0 {
+			all = append(all, *info)
+		} else {
+			all[i].Addrs = append(all[i].Addrs, info.Addrs...)
+		}
+	}
+	return all
+}
+
+// own are the configured addresses with this peer's own id.
+func (c Config) own() []ma.Multiaddr {
+	var own []ma.Multiaddr
+	for _, addr := range c.Peers {
+		if info, err := peer.AddrInfoFromString(addr); err == nil && info.ID == c.Key.id {
+			own = append(own, info.Addrs...)
+		}
+	}
+	return own
+}
+
+// mdnsService returns the name under which peers of the run find each other, or "" if mDNS is off.
+func (c Config) mdnsService() string {
+	if !c.MDNS {
+		return ""
+	}
+	run := wire.RunHash(c.Hello.RunName)
+	if c.Access.Key.given() {
+		run = c.Access.Key.alias(run)
+	}
+	return fmt.Sprintf("_starling-%s._udp", run.String()[:8])
+}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -36,9 +39,9 @@ func TestContactIntroducesMembers(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute }) // nobody is silent for too long
 	told := friend(t, a.mesh.host.Format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
-	a.mesh.roster.hear(told, time.Now().Add(-time.Second))
+	a.mesh.members.Learn(told, wire.Announce{Age: time.Second})
 	s := newStranger(t, a)
-	p := s.open(helloProtocol)
+	p := s.open(membership.Protocol)
 	s.say(p, s.hello())
 	s.expect(p, wire.Welcome{})
 	packet, _, err := p.Receive()
@@ -64,7 +67,7 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	altered := bytes.Replace(told.Signed, []byte("friend"), []byte("fraud!"), 1)
 	c := testConfig(t, "a")
 	replayed := sealed(t, c.Key, helper.mesh.host.Format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
-	s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
+	s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 		p := s.with.mesh.host.Wrap(stream)
 		for _, packet := range []wire.Packet{
 			s.hello(),
@@ -117,7 +120,7 @@ func TestContactThatTalksNonsense(t *testing.T) {
 		"no verdict":       {s.hello(), wire.Ping{}},
 		"no introductions": {s.hello(), wire.Welcome{}, wire.Ping{}},
 	} {
-		s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
+		s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 			p := s.with.mesh.host.Wrap(stream)
 			for _, packet := range answer {
 				p.Send(packet)
@@ -151,7 +154,7 @@ func TestFoundInTheLocalNetwork(t *testing.T) {
 	t.Parallel()
 	b := newPeer(t, "b")
 	a := newPeer(t, "a")
-	found := (*finder)(a.mesh)
+	found := a.mesh.members
 	found.HandlePeerFound(peer.AddrInfo{ID: a.key.id})
 	for range 2 {
 		found.HandlePeerFound(peer.AddrInfo{ID: b.key.id, Addrs: b.mesh.host.Addrs()})
@@ -198,5 +201,32 @@ func TestFixedMembers(t *testing.T) {
 	a.mesh.Close()
 	if down := next[Down](t, b); down.Reason != DownLeft {
 		t.Errorf("%+v", down)
+	}
+}
+
+// TestManyMembersAtOnce hears of a thousand members while nobody reads events. Alone, because it measures memory: it
+// once made a list for each of them, which took a minute for four thousand.
+func TestManyMembersAtOnce(t *testing.T) {
+	m, err := Open(testConfig(t, "a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Close()
+	all := make([]identity.Record, 1000)
+	for i := range all {
+		key, err := NewKey(rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[i] = sealed(t, key, m.host.Format, wire.Member{Run: m.host.Format.Run, Beat: 1})
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for _, s := range all {
+		m.members.Learn(s, wire.Announce{})
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / uint64(len(all)); each > 50_000 {
+		t.Errorf("each of them took %d bytes", each)
 	}
 }

@@ -244,7 +244,7 @@ func TestFloodOfMessages(t *testing.T) {
 	c := testConfig(t, "b")
 	c.Timing.DeadAfter = time.Minute
 	b := openPeer(t, c)
-	b.mesh.noteAddrs(a.host.ID(), a.host.DialableAddrs())
+	addAddrs(b.mesh, a)
 	a.SetNeighbours(1, []consensus.Peer{b.id()})
 	b.mesh.SetNeighbours(1, []consensus.Peer{a.ID()})
 	next[Up](t, b)
@@ -332,25 +332,4 @@ func TestUnreachablePeersDoNotDelay(t *testing.T) {
 			t.Errorf("%+v, want %s", got, want[string(got.Peer)])
 		}
 	}
-}
-
-func TestBadSummariesAreNotPassedOn(t *testing.T) {
-	t.Parallel()
-	a := newPeer(t, "a")
-	b := newPeer(t, "b", func(c *Config) { c.Peers = a.mesh.Addrs() })
-	await(t, b, func(e MembersChanged) bool { return len(e.Members) == 2 })
-	for _, bad := range [][]byte{[]byte("garbage"), nil, encoded(t, b, wire.Ping{}), encoded(t, b, wire.Summary{})} {
-		if err := b.mesh.bulletin.topic.Publish(t.Context(), bad); err == nil {
-			t.Errorf("%q could be published", bad)
-		}
-	}
-}
-
-func encoded(t *testing.T, p *testPeer, packet wire.Packet) []byte {
-	t.Helper()
-	b, err := p.mesh.host.Format.Append(nil, packet)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
 }

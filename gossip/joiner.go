@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -64,7 +63,7 @@ func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
 	defer context.AfterFunc(m.host.Context(), cancel)()
 	defer m.fetching.Store(false)
 	j := &joiner{mesh: m, ctx: ctx, began: time.Now(), after: after}
-	j.meet()
+	j.mesh.members.AwaitContacts(j.ctx)
 	retry := m.host.NewBackoff(m.host.ID())
 	var err error
 	for tries, waits := 0, 0; tries < attempts && waits < mostWaits; {
@@ -103,33 +102,11 @@ func (j *joiner) advanced() bool {
 	return j.left < before
 }
 
-// meet waits until a contact has introduced the members, or none can. The other contacts then get a short time to
-// connect, because one of them may have the only state or the latest.
-func (j *joiner) meet() {
-	m := j.mesh
-	m.mu.Lock()
-	contacts := slices.Collect(maps.Values(m.contacts))
-	m.mu.Unlock()
-	await := func(limit <-chan struct{}) {
-		for _, c := range contacts {
-			select {
-			case <-c.tried:
-			case <-limit:
-			case <-j.ctx.Done():
-			}
-		}
-	}
-	await(m.acquainted)
-	grace, cancel := context.WithTimeout(j.ctx, m.host.Timing.Handshake/10)
-	defer cancel()
-	await(grace.Done())
-}
-
 // isFirst tells whether there is no other peer, as far as one can know that was told of none, or of such alone that
 // train something else. Peers in the local network answer within a second.
 func (j *joiner) isFirst() bool {
 	m := j.mesh
-	searched := m.mdns == nil || time.Since(j.began) > m.host.Timing.Handshake/10
+	searched := !m.members.Discovering() || time.Since(j.began) > m.host.Timing.Handshake/10
 	possible := slices.ContainsFunc(m.Contacts(), func(c Contact) bool { return c.State != ContactRejected })
 	return searched && !possible && len(m.Members()) == 1
 }

@@ -114,7 +114,7 @@ func TestNobodyIsToldToWaitForHours(t *testing.T) {
 	})
 	b := joins(t, "b", wide(4), a)
 	j := &joiner{mesh: b.mesh, ctx: t.Context(), began: time.Now()}
-	j.meet()
+	j.mesh.members.AwaitContacts(j.ctx)
 	if _, wait, err := j.try(); err != nil || wait <= 0 || wait > 2*b.mesh.askAgain() {
 		t.Errorf("it is to wait for %v, error %v", wait, err)
 	}

@@ -140,7 +140,7 @@ func (l *link) attach(d direction, p *transport.Stream, theirs identity.Record) 
 		l.isUp = true
 		close(s.up)
 		path := pathOf(s.pipes[outbound].Raw.Conn())
-		l.mesh.met(theirs) // first: whoever is up is a member
+		l.mesh.members.Meet(theirs) // first: whoever is up is a member
 		differs := wire.Differences(l.mesh.config.Hello.Habits, theirs.Habits)
 		l.mesh.queue.put(Up{Peer: l.peer, Name: l.name, Path: path, Differs: differs})
 		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", l.name))
@@ -189,9 +189,9 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	}
 	switch reason {
 	case DownLeft:
-		l.mesh.gone(s.theirs)
+		l.mesh.members.Remove(s.theirs)
 	case DownSilent, DownLost:
-		l.mesh.missed(l.peer)
+		l.mesh.members.Suspect(l.peer)
 	}
 }
 

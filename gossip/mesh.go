@@ -1,22 +1,18 @@
 package gossip
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -25,7 +21,6 @@ import (
 // version of everything else is compared in the hello, where a difference can be explained.
 const (
 	framesProtocol protocol.ID = "/starling/1/frames"
-	helloProtocol  protocol.ID = "/starling/1/hello"
 	stateProtocol  protocol.ID = "/starling/1/state"
 )
 
@@ -34,26 +29,20 @@ type Mesh struct {
 	config                   Config
 	admission                *admission.Controller
 	host                     *transport.Host
-	bulletin                 *bulletin    // nil when the members are fixed
-	mdns                     mdns.Service // nil when off
+	members                  *membership.Service
 	queue                    *queue
 	events                   chan Event
 	staleSent, staleReceived atomic.Int64
-	roster                   *roster
-	voice                    *identity.Signer
 	rate                     atomic.Int64 // bytes a second on a stream, for dawdlers; 0: as many as it takes
 	pace                     pace
 
-	donations       donations
-	fetching        atomic.Bool   // a state is on its way here
-	acquainted      chan struct{} // closed when a contact has introduced the members
-	closeAcquainted func()
+	donations donations
+	fetching  atomic.Bool // a state is on its way here
 
 	leaving chan struct{} // closed first by Close: say goodbye
 
-	mu       sync.Mutex
-	links    map[peer.ID]*link
-	contacts map[peer.ID]*contact
+	mu    sync.Mutex
+	links map[peer.ID]*link
 }
 
 // ErrInUse is wrapped in the error of Open if another process listens on one of the addresses.
@@ -73,7 +62,7 @@ func Open(c Config) (*Mesh, error) {
 		return nil, err
 	}
 	if err := m.start(gater); err != nil {
-		return nil, errors.Join(err, m.Close())
+		return nil, errors.Join(err, m.Kill())
 	}
 	return m, nil
 }
@@ -85,49 +74,38 @@ func newMesh(c Config) *Mesh {
 		events:  make(chan Event),
 		leaving: make(chan struct{}),
 
-		acquainted: make(chan struct{}),
-		donations:  donations{serving: map[peer.ID]bool{}},
+		donations: donations{serving: map[peer.ID]bool{}},
 
-		links:    map[peer.ID]*link{},
-		contacts: map[peer.ID]*contact{},
+		links: map[peer.ID]*link{},
 	}
-	m.closeAcquainted = sync.OnceFunc(func() { close(m.acquainted) })
-	m.roster = newRoster(c.Key.Peer(), max(4*c.Members, introductions))
 	return m
 }
 
-func (m *Mesh) start(gater *admission.Gater) (err error) {
-	if m.voice, err = identity.NewSigner(m.host, m.config.Hello.Name); err != nil {
+// start builds the layers above the transport and starts serving their protocols.
+func (m *Mesh) start(gater *admission.Gater) error {
+	c := m.config
+	signer, err := identity.NewSigner(m.host, c.Hello.Name)
+	if err != nil {
 		return err
 	}
-	myself := m.voice.Latest()
-	myself.Verified = true
-	m.roster.meet(myself, time.Now())
 	m.admission, err = admission.New(m.host, gater, admission.Config{
-		Hello: m.config.Hello, Key: (*admission.RunKey)(m.config.Access.Key.secret), Allow: m.config.Access.Allow,
-		Signer: m.voice, Leaving: m.leaving, OnAdmit: m.onAdmit, OnReject: m.onReject, OnBan: m.onBan,
+		Hello: c.Hello, Key: (*admission.RunKey)(c.Access.Key.secret), Allow: c.Access.Allow,
+		Signer: signer, Leaving: m.leaving,
+		OnAdmit: func(id peer.ID) { m.members.MarkVerified(id) }, OnReject: m.onReject, OnBan: m.onBan,
 	})
 	if err != nil {
 		return err
 	}
-	m.host.OnConnectionChange(m.nudge)
-	m.admission.Serve(framesProtocol, m.admitNeighbour, m.onFrames)
-	m.admission.Serve(helloProtocol, nil, m.onHello)
+	m.members = membership.New(m.host, m.admission, membership.Config{
+		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: c.contacts(), MDNS: c.mdnsService(),
+		Linked: m.linked, OnChange: m.membersChanged, OnAlive: m.onAlive, OnSummary: m.onSummary,
+	})
 	m.admission.Serve(stateProtocol, nil, m.onState)
+	m.admission.Serve(framesProtocol, m.admitNeighbour, m.onFrames)
+	m.host.OnConnectionChange(m.wakeLink)
 	m.host.Go(m.pump)
-	if !m.config.Fixed {
-		if err := m.startBulletin(); err != nil {
-			return err
-		}
-	}
-	for _, info := range m.config.contacts() {
-		m.contact(info)
-	}
-	if own := m.config.own(); len(own) > 0 {
-		m.host.Go(func() { m.admission.ProbeSelf(own) })
-	}
-	m.startMDNS()
-	return nil
+	m.host.Go(func() { m.admission.ProbeSelf(c.own()) })
+	return m.members.Start()
 }
 
 // pump moves events to their reader.
@@ -139,7 +117,9 @@ func (m *Mesh) pump() {
 			return
 		}
 		if _, changed := event.(moved); changed {
-			event = m.roster.list()
+			list := MembersChanged{Members: m.Members()}
+			list.Left, list.Unmet = m.members.Excluded()
+			event = list
 		}
 		select {
 		case m.events <- event:
@@ -226,36 +206,20 @@ func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) 
 	m.undelivered(to, newLetter(message, replace), LinkDown)
 }
 
-// Announce tells all members about this peer's progress, as often as the size of the mesh allows;
-// Run and Name are filled in.
+// Announce publishes this peer's progress to all members, as often as the size of the mesh allows.
+// It fills in Run and Name.
 func (m *Mesh) Announce(summary wire.Summary) {
-	if m.bulletin == nil {
-		return
-	}
 	summary.Run, summary.Name = m.host.Format.Run, m.config.Hello.Name
-	for {
-		select {
-		case m.bulletin.summaries <- summary:
-			return
-		case <-m.bulletin.summaries: // an older one that was not taken yet
-		}
-	}
+	m.members.Publish(summary)
 }
 
-// Members returns the live members sorted by peer, this one included.
-func (m *Mesh) Members() []Member { return m.roster.members() }
-
-// Contacts returns the state of every configured and discovered address, sorted by address.
-func (m *Mesh) Contacts() []Contact {
-	m.mu.Lock()
-	contacts := slices.Collect(maps.Values(m.contacts))
-	m.mu.Unlock()
-	var all []Contact
-	for _, c := range contacts {
-		all = append(all, c.contacts()...)
+// Members returns the live members sorted by peer, including this one.
+func (m *Mesh) Members() []Member {
+	var members []Member
+	for _, r := range m.members.Members() {
+		members = append(members, Member{Peer: r.Peer, Name: r.Name, Addrs: r.Addrs})
 	}
-	slices.SortFunc(all, func(a, b Contact) int { return cmp.Compare(a.Addr, b.Addr) })
-	return all
+	return members
 }
 
 // Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer

@@ -73,10 +73,10 @@ func TestSlowReaderGetsTheLatest(t *testing.T) {
 	defer slow.Close()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	for _, p := range []*testPeer{a, b} {
-		p.mesh.noteAddrs(slow.host.ID(), slow.host.DialableAddrs())
+		addAddrs(p.mesh, slow)
 	}
 	slow.SetNeighbours(1, []consensus.Peer{a.id(), b.id()})
-	b.mesh.noteAddrs(a.key.id, a.mesh.host.DialableAddrs())
+	addAddrs(b.mesh, a.mesh)
 	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID(), b.id()})
 	b.mesh.SetNeighbours(1, []consensus.Peer{slow.ID(), a.id()})
 	for _, p := range []*testPeer{a, b} {
@@ -119,7 +119,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 	}
 	defer slow.Close()
 	a := newPeer(t, "a")
-	a.mesh.noteAddrs(slow.host.ID(), slow.host.DialableAddrs())
+	addAddrs(a.mesh, slow)
 	slow.SetNeighbours(1, []consensus.Peer{a.id()})
 	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID()})
 	next[Up](t, a)
@@ -232,7 +232,7 @@ func TestKillAndRestart(t *testing.T) {
 		}
 		b.mesh.Close()
 		b = openPeer(t, c) // the same key, another port
-		b.mesh.noteAddrs(a.key.id, a.mesh.host.DialableAddrs())
+		addAddrs(b.mesh, a.mesh)
 		b.mesh.SetNeighbours(1, []consensus.Peer{a.id()})
 		next[Up](t, a)
 		next[Up](t, b)
@@ -291,7 +291,7 @@ func TestRandomStartOrder(t *testing.T) {
 			var neighbours []consensus.Peer
 			for _, step := range []int{1, 2, 4, n - 1, n - 2} {
 				other := peers[(i+step)%n]
-				peers[i].mesh.noteAddrs(other.key.id, other.mesh.host.DialableAddrs())
+				addAddrs(peers[i].mesh, other.mesh)
 				neighbours = append(neighbours, other.id())
 			}
 			if err := peers[i].mesh.SetNeighbours(1, neighbours); err != nil {
@@ -367,14 +367,4 @@ func TestQUIC(t *testing.T) {
 	}
 	a.mesh.Send(b.id(), estimate(1), false)
 	await(t, a, func(e Delivered) bool { return e.Seq == 1 })
-}
-
-// eventually waits for a condition that is not an event.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
 }

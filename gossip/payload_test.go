@@ -53,7 +53,7 @@ func TestBasesAreKept(t *testing.T) {
 	}
 	defer slow.Close()
 	a := newPeer(t, "a")
-	a.mesh.noteAddrs(slow.host.ID(), slow.host.DialableAddrs())
+	addAddrs(a.mesh, slow)
 	slow.SetNeighbours(1, []consensus.Peer{a.id()})
 	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID()})
 	next[Up](t, a)

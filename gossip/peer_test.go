@@ -150,7 +150,7 @@ func connect(t testing.TB, peers ...*testPeer) {
 		var others []consensus.Peer
 		for j, other := range peers {
 			if i != j {
-				p.mesh.noteAddrs(other.key.id, other.mesh.host.DialableAddrs())
+				addAddrs(p.mesh, other.mesh)
 				others = append(others, other.id())
 			}
 		}
@@ -185,4 +185,27 @@ func refusingAddr(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return fmt.Sprint("/ip4/127.0.0.1/tcp/", bound.(*syscall.SockaddrInet4).Port)
+}
+
+func who(members []Member) []consensus.Peer {
+	var peers []consensus.Peer
+	for _, m := range members {
+		peers = append(peers, m.Peer)
+	}
+	return peers
+}
+
+// addAddrs tells m how to dial other.
+func addAddrs(m, other *Mesh) {
+	m.host.Peerstore().AddAddrs(other.host.ID(), other.host.Addrs(), time.Hour)
+}
+
+// eventually waits for a condition that is not an event.
+func eventually(t testing.TB, what string, condition func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("never: %s", what)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -97,17 +98,17 @@ func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 	t.Parallel()
 	lie := *wire.NewRefuse(wire.CodeSameKey, "a copy at 192.0.2.1")
 	for name, tell := range map[string]func(a *testPeer, s *stranger){
-		"stranger": func(_ *testPeer, s *stranger) { s.say(s.open(helloProtocol), lie) },
+		"stranger": func(_ *testPeer, s *stranger) { s.say(s.open(membership.Protocol), lie) },
 		"contact": func(a *testPeer, s *stranger) {
 			other := sealed(t, s.key, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1 << 63}).Signed
-			s.host.SetStreamHandler(helloProtocol, func(stream network.Stream) {
+			s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 				p := a.mesh.host.Wrap(stream)
 				for _, packet := range []wire.Packet{s.hello(), lie, wire.Announce{Member: other}} {
 					p.Send(packet)
 				}
 				stream.Close()
 			})
-			_, _, err := a.mesh.admission.OpenStream(t.Context(), s.host.ID(), helloProtocol)
+			_, _, err := a.mesh.admission.OpenStream(t.Context(), s.host.ID(), membership.Protocol)
 			a.mesh.admission.ReportError(s.host.ID(), err)
 		},
 	} {

@@ -32,15 +32,6 @@ func (m *Mesh) onFrames(p *transport.Stream, theirs identity.Record) {
 	s.readEstimates(p)
 }
 
-// onHello introduces the members to a peer that makes contact.
-func (m *Mesh) onHello(p *transport.Stream, _ identity.Record) {
-	defer p.ResetAfter(m.host.Timing.Handshake)()
-	if err := m.introduce(p, consensus.Peer(p.Peer().String())); err != nil {
-		m.admission.ReportError(p.Peer(), err)
-	}
-	p.Close()
-}
-
 // admitNeighbour is the admission.Filter of the frames protocol.
 func (m *Mesh) admitNeighbour(theirs identity.Record) (*wire.Refuse, []byte) {
 	l := m.link(theirs.ID)
@@ -81,8 +72,45 @@ func (m *Mesh) onBan(id peer.ID, why wire.Refuse) {
 	}
 }
 
-func (m *Mesh) onAdmit(id peer.ID) {
-	if m.roster.greeted(consensus.Peer(id.String())) {
-		m.membersChanged()
+// membersKey is the key under which changes of the member list replace each other.
+type membersKey struct{}
+
+// moved stands in the queue for a MembersChanged. The list is made when its reader comes: a newcomer may hear of
+// thousands of members at once.
+type moved struct{}
+
+func (moved) event() {}
+
+func (m *Mesh) membersChanged() {
+	m.queue.replace(membersKey{}, func(Event) Event { return moved{} })
+}
+
+// wakeLink ends the back-off of the link to a peer, if there is one.
+func (m *Mesh) wakeLink(id peer.ID) {
+	if l := m.link(id); l != nil {
+		transport.Signal(l.kick)
 	}
 }
+
+// onAlive redials a disconnected neighbour as soon as it announces itself.
+func (m *Mesh) onAlive(id peer.ID) {
+	if !m.host.Connected(id) {
+		m.wakeLink(id)
+	}
+}
+
+// linked returns the peers whose links are up.
+func (m *Mesh) linked() map[consensus.Peer]bool {
+	up := map[consensus.Peer]bool{}
+	for _, n := range m.neighbours() {
+		up[n.Peer] = true
+	}
+	return up
+}
+
+func (m *Mesh) onSummary(from consensus.Peer, summary wire.Summary) {
+	m.queue.replace(heardKey(from), func(Event) Event { return Heard{From: from, Summary: summary} })
+}
+
+// heardKey is the key under which summaries of one member replace each other.
+type heardKey consensus.Peer

@@ -141,8 +141,8 @@ func TestStrangersAreShownOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newPeer(t, "b", func(c *Config) { c.Peers = a.mesh.Addrs() }) // it comes later and gets in first
-	eventually(t, "a peer on the control topic", func() bool { return len(a.mesh.bulletin.topic.ListPeers()) > 0 })
-	if peers := a.mesh.bulletin.topic.ListPeers(); len(peers) != 1 || peers[0] != b.key.id {
+	eventually(t, "a peer on the control topic", func() bool { return len(a.mesh.members.TopicPeers()) > 0 })
+	if peers := a.mesh.members.TopicPeers(); len(peers) != 1 || peers[0] != b.key.id {
 		t.Errorf("on the control topic are %v", peers)
 	}
 	for _, conn := range a.mesh.admission.Gater.Pending.Expire(time.Now().Add(time.Minute)) {

@@ -171,7 +171,7 @@ func ring(t *testing.T, peers []*testPeer) {
 	for i, p := range peers {
 		var neighbours []consensus.Peer
 		for _, other := range []*testPeer{peers[(i+1)%n], peers[(i+n-1)%n]} {
-			p.mesh.noteAddrs(other.key.id, other.mesh.host.DialableAddrs())
+			addAddrs(p.mesh, other.mesh)
 			neighbours = append(neighbours, other.id())
 		}
 		if err := p.mesh.SetNeighbours(1, neighbours); err != nil {

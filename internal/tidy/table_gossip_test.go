@@ -28,4 +28,11 @@ var gossipRules = map[string]importRule{
 		},
 		why: "every protocol passes through admission, which therefore knows none of them",
 	},
+	"gossip/internal/membership": {
+		may: []string{
+			"consensus", "wire", "internal/seed", "gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
+		},
+		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap"},
+		why:    "the member list is independent of the neighbour graph and of the model",
+	},
 }

@@ -42,6 +42,17 @@ func (s Record) Location() string {
 	return s.Name + " at " + transport.Location(s.Via)
 }
 
+// AddrInfo returns the member's ID and those of its addresses that parse.
+func (s Record) AddrInfo() peer.AddrInfo {
+	info := peer.AddrInfo{ID: s.ID}
+	for _, addr := range s.Addrs {
+		if parsed, err := ma.NewMultiaddr(addr); err == nil {
+			info.Addrs = append(info.Addrs, parsed)
+		}
+	}
+	return info
+}
+
 // envelope is a member as libp2p seals it. Its envelopes name the key, so nothing in the member need do so.
 type envelope struct {
 	format wire.Format

@@ -1,4 +1,4 @@
-package gossip
+package membership
 
 import (
 	"cmp"
@@ -129,10 +129,10 @@ type silences struct {
 }
 
 // expire removes members that were silent for too long and whose link is not up. It returns them.
-func (r *roster) expire(now time.Time, after silences, up map[consensus.Peer]bool) []Member {
+func (r *roster) expire(now time.Time, after silences, up map[consensus.Peer]bool) []identity.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var expired []Member
+	var expired []identity.Record
 	for p, known := range r.known {
 		switch {
 		case p == r.self || up[p]:
@@ -143,7 +143,7 @@ func (r *roster) expire(now time.Time, after silences, up map[consensus.Peer]boo
 		case now.Sub(known.heard) > after.most,
 			!known.doubted.IsZero() && now.Sub(known.doubted) > after.doubted:
 			known.gone = now
-			expired = append(expired, known.member())
+			expired = append(expired, known.Record)
 		}
 	}
 	return expired
@@ -185,17 +185,16 @@ func (r *roster) sorted(wanted func(*entry) bool) []entry {
 }
 
 // members returns the list sorted by peer.
-func (r *roster) members() []Member {
-	var members []Member
+func (r *roster) members() []identity.Record {
+	var members []identity.Record
 	for _, known := range r.alive() {
-		members = append(members, known.member())
+		members = append(members, known.Record)
 	}
 	return members
 }
 
 // list is the event that tells of the members and of those that are none any more without having fallen silent.
-func (r *roster) list() MembersChanged {
-	changed := MembersChanged{Members: r.members()}
+func (r *roster) list() (peers []consensus.Peer, unverified int) {
 	wary := r.wary()
 	for _, known := range r.sorted(func(known *entry) bool {
 		if known.gone.IsZero() {
@@ -203,14 +202,10 @@ func (r *roster) list() MembersChanged {
 		}
 		return known.Leaving
 	}) {
-		changed.Left = append(changed.Left, known.Peer)
+		peers = append(peers, known.Peer)
 		if known.gone.IsZero() {
-			changed.Unmet++
+			unverified++
 		}
 	}
-	return changed
-}
-
-func (s entry) member() Member {
-	return Member{Peer: s.Peer, Name: s.Name, Addrs: s.Addrs}
+	return peers, unverified
 }

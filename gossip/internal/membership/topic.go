@@ -1,8 +1,6 @@
-package gossip
+package membership
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -13,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/wire"
@@ -22,7 +19,7 @@ import (
 // bulletin is the topic on which members announce themselves and tell their progress. Messages are
 // signed by their authors and spread from peer to peer.
 type bulletin struct {
-	mesh      *Mesh
+	mesh      *Service
 	topic     *pubsub.Topic
 	sub       *pubsub.Subscription
 	events    *pubsub.TopicEventHandler
@@ -30,7 +27,6 @@ type bulletin struct {
 	announce  chan struct{}     // asks for an announcement soon
 	doubted   chan struct{}     // asks for one now: somebody misses this peer
 	random    *rand.Rand        // of publish alone
-	lost      lost
 }
 
 // announceShare is the least time between announcements of any two members: it bounds what the topic
@@ -44,19 +40,7 @@ const announceGap = time.Second
 // silentPeriods is the number of announcements a member may miss before it is gone.
 const silentPeriods = 5
 
-// startBulletin joins the topic and begins to speak and listen there.
-func (m *Mesh) startBulletin() (err error) {
-	if m.bulletin, err = m.openBulletin(); err != nil {
-		return err
-	}
-	b := m.bulletin
-	for _, run := range []func(){b.listen, b.publish, b.watch, b.guard, b.visit} {
-		m.host.Go(run)
-	}
-	return nil
-}
-
-func (m *Mesh) openBulletin() (*bulletin, error) {
+func (m *Service) openBulletin() (*bulletin, error) {
 	router, err := pubsub.NewGossipSub(m.host.Context(), m.admission.PubsubHost(),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(2*wire.MaxControl),
@@ -75,8 +59,7 @@ func (m *Mesh) openBulletin() (*bulletin, error) {
 		summaries: make(chan wire.Summary, 1),
 		announce:  make(chan struct{}, 1),
 		doubted:   make(chan struct{}, 1),
-		random:    seed.Stream(0, "bulletin", string(m.ID())),
-		lost:      lost{mesh: m, random: seed.Stream(0, "lost", string(m.ID()))},
+		random:    seed.Stream(0, "bulletin", string(m.roster.self)),
 	}
 	if c.topic, err = router.Join(name); err != nil {
 		return nil, fmt.Errorf("join the control topic: %w", err)
@@ -88,51 +71,6 @@ func (m *Mesh) openBulletin() (*bulletin, error) {
 		return nil, fmt.Errorf("follow the control topic: %w", err)
 	}
 	return c, nil
-}
-
-// announced is an announcement whose seal was checked.
-type announced struct {
-	identity.Record
-	wire.Announce
-}
-
-// validate keeps bad messages from being passed on; what it decoded travels with the message.
-func (m *Mesh) validate(_ context.Context, from peer.ID, message *pubsub.Message) pubsub.ValidationResult {
-	if !m.mayTalk(message, from) {
-		return pubsub.ValidationIgnore
-	}
-	read, err := m.readBulletin(message.Data)
-	if err != nil {
-		reason := wire.Schema
-		var bad *wire.Error
-		if errors.As(err, &bad) {
-			reason = bad.Reason
-		}
-		m.admission.CountRejected(reason, 1)
-		m.host.Log.Debug("bad message on the control topic", zap.Stringer("via", from), zap.Error(err))
-		return pubsub.ValidationReject
-	}
-	message.ValidatorData = read
-	return pubsub.ValidationAccept
-}
-
-// readBulletin decodes a message of the topic: a summary or an announcement of this run.
-func (m *Mesh) readBulletin(message []byte) (any, error) {
-	packet, err := m.host.Format.Decode(message)
-	if err != nil {
-		return nil, err
-	}
-	switch packet := packet.(type) {
-	case wire.Announce:
-		s, err := identity.Open(m.host.Format, packet.Member)
-		return announced{s, packet}, err
-	case wire.Summary:
-		if packet.Run != m.host.Format.Run {
-			return nil, &wire.Error{Reason: wire.Token, Detail: "summary of another run"}
-		}
-		return packet, nil
-	}
-	return nil, transport.Unexpected(packet)
 }
 
 // listen takes what other members publish.
@@ -149,17 +87,12 @@ func (c *bulletin) listen() {
 		c.mesh.host.Received.Control.Add(int64(len(message.Data)))
 		switch packet := message.ValidatorData.(type) {
 		case announced:
-			c.mesh.heard(packet.Record, packet.Announce)
+			c.mesh.Learn(packet.Record, packet.Announce)
 		case wire.Summary:
-			from := consensus.Peer(author.String())
-			heard := Heard{From: from, Summary: packet}
-			c.mesh.queue.replace(heardKey(from), func(Event) Event { return heard })
+			c.mesh.config.OnSummary(consensus.Peer(author.String()), packet)
 		}
 	}
 }
-
-// heardKey is the key under which summaries of one member replace each other.
-type heardKey consensus.Peer
 
 // publish announces this peer and its summaries in time.
 func (c *bulletin) publish() {
@@ -206,7 +139,7 @@ func (c *bulletin) period() time.Duration {
 
 // speak announces this peer, or that it leaves.
 func (c *bulletin) speak(leaving bool) {
-	said, err := c.mesh.voice.Next(leaving)
+	said, err := c.mesh.config.Signer.Next(leaving)
 	if err != nil {
 		c.mesh.host.Log.Warn("cannot announce this peer", zap.Error(err))
 		return
@@ -235,12 +168,39 @@ func (c *bulletin) watch() {
 			return
 		}
 		if neighbour.Type == pubsub.PeerJoin {
-			c.announceNow()
+			transport.Signal(c.announce)
 		}
 	}
 }
 
-func (c *bulletin) announceNow() { transport.Signal(c.announce) }
-
 // refute lets this peer say that it is there.
 func (c *bulletin) refute() { transport.Signal(c.doubted) }
+
+// Publish queues a summary for the control topic. It replaces one that has not been sent yet.
+func (m *Service) Publish(summary wire.Summary) {
+	if m.bulletin == nil {
+		return
+	}
+	for {
+		select {
+		case m.bulletin.summaries <- summary:
+			return
+		case <-m.bulletin.summaries:
+		}
+	}
+}
+
+// TopicPeers returns the directly connected peers on the control topic.
+func (m *Service) TopicPeers() []peer.ID {
+	if m.bulletin == nil {
+		return nil
+	}
+	return m.bulletin.topic.ListPeers()
+}
+
+// Leave tells the members that are not neighbours.
+func (m *Service) Leave() {
+	if len(m.TopicPeers()) > 0 {
+		m.bulletin.speak(true)
+	}
+}

@@ -1,8 +1,6 @@
-package gossip
+package membership
 
 import (
-	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -25,14 +23,6 @@ var (
 )
 
 func seconds(n float64) time.Time { return noon.Add(time.Duration(n * float64(time.Second))) }
-
-func who(members []Member) []consensus.Peer {
-	var peers []consensus.Peer
-	for _, m := range members {
-		peers = append(peers, m.Peer)
-	}
-	return peers
-}
 
 func expectMembers(t *testing.T, r *roster, want ...consensus.Peer) {
 	t.Helper()
@@ -86,7 +76,7 @@ func TestNobodyBringsBackTheGone(t *testing.T) {
 			if r.hear(saying("b", 5, 7), seconds(12)) || r.hear(saying("b", 4, 99), seconds(12)) {
 				t.Error("old words brought it back")
 			}
-			if left := len(r.list().Left) == 1; left != (name != "silence") {
+			if left, _ := r.list(); (len(left) == 1) != (name != "silence") {
 				t.Errorf("said goodbye: %v", left)
 			}
 			if !r.hear(saying("b", 6, 1), seconds(12)) {
@@ -171,31 +161,4 @@ func TestRostersAgree(t *testing.T) {
 			}
 		}
 	})
-}
-
-// TestManyMembersAtOnce hears of a thousand members while nobody reads events. Alone, because it measures memory: it
-// once made a list for each of them, which took a minute for four thousand.
-func TestManyMembersAtOnce(t *testing.T) {
-	m, err := Open(testConfig(t, "a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
-	all := make([]identity.Record, 1000)
-	for i := range all {
-		key, err := NewKey(rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		all[i] = sealed(t, key, m.host.Format, wire.Member{Run: m.host.Format.Run, Beat: 1})
-	}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for _, s := range all {
-		m.heard(s, wire.Announce{})
-	}
-	runtime.ReadMemStats(&after)
-	if each := (after.TotalAlloc - before.TotalAlloc) / uint64(len(all)); each > 50_000 {
-		t.Errorf("each of them took %d bytes", each)
-	}
 }

@@ -1,14 +1,12 @@
-package gossip
+package membership
 
 import (
-	"bytes"
-	"context"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
@@ -69,7 +67,7 @@ func (r *roster) evict() bool {
 
 // stranger returns the member whose visit is due for longest. Of two members the one with the lower id visits first,
 // as they would otherwise end up with two connections.
-func (r *roster) stranger(now time.Time, t transport.Timing) (Member, bool) {
+func (r *roster) stranger(now time.Time, t transport.Timing) (identity.Record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var next *entry
@@ -88,11 +86,11 @@ func (r *roster) stranger(now time.Time, t transport.Timing) (Member, bool) {
 		}
 	}
 	if next == nil {
-		return Member{}, false
+		return identity.Record{}, false
 	}
 	next.visit = now.Add(t.RetryMax << min(next.visits, mostRests))
 	next.visits++
-	return next.member(), true
+	return next.Record, true
 }
 
 const (
@@ -102,73 +100,28 @@ const (
 	mostRests = 6
 )
 
-// visit meets the members that others have told of.
-func (c *bulletin) visit() {
-	under := make(chan struct{}, visits) // way
-	tick := time.NewTicker(announceShare)
-	defer tick.Stop()
-	for {
-		select {
-		case <-c.mesh.host.Context().Done():
-			return
-		case now := <-tick.C:
-			for len(under) < visits {
-				stranger, some := c.mesh.roster.stranger(now, c.mesh.host.Timing)
-				if !some {
-					break
-				}
-				under <- struct{}{}
-				c.mesh.host.Go(func() {
-					c.mesh.visit(stranger)
-					<-under
-				})
+// startVerifier probes each unverified member when it is due.
+func (m *Service) startVerifier() {
+	slots := make(chan struct{}, visits)
+	m.host.Every(announceShare, func(now time.Time) {
+		for len(slots) < visits {
+			member, ok := m.roster.stranger(now, m.host.Timing)
+			if !ok {
+				return
 			}
+			slots <- struct{}{}
+			m.host.Go(func() {
+				if p, _, err := m.connect(member.AddrInfo()); err == nil {
+					p.Reset()
+				} // the handshake verified it
+				<-slots
+			})
 		}
-	}
+	})
 }
 
-func (m *Mesh) visit(stranger Member) {
-	info, err := stranger.info()
-	if err != nil {
-		return
+func (m *Service) MarkVerified(id peer.ID) {
+	if m.roster.greeted(consensus.Peer(id.String())) {
+		m.config.OnChange()
 	}
-	ctx, cancel := context.WithTimeout(m.host.Context(), 2*m.host.Timing.Handshake)
-	defer cancel()
-	if m.host.Dial(ctx, info) != nil {
-		return
-	}
-	if p, _, err := m.admission.OpenStream(ctx, info.ID, helloProtocol); err == nil {
-		p.Reset()
-	}
-}
-
-// mayTalk tells whether a peer may pass on a message of the control topic. It answers for those of members that this
-// one has not met, and cannot use up the budget of others by repeating what they said.
-func (m *Mesh) mayTalk(message *pubsub.Message, via peer.ID) bool {
-	author := message.GetFrom()
-	if author == m.host.ID() {
-		return true
-	}
-	name := consensus.Peer(author.String())
-	follows := m.roster.follows(name, message.GetSeqno())
-	if !m.admission.Permits(author) || !follows && author != via || !m.admission.Allow(author, m.admission.Limits.Messages) {
-		return false
-	}
-	return author == via || m.roster.hasMet(name) || m.admission.Allow(via, m.admission.Limits.Forwarded)
-}
-
-// follows tells whether a message of a member comes after all that came from it before. GossipSub itself forgets
-// messages after two minutes. Numbers begin with the time of the start.
-func (r *roster) follows(p consensus.Peer, number []byte) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[p]
-	if known == nil {
-		return true
-	}
-	if bytes.Compare(number, known.number) <= 0 {
-		return false
-	}
-	known.number = number
-	return true
 }

@@ -1,8 +1,7 @@
-package gossip
+package membership
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -18,28 +17,23 @@ import (
 func TestMembersThatDoNotExist(t *testing.T) {
 	t.Parallel()
 	const ghosts = 100
-	remembering := func(c *Config) { c.Timing.AnnounceEvery = patience / 2 }
-	first := newPeer(t, "first", remembering)
-	knowing := func(c *Config) { c.Peers = first.mesh.Addrs() }
-	peers := []*testPeer{first}
+	first := newService(t, "first")
+	peers := []*Service{first}
 	for i := range 4 {
-		peers = append(peers, newPeer(t, fmt.Sprint("peer", i), remembering, knowing))
+		peers = append(peers, newService(t, fmt.Sprint("peer", i), first))
 	}
 	var all []consensus.Peer
 	for _, p := range peers {
-		all = append(all, p.id())
+		all = append(all, p.roster.self)
 	}
 	slices.Sort(all)
 	agreed := func() bool {
-		return !slices.ContainsFunc(peers, func(p *testPeer) bool { return !slices.Equal(who(p.mesh.Members()), all) })
+		return !slices.ContainsFunc(peers, func(p *Service) bool { return !slices.Equal(who(p.Members()), all) })
 	}
 	eventually(t, "the mesh", agreed)
-	liar := peers[4].mesh
+	liar := peers[4]
 	for i := range ghosts {
-		key, err := NewKey(rand.NewChaCha8([32]byte{byte(i), 1}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		key := newKey(t, fmt.Sprint("fake", i))
 		ghost := wire.Member{Run: liar.host.Format.Run, Incarnation: 1, Beat: 1, Name: "ghost", Addrs: liar.host.DialableAddrs()}
 		message, err := liar.host.Format.Append(nil, wire.Announce{Member: sealed(t, key, liar.host.Format, ghost).Signed})
 		if err == nil {
@@ -51,14 +45,14 @@ func TestMembersThatDoNotExist(t *testing.T) {
 	}
 	for _, p := range peers {
 		eventually(t, "the lies", func() bool {
-			p.mesh.roster.mu.Lock()
-			defer p.mesh.roster.mu.Unlock()
-			return len(p.mesh.roster.known) > len(peers)+ghosts/4 // the topic drops some of a burst
+			p.roster.mu.Lock()
+			defer p.roster.mu.Unlock()
+			return len(p.roster.known) > len(peers)+ghosts/4 // the topic drops some of a burst
 		})
 	}
 	eventually(t, "the mesh as it was", agreed) // whoever was not met before now is
-	newPeer(t, "late", remembering, knowing)
-	eventually(t, "a newcomer among them", func() bool { return len(first.mesh.Members()) == len(all)+1 })
+	newService(t, "late", first)
+	eventually(t, "a newcomer among them", func() bool { return len(first.Members()) == len(all)+1 })
 }
 
 // TestFewAreBelievedUnmet: not everybody can be reached from everywhere.
@@ -75,8 +69,8 @@ func TestFewAreBelievedUnmet(t *testing.T) {
 	}
 	r.hear(saying("one more", 1, 1), noon)
 	expectMembers(t, r, "self")
-	if left := len(r.list().Left); left != 1+unmet {
-		t.Errorf("%d members were told to be none", left)
+	if left, _ := r.list(); len(left) != 1+unmet {
+		t.Errorf("%d members were told to be none", len(left))
 	}
 	if !r.greeted("told1") || r.greeted("told1") || r.greeted("nobody") {
 		t.Error("a handshake is no news, or is for ever")
@@ -106,7 +100,7 @@ func TestThoseThatWereMetFindRoom(t *testing.T) {
 
 // TestVisits: a member that does not answer is tried ever less often.
 func TestVisits(t *testing.T) {
-	timing := transport.Timing(DefaultTiming())
+	timing := transport.Timing{DialDelay: 2 * time.Second, RetryMax: 30 * time.Second}
 	r := newRoster("m", 10)
 	r.hear(saying("a", 1, 1), noon)
 	r.hear(saying("z", 1, 1), noon)

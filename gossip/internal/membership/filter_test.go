@@ -1,0 +1,65 @@
+package membership
+
+import (
+	"slices"
+	"testing"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+
+	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/wire"
+)
+
+// TestRepeatingOthersCostsThemNothing repeats old words of a member until its budgets would be spent: it can come back,
+// and what it says next is passed on.
+func TestRepeatingOthersCostsThemNothing(t *testing.T) {
+	t.Parallel()
+	a := newService(t, "a")
+	said := wire.Member{Run: a.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
+	victim := newKey(t, "victim")
+	first := sealed(t, victim, a.host.Format, said)
+	message := func(number byte, s identity.Record) *pubsub.Message {
+		data, err := a.host.Format.Append(nil, wire.Announce{Member: s.Signed})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &pubsub.Message{Message: &pb.Message{From: []byte(victim.id), Seqno: []byte{number}, Data: data}}
+	}
+	liar := newKey(t, "liar").id
+	a.Learn(first, wire.Announce{})
+	said.Beat, said.Leaving = 2, true
+	a.Learn(sealed(t, victim, a.host.Format, said), wire.Announce{})
+	for range 256 { // four times the burst of Limits.Messages
+		a.validate(t.Context(), liar, message(1, first))
+		a.Learn(first, wire.Announce{})
+	}
+	next := sealed(t, victim, a.host.Format, wire.Member{Run: a.host.Format.Run, Incarnation: 2, Name: "victim"})
+	if got := a.validate(t.Context(), liar, message(2, next)); got != pubsub.ValidationAccept {
+		t.Errorf("its next message is passed on: %v", got)
+	}
+	if a.Learn(next, wire.Announce{}); !slices.Contains(who(a.Members()), next.Peer) {
+		t.Error("it cannot come back")
+	}
+}
+
+func TestBadSummariesAreNotPassedOn(t *testing.T) {
+	t.Parallel()
+	a := newService(t, "a")
+	b := newService(t, "b", a)
+	eventually(t, "two members", func() bool { return len(b.Members()) == 2 })
+	for _, bad := range [][]byte{[]byte("garbage"), nil, encoded(t, b, wire.Ping{}), encoded(t, b, wire.Summary{})} {
+		if err := b.bulletin.topic.Publish(t.Context(), bad); err == nil {
+			t.Errorf("%q could be published", bad)
+		}
+	}
+}
+
+func encoded(t *testing.T, p *Service, packet wire.Packet) []byte {
+	t.Helper()
+	b, err := p.host.Format.Append(nil, packet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
