@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/transfer"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -20,7 +21,7 @@ import (
 // stream.
 func donates(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
 	m := p.mesh
-	m.admission.Serve(stateProtocol, nil, func(p *transport.Stream, _ identity.Record) {
+	m.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close() // what was written arrives
 		if _, err := transport.Expect[wire.Ask](p); err != nil {
 			return
@@ -162,7 +163,7 @@ func TestAJoinerGivesUpWhenAllDonorsAreGone(t *testing.T) {
 	if !errors.Is(err, ErrNoDonor) || !strings.Contains(err.Error(), "1 of 1 ranges are missing") {
 		t.Errorf("error is %v", err)
 	}
-	if n := asked.Load(); n != attempts {
+	if n := asked.Load(); n != transfer.MaxAttempts {
 		t.Errorf("it was asked %d times", n)
 	}
 }

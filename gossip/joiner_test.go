@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/transfer"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -95,7 +96,7 @@ func TestASilentPeerIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a", wide(4)), newPeer(t, "b", wide(4))
 	s := published(b, 5, 4)
-	b.mesh.admission.Serve(stateProtocol, nil, func(p *transport.Stream, _ identity.Record) { // from the second time on
+	b.mesh.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) { // from the second time on
 		p.Reset()
 		donates(b, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 	})
@@ -106,18 +107,17 @@ func TestASilentPeerIsAskedAgain(t *testing.T) {
 func TestNobodyIsToldToWaitForHours(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", wide(4))
-	a.mesh.admission.Serve(stateProtocol, nil, func(p *transport.Stream, _ identity.Record) {
+	s := published(a, 5, 4)
+	a.mesh.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close()
 		if _, err := transport.Expect[wire.Ask](p); err == nil {
+			donates(a, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 			p.Send(wire.Offer{Wait: math.MaxInt64})
 		}
 	})
 	b := joins(t, "b", wide(4), a)
-	j := &joiner{mesh: b.mesh, ctx: t.Context(), began: time.Now()}
-	j.mesh.members.AwaitContacts(j.ctx)
-	if _, wait, err := j.try(); err != nil || wait <= 0 || wait > 2*b.mesh.askAgain() {
-		t.Errorf("it is to wait for %v, error %v", wait, err)
-	}
+	defer time.AfterFunc(patience, func() { b.mesh.Kill() }).Stop()
+	gets(t, b, s)
 }
 
 // TestAJoinerKeepsTheStateItBeganWith fetches from a donor that publishes all the time.

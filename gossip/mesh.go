@@ -7,39 +7,32 @@ import (
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/membership"
+	"github.com/starling-ml/starling/gossip/internal/transfer"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
-// The number in these names is the generation of the handshake, which never changes within it: the
-// version of everything else is compared in the hello, where a difference can be explained.
-const (
-	framesProtocol protocol.ID = "/starling/1/frames"
-	stateProtocol  protocol.ID = "/starling/1/state"
-)
-
-// Mesh is a running host with its links. All methods may be called from any goroutine.
+// Mesh is a running host with its links. It is safe for concurrent use.
 type Mesh struct {
-	config                   Config
-	admission                *admission.Controller
-	host                     *transport.Host
-	members                  *membership.Service
-	queue                    *queue
-	events                   chan Event
-	staleSent, staleReceived atomic.Int64
-	rate                     atomic.Int64 // bytes a second on a stream, for dawdlers; 0: as many as it takes
+	config    Config
+	host      *transport.Host
+	admission *admission.Controller
+	members   *membership.Service
+	transfer  *transfer.Service
+
+	queue   *queue
+	events  chan Event
+	leaving chan struct{} // closed by Close, to make the links send a goodbye
+
+	// Shared by all links.
 	pace                     pace
-
-	donations donations
-	fetching  atomic.Bool // a state is on its way here
-
-	leaving chan struct{} // closed first by Close: say goodbye
+	rate                     atomic.Int64 // set by Dawdle
+	staleSent, staleReceived atomic.Int64
 
 	mu    sync.Mutex
 	links map[peer.ID]*link
@@ -55,7 +48,10 @@ func Open(c Config) (*Mesh, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("open mesh: %w", err)
 	}
-	m := newMesh(c)
+	m := &Mesh{
+		config: c, queue: newQueue(), events: make(chan Event), leaving: make(chan struct{}),
+		links: map[peer.ID]*link{},
+	}
 	gater := admission.NewGater(c.Key.id, c.Members, transport.Timing(c.Timing), m.onDuplicate)
 	var err error
 	if m.host, err = transport.NewHost(c.transport(gater)); err != nil {
@@ -65,20 +61,6 @@ func Open(c Config) (*Mesh, error) {
 		return nil, errors.Join(err, m.Kill())
 	}
 	return m, nil
-}
-
-func newMesh(c Config) *Mesh {
-	m := &Mesh{
-		config:  c,
-		queue:   newQueue(),
-		events:  make(chan Event),
-		leaving: make(chan struct{}),
-
-		donations: donations{serving: map[peer.ID]bool{}},
-
-		links: map[peer.ID]*link{},
-	}
-	return m
 }
 
 // start builds the layers above the transport and starts serving their protocols.
@@ -100,7 +82,9 @@ func (m *Mesh) start(gater *admission.Gater) error {
 		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: c.contacts(), MDNS: c.mdnsService(),
 		Linked: m.linked, OnChange: m.membersChanged, OnAlive: m.onAlive, OnSummary: m.onSummary,
 	})
-	m.admission.Serve(stateProtocol, nil, m.onState)
+	m.transfer = transfer.Start(m.host, m.admission, transfer.Config{
+		Snapshots: m.askSnapshots, OnServed: func(s transfer.Served) { m.queue.put(Served(s)) },
+	})
 	m.admission.Serve(framesProtocol, m.admitNeighbour, m.onFrames)
 	m.host.OnConnectionChange(m.wakeLink)
 	m.host.Go(m.pump)

@@ -35,4 +35,11 @@ var gossipRules = map[string]importRule{
 		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap"},
 		why:    "the member list is independent of the neighbour graph and of the model",
 	},
+	"gossip/internal/transfer": {
+		may: []string{
+			"consensus", "wire", "gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
+		},
+		others: []string{"github.com/libp2p/"},
+		why:    "state transfer is told which peers to ask and what to serve",
+	},
 }

@@ -1,13 +1,11 @@
-package gossip
+package transfer
 
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
@@ -31,22 +29,8 @@ const mostAsked = 16
 // connection come first. It also counts those that have one and do not answer.
 func (j *joiner) ask() (answered []*talk, silent int) {
 	m := j.mesh
-	connected := func(id peer.ID) bool { return m.host.Network().Connectedness(id) == network.Connected }
-	ids := map[peer.ID]bool{}
-	for _, member := range m.Members() {
-		if id, err := peer.Decode(string(member.Peer)); err == nil {
-			ids[id] = true
-		}
-	}
-	for _, c := range m.Contacts() {
-		id, err := peer.Decode(string(c.Peer))
-		if err == nil && (c.State == ContactTrying || c.State == ContactFailed && connected(id)) {
-			ids[id] = true
-		}
-	}
-	delete(ids, m.host.ID())
 	var talks []*talk
-	for _, id := range slices.Sorted(maps.Keys(ids)) {
+	for _, id := range j.Candidates() {
 		talks = append(talks, &talk{id: id})
 	}
 	slices.SortStableFunc(talks, func(a, b *talk) int {
@@ -54,11 +38,11 @@ func (j *joiner) ask() (answered []*talk, silent int) {
 	})
 	talks = talks[:min(len(talks), mostAsked)]
 	answered = j.gather(talks, func(ctx context.Context, t *talk) (bool, error) {
-		err := t.open(ctx, m, j.after)
+		err := t.open(ctx, m, j.After)
 		return len(t.offer.Snapshots) > 0, err
 	})
 	for _, t := range talks {
-		if !slices.Contains(answered, t) && connected(t.id) {
+		if !slices.Contains(answered, t) && m.host.Connected(t.id) {
 			silent++
 		}
 	}
@@ -100,12 +84,12 @@ func (j *joiner) gather(all []*talk, do func(context.Context, *talk) (good bool,
 }
 
 // open connects to a donor and asks what it has.
-func (t *talk) open(ctx context.Context, m *Mesh, after uint64) error {
+func (t *talk) open(ctx context.Context, m *Service, after uint64) error {
 	if err := m.host.Dial(ctx, peer.AddrInfo{ID: t.id}); err != nil {
 		return err
 	}
 	var err error
-	if t.pipe, _, err = m.admission.OpenStream(ctx, t.id, stateProtocol); err != nil {
+	if t.pipe, _, err = m.admission.OpenStream(ctx, t.id, Protocol); err != nil {
 		return err
 	}
 	t.pipe.LimitDownload()

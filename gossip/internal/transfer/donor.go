@@ -1,4 +1,4 @@
-package gossip
+package transfer
 
 import (
 	"cmp"
@@ -71,7 +71,7 @@ func (d *donations) end(id peer.ID) {
 }
 
 // onState serves a peer that joins.
-func (m *Mesh) onState(p *transport.Stream, theirs identity.Record) {
+func (m *Service) onState(p *transport.Stream, theirs identity.Record) {
 	p.SetIdleTimeout(m.host.Timing.Stall)
 	p.SetWriteTimeout(m.host.Timing.Stall)
 	p.LimitUpload()
@@ -81,7 +81,7 @@ func (m *Mesh) onState(p *transport.Stream, theirs identity.Record) {
 	p.Close()
 }
 
-func (m *Mesh) donate(p *transport.Stream, to identity.Record) error {
+func (m *Service) donate(p *transport.Stream, to identity.Record) error {
 	ask, err := transport.Expect[wire.Ask](p)
 	if err != nil {
 		return err
@@ -114,18 +114,11 @@ func (m *Mesh) donate(p *transport.Stream, to identity.Record) error {
 }
 
 // askAgain is when a joiner is to ask again that cannot be served.
-func (m *Mesh) askAgain() time.Duration { return 5 * m.host.Timing.RetryMin }
+func (m *Service) askAgain() time.Duration { return 5 * m.host.Timing.RetryMin }
 
 // snapshots asks the reader of events what this peer can hand on, the latest rounds first.
-func (m *Mesh) snapshots(after uint64) []consensus.Snapshot {
-	answer := make(chan []consensus.Snapshot, 1)
-	m.queue.put(Wanted{Answer: func(all []consensus.Snapshot) { answer <- all }})
-	var held []consensus.Snapshot
-	select {
-	case held = <-answer:
-	case <-m.host.Context().Done():
-	case <-time.After(m.host.Timing.Handshake):
-	}
+func (m *Service) snapshots(after uint64) []consensus.Snapshot {
+	held := m.config.Snapshots()
 	held = slices.DeleteFunc(slices.Clone(held), func(s consensus.Snapshot) bool { return s.Round <= after })
 	slices.SortStableFunc(held, func(a, b consensus.Snapshot) int {
 		return cmp.Or(cmp.Compare(b.Round, a.Round), cmp.Compare(b.Steps, a.Steps))
@@ -135,7 +128,7 @@ func (m *Mesh) snapshots(after uint64) []consensus.Snapshot {
 
 // handOver answers fetches until the joiner has all it wants. Whoever asks for everything a third time keeps the place
 // from others.
-func (m *Mesh) handOver(p *transport.Stream, s Served) error {
+func (m *Service) handOver(p *transport.Stream, s Served) error {
 	began := time.Now()
 	params := s.Snapshot.Params
 	if err := p.Send(wire.Contents{Ranges: m.host.Format.Hashes(params)}); err != nil {
@@ -152,7 +145,7 @@ func (m *Mesh) handOver(p *transport.Stream, s Served) error {
 		}
 	}
 	if s.Took = time.Since(began); s.Bytes > 0 {
-		m.queue.put(s)
+		m.config.OnServed(s)
 	}
 	return ended(err)
 }

@@ -1,4 +1,4 @@
-package gossip
+package transfer
 
 import (
 	"fmt"
@@ -94,9 +94,7 @@ func (a *assembly) put(r wire.Range) error {
 	copy(a.params[from:], r.Values)
 	a.ranges[r.Number].here = true
 	a.left--
-	if a.arrived != nil {
-		a.arrived.Add(1)
-	}
+	a.arrived.Add(1)
 	a.changed.Broadcast()
 	return nil
 }

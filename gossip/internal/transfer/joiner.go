@@ -1,4 +1,4 @@
-package gossip
+package transfer
 
 import (
 	"cmp"
@@ -14,14 +14,6 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// State is an estimate of the run that other peers have sent.
-type State struct {
-	consensus.Snapshot
-	Donors []consensus.Peer // who sent parts of it, most first
-	Bytes  int64
-	Took   time.Duration // from the choice of the donors on
-}
-
 // Why FetchState has no state to return.
 var (
 	// ErrNoState says that peers answered and none has a state: the run begins now.
@@ -33,8 +25,8 @@ var (
 const (
 	// attempts bounds how often a joiner begins again after it lost all donors or reached nobody. Waiting for
 	// busy donors is no failure; mostWaits bounds it.
-	attempts  = 5
-	mostWaits = 1000
+	MaxAttempts = 5
+	mostWaits   = 1000
 	// mostDoubts bounds how often those who have no state are not believed because a connected peer is silent: it may
 	// be busy with the joiners before.
 	mostDoubts = 2
@@ -42,10 +34,9 @@ const (
 
 // joiner is one FetchState.
 type joiner struct {
-	began time.Time
-	mesh  *Mesh
+	Request
+	mesh  *Service
 	ctx   context.Context
-	after uint64    // rounds up to this one are not wanted
 	begun *assembly // of the last attempt; nil: none
 	left  int       // ranges of it that were missing before
 	// doubts counts answers that nobody has a state while a connected peer said nothing.
@@ -57,16 +48,15 @@ type joiner struct {
 // after. It returns at once when all answer that they have none. It gives up after a bounded number of attempts,
 // of which none is ended while bytes still come, unless others may be faster; those that bring a state further do
 // not count. It blocks, unlike all other methods.
-func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
+func (m *Service) Fetch(ctx context.Context, r Request) (State, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(m.host.Context(), cancel)()
 	defer m.fetching.Store(false)
-	j := &joiner{mesh: m, ctx: ctx, began: time.Now(), after: after}
-	j.mesh.members.AwaitContacts(j.ctx)
+	j := &joiner{mesh: m, ctx: ctx, Request: r}
 	retry := m.host.NewBackoff(m.host.ID())
 	var err error
-	for tries, waits := 0, 0; tries < attempts && waits < mostWaits; {
+	for tries, waits := 0, 0; tries < MaxAttempts && waits < mostWaits; {
 		var state State
 		var wait time.Duration
 		state, wait, err = j.try()
@@ -84,12 +74,12 @@ func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
 		}
 		if j.advanced() {
 			waits++
-		} else if tries++; tries == attempts {
+		} else if tries++; tries == MaxAttempts {
 			break
 		}
 		retry.Wait(ctx, nil, err)
 	}
-	return State{}, fmt.Errorf("%w in %d attempts: %w", ErrNoDonor, attempts, err)
+	return State{}, fmt.Errorf("%w in %d attempts: %w", ErrNoDonor, MaxAttempts, err)
 }
 
 // advanced tells whether the last attempt went on with what an earlier one had begun, and came further.
@@ -102,21 +92,12 @@ func (j *joiner) advanced() bool {
 	return j.left < before
 }
 
-// isFirst tells whether there is no other peer, as far as one can know that was told of none, or of such alone that
-// train something else. Peers in the local network answer within a second.
-func (j *joiner) isFirst() bool {
-	m := j.mesh
-	searched := !m.members.Discovering() || time.Since(j.began) > m.host.Timing.Handshake/10
-	possible := slices.ContainsFunc(m.Contacts(), func(c Contact) bool { return c.State != ContactRejected })
-	return searched && !possible && len(m.Members()) == 1
-}
-
 // try asks the members once and fetches what is best. A time to wait means that those who have something are busy.
 func (j *joiner) try() (State, time.Duration, error) {
 	talks, silent := j.ask()
 	defer resetAll(talks)
 	if len(talks) == 0 {
-		if j.isFirst() {
+		if j.Alone() {
 			return State{}, 0, ErrNoState
 		}
 		return State{}, 0, errors.New("nobody answers")
@@ -128,20 +109,26 @@ func (j *joiner) try() (State, time.Duration, error) {
 		state, err := j.fetch(best, donors)
 		return state, 0, stop(err)
 	}
-	var wait consensus.Duration
-	for _, t := range talks {
-		if t.offer.Wait > 0 && (wait == 0 || t.offer.Wait < wait) {
-			wait = t.offer.Wait
-		}
-	}
-	if wait > 0 {
-		return State{}, min(time.Duration(wait), 2*j.mesh.askAgain()), nil // whoever says more holds it up
+	if wait := j.retryDelay(talks); wait > 0 {
+		return State{}, wait, nil
 	}
 	if silent > 0 && j.doubts < mostDoubts {
 		j.doubts++
 		return State{}, 0, fmt.Errorf("%d connected peers do not answer", silent)
 	}
 	return State{}, 0, ErrNoState
+}
+
+// retryDelay returns the shortest wait that a busy donor asked for, or 0 if none is busy. The wait is capped so that
+// a donor cannot block the joiner.
+func (j *joiner) retryDelay(talks []*talk) time.Duration {
+	var wait consensus.Duration
+	for _, t := range talks {
+		if t.offer.Wait > 0 && (wait == 0 || t.offer.Wait < wait) {
+			wait = t.offer.Wait
+		}
+	}
+	return min(time.Duration(wait), 2*j.mesh.askAgain())
 }
 
 // fetch gets a snapshot from all donors whose hashes of it are the same.

@@ -1,0 +1,79 @@
+package gossip
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/transfer"
+)
+
+// State is an estimate of the run that other peers have sent.
+type State struct {
+	consensus.Snapshot
+	Donors []consensus.Peer // who sent parts of it, most first
+	Bytes  int64
+	Took   time.Duration // from the choice of the donors on
+}
+
+// Errors of FetchState.
+var (
+	// ErrNoState means that peers answered and none has a state: the run is just starting.
+	ErrNoState = transfer.ErrNoState
+	// ErrNoDonor means that no peer could be reached, or that all donors failed.
+	ErrNoDonor = transfer.ErrNoDonor
+)
+
+// FetchState downloads the latest estimate that peers of the run offer, if its round is later than after.
+// It returns ErrNoState as soon as all peers answer that they have none, and ErrNoDonor after a bounded number of
+// attempts without progress. It abandons a donor that is still sending only if another may be faster.
+// Unlike the other methods, it blocks on the network.
+func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
+	began := time.Now()
+	m.members.AwaitContacts(ctx)
+	state, err := m.transfer.Fetch(ctx, transfer.Request{
+		After: after, Candidates: m.donorCandidates, Alone: func() bool { return m.alone(time.Since(began)) },
+	})
+	return State(state), err
+}
+
+// donorCandidates returns the other members, and the contacts that may turn out to be members.
+func (m *Mesh) donorCandidates() []peer.ID {
+	ids := map[peer.ID]bool{}
+	for _, member := range m.members.Members() {
+		ids[member.ID] = true
+	}
+	for _, c := range m.Contacts() {
+		id, err := peer.Decode(string(c.Peer))
+		if err == nil && (c.State == ContactTrying || c.State == ContactFailed && m.host.Connected(id)) {
+			ids[id] = true
+		}
+	}
+	delete(ids, m.host.ID())
+	return slices.Sorted(maps.Keys(ids))
+}
+
+// alone reports whether this peer appears to be the first of its run: it knows no other member, every contact
+// rejected it, and mDNS has had time to find peers, which answer within a second.
+func (m *Mesh) alone(waited time.Duration) bool {
+	searched := !m.members.Discovering() || waited > m.host.Timing.Handshake/10
+	possible := slices.ContainsFunc(m.Contacts(), func(c Contact) bool { return c.State != ContactRejected })
+	return searched && !possible && len(m.Members()) == 1
+}
+
+// askSnapshots asks the reader of Events which estimates this peer can serve.
+func (m *Mesh) askSnapshots() []consensus.Snapshot {
+	answer := make(chan []consensus.Snapshot, 1)
+	m.queue.put(Wanted{Answer: func(all []consensus.Snapshot) { answer <- all }})
+	select {
+	case all := <-answer:
+		return all
+	case <-m.host.Context().Done():
+	case <-time.After(m.host.Timing.Handshake):
+	}
+	return nil
+}
