@@ -69,15 +69,6 @@ func (l *link) run() {
 	}
 }
 
-func (s *session) wasUp() bool {
-	select {
-	case <-s.up:
-		return true
-	default:
-		return false
-	}
-}
-
 // open returns a stream to the neighbour on which both sides have accepted each other.
 func (l *link) open() (*transport.Stream, identity.Record, error) {
 	if err := l.connect(); err != nil {
@@ -222,12 +213,6 @@ func (l *link) send(message consensus.Message, replace bool) {
 	}
 	if full {
 		l.endLocked(l.session, DownFull, "its queue of messages is full")
-	}
-}
-
-func (m *Mesh) undelivered(to consensus.Peer, l letter, reason UndeliveredReason) {
-	if l.estimate() {
-		m.queue.put(Undelivered{To: to, Seq: l.seq, Reason: reason})
 	}
 }
 

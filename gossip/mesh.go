@@ -3,8 +3,11 @@ package gossip
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -92,27 +95,6 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	return m.members.Start()
 }
 
-// pump moves events to their reader.
-func (m *Mesh) pump() {
-	defer close(m.events)
-	for {
-		event, ok := m.queue.next()
-		if !ok {
-			return
-		}
-		if _, changed := event.(moved); changed {
-			list := MembersChanged{Members: m.Members()}
-			list.Left, list.Unmet = m.members.Excluded()
-			event = list
-		}
-		select {
-		case m.events <- event:
-		case <-m.host.Context().Done():
-			return
-		}
-	}
-}
-
 // ID returns the name of this peer.
 func (m *Mesh) ID() consensus.Peer { return m.config.Key.Peer() }
 
@@ -127,68 +109,6 @@ func (m *Mesh) Addrs() []string {
 
 // Events returns the channel of events, which Close closes.
 func (m *Mesh) Events() <-chan Event { return m.events }
-
-// SetNeighbours says with whom to keep links, and the fingerprint of the member list behind that
-// choice. Links to others go down. A name that is no peer id, or this peer's, is an error.
-func (m *Mesh) SetNeighbours(epoch uint64, peers []consensus.Peer) error {
-	wanted := map[peer.ID]bool{}
-	for _, p := range peers {
-		id, err := peer.Decode(string(p))
-		if err != nil {
-			return fmt.Errorf("neighbour %q is not a peer id: %w", p, err)
-		}
-		if id == m.host.ID() {
-			return fmt.Errorf("neighbour %s is this peer itself", p)
-		}
-		wanted[id] = true
-	}
-	for _, old := range m.rewire(epoch, wanted) {
-		m.host.ConnManager().Unprotect(old.id, "neighbour")
-		old.close(DownRewired)
-	}
-	return nil
-}
-
-// rewire starts the links that are missing and returns those that are not wanted any more.
-func (m *Mesh) rewire(epoch uint64, wanted map[peer.ID]bool) (unwanted []*link) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.admission.Epoch.Store(epoch)
-	for id, l := range m.links {
-		if !wanted[id] {
-			delete(m.links, id)
-			unwanted = append(unwanted, l)
-		}
-	}
-	for id := range wanted {
-		if m.links[id] == nil {
-			l := m.newLink(id)
-			if m.host.Go(l.run) {
-				m.links[id] = l
-				m.host.ConnManager().Protect(id, "neighbour")
-			}
-		}
-	}
-	return unwanted
-}
-
-func (m *Mesh) link(id peer.ID) *link {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.links[id]
-}
-
-// Send queues a message for a neighbour. An estimate with replace may be dropped for a newer one.
-func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) {
-	id, err := peer.Decode(string(to))
-	if err == nil {
-		if l := m.link(id); l != nil {
-			l.send(message, replace)
-			return
-		}
-	}
-	m.undelivered(to, newLetter(message, replace), LinkDown)
-}
 
 // Announce publishes this peer's progress to all members, as often as the size of the mesh allows.
 // It fills in Run and Name.
@@ -206,14 +126,60 @@ func (m *Mesh) Members() []Member {
 	return members
 }
 
-// Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
-// keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
-func (m *Mesh) Dawdle(rate int) { m.rate.Store(int64(rate)) }
+// Close says goodbye to the neighbours and ends everything that Open started. It takes at most about
+// a second, whatever the peers do.
+func (m *Mesh) Close() error { return m.end(true) }
 
-// Expel ends the link with a neighbour and keeps it out as one that sent too many bad packets: what it sends is in
-// order and must not be used, which only the owner of the mesh can tell.
-func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
-	if id, err := peer.Decode(string(neighbour)); err == nil {
-		m.admission.Ban(id, detail)
+// Kill is Close without a word to anybody: the neighbours see what they see when a process is killed.
+func (m *Mesh) Kill() error { return m.end(false) }
+
+func (m *Mesh) end(polite bool) error {
+	if !m.host.Seal() {
+		return nil
 	}
+	m.mu.Lock()
+	links := slices.Collect(maps.Values(m.links))
+	m.mu.Unlock()
+
+	if polite {
+		close(m.leaving)
+		m.members.Leave()
+		awaitGoodbyes(links)
+	}
+	m.host.Cancel()
+	m.queue.close()
+	for _, l := range links {
+		l.close(DownRewired)
+	}
+	var errs []error
+	if m.members != nil { // nil if Open failed early
+		errs = append(errs, m.members.Close())
+	}
+	errs = append(errs, m.host.Close())
+	m.host.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("close mesh: %w", err)
+	}
+	return nil
+}
+
+// awaitGoodbyes waits until the links have said goodbye and the neighbours have taken it, or are too
+// slow for that.
+func awaitGoodbyes(links []*link) {
+	var wg sync.WaitGroup
+	for _, l := range links {
+		l.mu.Lock()
+		s := l.session
+		l.mu.Unlock()
+		if s == nil || !s.wasUp() {
+			continue
+		}
+		wg.Go(func() {
+			select {
+			case <-s.done:
+			case <-time.After(byePatience):
+			}
+		})
+	}
+	wg.Wait()
 }

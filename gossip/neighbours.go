@@ -1,7 +1,166 @@
 package gossip
 
-import "github.com/libp2p/go-libp2p/core/protocol"
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/wire"
+)
 
 // framesProtocol is the stream on which neighbours exchange messages. The number in a protocol ID versions only the
 // handshake. The wire version is compared in the hello, where a mismatch can be explained to the user.
 const framesProtocol protocol.ID = "/starling/1/frames"
+
+// SetNeighbours says with whom to keep links, and the fingerprint of the member list behind that
+// choice. Links to others go down. A name that is no peer id, or this peer's, is an error.
+func (m *Mesh) SetNeighbours(epoch uint64, peers []consensus.Peer) error {
+	wanted := map[peer.ID]bool{}
+	for _, p := range peers {
+		id, err := peer.Decode(string(p))
+		if err != nil {
+			return fmt.Errorf("neighbour %q is not a peer id: %w", p, err)
+		}
+		if id == m.host.ID() {
+			return fmt.Errorf("neighbour %s is this peer itself", p)
+		}
+		wanted[id] = true
+	}
+	for _, old := range m.rewire(epoch, wanted) {
+		m.host.ConnManager().Unprotect(old.id, "neighbour")
+		old.close(DownRewired)
+	}
+	return nil
+}
+
+// rewire starts the links that are missing and returns those that are not wanted any more.
+func (m *Mesh) rewire(epoch uint64, wanted map[peer.ID]bool) (unwanted []*link) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.admission.Epoch.Store(epoch)
+	for id, l := range m.links {
+		if !wanted[id] {
+			delete(m.links, id)
+			unwanted = append(unwanted, l)
+		}
+	}
+	for id := range wanted {
+		if m.links[id] == nil {
+			l := m.newLink(id)
+			if m.host.Go(l.run) {
+				m.links[id] = l
+				m.host.ConnManager().Protect(id, "neighbour")
+			}
+		}
+	}
+	return unwanted
+}
+
+func (m *Mesh) link(id peer.ID) *link {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.links[id]
+}
+
+// Send queues a message for a neighbour. An estimate with replace may be dropped for a newer one.
+func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) {
+	id, err := peer.Decode(string(to))
+	if err == nil {
+		if l := m.link(id); l != nil {
+			l.send(message, replace)
+			return
+		}
+	}
+	m.undelivered(to, newLetter(message, replace), LinkDown)
+}
+
+// Expel ends the link with a neighbour and keeps it out as one that sent too many bad packets: what it sends is in
+// order and must not be used, which only the owner of the mesh can tell.
+func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
+	if id, err := peer.Decode(string(neighbour)); err == nil {
+		m.admission.Ban(id, detail)
+	}
+}
+
+// Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
+// keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
+func (m *Mesh) Dawdle(rate int) { m.rate.Store(int64(rate)) }
+
+// admitNeighbour is the admission.Filter of the frames protocol.
+func (m *Mesh) admitNeighbour(theirs identity.Record) (*wire.Refuse, []byte) {
+	l := m.link(theirs.ID)
+	if l == nil {
+		return &wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"}, nil
+	}
+	return l.outlived(theirs)
+}
+
+// onFrames serves a stream on which a neighbour sends its messages.
+func (m *Mesh) onFrames(p *transport.Stream, theirs identity.Record) {
+	l := m.link(p.Peer())
+	if l == nil || !m.admission.Allow(p.Peer(), m.admission.Limits.Links) || !m.queue.awaitRoom() {
+		p.Reset()
+		return
+	}
+	s := l.attach(inbound, p, theirs)
+	if s == nil {
+		p.Reset()
+		return
+	}
+	transport.Signal(l.kick)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writer.Go(func() { s.writeLight(p) })
+	s.readEstimates(p)
+}
+
+// wakeLink ends the back-off of the link to a peer, if there is one.
+func (m *Mesh) wakeLink(id peer.ID) {
+	if l := m.link(id); l != nil {
+		transport.Signal(l.kick)
+	}
+}
+
+// onAlive redials a disconnected neighbour as soon as it announces itself.
+func (m *Mesh) onAlive(id peer.ID) {
+	if !m.host.Connected(id) {
+		m.wakeLink(id)
+	}
+}
+
+func (m *Mesh) onBan(id peer.ID, why wire.Refuse) {
+	if l := m.link(id); l != nil {
+		l.expel(why)
+	}
+}
+
+// linked returns the peers whose links are up.
+func (m *Mesh) linked() map[consensus.Peer]bool {
+	up := map[consensus.Peer]bool{}
+	for _, n := range m.neighbours() {
+		up[n.Peer] = true
+	}
+	return up
+}
+
+func (m *Mesh) neighbours() []Neighbour {
+	m.mu.Lock()
+	links := slices.Collect(maps.Values(m.links))
+	m.mu.Unlock()
+	var up []Neighbour
+	for _, l := range links {
+		if n, ok := l.neighbour(); ok {
+			up = append(up, n)
+		}
+	}
+	slices.SortFunc(up, func(a, b Neighbour) int { return cmp.Compare(a.Peer, b.Peer) })
+	return up
+}

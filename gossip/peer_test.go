@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/wire"
 )
@@ -208,4 +210,12 @@ func eventually(t testing.TB, what string, condition func() bool) {
 			t.Fatalf("never: %s", what)
 		}
 	}
+}
+
+// TestMain fails when anything that a mesh started is still running after all tests.
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m,
+		// A ticker of a package used by libp2p that starts with the program.
+		goleak.IgnoreTopFunction("go.opencensus.io/stats/view.(*worker).start"),
+	)
 }

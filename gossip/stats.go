@@ -1,9 +1,6 @@
 package gossip
 
 import (
-	"cmp"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -44,18 +41,4 @@ func (m *Mesh) Stats() Stats {
 		Rejected:        m.admission.Rejected(),
 		Neighbours:      m.neighbours(),
 	}
-}
-
-func (m *Mesh) neighbours() []Neighbour {
-	m.mu.Lock()
-	links := slices.Collect(maps.Values(m.links))
-	m.mu.Unlock()
-	var up []Neighbour
-	for _, l := range links {
-		if n, ok := l.neighbour(); ok {
-			up = append(up, n)
-		}
-	}
-	slices.SortFunc(up, func(a, b Neighbour) int { return cmp.Compare(a.Peer, b.Peer) })
-	return up
 }

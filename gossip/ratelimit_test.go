@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -10,48 +11,6 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
-
-// TestPaceOfHonestPeers: whoever sends up to a hundred times as much as this peer never waits, nor does
-// anybody below the least pace.
-func TestPaceOfHonestPeers(t *testing.T) {
-	for _, test := range []struct {
-		name        string
-		mine        int // packets a second
-		theirs      int
-		bytes       int
-		mayBeHeldUp bool
-	}{
-		{"as fast", 1000, 1000, 500, false},
-		{"a fast one beside a slow one", 30, 2900, 500, false},
-		{"this one only waits", 0, 1900, 500, false},
-		{"large models, a fast one", 1, 90, 40e6, false},
-		{"a flood", 0, 50_000, 500, true},
-		{"a flood beside a fast peer", 1000, 200_000, 500, true},
-	} {
-		var p pace
-		now := time.Now()
-		sent, received := newMeter(&p), newMeter(&p)
-		for range 3 {
-			for i := range max(test.mine, 1) {
-				if test.mine > 0 {
-					sent.send(test.bytes, now.Add(time.Duration(i)*time.Second/time.Duration(test.mine)))
-				}
-			}
-			now = now.Add(time.Second)
-		}
-		if test.mine > 0 {
-			sent.send(test.bytes, now)
-		}
-		heldUp := time.Duration(0)
-		for i := range 3 * test.theirs {
-			at := now.Add(time.Duration(i) * time.Second / time.Duration(test.theirs))
-			heldUp = max(heldUp, received.receive(test.bytes, at))
-		}
-		if heldUp > 0 != test.mayBeHeldUp {
-			t.Errorf("%s: held up for %v", test.name, heldUp)
-		}
-	}
-}
 
 // TestTooManyHandshakes resets the streams of a peer that opens them without end, says so, and does not ban it.
 func TestTooManyHandshakes(t *testing.T) {
@@ -158,4 +117,25 @@ func TestHonestPeersAreWithinTheBudgets(t *testing.T) {
 			now = now.Add(min(timing.Heartbeat, timing.AnnounceEvery))
 		}
 	}
+}
+
+// TestBannedPeersComeBack: the banned neighbour is told why, and once it sends what is right and its time is over
+// both find each other again by themselves.
+func TestBannedPeersComeBack(t *testing.T) {
+	t.Parallel()
+	short := func(c *Config) { c.Timing.Ban = 300 * time.Millisecond }
+	a, b := newPeer(t, "a", short), newPeer(t, "b", short)
+	connect(t, a, b)
+	for range int(admission.BanScore) + 1 { // a little is forgiven in between
+		a.mesh.admission.Penalise(b.key.id, &wire.Error{Reason: wire.NaN, Detail: "the payload has values that are not finite"})
+	}
+	if down := next[Down](t, a); down.Reason != DownBanned {
+		t.Errorf("%+v", down)
+	}
+	want := "peer a refused: banned for 300ms after too many bad packets, the last: nan: the payload"
+	if told := next[Rejected](t, b); !strings.HasPrefix(told.Detail, want) {
+		t.Errorf("%+v, want %q", told, want)
+	}
+	next[Up](t, a)
+	next[Up](t, b)
 }

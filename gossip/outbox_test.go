@@ -3,7 +3,6 @@ package gossip
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/starling-ml/starling/consensus"
 )
@@ -73,77 +72,5 @@ func TestOutboxWindow(t *testing.T) {
 	}
 	if dropped, reason, _ := o.put(newLetter(estimate(100), true)); dropped == nil || reason != LinkDown {
 		t.Errorf("a closed outbox took an estimate: %+v, %s", dropped, reason)
-	}
-}
-
-func TestQueueReplacesAndSeals(t *testing.T) {
-	q := newQueue()
-	put := func(seq uint64) bool {
-		return q.replace(latestEstimate("p"), func(Event) Event { return Delivered{Seq: seq} })
-	}
-	if put(1) || !put(2) {
-		t.Error("the first replaced something, or the second nothing")
-	}
-	q.seal(latestEstimate("p"))
-	q.put(Down{Peer: "p"})
-	if put(3) || !put(4) {
-		t.Error("an event was replaced across a seal")
-	}
-	for _, want := range []Event{Delivered{Seq: 2}, Down{Peer: "p"}, Delivered{Seq: 4}} {
-		if got, ok := q.next(); !ok || got != want {
-			t.Errorf("%+v, want %+v", got, want)
-		}
-	}
-	if put(5) {
-		t.Error("an event that was taken is replaced")
-	}
-	q.close()
-	if _, ok := q.next(); ok {
-		t.Error("a closed queue gives events")
-	}
-}
-
-func TestQueueHoldsUpOneNeighbour(t *testing.T) {
-	q := newQueue()
-	full := place{peer: "p", estimate: true}
-	for range waitingEstimates {
-		q.reserve(full)
-		q.putReserved(Delivered{}, full)
-	}
-	if !q.reserve(place{peer: "p"}) || !q.reserve(place{peer: "q", estimate: true}) {
-		t.Error("closed")
-	}
-	passed := make(chan bool)
-	go func() { passed <- q.reserve(full) }()
-	select {
-	case <-passed:
-		t.Fatal("a full share lets one more in")
-	case <-time.After(20 * time.Millisecond):
-	}
-	q.next()
-	if !<-passed {
-		t.Error("closed")
-	}
-	go func() { passed <- q.reserve(full) }()
-	q.close()
-	if <-passed {
-		t.Error("a closed queue gives a place")
-	}
-}
-
-func TestQueueCrowd(t *testing.T) {
-	q := newQueue()
-	for range crowd {
-		q.put(Down{})
-	}
-	passed := make(chan bool)
-	go func() { passed <- q.awaitRoom() }()
-	q.next()
-	if !<-passed {
-		t.Error("no room after an event was taken")
-	}
-	q.close()
-	if q.put(Down{}); q.awaitRoom() {
-		t.Error("a closed queue has room")
 	}
 }

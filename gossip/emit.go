@@ -1,0 +1,82 @@
+package gossip
+
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+	"go.uber.org/zap"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/admission"
+	"github.com/starling-ml/starling/wire"
+)
+
+// pump moves events to their reader.
+func (m *Mesh) pump() {
+	defer close(m.events)
+	for {
+		event, ok := m.queue.next()
+		if !ok {
+			return
+		}
+		if _, changed := event.(moved); changed {
+			list := MembersChanged{Members: m.Members()}
+			list.Left, list.Unmet = m.members.Excluded()
+			event = list
+		}
+		select {
+		case m.events <- event:
+		case <-m.host.Context().Done():
+			return
+		}
+	}
+}
+
+// membersKey is the key under which changes of the member list replace each other.
+type membersKey struct{}
+
+// moved stands in the queue for a MembersChanged. The list is made when its reader comes: a newcomer may hear of
+// thousands of members at once.
+type moved struct{}
+
+func (moved) event() {}
+
+func (m *Mesh) membersChanged() {
+	m.queue.replace(membersKey{}, func(Event) Event { return moved{} })
+}
+
+// heardKey is the key under which summaries of one member replace each other.
+type heardKey consensus.Peer
+
+func (m *Mesh) onSummary(from consensus.Peer, summary wire.Summary) {
+	m.queue.replace(heardKey(from), func(Event) Event { return Heard{From: from, Summary: summary} })
+}
+
+func (m *Mesh) undelivered(to consensus.Peer, l letter, reason UndeliveredReason) {
+	if l.estimate() {
+		m.queue.put(Undelivered{To: to, Seq: l.seq, Reason: reason})
+	}
+}
+
+// rejectedKey is the key under which refusals of one peer for one reason are gathered.
+type rejectedKey struct {
+	peer   peer.ID
+	reason wire.Reason
+}
+
+// Reject counts and reports what was refused for one reason.
+func (m *Mesh) onReject(id peer.ID, reason wire.Reason, detail string, count int) {
+	m.queue.replace(rejectedKey{id, reason}, func(waiting Event) Event {
+		rejected := Rejected{Peer: consensus.Peer(id.String()), Reason: reason, Detail: detail, Count: count}
+		if old, ok := waiting.(Rejected); ok {
+			rejected.Count += old.Count
+		}
+		return rejected
+	})
+}
+
+// sameKeyKey is the key under which news of one other agent replace each other.
+type sameKeyKey struct{ other string }
+
+func (m *Mesh) onDuplicate(d admission.Duplicate) {
+	m.queue.replace(sameKeyKey{d.Other}, func(Event) Event { return SameKey(d) })
+	m.config.Log.Info("another agent uses this identity", zap.String("other", d.Other), zap.String("by", d.By))
+}

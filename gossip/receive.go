@@ -1,0 +1,172 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/admission"
+	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/wire"
+)
+
+// readLight reads everything but estimates, from the stream that this side opened.
+func (s *session) readLight(p *transport.Stream) {
+	received := newMeter(&s.link.mesh.pace)
+	for {
+		packet, n, err := p.Receive()
+		s.hold(received, n)
+		var bad *wire.Error
+		if errors.As(err, &bad) && !bad.Lost {
+			err = s.tolerate(bad)
+		} else if err == nil {
+			err = s.takeLight(packet, n)
+		}
+		if err != nil {
+			s.fail(err)
+			return
+		}
+	}
+}
+
+// readEstimates reads the stream that the neighbour opened, until the session ends.
+func (s *session) readEstimates(p *transport.Stream) {
+	intake := intake{session: s}
+	received := newMeter(&s.link.mesh.pace)
+	for {
+		packet, n, err := p.Receive()
+		s.hold(received, n)
+		var bad *wire.Error
+		if errors.As(err, &bad) && !bad.Lost {
+			err = intake.refuse(bad)
+		} else if err == nil {
+			err = intake.take(packet, n)
+		}
+		if err != nil {
+			s.fail(err)
+			return
+		}
+	}
+}
+
+// takeLight handles one packet; an error ends the session.
+func (s *session) takeLight(packet wire.Packet, bytes int) error {
+	switch packet := packet.(type) {
+	case wire.Ack:
+		s.landed(packet.Seq, packet.Reason)
+	case wire.Ping:
+		s.reply(wire.Pong(packet))
+	case wire.Pong:
+		if sent := s.pinged.Swap(0); sent != 0 && uint64(sent) == packet.Nonce {
+			s.rtt.Store(transport.Clock() - sent)
+		}
+	case wire.Bye:
+		return goodbye(packet)
+	case wire.Refuse:
+		if packet.Code == wire.CodeSameKey {
+			s.link.mesh.onDuplicate(admission.Duplicate{Other: packet.Text, By: s.link.called()})
+			return nil
+		}
+		return &transport.Refusal{Refuse: packet, By: s.link.called()}
+	case wire.Frame:
+		if transport.HasParams(packet) {
+			return transport.Unexpected(packet)
+		}
+		s.deliver(s.inbound(packet, bytes), false)
+	default:
+		return transport.Unexpected(packet)
+	}
+	return nil
+}
+
+// inbound is the event of a message.
+func (s *session) inbound(frame wire.Frame, bytes int) Inbound {
+	return Inbound{From: s.link.peer, Message: frame.Message, Age: time.Duration(frame.Age), Bytes: bytes}
+}
+
+// errBanned ends the reading of a neighbour that is being expelled.
+var errBanned = errors.New("banned for too many bad packets")
+
+// tolerate counts a bad packet that was read to its end, unless it was one too many.
+func (s *session) tolerate(bad *wire.Error) error {
+	if s.link.mesh.admission.Penalise(s.link.id, bad) {
+		return errBanned
+	}
+	return nil
+}
+
+// intake takes the estimates of one stream.
+type intake struct {
+	session *session
+	last    uint64 // number of the last estimate
+	any     bool
+}
+
+// take handles one packet; an error ends the session.
+func (in *intake) take(packet wire.Packet, bytes int) error {
+	frame, ok := packet.(wire.Frame)
+	if !ok || !transport.HasParams(packet) {
+		return transport.Unexpected(packet)
+	}
+	return in.estimate(in.session.inbound(frame, bytes), frame.Message.(consensus.Estimate), frame.Replace)
+}
+
+// estimate takes one estimate. One that builds on an earlier one never takes its place: that one was
+// acknowledged, and without it this one means nothing.
+func (in *intake) estimate(event Inbound, e consensus.Estimate, replace bool) error {
+	seq := e.Seq
+	if in.any && seq <= in.last {
+		return in.refuse(&wire.Error{
+			Reason: wire.Replay, Seq: seq, Detail: fmt.Sprintf("estimate %d came after %d", seq, in.last),
+		})
+	}
+	in.last, in.any = seq, true
+	if replace && e.Base == 0 {
+		in.session.deliverLatest(event)
+	} else {
+		in.session.deliver(event, true)
+	}
+	in.session.reply(wire.Ack{Seq: seq})
+	return nil
+}
+
+// refuse counts and answers a bad estimate.
+func (in *intake) refuse(bad *wire.Error) error {
+	if err := in.session.tolerate(bad); err != nil {
+		return err
+	}
+	in.session.reply(wire.Ack{Seq: bad.Seq, Reason: bad.Reason})
+	return nil
+}
+
+// deliver hands a message to the reader of events, in order, waiting for room.
+func (s *session) deliver(event Inbound, estimate bool) {
+	place := place{peer: event.From, estimate: estimate}
+	if !s.awaitUp() || !s.link.mesh.queue.reserve(place) {
+		return
+	}
+	queue := s.link.mesh.queue
+	if !s.link.during(s, func() {
+		queue.seal(latestEstimate(event.From))
+		queue.putReserved(event, place)
+	}) {
+		queue.release(place)
+	}
+}
+
+// latestEstimate is the key under which replaceable estimates of a neighbour replace each other.
+type latestEstimate consensus.Peer
+
+// deliverLatest hands an estimate to the reader of events in the place of an older one.
+func (s *session) deliverLatest(event Inbound) {
+	if !s.awaitUp() {
+		return
+	}
+	s.link.during(s, func() {
+		stale := s.link.mesh.queue.replace(latestEstimate(event.From), func(Event) Event { return event })
+		if stale {
+			s.link.mesh.staleReceived.Add(1)
+		}
+	})
+}
