@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -92,15 +93,7 @@ func DefaultTiming() Timing {
 // withDefaults fills in what was left out.
 func (c Config) withDefaults() Config {
 	c.Timing = c.Timing.withDefaults()
-	if c.Degree == 0 {
-		c.Degree = 16
-	}
-	if c.Members == 0 {
-		c.Members = 256
-	}
-	if c.Log == nil {
-		c.Log = zap.NewNop()
-	}
+	c.Degree, c.Members, c.Log = cmp.Or(c.Degree, 16), cmp.Or(c.Members, 256), cmp.Or(c.Log, zap.NewNop())
 	return c
 }
 
@@ -175,22 +168,18 @@ func checkAnnounced(addr string) error {
 
 func (t Timing) withDefaults() Timing {
 	d := DefaultTiming()
-	for _, field := range []struct{ value, standard *time.Duration }{
-		{&t.Heartbeat, &d.Heartbeat},
-		{&t.DeadAfter, &d.DeadAfter},
-		{&t.Stall, &d.Stall},
-		{&t.Handshake, &d.Handshake},
-		{&t.DialDelay, &d.DialDelay},
-		{&t.RetryMin, &d.RetryMin},
-		{&t.RetryMax, &d.RetryMax},
-		{&t.AnnounceEvery, &d.AnnounceEvery},
-		{&t.Ban, &d.Ban},
-	} {
-		if *field.value <= 0 {
-			*field.value = *field.standard
-		}
+	or := func(value, fallback time.Duration) time.Duration { return cmp.Or(max(value, 0), fallback) }
+	return Timing{
+		Heartbeat:     or(t.Heartbeat, d.Heartbeat),
+		DeadAfter:     or(t.DeadAfter, d.DeadAfter),
+		Stall:         or(t.Stall, d.Stall),
+		Handshake:     or(t.Handshake, d.Handshake),
+		DialDelay:     or(t.DialDelay, d.DialDelay),
+		RetryMin:      or(t.RetryMin, d.RetryMin),
+		RetryMax:      or(t.RetryMax, d.RetryMax),
+		AnnounceEvery: or(t.AnnounceEvery, d.AnnounceEvery),
+		Ban:           or(t.Ban, d.Ban),
 	}
-	return t
 }
 
 // LeastBandwidth is the lowest Upload or Download limit, in bytes per second. At this rate sixteen neighbours can

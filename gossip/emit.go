@@ -17,7 +17,7 @@ func (m *Mesh) pump() {
 		if !ok {
 			return
 		}
-		if _, changed := event.(moved); changed {
+		if _, changed := event.(MembersChanged); changed {
 			list := MembersChanged{Members: m.Members()}
 			list.Left, list.Unmet = m.members.Excluded()
 			event = list
@@ -33,14 +33,10 @@ func (m *Mesh) pump() {
 // membersKey is the key under which changes of the member list replace each other.
 type membersKey struct{}
 
-// moved stands in the queue for a MembersChanged. The list is made when its reader comes: a newcomer may hear of
-// thousands of members at once.
-type moved struct{}
-
-func (moved) event() {}
-
+// membersChanged queues a placeholder that dispatch fills in. Building the list here would take quadratic time when
+// a joining peer learns of thousands of members at once.
 func (m *Mesh) membersChanged() {
-	m.queue.replace(membersKey{}, func(Event) Event { return moved{} })
+	m.queue.replace(membersKey{}, func(Event) Event { return MembersChanged{} })
 }
 
 // heardKey is the key under which summaries of one member replace each other.

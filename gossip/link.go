@@ -25,9 +25,7 @@ type link struct {
 	stop context.CancelFunc
 
 	mu      sync.Mutex
-	name    string
 	session *session // nil between two
-	isUp    bool
 	closed  bool
 }
 
@@ -126,24 +124,25 @@ func (l *link) attach(d direction, p *transport.Stream, theirs identity.Record) 
 	} else {
 		p.LimitDownload()
 	}
-	l.name = theirs.Name
 	if s.pipes[outbound] != nil && s.pipes[inbound] != nil {
-		l.isUp = true
 		close(s.up)
 		path := pathOf(s.pipes[outbound].Raw.Conn())
 		l.mesh.members.Meet(theirs) // first: whoever is up is a member
 		differs := wire.Differences(l.mesh.config.Hello.Habits, theirs.Habits)
-		l.mesh.queue.put(Up{Peer: l.peer, Name: l.name, Path: path, Differs: differs})
-		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", l.name))
+		l.mesh.queue.put(Up{Peer: l.peer, Name: s.theirs.Name, Path: path, Differs: differs})
+		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", s.theirs.Name))
 	}
 	return s
 }
+
+// isUp reports whether the link has a session with both streams. l.mu must be held.
+func (l *link) isUp() bool { return l.session != nil && l.session.wasUp() }
 
 // during runs f if s is the session of the link and up, and tells whether it did.
 func (l *link) during(s *session, f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.session != s || !l.isUp {
+	if l.session != s || !s.wasUp() {
 		return false
 	}
 	f()
@@ -171,8 +170,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	for _, letter := range s.box.close() {
 		l.mesh.queue.put(Undelivered{To: l.peer, Seq: letter.seq, Reason: LinkDown})
 	}
-	if l.isUp {
-		l.isUp = false
+	if s.wasUp() {
 		l.mesh.queue.seal(latestEstimate(l.peer))
 		l.mesh.queue.put(Down{Peer: l.peer, Reason: reason, Detail: detail})
 		l.mesh.host.Log.Info("neighbour down", zap.String("peer", string(l.peer)),
@@ -200,7 +198,7 @@ func (l *link) send(message consensus.Message, replace bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := newLetter(message, replace)
-	if l.session == nil || !l.isUp {
+	if !l.isUp() {
 		l.mesh.undelivered(l.peer, out, LinkDown)
 		return
 	}
@@ -216,24 +214,17 @@ func (l *link) send(message consensus.Message, replace bool) {
 	}
 }
 
-// called is the neighbour's name for people.
-func (l *link) called() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.name
-}
-
 // neighbour describes the link if it is up.
 func (l *link) neighbour() (Neighbour, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.isUp {
+	if !l.isUp() {
 		return Neighbour{}, false
 	}
 	s := l.session
 	return Neighbour{
 		Peer:     l.peer,
-		Name:     l.name,
+		Name:     s.theirs.Name,
 		Path:     pathOf(s.pipes[outbound].Raw.Conn()),
 		RTT:      time.Duration(s.rtt.Load()),
 		Sent:     s.activity.Sent.Load(),

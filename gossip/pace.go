@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // What a neighbour may send follows from the pace of the run, for which this peer's own sending stands: a
@@ -88,10 +90,5 @@ func (s *session) hold(m *meter, bytes int) {
 		return
 	}
 	s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: the rest is read later")
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-s.done:
-	}
+	transport.Sleep(s.link.ctx, wait, s.done)
 }

@@ -103,9 +103,6 @@ func (q *queue) add(it *item) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.items = append(q.items, it)
-	if it.key != nil {
-		q.keyed[it.key] = it
-	}
 	q.changed.Broadcast()
 }
 

@@ -11,37 +11,26 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// readLight reads everything but estimates, from the stream that this side opened.
-func (s *session) readLight(p *transport.Stream) {
-	received := newMeter(&s.link.mesh.pace)
-	for {
-		packet, n, err := p.Receive()
-		s.hold(received, n)
-		var bad *wire.Error
-		if errors.As(err, &bad) && !bad.Lost {
-			err = s.tolerate(bad)
-		} else if err == nil {
-			err = s.takeLight(packet, n)
-		}
-		if err != nil {
-			s.fail(err)
-			return
-		}
-	}
+// readLight reads everything except estimates, from the stream that this peer opened.
+func (s *session) readLight(p *transport.Stream) { s.readLoop(p, s.takeLight, s.tolerate) }
+
+// readEstimates reads the stream that the neighbour opened.
+func (s *session) readEstimates(p *transport.Stream) {
+	in := intake{session: s}
+	s.readLoop(p, in.take, in.refuse)
 }
 
-// readEstimates reads the stream that the neighbour opened, until the session ends.
-func (s *session) readEstimates(p *transport.Stream) {
-	intake := intake{session: s}
+// readLoop passes each valid packet to handle, and each error that leaves the stream usable to invalid.
+// Any other error, or one that they return, ends the session.
+func (s *session) readLoop(p *transport.Stream, handle func(wire.Packet, int) error, invalid func(*wire.Error) error) {
 	received := newMeter(&s.link.mesh.pace)
 	for {
 		packet, n, err := p.Receive()
 		s.hold(received, n)
-		var bad *wire.Error
-		if errors.As(err, &bad) && !bad.Lost {
-			err = intake.refuse(bad)
+		if bad, ok := errors.AsType[*wire.Error](err); ok && !bad.Lost {
+			err = invalid(bad)
 		} else if err == nil {
-			err = intake.take(packet, n)
+			err = handle(packet, n)
 		}
 		if err != nil {
 			s.fail(err)
@@ -65,10 +54,10 @@ func (s *session) takeLight(packet wire.Packet, bytes int) error {
 		return goodbye(packet)
 	case wire.Refuse:
 		if packet.Code == wire.CodeSameKey {
-			s.link.mesh.onDuplicate(admission.Duplicate{Other: packet.Text, By: s.link.called()})
+			s.link.mesh.onDuplicate(admission.Duplicate{Other: packet.Text, By: s.theirs.Name})
 			return nil
 		}
-		return &transport.Refusal{Refuse: packet, By: s.link.called()}
+		return &transport.Refusal{Refuse: packet, By: s.theirs.Name}
 	case wire.Frame:
 		if transport.HasParams(packet) {
 			return transport.Unexpected(packet)

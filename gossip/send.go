@@ -71,8 +71,7 @@ func (s *session) flush(p *transport.Stream, take func() (letter, bool), sent *m
 		}
 		n, err := p.SendSized(l.frame())
 		sent.send(n, time.Now())
-		var unsendable *wire.Error
-		if errors.As(err, &unsendable) {
+		if unsendable, ok := errors.AsType[*wire.Error](err); ok {
 			s.undeliverable(l, unsendable)
 			continue
 		}

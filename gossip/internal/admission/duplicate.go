@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +63,6 @@ type mirror struct {
 	id          peer.ID
 	onDuplicate func(Duplicate)
 
-	mu      sync.Mutex  // of one look at a time
 	looking atomic.Bool // this peer dials its own id
 	proved  atomic.Bool // somebody with the key has answered
 	met     atomic.Bool // it was this peer
@@ -113,8 +111,6 @@ func (c *Controller) answeredAt(addr ma.Multiaddr) bool {
 	ctx, cancel := context.WithTimeout(c.host.Context(), c.host.Timing.Handshake)
 	defer cancel()
 	r := &c.Gater.mirror
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.proved.Store(false)
 	r.met.Store(false)
 	r.looking.Store(true)

@@ -93,8 +93,7 @@ const leastHello = 64 << 10
 
 // hangUp ends a handshake that failed. A refusal of this side must still arrive, so its stream is not reset.
 func hangUp(p *transport.Stream, err error) {
-	var refuse *transport.Refusal
-	if errors.As(err, &refuse) && refuse.By == "" {
+	if refuse, ok := errors.AsType[*transport.Refusal](err); ok && refuse.By == "" {
 		p.Close()
 		return
 	}

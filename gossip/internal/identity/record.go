@@ -106,8 +106,7 @@ func Open(f wire.Format, sealed []byte) (Record, error) {
 	opened := envelope{format: f}
 	signed, err := record.ConsumeTypedEnvelope(sealed, &opened)
 	if err != nil {
-		var bad *wire.Error
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*wire.Error](err); ok {
 			return Record{}, bad
 		}
 		return Record{}, &wire.Error{

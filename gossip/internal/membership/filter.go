@@ -29,8 +29,7 @@ func (m *Service) validate(_ context.Context, from peer.ID, message *pubsub.Mess
 	read, err := m.readBulletin(message.Data)
 	if err != nil {
 		reason := wire.Schema
-		var bad *wire.Error
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*wire.Error](err); ok {
 			reason = bad.Reason
 		}
 		m.admission.CountRejected(reason, 1)

@@ -75,11 +75,9 @@ func Signal(c chan struct{}) {
 }
 
 func Sleep(ctx context.Context, d time.Duration, kick <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 	case <-kick:
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
