@@ -42,7 +42,7 @@ const runKeySize = 32
 
 // Format keeps the key out of logs and errors, whatever verb prints it.
 func (k RunKey) Format(f fmt.State, _ rune) {
-	if k.given() {
+	if k.isSet() {
 		f.Write([]byte("(a run key)")) //nolint:errcheck // fmt reports it
 	}
 }
@@ -51,7 +51,7 @@ func (k RunKey) Format(f fmt.State, _ rune) {
 // tells nothing about 256 random bits. Who guesses a key that somebody made up can check the guess with it, as with the
 // proof of a handshake, and at the same cost.
 func (k RunKey) Fingerprint() string {
-	if !k.given() {
+	if !k.isSet() {
 		return ""
 	}
 	code := hmac.New(sha256.New, k.secret[:])
@@ -60,7 +60,7 @@ func (k RunKey) Fingerprint() string {
 	return fmt.Sprintf("%x-%x", sum[:2], sum[2:4])
 }
 
-func (k RunKey) given() bool { return k.secret != nil }
+func (k RunKey) isSet() bool { return k.secret != nil }
 
 // ParseRunKey reads a key as it is written in files and environment variables. The error does not repeat
 // the text.
@@ -99,8 +99,8 @@ func LoadOrCreateRunKey(path string) (key RunKey, created bool, err error) {
 	return key, true, writeNew("run key", path, []byte(hex.EncodeToString(key.secret[:])+"\n"))
 }
 
-// alias is a name for a run that says nothing to those who have not got the key.
-func (k RunKey) alias(run wire.Hash) wire.Hash {
+// blind is a name for a run that says nothing to those who have not got the key.
+func (k RunKey) blind(run wire.Hash) wire.Hash {
 	code := hmac.New(sha256.New, k.secret[:])
 	code.Write([]byte("starling run alias 1"))
 	code.Write(run[:])

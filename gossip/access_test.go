@@ -26,13 +26,13 @@ func runKey(t testing.TB, digit string) RunKey {
 	return key
 }
 
-func holds(key RunKey) func(*Config) { return func(c *Config) { c.Access.Key = key } }
+func withRunKey(key RunKey) func(*Config) { return func(c *Config) { c.Access.Key = key } }
 
 func TestHoldersOfAKeyMeet(t *testing.T) {
 	t.Parallel()
 	key := runKey(t, "a")
-	b := newPeer(t, "b", holds(key))
-	a := newPeer(t, "a", holds(key), func(c *Config) { c.Peers = b.mesh.Addrs() })
+	b := newPeer(t, "b", withRunKey(key))
+	a := newPeer(t, "a", withRunKey(key), func(c *Config) { c.Peers = b.mesh.Addrs() })
 	eventually(t, "the members", func() bool { return knows(a, "b") && knows(b, "a") })
 	connect(t, a, b)
 	a.mesh.Send(b.id(), estimate(1), false)
@@ -56,19 +56,19 @@ func TestAccessIsExplained(t *testing.T) {
 		here, there func(*Config)
 		text        string
 	}{
-		"none here":  {nil, holds(key), fmt.Sprintf(hasNone, a)},
-		"none there": {holds(key), nil, fmt.Sprintf(hasNone, b)},
+		"none here":  {nil, withRunKey(key), fmt.Sprintf(hasNone, a)},
+		"none there": {withRunKey(key), nil, fmt.Sprintf(hasNone, b)},
 		"another": {
-			holds(key), holds(other),
+			withRunKey(key), withRunKey(other),
 			fmt.Sprintf("%s and %s have different run keys: copy the file of access.key_file", b, a),
 		},
 		"not allowed there": {nil, allowing("c"), fmt.Sprintf(notAllowed, a, b)},
 		"not allowed here":  {allowing("c"), nil, fmt.Sprintf(notAllowed, b, a)},
 		"holder not allowed there": {
-			holds(key), func(c *Config) { holds(key)(c); allowing("c")(c) }, fmt.Sprintf(notAllowed, a, "b"),
+			withRunKey(key), func(c *Config) { withRunKey(key)(c); allowing("c")(c) }, fmt.Sprintf(notAllowed, a, "b"),
 		},
 		"holder not allowed here": {
-			func(c *Config) { holds(key)(c); allowing("c")(c) }, holds(key), fmt.Sprintf(notAllowed, b, "a"),
+			func(c *Config) { withRunKey(key)(c); allowing("c")(c) }, withRunKey(key), fmt.Sprintf(notAllowed, b, "a"),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,10 +108,10 @@ func changes(all ...func(*Config)) []func(*Config) {
 func TestRelayedProof(t *testing.T) {
 	t.Parallel()
 	key := runKey(t, "a")
-	a, b := newPeer(t, "a", holds(key)), newPeer(t, "b", holds(key))
-	toB := newStranger(t, b)
+	a, b := newPeer(t, "a", withRunKey(key)), newPeer(t, "b", withRunKey(key))
+	toB := newRawPeer(t, b)
 	addr := listenAddr(t, toB)
-	told := make(chan []wire.Packet, 1)
+	got := make(chan []wire.Packet, 1)
 	toB.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 		fromA, atB := toB.pipe(stream), toB.open(membership.Protocol)
 		var seen []wire.Packet
@@ -125,12 +125,12 @@ func TestRelayedProof(t *testing.T) {
 				break
 			}
 		}
-		told <- seen
+		got <- seen
 	})
 	info := toB.host.Peerstore().PeerInfo(toB.host.ID())
 	info.Addrs = toB.host.Addrs()
 	a.mesh.members.AddContact(info)
-	for _, packet := range <-told {
+	for _, packet := range <-got {
 		switch packet.(type) {
 		case wire.Challenge, wire.Proof, wire.Refuse:
 		default:
@@ -210,8 +210,8 @@ func FuzzRunKey(f *testing.F) {
 	f.Add("secret password")
 	f.Fuzz(func(t *testing.T, text string) {
 		key, err := ParseRunKey(text)
-		if err == nil != key.given() {
-			t.Fatalf("key %v, error %v", key.given(), err)
+		if err == nil != key.isSet() {
+			t.Fatalf("key %v, error %v", key.isSet(), err)
 		}
 		if word := strings.TrimSpace(text); err != nil && len(word) > 12 && strings.Contains(err.Error(), word) {
 			t.Fatalf("the error repeats the text: %v", err)

@@ -25,7 +25,7 @@ func TestBandwidthIsShared(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
-				i := newIsland()
+				i := newSimNetwork()
 				i.net.Start()
 				defer i.net.Close()
 				var peers []*testPeer
@@ -102,7 +102,7 @@ func checkShares(t *testing.T, peers []*testPeer, all float64) {
 // TestLastWordsArrive: a goodbye is light and would pass the models that were sent before it.
 func TestLastWordsArrive(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		i := newIsland()
+		i := newSimNetwork()
 		i.net.Start()
 		defer i.net.Close()
 		var peers []*testPeer

@@ -32,22 +32,22 @@ func BenchmarkFrames(b *testing.B) {
 			b.ReportMetric(raw.wall.Seconds()/mesh.wall.Seconds(), "tls-ratio")
 			b.ReportMetric(bytes/mesh.wall.Seconds()/1e6, "mesh-MB/s")
 			b.ReportMetric(bytes/raw.wall.Seconds()/1e6, "tls-MB/s")
-			b.ReportMetric(mesh.processor.Seconds()*1e9/bytes, "mesh-cpu-ns/B")
-			b.ReportMetric(raw.processor.Seconds()*1e9/bytes, "tls-cpu-ns/B")
+			b.ReportMetric(mesh.cpu.Seconds()*1e9/bytes, "mesh-cpu-ns/B")
+			b.ReportMetric(raw.cpu.Seconds()*1e9/bytes, "tls-cpu-ns/B")
 		})
 	}
 }
 
-// spent is what something took, on the clock and of the processors, which a busy machine spoils less.
-type spent struct{ wall, processor time.Duration }
+// elapsed is what something took, on the clock and of the processors, which a busy machine spoils less.
+type elapsed struct{ wall, cpu time.Duration }
 
-func measure(f func()) spent {
-	began, before := time.Now(), processor()
+func measure(f func()) elapsed {
+	start, before := time.Now(), cpuTime()
 	f()
-	return spent{wall: time.Since(began), processor: processor() - before}
+	return elapsed{wall: time.Since(start), cpu: cpuTime() - before}
 }
 
-func processor() time.Duration {
+func cpuTime() time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
 		panic(err)
@@ -55,13 +55,13 @@ func processor() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func timeFrames(b *testing.B, params int) spent {
+func timeFrames(b *testing.B, params int) elapsed {
 	wide := func(c *Config) {
 		c.Timing.DeadAfter = time.Minute
 		c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
 	}
 	from, to := newPeer(b, "from", wide), newPeer(b, "to", wide)
-	from.forget, to.forget = true, true
+	from.discard, to.discard = true, true
 	connect(b, from, to)
 	defer from.mesh.Close()
 	defer to.mesh.Close()
@@ -83,7 +83,7 @@ func timeFrames(b *testing.B, params int) spent {
 	})
 }
 
-func timeTLS(b *testing.B, size int) spent {
+func timeTLS(b *testing.B, size int) elapsed {
 	client, server := tlsPair(b)
 	defer client.Close()
 	defer server.Close()
@@ -152,14 +152,14 @@ func BenchmarkHosts256(b *testing.B) {
 	const n = 256
 	for range b.N {
 		before := heap()
-		began := time.Now()
+		start := time.Now()
 		peers := make([]*testPeer, n)
 		for i := range peers {
 			peers[i] = newPeer(b, fmt.Sprint("peer", i), func(c *Config) {
 				c.Timing.Heartbeat, c.Timing.DeadAfter = 5*time.Second, time.Minute
 				c.Fixed = true
 			})
-			peers[i].forget = true
+			peers[i].discard = true
 		}
 		edges := exponential(b, peers)
 		for _, p := range peers {
@@ -167,7 +167,7 @@ func BenchmarkHosts256(b *testing.B) {
 				next[Up](b, p)
 			}
 		}
-		took := time.Since(began)
+		took := time.Since(start)
 		b.ReportMetric(took.Seconds(), "s/mesh")
 		b.ReportMetric(float64(edges), "links")
 		b.ReportMetric((heap()-before)/n/1e3, "kB/host")

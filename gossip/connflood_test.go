@@ -23,8 +23,8 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
-// knock dials a mesh with a made-up key, as cheaply as an attacker would: TCP, TLS and yamux by hand.
-func knock(ctx context.Context, at string, id peer.ID) (network.MuxedConn, error) {
+// dialRaw dials a mesh with a made-up key, as cheaply as an attacker would: TCP, TLS and yamux by hand.
+func dialRaw(ctx context.Context, at string, id peer.ID) (network.MuxedConn, error) {
 	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func knock(ctx context.Context, at string, id peer.ID) (network.MuxedConn, error
 	if err != nil {
 		return nil, err
 	}
-	if err := choose(conn, libp2ptls.ID); err != nil {
+	if err := negotiate(conn, libp2ptls.ID); err != nil {
 		conn.Close()
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func knock(ctx context.Context, at string, id peer.ID) (network.MuxedConn, error
 	return yamux.DefaultTransport.NewConn(secure, false, nil)
 }
 
-// choose agrees on a protocol: lines, each after its length.
-func choose(conn io.ReadWriter, id protocol.ID) error {
+// negotiate agrees on a protocol: lines, each after its length.
+func negotiate(conn io.ReadWriter, id protocol.ID) error {
 	lines := ""
 	for _, line := range []string{"/multistream/1.0.0\n", string(id) + "\n"} {
 		lines += string(rune(len(line))) + line
@@ -63,9 +63,9 @@ func choose(conn io.ReadWriter, id protocol.ID) error {
 	return err
 }
 
-// besiege opens connections that say nothing at all, and some with made-up keys and as many streams as one may
+// floodConns opens connections that say nothing at all, and some with made-up keys and as many streams as one may
 // have in the lobby.
-func besiege(t *testing.T, p *testPeer) {
+func floodConns(t *testing.T, p *testPeer) {
 	t.Helper()
 	at := strings.Replace(strings.TrimPrefix(p.mesh.host.Addrs()[0].String(), "/ip4/"), "/tcp/", ":", 1)
 	for range 2000 {
@@ -79,7 +79,7 @@ func besiege(t *testing.T, p *testPeer) {
 	for range 4 {
 		all.Go(func() {
 			for range 30 {
-				conn, err := knock(t.Context(), at, p.key.id)
+				conn, err := dialRaw(t.Context(), at, p.key.id)
 				if err != nil {
 					continue // turned out for another one while it knocked
 				}
@@ -95,8 +95,8 @@ func besiege(t *testing.T, p *testPeer) {
 	all.Wait()
 }
 
-// visitorCost is what docs/SECURITY.md says that a connection without a hello occupies, streams included.
-const visitorCost = 400 << 10
+// pendingConnCost is what docs/SECURITY.md says that a connection without a hello occupies, streams included.
+const pendingConnCost = 400 << 10
 
 // TestSiege lets thousands of connections and streams of strangers stand before a peer: its links stay up, a
 // newcomer gets in, and what the strangers occupy is bounded.
@@ -105,13 +105,13 @@ func TestSiege(t *testing.T) { // alone, because it measures memory
 	a, b := newPeer(t, "a", small), newPeer(t, "b", small)
 	connect(t, a, b)
 	before := heap()
-	besiege(t, a)
+	floodConns(t, a)
 	waiting := a.mesh.admission.Gater.Pending.Len()
 	room := transport.MaxPendingConns(8)
 	if waiting > room {
 		t.Errorf("%d strangers wait, %d may", waiting, room)
 	}
-	if cost := heap() - before; cost > float64(room*visitorCost) {
+	if cost := heap() - before; cost > float64(room*pendingConnCost) {
 		t.Errorf("%.1f MB for %d strangers", cost/1e6, waiting)
 	}
 	c := newPeer(t, "c", small, func(c *Config) { c.Peers = a.mesh.Addrs() })
@@ -128,10 +128,10 @@ func TestSiege(t *testing.T) { // alone, because it measures memory
 func TestStrangersAreShownOut(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
-	s := newStranger(t, a)
-	told := make(chan protocol.ID, 16)
+	s := newRawPeer(t, a)
+	got := make(chan protocol.ID, 16)
 	for _, id := range pubsub.GossipSubDefaultProtocols {
-		s.host.SetStreamHandler(id, func(stream network.Stream) { told <- stream.Protocol() })
+		s.host.SetStreamHandler(id, func(stream network.Stream) { got <- stream.Protocol() })
 	}
 	topic, err := s.host.NewStream(s.ctx(), a.key.id, pubsub.GossipSubDefaultProtocols...)
 	if err != nil {
@@ -155,7 +155,7 @@ func TestStrangersAreShownOut(t *testing.T) {
 		return s.host.Network().Connectedness(a.key.id) != network.Connected
 	})
 	select {
-	case id := <-told:
+	case id := <-got:
 		t.Errorf("%s was opened to a stranger", id)
 	default:
 	}

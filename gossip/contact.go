@@ -109,8 +109,8 @@ func (c Config) contacts() []peer.AddrInfo {
 	return all
 }
 
-// own are the configured addresses with this peer's own id.
-func (c Config) own() []ma.Multiaddr {
+// selfAddrs are the configured addresses with this peer's own id.
+func (c Config) selfAddrs() []ma.Multiaddr {
 	var own []ma.Multiaddr
 	for _, addr := range c.Peers {
 		if info, err := peer.AddrInfoFromString(addr); err == nil && info.ID == c.Key.id {
@@ -126,8 +126,8 @@ func (c Config) mdnsService() string {
 		return ""
 	}
 	run := wire.RunHash(c.Hello.RunName)
-	if c.Access.Key.given() {
-		run = c.Access.Key.alias(run)
+	if c.Access.Key.isSet() {
+		run = c.Access.Key.blind(run)
 	}
 	return fmt.Sprintf("_starling-%s._udp", run.String()[:8])
 }

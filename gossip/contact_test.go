@@ -27,29 +27,29 @@ func knows(p *testPeer, name string) bool {
 	return slices.ContainsFunc(p.mesh.Members(), func(m Member) bool { return m.Name == name })
 }
 
-// friend is a member that is known by hearsay alone.
-func friend(t *testing.T, run wire.Hash, m wire.Member) identity.Record {
+// indirectRecord is a member that is known by hearsay alone.
+func indirectRecord(t *testing.T, run wire.Hash, m wire.Member) identity.Record {
 	t.Helper()
 	m.Run, m.Name = run, "friend"
-	return sealed(t, testConfig(t, "friend").Key, wire.Format{Run: run}, m)
+	return signRecord(t, testConfig(t, "friend").Key, wire.Format{Run: run}, m)
 }
 
 // TestContactIntroducesMembers asks as a newcomer does, before anybody announces anything to it.
 func TestContactIntroducesMembers(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute }) // nobody is silent for too long
-	told := friend(t, a.mesh.host.Format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
-	a.mesh.members.Learn(told, wire.Announce{Age: time.Second})
-	s := newStranger(t, a)
+	member := indirectRecord(t, a.mesh.host.Format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
+	a.mesh.members.Learn(member, wire.Announce{Age: time.Second})
+	s := newRawPeer(t, a)
 	p := s.open(membership.Protocol)
-	s.say(p, s.hello())
+	s.send(p, s.hello())
 	s.expect(p, wire.Welcome{})
 	packet, _, err := p.Receive()
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := packet.(wire.Announce)
-	if !bytes.Equal(got.Member, told.Signed) || got.Age < time.Second || got.Doubt {
+	if !bytes.Equal(got.Member, member.Signed) || got.Age < time.Second || got.Doubt {
 		t.Errorf("introduced %+v", got)
 	}
 	if packet, _, err := p.Receive(); err == nil {
@@ -60,20 +60,20 @@ func TestContactIntroducesMembers(t *testing.T) {
 // TestIntroductionsAreTaken lets a contact tell of members, true ones and invented ones.
 func TestIntroductionsAreTaken(t *testing.T) {
 	t.Parallel()
-	helper := newPeer(t, "helper") // lends the stranger its way of speaking
-	s := newStranger(t, helper)
-	run := helper.mesh.host.Format.Run
-	told := friend(t, run, wire.Member{Addrs: []string{refusingAddr(t), "not an address"}})
-	altered := bytes.Replace(told.Signed, []byte("friend"), []byte("fraud!"), 1)
+	template := newPeer(t, "helper") // lends the stranger its way of speaking
+	s := newRawPeer(t, template)
+	run := template.mesh.host.Format.Run
+	member := indirectRecord(t, run, wire.Member{Addrs: []string{refusingAddr(t), "not an address"}})
+	altered := bytes.Replace(member.Signed, []byte("friend"), []byte("fraud!"), 1)
 	c := testConfig(t, "a")
-	replayed := sealed(t, c.Key, helper.mesh.host.Format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
+	replayed := signRecord(t, c.Key, template.mesh.host.Format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
 	s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-		p := s.with.mesh.host.Wrap(stream)
+		p := s.target.mesh.host.Wrap(stream)
 		for _, packet := range []wire.Packet{
 			s.hello(),
 			wire.Welcome{},
 			wire.Announce{Member: replayed},
-			wire.Announce{Member: told.Signed},
+			wire.Announce{Member: member.Signed},
 			wire.Announce{Member: altered},
 		} {
 			if err := p.Send(packet); err != nil {
@@ -96,12 +96,12 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	if !knows(a, "stranger") {
 		t.Error("the contact itself is no member")
 	}
-	if addrs := a.mesh.host.Peerstore().Addrs(told.ID); len(addrs) != 1 {
+	if addrs := a.mesh.host.Peerstore().Addrs(member.ID); len(addrs) != 1 {
 		t.Errorf("addresses for dialling: %v", addrs)
 	}
 }
 
-func listenAddr(t *testing.T, s *stranger) string {
+func listenAddr(t *testing.T, s *rawPeer) string {
 	t.Helper()
 	if err := s.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
@@ -112,8 +112,8 @@ func listenAddr(t *testing.T, s *stranger) string {
 // TestContactThatTalksNonsense must not spoil anything but its own state.
 func TestContactThatTalksNonsense(t *testing.T) {
 	t.Parallel()
-	helper := newPeer(t, "helper")
-	s := newStranger(t, helper)
+	template := newPeer(t, "helper")
+	s := newRawPeer(t, template)
 	addr := listenAddr(t, s)
 	for name, answer := range map[string][]wire.Packet{
 		"no hello":         {wire.Ping{}},
@@ -121,7 +121,7 @@ func TestContactThatTalksNonsense(t *testing.T) {
 		"no introductions": {s.hello(), wire.Welcome{}, wire.Ping{}},
 	} {
 		s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-			p := s.with.mesh.host.Wrap(stream)
+			p := s.target.mesh.host.Wrap(stream)
 			for _, packet := range answer {
 				p.Send(packet)
 			}
@@ -218,7 +218,7 @@ func TestManyMembersAtOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all[i] = sealed(t, key, m.host.Format, wire.Member{Run: m.host.Format.Run, Beat: 1})
+		all[i] = signRecord(t, key, m.host.Format, wire.Member{Run: m.host.Format.Run, Beat: 1})
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

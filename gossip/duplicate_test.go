@@ -14,22 +14,22 @@ import (
 // TestSameKey starts an agent whose identity was copied from another one: a neighbour tells both, each of the other,
 // the later one takes part, and the others see one member that stays.
 func TestSameKey(t *testing.T) {
-	inLab(t, func(l *lab) {
+	withCluster(t, func(l *cluster) {
 		peers := l.mesh(4)
 		original := peers[3]
 		c := l.config(l.t, 9)
 		c.Key, c.Hello.Name, c.Peers = original.key, "copy", peers[0].mesh.Addrs()
 		copied := l.follow(openPeer(l.t, c))
-		if told := next[SameKey](l.t, original); told.Other != "copy at 10.0.0.10" || !told.Earlier || told.By == "" {
-			l.t.Errorf("the original is told %+v", told)
+		if got := next[SameKey](l.t, original); got.Other != "copy at 10.0.0.10" || !got.Earlier || got.By == "" {
+			l.t.Errorf("the original is told %+v", got)
 		}
-		if told := next[SameKey](l.t, copied); told.Other != "peer3 at 10.0.0.4" || told.Earlier || told.By == "" {
-			l.t.Errorf("the copy is told %+v", told)
+		if got := next[SameKey](l.t, copied); got.Other != "peer3 at 10.0.0.4" || got.Earlier || got.By == "" {
+			l.t.Errorf("the copy is told %+v", got)
 		}
 		others := append(peers[:3:3], copied)
-		l.within(20*time.Second, "the copy takes part", others)
+		l.expectConverged(20*time.Second, "the copy takes part", others)
 		l.peers = others
-		l.stay(time.Minute)
+		l.expectStable(time.Minute)
 		downs := 0
 		for _, p := range peers[:3] {
 			p.mu.Lock()
@@ -55,8 +55,8 @@ func TestTwinsMeet(t *testing.T) {
 	c.Hello.Name, c.Peers = "copy", original.mesh.Addrs()
 	copied := openPeer(t, c)
 	for _, p := range []*testPeer{original, copied} {
-		if told := next[SameKey](t, p); told.Other != "an agent at 127.0.0.1" || told.By != "" || told.Earlier {
-			t.Errorf("%+v", told)
+		if got := next[SameKey](t, p); got.Other != "an agent at 127.0.0.1" || got.By != "" || got.Earlier {
+			t.Errorf("%+v", got)
 		}
 	}
 }
@@ -67,27 +67,27 @@ func TestRejoin(t *testing.T) {
 	a := newPeer(t, "a")
 	c := testConfig(t, "c")
 	c.Peers = a.mesh.Addrs()
-	for life := range 20 {
+	for incarnation := range 20 {
 		p := openPeer(t, c)
 		for one, other := range map[*testPeer]*testPeer{a: p, p: a} {
-			if err := one.mesh.SetNeighbours(uint64(life), []consensus.Peer{other.id()}); err != nil {
+			if err := one.mesh.SetNeighbours(uint64(incarnation), []consensus.Peer{other.id()}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		await(t, a, func(up Up) bool { return up.Peer == p.id() })
 		next[Up](t, p)
 		if !knows(a, "c") {
-			t.Fatalf("life %d: a neighbour is no member", life)
+			t.Fatalf("life %d: a neighbour is no member", incarnation)
 		}
 		p.mesh.Send(a.id(), estimate(1), false)
 		await(t, p, func(e Delivered) bool { return e.Seq == 1 })
-		if life%2 == 0 {
+		if incarnation%2 == 0 {
 			p.mesh.Close()
 		} else {
 			p.mesh.Kill()
 		}
-		if told := saw[SameKey](a) || saw[SameKey](p); told {
-			t.Fatalf("life %d: a peer that restarts is taken for two", life)
+		if got := saw[SameKey](a) || saw[SameKey](p); got {
+			t.Fatalf("life %d: a peer that restarts is taken for two", incarnation)
 		}
 	}
 }
@@ -96,14 +96,14 @@ func TestRejoin(t *testing.T) {
 // a stranger that opens a stream as little as a contact that answers.
 func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 	t.Parallel()
-	lie := *wire.NewRefuse(wire.CodeSameKey, "a copy at 192.0.2.1")
-	for name, tell := range map[string]func(a *testPeer, s *stranger){
-		"stranger": func(_ *testPeer, s *stranger) { s.say(s.open(membership.Protocol), lie) },
-		"contact": func(a *testPeer, s *stranger) {
-			other := sealed(t, s.key, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1 << 63}).Signed
+	claim := *wire.NewRefuse(wire.CodeSameKey, "a copy at 192.0.2.1")
+	for name, tell := range map[string]func(a *testPeer, s *rawPeer){
+		"stranger": func(_ *testPeer, s *rawPeer) { s.send(s.open(membership.Protocol), claim) },
+		"contact": func(a *testPeer, s *rawPeer) {
+			other := signRecord(t, s.key, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1 << 63}).Signed
 			s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 				p := a.mesh.host.Wrap(stream)
-				for _, packet := range []wire.Packet{s.hello(), lie, wire.Announce{Member: other}} {
+				for _, packet := range []wire.Packet{s.hello(), claim, wire.Announce{Member: other}} {
 					p.Send(packet)
 				}
 				stream.Close()
@@ -116,9 +116,9 @@ func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 			t.Parallel()
 			a, b := newPeer(t, "a"), newPeer(t, "b")
 			connect(t, a, b)
-			tell(a, newStranger(t, a))
-			if told := next[Rejected](t, a); told.Reason != wire.Token {
-				t.Errorf("%+v", told)
+			tell(a, newRawPeer(t, a))
+			if got := next[Rejected](t, a); got.Reason != wire.Token {
+				t.Errorf("%+v", got)
 			}
 			if saw[SameKey](a) || a.mesh.admission.Banned(b.key.id) {
 				t.Error("the liar was believed")

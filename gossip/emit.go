@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// pump moves events to their reader.
-func (m *Mesh) pump() {
+// dispatch moves events to their reader.
+func (m *Mesh) dispatch() {
 	defer close(m.events)
 	for {
 		event, ok := m.queue.next()
@@ -39,16 +39,16 @@ func (m *Mesh) membersChanged() {
 	m.queue.replace(membersKey{}, func(Event) Event { return MembersChanged{} })
 }
 
-// heardKey is the key under which summaries of one member replace each other.
-type heardKey consensus.Peer
+// summaryKey is the key under which summaries of one member replace each other.
+type summaryKey consensus.Peer
 
 func (m *Mesh) onSummary(from consensus.Peer, summary wire.Summary) {
-	m.queue.replace(heardKey(from), func(Event) Event { return Heard{From: from, Summary: summary} })
+	m.queue.replace(summaryKey(from), func(Event) Event { return Heard{From: from, Summary: summary} })
 }
 
-func (m *Mesh) undelivered(to consensus.Peer, l letter, reason UndeliveredReason) {
-	if l.estimate() {
-		m.queue.put(Undelivered{To: to, Seq: l.seq, Reason: reason})
+func (m *Mesh) undelivered(to consensus.Peer, out outgoing, reason UndeliveredReason) {
+	if out.isEstimate() {
+		m.queue.put(Undelivered{To: to, Seq: out.seq, Reason: reason})
 	}
 }
 
@@ -69,10 +69,10 @@ func (m *Mesh) onReject(id peer.ID, reason wire.Reason, detail string, count int
 	})
 }
 
-// sameKeyKey is the key under which news of one other agent replace each other.
-type sameKeyKey struct{ other string }
+// duplicateKey is the key under which news of one other agent replace each other.
+type duplicateKey struct{ other string }
 
 func (m *Mesh) onDuplicate(d admission.Duplicate) {
-	m.queue.replace(sameKeyKey{d.Other}, func(Event) Event { return SameKey(d) })
+	m.queue.replace(duplicateKey{d.Other}, func(Event) Event { return SameKey(d) })
 	m.config.Log.Info("another agent uses this identity", zap.String("other", d.Other), zap.String("by", d.By))
 }

@@ -80,11 +80,11 @@ func awaitContact(t *testing.T, p *testPeer, place int) Contact {
 func TestOtherVersion(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
-	s := newStranger(t, a)
+	s := newRawPeer(t, a)
 	p := s.open(framesProtocol)
 	hello := s.hello()
 	hello.Version, hello.Software, hello.Name = 9, "0.9", "lab-pc"
-	s.say(p, hello)
+	s.send(p, hello)
 	rejected := next[Rejected](t, a)
 	want := fmt.Sprintf("lab-pc speaks protocol 9, I speak %d: upgrade this agent (test -> 0.9)", wire.Version)
 	if rejected.Reason != wire.Schema || rejected.Detail != want {
@@ -100,11 +100,11 @@ func TestOtherVersion(t *testing.T) {
 func TestStrangersWait(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
-	s := newStranger(t, a)
+	s := newRawPeer(t, a)
 	p := s.open(framesProtocol)
-	s.say(p, s.hello())
+	s.send(p, s.hello())
 	s.expect(p, wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"})
-	s.befriend()
+	s.link()
 	if got := a.mesh.Stats().Rejected; got[wire.Token] != 0 {
 		t.Errorf("rejected %v", got)
 	}
@@ -114,7 +114,7 @@ func TestGarbageIsBanned(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	connect(t, a, b)
-	s := newStranger(t, a)
+	s := newRawPeer(t, a)
 	for range 3 {
 		p := s.open(framesProtocol)
 		p.Raw.Write([]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"))
@@ -139,15 +139,15 @@ func TestGarbageIsBanned(t *testing.T) {
 func TestBadEstimatesAreAnswered(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
-	s := newStranger(t, a)
-	mine, _ := s.befriend()
-	s.say(mine, wire.Frame{Message: estimate(5)})
+	s := newRawPeer(t, a)
+	mine, _ := s.link()
+	s.send(mine, wire.Frame{Message: estimate(5)})
 	s.expect(mine, wire.Ack{Seq: 5})
-	s.say(mine, wire.Frame{Message: estimate(5)})
+	s.send(mine, wire.Frame{Message: estimate(5)})
 	s.expect(mine, wire.Ack{Seq: 5, Reason: wire.Replay})
 	writeRaw(t, mine, withNaN(t, a.mesh.host.Format, 6))
 	s.expect(mine, wire.Ack{Seq: 6, Reason: wire.NaN})
-	s.say(mine, wire.Frame{Message: estimate(7)})
+	s.send(mine, wire.Frame{Message: estimate(7)})
 	s.expect(mine, wire.Ack{Seq: 7})
 	var got []uint64
 	for range 2 {
@@ -195,8 +195,8 @@ func TestSilence(t *testing.T) {
 	a := newPeer(t, "a", func(c *Config) {
 		c.Timing.Heartbeat, c.Timing.DeadAfter = 50*time.Millisecond, 300*time.Millisecond
 	})
-	s := newStranger(t, a)
-	s.befriend()
+	s := newRawPeer(t, a)
+	s.link()
 	if down := next[Down](t, a); down.Reason != DownSilent || !strings.Contains(down.Detail, "no byte for") {
 		t.Errorf("%+v", down)
 	}
@@ -208,13 +208,13 @@ func TestFloodOfStreams(t *testing.T) {
 	limited := func(c *Config) { c.Minimal, c.Degree, c.Members = false, 4, 8 }
 	a, b := newPeer(t, "a", limited), newPeer(t, "b", limited)
 	connect(t, a, b)
-	s := newStranger(t, a)
+	s := newRawPeer(t, a)
 	refused := 0
 	for range 4 * transport.MaxPeerStreams {
 		stream, err := s.host.NewStream(s.ctx(), a.key.id, framesProtocol)
 		if err == nil {
 			defer stream.Reset()
-			stream.SetDeadline(time.Now().Add(patience))
+			stream.SetDeadline(time.Now().Add(testTimeout))
 			_, err = stream.Write([]byte("S"))
 		}
 		if err != nil {
@@ -248,7 +248,7 @@ func TestFloodOfMessages(t *testing.T) {
 	a.SetNeighbours(1, []consensus.Peer{b.id()})
 	b.mesh.SetNeighbours(1, []consensus.Peer{a.ID()})
 	next[Up](t, b)
-	const n = 20 * waitingMessages
+	const n = 20 * maxQueuedMessages
 	go func() {
 		for i := range uint64(n) {
 			for i%64 == 0 && queued(b, a.ID()) > outboxMessages/2 {
@@ -269,7 +269,7 @@ func TestFloodOfMessages(t *testing.T) {
 		a.queue.mu.Lock()
 		waiting := len(a.queue.items)
 		a.queue.mu.Unlock()
-		if waiting > waitingMessages+16 {
+		if waiting > maxQueuedMessages+16 {
 			t.Fatalf("%d events wait", waiting)
 		}
 		if next++; next == n {
@@ -283,19 +283,19 @@ func queued(p *testPeer, to consensus.Peer) int {
 	if err != nil {
 		panic(err)
 	}
-	box := p.mesh.link(id).session.box
+	box := p.mesh.link(id).session.outbox
 	box.mu.Lock()
 	defer box.mu.Unlock()
-	return len(box.messages.letters)
+	return len(box.messages.items)
 }
 
 // TestFloodThatNobodyTakes ends the link of a neighbour that takes nothing: its messages would not be
 // in order any more, and the memory for them is bounded.
 func TestFloodThatNobodyTakes(t *testing.T) {
 	t.Parallel()
-	a := newPeer(t, "a", func(c *Config) { c.Timing.DeadAfter = patience })
-	s := newStranger(t, a)
-	s.befriend() // and never reads again
+	a := newPeer(t, "a", func(c *Config) { c.Timing.DeadAfter = testTimeout })
+	s := newRawPeer(t, a)
+	s.link() // and never reads again
 	wide := consensus.Peer(strings.Repeat("p", wire.MaxName))
 	for i := uint64(0); i%64 != 0 || !saw[Down](a); i++ {
 		a.mesh.Send(s.id(), consensus.Established{Round: i, U: wide, V: wide}, false)

@@ -20,7 +20,7 @@ type link struct {
 	mesh *Mesh
 	id   peer.ID
 	peer consensus.Peer
-	kick chan struct{} // gets a token when another attempt may succeed
+	wake chan struct{} // gets a token when another attempt may succeed
 	ctx  context.Context
 	stop context.CancelFunc
 
@@ -30,7 +30,7 @@ type link struct {
 }
 
 func (m *Mesh) newLink(id peer.ID) *link {
-	l := &link{mesh: m, id: id, peer: consensus.Peer(id.String()), kick: make(chan struct{}, 1)}
+	l := &link{mesh: m, id: id, peer: consensus.Peer(id.String()), wake: make(chan struct{}, 1)}
 	l.ctx, l.stop = context.WithCancel(m.host.Context())
 	return l
 }
@@ -41,29 +41,29 @@ func (l *link) run() {
 	defer readers.Wait()
 	retry := l.mesh.host.NewBackoff(l.id)
 	for l.ctx.Err() == nil {
-		p, theirs, err := l.open()
+		stream, remote, err := l.open()
 		if err != nil {
 			l.mesh.admission.ReportError(l.id, err)
-			retry.Wait(l.ctx, l.kick, err)
+			retry.Wait(l.ctx, l.wake, err)
 			continue
 		}
-		if refuse, _ := l.outlived(theirs); refuse != nil { // there are two connections, and this is the wrong one
-			p.Raw.Conn().Close() //nolint:errcheck // already broken then
+		if refuse, _ := l.refuseDuplicate(remote); refuse != nil { // there are two connections, and this is the wrong one
+			stream.Raw.Conn().Close() //nolint:errcheck // already broken then
 			retry.Wait(l.ctx, nil, nil)
 			continue
 		}
-		s := l.attach(outbound, p, theirs)
+		s := l.attach(outbound, stream, remote)
 		if s == nil {
-			p.Reset()
+			stream.Reset()
 			return
 		}
-		readers.Go(func() { s.readLight(p) })
-		s.writeEstimates(p)
+		readers.Go(func() { s.readControl(stream) })
+		s.writeEstimates(stream)
 		<-s.done
 		if s.wasUp() {
 			retry.Reset()
 		}
-		retry.Wait(l.ctx, l.kick, nil)
+		retry.Wait(l.ctx, l.wake, nil)
 	}
 }
 
@@ -90,7 +90,7 @@ func (l *link) connect() error {
 			select {
 			case <-l.ctx.Done():
 				return l.ctx.Err()
-			case <-l.kick:
+			case <-l.wake:
 			case <-delay.C:
 				waiting = false
 			}
@@ -101,36 +101,36 @@ func (l *link) connect() error {
 
 // attach adds an accepted stream to the session, or to a new one when the present one already has a
 // stream in that direction: then the neighbour has begun anew. It returns nil when the link is closed.
-func (l *link) attach(d direction, p *transport.Stream, theirs identity.Record) *session {
+func (l *link) attach(d direction, stream *transport.Stream, remote identity.Record) *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return nil
 	}
-	if s := l.session; s != nil && (s.pipes[d] != nil || s.theirs.Incarnation != theirs.Incarnation) {
+	if s := l.session; s != nil && (s.streams[d] != nil || s.remote.Incarnation != remote.Incarnation) {
 		l.endLocked(l.session, DownLost, "the neighbour began anew")
 	}
 	if l.session == nil {
-		l.session = newSession(l, theirs)
+		l.session = newSession(l, remote)
 	}
 	s := l.session
-	s.pipes[d] = p
-	p.SetActivity(s.activity)
-	p.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
-	p.SetWriteTimeout(l.mesh.host.Timing.Stall)
-	p.SetThrottle(transport.Throttle{Rate: &l.mesh.rate, Done: s.done})
+	s.streams[d] = stream
+	stream.SetActivity(s.activity)
+	stream.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
+	stream.SetWriteTimeout(l.mesh.host.Timing.Stall)
+	stream.SetThrottle(transport.Throttle{Rate: &l.mesh.throttleRate, Done: s.done})
 	if d == outbound { // estimates alone are bulk
-		p.LimitUpload()
+		stream.LimitUpload()
 	} else {
-		p.LimitDownload()
+		stream.LimitDownload()
 	}
-	if s.pipes[outbound] != nil && s.pipes[inbound] != nil {
+	if s.streams[outbound] != nil && s.streams[inbound] != nil {
 		close(s.up)
-		path := pathOf(s.pipes[outbound].Raw.Conn())
-		l.mesh.members.Meet(theirs) // first: whoever is up is a member
-		differs := wire.Differences(l.mesh.config.Hello.Habits, theirs.Habits)
-		l.mesh.queue.put(Up{Peer: l.peer, Name: s.theirs.Name, Path: path, Differs: differs})
-		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", s.theirs.Name))
+		path := pathOf(s.streams[outbound].Raw.Conn())
+		l.mesh.members.LearnDirect(remote) // first: whoever is up is a member
+		differs := wire.Differences(l.mesh.config.Hello.Habits, remote.Habits)
+		l.mesh.queue.put(Up{Peer: l.peer, Name: s.remote.Name, Path: path, Differs: differs})
+		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", s.remote.Name))
 	}
 	return s
 }
@@ -138,8 +138,8 @@ func (l *link) attach(d direction, p *transport.Stream, theirs identity.Record) 
 // isUp reports whether the link has a session with both streams. l.mu must be held.
 func (l *link) isUp() bool { return l.session != nil && l.session.wasUp() }
 
-// during runs f if s is the session of the link and up, and tells whether it did.
-func (l *link) during(s *session, f func()) bool {
+// ifUp runs f if s is the session of the link and up, and tells whether it did.
+func (l *link) ifUp(s *session, f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.session != s || !s.wasUp() {
@@ -162,13 +162,13 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	}
 	l.session = nil
 	close(s.done)
-	for _, p := range s.pipes {
-		if p != nil {
-			go p.Reset()
+	for _, stream := range s.streams {
+		if stream != nil {
+			go stream.Reset()
 		}
 	}
-	for _, letter := range s.box.close() {
-		l.mesh.queue.put(Undelivered{To: l.peer, Seq: letter.seq, Reason: LinkDown})
+	for _, out := range s.outbox.close() {
+		l.mesh.queue.put(Undelivered{To: l.peer, Seq: out.seq, Reason: LinkDown})
 	}
 	if s.wasUp() {
 		l.mesh.queue.seal(latestEstimate(l.peer))
@@ -178,7 +178,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	}
 	switch reason {
 	case DownLeft:
-		l.mesh.members.Remove(s.theirs)
+		l.mesh.members.Remove(s.remote)
 	case DownSilent, DownLost:
 		l.mesh.members.Suspect(l.peer)
 	}
@@ -197,12 +197,12 @@ func (l *link) close(reason DownReason) {
 func (l *link) send(message consensus.Message, replace bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := newLetter(message, replace)
+	out := newOutgoing(message, replace)
 	if !l.isUp() {
 		l.mesh.undelivered(l.peer, out, LinkDown)
 		return
 	}
-	dropped, reason, full := l.session.box.put(out)
+	dropped, reason, full := l.session.outbox.put(out)
 	if dropped != nil {
 		if reason == Replaced {
 			l.mesh.staleSent.Add(1)
@@ -224,8 +224,8 @@ func (l *link) neighbour() (Neighbour, bool) {
 	s := l.session
 	return Neighbour{
 		Peer:     l.peer,
-		Name:     s.theirs.Name,
-		Path:     pathOf(s.pipes[outbound].Raw.Conn()),
+		Name:     s.remote.Name,
+		Path:     pathOf(s.streams[outbound].Raw.Conn()),
 		RTT:      time.Duration(s.rtt.Load()),
 		Sent:     s.activity.Sent.Load(),
 		Received: s.activity.Received.Load(),
@@ -247,32 +247,32 @@ func (l *link) expel(why wire.Refuse) {
 	if s == nil {
 		return
 	}
-	patience := time.After(byePatience)
+	timeout := time.After(byeTimeout)
 	select {
 	case s.replies <- why:
 		select {
 		case <-s.done:
-		case <-patience:
+		case <-timeout:
 		}
 	case <-s.done:
-	case <-patience:
+	case <-timeout:
 	}
 	l.end(s, DownBanned, "too many bad packets")
 }
 
-// outlived refuses a peer of which a later incarnation has this link and was heard just now, and tells both of
+// refuseDuplicate refuses a peer of which a later incarnation has this link and was heard just now, and tells both of
 // each other. A peer that has restarted is the later one itself, so it is never refused.
-func (l *link) outlived(theirs identity.Record) (refuse *wire.Refuse, evidence []byte) {
+func (l *link) refuseDuplicate(remote identity.Record) (refuse *wire.Refuse, evidence []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.session
 	alive := 2 * l.mesh.host.Timing.Heartbeat
-	if s == nil || theirs.Incarnation >= s.theirs.Incarnation || s.activity.Idle() > alive {
+	if s == nil || remote.Incarnation >= s.remote.Incarnation || s.activity.Idle() > alive {
 		return nil, nil
 	}
 	select {
-	case s.replies <- *wire.NewRefuse(wire.CodeSameKey, "%s", theirs.Location()):
+	case s.replies <- *wire.NewRefuse(wire.CodeSameKey, "%s", remote.Location()):
 	default: // it is told the next time
 	}
-	return wire.NewRefuse(wire.CodeSameKey, "%s", s.theirs.Location()), s.theirs.Signed
+	return wire.NewRefuse(wire.CodeSameKey, "%s", s.remote.Location()), s.remote.Signed
 }

@@ -28,13 +28,13 @@ type Mesh struct {
 	members   *membership.Service
 	transfer  *transfer.Service
 
-	queue   *queue
+	queue   *eventQueue
 	events  chan Event
 	leaving chan struct{} // closed by Close, to make the links send a goodbye
 
 	// Shared by all links.
-	pace                     pace
-	rate                     atomic.Int64 // set by Dawdle
+	sendRate                 peakRate
+	throttleRate             atomic.Int64 // set by Dawdle
 	staleSent, staleReceived atomic.Int64
 
 	mu    sync.Mutex
@@ -52,7 +52,7 @@ func Open(c Config) (*Mesh, error) {
 		return nil, fmt.Errorf("open mesh: %w", err)
 	}
 	m := &Mesh{
-		config: c, queue: newQueue(), events: make(chan Event), leaving: make(chan struct{}),
+		config: c, queue: newEventQueue(), events: make(chan Event), leaving: make(chan struct{}),
 		links: map[peer.ID]*link{},
 	}
 	gater := admission.NewGater(c.Key.id, c.Members, transport.Timing(c.Timing), m.onDuplicate)
@@ -88,10 +88,10 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	m.transfer = transfer.Start(m.host, m.admission, transfer.Config{
 		Snapshots: m.askSnapshots, OnServed: func(s transfer.Served) { m.queue.put(Served(s)) },
 	})
-	m.admission.Serve(framesProtocol, m.admitNeighbour, m.onFrames)
+	m.admission.Serve(framesProtocol, m.filterNeighbour, m.onFrames)
 	m.host.OnConnectionChange(m.wakeLink)
-	m.host.Go(m.pump)
-	m.host.Go(func() { m.admission.ProbeSelf(c.own()) })
+	m.host.Go(m.dispatch)
+	m.host.Go(func() { m.admission.ProbeSelf(c.selfAddrs()) })
 	return m.members.Start()
 }
 
@@ -128,12 +128,12 @@ func (m *Mesh) Members() []Member {
 
 // Close says goodbye to the neighbours and ends everything that Open started. It takes at most about
 // a second, whatever the peers do.
-func (m *Mesh) Close() error { return m.end(true) }
+func (m *Mesh) Close() error { return m.shutdown(true) }
 
 // Kill is Close without a word to anybody: the neighbours see what they see when a process is killed.
-func (m *Mesh) Kill() error { return m.end(false) }
+func (m *Mesh) Kill() error { return m.shutdown(false) }
 
-func (m *Mesh) end(polite bool) error {
+func (m *Mesh) shutdown(graceful bool) error {
 	if !m.host.Seal() {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (m *Mesh) end(polite bool) error {
 	links := slices.Collect(maps.Values(m.links))
 	m.mu.Unlock()
 
-	if polite {
+	if graceful {
 		close(m.leaving)
 		m.members.Leave()
 		awaitGoodbyes(links)
@@ -177,7 +177,7 @@ func awaitGoodbyes(links []*link) {
 		wg.Go(func() {
 			select {
 			case <-s.done:
-			case <-time.After(byePatience):
+			case <-time.After(byeTimeout):
 			}
 		})
 	}

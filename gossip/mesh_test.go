@@ -137,7 +137,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 			}
 		}
 	}()
-	eventually(t, "an answer to every estimate", func() bool { return fates(a) == n })
+	eventually(t, "an answer to every estimate", func() bool { return countOutcomes(a) == n })
 	slow.Close()
 	<-ended
 	if !slices.IsSorted(got) {
@@ -145,31 +145,31 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	fate := map[uint64]int{}
+	outcomes := map[uint64]int{}
 	overflow := 0
 	for _, event := range a.log {
 		switch event := event.(type) {
 		case Delivered:
-			fate[event.Seq]++
+			outcomes[event.Seq]++
 		case Undelivered:
-			fate[event.Seq]++
+			outcomes[event.Seq]++
 			if event.Reason == Overflow {
 				overflow++
 			}
 		}
 	}
 	for seq := uint64(1); seq <= n; seq++ {
-		if fate[seq] != 1 {
-			t.Errorf("estimate %d has %d fates", seq, fate[seq])
+		if outcomes[seq] != 1 {
+			t.Errorf("estimate %d has %d fates", seq, outcomes[seq])
 		}
 	}
-	if most := n - outboxEstimates; overflow < most-inFlight-waitingEstimates-2 || overflow > most {
+	if most := n - outboxEstimates; overflow < most-maxInFlight-maxQueuedEstimates-2 || overflow > most {
 		t.Errorf("%d of %d estimates overflowed", overflow, n)
 	}
 }
 
-// fates counts the answers to estimates.
-func fates(p *testPeer) int {
+// countOutcomes counts the answers to estimates.
+func countOutcomes(p *testPeer) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	answered := 0
@@ -219,9 +219,9 @@ func TestKillAndRestart(t *testing.T) {
 	c := testConfig(t, "b")
 	b := openPeer(t, c)
 	connect(t, a, b)
-	for life := range 3 {
-		a.mesh.Send(b.id(), estimate(uint64(life+1)), false)
-		await(t, a, func(e Delivered) bool { return e.Seq == uint64(life+1) })
+	for incarnation := range 3 {
+		a.mesh.Send(b.id(), estimate(uint64(incarnation+1)), false)
+		await(t, a, func(e Delivered) bool { return e.Seq == uint64(incarnation+1) })
 		b.mesh.host.Close() // no goodbye
 		if down := next[Down](t, a); down.Peer != b.id() || down.Reason != DownLost {
 			t.Errorf("%+v", down)

@@ -79,7 +79,7 @@ func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) 
 			return
 		}
 	}
-	m.undelivered(to, newLetter(message, replace), LinkDown)
+	m.undelivered(to, newOutgoing(message, replace), LinkDown)
 }
 
 // Expel ends the link with a neighbour and keeps it out as one that sent too many bad packets: what it sends is in
@@ -92,40 +92,40 @@ func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
 
 // Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
 // keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
-func (m *Mesh) Dawdle(rate int) { m.rate.Store(int64(rate)) }
+func (m *Mesh) Dawdle(rate int) { m.throttleRate.Store(int64(rate)) }
 
-// admitNeighbour is the admission.Filter of the frames protocol.
-func (m *Mesh) admitNeighbour(theirs identity.Record) (*wire.Refuse, []byte) {
-	l := m.link(theirs.ID)
+// filterNeighbour is the admission.Filter of the frames protocol.
+func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
+	l := m.link(remote.ID)
 	if l == nil {
 		return &wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"}, nil
 	}
-	return l.outlived(theirs)
+	return l.refuseDuplicate(remote)
 }
 
 // onFrames serves a stream on which a neighbour sends its messages.
-func (m *Mesh) onFrames(p *transport.Stream, theirs identity.Record) {
-	l := m.link(p.Peer())
-	if l == nil || !m.admission.Allow(p.Peer(), m.admission.Limits.Links) || !m.queue.awaitRoom() {
-		p.Reset()
+func (m *Mesh) onFrames(stream *transport.Stream, remote identity.Record) {
+	l := m.link(stream.Peer())
+	if l == nil || !m.admission.Allow(stream.Peer(), m.admission.Limits.Links) || !m.queue.awaitCapacity() {
+		stream.Reset()
 		return
 	}
-	s := l.attach(inbound, p, theirs)
+	s := l.attach(inbound, stream, remote)
 	if s == nil {
-		p.Reset()
+		stream.Reset()
 		return
 	}
-	transport.Signal(l.kick)
+	transport.Signal(l.wake)
 	var writer sync.WaitGroup
 	defer writer.Wait()
-	writer.Go(func() { s.writeLight(p) })
-	s.readEstimates(p)
+	writer.Go(func() { s.writeControl(stream) })
+	s.readEstimates(stream)
 }
 
 // wakeLink ends the back-off of the link to a peer, if there is one.
 func (m *Mesh) wakeLink(id peer.ID) {
 	if l := m.link(id); l != nil {
-		transport.Signal(l.kick)
+		transport.Signal(l.wake)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 
 func TestOutboxKeepsOrder(t *testing.T) {
 	o := newOutbox()
-	put := func(m consensus.Message, replace bool) (*letter, UndeliveredReason) {
-		dropped, reason, full := o.put(newLetter(m, replace))
+	put := func(m consensus.Message, replace bool) (*outgoing, UndeliveredReason) {
+		dropped, reason, full := o.put(newOutgoing(m, replace))
 		if full {
 			t.Error("full")
 		}
@@ -42,13 +42,13 @@ func TestOutboxKeepsOrder(t *testing.T) {
 func TestOutboxWindow(t *testing.T) {
 	o := newOutbox()
 	for seq := uint64(1); seq <= outboxEstimates; seq++ {
-		o.put(newLetter(estimate(seq), false))
+		o.put(newOutgoing(estimate(seq), false))
 	}
-	dropped, reason, _ := o.put(newLetter(estimate(99), false))
+	dropped, reason, _ := o.put(newOutgoing(estimate(99), false))
 	if dropped == nil || dropped.seq != 99 || reason != Overflow {
 		t.Errorf("dropped %+v, %s", dropped, reason)
 	}
-	for seq := uint64(1); seq <= inFlight; seq++ {
+	for seq := uint64(1); seq <= maxInFlight; seq++ {
 		if l, ok := o.takeEstimate(); !ok || l.seq != seq {
 			t.Errorf("took %+v, want %d", l, seq)
 		}
@@ -56,21 +56,21 @@ func TestOutboxWindow(t *testing.T) {
 	if l, ok := o.takeEstimate(); ok {
 		t.Errorf("took %+v beyond the window", l)
 	}
-	if _, ok := o.landed(99); ok {
+	if _, ok := o.ack(99); ok {
 		t.Error("an estimate landed that never flew")
 	}
-	if l, ok := o.landed(1); !ok || l.seq != 1 {
+	if l, ok := o.ack(1); !ok || l.seq != 1 {
 		t.Errorf("landed %+v", l)
 	}
-	if l, ok := o.takeEstimate(); !ok || l.seq != inFlight+1 {
+	if l, ok := o.takeEstimate(); !ok || l.seq != maxInFlight+1 {
 		t.Errorf("took %+v", l)
 	}
-	o.put(newLetter(consensus.Intent{}, false))
+	o.put(newOutgoing(consensus.Intent{}, false))
 	left := o.close()
 	if len(left) != outboxEstimates-1 || left[0].seq != 2 || left[len(left)-1].seq != outboxEstimates {
 		t.Errorf("left %+v", left)
 	}
-	if dropped, reason, _ := o.put(newLetter(estimate(100), true)); dropped == nil || reason != LinkDown {
+	if dropped, reason, _ := o.put(newOutgoing(estimate(100), true)); dropped == nil || reason != LinkDown {
 		t.Errorf("a closed outbox took an estimate: %+v, %s", dropped, reason)
 	}
 }

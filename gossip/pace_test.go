@@ -11,7 +11,7 @@ func TestPaceOfHonestPeers(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		mine        int // packets a second
-		theirs      int
+		remote      int
 		bytes       int
 		mayBeHeldUp bool
 	}{
@@ -22,7 +22,7 @@ func TestPaceOfHonestPeers(t *testing.T) {
 		{"a flood", 0, 50_000, 500, true},
 		{"a flood beside a fast peer", 1000, 200_000, 500, true},
 	} {
-		var p pace
+		var p peakRate
 		now := time.Now()
 		sent, received := newMeter(&p), newMeter(&p)
 		for range 3 {
@@ -37,8 +37,8 @@ func TestPaceOfHonestPeers(t *testing.T) {
 			sent.send(test.bytes, now)
 		}
 		heldUp := time.Duration(0)
-		for i := range 3 * test.theirs {
-			at := now.Add(time.Duration(i) * time.Second / time.Duration(test.theirs))
+		for i := range 3 * test.remote {
+			at := now.Add(time.Duration(i) * time.Second / time.Duration(test.remote))
 			heldUp = max(heldUp, received.receive(test.bytes, at))
 		}
 		if heldUp > 0 != test.mayBeHeldUp {

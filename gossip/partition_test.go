@@ -11,19 +11,19 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// lab is an island of hosts that are neighbours in the ring of whoever they take for members, as nodes do it.
-type lab struct {
-	*island
+// cluster is an island of hosts that are neighbours in the ring of whoever they take for members, as nodes do it.
+type cluster struct {
+	*simNetwork
 	t     *testing.T
 	peers []*testPeer
 	nodes sync.WaitGroup
 }
 
-// inLab runs a test in virtual time, so that every limit is exact.
-func inLab(t *testing.T, test func(l *lab)) {
+// withCluster runs a test in virtual time, so that every limit is exact.
+func withCluster(t *testing.T, test func(l *cluster)) {
 	t.Helper()
 	inVirtualTime(t, func(t *testing.T) {
-		l := &lab{island: newIsland(), t: t}
+		l := &cluster{simNetwork: newSimNetwork(), t: t}
 		l.net.Start()
 		defer l.net.Close()
 		test(l)
@@ -35,14 +35,14 @@ func inLab(t *testing.T, test func(l *lab)) {
 }
 
 // follow lets a peer take its neighbours from the list of members.
-func (l *lab) follow(p *testPeer) *testPeer {
+func (l *cluster) follow(p *testPeer) *testPeer {
 	l.peers = append(l.peers, p)
 	l.nodes.Go(func() {
 		var list []consensus.Peer
 		for p.mesh.host.Context().Err() == nil {
-			if now := who(p.mesh.Members()); !slices.Equal(now, list) {
+			if now := peerIDs(p.mesh.Members()); !slices.Equal(now, list) {
 				list = now
-				if err := p.mesh.SetNeighbours(uint64(len(list)), besides(list, p.id())); err != nil {
+				if err := p.mesh.SetNeighbours(uint64(len(list)), ringNeighbours(list, p.id())); err != nil {
 					l.t.Error(err)
 				}
 			}
@@ -52,49 +52,49 @@ func (l *lab) follow(p *testPeer) *testPeer {
 	return p
 }
 
-// besides are the neighbours of a peer in the ring of a list.
-func besides(list []consensus.Peer, self consensus.Peer) []consensus.Peer {
+// ringNeighbours are the neighbours of a peer in the ring of a list.
+func ringNeighbours(list []consensus.Peer, self consensus.Peer) []consensus.Peer {
 	at, n := slices.Index(list, self), len(list)
 	around := []consensus.Peer{list[(at+1)%n], list[(at+n-1)%n]}
 	slices.Sort(around)
 	return slices.DeleteFunc(slices.Compact(around), func(p consensus.Peer) bool { return p == self })
 }
 
-func (l *lab) mesh(n int) []*testPeer {
+func (l *cluster) mesh(n int) []*testPeer {
 	l.t.Helper()
 	first := l.follow(l.peer(l.t, 0))
 	for host := 1; host < n; host++ {
 		l.follow(l.peer(l.t, host, first.mesh.Addrs()...))
 	}
-	l.within(10*time.Second, "the mesh forms", l.peers)
+	l.expectConverged(10*time.Second, "the mesh forms", l.peers)
 	return l.peers
 }
 
-// within waits until each of some peers has all of them, and nobody else, for members and is linked to its
+// expectConverged waits until each of some peers has all of them, and nobody else, for members and is linked to its
 // neighbours.
-func (l *lab) within(limit time.Duration, what string, peers []*testPeer) {
+func (l *cluster) expectConverged(limit time.Duration, what string, peers []*testPeer) {
 	l.t.Helper()
 	var want []consensus.Peer
 	for _, p := range peers {
 		want = append(want, p.id())
 	}
 	slices.Sort(want)
-	began := time.Now()
+	start := time.Now()
 	for _, p := range peers {
-		links := len(besides(want, p.id()))
-		for !slices.Equal(who(p.mesh.Members()), want) || len(p.mesh.Stats().Neighbours) != links {
-			if time.Since(began) > limit {
+		links := len(ringNeighbours(want, p.id()))
+		for !slices.Equal(peerIDs(p.mesh.Members()), want) || len(p.mesh.Stats().Neighbours) != links {
+			if time.Since(start) > limit {
 				l.t.Fatalf("%s: after %v %s has %d members and %d neighbours, want %d and %d", what, limit,
 					p.mesh.config.Hello.Name, len(p.mesh.Members()), len(p.mesh.Stats().Neighbours), len(want), links)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
-	l.t.Logf("%s: %v", what, time.Since(began).Round(100*time.Millisecond))
+	l.t.Logf("%s: %v", what, time.Since(start).Round(100*time.Millisecond))
 }
 
-// stay checks that nobody loses a member for a while.
-func (l *lab) stay(d time.Duration) {
+// expectStable checks that nobody loses a member for a while.
+func (l *cluster) expectStable(d time.Duration) {
 	l.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		for _, p := range l.peers {
@@ -108,28 +108,28 @@ func (l *lab) stay(d time.Duration) {
 // TestPartitionAndHeal parts six hosts for longer than anybody is remembered as silent. When the network heals, the
 // one that all others had for a contact is dead.
 func TestPartitionAndHeal(t *testing.T) {
-	inLab(t, func(l *lab) {
+	withCluster(t, func(l *cluster) {
 		const n = 6
 		peers := l.mesh(n)
 		left, right := slices.Clone(peers[:n/2]), slices.Clone(peers[n/2:])
-		l.lose(func(from, to int) bool { return (from < n/2) != (to < n/2) })
-		l.within(17*time.Second, "the left half is alone", left)
-		l.within(17*time.Second, "the right half is alone", right)
+		l.drop(func(from, to int) bool { return (from < n/2) != (to < n/2) })
+		l.expectConverged(17*time.Second, "the left half is alone", left)
+		l.expectConverged(17*time.Second, "the right half is alone", right)
 		time.Sleep(time.Minute)
 		left[0].mesh.Kill()
-		l.within(12*time.Second, "the left half has lost one", left[1:])
-		l.lose(nil)
-		l.within(20*time.Second, "the halves are one", slices.Concat(left[1:], right))
+		l.expectConverged(12*time.Second, "the left half has lost one", left[1:])
+		l.drop(nil)
+		l.expectConverged(20*time.Second, "the halves are one", slices.Concat(left[1:], right))
 	})
 }
 
 // TestDeadAreMissedSoon: neighbours ask for a sign of life before so many announcements are missing that a member is
 // dropped for that alone (15 s).
 func TestDeadAreMissedSoon(t *testing.T) {
-	inLab(t, func(l *lab) {
+	withCluster(t, func(l *cluster) {
 		peers := l.mesh(5)
-		l.lose(func(from, to int) bool { return from == 2 || to == 2 }) // no connection is closed
-		l.within(12*time.Second, "the dead one is out of all lists", slices.Delete(slices.Clone(peers), 2, 3))
+		l.drop(func(from, to int) bool { return from == 2 || to == 2 }) // no connection is closed
+		l.expectConverged(12*time.Second, "the dead one is out of all lists", slices.Delete(slices.Clone(peers), 2, 3))
 	})
 }
 
@@ -138,7 +138,7 @@ func TestDeadAreMissedSoon(t *testing.T) {
 func TestOneBrokenLinkDropsNobody(t *testing.T) {
 	for name, both := range map[string]bool{"both ways": true, "one way": false} {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(l *lab) {
+			withCluster(t, func(l *cluster) {
 				peers := l.mesh(5)
 				ids := []consensus.Peer{}
 				for _, p := range peers {
@@ -148,14 +148,14 @@ func TestOneBrokenLinkDropsNobody(t *testing.T) {
 				a := slices.IndexFunc(peers, func(p *testPeer) bool { return p.id() == ids[1] })
 				b := slices.IndexFunc(peers, func(p *testPeer) bool { return p.id() == ids[2] })
 				cutAt := time.Now()
-				l.lose(func(from, to int) bool { return from == a && to == b || both && from == b && to == a })
+				l.drop(func(from, to int) bool { return from == a && to == b || both && from == b && to == a })
 				for _, p := range []*testPeer{peers[a], peers[b]} {
 					await(t, p, func(d Down) bool { return d.Peer == ids[1] || d.Peer == ids[2] })
 					if took := time.Since(cutAt); took > 7*time.Second {
 						t.Errorf("%s noticed after %v", p.mesh.config.Hello.Name, took)
 					}
 				}
-				l.stay(30 * time.Second)
+				l.expectStable(30 * time.Second)
 			})
 		})
 	}
@@ -164,7 +164,7 @@ func TestOneBrokenLinkDropsNobody(t *testing.T) {
 // TestSlowIsNotDead leaves the events of a peer unread, as a node does that is busy for minutes: its links and its
 // place among the members do not depend on that.
 func TestSlowIsNotDead(t *testing.T) {
-	inLab(t, func(l *lab) {
+	withCluster(t, func(l *cluster) {
 		first := l.mesh(3)[0]
 		c := l.config(l.t, 3)
 		c.Peers = first.mesh.Addrs()
@@ -173,14 +173,14 @@ func TestSlowIsNotDead(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.follow(&testPeer{mesh: busy, key: c.Key})
-		l.within(10*time.Second, "the busy one is there", l.peers)
+		l.expectConverged(10*time.Second, "the busy one is there", l.peers)
 		for seq := uint64(1); seq <= 20; seq++ {
 			for _, p := range l.peers[:3] {
 				p.mesh.Send(busy.ID(), estimate(seq), true)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		l.stay(time.Minute)
+		l.expectStable(time.Minute)
 		for _, p := range l.peers[:3] {
 			p.mu.Lock()
 			for _, event := range p.log {
@@ -200,7 +200,7 @@ func TestAnyOrderOfStartGivesOneMesh(t *testing.T) {
 		seed := uint64(time.Now().UnixNano())
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			inLab(t, func(l *lab) {
+			withCluster(t, func(l *cluster) {
 				const n = 7
 				ids := make([]string, n)
 				for host := range ids {
@@ -211,7 +211,7 @@ func TestAnyOrderOfStartGivesOneMesh(t *testing.T) {
 					l.follow(l.peer(l.t, host, fmt.Sprintf("/ip4/%s/udp/4001/quic-v1/p2p/%s", l.address(known).IP, ids[known])))
 					time.Sleep(time.Duration(random.IntN(1000/n)) * time.Millisecond)
 				}
-				l.within(20*time.Second, "all are one", l.peers)
+				l.expectConverged(20*time.Second, "all are one", l.peers)
 			})
 		})
 	}

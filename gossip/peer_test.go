@@ -14,8 +14,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// patience bounds how long a test waits for something that must happen.
-const patience = 30 * time.Second
+// testTimeout bounds how long a test waits for something that must happen.
+const testTimeout = 30 * time.Second
 
 // peer is a mesh under test with a reader that records its events.
 type testPeer struct {
@@ -27,9 +27,9 @@ type testPeer struct {
 	changed chan struct{}
 	read    int // events that next has passed
 	ended   chan struct{}
-	forget  bool // keep no estimates: for benchmarks with large ones
-	// has is what the peer can hand on to joiners; nil: nothing.
-	has func() []consensus.Snapshot
+	discard bool // keep no estimates: for benchmarks with large ones
+	// snapshots is what the peer can hand on to joiners; nil: nothing.
+	snapshots func() []consensus.Snapshot
 }
 
 var testSignature = wire.Signature{{Name: "w", Shape: []int{3}}, {Name: "b", Shape: []int{1}}}
@@ -78,7 +78,7 @@ func openPeer(t testing.TB, c Config) *testPeer {
 func (p *testPeer) record() {
 	defer close(p.ended)
 	for event := range p.mesh.Events() {
-		if _, ok := event.(Inbound); ok && p.forget {
+		if _, ok := event.(Inbound); ok && p.discard {
 			continue
 		}
 		if wanted, ok := event.(Wanted); ok {
@@ -93,16 +93,16 @@ func (p *testPeer) record() {
 	}
 }
 
-// holds sets what the peer can hand on.
-func (p *testPeer) holds(has func() []consensus.Snapshot) {
+// setSnapshots sets what the peer can hand on.
+func (p *testPeer) setSnapshots(has func() []consensus.Snapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.has = has
+	p.snapshots = has
 }
 
 func (p *testPeer) answer(wanted Wanted) {
 	p.mu.Lock()
-	has := p.has
+	has := p.snapshots
 	p.mu.Unlock()
 	if has == nil {
 		wanted.Answer(nil)
@@ -122,7 +122,7 @@ func next[E Event](t testing.TB, p *testPeer) E {
 // await passes events until one of type E fulfils the condition.
 func await[E Event](t testing.TB, p *testPeer, wanted func(E) bool) E {
 	t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(testTimeout)
 	for {
 		p.mu.Lock()
 		for p.read < len(p.log) {
@@ -189,7 +189,7 @@ func refusingAddr(t *testing.T) string {
 	return fmt.Sprint("/ip4/127.0.0.1/tcp/", bound.(*syscall.SockaddrInet4).Port)
 }
 
-func who(members []Member) []consensus.Peer {
+func peerIDs(members []Member) []consensus.Peer {
 	var peers []consensus.Peer
 	for _, m := range members {
 		peers = append(peers, m.Peer)
@@ -205,7 +205,7 @@ func addAddrs(m, other *Mesh) {
 // eventually waits for a condition that is not an event.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never: %s", what)
 		}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestQueueReplacesAndSeals(t *testing.T) {
-	q := newQueue()
+	q := newEventQueue()
 	put := func(seq uint64) bool {
 		return q.replace(latestEstimate("p"), func(Event) Event { return Delivered{Seq: seq} })
 	}
@@ -33,13 +33,13 @@ func TestQueueReplacesAndSeals(t *testing.T) {
 }
 
 func TestQueueHoldsUpOneNeighbour(t *testing.T) {
-	q := newQueue()
-	full := place{peer: "p", estimate: true}
-	for range waitingEstimates {
+	q := newEventQueue()
+	full := quota{peer: "p", estimate: true}
+	for range maxQueuedEstimates {
 		q.reserve(full)
 		q.putReserved(Delivered{}, full)
 	}
-	if !q.reserve(place{peer: "p"}) || !q.reserve(place{peer: "q", estimate: true}) {
+	if !q.reserve(quota{peer: "p"}) || !q.reserve(quota{peer: "q", estimate: true}) {
 		t.Error("closed")
 	}
 	passed := make(chan bool)
@@ -61,18 +61,18 @@ func TestQueueHoldsUpOneNeighbour(t *testing.T) {
 }
 
 func TestQueueCrowd(t *testing.T) {
-	q := newQueue()
-	for range crowd {
+	q := newEventQueue()
+	for range maxQueuedEvents {
 		q.put(Down{})
 	}
 	passed := make(chan bool)
-	go func() { passed <- q.awaitRoom() }()
+	go func() { passed <- q.awaitCapacity() }()
 	q.next()
 	if !<-passed {
 		t.Error("no room after an event was taken")
 	}
 	q.close()
-	if q.put(Down{}); q.awaitRoom() {
+	if q.put(Down{}); q.awaitCapacity() {
 		t.Error("a closed queue has room")
 	}
 }

@@ -17,10 +17,10 @@ func TestTooManyHandshakes(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	a.mesh.admission.Limits.Handshakes = admission.NewRateLimit("handshakes", time.Hour, 5)
-	s := newStranger(t, a)
+	s := newRawPeer(t, a)
 	for range 5 {
 		p := s.open(membership.Protocol)
-		s.say(p, s.hello())
+		s.send(p, s.hello())
 		s.expect(p, wire.Welcome{})
 	}
 	p := s.open(membership.Protocol)
@@ -42,17 +42,17 @@ func TestRestlessMember(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	a.mesh.admission.Limits.Joins = admission.NewRateLimit("joins", time.Hour, 3)
-	restless := testConfig(t, "restless").Key
+	flapping := testConfig(t, "restless").Key
 	joined := 0
-	for life := range uint64(10) {
+	for incarnation := range uint64(10) {
 		for _, leaving := range []bool{false, true} {
-			said := wire.Member{
-				Run: a.mesh.host.Format.Run, Incarnation: life + 1, Beat: 1, Name: "restless", Leaving: leaving,
+			rec := wire.Member{
+				Run: a.mesh.host.Format.Run, Incarnation: incarnation + 1, Beat: 1, Name: "restless", Leaving: leaving,
 			}
 			if leaving {
-				said.Beat = 2
+				rec.Beat = 2
 			}
-			a.mesh.members.Learn(sealed(t, restless, a.mesh.host.Format, said), wire.Announce{})
+			a.mesh.members.Learn(signRecord(t, flapping, a.mesh.host.Format, rec), wire.Announce{})
 			if knows(a, "restless") {
 				joined++
 			}
@@ -78,8 +78,8 @@ func TestANeighbourThatComesAndGoes(t *testing.T) {
 		b.mesh.SetNeighbours(3, []consensus.Peer{a.id()})
 		return saw[Rejected](a)
 	})
-	if told := next[Rejected](t, a); told.Detail != "too many links: some are ignored" {
-		t.Errorf("%+v", told)
+	if got := next[Rejected](t, a); got.Detail != "too many links: some are ignored" {
+		t.Errorf("%+v", got)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -133,8 +133,8 @@ func TestBannedPeersComeBack(t *testing.T) {
 		t.Errorf("%+v", down)
 	}
 	want := "peer a refused: banned for 300ms after too many bad packets, the last: nan: the payload"
-	if told := next[Rejected](t, b); !strings.HasPrefix(told.Detail, want) {
-		t.Errorf("%+v, want %q", told, want)
+	if got := next[Rejected](t, b); !strings.HasPrefix(got.Detail, want) {
+		t.Errorf("%+v, want %q", got, want)
 	}
 	next[Up](t, a)
 	next[Up](t, b)

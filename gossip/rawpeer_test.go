@@ -14,16 +14,16 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// stranger is a plain libp2p host under the test's control, for everything an honest mesh never does.
-type stranger struct {
-	t    *testing.T
-	host *transport.Host
-	key  Key
-	with *testPeer
-	seen chan network.Stream // streams that the mesh opened
+// rawPeer is a plain libp2p host under the test's control, for everything an honest mesh never does.
+type rawPeer struct {
+	t       *testing.T
+	host    *transport.Host
+	key     Key
+	target  *testPeer
+	inbound chan network.Stream // streams that the mesh opened
 }
 
-func newStranger(t *testing.T, with *testPeer) *stranger {
+func newRawPeer(t *testing.T, with *testPeer) *rawPeer {
 	t.Helper()
 	c := testConfig(t, "stranger")
 	c.Listen, c.Hello = nil, with.mesh.config.Hello
@@ -31,90 +31,90 @@ func newStranger(t *testing.T, with *testPeer) *stranger {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &stranger{t: t, host: h, key: c.Key, with: with, seen: make(chan network.Stream, 64)}
+	s := &rawPeer{t: t, host: h, key: c.Key, target: with, inbound: make(chan network.Stream, 64)}
 	t.Cleanup(func() { h.Close() })
-	h.SetStreamHandler(framesProtocol, func(stream network.Stream) { s.seen <- stream })
+	h.SetStreamHandler(framesProtocol, func(stream network.Stream) { s.inbound <- stream })
 	s.dial()
 	return s
 }
 
-func (s *stranger) dial() {
+func (s *rawPeer) dial() {
 	s.t.Helper()
-	info := peer.AddrInfo{ID: s.with.key.id, Addrs: s.with.mesh.host.Addrs()}
+	info := peer.AddrInfo{ID: s.target.key.id, Addrs: s.target.mesh.host.Addrs()}
 	if err := s.host.Connect(s.ctx(), info); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *stranger) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (s *rawPeer) ctx() context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	s.t.Cleanup(cancel)
 	return ctx
 }
 
-func (s *stranger) id() consensus.Peer { return consensus.Peer(s.host.ID().String()) }
+func (s *rawPeer) id() consensus.Peer { return consensus.Peer(s.host.ID().String()) }
 
-func (s *stranger) hello() wire.Hello {
-	hello := s.with.mesh.admission.Hello()
-	hello.Name, hello.Member = "stranger", s.says(wire.Member{Incarnation: 1, Beat: 1, Name: "stranger"})
+func (s *rawPeer) hello() wire.Hello {
+	hello := s.target.mesh.admission.Hello()
+	hello.Name, hello.Member = "stranger", s.sign(wire.Member{Incarnation: 1, Beat: 1, Name: "stranger"})
 	return hello
 }
 
-// says seals something in the stranger's name.
-func (s *stranger) says(m wire.Member) []byte {
+// sign seals something in the stranger's name.
+func (s *rawPeer) sign(m wire.Member) []byte {
 	s.t.Helper()
-	m.Run = s.with.mesh.host.Format.Run
-	return sealed(s.t, s.key, s.with.mesh.host.Format, m).Signed
+	m.Run = s.target.mesh.host.Format.Run
+	return signRecord(s.t, s.key, s.target.mesh.host.Format, m).Signed
 }
 
-func sealed(t *testing.T, k Key, f wire.Format, m wire.Member) identity.Record {
+func signRecord(t *testing.T, k Key, f wire.Format, m wire.Member) identity.Record {
 	t.Helper()
-	said, err := identity.Sign(k.private, f, m)
+	rec, err := identity.Sign(k.private, f, m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return said
+	return rec
 }
 
 // open opens a stream to the mesh; the two ends have not spoken yet.
-func (s *stranger) open(id protocol.ID) *transport.Stream {
+func (s *rawPeer) open(id protocol.ID) *transport.Stream {
 	s.t.Helper()
-	stream, err := s.host.NewStream(s.ctx(), s.with.key.id, id)
+	stream, err := s.host.NewStream(s.ctx(), s.target.key.id, id)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	return s.pipe(stream)
 }
 
-func (s *stranger) pipe(stream network.Stream) *transport.Stream {
+func (s *rawPeer) pipe(stream network.Stream) *transport.Stream {
 	s.t.Cleanup(func() { stream.Reset() })
 	p := s.host.Wrap(stream)
-	p.SetIdleTimeout(patience)
-	p.SetWriteTimeout(patience)
+	p.SetIdleTimeout(testTimeout)
+	p.SetWriteTimeout(testTimeout)
 	return p
 }
 
-// befriend makes the mesh want this host as a neighbour and opens both streams. Frames go out on the
+// link makes the mesh want this host as a neighbour and opens both streams. Frames go out on the
 // first; the second is the mesh's.
-func (s *stranger) befriend() (mine, theirs *transport.Stream) {
+func (s *rawPeer) link() (mine, remote *transport.Stream) {
 	s.t.Helper()
-	if err := s.with.mesh.SetNeighbours(1, []consensus.Peer{s.id()}); err != nil {
+	if err := s.target.mesh.SetNeighbours(1, []consensus.Peer{s.id()}); err != nil {
 		s.t.Fatal(err)
 	}
 	mine = s.open(framesProtocol)
-	s.say(mine, s.hello())
+	s.send(mine, s.hello())
 	s.expect(mine, wire.Welcome{})
-	theirs = s.pipe(<-s.seen)
-	if _, _, err := theirs.Receive(); err != nil {
+	remote = s.pipe(<-s.inbound)
+	if _, _, err := remote.Receive(); err != nil {
 		s.t.Fatal(err)
 	}
-	s.say(theirs, s.hello())
-	s.say(theirs, wire.Welcome{})
-	await(s.t, s.with, func(up Up) bool { return up.Peer == s.id() })
-	return mine, theirs
+	s.send(remote, s.hello())
+	s.send(remote, wire.Welcome{})
+	await(s.t, s.target, func(up Up) bool { return up.Peer == s.id() })
+	return mine, remote
 }
 
-func (s *stranger) say(p *transport.Stream, packet wire.Packet) {
+func (s *rawPeer) send(p *transport.Stream, packet wire.Packet) {
 	s.t.Helper()
 	if err := p.Send(packet); err != nil {
 		s.t.Fatalf("write %+v: %v", packet, err)
@@ -122,7 +122,7 @@ func (s *stranger) say(p *transport.Stream, packet wire.Packet) {
 }
 
 // expect reads until the packet comes; hellos and heartbeats may come before it.
-func (s *stranger) expect(p *transport.Stream, want wire.Packet) {
+func (s *rawPeer) expect(p *transport.Stream, want wire.Packet) {
 	s.t.Helper()
 	for {
 		got, _, err := p.Receive()

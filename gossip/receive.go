@@ -11,22 +11,24 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// readLight reads everything except estimates, from the stream that this peer opened.
-func (s *session) readLight(p *transport.Stream) { s.readLoop(p, s.takeLight, s.tolerate) }
+// readControl reads everything except estimates, from the stream that this peer opened.
+func (s *session) readControl(stream *transport.Stream) {
+	s.readLoop(stream, s.handleControl, s.penalise)
+}
 
 // readEstimates reads the stream that the neighbour opened.
-func (s *session) readEstimates(p *transport.Stream) {
-	in := intake{session: s}
-	s.readLoop(p, in.take, in.refuse)
+func (s *session) readEstimates(stream *transport.Stream) {
+	in := estimateReader{session: s}
+	s.readLoop(stream, in.handle, in.refuse)
 }
 
 // readLoop passes each valid packet to handle, and each error that leaves the stream usable to invalid.
 // Any other error, or one that they return, ends the session.
-func (s *session) readLoop(p *transport.Stream, handle func(wire.Packet, int) error, invalid func(*wire.Error) error) {
-	received := newMeter(&s.link.mesh.pace)
+func (s *session) readLoop(stream *transport.Stream, handle func(wire.Packet, int) error, invalid func(*wire.Error) error) {
+	received := newMeter(&s.link.mesh.sendRate)
 	for {
-		packet, n, err := p.Receive()
-		s.hold(received, n)
+		packet, n, err := stream.Receive()
+		s.throttle(received, n)
 		if bad, ok := errors.AsType[*wire.Error](err); ok && !bad.Lost {
 			err = invalid(bad)
 		} else if err == nil {
@@ -39,25 +41,25 @@ func (s *session) readLoop(p *transport.Stream, handle func(wire.Packet, int) er
 	}
 }
 
-// takeLight handles one packet; an error ends the session.
-func (s *session) takeLight(packet wire.Packet, bytes int) error {
+// handleControl handles one packet; an error ends the session.
+func (s *session) handleControl(packet wire.Packet, bytes int) error {
 	switch packet := packet.(type) {
 	case wire.Ack:
-		s.landed(packet.Seq, packet.Reason)
+		s.onAck(packet.Seq, packet.Reason)
 	case wire.Ping:
 		s.reply(wire.Pong(packet))
 	case wire.Pong:
-		if sent := s.pinged.Swap(0); sent != 0 && uint64(sent) == packet.Nonce {
+		if sent := s.pingSent.Swap(0); sent != 0 && uint64(sent) == packet.Nonce {
 			s.rtt.Store(transport.Clock() - sent)
 		}
 	case wire.Bye:
 		return goodbye(packet)
 	case wire.Refuse:
 		if packet.Code == wire.CodeSameKey {
-			s.link.mesh.onDuplicate(admission.Duplicate{Other: packet.Text, By: s.theirs.Name})
+			s.link.mesh.onDuplicate(admission.Duplicate{Other: packet.Text, By: s.remote.Name})
 			return nil
 		}
-		return &transport.Refusal{Refuse: packet, By: s.theirs.Name}
+		return &transport.Refusal{Refuse: packet, By: s.remote.Name}
 	case wire.Frame:
 		if transport.HasParams(packet) {
 			return transport.Unexpected(packet)
@@ -77,40 +79,40 @@ func (s *session) inbound(frame wire.Frame, bytes int) Inbound {
 // errBanned ends the reading of a neighbour that is being expelled.
 var errBanned = errors.New("banned for too many bad packets")
 
-// tolerate counts a bad packet that was read to its end, unless it was one too many.
-func (s *session) tolerate(bad *wire.Error) error {
+// penalise counts a bad packet that was read to its end, unless it was one too many.
+func (s *session) penalise(bad *wire.Error) error {
 	if s.link.mesh.admission.Penalise(s.link.id, bad) {
 		return errBanned
 	}
 	return nil
 }
 
-// intake takes the estimates of one stream.
-type intake struct {
+// estimateReader takes the estimates of one stream.
+type estimateReader struct {
 	session *session
 	last    uint64 // number of the last estimate
-	any     bool
+	started bool
 }
 
-// take handles one packet; an error ends the session.
-func (in *intake) take(packet wire.Packet, bytes int) error {
+// handle handles one packet; an error ends the session.
+func (in *estimateReader) handle(packet wire.Packet, bytes int) error {
 	frame, ok := packet.(wire.Frame)
 	if !ok || !transport.HasParams(packet) {
 		return transport.Unexpected(packet)
 	}
-	return in.estimate(in.session.inbound(frame, bytes), frame.Message.(consensus.Estimate), frame.Replace)
+	return in.accept(in.session.inbound(frame, bytes), frame.Message.(consensus.Estimate), frame.Replace)
 }
 
-// estimate takes one estimate. One that builds on an earlier one never takes its place: that one was
+// accept takes one estimate. One that builds on an earlier one never takes its place: that one was
 // acknowledged, and without it this one means nothing.
-func (in *intake) estimate(event Inbound, e consensus.Estimate, replace bool) error {
+func (in *estimateReader) accept(event Inbound, e consensus.Estimate, replace bool) error {
 	seq := e.Seq
-	if in.any && seq <= in.last {
+	if in.started && seq <= in.last {
 		return in.refuse(&wire.Error{
 			Reason: wire.Replay, Seq: seq, Detail: fmt.Sprintf("estimate %d came after %d", seq, in.last),
 		})
 	}
-	in.last, in.any = seq, true
+	in.last, in.started = seq, true
 	if replace && e.Base == 0 {
 		in.session.deliverLatest(event)
 	} else {
@@ -121,8 +123,8 @@ func (in *intake) estimate(event Inbound, e consensus.Estimate, replace bool) er
 }
 
 // refuse counts and answers a bad estimate.
-func (in *intake) refuse(bad *wire.Error) error {
-	if err := in.session.tolerate(bad); err != nil {
+func (in *estimateReader) refuse(bad *wire.Error) error {
+	if err := in.session.penalise(bad); err != nil {
 		return err
 	}
 	in.session.reply(wire.Ack{Seq: bad.Seq, Reason: bad.Reason})
@@ -131,16 +133,16 @@ func (in *intake) refuse(bad *wire.Error) error {
 
 // deliver hands a message to the reader of events, in order, waiting for room.
 func (s *session) deliver(event Inbound, estimate bool) {
-	place := place{peer: event.From, estimate: estimate}
-	if !s.awaitUp() || !s.link.mesh.queue.reserve(place) {
+	slot := quota{peer: event.From, estimate: estimate}
+	if !s.awaitUp() || !s.link.mesh.queue.reserve(slot) {
 		return
 	}
 	queue := s.link.mesh.queue
-	if !s.link.during(s, func() {
+	if !s.link.ifUp(s, func() {
 		queue.seal(latestEstimate(event.From))
-		queue.putReserved(event, place)
+		queue.putReserved(event, slot)
 	}) {
-		queue.release(place)
+		queue.release(slot)
 	}
 }
 
@@ -152,7 +154,7 @@ func (s *session) deliverLatest(event Inbound) {
 	if !s.awaitUp() {
 		return
 	}
-	s.link.during(s, func() {
+	s.link.ifUp(s, func() {
 		stale := s.link.mesh.queue.replace(latestEstimate(event.From), func(Event) Event { return event })
 		if stale {
 			s.link.mesh.staleReceived.Add(1)

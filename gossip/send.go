@@ -10,24 +10,24 @@ import (
 )
 
 // writeEstimates sends the estimates of the outbox until the session ends.
-func (s *session) writeEstimates(p *transport.Stream) {
-	sent := newMeter(&s.link.mesh.pace)
+func (s *session) writeEstimates(stream *transport.Stream) {
+	sent := newMeter(&s.link.mesh.sendRate)
 	for {
 		select {
 		case <-s.done:
 			return
-		case <-s.box.estimates.ready:
+		case <-s.outbox.estimates.ready:
 		}
-		if err := s.flush(p, s.box.takeEstimate, sent); err != nil {
+		if err := s.flush(stream, s.outbox.takeEstimate, sent); err != nil {
 			s.fail(err)
 			return
 		}
 	}
 }
 
-// writeLight sends everything else, and heartbeats, until the session ends.
-func (s *session) writeLight(p *transport.Stream) {
-	sent := newMeter(&s.link.mesh.pace)
+// writeControl sends everything else, and heartbeats, until the session ends.
+func (s *session) writeControl(stream *transport.Stream) {
+	sent := newMeter(&s.link.mesh.sendRate)
 	heartbeat := time.NewTicker(s.link.mesh.host.Timing.Heartbeat)
 	defer heartbeat.Stop()
 	for {
@@ -36,17 +36,17 @@ func (s *session) writeLight(p *transport.Stream) {
 		case <-s.done:
 			return
 		case <-s.link.mesh.leaving:
-			if s.flush(p, s.box.takeMessage, sent) == nil {
-				s.awaitEstimates(p)
-				s.sayBye(p)
+			if s.flush(stream, s.outbox.takeMessage, sent) == nil {
+				s.awaitEstimates(stream)
+				s.sendBye(stream)
 			}
 			return
 		case <-heartbeat.C:
-			err = s.ping(p)
+			err = s.ping(stream)
 		case reply := <-s.replies:
-			err = p.Send(reply)
-		case <-s.box.messages.ready:
-			err = s.flush(p, s.box.takeMessage, sent)
+			err = stream.Send(reply)
+		case <-s.outbox.messages.ready:
+			err = s.flush(stream, s.outbox.takeMessage, sent)
 		}
 		if err != nil {
 			s.fail(err)
@@ -63,16 +63,16 @@ func (s *session) reply(packet wire.Packet) {
 	}
 }
 
-func (s *session) flush(p *transport.Stream, take func() (letter, bool), sent *meter) error {
+func (s *session) flush(stream *transport.Stream, take func() (outgoing, bool), sent *meter) error {
 	for {
-		l, ok := take()
+		out, ok := take()
 		if !ok {
 			return nil
 		}
-		n, err := p.SendSized(l.frame())
+		n, err := stream.SendSized(out.frame())
 		sent.send(n, time.Now())
 		if unsendable, ok := errors.AsType[*wire.Error](err); ok {
-			s.undeliverable(l, unsendable)
+			s.onEncodeError(out, unsendable)
 			continue
 		}
 		if err != nil {
@@ -81,18 +81,18 @@ func (s *session) flush(p *transport.Stream, take func() (letter, bool), sent *m
 	}
 }
 
-// undeliverable is a message that breaks a limit here, before a byte of it was written.
-func (s *session) undeliverable(l letter, err *wire.Error) {
+// onEncodeError is a message that breaks a limit here, before a byte of it was written.
+func (s *session) onEncodeError(out outgoing, err *wire.Error) {
 	s.link.mesh.admission.Reject(s.link.id, err.Reason, "cannot send: "+err.Detail, 1)
-	if l.estimate() {
-		s.landed(l.seq, err.Reason)
+	if out.isEstimate() {
+		s.onAck(out.seq, err.Reason)
 	}
 }
 
-// landed reports the fate of an estimate in flight.
-func (s *session) landed(seq uint64, reason wire.Reason) {
-	s.link.during(s, func() {
-		l, ok := s.box.landed(seq)
+// onAck reports the fate of an estimate in flight.
+func (s *session) onAck(seq uint64, reason wire.Reason) {
+	s.link.ifUp(s, func() {
+		out, ok := s.outbox.ack(seq)
 		if !ok {
 			return
 		}
@@ -101,31 +101,31 @@ func (s *session) landed(seq uint64, reason wire.Reason) {
 			queue.put(Undelivered{To: to, Seq: seq, Reason: Refused})
 			return
 		}
-		size := s.link.mesh.host.Format.SizeOf(l.message.(consensus.Estimate))
-		queue.put(Delivered{To: to, Seq: seq, Bytes: size, Took: time.Since(l.queued)})
+		size := s.link.mesh.host.Format.SizeOf(out.message.(consensus.Estimate))
+		queue.put(Delivered{To: to, Seq: seq, Bytes: size, Took: time.Since(out.queued)})
 	})
 }
 
-func (s *session) ping(p *transport.Stream) error {
+func (s *session) ping(stream *transport.Stream) error {
 	now := transport.Clock()
-	s.pinged.CompareAndSwap(0, now)
-	return p.Send(wire.Ping{Nonce: uint64(s.pinged.Load())})
+	s.pingSent.CompareAndSwap(0, now)
+	return stream.Send(wire.Ping{Nonce: uint64(s.pingSent.Load())})
 }
 
-// byePatience is how long a goodbye may hold up Close.
-const byePatience = 500 * time.Millisecond
+// byeTimeout is how long a goodbye may hold up Close.
+const byeTimeout = 500 * time.Millisecond
 
 // awaitEstimates lets what was sent before a goodbye arrive: the goodbye would pass it.
-func (s *session) awaitEstimates(p *transport.Stream) {
-	patience := time.After(byePatience / 2)
-	for !s.box.empty() {
+func (s *session) awaitEstimates(stream *transport.Stream) {
+	timeout := time.After(byeTimeout / 2)
+	for !s.outbox.empty() {
 		select {
 		case <-s.done:
 			return
-		case <-patience:
+		case <-timeout:
 			return
 		case reply := <-s.replies:
-			if p.Send(reply) != nil {
+			if stream.Send(reply) != nil {
 				return
 			}
 		case <-time.After(time.Millisecond):
@@ -133,13 +133,13 @@ func (s *session) awaitEstimates(p *transport.Stream) {
 	}
 }
 
-func (s *session) sayBye(p *transport.Stream) {
-	p.SetWriteTimeout(byePatience)
-	if p.Send(wire.Bye{Text: "leaving"}) != nil {
+func (s *session) sendBye(stream *transport.Stream) {
+	stream.SetWriteTimeout(byeTimeout)
+	if stream.Send(wire.Bye{Text: "leaving"}) != nil {
 		return
 	}
 	select { // the neighbour ends the session once it has read it
 	case <-s.done:
-	case <-time.After(byePatience):
+	case <-time.After(byeTimeout):
 	}
 }

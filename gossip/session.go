@@ -25,27 +25,27 @@ const (
 // with either.
 type session struct {
 	link   *link
-	theirs identity.Record // what the neighbour said of itself
-	box    *outbox
+	remote identity.Record // what the neighbour said of itself
+	outbox *outbox
 
 	up, done chan struct{}
-	pipes    [2]*transport.Stream // by direction; guarded by link.mu
+	streams  [2]*transport.Stream // by direction; guarded by link.mu
 
 	activity *transport.Activity // of both streams
 	rtt      atomic.Int64
-	pinged   atomic.Int64 // clock of the ping under way; 0: none
+	pingSent atomic.Int64 // clock of the ping under way; 0: none
 
 	replies chan wire.Packet // acknowledgements and pongs, for the writer of light packets
 }
 
-// waitingReplies is more than an honest neighbour asks for at a time; a reader that is ahead of the writer by
+// maxQueuedReplies is more than an honest neighbour asks for at a time; a reader that is ahead of the writer by
 // more waits for it.
-const waitingReplies = 16
+const maxQueuedReplies = 16
 
-func newSession(l *link, theirs identity.Record) *session {
+func newSession(l *link, remote identity.Record) *session {
 	return &session{
-		link: l, theirs: theirs, box: newOutbox(), up: make(chan struct{}), done: make(chan struct{}),
-		replies: make(chan wire.Packet, waitingReplies), activity: transport.NewActivity(),
+		link: l, remote: remote, outbox: newOutbox(), up: make(chan struct{}), done: make(chan struct{}),
+		replies: make(chan wire.Packet, maxQueuedReplies), activity: transport.NewActivity(),
 	}
 }
 

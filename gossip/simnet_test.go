@@ -26,16 +26,16 @@ func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	synctest.Test(t, test)
 }
 
-// island is a simulated network of real hosts in virtual time, in which packets can get lost.
-type island struct {
+// simNetwork is a simulated network of real hosts in virtual time, in which packets can get lost.
+type simNetwork struct {
 	net *simnet.Simnet
 	cut atomic.Pointer[func(from, to int) bool] // whose packets to whom get lost; nil: nobody's
 }
 
 const oneWay = 20 * time.Millisecond
 
-func newIsland() *island {
-	i := &island{}
+func newSimNetwork() *simNetwork {
+	i := &simNetwork{}
 	i.net = &simnet.Simnet{LatencyFunc: func(p *simnet.Packet) time.Duration {
 		if cut := i.cut.Load(); cut != nil && (*cut)(hostOf(p.From), hostOf(p.To)) {
 			return 24 * time.Hour // longer than any test
@@ -45,7 +45,7 @@ func newIsland() *island {
 	return i
 }
 
-func (i *island) address(host int) *net.UDPAddr {
+func (i *simNetwork) address(host int) *net.UDPAddr {
 	return &net.UDPAddr{IP: net.IPv4(10, 0, 0, byte(host+1)), Port: 4001}
 }
 
@@ -53,8 +53,8 @@ func hostOf(address net.Addr) int {
 	return int(address.(*net.UDPAddr).IP.To4()[3]) - 1
 }
 
-// lose loses packets from now on; nil: none any more.
-func (i *island) lose(cut func(from, to int) bool) {
+// drop loses packets from now on; nil: none any more.
+func (i *simNetwork) drop(cut func(from, to int) bool) {
 	if cut == nil {
 		i.cut.Store(nil)
 		return
@@ -63,7 +63,7 @@ func (i *island) lose(cut func(from, to int) bool) {
 }
 
 // config is that of a host of the island, with the clocks that people get.
-func (i *island) config(t *testing.T, host int) Config {
+func (i *simNetwork) config(t *testing.T, host int) Config {
 	c := testConfig(t, fmt.Sprint("peer", host))
 	c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", i.address(host).IP)}
 	c.Timing, c.extra = Timing{}, []libp2p.Option{i.option()}
@@ -71,7 +71,7 @@ func (i *island) config(t *testing.T, host int) Config {
 }
 
 // peer opens a host of the island that knows some addresses.
-func (i *island) peer(t *testing.T, host int, knows ...string) *testPeer {
+func (i *simNetwork) peer(t *testing.T, host int, knows ...string) *testPeer {
 	t.Helper()
 	c := i.config(t, host)
 	c.Peers = knows
@@ -79,19 +79,19 @@ func (i *island) peer(t *testing.T, host int, knows ...string) *testPeer {
 }
 
 // option lets a host use the simulated network in the place of UDP sockets.
-func (i *island) option() libp2p.Option {
+func (i *simNetwork) option() libp2p.Option {
 	link := simnet.NodeBiDiLinkSettings{
 		Downlink: simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
 		Uplink:   simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
 	}
 	source := &fixedSource{}
 	return libp2p.QUICReuse(
-		func(life fx.Lifecycle, reset quic.StatelessResetKey, token quic.TokenGeneratorKey,
+		func(incarnation fx.Lifecycle, reset quic.StatelessResetKey, token quic.TokenGeneratorKey,
 			options ...quicreuse.Option,
 		) (*quicreuse.ConnManager, error) {
 			manager, err := quicreuse.NewConnManager(reset, token, options...)
 			if err == nil {
-				life.Append(fx.StopHook(manager.Close))
+				incarnation.Append(fx.StopHook(manager.Close))
 			}
 			return manager, err
 		},
@@ -114,7 +114,7 @@ func (f *fixedSource) PreferredSourceIPForDestination(*net.UDPAddr) (net.IP, err
 func TestCutOff(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const n = 10
-		i := newIsland()
+		i := newSimNetwork()
 		i.net.Start()
 		defer i.net.Close()
 		peers := make([]*testPeer, n)
@@ -128,7 +128,7 @@ func TestCutOff(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		cutAt := time.Now()
-		i.lose(func(from, to int) bool { return from == 0 || to == 0 })
+		i.drop(func(from, to int) bool { return from == 0 || to == 0 })
 		for _, p := range []*testPeer{peers[1], peers[n-1], peers[0], peers[0]} {
 			if down := next[Down](t, p); down.Reason != DownSilent {
 				t.Errorf("%+v", down)
@@ -140,7 +140,7 @@ func TestCutOff(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second)
 		healedAt := time.Now()
-		i.lose(nil)
+		i.drop(nil)
 		for _, p := range []*testPeer{peers[1], peers[n-1]} {
 			if up := next[Up](t, p); up.Peer != peers[0].id() {
 				t.Errorf("%+v", up)

@@ -33,10 +33,10 @@ var (
 // attempts without progress. It abandons a donor that is still sending only if another may be faster.
 // Unlike the other methods, it blocks on the network.
 func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
-	began := time.Now()
+	start := time.Now()
 	m.members.AwaitContacts(ctx)
 	state, err := m.transfer.Fetch(ctx, transfer.Request{
-		After: after, Candidates: m.donorCandidates, Alone: func() bool { return m.alone(time.Since(began)) },
+		After: after, Candidates: m.donorCandidates, Alone: func() bool { return m.alone(time.Since(start)) },
 	})
 	return State(state), err
 }

@@ -18,16 +18,16 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// wide gives a mesh a model of some parameters.
-func wide(params int) func(*Config) {
+// withParams gives a mesh a model of some parameters.
+func withParams(params int) func(*Config) {
 	return func(c *Config) {
 		c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
-		c.Timing.Handshake = patience // a busy machine is slow to answer
+		c.Timing.Handshake = testTimeout // a busy machine is slow to answer
 	}
 }
 
-// published is the estimate of a peer in a round; its values tell which it is.
-func published(origin *testPeer, round uint64, params int) consensus.Snapshot {
+// snapshotOf is the estimate of a peer in a round; its values tell which it is.
+func snapshotOf(origin *testPeer, round uint64, params int) consensus.Snapshot {
 	s := consensus.Snapshot{Origin: origin.id(), Seq: round, Round: round, Steps: 10 * round}
 	s.Params = make([]float32, params)
 	for i := range s.Params {
@@ -40,8 +40,8 @@ func always(all ...consensus.Snapshot) func() []consensus.Snapshot {
 	return func() []consensus.Snapshot { return all }
 }
 
-// joins makes a peer that knows the ones given.
-func joins(t *testing.T, name string, change func(*Config), known ...*testPeer) *testPeer {
+// newJoiner makes a peer that knows the ones given.
+func newJoiner(t *testing.T, name string, change func(*Config), known ...*testPeer) *testPeer {
 	t.Helper()
 	return newPeer(t, name, change, func(c *Config) {
 		for _, p := range known {
@@ -50,8 +50,8 @@ func joins(t *testing.T, name string, change func(*Config), known ...*testPeer) 
 	})
 }
 
-// gets fetches a state and checks that it is the one wanted, to the bit.
-func gets(t *testing.T, joiner *testPeer, want consensus.Snapshot) State {
+// expectFetch fetches a state and checks that it is the one wanted, to the bit.
+func expectFetch(t *testing.T, joiner *testPeer, want consensus.Snapshot) State {
 	t.Helper()
 	state, err := joiner.mesh.FetchState(t.Context(), 0)
 	if err != nil {
@@ -68,11 +68,11 @@ func gets(t *testing.T, joiner *testPeer, want consensus.Snapshot) State {
 func TestAJoinerGetsTheLatestState(t *testing.T) {
 	t.Parallel()
 	const params = 2*wire.RangeSize + 5
-	a, b := newPeer(t, "a", wide(params)), newPeer(t, "b", wide(params))
-	latest := published(a, 7, params)
-	a.holds(always(latest, published(b, 3, params)))
-	b.holds(always(published(b, 4, params)))
-	state := gets(t, joins(t, "c", wide(params), a, b), latest)
+	a, b := newPeer(t, "a", withParams(params)), newPeer(t, "b", withParams(params))
+	latest := snapshotOf(a, 7, params)
+	a.setSnapshots(always(latest, snapshotOf(b, 3, params)))
+	b.setSnapshots(always(snapshotOf(b, 4, params)))
+	state := expectFetch(t, newJoiner(t, "c", withParams(params), a, b), latest)
 	if !slices.Equal(state.Donors, []consensus.Peer{a.id()}) || state.Bytes != 4*params || state.Took <= 0 {
 		t.Errorf("%d bytes from %v in %v", state.Bytes, state.Donors, state.Took)
 	}
@@ -85,8 +85,8 @@ func TestAJoinerGetsTheLatestState(t *testing.T) {
 // TestNewcomersDoNotWaitForEachOther begins a run: everybody asks and nobody has anything.
 func TestNewcomersDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
-	a := newPeer(t, "a", wide(4))
-	b := joins(t, "b", wide(4), a)
+	a := newPeer(t, "a", withParams(4))
+	b := newJoiner(t, "b", withParams(4), a)
 	for _, p := range []*testPeer{a, b} {
 		if _, err := p.mesh.FetchState(t.Context(), 0); !errors.Is(err, ErrNoState) {
 			t.Errorf("%s: %v", p.mesh.config.Hello.Name, err)
@@ -97,51 +97,51 @@ func TestNewcomersDoNotWaitForEachOther(t *testing.T) {
 // TestASilentPeerIsAskedAgain: of two peers one has no state, and the other one, which has, is too busy to answer.
 func TestASilentPeerIsAskedAgain(t *testing.T) {
 	t.Parallel()
-	a, b := newPeer(t, "a", wide(4)), newPeer(t, "b", wide(4))
-	s := published(b, 5, 4)
+	a, b := newPeer(t, "a", withParams(4)), newPeer(t, "b", withParams(4))
+	s := snapshotOf(b, 5, 4)
 	b.mesh.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) { // from the second time on
 		p.Reset()
-		donates(b, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
+		scriptDonor(b, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 	})
-	gets(t, joins(t, "c", wide(4), a, b), s)
+	expectFetch(t, newJoiner(t, "c", withParams(4), a, b), s)
 }
 
 // TestNobodyIsToldToWaitForHours lets the only other peer say that it is busy for longer than anybody lives.
 func TestNobodyIsToldToWaitForHours(t *testing.T) {
 	t.Parallel()
-	a := newPeer(t, "a", wide(4))
-	s := published(a, 5, 4)
+	a := newPeer(t, "a", withParams(4))
+	s := snapshotOf(a, 5, 4)
 	a.mesh.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close()
 		if _, err := transport.Expect[wire.Ask](p); err == nil {
-			donates(a, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
+			scriptDonor(a, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 			p.Send(wire.Offer{Wait: math.MaxInt64})
 		}
 	})
-	b := joins(t, "b", wide(4), a)
-	defer time.AfterFunc(patience, func() { b.mesh.Kill() }).Stop()
-	gets(t, b, s)
+	b := newJoiner(t, "b", withParams(4), a)
+	defer time.AfterFunc(testTimeout, func() { b.mesh.Kill() }).Stop()
+	expectFetch(t, b, s)
 }
 
 // TestAJoinerKeepsTheStateItBeganWith fetches from a donor that publishes all the time.
 func TestAJoinerKeepsTheStateItBeganWith(t *testing.T) {
 	t.Parallel()
 	const params = 8 * wire.RangeSize
-	a := newPeer(t, "a", wide(params))
+	a := newPeer(t, "a", withParams(params))
 	var round atomic.Uint64
-	a.holds(func() []consensus.Snapshot { return []consensus.Snapshot{published(a, round.Add(1), params)} })
-	state, err := joins(t, "b", wide(params), a).mesh.FetchState(t.Context(), 0)
+	a.setSnapshots(func() []consensus.Snapshot { return []consensus.Snapshot{snapshotOf(a, round.Add(1), params)} })
+	state, err := newJoiner(t, "b", withParams(params), a).mesh.FetchState(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := published(a, state.Round, params); !slices.Equal(state.Params, want.Params) {
+	if want := snapshotOf(a, state.Round, params); !slices.Equal(state.Params, want.Params) {
 		t.Error("the state is a mixture of rounds")
 	}
 }
 
-// donates lets a peer serve a snapshot by a script of the test: send answers each fetch, and an error ends the
+// scriptDonor lets a peer serve a snapshot by a script of the test: send answers each fetch, and an error ends the
 // stream.
-func donates(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
+func scriptDonor(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
 	m := p.mesh
 	m.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) {
 		defer p.Close() // what was written arrives
@@ -189,17 +189,17 @@ func TestADonorThatFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			good, bad := newPeer(t, "good", wide(params)), newPeer(t, "bad", wide(params))
-			s := published(bad, 5, params)
+			good, bad := newPeer(t, "good", withParams(params)), newPeer(t, "bad", withParams(params))
+			s := snapshotOf(bad, 5, params)
 			var sent, failed atomic.Int64
-			donates(bad, s, func(p *transport.Stream, r wire.Range) error {
+			scriptDonor(bad, s, func(p *transport.Stream, r wire.Range) error {
 				if sent.Add(1) < 3 {
 					return p.Send(r)
 				}
 				failed.Add(1)
 				return c.fail(p, r)
 			})
-			donates(good, s, func(p *transport.Stream, r wire.Range) error {
+			scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error {
 				for end := time.Now().Add(time.Second / 2); failed.Load() == 0 && time.Now().Before(end); {
 					time.Sleep(time.Millisecond) // the other one gets its turn
 				}
@@ -208,11 +208,11 @@ func TestADonorThatFails(t *testing.T) {
 			var joiner *testPeer
 			var state State
 			for failed.Load() == 0 { // it may have been too slow to be a donor
-				joiner = joins(t, "joiner", func(c *Config) {
-					wide(params)(c)
+				joiner = newJoiner(t, "joiner", func(c *Config) {
+					withParams(params)(c)
 					c.Timing.Handshake = 2 * time.Second
 				}, good, bad)
-				state = gets(t, joiner, s)
+				state = expectFetch(t, joiner, s)
 			}
 			if !slices.Contains(state.Donors, good.id()) {
 				t.Errorf("donors are %v", state.Donors)
@@ -233,9 +233,9 @@ func TestADonorThatFails(t *testing.T) {
 func TestADonorThatDripsIsLeft(t *testing.T) {
 	t.Parallel()
 	const params = 1000
-	good, bad := newPeer(t, "good", wide(params)), newPeer(t, "bad", wide(params))
+	good, bad := newPeer(t, "good", withParams(params)), newPeer(t, "bad", withParams(params))
 	var dripped atomic.Int64
-	donates(bad, published(bad, 1_000_000, params), func(p *transport.Stream, r wire.Range) error {
+	scriptDonor(bad, snapshotOf(bad, 1_000_000, params), func(p *transport.Stream, r wire.Range) error {
 		packet, err := bad.mesh.host.Format.Append(nil, r)
 		for i := 0; err == nil; i++ {
 			_, err = p.Raw.Write(packet[i : i+1])
@@ -244,11 +244,11 @@ func TestADonorThatDripsIsLeft(t *testing.T) {
 		}
 		return err
 	})
-	s := published(good, 5, params)
-	donates(good, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
+	s := snapshotOf(good, 5, params)
+	scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 	for dripped.Load() == 0 { // the good one may have been the only one to answer in time
-		gets(t, joins(t, "joiner", func(c *Config) {
-			wide(params)(c)
+		expectFetch(t, newJoiner(t, "joiner", func(c *Config) {
+			withParams(params)(c)
 			c.Timing.Handshake = 2 * time.Second
 		}, good, bad), s)
 	}
@@ -258,16 +258,16 @@ func TestADonorThatDripsIsLeft(t *testing.T) {
 func TestAStateIsGoneOnWith(t *testing.T) {
 	t.Parallel()
 	const params = 7 * wire.RangeSize
-	a := newPeer(t, "a", wide(params))
-	s := published(a, 5, params)
+	a := newPeer(t, "a", withParams(params))
+	s := snapshotOf(a, 5, params)
 	var sent atomic.Int64
-	donates(a, s, func(p *transport.Stream, r wire.Range) error {
+	scriptDonor(a, s, func(p *transport.Stream, r wire.Range) error {
 		if sent.Add(1)%3 == 0 { // it does not answer what else it was asked
 			return errGone
 		}
 		return p.Send(r)
 	})
-	gets(t, joins(t, "b", wide(params), a), s)
+	expectFetch(t, newJoiner(t, "b", withParams(params), a), s)
 	if n := sent.Load(); n != 7+3 {
 		t.Errorf("7 ranges were asked for %d times", n)
 	}
@@ -277,11 +277,11 @@ func TestAJoinerGivesUpWhenAllDonorsAreGone(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	var asked atomic.Int64
-	donates(a, published(a, 5, 4), func(*transport.Stream, wire.Range) error {
+	scriptDonor(a, snapshotOf(a, 5, 4), func(*transport.Stream, wire.Range) error {
 		asked.Add(1)
 		return errGone
 	})
-	_, err := joins(t, "b", func(*Config) {}, a).mesh.FetchState(t.Context(), 0)
+	_, err := newJoiner(t, "b", func(*Config) {}, a).mesh.FetchState(t.Context(), 0)
 	if !errors.Is(err, ErrNoDonor) || !strings.Contains(err.Error(), "1 of 1 ranges are missing") {
 		t.Errorf("error is %v", err)
 	}
@@ -295,28 +295,28 @@ func TestAJoinerGivesUpWhenAllDonorsAreGone(t *testing.T) {
 func TestASlowJoinerIsServedAmongFastOnes(t *testing.T) {
 	t.Parallel()
 	const params = 3*wire.RangeSize + 1
-	a := newPeer(t, "a", wide(params))
+	a := newPeer(t, "a", withParams(params))
 	var round atomic.Uint64
-	a.holds(func() []consensus.Snapshot { return []consensus.Snapshot{published(a, round.Add(1), params)} })
+	a.setSnapshots(func() []consensus.Snapshot { return []consensus.Snapshot{snapshotOf(a, round.Add(1), params)} })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for _, name := range []string{"b", "c", "d", "e", "f"} {
-		fast := joins(t, name, wide(params), a)
+		fast := newJoiner(t, name, withParams(params), a)
 		go func() {
 			for ctx.Err() == nil {
 				fast.mesh.FetchState(ctx, 0)
 			}
 		}()
 	}
-	slow := joins(t, "slow", func(c *Config) {
-		wide(params)(c)
+	slow := newJoiner(t, "slow", func(c *Config) {
+		withParams(params)(c)
 		c.Download = 4 * params // in a second
 	}, a)
 	state, err := slow.mesh.FetchState(ctx, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := published(a, state.Round, params); !slices.Equal(state.Params, want.Params) {
+	if want := snapshotOf(a, state.Round, params); !slices.Equal(state.Params, want.Params) {
 		t.Error("the state is a mixture of rounds")
 	}
 }
@@ -324,10 +324,10 @@ func TestASlowJoinerIsServedAmongFastOnes(t *testing.T) {
 // TestALargeStateIsFetchedInLittleMemory counts all that both ends allocate while 100 MB are fetched.
 func TestALargeStateIsFetchedInLittleMemory(t *testing.T) {
 	const params = 25_000_000
-	a := newPeer(t, "a", wide(params))
-	s := published(a, 5, params)
-	a.holds(always(s))
-	b := joins(t, "b", wide(params), a)
+	a := newPeer(t, "a", withParams(params))
+	s := snapshotOf(a, 5, params)
+	a.setSnapshots(always(s))
+	b := newJoiner(t, "b", withParams(params), a)
 	eventually(t, "b to know a", func() bool { return len(b.mesh.Members()) == 2 })
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -348,11 +348,11 @@ func TestNobodyIsServedForEver(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	state := consensus.Snapshot{Origin: a.id(), Seq: 1, Round: 1, Params: []float32{1, 2, 3, 4}}
-	a.holds(always(state))
-	s := newStranger(t, a)
+	a.setSnapshots(always(state))
+	s := newRawPeer(t, a)
 	p := s.open(transfer.Protocol)
 	for _, packet := range []wire.Packet{s.hello(), wire.Ask{}, wire.Take{Origin: a.id(), Seq: 1}} {
-		s.say(p, packet)
+		s.send(p, packet)
 	}
 	for ranges := 0; ; {
 		if p.Send(wire.Fetch{}) != nil {

@@ -17,38 +17,38 @@ import (
 //
 // In a run without a key the hello comes first.
 
-// prove is the opener's part of it. It tells why the two may not speak, here and there.
-func (c *Controller) prove(p *transport.Stream) error {
-	key, them := c.config.Key, p.Peer()
+// authenticateOutbound is the opener's part of it. It tells why the two may not speak, here and there.
+func (c *Controller) authenticateOutbound(s *transport.Stream) error {
+	key, id := c.config.Key, s.Peer()
 	if key == nil {
-		return c.dismiss(p, c.turnedAway(them))
+		return c.refuse(s, c.checkAllowList(id))
 	}
-	r := rite{opener: c.host.ID(), answerer: them, asked: nonce()}
-	if err := p.Send(wire.Challenge{Nonce: r.asked}); err != nil {
+	t := transcript{initiator: c.host.ID(), responder: id, initiatorNonce: nonce()}
+	if err := s.Send(wire.Challenge{Nonce: t.initiatorNonce}); err != nil {
 		return fmt.Errorf("ask for a proof: %w", err)
 	}
-	challenge, err := transport.Expect[wire.Challenge](p)
+	challenge, err := transport.Expect[wire.Challenge](s)
 	if err != nil {
 		return err
 	}
-	r.replied = challenge.Nonce
-	proof, err := transport.Expect[wire.Proof](p)
+	t.responderNonce = challenge.Nonce
+	proof, err := transport.Expect[wire.Proof](s)
 	if err != nil {
 		return err
 	}
-	if !key.proved(answerer, r, proof) {
-		return c.dismiss(p, c.otherKey(p))
+	if !key.verify(responder, t, proof) {
+		return c.refuse(s, c.keyMismatch(s))
 	}
-	if err := c.dismiss(p, c.turnedAway(them)); err != nil {
+	if err := c.refuse(s, c.checkAllowList(id)); err != nil {
 		return err
 	}
-	return p.Send(wire.Proof{Code: key.proof(opener, r)})
+	return s.Send(wire.Proof{Code: key.proof(initiator, t)})
 }
 
-// demand is the answerer's part, up to the hello.
-func (c *Controller) demand(p *transport.Stream) (wire.Hello, error) {
-	key, them := c.config.Key, p.Peer()
-	first, err := transport.Expect[wire.Packet](p)
+// authenticateInbound is the answerer's part, up to the hello.
+func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error) {
+	key, id := c.config.Key, s.Peer()
+	first, err := transport.Expect[wire.Packet](s)
 	if err != nil {
 		return wire.Hello{}, err
 	}
@@ -58,55 +58,55 @@ func (c *Controller) demand(p *transport.Stream) (wire.Hello, error) {
 	case !open && !private:
 		return hello, transport.Unexpected(first)
 	case open && key != nil:
-		return hello, c.dismiss(p, keyless(them))
+		return hello, c.refuse(s, keyMissing(id))
 	case private && key == nil:
-		return hello, c.dismiss(p, keyless(c.host.ID()))
+		return hello, c.refuse(s, keyMissing(c.host.ID()))
 	case open:
-		return hello, c.dismiss(p, c.turnedAway(them))
+		return hello, c.refuse(s, c.checkAllowList(id))
 	}
-	r := rite{opener: them, answerer: c.host.ID(), asked: challenge.Nonce, replied: nonce()}
-	if err := p.Send(wire.Challenge{Nonce: r.replied}); err != nil {
+	t := transcript{initiator: id, responder: c.host.ID(), initiatorNonce: challenge.Nonce, responderNonce: nonce()}
+	if err := s.Send(wire.Challenge{Nonce: t.responderNonce}); err != nil {
 		return hello, fmt.Errorf("ask for a proof: %w", err)
 	}
-	if err := p.Send(wire.Proof{Code: key.proof(answerer, r)}); err != nil {
+	if err := s.Send(wire.Proof{Code: key.proof(responder, t)}); err != nil {
 		return hello, fmt.Errorf("prove the run key: %w", err)
 	}
-	proof, err := transport.Expect[wire.Proof](p)
+	proof, err := transport.Expect[wire.Proof](s)
 	if err != nil {
 		return hello, err
 	}
-	if !key.proved(opener, r, proof) {
-		return hello, c.dismiss(p, c.otherKey(p))
+	if !key.verify(initiator, t, proof) {
+		return hello, c.refuse(s, c.keyMismatch(s))
 	}
-	if err := c.dismiss(p, c.turnedAway(them)); err != nil {
+	if err := c.refuse(s, c.checkAllowList(id)); err != nil {
 		return hello, err
 	}
-	return transport.Expect[wire.Hello](p)
+	return transport.Expect[wire.Hello](s)
 }
 
-func (c *Controller) otherKey(p *transport.Stream) *wire.Refuse {
+func (c *Controller) keyMismatch(s *transport.Stream) *wire.Refuse {
 	return wire.NewRefuse(wire.CodeKey,
-		"%s and %s have different run keys: copy the file of access.key_file from one to the other", p.Peer(), c.host.ID())
+		"%s and %s have different run keys: copy the file of access.key_file from one to the other", s.Peer(), c.host.ID())
 }
 
-func keyless(id peer.ID) *wire.Refuse {
+func keyMissing(id peer.ID) *wire.Refuse {
 	return wire.NewRefuse(wire.CodeKey, "the run has a key and %s has none: set access.key_file there", id)
 }
 
-// dismiss tells the other side why it is refused, if it is.
-func (c *Controller) dismiss(p *transport.Stream, why *wire.Refuse) error {
+// refuse tells the other side why it is refused, if it is.
+func (c *Controller) refuse(s *transport.Stream, why *wire.Refuse) error {
 	if why == nil {
 		return nil
 	}
-	if err := p.Send(*why); err != nil {
-		c.host.Log.Debug("a refusal was not told", zap.Stringer("peer", p.Peer()), zap.Error(err))
+	if err := s.Send(*why); err != nil {
+		c.host.Log.Debug("a refusal was not told", zap.Stringer("peer", s.Peer()), zap.Error(err))
 	}
 	return &transport.Refusal{Refuse: *why}
 }
 
-// turnedAway is the refusal of a peer that the list does not name. The name of this peer is told to those
+// checkAllowList is the refusal of a peer that the list does not name. The name of this peer is told to those
 // alone who have proved that they hold the run's key.
-func (c *Controller) turnedAway(id peer.ID) *wire.Refuse {
+func (c *Controller) checkAllowList(id peer.ID) *wire.Refuse {
 	if c.Permits(id) {
 		return nil
 	}

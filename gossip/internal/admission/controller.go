@@ -40,11 +40,11 @@ type Controller struct {
 	Limits Limits
 	Epoch  atomic.Uint64 // fingerprint of the member list, sent in each hello
 
-	host         *transport.Host
-	config       Config
-	longestHello int // largest packet body accepted during a handshake
-	door         *door
-	excess       *excess
+	host       *transport.Host
+	config     Config
+	maxHello   int // largest packet body accepted during a handshake
+	pubsub     *pubsubHost
+	violations *rateViolations
 
 	mu       sync.Mutex
 	rejected map[wire.Reason]int64
@@ -58,14 +58,14 @@ func New(h *transport.Host, g *Gater, config Config) (*Controller, error) {
 	}
 	c := &Controller{
 		Gater: g, Limits: NewLimits(h.Timing), host: h, config: config,
-		longestHello: max(leastHello, 2*len(hello)),
-		excess:       newExcess(),
-		rejected:     map[wire.Reason]int64{},
+		maxHello:   max(minHelloLimit, 2*len(hello)),
+		violations: newRateViolations(),
+		rejected:   map[wire.Reason]int64{},
 	}
 	for _, reason := range wire.Reasons() {
 		c.rejected[reason] = 0
 	}
-	if c.door, err = newDoor(h, g.Pending); err != nil {
+	if c.pubsub, err = newPubsubHost(h, g.Pending); err != nil {
 		return nil, err
 	}
 	g.watch(h)
@@ -84,25 +84,25 @@ type Handler func(*transport.Stream, identity.Record)
 // waits for it. A protocol that moves models sets the pipe's up and down to the mesh's upload and download.
 func (c *Controller) Serve(id protocol.ID, filter Filter, handle Handler) {
 	c.host.SetStreamHandler(id, func(stream network.Stream) {
-		p := c.host.Wrap(stream)
-		p.Restrict(c.longestHello)
-		if !c.Allow(p.Peer(), c.Limits.Handshakes) || !c.host.Go(func() { c.receive(p, filter, handle) }) {
-			p.Reset()
+		s := c.host.Wrap(stream)
+		s.Restrict(c.maxHello)
+		if !c.Allow(s.Peer(), c.Limits.Handshakes) || !c.host.Go(func() { c.serveStream(s, filter, handle) }) {
+			s.Reset()
 		}
 	})
 }
 
-func (c *Controller) receive(p *transport.Stream, filter Filter, handle Handler) {
-	stop := p.ResetAfter(c.host.Timing.Handshake)
-	theirs, err := c.answer(p, filter)
+func (c *Controller) serveStream(s *transport.Stream, filter Filter, handle Handler) {
+	stop := s.ResetAfter(c.host.Timing.Handshake)
+	remote, err := c.respond(s, filter)
 	stop()
 	if err != nil {
-		c.ReportError(p.Peer(), err)
-		p.Close()
+		c.ReportError(s.Peer(), err)
+		s.Close()
 		return
 	}
-	p.Restrict(0)
-	handle(p, theirs)
+	s.Restrict(0)
+	handle(s, remote)
 }
 
 // OpenStream opens a stream of a protocol that the other side serves, and passes its handshake before ctx ends.
@@ -111,16 +111,16 @@ func (c *Controller) OpenStream(ctx context.Context, id peer.ID, to protocol.ID)
 	if err != nil {
 		return nil, identity.Record{}, err
 	}
-	p := c.host.Wrap(stream)
-	p.Restrict(c.longestHello)
-	defer p.ResetAfter(c.host.Timing.Handshake)()
-	defer context.AfterFunc(ctx, p.Reset)()
-	theirs, err := c.greet(p)
+	s := c.host.Wrap(stream)
+	s.Restrict(c.maxHello)
+	defer s.ResetAfter(c.host.Timing.Handshake)()
+	defer context.AfterFunc(ctx, s.Reset)()
+	remote, err := c.initiate(s)
 	if err != nil {
-		hangUp(p, err)
+		abort(s, err)
 	}
-	p.Restrict(0)
-	return p, theirs, err
+	s.Restrict(0)
+	return s, remote, err
 }
 
 // Permits tells whether a peer that was heard of may be a member.
@@ -131,10 +131,10 @@ func (c *Controller) Permits(id peer.ID) bool {
 // admit lets a peer of this run out of the lobby and to the control topic.
 func (c *Controller) admit(id peer.ID) {
 	if c.Gater.Pending.Admit(id) {
-		c.door.open(id)
+		c.pubsub.notify(id)
 	}
 	c.config.OnAdmit(id)
 }
 
 // Admitted reports whether a peer is connected and has passed a handshake.
-func (c *Controller) Admitted(id peer.ID) bool { return c.Gater.Pending.holds(id) }
+func (c *Controller) Admitted(id peer.ID) bool { return c.Gater.Pending.admitted(id) }

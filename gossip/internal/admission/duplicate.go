@@ -22,20 +22,20 @@ import (
 // (mirror.go). The one that started later keeps the links; the earlier one keeps out of the mesh for a while, or the
 // two would take each other's streams away for ever.
 
-// retirement is how long an agent keeps out of the mesh whose identity a later one uses. If that one is still there
+// suspension is how long an agent keeps out of the mesh whose identity a later one uses. If that one is still there
 // then, it is told again.
-const retirement = 30 * time.Second
+const suspension = 30 * time.Second
 
-// hasTwin reads the proof that a later agent has this one's key: what that one says of itself. Without it anybody could
+// readDuplicateEvidence reads the proof that a later agent has this one's key: what that one says of itself. Without it anybody could
 // make this peer retire.
-func (c *Controller) hasTwin(p *transport.Stream) bool {
-	p.Restrict(0) // the handshake is over
-	proof, err := transport.Expect[wire.Announce](p)
+func (c *Controller) readDuplicateEvidence(s *transport.Stream) bool {
+	s.Restrict(0) // the handshake is over
+	proof, err := transport.Expect[wire.Announce](s)
 	if err != nil {
 		return false
 	}
-	twin, err := identity.Open(c.host.Format, proof.Member)
-	return err == nil && twin.ID == c.host.ID() && twin.Incarnation > c.config.Signer.Latest().Incarnation
+	other, err := identity.Open(c.host.Format, proof.Member)
+	return err == nil && other.ID == c.host.ID() && other.Incarnation > c.config.Signer.Latest().Incarnation
 }
 
 // Duplicate describes another agent with this peer's identity. The fields are documented in gossip.SameKey.
@@ -46,8 +46,8 @@ type Duplicate struct {
 
 // withdraw reports a later agent with this peer's identity and suspends all connections in its favour.
 func (c *Controller) withdraw(refusal *transport.Refusal) {
-	c.Gater.mirror.onDuplicate(Duplicate{Other: refusal.Text, By: refusal.By, Earlier: true})
-	c.Gater.offences.retire(time.Now().Add(retirement))
+	c.Gater.probe.onDuplicate(Duplicate{Other: refusal.Text, By: refusal.By, Earlier: true})
+	c.Gater.bans.suspend(time.Now().Add(suspension))
 	c.host.Go(func() { // asynchronous: the caller may be serving one of these connections
 		for _, id := range c.host.Network().Peers() {
 			c.host.Disconnect(id)
@@ -55,51 +55,51 @@ func (c *Controller) withdraw(refusal *transport.Refusal) {
 	})
 }
 
-// mirror finds out who answers at an address that has this peer's own id. Most often it is the peer itself, by a list
+// selfProbe finds out who answers at an address that has this peer's own id. Most often it is the peer itself, by a list
 // that all peers share, and it may be another agent with a copy of its key. libp2p never dials its own id, so the
 // transport is asked directly: whoever answers proves that it has the key, and if this peer has not answered itself
 // there are two.
-type mirror struct {
+type selfProbe struct {
 	id          peer.ID
 	onDuplicate func(Duplicate)
 
-	looking atomic.Bool // this peer dials its own id
-	proved  atomic.Bool // somebody with the key has answered
-	met     atomic.Bool // it was this peer
+	dialling    atomic.Bool // this peer dials its own id
+	answered    atomic.Bool // somebody with the key has answered
+	reachedSelf atomic.Bool // it was this peer
 }
 
 // secured sees connections with this peer's own id. None is let in.
-func (r *mirror) secured(direction network.Direction, at ma.Multiaddr) bool {
+func (p *selfProbe) secured(direction network.Direction, at ma.Multiaddr) bool {
 	switch {
 	case direction == network.DirOutbound:
-		r.proved.Store(true)
+		p.answered.Store(true)
 		return true
-	case r.looking.Load():
-		r.met.Store(true)
+	case p.dialling.Load():
+		p.reachedSelf.Store(true)
 	default:
-		r.onDuplicate(Duplicate{Other: "an agent at " + transport.Location(at)})
+		p.onDuplicate(Duplicate{Other: "an agent at " + transport.Location(at)})
 	}
 	return false
 }
 
-var errNobody = errors.New("nobody answers")
+var errNoAnswer = errors.New("nobody answers")
 
 // ProbeSelf tries addresses with this peer's own id until somebody has answered at each.
 func (c *Controller) ProbeSelf(addrs []ma.Multiaddr) {
 	retry := c.host.NewBackoff(c.host.ID())
 	for {
 		addrs = slices.DeleteFunc(addrs, func(a ma.Multiaddr) bool {
-			return ma.Contains(c.host.Addrs(), a) || c.answeredAt(a)
+			return ma.Contains(c.host.Addrs(), a) || c.probeAddr(a)
 		})
 		if len(addrs) == 0 || c.host.Context().Err() != nil {
 			return
 		}
-		retry.Wait(c.host.Context(), nil, errNobody)
+		retry.Wait(c.host.Context(), nil, errNoAnswer)
 	}
 }
 
-// answeredAt tells whether somebody with this peer's key is there, and reports who is not this peer.
-func (c *Controller) answeredAt(addr ma.Multiaddr) bool {
+// probeAddr tells whether somebody with this peer's key is there, and reports who is not this peer.
+func (c *Controller) probeAddr(addr ma.Multiaddr) bool {
 	s, ok := c.host.Network().(*swarm.Swarm)
 	if !ok {
 		return true
@@ -110,11 +110,11 @@ func (c *Controller) answeredAt(addr ma.Multiaddr) bool {
 	}
 	ctx, cancel := context.WithTimeout(c.host.Context(), c.host.Timing.Handshake)
 	defer cancel()
-	r := &c.Gater.mirror
-	r.proved.Store(false)
-	r.met.Store(false)
-	r.looking.Store(true)
-	defer r.looking.Store(false)
+	p := &c.Gater.probe
+	p.answered.Store(false)
+	p.reachedSelf.Store(false)
+	p.dialling.Store(true)
+	defer p.dialling.Store(false)
 	if conn, err := dialer.Dial(ctx, addr, c.host.ID()); err == nil {
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -124,11 +124,11 @@ func (c *Controller) answeredAt(addr ma.Multiaddr) bool {
 		transport.Sleep(c.host.Context(), c.host.Timing.Handshake, nil) // a machine that slow may still meet itself
 		return false
 	}
-	if !r.proved.Load() {
+	if !p.answered.Load() {
 		return false
 	}
-	if !r.met.Load() {
-		r.onDuplicate(Duplicate{Other: "an agent at " + transport.Location(addr)})
+	if !p.reachedSelf.Load() {
+		p.onDuplicate(Duplicate{Other: "an agent at " + transport.Location(addr)})
 	}
 	return true
 }

@@ -29,7 +29,7 @@ func TestProbeRecognisesItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	if c := (&Controller{host: h, Gater: g}); !c.answeredAt(h.Addrs()[0]) || !g.mirror.met.Load() {
+	if c := (&Controller{host: h, Gater: g}); !c.probeAddr(h.Addrs()[0]) || !g.probe.reachedSelf.Load() {
 		t.Error("the probe did not recognise its own host")
 	}
 }

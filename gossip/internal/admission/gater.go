@@ -18,17 +18,17 @@ import (
 type Gater struct {
 	Pending *PendingConns
 
-	offences *offences
-	mirror   mirror
+	bans  *banList
+	probe selfProbe
 }
 
 // NewGater returns the gater of the peer self in a mesh of at most that many members. It calls onDuplicate when
 // another agent uses the same identity.
 func NewGater(self peer.ID, members int, t transport.Timing, onDuplicate func(Duplicate)) *Gater {
 	return &Gater{
-		Pending:  newLobby(transport.MaxPendingConns(members), 2*t.Handshake),
-		offences: newOffences(t.Ban),
-		mirror:   mirror{id: self, onDuplicate: onDuplicate},
+		Pending: newPendingConns(transport.MaxPendingConns(members), 2*t.Handshake),
+		bans:    newBanList(t.Ban),
+		probe:   selfProbe{id: self, onDuplicate: onDuplicate},
 	}
 }
 
@@ -36,19 +36,19 @@ func NewGater(self peer.ID, members int, t transport.Timing, onDuplicate func(Du
 func (g *Gater) watch(h *transport.Host) {
 	h.Network().Notify(&network.NotifyBundle{
 		ConnectedF: func(_ network.Network, c network.Conn) {
-			dismissed(g.Pending.Add(c.RemoteMultiaddr(), c.RemotePeer(), c, time.Now()))
+			closeAsync(g.Pending.Add(c.RemoteMultiaddr(), c.RemotePeer(), c, time.Now()))
 		},
 		DisconnectedF: func(_ network.Network, c network.Conn) {
-			g.Pending.leave(c.RemoteMultiaddr(), c.RemotePeer(), h.Connected)
+			g.Pending.remove(c.RemoteMultiaddr(), c.RemotePeer(), h.Connected)
 		},
 	})
-	h.Every(min(time.Second, g.Pending.patience/4), func(now time.Time) { dismissed(g.Pending.Expire(now)...) })
+	h.Every(min(time.Second, g.Pending.timeout/4), func(now time.Time) { closeAsync(g.Pending.Expire(now)...) })
 }
 
 var _ connmgr.ConnectionGater = (*Gater)(nil)
 
 // InterceptPeerDial keeps this peer from dialling banned ones.
-func (g *Gater) InterceptPeerDial(id peer.ID) bool { return !g.offences.banned(id, time.Now()) }
+func (g *Gater) InterceptPeerDial(id peer.ID) bool { return !g.bans.banned(id, time.Now()) }
 
 // InterceptAddrDial allows every address.
 func (*Gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
@@ -57,23 +57,23 @@ func (*Gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
 // through after 15 s.
 func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
 	closer, _ := conn.(io.Closer) // it is the socket itself over TCP
-	dismissed(g.Pending.Add(conn.RemoteMultiaddr(), "", closer, time.Now()))
+	closeAsync(g.Pending.Add(conn.RemoteMultiaddr(), "", closer, time.Now()))
 	return true
 }
 
 // InterceptSecured refuses connections with banned peers, and with agents that use this one's identity.
 func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
-	if id == g.mirror.id {
-		return g.mirror.secured(direction, conn.RemoteMultiaddr())
+	if id == g.probe.id {
+		return g.probe.secured(direction, conn.RemoteMultiaddr())
 	}
-	return !g.offences.banned(id, time.Now())
+	return !g.bans.banned(id, time.Now())
 }
 
 // InterceptUpgraded allows what InterceptSecured allowed.
 func (*Gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
 
-// dismissed closes connections without waiting for them.
-func dismissed(conns ...io.Closer) {
+// closeAsync closes connections without waiting for them.
+func closeAsync(conns ...io.Closer) {
 	for _, conn := range conns {
 		if conn != nil {
 			go conn.Close() //nolint:errcheck // already broken then

@@ -9,95 +9,95 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// greet is the handshake of the side that opened the stream: hello, hello back, verdict. It returns what
+// initiate is the handshake of the side that opened the stream: hello, hello back, verdict. It returns what
 // the other one says of itself.
-func (c *Controller) greet(p *transport.Stream) (identity.Record, error) {
-	if err := c.prove(p); err != nil {
+func (c *Controller) initiate(s *transport.Stream) (identity.Record, error) {
+	if err := c.authenticateOutbound(s); err != nil {
 		return identity.Record{}, err
 	}
-	mine := c.Hello()
-	if err := p.Send(mine); err != nil {
+	local := c.Hello()
+	if err := s.Send(local); err != nil {
 		return identity.Record{}, fmt.Errorf("say hello: %w", err)
 	}
-	theirs, err := transport.Expect[wire.Hello](p)
+	remote, err := transport.Expect[wire.Hello](s)
 	if err != nil {
 		return identity.Record{}, err
 	}
-	if differs := wire.Compare(mine, theirs); differs != nil {
+	if differs := wire.Compare(local, remote); differs != nil {
 		return identity.Record{}, &transport.Refusal{Refuse: *differs}
 	}
-	packet, _, err := p.Receive()
+	packet, _, err := s.Receive()
 	if err != nil {
 		return identity.Record{}, fmt.Errorf("read answer to hello: %w", err)
 	}
 	switch packet := packet.(type) {
 	case wire.Welcome:
-		said, err := c.unsealHello(p, theirs)
+		rec, err := c.openHello(s, remote)
 		if err == nil {
-			c.admit(p.Peer())
+			c.admit(s.Peer())
 		}
-		return said, err
+		return rec, err
 	case wire.Refuse:
 		if packet.Code.Temporary() { // it is of this run all the same
-			c.admit(p.Peer())
+			c.admit(s.Peer())
 		}
-		refused := &transport.Refusal{Refuse: packet, By: theirs.Name}
-		refused.Proved = packet.Code == wire.CodeSameKey && c.hasTwin(p)
+		refused := &transport.Refusal{Refuse: packet, By: remote.Name}
+		refused.Proved = packet.Code == wire.CodeSameKey && c.readDuplicateEvidence(s)
 		return identity.Record{}, refused
 	}
 	return identity.Record{}, transport.Unexpected(packet)
 }
 
-// answer is the handshake of the other side. admit may refuse a peer that matches in all else.
-func (c *Controller) answer(p *transport.Stream, filter Filter) (identity.Record, error) {
-	hello, err := c.demand(p)
+// respond is the handshake of the other side. admit may refuse a peer that matches in all else.
+func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Record, error) {
+	hello, err := c.authenticateInbound(s)
 	if err != nil {
 		return identity.Record{}, err
 	}
-	mine := c.Hello()
-	differs := wire.Compare(mine, hello)
-	var theirs identity.Record
+	local := c.Hello()
+	differs := wire.Compare(local, hello)
+	var remote identity.Record
 	var evidence []byte
 	if differs == nil {
-		if theirs, err = c.unsealHello(p, hello); err != nil {
-			return theirs, err
+		if remote, err = c.openHello(s, hello); err != nil {
+			return remote, err
 		}
-		c.admit(p.Peer())
-		differs, evidence = c.accept(filter, theirs)
+		c.admit(s.Peer())
+		differs, evidence = c.accept(filter, remote)
 	}
-	if err := p.Send(mine); err != nil {
-		return theirs, fmt.Errorf("answer hello: %w", err)
+	if err := s.Send(local); err != nil {
+		return remote, fmt.Errorf("answer hello: %w", err)
 	}
 	if differs == nil {
-		return theirs, p.Send(wire.Welcome{})
+		return remote, s.Send(wire.Welcome{})
 	}
-	err = errors.Join(&transport.Refusal{Refuse: *differs}, p.Send(*differs))
+	err = errors.Join(&transport.Refusal{Refuse: *differs}, s.Send(*differs))
 	if differs.Code == wire.CodeSameKey {
-		err = errors.Join(err, p.Send(wire.Announce{Member: evidence}))
+		err = errors.Join(err, s.Send(wire.Announce{Member: evidence}))
 	}
-	return theirs, err
+	return remote, err
 }
 
-// unsealHello returns what the peer at the other end says of itself.
-func (c *Controller) unsealHello(p *transport.Stream, hello wire.Hello) (identity.Record, error) {
-	s, err := identity.Open(c.host.Format, hello.Member)
-	if err == nil && s.ID != p.Raw.Conn().RemotePeer() {
-		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(s.Peer), Lost: true}
+// openHello returns what the peer at the other end says of itself.
+func (c *Controller) openHello(s *transport.Stream, hello wire.Hello) (identity.Record, error) {
+	r, err := identity.Open(c.host.Format, hello.Member)
+	if err == nil && r.ID != s.Raw.Conn().RemotePeer() {
+		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(r.Peer), Lost: true}
 	}
-	s.Habits, s.Via, s.Verified = hello.Habits, p.Raw.Conn().RemoteMultiaddr(), true
-	return s, err
+	r.Habits, r.Via, r.Verified = hello.Habits, s.Raw.Conn().RemoteMultiaddr(), true
+	return r, err
 }
 
-// leastHello is the body of a hello that is always read, so that a difference of models can be explained.
-const leastHello = 64 << 10
+// minHelloLimit is the body of a hello that is always read, so that a difference of models can be explained.
+const minHelloLimit = 64 << 10
 
-// hangUp ends a handshake that failed. A refusal of this side must still arrive, so its stream is not reset.
-func hangUp(p *transport.Stream, err error) {
+// abort ends a handshake that failed. A refusal of this side must still arrive, so its stream is not reset.
+func abort(s *transport.Stream, err error) {
 	if refuse, ok := errors.AsType[*transport.Refusal](err); ok && refuse.By == "" {
-		p.Close()
+		s.Close()
 		return
 	}
-	p.Reset()
+	s.Reset()
 }
 
 func (c *Controller) Hello() wire.Hello {
@@ -108,9 +108,9 @@ func (c *Controller) Hello() wire.Hello {
 }
 
 // accept applies the filter, if any, and refuses all streams during shutdown.
-func (c *Controller) accept(filter Filter, theirs identity.Record) (*wire.Refuse, []byte) {
+func (c *Controller) accept(filter Filter, remote identity.Record) (*wire.Refuse, []byte) {
 	if filter != nil {
-		if refuse, evidence := filter(theirs); refuse != nil {
+		if refuse, evidence := filter(remote); refuse != nil {
 			return refuse, evidence
 		}
 	}

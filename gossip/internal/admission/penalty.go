@@ -36,37 +36,37 @@ func (c *Controller) ReportError(id peer.ID, err error) {
 
 // Weights of bad packets in the score of their sender.
 const (
-	smallOffence = 1.0
-	bigOffence   = 4.0 // the stream is lost
+	minorPenalty = 1.0
+	majorPenalty = 4.0 // the stream is lost
 )
 
 // Penalise counts a bad packet and bans its sender when there were too many; it tells whether it did.
 func (c *Controller) Penalise(id peer.ID, bad *wire.Error) bool {
 	c.Reject(id, bad.Reason, bad.Detail, 1)
-	weight := smallOffence
+	weight := minorPenalty
 	if bad.Lost {
-		weight = bigOffence
+		weight = majorPenalty
 	}
-	banned, begun := c.Gater.offences.add(id, weight, time.Now())
-	if begun == 0 {
+	banned, duration := c.Gater.bans.add(id, weight, time.Now())
+	if duration == 0 {
 		return banned
 	}
-	c.shutOut(id, begun, "too many bad packets, the last: "+bad.Error())
+	c.enforceBan(id, duration, "too many bad packets, the last: "+bad.Error())
 	return true
 }
 
 // Ban bans a peer regardless of its score.
 func (c *Controller) Ban(id peer.ID, detail string) {
-	if _, begun := c.Gater.offences.add(id, BanScore, time.Now()); begun > 0 {
-		c.shutOut(id, begun, detail)
+	if _, duration := c.Gater.bans.add(id, BanScore, time.Now()); duration > 0 {
+		c.enforceBan(id, duration, detail)
 	}
 }
 
 // Banned reports whether connections with a peer are currently refused.
-func (c *Controller) Banned(id peer.ID) bool { return c.Gater.offences.banned(id, time.Now()) }
+func (c *Controller) Banned(id peer.ID) bool { return c.Gater.bans.banned(id, time.Now()) }
 
-// shutOut tells a peer that its ban has begun, and ends what there is with it.
-func (c *Controller) shutOut(id peer.ID, length time.Duration, detail string) {
+// enforceBan tells a peer that its ban has begun, and ends what there is with it.
+func (c *Controller) enforceBan(id peer.ID, length time.Duration, detail string) {
 	c.host.Log.Warn("peer banned", zap.Stringer("peer", id), zap.Duration("for", length), zap.String("after", detail))
 	why := wire.NewRefuse(wire.CodeBanned, "banned for %v after %s", length, detail)
 	c.host.Go(func() { // not waited for: the caller may be a stream of this connection

@@ -18,24 +18,24 @@ import (
 // full whoever has waited longest goes, of the source that fills it most. Honest peers leave within
 // milliseconds.
 type PendingConns struct {
-	room     int           // connections at a time
-	patience time.Duration // how long one may wait
+	capacity int           // connections at a time
+	timeout  time.Duration // how long one may wait
 
-	mu      sync.Mutex
-	waiting map[string]*visitor // by remote address
-	guests  map[peer.ID]*guest
+	mu    sync.Mutex
+	conns map[string]*pendingConn // by remote address
+	peers map[peer.ID]*peerState
 }
 
-// visitor is a connection whose peer has not said hello.
-type visitor struct {
+// pendingConn is a connection whose peer has not said hello.
+type pendingConn struct {
 	id     peer.ID // not known before TLS is through
-	source netip.Prefix
+	subnet netip.Prefix
 	since  time.Time
 	conn   io.Closer
 }
 
-// guest is a peer that is connected, or is waited for.
-type guest struct {
+// peerState is a peer that is connected, or is waited for.
+type peerState struct {
 	admitted bool
 	decided  chan struct{} // closed when it is admitted or gone
 }
@@ -44,127 +44,127 @@ type guest struct {
 // peer has twelve: identification and its updates, a contact, a link, a state and the control topic, both ways.
 const MaxPendingStreams = 16
 
-func newLobby(room int, patience time.Duration) *PendingConns {
-	return &PendingConns{room: room, patience: patience, waiting: map[string]*visitor{}, guests: map[peer.ID]*guest{}}
+func newPendingConns(capacity int, timeout time.Duration) *PendingConns {
+	return &PendingConns{capacity: capacity, timeout: timeout, conns: map[string]*pendingConn{}, peers: map[peer.ID]*peerState{}}
 }
 
 // Add takes a connection in, at first as an address alone, and returns the one that must go for it.
-func (l *PendingConns) Add(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if g := l.guests[id]; id != "" && g != nil && g.admitted {
-		delete(l.waiting, at.String())
+func (p *PendingConns) Add(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if state := p.peers[id]; id != "" && state != nil && state.admitted {
+		delete(p.conns, at.String())
 		return nil
 	}
-	if v := l.waiting[at.String()]; v != nil {
-		v.id, v.conn = id, conn
+	if c := p.conns[at.String()]; c != nil {
+		c.id, c.conn = id, conn
 		return nil
 	}
-	if len(l.waiting) >= l.room {
-		out = l.evict()
+	if len(p.conns) >= p.capacity {
+		out = p.evict()
 	}
-	l.waiting[at.String()] = &visitor{id: id, source: sourceOf(at), since: now, conn: conn}
+	p.conns[at.String()] = &pendingConn{id: id, subnet: subnetOf(at), since: now, conn: conn}
 	return out
 }
 
 // evict removes whoever has waited longest of the source with most visitors.
-func (l *PendingConns) evict() io.Closer {
-	crowd := map[netip.Prefix]int{}
-	for _, v := range l.waiting {
-		crowd[v.source]++
+func (p *PendingConns) evict() io.Closer {
+	perSubnet := map[netip.Prefix]int{}
+	for _, c := range p.conns {
+		perSubnet[c.subnet]++
 	}
 	worst := ""
-	for at, v := range l.waiting {
-		old := l.waiting[worst]
-		if old == nil || crowd[v.source] > crowd[old.source] ||
-			crowd[v.source] == crowd[old.source] && v.since.Before(old.since) {
+	for at, c := range p.conns {
+		old := p.conns[worst]
+		if old == nil || perSubnet[c.subnet] > perSubnet[old.subnet] ||
+			perSubnet[c.subnet] == perSubnet[old.subnet] && c.since.Before(old.since) {
 			worst = at
 		}
 	}
-	out := l.waiting[worst].conn
-	delete(l.waiting, worst)
+	out := p.conns[worst].conn
+	delete(p.conns, worst)
 	return out
 }
 
-// leave forgets a connection that was closed; connected tells whether the peer has another.
-func (l *PendingConns) leave(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.waiting, at.String())
-	if g := l.guests[id]; g != nil && !connected(id) {
-		if !g.admitted {
-			close(g.decided)
+// remove forgets a connection that was closed; connected tells whether the peer has another.
+func (p *PendingConns) remove(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.conns, at.String())
+	if state := p.peers[id]; state != nil && !connected(id) {
+		if !state.admitted {
+			close(state.decided)
 		}
-		delete(l.guests, id)
+		delete(p.peers, id)
 	}
 }
 
 // Admit lets a peer in whose hello was right, and tells whether it was not in before.
-func (l *PendingConns) Admit(id peer.ID) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	g := l.guest(id)
-	if g.admitted {
+func (p *PendingConns) Admit(id peer.ID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.state(id)
+	if state.admitted {
 		return false
 	}
-	g.admitted = true
-	close(g.decided)
-	for at, v := range l.waiting {
-		if v.id == id {
-			delete(l.waiting, at)
+	state.admitted = true
+	close(state.decided)
+	for at, c := range p.conns {
+		if c.id == id {
+			delete(p.conns, at)
 		}
 	}
 	return true
 }
 
-// holds tells whether a peer is connected and was admitted.
-func (l *PendingConns) holds(id peer.ID) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	g := l.guests[id]
-	return g != nil && g.admitted
+// admitted tells whether a peer is connected and was admitted.
+func (p *PendingConns) admitted(id peer.ID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.peers[id]
+	return state != nil && state.admitted
 }
 
-func (l *PendingConns) guest(id peer.ID) *guest {
-	g := l.guests[id]
-	if g == nil {
-		g = &guest{decided: make(chan struct{})}
-		l.guests[id] = g
+func (p *PendingConns) state(id peer.ID) *peerState {
+	state := p.peers[id]
+	if state == nil {
+		state = &peerState{decided: make(chan struct{})}
+		p.peers[id] = state
 	}
-	return g
+	return state
 }
 
 // await blocks until a peer is admitted; false means that it went, or that the context ended.
-func (l *PendingConns) await(ctx context.Context, id peer.ID) bool {
-	l.mu.Lock()
-	g := l.guest(id)
-	l.mu.Unlock()
+func (p *PendingConns) await(ctx context.Context, id peer.ID) bool {
+	p.mu.Lock()
+	state := p.state(id)
+	p.mu.Unlock()
 	select {
-	case <-g.decided:
+	case <-state.decided:
 	case <-ctx.Done():
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return g.admitted
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return state.admitted
 }
 
 // Expire removes and returns those that waited too long or opened too many streams.
-func (l *PendingConns) Expire(now time.Time) []io.Closer {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (p *PendingConns) Expire(now time.Time) []io.Closer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	var out []io.Closer
-	for at, v := range l.waiting {
-		conn, connected := v.conn.(network.Conn)
-		if now.Sub(v.since) > l.patience || connected && len(conn.GetStreams()) > MaxPendingStreams {
-			out = append(out, v.conn)
-			delete(l.waiting, at)
+	for at, c := range p.conns {
+		conn, connected := c.conn.(network.Conn)
+		if now.Sub(c.since) > p.timeout || connected && len(conn.GetStreams()) > MaxPendingStreams {
+			out = append(out, c.conn)
+			delete(p.conns, at)
 		}
 	}
 	return out
 }
 
-// sourceOf is the network that an address belongs to: what one customer of a provider has.
-func sourceOf(at ma.Multiaddr) netip.Prefix {
+// subnetOf is the network that an address belongs to: what one customer of a provider has.
+func subnetOf(at ma.Multiaddr) netip.Prefix {
 	ip, err := manet.ToIP(at)
 	if err != nil {
 		return netip.Prefix{}
@@ -180,8 +180,8 @@ func sourceOf(at ma.Multiaddr) netip.Prefix {
 }
 
 // Len returns the number of pending connections.
-func (l *PendingConns) Len() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.waiting)
+func (p *PendingConns) Len() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.conns)
 }

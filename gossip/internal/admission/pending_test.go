@@ -15,18 +15,18 @@ import (
 
 // TestLobby: whoever fills it most loses its oldest connection, and admitted peers are not in it.
 func TestLobby(t *testing.T) {
-	l := newLobby(4, time.Minute)
+	p := newPendingConns(4, time.Minute)
 	now := time.Unix(1000, 0)
-	conns := map[string]*closing{}
+	conns := map[string]*fakeConn{}
 	enter := func(at string, id peer.ID) string {
 		t.Helper()
 		now = now.Add(time.Second)
-		conns[at] = &closing{at}
-		out := l.Add(ma.StringCast(at), id, conns[at], now)
+		conns[at] = &fakeConn{at}
+		out := p.Add(ma.StringCast(at), id, conns[at], now)
 		if out == nil {
 			return ""
 		}
-		return out.(*closing).at
+		return out.(*fakeConn).at
 	}
 	for _, step := range []struct {
 		at  string
@@ -46,32 +46,32 @@ func TestLobby(t *testing.T) {
 			t.Errorf("%s: %q had to go, want %q", step.at, out, step.out)
 		}
 	}
-	if !l.Admit("y") || l.Admit("y") || len(l.waiting) != 3 {
-		t.Errorf("after y was admitted %d wait", len(l.waiting))
+	if !p.Admit("y") || p.Admit("y") || len(p.conns) != 3 {
+		t.Errorf("after y was admitted %d wait", len(p.conns))
 	}
-	if enter("/ip4/2.2.2.2/tcp/3", "y"); len(l.waiting) != 3 {
+	if enter("/ip4/2.2.2.2/tcp/3", "y"); len(p.conns) != 3 {
 		t.Error("a second connection of an admitted peer waits")
 	}
-	if out := l.Expire(now.Add(30 * time.Second)); len(out) != 0 {
+	if out := p.Expire(now.Add(30 * time.Second)); len(out) != 0 {
 		t.Errorf("%d are overdue early", len(out))
 	}
-	if out := l.Expire(now.Add(2 * time.Minute)); len(out) != 3 || len(l.waiting) != 0 {
+	if out := p.Expire(now.Add(2 * time.Minute)); len(out) != 3 || len(p.conns) != 0 {
 		t.Errorf("%d are overdue", len(out))
 	}
 	asked := make(chan bool)
-	go func() { asked <- l.await(t.Context(), "late") }()
+	go func() { asked <- p.await(t.Context(), "late") }()
 	for { // until it waits
-		l.mu.Lock()
-		waits := l.guests["late"] != nil
-		l.mu.Unlock()
+		p.mu.Lock()
+		waits := p.peers["late"] != nil
+		p.mu.Unlock()
 		if waits {
 			break
 		}
 		runtime.Gosched()
 	}
-	l.leave(ma.StringCast("/ip4/5.5.5.5/tcp/1"), "late", func(peer.ID) bool { return false })
-	if <-asked || len(l.guests) != 1 {
-		t.Errorf("a peer that went was admitted, or is remembered: %d", len(l.guests))
+	p.remove(ma.StringCast("/ip4/5.5.5.5/tcp/1"), "late", func(peer.ID) bool { return false })
+	if <-asked || len(p.peers) != 1 {
+		t.Errorf("a peer that went was admitted, or is remembered: %d", len(p.peers))
 	}
 }
 
@@ -84,12 +84,12 @@ func TestLabBehindOneRouter(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer limits.Close()
-		l := newLobby(transport.MaxPendingConns(members), time.Minute)
+		p := newPendingConns(transport.MaxPendingConns(members), time.Minute)
 		now := time.Unix(1000, 0)
 		for i := range 2 * (members - 1) {
 			at := ma.StringCast(fmt.Sprintf("/ip4/203.0.113.7/tcp/%d", 10_000+i))
 			id := peer.ID(fmt.Sprint(i % (members - 1)))
-			if out := l.Add(at, id, &closing{}, now); out != nil {
+			if out := p.Add(at, id, &fakeConn{}, now); out != nil {
 				t.Fatalf("%d members: connection %d pushes another one out", members, i)
 			}
 			scope, err := limits.OpenConnection(network.DirInbound, true, at)
@@ -99,11 +99,11 @@ func TestLabBehindOneRouter(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%d members: connection %d: %v", members, i, err)
 			}
-			l.Admit(id)
+			p.Admit(id)
 		}
 	}
 }
 
-type closing struct{ at string }
+type fakeConn struct{ at string }
 
-func (*closing) Close() error { return nil }
+func (*fakeConn) Close() error { return nil }

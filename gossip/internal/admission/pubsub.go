@@ -17,50 +17,50 @@ import (
 )
 
 // PubsubHost returns a view of the host in which only admitted peers exist.
-func (c *Controller) PubsubHost() host.Host { return c.door }
+func (c *Controller) PubsubHost() host.Host { return c.pubsub }
 
-// door is the host as the control topic sees it. GossipSub tells every peer that connects which topics it
+// pubsubHost is the host as the control topic sees it. GossipSub tells every peer that connects which topics it
 // follows, and takes messages from everybody; through the door it meets only peers whose hello was right.
-type door struct {
+type pubsubHost struct {
 	*transport.Host
 	pending *PendingConns
 	bus     event.Bus
-	arrived event.Emitter
+	emitter event.Emitter
 }
 
-func newDoor(h *transport.Host, pending *PendingConns) (*door, error) {
-	d := &door{Host: h, pending: pending, bus: eventbus.NewBus()}
+func newPubsubHost(h *transport.Host, pending *PendingConns) (*pubsubHost, error) {
+	p := &pubsubHost{Host: h, pending: pending, bus: eventbus.NewBus()}
 	var err error
-	if d.arrived, err = d.bus.Emitter(&event.EvtPeerIdentificationCompleted{}); err != nil {
+	if p.emitter, err = p.bus.Emitter(&event.EvtPeerIdentificationCompleted{}); err != nil {
 		return nil, fmt.Errorf("start the control topic: %w", err)
 	}
-	return d, nil
+	return p, nil
 }
 
 // EventBus returns a bus on which only admitted peers arrive.
-func (d *door) EventBus() event.Bus { return d.bus }
+func (p *pubsubHost) EventBus() event.Bus { return p.bus }
 
-// open announces a peer that was admitted.
-func (d *door) open(id peer.ID) {
-	err := d.arrived.Emit(event.EvtPeerIdentificationCompleted{Peer: id, Protocols: pubsub.GossipSubDefaultProtocols})
+// notify announces a peer that was admitted.
+func (p *pubsubHost) notify(id peer.ID) {
+	err := p.emitter.Emit(event.EvtPeerIdentificationCompleted{Peer: id, Protocols: pubsub.GossipSubDefaultProtocols})
 	if err != nil {
-		d.Log.Debug("the control topic is closed")
+		p.Log.Debug("the control topic is closed")
 	}
 }
 
 // NewStream opens a stream once the peer is admitted.
-func (d *door) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
-	if !d.Connected(id) || !d.pending.await(ctx, id) {
+func (p *pubsubHost) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+	if !p.Connected(id) || !p.pending.await(ctx, id) {
 		return nil, errors.New("the peer was not admitted")
 	}
-	return d.Host.NewStream(ctx, id, protocols...)
+	return p.Host.NewStream(ctx, id, protocols...)
 }
 
 // SetStreamHandler serves streams once their peer is admitted: it may say hello and this at the same time.
-func (d *door) SetStreamHandler(id protocol.ID, serve network.StreamHandler) {
-	d.Host.SetStreamHandler(id, func(stream network.Stream) {
-		ctx, cancel := context.WithTimeout(d.Context(), d.Timing.Handshake)
-		admitted := d.pending.await(ctx, stream.Conn().RemotePeer())
+func (p *pubsubHost) SetStreamHandler(id protocol.ID, serve network.StreamHandler) {
+	p.Host.SetStreamHandler(id, func(stream network.Stream) {
+		ctx, cancel := context.WithTimeout(p.Context(), p.Timing.Handshake)
+		admitted := p.pending.await(ctx, stream.Conn().RemotePeer())
 		cancel()
 		if !admitted {
 			stream.Reset() //nolint:errcheck // already broken then

@@ -45,18 +45,18 @@ func NewLimits(t transport.Timing) Limits {
 }
 
 // Allow takes one from the budget of a peer and tells whether that was possible.
-func (c *Controller) Allow(id peer.ID, b *RateLimit) bool {
-	if b.AllowAt(id, time.Now()) {
+func (c *Controller) Allow(id peer.ID, r *RateLimit) bool {
+	if r.AllowAt(id, time.Now()) {
 		return true
 	}
-	c.ReportRate(id, "too many "+b.what+": some are ignored")
+	c.ReportRate(id, "too many "+r.what+": some are ignored")
 	return false
 }
 
 // ReportRate notes that a peer did more than its share. It is no offence: an honest peer with a wrong
 // configuration may do it.
 func (c *Controller) ReportRate(id peer.ID, what string) {
-	if count := c.excess.add(id, what, time.Now()); count > 0 {
+	if count := c.violations.add(id, what, time.Now()); count > 0 {
 		c.Reject(id, wire.Rate, what, count)
 	}
 }
@@ -77,72 +77,74 @@ func NewRateLimit(what string, every time.Duration, burst int) *RateLimit {
 }
 
 // allows takes one from the budget of a peer, unless it is spent.
-func (b *RateLimit) AllowAt(id peer.ID, now time.Time) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.peers) >= offenders {
-		b.forget(now)
+func (r *RateLimit) AllowAt(id peer.ID, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.peers) >= maxTrackedPeers {
+		r.prune(now)
 	}
-	l := b.peers[id]
+	l := r.peers[id]
 	if l == nil {
-		l = rate.NewLimiter(rate.Every(b.every), b.burst)
-		b.peers[id] = l
+		l = rate.NewLimiter(rate.Every(r.every), r.burst)
+		r.peers[id] = l
 	}
 	return l.AllowN(now, 1)
 }
 
-// forget drops the budgets that are whole again, or all when none is: the memory is bounded.
-func (b *RateLimit) forget(now time.Time) {
-	for id, l := range b.peers {
-		if l.TokensAt(now) >= float64(b.burst) {
-			delete(b.peers, id)
+// prune drops the budgets that are whole again, or all when none is: the memory is bounded.
+func (r *RateLimit) prune(now time.Time) {
+	for id, l := range r.peers {
+		if l.TokensAt(now) >= float64(r.burst) {
+			delete(r.peers, id)
 		}
 	}
-	if len(b.peers) >= offenders {
-		clear(b.peers)
+	if len(r.peers) >= maxTrackedPeers {
+		clear(r.peers)
 	}
 }
 
-// excess gathers what peers did more often than their budgets allow. It may happen thousands of times a
+// rateViolations gathers what peers did more often than their budgets allow. It may happen thousands of times a
 // second, so each kind is told at once and then once in a while, with its count.
-type excess struct {
+type rateViolations struct {
 	mu    sync.Mutex
-	kinds map[excessKind]*tally
+	kinds map[violationKey]*violationCount
 }
 
-type excessKind struct {
+type violationKey struct {
 	peer peer.ID
 	what string
 }
 
-type tally struct {
-	count int // not told yet
-	told  time.Time
+type violationCount struct {
+	count    int // not told yet
+	reported time.Time
 }
 
-// tellExcess is the time between two reports of one kind.
-const tellExcess = time.Minute
+// reportInterval is the time between two reports of one kind.
+const reportInterval = time.Minute
 
-func newExcess() *excess { return &excess{kinds: map[excessKind]*tally{}} }
+func newRateViolations() *rateViolations {
+	return &rateViolations{kinds: map[violationKey]*violationCount{}}
+}
 
 // add counts one, and returns how many there were since the last report; 0 when it is not time for one.
-func (e *excess) add(id peer.ID, what string, now time.Time) int {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(e.kinds) >= offenders {
-		clear(e.kinds)
+func (v *rateViolations) add(id peer.ID, what string, now time.Time) int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if len(v.kinds) >= maxTrackedPeers {
+		clear(v.kinds)
 	}
-	kind := excessKind{id, what}
-	t := e.kinds[kind]
+	kind := violationKey{id, what}
+	t := v.kinds[kind]
 	if t == nil {
-		t = &tally{}
-		e.kinds[kind] = t
+		t = &violationCount{}
+		v.kinds[kind] = t
 	}
 	t.count++
-	if now.Sub(t.told) < tellExcess {
+	if now.Sub(t.reported) < reportInterval {
 		return 0
 	}
 	count := t.count
-	t.count, t.told = 0, now
+	t.count, t.reported = 0, now
 	return count
 }

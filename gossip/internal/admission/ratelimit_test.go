@@ -28,25 +28,25 @@ func TestBudget(t *testing.T) {
 	if now = now.Add(time.Hour); !b.AllowAt("fast", now) {
 		t.Error("a budget does not grow again")
 	}
-	for i := range 3 * offenders {
+	for i := range 3 * maxTrackedPeers {
 		b.AllowAt(peer.ID(fmt.Sprint(i)), now)
 	}
-	if len(b.peers) > offenders {
+	if len(b.peers) > maxTrackedPeers {
 		t.Errorf("%d budgets are kept", len(b.peers))
 	}
 }
 
 func TestExcessIsToldOnceInAWhile(t *testing.T) {
-	e := newExcess()
+	e := newRateViolations()
 	now := time.Unix(1000, 0)
-	told := 0
+	reported := 0
 	for i := range 1000 {
-		told += e.add("p", "calls", now.Add(time.Duration(i)*time.Millisecond))
+		reported += e.add("p", "calls", now.Add(time.Duration(i)*time.Millisecond))
 	}
-	if told != 1 || e.add("p", "others", now) != 1 || e.add("q", "calls", now) != 1 {
-		t.Errorf("%d of a thousand in a second were told at once", told)
+	if reported != 1 || e.add("p", "others", now) != 1 || e.add("q", "calls", now) != 1 {
+		t.Errorf("%d of a thousand in a second were told at once", reported)
 	}
-	if count := e.add("p", "calls", now.Add(tellExcess)); count != 1000 {
+	if count := e.add("p", "calls", now.Add(reportInterval)); count != 1000 {
 		t.Errorf("a minute later %d are told", count)
 	}
 }

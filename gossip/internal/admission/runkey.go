@@ -14,37 +14,37 @@ import (
 // RunKey is the secret shared by the peers of a private run.
 type RunKey [32]byte
 
-// side is the part that a peer has in a handshake, so that no proof can be sent back to its maker.
-type side byte
+// role is the part that a peer has in a handshake, so that no proof can be sent back to its maker.
+type role byte
 
 const (
-	opener   side = 1
-	answerer side = 2
+	initiator role = 1
+	responder role = 2
 )
 
-// rite is one handshake, as both sides see it. Both peer ids are proved by TLS, so that a proof is worth
+// transcript is one handshake, as both sides see it. Both peer ids are proved by TLS, so that a proof is worth
 // nothing between any other two peers, and both nonces are fresh, so that it is worth nothing later.
-type rite struct {
-	opener, answerer peer.ID
-	asked, replied   [wire.NonceSize]byte // the challenges of the opener and of the answerer
+type transcript struct {
+	initiator, responder           peer.ID
+	initiatorNonce, responderNonce [wire.NonceSize]byte // the challenges of the opener and of the answerer
 }
 
 // proof is the code with which one side shows that it holds the key.
-func (k *RunKey) proof(by side, r rite) [wire.NonceSize]byte {
+func (k *RunKey) proof(by role, t transcript) [wire.NonceSize]byte {
 	code := hmac.New(sha256.New, k[:])
 	code.Write([]byte("starling run key 1"))
 	code.Write([]byte{byte(by)})
-	for _, field := range [][]byte{[]byte(r.opener), []byte(r.answerer), r.asked[:], r.replied[:]} {
+	for _, field := range [][]byte{[]byte(t.initiator), []byte(t.responder), t.initiatorNonce[:], t.responderNonce[:]} {
 		code.Write(binary.LittleEndian.AppendUint32(nil, uint32(len(field))))
 		code.Write(field)
 	}
 	return [wire.NonceSize]byte(code.Sum(nil))
 }
 
-// proved tells whether a proof was made by a holder of the key.
-func (k *RunKey) proved(by side, r rite, p wire.Proof) bool {
-	want := k.proof(by, r)
-	return hmac.Equal(want[:], p.Code[:])
+// verify tells whether a proof was made by a holder of the key.
+func (k *RunKey) verify(by role, t transcript, s wire.Proof) bool {
+	want := k.proof(by, t)
+	return hmac.Equal(want[:], s.Code[:])
 }
 
 func nonce() (n [wire.NonceSize]byte) {

@@ -9,20 +9,20 @@ import (
 // TestProofIsWorthNothingElsewhere: a proof is bound to both peers, to both nonces and to its side.
 func TestProofIsWorthNothingElsewhere(t *testing.T) {
 	key := &RunKey{1}
-	r := rite{opener: "a", answerer: "b", asked: nonce(), replied: nonce()}
-	proof := wire.Proof{Code: key.proof(opener, r)}
-	if !key.proved(opener, r, proof) {
+	r := transcript{initiator: "a", responder: "b", initiatorNonce: nonce(), responderNonce: nonce()}
+	proof := wire.Proof{Code: key.proof(initiator, r)}
+	if !key.verify(initiator, r, proof) {
 		t.Fatal("a true proof is refused")
 	}
 	for name, wrong := range map[string]func() bool{
-		"another key":   func() bool { return (&RunKey{2}).proved(opener, r, proof) },
-		"the same side": func() bool { return key.proved(answerer, r, proof) },
-		"relayed":       func() bool { r := r; r.opener = "c"; return key.proved(opener, r, proof) },
-		"to another":    func() bool { r := r; r.answerer = "c"; return key.proved(opener, r, proof) },
-		"replayed":      func() bool { r := r; r.replied = nonce(); return key.proved(opener, r, proof) },
-		"mine":          func() bool { r := r; r.asked = nonce(); return key.proved(opener, r, proof) },
-		"shifted":       func() bool { r := r; r.opener, r.answerer = "ab", ""; return key.proved(opener, r, proof) },
-		"nothing":       func() bool { return key.proved(opener, r, wire.Proof{}) },
+		"another key":   func() bool { return (&RunKey{2}).verify(initiator, r, proof) },
+		"the same side": func() bool { return key.verify(responder, r, proof) },
+		"relayed":       func() bool { r := r; r.initiator = "c"; return key.verify(initiator, r, proof) },
+		"to another":    func() bool { r := r; r.responder = "c"; return key.verify(initiator, r, proof) },
+		"replayed":      func() bool { r := r; r.responderNonce = nonce(); return key.verify(initiator, r, proof) },
+		"mine":          func() bool { r := r; r.initiatorNonce = nonce(); return key.verify(initiator, r, proof) },
+		"shifted":       func() bool { r := r; r.initiator, r.responder = "ab", ""; return key.verify(initiator, r, proof) },
+		"nothing":       func() bool { return key.verify(initiator, r, wire.Proof{}) },
 	} {
 		if wrong() {
 			t.Errorf("%s: the proof is taken", name)

@@ -27,25 +27,25 @@ type Record struct {
 }
 
 // Newer tells whether s was said after an earlier statement of the same member.
-func (s Record) Newer(than Record) bool {
-	if s.Incarnation != than.Incarnation {
-		return s.Incarnation > than.Incarnation
+func (r Record) Newer(than Record) bool {
+	if r.Incarnation != than.Incarnation {
+		return r.Incarnation > than.Incarnation
 	}
-	return s.Beat > than.Beat
+	return r.Beat > than.Beat
 }
 
 // place is where a peer is, for people.
-func (s Record) Location() string {
-	if s.Via == nil {
-		return s.Name
+func (r Record) Location() string {
+	if r.Via == nil {
+		return r.Name
 	}
-	return s.Name + " at " + transport.Location(s.Via)
+	return r.Name + " at " + transport.Location(r.Via)
 }
 
 // AddrInfo returns the member's ID and those of its addresses that parse.
-func (s Record) AddrInfo() peer.AddrInfo {
-	info := peer.AddrInfo{ID: s.ID}
-	for _, addr := range s.Addrs {
+func (r Record) AddrInfo() peer.AddrInfo {
+	info := peer.AddrInfo{ID: r.ID}
+	for _, addr := range r.Addrs {
 		if parsed, err := ma.NewMultiaddr(addr); err == nil {
 			info.Addrs = append(info.Addrs, parsed)
 		}
@@ -53,25 +53,25 @@ func (s Record) AddrInfo() peer.AddrInfo {
 	return info
 }
 
-// envelope is a member as libp2p seals it. Its envelopes name the key, so nothing in the member need do so.
-type envelope struct {
+// payload is a member as libp2p seals it. Its envelopes name the key, so nothing in the member need do so.
+type payload struct {
 	format wire.Format
 	member wire.Member
 }
 
-var _ record.Record = (*envelope)(nil)
+var _ record.Record = (*payload)(nil)
 
 // Domain keeps a signature from meaning anything elsewhere.
-func (*envelope) Domain() string { return "starling-member" }
+func (*payload) Domain() string { return "starling-member" }
 
 // Codec names the payload.
-func (*envelope) Codec() []byte { return []byte("/starling/member") }
+func (*payload) Codec() []byte { return []byte("/starling/member") }
 
 // MarshalRecord encodes the member as a packet.
-func (e *envelope) MarshalRecord() ([]byte, error) { return e.format.Append(nil, e.member) }
+func (e *payload) MarshalRecord() ([]byte, error) { return e.format.Append(nil, e.member) }
 
 // UnmarshalRecord decodes it.
-func (e *envelope) UnmarshalRecord(b []byte) error {
+func (e *payload) UnmarshalRecord(b []byte) error {
 	packet, err := e.format.Decode(b)
 	if err != nil {
 		return err
@@ -90,21 +90,21 @@ func Sign(key crypto.PrivKey, f wire.Format, m wire.Member) (Record, error) {
 	if err != nil {
 		return Record{}, fmt.Errorf("derive peer id: %w", err)
 	}
-	signed, err := record.Seal(&envelope{f, m}, key)
+	signed, err := record.Seal(&payload{f, m}, key)
 	if err != nil {
 		return Record{}, fmt.Errorf("sign the announcement: %w", err)
 	}
-	sealed, err := signed.Marshal()
+	data, err := signed.Marshal()
 	if err != nil {
 		return Record{}, fmt.Errorf("encode the announcement: %w", err)
 	}
-	return Record{Member: m, ID: id, Peer: consensus.Peer(id.String()), Signed: sealed}, nil
+	return Record{Member: m, ID: id, Peer: consensus.Peer(id.String()), Signed: data}, nil
 }
 
 // unseal checks whose statement this is, and that it is of this run.
-func Open(f wire.Format, sealed []byte) (Record, error) {
-	opened := envelope{format: f}
-	signed, err := record.ConsumeTypedEnvelope(sealed, &opened)
+func Open(f wire.Format, data []byte) (Record, error) {
+	opened := payload{format: f}
+	signed, err := record.ConsumeTypedEnvelope(data, &opened)
 	if err != nil {
 		if bad, ok := errors.AsType[*wire.Error](err); ok {
 			return Record{}, bad
@@ -120,5 +120,5 @@ func Open(f wire.Format, sealed []byte) (Record, error) {
 	if err != nil {
 		return Record{}, &wire.Error{Reason: wire.Token, Detail: "the key of a member is unusable: " + err.Error()}
 	}
-	return Record{Member: opened.member, ID: id, Peer: consensus.Peer(id.String()), Signed: sealed}, nil
+	return Record{Member: opened.member, ID: id, Peer: consensus.Peer(id.String()), Signed: data}, nil
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// signed is what a hostile member signs as what it says of itself.
-type signed struct {
-	envelope
-	payload []byte
+// rawPayload is what a hostile member signs as what it says of itself.
+type rawPayload struct {
+	payload
+	data []byte
 }
 
 // MarshalRecord takes anything.
-func (s *signed) MarshalRecord() ([]byte, error) { return s.payload, nil }
+func (s *rawPayload) MarshalRecord() ([]byte, error) { return s.data, nil }
 
 // FuzzStatement reads what others tell of a member, as it came and once more as if a member had signed it: what is
 // taken is of this run and was said by its signer, in the one way in which it can be said.
@@ -38,11 +38,11 @@ func FuzzStatement(f *testing.F) {
 		{Run: format.Run, Leaving: true},
 		{Run: wire.Hash{2}, Name: "elsewhere"},
 	} {
-		said, err := Sign(key, format, m)
+		rec, err := Sign(key, format, m)
 		if err != nil {
 			f.Fatal(err)
 		}
-		f.Add(said.Signed)
+		f.Add(rec.Signed)
 		payload, err := format.Append(nil, m)
 		if err != nil {
 			f.Fatal(err)
@@ -53,7 +53,7 @@ func FuzzStatement(f *testing.F) {
 		if s, err := Open(format, told); err == nil && (s.Run != format.Run || s.ID.Validate() != nil) {
 			t.Fatalf("%+v was taken", s)
 		}
-		envelope, err := record.Seal(&signed{payload: told}, key)
+		envelope, err := record.Seal(&rawPayload{data: told}, key)
 		if err != nil {
 			t.Fatal(err)
 		}

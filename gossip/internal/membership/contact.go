@@ -24,70 +24,70 @@ type ContactStatus struct {
 // contact is a configured or discovered peer to which the service stays connected, whether or not it is a neighbour.
 type contact struct {
 	status ContactStatus // Tried and Err are guarded by Service.mu
-	kick   chan struct{} // signalled when a connection opens or closes
+	wake   chan struct{} // signalled when a connection opens or closes
 	tried  chan struct{} // closed when the first attempt ends
 }
 
 // AddContact begins to contact a peer, unless that was begun before.
-func (m *Service) AddContact(info peer.AddrInfo) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.contacts[info.ID] != nil || len(m.contacts) >= introductions {
+func (s *Service) AddContact(info peer.AddrInfo) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.contacts[info.ID] != nil || len(s.contacts) >= maxListed {
 		return
 	}
-	m.host.ConnManager().Protect(info.ID, "contact")
+	s.host.ConnManager().Protect(info.ID, "contact")
 	// Connecting would keep them for two minutes only.
-	m.host.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.PermanentAddrTTL)
-	c := &contact{status: ContactStatus{AddrInfo: info}, kick: make(chan struct{}, 1), tried: make(chan struct{})}
-	if m.host.Go(func() { m.maintain(c) }) {
-		m.contacts[info.ID] = c
+	s.host.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.PermanentAddrTTL)
+	c := &contact{status: ContactStatus{AddrInfo: info}, wake: make(chan struct{}, 1), tried: make(chan struct{})}
+	if s.host.Go(func() { s.maintain(c) }) {
+		s.contacts[info.ID] = c
 	}
 }
 
 // maintain joins through a contact, and again whenever the connection is lost, until shutdown.
-func (m *Service) maintain(c *contact) {
-	ctx, info := m.host.Context(), c.status.AddrInfo
-	retry := m.host.NewBackoff(info.ID)
+func (s *Service) maintain(c *contact) {
+	ctx, info := s.host.Context(), c.status.AddrInfo
+	retry := s.host.NewBackoff(info.ID)
 	for ctx.Err() == nil {
-		err := m.join(info)
-		m.setStatus(c, err)
+		err := s.join(info)
+		s.setStatus(c, err)
 		if err != nil {
-			m.admission.ReportError(info.ID, err)
-			retry.Wait(ctx, c.kick, err)
+			s.admission.ReportError(info.ID, err)
+			retry.Wait(ctx, c.wake, err)
 			continue
 		}
-		m.closeAcquainted()
+		s.closeJoined()
 		retry.Reset()
-		for ctx.Err() == nil && m.host.Connected(info.ID) {
-			transport.Sleep(ctx, m.host.Timing.RetryMax, c.kick)
+		for ctx.Err() == nil && s.host.Connected(info.ID) {
+			transport.Sleep(ctx, s.host.Timing.RetryMax, c.wake)
 		}
 		retry.Wait(ctx, nil, nil)
 	}
 }
 
-func (m *Service) setStatus(c *contact, err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (s *Service) setStatus(c *contact, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if !c.status.Tried {
 		close(c.tried)
 	}
 	c.status.Tried, c.status.Err = true, err
 }
 
-func (m *Service) wakeContact(id peer.ID) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if c := m.contacts[id]; c != nil {
-		transport.Signal(c.kick)
+func (s *Service) wakeContact(id peer.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.contacts[id]; c != nil {
+		transport.Signal(c.wake)
 	}
 }
 
 // Contacts returns the status of every contact, in no particular order.
-func (m *Service) Contacts() []ContactStatus {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (s *Service) Contacts() []ContactStatus {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var all []ContactStatus
-	for _, c := range m.contacts {
+	for _, c := range s.contacts {
 		all = append(all, c.status)
 	}
 	return all
@@ -95,10 +95,10 @@ func (m *Service) Contacts() []ContactStatus {
 
 // AwaitContacts blocks until one contact has sent its member list or all have failed. The other contacts then get a
 // short time to connect, because one of them may have the only state or the latest.
-func (m *Service) AwaitContacts(ctx context.Context) {
-	m.mu.Lock()
-	contacts := slices.Collect(maps.Values(m.contacts))
-	m.mu.Unlock()
+func (s *Service) AwaitContacts(ctx context.Context) {
+	s.mu.Lock()
+	contacts := slices.Collect(maps.Values(s.contacts))
+	s.mu.Unlock()
 	await := func(limit <-chan struct{}) {
 		for _, c := range contacts {
 			select {
@@ -108,33 +108,33 @@ func (m *Service) AwaitContacts(ctx context.Context) {
 			}
 		}
 	}
-	await(m.acquainted)
-	grace, cancel := context.WithTimeout(ctx, m.host.Timing.Handshake/10)
+	await(s.joined)
+	grace, cancel := context.WithTimeout(ctx, s.host.Timing.Handshake/10)
 	defer cancel()
 	await(grace.Done())
 }
 
 // Discovering reports whether mDNS is running and may add contacts.
-func (m *Service) Discovering() bool { return m.mdns != nil }
+func (s *Service) Discovering() bool { return s.mdns != nil }
 
 // startMDNS looks for peers of the run in the local network. Where that is impossible, as in many
 // containers, it is logged and the peer goes on without.
-func (m *Service) startMDNS() {
-	if m.config.MDNS == "" {
+func (s *Service) startMDNS() {
+	if s.config.MDNS == "" {
 		return
 	}
-	m.mdns = mdns.NewMdnsService(m.host, m.config.MDNS, m)
-	if err := m.mdns.Start(); err != nil {
-		m.host.Log.Warn("cannot look for peers in the local network", zap.Error(err))
-		m.mdns = nil
+	s.mdns = mdns.NewMdnsService(s.host, s.config.MDNS, s)
+	if err := s.mdns.Start(); err != nil {
+		s.host.Log.Warn("cannot look for peers in the local network", zap.Error(err))
+		s.mdns = nil
 	}
 }
 
 // HandlePeerFound contacts the peer.
-func (m *Service) HandlePeerFound(info peer.AddrInfo) {
-	if info.ID == m.host.ID() || !m.admission.Permits(info.ID) {
+func (s *Service) HandlePeerFound(info peer.AddrInfo) {
+	if info.ID == s.host.ID() || !s.admission.Permits(info.ID) {
 		return
 	}
-	m.host.Log.Info("found in the local network", zap.Stringer("peer", info.ID))
-	m.AddContact(peer.AddrInfo{ID: info.ID, Addrs: ma.Unique(info.Addrs)})
+	s.host.Log.Info("found in the local network", zap.Stringer("peer", info.ID))
+	s.AddContact(peer.AddrInfo{ID: info.ID, Addrs: ma.Unique(info.Addrs)})
 }

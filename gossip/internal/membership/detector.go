@@ -35,27 +35,27 @@ type expiredMember struct {
 // maxExpired bounds the members remembered for redialling.
 const maxExpired = 256
 
-func (m *Service) startDetector() {
-	d := &detector{service: m, random: seed.Stream(0, "lost", m.host.ID().String()), lastRedial: time.Now()}
-	m.host.Every(m.host.Timing.Heartbeat, d.tick)
+func (s *Service) startDetector() {
+	d := &detector{service: s, random: seed.Stream(0, "lost", s.host.ID().String()), lastRedial: time.Now()}
+	s.host.Every(s.host.Timing.Heartbeat, d.tick)
 }
 
 func (d *detector) tick(now time.Time) {
-	m := d.service
-	for _, suspect := range m.roster.untold() {
-		m.bulletin.send(wire.Announce{Member: suspect.Signed, Age: now.Sub(suspect.heard), Doubt: true})
+	s := d.service
+	for _, suspect := range s.table.takeSuspicions() {
+		s.control.send(wire.Announce{Member: suspect.Signed, Age: now.Sub(suspect.lastSeen), Doubt: true})
 	}
 	d.expire(now)
-	if now.Sub(d.lastRedial) >= m.bulletin.period() {
+	if now.Sub(d.lastRedial) >= s.control.period() {
 		d.lastRedial = now
 		d.redial(now)
 	}
 }
 
 func (d *detector) expire(now time.Time) {
-	m := d.service
-	after := silences{most: silentPeriods * m.bulletin.period(), doubted: m.host.Timing.DeadAfter}
-	expired := m.roster.expire(now, after, m.config.Linked())
+	s := d.service
+	after := timeouts{silent: silentPeriods * s.control.period(), suspected: s.host.Timing.DeadAfter}
+	expired := s.table.expire(now, after, s.config.Linked())
 	if len(expired) == 0 {
 		return
 	}
@@ -65,7 +65,7 @@ func (d *detector) expire(now time.Time) {
 		}
 	}
 	d.expired = d.expired[max(0, len(d.expired)-maxExpired):]
-	m.config.OnChange()
+	s.config.OnChange()
 }
 
 // redial tries to join through a random expired member, unless an attempt is in progress.
@@ -75,7 +75,7 @@ func (d *detector) redial(now time.Time) {
 		live[member.ID] = true
 	}
 	d.expired = slices.DeleteFunc(d.expired, func(e expiredMember) bool {
-		return live[e.ID] || now.Sub(e.since) >= addressLife
+		return live[e.ID] || now.Sub(e.since) >= verifiedAddrTTL
 	})
 	if len(d.expired) == 0 || d.redialling.Swap(true) {
 		return

@@ -16,9 +16,9 @@ import (
 func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	t.Parallel()
 	a := newService(t, "a")
-	said := wire.Member{Run: a.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
+	rec := wire.Member{Run: a.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
 	victim := newKey(t, "victim")
-	first := sealed(t, victim, a.host.Format, said)
+	first := signRecord(t, victim, a.host.Format, rec)
 	message := func(number byte, s identity.Record) *pubsub.Message {
 		data, err := a.host.Format.Append(nil, wire.Announce{Member: s.Signed})
 		if err != nil {
@@ -26,19 +26,19 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 		}
 		return &pubsub.Message{Message: &pb.Message{From: []byte(victim.id), Seqno: []byte{number}, Data: data}}
 	}
-	liar := newKey(t, "liar").id
+	attacker := newKey(t, "liar").id
 	a.Learn(first, wire.Announce{})
-	said.Beat, said.Leaving = 2, true
-	a.Learn(sealed(t, victim, a.host.Format, said), wire.Announce{})
+	rec.Beat, rec.Leaving = 2, true
+	a.Learn(signRecord(t, victim, a.host.Format, rec), wire.Announce{})
 	for range 256 { // four times the burst of Limits.Messages
-		a.validate(t.Context(), liar, message(1, first))
+		a.filter(t.Context(), attacker, message(1, first))
 		a.Learn(first, wire.Announce{})
 	}
-	next := sealed(t, victim, a.host.Format, wire.Member{Run: a.host.Format.Run, Incarnation: 2, Name: "victim"})
-	if got := a.validate(t.Context(), liar, message(2, next)); got != pubsub.ValidationAccept {
+	next := signRecord(t, victim, a.host.Format, wire.Member{Run: a.host.Format.Run, Incarnation: 2, Name: "victim"})
+	if got := a.filter(t.Context(), attacker, message(2, next)); got != pubsub.ValidationAccept {
 		t.Errorf("its next message is passed on: %v", got)
 	}
-	if a.Learn(next, wire.Announce{}); !slices.Contains(who(a.Members()), next.Peer) {
+	if a.Learn(next, wire.Announce{}); !slices.Contains(peerIDs(a.Members()), next.Peer) {
 		t.Error("it cannot come back")
 	}
 }
@@ -49,7 +49,7 @@ func TestBadSummariesAreNotPassedOn(t *testing.T) {
 	b := newService(t, "b", a)
 	eventually(t, "two members", func() bool { return len(b.Members()) == 2 })
 	for _, bad := range [][]byte{[]byte("garbage"), nil, encoded(t, b, wire.Ping{}), encoded(t, b, wire.Summary{})} {
-		if err := b.bulletin.topic.Publish(t.Context(), bad); err == nil {
+		if err := b.control.topic.Publish(t.Context(), bad); err == nil {
 			t.Errorf("%q could be published", bad)
 		}
 	}

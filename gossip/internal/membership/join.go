@@ -20,70 +20,70 @@ import (
 const Protocol protocol.ID = "/starling/1/hello"
 
 // connect dials a peer and opens a Protocol stream.
-func (m *Service) connect(info peer.AddrInfo) (*transport.Stream, identity.Record, error) {
-	ctx, cancel := context.WithTimeout(m.host.Context(), 2*m.host.Timing.Handshake)
+func (s *Service) connect(info peer.AddrInfo) (*transport.Stream, identity.Record, error) {
+	ctx, cancel := context.WithTimeout(s.host.Context(), 2*s.host.Timing.Handshake)
 	defer cancel()
-	if err := m.host.Dial(ctx, info); err != nil {
+	if err := s.host.Dial(ctx, info); err != nil {
 		return nil, identity.Record{}, err
 	}
-	return m.admission.OpenStream(ctx, info.ID, Protocol)
+	return s.admission.OpenStream(ctx, info.ID, Protocol)
 }
 
 // join connects to a peer and merges its member list into the table.
-func (m *Service) join(info peer.AddrInfo) error {
-	p, theirs, err := m.connect(info)
+func (s *Service) join(info peer.AddrInfo) error {
+	stream, remote, err := s.connect(info)
 	if err != nil {
 		return err
 	}
-	defer p.Reset()
-	defer p.ResetAfter(m.host.Timing.Handshake)()
-	m.Meet(theirs)
-	return m.takeIntroductions(p)
+	defer stream.Reset()
+	defer stream.ResetAfter(s.host.Timing.Handshake)()
+	s.LearnDirect(remote)
+	return s.receiveMembers(stream)
 }
 
-// introductions is the largest number of members that one contact tells about.
-const introductions = 4096
+// maxListed is the largest number of members that one contact tells about.
+const maxListed = 4096
 
-func (m *Service) takeIntroductions(p *transport.Stream) error {
-	for range introductions {
-		packet, _, err := p.Receive()
+func (s *Service) receiveMembers(stream *transport.Stream) error {
+	for range maxListed {
+		packet, _, err := stream.Receive()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return fmt.Errorf("read introductions: %w", err)
 		}
-		introduced, ok := packet.(wire.Announce)
+		listed, ok := packet.(wire.Announce)
 		if !ok {
 			return transport.Unexpected(packet)
 		}
-		s, err := identity.Open(m.host.Format, introduced.Member)
+		r, err := identity.Open(s.host.Format, listed.Member)
 		if err != nil {
 			return err
 		}
-		m.Learn(s, introduced)
+		s.Learn(r, listed)
 	}
 	return nil
 }
 
-// onHello introduces the members to a peer that makes contact.
-func (m *Service) onHello(p *transport.Stream, _ identity.Record) {
-	defer p.ResetAfter(m.host.Timing.Handshake)()
-	if err := m.introduce(p, consensus.Peer(p.Peer().String())); err != nil {
-		m.admission.ReportError(p.Peer(), err)
+// serve introduces the members to a peer that makes contact.
+func (s *Service) serve(stream *transport.Stream, _ identity.Record) {
+	defer stream.ResetAfter(s.host.Timing.Handshake)()
+	if err := s.sendMembers(stream, consensus.Peer(stream.Peer().String())); err != nil {
+		s.admission.ReportError(stream.Peer(), err)
 	}
-	p.Close()
+	stream.Close()
 }
 
-// introduce tells a new contact about the members.
-func (m *Service) introduce(p *transport.Stream, to consensus.Peer) error {
-	told := 0
-	for _, known := range m.roster.alive() {
-		if known.Peer == m.roster.self || known.Peer == to || told == introductions {
+// sendMembers tells a new contact about the members.
+func (s *Service) sendMembers(stream *transport.Stream, to consensus.Peer) error {
+	sent := 0
+	for _, e := range s.table.alive() {
+		if e.Peer == s.table.self || e.Peer == to || sent == maxListed {
 			continue
 		}
-		told++
-		if err := p.Send(wire.Announce{Member: known.Signed, Age: time.Since(known.heard)}); err != nil {
+		sent++
+		if err := stream.Send(wire.Announce{Member: e.Signed, Age: time.Since(e.lastSeen)}); err != nil {
 			return fmt.Errorf("introduce members: %w", err)
 		}
 	}

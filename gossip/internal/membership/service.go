@@ -37,12 +37,12 @@ type Service struct {
 	host      *transport.Host
 	admission *admission.Controller
 	config    Config
-	roster    *roster
-	bulletin  *bulletin    // nil if Config.Fixed
-	mdns      mdns.Service // nil if off
+	table     *table
+	control   *controlTopic // nil if Config.Fixed
+	mdns      mdns.Service  // nil if off
 
-	acquainted      chan struct{} // closed when the first contact has sent its member list
-	closeAcquainted func()
+	joined      chan struct{} // closed when the first contact has sent its member list
+	closeJoined func()
 
 	mu       sync.Mutex
 	contacts map[peer.ID]*contact
@@ -52,118 +52,118 @@ type Service struct {
 func New(h *transport.Host, a *admission.Controller, c Config) *Service {
 	self := c.Signer.Latest()
 	self.Verified = true
-	m := &Service{
+	s := &Service{
 		host: h, admission: a, config: c,
-		roster:     newRoster(self.Peer, max(4*c.Members, introductions)),
-		acquainted: make(chan struct{}),
-		contacts:   map[peer.ID]*contact{},
+		table:    newTable(self.Peer, max(4*c.Members, maxListed)),
+		joined:   make(chan struct{}),
+		contacts: map[peer.ID]*contact{},
 	}
-	m.closeAcquainted = sync.OnceFunc(func() { close(m.acquainted) })
-	m.roster.meet(self, time.Now())
-	return m
+	s.closeJoined = sync.OnceFunc(func() { close(s.joined) })
+	s.table.mergeDirect(self, time.Now())
+	return s
 }
 
 // Start serves Protocol, joins the control topic and starts connecting to contacts.
-func (m *Service) Start() (err error) {
-	m.host.OnConnectionChange(m.wakeContact)
-	m.admission.Serve(Protocol, nil, m.onHello)
-	if !m.config.Fixed {
-		if m.bulletin, err = m.openBulletin(); err != nil {
+func (s *Service) Start() (err error) {
+	s.host.OnConnectionChange(s.wakeContact)
+	s.admission.Serve(Protocol, nil, s.serve)
+	if !s.config.Fixed {
+		if s.control, err = s.joinTopic(); err != nil {
 			return err
 		}
-		m.host.Go(m.bulletin.listen)
-		m.host.Go(m.bulletin.publish)
-		m.host.Go(m.bulletin.watch)
-		m.startDetector()
-		m.startVerifier()
+		s.host.Go(s.control.receiveLoop)
+		s.host.Go(s.control.publishLoop)
+		s.host.Go(s.control.watchPeers)
+		s.startDetector()
+		s.startVerifier()
 	}
-	for _, info := range m.config.Contacts {
-		m.AddContact(info)
+	for _, info := range s.config.Contacts {
+		s.AddContact(info)
 	}
-	m.startMDNS()
+	s.startMDNS()
 	return nil
 }
 
 // Close stops local discovery. Everything else stops with the host's Group.
-func (m *Service) Close() error {
-	if m.mdns == nil {
+func (s *Service) Close() error {
+	if s.mdns == nil {
 		return nil
 	}
-	return m.mdns.Close()
+	return s.mdns.Close()
 }
 
 // Members returns the live members sorted by peer, including the local one.
-func (m *Service) Members() []identity.Record { return m.roster.members() }
+func (s *Service) Members() []identity.Record { return s.table.members() }
 
 // Excluded returns, sorted, the peers that are not members for a reason other than silence: they left recently, or
 // they are among too many unverified ones. It also returns the number of the latter.
-func (m *Service) Excluded() (peers []consensus.Peer, unverified int) { return m.roster.list() }
+func (s *Service) Excluded() (peers []consensus.Peer, unverified int) { return s.table.excluded() }
 
-// addressLife is how long an address that was heard of is tried.
-const addressLife = time.Hour
+// verifiedAddrTTL is how long an address that was heard of is tried.
+const verifiedAddrTTL = time.Hour
 
 // Learn takes what a member said of itself, from whoever passed it on.
-func (m *Service) Learn(s identity.Record, a wire.Announce) {
+func (s *Service) Learn(r identity.Record, a wire.Announce) {
 	now := time.Now()
-	if s.ID == m.host.ID() {
-		if a.Doubt && m.bulletin != nil {
-			m.bulletin.refute()
+	if r.ID == s.host.ID() {
+		if a.Doubt && s.control != nil {
+			s.control.refute()
 		}
 		return
 	}
-	if !m.roster.knows(s) && !m.mayJoin(s) { // whoever repeats old words spends nothing of their author's budget
+	if !s.table.isStale(r) && !s.allowJoin(r) { // whoever repeats old words spends nothing of their author's budget
 		return
 	}
-	s.Verified = m.admission.Admitted(s.ID)
-	changed := m.roster.hear(s, now.Add(-a.Age))
-	if m.roster.has(s.Peer) {
-		m.noteAddrs(s)
+	r.Verified = s.admission.Admitted(r.ID)
+	changed := s.table.merge(r, now.Add(-a.Age))
+	if s.table.has(r.Peer) {
+		s.storeAddrs(r)
 	}
 	if changed {
-		m.config.OnChange()
+		s.config.OnChange()
 	}
 	if a.Doubt {
-		m.roster.doubt(s, now)
+		s.table.suspect(r, now)
 		return
 	}
-	m.config.OnAlive(s.ID)
+	s.config.OnAlive(r.ID)
 }
 
-// Meet takes what a peer said of itself over a connection of its own.
-func (m *Service) Meet(s identity.Record) {
-	if !m.mayJoin(s) {
+// LearnDirect takes what a peer said of itself over a connection of its own.
+func (s *Service) LearnDirect(r identity.Record) {
+	if !s.allowJoin(r) {
 		return
 	}
-	changed := m.roster.meet(s, time.Now())
-	m.noteAddrs(s)
+	changed := s.table.mergeDirect(r, time.Now())
+	s.storeAddrs(r)
 	if changed {
-		m.config.OnChange()
+		s.config.OnChange()
 	}
 }
 
-// mayJoin tells whether a peer may be a member, unless it is one or says that it is none any more.
-func (m *Service) mayJoin(s identity.Record) bool {
-	return m.admission.Permits(s.ID) && (s.Leaving || m.roster.has(s.Peer) || m.admission.Allow(s.ID, m.admission.Limits.Joins))
+// allowJoin tells whether a peer may be a member, unless it is one or says that it is none any more.
+func (s *Service) allowJoin(r identity.Record) bool {
+	return s.admission.Permits(r.ID) && (r.Leaving || s.table.has(r.Peer) || s.admission.Allow(r.ID, s.admission.Limits.Joins))
 }
 
-// hearsayLife is how long an address of a peer is tried that this one has not met.
-const hearsayLife = 5 * time.Minute
+// unverifiedAddrTTL is how long an address of a peer is tried that this one has not met.
+const unverifiedAddrTTL = 5 * time.Minute
 
-// noteAddrs stores a member's addresses for dialling.
-func (m *Service) noteAddrs(s identity.Record) {
-	ttl := hearsayLife
-	if m.roster.hasMet(s.Peer) {
-		ttl = addressLife
+// storeAddrs stores a member's addresses for dialling.
+func (s *Service) storeAddrs(r identity.Record) {
+	ttl := unverifiedAddrTTL
+	if s.table.isVerified(r.Peer) {
+		ttl = verifiedAddrTTL
 	}
-	m.host.Peerstore().AddAddrs(s.ID, s.AddrInfo().Addrs, ttl)
+	s.host.Peerstore().AddAddrs(r.ID, r.AddrInfo().Addrs, ttl)
 }
 
 // Remove removes a member that said goodbye.
-func (m *Service) Remove(s identity.Record) {
-	if m.roster.leave(s, time.Now()) {
-		m.config.OnChange()
+func (s *Service) Remove(r identity.Record) {
+	if s.table.leave(r, time.Now()) {
+		s.config.OnChange()
 	}
 }
 
 // Suspect notes that the link to a member broke. Somebody else may still have one: it is asked for a sign of life.
-func (m *Service) Suspect(p consensus.Peer) { m.roster.miss(p, time.Now()) }
+func (s *Service) Suspect(p consensus.Peer) { s.table.suspectLocally(p, time.Now()) }

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -44,7 +44,7 @@ func newKey(t *testing.T, name string) testKey {
 	return testKey{private, id}
 }
 
-func sealed(t *testing.T, k testKey, f wire.Format, m wire.Member) identity.Record {
+func signRecord(t *testing.T, k testKey, f wire.Format, m wire.Member) identity.Record {
 	t.Helper()
 	r, err := identity.Sign(k.private, f, m)
 	check(t, err)
@@ -58,7 +58,7 @@ func newService(t *testing.T, name string, contacts ...*Service) *Service {
 	timing := transport.Timing{
 		Heartbeat: 200 * time.Millisecond, DeadAfter: 10 * time.Second, Handshake: 10 * time.Second,
 		DialDelay: 500 * time.Millisecond, RetryMin: 20 * time.Millisecond, RetryMax: time.Second,
-		AnnounceEvery: patience / 2, Ban: time.Minute,
+		AnnounceEvery: testTimeout / 2, Ban: time.Minute,
 	}
 	hello := wire.Hello{Name: name, RunName: t.Name(), Signature: wire.Signature{{Name: "w", Shape: []int{1}}}}
 	gater := admission.NewGater(key.id, 256, timing, func(admission.Duplicate) {})
@@ -92,7 +92,7 @@ func newService(t *testing.T, name string, contacts ...*Service) *Service {
 	return m
 }
 
-func who(members []identity.Record) (peers []consensus.Peer) {
+func peerIDs(members []identity.Record) (peers []consensus.Peer) {
 	for _, m := range members {
 		peers = append(peers, m.Peer)
 	}
@@ -102,7 +102,7 @@ func who(members []identity.Record) (peers []consensus.Peer) {
 // eventually waits for a condition that is not an event.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never: %s", what)
 		}

@@ -11,173 +11,173 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/identity"
 )
 
-// roster is what this peer knows of the members of the run: what each of them said of itself last. Only that
+// table is what this peer knows of the members of the run: what each of them said of itself last. Only that
 // moves anything here, and only forward, so whoever passes it on cannot bring back a member that is gone.
-type roster struct {
+type table struct {
 	self  consensus.Peer
 	limit int // members it remembers; more are ignored
 
-	mu    sync.Mutex
-	known map[consensus.Peer]*entry
+	mu      sync.Mutex
+	entries map[consensus.Peer]*entry
 }
 
 // entry is one member, or one that was a member a short while ago.
 type entry struct {
 	identity.Record
-	heard   time.Time // when it said that
-	doubted time.Time // since when somebody misses it; zero: nobody does
-	missed  bool      // this peer does, and has told nobody yet
-	gone    time.Time // since when it is no member; zero: it is one
-	visits  int       // to a member that was not met
-	visit   time.Time // when the next one is due
-	number  []byte    // of its last message on the control topic
+	lastSeen    time.Time // when it said that
+	suspected   time.Time // since when somebody misses it; zero: nobody does
+	unpublished bool      // this peer does, and has told nobody yet
+	removed     time.Time // since when it is no member; zero: it is one
+	probes      int       // to a member that was not met
+	probeAt     time.Time // when the next one is due
+	seqno       []byte    // of its last message on the control topic
 }
 
-func newRoster(self consensus.Peer, limit int) *roster {
-	return &roster{self: self, limit: limit, known: map[consensus.Peer]*entry{}}
+func newTable(self consensus.Peer, limit int) *table {
+	return &table{self: self, limit: limit, entries: map[consensus.Peer]*entry{}}
 }
 
-// hear takes what a member said of itself, from whomever, and tells whether the list of members changed.
-func (r *roster) hear(s identity.Record, heard time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	old := r.known[s.Peer]
-	if s.Peer == r.self || old != nil && !s.Newer(old.Record) {
+// merge takes what a member said of itself, from whomever, and tells whether the list of members changed.
+func (t *table) merge(r identity.Record, seen time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.entries[r.Peer]
+	if r.Peer == t.self || old != nil && !r.Newer(old.Record) {
 		return false
 	}
-	return r.note(&entry{Record: s, heard: heard})
+	return t.store(&entry{Record: r, lastSeen: seen})
 }
 
-// meet takes what a peer says of itself over a connection of its own: it is there. That counts even when its clock
+// mergeDirect takes what a peer says of itself over a connection of its own: it is there. That counts even when its clock
 // went back between two starts, and it seems to be older than what others have heard.
-func (r *roster) meet(s identity.Record, now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if old := r.known[s.Peer]; old != nil && old.Incarnation == s.Incarnation && old.Newer(s) {
-		s = old.Record
+func (t *table) mergeDirect(r identity.Record, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old := t.entries[r.Peer]; old != nil && old.Incarnation == r.Incarnation && old.Newer(r) {
+		r = old.Record
 	}
-	return r.note(&entry{Record: s, heard: now})
+	return t.store(&entry{Record: r, lastSeen: now})
 }
 
-// note enters what was heard and tells whether the list changed.
-func (r *roster) note(next *entry) bool {
-	old := r.known[next.Peer]
-	if old == nil && len(r.known) >= r.limit && !(next.Verified && r.evict()) {
+// store enters what was heard and tells whether the list changed.
+func (t *table) store(next *entry) bool {
+	old := t.entries[next.Peer]
+	if old == nil && len(t.entries) >= t.limit && !(next.Verified && t.evict()) {
 		return false
 	}
 	if old != nil {
-		next.Verified, next.visits, next.visit, next.number = next.Verified || old.Verified, old.visits, old.visit, old.number
+		next.Verified, next.probes, next.probeAt, next.seqno = next.Verified || old.Verified, old.probes, old.probeAt, old.seqno
 	}
-	r.known[next.Peer] = next
+	t.entries[next.Peer] = next
 	if next.Leaving {
-		next.gone = next.heard
-		return old != nil && old.gone.IsZero()
+		next.removed = next.lastSeen
+		return old != nil && old.removed.IsZero()
 	}
-	return old == nil || !old.gone.IsZero() || old.Name != next.Name || !slices.Equal(old.Addrs, next.Addrs)
+	return old == nil || !old.removed.IsZero() || old.Name != next.Name || !slices.Equal(old.Addrs, next.Addrs)
 }
 
 // leave removes a member that said goodbye over its link. In this incarnation it has nothing more to say.
-func (r *roster) leave(s identity.Record, now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[s.Peer]
-	if known == nil || s.Peer == r.self || known.Incarnation != s.Incarnation { // the next one is here already
+func (t *table) leave(r identity.Record, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[r.Peer]
+	if e == nil || r.Peer == t.self || e.Incarnation != r.Incarnation { // the next one is here already
 		return false
 	}
-	was := known.gone.IsZero()
-	known.Leaving, known.Beat, known.gone = true, math.MaxUint64, now
+	was := e.removed.IsZero()
+	e.Leaving, e.Beat, e.removed = true, math.MaxUint64, now
 	return was
 }
 
-// miss notes that the link to a member broke.
-func (r *roster) miss(p consensus.Peer, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if known := r.known[p]; known != nil && known.gone.IsZero() && known.doubted.IsZero() {
-		known.doubted, known.missed = now, true
+// suspectLocally notes that the link to a member broke.
+func (t *table) suspectLocally(p consensus.Peer, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.entries[p]; e != nil && e.removed.IsZero() && e.suspected.IsZero() {
+		e.suspected, e.unpublished = now, true
 	}
 }
 
-// doubt notes that another peer misses a member, unless it has said something since.
-func (r *roster) doubt(s identity.Record, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[s.Peer]
-	if known != nil && known.gone.IsZero() && known.doubted.IsZero() && !known.Newer(s) {
-		known.doubted = now
+// suspect notes that another peer misses a member, unless it has said something since.
+func (t *table) suspect(r identity.Record, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[r.Peer]
+	if e != nil && e.removed.IsZero() && e.suspected.IsZero() && !e.Newer(r) {
+		e.suspected = now
 	}
 }
 
-// untold returns the members that this peer misses and has told nobody about.
-func (r *roster) untold() []entry {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var missed []entry
-	for _, known := range r.known {
-		if known.missed && known.gone.IsZero() {
-			missed = append(missed, *known)
+// takeSuspicions returns the members that this peer misses and has told nobody about.
+func (t *table) takeSuspicions() []entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var suspects []entry
+	for _, e := range t.entries {
+		if e.unpublished && e.removed.IsZero() {
+			suspects = append(suspects, *e)
 		}
-		known.missed = false
+		e.unpublished = false
 	}
-	return missed
+	return suspects
 }
 
-// silences are how long a member may say nothing.
-type silences struct {
-	most    time.Duration // when nobody misses it
-	doubted time.Duration // after somebody did
+// timeouts are how long a member may say nothing.
+type timeouts struct {
+	silent    time.Duration // when nobody misses it
+	suspected time.Duration // after somebody did
 }
 
 // expire removes members that were silent for too long and whose link is not up. It returns them.
-func (r *roster) expire(now time.Time, after silences, up map[consensus.Peer]bool) []identity.Record {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (t *table) expire(now time.Time, after timeouts, up map[consensus.Peer]bool) []identity.Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var expired []identity.Record
-	for p, known := range r.known {
+	for p, e := range t.entries {
 		switch {
-		case p == r.self || up[p]:
-		case !known.gone.IsZero():
-			if now.Sub(known.gone) > after.most { // whoever had heard it last has forgotten it by now
-				delete(r.known, p)
+		case p == t.self || up[p]:
+		case !e.removed.IsZero():
+			if now.Sub(e.removed) > after.silent { // whoever had heard it last has forgotten it by now
+				delete(t.entries, p)
 			}
-		case now.Sub(known.heard) > after.most,
-			!known.doubted.IsZero() && now.Sub(known.doubted) > after.doubted:
-			known.gone = now
-			expired = append(expired, known.Record)
+		case now.Sub(e.lastSeen) > after.silent,
+			!e.suspected.IsZero() && now.Sub(e.suspected) > after.suspected:
+			e.removed = now
+			expired = append(expired, e.Record)
 		}
 	}
 	return expired
 }
 
-// knows tells whether a member has said that before, or something newer.
-func (r *roster) knows(s identity.Record) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[s.Peer]
-	return known != nil && !s.Newer(known.Record)
+// isStale tells whether a member has said that before, or something newer.
+func (t *table) isStale(r identity.Record) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[r.Peer]
+	return e != nil && !r.Newer(e.Record)
 }
 
 // has tells whether a peer is a member.
-func (r *roster) has(p consensus.Peer) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[p]
-	return known != nil && known.gone.IsZero()
+func (t *table) has(p consensus.Peer) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[p]
+	return e != nil && e.removed.IsZero()
 }
 
 // alive returns what is known of the members that this peer believes in, sorted by peer.
-func (r *roster) alive() []entry {
-	wary := r.wary()
-	return r.sorted(func(known *entry) bool { return known.gone.IsZero() && (known.Verified || !wary) })
+func (t *table) alive() []entry {
+	strict := t.tooManyUnverified()
+	return t.sorted(func(e *entry) bool { return e.removed.IsZero() && (e.Verified || !strict) })
 }
 
-func (r *roster) sorted(wanted func(*entry) bool) []entry {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (t *table) sorted(wanted func(*entry) bool) []entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var records []entry
-	for _, known := range r.known {
-		if wanted(known) {
-			records = append(records, *known)
+	for _, e := range t.entries {
+		if wanted(e) {
+			records = append(records, *e)
 		}
 	}
 	slices.SortFunc(records, func(a, b entry) int { return cmp.Compare(a.Peer, b.Peer) })
@@ -185,25 +185,25 @@ func (r *roster) sorted(wanted func(*entry) bool) []entry {
 }
 
 // members returns the list sorted by peer.
-func (r *roster) members() []identity.Record {
+func (t *table) members() []identity.Record {
 	var members []identity.Record
-	for _, known := range r.alive() {
-		members = append(members, known.Record)
+	for _, e := range t.alive() {
+		members = append(members, e.Record)
 	}
 	return members
 }
 
-// list is the event that tells of the members and of those that are none any more without having fallen silent.
-func (r *roster) list() (peers []consensus.Peer, unverified int) {
-	wary := r.wary()
-	for _, known := range r.sorted(func(known *entry) bool {
-		if known.gone.IsZero() {
-			return wary && !known.Verified
+// excluded is the event that tells of the members and of those that are none any more without having fallen silent.
+func (t *table) excluded() (peers []consensus.Peer, unverified int) {
+	strict := t.tooManyUnverified()
+	for _, e := range t.sorted(func(e *entry) bool {
+		if e.removed.IsZero() {
+			return strict && !e.Verified
 		}
-		return known.Leaving
+		return e.Leaving
 	}) {
-		peers = append(peers, known.Peer)
-		if known.gone.IsZero() {
+		peers = append(peers, e.Peer)
+		if e.removed.IsZero() {
 			unverified++
 		}
 	}

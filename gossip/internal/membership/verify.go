@@ -15,103 +15,103 @@ import (
 // can be reached from everywhere, so a few that were not met are believed in. When there are more, none of them is,
 // which is the same list again on all peers.
 
-// unmet is how many members a peer believes in that it has not met, beside half as many as it has.
-const unmet = 4
+// unverifiedAllowance is how many members a peer believes in that it has not met, beside half as many as it has.
+const unverifiedAllowance = 4
 
-// wary tells whether this peer was told of so many members it has not met that it believes in none of them.
-func (r *roster) wary() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	met, told := 0, 0
-	for _, known := range r.known {
+// tooManyUnverified tells whether this peer was told of so many members it has not met that it believes in none of them.
+func (t *table) tooManyUnverified() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	verified, unverified := 0, 0
+	for _, e := range t.entries {
 		switch {
-		case !known.gone.IsZero():
-		case known.Verified:
-			met++
+		case !e.removed.IsZero():
+		case e.Verified:
+			verified++
 		default:
-			told++
+			unverified++
 		}
 	}
-	return told > unmet+met/2
+	return unverified > unverifiedAllowance+verified/2
 }
 
-// greeted notes that a peer has shaken hands with this one, and tells whether that is news of a member.
-func (r *roster) greeted(p consensus.Peer) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[p]
-	if known == nil || known.Verified {
+// markVerified notes that a peer has shaken hands with this one, and tells whether that is news of a member.
+func (t *table) markVerified(p consensus.Peer) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[p]
+	if e == nil || e.Verified {
 		return false
 	}
-	known.Verified = true
+	e.Verified = true
 	return true
 }
 
-func (r *roster) hasMet(p consensus.Peer) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.known[p]
-	return known != nil && known.Verified
+func (t *table) isVerified(p consensus.Peer) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[p]
+	return e != nil && e.Verified
 }
 
 // evict forgets a member that was not met, if there is one.
-func (r *roster) evict() bool {
-	for p, known := range r.known {
-		if !known.Verified {
-			delete(r.known, p)
+func (t *table) evict() bool {
+	for p, e := range t.entries {
+		if !e.Verified {
+			delete(t.entries, p)
 			return true
 		}
 	}
 	return false
 }
 
-// stranger returns the member whose visit is due for longest. Of two members the one with the lower id visits first,
+// nextProbe returns the member whose visit is due for longest. Of two members the one with the lower id visits first,
 // as they would otherwise end up with two connections.
-func (r *roster) stranger(now time.Time, t transport.Timing) (identity.Record, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (t *table) nextProbe(now time.Time, timing transport.Timing) (identity.Record, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var next *entry
-	for p, known := range r.known {
-		if known.Verified || !known.gone.IsZero() {
+	for p, e := range t.entries {
+		if e.Verified || !e.removed.IsZero() {
 			continue
 		}
-		if known.visit.IsZero() {
-			known.visit = now
-			if r.self > p {
-				known.visit = now.Add(t.DialDelay)
+		if e.probeAt.IsZero() {
+			e.probeAt = now
+			if t.self > p {
+				e.probeAt = now.Add(timing.DialDelay)
 			}
 		}
-		if !known.visit.After(now) && (next == nil || known.visit.Before(next.visit)) {
-			next = known
+		if !e.probeAt.After(now) && (next == nil || e.probeAt.Before(next.probeAt)) {
+			next = e
 		}
 	}
 	if next == nil {
 		return identity.Record{}, false
 	}
-	next.visit = now.Add(t.RetryMax << min(next.visits, mostRests))
-	next.visits++
+	next.probeAt = now.Add(timing.RetryMax << min(next.probes, maxProbeDoublings))
+	next.probes++
 	return next.Record, true
 }
 
 const (
-	// visits is how many members are visited at a time.
-	visits = 8
-	// mostRests is how often the time between two visits to a member doubles.
-	mostRests = 6
+	// maxProbes is how many members are visited at a time.
+	maxProbes = 8
+	// maxProbeDoublings is how often the time between two visits to a member doubles.
+	maxProbeDoublings = 6
 )
 
 // startVerifier probes each unverified member when it is due.
-func (m *Service) startVerifier() {
-	slots := make(chan struct{}, visits)
-	m.host.Every(announceShare, func(now time.Time) {
-		for len(slots) < visits {
-			member, ok := m.roster.stranger(now, m.host.Timing)
+func (s *Service) startVerifier() {
+	slots := make(chan struct{}, maxProbes)
+	s.host.Every(periodPerMember, func(now time.Time) {
+		for len(slots) < maxProbes {
+			member, ok := s.table.nextProbe(now, s.host.Timing)
 			if !ok {
 				return
 			}
 			slots <- struct{}{}
-			m.host.Go(func() {
-				if p, _, err := m.connect(member.AddrInfo()); err == nil {
+			s.host.Go(func() {
+				if p, _, err := s.connect(member.AddrInfo()); err == nil {
 					p.Reset()
 				} // the handshake verified it
 				<-slots
@@ -120,8 +120,8 @@ func (m *Service) startVerifier() {
 	})
 }
 
-func (m *Service) MarkVerified(id peer.ID) {
-	if m.roster.greeted(consensus.Peer(id.String())) {
-		m.config.OnChange()
+func (s *Service) MarkVerified(id peer.ID) {
+	if s.table.markVerified(consensus.Peer(id.String())) {
+		s.config.OnChange()
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// assembly puts an estimate together from ranges that several donors send.
-type assembly struct {
+// download puts an estimate together from ranges that several donors send.
+type download struct {
 	format   wire.Format
 	snapshot wire.Snapshot
 	contents wire.Contents
@@ -21,131 +21,131 @@ type assembly struct {
 
 	arrived *atomic.Int64 // ranges in all, also of other assemblies; nil: nobody counts them
 
-	mu      sync.Mutex
-	changed *sync.Cond
-	ranges  []progress
-	left    int // ranges that are not here
+	mu        sync.Mutex
+	changed   *sync.Cond
+	ranges    []rangeState
+	remaining int // ranges that are not here
 }
 
-// progress is where one range stands.
-type progress struct {
-	here  bool
-	asked int       // donors that were asked for it and have not answered
-	since time.Time // the last was asked
+// rangeState is where one range stands.
+type rangeState struct {
+	done     bool
+	requests int       // donors that were asked for it and have not answered
+	since    time.Time // the last was asked
 }
 
-func newAssembly(f wire.Format, s wire.Snapshot, c wire.Contents, memory []float32) *assembly {
+func newDownload(f wire.Format, snap wire.Snapshot, c wire.Contents, memory []float32) *download {
 	if memory == nil {
 		memory = make([]float32, f.Params)
 	}
-	a := &assembly{format: f, snapshot: s, contents: c, params: memory, ranges: make([]progress, f.Ranges())}
-	a.changed, a.left = sync.NewCond(&a.mu), f.Ranges()
-	return a
+	d := &download{format: f, snapshot: snap, contents: c, params: memory, ranges: make([]rangeState, f.Ranges())}
+	d.changed, d.remaining = sync.NewCond(&d.mu), f.Ranges()
+	return d
 }
 
 // claim chooses a range to ask a donor for that was already asked for some. It blocks for one if the donor has
 // nothing else to do; false means that there is none.
-func (a *assembly) claim(mine []int) (number int, some bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for a.left > 0 {
-		if number, some := a.choose(mine); some {
-			a.ranges[number].asked++
-			a.ranges[number].since = time.Now()
+func (d *download) claim(pending []int) (number int, ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for d.remaining > 0 {
+		if number, ok := d.choose(pending); ok {
+			d.ranges[number].requests++
+			d.ranges[number].since = time.Now()
 			return number, true
 		}
-		if len(mine) > 0 {
+		if len(pending) > 0 {
 			return 0, false
 		}
-		wake := time.AfterFunc(a.hedge, a.changed.Broadcast)
-		a.changed.Wait()
+		wake := time.AfterFunc(d.hedge, d.changed.Broadcast)
+		d.changed.Wait()
 		wake.Stop()
 	}
 	return 0, false
 }
 
 // choose returns the first range that nobody was asked for, or else the one that others owe for longest.
-func (a *assembly) choose(mine []int) (number int, some bool) {
-	oldest := time.Now().Add(-a.hedge)
-	for i, r := range a.ranges {
+func (d *download) choose(pending []int) (number int, ok bool) {
+	oldest := time.Now().Add(-d.hedge)
+	for i, r := range d.ranges {
 		switch {
-		case r.here || slices.Contains(mine, i):
-		case r.asked == 0:
+		case r.done || slices.Contains(pending, i):
+		case r.requests == 0:
 			return i, true
 		case r.since.Before(oldest):
-			number, some, oldest = i, true, r.since
+			number, ok, oldest = i, true, r.since
 		}
 	}
-	return number, some
+	return number, ok
 }
 
 // put takes a range that is what its hash says.
-func (a *assembly) put(r wire.Range) error {
-	if wire.ParamsHash(r.Values) != a.contents.Ranges[r.Number] {
+func (d *download) put(r wire.Range) error {
+	if wire.ParamsHash(r.Values) != d.contents.Ranges[r.Number] {
 		return &wire.Error{Reason: wire.Checksum, Lost: true, Detail: fmt.Sprintf(
-			"range %d of %d of the state at step %d is not what its hash says", r.Number+1, len(a.ranges), a.snapshot.Steps)}
+			"range %d of %d of the state at step %d is not what its hash says", r.Number+1, len(d.ranges), d.snapshot.Steps)}
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.ranges[r.Number].here {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ranges[r.Number].done {
 		return nil
 	}
-	from, _ := a.format.Range(r.Number)
-	copy(a.params[from:], r.Values)
-	a.ranges[r.Number].here = true
-	a.left--
-	a.arrived.Add(1)
-	a.changed.Broadcast()
+	from, _ := d.format.Range(r.Number)
+	copy(d.params[from:], r.Values)
+	d.ranges[r.Number].done = true
+	d.remaining--
+	d.arrived.Add(1)
+	d.changed.Broadcast()
 	return nil
 }
 
 // release gives back what a donor was asked for.
-func (a *assembly) release(mine []int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, number := range mine {
-		a.ranges[number].asked--
+func (d *download) release(pending []int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, number := range pending {
+		d.ranges[number].requests--
 	}
-	a.changed.Broadcast()
+	d.changed.Broadcast()
 }
 
 // missing is the number of ranges that are not here.
-func (a *assembly) missing() int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.left
+func (d *download) missing() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.remaining
 }
 
 // fetch asks one donor for ranges until all are here. It returns the number of those it sent.
-func (a *assembly) fetch(p *transport.Stream) (got int, err error) {
-	var mine []int
-	defer func() { a.release(mine) }()
+func (d *download) fetch(stream *transport.Stream) (got int, err error) {
+	var pending []int
+	defer func() { d.release(pending) }()
 	for {
-		for len(mine) < underWay {
-			number, some := a.claim(mine)
-			if !some {
+		for len(pending) < pipelineDepth {
+			number, ok := d.claim(pending)
+			if !ok {
 				break
 			}
-			mine = append(mine, number)
-			if err := p.Send(wire.Fetch{Number: number}); err != nil {
+			pending = append(pending, number)
+			if err := stream.Send(wire.Fetch{Number: number}); err != nil {
 				return got, err
 			}
 		}
-		if len(mine) == 0 {
+		if len(pending) == 0 {
 			return got, nil
 		}
-		r, err := transport.Expect[wire.Range](p)
+		r, err := transport.Expect[wire.Range](stream)
 		if err != nil {
 			return got, err
 		}
-		if r.Number != mine[0] {
+		if r.Number != pending[0] {
 			return got, transport.Unexpected(r)
 		}
-		if err := a.put(r); err != nil {
+		if err := d.put(r); err != nil {
 			return got, err
 		}
-		a.release(mine[:1])
-		mine = mine[1:]
+		d.release(pending[:1])
+		pending = pending[1:]
 		got++
 	}
 }

@@ -26,37 +26,37 @@ const (
 	// attempts bounds how often a joiner begins again after it lost all donors or reached nobody. Waiting for
 	// busy donors is no failure; mostWaits bounds it.
 	MaxAttempts = 5
-	mostWaits   = 1000
-	// mostDoubts bounds how often those who have no state are not believed because a connected peer is silent: it may
+	maxWaits    = 1000
+	// maxSilentRetries bounds how often those who have no state are not believed because a connected peer is silent: it may
 	// be busy with the joiners before.
-	mostDoubts = 2
+	maxSilentRetries = 2
 )
 
 // joiner is one FetchState.
 type joiner struct {
 	Request
-	mesh  *Service
-	ctx   context.Context
-	begun *assembly // of the last attempt; nil: none
-	left  int       // ranges of it that were missing before
-	// doubts counts answers that nobody has a state while a connected peer said nothing.
-	doubts int
-	slow   sluggish
+	service     *Service
+	ctx         context.Context
+	download    *download // of the last attempt; nil: none
+	lastMissing int       // ranges of it that were missing before
+	// silentRetries counts answers that nobody has a state while a connected peer said nothing.
+	silentRetries int
+	stalls        stallDetector
 }
 
 // FetchState gets the estimate of the latest round that peers of the run can hand on, if it is later than
 // after. It returns at once when all answer that they have none. It gives up after a bounded number of attempts,
 // of which none is ended while bytes still come, unless others may be faster; those that bring a state further do
 // not count. It blocks, unlike all other methods.
-func (m *Service) Fetch(ctx context.Context, r Request) (State, error) {
+func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(m.host.Context(), cancel)()
-	defer m.fetching.Store(false)
-	j := &joiner{mesh: m, ctx: ctx, Request: r}
-	retry := m.host.NewBackoff(m.host.ID())
+	defer context.AfterFunc(s.host.Context(), cancel)()
+	defer s.fetching.Store(false)
+	j := &joiner{service: s, ctx: ctx, Request: r}
+	retry := s.host.NewBackoff(s.host.ID())
 	var err error
-	for tries, waits := 0, 0; tries < MaxAttempts && waits < mostWaits; {
+	for tries, waits := 0, 0; tries < MaxAttempts && waits < maxWaits; {
 		var state State
 		var wait time.Duration
 		state, wait, err = j.try()
@@ -69,7 +69,7 @@ func (m *Service) Fetch(ctx context.Context, r Request) (State, error) {
 			continue
 		case err == nil || errors.Is(err, ErrNoState):
 			return state, err
-		case errors.Is(err, errSluggish): // once for each donor at most
+		case errors.Is(err, errStalled): // once for each donor at most
 			continue
 		}
 		if j.advanced() {
@@ -84,36 +84,36 @@ func (m *Service) Fetch(ctx context.Context, r Request) (State, error) {
 
 // advanced tells whether the last attempt went on with what an earlier one had begun, and came further.
 func (j *joiner) advanced() bool {
-	if j.begun == nil {
+	if j.download == nil {
 		return false
 	}
-	before := j.left
-	j.left = j.begun.missing()
-	return j.left < before
+	before := j.lastMissing
+	j.lastMissing = j.download.missing()
+	return j.lastMissing < before
 }
 
 // try asks the members once and fetches what is best. A time to wait means that those who have something are busy.
 func (j *joiner) try() (State, time.Duration, error) {
-	talks, silent := j.ask()
-	defer resetAll(talks)
-	if len(talks) == 0 {
+	sources, silent := j.collectOffers()
+	defer resetAll(sources)
+	if len(sources) == 0 {
 		if j.Alone() {
 			return State{}, 0, ErrNoState
 		}
 		return State{}, 0, errors.New("nobody answers")
 	}
-	best, donors := pick(j.slow.last(talks), j.begun)
+	best, donors := chooseSnapshot(j.stalls.preferred(sources), j.download)
 	if len(donors) > 0 {
-		j.mesh.fetching.Store(true)
-		stop := j.slow.watch(talks, donors, j.mesh.host.Timing.Handshake)
+		j.service.fetching.Store(true)
+		stop := j.stalls.watch(sources, donors, j.service.host.Timing.Handshake)
 		state, err := j.fetch(best, donors)
 		return state, 0, stop(err)
 	}
-	if wait := j.retryDelay(talks); wait > 0 {
+	if wait := j.retryDelay(sources); wait > 0 {
 		return State{}, wait, nil
 	}
-	if silent > 0 && j.doubts < mostDoubts {
-		j.doubts++
+	if silent > 0 && j.silentRetries < maxSilentRetries {
+		j.silentRetries++
 		return State{}, 0, fmt.Errorf("%d connected peers do not answer", silent)
 	}
 	return State{}, 0, ErrNoState
@@ -121,75 +121,75 @@ func (j *joiner) try() (State, time.Duration, error) {
 
 // retryDelay returns the shortest wait that a busy donor asked for, or 0 if none is busy. The wait is capped so that
 // a donor cannot block the joiner.
-func (j *joiner) retryDelay(talks []*talk) time.Duration {
+func (j *joiner) retryDelay(sources []*source) time.Duration {
 	var wait consensus.Duration
-	for _, t := range talks {
-		if t.offer.Wait > 0 && (wait == 0 || t.offer.Wait < wait) {
-			wait = t.offer.Wait
+	for _, src := range sources {
+		if src.offer.Wait > 0 && (wait == 0 || src.offer.Wait < wait) {
+			wait = src.offer.Wait
 		}
 	}
-	return min(time.Duration(wait), 2*j.mesh.askAgain())
+	return min(time.Duration(wait), 2*j.service.busyDelay())
 }
 
 // fetch gets a snapshot from all donors whose hashes of it are the same.
-func (j *joiner) fetch(s wire.Snapshot, donors []*talk) (State, error) {
-	began := time.Now()
-	donors = agree(j.gather(donors, func(ctx context.Context, t *talk) (bool, error) {
-		return true, t.take(ctx, s)
-	}), s.Origin)
+func (j *joiner) fetch(snap wire.Snapshot, donors []*source) (State, error) {
+	start := time.Now()
+	donors = largestAgreement(j.gather(donors, func(ctx context.Context, src *source) (bool, error) {
+		return true, src.take(ctx, snap)
+	}), snap.Origin)
 	if len(donors) == 0 {
 		return State{}, errors.New("all donors were lost")
 	}
 	contents := donors[0].contents
-	if j.begun == nil || !j.begun.contents.Equal(contents) {
+	if j.download == nil || !j.download.contents.Equal(contents) {
 		var memory []float32
-		if j.begun != nil {
-			memory = j.begun.params
+		if j.download != nil {
+			memory = j.download.params
 		}
-		j.begun = newAssembly(j.mesh.host.Format, s, contents, memory)
-		j.left = 0
-		j.begun.hedge, j.begun.arrived = j.mesh.host.Timing.Handshake/5, &j.slow.arrived
+		j.download = newDownload(j.service.host.Format, snap, contents, memory)
+		j.lastMissing = 0
+		j.download.hedge, j.download.arrived = j.service.host.Timing.Handshake/5, &j.stalls.arrived
 	}
-	j.begun.snapshot = s
+	j.download.snapshot = snap
 	if err := j.assemble(donors); err != nil {
 		return State{}, err
 	}
-	slices.SortStableFunc(donors, func(a, b *talk) int { return cmp.Compare(b.got, a.got) })
+	slices.SortStableFunc(donors, func(a, b *source) int { return cmp.Compare(b.received, a.received) })
 	state := State{
 		Snapshot: consensus.Snapshot{
-			Origin: s.Origin, Seq: s.Seq, Round: s.Round, Steps: s.Steps, Params: j.begun.params,
+			Origin: snap.Origin, Seq: snap.Seq, Round: snap.Round, Steps: snap.Steps, Params: j.download.params,
 		},
-		Bytes: 4 * int64(len(j.begun.params)), Took: time.Since(began),
+		Bytes: 4 * int64(len(j.download.params)), Took: time.Since(start),
 	}
-	for _, t := range donors {
-		if t.got > 0 {
-			state.Donors = append(state.Donors, consensus.Peer(t.id.String()))
+	for _, src := range donors {
+		if src.received > 0 {
+			state.Donors = append(state.Donors, consensus.Peer(src.id.String()))
 		}
 	}
 	return state, nil
 }
 
 // assemble lets all donors send ranges until all are here or all donors are lost.
-func (j *joiner) assemble(donors []*talk) error {
+func (j *joiner) assemble(donors []*source) error {
 	defer context.AfterFunc(j.ctx, func() { resetAll(donors) })()
 	var wg sync.WaitGroup
 	errs := make([]error, len(donors))
-	for i, t := range donors {
+	for i, src := range donors {
 		wg.Go(func() {
-			got, err := j.begun.fetch(t.pipe)
-			t.got += got
-			if j.begun.missing() == 0 {
+			got, err := j.download.fetch(src.stream)
+			src.received += got
+			if j.download.missing() == 0 {
 				resetAll(donors) // some may still owe a range that another one has sent
 				return
 			}
-			t.pipe.Reset()
-			j.mesh.admission.ReportError(t.id, err)
+			src.stream.Reset()
+			j.service.admission.ReportError(src.id, err)
 			errs[i] = err
 		})
 	}
 	wg.Wait()
-	if missing := j.begun.missing(); missing > 0 {
-		return fmt.Errorf("%d of %d ranges are missing: %w", missing, len(j.begun.ranges), errors.Join(errs...))
+	if missing := j.download.missing(); missing > 0 {
+		return fmt.Errorf("%d of %d ranges are missing: %w", missing, len(j.download.ranges), errors.Join(errs...))
 	}
 	return nil
 }

@@ -11,17 +11,17 @@ import (
 )
 
 func TestRetryDelay(t *testing.T) {
-	j := &joiner{mesh: &Service{host: &transport.Host{Timing: transport.Timing{RetryMin: time.Second}}}}
+	j := &joiner{service: &Service{host: &transport.Host{Timing: transport.Timing{RetryMin: time.Second}}}}
 	for want, waits := range map[time.Duration][]consensus.Duration{
-		0:                     {0, 0},
-		3:                     {0, 7, 3},
-		2 * j.mesh.askAgain(): {math.MaxInt64},
+		0:                         {0, 0},
+		3:                         {0, 7, 3},
+		2 * j.service.busyDelay(): {math.MaxInt64},
 	} {
-		var talks []*talk
+		var sources []*source
 		for _, wait := range waits {
-			talks = append(talks, &talk{offer: wire.Offer{Wait: wait}})
+			sources = append(sources, &source{offer: wire.Offer{Wait: wait}})
 		}
-		if got := j.retryDelay(talks); got != want {
+		if got := j.retryDelay(sources); got != want {
 			t.Errorf("waits %v: delay = %v, want %v", waits, got, want)
 		}
 	}
@@ -39,11 +39,11 @@ func TestChooseSnapshot(t *testing.T) {
 		{"previous round has more donors", []uint64{4, 5, 4}, 4, 2},
 		{"older round has more donors", []uint64{3, 5, 3}, 5, 1},
 	} {
-		var talks []*talk
+		var sources []*source
 		for _, round := range test.rounds {
-			talks = append(talks, &talk{offer: wire.Offer{Snapshots: []wire.Snapshot{{Round: round}}}})
+			sources = append(sources, &source{offer: wire.Offer{Snapshots: []wire.Snapshot{{Round: round}}}})
 		}
-		if best, donors := pick(talks, nil); best.Round != test.round || len(donors) != test.donors {
+		if best, donors := chooseSnapshot(sources, nil); best.Round != test.round || len(donors) != test.donors {
 			t.Errorf("%s: round %d from %d donors, want %d from %d", test.name, best.Round, len(donors), test.round, test.donors)
 		}
 	}

@@ -52,13 +52,13 @@ type Service struct {
 	host      *transport.Host
 	admission *admission.Controller
 	config    Config
-	donations donations
+	slots     uploadSlots
 	fetching  atomic.Bool // this peer is downloading a state itself
 }
 
 // Start serves Protocol on h.
 func Start(h *transport.Host, a *admission.Controller, c Config) *Service {
-	m := &Service{host: h, admission: a, config: c, donations: donations{serving: map[peer.ID]bool{}}}
-	a.Serve(Protocol, nil, m.onState)
-	return m
+	s := &Service{host: h, admission: a, config: c, slots: uploadSlots{serving: map[peer.ID]bool{}}}
+	a.Serve(Protocol, nil, s.serve)
+	return s
 }

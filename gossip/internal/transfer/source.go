@@ -13,36 +13,36 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// talk is a joiner's stream with one donor.
-type talk struct {
+// source is a joiner's stream with one donor.
+type source struct {
 	id       peer.ID
-	pipe     *transport.Stream
+	stream   *transport.Stream
 	offer    wire.Offer
 	contents wire.Contents
-	got      int // ranges
+	received int // ranges
 }
 
-// mostAsked bounds the peers that a joiner asks what they have.
-const mostAsked = 16
+// maxSources bounds the peers that a joiner asks what they have.
+const maxSources = 16
 
-// ask asks members of the run, and contacts that may be members, what they can hand on. Those with a
+// collectOffers asks members of the run, and contacts that may be members, what they can hand on. Those with a
 // connection come first. It also counts those that have one and do not answer.
-func (j *joiner) ask() (answered []*talk, silent int) {
-	m := j.mesh
-	var talks []*talk
+func (j *joiner) collectOffers() (answered []*source, silent int) {
+	s := j.service
+	var sources []*source
 	for _, id := range j.Candidates() {
-		talks = append(talks, &talk{id: id})
+		sources = append(sources, &source{id: id})
 	}
-	slices.SortStableFunc(talks, func(a, b *talk) int {
-		return cmp.Compare(m.host.Network().Connectedness(b.id), m.host.Network().Connectedness(a.id))
+	slices.SortStableFunc(sources, func(a, b *source) int {
+		return cmp.Compare(s.host.Network().Connectedness(b.id), s.host.Network().Connectedness(a.id))
 	})
-	talks = talks[:min(len(talks), mostAsked)]
-	answered = j.gather(talks, func(ctx context.Context, t *talk) (bool, error) {
-		err := t.open(ctx, m, j.After)
-		return len(t.offer.Snapshots) > 0, err
+	sources = sources[:min(len(sources), maxSources)]
+	answered = j.gather(sources, func(ctx context.Context, src *source) (bool, error) {
+		err := src.open(ctx, s, j.After)
+		return len(src.offer.Snapshots) > 0, err
 	})
-	for _, t := range talks {
-		if !slices.Contains(answered, t) && m.host.Connected(t.id) {
+	for _, src := range sources {
+		if !slices.Contains(answered, src) && s.host.Connected(src.id) {
 			silent++
 		}
 	}
@@ -51,128 +51,128 @@ func (j *joiner) ask() (answered []*talk, silent int) {
 
 // gather does something with all donors at once and returns those with which it went well in time: after the
 // first good answer the others have as long again, and a moment.
-func (j *joiner) gather(all []*talk, do func(context.Context, *talk) (good bool, err error)) []*talk {
-	moment := j.mesh.host.Timing.Handshake / 20
+func (j *joiner) gather(all []*source, do func(context.Context, *source) (good bool, err error)) []*source {
+	grace := j.service.host.Timing.Handshake / 20
 	ctx, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	type answer struct {
-		*talk
+		*source
 		good bool
 		err  error
 	}
 	answers := make(chan answer)
-	for _, t := range all {
+	for _, src := range all {
 		go func() {
-			good, err := do(ctx, t)
-			answers <- answer{t, good, err}
+			good, err := do(ctx, src)
+			answers <- answer{src, good, err}
 		}()
 	}
-	began, late := time.Now(), false
-	var well []*talk
+	start, late := time.Now(), false
+	var succeeded []*source
 	for range all { // those that are late end at once
 		a := <-answers
 		if a.err == nil {
-			well = append(well, a.talk)
+			succeeded = append(succeeded, a.source)
 		}
 		if a.good && !late {
 			late = true
-			last := time.AfterFunc(time.Since(began)+moment, cancel)
+			last := time.AfterFunc(time.Since(start)+grace, cancel)
 			defer last.Stop()
 		}
 	}
-	return well
+	return succeeded
 }
 
 // open connects to a donor and asks what it has.
-func (t *talk) open(ctx context.Context, m *Service, after uint64) error {
-	if err := m.host.Dial(ctx, peer.AddrInfo{ID: t.id}); err != nil {
+func (src *source) open(ctx context.Context, s *Service, after uint64) error {
+	if err := s.host.Dial(ctx, peer.AddrInfo{ID: src.id}); err != nil {
 		return err
 	}
 	var err error
-	if t.pipe, _, err = m.admission.OpenStream(ctx, t.id, Protocol); err != nil {
+	if src.stream, _, err = s.admission.OpenStream(ctx, src.id, Protocol); err != nil {
 		return err
 	}
-	t.pipe.LimitDownload()
-	defer t.pipe.ResetAfter(m.host.Timing.Handshake)()
-	return t.during(ctx, func() error {
-		if err := t.pipe.Send(wire.Ask{Round: after}); err != nil {
+	src.stream.LimitDownload()
+	defer src.stream.ResetAfter(s.host.Timing.Handshake)()
+	return src.withContext(ctx, func() error {
+		if err := src.stream.Send(wire.Ask{Round: after}); err != nil {
 			return err
 		}
-		t.offer, err = transport.Expect[wire.Offer](t.pipe)
+		src.offer, err = transport.Expect[wire.Offer](src.stream)
 		return err
 	})
 }
 
 // take chooses a snapshot and gets its hashes.
-func (t *talk) take(ctx context.Context, s wire.Snapshot) error {
-	return t.during(ctx, func() (err error) {
-		if err = t.pipe.Send(wire.Take{Origin: s.Origin, Seq: s.Seq}); err == nil {
-			t.contents, err = transport.Expect[wire.Contents](t.pipe)
+func (src *source) take(ctx context.Context, snap wire.Snapshot) error {
+	return src.withContext(ctx, func() (err error) {
+		if err = src.stream.Send(wire.Take{Origin: snap.Origin, Seq: snap.Seq}); err == nil {
+			src.contents, err = transport.Expect[wire.Contents](src.stream)
 		}
 		return err
 	})
 }
 
-// during resets the stream if the context ends before f does, or if f fails.
-func (t *talk) during(ctx context.Context, f func() error) error {
-	stop := context.AfterFunc(ctx, t.pipe.Reset)
+// withContext resets the stream if the context ends before f does, or if f fails.
+func (src *source) withContext(ctx context.Context, f func() error) error {
+	stop := context.AfterFunc(ctx, src.stream.Reset)
 	err := f()
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
 	if err != nil {
-		t.pipe.Reset()
+		src.stream.Reset()
 	}
 	return err
 }
 
-func resetAll(talks []*talk) {
-	for _, t := range talks {
-		t.pipe.Reset()
+func resetAll(sources []*source) {
+	for _, src := range sources {
+		src.stream.Reset()
 	}
 }
 
-// pick returns the snapshot to fetch and who has it. That is the one of the latest round, or of the round
+// chooseSnapshot returns the snapshot to fetch and who has it. That is the one of the latest round, or of the round
 // before if more donors have that; one that was begun is gone on with while anybody has it.
-func pick(talks []*talk, begun *assembly) (best wire.Snapshot, donors []*talk) {
+func chooseSnapshot(sources []*source, partial *download) (best wire.Snapshot, donors []*source) {
 	var all []wire.Snapshot
-	holders := map[wire.Snapshot][]*talk{}
-	for _, t := range talks {
-		for _, s := range t.offer.Snapshots {
-			if !slices.Contains(holders[s], t) {
-				holders[s] = append(holders[s], t)
-				all = append(all, s)
+	holders := map[wire.Snapshot][]*source{}
+	for _, src := range sources {
+		for _, snap := range src.offer.Snapshots {
+			if !slices.Contains(holders[snap], src) {
+				holders[snap] = append(holders[snap], src)
+				all = append(all, snap)
 			}
 		}
 	}
 	if len(all) == 0 {
 		return wire.Snapshot{}, nil
 	}
-	if begun != nil && begun.missing() < len(begun.ranges) && holders[begun.snapshot] != nil {
-		return begun.snapshot, holders[begun.snapshot]
+	if partial != nil && partial.missing() < len(partial.ranges) && holders[partial.snapshot] != nil {
+		return partial.snapshot, holders[partial.snapshot]
 	}
 	best = slices.MaxFunc(all, func(a, b wire.Snapshot) int {
 		return cmp.Or(cmp.Compare(a.Round, b.Round), cmp.Compare(a.Steps, b.Steps))
 	})
 	latest := best.Round
-	for _, s := range all {
-		if s.Round+1 >= latest && len(holders[s]) > len(holders[best]) {
-			best = s
+	for _, snap := range all {
+		if snap.Round+1 >= latest && len(holders[snap]) > len(holders[best]) {
+			best = snap
 		}
 	}
 	return best, holders[best]
 }
 
-// agree returns the largest group of donors whose hashes are the same; of two equally large ones the one with
+// largestAgreement returns the largest group of donors whose hashes are the same; of two equally large ones the one with
 // the peer that published the estimate.
-func agree(donors []*talk, origin consensus.Peer) []*talk {
-	var best []*talk
+func largestAgreement(donors []*source, origin consensus.Peer) []*source {
+	var best []*source
 	score := 0
-	for _, t := range donors {
-		var group []*talk
+	for _, src := range donors {
+		var group []*source
 		votes := 0
 		for _, other := range donors {
-			if other.contents.Equal(t.contents) {
+			if other.contents.Equal(src.contents) {
 				group = append(group, other)
 				votes += 2
 				if consensus.Peer(other.id.String()) == origin {

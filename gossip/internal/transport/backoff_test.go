@@ -13,7 +13,7 @@ import (
 
 func TestBackoff(t *testing.T) {
 	b := &Backoff{
-		least: 100 * time.Millisecond, most: 10 * time.Second, next: 100 * time.Millisecond, random: seed.Stream(1),
+		minDelay: 100 * time.Millisecond, maxDelay: 10 * time.Second, next: 100 * time.Millisecond, random: seed.Stream(1),
 	}
 	within := func(what string, err error, most time.Duration) {
 		t.Helper()
@@ -30,17 +30,17 @@ func TestBackoff(t *testing.T) {
 		b.delay(down)
 	}
 	within("bounded", down, 10*time.Second)
-	within("temporary refusal", &Refusal{Refuse: wire.Refuse{Code: wire.CodeStranger}}, hasty)
+	within("temporary refusal", &Refusal{Refuse: wire.Refuse{Code: wire.CodeStranger}}, maxTemporaryDelay)
 	within("lost", nil, 100*time.Millisecond)
 	b.Reset()
 	within("after success", down, 100*time.Millisecond)
 }
 
 func TestBackoffIsKicked(t *testing.T) {
-	b := &Backoff{least: time.Millisecond, most: time.Hour, next: time.Hour, random: seed.Stream(1)}
-	kick := make(chan struct{}, 1)
-	kick <- struct{}{}
-	b.Wait(t.Context(), kick, errors.New("down")) // returns
+	b := &Backoff{minDelay: time.Millisecond, maxDelay: time.Hour, next: time.Hour, random: seed.Stream(1)}
+	wake := make(chan struct{}, 1)
+	wake <- struct{}{}
+	b.Wait(t.Context(), wake, errors.New("down")) // returns
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	b.Wait(ctx, nil, errors.New("down")) // returns

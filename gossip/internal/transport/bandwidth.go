@@ -11,13 +11,13 @@ import (
 // they are served in the order in which they came, so that all get the same. nil is no limit.
 type bandwidth struct {
 	limiter *rate.Limiter
-	piece   int
+	chunk   int
 }
 
 const (
-	// pieceTime is how long a piece takes: short enough that nobody waits long for a turn.
-	pieceTime            = 50 * time.Millisecond
-	leastPiece, maxPiece = 1 << 10, 64 << 10
+	// chunkTime is how long a piece takes: short enough that nobody waits long for a turn.
+	chunkTime          = 50 * time.Millisecond
+	minChunk, maxChunk = 1 << 10, 64 << 10
 )
 
 // newBandwidth returns a limit in bytes per second; 0 is none.
@@ -25,8 +25,8 @@ func newBandwidth(perSecond float64) *bandwidth {
 	if perSecond == 0 {
 		return nil
 	}
-	piece := min(max(int(perSecond*pieceTime.Seconds()), leastPiece), maxPiece)
-	return &bandwidth{limiter: rate.NewLimiter(rate.Limit(perSecond), piece), piece: piece}
+	chunk := min(max(int(perSecond*chunkTime.Seconds()), minChunk), maxChunk)
+	return &bandwidth{limiter: rate.NewLimiter(rate.Limit(perSecond), chunk), chunk: chunk}
 }
 
 // next is how many of n bytes may go in one piece.
@@ -34,7 +34,7 @@ func (b *bandwidth) next(n int) int {
 	if b == nil {
 		return n
 	}
-	return min(n, b.piece)
+	return min(n, b.chunk)
 }
 
 // wait blocks until n bytes, at most a piece, are within the limit.

@@ -73,7 +73,7 @@ const (
 func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
 	for _, addr := range addrs {
-		ranked = append(ranked, network.AddrDelay{Addr: addr, Delay: headStart(addr)})
+		ranked = append(ranked, network.AddrDelay{Addr: addr, Delay: dialDelay(addr)})
 	}
 	slices.SortStableFunc(ranked, func(a, b network.AddrDelay) int { return int(a.Delay - b.Delay) })
 	if len(ranked) > 0 { // nobody waits for a better way that does not exist
@@ -85,11 +85,11 @@ func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-func headStart(addr ma.Multiaddr) time.Duration {
+func dialDelay(addr ma.Multiaddr) time.Duration {
 	switch {
-	case has(addr, ma.P_CIRCUIT):
+	case hasProtocol(addr, ma.P_CIRCUIT):
 		return relayDelay
-	case has(addr, ma.P_TCP):
+	case hasProtocol(addr, ma.P_TCP):
 		return 0
 	case manet.IsIPLoopback(addr):
 		return quicDelay / 10
@@ -97,7 +97,7 @@ func headStart(addr ma.Multiaddr) time.Duration {
 	return quicDelay
 }
 
-func has(addr ma.Multiaddr, protocol int) bool {
+func hasProtocol(addr ma.Multiaddr, protocol int) bool {
 	_, err := addr.ValueForProtocol(protocol)
 	return err == nil
 }

@@ -74,10 +74,10 @@ func Signal(c chan struct{}) {
 	}
 }
 
-func Sleep(ctx context.Context, d time.Duration, kick <-chan struct{}) {
+func Sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	select {
 	case <-ctx.Done():
-	case <-kick:
+	case <-wake:
 	case <-time.After(d):
 	}
 }

@@ -64,7 +64,7 @@ type Host struct {
 
 // NewHost starts a host that listens on c.Listen.
 func NewHost(c Config) (*Host, error) {
-	quiet()
+	silenceLibp2p()
 	options, err := hostOptions(c)
 	if err != nil {
 		return nil, err
@@ -186,9 +186,9 @@ func parseAddrs(addrs []string) ([]ma.Multiaddr, error) {
 	return parsed, nil
 }
 
-// quiet silences the logs of libp2p, which would mix with what an agent prints, unless the usual
+// silenceLibp2p silences the logs of libp2p, which would mix with what an agent prints, unless the usual
 // variable GOLOG_LOG_LEVEL asks for them. What matters in them reaches the log of this package.
-var quiet = sync.OnceFunc(func() {
+var silenceLibp2p = sync.OnceFunc(func() {
 	if os.Getenv("GOLOG_LOG_LEVEL") == "" {
 		gologshim.SetDefaultHandler(slog.DiscardHandler)
 	}

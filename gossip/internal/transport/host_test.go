@@ -67,7 +67,7 @@ func TestLimitsLetALabIn(t *testing.T) {
 
 // TestQuiet checks that libp2p's loggers got a handler that drops everything.
 func TestQuiet(t *testing.T) {
-	quiet()
+	silenceLibp2p()
 	if gologshim.Logger("test").Enabled(t.Context(), slog.LevelError) {
 		t.Error("libp2p logs errors")
 	}

@@ -17,15 +17,15 @@ import (
 func NewLimits(degree, members int) (network.ResourceManager, error) {
 	// Members may be connected twice for a moment. The lobby bounds strangers, and closes them a little later
 	// than it lets others in.
-	strangers := 2 * MaxPendingConns(members)
-	conns := 2*members + strangers
+	pending := 2 * MaxPendingConns(members)
+	conns := 2*members + pending
 	streams := 8*conns + 16*degree
 	scaling := rcmgr.DefaultLimits
 	libp2p.SetDefaultServiceLimits(&scaling)
 	limits := rcmgr.PartialLimitConfig{
-		System:      sized(conns, streams),
-		Transient:   sized(strangers, streams/4),
-		PeerDefault: sized(8, MaxPeerStreams),
+		System:      connLimit(conns, streams),
+		Transient:   connLimit(pending, streams/4),
+		PeerDefault: connLimit(8, MaxPeerStreams),
 	}
 	// Protocol and service limits of the defaults are totals over all peers.
 	limits.ProtocolDefault = streamLimit(streams)
@@ -51,7 +51,7 @@ func NewLimits(degree, members int) (network.ResourceManager, error) {
 // the control topic and identification.
 const MaxPeerStreams = 64
 
-func sized(conns, streams int) rcmgr.ResourceLimits {
+func connLimit(conns, streams int) rcmgr.ResourceLimits {
 	limits := streamLimit(streams)
 	limits.Conns = rcmgr.LimitVal(2 * conns)
 	limits.ConnsInbound = rcmgr.LimitVal(conns)

@@ -12,24 +12,24 @@ type Throttle struct {
 }
 
 // SetThrottle applies t to the stream.
-func (p *Stream) SetThrottle(t Throttle) { p.throttle = &t }
+func (s *Stream) SetThrottle(t Throttle) { s.throttle = &t }
 
-// sips is how many writes a second a dawdler makes: its neighbours hear something all the time.
-const sips = 2
+// throttledWrites is how many writes a second a dawdler makes: its neighbours hear something all the time.
+const throttledWrites = 2
 
-// dawdle writes in sips until the session ends.
-func (p *pipeWriter) dawdle(b []byte, rate int) (int, error) {
+// writeThrottled writes in sips until the session ends.
+func (s *deadlineWriter) writeThrottled(b []byte, rate int) (int, error) {
 	written := 0
 	for written < len(b) {
-		end := min(len(b), written+max(1, rate/sips))
-		n, err := p.writeAll(b[written:end])
+		end := min(len(b), written+max(1, rate/throttledWrites))
+		n, err := s.writeAll(b[written:end])
 		written += n
 		if err != nil {
 			return written, err
 		}
 		select {
-		case <-p.throttle.Done:
-		case <-time.After(time.Second / sips):
+		case <-s.throttle.Done:
+		case <-time.After(time.Second / throttledWrites):
 		}
 	}
 	return written, nil

@@ -19,11 +19,11 @@ func (t *Traffic) add(packet wire.Packet, bytes int) {
 	}
 }
 
-func HasParams(p wire.Packet) bool {
-	if _, ok := p.(wire.Range); ok {
+func HasParams(s wire.Packet) bool {
+	if _, ok := s.(wire.Range); ok {
 		return true
 	}
-	frame, ok := p.(wire.Frame)
+	frame, ok := s.(wire.Frame)
 	if !ok {
 		return false
 	}
