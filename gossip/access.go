@@ -16,17 +16,16 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Access is who may take part in a run. The zero value lets in everybody who trains the same model under
-// the same run name.
+// Access controls which peers may join a run. The zero value admits every peer with the same model and run name.
 type Access struct {
-	// Key is what all peers of a private run hold. Nobody is told anything about the run before it has
-	// proved that it holds the key.
+	// Key is the shared secret of a private run. A peer learns nothing about the run until it proves that it has
+	// the key.
 	Key RunKey
-	// Allow are the only peers that may take part; without any, every peer may.
+	// Allow lists the only peers that may join. If it is empty, every peer may.
 	Allow []consensus.Peer
 }
 
-// CheckPeer tells why a text is no peer id.
+// CheckPeer returns an error if id is not a valid peer ID.
 func CheckPeer(id string) error {
 	if _, err := peer.Decode(id); err != nil {
 		return fmt.Errorf("%q is no peer id like 12D3KooWPjce", id)
@@ -34,22 +33,22 @@ func CheckPeer(id string) error {
 	return nil
 }
 
-// RunKey is the secret that the peers of a private run share: 256 random bits. It is written as 64
-// hexadecimal digits, and never printed.
+// RunKey is the secret shared by the peers of a private run: 256 random bits, stored as 64 hexadecimal digits.
+// Formatting it never reveals it.
 type RunKey struct{ secret *[runKeySize]byte }
 
 const runKeySize = 32
 
-// Format keeps the key out of logs and errors, whatever verb prints it.
+// Format implements fmt.Formatter. It prints a placeholder for every verb, to keep the key out of logs and errors.
 func (k RunKey) Format(f fmt.State, _ rune) {
 	if k.isSet() {
 		f.Write([]byte("(a run key)")) //nolint:errcheck // fmt reports it
 	}
 }
 
-// Fingerprint is a short name of the key, by which people see whether two peers have the same; empty without a key. It
-// tells nothing about 256 random bits. Who guesses a key that somebody made up can check the guess with it, as with the
-// proof of a handshake, and at the same cost.
+// Fingerprint returns a short digest with which users can compare keys, or "" for the zero key. It reveals nothing
+// useful about a random key. An attacker can test guesses of a weak key against it, at the same cost as against a
+// handshake proof.
 func (k RunKey) Fingerprint() string {
 	if !k.isSet() {
 		return ""
@@ -62,8 +61,7 @@ func (k RunKey) Fingerprint() string {
 
 func (k RunKey) isSet() bool { return k.secret != nil }
 
-// ParseRunKey reads a key as it is written in files and environment variables. The error does not repeat
-// the text.
+// ParseRunKey parses a key in hexadecimal. The error does not quote the input.
 func ParseRunKey(text string) (RunKey, error) {
 	text = strings.TrimSpace(text)
 	secret, err := hex.DecodeString(text)
@@ -74,7 +72,7 @@ func ParseRunKey(text string) (RunKey, error) {
 	return RunKey{(*[runKeySize]byte)(secret)}, nil
 }
 
-// LoadRunKey reads the key in a file that only its owner may read.
+// LoadRunKey reads a key from a file, which must be accessible only to its owner.
 func LoadRunKey(path string) (RunKey, error) {
 	content, err := readSecret("run key", path)
 	if err != nil {
@@ -87,8 +85,7 @@ func LoadRunKey(path string) (RunKey, error) {
 	return key, nil
 }
 
-// LoadOrCreateRunKey reads the key in a file, or makes one and writes it there, readable by its owner
-// alone; created tells which.
+// LoadOrCreateRunKey is like LoadRunKey, but if the file does not exist it writes a new key there, with mode 0600.
 func LoadOrCreateRunKey(path string) (key RunKey, created bool, err error) {
 	key, err = LoadRunKey(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -99,7 +96,7 @@ func LoadOrCreateRunKey(path string) (key RunKey, created bool, err error) {
 	return key, true, writeNew("run key", path, []byte(hex.EncodeToString(key.secret[:])+"\n"))
 }
 
-// blind is a name for a run that says nothing to those who have not got the key.
+// blind derives a name for the run that reveals nothing to peers without the key.
 func (k RunKey) blind(run wire.Hash) wire.Hash {
 	code := hmac.New(sha256.New, k.secret[:])
 	code.Write([]byte("starling run alias 1"))

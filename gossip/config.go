@@ -16,66 +16,65 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Config is what a mesh is opened with. There are no setters.
+// Config configures a Mesh. It cannot be changed after Open.
 type Config struct {
 	Key Key
-	// Access is who may take part.
+	// Access controls which peers may join.
 	Access Access
-	// Hello is what this peer tells others it is; Version and Epoch are filled in.
+	// Hello describes this peer in handshakes. The mesh fills in Version, Epoch and Member.
 	Hello wire.Hello
-	// Listen are multiaddrs to listen on; without any, this peer only dials.
+	// Listen lists the multiaddrs to listen on. If it is empty, this peer only dials.
 	Listen []string
-	// Announce replaces the addresses told to others, for a peer behind a forwarded port.
+	// Announce replaces the advertised addresses, for a peer behind a forwarded port.
 	Announce []string
-	// Peers are multiaddrs ending in /p2p/<id> of peers to contact, for ever, at start and whenever
-	// the contact is lost.
+	// Peers lists the contacts, as multiaddrs ending in /p2p/<id>. The mesh dials them at start and whenever the
+	// connection is lost, and never gives up.
 	Peers []string
 	// MDNS finds peers of the run in the local network.
 	MDNS bool
-	// Upload and Download limit the bulk data of all neighbours together, in bytes per second; 0: no limit.
+	// Upload and Download limit the total rate of parameter traffic, in bytes per second. 0 means no limit.
 	Upload, Download float64
-	// Degree and Members are the largest number of neighbours and members expected; they size the
-	// limits on connections and streams. Too small refuses honest peers; too big lets a flood use
-	// more memory. 0: 16 and 256.
+	// Degree and Members are the expected maximum numbers of neighbours and members. They size the connection and
+	// stream limits: low values refuse honest peers, high values let a flood use more memory. Defaults: 16 and 256.
 	Degree, Members int
-	// Fixed says that the caller knows all members and their addresses: there is no control topic,
-	// nobody announces anything, and Members are those met directly. Many hosts in one process need
-	// it: announcements cost every host 0.4 ms of processor time for every other host and period.
+	// Fixed disables the control topic, for callers that know all members and their addresses. Mesh.Members then
+	// lists only directly connected peers. Use it for many hosts in one process, where each announcement costs
+	// every host 0.4 ms of CPU time.
 	Fixed bool
-	// Minimal leaves out connection and resource management, and QUIC unless it is listened on, for
-	// many hosts in one process.
+	// Minimal disables connection and resource management, and QUIC unless Listen uses it. Use it for many hosts in
+	// one process.
 	Minimal bool
-	// Timing holds the clocks of the links; zero fields mean the defaults.
+	// Timing holds the timeouts and intervals. Zero fields take their defaults.
 	Timing Timing
-	// Log gets one line for every link that goes up or down and every refusal; nil: nothing.
+	// Log, if not nil, receives one line for each link change and each rejection.
 	Log *zap.Logger
 
 	extra []libp2p.Option // a simulated network, in tests
 }
 
-// Timing are the clocks of the links.
+// Timing holds the timeouts and intervals of a mesh.
 type Timing struct {
-	// Heartbeat is the longest silence of a sender. 1 s.
+	// Heartbeat is the interval between pings on a link. Default: 1 s.
 	Heartbeat time.Duration
-	// DeadAfter without a byte takes a link down. Below 3 heartbeats, busy machines lose links; a
-	// long one lets a dead neighbour hold up recipes that wait. 5 s.
+	// DeadAfter is the idle time after which a link goes down. Below 3 heartbeats, busy machines lose links; a high
+	// value lets a dead neighbour delay recipes that wait. Default: 5 s.
 	DeadAfter time.Duration
-	// Stall is how long one write of at most 64 KiB may take: it bounds the slowest usable link. 60 s.
+	// Stall is the timeout of one write of at most 64 KiB. It determines the slowest usable link. Default: 60 s.
 	Stall time.Duration
-	// Handshake bounds a dial and a hello exchange, each. 10 s.
+	// Handshake is the timeout of a dial and, separately, of a handshake. Default: 10 s.
 	Handshake time.Duration
-	// DialDelay is how long the peer with the higher id leaves it to the other to dial. 2 s.
+	// DialDelay is how long the peer with the higher ID waits for the other to dial. Default: 2 s.
 	DialDelay time.Duration
-	// RetryMin and RetryMax bound the back-off between attempts to reach a peer. 200 ms and 30 s.
+	// RetryMin and RetryMax bound the back-off between attempts to reach a peer. Defaults: 200 ms and 30 s.
 	RetryMin, RetryMax time.Duration
-	// AnnounceEvery is the period of announcements in a small mesh; from 30 members on it grows with
-	// their number. A member that was not heard for 5 periods is gone. 3 s.
+	// AnnounceEvery is the announcement period in a small mesh; above 30 members the period grows with their
+	// number. A member that is silent for 5 periods is removed. Default: 3 s.
 	AnnounceEvery time.Duration
-	// Ban is how long a peer that sent too many bad packets is kept out. 1 min.
+	// Ban is the duration of a peer's first ban for invalid packets. Default: 1 min.
 	Ban time.Duration
 }
 
-// DefaultTiming returns the clocks used for zero fields.
+// DefaultTiming returns the values used for zero fields of Timing.
 func DefaultTiming() Timing {
 	return Timing{
 		Heartbeat:     time.Second,
@@ -90,15 +89,14 @@ func DefaultTiming() Timing {
 	}
 }
 
-// withDefaults fills in what was left out.
+// withDefaults returns c with its zero fields set to the defaults.
 func (c Config) withDefaults() Config {
 	c.Timing = c.Timing.withDefaults()
 	c.Degree, c.Members, c.Log = cmp.Or(c.Degree, 16), cmp.Or(c.Members, 256), cmp.Or(c.Log, zap.NewNop())
 	return c
 }
 
-// Validate checks the inequalities between the clocks and the form of all addresses, and reports
-// everything that is wrong.
+// Validate checks the configuration and reports all errors at once.
 func (c Config) Validate() error {
 	t := c.Timing.withDefaults()
 	var errs []error
@@ -131,7 +129,7 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, c.CheckAddresses())...)
 }
 
-// CheckAddresses checks the form of all addresses, for a configuration that is not complete yet.
+// CheckAddresses checks only the syntax of the addresses, so it can be used on an incomplete configuration.
 func (c Config) CheckAddresses() error {
 	var errs []error
 	for _, addr := range c.Listen {
@@ -152,7 +150,7 @@ func (c Config) CheckAddresses() error {
 	return errors.Join(errs...)
 }
 
-// checkAnnounced refuses addresses that nobody could dial.
+// checkAnnounced returns an error if addr cannot be dialled.
 func checkAnnounced(addr string) error {
 	a, err := ma.NewMultiaddr(addr)
 	if err != nil {

@@ -23,10 +23,10 @@ type Contact struct {
 	Addr   string // multiaddr ending in /p2p/<id>
 	Peer   consensus.Peer
 	State  ContactState
-	Detail string // for people, empty when State says it all
+	Detail string // human-readable; may be empty
 }
 
-// ContactState is how the last attempt at an address ended. The set is closed.
+// ContactState is the result of the last attempt to reach an address. It is one of the constants below.
 type ContactState string
 
 // States of a contact.
@@ -36,7 +36,7 @@ const (
 	ContactRefused   ContactState = "refused"       // nothing listens there
 	ContactTimeout   ContactState = "timed out"     // no answer
 	ContactWrongPeer ContactState = "wrong peer id" // another peer listens there
-	ContactRejected  ContactState = "rejected"      // it answered and does not match; see Detail
+	ContactRejected  ContactState = "rejected"      // the handshake failed; see Detail
 	ContactFailed    ContactState = "failed"        // anything else; see Detail
 )
 
@@ -57,7 +57,7 @@ func (m *Mesh) Contacts() []Contact {
 	return all
 }
 
-// classify tells how an attempt ended for one of the peer's addresses.
+// classify maps the error of a connection attempt to the state of one of the peer's addresses.
 func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 	var refuse *transport.Refusal
 	var bad *wire.Error
@@ -91,12 +91,12 @@ func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 	return ContactFailed, strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
-// contacts are the configured peers, with the addresses of one peer together.
+// contacts groups the addresses in c.Peers by peer, omitting this peer's own.
 func (c Config) contacts() []peer.AddrInfo {
 	var all []peer.AddrInfo
 	for _, addr := range c.Peers {
 		info, err := peer.AddrInfoFromString(addr)
-		if err != nil || info.ID == c.Key.id { // Validate has refused the former
+		if err != nil || info.ID == c.Key.id { // Validate reports malformed addresses
 			continue
 		}
 		i := slices.IndexFunc(all, func(other peer.AddrInfo) bool { return other.ID == info.ID })
@@ -109,7 +109,7 @@ func (c Config) contacts() []peer.AddrInfo {
 	return all
 }
 
-// selfAddrs are the configured addresses with this peer's own id.
+// selfAddrs returns the addresses in c.Peers that have this peer's ID.
 func (c Config) selfAddrs() []ma.Multiaddr {
 	var own []ma.Multiaddr
 	for _, addr := range c.Peers {

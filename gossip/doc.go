@@ -1,15 +1,30 @@
-// Package gossip connects a peer to its neighbours over libp2p and tells the node what happens on
-// those links: one long-lived stream per neighbour and direction for frames, acknowledged and
-// watched by heartbeats, and a control topic on which every member announces itself.
+// Package gossip connects a peer to the other members of a run over libp2p, and carries consensus messages between
+// neighbours. Call [Open], choose neighbours with [Mesh.SetNeighbours], and read [Mesh.Events] in one goroutine.
 //
-// The contract with the node, which reads Mesh.Events in one loop:
+// # Guarantees
 //
-//   - Every Up of a peer is followed by exactly one Down before its next Up. Inbound, Delivered and
-//     Undelivered of a peer lie between the two, except that an estimate sent while the peer is down
-//     is answered by Undelivered at once.
-//   - Every estimate given to Send is answered by exactly one Delivered or Undelivered. Other messages
-//     arrive, or the link goes down. They pass estimates that are on their way; each kind keeps its order.
-//   - No method blocks on the network or on the reader of Events.
-//   - A slow reader of Events costs freshness, not memory: replaceable estimates of a neighbour
-//     replace each other, everything else fills a bounded queue and then holds up that neighbour.
+//   - Each Up of a peer is followed by exactly one Down before its next Up. The peer's Inbound, Delivered and
+//     Undelivered events lie between the two, except that an estimate sent to a peer that is down is Undelivered
+//     at once.
+//   - Each estimate passed to Send gets exactly one Delivered or Undelivered. Other messages arrive unless the link
+//     goes down. They may overtake estimates, but each of the two kinds stays in order.
+//   - Except for FetchState and Close, no method blocks on the network or on the reader of Events.
+//   - Memory stays bounded if that reader is slow. A neighbour's replaceable estimates replace each other; its other
+//     messages fill a bounded queue and then apply back-pressure to that neighbour.
+//
+// # Layout
+//
+// Mesh.start in mesh.go assembles these packages. Each imports only packages listed before it.
+//
+//	internal/transport    libp2p host, dialling, packet streams, bandwidth limits
+//	internal/identity     signed member records
+//	internal/admission    handshake, run key, pending connections, rate limits, bans
+//	internal/membership   contacts, member table, control topic, failure detection
+//	internal/transfer     state transfer to joining peers
+//
+// This package holds the API and the links between neighbours. A link (link.go) has one session at a time
+// (session.go), which writes from an outbox (send.go) and reads into the event queue (receive.go).
+//
+// A new way to reach peers belongs in transport. A new protocol is a package like transfer, which gets its streams
+// from admission. docs/PROTOCOL.md specifies the wire protocol.
 package gossip

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// dispatch moves events to their reader.
+// dispatch moves events from the queue to the Events channel.
 func (m *Mesh) dispatch() {
 	defer close(m.events)
 	for {
@@ -30,7 +30,7 @@ func (m *Mesh) dispatch() {
 	}
 }
 
-// membersKey is the key under which changes of the member list replace each other.
+// membersKey is the queue key of MembersChanged events.
 type membersKey struct{}
 
 // membersChanged queues a placeholder that dispatch fills in. Building the list here would take quadratic time when
@@ -39,7 +39,7 @@ func (m *Mesh) membersChanged() {
 	m.queue.replace(membersKey{}, func(Event) Event { return MembersChanged{} })
 }
 
-// summaryKey is the key under which summaries of one member replace each other.
+// summaryKey is the queue key of one member's Heard events.
 type summaryKey consensus.Peer
 
 func (m *Mesh) onSummary(from consensus.Peer, summary wire.Summary) {
@@ -52,13 +52,13 @@ func (m *Mesh) undelivered(to consensus.Peer, out outgoing, reason UndeliveredRe
 	}
 }
 
-// rejectedKey is the key under which refusals of one peer for one reason are gathered.
+// rejectedKey is the queue key of the Rejected events for one peer and reason.
 type rejectedKey struct {
 	peer   peer.ID
 	reason wire.Reason
 }
 
-// Reject counts and reports what was refused for one reason.
+// onReject queues a Rejected event, or adds to the count of one that is already queued.
 func (m *Mesh) onReject(id peer.ID, reason wire.Reason, detail string, count int) {
 	m.queue.replace(rejectedKey{id, reason}, func(waiting Event) Event {
 		rejected := Rejected{Peer: consensus.Peer(id.String()), Reason: reason, Detail: detail, Count: count}
@@ -69,7 +69,7 @@ func (m *Mesh) onReject(id peer.ID, reason wire.Reason, detail string, count int
 	})
 }
 
-// duplicateKey is the key under which news of one other agent replace each other.
+// duplicateKey is the queue key of the SameKey events about one agent.
 type duplicateKey struct{ other string }
 
 func (m *Mesh) onDuplicate(d admission.Duplicate) {

@@ -7,37 +7,37 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Event is what happened on the mesh. The set is closed: Up, Down, Inbound, Delivered, Undelivered,
-// MembersChanged, Rejected, Heard, Wanted, Served, SameKey.
+// Event is one of Up, Down, Inbound, Delivered, Undelivered, MembersChanged, Rejected, Heard, Wanted, Served and
+// SameKey.
 type Event interface{ event() }
 
-// Up says that both streams with a neighbour are open and checked.
+// Up reports that both streams of a link have passed the handshake.
 type Up struct {
 	Peer consensus.Peer
 	Name string
 	Path Path
-	// Differs names settings that are others there, with both values; most often there are none.
+	// Differs lists the settings in which the neighbour differs, with both values. It is usually empty.
 	Differs string
 }
 
-// Down says that the link to a neighbour is gone.
+// Down reports that the link to a neighbour has ended.
 type Down struct {
 	Peer   consensus.Peer
 	Reason DownReason
-	Detail string // for people, may be empty
+	Detail string // human-readable; may be empty
 }
 
-// DownReason says why a link went down. The set is closed.
+// DownReason is why a link went down. It is one of the constants below.
 type DownReason string
 
 // Reasons for Down.
 const (
-	DownLeft    DownReason = "left"    // the neighbour said goodbye
-	DownSilent  DownReason = "silent"  // no byte for Timing.DeadAfter
+	DownLeft    DownReason = "left"    // the neighbour shut down gracefully
+	DownSilent  DownReason = "silent"  // idle for Timing.DeadAfter
 	DownLost    DownReason = "lost"    // the connection broke
 	DownRewired DownReason = "rewired" // no longer a neighbour
 	DownBanned  DownReason = "banned"  // too many bad packets
-	DownFull    DownReason = "full"    // it did not take the messages queued for it
+	DownFull    DownReason = "full"    // the send queue overflowed
 )
 
 // Path is how a neighbour is reached.
@@ -49,15 +49,15 @@ const (
 	Relayed Path = "relayed"
 )
 
-// Inbound is a message of a neighbour that passed all checks.
+// Inbound carries a validated message from a neighbour.
 type Inbound struct {
 	From    consensus.Peer
 	Message consensus.Message
-	Age     time.Duration // time it waited at the sender
+	Age     time.Duration // time spent in the sender's queue
 	Bytes   int
 }
 
-// Delivered says that a neighbour has read and accepted an estimate.
+// Delivered reports that a neighbour has acknowledged an estimate.
 type Delivered struct {
 	To    consensus.Peer
 	Seq   uint64
@@ -65,30 +65,31 @@ type Delivered struct {
 	Took  time.Duration // from Send to the acknowledgement
 }
 
-// Undelivered says that an estimate will not be acknowledged.
+// Undelivered reports that an estimate will not be acknowledged.
 type Undelivered struct {
 	To     consensus.Peer
 	Seq    uint64
 	Reason UndeliveredReason
 }
 
-// UndeliveredReason says why an estimate did not arrive. The set is closed.
+// UndeliveredReason is why an estimate was not delivered. It is one of the constants below.
 type UndeliveredReason string
 
 // Reasons for Undelivered.
 const (
-	Replaced UndeliveredReason = "replaced" // a newer one took its place in the queue
+	Replaced UndeliveredReason = "replaced" // a newer estimate replaced it in the queue
 	LinkDown UndeliveredReason = "down"
-	Overflow UndeliveredReason = "full"     // too many estimates wait that may not be replaced
+	Overflow UndeliveredReason = "full"     // too many non-replaceable estimates are queued
 	Refused  UndeliveredReason = "rejected" // the neighbour refused it, or it cannot be encoded
 )
 
-// MembersChanged carries the new list of live members, sorted by peer, this one included. Left are
-// those that said goodbye lately, and those that may not exist, in order; others that are missing fell silent.
+// MembersChanged carries the live members, sorted by peer and including this one. Left lists, sorted, the peers
+// that recently left gracefully and those excluded because no handshake has verified them. Any other missing peer
+// timed out.
 type MembersChanged struct {
 	Members []Member
 	Left    []consensus.Peer
-	Unmet   int // how many of Left may not exist
+	Unmet   int // number of unverified peers in Left
 }
 
 // Member is a peer of the run that is alive as far as this peer knows.
@@ -98,26 +99,25 @@ type Member struct {
 	Addrs []string // multiaddrs without the peer id; none when it cannot be dialled
 }
 
-// Rejected counts packets or handshakes that were refused, here or there. Repeats are gathered while
-// the reader of Events is busy.
+// Rejected counts packets or handshakes that either side refused. Repeats are merged while the event is queued.
 type Rejected struct {
 	Peer   consensus.Peer
 	Reason wire.Reason
-	Detail string // of the last one
+	Detail string // describes the latest rejection
 	Count  int
 }
 
-// Heard is the summary of a member.
+// Heard carries a member's progress summary.
 type Heard struct {
 	From    consensus.Peer
 	Summary wire.Summary
 }
 
-// Wanted says that a peer that joins asks what this one can hand on. Answer takes that, once, from any
-// goroutine; a reader that has nothing answers nil.
+// Wanted reports that a joining peer asks for state. Call Answer once, from any goroutine, with the snapshots that
+// this peer can serve, or with nil.
 type Wanted struct{ Answer func([]consensus.Snapshot) }
 
-// Served says that a peer that joins has got a state here, or a part of one.
+// Served reports that a joining peer has downloaded some or all of a snapshot.
 type Served struct {
 	To       consensus.Peer
 	Name     string
@@ -126,11 +126,11 @@ type Served struct {
 	Took     time.Duration
 }
 
-// SameKey says that another agent uses this one's identity, as a neighbour of both has seen, or one of the two.
+// SameKey reports that another agent uses this peer's identity key.
 type SameKey struct {
-	Other   string // its name, and where it is
-	By      string // name of the neighbour; empty: this peer has seen it itself
-	Earlier bool   // this one started earlier, and keeps out of the mesh for half a minute
+	Other   string // name and location of the other agent
+	By      string // name of the neighbour that detected it; empty if this peer did
+	Earlier bool   // this peer started first, and therefore disconnects for 30 s
 }
 
 func (Up) event()             {}

@@ -15,13 +15,13 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Key is the identity of a peer: an Ed25519 key. Peers prove it to each other when they connect.
+// Key is a peer's Ed25519 identity key, with which it authenticates its connections.
 type Key struct {
 	private crypto.PrivKey
 	id      peer.ID
 }
 
-// NewKey makes a key from 32 bytes of a source of randomness.
+// NewKey generates a key from 32 bytes of random.
 func NewKey(random io.Reader) (Key, error) {
 	private, _, err := crypto.GenerateEd25519Key(random)
 	if err != nil {
@@ -38,13 +38,13 @@ func keyOf(private crypto.PrivKey) (Key, error) {
 	return Key{private: private, id: id}, nil
 }
 
-// Peer returns the name under which others know the holder of the key.
+// Peer returns the key's peer ID.
 func (k Key) Peer() consensus.Peer { return consensus.Peer(k.id.String()) }
 
 func (k Key) valid() bool { return k.private != nil }
 
-// LoadOrCreateKey reads the identity in a file, or makes one and writes it there, readable by its
-// owner alone. A file that others can read, or that is damaged, is an error: it is never replaced.
+// LoadOrCreateKey reads an identity key from a file. If the file does not exist, it writes a new key there, with
+// mode 0600. A file that is damaged or accessible to other users is an error and is never replaced.
 func LoadOrCreateKey(path string) (Key, error) {
 	content, err := readSecret("identity", path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -76,7 +76,7 @@ func createKey(path string) (Key, error) {
 	return key, writeNew("identity", path, content)
 }
 
-// readSecret reads a file that nobody but its owner may read.
+// readSecret reads a file that must be accessible only to its owner.
 func readSecret(what, path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -85,7 +85,7 @@ func readSecret(what, path string) ([]byte, error) {
 	if info.IsDir() {
 		return nil, fmt.Errorf("%s %s is a folder: name a file", what, path)
 	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 && runtime.GOOS != "windows" { // which knows no such modes
+	if mode := info.Mode().Perm(); mode&0o077 != 0 && runtime.GOOS != "windows" { // Windows has no mode bits
 		return nil, fmt.Errorf("%s %s can be read by others (mode %04o): chmod 600 %s", what, path, mode, path)
 	}
 	content, err := os.ReadFile(path)
@@ -95,8 +95,7 @@ func readSecret(what, path string) ([]byte, error) {
 	return content, nil
 }
 
-// writeNew writes a file that must not exist yet, so that two agents that start at once cannot take
-// each other's key.
+// writeNew creates a file exclusively, so that agents that start together cannot overwrite each other's key.
 func writeNew(what, path string, content []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

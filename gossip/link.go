@@ -15,17 +15,17 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// link keeps a session with one neighbour for as long as it is one.
+// link maintains the session with one neighbour and reconnects whenever it ends.
 type link struct {
 	mesh *Mesh
 	id   peer.ID
 	peer consensus.Peer
-	wake chan struct{} // gets a token when another attempt may succeed
+	wake chan struct{} // signalled when a retry may succeed
 	ctx  context.Context
 	stop context.CancelFunc
 
 	mu      sync.Mutex
-	session *session // nil between two
+	session *session // nil between sessions
 	closed  bool
 }
 
@@ -35,7 +35,7 @@ func (m *Mesh) newLink(id peer.ID) *link {
 	return l
 }
 
-// run opens this side's stream again and again until the link is closed.
+// run opens and serves the outbound stream of each session until the link is closed.
 func (l *link) run() {
 	var readers sync.WaitGroup
 	defer readers.Wait()
@@ -47,8 +47,8 @@ func (l *link) run() {
 			retry.Wait(l.ctx, l.wake, err)
 			continue
 		}
-		if refuse, _ := l.refuseDuplicate(remote); refuse != nil { // there are two connections, and this is the wrong one
-			stream.Raw.Conn().Close() //nolint:errcheck // already broken then
+		if refuse, _ := l.refuseDuplicate(remote); refuse != nil { // this connection leads to the earlier agent
+			stream.Raw.Conn().Close() //nolint:errcheck // fails only if already broken
 			retry.Wait(l.ctx, nil, nil)
 			continue
 		}
@@ -67,7 +67,7 @@ func (l *link) run() {
 	}
 }
 
-// open returns a stream to the neighbour on which both sides have accepted each other.
+// open returns an outbound stream that has passed the handshake.
 func (l *link) open() (*transport.Stream, identity.Record, error) {
 	if err := l.connect(); err != nil {
 		return nil, identity.Record{}, err
@@ -77,8 +77,8 @@ func (l *link) open() (*transport.Stream, identity.Record, error) {
 	return l.mesh.admission.OpenStream(ctx, l.id, framesProtocol)
 }
 
-// connect returns when there is a connection. The peer with the lower id dials at once; the other one
-// leaves it to it for a while, because two that dial at the same time may end up with two connections.
+// connect ensures that there is a connection. The peer with the higher ID first waits for the other to dial,
+// because simultaneous dials can create two connections.
 func (l *link) connect() error {
 	if l.mesh.host.Connected(l.id) {
 		return nil
@@ -99,8 +99,8 @@ func (l *link) connect() error {
 	return l.mesh.host.Dial(l.ctx, peer.AddrInfo{ID: l.id})
 }
 
-// attach adds an accepted stream to the session, or to a new one when the present one already has a
-// stream in that direction: then the neighbour has begun anew. It returns nil when the link is closed.
+// attach adds a stream to the current session. A second stream in one direction, or a different incarnation, means
+// that the neighbour has reconnected, and starts a new session. attach returns nil if the link is closed.
 func (l *link) attach(d direction, stream *transport.Stream, remote identity.Record) *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +119,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	stream.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
 	stream.SetWriteTimeout(l.mesh.host.Timing.Stall)
 	stream.SetThrottle(transport.Throttle{Rate: &l.mesh.throttleRate, Done: s.done})
-	if d == outbound { // estimates alone are bulk
+	if d == outbound { // only the direction that carries estimates is limited
 		stream.LimitUpload()
 	} else {
 		stream.LimitDownload()
@@ -127,7 +127,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	if s.streams[outbound] != nil && s.streams[inbound] != nil {
 		close(s.up)
 		path := pathOf(s.streams[outbound].Raw.Conn())
-		l.mesh.members.LearnDirect(remote) // first: whoever is up is a member
+		l.mesh.members.LearnDirect(remote) // a neighbour must be a member before its Up event
 		differs := wire.Differences(l.mesh.config.Hello.Habits, remote.Habits)
 		l.mesh.queue.put(Up{Peer: l.peer, Name: s.remote.Name, Path: path, Differs: differs})
 		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", s.remote.Name))
@@ -138,7 +138,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 // isUp reports whether the link has a session with both streams. l.mu must be held.
 func (l *link) isUp() bool { return l.session != nil && l.session.wasUp() }
 
-// ifUp runs f if s is the session of the link and up, and tells whether it did.
+// ifUp calls f with l.mu held if s is the current session and is up, and reports whether it did.
 func (l *link) ifUp(s *session, f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +184,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	}
 }
 
-// close ends the link for good.
+// close ends the link permanently.
 func (l *link) close(reason DownReason) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,7 +193,7 @@ func (l *link) close(reason DownReason) {
 	l.stop()
 }
 
-// send queues a message in the present session.
+// send queues a message in the current session.
 func (l *link) send(message consensus.Message, replace bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -239,7 +239,7 @@ func pathOf(c network.Conn) Path {
 	return Direct
 }
 
-// expel ends the present session of a banned neighbour, once it has read why or shows no interest.
+// expel sends a banned neighbour the reason and ends the session, waiting at most byeTimeout.
 func (l *link) expel(why wire.Refuse) {
 	l.mu.Lock()
 	s := l.session
@@ -260,8 +260,8 @@ func (l *link) expel(why wire.Refuse) {
 	l.end(s, DownBanned, "too many bad packets")
 }
 
-// refuseDuplicate refuses a peer of which a later incarnation has this link and was heard just now, and tells both of
-// each other. A peer that has restarted is the later one itself, so it is never refused.
+// refuseDuplicate refuses a peer if a later incarnation of its identity is active on this link, and notifies that
+// incarnation too. A restarted peer is itself the later incarnation, so it is not refused.
 func (l *link) refuseDuplicate(remote identity.Record) (refuse *wire.Refuse, evidence []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -272,7 +272,7 @@ func (l *link) refuseDuplicate(remote identity.Record) (refuse *wire.Refuse, evi
 	}
 	select {
 	case s.replies <- *wire.NewRefuse(wire.CodeSameKey, "%s", remote.Location()):
-	default: // it is told the next time
+	default: // the next refusal notifies it
 	}
 	return wire.NewRefuse(wire.CodeSameKey, "%s", s.remote.Location()), s.remote.Signed
 }

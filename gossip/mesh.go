@@ -44,8 +44,8 @@ type Mesh struct {
 // ErrInUse is wrapped in the error of Open if another process listens on one of the addresses.
 var ErrInUse = transport.ErrInUse
 
-// Open starts a host, listens, and begins to contact peers. It fails only for what this machine
-// can know at once: a bad Config, or an address that cannot be listened on.
+// Open starts a host and begins connecting to c.Peers in the background. It fails only for local reasons, such as
+// an invalid Config or an unusable listen address.
 func Open(c Config) (*Mesh, error) {
 	c = c.withDefaults()
 	if err := c.Validate(); err != nil {
@@ -95,7 +95,7 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	return m.members.Start()
 }
 
-// ID returns the name of this peer.
+// ID returns this peer's ID.
 func (m *Mesh) ID() consensus.Peer { return m.config.Key.Peer() }
 
 // Addrs returns the addresses at which others can dial this peer, ending in /p2p/<id>.
@@ -126,11 +126,11 @@ func (m *Mesh) Members() []Member {
 	return members
 }
 
-// Close says goodbye to the neighbours and ends everything that Open started. It takes at most about
-// a second, whatever the peers do.
+// Close notifies the other peers and stops everything that Open started. It takes at most about a second, even if
+// peers do not respond.
 func (m *Mesh) Close() error { return m.shutdown(true) }
 
-// Kill is Close without a word to anybody: the neighbours see what they see when a process is killed.
+// Kill is like Close but notifies no peer, as if the process had been killed.
 func (m *Mesh) Kill() error { return m.shutdown(false) }
 
 func (m *Mesh) shutdown(graceful bool) error {
@@ -163,8 +163,7 @@ func (m *Mesh) shutdown(graceful bool) error {
 	return nil
 }
 
-// awaitGoodbyes waits until the links have said goodbye and the neighbours have taken it, or are too
-// slow for that.
+// awaitGoodbyes waits up to byeTimeout for the neighbours to read the goodbye and end their sessions.
 func awaitGoodbyes(links []*link) {
 	var wg sync.WaitGroup
 	for _, l := range links {

@@ -20,8 +20,8 @@ import (
 // handshake. The wire version is compared in the hello, where a mismatch can be explained to the user.
 const framesProtocol protocol.ID = "/starling/1/frames"
 
-// SetNeighbours says with whom to keep links, and the fingerprint of the member list behind that
-// choice. Links to others go down. A name that is no peer id, or this peer's, is an error.
+// SetNeighbours sets the peers to keep links with and closes all other links. epoch is the fingerprint of the
+// member list from which they were chosen. An invalid peer ID, or this peer's own, is an error.
 func (m *Mesh) SetNeighbours(epoch uint64, peers []consensus.Peer) error {
 	wanted := map[peer.ID]bool{}
 	for _, p := range peers {
@@ -41,7 +41,7 @@ func (m *Mesh) SetNeighbours(epoch uint64, peers []consensus.Peer) error {
 	return nil
 }
 
-// rewire starts the links that are missing and returns those that are not wanted any more.
+// rewire starts the missing links, and removes and returns the unwanted ones.
 func (m *Mesh) rewire(epoch uint64, wanted map[peer.ID]bool) (unwanted []*link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,7 +70,7 @@ func (m *Mesh) link(id peer.ID) *link {
 	return m.links[id]
 }
 
-// Send queues a message for a neighbour. An estimate with replace may be dropped for a newer one.
+// Send queues a message for a neighbour. If replace is set, an estimate may be dropped in favour of a newer one.
 func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) {
 	id, err := peer.Decode(string(to))
 	if err == nil {
@@ -82,16 +82,16 @@ func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) 
 	m.undelivered(to, newOutgoing(message, replace), LinkDown)
 }
 
-// Expel ends the link with a neighbour and keeps it out as one that sent too many bad packets: what it sends is in
-// order and must not be used, which only the owner of the mesh can tell.
+// Expel bans a neighbour and ends its link. Use it for messages that are well-formed but harmful, which the mesh
+// cannot detect itself.
 func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
 	if id, err := peer.Decode(string(neighbour)); err == nil {
 		m.admission.Ban(id, detail)
 	}
 }
 
-// Dawdle lets so many bytes a second out on every stream to a neighbour, heartbeats among them, so that this peer
-// keeps its neighbours reading (a slow loris, for testnets). 0 ends it.
+// Dawdle throttles every link stream, including heartbeats, to rate bytes per second. Testnets use it to simulate a
+// slowloris attack. 0 removes the throttle.
 func (m *Mesh) Dawdle(rate int) { m.throttleRate.Store(int64(rate)) }
 
 // filterNeighbour is the admission.Filter of the frames protocol.
@@ -103,7 +103,7 @@ func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
 	return l.refuseDuplicate(remote)
 }
 
-// onFrames serves a stream on which a neighbour sends its messages.
+// onFrames serves the inbound stream of a session.
 func (m *Mesh) onFrames(stream *transport.Stream, remote identity.Record) {
 	l := m.link(stream.Peer())
 	if l == nil || !m.admission.Allow(stream.Peer(), m.admission.Limits.Links) || !m.queue.awaitCapacity() {

@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// maxInFlight bounds estimates that were written and are not acknowledged. With two, one travels
-	// while the other is written; more would only age in buffers on a slow link.
+	// maxInFlight bounds unacknowledged estimates. With two, one is in transit while the next is written; more
+	// would only grow stale in the buffers of a slow link.
 	maxInFlight = 2
-	// outboxEstimates bounds queued estimates that may not be replaced, outboxMessages all others.
+	// outboxEstimates bounds the queue of non-replaceable estimates, and outboxMessages that of other messages.
 	outboxEstimates = 8
 	outboxMessages  = 1024
 )
 
-// outgoing is a message on its way to a neighbour.
+// outgoing is a queued or unacknowledged message.
 type outgoing struct {
 	message consensus.Message
-	seq     uint64 // of an estimate
+	seq     uint64 // set for estimates
 	replace bool
 	queued  time.Time
 }
@@ -48,8 +48,8 @@ func (out outgoing) frame() wire.Frame {
 	}
 }
 
-// outbox holds what is to be sent in one session with a neighbour: estimates, and messages that do not wait
-// behind them. Each of the two keeps its order.
+// outbox holds a session's outgoing messages in two FIFO queues, so that small messages do not wait behind
+// estimates.
 type outbox struct {
 	mu        sync.Mutex
 	estimates sendQueue
@@ -58,18 +58,17 @@ type outbox struct {
 	closed    bool
 }
 
-// sendQueue is one of the two queues.
 type sendQueue struct {
 	items []outgoing
-	ready chan struct{} // gets a token when something may have become sendable
+	ready chan struct{} // signalled when an item may be ready to send
 }
 
 func newOutbox() *outbox {
 	return &outbox{estimates: sendQueue{ready: make(chan struct{}, 1)}, messages: sendQueue{ready: make(chan struct{}, 1)}}
 }
 
-// put queues a letter. It returns the letter that had to make room, with the reason; full says that
-// the neighbour does not take its messages and the link must go.
+// put queues a message and returns the one that it dropped, if any, with the reason. If full is set, the neighbour
+// is not reading and the caller must end the session.
 func (o *outbox) put(out outgoing) (dropped *outgoing, reason UndeliveredReason, full bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -105,7 +104,7 @@ func (q *sendQueue) take() outgoing {
 	return out
 }
 
-// takeMessage returns the next letter that is no estimate.
+// takeMessage dequeues the next message that is not an estimate.
 func (o *outbox) takeMessage() (outgoing, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -115,7 +114,7 @@ func (o *outbox) takeMessage() (outgoing, bool) {
 	return o.messages.take(), true
 }
 
-// takeEstimate returns the next estimate that may be written now. It is in flight from here on.
+// takeEstimate dequeues the next estimate and marks it as in flight, if the window allows.
 func (o *outbox) takeEstimate() (outgoing, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -127,7 +126,7 @@ func (o *outbox) takeEstimate() (outgoing, bool) {
 	return out, true
 }
 
-// ack takes the estimate with this number out of flight.
+// ack removes and returns the in-flight estimate with the given sequence number.
 func (o *outbox) ack(seq uint64) (outgoing, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -141,14 +140,14 @@ func (o *outbox) ack(seq uint64) (outgoing, bool) {
 	return out, true
 }
 
-// empty tells whether all estimates were acknowledged.
+// empty reports whether all estimates have been acknowledged.
 func (o *outbox) empty() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.estimates.items)+len(o.inFlight) == 0
 }
 
-// close returns all estimates that will not be acknowledged, in the order in which they were sent.
+// close empties the outbox and returns the unacknowledged estimates in order.
 func (o *outbox) close() []outgoing {
 	o.mu.Lock()
 	defer o.mu.Unlock()

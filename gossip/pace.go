@@ -10,30 +10,30 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
-// What a neighbour may send follows from the pace of the run, for which this peer's own sending stands: a
-// neighbour that sends surplus times as much is of use for its newest estimates alone, which an outbox that
-// waits keeps anyway. Nobody is refused for it; the rest is read later.
+// The flood limit lets a neighbour send at most maxRateRatio times as fast as this peer does. Beyond that only its
+// newest estimates are useful, and its outbox keeps those. The limit delays reads; it drops nothing.
 const (
 	maxRateRatio = 100.0
-	// leastPace, in units a second, is always allowed: a peer that evaluates, or waits, sends nothing itself.
+	// minAllowedRate, in units per second, applies when this peer sends little, as during evaluation.
 	minAllowedRate = 2000.0
-	// rateHalfLife is the time in which a pace that is not kept up is forgotten by half.
+	// rateHalfLife is the half-life of the measured peak rate.
 	rateHalfLife = time.Minute
-	// rateWindow is short enough that a neighbour as fast as this peer is not held up when both begin.
+	// rateWindow is the measurement interval. It is short so that an equally fast neighbour is not delayed at
+	// start-up.
 	rateWindow = 100 * time.Millisecond
 )
 
-// units is what a packet counts: one, and one for every chunk of it.
+// units returns the cost of a packet: one, plus one per 64 KiB.
 func units(bytes int) int { return 1 + bytes>>16 }
 
-// peakRate measures what this peer sends to its busiest neighbour in a second.
+// peakRate is the decaying maximum of this peer's send rate on any link.
 type peakRate struct {
 	mu    sync.Mutex
-	value float64 // units a second
+	value float64 // units per second
 	at    time.Time
 }
 
-// observe takes the rate of one link.
+// observe records the send rate of one link.
 func (p *peakRate) observe(perSecond float64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,18 +44,18 @@ func (p *peakRate) valueAt(now time.Time) float64 {
 	return p.value * math.Exp2(-now.Sub(p.at).Seconds()/rateHalfLife.Seconds())
 }
 
-// allowed is how many units a neighbour may send in a second.
+// allowed returns how many units per second a neighbour may send.
 func (p *peakRate) allowed(now time.Time) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return max(minAllowedRate, maxRateRatio*p.valueAt(now))
 }
 
-// meter is one direction of one session: it measures what is sent, or holds up what comes.
+// meter measures the send rate of a stream, or limits its receive rate.
 type meter struct {
 	peak *peakRate
 
-	sent  int // units since began
+	sent  int // units since start
 	start time.Time
 
 	limiter *rate.Limiter
@@ -65,7 +65,7 @@ func newMeter(p *peakRate) *meter {
 	return &meter{peak: p, start: time.Now(), limiter: rate.NewLimiter(minAllowedRate, minAllowedRate)}
 }
 
-// send counts a packet, and notes the rate once in a while.
+// send counts a sent packet and updates the peak once per rateWindow.
 func (m *meter) send(bytes int, now time.Time) {
 	m.sent += units(bytes)
 	if passed := now.Sub(m.start); passed >= rateWindow {
@@ -74,7 +74,7 @@ func (m *meter) send(bytes int, now time.Time) {
 	}
 }
 
-// receive returns how long reading has to wait after a packet.
+// receive counts a received packet and returns the delay before the next read.
 func (m *meter) receive(bytes int, now time.Time) time.Duration {
 	allowed := m.peak.allowed(now)
 	m.limiter.SetLimitAt(now, rate.Limit(allowed))
@@ -82,7 +82,7 @@ func (m *meter) receive(bytes int, now time.Time) time.Duration {
 	return m.limiter.ReserveN(now, min(units(bytes), int(allowed))).DelayFrom(now)
 }
 
-// throttle waits before the next packet of a neighbour that sends more than the run needs.
+// throttle delays the next read if the neighbour exceeds the flood limit.
 func (s *session) throttle(m *meter, bytes int) {
 	now := time.Now()
 	wait := m.receive(bytes, now)

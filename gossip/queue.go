@@ -7,14 +7,14 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Bounds of what waits for the reader of Events, for each neighbour.
+// Limits on the queued Inbound events of each neighbour.
 const (
-	maxQueuedEstimates = 4   // that may not be replaced
-	maxQueuedMessages  = 256 // of all other kinds
+	maxQueuedEstimates = 4   // non-replaceable estimates
+	maxQueuedMessages  = 256 // other messages
 )
 
-// eventQueue holds events for the one reader of Mesh.Events, in order. Whoever adds on behalf of a
-// neighbour reserves a place first, which holds up that neighbour alone.
+// eventQueue buffers events, in order, for the reader of Mesh.Events. A link reserves a slot before it adds a
+// message, so back-pressure affects only the neighbour that exhausts its quota.
 type eventQueue struct {
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -24,7 +24,7 @@ type eventQueue struct {
 	closed  bool
 }
 
-// quota is one of the two bounded shares of a neighbour.
+// quota identifies a neighbour's slots for estimates or for other messages.
 type quota struct {
 	peer     consensus.Peer
 	estimate bool
@@ -39,8 +39,8 @@ func (slot quota) limit() int {
 
 type item struct {
 	event Event
-	key   any   // not nil: a later event with the same key replaces this one
-	quota quota // set when a place was reserved
+	key   any   // if not nil, a later event with the same key replaces this one
+	quota quota // zero unless a slot was reserved
 }
 
 func newEventQueue() *eventQueue {
@@ -49,7 +49,7 @@ func newEventQueue() *eventQueue {
 	return q
 }
 
-// reserve blocks until p has room and takes it; false means that the queue was closed.
+// reserve blocks until it can take a slot. It returns false if the queue is closed.
 func (q *eventQueue) reserve(slot quota) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -60,11 +60,11 @@ func (q *eventQueue) reserve(slot quota) bool {
 	return !q.closed
 }
 
-// maxQueuedEvents is the number of waiting events at which no link may come up any more.
+// maxQueuedEvents is the queue length at which links stop coming up.
 const maxQueuedEvents = 4096
 
-// awaitCapacity blocks while the queue is crowded; false means that the queue was closed. It keeps links
-// that go up and down from filling the queue of a reader that is stuck.
+// awaitCapacity blocks while the queue is full, so that flapping links cannot grow it while the reader is stuck. It
+// returns false if the queue is closed.
 func (q *eventQueue) awaitCapacity() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -74,7 +74,7 @@ func (q *eventQueue) awaitCapacity() bool {
 	return !q.closed
 }
 
-// release gives a reserved place back.
+// release frees a reserved slot.
 func (q *eventQueue) release(slot quota) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -92,11 +92,10 @@ func (q *eventQueue) free(slot quota) {
 	}
 }
 
-// put adds an event. It never blocks: the number of events without a key or a place is bounded by
-// what the reader itself asks for and by the number of links.
+// put appends an event without blocking. The reader's own requests and the number of links bound such events.
 func (q *eventQueue) put(event Event) { q.add(&item{event: event}) }
 
-// putReserved adds an event in a place reserved before.
+// putReserved appends an event in a reserved slot.
 func (q *eventQueue) putReserved(event Event, slot quota) { q.add(&item{event: event, quota: slot}) }
 
 func (q *eventQueue) add(it *item) {
@@ -106,8 +105,7 @@ func (q *eventQueue) add(it *item) {
 	q.changed.Broadcast()
 }
 
-// replace adds an event, or puts it in the place of a waiting one with the same key. merge makes the
-// event from the waiting one, which is nil when there is none.
+// replace replaces the queued event that has this key with merge's result. If there is none, it appends merge(nil).
 func (q *eventQueue) replace(key any, merge func(waiting Event) Event) (replaced bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -122,14 +120,14 @@ func (q *eventQueue) replace(key any, merge func(waiting Event) Event) (replaced
 	return false
 }
 
-// seal lets the waiting event with this key stay as it is: later ones come after it.
+// seal makes the queued event with this key irreplaceable.
 func (q *eventQueue) seal(key any) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	delete(q.keyed, key)
 }
 
-// next blocks until there is an event and takes it; false means that the queue was closed.
+// next blocks until it can dequeue an event. It returns false if the queue is closed.
 func (q *eventQueue) next() (Event, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -149,7 +147,7 @@ func (q *eventQueue) next() (Event, bool) {
 	return it.event, true
 }
 
-// close wakes everybody who waits.
+// close unblocks all waiters.
 func (q *eventQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

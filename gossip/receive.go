@@ -71,15 +71,15 @@ func (s *session) handleControl(packet wire.Packet, bytes int) error {
 	return nil
 }
 
-// inbound is the event of a message.
+// inbound returns the event for a received frame.
 func (s *session) inbound(frame wire.Frame, bytes int) Inbound {
 	return Inbound{From: s.link.peer, Message: frame.Message, Age: time.Duration(frame.Age), Bytes: bytes}
 }
 
-// errBanned ends the reading of a neighbour that is being expelled.
+// errBanned stops the read loop of a banned neighbour.
 var errBanned = errors.New("banned for too many bad packets")
 
-// penalise counts a bad packet that was read to its end, unless it was one too many.
+// penalise reports an invalid packet and returns errBanned if the neighbour is now banned.
 func (s *session) penalise(bad *wire.Error) error {
 	if s.link.mesh.admission.Penalise(s.link.id, bad) {
 		return errBanned
@@ -87,14 +87,14 @@ func (s *session) penalise(bad *wire.Error) error {
 	return nil
 }
 
-// estimateReader takes the estimates of one stream.
+// estimateReader checks and acknowledges the estimates of one stream.
 type estimateReader struct {
 	session *session
-	last    uint64 // number of the last estimate
+	last    uint64 // sequence number of the last accepted estimate
 	started bool
 }
 
-// handle handles one packet; an error ends the session.
+// handle processes one packet; an error ends the session.
 func (in *estimateReader) handle(packet wire.Packet, bytes int) error {
 	frame, ok := packet.(wire.Frame)
 	if !ok || !transport.HasParams(packet) {
@@ -103,8 +103,8 @@ func (in *estimateReader) handle(packet wire.Packet, bytes int) error {
 	return in.accept(in.session.inbound(frame, bytes), frame.Message.(consensus.Estimate), frame.Replace)
 }
 
-// accept takes one estimate. One that builds on an earlier one never takes its place: that one was
-// acknowledged, and without it this one means nothing.
+// accept delivers and acknowledges an estimate unless it is a replay. A delta never replaces a queued estimate,
+// because it cannot be decoded without its base.
 func (in *estimateReader) accept(event Inbound, e consensus.Estimate, replace bool) error {
 	seq := e.Seq
 	if in.started && seq <= in.last {
@@ -122,7 +122,7 @@ func (in *estimateReader) accept(event Inbound, e consensus.Estimate, replace bo
 	return nil
 }
 
-// refuse counts and answers a bad estimate.
+// refuse penalises an invalid estimate and sends a negative acknowledgement.
 func (in *estimateReader) refuse(bad *wire.Error) error {
 	if err := in.session.penalise(bad); err != nil {
 		return err
@@ -131,7 +131,7 @@ func (in *estimateReader) refuse(bad *wire.Error) error {
 	return nil
 }
 
-// deliver hands a message to the reader of events, in order, waiting for room.
+// deliver queues a message for the reader of Events, blocking while the neighbour's quota is exhausted.
 func (s *session) deliver(event Inbound, estimate bool) {
 	slot := quota{peer: event.From, estimate: estimate}
 	if !s.awaitUp() || !s.link.mesh.queue.reserve(slot) {
@@ -146,10 +146,10 @@ func (s *session) deliver(event Inbound, estimate bool) {
 	}
 }
 
-// latestEstimate is the key under which replaceable estimates of a neighbour replace each other.
+// latestEstimate is the queue key of a neighbour's replaceable estimates.
 type latestEstimate consensus.Peer
 
-// deliverLatest hands an estimate to the reader of events in the place of an older one.
+// deliverLatest queues an estimate, replacing an older one that is still queued.
 func (s *session) deliverLatest(event Inbound) {
 	if !s.awaitUp() {
 		return

@@ -25,7 +25,7 @@ func (s *session) writeEstimates(stream *transport.Stream) {
 	}
 }
 
-// writeControl sends everything else, and heartbeats, until the session ends.
+// writeControl sends all other messages, replies and heartbeats until the session ends.
 func (s *session) writeControl(stream *transport.Stream) {
 	sent := newMeter(&s.link.mesh.sendRate)
 	heartbeat := time.NewTicker(s.link.mesh.host.Timing.Heartbeat)
@@ -55,7 +55,7 @@ func (s *session) writeControl(stream *transport.Stream) {
 	}
 }
 
-// reply hands an answer to the writer of light packets.
+// reply queues a packet for writeControl.
 func (s *session) reply(packet wire.Packet) {
 	select {
 	case s.replies <- packet:
@@ -81,7 +81,7 @@ func (s *session) flush(stream *transport.Stream, take func() (outgoing, bool), 
 	}
 }
 
-// onEncodeError is a message that breaks a limit here, before a byte of it was written.
+// onEncodeError reports a message that could not be encoded. Nothing was written, so the stream stays usable.
 func (s *session) onEncodeError(out outgoing, err *wire.Error) {
 	s.link.mesh.admission.Reject(s.link.id, err.Reason, "cannot send: "+err.Detail, 1)
 	if out.isEstimate() {
@@ -89,7 +89,7 @@ func (s *session) onEncodeError(out outgoing, err *wire.Error) {
 	}
 }
 
-// onAck reports the fate of an estimate in flight.
+// onAck emits Delivered for an in-flight estimate, or Undelivered if reason is set.
 func (s *session) onAck(seq uint64, reason wire.Reason) {
 	s.link.ifUp(s, func() {
 		out, ok := s.outbox.ack(seq)
@@ -112,10 +112,10 @@ func (s *session) ping(stream *transport.Stream) error {
 	return stream.Send(wire.Ping{Nonce: uint64(s.pingSent.Load())})
 }
 
-// byeTimeout is how long a goodbye may hold up Close.
+// byeTimeout bounds how long a goodbye delays Close.
 const byeTimeout = 500 * time.Millisecond
 
-// awaitEstimates lets what was sent before a goodbye arrive: the goodbye would pass it.
+// awaitEstimates waits briefly for outstanding acknowledgements, because a goodbye would overtake the estimates.
 func (s *session) awaitEstimates(stream *transport.Stream) {
 	timeout := time.After(byeTimeout / 2)
 	for !s.outbox.empty() {
@@ -138,7 +138,7 @@ func (s *session) sendBye(stream *transport.Stream) {
 	if stream.Send(wire.Bye{Text: "leaving"}) != nil {
 		return
 	}
-	select { // the neighbour ends the session once it has read it
+	select { // the neighbour ends the session when it reads the goodbye
 	case <-s.done:
 	case <-time.After(byeTimeout):
 	}

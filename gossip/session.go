@@ -12,8 +12,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// direction tells who opened a stream. Its opener sends estimates on it; everything else that it says goes
-// over the other stream, so that nothing light waits behind a model.
+// direction identifies one of a session's two streams. Each peer sends estimates on the stream that it opened and
+// control packets on the other, so control packets never wait behind a model.
 type direction int
 
 const (
@@ -21,11 +21,11 @@ const (
 	inbound
 )
 
-// session is one life of a link: it begins with the first stream, is up when both are open, and ends
-// with either.
+// session is one connected period of a link. It starts with the first stream, is up once both are open, and ends
+// when either fails.
 type session struct {
 	link   *link
-	remote identity.Record // what the neighbour said of itself
+	remote identity.Record // from the neighbour's hello
 	outbox *outbox
 
 	up, done chan struct{}
@@ -33,13 +33,12 @@ type session struct {
 
 	activity *transport.Activity // of both streams
 	rtt      atomic.Int64
-	pingSent atomic.Int64 // clock of the ping under way; 0: none
+	pingSent atomic.Int64 // transport.Clock of the outstanding ping; 0 if none
 
-	replies chan wire.Packet // acknowledgements and pongs, for the writer of light packets
+	replies chan wire.Packet // acknowledgements, pongs and refusals, for writeControl
 }
 
-// maxQueuedReplies is more than an honest neighbour asks for at a time; a reader that is ahead of the writer by
-// more waits for it.
+// maxQueuedReplies exceeds what an honest neighbour has outstanding. Beyond it, the reader blocks.
 const maxQueuedReplies = 16
 
 func newSession(l *link, remote identity.Record) *session {
@@ -49,18 +48,18 @@ func newSession(l *link, remote identity.Record) *session {
 	}
 }
 
-// goodbye ends a session in which the neighbour said it.
+// goodbye is the error that ends a session when the neighbour sends wire.Bye.
 type goodbye wire.Bye
 
 func (g goodbye) Error() string { return "said goodbye: " + g.Text }
 
-// fail ends the session for the reason behind err.
+// fail ends the session with the DownReason that matches err.
 func (s *session) fail(err error) {
 	var bad *wire.Error
 	var bye goodbye
 	var refuse *transport.Refusal
 	switch {
-	case errors.Is(err, errBanned): // it is told why, and then this ends
+	case errors.Is(err, errBanned): // link.expel ends the session after sending the reason
 	case s.link.mesh.admission.Banned(s.link.id):
 		s.link.end(s, DownBanned, "too many bad packets")
 	case errors.As(err, &refuse):
@@ -82,7 +81,7 @@ func (s *session) fail(err error) {
 	}
 }
 
-// awaitUp blocks until the session is up; false means that it ended first.
+// awaitUp blocks until the session is up. It returns false if the session ends first.
 func (s *session) awaitUp() bool {
 	select {
 	case <-s.up:

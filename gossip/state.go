@@ -12,12 +12,12 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transfer"
 )
 
-// State is an estimate of the run that other peers have sent.
+// State is an estimate downloaded from other peers.
 type State struct {
 	consensus.Snapshot
-	Donors []consensus.Peer // who sent parts of it, most first
+	Donors []consensus.Peer // peers that sent ranges, largest share first
 	Bytes  int64
-	Took   time.Duration // from the choice of the donors on
+	Took   time.Duration // measured from the choice of donors
 }
 
 // Errors of FetchState.

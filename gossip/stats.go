@@ -7,12 +7,12 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Stats are totals since Open, and the neighbours of now. Frame bytes are estimates, those fetched by
-// joiners too; control bytes are everything else that this package sends and reads.
+// Stats holds the totals since Open and the current neighbours. Frame bytes are estimates and state transfers;
+// control bytes are all other packets.
 type Stats struct {
 	SentFrame, SentControl         int64
 	ReceivedFrame, ReceivedControl int64
-	// Stale counts estimates that were replaced by newer ones before anybody looked at them.
+	// StaleSent and StaleReceived count estimates that a newer one replaced in a queue.
 	StaleSent, StaleReceived int64
 	Rejected                 map[wire.Reason]int64
 	// Neighbours are the links that are up, sorted by peer.

@@ -10,14 +10,14 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Of a private run nothing is said before both sides have proved that they hold its key:
+// In a private run, both sides prove that they have the run key before they reveal anything else:
 //
-//	opener     challenge                        proof, hello
-//	answerer             challenge, proof                     hello, welcome
+//	initiator   challenge                      proof, hello
+//	responder               challenge, proof                  hello, welcome
 //
-// In a run without a key the hello comes first.
+// In a public run the hello comes first.
 
-// authenticateOutbound is the opener's part of it. It tells why the two may not speak, here and there.
+// authenticateOutbound checks the run key and the allow list as the initiator.
 func (c *Controller) authenticateOutbound(s *transport.Stream) error {
 	key, id := c.config.Key, s.Peer()
 	if key == nil {
@@ -45,7 +45,7 @@ func (c *Controller) authenticateOutbound(s *transport.Stream) error {
 	return s.Send(wire.Proof{Code: key.proof(initiator, t)})
 }
 
-// authenticateInbound is the answerer's part, up to the hello.
+// authenticateInbound checks the run key and the allow list as the responder, and returns the initiator's hello.
 func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error) {
 	key, id := c.config.Key, s.Peer()
 	first, err := transport.Expect[wire.Packet](s)
@@ -93,7 +93,7 @@ func keyMissing(id peer.ID) *wire.Refuse {
 	return wire.NewRefuse(wire.CodeKey, "the run has a key and %s has none: set access.key_file there", id)
 }
 
-// refuse tells the other side why it is refused, if it is.
+// refuse sends a refusal and returns it as an error. It does nothing if why is nil.
 func (c *Controller) refuse(s *transport.Stream, why *wire.Refuse) error {
 	if why == nil {
 		return nil
@@ -104,8 +104,8 @@ func (c *Controller) refuse(s *transport.Stream, why *wire.Refuse) error {
 	return &transport.Refusal{Refuse: *why}
 }
 
-// checkAllowList is the refusal of a peer that the list does not name. The name of this peer is told to those
-// alone who have proved that they hold the run's key.
+// checkAllowList returns a refusal if the allow list excludes the peer. The text includes the local name only in a
+// private run, where the peer has already proved the key.
 func (c *Controller) checkAllowList(id peer.ID) *wire.Refuse {
 	if c.Permits(id) {
 		return nil

@@ -9,44 +9,44 @@ import (
 )
 
 const (
-	// tolerance is the score from which a peer is banned: ten bad packets at once, or a steady one
-	// every four seconds.
+	// BanScore is the penalty score at which a peer is banned: ten invalid packets at once, or one every four
+	// seconds.
 	BanScore = 10.0
-	// scoreHalfLife is the time in which a score halves.
+	// scoreHalfLife is the half-life of a penalty score.
 	scoreHalfLife = 30 * time.Second
-	// maxTrackedPeers bounds the memory of scores.
+	// maxTrackedPeers bounds each per-peer map of scores, rate limits and violations.
 	maxTrackedPeers = 4096
 )
 
-// banList keeps the scores of peers that sent bad packets, and bans those with too many. A ban ends by itself.
-// One that follows another is twice as long, up to a bound, and good conduct makes up for earlier ones.
+// banList scores invalid packets and bans peers temporarily. Each further ban is twice as long, up to a limit, and
+// past bans are forgotten over time.
 type banList struct {
-	firstBan time.Duration // the first
+	firstBan time.Duration // duration of a peer's first ban
 
 	mu             sync.Mutex
 	scores         map[peer.ID]score
-	suspendedUntil time.Time // nobody is let in or dialled until then
+	suspendedUntil time.Time // until then, every peer is treated as banned
 }
 
 const (
-	// maxBanDoublings is the most doublings: an hour for a first ban of a minute.
+	// maxBanDoublings limits a ban to about an hour if the first lasts a minute.
 	maxBanDoublings = 6
-	// banDecay is the time of good conduct, in first bans, that makes up for one earlier ban.
+	// banDecay is the time, in multiples of firstBan, after which one past ban is forgotten.
 	banDecay = 10
 )
 
 type score struct {
 	value float64
 	at    time.Time
-	bans  int       // not made up for at until
-	until time.Time // of the last ban
+	bans  int       // past bans, as of until
+	until time.Time // end of the latest ban
 }
 
 func newBanList(ban time.Duration) *banList {
 	return &banList{firstBan: ban, scores: map[peer.ID]score{}}
 }
 
-// add raises the score of a peer. It tells whether the peer is banned, and for how long if that begins now.
+// add raises a peer's score and reports whether the peer is banned. duration is non-zero if the ban starts now.
 func (b *banList) add(id peer.ID, weight float64, now time.Time) (banned bool, duration time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +67,7 @@ func (b *banList) add(id peer.ID, weight float64, now time.Time) (banned bool, d
 	return duration > 0, duration
 }
 
-// priorBans is how many bans a peer has not made up for.
+// priorBans returns the number of past bans that still count.
 func (b *banList) priorBans(s score, now time.Time) int {
 	if s.bans == 0 {
 		return 0
@@ -79,7 +79,7 @@ func (s score) decayed(now time.Time) float64 {
 	return s.value * math.Exp2(-now.Sub(s.at).Seconds()/scoreHalfLife.Seconds())
 }
 
-// prune drops the scores that have faded, or all when none has: the memory is bounded.
+// prune drops decayed scores. If the map is still full it drops all, to bound memory.
 func (b *banList) prune(now time.Time) {
 	for id, s := range b.scores {
 		if s.decayed(now) < 0.5 && !s.until.After(now) && b.priorBans(s, now) == 0 {
@@ -97,7 +97,7 @@ func (b *banList) banned(id peer.ID, now time.Time) bool {
 	return b.suspendedUntil.After(now) || b.scores[id].until.After(now)
 }
 
-// suspend keeps everybody out for a while.
+// suspend refuses all peers until the given time.
 func (b *banList) suspend(until time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

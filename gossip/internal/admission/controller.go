@@ -79,9 +79,8 @@ type Filter func(identity.Record) (refuse *wire.Refuse, evidence []byte)
 // A Handler serves a stream after its handshake. The record is the remote peer's.
 type Handler func(*transport.Stream, identity.Record)
 
-// Serve answers the streams of one protocol. Every protocol between peers goes through here: then gets
-// only streams whose opener has passed the handshake and admit, which may refuse a peer of the run. Close
-// waits for it. A protocol that moves models sets the pipe's up and down to the mesh's upload and download.
+// Serve registers a protocol. handle receives only streams that pass the rate limit, the handshake and filter,
+// which may be nil. It runs in the host's Group.
 func (c *Controller) Serve(id protocol.ID, filter Filter, handle Handler) {
 	c.host.SetStreamHandler(id, func(stream network.Stream) {
 		s := c.host.Wrap(stream)
@@ -105,7 +104,8 @@ func (c *Controller) serveStream(s *transport.Stream, filter Filter, handle Hand
 	handle(s, remote)
 }
 
-// OpenStream opens a stream of a protocol that the other side serves, and passes its handshake before ctx ends.
+// OpenStream opens a stream to a connected peer, completes the handshake and returns the peer's record. ctx applies
+// only until it returns.
 func (c *Controller) OpenStream(ctx context.Context, id peer.ID, to protocol.ID) (*transport.Stream, identity.Record, error) {
 	stream, err := c.host.NewStream(network.WithNoDial(ctx, "who calls has dialled"), id, to)
 	if err != nil {
@@ -123,12 +123,12 @@ func (c *Controller) OpenStream(ctx context.Context, id peer.ID, to protocol.ID)
 	return s, remote, err
 }
 
-// Permits tells whether a peer that was heard of may be a member.
+// Permits reports whether the allow list permits a peer.
 func (c *Controller) Permits(id peer.ID) bool {
 	return len(c.config.Allow) == 0 || slices.Contains(c.config.Allow, consensus.Peer(id.String()))
 }
 
-// admit lets a peer of this run out of the lobby and to the control topic.
+// admit ends the pending state of a peer's connections and gives it access to the control topic.
 func (c *Controller) admit(id peer.ID) {
 	if c.Gater.Pending.Admit(id) {
 		c.pubsub.notify(id)

@@ -17,17 +17,16 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Two agents with one key, which happens when a machine is copied, look like one peer that is in two places. libp2p
-// never connects them to each other, so a neighbour of both has to tell them, unless one looks for the other
-// (mirror.go). The one that started later keeps the links; the earlier one keeps out of the mesh for a while, or the
-// two would take each other's streams away for ever.
+// Two agents have the same identity key if, for example, a machine was cloned. libp2p never connects them to each
+// other, so either a common neighbour or selfProbe detects them. The agent that started later keeps the links. The
+// earlier one disconnects for a while; otherwise the two would keep replacing each other's streams.
 
-// suspension is how long an agent keeps out of the mesh whose identity a later one uses. If that one is still there
-// then, it is told again.
+// suspension is how long the earlier agent stays disconnected. If the later one is still running then, the earlier
+// one is refused again.
 const suspension = 30 * time.Second
 
-// readDuplicateEvidence reads the proof that a later agent has this one's key: what that one says of itself. Without it anybody could
-// make this peer retire.
+// readDuplicateEvidence reports whether the next packet is a record of a later incarnation, signed with this peer's
+// key. Without this check any peer could make this one disconnect.
 func (c *Controller) readDuplicateEvidence(s *transport.Stream) bool {
 	s.Restrict(0) // the handshake is over
 	proof, err := transport.Expect[wire.Announce](s)
@@ -55,20 +54,19 @@ func (c *Controller) withdraw(refusal *transport.Refusal) {
 	})
 }
 
-// selfProbe finds out who answers at an address that has this peer's own id. Most often it is the peer itself, by a list
-// that all peers share, and it may be another agent with a copy of its key. libp2p never dials its own id, so the
-// transport is asked directly: whoever answers proves that it has the key, and if this peer has not answered itself
-// there are two.
+// selfProbe finds out which agent listens at a configured address with this peer's own ID. Usually it is this peer,
+// because all peers share one contact list. libp2p refuses to dial its own ID, so the probe uses the transport
+// directly. If the dial is authenticated but this peer sees no inbound connection, another agent has the key.
 type selfProbe struct {
 	id          peer.ID
 	onDuplicate func(Duplicate)
 
-	dialling    atomic.Bool // this peer dials its own id
-	answered    atomic.Bool // somebody with the key has answered
-	reachedSelf atomic.Bool // it was this peer
+	dialling    atomic.Bool // a probe is in progress
+	answered    atomic.Bool // the listener proved that it has the key
+	reachedSelf atomic.Bool // the listener was this peer
 }
 
-// secured sees connections with this peer's own id. None is let in.
+// secured records a connection with this peer's own ID and reports whether to allow it. It refuses inbound ones.
 func (p *selfProbe) secured(direction network.Direction, at ma.Multiaddr) bool {
 	switch {
 	case direction == network.DirOutbound:
@@ -84,7 +82,8 @@ func (p *selfProbe) secured(direction network.Direction, at ma.Multiaddr) bool {
 
 var errNoAnswer = errors.New("nobody answers")
 
-// ProbeSelf tries addresses with this peer's own id until somebody has answered at each.
+// ProbeSelf dials addresses that have this peer's ID until each has answered, and reports duplicate agents. Calls
+// must not overlap.
 func (c *Controller) ProbeSelf(addrs []ma.Multiaddr) {
 	retry := c.host.NewBackoff(c.host.ID())
 	for {
@@ -98,7 +97,7 @@ func (c *Controller) ProbeSelf(addrs []ma.Multiaddr) {
 	}
 }
 
-// probeAddr tells whether somebody with this peer's key is there, and reports who is not this peer.
+// probeAddr probes one address and reports whether the result is final.
 func (c *Controller) probeAddr(addr ma.Multiaddr) bool {
 	s, ok := c.host.Network().(*swarm.Swarm)
 	if !ok {
@@ -106,7 +105,7 @@ func (c *Controller) probeAddr(addr ma.Multiaddr) bool {
 	}
 	dialer := s.TransportForDialing(addr)
 	if dialer == nil {
-		return true // a name, or something else that cannot be dialled as it is
+		return true // not directly dialable, such as a DNS name
 	}
 	ctx, cancel := context.WithTimeout(c.host.Context(), c.host.Timing.Handshake)
 	defer cancel()
@@ -118,10 +117,10 @@ func (c *Controller) probeAddr(addr ma.Multiaddr) bool {
 	if conn, err := dialer.Dial(ctx, addr, c.host.ID()); err == nil {
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
-		_, _ = conn.AcceptStream() // ends when the other end has looked and closed it
+		_, _ = conn.AcceptStream() // returns when the listener's gater closes the connection
 	}
 	if ctx.Err() != nil {
-		transport.Sleep(c.host.Context(), c.host.Timing.Handshake, nil) // a machine that slow may still meet itself
+		transport.Sleep(c.host.Context(), c.host.Timing.Handshake, nil) // a slow host may still receive its own dial
 		return false
 	}
 	if !p.answered.Load() {

@@ -47,21 +47,21 @@ func (g *Gater) watch(h *transport.Host) {
 
 var _ connmgr.ConnectionGater = (*Gater)(nil)
 
-// InterceptPeerDial keeps this peer from dialling banned ones.
+// InterceptPeerDial prevents dials to banned peers.
 func (g *Gater) InterceptPeerDial(id peer.ID) bool { return !g.bans.banned(id, time.Now()) }
 
 // InterceptAddrDial allows every address.
 func (*Gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
 
-// InterceptAccept takes a connection in of which only the address is known. libp2p closes it if TLS is not
-// through after 15 s.
+// InterceptAccept records a connection as pending before its peer is known. libp2p closes it if TLS takes more than
+// 15 s.
 func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
-	closer, _ := conn.(io.Closer) // it is the socket itself over TCP
+	closer, _ := conn.(io.Closer) // for TCP, conn is the socket
 	closeAsync(g.Pending.Add(conn.RemoteMultiaddr(), "", closer, time.Now()))
 	return true
 }
 
-// InterceptSecured refuses connections with banned peers, and with agents that use this one's identity.
+// InterceptSecured refuses banned peers and agents that use this peer's identity.
 func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
 	if id == g.probe.id {
 		return g.probe.secured(direction, conn.RemoteMultiaddr())
@@ -76,7 +76,7 @@ func (*Gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) {
 func closeAsync(conns ...io.Closer) {
 	for _, conn := range conns {
 		if conn != nil {
-			go conn.Close() //nolint:errcheck // already broken then
+			go conn.Close() //nolint:errcheck // fails only if already broken
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// initiate is the handshake of the side that opened the stream: hello, hello back, verdict. It returns what
-// the other one says of itself.
+// initiate runs the handshake on an outbound stream: it sends a hello, then reads the peer's hello and its Welcome
+// or Refuse. It returns the peer's record.
 func (c *Controller) initiate(s *transport.Stream) (identity.Record, error) {
 	if err := c.authenticateOutbound(s); err != nil {
 		return identity.Record{}, err
@@ -38,7 +38,7 @@ func (c *Controller) initiate(s *transport.Stream) (identity.Record, error) {
 		}
 		return rec, err
 	case wire.Refuse:
-		if packet.Code.Temporary() { // it is of this run all the same
+		if packet.Code.Temporary() { // the peer still belongs to this run
 			c.admit(s.Peer())
 		}
 		refused := &transport.Refusal{Refuse: packet, By: remote.Name}
@@ -48,7 +48,7 @@ func (c *Controller) initiate(s *transport.Stream) (identity.Record, error) {
 	return identity.Record{}, transport.Unexpected(packet)
 }
 
-// respond is the handshake of the other side. admit may refuse a peer that matches in all else.
+// respond runs the handshake on an inbound stream and returns the peer's record.
 func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Record, error) {
 	hello, err := c.authenticateInbound(s)
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Recor
 	return remote, err
 }
 
-// openHello returns what the peer at the other end says of itself.
+// openHello verifies that the record in a hello belongs to the stream's peer, and returns it.
 func (c *Controller) openHello(s *transport.Stream, hello wire.Hello) (identity.Record, error) {
 	r, err := identity.Open(c.host.Format, hello.Member)
 	if err == nil && r.ID != s.Raw.Conn().RemotePeer() {
@@ -88,10 +88,12 @@ func (c *Controller) openHello(s *transport.Stream, hello wire.Hello) (identity.
 	return r, err
 }
 
-// minHelloLimit is the body of a hello that is always read, so that a difference of models can be explained.
+// minHelloLimit is the hello size that is accepted even if the local hello is small, so that a model mismatch can
+// be explained.
 const minHelloLimit = 64 << 10
 
-// abort ends a handshake that failed. A refusal of this side must still arrive, so its stream is not reset.
+// abort ends a failed handshake. After a local refusal it closes the stream, because a reset could discard the
+// reason.
 func abort(s *transport.Stream, err error) {
 	if refuse, ok := errors.AsType[*transport.Refusal](err); ok && refuse.By == "" {
 		s.Close()
@@ -100,6 +102,7 @@ func abort(s *transport.Stream, err error) {
 	s.Reset()
 }
 
+// Hello returns the hello that this peer currently sends.
 func (c *Controller) Hello() wire.Hello {
 	hello := c.config.Hello
 	hello.Version, hello.Member = wire.Version, c.config.Signer.Latest().Signed

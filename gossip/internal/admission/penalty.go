@@ -12,7 +12,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// ReportError counts and logs a handshake that failed, unless it only came too early.
+// ReportError handles an error from a handshake or stream: it reports permanent refusals, penalises invalid
+// packets, acts on a duplicate identity and logs network errors. It ignores temporary refusals.
 func (c *Controller) ReportError(id peer.ID, err error) {
 	var refuse *transport.Refusal
 	var bad *wire.Error
@@ -34,13 +35,13 @@ func (c *Controller) ReportError(id peer.ID, err error) {
 	}
 }
 
-// Weights of bad packets in the score of their sender.
+// Penalties for one invalid packet.
 const (
 	minorPenalty = 1.0
-	majorPenalty = 4.0 // the stream is lost
+	majorPenalty = 4.0 // the packet made the stream unusable
 )
 
-// Penalise counts a bad packet and bans its sender when there were too many; it tells whether it did.
+// Penalise reports an invalid packet and raises its sender's score. It returns true if the sender is banned.
 func (c *Controller) Penalise(id peer.ID, bad *wire.Error) bool {
 	c.Reject(id, bad.Reason, bad.Detail, 1)
 	weight := minorPenalty
@@ -65,11 +66,11 @@ func (c *Controller) Ban(id peer.ID, detail string) {
 // Banned reports whether connections with a peer are currently refused.
 func (c *Controller) Banned(id peer.ID) bool { return c.Gater.bans.banned(id, time.Now()) }
 
-// enforceBan tells a peer that its ban has begun, and ends what there is with it.
+// enforceBan notifies a newly banned peer and disconnects it.
 func (c *Controller) enforceBan(id peer.ID, length time.Duration, detail string) {
 	c.host.Log.Warn("peer banned", zap.Stringer("peer", id), zap.Duration("for", length), zap.String("after", detail))
 	why := wire.NewRefuse(wire.CodeBanned, "banned for %v after %s", length, detail)
-	c.host.Go(func() { // not waited for: the caller may be a stream of this connection
+	c.host.Go(func() { // asynchronous: the caller may be serving this connection
 		c.config.OnBan(id, *why)
 		c.host.Disconnect(id)
 	})

@@ -13,42 +13,41 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// lobby is where connections wait until a hello has shown that their peer trains the same. What waits there
-// costs something and has proved nothing: its number, its time and its streams are bounded, and when it is
-// full whoever has waited longest goes, of the source that fills it most. Honest peers leave within
-// milliseconds.
+// PendingConns tracks connections whose peer has not passed a handshake. They use resources without being
+// authenticated, so their number, age and streams are bounded. When the set is full, the oldest connection of the
+// busiest subnet is evicted. An honest peer is pending only for milliseconds.
 type PendingConns struct {
-	capacity int           // connections at a time
-	timeout  time.Duration // how long one may wait
+	capacity int           // maximum number of connections
+	timeout  time.Duration // maximum age of a connection
 
 	mu    sync.Mutex
 	conns map[string]*pendingConn // by remote address
 	peers map[peer.ID]*peerState
 }
 
-// pendingConn is a connection whose peer has not said hello.
 type pendingConn struct {
-	id     peer.ID // not known before TLS is through
+	id     peer.ID // empty until TLS completes
 	subnet netip.Prefix
 	since  time.Time
 	conn   io.Closer
 }
 
-// peerState is a peer that is connected, or is waited for.
+// peerState is the admission state of a connected or awaited peer.
 type peerState struct {
 	admitted bool
-	decided  chan struct{} // closed when it is admitted or gone
+	decided  chan struct{} // closed when the peer is admitted or disconnects
 }
 
-// visitorStreams is how many streams a connection may have before a hello is through. On a slow machine an honest
-// peer has twelve: identification and its updates, a contact, a link, a state and the control topic, both ways.
+// MaxPendingStreams limits the streams of a pending connection. A slow honest peer can have twelve: identify,
+// identify push, membership, link, state transfer and control topic, in both directions.
 const MaxPendingStreams = 16
 
 func newPendingConns(capacity int, timeout time.Duration) *PendingConns {
 	return &PendingConns{capacity: capacity, timeout: timeout, conns: map[string]*pendingConn{}, peers: map[peer.ID]*peerState{}}
 }
 
-// Add takes a connection in, at first as an address alone, and returns the one that must go for it.
+// Add records a connection, or updates it once TLS has identified the peer. It returns an evicted connection, which
+// the caller must close, or nil.
 func (p *PendingConns) Add(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,7 +66,7 @@ func (p *PendingConns) Add(at ma.Multiaddr, id peer.ID, conn io.Closer, now time
 	return out
 }
 
-// evict removes whoever has waited longest of the source with most visitors.
+// evict removes the oldest connection of the subnet that has the most.
 func (p *PendingConns) evict() io.Closer {
 	perSubnet := map[netip.Prefix]int{}
 	for _, c := range p.conns {
@@ -86,7 +85,7 @@ func (p *PendingConns) evict() io.Closer {
 	return out
 }
 
-// remove forgets a connection that was closed; connected tells whether the peer has another.
+// remove forgets a closed connection, and its peer unless that is still connected.
 func (p *PendingConns) remove(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +98,7 @@ func (p *PendingConns) remove(at ma.Multiaddr, id peer.ID, connected func(peer.I
 	}
 }
 
-// Admit lets a peer in whose hello was right, and tells whether it was not in before.
+// Admit marks a peer as admitted and reports whether that is new.
 func (p *PendingConns) Admit(id peer.ID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +116,7 @@ func (p *PendingConns) Admit(id peer.ID) bool {
 	return true
 }
 
-// admitted tells whether a peer is connected and was admitted.
+// admitted reports whether a peer is connected and admitted.
 func (p *PendingConns) admitted(id peer.ID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +133,7 @@ func (p *PendingConns) state(id peer.ID) *peerState {
 	return state
 }
 
-// await blocks until a peer is admitted; false means that it went, or that the context ended.
+// await blocks until a peer is admitted. It returns false if the peer disconnects or ctx ends first.
 func (p *PendingConns) await(ctx context.Context, id peer.ID) bool {
 	p.mu.Lock()
 	state := p.state(id)
@@ -148,7 +147,7 @@ func (p *PendingConns) await(ctx context.Context, id peer.ID) bool {
 	return state.admitted
 }
 
-// Expire removes and returns those that waited too long or opened too many streams.
+// Expire removes and returns the connections that are too old or have too many streams.
 func (p *PendingConns) Expire(now time.Time) []io.Closer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,7 +162,7 @@ func (p *PendingConns) Expire(now time.Time) []io.Closer {
 	return out
 }
 
-// subnetOf is the network that an address belongs to: what one customer of a provider has.
+// subnetOf returns the prefix that one ISP customer typically controls: /32 for IPv4, /56 for IPv6.
 func subnetOf(at ma.Multiaddr) netip.Prefix {
 	ip, err := manet.ToIP(at)
 	if err != nil {
@@ -175,7 +174,7 @@ func subnetOf(at ma.Multiaddr) netip.Prefix {
 	if addr.Is4() {
 		bits = 32
 	}
-	prefix, _ := addr.Prefix(bits) // zero for an address that is none
+	prefix, _ := addr.Prefix(bits) // zero for an invalid address
 	return prefix
 }
 

@@ -19,8 +19,8 @@ import (
 // PubsubHost returns a view of the host in which only admitted peers exist.
 func (c *Controller) PubsubHost() host.Host { return c.pubsub }
 
-// pubsubHost is the host as the control topic sees it. GossipSub tells every peer that connects which topics it
-// follows, and takes messages from everybody; through the door it meets only peers whose hello was right.
+// pubsubHost hides pending peers from GossipSub, which would otherwise send its subscriptions to every connected
+// peer and accept messages from it.
 type pubsubHost struct {
 	*transport.Host
 	pending *PendingConns
@@ -37,10 +37,10 @@ func newPubsubHost(h *transport.Host, pending *PendingConns) (*pubsubHost, error
 	return p, nil
 }
 
-// EventBus returns a bus on which only admitted peers arrive.
+// EventBus returns a bus that announces only admitted peers.
 func (p *pubsubHost) EventBus() event.Bus { return p.bus }
 
-// notify announces a peer that was admitted.
+// notify tells GossipSub about a newly admitted peer.
 func (p *pubsubHost) notify(id peer.ID) {
 	err := p.emitter.Emit(event.EvtPeerIdentificationCompleted{Peer: id, Protocols: pubsub.GossipSubDefaultProtocols})
 	if err != nil {
@@ -56,14 +56,14 @@ func (p *pubsubHost) NewStream(ctx context.Context, id peer.ID, protocols ...pro
 	return p.Host.NewStream(ctx, id, protocols...)
 }
 
-// SetStreamHandler serves streams once their peer is admitted: it may say hello and this at the same time.
+// SetStreamHandler delays each stream until its peer is admitted, because the handshake may still be running.
 func (p *pubsubHost) SetStreamHandler(id protocol.ID, serve network.StreamHandler) {
 	p.Host.SetStreamHandler(id, func(stream network.Stream) {
 		ctx, cancel := context.WithTimeout(p.Context(), p.Timing.Handshake)
 		admitted := p.pending.await(ctx, stream.Conn().RemotePeer())
 		cancel()
 		if !admitted {
-			stream.Reset() //nolint:errcheck // already broken then
+			stream.Reset() //nolint:errcheck // fails only if already broken
 			return
 		}
 		serve(stream)

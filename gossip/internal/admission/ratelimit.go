@@ -44,7 +44,8 @@ func NewLimits(t transport.Timing) Limits {
 	}
 }
 
-// Allow takes one from the budget of a peer and tells whether that was possible.
+// Allow consumes one token from the peer's rate limit and reports whether one was available. If not, it records a
+// violation.
 func (c *Controller) Allow(id peer.ID, r *RateLimit) bool {
 	if r.AllowAt(id, time.Now()) {
 		return true
@@ -53,17 +54,17 @@ func (c *Controller) Allow(id peer.ID, r *RateLimit) bool {
 	return false
 }
 
-// ReportRate notes that a peer did more than its share. It is no offence: an honest peer with a wrong
-// configuration may do it.
+// ReportRate records that a peer exceeded a rate limit. There is no penalty, because a misconfigured honest peer
+// can do so too.
 func (c *Controller) ReportRate(id peer.ID, what string) {
 	if count := c.violations.add(id, what, time.Now()); count > 0 {
 		c.Reject(id, wire.Rate, what, count)
 	}
 }
 
-// budget is how often each peer may do something that costs this one or everybody.
+// RateLimit keeps one token bucket per peer for one kind of event.
 type RateLimit struct {
-	what  string // for people: what there was too much of
+	what  string // plural name of the event, for reports
 	every time.Duration
 	burst int
 
@@ -76,7 +77,7 @@ func NewRateLimit(what string, every time.Duration, burst int) *RateLimit {
 	return &RateLimit{what: what, every: every, burst: burst, peers: map[peer.ID]*rate.Limiter{}}
 }
 
-// allows takes one from the budget of a peer, unless it is spent.
+// AllowAt consumes one of a peer's tokens and reports whether one was available.
 func (r *RateLimit) AllowAt(id peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +92,7 @@ func (r *RateLimit) AllowAt(id peer.ID, now time.Time) bool {
 	return l.AllowN(now, 1)
 }
 
-// prune drops the budgets that are whole again, or all when none is: the memory is bounded.
+// prune drops full buckets. If the map is still full it drops all, to bound memory.
 func (r *RateLimit) prune(now time.Time) {
 	for id, l := range r.peers {
 		if l.TokensAt(now) >= float64(r.burst) {
@@ -103,8 +104,8 @@ func (r *RateLimit) prune(now time.Time) {
 	}
 }
 
-// rateViolations gathers what peers did more often than their budgets allow. It may happen thousands of times a
-// second, so each kind is told at once and then once in a while, with its count.
+// rateViolations aggregates violations, which may occur thousands of times a second. The first of each kind is
+// reported at once, later ones periodically with a count.
 type rateViolations struct {
 	mu    sync.Mutex
 	kinds map[violationKey]*violationCount
@@ -116,18 +117,18 @@ type violationKey struct {
 }
 
 type violationCount struct {
-	count    int // not told yet
+	count    int // since the last report
 	reported time.Time
 }
 
-// reportInterval is the time between two reports of one kind.
+// reportInterval is the minimum time between reports for one peer and limit.
 const reportInterval = time.Minute
 
 func newRateViolations() *rateViolations {
 	return &rateViolations{kinds: map[violationKey]*violationCount{}}
 }
 
-// add counts one, and returns how many there were since the last report; 0 when it is not time for one.
+// add counts a violation. It returns the count since the last report if a report is due, and otherwise 0.
 func (v *rateViolations) add(id peer.ID, what string, now time.Time) int {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 // RunKey is the secret shared by the peers of a private run.
 type RunKey [32]byte
 
-// role is the part that a peer has in a handshake, so that no proof can be sent back to its maker.
+// role is a peer's side of a handshake. Proofs include it to prevent reflection.
 type role byte
 
 const (
@@ -22,14 +22,14 @@ const (
 	responder role = 2
 )
 
-// transcript is one handshake, as both sides see it. Both peer ids are proved by TLS, so that a proof is worth
-// nothing between any other two peers, and both nonces are fresh, so that it is worth nothing later.
+// transcript is the handshake data that a proof covers. The peer IDs, which TLS authenticates, prevent relaying a
+// proof; the nonces prevent replaying it.
 type transcript struct {
 	initiator, responder           peer.ID
-	initiatorNonce, responderNonce [wire.NonceSize]byte // the challenges of the opener and of the answerer
+	initiatorNonce, responderNonce [wire.NonceSize]byte
 }
 
-// proof is the code with which one side shows that it holds the key.
+// proof returns the MAC with which one side proves that it has the key.
 func (k *RunKey) proof(by role, t transcript) [wire.NonceSize]byte {
 	code := hmac.New(sha256.New, k[:])
 	code.Write([]byte("starling run key 1"))
@@ -41,7 +41,7 @@ func (k *RunKey) proof(by role, t transcript) [wire.NonceSize]byte {
 	return [wire.NonceSize]byte(code.Sum(nil))
 }
 
-// verify tells whether a proof was made by a holder of the key.
+// verify reports whether p is a valid proof.
 func (k *RunKey) verify(by role, t transcript, s wire.Proof) bool {
 	want := k.proof(by, t)
 	return hmac.Equal(want[:], s.Code[:])

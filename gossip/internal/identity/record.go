@@ -14,19 +14,18 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// statement is what a member said of itself, as it was sealed with the member's key: whoever passes it on
-// can prove it, and cannot change it.
+// Record is a member's signed description of itself. Other peers can forward it but cannot alter it.
 type Record struct {
 	wire.Member
 	ID       peer.ID
-	Peer     consensus.Peer // the same as text
-	Signed   []byte
-	Habits   string       // from its hello; empty: somebody told
-	Via      ma.Multiaddr // the other end of the connection on which the member said so itself; nil: somebody told
-	Verified bool         // it has shaken hands with this peer
+	Peer     consensus.Peer // ID as text
+	Signed   []byte         // the encoded envelope, for forwarding
+	Habits   string         // settings from the member's hello; empty if forwarded
+	Via      ma.Multiaddr   // remote address of the handshake; nil if forwarded
+	Verified bool           // the member has completed a handshake with this peer
 }
 
-// Newer tells whether s was said after an earlier statement of the same member.
+// Newer reports whether r supersedes another record of the same member.
 func (r Record) Newer(than Record) bool {
 	if r.Incarnation != than.Incarnation {
 		return r.Incarnation > than.Incarnation
@@ -34,7 +33,7 @@ func (r Record) Newer(than Record) bool {
 	return r.Beat > than.Beat
 }
 
-// place is where a peer is, for people.
+// Location returns the member's name and, if known, its IP address, for messages.
 func (r Record) Location() string {
 	if r.Via == nil {
 		return r.Name
@@ -53,7 +52,8 @@ func (r Record) AddrInfo() peer.AddrInfo {
 	return info
 }
 
-// payload is a member as libp2p seals it. Its envelopes name the key, so nothing in the member need do so.
+// payload adapts wire.Member to libp2p's signed envelopes. The envelope carries the public key, so the payload
+// needs no peer ID.
 type payload struct {
 	format wire.Format
 	member wire.Member
@@ -61,7 +61,7 @@ type payload struct {
 
 var _ record.Record = (*payload)(nil)
 
-// Domain keeps a signature from meaning anything elsewhere.
+// Domain separates these signatures from other uses of the key.
 func (*payload) Domain() string { return "starling-member" }
 
 // Codec names the payload.
@@ -70,7 +70,7 @@ func (*payload) Codec() []byte { return []byte("/starling/member") }
 // MarshalRecord encodes the member as a packet.
 func (e *payload) MarshalRecord() ([]byte, error) { return e.format.Append(nil, e.member) }
 
-// UnmarshalRecord decodes it.
+// UnmarshalRecord decodes a member packet.
 func (e *payload) UnmarshalRecord(b []byte) error {
 	packet, err := e.format.Decode(b)
 	if err != nil {
@@ -84,7 +84,7 @@ func (e *payload) UnmarshalRecord(b []byte) error {
 	return nil
 }
 
-// seal signs what a member says of itself.
+// Sign returns m as a record signed with key.
 func Sign(key crypto.PrivKey, f wire.Format, m wire.Member) (Record, error) {
 	id, err := peer.IDFromPrivateKey(key)
 	if err != nil {
@@ -101,7 +101,7 @@ func Sign(key crypto.PrivKey, f wire.Format, m wire.Member) (Record, error) {
 	return Record{Member: m, ID: id, Peer: consensus.Peer(id.String()), Signed: data}, nil
 }
 
-// unseal checks whose statement this is, and that it is of this run.
+// Open decodes a signed record and verifies its signature and run. Its errors are of type *wire.Error.
 func Open(f wire.Format, data []byte) (Record, error) {
 	opened := payload{format: f}
 	signed, err := record.ConsumeTypedEnvelope(data, &opened)

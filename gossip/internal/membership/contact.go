@@ -28,7 +28,7 @@ type contact struct {
 	tried  chan struct{} // closed when the first attempt ends
 }
 
-// AddContact begins to contact a peer, unless that was begun before.
+// AddContact starts maintaining a connection to a peer, unless it is already a contact.
 func (s *Service) AddContact(info peer.AddrInfo) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +36,7 @@ func (s *Service) AddContact(info peer.AddrInfo) {
 		return
 	}
 	s.host.ConnManager().Protect(info.ID, "contact")
-	// Connecting would keep them for two minutes only.
+	// Host.Connect would keep the addresses for only two minutes.
 	s.host.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.PermanentAddrTTL)
 	c := &contact{status: ContactStatus{AddrInfo: info}, wake: make(chan struct{}, 1), tried: make(chan struct{})}
 	if s.host.Go(func() { s.maintain(c) }) {
@@ -117,8 +117,7 @@ func (s *Service) AwaitContacts(ctx context.Context) {
 // Discovering reports whether mDNS is running and may add contacts.
 func (s *Service) Discovering() bool { return s.mdns != nil }
 
-// startMDNS looks for peers of the run in the local network. Where that is impossible, as in many
-// containers, it is logged and the peer goes on without.
+// startMDNS starts local discovery. A failure, which is common in containers, is only logged.
 func (s *Service) startMDNS() {
 	if s.config.MDNS == "" {
 		return
@@ -130,7 +129,7 @@ func (s *Service) startMDNS() {
 	}
 }
 
-// HandlePeerFound contacts the peer.
+// HandlePeerFound implements mdns.Notifee. It adds the peer as a contact.
 func (s *Service) HandlePeerFound(info peer.AddrInfo) {
 	if info.ID == s.host.ID() || !s.admission.Permits(info.ID) {
 		return

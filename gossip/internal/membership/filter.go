@@ -15,13 +15,14 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// announcement is an announcement whose seal was checked.
+// announcement is a wire.Announce with its decoded and authenticated record.
 type announcement struct {
 	identity.Record
 	wire.Announce
 }
 
-// filter keeps bad messages from being passed on; what it decoded travels with the message.
+// filter decides whether GossipSub delivers and forwards a message. It applies the rate limits and attaches the
+// decoded packet to the message.
 func (s *Service) filter(_ context.Context, from peer.ID, message *pubsub.Message) pubsub.ValidationResult {
 	if !s.allowMessage(message, from) {
 		return pubsub.ValidationIgnore
@@ -40,7 +41,7 @@ func (s *Service) filter(_ context.Context, from peer.ID, message *pubsub.Messag
 	return pubsub.ValidationAccept
 }
 
-// decode decodes a message of the topic: a summary or an announcement of this run.
+// decode validates a topic message and returns it as a wire.Summary or an announcement.
 func (s *Service) decode(message []byte) (any, error) {
 	packet, err := s.host.Format.Decode(message)
 	if err != nil {
@@ -59,8 +60,9 @@ func (s *Service) decode(message []byte) (any, error) {
 	return nil, transport.Unexpected(packet)
 }
 
-// allowMessage tells whether a peer may pass on a message of the control topic. It answers for those of members that this
-// one has not met, and cannot use up the budget of others by repeating what they said.
+// allowMessage charges a message to its author's rate limit and reports whether to accept it. The forwarding peer
+// is also charged if the author is unverified. Replays are dropped first, so they cannot exhaust the author's
+// limit.
 func (s *Service) allowMessage(message *pubsub.Message, via peer.ID) bool {
 	author := message.GetFrom()
 	if author == s.host.ID() {
@@ -74,8 +76,9 @@ func (s *Service) allowMessage(message *pubsub.Message, via peer.ID) bool {
 	return author == via || s.table.isVerified(name) || s.admission.Allow(via, s.admission.Limits.Forwarded)
 }
 
-// advanceSeqno tells whether a message of a member comes after all that came from it before. GossipSub itself forgets
-// messages after two minutes. Numbers begin with the time of the start.
+// advanceSeqno records the sequence number of a member's message and reports whether it is the highest so far.
+// GossipSub detects replays for only two minutes. Numbers start from the process start time, so they grow across
+// restarts.
 func (t *table) advanceSeqno(p consensus.Peer, seqno []byte) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

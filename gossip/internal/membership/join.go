@@ -41,7 +41,7 @@ func (s *Service) join(info peer.AddrInfo) error {
 	return s.receiveMembers(stream)
 }
 
-// maxListed is the largest number of members that one contact tells about.
+// maxListed bounds the records in a member list, and the number of contacts.
 const maxListed = 4096
 
 func (s *Service) receiveMembers(stream *transport.Stream) error {
@@ -66,7 +66,7 @@ func (s *Service) receiveMembers(stream *transport.Stream) error {
 	return nil
 }
 
-// serve introduces the members to a peer that makes contact.
+// serve handles a Protocol stream.
 func (s *Service) serve(stream *transport.Stream, _ identity.Record) {
 	defer stream.ResetAfter(s.host.Timing.Handshake)()
 	if err := s.sendMembers(stream, consensus.Peer(stream.Peer().String())); err != nil {
@@ -75,7 +75,7 @@ func (s *Service) serve(stream *transport.Stream, _ identity.Record) {
 	stream.Close()
 }
 
-// sendMembers tells a new contact about the members.
+// sendMembers sends the records of all members except the two ends of the stream.
 func (s *Service) sendMembers(stream *transport.Stream, to consensus.Peer) error {
 	sent := 0
 	for _, e := range s.table.alive() {

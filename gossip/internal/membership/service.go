@@ -99,10 +99,10 @@ func (s *Service) Members() []identity.Record { return s.table.members() }
 // they are among too many unverified ones. It also returns the number of the latter.
 func (s *Service) Excluded() (peers []consensus.Peer, unverified int) { return s.table.excluded() }
 
-// verifiedAddrTTL is how long an address that was heard of is tried.
+// verifiedAddrTTL is how long the addresses of a verified member are kept.
 const verifiedAddrTTL = time.Hour
 
-// Learn takes what a member said of itself, from whoever passed it on.
+// Learn merges a record that arrived, possibly forwarded, in the announcement a.
 func (s *Service) Learn(r identity.Record, a wire.Announce) {
 	now := time.Now()
 	if r.ID == s.host.ID() {
@@ -111,7 +111,7 @@ func (s *Service) Learn(r identity.Record, a wire.Announce) {
 		}
 		return
 	}
-	if !s.table.isStale(r) && !s.allowJoin(r) { // whoever repeats old words spends nothing of their author's budget
+	if !s.table.isStale(r) && !s.allowJoin(r) { // a replay must not consume its author's rate limit
 		return
 	}
 	r.Verified = s.admission.Admitted(r.ID)
@@ -129,7 +129,7 @@ func (s *Service) Learn(r identity.Record, a wire.Announce) {
 	s.config.OnAlive(r.ID)
 }
 
-// LearnDirect takes what a peer said of itself over a connection of its own.
+// LearnDirect merges a record from a handshake with the member itself.
 func (s *Service) LearnDirect(r identity.Record) {
 	if !s.allowJoin(r) {
 		return
@@ -141,12 +141,12 @@ func (s *Service) LearnDirect(r identity.Record) {
 	}
 }
 
-// allowJoin tells whether a peer may be a member, unless it is one or says that it is none any more.
+// allowJoin applies the allow list and, if r would add a member, the join rate limit.
 func (s *Service) allowJoin(r identity.Record) bool {
 	return s.admission.Permits(r.ID) && (r.Leaving || s.table.has(r.Peer) || s.admission.Allow(r.ID, s.admission.Limits.Joins))
 }
 
-// unverifiedAddrTTL is how long an address of a peer is tried that this one has not met.
+// unverifiedAddrTTL is how long the addresses of an unverified member are kept.
 const unverifiedAddrTTL = 5 * time.Minute
 
 // storeAddrs stores a member's addresses for dialling.
@@ -158,12 +158,12 @@ func (s *Service) storeAddrs(r identity.Record) {
 	s.host.Peerstore().AddAddrs(r.ID, r.AddrInfo().Addrs, ttl)
 }
 
-// Remove removes a member that said goodbye.
+// Remove removes a member that sent a goodbye on its link.
 func (s *Service) Remove(r identity.Record) {
 	if s.table.leave(r, time.Now()) {
 		s.config.OnChange()
 	}
 }
 
-// Suspect notes that the link to a member broke. Somebody else may still have one: it is asked for a sign of life.
+// Suspect records that the link to a member broke. The member expires unless it refutes the suspicion.
 func (s *Service) Suspect(p consensus.Peer) { s.table.suspectLocally(p, time.Now()) }

@@ -11,33 +11,33 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/identity"
 )
 
-// table is what this peer knows of the members of the run: what each of them said of itself last. Only that
-// moves anything here, and only forward, so whoever passes it on cannot bring back a member that is gone.
+// table holds the latest record of each member. A forwarded record is accepted only if it is newer, so a replay
+// cannot restore a removed member.
 type table struct {
 	self  consensus.Peer
-	limit int // members it remembers; more are ignored
+	limit int // maximum number of entries
 
 	mu      sync.Mutex
 	entries map[consensus.Peer]*entry
 }
 
-// entry is one member, or one that was a member a short while ago.
+// entry is a member, or the tombstone of a recently removed one.
 type entry struct {
 	identity.Record
-	lastSeen    time.Time // when it said that
-	suspected   time.Time // since when somebody misses it; zero: nobody does
-	unpublished bool      // this peer does, and has told nobody yet
-	removed     time.Time // since when it is no member; zero: it is one
-	probes      int       // to a member that was not met
-	probeAt     time.Time // when the next one is due
-	seqno       []byte    // of its last message on the control topic
+	lastSeen    time.Time // when the record was issued, by the local clock
+	suspected   time.Time // when a peer first suspected the member; zero if none does
+	unpublished bool      // the suspicion is local and not yet published
+	removed     time.Time // zero for a live member
+	probes      int       // verification attempts so far
+	probeAt     time.Time // when the next attempt is due
+	seqno       []byte    // of the member's latest topic message
 }
 
 func newTable(self consensus.Peer, limit int) *table {
 	return &table{self: self, limit: limit, entries: map[consensus.Peer]*entry{}}
 }
 
-// merge takes what a member said of itself, from whomever, and tells whether the list of members changed.
+// merge stores a record if it is newer than the known one, and reports whether the member list changed.
 func (t *table) merge(r identity.Record, seen time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,8 +48,8 @@ func (t *table) merge(r identity.Record, seen time.Time) bool {
 	return t.store(&entry{Record: r, lastSeen: seen})
 }
 
-// mergeDirect takes what a peer says of itself over a connection of its own: it is there. That counts even when its clock
-// went back between two starts, and it seems to be older than what others have heard.
+// mergeDirect is like merge for a record from a handshake, which proves that the member is alive. It also accepts
+// an older incarnation, because the member's clock may have gone back between restarts.
 func (t *table) mergeDirect(r identity.Record, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +59,7 @@ func (t *table) mergeDirect(r identity.Record, now time.Time) bool {
 	return t.store(&entry{Record: r, lastSeen: now})
 }
 
-// store enters what was heard and tells whether the list changed.
+// store inserts or replaces an entry and reports whether the member list changed.
 func (t *table) store(next *entry) bool {
 	old := t.entries[next.Peer]
 	if old == nil && len(t.entries) >= t.limit && !(next.Verified && t.evict()) {
@@ -76,12 +76,12 @@ func (t *table) store(next *entry) bool {
 	return old == nil || !old.removed.IsZero() || old.Name != next.Name || !slices.Equal(old.Addrs, next.Addrs)
 }
 
-// leave removes a member that said goodbye over its link. In this incarnation it has nothing more to say.
+// leave removes a member for the rest of its incarnation and reports whether it was live.
 func (t *table) leave(r identity.Record, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e := t.entries[r.Peer]
-	if e == nil || r.Peer == t.self || e.Incarnation != r.Incarnation { // the next one is here already
+	if e == nil || r.Peer == t.self || e.Incarnation != r.Incarnation { // it may have restarted already
 		return false
 	}
 	was := e.removed.IsZero()
@@ -89,7 +89,7 @@ func (t *table) leave(r identity.Record, now time.Time) bool {
 	return was
 }
 
-// suspectLocally notes that the link to a member broke.
+// suspectLocally marks a member as suspected by this peer.
 func (t *table) suspectLocally(p consensus.Peer, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,7 +98,7 @@ func (t *table) suspectLocally(p consensus.Peer, now time.Time) {
 	}
 }
 
-// suspect notes that another peer misses a member, unless it has said something since.
+// suspect applies another peer's suspicion, unless the member has a record newer than r.
 func (t *table) suspect(r identity.Record, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,7 +108,7 @@ func (t *table) suspect(r identity.Record, now time.Time) {
 	}
 }
 
-// takeSuspicions returns the members that this peer misses and has told nobody about.
+// takeSuspicions returns the local suspicions that are not yet published, and marks them as published.
 func (t *table) takeSuspicions() []entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,13 +122,14 @@ func (t *table) takeSuspicions() []entry {
 	return suspects
 }
 
-// timeouts are how long a member may say nothing.
+// timeouts determine when a member expires.
 type timeouts struct {
-	silent    time.Duration // when nobody misses it
-	suspected time.Duration // after somebody did
+	silent    time.Duration // since its latest record
+	suspected time.Duration // since it was suspected
 }
 
-// expire removes members that were silent for too long and whose link is not up. It returns them.
+// expire removes and returns the members that timed out, except those whose link is up. It also drops old
+// tombstones.
 func (t *table) expire(now time.Time, after timeouts, up map[consensus.Peer]bool) []identity.Record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -137,7 +138,7 @@ func (t *table) expire(now time.Time, after timeouts, up map[consensus.Peer]bool
 		switch {
 		case p == t.self || up[p]:
 		case !e.removed.IsZero():
-			if now.Sub(e.removed) > after.silent { // whoever had heard it last has forgotten it by now
+			if now.Sub(e.removed) > after.silent { // other peers have expired the record too
 				delete(t.entries, p)
 			}
 		case now.Sub(e.lastSeen) > after.silent,
@@ -149,7 +150,7 @@ func (t *table) expire(now time.Time, after timeouts, up map[consensus.Peer]bool
 	return expired
 }
 
-// isStale tells whether a member has said that before, or something newer.
+// isStale reports whether the table already has r or a newer record.
 func (t *table) isStale(r identity.Record) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -157,7 +158,7 @@ func (t *table) isStale(r identity.Record) bool {
 	return e != nil && !r.Newer(e.Record)
 }
 
-// has tells whether a peer is a member.
+// has reports whether a peer has a live entry.
 func (t *table) has(p consensus.Peer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,7 +166,7 @@ func (t *table) has(p consensus.Peer) bool {
 	return e != nil && e.removed.IsZero()
 }
 
-// alive returns what is known of the members that this peer believes in, sorted by peer.
+// alive returns the entries that count as members, sorted by peer.
 func (t *table) alive() []entry {
 	strict := t.tooManyUnverified()
 	return t.sorted(func(e *entry) bool { return e.removed.IsZero() && (e.Verified || !strict) })
@@ -184,7 +185,7 @@ func (t *table) sorted(wanted func(*entry) bool) []entry {
 	return records
 }
 
-// members returns the list sorted by peer.
+// members returns the records of alive.
 func (t *table) members() []identity.Record {
 	var members []identity.Record
 	for _, e := range t.alive() {
@@ -193,7 +194,7 @@ func (t *table) members() []identity.Record {
 	return members
 }
 
-// excluded is the event that tells of the members and of those that are none any more without having fallen silent.
+// excluded implements Service.Excluded.
 func (t *table) excluded() (peers []consensus.Peer, unverified int) {
 	strict := t.tooManyUnverified()
 	for _, e := range t.sorted(func(e *entry) bool {

@@ -16,28 +16,27 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// controlTopic is the topic on which members announce themselves and tell their progress. Messages are
-// signed by their authors and spread from peer to peer.
+// controlTopic is the GossipSub topic on which members publish signed announcements and progress summaries.
 type controlTopic struct {
 	service   *Service
 	topic     *pubsub.Topic
 	sub       *pubsub.Subscription
 	events    *pubsub.TopicEventHandler
-	summaries chan wire.Summary // holds the latest one
-	requested chan struct{}     // asks for an announcement soon
-	suspected chan struct{}     // asks for one now: somebody misses this peer
-	random    *rand.Rand        // of publish alone
+	summaries chan wire.Summary // holds the latest unsent summary
+	requested chan struct{}     // requests an early announcement
+	suspected chan struct{}     // requests an announcement that refutes a suspicion
+	random    *rand.Rand        // used only by publishLoop
 }
 
-// periodPerMember is the least time between announcements of any two members: it bounds what the topic
-// costs everybody, whatever the size of the mesh.
+// periodPerMember scales the announcement period with the number of members, which keeps the topic's total message
+// rate independent of the size of the mesh.
 const periodPerMember = 100 * time.Millisecond
 
-// minAnnounceGap is the least time between two announcements of one member, however often it is asked; in
-// a large mesh it is a part of the period. One that somebody misses answers at the next heartbeat.
+// minAnnounceGap is the minimum time before an early announcement; a large mesh uses a fraction of the period
+// instead. A refutation waits at most one heartbeat.
 const minAnnounceGap = time.Second
 
-// silentPeriods is the number of announcements a member may miss before it is gone.
+// silentPeriods is the number of periods without an announcement after which a member expires.
 const silentPeriods = 5
 
 func (s *Service) joinTopic() (*controlTopic, error) {
@@ -73,7 +72,7 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	return c, nil
 }
 
-// receiveLoop takes what other members publish.
+// receiveLoop handles the messages of other members.
 func (c *controlTopic) receiveLoop() {
 	for {
 		message, err := c.sub.Next(c.service.host.Context())
@@ -94,7 +93,7 @@ func (c *controlTopic) receiveLoop() {
 	}
 }
 
-// publishLoop announces this peer and its summaries in time.
+// publishLoop schedules this peer's announcements and summaries.
 func (c *controlTopic) publishLoop() {
 	due := time.NewTimer(0)
 	defer due.Stop()
@@ -132,12 +131,12 @@ func (c *controlTopic) upTo(d time.Duration) time.Duration {
 	return time.Duration(c.random.Int64N(int64(d) + 1))
 }
 
-// period is the time between two announcements of this peer.
+// period returns the interval between this peer's announcements.
 func (c *controlTopic) period() time.Duration {
 	return max(c.service.host.Timing.AnnounceEvery, periodPerMember*time.Duration(len(c.service.table.alive())))
 }
 
-// announce announces this peer, or that it leaves.
+// announce signs and publishes a new record.
 func (c *controlTopic) announce(leaving bool) {
 	rec, err := c.service.config.Signer.Next(leaving)
 	if err != nil {
@@ -159,8 +158,8 @@ func (c *controlTopic) send(packet wire.Packet) {
 	c.service.host.Sent.Control.Add(int64(len(message)))
 }
 
-// watchPeers announces this peer soon when another one appears on the topic next to it, since what was
-// said before did not reach that one.
+// watchPeers requests an announcement whenever a connected peer subscribes, because that peer missed the earlier
+// ones.
 func (c *controlTopic) watchPeers() {
 	for {
 		neighbour, err := c.events.NextPeerEvent(c.service.host.Context())
@@ -173,7 +172,7 @@ func (c *controlTopic) watchPeers() {
 	}
 }
 
-// refute lets this peer say that it is there.
+// refute answers a suspicion of this peer with an announcement.
 func (c *controlTopic) refute() { transport.Signal(c.suspected) }
 
 // Publish queues a summary for the control topic. It replaces one that has not been sent yet.
@@ -198,7 +197,7 @@ func (s *Service) TopicPeers() []peer.ID {
 	return s.control.topic.ListPeers()
 }
 
-// Leave tells the members that are not neighbours.
+// Leave announces that this peer is shutting down.
 func (s *Service) Leave() {
 	if len(s.TopicPeers()) > 0 {
 		s.control.announce(true)

@@ -10,15 +10,16 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
-// Members that do not exist cost nobody anything but signatures, and would take the places of real ones in the graph.
-// So a peer visits every member that it was only told of: whoever is there proves it by a handshake. Not everybody
-// can be reached from everywhere, so a few that were not met are believed in. When there are more, none of them is,
-// which is the same list again on all peers.
+// An attacker can sign records for any number of fake members (a Sybil attack), which would displace real
+// neighbours in the graph. Each peer therefore probes the members that it knows only second-hand; a handshake
+// verifies them. Some real members are unreachable, so a few unverified ones are tolerated. Above that limit all of
+// them are excluded, so that peers still agree on the list.
 
-// unverifiedAllowance is how many members a peer believes in that it has not met, beside half as many as it has.
+// unverifiedAllowance is the number of unverified members tolerated in addition to half the number of verified
+// ones.
 const unverifiedAllowance = 4
 
-// tooManyUnverified tells whether this peer was told of so many members it has not met that it believes in none of them.
+// tooManyUnverified reports whether the unverified members must be excluded.
 func (t *table) tooManyUnverified() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -35,7 +36,7 @@ func (t *table) tooManyUnverified() bool {
 	return unverified > unverifiedAllowance+verified/2
 }
 
-// markVerified notes that a peer has shaken hands with this one, and tells whether that is news of a member.
+// markVerified marks a known member as verified and reports whether that is new.
 func (t *table) markVerified(p consensus.Peer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,7 +55,7 @@ func (t *table) isVerified(p consensus.Peer) bool {
 	return e != nil && e.Verified
 }
 
-// evict forgets a member that was not met, if there is one.
+// evict drops one unverified entry and reports whether there was one.
 func (t *table) evict() bool {
 	for p, e := range t.entries {
 		if !e.Verified {
@@ -65,8 +66,8 @@ func (t *table) evict() bool {
 	return false
 }
 
-// nextProbe returns the member whose visit is due for longest. Of two members the one with the lower id visits first,
-// as they would otherwise end up with two connections.
+// nextProbe returns the member whose probe is most overdue and schedules its next one. Of two members, the one with
+// the lower ID probes first, which avoids duplicate connections.
 func (t *table) nextProbe(now time.Time, timing transport.Timing) (identity.Record, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,9 +95,9 @@ func (t *table) nextProbe(now time.Time, timing transport.Timing) (identity.Reco
 }
 
 const (
-	// maxProbes is how many members are visited at a time.
+	// maxProbes bounds concurrent probes.
 	maxProbes = 8
-	// maxProbeDoublings is how often the time between two visits to a member doubles.
+	// maxProbeDoublings bounds the exponential back-off between probes of one member.
 	maxProbeDoublings = 6
 )
 
@@ -120,6 +121,7 @@ func (s *Service) startVerifier() {
 	})
 }
 
+// MarkVerified records that a peer has completed a handshake.
 func (s *Service) MarkVerified(id peer.ID) {
 	if s.table.markVerified(consensus.Peer(id.String())) {
 		s.config.OnChange()

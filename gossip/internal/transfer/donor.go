@@ -17,31 +17,30 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Bounds of what joiners cost a donor: each that is served may hold one estimate that the run has left
-// behind, and for a moment as many as it was offered.
+// These limits bound a donor's memory. Each active joiner pins one old estimate, and briefly all that it was
+// offered.
 const (
 	maxJoiners = 4
 	maxWaiting = 256
-	// pipelineDepth is how many ranges a joiner may ask a donor for before the first has come: enough to keep a
-	// long path busy.
+	// pipelineDepth is the number of outstanding range requests per donor: enough to fill a high-latency path.
 	pipelineDepth = 4
 )
 
-// uploadSlots decides which joiners are served now.
+// uploadSlots limits the number of joiners served at once.
 type uploadSlots struct {
 	mu      sync.Mutex
 	serving map[peer.ID]bool
-	waiting []waiter // told to ask again, the earliest first
+	waiting []waiter // in order of first request
 }
 
-// waiter keeps the turn of a joiner that was told to ask again.
+// waiter is a joiner's position in the queue. It lapses unless the joiner retries in time.
 type waiter struct {
 	id    peer.ID
 	until time.Time
 }
 
-// acquire gives a joiner a place, or tells when it is to ask again. Turns are by who asked first, so that one
-// with a slow link is not overtaken for ever by those that ask more often.
+// acquire takes a slot and returns 0, or queues the joiner and returns delay. Slots are granted in order of first
+// request, so frequent retries cannot starve a slow joiner.
 func (u *uploadSlots) acquire(id peer.ID, delay time.Duration, now time.Time) (wait time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -70,7 +69,7 @@ func (u *uploadSlots) release(id peer.ID) {
 	delete(u.serving, id)
 }
 
-// serve serves a peer that joins.
+// serve handles a Protocol stream.
 func (s *Service) serve(stream *transport.Stream, remote identity.Record) {
 	stream.SetIdleTimeout(s.host.Timing.Stall)
 	stream.SetWriteTimeout(s.host.Timing.Stall)
@@ -87,7 +86,7 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 		return err
 	}
 	delay := s.busyDelay()
-	if s.fetching.Load() { // there will be something soon
+	if s.fetching.Load() { // this peer will soon have a state
 		return stream.Send(wire.Offer{Wait: consensus.Duration(delay)})
 	}
 	if wait := s.slots.acquire(to.ID, delay, time.Now()); wait > 0 {
@@ -113,10 +112,10 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 	return s.sendRanges(stream, Served{To: to.Peer, Name: to.Name, Snapshot: held[at]})
 }
 
-// busyDelay is when a joiner is to ask again that cannot be served.
+// busyDelay returns how long a busy donor asks a joiner to wait.
 func (s *Service) busyDelay() time.Duration { return 5 * s.host.Timing.RetryMin }
 
-// snapshots asks the reader of events what this peer can hand on, the latest rounds first.
+// snapshots returns the snapshots of rounds later than after, newest first.
 func (s *Service) snapshots(after uint64) []consensus.Snapshot {
 	held := s.config.Snapshots()
 	held = slices.DeleteFunc(slices.Clone(held), func(snap consensus.Snapshot) bool { return snap.Round <= after })
@@ -126,8 +125,8 @@ func (s *Service) snapshots(after uint64) []consensus.Snapshot {
 	return held[:min(len(held), wire.MaxSnapshots)]
 }
 
-// sendRanges answers fetches until the joiner has all it wants. Whoever asks for everything a third time keeps the place
-// from others.
+// sendRanges sends the hashes and answers range requests. It stops after about twice the size of the snapshot, so
+// that a joiner cannot hold a slot for ever.
 func (s *Service) sendRanges(stream *transport.Stream, served Served) error {
 	start := time.Now()
 	params := served.Snapshot.Params
@@ -136,7 +135,7 @@ func (s *Service) sendRanges(stream *transport.Stream, served Served) error {
 	}
 	var err error
 	for left := 2*s.host.Format.Ranges() + pipelineDepth; err == nil && left > 0; left-- {
-		stream.Touch() // the joiner was busy reading, not silent
+		stream.Touch() // time spent sending is not idle time
 		var fetch wire.Fetch
 		if fetch, err = transport.Expect[wire.Fetch](stream); err == nil {
 			from, to := s.host.Format.Range(fetch.Number)
@@ -150,7 +149,7 @@ func (s *Service) sendRanges(stream *transport.Stream, served Served) error {
 	return ignoreEOF(err)
 }
 
-// ignoreEOF is nil for a stream that its opener closed.
+// ignoreEOF returns nil if err is a normal end of the stream.
 func ignoreEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return nil

@@ -11,27 +11,26 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// download puts an estimate together from ranges that several donors send.
+// download assembles a snapshot from ranges sent by several donors.
 type download struct {
 	format   wire.Format
 	snapshot wire.Snapshot
 	contents wire.Contents
 	params   []float32
-	hedge    time.Duration // after which a range is asked for a second time, of another donor
+	hedge    time.Duration // after this, an unanswered range is also requested from another donor
 
-	arrived *atomic.Int64 // ranges in all, also of other assemblies; nil: nobody counts them
+	arrived *atomic.Int64 // progress counter of the stallDetector
 
 	mu        sync.Mutex
 	changed   *sync.Cond
 	ranges    []rangeState
-	remaining int // ranges that are not here
+	remaining int // number of missing ranges
 }
 
-// rangeState is where one range stands.
 type rangeState struct {
 	done     bool
-	requests int       // donors that were asked for it and have not answered
-	since    time.Time // the last was asked
+	requests int       // outstanding
+	since    time.Time // time of the latest request
 }
 
 func newDownload(f wire.Format, snap wire.Snapshot, c wire.Contents, memory []float32) *download {
@@ -43,8 +42,8 @@ func newDownload(f wire.Format, snap wire.Snapshot, c wire.Contents, memory []fl
 	return d
 }
 
-// claim chooses a range to ask a donor for that was already asked for some. It blocks for one if the donor has
-// nothing else to do; false means that there is none.
+// claim reserves a range to request from a donor that has the given requests pending. If none is available, it
+// blocks for an idle donor and returns false for a busy one. It also returns false once the download is complete.
 func (d *download) claim(pending []int) (number int, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,7 +63,7 @@ func (d *download) claim(pending []int) (number int, ok bool) {
 	return 0, false
 }
 
-// choose returns the first range that nobody was asked for, or else the one that others owe for longest.
+// choose returns the first unrequested range, or else the most overdue one.
 func (d *download) choose(pending []int) (number int, ok bool) {
 	oldest := time.Now().Add(-d.hedge)
 	for i, r := range d.ranges {
@@ -79,7 +78,7 @@ func (d *download) choose(pending []int) (number int, ok bool) {
 	return number, ok
 }
 
-// put takes a range that is what its hash says.
+// put verifies a range against its hash and stores it.
 func (d *download) put(r wire.Range) error {
 	if wire.ParamsHash(r.Values) != d.contents.Ranges[r.Number] {
 		return &wire.Error{Reason: wire.Checksum, Lost: true, Detail: fmt.Sprintf(
@@ -99,7 +98,7 @@ func (d *download) put(r wire.Range) error {
 	return nil
 }
 
-// release gives back what a donor was asked for.
+// release ends the claims on some ranges.
 func (d *download) release(pending []int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -109,14 +108,14 @@ func (d *download) release(pending []int) {
 	d.changed.Broadcast()
 }
 
-// missing is the number of ranges that are not here.
+// missing returns the number of ranges not yet received.
 func (d *download) missing() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.remaining
 }
 
-// fetch asks one donor for ranges until all are here. It returns the number of those it sent.
+// fetch requests ranges from one donor until the download is complete, and returns how many that donor sent.
 func (d *download) fetch(stream *transport.Stream) (got int, err error) {
 	var pending []int
 	defer func() { d.release(pending) }()

@@ -14,40 +14,37 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Why FetchState has no state to return.
+// Errors of Fetch.
 var (
-	// ErrNoState says that peers answered and none has a state: the run begins now.
+	// ErrNoState means that peers answered and none has a state.
 	ErrNoState = errors.New("no peer has a state yet")
-	// ErrNoDonor says that nobody could be reached, or all donors were lost.
+	// ErrNoDonor means that no peer could be reached, or that all donors failed.
 	ErrNoDonor = errors.New("no peer could give a state")
 )
 
 const (
-	// attempts bounds how often a joiner begins again after it lost all donors or reached nobody. Waiting for
-	// busy donors is no failure; mostWaits bounds it.
+	// MaxAttempts bounds the attempts that fail without progress. maxWaits bounds those that make progress or find
+	// all donors busy.
 	MaxAttempts = 5
 	maxWaits    = 1000
-	// maxSilentRetries bounds how often those who have no state are not believed because a connected peer is silent: it may
-	// be busy with the joiners before.
+	// maxSilentRetries bounds the retries when no peer offers a state but a connected peer did not answer. That
+	// peer may be busy with other joiners.
 	maxSilentRetries = 2
 )
 
-// joiner is one FetchState.
+// joiner is the state of one call of Fetch.
 type joiner struct {
 	Request
-	service     *Service
-	ctx         context.Context
-	download    *download // of the last attempt; nil: none
-	lastMissing int       // ranges of it that were missing before
-	// silentRetries counts answers that nobody has a state while a connected peer said nothing.
+	service       *Service
+	ctx           context.Context
+	download      *download // kept between attempts; nil before the first
+	lastMissing   int       // ranges missing after the previous attempt
 	silentRetries int
 	stalls        stallDetector
 }
 
-// FetchState gets the estimate of the latest round that peers of the run can hand on, if it is later than
-// after. It returns at once when all answer that they have none. It gives up after a bounded number of attempts,
-// of which none is ended while bytes still come, unless others may be faster; those that bring a state further do
-// not count. It blocks, unlike all other methods.
+// Fetch downloads the best snapshot that the candidates offer. It resumes partial downloads, and gives up after
+// MaxAttempts attempts without progress.
 func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -69,7 +66,7 @@ func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 			continue
 		case err == nil || errors.Is(err, ErrNoState):
 			return state, err
-		case errors.Is(err, errStalled): // once for each donor at most
+		case errors.Is(err, errStalled): // at most once per donor
 			continue
 		}
 		if j.advanced() {
@@ -82,7 +79,7 @@ func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 	return State{}, fmt.Errorf("%w in %d attempts: %w", ErrNoDonor, MaxAttempts, err)
 }
 
-// advanced tells whether the last attempt went on with what an earlier one had begun, and came further.
+// advanced reports whether the last attempt resumed a download and made progress.
 func (j *joiner) advanced() bool {
 	if j.download == nil {
 		return false
@@ -92,7 +89,7 @@ func (j *joiner) advanced() bool {
 	return j.lastMissing < before
 }
 
-// try asks the members once and fetches what is best. A time to wait means that those who have something are busy.
+// try makes one attempt. A non-zero duration means that the donors are busy and is the time to wait.
 func (j *joiner) try() (State, time.Duration, error) {
 	sources, silent := j.collectOffers()
 	defer resetAll(sources)
@@ -131,7 +128,7 @@ func (j *joiner) retryDelay(sources []*source) time.Duration {
 	return min(time.Duration(wait), 2*j.service.busyDelay())
 }
 
-// fetch gets a snapshot from all donors whose hashes of it are the same.
+// fetch downloads a snapshot from the largest group of donors that agree on its hashes.
 func (j *joiner) fetch(snap wire.Snapshot, donors []*source) (State, error) {
 	start := time.Now()
 	donors = largestAgreement(j.gather(donors, func(ctx context.Context, src *source) (bool, error) {
@@ -169,7 +166,7 @@ func (j *joiner) fetch(snap wire.Snapshot, donors []*source) (State, error) {
 	return state, nil
 }
 
-// assemble lets all donors send ranges until all are here or all donors are lost.
+// assemble downloads from all donors in parallel until the snapshot is complete or all have failed.
 func (j *joiner) assemble(donors []*source) error {
 	defer context.AfterFunc(j.ctx, func() { resetAll(donors) })()
 	var wg sync.WaitGroup
@@ -179,7 +176,7 @@ func (j *joiner) assemble(donors []*source) error {
 			got, err := j.download.fetch(src.stream)
 			src.received += got
 			if j.download.missing() == 0 {
-				resetAll(donors) // some may still owe a range that another one has sent
+				resetAll(donors) // cancel hedged requests
 				return
 			}
 			src.stream.Reset()

@@ -13,20 +13,20 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// source is a joiner's stream with one donor.
+// source is the joiner's view of one potential donor.
 type source struct {
 	id       peer.ID
 	stream   *transport.Stream
 	offer    wire.Offer
 	contents wire.Contents
-	received int // ranges
+	received int // number of ranges
 }
 
-// maxSources bounds the peers that a joiner asks what they have.
+// maxSources bounds the peers asked for an offer in one attempt.
 const maxSources = 16
 
-// collectOffers asks members of the run, and contacts that may be members, what they can hand on. Those with a
-// connection come first. It also counts those that have one and do not answer.
+// collectOffers asks the candidates for offers, preferring connected ones. It also counts the connected peers that
+// did not answer.
 func (j *joiner) collectOffers() (answered []*source, silent int) {
 	s := j.service
 	var sources []*source
@@ -49,8 +49,8 @@ func (j *joiner) collectOffers() (answered []*source, silent int) {
 	return answered, silent
 }
 
-// gather does something with all donors at once and returns those with which it went well in time: after the
-// first good answer the others have as long again, and a moment.
+// gather calls do for all sources in parallel and returns those that succeed in time. After the first good answer,
+// the others get the same time again plus a grace period.
 func (j *joiner) gather(all []*source, do func(context.Context, *source) (good bool, err error)) []*source {
 	grace := j.service.host.Timing.Handshake / 20
 	ctx, cancel := context.WithCancel(j.ctx)
@@ -69,7 +69,7 @@ func (j *joiner) gather(all []*source, do func(context.Context, *source) (good b
 	}
 	start, late := time.Now(), false
 	var succeeded []*source
-	for range all { // those that are late end at once
+	for range all { // cancelled calls return promptly
 		a := <-answers
 		if a.err == nil {
 			succeeded = append(succeeded, a.source)
@@ -83,7 +83,7 @@ func (j *joiner) gather(all []*source, do func(context.Context, *source) (good b
 	return succeeded
 }
 
-// open connects to a donor and asks what it has.
+// open connects to the peer and reads its offer.
 func (src *source) open(ctx context.Context, s *Service, after uint64) error {
 	if err := s.host.Dial(ctx, peer.AddrInfo{ID: src.id}); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (src *source) open(ctx context.Context, s *Service, after uint64) error {
 	})
 }
 
-// take chooses a snapshot and gets its hashes.
+// take selects an offered snapshot and reads its hashes.
 func (src *source) take(ctx context.Context, snap wire.Snapshot) error {
 	return src.withContext(ctx, func() (err error) {
 		if err = src.stream.Send(wire.Take{Origin: snap.Origin, Seq: snap.Seq}); err == nil {
@@ -113,7 +113,7 @@ func (src *source) take(ctx context.Context, snap wire.Snapshot) error {
 	})
 }
 
-// withContext resets the stream if the context ends before f does, or if f fails.
+// withContext calls f and resets the stream if f fails or ctx ends first.
 func (src *source) withContext(ctx context.Context, f func() error) error {
 	stop := context.AfterFunc(ctx, src.stream.Reset)
 	err := f()
@@ -132,8 +132,8 @@ func resetAll(sources []*source) {
 	}
 }
 
-// chooseSnapshot returns the snapshot to fetch and who has it. That is the one of the latest round, or of the round
-// before if more donors have that; one that was begun is gone on with while anybody has it.
+// chooseSnapshot returns the snapshot to fetch and its donors. It resumes a partial download if that is still
+// offered. Otherwise it takes the latest round, or the previous one if more donors offer that.
 func chooseSnapshot(sources []*source, partial *download) (best wire.Snapshot, donors []*source) {
 	var all []wire.Snapshot
 	holders := map[wire.Snapshot][]*source{}
@@ -163,8 +163,8 @@ func chooseSnapshot(sources []*source, partial *download) (best wire.Snapshot, d
 	return best, holders[best]
 }
 
-// largestAgreement returns the largest group of donors whose hashes are the same; of two equally large ones the one with
-// the peer that published the estimate.
+// largestAgreement returns the largest group of donors with identical hashes. A tie goes to the group that contains
+// the snapshot's origin.
 func largestAgreement(donors []*source, origin consensus.Peer) []*source {
 	var best []*source
 	score := 0

@@ -9,24 +9,24 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// errStalled ends an attempt whose donors sent next to nothing while others have a state too.
+// errStalled ends an attempt whose donors made no progress while other peers offer a state.
 var errStalled = errors.New("the donors are too slow, and there are others")
 
-// stallDetector are the donors that a joiner has left because they were slow. Whoever claims the latest round is asked
-// first, and could otherwise keep a newcomer for years with a byte now and then.
+// stallDetector abandons donors that make no progress. Without it, a peer could claim the latest round and then
+// block a joiner indefinitely by sending an occasional byte.
 type stallDetector struct {
 	stalled []peer.ID
-	arrived atomic.Int64 // ranges, from anybody
+	arrived atomic.Int64 // ranges received from all donors
 }
 
-// alternatives returns the peers that have something and were not slow.
+// alternatives returns the sources that offer a snapshot and have not stalled.
 func (d *stallDetector) alternatives(sources []*source) []*source {
 	return slices.DeleteFunc(slices.Clone(sources), func(src *source) bool {
 		return len(src.offer.Snapshots) == 0 || slices.Contains(d.stalled, src.id)
 	})
 }
 
-// preferred returns those to choose from: the slow ones only when there are no others.
+// preferred returns the alternatives, or all sources if there are none.
 func (d *stallDetector) preferred(sources []*source) []*source {
 	if others := d.alternatives(sources); len(others) > 0 {
 		return others
@@ -34,8 +34,8 @@ func (d *stallDetector) preferred(sources []*source) []*source {
 	return sources
 }
 
-// watch ends the streams of donors that send no whole range in some time, if somebody else has a state. When the
-// attempt is over stop tells why it failed.
+// watch resets the donors' streams if no range arrives for a period and another source is available. Call stop with
+// the result of the attempt; it returns errStalled if watch caused the failure.
 func (d *stallDetector) watch(sources, donors []*source, period time.Duration) (stop func(error) error) {
 	if !slices.ContainsFunc(d.alternatives(sources), func(src *source) bool { return !slices.Contains(donors, src) }) {
 		return func(err error) error { return err }

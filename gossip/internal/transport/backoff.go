@@ -11,16 +11,17 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// backoff spaces attempts to reach one peer: exponentially, with jitter, so that peers that failed
-// together do not try together.
+// Backoff spaces the attempts to reach one peer exponentially. Jitter keeps peers that failed together from
+// retrying together.
 type Backoff struct {
 	minDelay, maxDelay, next time.Duration
 	random                   *rand.Rand
 }
 
-// maxTemporaryDelay is the most that attempts are spaced after a refusal that will pass by itself.
+// maxTemporaryDelay caps the delay after a temporary refusal.
 const maxTemporaryDelay = 2 * time.Second
 
+// NewBackoff returns the back-off for attempts to reach a peer.
 func (h *Host) NewBackoff(peer peer.ID) *Backoff {
 	return &Backoff{
 		minDelay: h.Timing.RetryMin,
@@ -30,10 +31,11 @@ func (h *Host) NewBackoff(peer peer.ID) *Backoff {
 	}
 }
 
+// Reset restores the minimum delay after a success.
 func (b *Backoff) Reset() { b.next = b.minDelay }
 
-// delay returns how long to wait after an attempt that ended with err; nil means that it succeeded
-// and was lost later.
+// delay returns the wait after an attempt that ended with err. A nil error means that an established connection
+// ended.
 func (b *Backoff) delay(err error) time.Duration {
 	var refuse *Refusal
 	wait := b.next
@@ -43,7 +45,7 @@ func (b *Backoff) delay(err error) time.Duration {
 	case errors.As(err, &refuse) && refuse.Code.Temporary():
 		b.next = min(2*b.next, b.maxDelay)
 		wait = min(wait, maxTemporaryDelay)
-	case errors.As(err, &refuse): // somebody has to change something
+	case errors.As(err, &refuse): // permanent until a user changes the configuration
 		wait = b.maxDelay
 	default:
 		b.next = min(2*b.next, b.maxDelay)
@@ -51,7 +53,8 @@ func (b *Backoff) delay(err error) time.Duration {
 	return wait/2 + time.Duration(b.random.Int64N(int64(wait/2)+1))
 }
 
-// Wait blocks for the delay, or until somebody kicks, though never less than a tenth of the least.
+// Wait sleeps after an attempt that ended with err. A signal on wake shortens the wait, but not below a tenth of
+// the minimum delay.
 func (b *Backoff) Wait(ctx context.Context, wake <-chan struct{}, err error) {
 	Sleep(ctx, b.minDelay/10, nil)
 	Sleep(ctx, b.delay(err), wake)

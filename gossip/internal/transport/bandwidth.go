@@ -7,20 +7,20 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// bandwidth is a limit that the bulk data of all neighbours share. Each of them waits for one piece at a time and
-// they are served in the order in which they came, so that all get the same. nil is no limit.
+// bandwidth is a rate limit shared by several streams. Each waits for one chunk at a time, in FIFO order, so they
+// get equal shares. A nil *bandwidth is unlimited.
 type bandwidth struct {
 	limiter *rate.Limiter
 	chunk   int
 }
 
 const (
-	// chunkTime is how long a piece takes: short enough that nobody waits long for a turn.
+	// chunkTime is the transmission time of one chunk. It is short so that streams alternate quickly.
 	chunkTime          = 50 * time.Millisecond
 	minChunk, maxChunk = 1 << 10, 64 << 10
 )
 
-// newBandwidth returns a limit in bytes per second; 0 is none.
+// newBandwidth returns a limit of perSecond bytes per second, or nil for 0.
 func newBandwidth(perSecond float64) *bandwidth {
 	if perSecond == 0 {
 		return nil
@@ -29,7 +29,7 @@ func newBandwidth(perSecond float64) *bandwidth {
 	return &bandwidth{limiter: rate.NewLimiter(rate.Limit(perSecond), chunk), chunk: chunk}
 }
 
-// next is how many of n bytes may go in one piece.
+// next returns how many of n bytes fit in one chunk.
 func (b *bandwidth) next(n int) int {
 	if b == nil {
 		return n
@@ -37,7 +37,7 @@ func (b *bandwidth) next(n int) int {
 	return min(n, b.chunk)
 }
 
-// wait blocks until n bytes, at most a piece, are within the limit.
+// wait blocks until the limit allows n bytes, which must not exceed one chunk.
 func (b *bandwidth) wait(ctx context.Context, n int) error {
 	if b == nil {
 		return nil

@@ -2,22 +2,22 @@ package transport
 
 import "time"
 
-// clock is the process's monotonic time in nanoseconds, which fits an atomic.
+// Clock returns the monotonic time in nanoseconds. Unlike a time.Time, it can be stored atomically.
 func Clock() int64 { return int64(time.Since(started)) }
 
 var started = time.Now()
 
-// timerSlack is by how much a deadline may pass too early: QUIC rounds it.
+// timerSlack is how early a deadline may fire, because QUIC rounds it.
 const timerSlack = time.Millisecond
 
-// deadlineReader reads until nothing has been heard for the pipe's patience.
+// deadlineReader applies the idle timeout and the download limit.
 type deadlineReader Stream
 
 func (s *deadlineReader) Read(b []byte) (int, error) {
 	b = b[:s.down.next(len(b))]
 	for {
 		lastRead := s.activity.lastRead.Load()
-		// The deadline is moved only when a quarter of it has passed: it costs a timer.
+		// Setting a deadline resets a timer, so do it only once per quarter of the timeout.
 		if until := lastRead + int64(s.idleTimeout); until > s.readUntil+int64(s.idleTimeout)/4 || s.readUntil == 0 {
 			s.readUntil = until
 			if err := s.Raw.SetReadDeadline(deadline(until)); err != nil {
@@ -29,16 +29,16 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 			s.activity.lastRead.Store(Clock())
 			return n, s.down.wait(s.host.ctx, n)
 		}
-		// A connection that died of silence says so with a timeout too, and says it again at once.
+		// A connection that has timed out also returns a timeout error, before the deadline. Retrying would spin.
 		now, slack := Clock(), int64(timerSlack)
 		if !IsTimeout(err) || now < s.readUntil-slack || now-s.activity.lastRead.Load() >= int64(s.idleTimeout)-slack {
 			return n, err
 		}
-		s.readUntil = 0 // heard on the other pipe: go on
+		s.readUntil = 0 // data arrived since the deadline was set, possibly on another stream
 	}
 }
 
-// deadlineWriter writes with a deadline that starts anew with every write.
+// deadlineWriter applies the write timeout and the upload limit.
 type deadlineWriter Stream
 
 func (s *deadlineWriter) Write(b []byte) (int, error) {

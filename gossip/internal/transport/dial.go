@@ -14,8 +14,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// dial connects to a peer unless there is a connection. It clears libp2p's own back-off, which would
-// refuse an address for seconds after one failure; ours spaces the attempts.
+// Dial connects to a peer unless it is already connected. It clears libp2p's back-off, which blocks an address for
+// seconds after one failure; callers use Backoff instead.
 func (h *Host) Dial(ctx context.Context, info peer.AddrInfo) error {
 	if h.Connected(info.ID) {
 		return nil
@@ -28,11 +28,12 @@ func (h *Host) Dial(ctx context.Context, info peer.AddrInfo) error {
 	return h.Connect(network.WithDialPeerTimeout(ctx, h.Timing.Handshake), info)
 }
 
+// Connected reports whether there is a connection to a peer.
 func (h *Host) Connected(id peer.ID) bool {
 	return h.Network().Connectedness(id) == network.Connected
 }
 
-// reachable are the addresses at which others can dial this peer, as many as an announcement holds.
+// DialableAddrs returns as many of the host's addresses as fit in a member record.
 func (h *Host) DialableAddrs() []string {
 	var addrs []string
 	for _, addr := range h.Addrs() {
@@ -54,7 +55,7 @@ func (h *Host) OnConnectionChange(f func(peer.ID)) {
 	h.Network().Notify(&network.NotifyBundle{ConnectedF: notify, DisconnectedF: notify})
 }
 
-// whereabouts is an address for people.
+// Location formats an address for messages: as its IP address, if it has one.
 func Location(at ma.Multiaddr) string {
 	if ip, err := manet.ToIP(at); err == nil {
 		return ip.String()
@@ -62,21 +63,21 @@ func Location(at ma.Multiaddr) string {
 	return at.String()
 }
 
-// Head starts of the better ways over the worse ones.
+// Dial delays of the less preferred transports.
 const (
 	quicDelay  = 300 * time.Millisecond
 	relayDelay = 500 * time.Millisecond
 )
 
-// rankDials dials TCP first, because QUIC takes 2.5 times the processor time for bulk data, then QUIC,
-// then relays. Ways of the same kind are dialled together.
+// rankDials orders addresses as TCP, QUIC, relay, and dials those of one kind together. TCP is first because QUIC
+// needs 2.5 times the CPU time for bulk data.
 func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
 	for _, addr := range addrs {
 		ranked = append(ranked, network.AddrDelay{Addr: addr, Delay: dialDelay(addr)})
 	}
 	slices.SortStableFunc(ranked, func(a, b network.AddrDelay) int { return int(a.Delay - b.Delay) })
-	if len(ranked) > 0 { // nobody waits for a better way that does not exist
+	if len(ranked) > 0 { // dial the best available address immediately
 		first := ranked[0].Delay
 		for i := range ranked {
 			ranked[i].Delay -= first

@@ -66,7 +66,7 @@ func (g *Group) Cancel() { g.cancel() }
 // Wait blocks until all goroutines have returned.
 func (g *Group) Wait() { g.wg.Wait() }
 
-// signal leaves a token in a channel that holds one.
+// Signal wakes the receiver of c, which must have capacity 1. It never blocks.
 func Signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -74,6 +74,7 @@ func Signal(c chan struct{}) {
 	}
 }
 
+// Sleep blocks until d has passed, ctx ends or wake is signalled.
 func Sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	select {
 	case <-ctx.Done():

@@ -87,8 +87,7 @@ func hostOptions(c Config) ([]libp2p.Option, error) {
 		libp2p.Identity(c.Key),
 		libp2p.UserAgent("starling/" + c.Software),
 		libp2p.NoListenAddrs,
-		// Without port reuse a second agent on the same port is an error, not a silent thief of half
-		// of the connections.
+		// With port reuse, a second agent on the same port would silently take half of the connections.
 		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
 		libp2p.Security(libp2ptls.ID, libp2ptls.New),
 		libp2p.Muxer(yamux.ID, newMuxer(c.Timing)),
@@ -132,9 +131,8 @@ func resourceOptions(c Config) ([]libp2p.Option, error) {
 	return []libp2p.Option{libp2p.ResourceManager(limits), libp2p.ConnectionManager(connections)}, nil
 }
 
-// newMuxer returns yamux for few streams with large frames: a window that fills a long fast path
-// from the start, larger messages, and patience with slow links, where the default kills a connection
-// whose one message takes 10 s.
+// newMuxer tunes yamux for a few streams with large frames. The initial window fills a fast, high-latency path. The
+// write timeout allows for slow links, which the default of 10 s would disconnect.
 func newMuxer(t Timing) *yamux.Transport {
 	config := *yamux.DefaultTransport.Config()
 	config.InitialStreamWindowSize = 4 << 20
@@ -159,7 +157,7 @@ func listen(h host.Host, addrs []string) error {
 	return nil
 }
 
-// explainListen tells the usual causes in words; the caller may know more, such as who uses a port.
+// explainListen adds advice to common listen errors.
 func explainListen(err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), "address already in use"):
@@ -172,7 +170,7 @@ func explainListen(err error) error {
 	return err
 }
 
-// ErrInUse is in the error of Open when another process listens on the address.
+// ErrInUse is wrapped in the error of NewHost if another process listens on one of the addresses.
 var ErrInUse = errors.New("in use")
 
 func parseAddrs(addrs []string) ([]ma.Multiaddr, error) {
@@ -186,8 +184,8 @@ func parseAddrs(addrs []string) ([]ma.Multiaddr, error) {
 	return parsed, nil
 }
 
-// silenceLibp2p silences the logs of libp2p, which would mix with what an agent prints, unless the usual
-// variable GOLOG_LOG_LEVEL asks for them. What matters in them reaches the log of this package.
+// silenceLibp2p discards libp2p's logs, which would mix with the agent's output, unless GOLOG_LOG_LEVEL is set. The
+// mesh logs the relevant failures itself.
 var silenceLibp2p = sync.OnceFunc(func() {
 	if os.Getenv("GOLOG_LOG_LEVEL") == "" {
 		gologshim.SetDefaultHandler(slog.DiscardHandler)
@@ -197,5 +195,5 @@ var silenceLibp2p = sync.OnceFunc(func() {
 	}
 })
 
-// quicBufferWarning switches off a line about UDP buffers that quic-go prints by itself.
+// quicBufferWarning is the variable that disables quic-go's warning about UDP buffer sizes.
 const quicBufferWarning = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"

@@ -10,13 +10,12 @@ import (
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
-// newLimits sizes libp2p's limits for a mesh of this size. Its defaults allow 8 connections from one
-// address and about 250 in all, so that a lab behind one router, or a test network on one machine,
-// would be refused; and a rate of new connections that a restart of the lab exceeds. Both the count
-// and the rate have to be set.
+// NewLimits returns a resource manager sized for a mesh. libp2p's defaults allow 8 connections per address and
+// about 250 in total, at a low rate. That would refuse many peers behind one router or on one machine, especially
+// when they restart together, so both the count and the rate are raised.
 func NewLimits(degree, members int) (network.ResourceManager, error) {
-	// Members may be connected twice for a moment. The lobby bounds strangers, and closes them a little later
-	// than it lets others in.
+	// A member can briefly have two connections, and an evicted pending connection closes only after its
+	// replacement has opened.
 	pending := 2 * MaxPendingConns(members)
 	conns := 2*members + pending
 	streams := 8*conns + 16*degree
@@ -27,7 +26,7 @@ func NewLimits(degree, members int) (network.ResourceManager, error) {
 		Transient:   connLimit(pending, streams/4),
 		PeerDefault: connLimit(8, MaxPeerStreams),
 	}
-	// Protocol and service limits of the defaults are totals over all peers.
+	// The protocol and service limits are totals over all peers.
 	limits.ProtocolDefault = streamLimit(streams)
 	limits.ServiceDefault = streamLimit(streams)
 	limits.ProtocolPeerDefault = streamLimit(MaxPeerStreams)
@@ -47,8 +46,7 @@ func NewLimits(degree, members int) (network.ResourceManager, error) {
 	return manager, nil
 }
 
-// perPeer is how many streams one peer may have: two for frames, a few for the handshake of contacts,
-// the control topic and identification.
+// MaxPeerStreams limits the streams of one peer, which needs two for a link and a few for membership and identify.
 const MaxPeerStreams = 64
 
 func connLimit(conns, streams int) rcmgr.ResourceLimits {
@@ -84,5 +82,6 @@ func connRates(conns int) *rate.Limiter {
 	}
 }
 
-// lobbyRoom lets a whole mesh come back at once, with some strangers.
+// MaxPendingConns returns how many connections may await a handshake: enough for all members to reconnect at once,
+// plus a margin.
 func MaxPendingConns(members int) int { return members + 32 }

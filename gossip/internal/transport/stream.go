@@ -57,10 +57,10 @@ func (s *Stream) LimitDownload() { s.down = s.host.download }
 // Restrict limits what Receive accepts during a handshake; see wire.Reader.Restrict. 0 lifts the restriction.
 func (s *Stream) Restrict(maxBody int) { s.reader.Restrict(maxBody) }
 
-// Peer is who is at the other end.
+// Peer returns the remote peer.
 func (s *Stream) Peer() peer.ID { return s.Raw.Conn().RemotePeer() }
 
-// Receive returns the next packet and counts it.
+// Receive returns the next packet and its size in bytes.
 func (s *Stream) Receive() (wire.Packet, int, error) {
 	packet, n, err := s.reader.Next()
 	if err != nil {
@@ -88,13 +88,13 @@ func Expect[P wire.Packet](s *Stream) (P, error) {
 	return zero, Unexpected(packet)
 }
 
-// Send sends a packet and counts it.
+// Send writes a packet.
 func (s *Stream) Send(packet wire.Packet) error {
 	_, err := s.SendSized(packet)
 	return err
 }
 
-// SendSized is write that tells how long the packet was.
+// SendSized is like Send but also returns the number of bytes written.
 func (s *Stream) SendSized(packet wire.Packet) (int, error) {
 	n, err := s.writer.Write(packet)
 	s.host.Sent.add(packet, n)

@@ -14,10 +14,10 @@ type Throttle struct {
 // SetThrottle applies t to the stream.
 func (s *Stream) SetThrottle(t Throttle) { s.throttle = &t }
 
-// throttledWrites is how many writes a second a dawdler makes: its neighbours hear something all the time.
+// throttledWrites is the number of writes per second: enough to avoid the receiver's idle timeout.
 const throttledWrites = 2
 
-// writeThrottled writes in sips until the session ends.
+// writeThrottled writes b at rate bytes per second.
 func (s *deadlineWriter) writeThrottled(b []byte, rate int) (int, error) {
 	written := 0
 	for written < len(b) {

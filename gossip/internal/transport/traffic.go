@@ -19,6 +19,7 @@ func (t *Traffic) add(packet wire.Packet, bytes int) {
 	}
 }
 
+// HasParams reports whether a packet is an estimate or a range of one.
 func HasParams(s wire.Packet) bool {
 	if _, ok := s.(wire.Range); ok {
 		return true
