@@ -28,7 +28,7 @@ func runKey(t testing.TB, digit string) RunKey {
 
 func withRunKey(key RunKey) func(*Config) { return func(c *Config) { c.Access.Key = key } }
 
-func TestHoldersOfAKeyMeet(t *testing.T) {
+func TestPrivateRunConnects(t *testing.T) {
 	t.Parallel()
 	key := runKey(t, "a")
 	b := newPeer(t, "b", withRunKey(key))
@@ -39,8 +39,7 @@ func TestHoldersOfAKeyMeet(t *testing.T) {
 	await(t, a, func(e Delivered) bool { return e.Seq == 1 })
 }
 
-// TestAccessIsExplained lets two peers contact each other that may not meet: both read why, and neither
-// learns anything else about the other.
+// When access is denied, both peers report the reason and neither adds the other as a member.
 func TestAccessIsExplained(t *testing.T) {
 	t.Parallel()
 	key, other := runKey(t, "a"), runKey(t, "b")
@@ -103,8 +102,7 @@ func changes(all ...func(*Config)) []func(*Config) {
 	return some
 }
 
-// TestRelayedProof puts a stranger between two holders: it passes on what each of them says to the other, and
-// neither lets it in.
+// A man in the middle relays the handshake of two peers that have the run key. Neither admits it.
 func TestRelayedProof(t *testing.T) {
 	t.Parallel()
 	key := runKey(t, "a")
@@ -134,7 +132,7 @@ func TestRelayedProof(t *testing.T) {
 		switch packet.(type) {
 		case wire.Challenge, wire.Proof, wire.Refuse:
 		default:
-			t.Errorf("the stranger learned %+v", packet)
+			t.Errorf("the relay learned %+v", packet)
 		}
 	}
 	if rejected := next[Rejected](t, a); !strings.Contains(rejected.Detail, "different run keys") {
@@ -145,7 +143,7 @@ func TestRelayedProof(t *testing.T) {
 	}
 }
 
-// People compare fingerprints between machines and versions, so they stay what they are.
+// Users compare fingerprints across machines and versions, so the values must not change.
 func TestFingerprints(t *testing.T) {
 	for text, want := range map[string]string{
 		strings.Repeat("0a", 32):        "998d-e44e",
@@ -203,7 +201,7 @@ func TestRunKeyFile(t *testing.T) {
 	}
 }
 
-// FuzzRunKey reads anything as a key: what is one has one meaning, and what is none is not repeated.
+// Parsing returns either a key or an error, and the error never quotes the input.
 func FuzzRunKey(f *testing.F) {
 	f.Add(strings.Repeat("a0", runKeySize))
 	f.Add(" " + strings.Repeat("Ff", runKeySize) + "\n")

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestBandwidthIsShared limits one of four hosts to 8 Mbit/s in a network that carries 50, in virtual time: models
-// share the limit equally, and neither messages nor heartbeats wait for them.
+// One of four hosts is limited to 8 Mbit/s on a 50 Mbit/s network. Its links share the limit equally, and control
+// packets are not delayed.
 func TestBandwidthIsShared(t *testing.T) {
 	const (
 		params  = 25_000 // 100 kB
@@ -25,14 +25,14 @@ func TestBandwidthIsShared(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
-				i := newSimNetwork()
-				i.net.Start()
-				defer i.net.Close()
+				sim := newSimNetwork()
+				sim.net.Start()
+				defer sim.net.Close()
 				var peers []*testPeer
 				for host := range 4 {
 					p := newPeer(t, fmt.Sprint("peer", host), func(c *Config) {
-						c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", i.address(host).IP)}
-						c.Timing, c.extra = Timing{}, []libp2p.Option{i.option()}
+						c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
+						c.Timing, c.extra = Timing{}, []libp2p.Option{sim.option()}
 						c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
 						if host == 0 {
 							limited(c)
@@ -63,7 +63,7 @@ func TestBandwidthIsShared(t *testing.T) {
 	}
 }
 
-// checkShares looks for every link at how many models arrived, of all that the limit lets through.
+// checkShares checks that each link carried an equal share of all the estimates that the limit allows.
 func checkShares(t *testing.T, peers []*testPeer, all float64) {
 	t.Helper()
 	models := map[[2]consensus.Peer]float64{}
@@ -99,17 +99,17 @@ func checkShares(t *testing.T, peers []*testPeer, all float64) {
 	}
 }
 
-// TestLastWordsArrive: a goodbye is light and would pass the models that were sent before it.
-func TestLastWordsArrive(t *testing.T) {
+// A goodbye uses the control stream and must not overtake earlier estimates.
+func TestCloseFlushesEstimates(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		i := newSimNetwork()
-		i.net.Start()
-		defer i.net.Close()
+		sim := newSimNetwork()
+		sim.net.Start()
+		defer sim.net.Close()
 		var peers []*testPeer
 		for host := range 2 {
 			peers = append(peers, newPeer(t, fmt.Sprint("peer", host), func(c *Config) {
-				c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", i.address(host).IP)}
-				c.Timing, c.extra = Timing{}, []libp2p.Option{i.option()}
+				c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
+				c.Timing, c.extra = Timing{}, []libp2p.Option{sim.option()}
 				c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{25_000}}}
 			}))
 		}

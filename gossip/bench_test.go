@@ -19,8 +19,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// BenchmarkFrames sends estimates over loopback, acknowledged one by one, and in the same run the same
-// bytes over plain TLS 1.3, acknowledged by one byte: tls-ratio is what is left of its speed.
+// BenchmarkFrames sends estimates over loopback, one at a time, and then the same bytes over plain TLS 1.3 with a
+// one-byte acknowledgement. tls-ratio is the mesh's throughput relative to TLS.
 func BenchmarkFrames(b *testing.B) {
 	for _, params := range []int{1e6, 1e7} {
 		b.Run(fmt.Sprintf("params=%.0e", float64(params)), func(b *testing.B) {
@@ -38,7 +38,7 @@ func BenchmarkFrames(b *testing.B) {
 	}
 }
 
-// elapsed is what something took, on the clock and of the processors, which a busy machine spoils less.
+// elapsed is wall time and CPU time. The latter is less sensitive to machine load.
 type elapsed struct{ wall, cpu time.Duration }
 
 func measure(f func()) elapsed {
@@ -71,7 +71,7 @@ func timeFrames(b *testing.B, params int) elapsed {
 		from.mesh.Send(to.id(), estimate, false)
 		await(b, from, func(d Delivered) bool { return d.Seq == estimate.Seq })
 	}
-	for range 3 { // the windows grow
+	for range 3 { // let the flow-control windows grow
 		send()
 	}
 	b.ResetTimer()

@@ -39,7 +39,7 @@ func TestContactsGatherAddresses(t *testing.T) {
 	c := testConfig(t, "self")
 	c.Peers = []string{
 		"/ip4/1.1.1.1/tcp/1/p2p/" + one, "/ip4/2.2.2.2/tcp/1/p2p/" + two, "/ip4/1.1.1.1/udp/1/quic-v1/p2p/" + one,
-		"/ip4/3.3.3.3/tcp/1/p2p/" + string(c.Key.Peer()), // its own address: a list shared by all peers
+		"/ip4/3.3.3.3/tcp/1/p2p/" + string(c.Key.Peer()), // its own address, as in a shared list
 	}
 	got := c.contacts()
 	if len(got) != 2 || len(got[0].Addrs) != 2 || len(got[1].Addrs) != 1 || got[0].ID.String() != one {

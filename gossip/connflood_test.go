@@ -23,7 +23,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
-// dialRaw dials a mesh with a made-up key, as cheaply as an attacker would: TCP, TLS and yamux by hand.
+// dialRaw connects with a random key, using only TCP, TLS and yamux.
 func dialRaw(ctx context.Context, at string, id peer.ID) (network.MuxedConn, error) {
 	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
@@ -50,7 +50,7 @@ func dialRaw(ctx context.Context, at string, id peer.ID) (network.MuxedConn, err
 	return yamux.DefaultTransport.NewConn(secure, false, nil)
 }
 
-// negotiate agrees on a protocol: lines, each after its length.
+// negotiate selects a protocol with multistream-select.
 func negotiate(conn io.ReadWriter, id protocol.ID) error {
 	lines := ""
 	for _, line := range []string{"/multistream/1.0.0\n", string(id) + "\n"} {
@@ -63,8 +63,7 @@ func negotiate(conn io.ReadWriter, id protocol.ID) error {
 	return err
 }
 
-// floodConns opens connections that say nothing at all, and some with made-up keys and as many streams as one may
-// have in the lobby.
+// floodConns opens idle TCP connections, and TLS connections with the maximum number of pending streams.
 func floodConns(t *testing.T, p *testPeer) {
 	t.Helper()
 	at := strings.Replace(strings.TrimPrefix(p.mesh.host.Addrs()[0].String(), "/ip4/"), "/tcp/", ":", 1)
@@ -81,7 +80,7 @@ func floodConns(t *testing.T, p *testPeer) {
 			for range 30 {
 				conn, err := dialRaw(t.Context(), at, p.key.id)
 				if err != nil {
-					continue // turned out for another one while it knocked
+					continue // evicted during the TLS handshake
 				}
 				t.Cleanup(func() { conn.Close() })
 				for range admission.MaxPendingStreams {
@@ -95,12 +94,11 @@ func floodConns(t *testing.T, p *testPeer) {
 	all.Wait()
 }
 
-// pendingConnCost is what docs/SECURITY.md says that a connection without a hello occupies, streams included.
+// pendingConnCost is the memory bound in docs/SECURITY.md for a pending connection and its streams.
 const pendingConnCost = 400 << 10
 
-// TestSiege lets thousands of connections and streams of strangers stand before a peer: its links stay up, a
-// newcomer gets in, and what the strangers occupy is bounded.
-func TestSiege(t *testing.T) { // alone, because it measures memory
+// During a flood of unauthenticated connections, links stay up, a new peer can join and memory is bounded.
+func TestConnectionFlood(t *testing.T) { // not parallel: it measures memory
 	small := func(c *Config) { c.Minimal, c.Degree, c.Members = false, 4, 8 }
 	a, b := newPeer(t, "a", small), newPeer(t, "b", small)
 	connect(t, a, b)
@@ -109,10 +107,10 @@ func TestSiege(t *testing.T) { // alone, because it measures memory
 	waiting := a.mesh.admission.Gater.Pending.Len()
 	room := transport.MaxPendingConns(8)
 	if waiting > room {
-		t.Errorf("%d strangers wait, %d may", waiting, room)
+		t.Errorf("%d pending connections, want at most %d", waiting, room)
 	}
 	if cost := heap() - before; cost > float64(room*pendingConnCost) {
-		t.Errorf("%.1f MB for %d strangers", cost/1e6, waiting)
+		t.Errorf("%.1f MB for %d pending connections", cost/1e6, waiting)
 	}
 	c := newPeer(t, "c", small, func(c *Config) { c.Peers = a.mesh.Addrs() })
 	eventually(t, "the newcomer", func() bool { return knows(a, "c") && knows(c, "a") })
@@ -123,9 +121,8 @@ func TestSiege(t *testing.T) { // alone, because it measures memory
 	}
 }
 
-// TestStrangersAreShownOut: who connects and says no hello is neither told about the control topic nor heard
-// there, and is disconnected after a while.
-func TestStrangersAreShownOut(t *testing.T) {
+// A peer without a handshake has no access to the control topic and is eventually disconnected.
+func TestPendingPeerIsIsolated(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	s := newRawPeer(t, a)
@@ -140,7 +137,7 @@ func TestStrangersAreShownOut(t *testing.T) {
 	if _, err := topic.Write([]byte{0}); err != nil {
 		t.Fatal(err)
 	}
-	b := newPeer(t, "b", func(c *Config) { c.Peers = a.mesh.Addrs() }) // it comes later and gets in first
+	b := newPeer(t, "b", func(c *Config) { c.Peers = a.mesh.Addrs() }) // connects later but is admitted
 	eventually(t, "a peer on the control topic", func() bool { return len(a.mesh.members.TopicPeers()) > 0 })
 	if peers := a.mesh.members.TopicPeers(); len(peers) != 1 || peers[0] != b.key.id {
 		t.Errorf("on the control topic are %v", peers)
@@ -156,7 +153,7 @@ func TestStrangersAreShownOut(t *testing.T) {
 	})
 	select {
 	case id := <-got:
-		t.Errorf("%s was opened to a stranger", id)
+		t.Errorf("%s was opened to a pending peer", id)
 	default:
 	}
 }

@@ -27,17 +27,16 @@ func knows(p *testPeer, name string) bool {
 	return slices.ContainsFunc(p.mesh.Members(), func(m Member) bool { return m.Name == name })
 }
 
-// indirectRecord is a member that is known by hearsay alone.
+// indirectRecord returns the record of a member that never connects.
 func indirectRecord(t *testing.T, run wire.Hash, m wire.Member) identity.Record {
 	t.Helper()
 	m.Run, m.Name = run, "friend"
 	return signRecord(t, testConfig(t, "friend").Key, wire.Format{Run: run}, m)
 }
 
-// TestContactIntroducesMembers asks as a newcomer does, before anybody announces anything to it.
-func TestContactIntroducesMembers(t *testing.T) {
+func TestContactSendsMemberList(t *testing.T) {
 	t.Parallel()
-	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute }) // nobody is silent for too long
+	a := newPeer(t, "a", func(c *Config) { c.Timing.AnnounceEvery = time.Minute }) // no member expires
 	member := indirectRecord(t, a.mesh.host.Format.Run, wire.Member{Addrs: []string{refusingAddr(t)}})
 	a.mesh.members.Learn(member, wire.Announce{Age: time.Second})
 	s := newRawPeer(t, a)
@@ -57,10 +56,10 @@ func TestContactIntroducesMembers(t *testing.T) {
 	}
 }
 
-// TestIntroductionsAreTaken lets a contact tell of members, true ones and invented ones.
-func TestIntroductionsAreTaken(t *testing.T) {
+// A contact sends valid, replayed and altered records. Only the valid one is accepted.
+func TestMemberListIsVerified(t *testing.T) {
 	t.Parallel()
-	template := newPeer(t, "helper") // lends the stranger its way of speaking
+	template := newPeer(t, "template") // supplies the raw peer's hello and format
 	s := newRawPeer(t, template)
 	run := template.mesh.host.Format.Run
 	member := indirectRecord(t, run, wire.Member{Addrs: []string{refusingAddr(t), "not an address"}})
@@ -88,13 +87,13 @@ func TestIntroductionsAreTaken(t *testing.T) {
 	eventually(t, "the introduced member", func() bool { return knows(a, "friend") })
 	contact := awaitContact(t, a, 0)
 	if contact.State != ContactRejected || !strings.Contains(contact.Detail, "not signed") {
-		t.Errorf("a contact that alters what others say is %+v", contact)
+		t.Errorf("a contact that alters records is %+v", contact)
 	}
 	if knows(a, "fraud!") || knows(a, "impostor") {
 		t.Errorf("members %+v", a.mesh.Members())
 	}
-	if !knows(a, "stranger") {
-		t.Error("the contact itself is no member")
+	if !knows(a, "raw") {
+		t.Error("the contact itself is not a member")
 	}
 	if addrs := a.mesh.host.Peerstore().Addrs(member.ID); len(addrs) != 1 {
 		t.Errorf("addresses for dialling: %v", addrs)
@@ -109,16 +108,16 @@ func listenAddr(t *testing.T, s *rawPeer) string {
 	return s.host.Addrs()[0].String()
 }
 
-// TestContactThatTalksNonsense must not spoil anything but its own state.
-func TestContactThatTalksNonsense(t *testing.T) {
+// A contact that sends unexpected packets is marked as rejected.
+func TestContactBreaksProtocol(t *testing.T) {
 	t.Parallel()
-	template := newPeer(t, "helper")
+	template := newPeer(t, "template")
 	s := newRawPeer(t, template)
 	addr := listenAddr(t, s)
 	for name, answer := range map[string][]wire.Packet{
-		"no hello":         {wire.Ping{}},
-		"no verdict":       {s.hello(), wire.Ping{}},
-		"no introductions": {s.hello(), wire.Welcome{}, wire.Ping{}},
+		"no hello":       {wire.Ping{}},
+		"no verdict":     {s.hello(), wire.Ping{}},
+		"no member list": {s.hello(), wire.Welcome{}, wire.Ping{}},
 	} {
 		s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 			p := s.target.mesh.host.Wrap(stream)
@@ -136,11 +135,11 @@ func TestContactThatTalksNonsense(t *testing.T) {
 	}
 }
 
-func TestContactIsKept(t *testing.T) {
+func TestContactReconnects(t *testing.T) {
 	t.Parallel()
 	c := testConfig(t, "b")
 	b := openPeer(t, c)
-	c.Listen = []string{strings.Split(b.mesh.Addrs()[0], "/p2p/")[0]} // the same port in its next life
+	c.Listen = []string{strings.Split(b.mesh.Addrs()[0], "/p2p/")[0]} // restart on the same port
 	a := newPeer(t, "a", func(c *Config) { c.Peers = b.mesh.Addrs() })
 	eventually(t, "the contact", func() bool { return knows(a, "b") })
 	b.mesh.Close()
@@ -149,8 +148,8 @@ func TestContactIsKept(t *testing.T) {
 	eventually(t, "the contact again", func() bool { return knows(a, "b") && a.mesh.Contacts()[0].State == ContactOK })
 }
 
-// TestFoundInTheLocalNetwork takes what mDNS reports; multicast itself is not there on every machine.
-func TestFoundInTheLocalNetwork(t *testing.T) {
+// The test calls the mDNS handler directly, so it needs no multicast.
+func TestDiscoveredPeerBecomesContact(t *testing.T) {
 	t.Parallel()
 	b := newPeer(t, "b")
 	a := newPeer(t, "a")
@@ -183,7 +182,7 @@ func TestClassify(t *testing.T) {
 	}
 }
 
-// TestFixedMembers needs no topic: neighbours know each other from their contacts and links.
+// Without a control topic, peers learn of each other through contacts and links.
 func TestFixedMembers(t *testing.T) {
 	t.Parallel()
 	fixed := func(c *Config) { c.Fixed = true }
@@ -196,7 +195,7 @@ func TestFixedMembers(t *testing.T) {
 	if !knows(a, "b") || !knows(b, "a") {
 		t.Errorf("members %+v and %+v", a.mesh.Members(), b.mesh.Members())
 	}
-	a.mesh.Announce(wire.Summary{}) // goes nowhere, and does not block
+	a.mesh.Announce(wire.Summary{}) // dropped without blocking
 	a.mesh.Announce(wire.Summary{})
 	a.mesh.Close()
 	if down := next[Down](t, b); down.Reason != DownLeft {
@@ -204,8 +203,7 @@ func TestFixedMembers(t *testing.T) {
 	}
 }
 
-// TestManyMembersAtOnce hears of a thousand members while nobody reads events. Alone, because it measures memory: it
-// once made a list for each of them, which took a minute for four thousand.
+// Learning of a member must not rebuild the whole list. The test is not parallel because it measures allocations.
 func TestManyMembersAtOnce(t *testing.T) {
 	m, err := Open(testConfig(t, "a"))
 	if err != nil {

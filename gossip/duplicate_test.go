@@ -11,8 +11,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestSameKey starts an agent whose identity was copied from another one: a neighbour tells both, each of the other,
-// the later one takes part, and the others see one member that stays.
+// Two agents share an identity. A neighbour notifies both, the later one keeps the links, and the other peers see
+// one stable member.
 func TestSameKey(t *testing.T) {
 	withCluster(t, func(l *cluster) {
 		peers := l.mesh(4)
@@ -47,8 +47,8 @@ func TestSameKey(t *testing.T) {
 	})
 }
 
-// TestTwinsMeet has a copy contact the agent that it was copied from: both notice. Neither takes itself for one.
-func TestTwinsMeet(t *testing.T) {
+// An agent has another agent with the same identity as its contact. Both report it.
+func TestDuplicateAsContact(t *testing.T) {
 	t.Parallel()
 	original := newPeer(t, "original")
 	c := testConfig(t, "original")
@@ -61,7 +61,7 @@ func TestTwinsMeet(t *testing.T) {
 	}
 }
 
-// TestRejoin lets one peer leave, or die, and come back with the same identity, twenty times and at once.
+// A peer that restarts immediately, after Close or Kill, is not mistaken for a duplicate.
 func TestRejoin(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
@@ -77,7 +77,7 @@ func TestRejoin(t *testing.T) {
 		await(t, a, func(up Up) bool { return up.Peer == p.id() })
 		next[Up](t, p)
 		if !knows(a, "c") {
-			t.Fatalf("life %d: a neighbour is no member", incarnation)
+			t.Fatalf("incarnation %d: the neighbour is not a member", incarnation)
 		}
 		p.mesh.Send(a.id(), estimate(1), false)
 		await(t, p, func(e Delivered) bool { return e.Seq == 1 })
@@ -87,18 +87,17 @@ func TestRejoin(t *testing.T) {
 			p.mesh.Kill()
 		}
 		if got := saw[SameKey](a) || saw[SameKey](p); got {
-			t.Fatalf("life %d: a peer that restarts is taken for two", incarnation)
+			t.Fatalf("incarnation %d: a restart was reported as a duplicate", incarnation)
 		}
 	}
 }
 
-// TestNobodyIsTalkedOutOfTheMesh: whoever says without proof that another agent uses this identity is not believed,
-// a stranger that opens a stream as little as a contact that answers.
-func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
+// A claim of a duplicate identity without valid evidence is rejected, on inbound and outbound streams.
+func TestDuplicateClaimNeedsEvidence(t *testing.T) {
 	t.Parallel()
 	claim := *wire.NewRefuse(wire.CodeSameKey, "a copy at 192.0.2.1")
 	for name, tell := range map[string]func(a *testPeer, s *rawPeer){
-		"stranger": func(_ *testPeer, s *rawPeer) { s.send(s.open(membership.Protocol), claim) },
+		"raw": func(_ *testPeer, s *rawPeer) { s.send(s.open(membership.Protocol), claim) },
 		"contact": func(a *testPeer, s *rawPeer) {
 			other := signRecord(t, s.key, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1 << 63}).Signed
 			s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
@@ -121,7 +120,7 @@ func TestNobodyIsTalkedOutOfTheMesh(t *testing.T) {
 				t.Errorf("%+v", got)
 			}
 			if saw[SameKey](a) || a.mesh.admission.Banned(b.key.id) {
-				t.Error("the liar was believed")
+				t.Error("the claim was accepted")
 			}
 		})
 	}

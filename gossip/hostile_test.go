@@ -18,8 +18,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestMismatchIsExplained lets two peers contact each other that cannot train together: both must be
-// able to read why.
+// Both sides of an incompatible pair report the mismatch.
 func TestMismatchIsExplained(t *testing.T) {
 	t.Parallel()
 	wide := wire.Signature{{Name: "w", Shape: []int{4}}, {Name: "b", Shape: []int{1}}}
@@ -68,13 +67,13 @@ func TestMismatchIsExplained(t *testing.T) {
 	}
 }
 
-// awaitContact waits until the contact at this place is not being tried for the first time any more.
-func awaitContact(t *testing.T, p *testPeer, place int) Contact {
+// awaitContact waits for the first attempt at the contact with the given index to end.
+func awaitContact(t *testing.T, p *testPeer, index int) Contact {
 	t.Helper()
 	eventually(t, "an answer of the contact", func() bool {
-		return p.mesh.Contacts()[place].State != ContactTrying
+		return p.mesh.Contacts()[index].State != ContactTrying
 	})
-	return p.mesh.Contacts()[place]
+	return p.mesh.Contacts()[index]
 }
 
 func TestOtherVersion(t *testing.T) {
@@ -96,8 +95,8 @@ func TestOtherVersion(t *testing.T) {
 	s.expect(p, wire.Refuse{Code: wire.CodeProtocol, Text: want})
 }
 
-// TestStrangersWait refuses a peer that is no neighbour yet, without counting it against it.
-func TestStrangersWait(t *testing.T) {
+// A peer that is not yet a neighbour is refused without a penalty.
+func TestNonNeighbourIsRefused(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	s := newRawPeer(t, a)
@@ -124,7 +123,7 @@ func TestGarbageIsBanned(t *testing.T) {
 	}
 	eventually(t, "the ban", func() bool { return s.host.Network().Connectedness(a.key.id) != network.Connected })
 	err := s.host.Connect(s.ctx(), a.mesh.host.Peerstore().PeerInfo(a.key.id))
-	if err == nil { // TLS over TCP lets the dialler through and closes then
+	if err == nil { // over TCP, the dial can succeed before the gater closes the connection
 		_, err = s.host.NewStream(s.ctx(), a.key.id, framesProtocol)
 	}
 	if err == nil {
@@ -134,8 +133,7 @@ func TestGarbageIsBanned(t *testing.T) {
 	await(t, a, func(e Delivered) bool { return e.Seq == 1 })
 }
 
-// TestBadEstimatesAreAnswered sends estimates that must not be mixed: each is refused with its reason,
-// the link stays, and a sender that goes on is banned.
+// Each invalid estimate is refused with a reason. The link stays up until the sender is banned.
 func TestBadEstimatesAreAnswered(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
@@ -189,8 +187,8 @@ func writeRaw(t *testing.T, p *transport.Stream, bytes []byte) {
 	}
 }
 
-// TestSilence takes a link down whose neighbour is connected and says nothing.
-func TestSilence(t *testing.T) {
+// A link goes down if the neighbour stays connected but sends nothing.
+func TestIdleTimeout(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) {
 		c.Timing.Heartbeat, c.Timing.DeadAfter = 50*time.Millisecond, 300*time.Millisecond
@@ -202,7 +200,7 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// TestFloodOfStreams opens more streams than any honest peer: the flood is reset, others keep working.
+// Excess streams are reset, and other links keep working.
 func TestFloodOfStreams(t *testing.T) {
 	t.Parallel()
 	limited := func(c *Config) { c.Minimal, c.Degree, c.Members = false, 4, 8 }
@@ -233,7 +231,7 @@ func TestFloodOfStreams(t *testing.T) {
 	t.Logf("%d of %d streams were refused at once", refused, 4*transport.MaxPeerStreams)
 }
 
-// TestFloodOfMessages sends more messages than the reader of events takes: they wait at the sender.
+// Messages that the reader of Events cannot keep up with wait at the sender.
 func TestFloodOfMessages(t *testing.T) {
 	t.Parallel()
 	a, err := Open(testConfig(t, "a"))
@@ -289,13 +287,12 @@ func queued(p *testPeer, to consensus.Peer) int {
 	return len(box.messages.items)
 }
 
-// TestFloodThatNobodyTakes ends the link of a neighbour that takes nothing: its messages would not be
-// in order any more, and the memory for them is bounded.
-func TestFloodThatNobodyTakes(t *testing.T) {
+// The link to a neighbour that never reads goes down, because the send queue is bounded and may not drop messages.
+func TestSendQueueOverflow(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", func(c *Config) { c.Timing.DeadAfter = testTimeout })
 	s := newRawPeer(t, a)
-	s.link() // and never reads again
+	s.link() // never reads afterwards
 	wide := consensus.Peer(strings.Repeat("p", wire.MaxName))
 	for i := uint64(0); i%64 != 0 || !saw[Down](a); i++ {
 		a.mesh.Send(s.id(), consensus.Established{Round: i, U: wide, V: wide}, false)
@@ -320,7 +317,7 @@ func TestUnreachablePeersDoNotDelay(t *testing.T) {
 		c.Timing.Handshake = time.Second
 		c.Peers = []string{
 			refusingAddr(t) + "/p2p/" + nobody, // nothing listens there
-			tcp + "/p2p/" + ghost,              // somebody else listens there
+			tcp + "/p2p/" + ghost,              // another peer listens there
 		}
 	})
 	if n := len(a.mesh.Members()); n != 1 {

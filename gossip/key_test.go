@@ -26,7 +26,7 @@ func TestKeyFile(t *testing.T) {
 	}
 }
 
-// TestBadKeyFiles must neither be used nor be replaced.
+// An invalid key file is neither used nor replaced.
 func TestBadKeyFiles(t *testing.T) {
 	secret, _, err := crypto.GenerateSecp256k1Key(rand.Reader)
 	if err != nil {

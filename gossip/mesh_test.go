@@ -62,8 +62,8 @@ func TestHeartbeatMeasuresRoundTrips(t *testing.T) {
 	})
 }
 
-// TestSlowReaderGetsTheLatest leaves the events of one peer unread: estimates that may be replaced are
-// all acknowledged and only the last is kept, and nothing holds up the others.
+// While a peer reads no events, it acknowledges all replaceable estimates and keeps the latest. Other links are not
+// delayed.
 func TestSlowReaderGetsTheLatest(t *testing.T) {
 	t.Parallel()
 	slow, err := Open(testConfig(t, "slow"))
@@ -109,8 +109,8 @@ func TestSlowReaderGetsTheLatest(t *testing.T) {
 	}
 }
 
-// TestUnreplaceableEstimatesAreBounded leaves events unread: a bounded number waits, the rest fail at the
-// sender, and every one has exactly one fate.
+// While a peer reads no events, a bounded number of estimates queue and the rest overflow at the sender. Each has
+// exactly one outcome.
 func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 	t.Parallel()
 	slow, err := Open(testConfig(t, "slow"))
@@ -160,7 +160,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 	}
 	for seq := uint64(1); seq <= n; seq++ {
 		if outcomes[seq] != 1 {
-			t.Errorf("estimate %d has %d fates", seq, outcomes[seq])
+			t.Errorf("estimate %d has %d outcomes", seq, outcomes[seq])
 		}
 	}
 	if most := n - outboxEstimates; overflow < most-maxInFlight-maxQueuedEstimates-2 || overflow > most {
@@ -168,7 +168,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 	}
 }
 
-// countOutcomes counts the answers to estimates.
+// countOutcomes counts the Delivered and Undelivered events.
 func countOutcomes(p *testPeer) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -182,7 +182,7 @@ func countOutcomes(p *testPeer) int {
 	return answered
 }
 
-func TestSendToNobody(t *testing.T) {
+func TestSendWithoutLink(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	for i, to := range []consensus.Peer{"no peer id", a.id(), testConfig(t, "b").Key.Peer()} {
@@ -200,8 +200,8 @@ func TestSendToNobody(t *testing.T) {
 	}
 }
 
-// TestOversizedEstimateIsTheSendersFault sends a vector of another length than the run's.
-func TestOversizedEstimateIsTheSendersFault(t *testing.T) {
+// An estimate of the wrong length fails at the sender and leaves the link up.
+func TestUnencodableEstimate(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	connect(t, a, b)
@@ -272,8 +272,7 @@ func TestRewire(t *testing.T) {
 	}
 }
 
-// TestRandomStartOrder starts eight peers that want a ring with chords, in any order and at once, and
-// each before it knows whether the others are there.
+// Eight peers set their neighbours in random order, and every link comes up.
 func TestRandomStartOrder(t *testing.T) {
 	t.Parallel()
 	const n = 8
@@ -326,7 +325,7 @@ func TestMembersFindEachOther(t *testing.T) {
 			}
 		}
 	}
-	// Members that know each other only by hearsay can become neighbours.
+	// Members that learned of each other through a third peer can become neighbours.
 	last := peers[n-1]
 	last.mesh.SetNeighbours(1, []consensus.Peer{peers[1].id()})
 	peers[1].mesh.SetNeighbours(1, []consensus.Peer{last.id()})
@@ -338,7 +337,7 @@ func TestMembersFindEachOther(t *testing.T) {
 			t.Errorf("%+v", heard)
 		}
 	}
-	last.mesh.host.Close() // no goodbye: it falls silent
+	last.mesh.host.Close() // no goodbye, so it must time out
 	for _, p := range peers[:n-1] {
 		eventually(t, "the silent member to be dropped", func() bool { return len(p.mesh.Members()) == n-1 })
 	}

@@ -17,7 +17,7 @@ func TestOutboxKeepsOrder(t *testing.T) {
 		return dropped, reason
 	}
 	put(estimate(1), true)
-	put(consensus.Intent{Round: 1}, true) // replace means nothing here
+	put(consensus.Intent{Round: 1}, true) // replace applies only to estimates
 	if dropped, reason := put(estimate(2), true); dropped == nil || dropped.seq != 1 || reason != Replaced {
 		t.Errorf("dropped %+v, %s", dropped, reason)
 	}
@@ -57,10 +57,10 @@ func TestOutboxWindow(t *testing.T) {
 		t.Errorf("took %+v beyond the window", l)
 	}
 	if _, ok := o.ack(99); ok {
-		t.Error("an estimate landed that never flew")
+		t.Error("acknowledged an estimate that was not in flight")
 	}
 	if l, ok := o.ack(1); !ok || l.seq != 1 {
-		t.Errorf("landed %+v", l)
+		t.Errorf("acknowledged %+v", l)
 	}
 	if l, ok := o.takeEstimate(); !ok || l.seq != maxInFlight+1 {
 		t.Errorf("took %+v", l)

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// TestPaceOfHonestPeers: whoever sends up to a hundred times as much as this peer never waits, nor does
-// anybody below the least pace.
-func TestPaceOfHonestPeers(t *testing.T) {
+// A neighbour is delayed only if it exceeds both maxRateRatio and minAllowedRate.
+func TestFloodLimit(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		mine        int // packets a second

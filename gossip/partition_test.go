@@ -11,7 +11,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// cluster is an island of hosts that are neighbours in the ring of whoever they take for members, as nodes do it.
+// cluster is a set of simulated hosts that, like nodes, each derive a ring from their own member list.
 type cluster struct {
 	*simNetwork
 	t     *testing.T
@@ -19,7 +19,7 @@ type cluster struct {
 	nodes sync.WaitGroup
 }
 
-// withCluster runs a test in virtual time, so that every limit is exact.
+// withCluster runs a test in virtual time, so its time limits are exact.
 func withCluster(t *testing.T, test func(l *cluster)) {
 	t.Helper()
 	inVirtualTime(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func withCluster(t *testing.T, test func(l *cluster)) {
 	})
 }
 
-// follow lets a peer take its neighbours from the list of members.
+// follow updates a peer's neighbours whenever its member list changes.
 func (l *cluster) follow(p *testPeer) *testPeer {
 	l.peers = append(l.peers, p)
 	l.nodes.Go(func() {
@@ -52,7 +52,7 @@ func (l *cluster) follow(p *testPeer) *testPeer {
 	return p
 }
 
-// ringNeighbours are the neighbours of a peer in the ring of a list.
+// ringNeighbours returns the peers before and after self in a circular list.
 func ringNeighbours(list []consensus.Peer, self consensus.Peer) []consensus.Peer {
 	at, n := slices.Index(list, self), len(list)
 	around := []consensus.Peer{list[(at+1)%n], list[(at+n-1)%n]}
@@ -70,8 +70,7 @@ func (l *cluster) mesh(n int) []*testPeer {
 	return l.peers
 }
 
-// expectConverged waits until each of some peers has all of them, and nobody else, for members and is linked to its
-// neighbours.
+// expectConverged waits until each of the peers lists exactly those peers as members and has all its links.
 func (l *cluster) expectConverged(limit time.Duration, what string, peers []*testPeer) {
 	l.t.Helper()
 	var want []consensus.Peer
@@ -93,7 +92,7 @@ func (l *cluster) expectConverged(limit time.Duration, what string, peers []*tes
 	l.t.Logf("%s: %v", what, time.Since(start).Round(100*time.Millisecond))
 }
 
-// expectStable checks that nobody loses a member for a while.
+// expectStable checks that no peer loses a member during d.
 func (l *cluster) expectStable(d time.Duration) {
 	l.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
@@ -105,8 +104,7 @@ func (l *cluster) expectStable(d time.Duration) {
 	}
 }
 
-// TestPartitionAndHeal parts six hosts for longer than anybody is remembered as silent. When the network heals, the
-// one that all others had for a contact is dead.
+// A partition outlasts the tombstones, and the only contact dies before it heals. The halves still merge.
 func TestPartitionAndHeal(t *testing.T) {
 	withCluster(t, func(l *cluster) {
 		const n = 6
@@ -123,9 +121,8 @@ func TestPartitionAndHeal(t *testing.T) {
 	})
 }
 
-// TestDeadAreMissedSoon: neighbours ask for a sign of life before so many announcements are missing that a member is
-// dropped for that alone (15 s).
-func TestDeadAreMissedSoon(t *testing.T) {
+// Suspicion removes a dead member before the announcement timeout of 15 s.
+func TestSuspectExpiresEarly(t *testing.T) {
 	withCluster(t, func(l *cluster) {
 		peers := l.mesh(5)
 		l.drop(func(from, to int) bool { return from == 2 || to == 2 }) // no connection is closed
@@ -133,9 +130,9 @@ func TestDeadAreMissedSoon(t *testing.T) {
 	})
 }
 
-// TestOneBrokenLinkDropsNobody loses what two neighbours send each other, or one of them the other: both take
-// the link down, and the mesh keeps both.
-func TestOneBrokenLinkDropsNobody(t *testing.T) {
+// Packets between two neighbours are dropped, in one or both directions. The link goes down but both remain
+// members.
+func TestBrokenLinkKeepsMembers(t *testing.T) {
 	for name, both := range map[string]bool{"both ways": true, "one way": false} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, func(l *cluster) {
@@ -161,8 +158,7 @@ func TestOneBrokenLinkDropsNobody(t *testing.T) {
 	}
 }
 
-// TestSlowIsNotDead leaves the events of a peer unread, as a node does that is busy for minutes: its links and its
-// place among the members do not depend on that.
+// A peer that reads no events for a minute keeps its links and its membership.
 func TestSlowIsNotDead(t *testing.T) {
 	withCluster(t, func(l *cluster) {
 		first := l.mesh(3)[0]
@@ -193,8 +189,7 @@ func TestSlowIsNotDead(t *testing.T) {
 	})
 }
 
-// TestAnyOrderOfStartGivesOneMesh starts peers in random order, all within a second, each of which knows one other
-// that may not be there yet.
+// Peers start in random order within a second, each with one contact that may not be running yet.
 func TestAnyOrderOfStartGivesOneMesh(t *testing.T) {
 	for range 3 {
 		seed := uint64(time.Now().UnixNano())

@@ -8,9 +8,8 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// TestBytesAreThoseOfEachEstimate sends estimates of all forms and a Speed: they arrive as they were
-// sent, and what is counted is what each needs on the wire.
-func TestBytesAreThoseOfEachEstimate(t *testing.T) {
+// Every form of estimate arrives unchanged and is counted with its own wire size.
+func TestEstimateByteCounts(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	connect(t, a, b)
@@ -42,9 +41,8 @@ func TestBytesAreThoseOfEachEstimate(t *testing.T) {
 	}
 }
 
-// TestBasesAreKept leaves the events of a peer unread. An estimate that others build on was
-// acknowledged, so it must reach the reader, and those that build on it too, in order; whole ones before
-// and after still give way to each other.
+// While a peer reads no events, deltas and their bases stay queued in order. Other full estimates still replace
+// each other.
 func TestBasesAreKept(t *testing.T) {
 	t.Parallel()
 	slow, err := Open(testConfig(t, "slow"))

@@ -17,7 +17,7 @@ import (
 // testTimeout bounds how long a test waits for something that must happen.
 const testTimeout = 30 * time.Second
 
-// peer is a mesh under test with a reader that records its events.
+// testPeer is a mesh with a reader that records its events.
 type testPeer struct {
 	mesh *Mesh
 	key  Key
@@ -25,10 +25,10 @@ type testPeer struct {
 	mu      sync.Mutex
 	log     []Event
 	changed chan struct{}
-	read    int // events that next has passed
+	read    int // number of events consumed by await
 	ended   chan struct{}
-	discard bool // keep no estimates: for benchmarks with large ones
-	// snapshots is what the peer can hand on to joiners; nil: nothing.
+	discard bool // drop Inbound events, to save memory in benchmarks
+	// snapshots, if set, answers Wanted events.
 	snapshots func() []consensus.Snapshot
 }
 
@@ -93,7 +93,6 @@ func (p *testPeer) record() {
 	}
 }
 
-// setSnapshots sets what the peer can hand on.
 func (p *testPeer) setSnapshots(has func() []consensus.Snapshot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,13 +112,13 @@ func (p *testPeer) answer(wanted Wanted) {
 
 func (p *testPeer) id() consensus.Peer { return p.mesh.ID() }
 
-// next returns the first event of type E that no earlier call has passed.
+// next consumes events up to the next one of type E.
 func next[E Event](t testing.TB, p *testPeer) E {
 	t.Helper()
 	return await(t, p, func(E) bool { return true })
 }
 
-// await passes events until one of type E fulfils the condition.
+// await consumes events up to the next one of type E that satisfies wanted.
 func await[E Event](t testing.TB, p *testPeer, wanted func(E) bool) E {
 	t.Helper()
 	timeout := time.After(testTimeout)
@@ -145,7 +144,7 @@ func await[E Event](t testing.TB, p *testPeer, wanted func(E) bool) E {
 	}
 }
 
-// neighbours makes each peer know the addresses of the others and want a link to all of them.
+// connect links every pair of peers and waits for the links to come up.
 func connect(t testing.TB, peers ...*testPeer) {
 	t.Helper()
 	for i, p := range peers {
@@ -202,20 +201,20 @@ func addAddrs(m, other *Mesh) {
 	m.host.Peerstore().AddAddrs(other.host.ID(), other.host.Addrs(), time.Hour)
 }
 
-// eventually waits for a condition that is not an event.
+// eventually polls until condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// TestMain fails when anything that a mesh started is still running after all tests.
+// TestMain fails if the tests leak a goroutine.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
-		// A ticker of a package used by libp2p that starts with the program.
+		// A dependency of libp2p starts this goroutine at initialisation.
 		goleak.IgnoreTopFunction("go.opencensus.io/stats/view.(*worker).start"),
 	)
 }

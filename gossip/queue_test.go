@@ -32,7 +32,7 @@ func TestQueueReplacesAndSeals(t *testing.T) {
 	}
 }
 
-func TestQueueHoldsUpOneNeighbour(t *testing.T) {
+func TestQueueQuotaIsPerNeighbour(t *testing.T) {
 	q := newEventQueue()
 	full := quota{peer: "p", estimate: true}
 	for range maxQueuedEstimates {
@@ -46,7 +46,7 @@ func TestQueueHoldsUpOneNeighbour(t *testing.T) {
 	go func() { passed <- q.reserve(full) }()
 	select {
 	case <-passed:
-		t.Fatal("a full share lets one more in")
+		t.Fatal("reserve exceeded the quota")
 	case <-time.After(20 * time.Millisecond):
 	}
 	q.next()
@@ -56,11 +56,11 @@ func TestQueueHoldsUpOneNeighbour(t *testing.T) {
 	go func() { passed <- q.reserve(full) }()
 	q.close()
 	if <-passed {
-		t.Error("a closed queue gives a place")
+		t.Error("a closed queue granted a slot")
 	}
 }
 
-func TestQueueCrowd(t *testing.T) {
+func TestQueueCapacity(t *testing.T) {
 	q := newEventQueue()
 	for range maxQueuedEvents {
 		q.put(Down{})

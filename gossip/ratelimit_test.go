@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestTooManyHandshakes resets the streams of a peer that opens them without end, says so, and does not ban it.
+// Streams beyond the handshake rate limit are reset and reported, without a ban.
 func TestTooManyHandshakes(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
@@ -37,23 +37,23 @@ func TestTooManyHandshakes(t *testing.T) {
 	}
 }
 
-// TestRestlessMember lets a member come and go without end, for which everybody would compute a new graph each time.
-func TestRestlessMember(t *testing.T) {
+// The join rate limit stops a member that repeatedly joins and leaves.
+func TestFlappingMember(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	a.mesh.admission.Limits.Joins = admission.NewRateLimit("joins", time.Hour, 3)
-	flapping := testConfig(t, "restless").Key
+	flapping := testConfig(t, "flapping").Key
 	joined := 0
 	for incarnation := range uint64(10) {
 		for _, leaving := range []bool{false, true} {
 			rec := wire.Member{
-				Run: a.mesh.host.Format.Run, Incarnation: incarnation + 1, Beat: 1, Name: "restless", Leaving: leaving,
+				Run: a.mesh.host.Format.Run, Incarnation: incarnation + 1, Beat: 1, Name: "flapping", Leaving: leaving,
 			}
 			if leaving {
 				rec.Beat = 2
 			}
 			a.mesh.members.Learn(signRecord(t, flapping, a.mesh.host.Format, rec), wire.Announce{})
-			if knows(a, "restless") {
+			if knows(a, "flapping") {
 				joined++
 			}
 		}
@@ -67,8 +67,8 @@ func TestRestlessMember(t *testing.T) {
 	}
 }
 
-// TestANeighbourThatComesAndGoes ends its link as soon as it is up.
-func TestANeighbourThatComesAndGoes(t *testing.T) {
+// The link rate limit stops a neighbour that repeatedly reconnects.
+func TestFlappingLink(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	a.mesh.admission.Limits.Links = admission.NewRateLimit("links", time.Hour, 3)
@@ -94,14 +94,14 @@ func TestANeighbourThatComesAndGoes(t *testing.T) {
 	}
 }
 
-// TestHonestPeersAreWithinTheBudgets runs the clocks of the protocol as fast as they go.
-func TestHonestPeersAreWithinTheBudgets(t *testing.T) {
+// The highest rates that the protocol's timers produce stay within the limits.
+func TestHonestPeersAreWithinRateLimits(t *testing.T) {
 	for _, timing := range []Timing{DefaultTiming(), testConfig(t, "a").Timing.withDefaults()} {
 		limits := admission.NewLimits(transport.Timing(timing))
 		hellos, talks := limits.Handshakes, limits.Messages
 		now := time.Unix(1000, 0)
 		for range 1000 {
-			for range 2 { // a link and a contact that fail again and again
+			for range 2 { // a link and a contact that keep failing
 				if !hellos.AllowAt("honest", now) {
 					t.Fatal("a handshake is refused")
 				}
@@ -109,7 +109,7 @@ func TestHonestPeersAreWithinTheBudgets(t *testing.T) {
 			now = now.Add(timing.RetryMin / 2)
 		}
 		for range 1000 {
-			for range 3 { // announced, and three summaries in a period
+			for range 3 { // announcements and summaries
 				if !talks.AllowAt("honest", now) {
 					t.Fatal("an announcement is refused")
 				}
@@ -119,14 +119,13 @@ func TestHonestPeersAreWithinTheBudgets(t *testing.T) {
 	}
 }
 
-// TestBannedPeersComeBack: the banned neighbour is told why, and once it sends what is right and its time is over
-// both find each other again by themselves.
+// A banned neighbour is told the reason, and the link recovers when the ban ends.
 func TestBannedPeersComeBack(t *testing.T) {
 	t.Parallel()
 	short := func(c *Config) { c.Timing.Ban = 300 * time.Millisecond }
 	a, b := newPeer(t, "a", short), newPeer(t, "b", short)
 	connect(t, a, b)
-	for range int(admission.BanScore) + 1 { // a little is forgiven in between
+	for range int(admission.BanScore) + 1 { // the score decays between calls
 		a.mesh.admission.Penalise(b.key.id, &wire.Error{Reason: wire.NaN, Detail: "the payload has values that are not finite"})
 	}
 	if down := next[Down](t, a); down.Reason != DownBanned {

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// rawPeer is a plain libp2p host under the test's control, for everything an honest mesh never does.
+// rawPeer is a host without a mesh, with which tests break the protocol.
 type rawPeer struct {
 	t       *testing.T
 	host    *transport.Host
@@ -25,7 +25,7 @@ type rawPeer struct {
 
 func newRawPeer(t *testing.T, with *testPeer) *rawPeer {
 	t.Helper()
-	c := testConfig(t, "stranger")
+	c := testConfig(t, "raw")
 	c.Listen, c.Hello = nil, with.mesh.config.Hello
 	h, err := transport.NewHost(c.withDefaults().transport(nil))
 	if err != nil {
@@ -56,11 +56,11 @@ func (s *rawPeer) id() consensus.Peer { return consensus.Peer(s.host.ID().String
 
 func (s *rawPeer) hello() wire.Hello {
 	hello := s.target.mesh.admission.Hello()
-	hello.Name, hello.Member = "stranger", s.sign(wire.Member{Incarnation: 1, Beat: 1, Name: "stranger"})
+	hello.Name, hello.Member = "raw", s.sign(wire.Member{Incarnation: 1, Beat: 1, Name: "raw"})
 	return hello
 }
 
-// sign seals something in the stranger's name.
+// sign returns m signed with the raw peer's key.
 func (s *rawPeer) sign(m wire.Member) []byte {
 	s.t.Helper()
 	m.Run = s.target.mesh.host.Format.Run
@@ -76,7 +76,7 @@ func signRecord(t *testing.T, k Key, f wire.Format, m wire.Member) identity.Reco
 	return rec
 }
 
-// open opens a stream to the mesh; the two ends have not spoken yet.
+// open opens a stream to the target without a handshake.
 func (s *rawPeer) open(id protocol.ID) *transport.Stream {
 	s.t.Helper()
 	stream, err := s.host.NewStream(s.ctx(), s.target.key.id, id)
@@ -94,8 +94,7 @@ func (s *rawPeer) pipe(stream network.Stream) *transport.Stream {
 	return p
 }
 
-// link makes the mesh want this host as a neighbour and opens both streams. Frames go out on the
-// first; the second is the mesh's.
+// link makes the raw peer a neighbour of the target. It returns the stream that it opened and the target's.
 func (s *rawPeer) link() (mine, remote *transport.Stream) {
 	s.t.Helper()
 	if err := s.target.mesh.SetNeighbours(1, []consensus.Peer{s.id()}); err != nil {
@@ -121,7 +120,7 @@ func (s *rawPeer) send(p *transport.Stream, packet wire.Packet) {
 	}
 }
 
-// expect reads until the packet comes; hellos and heartbeats may come before it.
+// expect reads the wanted packet, skipping hellos and heartbeats.
 func (s *rawPeer) expect(p *transport.Stream, want wire.Packet) {
 	s.t.Helper()
 	for {

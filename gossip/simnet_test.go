@@ -18,34 +18,34 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// inVirtualTime runs a test in a bubble of testing/synctest, on one processor: with several, two timers of a bubble
-// can fire at once, and the race detector breaks down on its own account (golang/go issue 78156).
+// inVirtualTime runs a test in a synctest bubble with GOMAXPROCS=1. With more, simultaneous timers can crash the
+// race detector (golang/go issue 78156).
 func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, test)
 }
 
-// simNetwork is a simulated network of real hosts in virtual time, in which packets can get lost.
+// simNetwork connects real hosts through a simulated network that can drop packets.
 type simNetwork struct {
 	net *simnet.Simnet
-	cut atomic.Pointer[func(from, to int) bool] // whose packets to whom get lost; nil: nobody's
+	cut atomic.Pointer[func(from, to int) bool] // selects the packets to drop; nil drops none
 }
 
 const oneWay = 20 * time.Millisecond
 
 func newSimNetwork() *simNetwork {
-	i := &simNetwork{}
-	i.net = &simnet.Simnet{LatencyFunc: func(p *simnet.Packet) time.Duration {
-		if cut := i.cut.Load(); cut != nil && (*cut)(hostOf(p.From), hostOf(p.To)) {
+	sim := &simNetwork{}
+	sim.net = &simnet.Simnet{LatencyFunc: func(p *simnet.Packet) time.Duration {
+		if cut := sim.cut.Load(); cut != nil && (*cut)(hostOf(p.From), hostOf(p.To)) {
 			return 24 * time.Hour // longer than any test
 		}
 		return oneWay
 	}}
-	return i
+	return sim
 }
 
-func (i *simNetwork) address(host int) *net.UDPAddr {
+func (sim *simNetwork) address(host int) *net.UDPAddr {
 	return &net.UDPAddr{IP: net.IPv4(10, 0, 0, byte(host+1)), Port: 4001}
 }
 
@@ -53,33 +53,33 @@ func hostOf(address net.Addr) int {
 	return int(address.(*net.UDPAddr).IP.To4()[3]) - 1
 }
 
-// drop loses packets from now on; nil: none any more.
-func (i *simNetwork) drop(cut func(from, to int) bool) {
+// drop sets which packets are dropped. nil drops none.
+func (sim *simNetwork) drop(cut func(from, to int) bool) {
 	if cut == nil {
-		i.cut.Store(nil)
+		sim.cut.Store(nil)
 		return
 	}
-	i.cut.Store(&cut)
+	sim.cut.Store(&cut)
 }
 
-// config is that of a host of the island, with the clocks that people get.
-func (i *simNetwork) config(t *testing.T, host int) Config {
+// config returns the configuration of a simulated host, with the default timing.
+func (sim *simNetwork) config(t *testing.T, host int) Config {
 	c := testConfig(t, fmt.Sprint("peer", host))
-	c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", i.address(host).IP)}
-	c.Timing, c.extra = Timing{}, []libp2p.Option{i.option()}
+	c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
+	c.Timing, c.extra = Timing{}, []libp2p.Option{sim.option()}
 	return c
 }
 
-// peer opens a host of the island that knows some addresses.
-func (i *simNetwork) peer(t *testing.T, host int, knows ...string) *testPeer {
+// peer opens a simulated host with the given contacts.
+func (sim *simNetwork) peer(t *testing.T, host int, knows ...string) *testPeer {
 	t.Helper()
-	c := i.config(t, host)
+	c := sim.config(t, host)
 	c.Peers = knows
 	return openPeer(t, c)
 }
 
-// option lets a host use the simulated network in the place of UDP sockets.
-func (i *simNetwork) option() libp2p.Option {
+// option replaces a host's UDP sockets with the simulated network.
+func (sim *simNetwork) option() libp2p.Option {
 	link := simnet.NodeBiDiLinkSettings{
 		Downlink: simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
 		Uplink:   simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
@@ -98,7 +98,7 @@ func (i *simNetwork) option() libp2p.Option {
 		quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return source, nil }),
 		quicreuse.OverrideListenUDP(func(_ string, address *net.UDPAddr) (net.PacketConn, error) {
 			source.ip.Store(&address.IP)
-			return i.net.NewEndpoint(address, link), nil
+			return sim.net.NewEndpoint(address, link), nil
 		}),
 	)
 }
@@ -109,17 +109,16 @@ func (f *fixedSource) PreferredSourceIPForDestination(*net.UDPAddr) (net.IP, err
 	return *f.ip.Load(), nil
 }
 
-// TestCutOff cuts one of ten hosts off without any connection being closed, and lets it back. Time is
-// virtual: how long everything takes is exact.
+// One of ten hosts loses all packets, without its connections closing, and later recovers.
 func TestCutOff(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const n = 10
-		i := newSimNetwork()
-		i.net.Start()
-		defer i.net.Close()
+		sim := newSimNetwork()
+		sim.net.Start()
+		defer sim.net.Close()
 		peers := make([]*testPeer, n)
 		for host := range peers {
-			peers[host] = i.peer(t, host)
+			peers[host] = sim.peer(t, host)
 		}
 		ring(t, peers)
 		for _, p := range peers {
@@ -128,7 +127,7 @@ func TestCutOff(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		cutAt := time.Now()
-		i.drop(func(from, to int) bool { return from == 0 || to == 0 })
+		sim.drop(func(from, to int) bool { return from == 0 || to == 0 })
 		for _, p := range []*testPeer{peers[1], peers[n-1], peers[0], peers[0]} {
 			if down := next[Down](t, p); down.Reason != DownSilent {
 				t.Errorf("%+v", down)
@@ -140,7 +139,7 @@ func TestCutOff(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second)
 		healedAt := time.Now()
-		i.drop(nil)
+		sim.drop(nil)
 		for _, p := range []*testPeer{peers[1], peers[n-1]} {
 			if up := next[Up](t, p); up.Peer != peers[0].id() {
 				t.Errorf("%+v", up)

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// withParams gives a mesh a model of some parameters.
+// withParams sets the size of the model.
 func withParams(params int) func(*Config) {
 	return func(c *Config) {
 		c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
@@ -26,7 +26,7 @@ func withParams(params int) func(*Config) {
 	}
 }
 
-// snapshotOf is the estimate of a peer in a round; its values tell which it is.
+// snapshotOf returns a snapshot whose values identify its round.
 func snapshotOf(origin *testPeer, round uint64, params int) consensus.Snapshot {
 	s := consensus.Snapshot{Origin: origin.id(), Seq: round, Round: round, Steps: 10 * round}
 	s.Params = make([]float32, params)
@@ -40,7 +40,7 @@ func always(all ...consensus.Snapshot) func() []consensus.Snapshot {
 	return func() []consensus.Snapshot { return all }
 }
 
-// newJoiner makes a peer that knows the ones given.
+// newJoiner opens a peer with the given contacts.
 func newJoiner(t *testing.T, name string, change func(*Config), known ...*testPeer) *testPeer {
 	t.Helper()
 	return newPeer(t, name, change, func(c *Config) {
@@ -50,7 +50,7 @@ func newJoiner(t *testing.T, name string, change func(*Config), known ...*testPe
 	})
 }
 
-// expectFetch fetches a state and checks that it is the one wanted, to the bit.
+// expectFetch fetches a state and checks that it equals want.
 func expectFetch(t *testing.T, joiner *testPeer, want consensus.Snapshot) State {
 	t.Helper()
 	state, err := joiner.mesh.FetchState(t.Context(), 0)
@@ -65,7 +65,7 @@ func expectFetch(t *testing.T, joiner *testPeer, want consensus.Snapshot) State 
 	return state
 }
 
-func TestAJoinerGetsTheLatestState(t *testing.T) {
+func TestFetchLatestState(t *testing.T) {
 	t.Parallel()
 	const params = 2*wire.RangeSize + 5
 	a, b := newPeer(t, "a", withParams(params)), newPeer(t, "b", withParams(params))
@@ -82,8 +82,8 @@ func TestAJoinerGetsTheLatestState(t *testing.T) {
 	}
 }
 
-// TestNewcomersDoNotWaitForEachOther begins a run: everybody asks and nobody has anything.
-func TestNewcomersDoNotWaitForEachOther(t *testing.T) {
+// At the start of a run, every peer gets ErrNoState.
+func TestFetchWithoutState(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", withParams(4))
 	b := newJoiner(t, "b", withParams(4), a)
@@ -94,20 +94,20 @@ func TestNewcomersDoNotWaitForEachOther(t *testing.T) {
 	}
 }
 
-// TestASilentPeerIsAskedAgain: of two peers one has no state, and the other one, which has, is too busy to answer.
-func TestASilentPeerIsAskedAgain(t *testing.T) {
+// One peer has no state, and the peer that has one fails to answer the first request.
+func TestFetchRetriesSilentPeer(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a", withParams(4)), newPeer(t, "b", withParams(4))
 	s := snapshotOf(b, 5, 4)
-	b.mesh.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) { // from the second time on
+	b.mesh.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) { // fails once
 		p.Reset()
 		scriptDonor(b, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
 	})
 	expectFetch(t, newJoiner(t, "c", withParams(4), a, b), s)
 }
 
-// TestNobodyIsToldToWaitForHours lets the only other peer say that it is busy for longer than anybody lives.
-func TestNobodyIsToldToWaitForHours(t *testing.T) {
+// The only donor first asks for the longest possible wait. The joiner retries soon anyway.
+func TestFetchCapsBusyWait(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a", withParams(4))
 	s := snapshotOf(a, 5, 4)
@@ -123,8 +123,8 @@ func TestNobodyIsToldToWaitForHours(t *testing.T) {
 	expectFetch(t, b, s)
 }
 
-// TestAJoinerKeepsTheStateItBeganWith fetches from a donor that publishes all the time.
-func TestAJoinerKeepsTheStateItBeganWith(t *testing.T) {
+// A donor that keeps publishing serves all ranges from one round.
+func TestFetchIsConsistent(t *testing.T) {
 	t.Parallel()
 	const params = 8 * wire.RangeSize
 	a := newPeer(t, "a", withParams(params))
@@ -139,12 +139,11 @@ func TestAJoinerKeepsTheStateItBeganWith(t *testing.T) {
 	}
 }
 
-// scriptDonor lets a peer serve a snapshot by a script of the test: send answers each fetch, and an error ends the
-// stream.
+// scriptDonor makes a peer offer one snapshot and answer each range request with send. An error closes the stream.
 func scriptDonor(p *testPeer, s consensus.Snapshot, send func(p *transport.Stream, r wire.Range) error) {
 	m := p.mesh
 	m.admission.Serve(transfer.Protocol, nil, func(p *transport.Stream, _ identity.Record) {
-		defer p.Close() // what was written arrives
+		defer p.Close()
 		if _, err := transport.Expect[wire.Ask](p); err != nil {
 			return
 		}
@@ -170,13 +169,13 @@ func scriptDonor(p *testPeer, s consensus.Snapshot, send func(p *transport.Strea
 
 var errGone = errors.New("gone")
 
-// TestADonorThatFails lets one of two donors die, fall silent, or lie in the middle of a state: the other one
-// sends what is missing, and a liar is named.
-func TestADonorThatFails(t *testing.T) {
+// One of two donors closes, stalls or corrupts a range during a download. The other completes it, and corruption is
+// reported.
+func TestFetchSurvivesDonorFailure(t *testing.T) {
 	t.Parallel()
 	const params = 9 * wire.RangeSize
 	for name, c := range map[string]struct {
-		fail  func(p *transport.Stream, r wire.Range) error // the third range that it is asked for
+		fail  func(p *transport.Stream, r wire.Range) error // called from the third request on
 		named bool
 	}{
 		"dies":  {func(*transport.Stream, wire.Range) error { return errGone }, false},
@@ -201,13 +200,13 @@ func TestADonorThatFails(t *testing.T) {
 			})
 			scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error {
 				for end := time.Now().Add(time.Second / 2); failed.Load() == 0 && time.Now().Before(end); {
-					time.Sleep(time.Millisecond) // the other one gets its turn
+					time.Sleep(time.Millisecond) // let the bad donor fail first
 				}
 				return p.Send(r)
 			})
 			var joiner *testPeer
 			var state State
-			for failed.Load() == 0 { // it may have been too slow to be a donor
+			for failed.Load() == 0 { // retry if the bad donor's offer came too late
 				joiner = newJoiner(t, "joiner", func(c *Config) {
 					withParams(params)(c)
 					c.Timing.Handshake = 2 * time.Second
@@ -228,25 +227,24 @@ func TestADonorThatFails(t *testing.T) {
 	}
 }
 
-// TestADonorThatDripsIsLeft offers the latest state and sends it a byte at a time: what another peer has is older, and
-// here at once.
-func TestADonorThatDripsIsLeft(t *testing.T) {
+// A donor offers the latest state but sends it byte by byte. The joiner switches to another peer's older state.
+func TestFetchAbandonsStalledDonor(t *testing.T) {
 	t.Parallel()
 	const params = 1000
 	good, bad := newPeer(t, "good", withParams(params)), newPeer(t, "bad", withParams(params))
-	var dripped atomic.Int64
+	var bytesSent atomic.Int64
 	scriptDonor(bad, snapshotOf(bad, 1_000_000, params), func(p *transport.Stream, r wire.Range) error {
 		packet, err := bad.mesh.host.Format.Append(nil, r)
 		for i := 0; err == nil; i++ {
 			_, err = p.Raw.Write(packet[i : i+1])
-			dripped.Add(1)
+			bytesSent.Add(1)
 			time.Sleep(10 * time.Millisecond) // 4,000 bytes take 40 s
 		}
 		return err
 	})
 	s := snapshotOf(good, 5, params)
 	scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
-	for dripped.Load() == 0 { // the good one may have been the only one to answer in time
+	for bytesSent.Load() == 0 { // retry if the bad donor's offer came too late
 		expectFetch(t, newJoiner(t, "joiner", func(c *Config) {
 			withParams(params)(c)
 			c.Timing.Handshake = 2 * time.Second
@@ -254,15 +252,15 @@ func TestADonorThatDripsIsLeft(t *testing.T) {
 	}
 }
 
-// TestAStateIsGoneOnWith lets the only donor die again and again; each time it sends two ranges more.
-func TestAStateIsGoneOnWith(t *testing.T) {
+// The only donor closes the stream after every two ranges.
+func TestFetchResumes(t *testing.T) {
 	t.Parallel()
 	const params = 7 * wire.RangeSize
 	a := newPeer(t, "a", withParams(params))
 	s := snapshotOf(a, 5, params)
 	var sent atomic.Int64
 	scriptDonor(a, s, func(p *transport.Stream, r wire.Range) error {
-		if sent.Add(1)%3 == 0 { // it does not answer what else it was asked
+		if sent.Add(1)%3 == 0 { // pipelined requests go unanswered too
 			return errGone
 		}
 		return p.Send(r)
@@ -273,7 +271,7 @@ func TestAStateIsGoneOnWith(t *testing.T) {
 	}
 }
 
-func TestAJoinerGivesUpWhenAllDonorsAreGone(t *testing.T) {
+func TestFetchGivesUp(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	var asked atomic.Int64
@@ -290,9 +288,8 @@ func TestAJoinerGivesUpWhenAllDonorsAreGone(t *testing.T) {
 	}
 }
 
-// TestASlowJoinerIsServedAmongFastOnes lets joiners come all the time while one reads slowly, with fewer places
-// than there are joiners.
-func TestASlowJoinerIsServedAmongFastOnes(t *testing.T) {
+// A slow joiner completes while fast ones compete for the donor's slots.
+func TestSlowJoinerIsNotStarved(t *testing.T) {
 	t.Parallel()
 	const params = 3*wire.RangeSize + 1
 	a := newPeer(t, "a", withParams(params))
@@ -310,7 +307,7 @@ func TestASlowJoinerIsServedAmongFastOnes(t *testing.T) {
 	}
 	slow := newJoiner(t, "slow", func(c *Config) {
 		withParams(params)(c)
-		c.Download = 4 * params // in a second
+		c.Download = 4 * params // the download takes one second
 	}, a)
 	state, err := slow.mesh.FetchState(ctx, 0)
 	if err != nil {
@@ -321,8 +318,8 @@ func TestASlowJoinerIsServedAmongFastOnes(t *testing.T) {
 	}
 }
 
-// TestALargeStateIsFetchedInLittleMemory counts all that both ends allocate while 100 MB are fetched.
-func TestALargeStateIsFetchedInLittleMemory(t *testing.T) {
+// The test counts the allocations of both ends while 100 MB are fetched.
+func TestFetchMemory(t *testing.T) {
 	const params = 25_000_000
 	a := newPeer(t, "a", withParams(params))
 	s := snapshotOf(a, 5, params)
@@ -343,8 +340,8 @@ func TestALargeStateIsFetchedInLittleMemory(t *testing.T) {
 	}
 }
 
-// TestNobodyIsServedForEver lets a joiner ask for the same part again and again: its place is for others at some time.
-func TestNobodyIsServedForEver(t *testing.T) {
+// A joiner that keeps requesting the same range loses its slot.
+func TestDonorBoundsRequests(t *testing.T) {
 	t.Parallel()
 	a := newPeer(t, "a")
 	state := consensus.Snapshot{Origin: a.id(), Seq: 1, Round: 1, Params: []float32{1, 2, 3, 4}}

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-func TestFewOffencesAreTolerated(t *testing.T) {
+func TestBanThreshold(t *testing.T) {
 	b := newBanList(time.Minute)
 	now := time.Unix(1000, 0)
 	for i := range 100 { // one bad packet a minute is tolerated for ever
@@ -35,8 +35,8 @@ func TestFewOffencesAreTolerated(t *testing.T) {
 	}
 }
 
-// TestBansGrowAndAreForgotten: a peer that goes on is out for longer, never for ever, and good conduct counts.
-func TestBansGrowAndAreForgotten(t *testing.T) {
+// Repeated bans double up to a limit, and past bans decay.
+func TestBansGrowAndDecay(t *testing.T) {
 	b := newBanList(time.Minute)
 	now := time.Unix(1000, 0)
 	provokeBan := func() time.Duration {
@@ -66,7 +66,7 @@ func TestBansGrowAndAreForgotten(t *testing.T) {
 	}
 	now = now.Add(2*banDecay*time.Minute + time.Second)
 	if ban := provokeBan(); ban != 32*time.Minute {
-		t.Errorf("two probations later banned for %v", ban)
+		t.Errorf("after two decay periods, banned for %v", ban)
 	}
 	now = now.Add(24 * time.Hour)
 	if ban := provokeBan(); ban != time.Minute {

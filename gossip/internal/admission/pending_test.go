@@ -13,8 +13,8 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
-// TestLobby: whoever fills it most loses its oldest connection, and admitted peers are not in it.
-func TestLobby(t *testing.T) {
+// The busiest subnet loses its oldest connection, and connections of admitted peers are not pending.
+func TestPendingConns(t *testing.T) {
 	p := newPendingConns(4, time.Minute)
 	now := time.Unix(1000, 0)
 	conns := map[string]*fakeConn{}
@@ -39,11 +39,11 @@ func TestLobby(t *testing.T) {
 		{"/ip4/2.2.2.2/tcp/2", "y", ""}, // the same connection, after TLS
 		{"/ip6/1:2:3:400::1/tcp/1", "", ""},
 		{"/ip4/3.3.3.3/tcp/1", "z", "/ip4/2.2.2.2/tcp/1"},
-		{"/ip6/1:2:3:4ff::2/tcp/1", "", "/ip4/1.1.1.1/tcp/1"}, // one of each: the oldest
-		{"/ip4/4.4.4.4/tcp/1", "", "/ip6/1:2:3:400::1/tcp/1"}, // the same network
+		{"/ip6/1:2:3:4ff::2/tcp/1", "", "/ip4/1.1.1.1/tcp/1"}, // a tie evicts the oldest
+		{"/ip4/4.4.4.4/tcp/1", "", "/ip6/1:2:3:400::1/tcp/1"}, // two share a /56
 	} {
 		if out := enter(step.at, step.id); out != step.out {
-			t.Errorf("%s: %q had to go, want %q", step.at, out, step.out)
+			t.Errorf("%s: %q was evicted, want %q", step.at, out, step.out)
 		}
 	}
 	if !p.Admit("y") || p.Admit("y") || len(p.conns) != 3 {
@@ -60,7 +60,7 @@ func TestLobby(t *testing.T) {
 	}
 	asked := make(chan bool)
 	go func() { asked <- p.await(t.Context(), "late") }()
-	for { // until it waits
+	for { // until await has registered
 		p.mu.Lock()
 		waits := p.peers["late"] != nil
 		p.mu.Unlock()
@@ -71,13 +71,12 @@ func TestLobby(t *testing.T) {
 	}
 	p.remove(ma.StringCast("/ip4/5.5.5.5/tcp/1"), "late", func(peer.ID) bool { return false })
 	if <-asked || len(p.peers) != 1 {
-		t.Errorf("a peer that went was admitted, or is remembered: %d", len(p.peers))
+		t.Errorf("a disconnected peer was admitted, or is remembered: %d", len(p.peers))
 	}
 }
 
-// TestLabBehindOneRouter lets all members but one connect at once, twice, from one public address: after a power
-// cut, say. No limit turns any of them away.
-func TestLabBehindOneRouter(t *testing.T) {
+// No limit refuses members that all connect at once, twice each, from one public address.
+func TestMeshBehindOneRouter(t *testing.T) {
 	for _, members := range []int{2, 40, 256} {
 		limits, err := transport.NewLimits(4, members)
 		if err != nil {

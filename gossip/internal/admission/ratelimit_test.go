@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-func TestBudget(t *testing.T) {
+func TestRateLimit(t *testing.T) {
 	now := time.Unix(1000, 0)
 	b := NewRateLimit("calls", time.Second, 3)
 	spent := 0
@@ -26,17 +26,17 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	if now = now.Add(time.Hour); !b.AllowAt("fast", now) {
-		t.Error("a budget does not grow again")
+		t.Error("the bucket did not refill")
 	}
 	for i := range 3 * maxTrackedPeers {
 		b.AllowAt(peer.ID(fmt.Sprint(i)), now)
 	}
 	if len(b.peers) > maxTrackedPeers {
-		t.Errorf("%d budgets are kept", len(b.peers))
+		t.Errorf("%d buckets are kept", len(b.peers))
 	}
 }
 
-func TestExcessIsToldOnceInAWhile(t *testing.T) {
+func TestViolationsAreAggregated(t *testing.T) {
 	e := newRateViolations()
 	now := time.Unix(1000, 0)
 	reported := 0
@@ -44,9 +44,9 @@ func TestExcessIsToldOnceInAWhile(t *testing.T) {
 		reported += e.add("p", "calls", now.Add(time.Duration(i)*time.Millisecond))
 	}
 	if reported != 1 || e.add("p", "others", now) != 1 || e.add("q", "calls", now) != 1 {
-		t.Errorf("%d of a thousand in a second were told at once", reported)
+		t.Errorf("%d of a thousand in a second were reported at once", reported)
 	}
 	if count := e.add("p", "calls", now.Add(reportInterval)); count != 1000 {
-		t.Errorf("a minute later %d are told", count)
+		t.Errorf("a minute later %d are reported", count)
 	}
 }

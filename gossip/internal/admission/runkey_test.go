@@ -6,8 +6,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestProofIsWorthNothingElsewhere: a proof is bound to both peers, to both nonces and to its side.
-func TestProofIsWorthNothingElsewhere(t *testing.T) {
+// A proof is bound to the key, both peers, both nonces and the role.
+func TestProofIsBoundToTranscript(t *testing.T) {
 	key := &RunKey{1}
 	r := transcript{initiator: "a", responder: "b", initiatorNonce: nonce(), responderNonce: nonce()}
 	proof := wire.Proof{Code: key.proof(initiator, r)}
@@ -25,7 +25,7 @@ func TestProofIsWorthNothingElsewhere(t *testing.T) {
 		"nothing":       func() bool { return key.verify(initiator, r, wire.Proof{}) },
 	} {
 		if wrong() {
-			t.Errorf("%s: the proof is taken", name)
+			t.Errorf("%s: the proof was accepted", name)
 		}
 	}
 }

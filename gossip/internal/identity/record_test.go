@@ -12,18 +12,17 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// rawPayload is what a hostile member signs as what it says of itself.
+// rawPayload lets a test sign arbitrary bytes as a record.
 type rawPayload struct {
 	payload
 	data []byte
 }
 
-// MarshalRecord takes anything.
 func (s *rawPayload) MarshalRecord() ([]byte, error) { return s.data, nil }
 
-// FuzzStatement reads what others tell of a member, as it came and once more as if a member had signed it: what is
-// taken is of this run and was said by its signer, in the one way in which it can be said.
-func FuzzStatement(f *testing.F) {
+// The input is opened as a record, then signed and opened again. An accepted record belongs to this run and to its
+// signer, and its encoding is canonical.
+func FuzzRecord(f *testing.F) {
 	format := wire.Format{Run: wire.Hash{1}}
 	key, _, err := crypto.GenerateEd25519Key(rand.NewChaCha8([32]byte{1}))
 	if err != nil {

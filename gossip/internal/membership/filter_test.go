@@ -11,9 +11,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestRepeatingOthersCostsThemNothing repeats old words of a member until its budgets would be spent: it can come back,
-// and what it says next is passed on.
-func TestRepeatingOthersCostsThemNothing(t *testing.T) {
+// Replaying a member's old records does not exhaust its rate limits: it can rejoin, and its messages are forwarded.
+func TestReplayDoesNotChargeAuthor(t *testing.T) {
 	t.Parallel()
 	a := newService(t, "a")
 	rec := wire.Member{Run: a.host.Format.Run, Incarnation: 1, Beat: 1, Name: "victim"}
@@ -26,7 +25,7 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 		}
 		return &pubsub.Message{Message: &pb.Message{From: []byte(victim.id), Seqno: []byte{number}, Data: data}}
 	}
-	attacker := newKey(t, "liar").id
+	attacker := newKey(t, "attacker").id
 	a.Learn(first, wire.Announce{})
 	rec.Beat, rec.Leaving = 2, true
 	a.Learn(signRecord(t, victim, a.host.Format, rec), wire.Announce{})
@@ -43,7 +42,7 @@ func TestRepeatingOthersCostsThemNothing(t *testing.T) {
 	}
 }
 
-func TestBadSummariesAreNotPassedOn(t *testing.T) {
+func TestInvalidMessagesAreNotPublished(t *testing.T) {
 	t.Parallel()
 	a := newService(t, "a")
 	b := newService(t, "b", a)

@@ -99,12 +99,12 @@ func peerIDs(members []identity.Record) (peers []consensus.Peer) {
 	return peers
 }
 
-// eventually waits for a condition that is not an event.
+// eventually polls until condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// unsignedRecord is a statement that need not be signed, because a roster takes only what was checked.
+// unsignedRecord returns a record for the table, which does not check signatures.
 func unsignedRecord(p consensus.Peer, incarnation, beat uint64) identity.Record {
 	return identity.Record{Peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: "name of " + string(p)}}
 }
@@ -31,7 +31,7 @@ func expectMembers(t *testing.T, r *table, want ...consensus.Peer) {
 	}
 }
 
-func TestRosterTellsChanges(t *testing.T) {
+func TestMergeReportsChanges(t *testing.T) {
 	r := newTable("self", 4)
 	r.mergeDirect(unsignedRecord("self", 1, 1), t0)
 	moved := unsignedRecord("b", 1, 4)
@@ -44,7 +44,7 @@ func TestRosterTellsChanges(t *testing.T) {
 		{"new", unsignedRecord("b", 1, 2), true},
 		{"a heartbeat", unsignedRecord("b", 1, 3), false},
 		{"other address", moved, true},
-		{"an old word", unsignedRecord("b", 1, 3), false},
+		{"a stale record", unsignedRecord("b", 1, 3), false},
 		{"itself", unsignedRecord("self", 9, 9), false},
 		{"fits", unsignedRecord("c", 1, 1), true},
 		{"fits", unsignedRecord("d", 1, 1), true},
@@ -57,8 +57,8 @@ func TestRosterTellsChanges(t *testing.T) {
 	expectMembers(t, r, "b", "c", "d", "self")
 }
 
-// A member that is gone comes back by a newer word of its own, and by nothing else.
-func TestNobodyBringsBackTheGone(t *testing.T) {
+// Only a newer record restores a removed member.
+func TestReplayDoesNotRestoreMember(t *testing.T) {
 	for name, remove := range map[string]func(r *table){
 		"silence":             func(r *table) { r.expire(seconds(11), shortTimeouts, nil) },
 		"goodbye on the link": func(r *table) { r.leave(unsignedRecord("b", 5, 7), seconds(11)) },
@@ -74,7 +74,7 @@ func TestNobodyBringsBackTheGone(t *testing.T) {
 			remove(r)
 			expectMembers(t, r)
 			if r.merge(unsignedRecord("b", 5, 7), seconds(12)) || r.merge(unsignedRecord("b", 4, 99), seconds(12)) {
-				t.Error("old words brought it back")
+				t.Error("a stale record restored the member")
 			}
 			if left, _ := r.excluded(); (len(left) == 1) != (name != "silence") {
 				t.Errorf("said goodbye: %v", left)
@@ -87,27 +87,26 @@ func TestNobodyBringsBackTheGone(t *testing.T) {
 	}
 }
 
-// A peer whose clock went back speaks for itself where it is connected, and is heard by all when they have
-// forgotten its former life.
+// A peer whose clock went back is accepted by direct peers at once, and by others when its tombstone expires.
 func TestClockThatWentBack(t *testing.T) {
 	r := newTable("self", 10)
 	r.merge(unsignedRecord("b", 100, 7), t0)
 	if r.merge(unsignedRecord("b", 50, 1), t0) {
-		t.Error("hearsay of an earlier life is taken")
+		t.Error("a forwarded record of an earlier incarnation was accepted")
 	}
 	r.expire(seconds(11), shortTimeouts, nil)
 	r.expire(seconds(22), shortTimeouts, nil)
 	if !r.merge(unsignedRecord("b", 50, 2), seconds(22)) {
-		t.Error("a member is shut out for good")
+		t.Error("the member is still refused after its tombstone expired")
 	}
 	r.merge(unsignedRecord("c", 100, 7), t0)
 	r.mergeDirect(unsignedRecord("c", 50, 1), seconds(22))
 	if !r.merge(unsignedRecord("c", 50, 2), seconds(23)) && r.entries["c"].Beat != 2 {
-		t.Error("a neighbour is not taken at its word")
+		t.Error("a direct record of an earlier incarnation was ignored")
 	}
 }
 
-func TestDoubtIsRefuted(t *testing.T) {
+func TestSuspicionIsRefuted(t *testing.T) {
 	r := newTable("self", 10)
 	for _, p := range []consensus.Peer{"dead", "far", "known", "near"} {
 		r.merge(unsignedRecord(p, 1, 5), t0)
@@ -117,9 +116,9 @@ func TestDoubtIsRefuted(t *testing.T) {
 		r.suspectLocally(p, seconds(2))
 	}
 	if suspects := r.takeSuspicions(); len(suspects) != 4 || len(r.takeSuspicions()) != 0 {
-		t.Errorf("told of %d, then of %d", len(suspects), len(r.takeSuspicions()))
+		t.Errorf("took %d suspicions, then %d", len(suspects), len(r.takeSuspicions()))
 	}
-	r.merge(unsignedRecord("far", 1, 6), seconds(3)) // it has heard the doubt
+	r.merge(unsignedRecord("far", 1, 6), seconds(3)) // refutes the suspicion
 	r.suspect(unsignedRecord("far", 1, 5), seconds(3.5))
 	up := map[consensus.Peer]bool{"near": true}
 	if gone := r.expire(seconds(3.9), shortTimeouts, up); len(gone) != 0 {
@@ -135,12 +134,11 @@ func TestDoubtIsRefuted(t *testing.T) {
 	}
 }
 
-// TestRostersAgree lets three rosters hear the same words in any order, any number of times: they end with
-// the same members.
-func TestRostersAgree(t *testing.T) {
+// Tables that merge the same records, in any order and with repeats, have the same members.
+func TestTablesConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var records []identity.Record
-		for range rapid.IntRange(1, 12).Draw(t, "words") {
+		for range rapid.IntRange(1, 12).Draw(t, "records") {
 			peer := rapid.SampledFrom([]consensus.Peer{"a", "b", "c"}).Draw(t, "peer")
 			s := unsignedRecord(peer, rapid.Uint64Range(1, 3).Draw(t, "incarnation"), rapid.Uint64Range(1, 3).Draw(t, "beat"))
 			s.Leaving = s.Beat == 3 // the last one of an incarnation

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestMembersThatDoNotExist lets one of five members announce a hundred that it made up: nobody takes them for members.
-func TestMembersThatDoNotExist(t *testing.T) {
+// One of five members announces a hundred fake ones. No peer lists them as members.
+func TestSybilMembers(t *testing.T) {
 	t.Parallel()
 	const fakes = 100
 	first := newService(t, "first")
@@ -44,47 +44,46 @@ func TestMembersThatDoNotExist(t *testing.T) {
 		}
 	}
 	for _, p := range peers {
-		eventually(t, "the lies", func() bool {
+		eventually(t, "the fake records", func() bool {
 			p.table.mu.Lock()
 			defer p.table.mu.Unlock()
 			return len(p.table.entries) > len(peers)+fakes/4 // the topic drops some of a burst
 		})
 	}
-	eventually(t, "the mesh as it was", agreed) // whoever was not met before now is
+	eventually(t, "only the real members", agreed) // once all real members are verified
 	newService(t, "late", first)
 	eventually(t, "a newcomer among them", func() bool { return len(first.Members()) == len(all)+1 })
 }
 
-// TestFewAreBelievedUnmet: not everybody can be reached from everywhere.
-func TestFewAreBelievedUnmet(t *testing.T) {
+// A few unverified members are tolerated, because real members can be unreachable.
+func TestUnverifiedAllowance(t *testing.T) {
 	r := newTable("self", 12)
 	verified := unsignedRecord("self", 1, 1)
 	verified.Verified = true
 	r.mergeDirect(verified, t0)
 	for i := range unverifiedAllowance {
-		r.merge(unsignedRecord(consensus.Peer(fmt.Sprint("told", i)), 1, 1), t0)
+		r.merge(unsignedRecord(consensus.Peer(fmt.Sprint("unverified", i)), 1, 1), t0)
 	}
 	if n := len(r.members()); n != 1+unverifiedAllowance {
-		t.Errorf("%d members are believed in", n)
+		t.Errorf("%d members are listed", n)
 	}
 	r.merge(unsignedRecord("one more", 1, 1), t0)
 	expectMembers(t, r, "self")
 	if left, _ := r.excluded(); len(left) != 1+unverifiedAllowance {
-		t.Errorf("%d members were told to be none", len(left))
+		t.Errorf("%d members are excluded", len(left))
 	}
-	if !r.markVerified("told1") || r.markVerified("told1") || r.markVerified("nobody") {
-		t.Error("a handshake is no news, or is for ever")
+	if !r.markVerified("unverified1") || r.markVerified("unverified1") || r.markVerified("nobody") {
+		t.Error("markVerified must report only the first handshake of a known member")
 	}
-	if n := len(r.members()); n != 2+unverifiedAllowance { // of two that were met follows one more that was not
-		t.Errorf("%d members are believed in", n)
+	if n := len(r.members()); n != 2+unverifiedAllowance { // two verified members allow one more unverified
+		t.Errorf("%d members are listed", n)
 	}
 }
 
-// TestThoseThatWereMetFindRoom fills the memory with members that do not exist.
-func TestThoseThatWereMetFindRoom(t *testing.T) {
+func TestVerifiedMembersEvictUnverified(t *testing.T) {
 	r := newTable("self", 10)
 	for i := range 20 {
-		r.merge(unsignedRecord(consensus.Peer(fmt.Sprint("told", i)), 1, 1), t0)
+		r.merge(unsignedRecord(consensus.Peer(fmt.Sprint("unverified", i)), 1, 1), t0)
 	}
 	for i := range 12 {
 		s := unsignedRecord(consensus.Peer(fmt.Sprint("met", i)), 1, 1)
@@ -98,8 +97,8 @@ func TestThoseThatWereMetFindRoom(t *testing.T) {
 	}
 }
 
-// TestVisits: a member that does not answer is tried ever less often.
-func TestVisits(t *testing.T) {
+// Probes of an unreachable member back off exponentially.
+func TestProbeSchedule(t *testing.T) {
 	timing := transport.Timing{DialDelay: 2 * time.Second, RetryMax: 30 * time.Second}
 	r := newTable("m", 10)
 	r.merge(unsignedRecord("a", 1, 1), t0)
@@ -110,7 +109,7 @@ func TestVisits(t *testing.T) {
 	}{
 		{0, "z"},
 		{0, ""},
-		{timing.DialDelay, "a"}, // whose turn it was
+		{timing.DialDelay, "a"}, // "a" has the lower ID and could have dialled first
 		{timing.RetryMax - time.Second, ""},
 		{timing.RetryMax, "z"},
 		{timing.RetryMax + timing.DialDelay, "a"},
@@ -118,7 +117,7 @@ func TestVisits(t *testing.T) {
 		{3 * timing.RetryMax, "z"},
 	} {
 		if to, _ := r.nextProbe(t0.Add(probe.after), timing); to.Peer != probe.to {
-			t.Errorf("after %v %q is visited, want %q", probe.after, to.Peer, probe.to)
+			t.Errorf("after %v %q is probed, want %q", probe.after, to.Peer, probe.to)
 		}
 	}
 }

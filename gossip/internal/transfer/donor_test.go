@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// TestTurnsOfJoiners fills a donor and looks who comes next when places become free.
-func TestTurnsOfJoiners(t *testing.T) {
+// Free slots go to joiners in order of their first request.
+func TestUploadSlotsAreFIFO(t *testing.T) {
 	t.Parallel()
 	const again = time.Second
 	d := uploadSlots{serving: map[peer.ID]bool{}}
@@ -32,7 +32,7 @@ func TestTurnsOfJoiners(t *testing.T) {
 	ask("slow", 0)
 	ask("newest", again)
 	d.release("slow")
-	now = now.Add(5 * again) // whoever waited has not asked again
+	now = now.Add(5 * again) // the waiters lapse
 	ask("late", 0)
 	for i := range 2 * maxWaiting {
 		ask(fmt.Sprint("flood", i), again)

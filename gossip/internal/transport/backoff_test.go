@@ -36,12 +36,12 @@ func TestBackoff(t *testing.T) {
 	within("after success", down, 100*time.Millisecond)
 }
 
-func TestBackoffIsKicked(t *testing.T) {
+func TestBackoffWakes(t *testing.T) {
 	b := &Backoff{minDelay: time.Millisecond, maxDelay: time.Hour, next: time.Hour, random: seed.Stream(1)}
 	wake := make(chan struct{}, 1)
 	wake <- struct{}{}
-	b.Wait(t.Context(), wake, errors.New("down")) // returns
+	b.Wait(t.Context(), wake, errors.New("down")) // must not block
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	b.Wait(ctx, nil, errors.New("down")) // returns
+	b.Wait(ctx, nil, errors.New("down")) // must not block
 }

@@ -40,9 +40,8 @@ func TestRankDials(t *testing.T) {
 	}
 }
 
-// TestLimitsLetALabIn opens connections of a whole lab behind one address, which the defaults of libp2p
-// refuse after 8, and checks that there still is a limit.
-func TestLimitsLetALabIn(t *testing.T) {
+// The limits allow a whole mesh behind one address, where libp2p's default is 8 connections, but remain finite.
+func TestLimitsAllowSharedAddress(t *testing.T) {
 	const members = 40
 	limits, err := NewLimits(4, members)
 	if err != nil {
@@ -65,8 +64,7 @@ func TestLimitsLetALabIn(t *testing.T) {
 	}
 }
 
-// TestQuiet checks that libp2p's loggers got a handler that drops everything.
-func TestQuiet(t *testing.T) {
+func TestSilenceLibp2p(t *testing.T) {
 	silenceLibp2p()
 	if gologshim.Logger("test").Enabled(t.Context(), slog.LevelError) {
 		t.Error("libp2p logs errors")
