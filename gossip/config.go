@@ -113,7 +113,7 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("dead after %v is less than 2 heartbeats of %v", t.DeadAfter, t.Heartbeat))
 	}
 	if t.RetryMax < t.RetryMin {
-		errs = append(errs, fmt.Errorf("retry at most every %v is less than at least every %v", t.RetryMax, t.RetryMin))
+		errs = append(errs, fmt.Errorf("the maximum retry delay %v is less than the minimum %v", t.RetryMax, t.RetryMin))
 	}
 	if c.Degree < 0 || c.Members < 0 {
 		errs = append(errs, fmt.Errorf("degree %d and members %d must not be negative", c.Degree, c.Members))

@@ -25,7 +25,7 @@ func TestConfigReportsEverything(t *testing.T) {
 	}
 	for _, want := range []string{
 		"no identity key", "run has no name", "no parameters", "less than 2 heartbeats of 4s",
-		"less than at least every 1m0s", "degree -1", "cannot be printed",
+		"less than the minimum 1m0s", "degree -1", "cannot be printed",
 		`listen address "0.0.0.0:4001"`, "port 0 cannot be dialled", `peer address "/ip4/1.2.3.4/tcp/4001"`,
 	} {
 		if !strings.Contains(err.Error(), want) {

@@ -128,7 +128,7 @@ func TestContactBreaksProtocol(t *testing.T) {
 		})
 		a := newPeer(t, name, func(c *Config) { c.Peers = []string{addr + "/p2p/" + s.host.ID().String()} })
 		c := awaitContact(t, a, 0)
-		if c.State != ContactRejected || !strings.Contains(c.Detail, "wire.Ping at the wrong place") {
+		if c.State != ContactRejected || !strings.Contains(c.Detail, "unexpected packet wire.Ping") {
 			t.Errorf("%s: %+v", name, c)
 		}
 		a.mesh.Close()

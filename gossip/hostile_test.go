@@ -102,7 +102,7 @@ func TestNonNeighbourIsRefused(t *testing.T) {
 	s := newRawPeer(t, a)
 	p := s.open(framesProtocol)
 	s.send(p, s.hello())
-	s.expect(p, wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"})
+	s.expect(p, wire.Refuse{Code: wire.CodeStranger, Text: "not yet a neighbour according to my member list"})
 	s.link()
 	if got := a.mesh.Stats().Rejected; got[wire.Token] != 0 {
 		t.Errorf("rejected %v", got)
@@ -195,7 +195,7 @@ func TestIdleTimeout(t *testing.T) {
 	})
 	s := newRawPeer(t, a)
 	s.link()
-	if down := next[Down](t, a); down.Reason != DownSilent || !strings.Contains(down.Detail, "no byte for") {
+	if down := next[Down](t, a); down.Reason != DownSilent || !strings.Contains(down.Detail, "nothing received for") {
 		t.Errorf("%+v", down)
 	}
 }

@@ -108,7 +108,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 		return nil
 	}
 	if s := l.session; s != nil && (s.streams[d] != nil || s.remote.Incarnation != remote.Incarnation) {
-		l.endLocked(l.session, DownLost, "the neighbour began anew")
+		l.endLocked(l.session, DownLost, "the neighbour reconnected")
 	}
 	if l.session == nil {
 		l.session = newSession(l, remote)
@@ -210,7 +210,7 @@ func (l *link) send(message consensus.Message, replace bool) {
 		l.mesh.undelivered(l.peer, *dropped, reason)
 	}
 	if full {
-		l.endLocked(l.session, DownFull, "its queue of messages is full")
+		l.endLocked(l.session, DownFull, "the send queue is full")
 	}
 }
 

@@ -98,7 +98,7 @@ func (m *Mesh) Dawdle(rate int) { m.throttleRate.Store(int64(rate)) }
 func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
 	l := m.link(remote.ID)
 	if l == nil {
-		return &wire.Refuse{Code: wire.CodeStranger, Text: "not a neighbour by my list of members yet"}, nil
+		return &wire.Refuse{Code: wire.CodeStranger, Text: "not yet a neighbour according to my member list"}, nil
 	}
 	return l.refuseDuplicate(remote)
 }

@@ -89,6 +89,6 @@ func (s *session) throttle(m *meter, bytes int) {
 	if wait <= 0 {
 		return
 	}
-	s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: the rest is read later")
+	s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: reads are delayed")
 	transport.Sleep(s.link.ctx, wait, s.done)
 }

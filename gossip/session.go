@@ -73,7 +73,7 @@ func (s *session) fail(err error) {
 		}
 	case transport.IsTimeout(err):
 		silent := s.activity.Idle().Round(100 * time.Millisecond)
-		s.link.end(s, DownSilent, fmt.Sprintf("no byte for %v", silent))
+		s.link.end(s, DownSilent, fmt.Sprintf("nothing received for %v", silent))
 	case errors.Is(err, io.EOF):
 		s.link.end(s, DownLost, "the neighbour closed the stream")
 	default:

@@ -219,7 +219,7 @@ func TestFetchSurvivesDonorFailure(t *testing.T) {
 			if c.named {
 				rejected := next[Rejected](t, joiner)
 				if rejected.Peer != bad.id() || rejected.Reason != wire.Checksum ||
-					!strings.Contains(rejected.Detail, "of the state at step 50 is not what its hash says") {
+					!strings.Contains(rejected.Detail, "of the state at step 50 does not match its hash") {
 					t.Errorf("%+v", rejected)
 				}
 			}

@@ -2,12 +2,9 @@ package tidy
 
 var gossipRules = map[string]importRule{
 	"gossip": {
-		may: []string{"consensus", "wire", "gossip/internal/...", "internal/seed"},
-		others: []string{
-			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "github.com/quic-go/",
-			"golang.org/x/sync/", "golang.org/x/time/rate", "github.com/hashicorp/golang-lru/",
-		},
-		why: "the network carries messages and does not know what a model is",
+		may:    []string{"consensus", "wire", "gossip/internal/..."},
+		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate"},
+		why:    "the network carries messages and does not know what a model is",
 	},
 	"gossip/internal/transport": {
 		may: []string{"consensus", "wire", "internal/seed"},

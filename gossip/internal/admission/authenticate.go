@@ -25,7 +25,7 @@ func (c *Controller) authenticateOutbound(s *transport.Stream) error {
 	}
 	t := transcript{initiator: c.host.ID(), responder: id, initiatorNonce: nonce()}
 	if err := s.Send(wire.Challenge{Nonce: t.initiatorNonce}); err != nil {
-		return fmt.Errorf("ask for a proof: %w", err)
+		return fmt.Errorf("send challenge: %w", err)
 	}
 	challenge, err := transport.Expect[wire.Challenge](s)
 	if err != nil {
@@ -66,7 +66,7 @@ func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error
 	}
 	t := transcript{initiator: id, responder: c.host.ID(), initiatorNonce: challenge.Nonce, responderNonce: nonce()}
 	if err := s.Send(wire.Challenge{Nonce: t.responderNonce}); err != nil {
-		return hello, fmt.Errorf("ask for a proof: %w", err)
+		return hello, fmt.Errorf("send challenge: %w", err)
 	}
 	if err := s.Send(wire.Proof{Code: key.proof(responder, t)}); err != nil {
 		return hello, fmt.Errorf("prove the run key: %w", err)
@@ -99,7 +99,7 @@ func (c *Controller) refuse(s *transport.Stream, why *wire.Refuse) error {
 		return nil
 	}
 	if err := s.Send(*why); err != nil {
-		c.host.Log.Debug("a refusal was not told", zap.Stringer("peer", s.Peer()), zap.Error(err))
+		c.host.Log.Debug("cannot send a refusal", zap.Stringer("peer", s.Peer()), zap.Error(err))
 	}
 	return &transport.Refusal{Refuse: *why}
 }

@@ -17,7 +17,7 @@ func (c *Controller) initiate(s *transport.Stream) (identity.Record, error) {
 	}
 	local := c.Hello()
 	if err := s.Send(local); err != nil {
-		return identity.Record{}, fmt.Errorf("say hello: %w", err)
+		return identity.Record{}, fmt.Errorf("send hello: %w", err)
 	}
 	remote, err := transport.Expect[wire.Hello](s)
 	if err != nil {
@@ -82,7 +82,7 @@ func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Recor
 func (c *Controller) openHello(s *transport.Stream, hello wire.Hello) (identity.Record, error) {
 	r, err := identity.Open(c.host.Format, hello.Member)
 	if err == nil && r.ID != s.Raw.Conn().RemotePeer() {
-		err = &wire.Error{Reason: wire.Token, Detail: "a hello in the name of " + string(r.Peer), Lost: true}
+		err = &wire.Error{Reason: wire.Token, Detail: "the hello carries the record of another peer, " + string(r.Peer), Lost: true}
 	}
 	r.Habits, r.Via, r.Verified = hello.Habits, s.Raw.Conn().RemoteMultiaddr(), true
 	return r, err

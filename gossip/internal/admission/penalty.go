@@ -31,7 +31,7 @@ func (c *Controller) ReportError(id peer.ID, err error) {
 	case errors.As(err, &bad):
 		c.Penalise(id, bad)
 	default:
-		c.host.Log.Debug("handshake broke off", zap.Stringer("peer", id), zap.Error(err))
+		c.host.Log.Debug("handshake interrupted", zap.Stringer("peer", id), zap.Error(err))
 	}
 }
 

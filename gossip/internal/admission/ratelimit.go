@@ -40,7 +40,7 @@ func NewLimits(t transport.Timing) Limits {
 		Links:      NewRateLimit("links", 2*t.Heartbeat, restartBurst),
 		Joins:      NewRateLimit("joins", 3*t.AnnounceEvery, restartBurst),
 		Messages:   NewRateLimit("announcements", period/10, messageBurst),
-		Forwarded:  NewRateLimit("messages of members that this peer has not met", period/40, 4*messageBurst),
+		Forwarded:  NewRateLimit("messages from unverified members", period/40, 4*messageBurst),
 	}
 }
 

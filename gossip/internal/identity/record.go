@@ -110,7 +110,7 @@ func Open(f wire.Format, data []byte) (Record, error) {
 			return Record{}, bad
 		}
 		return Record{}, &wire.Error{
-			Reason: wire.Token, Detail: "what a member says of itself is not signed by it: " + err.Error(),
+			Reason: wire.Token, Detail: "the member record is not signed by its member: " + err.Error(),
 		}
 	}
 	if opened.member.Run != f.Run {

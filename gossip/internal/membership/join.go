@@ -51,7 +51,7 @@ func (s *Service) receiveMembers(stream *transport.Stream) error {
 			break
 		}
 		if err != nil {
-			return fmt.Errorf("read introductions: %w", err)
+			return fmt.Errorf("read the member list: %w", err)
 		}
 		listed, ok := packet.(wire.Announce)
 		if !ok {
@@ -84,7 +84,7 @@ func (s *Service) sendMembers(stream *transport.Stream, to consensus.Peer) error
 		}
 		sent++
 		if err := stream.Send(wire.Announce{Member: e.Signed, Age: time.Since(e.lastSeen)}); err != nil {
-			return fmt.Errorf("introduce members: %w", err)
+			return fmt.Errorf("send the member list: %w", err)
 		}
 	}
 	return nil

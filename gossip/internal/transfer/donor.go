@@ -107,7 +107,7 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 	}
 	at := slices.IndexFunc(held, func(snap consensus.Snapshot) bool { return snap.Origin == take.Origin && snap.Seq == take.Seq })
 	if at < 0 {
-		return &wire.Error{Reason: wire.Schema, Detail: "a snapshot was taken that was not offered", Lost: true}
+		return &wire.Error{Reason: wire.Schema, Detail: "the requested snapshot was not offered", Lost: true}
 	}
 	return s.sendRanges(stream, Served{To: to.Peer, Name: to.Name, Snapshot: held[at]})
 }

@@ -82,7 +82,7 @@ func (d *download) choose(pending []int) (number int, ok bool) {
 func (d *download) put(r wire.Range) error {
 	if wire.ParamsHash(r.Values) != d.contents.Ranges[r.Number] {
 		return &wire.Error{Reason: wire.Checksum, Lost: true, Detail: fmt.Sprintf(
-			"range %d of %d of the state at step %d is not what its hash says", r.Number+1, len(d.ranges), d.snapshot.Steps)}
+			"range %d of %d of the state at step %d does not match its hash", r.Number+1, len(d.ranges), d.snapshot.Steps)}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

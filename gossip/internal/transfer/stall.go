@@ -10,7 +10,7 @@ import (
 )
 
 // errStalled ends an attempt whose donors made no progress while other peers offer a state.
-var errStalled = errors.New("the donors are too slow, and there are others")
+var errStalled = errors.New("the donors stalled")
 
 // stallDetector abandons donors that make no progress. Without it, a peer could claim the latest round and then
 // block a joiner indefinitely by sending an occasional byte.

@@ -26,7 +26,7 @@ func (r *Refusal) Error() string {
 
 // Unexpected returns the error for a packet that the protocol does not allow at this point.
 func Unexpected(packet wire.Packet) *wire.Error {
-	return &wire.Error{Reason: wire.Schema, Detail: fmt.Sprintf("%T at the wrong place", packet), Lost: true}
+	return &wire.Error{Reason: wire.Schema, Detail: fmt.Sprintf("unexpected packet %T", packet), Lost: true}
 }
 
 // IsTimeout reports whether err is a network or context timeout.
