@@ -105,6 +105,7 @@ func (s *Service) AwaitContacts(ctx context.Context) {
 			case <-c.tried:
 			case <-limit:
 			case <-ctx.Done():
+			case <-s.host.Context().Done():
 			}
 		}
 	}

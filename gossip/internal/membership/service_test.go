@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"crypto/sha256"
 	"math/rand/v2"
 	"testing"
@@ -106,5 +107,17 @@ func eventually(t testing.TB, what string, condition func() bool) {
 		if time.Now().After(end) {
 			t.Fatalf("timed out waiting for %s", what)
 		}
+	}
+}
+
+// A contact that is added during shutdown is never tried.
+func TestAwaitContactsEndsAtShutdown(t *testing.T) {
+	s := newService(t, "a")
+	s.host.Cancel()
+	s.AddContact(peer.AddrInfo{ID: newKey(t, "b").id})
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	if s.AwaitContacts(ctx); ctx.Err() != nil {
+		t.Error("AwaitContacts outlived the host")
 	}
 }
