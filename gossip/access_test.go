@@ -111,7 +111,7 @@ func TestRelayedProof(t *testing.T) {
 	addr := listenAddr(t, toB)
 	got := make(chan []wire.Packet, 1)
 	toB.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-		fromA, atB := toB.pipe(stream), toB.open(membership.Protocol)
+		fromA, atB := toB.wrap(stream), toB.open(membership.Protocol)
 		var seen []wire.Packet
 		for _, way := range [][2]*transport.Stream{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
 			packet, _, err := way[0].Receive()

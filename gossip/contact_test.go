@@ -173,7 +173,10 @@ func TestClassify(t *testing.T) {
 	}{
 		{nil, ContactOK, ""},
 		{fmt.Errorf("dial: %w", context.DeadlineExceeded), ContactTimeout, ""},
-		{&transport.Refusal{Refuse: wire.Refuse{Text: "banned"}, By: "lab-pc"}, ContactRejected, "peer lab-pc refused: banned"},
+		{
+			&transport.Refusal{Refuse: wire.Refuse{Text: "banned"}, By: "lab-pc"},
+			ContactRejected, "peer lab-pc refused: banned",
+		},
 		{errors.New("no route\nto host"), ContactFailed, "no route to host"},
 	} {
 		if state, detail := classify(test.err, addr); state != test.state || detail != test.detail {

@@ -99,7 +99,7 @@ func TestDuplicateClaimNeedsEvidence(t *testing.T) {
 	for name, tell := range map[string]func(a *testPeer, s *rawPeer){
 		"raw": func(_ *testPeer, s *rawPeer) { s.send(s.open(membership.Protocol), claim) },
 		"contact": func(a *testPeer, s *rawPeer) {
-			other := signRecord(t, s.key, a.mesh.host.Format, wire.Member{Run: a.mesh.host.Format.Run, Incarnation: 1 << 63}).Signed
+			other := s.sign(wire.Member{Incarnation: 1 << 63})
 			s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
 				p := a.mesh.host.Wrap(stream)
 				for _, packet := range []wire.Packet{s.hello(), claim, wire.Announce{Member: other}} {

@@ -126,7 +126,7 @@ func TestBannedPeersComeBack(t *testing.T) {
 	a, b := newPeer(t, "a", short), newPeer(t, "b", short)
 	connect(t, a, b)
 	for range int(admission.BanScore) + 1 { // the score decays between calls
-		a.mesh.admission.Penalise(b.key.id, &wire.Error{Reason: wire.NaN, Detail: "the payload has values that are not finite"})
+		a.mesh.admission.Penalise(b.key.id, &wire.Error{Reason: wire.NaN, Detail: "the payload is not finite"})
 	}
 	if down := next[Down](t, a); down.Reason != DownBanned {
 		t.Errorf("%+v", down)

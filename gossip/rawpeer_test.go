@@ -83,10 +83,10 @@ func (s *rawPeer) open(id protocol.ID) *transport.Stream {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return s.pipe(stream)
+	return s.wrap(stream)
 }
 
-func (s *rawPeer) pipe(stream network.Stream) *transport.Stream {
+func (s *rawPeer) wrap(stream network.Stream) *transport.Stream {
 	s.t.Cleanup(func() { stream.Reset() })
 	p := s.host.Wrap(stream)
 	p.SetIdleTimeout(testTimeout)
@@ -103,7 +103,7 @@ func (s *rawPeer) link() (mine, remote *transport.Stream) {
 	mine = s.open(framesProtocol)
 	s.send(mine, s.hello())
 	s.expect(mine, wire.Welcome{})
-	remote = s.pipe(<-s.inbound)
+	remote = s.wrap(<-s.inbound)
 	if _, _, err := remote.Receive(); err != nil {
 		s.t.Fatal(err)
 	}

@@ -24,7 +24,9 @@ func (s *session) readEstimates(stream *transport.Stream) {
 
 // readLoop passes each valid packet to handle, and each error that leaves the stream usable to invalid.
 // Any other error, or one that they return, ends the session.
-func (s *session) readLoop(stream *transport.Stream, handle func(wire.Packet, int) error, invalid func(*wire.Error) error) {
+func (s *session) readLoop(
+	stream *transport.Stream, handle func(wire.Packet, int) error, invalid func(*wire.Error) error,
+) {
 	received := newMeter(&s.link.mesh.sendRate)
 	for {
 		packet, n, err := stream.Receive()

@@ -151,7 +151,8 @@ func scriptDonor(p *testPeer, s consensus.Snapshot, send func(p *transport.Strea
 		if p.Send(wire.Offer{Snapshots: []wire.Snapshot{offered}}) != nil {
 			return
 		}
-		if _, err := transport.Expect[wire.Take](p); err != nil || p.Send(wire.Contents{Ranges: m.host.Format.Hashes(s.Params)}) != nil {
+		_, err := transport.Expect[wire.Take](p)
+		if err != nil || p.Send(wire.Contents{Ranges: m.host.Format.Hashes(s.Params)}) != nil {
 			return
 		}
 		for {

@@ -27,7 +27,8 @@ var gossipRules = map[string]importRule{
 	},
 	"gossip/internal/membership": {
 		may: []string{
-			"consensus", "wire", "internal/seed", "gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
+			"consensus", "wire", "internal/seed",
+			"gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
 		},
 		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap"},
 		why:    "the member list is independent of the neighbour graph and of the model",

@@ -106,7 +106,9 @@ func (c *Controller) serveStream(s *transport.Stream, filter Filter, handle Hand
 
 // OpenStream opens a stream to a connected peer, completes the handshake and returns the peer's record. ctx applies
 // only until it returns.
-func (c *Controller) OpenStream(ctx context.Context, id peer.ID, to protocol.ID) (*transport.Stream, identity.Record, error) {
+func (c *Controller) OpenStream(
+	ctx context.Context, id peer.ID, to protocol.ID,
+) (*transport.Stream, identity.Record, error) {
 	stream, err := c.host.NewStream(network.WithNoDial(ctx, "the caller has dialled"), id, to)
 	if err != nil {
 		return nil, identity.Record{}, err

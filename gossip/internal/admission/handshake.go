@@ -81,8 +81,8 @@ func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Recor
 // openHello verifies that the record in a hello belongs to the stream's peer, and returns it.
 func (c *Controller) openHello(s *transport.Stream, hello wire.Hello) (identity.Record, error) {
 	r, err := identity.Open(c.host.Format, hello.Member)
-	if err == nil && r.ID != s.Raw.Conn().RemotePeer() {
-		err = &wire.Error{Reason: wire.Token, Detail: "the hello carries the record of another peer, " + string(r.Peer), Lost: true}
+	if err == nil && r.ID != s.Peer() {
+		err = &wire.Error{Reason: wire.Token, Detail: "the hello carries the record of " + string(r.Peer), Lost: true}
 	}
 	r.Habits, r.Via, r.Verified = hello.Habits, s.Raw.Conn().RemoteMultiaddr(), true
 	return r, err

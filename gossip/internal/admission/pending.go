@@ -43,7 +43,9 @@ type peerState struct {
 const MaxPendingStreams = 16
 
 func newPendingConns(capacity int, timeout time.Duration) *PendingConns {
-	return &PendingConns{capacity: capacity, timeout: timeout, conns: map[string]*pendingConn{}, peers: map[peer.ID]*peerState{}}
+	return &PendingConns{
+		capacity: capacity, timeout: timeout, conns: map[string]*pendingConn{}, peers: map[peer.ID]*peerState{},
+	}
 }
 
 // Add records a connection, or updates it once TLS has identified the peer. It returns an evicted connection, which

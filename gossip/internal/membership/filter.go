@@ -69,8 +69,9 @@ func (s *Service) allowMessage(message *pubsub.Message, via peer.ID) bool {
 		return true
 	}
 	name := consensus.Peer(author.String())
-	follows := s.table.advanceSeqno(name, message.GetSeqno())
-	if !s.admission.Permits(author) || !follows && author != via || !s.admission.Allow(author, s.admission.Limits.Messages) {
+	fresh := s.table.advanceSeqno(name, message.GetSeqno())
+	if !s.admission.Permits(author) || !fresh && author != via ||
+		!s.admission.Allow(author, s.admission.Limits.Messages) {
 		return false
 	}
 	return author == via || s.table.isVerified(name) || s.admission.Allow(via, s.admission.Limits.Forwarded)

@@ -143,7 +143,8 @@ func (s *Service) LearnDirect(r identity.Record) {
 
 // allowJoin applies the allow list and, if r would add a member, the join rate limit.
 func (s *Service) allowJoin(r identity.Record) bool {
-	return s.admission.Permits(r.ID) && (r.Leaving || s.table.has(r.Peer) || s.admission.Allow(r.ID, s.admission.Limits.Joins))
+	return s.admission.Permits(r.ID) &&
+		(r.Leaving || s.table.has(r.Peer) || s.admission.Allow(r.ID, s.admission.Limits.Joins))
 }
 
 // unverifiedAddrTTL is how long the addresses of an unverified member are kept.

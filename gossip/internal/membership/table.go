@@ -66,7 +66,8 @@ func (t *table) store(next *entry) bool {
 		return false
 	}
 	if old != nil {
-		next.Verified, next.probes, next.probeAt, next.seqno = next.Verified || old.Verified, old.probes, old.probeAt, old.seqno
+		next.Verified = next.Verified || old.Verified
+		next.probes, next.probeAt, next.seqno = old.probes, old.probeAt, old.seqno
 	}
 	t.entries[next.Peer] = next
 	if next.Leaving {

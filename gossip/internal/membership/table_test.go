@@ -14,7 +14,7 @@ import (
 
 // unsignedRecord returns a record for the table, which does not check signatures.
 func unsignedRecord(p consensus.Peer, incarnation, beat uint64) identity.Record {
-	return identity.Record{Peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: "name of " + string(p)}}
+	return identity.Record{Peer: p, Member: wire.Member{Incarnation: incarnation, Beat: beat, Name: string(p)}}
 }
 
 var (

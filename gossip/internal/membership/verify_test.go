@@ -31,11 +31,11 @@ func TestSybilMembers(t *testing.T) {
 		return !slices.ContainsFunc(peers, func(p *Service) bool { return !slices.Equal(peerIDs(p.Members()), all) })
 	}
 	eventually(t, "the mesh", agreed)
-	attacker := peers[4]
+	attacker, format := peers[4], first.host.Format
 	for i := range fakes {
 		key := newKey(t, fmt.Sprint("fake", i))
-		fake := wire.Member{Run: attacker.host.Format.Run, Incarnation: 1, Beat: 1, Name: "ghost", Addrs: attacker.host.DialableAddrs()}
-		message, err := attacker.host.Format.Append(nil, wire.Announce{Member: signRecord(t, key, attacker.host.Format, fake).Signed})
+		fake := wire.Member{Run: format.Run, Incarnation: 1, Beat: 1, Name: "fake", Addrs: attacker.host.DialableAddrs()}
+		message, err := format.Append(nil, wire.Announce{Member: signRecord(t, key, format, fake).Signed})
 		if err == nil {
 			err = attacker.control.topic.Publish(t.Context(), message, pubsub.WithSecretKeyAndPeerId(key.private, key.id))
 		}
@@ -86,7 +86,7 @@ func TestVerifiedMembersEvictUnverified(t *testing.T) {
 		r.merge(unsignedRecord(consensus.Peer(fmt.Sprint("unverified", i)), 1, 1), t0)
 	}
 	for i := range 12 {
-		s := unsignedRecord(consensus.Peer(fmt.Sprint("met", i)), 1, 1)
+		s := unsignedRecord(consensus.Peer(fmt.Sprint("verified", i)), 1, 1)
 		s.Verified = true
 		if took := r.merge(s, t0); took != (i < 10) {
 			t.Errorf("member %d was taken: %v", i, took)

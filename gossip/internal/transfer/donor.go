@@ -96,7 +96,9 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 	held := s.snapshots(ask.Round)
 	var offer wire.Offer
 	for _, snap := range held {
-		offer.Snapshots = append(offer.Snapshots, wire.Snapshot{Origin: snap.Origin, Seq: snap.Seq, Round: snap.Round, Steps: snap.Steps})
+		offer.Snapshots = append(offer.Snapshots, wire.Snapshot{
+			Origin: snap.Origin, Seq: snap.Seq, Round: snap.Round, Steps: snap.Steps,
+		})
 	}
 	if err := stream.Send(offer); err != nil || len(held) == 0 {
 		return err
@@ -105,7 +107,9 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 	if err != nil {
 		return ignoreEOF(err)
 	}
-	at := slices.IndexFunc(held, func(snap consensus.Snapshot) bool { return snap.Origin == take.Origin && snap.Seq == take.Seq })
+	at := slices.IndexFunc(held, func(snap consensus.Snapshot) bool {
+		return snap.Origin == take.Origin && snap.Seq == take.Seq
+	})
 	if at < 0 {
 		return &wire.Error{Reason: wire.Schema, Detail: "the requested snapshot was not offered", Lost: true}
 	}
