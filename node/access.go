@@ -10,11 +10,11 @@ import (
 	"github.com/starling-ml/starling/gossip"
 )
 
-// RunKeyVariable is the environment variable that may hold the key of a private run. It is not a setting, so
-// that the key is never among those that are printed.
+// RunKeyVariable is the environment variable that may hold the key of a private run. It is not a configuration key, so
+// that it is never printed with the configuration.
 const RunKeyVariable = "STARLING_RUN_KEY"
 
-// open reads the run's key from where the configuration or the environment says.
+// loadAccess reads the run key from access.key_file or the environment.
 func (a Access) open() (gossip.Access, error) {
 	access := gossip.Access{}
 	for _, id := range a.Allow {
@@ -34,7 +34,7 @@ func (a Access) open() (gossip.Access, error) {
 		if access.Key, err = gossip.LoadRunKey(path); errors.Is(err, os.ErrNotExist) {
 			return access, fmt.Errorf("access.key_file: %w: copy it from a peer of the run", err)
 		}
-	case set: // by a command that failed, perhaps: the run would be open to everybody
+	case set: // probably by a failed command; do not fall back to an open run
 		return access, fmt.Errorf("%s is set and empty: give it the run's key, or unset it for an open run", RunKeyVariable)
 	}
 	return access, err

@@ -114,7 +114,7 @@ func TestAPeerThatFindsNobodySaysWhatToCompare(t *testing.T) {
 		"":        "compare run lonely with what the others print",
 		"run.key": "compare run lonely and run key ",
 	} {
-		c := agent(t, "a")
+		c := agentConfig(t, "a")
 		c.Run, c.Network.Discovery.MDNS = "lonely", true
 		if name != "" {
 			path := filepath.Join(t.TempDir(), name)
@@ -125,12 +125,12 @@ func TestAPeerThatFindsNobodySaysWhatToCompare(t *testing.T) {
 			c.Access.KeyFile = settings.Path(path)
 			want += key.Fingerprint()
 		}
-		var s said
+		var s console
 		n, err := Open(c, Options{Minimal: true, Say: s.say})
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.zero = n.zero.Add(-time.Minute) // it has looked for long
+		n.origin = n.origin.Add(-time.Minute) // it has looked for long
 		r := start(n)
 		s.eventually(t, want)
 		r.stop(t)

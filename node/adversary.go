@@ -8,28 +8,29 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Adversary makes a peer of a testnet lie: it stands between the core and everybody else and changes what the peer
-// does. Whatever else it can do it has methods for: see student and dawdler.
+// Adversary makes a testnet peer Byzantine by rewriting the effects of its state machine. It may also have a method
+// Learns(data.Shard) data.Shard, which poisons the training data, and a method Rate() int, which throttles the uplink
+// to that many bytes per second.
 type Adversary interface {
-	// Alter returns what is done in the place of effects, which the core answered ev with.
+	// Alter returns the effects to apply in place of those that the machine returned for ev.
 	Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect
 }
 
-// student learns from other samples than its own.
-type student interface {
+// dataPoisoner is an Adversary that alters the peer's training data.
+type dataPoisoner interface {
 	Learns(own data.Shard) data.Shard
 }
 
-// dawdler sends so many bytes a second.
-type dawdler interface{ Rate() int }
+// slowSender is an Adversary that sends at a limited rate, in bytes per second.
+type slowSender interface{ Rate() int }
 
-// errHonest is what a peer answers that was opened without adversaries, as all are but those of testnets.
-var errHonest = errors.New("this peer can only be honest: it is not part of a testnet")
+// errNoAdversary is returned by Attack outside a testnet.
+var errNoAdversary = errors.New("this peer can only be honest: it is not part of a testnet")
 
-// Attack makes this peer lie from now on, in a way that Options.Adversary knows by name.
+// Attack makes this peer Byzantine from now on. Options.Adversary resolves kind.
 func (n *Node) Attack(kind string) error {
 	if n.options.Adversary == nil || n.honest == nil {
-		return errHonest
+		return errNoAdversary
 	}
 	a, err := n.options.Adversary(kind, n.ID(), n.config.Train.Seed)
 	if err != nil {
@@ -40,22 +41,22 @@ func (n *Node) Attack(kind string) error {
 		return fmt.Errorf("deal the data: %w", err)
 	}
 	trainer := n.honest
-	if s, ok := a.(student); ok {
+	if s, ok := a.(dataPoisoner); ok {
 		if trainer, err = n.task.Trainer(s.Learns(shard), n.config.Train.Seed, n.stream()); err != nil {
 			return err
 		}
 	}
 	rate := 0
-	if d, ok := a.(dawdler); ok {
+	if d, ok := a.(slowSender); ok {
 		rate = d.Rate()
 	}
-	n.worker.teach(trainer)
+	n.worker.SetTrainer(trainer)
 	n.mesh.Dawdle(rate)
 	n.adversary.Store(&a)
 	return nil
 }
 
-// alter gives the effects of an event to the adversary if there is one.
+// alter passes effects through the adversary, if any.
 func (n *Node) alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
 	if a := n.adversary.Load(); a != nil && *a != nil {
 		return (*a).Alter(ev, effects)
@@ -63,8 +64,8 @@ func (n *Node) alter(ev consensus.Event, effects []consensus.Effect) []consensus
 	return effects
 }
 
-// handsOn is what this peer has for newcomers. Who lies to its neighbours lies to them too.
-func (l *loop) handsOn() []consensus.Snapshot {
+// joinSnapshots returns the state offered to joining peers. An adversary alters it as it would an estimate.
+func (l *loop) joinSnapshots() []consensus.Snapshot {
 	all := l.machine.Snapshots()
 	if a := l.adversary.Load(); a == nil || *a == nil {
 		return all

@@ -22,11 +22,11 @@ type advice struct {
 
 // advise names the settings that the run's measurements call for.
 func (l *loop) advise() {
-	if suspects := l.account.read().Suspects; len(suspects) > l.advice.suspects {
+	if suspects := l.counters.read().Suspects; len(suspects) > l.advice.suspects {
 		l.advice.suspects = len(suspects)
 		names := make([]string, len(suspects))
 		for i, peer := range suspects {
-			names[i] = l.members.name(peer)
+			names[i] = l.members.Name(peer)
 		}
 		text := fmt.Sprintf("estimates of %s are too far away for training to explain, and damage the model: %s",
 			strings.Join(names, ", "), consensus.RobustAdvice(len(names)))

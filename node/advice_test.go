@@ -9,8 +9,8 @@ import (
 
 func TestAdviceIsGivenOnce(t *testing.T) {
 	t.Parallel()
-	var s said
-	n, err := Open(agent(t, "a"), Options{Minimal: true, Say: s.say})
+	var s console
+	n, err := Open(agentConfig(t, "a"), Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 	n.members.list = []consensus.Peer{"a", "b", "c", "d"}
 	n.members.names["b"] = "lab-2"
 	for range 2 {
-		n.account.effect(consensus.Mixed{Suspects: []consensus.Peer{"b"}})
+		n.counters.addEffect(consensus.Mixed{Suspects: []consensus.Peer{"b"}})
 		l.advise()
 	}
 	for _, want := range []string{"estimates of lab-2", "train.robust: nna and train.attackers: 1", "multiply it by 2,"} {

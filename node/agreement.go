@@ -9,9 +9,9 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// agreement is what must be equal on all peers beside the model: what a round means, and which graph
-// follows from a list of members.
-func (n *Node) agreement() string {
+// requiredSettings encodes the settings that must match for the handshake to succeed: those that define a round and
+// the graph. The text is part of the wire protocol.
+func (n *Node) requiredSettings() string {
 	o := n.config.Train.Options()
 	told := fmt.Sprintf("recipe=%s mix=%s late=%s static=%t graph=%s",
 		o.Recipe, o.Mix, o.Late, o.StaticDegrees, n.config.Topology.agreement())
@@ -39,9 +39,9 @@ func (n *Node) agreement() string {
 	return told
 }
 
-// habits are settings that peers may have different ones of, and seldom mean to. A training script has a learning rate
-// and a batch of its own.
-func (n *Node) habits() string {
+// advisorySettings encodes the settings that may differ between peers, but cause a warning. Only built-in models take
+// their learning rate and batch size from the configuration.
+func (n *Node) advisorySettings() string {
 	t := n.config.Train
 	told := fmt.Sprintf("train.local_steps=%d", max(1, complete(t.Options()).LocalSteps))
 	if n.task != nil {
@@ -50,25 +50,24 @@ func (n *Node) habits() string {
 	return told
 }
 
-// shards tells into how many shards how many samples are cut.
 func (n *Node) shards(o consensus.Options) string {
 	return fmt.Sprintf("%d/%d", complete(o).Shards, n.pool().Samples)
 }
 
-// complete fills in what the recipe sets.
+// recipeOptions returns the options of the recipe with its defaults filled in.
 func complete(o consensus.Options) consensus.Options {
-	if c, err := consensus.Compose(o, nil); err == nil { // an error is told when the machine is made
+	if c, err := consensus.Compose(o, nil); err == nil { // consensus.New reports the error
 		o = c.Options
 	}
 	return o
 }
 
-// agreement tells graphs apart. Over fixed members it is the fingerprint of the edges, because files
-// have different names on different machines.
+// graphID identifies a topology. With fixed members it hashes the edges, because the path of a graph file may differ
+// between machines.
 func (t *Topology) agreement() string {
 	h := fnv.New32a()
 	if count := len(t.Members); count > 0 {
-		if g, err := t.Build(count, settings.Schedule{}); err == nil { // an error is told when the graph is needed
+		if g, err := t.Build(count, settings.Schedule{}); err == nil { // rewire reports the error
 			h.Write(fmt.Append(nil, g.Edges(), t.Slow))
 		}
 		return fmt.Sprintf("%s/%08x", t.Graph, h.Sum32())

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// check reports what a schema cannot see.
+// check reports the problems that the schema tags cannot express.
 func (c *Config) check(d *settings.Document) {
 	c.checkNetwork(d)
 	c.checkAccess(d)
@@ -78,10 +78,10 @@ func (c *Config) checkNetwork(d *settings.Document) {
 	if c.Run == "" {
 		d.Problem("run", "is empty", "all peers that train together share this name")
 	}
-	d.Check("run", sayable(c.Run))
-	d.Check("name", sayable(c.Name))
-	if dead := c.Network.DeadAfter; dead > 0 && dead < leastDeadAfter {
-		d.Problem("network.dead_after", fmt.Sprintf("%s is shorter than %s", dead, leastDeadAfter),
+	d.Check("run", checkName(c.Run))
+	d.Check("name", checkName(c.Name))
+	if dead := c.Network.DeadAfter; dead > 0 && dead < minDeadAfter {
+		d.Problem("network.dead_after", fmt.Sprintf("%s is shorter than %s", dead, minDeadAfter),
 			"a busy machine is silent for longer")
 	}
 	checkBandwidth(d, "network.upload_limit", c.Network.UploadLimit)
@@ -101,11 +101,11 @@ func checkBandwidth(d *settings.Document, path string, limit settings.Rate) {
 	}
 }
 
-// leastDeadAfter leaves time for some heartbeats.
-const leastDeadAfter = settings.Duration(100 * time.Millisecond)
+// minDeadAfter leaves time for several heartbeats.
+const minDeadAfter = settings.Duration(100 * time.Millisecond)
 
-// sayable tells why a name cannot be told to other peers.
-func sayable(name string) error {
+// checkName returns an error if name cannot be sent in a handshake.
+func checkName(name string) error {
 	_, err := wire.Format{}.Append(nil, wire.Member{Name: name})
 	var refused *wire.Error
 	if errors.As(err, &refused) {
@@ -114,7 +114,7 @@ func sayable(name string) error {
 	return err
 }
 
-// timing scales the heartbeat with the silence that means death.
+// meshTiming shortens the heartbeat interval to fit network.dead_after.
 func (c *Config) timing() gossip.Timing {
 	t := gossip.DefaultTiming()
 	if dead := c.Network.DeadAfter.Std(); dead > 0 {
@@ -124,8 +124,8 @@ func (c *Config) timing() gossip.Timing {
 	return t
 }
 
-// checkTopology builds the graph where the number of members is known. Elsewhere the graph follows
-// the members, so it must exist for any number of them.
+// checkTopology builds the graph if the members are fixed. Otherwise the graph must come from a generator, which works
+// for any number of members.
 func (c *Config) checkTopology(d *settings.Document) {
 	if n := len(c.Topology.Members); n > 0 {
 		c.Train.Check(d, "train", c.Topology.Check(d, "topology", n, c.Train.Schedule))

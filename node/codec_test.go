@@ -11,7 +11,7 @@ import (
 func TestEstimatesAreSmallAndPeersComeBack(t *testing.T) {
 	t.Parallel()
 	coded := func(name string, peers ...string) *Config {
-		c := agent(t, name, peers...)
+		c := agentConfig(t, name, peers...)
 		c.Train.Codec.Kind = "int8"
 		return c
 	}

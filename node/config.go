@@ -227,8 +227,8 @@ func Load(sources settings.Sources) (*Config, *settings.Document, error) {
 	return c, d, d.Err()
 }
 
-// socket returns the path of the socket that training scripts connect to.
-func (c *Config) socket() string {
+// SocketPath returns the path of the socket that training scripts connect to.
+func (c *Config) SocketPath() string {
 	if c.Worker.Socket != "" {
 		return string(c.Worker.Socket)
 	}

@@ -120,8 +120,8 @@ func TestTheSocketBelongsToTheIdentity(t *testing.T) {
 		"worker: {socket: mine}": "mine",
 	} {
 		c, err := load("version: 1\nrun: lab\n" + text)
-		if err != nil || c.socket() != filepath.FromSlash(want) {
-			t.Errorf("%q: the socket is %s, not %s, %v", text, c.socket(), want, err)
+		if err != nil || c.SocketPath() != filepath.FromSlash(want) {
+			t.Errorf("%q: the socket is %s, not %s, %v", text, c.SocketPath(), want, err)
 		}
 	}
 }

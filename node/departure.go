@@ -39,14 +39,14 @@ func (l *loop) linked(used []consensus.Source) []consensus.Source {
 
 // departed takes the loss of a neighbour.
 func (l *loop) departed(peer consensus.Peer, finished bool) {
-	l.retention.left(peer, float64(l.progress[peer].steps)/float64(max(1, l.machine.Steps())), finished)
+	l.retention.Left(peer, float64(l.progress[peer].steps)/float64(max(1, l.machine.Steps())), finished)
 	delete(l.progress, peer)
 }
 
 // leftLate reports whether a neighbour left the run near its end. A link that a change of the graph has closed, or a
 // ban, is no such case.
 func (l *loop) leftLate(e gossip.Down) bool {
-	moved := e.Reason == gossip.DownRewired && l.members.alive[e.Peer] && !l.members.bye[e.Peer]
+	moved := e.Reason == gossip.DownRewired && l.members.alive[e.Peer] && !l.members.left[e.Peer]
 	if moved || e.Reason == gossip.DownBanned {
 		return false
 	}
@@ -59,7 +59,7 @@ func (l *loop) leftLate(e gossip.Down) bool {
 func (l *loop) warnOutlasted() {
 	text := ""
 	switch r := &l.retention; {
-	case r.anchor != nil && r.alone():
+	case r.anchor != nil && r.Alone():
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " +
 			"start them again for full progress"
 	case r.anchor != nil:

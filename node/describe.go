@@ -7,10 +7,10 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-// describe adds what only the node knows to the state that the meter keeps. It runs on any goroutine.
-func (n *Node) describe(s *observe.State) {
+// addMeshState adds members and links to the meter's state. It is safe for concurrent use.
+func (n *Node) addMeshState(s *observe.State) {
 	s.Recipe, s.Topology = string(n.config.Train.Recipe), string(n.config.Topology.Graph)
-	s.Version, s.Listen, s.RunKey = n.options.Version, n.Addrs(), n.fingerprint
+	s.Version, s.Listen, s.RunKey = n.options.Version, n.Addrs(), n.runKeyID
 	if errors.Is(*n.ready.Load(), errJoining) {
 		s.Status = "joining"
 	}

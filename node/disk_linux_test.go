@@ -36,14 +36,14 @@ func fullDisk(t *testing.T, size string, bytes int) (dir, filler string) {
 func TestAFullDiskIsToldOnceAndSoIsItsEnd(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
-		apart(t)
+		runInMountNamespace(t)
 		return
 	}
-	c := alone(t)
+	c := soloConfig(t)
 	dir, filler := fullDisk(t, "128k", 120<<10)
 	c.Checkpoint.Dir, c.Checkpoint.Keep = settings.Path(filepath.Join(dir, "ckpt")), 1
-	var s said
-	r := heard(t, c, &s)
+	var s console
+	r := startWithConsole(t, c, &s)
 	s.eventually(t, "checkpoint failed: no space left on "+string(c.Checkpoint.Dir)+" (needs ")
 	s.eventually(t, "training goes on; free some space or set checkpoint.dir")
 	eventually(t, "more tries", func() bool {
@@ -58,7 +58,7 @@ func TestAFullDiskIsToldOnceAndSoIsItsEnd(t *testing.T) {
 	}
 	s.eventually(t, "saved in "+string(c.Checkpoint.Dir)+": it works again")
 	r.stop(t)
-	if tries := events(t, c)["checkpoint"]; tries < 5 {
+	if tries := countEvents(t, c)["checkpoint"]; tries < 5 {
 		t.Errorf("%d tries are in the log", tries)
 	}
 }
@@ -67,14 +67,14 @@ func TestAFullDiskIsToldOnceAndSoIsItsEnd(t *testing.T) {
 func TestEventsThatAreLostAreToldOnce(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
-		apart(t)
+		runInMountNamespace(t)
 		return
 	}
-	c := alone(t)
+	c := soloConfig(t)
 	dir, filler := fullDisk(t, "8m", 8<<20)
 	c.Observe.Events.File = settings.Path(filepath.Join(dir, "events.jsonl"))
-	var s said
-	r := heard(t, c, &s)
+	var s console
+	r := startWithConsole(t, c, &s)
 	eventually(t, "many are lost", func() bool { return r.log.Dropped() > 100 })
 	if told := strings.Count(s.text(), "events     are lost: "); told != 1 {
 		t.Errorf("it was told %d times:\n%s", told, s.text())
@@ -90,7 +90,7 @@ func TestEventsThatAreLostAreToldOnce(t *testing.T) {
 func TestSharedMemoryThatIsFull(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
-		apart(t)
+		runInMountNamespace(t)
 		return
 	}
 	dir := t.TempDir()
@@ -102,11 +102,11 @@ func TestSharedMemoryThatIsFull(t *testing.T) {
 	if err := os.WriteFile(filler, make([]byte, 64<<10), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := attached(t, "a")
+	c := attachConfig(t, "a")
 	c.Worker.Memory = settings.Path(dir)
-	over := make(chan (<-chan ended), 1)
+	over := make(chan (<-chan loopResult), 1)
 	go func() {
-		_, err := remote.Attach(waitFor(t, c), remote.Shared, vector())
+		_, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
 		if err == nil || !strings.Contains(err.Error(), "64 bytes in "+dir) ||
 			!strings.Contains(err.Error(), "no space left on device: free some, or set worker.memory to another folder") {
 			t.Errorf("error %v", err)
@@ -127,8 +127,8 @@ func TestSharedMemoryThatIsFull(t *testing.T) {
 	}
 }
 
-// apart runs the test in a process that may mount, and nobody else sees it.
-func apart(t *testing.T) {
+// runInMountNamespace runs the test in a process that may mount, and nobody else sees it.
+func runInMountNamespace(t *testing.T) {
 	t.Helper()
 	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
 	again.Env = append(os.Environ(), smallDisk+"=1")

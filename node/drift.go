@@ -9,13 +9,13 @@ import (
 )
 
 // drift measures client drift: the part of a peer's local updates that mixing cancels because its neighbours have
-// other data. When those neighbours leave nothing cancels it, and the peer forgets their data within tens of steps.
-// docs/ENDING.md has the rules and the measurements behind the constants.
+// different data. When those neighbours leave, nothing cancels it, and the peer forgets their data within tens of
+// steps.
 type drift struct {
-	tensors []vec.Range // all but counters
+	tensors []vec.Range // exchanged tensors, except counters
 
 	mean   []float32 // moving average of the estimate; nil until the first mix
-	sum    []float32 // of local updates, decayed at the same rate; constant while there is an anchor
+	sum    []float32 // sum of local updates, decayed at the same rate; constant while anchored
 	anchor []float32 // mean at the time the neighbours left; nil: training is unconstrained
 
 	pending  int  // local steps since mean was updated
@@ -27,9 +27,9 @@ type drift struct {
 }
 
 const (
-	driftWindow  = 100 // local steps that the moving averages span, once the run is long enough
-	driftBlocks  = 8   // or so many blocks, if that is more
-	driftStride  = 4   // local steps between two updates of them at least: each reads three vectors
+	driftWindow  = 100 // span of the moving averages in local steps, once the run is long enough
+	driftBlocks  = 8   // span in blocks, if that is longer
+	driftStride  = 4   // minimum local steps between updates, each of which reads three vectors
 	driftSamples = 30  // local steps before the measurement counts
 	// driftLimit is the survival below which drift is high.
 	driftLimit = 0.7
@@ -62,7 +62,7 @@ func (d *drift) record(job consensus.Train, done consensus.Trained) {
 	d.measured += done.Steps
 }
 
-// update moves the averages to x, the estimate after a mix among so many peers.
+// update advances the averages with x, the estimate after a mix among the given number of peers.
 func (d *drift) update(x []float32, peers int) {
 	if d.mean == nil {
 		d.mean, d.sum = vec.Clone(x), make([]float32, len(x))
@@ -88,8 +88,8 @@ func (d *drift) update(x []float32, peers int) {
 	}
 }
 
-// moved returns how far the estimate moved along sum, as a fraction of sum. Tensors count by their size and not by
-// their scale, so that the statistics of batch normalisation do not decide.
+// moved returns how far the estimate moved along sum, as a fraction of sum. Tensors are weighted by size, not by
+// magnitude, so that batch normalisation statistics do not dominate.
 func (d *drift) moved(x []float32) float64 {
 	total, size := 0.0, 0
 	for _, t := range d.tensors {
@@ -101,7 +101,7 @@ func (d *drift) moved(x []float32) float64 {
 	return total / float64(max(size, 1))
 }
 
-// along returns the projection of to - from on sum in one tensor, as a multiple of sum; false if there is none.
+// along returns the projection of to - from on sum in one tensor, as a multiple of sum, and whether it is defined.
 func (d *drift) along(t vec.Range, from, to []float32) (float64, bool) {
 	var dot, norm float64
 	for i := t.Lo; i < t.Hi; i++ {
@@ -132,9 +132,9 @@ func (d *drift) constrain(from []float32, done consensus.Trained, horizon, leak 
 	return x
 }
 
-// model returns the best guess at the shared model. Under high drift the estimate x oscillates between the optima of
-// the peers, and its moving average is better.
-func (d *drift) model(x []float32) []float32 {
+// Model returns the best approximation of the shared model. Under high drift the estimate x oscillates between the
+// peers' optima, so Model returns its moving average.
+func (d *drift) Model(x []float32) []float32 {
 	if !d.high {
 		return x
 	}
@@ -145,7 +145,7 @@ func (d *drift) model(x []float32) []float32 {
 	return x
 }
 
-// restart begins the averages anew at x and keeps what was measured.
+// restart resets the averages to x and keeps the measured survival.
 func (d *drift) restart(x []float32) {
 	copy(d.mean, x)
 	clear(d.sum)

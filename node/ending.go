@@ -13,8 +13,8 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
-// begin writes the first lines and starts the clock, or looks for the state of the run first.
-func (l *loop) begin(ctx context.Context) {
+// start logs the start of the run, then either joins it or begins training.
+func (l *loop) start(ctx context.Context) {
 	c := l.config
 	l.meter.Emit(l.now(), observe.RunStart{
 		ConfigHash: l.options.ConfigHash, Version: l.options.Version, Seed: c.Train.Seed,
@@ -28,23 +28,23 @@ func (l *loop) begin(ctx context.Context) {
 		l.schedule()
 		return
 	}
-	if l.finished(); l.stop == "" {
-		l.train()
+	if l.checkAlreadyFinished(); l.stopReason == "" {
+		l.startTraining()
 	}
 }
 
-// finished ends a run that was over before this peer was started again, of which nothing is to be saved.
-func (l *loop) finished() {
+// checkAlreadyFinished stops a resumed peer whose checkpoint already meets train.stop.
+func (l *loop) checkAlreadyFinished() {
 	stop := l.config.Train.Stop
 	if stop.Target != nil && l.task != nil && l.machine.Steps() > 0 {
-		l.judge.try(l.Estimate())
-		l.scored(<-l.judge.scores)
+		l.evaluator.submit(l.Estimate())
+		l.onEvaluated(<-l.evaluator.scores)
 	}
-	if l.stop == "" {
+	if l.stopReason == "" {
 		l.checkStop()
 	}
-	l.over = l.stop != ""
-	switch l.stop {
+	l.alreadyFinished = l.stopReason != ""
+	switch l.stopReason {
 	case "target":
 		l.options.Say("finished   this run has reached train.stop.target: change it, or start anew with --fresh")
 	case "steps":
@@ -53,8 +53,8 @@ func (l *loop) finished() {
 	}
 }
 
-// train starts the clock of a peer that has an estimate to start from.
-func (l *loop) train() {
+// startTraining marks the peer ready and arms the timer.
+func (l *loop) startTraining() {
 	l.report.isolation(l)
 	l.report.last = time.Now()
 	var none error
@@ -67,14 +67,14 @@ func (l *loop) checkStop() {
 	stop := l.config.Train.Stop
 	switch {
 	case stop.Time > 0 && l.now() >= consensus.Time(stop.Time.Core()):
-		l.stop = "time"
+		l.stopReason = "time"
 	case stop.Steps > 0 && l.machine.Steps() >= uint64(stop.Steps) && !l.machine.Expects():
-		l.stop = "steps"
+		l.stopReason = "steps"
 	}
 }
 
-// ticked does what is due once a second.
-func (l *loop) ticked() {
+// onTick does the periodic work, once a second.
+func (l *loop) onTick() {
 	now := l.now()
 	l.meter.Tick(now)
 	sent, received := l.Traffic()
@@ -82,10 +82,10 @@ func (l *loop) ticked() {
 	neighbours := len(l.mesh.Stats().Neighbours)
 	silent := len(l.members.silent)
 	l.metrics.SetNetwork(neighbours,
-		map[string]int{"training": len(l.members.list) - silent, "silent": silent}, l.gap)
-	l.metrics.SetOverloaded(l.account.read().Overloaded())
-	if l.members.refresh(l.membersNow()) {
-		l.rewired()
+		map[string]int{"training": len(l.members.list) - silent, "silent": silent}, l.spectralGap)
+	l.metrics.SetOverloaded(l.counters.read().Overloaded())
+	if l.members.Refresh(l.membersNow()) {
+		l.onMembersChanged()
 	}
 	l.announce()
 	l.report.tick(l)
@@ -100,14 +100,14 @@ func (l *loop) ticked() {
 	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evalAt+consensus.Time(every) {
 		l.evalAt = now
 		if l.task != nil {
-			l.judge.try(l.Estimate())
+			l.evaluator.submit(l.Estimate())
 		}
 	}
 }
 
-// scored takes an evaluation.
-func (l *loop) scored(s score) {
-	l.judge.busy = false
+// onEvaluated records an evaluation and checks train.stop.target.
+func (l *loop) onEvaluated(s evaluation) {
+	l.evaluator.busy = false
 	if s.err != nil {
 		if l.meter.Warn(l.now(), "W102", s.err.Error()) {
 			l.options.Say("evaluation %v", s.err)
@@ -117,18 +117,18 @@ func (l *loop) scored(s score) {
 	l.meter.Over("W102")
 	l.meter.Emit(l.now(), observe.Eval{Step: s.Steps, On: "own", Metrics: l.metricsOf(s.Score)})
 	if loss := s.Loss; !math.IsNaN(loss) && !math.IsInf(loss, 0) {
-		l.heldOut = &loss
+		l.evalLoss = &loss
 	}
 	l.report.score(l, s)
 	if t := l.config.Train.Stop.Target; t != nil && l.config.Testnet == nil {
 		value := l.metricsOf(s.Score)[t.Metric]
 		if (t.AtLeast != nil && value >= *t.AtLeast) || (t.AtMost != nil && value <= *t.AtMost) {
-			l.stop = "target"
+			l.stopReason = "target"
 		}
 	}
 }
 
-// metricsOf names the parts of a score as the event log does.
+// metricsOf returns a score under the metric names of the event log.
 func (n *Node) metricsOf(s train.Score) map[string]float64 {
 	m := map[string]float64{"eval/loss": s.Loss}
 	classes := n.task.Classes()
@@ -145,9 +145,9 @@ func (n *Node) metricsOf(s train.Score) map[string]float64 {
 	return m
 }
 
-// save takes a snapshot and writes it beside the loop. While one is being written the next is skipped:
-// the machine asks again after its interval.
-func (l *loop) save() {
+// startSave writes a checkpoint in the background. It does nothing while one is being written; the machine asks again
+// after its interval.
+func (l *loop) startSave() {
 	if l.saving {
 		return
 	}
@@ -156,7 +156,7 @@ func (l *loop) save() {
 	go func() { l.saved <- l.Node.save(s) }()
 }
 
-func (l *loop) checkpointed(done observe.Checkpoint) {
+func (l *loop) onSaved(done observe.Checkpoint) {
 	l.saving = false
 	l.meter.Emit(l.now(), done)
 	switch failed := done.Outcome != "ok"; {
@@ -168,33 +168,33 @@ func (l *loop) checkpointed(done observe.Checkpoint) {
 	l.unsaved = done.Outcome != "ok"
 }
 
-// end says goodbye, keeps what was learned, and closes everything.
-func (l *loop) end(ctx context.Context) (Result, error) {
+// shutDown stops training, leaves the mesh, saves the final checkpoint and releases all resources.
+func (l *loop) shutDown(ctx context.Context) (Result, error) {
 	l.ready.Store(&errEnding)
 	l.stopWorker()
-	result := Result{Reason: l.stop, Round: l.machine.Round(), Steps: l.machine.Steps()}
-	if a := l.account.read(); a.Asked > 0 {
+	result := Result{Reason: l.stopReason, Round: l.machine.Round(), Steps: l.machine.Steps()}
+	if a := l.counters.read(); a.Asked > 0 {
 		result.Late = float64(a.Late) / float64(a.Asked)
 	}
-	result.Params = l.conclude(ctx)
-	errs := []error{l.failed, l.part()}
+	result.Params = l.finalModel(ctx)
+	errs := []error{l.err, l.leaveMesh()}
 	if l.saving {
-		l.checkpointed(<-l.saved)
+		l.onSaved(<-l.saved)
 	}
-	if !l.spoiled() && l.stop != killed {
-		result.Score = l.lastScore(result.Params)
-		errs = append(errs, l.lastSave(result.Params))
+	if !l.hasDiverged() && l.stopReason != reasonKilled {
+		result.Score = l.finalScore(result.Params)
+		errs = append(errs, l.finalSave(result.Params))
 	}
 	if e := l.worker.external; e != nil {
 		e.place.Store(&remote.Place{Step: result.Steps, Round: result.Round, Data: e.place.Load().Data})
-		errs = append(errs, e.close(result.Params, l.stop))
+		errs = append(errs, e.Close(result.Params, l.stopReason))
 	}
 	l.figured()
 	exit := 0
-	if l.failed != nil {
+	if l.err != nil {
 		exit = 1
 	}
-	l.meter.Emit(l.now(), observe.RunEnd{Reason: l.stop, Steps: result.Steps, Exit: exit})
+	l.meter.Emit(l.now(), observe.RunEnd{Reason: l.stopReason, Steps: result.Steps, Exit: exit})
 	l.sayEnd(result)
 	l.closeObservers()
 	if l.store != nil {
@@ -204,15 +204,15 @@ func (l *loop) end(ctx context.Context) (Result, error) {
 	return result, errors.Join(errs...)
 }
 
-// conclude does the last exchanges with the neighbours and returns the model that the run ends with.
-func (l *loop) conclude(ctx context.Context) []float32 {
-	if l.stop == killed || l.over {
+// finalModel runs the last exchanges with the neighbours and returns the resulting model.
+func (l *loop) finalModel(ctx context.Context) []float32 {
+	if l.stopReason == reasonKilled || l.alreadyFinished {
 		return l.machine.Params()
 	}
 	l.handOver()
 	x := l.machine.Params()
-	if l.stop != "target" { // it is the estimate that reached the target
-		x = l.retention.model(x)
+	if l.stopReason != "target" { // the target was met by the estimate itself
+		x = l.retention.Model(x)
 	}
 	if l.completed() {
 		x = l.finalAverage(ctx, x)
@@ -221,29 +221,29 @@ func (l *loop) conclude(ctx context.Context) []float32 {
 	return x
 }
 
-// part leaves the network, with a goodbye unless the node is killed.
-func (l *loop) part() error {
-	if l.stop == killed {
+// leaveMesh closes the mesh, and notifies the neighbours unless the node was killed.
+func (l *loop) leaveMesh() error {
+	if l.stopReason == reasonKilled {
 		return l.mesh.Kill()
 	}
 	return l.mesh.Close()
 }
 
-// stopWorker ends the goroutines beside the loop. The block in flight counts as far as it came, so that
-// the trainer and the estimate in the last checkpoint are of one moment.
+// stopWorker stops the worker and the evaluator. The completed steps of the current block are applied, so that the
+// trainer's state and the estimate in the final checkpoint match.
 func (l *loop) stopWorker() {
-	l.worker.halt()
+	l.worker.Halt()
 	for r := range l.worker.results {
-		if l.failed == nil && l.stop != killed && r.Steps > 0 {
-			l.trained(r)
+		if l.err == nil && l.stopReason != reasonKilled && r.Steps > 0 {
+			l.onTrained(r)
 		}
 	}
-	close(l.judge.jobs)
-	for range l.judge.scores {
+	close(l.evaluator.jobs)
+	for range l.evaluator.scores {
 	}
 }
 
-func (l *loop) lastScore(params []float32) *train.Score {
+func (l *loop) finalScore(params []float32) *train.Score {
 	if l.task == nil {
 		return nil
 	}
@@ -256,8 +256,8 @@ func (l *loop) lastScore(params []float32) *train.Score {
 	return &s
 }
 
-func (l *loop) lastSave(params []float32) error {
-	if l.store == nil || l.machine.Steps() == 0 || l.over {
+func (l *loop) finalSave(params []float32) error {
+	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished {
 		return nil
 	}
 	s := l.snapshot()
@@ -271,11 +271,11 @@ func (l *loop) lastSave(params []float32) error {
 	return nil
 }
 
-// ErrStorage is in the error of Run when the last checkpoint could not be written.
+// ErrStorage is wrapped by the error of Run when the final checkpoint could not be written.
 var ErrStorage = errors.New("save the last checkpoint")
 
 func (n *Node) closeObservers() {
-	ctx, cancel := context.WithTimeout(context.Background(), closing)
+	ctx, cancel := context.WithTimeout(context.Background(), httpCloseTimeout)
 	defer cancel()
 	if n.server != nil {
 		if err := n.server.Close(ctx); err != nil {

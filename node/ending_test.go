@@ -17,35 +17,35 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// said is what a node said, line by line.
-type said struct {
+// console is what a node said, line by line.
+type console struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (s *said) say(format string, args ...any) {
+func (s *console) say(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lines = append(s.lines, fmt.Sprintf(format, args...))
 }
 
-func (s *said) text() string {
+func (s *console) text() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Join(s.lines, "\n")
 }
 
-// alone is an agent that knows nobody and takes steps as fast as it can.
-func alone(t *testing.T) *Config {
-	c := agent(t, "alone")
+// soloConfig is an agent that knows nobody and takes steps as fast as it can.
+func soloConfig(t *testing.T) *Config {
+	c := agentConfig(t, "alone")
 	c.Worker.Compute = settings.Compute{}
 	return c
 }
 
-// lone runs such an agent to its end.
-func lone(t *testing.T, c *Config) (Result, string, error) {
+// runToEnd runs such an agent to its end.
+func runToEnd(t *testing.T, c *Config) (Result, string, error) {
 	t.Helper()
-	var s said
+	var s console
 	n, err := Open(c, Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
@@ -56,10 +56,10 @@ func lone(t *testing.T, c *Config) (Result, string, error) {
 }
 
 func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
-	c := alone(t)
+	c := soloConfig(t)
 	c.Train.Stop.Steps = 30
 	c.Train.Recipe = "local" // blocks of eight steps
-	result, text, err := lone(t, c)
+	result, text, err := runToEnd(t, c)
 	if err != nil || result.Reason != "steps" || result.Steps != 30 || result.Score == nil {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
@@ -67,18 +67,18 @@ func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
 		t.Errorf("it said\n%s", text)
 	}
 	for _, ev := range []string{"run.start", "step", "eval", "checkpoint", "run.end"} {
-		if events(t, c)[ev] == 0 {
+		if countEvents(t, c)[ev] == 0 {
 			t.Errorf("the event log has no %s", ev)
 		}
 	}
-	before := saved(t, c)
+	before := newestManifest(t, c)
 	for range 2 {
-		again, text, err := lone(t, c)
+		again, text, err := runToEnd(t, c)
 		if err != nil || again.Reason != "steps" || again.Steps != result.Steps || again.Score == nil {
 			t.Errorf("started again it ended with %+v, %v", again, err)
 		}
-		if !strings.Contains(text, "this run has had its 30 steps: raise train.stop.steps") || saved(t, c) != before {
-			t.Errorf("a run that was over said\n%s\nand has the checkpoint %s instead of %s", text, saved(t, c), before)
+		if !strings.Contains(text, "this run has had its 30 steps: raise train.stop.steps") || newestManifest(t, c) != before {
+			t.Errorf("a run that was over said\n%s\nand has the checkpoint %s instead of %s", text, newestManifest(t, c), before)
 		}
 	}
 	if aside, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "aside-*")); len(aside) > 0 || err != nil {
@@ -86,8 +86,8 @@ func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
 	}
 }
 
-// saved is the manifest of the newest checkpoint, which has the time.
-func saved(t *testing.T, c *Config) string {
+// newestManifest is the manifest of the newest checkpoint, which has the time.
+func newestManifest(t *testing.T, c *Config) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "ckpt-*", "manifest.json"))
 	if err != nil || len(files) == 0 {
@@ -100,8 +100,8 @@ func saved(t *testing.T, c *Config) string {
 	return string(manifest)
 }
 
-// events counts the kinds of events in an agent's log and checks that none is missing.
-func events(t *testing.T, c *Config) map[string]int {
+// countEvents counts the kinds of events in an agent's log and checks that none is missing.
+func countEvents(t *testing.T, c *Config) map[string]int {
 	t.Helper()
 	text, err := os.ReadFile(string(c.Observe.Events.File))
 	if err != nil {
@@ -126,21 +126,21 @@ func events(t *testing.T, c *Config) map[string]int {
 }
 
 func TestARunEndsAtItsTarget(t *testing.T) {
-	c := alone(t)
+	c := soloConfig(t)
 	c.Train.EvalEvery = settings.Duration(time.Nanosecond)
 	half := 0.5
 	c.Train.Stop.Target = &settings.Target{Metric: "eval/accuracy", AtLeast: &half}
-	result, text, err := lone(t, c)
+	result, text, err := runToEnd(t, c)
 	if err != nil || result.Reason != "target" {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
 	if !strings.Contains(text, "eval       step") {
 		t.Errorf("it said\n%s", text)
 	}
-	before := saved(t, c)
+	before := newestManifest(t, c)
 	half = 0.3 // the last steps may have made it a little worse
-	result, text, err = lone(t, c)
-	if err != nil || result.Reason != "target" || saved(t, c) != before ||
+	result, text, err = runToEnd(t, c)
+	if err != nil || result.Reason != "target" || newestManifest(t, c) != before ||
 		!strings.Contains(text, "this run has reached train.stop.target") {
 		t.Errorf("started again it ended with %+v, %v, and said\n%s", result, err, text)
 	}
@@ -148,7 +148,7 @@ func TestARunEndsAtItsTarget(t *testing.T) {
 
 func TestTheClockOfARunStartsAtItsInstant(t *testing.T) {
 	begin := time.Now().Add(300 * time.Millisecond)
-	c := alone(t)
+	c := soloConfig(t)
 	c.Train.Stop.Steps = 5
 	c.Testnet = &Testnet{StartAt: begin.Format(time.RFC3339Nano)}
 	n, err := Open(c, Options{Minimal: true, Tape: func(_ consensus.Time, ev consensus.Event) {
@@ -164,10 +164,10 @@ func TestTheClockOfARunStartsAtItsInstant(t *testing.T) {
 		t.Errorf("ended with %+v, %v", r.result, r.err)
 	}
 
-	c = alone(t)
+	c = soloConfig(t)
 	c.Train.Stop.Time = settings.Duration(time.Hour)
 	c.Testnet = &Testnet{StartAt: time.Now().Add(-2 * time.Hour).Format(time.RFC3339Nano)}
-	if result, _, err := lone(t, c); err != nil || result.Reason != "time" {
+	if result, _, err := runToEnd(t, c); err != nil || result.Reason != "time" {
 		t.Errorf("a run that was over when it began ended with %+v, %v", result, err)
 	}
 }
@@ -176,9 +176,9 @@ func TestTheClockOfARunStartsAtItsInstant(t *testing.T) {
 func diverge(c *Config) { c.Train.LR, c.Train.WeightDecay = 1e5, 1e3 }
 
 func TestAPeerThatDivergesStopsAndSaysSo(t *testing.T) {
-	c := alone(t)
+	c := soloConfig(t)
 	diverge(c)
-	result, text, err := lone(t, c)
+	result, text, err := runToEnd(t, c)
 	if !errors.Is(err, ErrDiverged) || result.Reason != "diverged" || result.Score != nil {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
@@ -191,8 +191,8 @@ func TestAPeerThatDivergesStopsAndSaysSo(t *testing.T) {
 }
 
 func TestTrainingGoesOnWithoutADisk(t *testing.T) {
-	c := alone(t)
-	var s said
+	c := soloConfig(t)
+	var s console
 	n, err := Open(c, Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
@@ -214,7 +214,7 @@ func TestTrainingGoesOnWithoutADisk(t *testing.T) {
 }
 
 func TestWhatCannotBeOpened(t *testing.T) {
-	first := open(t, alone(t))
+	first := open(t, soloConfig(t))
 	t.Cleanup(first.Close)
 	tcp, _, _ := strings.Cut(first.Addrs()[0], "/p2p/")
 	for _, c := range []struct {
@@ -244,7 +244,7 @@ func TestWhatCannotBeOpened(t *testing.T) {
 			c.Topology.Members = []string{string(first.ID())}
 		}, []string{"topology.members does not list this peer", "add it"}},
 	} {
-		config := alone(t)
+		config := soloConfig(t)
 		c.change(config)
 		n, err := Open(config, Options{Minimal: true})
 		if err == nil {
@@ -261,9 +261,9 @@ func TestWhatCannotBeOpened(t *testing.T) {
 }
 
 func TestCheckpointsOfOthersAreRefusedAndCanBePutAside(t *testing.T) {
-	c := alone(t)
+	c := soloConfig(t)
 	c.Train.Stop.Steps = 10
-	lone(t, c)
+	runToEnd(t, c)
 	c.Run = "other"
 	if n, err := Open(c, Options{Minimal: true}); !errors.Is(err, checkpoint.ErrForeign) {
 		t.Fatalf("another run: %v, %v", n, err)
@@ -284,7 +284,7 @@ func TestCheckpointsOfOthersAreRefusedAndCanBePutAside(t *testing.T) {
 // reopened returns the step from which an agent goes on, and what it says of that.
 func reopened(t *testing.T, c *Config) (steps uint64, text string) {
 	t.Helper()
-	var s said
+	var s console
 	n, err := Open(c, Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
@@ -294,10 +294,10 @@ func reopened(t *testing.T, c *Config) (steps uint64, text string) {
 }
 
 func TestADamagedCheckpointIsNamed(t *testing.T) {
-	c := alone(t)
+	c := soloConfig(t)
 	c.Checkpoint.Every = settings.Duration(time.Millisecond)
 	c.Train.Stop.Steps = 40
-	result, _, _ := lone(t, c)
+	result, _, _ := runToEnd(t, c)
 	newest, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "ckpt-*"))
 	if err != nil || len(newest) < 2 {
 		t.Fatalf("checkpoints are %v (%v)", newest, err)
@@ -318,9 +318,9 @@ func TestADamagedCheckpointIsNamed(t *testing.T) {
 
 // TestACheckpointOfNoUseIsSkipped writes checkpoints that are what their manifests say, and yet nothing to go on from.
 func TestACheckpointOfNoUseIsSkipped(t *testing.T) {
-	c := alone(t)
+	c := soloConfig(t)
 	c.Train.Stop.Steps = 10
-	result, _, _ := lone(t, c)
+	result, _, _ := runToEnd(t, c)
 	store, err := checkpoint.Open(string(c.Checkpoint.Dir), 9)
 	if err != nil {
 		t.Fatal(err)
@@ -370,7 +370,7 @@ func TestACheckpointOfNoUseIsSkipped(t *testing.T) {
 }
 
 func TestATestnetSlowsAPeerOverHTTP(t *testing.T) {
-	c := agent(t, "slow")
+	c := agentConfig(t, "slow")
 	c.Testnet = &Testnet{Control: true}
 	n := open(t, c)
 	t.Cleanup(n.Close)
@@ -389,9 +389,9 @@ func TestATestnetSlowsAPeerOverHTTP(t *testing.T) {
 	if next := n.clock.Next(); next != 20*time.Millisecond {
 		t.Errorf("a step of 2 ms that is ten times slower takes %s", next)
 	}
-	plain := open(t, alone(t))
+	plain := open(t, soloConfig(t))
 	t.Cleanup(plain.Close)
-	if err := plain.Attack("noise"); !errors.Is(err, errHonest) {
+	if err := plain.Attack("noise"); !errors.Is(err, errNoAdversary) {
 		t.Errorf("a peer outside of testnets is made to lie: %v", err)
 	}
 	if err := plain.Slow(2); err == nil || !strings.Contains(err.Error(), "worker.compute.step") {

@@ -9,7 +9,7 @@ import (
 
 func TestSpiderNeedsABuiltinModel(t *testing.T) {
 	t.Parallel()
-	c := attached(t, "a")
+	c := attachConfig(t, "a")
 	c.Train.Estimator.Kind = train.Spider
 	if _, err := Open(c, Options{}); err == nil || !strings.Contains(err.Error(), "remove train.estimator") {
 		t.Errorf("error %v", err)

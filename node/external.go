@@ -11,77 +11,77 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// external trains the blocks of a worker in a process that attaches by train/remote. While nobody is
-// attached the block in flight waits: to its neighbours the peer is slow, not gone.
+// External is the Backend for a trainer in another process, which attaches through train/remote. While no trainer is
+// attached the current block waits, so neighbours see a slow peer, not a failed one.
 type external struct {
 	door    *remote.Door
-	script  *script // the process that this agent starts; nil: somebody else does
+	script  *script // nil unless the agent starts the trainer
 	overlap bool
 	say     func(format string, args ...any)
 
-	place    atomic.Pointer[remote.Place]   // of the job that is next, set by the loop
-	attached atomic.Pointer[remote.Trainer] // so that a trainer that hangs can be closed
-	longest  atomic.Int64                   // step, in nanoseconds
-	diverged atomic.Bool                    // the last block did, and the trainer remembers it
+	place       atomic.Pointer[remote.Place]   // position of the next block; set by the event loop
+	attached    atomic.Pointer[remote.Trainer] // copy of trainer, for other goroutines to close
+	longestStep atomic.Int64                   // in nanoseconds
+	diverged    atomic.Bool                    // the trainer must be rolled back before the next block
 
-	// What follows belongs to the worker's goroutine, and to the loop's before and after.
-	trainer *remote.Trainer // nil: nobody is attached
-	latest  []float32       // what the trainer had at the end of the last block; nil: something else
-	lent    bool            // it went on from there without waiting for the mix
-	since   time.Time       // when it did
-	loss    float32         // the last that was told
-	tells   bool            // one was
-	settled bool            // it has done a block
-	memory  trainerState    // for the next trainer
-	wanted  chan chan trainerState
+	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
+	trainer       *remote.Trainer // nil while detached
+	latest        []float32       // the trainer's parameters after the last block; nil if unknown
+	overlapping   bool            // the trainer is stepping without waiting for the mix
+	overlapStart  time.Time
+	loss          float32 // last reported loss
+	hasLoss       bool
+	warmedUp      bool         // the trainer has completed a block
+	saved         trainerState // restored into the next trainer that attaches
+	stateRequests chan chan trainerState
 
-	cancel <-chan struct{} // closes when somebody interrupts the run
-	now    <-chan struct{} // the same of a run that ends by itself
-	over   chan struct{}   // closes when the worker's goroutine has ended
+	cancel <-chan struct{} // closed when the user interrupts the run
+	abort  <-chan struct{} // cancel, unless an interrupt is what ended the run
+	done   chan struct{}   // closed when the worker goroutine has exited
 }
 
-// trainerState is what a checkpoint keeps of a trainer.
+// State is the part of a trainer that a checkpoint stores.
 type trainerState struct {
-	step  uint64 // at which the loop was in this state
-	state []byte
-	kept  []byte // tensors that are not exchanged
+	Step uint64 // local step at which Data was captured
+	Data []byte
+	Kept []byte // tensors that are not exchanged
 }
 
-// ErrTrainer is in the error of Open and Run when a training script cannot be kept running.
+// ErrTrainer is wrapped by the error of Open or Run when the training script cannot be kept running.
 var ErrTrainer = errors.New("the training script failed")
 
-// block trains a job, from its start again whenever a trainer is lost.
-func (e *external) block(w *worker, job consensus.Train) result {
+// runBlock trains one block, starting over whenever the trainer disconnects.
+func (e *external) runBlock(w *worker, job consensus.Train) result {
 	r := result{Trained: consensus.Trained{Block: job.Block}}
-	for !w.ended(job.Block) {
+	for !w.interrupted(job.Block) {
 		if e.trainer == nil {
-			if r.over = e.wait(w, job.Block); r.over != nil {
+			if r.Exit = e.awaitTrainer(w, job.Block); r.Exit != nil {
 				return r
 			}
 			continue
 		}
-		err := e.train(w, job, &r)
+		err := e.runSteps(w, job, &r)
 		if err == nil {
 			return r
 		}
-		r.Steps, r.busy = 0, 0
-		e.lose(err)
+		r.Steps, r.Busy = 0, 0
+		e.detach(err)
 	}
 	return r
 }
 
-// wait waits for a trainer, or for the end of the block or of the script.
-func (e *external) wait(w *worker, block uint64) *ending {
+// awaitTrainer blocks until a trainer attaches, the block is interrupted or the script exits for good.
+func (e *external) awaitTrainer(w *worker, block uint64) *ending {
 	var ended <-chan ending
 	if e.script != nil {
-		ended = e.script.ended
+		ended = e.script.exited
 	}
-	for !w.ended(block) {
+	for !w.interrupted(block) {
 		select {
 		case t := <-e.door.Trainers():
-			e.adopt(t)
+			e.attach(t)
 			return nil
-		case <-w.wake: // maybe left from an earlier block: look again
+		case <-w.wake: // may be stale; check again
 		case end := <-ended:
 			return &end
 		}
@@ -89,9 +89,9 @@ func (e *external) wait(w *worker, block uint64) *ending {
 	return nil
 }
 
-// adopt takes a trainer on and gives it what the last one left.
-func (e *external) adopt(t *remote.Trainer) {
-	e.trainer, e.latest, e.lent, e.settled = t, nil, false, false
+// attach makes t the current trainer and restores the state of its predecessor.
+func (e *external) attach(t *remote.Trainer) {
+	e.trainer, e.latest, e.overlapping, e.warmedUp = t, nil, false, false
 	e.attached.Store(t)
 	model := t.Model()
 	tensors := fmt.Sprintf("%d tensors", len(model.Specs))
@@ -100,32 +100,32 @@ func (e *external) adopt(t *remote.Trainer) {
 	}
 	e.say("trainer    %s: %d parameters in %s", t, model.Params, tensors)
 	var err error
-	if e.memory.state != nil {
-		err = t.Restore(e.memory.step, e.memory.state)
+	if e.saved.Data != nil {
+		err = t.Restore(e.saved.Step, e.saved.Data)
 	} else {
-		e.memory.state, err = t.State() // to go back to, should training diverge before the first checkpoint
+		e.saved.Data, err = t.State() // rollback point until the first checkpoint
 	}
 	if err != nil {
-		e.lose(err)
+		e.detach(err)
 		return
 	}
 	own, err := t.Kept()
-	if e.memory.kept == nil {
-		e.memory.kept = own
+	if e.saved.Kept == nil {
+		e.saved.Kept = own
 	} else if err == nil {
-		if name := thawed(model.Specs, own, e.memory.kept); name != "" {
+		if name := thawed(model.Specs, own, e.saved.Kept); name != "" {
 			e.say("trainer    %q is frozen and not as it was: the run goes on with what it had; --fresh starts anew", name)
 		}
-		err = t.SetKept(e.memory.kept)
+		err = t.SetKept(e.saved.Kept)
 	}
 	if err != nil {
-		e.lose(err)
+		e.detach(err)
 	}
 }
 
-// lose lets a trainer go.
-func (e *external) lose(err error) {
-	e.inherit(err, e.place.Load().Step)
+// detach releases the trainer after err.
+func (e *external) detach(err error) {
+	e.saveByeState(err, e.place.Load().Step)
 	e.say("trainer    %v", err)
 	e.attached.Store(nil)
 	if err := e.trainer.Release(); err != nil {
@@ -134,26 +134,25 @@ func (e *external) lose(err error) {
 	e.trainer = nil
 }
 
-// inherit keeps the state that a trainer left with its goodbye at a step.
-func (e *external) inherit(err error, step uint64) {
+// saveByeState keeps the state that a trainer sent when it disconnected at the given step.
+func (e *external) saveByeState(err error, step uint64) {
 	var bye *remote.Bye
-	if errors.As(err, &bye) && bye.State != nil && step >= e.memory.step {
-		e.memory.step, e.memory.state = step, bye.State
+	if errors.As(err, &bye) && bye.State != nil && step >= e.saved.Step {
+		e.saved.Step, e.saved.Data = step, bye.State
 	}
 }
 
-// train does the steps of a job with the trainer that is attached. Afterwards the turn is the agent's, unless
-// steps are lent.
-func (e *external) train(w *worker, job consensus.Train, r *result) error {
+// runSteps runs the steps of a block on the attached trainer. The trainer is paused afterwards, unless overlap is on.
+func (e *external) runSteps(w *worker, job consensus.Train, r *result) error {
 	t, place := e.trainer, *e.place.Load()
-	if err := e.start(job, r); err != nil {
+	if err := e.loadParams(job, r); err != nil {
 		return err
 	}
-	if err := e.remember(); err != nil {
+	if err := e.serveStateRequest(); err != nil {
 		return err
 	}
 	e.latest = nil // until the block is done
-	for r.Steps < job.Steps && !w.ended(job.Block) && (r.Steps == 0 || job.Block > w.cut.Load()) {
+	for r.Steps < job.Steps && !w.interrupted(job.Block) && (r.Steps == 0 || job.Block > w.cut.Load()) {
 		at := place
 		at.Step += uint64(r.Steps)
 		began := time.Now()
@@ -161,16 +160,16 @@ func (e *external) train(w *worker, job consensus.Train, r *result) error {
 			return err
 		}
 		done, err := t.Next()
-		if r.Steps > 0 && t.Left() { // in the middle of a block, of which nothing is to be lost
-			e.inherit(err, at.Step)
+		if r.Steps > 0 && t.Left() { // keep the steps done so far
+			e.saveByeState(err, at.Step)
 			break
 		}
 		if err != nil {
 			return err
 		}
 		took := time.Since(began)
-		r.busy += took
-		e.longest.Store(max(e.longest.Load(), int64(took)))
+		r.Busy += took
+		e.longestStep.Store(max(e.longestStep.Load(), int64(took)))
 		e.count(r, done)
 		if job.Drift != nil {
 			if err := addDrift(t, job.Drift); err != nil {
@@ -178,37 +177,37 @@ func (e *external) train(w *worker, job consensus.Train, r *result) error {
 			}
 		}
 	}
-	if w.ended(job.Block) && !w.halted.Load() {
-		return nil // void: what the trainer has is of no use
+	if w.interrupted(job.Block) && !w.halted.Load() {
+		return nil // cancelled: discard the result
 	}
 	params, err := t.Params()
 	if err != nil {
 		return err
 	}
 	r.Params, e.latest = params, params
-	r.Untimed, e.settled = !e.settled, true // scripts load data and compile in their first steps
+	r.Untimed, e.warmedUp = !e.warmedUp, true // scripts load data and compile in their first steps
 	if e.overlap && !w.halted.Load() && !t.Left() {
 		place.Step += uint64(r.Steps)
-		e.lent, e.since = true, time.Now()
+		e.overlapping, e.overlapStart = true, time.Now()
 		return t.Lend(place, max(0, job.Steps-1))
 	}
 	return nil
 }
 
-// start gives the trainer the parameters of a job. Steps that it has done since the end of the last block are
-// the first ones of this, on top of what the mix made of that block.
-func (e *external) start(job consensus.Train, r *result) error {
+// loadParams sends the block's parameters to the trainer. With overlap, the steps taken since the last block count
+// towards this one, and the mix is applied as a delta.
+func (e *external) loadParams(job consensus.Train, r *result) error {
 	if e.diverged.Swap(false) {
-		return e.forget(job)
+		return e.rollBack(job)
 	}
-	alone := e.latest != nil && &e.latest[0] == &job.Params[0] // there was nobody to mix with
-	if e.lent {
-		e.lent = false
+	alone := e.latest != nil && &e.latest[0] == &job.Params[0] // no mix changed the parameters
+	if e.overlapping {
+		e.overlapping = false
 		done, err := e.trainer.Next()
 		if err != nil {
 			return err
 		}
-		r.busy += time.Since(e.since)
+		r.Busy += time.Since(e.overlapStart)
 		e.count(r, done)
 	} else if !alone {
 		return e.trainer.SetParams(job.Params)
@@ -219,16 +218,16 @@ func (e *external) start(job consensus.Train, r *result) error {
 	return e.trainer.Move(e.latest, job.Params)
 }
 
-// forget puts the trainer back to its last checkpoint if there is one, and gives it the parameters of a job.
-func (e *external) forget(job consensus.Train) error {
-	if e.lent {
-		e.lent = false
+// rollBack restores the trainer's last saved state, if any, and sends it the block's parameters.
+func (e *external) rollBack(job consensus.Train) error {
+	if e.overlapping {
+		e.overlapping = false
 		if _, err := e.trainer.Next(); err != nil {
 			return err
 		}
 	}
-	if e.memory.state != nil {
-		if err := e.trainer.Restore(e.memory.step, e.memory.state); err != nil {
+	if e.saved.Data != nil {
+		if err := e.trainer.Restore(e.saved.Step, e.saved.Data); err != nil {
 			return err
 		}
 	}
@@ -245,47 +244,47 @@ func addDrift(t *remote.Trainer, by []float32) error {
 	return t.SetParams(params)
 }
 
-// count adds the steps of a trainer to a block.
+// count adds reported steps to a result.
 func (e *external) count(r *result, done remote.Step) {
 	r.Steps += done.Steps
 	if e.script != nil {
-		e.script.proven.Store(true)
+		e.script.trained.Store(true)
 	}
 	if done.Loss != nil {
-		e.loss, e.tells = float32(*done.Loss), true
+		e.loss, e.hasLoss = float32(*done.Loss), true
 	}
-	r.Loss, r.silent = e.loss, !e.tells
+	r.Loss, r.NoLoss = e.loss, !e.hasLoss
 }
 
-// state promises the trainer's state at the beginning of the next block, which is the end of the last: the loop
-// must not wait for a trainer that writes its state.
-func (e *external) state() func() (trainerState, error) {
+// State implements Backend. The worker goroutine captures the state at the next block boundary, so that the event loop
+// never waits for the trainer.
+func (e *external) State() func() (trainerState, error) {
 	promise := make(chan trainerState, 1)
-	e.wanted <- promise
+	e.stateRequests <- promise
 	select {
-	case <-e.over: // nobody else will answer
-		if err := e.remember(); err != nil {
-			e.lose(err)
+	case <-e.done: // the worker goroutine has exited
+		if err := e.serveStateRequest(); err != nil {
+			e.detach(err)
 		}
 	default:
 	}
 	return func() (trainerState, error) { return <-promise, nil }
 }
 
-// remember asks the trainer for its state if somebody wants it. One that is lost leaves its last.
-func (e *external) remember() (err error) {
+// serveStateRequest answers a pending call of State. Without a trainer it returns the last saved state.
+func (e *external) serveStateRequest() (err error) {
 	select {
-	case promise := <-e.wanted:
+	case promise := <-e.stateRequests:
 		if e.trainer != nil {
-			err = e.ask()
+			err = e.fetchState()
 		}
-		promise <- e.memory
+		promise <- e.saved
 	default:
 	}
 	return err
 }
 
-func (e *external) ask() error {
+func (e *external) fetchState() error {
 	state, err := e.trainer.State()
 	if err != nil {
 		return err
@@ -294,88 +293,87 @@ func (e *external) ask() error {
 	if err != nil {
 		return err
 	}
-	e.memory = trainerState{step: e.place.Load().Step, state: state, kept: kept}
+	e.saved = trainerState{Step: e.place.Load().Step, Data: state, Kept: kept}
 	return nil
 }
 
-// finish ends the work of the worker's goroutine: the turn is the agent's, for the last checkpoint.
+// finish pauses the trainer so that the final checkpoint can read its state.
 func (e *external) finish() {
-	if e.trainer != nil && e.lent {
-		e.lent = false
+	if e.trainer != nil && e.overlapping {
+		e.overlapping = false
 		if _, err := e.trainer.Next(); err != nil {
-			e.lose(err)
+			e.detach(err)
 		}
 	}
-	if err := e.remember(); err != nil {
-		e.lose(err)
+	if err := e.serveStateRequest(); err != nil {
+		e.detach(err)
 	}
-	close(e.over)
+	close(e.done)
 }
 
-// keep gives this and later trainers tensors that are not exchanged.
-func (e *external) keep(kept []byte) error {
-	e.memory.kept = kept
+// SetKept sets the tensors that are not exchanged, for the current trainer and later ones.
+func (e *external) SetKept(kept []byte) error {
+	e.saved.Kept = kept
 	if e.trainer == nil {
 		return nil
 	}
 	return e.trainer.SetKept(kept)
 }
 
-// A step is too long if it takes this many times as long as the longest before, and this long at least.
+// A step has stalled once it exceeds both stallFactor times the longest earlier step and minStall.
 const (
-	tooLong  = 10
-	leastLag = time.Minute
+	stallFactor = 10
+	minStall    = time.Minute
 )
 
-// stalled says that the trainer has been at one step for very long. After the timeout it is given up. The loop
-// calls it.
-func (e *external) stalled(timeout time.Duration) string {
+// CheckStall returns a warning if the current step has stalled, or "". A trainer that exceeds a non-zero timeout is
+// disconnected and its script restarted.
+func (e *external) CheckStall(timeout time.Duration) string {
 	t := e.attached.Load()
 	if t == nil {
 		return ""
 	}
-	busy, longest := t.Busy(), time.Duration(e.longest.Load())
+	busy, longest := t.Busy(), time.Duration(e.longestStep.Load())
 	text := fmt.Sprintf("%s has been at one step for %s; the longest before took %s",
 		t, busy.Round(time.Second), longest.Round(time.Millisecond))
 	switch {
 	case timeout > 0 && busy > timeout:
 		t.Close()
 		if e.script != nil {
-			e.script.giveUp()
+			e.script.Restart()
 		}
 		return text + ": given up after worker.timeout"
-	case busy > max(leastLag, tooLong*longest):
+	case busy > max(minStall, stallFactor*longest):
 		return text + "; worker.timeout can end it"
 	}
 	return ""
 }
 
-// grace is how long a trainer may take for the step that is running when the run ends. People are told of waits that
-// are not unnoticed.
+// stepGrace is how long a trainer may take to finish its step at shutdown.
 const (
-	grace     = 10 * time.Second
+	stepGrace = 10 * time.Second
 	unnoticed = time.Second
 )
 
-// hurry closes a trainer that does not come to the end of its step.
-func (e *external) hurry() {
+// BeginShutdown disconnects the trainer unless it finishes its step within stepGrace.
+func (e *external) BeginShutdown() {
 	how := "another Ctrl-C ends all at once, without a checkpoint"
 	select {
 	case <-e.cancel:
 	default:
-		e.now, how = e.cancel, "Ctrl-C ends it at once"
+		e.abort, how = e.cancel, "Ctrl-C ends it at once"
 	}
 	go func() {
 		defer time.AfterFunc(unnoticed, func() {
 			if t := e.attached.Load(); t != nil {
-				e.say("trainer    %s has up to %s to end its step; %s", t, grace, how)
+				e.say("trainer    %s has up to %s to end its step; %s", t, stepGrace, how)
 			}
 		}).Stop()
 		select {
-		case <-e.over:
+		case <-e.done:
 			return
-		case <-e.now:
-		case <-time.After(grace):
+		case <-e.abort:
+		case <-time.After(stepGrace):
 		}
 		if t := e.attached.Load(); t != nil {
 			t.Close()
@@ -383,8 +381,8 @@ func (e *external) hurry() {
 	}()
 }
 
-// close tells the trainer that the run is over and stops the script. Without parameters it just goes.
-func (e *external) close(params []float32, why string) error {
+// Close sends the final parameters, if not nil, to the trainer, then stops the script and closes the socket.
+func (e *external) Close(params []float32, why string) error {
 	told := false
 	if e.trainer != nil && params != nil {
 		err := e.trainer.Stop(*e.place.Load(), params, why)
@@ -394,7 +392,7 @@ func (e *external) close(params []float32, why string) error {
 	}
 	var err error
 	if e.script != nil {
-		e.script.stop(told, e.now)
+		e.script.Stop(told, e.abort)
 	}
 	if e.trainer != nil {
 		err = e.trainer.Release()
@@ -402,8 +400,8 @@ func (e *external) close(params []float32, why string) error {
 	return errors.Join(err, e.door.Close())
 }
 
-// ending is why a run ends with its trainer.
+// Exit describes why a script will not be started again.
 type ending struct {
-	reason string
-	err    error
+	Reason string
+	Err    error
 }

@@ -51,16 +51,16 @@ func (l *trainingLoop) run() error {
 	}
 }
 
-// ended is a loop that is over.
-type ended struct {
+// loopResult is a loop that is over.
+type loopResult struct {
 	*trainingLoop
 	err error
 }
 
 // trainLoop starts a loop that attaches to the agent of a configuration as soon as that listens.
-func trainLoop(t *testing.T, c *Config, goal float32) <-chan ended {
+func trainLoop(t *testing.T, c *Config, goal float32) <-chan loopResult {
 	t.Helper()
-	over := make(chan ended, 1)
+	over := make(chan loopResult, 1)
 	go func() {
 		l := &trainingLoop{goal: goal}
 		var err error
@@ -70,15 +70,15 @@ func trainLoop(t *testing.T, c *Config, goal float32) <-chan ended {
 		if err == nil {
 			err = l.run()
 		}
-		over <- ended{l, err}
+		over <- loopResult{l, err}
 	}()
 	return over
 }
 
 func vector() []tensor.Spec { return []tensor.Spec{{Name: "w", Shape: []int{3}, Type: tensor.F32}} }
 
-// waitFor returns the socket of an agent once it is there.
-func waitFor(t *testing.T, c *Config) string {
+// awaitSocket returns the socket of an agent once it is there.
+func awaitSocket(t *testing.T, c *Config) string {
 	t.Helper()
 	eventually(t, "the agent listens", func() bool {
 		_, err := os.Stat(string(c.Worker.Socket))
@@ -87,10 +87,10 @@ func waitFor(t *testing.T, c *Config) string {
 	return string(c.Worker.Socket)
 }
 
-// attached is the configuration of an agent whose model is trained by a loop that attaches.
-func attached(t testing.TB, name string, peers ...string) *Config {
+// attachConfig is the configuration of an agent whose model is trained by a loop that attaches.
+func attachConfig(t testing.TB, name string, peers ...string) *Config {
 	t.Helper()
-	c := agent(t, name, peers...)
+	c := agentConfig(t, name, peers...)
 	c.Worker = Worker{Kind: kindAttach, Socket: settings.Path(filepath.Join(t.TempDir(), "s"))}
 	return c
 }
@@ -102,10 +102,10 @@ func TestTwoTrainingLoopsLearnTogether(t *testing.T) {
 		t.Run(fmt.Sprintf("overlap %t", overlap), func(t *testing.T) {
 			t.Parallel()
 			var peers []*running
-			var loops []<-chan ended
+			var loops []<-chan loopResult
 			var known []string
 			for goal, name := range []string{"a", "b"} {
-				c := attached(t, name, known...)
+				c := attachConfig(t, name, known...)
 				c.Worker.Overlap = overlap
 				loops = append(loops, trainLoop(t, c, float32(goal)))
 				peers = append(peers, start(open(t, c)))
@@ -131,10 +131,10 @@ func TestTwoTrainingLoopsLearnTogether(t *testing.T) {
 // A peer outlives its trainer: the next one goes on from the peer's parameters, with the state that the last one left.
 func TestALostTrainerIsReplaced(t *testing.T) {
 	t.Parallel()
-	c := attached(t, "a")
+	c := attachConfig(t, "a")
 	first := make(chan *remote.Client, 1)
 	go func() {
-		client, err := remote.Attach(waitFor(t, c), remote.Shared, vector())
+		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
 		if err != nil {
 			t.Error(err)
 		}
@@ -172,12 +172,12 @@ func TestALostTrainerIsReplaced(t *testing.T) {
 // A block that ended in NaN is forgotten, and the script trains on from what was before.
 func TestAScriptThatDivergesOnceGoesBack(t *testing.T) {
 	t.Parallel()
-	c := attached(t, "a")
+	c := attachConfig(t, "a")
 	recovered := make(chan []float32, 1)
 	go func() {
 		l := &trainingLoop{goal: 1}
 		var err error
-		if l.Client, err = remote.Attach(waitFor(t, c), remote.Shared, vector()); err != nil {
+		if l.Client, err = remote.Attach(awaitSocket(t, c), remote.Shared, vector()); err != nil {
 			t.Error(err)
 			return
 		}
@@ -191,7 +191,7 @@ func TestAScriptThatDivergesOnceGoesBack(t *testing.T) {
 		recovered <- l.params()
 		_ = l.run()
 	}()
-	var s said
+	var s console
 	n, err := Open(c, Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
@@ -210,11 +210,11 @@ func TestAScriptThatDivergesOnceGoesBack(t *testing.T) {
 // A trainer that never comes to the end of its step does not keep a peer from ending.
 func TestATrainerThatHangs(t *testing.T) {
 	t.Parallel()
-	c := attached(t, "a")
+	c := attachConfig(t, "a")
 	c.Worker.Timeout = 1
 	hangs := make(chan error, 1)
 	go func() {
-		client, err := remote.Attach(waitFor(t, c), remote.Shared, vector())
+		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
 		if err == nil {
 			_, err = client.Turn(0, 0) // and no other
 		}
@@ -253,7 +253,7 @@ func TestPartsOfTheDataForAScript(t *testing.T) {
 			remote.Data{Shards: []int{7, 2}, Skip: []int{3, 0}, Of: 9, Batch: 1, Pass: 2},
 		},
 	} {
-		if got := n.data(c.share); !reflect.DeepEqual(*got, c.want) {
+		if got := n.scriptData(c.share); !reflect.DeepEqual(*got, c.want) {
 			t.Errorf("%+v is %+v, want %+v", c.share, *got, c.want)
 		}
 	}
@@ -263,11 +263,11 @@ func TestPartsOfTheDataForAScript(t *testing.T) {
 func TestAGoodbyeInTheMiddleOfABlock(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{remote.Shared, remote.Copied, remote.Sent} {
-		c := attached(t, "a")
+		c := attachConfig(t, "a")
 		c.Train.LocalSteps = 1000
 		over := make(chan error, 1)
 		go func() {
-			client, err := remote.Attach(waitFor(t, c), mode, vector())
+			client, err := remote.Attach(awaitSocket(t, c), mode, vector())
 			if err != nil {
 				over <- err
 				return
@@ -289,8 +289,8 @@ func TestAGoodbyeInTheMiddleOfABlock(t *testing.T) {
 		if r := a.stop(t); r.Params[0] != 7 {
 			t.Errorf("%s: the peer has %v", mode, r.Params)
 		}
-		if e := a.worker.external; string(e.memory.state) != "after 7" || e.memory.step != 7 {
-			t.Errorf("%s: the state is %q of step %d", mode, e.memory.state, e.memory.step)
+		if e := a.worker.external; string(e.saved.Data) != "after 7" || e.saved.Step != 7 {
+			t.Errorf("%s: the state is %q of step %d", mode, e.saved.Data, e.saved.Step)
 		}
 	}
 }

@@ -14,11 +14,11 @@ const farewellPatience = 5 * time.Second
 // handOver gives the neighbours what the recipe conserves and waits until they have it. Most recipes conserve
 // nothing, and then it takes no time. A peer whose training diverged hands nothing over.
 func (l *loop) handOver() {
-	if l.spoiled() {
+	if l.hasDiverged() {
 		return
 	}
 	l.handing = map[consensus.Peer]uint64{}
-	l.feed(consensus.Leaving{})
+	l.step(consensus.Leaving{})
 	ctx, cancel := context.WithTimeout(context.Background(), farewellPatience)
 	defer cancel()
 	if l.drain(ctx, func() bool { return len(l.handing) > 0 }); len(l.handing) > 0 {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// together tells whether a peer has mixed with another one.
-func together(r *running) bool {
+// hasMixed tells whether a peer has mixed with another one.
+func hasMixed(r *running) bool {
 	shares := r.Standing().Influence
 	return len(shares) == 2 && min(shares[0].Value, shares[1].Value) > 0
 }
@@ -14,13 +14,13 @@ func together(r *running) bool {
 // TestMassIsHandedOver lets one of two peers of push-sum stop: all that both had is at the other one then.
 func TestMassIsHandedOver(t *testing.T) {
 	t.Parallel()
-	config := agent(t, "a")
+	config := agentConfig(t, "a")
 	config.Train.Recipe = "sgp"
 	a := start(open(t, config))
-	config = agent(t, "b", a.Addrs()...)
+	config = agentConfig(t, "b", a.Addrs()...)
 	config.Train.Recipe = "sgp"
 	b := start(open(t, config))
-	eventually(t, "both mix", func() bool { return together(a) && together(b) })
+	eventually(t, "both mix", func() bool { return hasMixed(a) && hasMixed(b) })
 	a.stop(t)
 	eventually(t, "b alone", func() bool { return len(b.mesh.Stats().Neighbours) == 0 })
 	b.stop(t)

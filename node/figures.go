@@ -10,30 +10,29 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
-// figures are what a training script reports, by name. Every name is a series for those who collect metrics, so there
-// is a limit for the whole run.
+// ScriptMetrics buffers the named values that a training script logs. Each name becomes a Prometheus series, so their
+// number is limited. The zero value is ready to use.
 type figures struct {
 	mu      sync.Mutex
 	names   map[string]bool
-	fresh   map[string]observe.Number // not told yet
-	refused string                    // the last name without a place
+	fresh   map[string]observe.Number // not yet reported
+	refused string                    // last rejected name
 }
 
-// Limits of figures.
 const (
-	mostFigures = 64
-	longestName = 64
+	maxMetrics   = 64
+	maxNameBytes = 64
 )
 
-// take takes figures in, on any goroutine.
-func (f *figures) take(values map[string]float64) {
+// Record stores values. It is safe for concurrent use.
+func (f *figures) Record(values map[string]float64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.names == nil {
 		f.names, f.fresh = map[string]bool{}, map[string]observe.Number{}
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if !f.names[name] && (len(f.names) >= mostFigures || !nameable(name)) {
+		if !f.names[name] && (len(f.names) >= maxMetrics || !validName(name)) {
 			f.refused = name
 			continue
 		}
@@ -41,14 +40,13 @@ func (f *figures) take(values map[string]float64) {
 	}
 }
 
-// nameable tells whether a figure can have a name.
-func nameable(name string) bool {
-	return name != "" && len(name) <= longestName &&
+func validName(name string) bool {
+	return name != "" && len(name) <= maxNameBytes &&
 		!strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
 }
 
-// news returns what has come since the last time.
-func (f *figures) news() (fresh map[string]observe.Number, refused string) {
+// drain returns what was recorded and rejected since the last call.
+func (f *figures) drain() (fresh map[string]observe.Number, refused string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fresh, refused = f.fresh, f.refused
@@ -56,12 +54,12 @@ func (f *figures) news() (fresh map[string]observe.Number, refused string) {
 	return fresh, refused
 }
 
-// figured tells of the figures of the training script. Those that are named like evaluations are evaluations.
+// Flush emits the buffered metrics. Those named eval/... are also emitted as an evaluation.
 func (l *loop) figured() {
-	fresh, refused := l.figures.news()
+	fresh, refused := l.figures.drain()
 	if refused != "" && l.meter.Warn(l.now(), "W108", refused) {
 		l.options.Say("trainer    the figure %.80q is left out: a run has at most %d, with names of up to %d printable bytes",
-			refused, mostFigures, longestName)
+			refused, maxMetrics, maxNameBytes)
 	}
 	if len(fresh) == 0 {
 		return

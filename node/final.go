@@ -27,7 +27,7 @@ type finalEstimate struct {
 
 // completed reports whether the peer has done all its training, as opposed to being interrupted.
 func (l *loop) completed() bool {
-	return !l.over && (l.stop == "steps" || l.stop == "time" || l.stop == trainerDone)
+	return !l.alreadyFinished && (l.stopReason == "steps" || l.stopReason == "time" || l.stopReason == trainerDone)
 }
 
 // keepFinal stores the final estimate of a neighbour.
@@ -86,7 +86,7 @@ func (l *loop) finalAverage(ctx context.Context, own []float32) []float32 {
 func (l *loop) expectsFinal() bool {
 	for _, p := range l.progress {
 		left := float64(l.config.Train.Stop.Steps) - float64(p.steps)
-		if l.stop != "steps" || left*float64(p.stepTime) <= float64(finalWait) {
+		if l.stopReason != "steps" || left*float64(p.stepTime) <= float64(finalWait) {
 			return true
 		}
 	}
@@ -107,7 +107,7 @@ func (l *loop) drain(ctx context.Context, waiting func() bool) {
 			case gossip.Down:
 				l.departed(e.Peer, false)
 			case gossip.Wanted:
-				e.Answer(l.handsOn())
+				e.Answer(l.joinSnapshots())
 			case nil: // closed
 				return
 			}

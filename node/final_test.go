@@ -16,12 +16,12 @@ func TestPeersThatFinishTogetherHaveOneModel(t *testing.T) {
 			var configs []*Config
 			var known []string
 			for _, name := range []string{"a", "b", "c"} {
-				c := attached(t, name, known...)
+				c := attachConfig(t, name, known...)
 				c.Train.Recipe, c.Train.Stop.Steps = recipe, 200
 				peers, configs = append(peers, startWithoutTrainer(t, c)), append(configs, c)
 				known = peers[0].Addrs()
 			}
-			var loops []<-chan ended
+			var loops []<-chan loopResult
 			for _, p := range peers {
 				eventually(t, "all links", func() bool { return len(p.mesh.Stats().Neighbours) == 2 })
 			}
@@ -51,9 +51,9 @@ func startWithoutTrainer(t *testing.T, c *Config) *running {
 
 func TestANeighbourThatNeverFinishesDoesNotBlockTheEnd(t *testing.T) {
 	t.Parallel()
-	ca := attached(t, "a")
+	ca := attachConfig(t, "a")
 	a := startWithoutTrainer(t, ca)
-	cb := attached(t, "b", a.Addrs()...)
+	cb := attachConfig(t, "b", a.Addrs()...)
 	cb.Train.Stop.Steps = 200
 	b := startWithoutTrainer(t, cb)
 	eventually(t, "a link", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })

@@ -7,25 +7,25 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// freeze notes what the frozen tensors hold, for all peers must have the same. kept are all tensors that stay here.
-func (m *model) freeze(kept []byte) {
-	if kept == nil { // there are none
+// HashFrozen records the hashes of the frozen tensors. kept holds all tensors that are not exchanged.
+func (m *model) HashFrozen(kept []byte) {
+	if kept == nil {
 		return
 	}
-	m.frozen = map[string]string{}
+	m.Frozen = map[string]string{}
 	for _, t := range m.Specs {
 		if t.Shared() {
 			continue
 		}
 		size := t.Size() * t.Type.Size()
 		if t.Policy == tensor.Frozen {
-			m.frozen[t.Name] = contentOf(t, kept[:size]).String()
+			m.Frozen[t.Name] = hashTensor(t, kept[:size]).String()
 		}
 		kept = kept[size:]
 	}
 }
 
-// thawed names a frozen tensor that is another one than before; empty: there is none.
+// ChangedFrozen returns the name of a frozen tensor that differs between two sets of kept tensors, or "".
 func thawed(specs []tensor.Spec, now, before []byte) string {
 	for _, t := range specs {
 		if t.Shared() {
@@ -40,8 +40,8 @@ func thawed(specs []tensor.Spec, now, before []byte) string {
 	return ""
 }
 
-// contentOf hashes a tensor. Fractions are rounded to BF16 before, as peers may compute in different types.
-func contentOf(t tensor.Spec, memory []byte) wire.Hash {
+// hashTensor rounds floats to BF16 before hashing, because peers may compute in different precisions.
+func hashTensor(t tensor.Spec, memory []byte) wire.Hash {
 	if !t.Type.Float() {
 		values := make([]float32, len(memory))
 		for i, b := range memory {
@@ -56,7 +56,7 @@ func contentOf(t tensor.Spec, memory []byte) wire.Hash {
 	return wire.ParamsHash(values)
 }
 
-// signature names the tensors as peers compare them: those that are exchanged, and then the frozen ones.
+// Signature describes the tensors for the handshake: first the exchanged ones, then the frozen ones.
 func (n *Node) signature() wire.Signature {
 	var s, frozen wire.Signature
 	for _, t := range n.model.Specs {
@@ -66,7 +66,7 @@ func (n *Node) signature() wire.Signature {
 				as = "a variance"
 			}
 			s = append(s, wire.Tensor{Name: t.Name, Shape: t.Shape, DType: as})
-		} else if content := n.model.frozen[t.Name]; content != "" {
+		} else if content := n.model.Frozen[t.Name]; content != "" {
 			frozen = append(frozen, wire.Tensor{Name: t.Name, Shape: t.Shape, DType: wire.Frozen + content})
 		}
 	}

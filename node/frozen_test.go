@@ -7,19 +7,19 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// onTop starts a loop that trains on top of a frozen layer.
-func onTop(t *testing.T, c *Config, dtype tensor.Number, body float32) <-chan ended {
+// trainWithFrozen starts a loop that trains on top of a frozen layer.
+func trainWithFrozen(t *testing.T, c *Config, dtype tensor.Number, body float32) <-chan loopResult {
 	t.Helper()
-	over := make(chan ended, 1)
+	over := make(chan loopResult, 1)
 	go func() {
 		model := append(vector(), tensor.Spec{Name: "body", Shape: []int{2}, Type: dtype, Policy: tensor.Frozen})
-		client, err := remote.Attach(waitFor(t, c), remote.Shared, model)
+		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, model)
 		l := &trainingLoop{Client: client, goal: 1}
 		if err == nil {
 			dtype.Write(client.Tensor(1), []float32{body, 2})
 			err = l.run()
 		}
-		over <- ended{l, err}
+		over <- loopResult{l, err}
 	}()
 	return over
 }
@@ -28,8 +28,8 @@ func onTop(t *testing.T, c *Config, dtype tensor.Number, body float32) <-chan en
 func TestFrozenLayersHaveToBeTheSame(t *testing.T) {
 	t.Parallel()
 	var peers [3]*running
-	var said [4]said
-	var loops [3]<-chan ended
+	var said [4]console
+	var loops [3]<-chan loopResult
 	for i, body := range []struct {
 		dtype tensor.Number
 		value float32
@@ -38,9 +38,9 @@ func TestFrozenLayersHaveToBeTheSame(t *testing.T) {
 		if i > 0 {
 			known = peers[0].Addrs()
 		}
-		c := attached(t, string(rune('a'+i)), known...)
-		loops[i] = onTop(t, c, body.dtype, body.value)
-		peers[i] = heard(t, c, &said[i])
+		c := attachConfig(t, string(rune('a'+i)), known...)
+		loops[i] = trainWithFrozen(t, c, body.dtype, body.value)
+		peers[i] = startWithConsole(t, c, &said[i])
 	}
 	said[0].eventually(t, "joined     b")
 	said[2].eventually(t, `"body" is frozen and not the same here and there: start all peers from one file`)
@@ -52,8 +52,8 @@ func TestFrozenLayersHaveToBeTheSame(t *testing.T) {
 	}
 
 	c := peers[0].config
-	loop := onTop(t, c, tensor.F32, 3)
-	again := heard(t, c, &said[3])
+	loop := trainWithFrozen(t, c, tensor.F32, 3)
+	again := startWithConsole(t, c, &said[3])
 	if got, want := again.signature().Hash(), peers[0].signature().Hash(); got != want {
 		t.Errorf("the model id is %s after a restart, and was %s", got.Short(), want.Short())
 	}

@@ -43,7 +43,7 @@ func zeros(metrics string, names []string) (missing []string) {
 
 func TestARunningNodeFeedsMetricsAndState(t *testing.T) {
 	t.Parallel()
-	config := agent(t, "a")
+	config := agentConfig(t, "a")
 	config.Train.EvalEvery = settings.Duration(1)
 	n := open(t, config)
 	if status, body := fetch(t, n, "/readyz"); status != http.StatusServiceUnavailable || body != "starting\n" {
@@ -54,7 +54,7 @@ func TestARunningNodeFeedsMetricsAndState(t *testing.T) {
 		status, _ := fetch(t, n, "/readyz")
 		return status == http.StatusOK
 	})
-	b := start(open(t, agent(t, "b", a.Addrs()...)))
+	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
 	names := []string{
 		"starling_steps_total", "starling_step", `starling_loss{split="train"}`, `starling_loss{split="eval"}`,
 		`starling_accuracy_ratio{split="eval"}`, "starling_mixes_total", `starling_neighbors{path="direct"}`,

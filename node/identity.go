@@ -10,8 +10,8 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// openIdentity reads the key, or makes it at the first start, and keeps other agents of this machine from
-// using it: two peers with one identity take each other's links away for ever.
+// openIdentity loads or creates the key and locks its file. Two agents with one identity would keep replacing each
+// other's links.
 func (n *Node) openIdentity() (err error) {
 	path := string(n.config.Identity.KeyFile)
 	if n.key, err = gossip.LoadOrCreateKey(path); err != nil {
@@ -19,20 +19,20 @@ func (n *Node) openIdentity() (err error) {
 		if errors.As(err, &file) {
 			return err
 		}
-		return misfit{err} // there is a file, and it is no key
+		return configError{err} // the file exists but holds no key
 	}
-	if n.identity, err = os.Open(path); err != nil {
+	if n.keyLock, err = os.Open(path); err != nil {
 		return fmt.Errorf("lock identity: %w", err)
 	}
-	if err := checkpoint.Lock(n.identity); errors.Is(err, checkpoint.ErrLocked) {
+	if err := checkpoint.Lock(n.keyLock); errors.Is(err, checkpoint.ErrLocked) {
 		return fmt.Errorf("identity %s: %w: give this one its own identity.key_file", path, err)
 	}
-	return nil // file systems without locks are taken as they are
+	return nil // tolerate file systems without locks
 }
 
-// closeIdentity gives the key back.
+// closeIdentity unlocks the key file.
 func (n *Node) closeIdentity() {
-	if n.identity != nil {
-		_ = checkpoint.Unlock(n.identity) // nothing was written
+	if n.keyLock != nil {
+		_ = checkpoint.Unlock(n.keyLock) // nothing was written
 	}
 }

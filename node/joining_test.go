@@ -10,18 +10,18 @@ import (
 // TestAJoinerGoesOnWhereTheRunIs lets a peer join that has no time to learn anything by itself.
 func TestAJoinerGoesOnWhereTheRunIs(t *testing.T) {
 	t.Parallel()
-	var sa, sb said
-	a := heard(t, agent(t, "lab-pc"), &sa)
+	var sa, sb console
+	a := startWithConsole(t, agentConfig(t, "lab-pc"), &sa)
 	eventually(t, "a good estimate", func() bool {
 		score, err := a.task.Evaluate(a.Estimate().Params)
 		return err == nil && score.Accuracy > 0.85
 	})
 	before := a.Estimate()
-	config := agent(t, "home-gpu", a.Addrs()...)
+	config := agentConfig(t, "home-gpu", a.Addrs()...)
 	if err := config.Worker.Compute.Step.UnmarshalText([]byte("1m")); err != nil {
 		t.Fatal(err)
 	}
-	b := heard(t, config, &sb)
+	b := startWithConsole(t, config, &sb)
 	sb.eventually(t, "state      fetched step ")
 	sb.eventually(t, "joined     lab-pc")
 	if got := b.Estimate(); got.Steps < before.Steps || got.Round < before.Round {
@@ -38,7 +38,7 @@ func TestAJoinerGoesOnWhereTheRunIs(t *testing.T) {
 	sa.eventually(t, "served     home-gpu with the state of step ")
 	for r, kind := range map[*running]string{a: "state.serve", b: "state.fetch"} {
 		r.stop(t)
-		if n := events(t, r.config)[kind]; n != 1 {
+		if n := countEvents(t, r.config)[kind]; n != 1 {
 			t.Errorf("%s has %d lines of %s", r.config.Name, n, kind)
 		}
 	}
@@ -47,7 +47,7 @@ func TestAJoinerGoesOnWhereTheRunIs(t *testing.T) {
 // TestAJoinerThatIsStoppedEnds stops a peer while it still looks for the run.
 func TestAJoinerThatIsStoppedEnds(t *testing.T) {
 	t.Parallel()
-	c := agent(t, "a", "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWLZw7zeopmDEML7TojkvTpiZaeZJdT4bPmn33VjdYkJxr")
+	c := agentConfig(t, "a", "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWLZw7zeopmDEML7TojkvTpiZaeZJdT4bPmn33VjdYkJxr")
 	n := open(t, c)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
@@ -60,7 +60,7 @@ func TestAJoinerThatIsStoppedEnds(t *testing.T) {
 func TestNumbersForPeople(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[uint64]string{0: "0", 999: "999", 1240: "1,240", 1234567: "1,234,567"} {
-		if got := grouped(n); got != want {
+		if got := withCommas(n); got != want {
 			t.Errorf("%d is %s, want %s", n, got, want)
 		}
 	}
@@ -69,14 +69,14 @@ func TestNumbersForPeople(t *testing.T) {
 // TestAPeerWithATrainingLoopServesJoiners lets a loop outside of the agent learn, and another one join it.
 func TestAPeerWithATrainingLoopServesJoiners(t *testing.T) {
 	t.Parallel()
-	var s said
-	first := attached(t, "a")
+	var s console
+	first := attachConfig(t, "a")
 	loop := trainLoop(t, first, 10)
 	a := start(open(t, first))
 	eventually(t, "the loop learns", func() bool { return a.Estimate().Params[0] > 9 })
-	second := attached(t, "b", a.Addrs()...)
+	second := attachConfig(t, "b", a.Addrs()...)
 	other := trainLoop(t, second, 10)
-	b := heard(t, second, &s)
+	b := startWithConsole(t, second, &s)
 	s.eventually(t, "state      fetched step ")
 	if x := b.Estimate().Params[0]; x < 9 {
 		t.Errorf("the joiner begins with %g", x)
@@ -84,7 +84,7 @@ func TestAPeerWithATrainingLoopServesJoiners(t *testing.T) {
 	for _, r := range []*running{b, a} {
 		r.stop(t)
 	}
-	for _, over := range []<-chan ended{loop, other} {
+	for _, over := range []<-chan loopResult{loop, other} {
 		if l := <-over; l.err != nil || l.last[0] < 9 {
 			t.Errorf("a loop ended with %v, %v", l.last, l.err)
 		}

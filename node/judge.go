@@ -5,35 +5,35 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// judge evaluates estimates beside the loop, one at a time.
-type judge struct {
+// evaluator scores estimates on the held-out samples in the background, one at a time.
+type evaluator struct {
 	task   *task.Task
-	jobs   chan Estimate // at most one waits
-	scores chan score
-	busy   bool // of the loop
+	jobs   chan Estimate
+	scores chan evaluation
+	busy   bool // owned by the event loop
 }
 
-// score answers a job.
-type score struct {
+// evaluation is the score of one estimate.
+type evaluation struct {
 	Estimate
 	train.Score
 	err error
 }
 
-func newJudge(t *task.Task) *judge {
-	return &judge{task: t, jobs: make(chan Estimate, 1), scores: make(chan score, 1)}
+func newEvaluator(t *task.Task) *evaluator {
+	return &evaluator{task: t, jobs: make(chan Estimate, 1), scores: make(chan evaluation, 1)}
 }
 
-func (j *judge) run() {
+func (j *evaluator) run() {
 	defer close(j.scores)
 	for e := range j.jobs {
 		s, err := j.task.Evaluate(e.Params)
-		j.scores <- score{Estimate: e, Score: s, err: err}
+		j.scores <- evaluation{Estimate: e, Score: s, err: err}
 	}
 }
 
-// try asks for an evaluation unless one is under way.
-func (j *judge) try(e Estimate) {
+// submit starts an evaluation unless one is running.
+func (j *evaluator) submit(e Estimate) {
 	if !j.busy {
 		j.busy = true
 		j.jobs <- e

@@ -92,8 +92,8 @@ func (p *process) await(t *testing.T, word string) string {
 
 func TestAKilledProcessResumesWhileTheOthersGoOn(t *testing.T) {
 	t.Parallel()
-	a := start(open(t, agent(t, "a")))
-	b := start(open(t, agent(t, "b", a.Addrs()...)))
+	a := start(open(t, agentConfig(t, "a")))
+	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
 	dir := t.TempDir()
 	first := launch(t, dir, a.Addrs())
 	first.await(t, "joined")

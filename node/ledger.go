@@ -7,33 +7,33 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-// ledgerFile says which data made the model beside it, where peers share them in shards.
-const ledgerFile = "ledger.json"
+// coverageFile records which samples the model was trained on, with train.share: shards.
+const coverageFile = "ledger.json"
 
-// ledger is what all peers together have trained, as far as this one has heard.
-type ledger struct {
-	V       int          `json:"v"`
-	Samples int          `json:"samples"` // in all shards
-	Shards  int          `json:"shards"`
-	Passes  uint64       `json:"passes"` // over all samples that are complete
-	Partly  []shardTotal `json:"partly"` // what was trained once more since, by shard
+// coverage is the progress of all peers through the data, as known to this peer.
+type coverage struct {
+	V       int             `json:"v"`
+	Samples int             `json:"samples"` // in all shards
+	Shards  int             `json:"shards"`
+	Passes  uint64          `json:"passes"` // completed passes over all samples
+	Partly  []shardProgress `json:"partly"` // progress of the current pass
 }
 
-// shardTotal is a shard in the pass under way.
-type shardTotal struct {
+// shardProgress is the progress of one shard in the current pass.
+type shardProgress struct {
 	Shard   int            `json:"shard"`
 	Trained int            `json:"trained"` // samples
 	Of      int            `json:"of"`
-	By      consensus.Peer `json:"by"` // who took it last
+	By      consensus.Peer `json:"by"` // last lease holder
 }
 
-// ledgerOf sums up what is known of the shards.
-func ledgerOf(r *consensus.RotaState, shards, samples int) ledger {
-	l := ledger{V: 1, Samples: samples, Shards: min(shards, samples), Passes: r.Pass - 1, Partly: []shardTotal{}}
+// coverageOf summarises a lease table.
+func coverageOf(r *consensus.RotaState, shards, samples int) coverage {
+	l := coverage{V: 1, Samples: samples, Shards: min(shards, samples), Passes: r.Pass - 1, Partly: []shardProgress{}}
 	for _, lease := range r.Leases {
 		if lease.Done > 0 {
 			size := (lease.Shard+1)*samples/l.Shards - lease.Shard*samples/l.Shards
-			l.Partly = append(l.Partly, shardTotal{lease.Shard, lease.Done, size, lease.Holder})
+			l.Partly = append(l.Partly, shardProgress{lease.Shard, lease.Done, size, lease.Holder})
 		}
 	}
 	return l
@@ -44,10 +44,10 @@ func (n *Node) ledgerContent(s consensus.State) []checkpoint.File {
 	if s.Division == nil || s.Division.Rota == nil {
 		return nil
 	}
-	l := ledgerOf(s.Division.Rota, complete(n.config.Train.Options()).Shards, n.pool().Samples)
+	l := coverageOf(s.Division.Rota, complete(n.config.Train.Options()).Shards, n.pool().Samples)
 	text, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		panic("node: a ledger has only numbers and names: " + err.Error())
 	}
-	return []checkpoint.File{checkpoint.Bytes(ledgerFile, append(text, '\n'))}
+	return []checkpoint.File{checkpoint.Bytes(coverageFile, append(text, '\n'))}
 }

@@ -15,14 +15,14 @@ func TestLedgerSumsUpTheShards(t *testing.T) {
 		{Lease: consensus.Lease{Shard: 1, Issued: 2, Holder: "b", Done: 1}},
 		{Lease: consensus.Lease{Shard: 2, Issued: 1, Holder: "a"}}, // taken, nothing trained yet
 	}}
-	want := ledger{
+	want := coverage{
 		V: 1, Samples: 10, Shards: 3, Passes: 2,
-		Partly: []shardTotal{{Shard: 0, Trained: 3, Of: 3, By: "a"}, {Shard: 1, Trained: 1, Of: 3, By: "b"}},
+		Partly: []shardProgress{{Shard: 0, Trained: 3, Of: 3, By: "a"}, {Shard: 1, Trained: 1, Of: 3, By: "b"}},
 	}
-	if diff := cmp.Diff(want, ledgerOf(rota, 3, 10)); diff != "" {
+	if diff := cmp.Diff(want, coverageOf(rota, 3, 10)); diff != "" {
 		t.Error(diff)
 	}
-	if got := ledgerOf(&consensus.RotaState{Pass: 1}, 64, 10); got.Shards != 10 || got.Passes != 0 || got.Partly == nil {
+	if got := coverageOf(&consensus.RotaState{Pass: 1}, 64, 10); got.Shards != 10 || got.Passes != 0 || got.Partly == nil {
 		t.Errorf("fewer samples than shards: %+v", got)
 	}
 }

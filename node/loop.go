@@ -14,63 +14,63 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// ErrData is in the error of Open when the data of the task cannot be read.
+// ErrData is wrapped by the error of Open when the data set cannot be read.
 var ErrData = errors.New("load the data")
 
-// ErrDiverged is in the error of Run when training produced a value that is not finite.
+// ErrDiverged is wrapped by the error of Run when a local step failed or produced a non-finite value.
 var ErrDiverged = errors.New("training diverged")
 
-// divergence is the error of a step that cannot be built upon.
-type divergence struct {
+// divergenceError wraps ErrDiverged with the step and the cause.
+type divergenceError struct {
 	step  uint64
 	cause error
 }
 
-func (d *divergence) Error() string   { return fmt.Sprintf("step %d: %v", d.step, d.cause) }
-func (d *divergence) Unwrap() []error { return []error{ErrDiverged, d.cause} }
+func (d *divergenceError) Error() string   { return fmt.Sprintf("step %d: %v", d.step, d.cause) }
+func (d *divergenceError) Unwrap() []error { return []error{ErrDiverged, d.cause} }
 
-// ErrKilled is the cause of a context that ends a run without a goodbye, a last evaluation and a
-// checkpoint, as SIGKILL ends a process.
+// ErrKilled is a cancellation cause that makes Run simulate a crash: it notifies no neighbour and skips the final
+// evaluation and checkpoint.
 var ErrKilled = errors.New("killed")
 
-// killed is the reason of such an end.
-const killed = "killed"
+// reasonKilled is the reason of such an end.
+const reasonKilled = "killed"
 
-// Result is how a run ended.
+// Result describes how a run ended.
 type Result struct {
-	Reason string // stopped, killed, time, steps, target, diverged
+	Reason string // stopped, killed, time, steps, target, diverged, trainer done or trainer failed
 	Round  uint64
 	Steps  uint64
 	Score  *train.Score // on the held-out samples; nil when it could not be measured
 	Params []float32
-	// Late is the share of paced time by which steps missed their pace.
+	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
 	Late float64
 }
 
 // loop is the state of one run that only its goroutine touches.
 type loop struct {
 	*Node
-	timer   *time.Timer
-	tick    *time.Ticker
-	judge   *judge
-	saved   chan observe.Checkpoint
-	saving  bool
-	unsaved bool   // the last checkpoint failed
-	stop    string // why the run ends; empty: it goes on
-	over    bool   // it was when this peer started, which has nothing to add
-	failed  error
-	report  report
-	advice  advice
-	trust   trust
-	met     trust            // of members that were announced
-	unmet   int              // announced, and not reached
-	evalAt  consensus.Time   // of the last evaluation
-	listed  []consensus.Peer // the member list that was told
+	timer           *time.Timer
+	tick            *time.Ticker
+	evaluator       *evaluator
+	saved           chan observe.Checkpoint
+	saving          bool
+	unsaved         bool   // the last checkpoint failed
+	stopReason      string // why the run ends; empty: it goes on
+	alreadyFinished bool   // it was when this peer started, which has nothing to add
+	err             error
+	report          report
+	advice          advice
+	trust           trust
+	met             trust            // of members that were announced
+	unreachable     int              // announced, and not reached
+	evalAt          consensus.Time   // of the last evaluation
+	loggedMembers   []consensus.Peer // the member list that was told
 	// format tells how long an estimate is on the wire, frameBytes how long the last one sent was.
 	format     wire.Format
 	frameBytes int64
 	reached    map[consensus.Peer]bool
-	arrived    chan arrival              // nil unless this peer joins
+	joined     chan joinResult           // nil unless this peer joins
 	handing    map[consensus.Peer]uint64 // estimates by which this peer hands over what it has, until they arrive
 
 	job       consensus.Train // the block in flight
@@ -83,50 +83,50 @@ type loop struct {
 // neighbours, saves a checkpoint and closes everything.
 func (n *Node) Run(ctx context.Context) (Result, error) {
 	l := &loop{
-		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second), judge: newJudge(n.task),
-		saved: make(chan observe.Checkpoint, 1), reached: map[consensus.Peer]bool{}, listed: n.members.list,
+		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second), evaluator: newEvaluator(n.task),
+		saved: make(chan observe.Checkpoint, 1), reached: map[consensus.Peer]bool{}, loggedMembers: n.members.list,
 		format: wire.Format{Params: n.model.Params}, trust: trust{needed: complete(n.config.Train.Options()).Least()},
 		met: trust{needed: 1}, progress: map[consensus.Peer]progress{}, finals: map[consensus.Peer]finalEstimate{},
 	}
 	l.frameBytes = int64(l.format.EstimateSize())
 	defer l.timer.Stop()
 	defer l.tick.Stop()
-	go n.worker.run()
-	go l.judge.run()
-	l.begin(ctx)
-	for l.stop == "" {
-		l.once(ctx)
+	go n.worker.Run()
+	go l.evaluator.run()
+	l.start(ctx)
+	for l.stopReason == "" {
+		l.handleNext(ctx)
 	}
-	return l.end(ctx)
+	return l.shutDown(ctx)
 }
 
-// once waits for one input and takes it. This is all that a peer does.
-func (l *loop) once(ctx context.Context) {
+// handleNext waits for one input and handles it.
+func (l *loop) handleNext(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-		l.stop = "stopped"
+		l.stopReason = "stopped"
 		if errors.Is(context.Cause(ctx), ErrKilled) {
-			l.stop = killed
+			l.stopReason = reasonKilled
 		}
 	case <-l.timer.C:
-		l.woken()
+		l.onTimer()
 	case r := <-l.worker.results:
-		l.trained(r)
+		l.onTrained(r)
 	case ev := <-l.mesh.Events():
-		l.heard(ev)
-	case s := <-l.judge.scores:
-		l.scored(s)
-	case a := <-l.arrived:
-		l.joined(a)
+		l.onMeshEvent(ev)
+	case s := <-l.evaluator.scores:
+		l.onEvaluated(s)
+	case a := <-l.joined:
+		l.onJoined(a)
 	case done := <-l.saved:
-		l.checkpointed(done)
+		l.onSaved(done)
 	case <-l.tick.C:
-		l.ticked()
+		l.onTick()
 	}
 }
 
-// feed tells the machine what happened and carries out what it wants.
-func (l *loop) feed(ev consensus.Event) {
+// step passes an event to the state machine and applies the resulting effects.
+func (l *loop) step(ev consensus.Event) {
 	now := l.now()
 	if l.options.Tape != nil {
 		l.options.Tape(now, ev)
@@ -136,23 +136,23 @@ func (l *loop) feed(ev consensus.Event) {
 	took := consensus.Duration(time.Since(began))
 	mixed := false
 	for _, effect := range effects {
-		l.carryOut(effect)
+		l.apply(effect)
 		l.observe(now, effect, took)
 		_, mix := effect.(consensus.Mixed)
 		mixed = mixed || mix
 	}
-	l.keep()
+	l.storeEstimate()
 	if mixed {
-		l.feed(consensus.MixTook{Duration: took})
+		l.step(consensus.MixTook{Duration: took})
 		return
 	}
-	if l.stop == "" {
+	if l.stopReason == "" {
 		l.schedule()
 		l.checkStop()
 	}
 }
 
-// observe tells everybody who looks on.
+// observe passes an effect to the event log, the counters, the console and Options.Watch.
 func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
 	body := observe.FromEffect(effect, took)
 	if p, ok := body.(observe.Publish); ok {
@@ -162,25 +162,24 @@ func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consens
 	if body != nil {
 		l.meter.Emit(now, body)
 	}
-	l.account.effect(effect)
+	l.counters.addEffect(effect)
 	l.report.effect(effect, took)
 	if l.options.Watch != nil {
 		l.options.Watch(now, effect, took)
 	}
 }
 
-// carryOut does what an effect asks for; observations need nothing. Once the run is over nothing new is
-// begun, and the last checkpoint comes by itself.
-func (l *loop) carryOut(effect consensus.Effect) {
+// apply executes an effect. During shutdown it starts no block and no checkpoint.
+func (l *loop) apply(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.Train:
-		if l.stop == "" {
+		if l.stopReason == "" {
 			l.beginBlock(e)
 		}
 	case consensus.CancelTrain:
-		l.worker.stop(e.Block)
+		l.worker.Cancel(e.Block)
 	case consensus.CutTrain:
-		l.worker.shorten(e.Block)
+		l.worker.Cut(e.Block)
 	case consensus.Send:
 		if estimate, ok := e.Message.(consensus.Estimate); ok {
 			l.frameBytes = int64(l.format.SizeOf(estimate))
@@ -190,16 +189,16 @@ func (l *loop) carryOut(effect consensus.Effect) {
 		}
 		l.mesh.Send(e.To, e.Message, e.Replace)
 	case consensus.Save:
-		if l.stop == "" {
-			l.save()
+		if l.stopReason == "" {
+			l.startSave()
 		}
 	case consensus.Expel:
 		l.expel(e)
 	case consensus.Diverged:
-		l.retention.diverged()
-		l.diverged(e)
+		l.retention.Diverged()
+		l.onDiverged(e)
 	case consensus.Mixed:
-		l.retention.mixed(l.linked(e.Used), l.machine.Params())
+		l.retention.Mixed(l.linked(e.Used), l.machine.Params())
 	case consensus.Published, consensus.Lost, consensus.Straggling,
 		consensus.Leased, consensus.Pass, consensus.Ignored:
 	default:
@@ -207,9 +206,9 @@ func (l *loop) carryOut(effect consensus.Effect) {
 	}
 }
 
-// beginBlock gives the worker as much of a block as train.stop allows.
+// beginBlock submits a block, shortened to fit train.stop.steps.
 func (l *loop) beginBlock(job consensus.Train) {
-	if l.checkStop(); l.stop != "" {
+	if l.checkStop(); l.stopReason != "" {
 		return
 	}
 	if limit := l.config.Train.Stop.Steps; limit > 0 {
@@ -217,10 +216,10 @@ func (l *loop) beginBlock(job consensus.Train) {
 	}
 	l.job = job
 	l.place(job.Share)
-	l.worker.begin(job)
+	l.worker.Submit(job)
 }
 
-// schedule sets the one timer to the time at which the machine wants to be woken or the run is over.
+// schedule arms the timer for the machine's next wake-up or train.stop.time, whichever is earlier.
 func (l *loop) schedule() {
 	next := l.machine.Wake()
 	if l.joining {
@@ -233,89 +232,89 @@ func (l *loop) schedule() {
 		l.timer.Stop()
 		return
 	}
-	l.timer.Reset(max(0, time.Duration(next)-time.Since(l.zero)))
+	l.timer.Reset(max(0, time.Duration(next)-time.Since(l.origin)))
 }
 
-// woken takes the timer. It may have been set for a time that has changed since.
-func (l *loop) woken() {
-	if !l.joining && time.Since(l.zero) >= 0 && l.now() >= l.machine.Wake() {
-		l.feed(consensus.Wake{})
+// onTimer wakes the machine, unless its deadline has moved since the timer was armed.
+func (l *loop) onTimer() {
+	if !l.joining && time.Since(l.origin) >= 0 && l.now() >= l.machine.Wake() {
+		l.step(consensus.Wake{})
 		return
 	}
 	l.schedule()
 	l.checkStop()
 }
 
-// trained takes a block from the worker.
-func (l *loop) trained(r result) {
-	if l.worker.void(r.Block) { // its result crossed the cancel
-		l.feed(r.Trained)
+// onTrained handles the result of a block.
+func (l *loop) onTrained(r result) {
+	if l.worker.Cancelled(r.Block) { // the result raced with the cancellation
+		l.step(r.Trained)
 		return
 	}
-	if r.over != nil {
-		l.stop, l.failed = r.over.reason, r.over.err
+	if r.Exit != nil {
+		l.stopReason, l.err = r.Exit.Reason, r.Exit.Err
 		return
 	}
-	if r.err != nil {
-		l.failed = &divergence{step: l.machine.Steps() + uint64(r.Steps), cause: r.err}
-		l.stop = "diverged"
+	if r.Err != nil {
+		l.err = &divergenceError{step: l.machine.Steps() + uint64(r.Steps), cause: r.Err}
+		l.stopReason = "diverged"
 		return
 	}
-	l.account.block(r)
+	l.counters.addBlock(r)
 	l.report.block(r)
 	loss := observe.Number(r.Loss)
-	if r.silent {
+	if r.NoLoss {
 		loss = observe.Number(math.NaN())
 	}
 	l.meter.Emit(l.now(), observe.Step{
 		Step: l.machine.Steps() + uint64(r.Steps), Steps: r.Steps, Loss: loss,
-		Compute: observe.Number(r.took().Seconds()),
+		Compute: observe.Number(r.Took().Seconds()),
 	})
-	r.Params = l.retention.trained(l.job, r.Trained)
-	l.feed(r.Trained)
+	r.Params = l.retention.Trained(l.job, r.Trained)
+	l.step(r.Trained)
 }
 
-// heard takes an event of the network.
-func (l *loop) heard(ev gossip.Event) {
+// onMeshEvent dispatches an event of the mesh.
+func (l *loop) onMeshEvent(ev gossip.Event) {
 	switch e := ev.(type) {
 	case gossip.Up:
-		l.up(e)
+		l.onLinkUp(e)
 	case gossip.Down:
-		l.down(e)
+		l.onLinkDown(e)
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
-		l.feed(l.track(e))
+		l.step(l.track(e))
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")
-		l.feed(consensus.Sent{To: e.To, Seq: e.Seq})
+		l.step(consensus.Sent{To: e.To, Seq: e.Seq})
 	case gossip.Undelivered:
-		l.undelivered(e)
+		l.onUndelivered(e)
 	case gossip.MembersChanged:
-		l.unmet = e.Unmet
-		if l.members.hear(e, time.Now(), l.config.Topology.ForgetAfter.Std()) {
-			l.rewired()
+		l.unreachable = e.Unmet
+		if l.members.Update(e, time.Now(), l.config.Topology.ForgetAfter.Std()) {
+			l.onMembersChanged()
 		}
 	case gossip.Rejected:
 		l.meter.Emit(l.now(), observe.FrameReject{
 			Peer: string(e.Peer), Reason: string(e.Reason), Detail: e.Detail, Count: e.Count,
 		})
-		l.report.reject(l.members.name(e.Peer), e)
+		l.report.reject(l.members.Name(e.Peer), e)
 	case gossip.Heard:
-		l.summary(e)
+		l.onSummary(e)
 	case gossip.Wanted:
-		e.Answer(l.handsOn())
+		e.Answer(l.joinSnapshots())
 	case gossip.Served:
-		l.served(e)
+		l.onServed(e)
 	case gossip.SameKey:
 		l.report.sameKey(l, e)
 	case nil: // closed
-		l.stop = "stopped"
+		l.stopReason = "stopped"
 	default:
 		panic(fmt.Sprintf("node: unknown event %T", ev))
 	}
 }
 
-func (l *loop) up(e gossip.Up) {
+func (l *loop) onLinkUp(e gossip.Up) {
 	l.members.names[e.Peer] = e.Name
 	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
 	again := ""
@@ -325,27 +324,27 @@ func (l *loop) up(e gossip.Up) {
 	l.reached[e.Peer] = true
 	l.progress[e.Peer] = progress{}
 	delete(l.finals, e.Peer)
-	l.options.Say("joined     %s%s (%s)", l.members.name(e.Peer), again, e.Path)
+	l.options.Say("joined     %s%s (%s)", l.members.Name(e.Peer), again, e.Path)
 	l.report.unlike(l, e)
-	l.feed(consensus.Joined{Peer: e.Peer})
+	l.step(consensus.Joined{Peer: e.Peer})
 }
 
-func (l *loop) down(e gossip.Down) {
+func (l *loop) onLinkDown(e gossip.Down) {
 	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
 	if e.Reason != gossip.DownRewired {
-		l.options.Say("left       %s: %s", l.members.name(e.Peer), e.Reason)
+		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
 	}
 	l.departed(e.Peer, l.leftLate(e))
-	l.feed(consensus.Left{Peer: e.Peer})
-	if e.Reason == gossip.DownLeft && l.members.leave(e.Peer, time.Now(), l.config.Topology.ForgetAfter.Std()) {
-		l.rewired()
+	l.step(consensus.Left{Peer: e.Peer})
+	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now(), l.config.Topology.ForgetAfter.Std()) {
+		l.onMembersChanged()
 	}
 }
 
-// summary notes how a member is doing.
-func (l *loop) summary(e gossip.Heard) {
+// onSummary records a member's progress for the status page.
+func (l *loop) onSummary(e gossip.Heard) {
 	if !l.members.alive[e.From] {
-		return // whoever it is, it takes no part
+		return
 	}
 	l.meter.Note(string(e.From), func(row *observe.PeerState) {
 		row.Step, row.StepTime = e.Summary.Steps, observe.Seconds(e.Summary.StepTime)
@@ -357,21 +356,21 @@ func (l *loop) summary(e gossip.Heard) {
 	})
 }
 
-func (l *loop) undelivered(e gossip.Undelivered) {
+func (l *loop) onUndelivered(e gossip.Undelivered) {
 	outcome := "late"
 	if e.Reason == gossip.Refused {
 		outcome = "rejected"
 	}
 	l.metrics.CountExchange("sent", outcome)
-	l.feed(consensus.SendFailed{To: e.To, Seq: e.Seq})
+	l.step(consensus.SendFailed{To: e.To, Seq: e.Seq})
 }
 
-// rewired follows a change of the member list.
-func (l *loop) rewired() {
-	for _, change := range l.members.changes(l.listed) {
+// onMembersChanged rebuilds the graph and passes it to the machine.
+func (l *loop) onMembersChanged() {
+	for _, change := range l.members.Changes(l.loggedMembers) {
 		l.meter.Emit(l.now(), change)
 	}
-	l.listed = l.members.list
+	l.loggedMembers = l.members.list
 	r, err := l.rewire()
 	if err != nil {
 		if l.meter.Warn(l.now(), "W101", err.Error()) {
@@ -383,11 +382,11 @@ func (l *loop) rewired() {
 	if l.joining {
 		return
 	}
-	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.members.neighbours(r.Graph)))
-	l.feed(r)
+	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.members.Neighbours(r.Graph)))
+	l.step(r)
 }
 
-// keep publishes where the machine stands to other goroutines.
-func (n *Node) keep() {
+// storeEstimate makes the machine's estimate visible to other goroutines.
+func (n *Node) storeEstimate() {
 	n.estimate.Store(&Estimate{Round: n.machine.Round(), Steps: n.machine.Steps(), Params: n.machine.Params()})
 }

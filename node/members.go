@@ -12,22 +12,21 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// members is who takes part in the run as far as this peer knows. The graph is computed from the list
-// alone, so peers that hold the same list hold the same graph.
+// View is one peer's view of the membership. It is not safe for concurrent use.
 type members struct {
 	self   consensus.Peer
-	fixed  []consensus.Peer             // from the configuration, by vertex; nil: whoever is alive
-	alive  map[consensus.Peer]bool      // as the mesh told last
-	silent map[consensus.Peer]time.Time // since when those are missing that did not say goodbye
-	bye    map[consensus.Peer]bool      // said goodbye and may still be in the list
+	fixed  []consensus.Peer             // topology.members; nil if membership is dynamic
+	alive  map[consensus.Peer]bool      // as last reported by the mesh
+	silent map[consensus.Peer]time.Time // when each unresponsive member went missing
+	left   map[consensus.Peer]bool      // announced their departure
 	names  map[consensus.Peer]string
-	list   []consensus.Peer // in force, by vertex
+	list   []consensus.Peer // current members, by vertex
 }
 
 func newMembers(self consensus.Peer, fixed []string) members {
 	m := members{
 		self: self, alive: map[consensus.Peer]bool{}, silent: map[consensus.Peer]time.Time{},
-		bye: map[consensus.Peer]bool{}, names: map[consensus.Peer]string{},
+		left: map[consensus.Peer]bool{}, names: map[consensus.Peer]string{},
 		list: []consensus.Peer{self},
 	}
 	for _, id := range fixed {
@@ -39,39 +38,39 @@ func newMembers(self consensus.Peer, fixed []string) members {
 	return m
 }
 
-// hear takes who is alive and who said goodbye, and tells whether the list in force changed.
-func (m *members) hear(heard gossip.MembersChanged, now time.Time, forget time.Duration) bool {
+// Update applies a report of the mesh and reports whether the list changed.
+func (m *members) Update(heard gossip.MembersChanged, now time.Time, forget time.Duration) bool {
 	before := m.alive
-	m.alive, m.bye = map[consensus.Peer]bool{}, map[consensus.Peer]bool{}
+	m.alive, m.left = map[consensus.Peer]bool{}, map[consensus.Peer]bool{}
 	for _, peer := range heard.Left {
-		m.bye[peer] = true
+		m.left[peer] = true
 	}
 	for _, member := range heard.Members {
 		m.alive[member.Peer] = true
 		m.names[member.Peer] = member.Name
 		delete(m.silent, member.Peer)
-		delete(m.bye, member.Peer)
+		delete(m.left, member.Peer)
 	}
 	for peer := range before {
 		if !m.alive[peer] {
 			m.silent[peer] = now
 		}
 	}
-	changed := m.refresh(now, forget)
+	changed := m.Refresh(now, forget)
 	maps.DeleteFunc(m.names, func(peer consensus.Peer, _ string) bool {
-		return !m.bye[peer] && !slices.Contains(m.list, peer)
+		return !m.left[peer] && !slices.Contains(m.list, peer)
 	})
 	return changed
 }
 
-// leave forgets a member that said goodbye.
-func (m *members) leave(peer consensus.Peer, now time.Time, forget time.Duration) bool {
-	m.bye[peer] = true
-	return m.refresh(now, forget)
+// Leave removes a member that announced its departure and reports whether the list changed.
+func (m *members) Leave(peer consensus.Peer, now time.Time, forget time.Duration) bool {
+	m.left[peer] = true
+	return m.Refresh(now, forget)
 }
 
-// changes tells who came and went since an earlier list.
-func (m *members) changes(before []consensus.Peer) []observe.Member {
+// Changes returns the joins, departures and evictions since an earlier list.
+func (m *members) Changes(before []consensus.Peer) []observe.Member {
 	var changes []observe.Member
 	for _, peer := range m.list {
 		if !slices.Contains(before, peer) {
@@ -81,7 +80,7 @@ func (m *members) changes(before []consensus.Peer) []observe.Member {
 	for _, peer := range before {
 		switch {
 		case slices.Contains(m.list, peer):
-		case m.bye[peer]:
+		case m.left[peer]:
 			changes = append(changes, observe.Member{Change: "leave", Peer: string(peer)})
 		default:
 			changes = append(changes, observe.Member{Change: "evict", Peer: string(peer), Reason: "silent"})
@@ -90,19 +89,19 @@ func (m *members) changes(before []consensus.Peer) []observe.Member {
 	return changes
 }
 
-// refresh makes the list anew: whoever is alive, and whoever is silent for less than forget.
-func (m *members) refresh(now time.Time, forget time.Duration) bool {
+// Refresh evicts the members that have been silent for too long and reports whether the list changed.
+func (m *members) Refresh(now time.Time, forget time.Duration) bool {
 	if m.fixed != nil {
 		return false
 	}
 	list := []consensus.Peer{m.self}
 	for peer := range m.alive {
-		if peer != m.self && !m.bye[peer] {
+		if peer != m.self && !m.left[peer] {
 			list = append(list, peer)
 		}
 	}
 	for peer, since := range m.silent {
-		if m.bye[peer] || now.Sub(since) >= forget {
+		if m.left[peer] || now.Sub(since) >= forget {
 			delete(m.silent, peer)
 			continue
 		}
@@ -114,8 +113,8 @@ func (m *members) refresh(now time.Time, forget time.Duration) bool {
 	return changed
 }
 
-// name is what people call a member, with the start of its id where two have the same name.
-func (m *members) name(peer consensus.Peer) string {
+// Name returns a member's display name, with a short ID appended if the name is ambiguous.
+func (m *members) Name(peer consensus.Peer) string {
 	name := m.names[peer]
 	if name == "" {
 		return string(peer)
@@ -128,8 +127,8 @@ func (m *members) name(peer consensus.Peer) string {
 	return name
 }
 
-// epoch is the fingerprint of the list in force: equal lists, and only they, have equal epochs.
-func (m *members) epoch() uint64 {
+// Epoch returns a hash of the list, by which peers detect that their views differ.
+func (m *members) Epoch() uint64 {
 	h := fnv.New64a()
 	for _, peer := range m.list {
 		h.Write([]byte(peer))
@@ -138,8 +137,8 @@ func (m *members) epoch() uint64 {
 	return h.Sum64()
 }
 
-// neighbours are the members next to this one in a graph over the list in force.
-func (m *members) neighbours(g *topology.Graph) []consensus.Peer {
+// Neighbours returns the members adjacent to this peer in g, a graph over the list.
+func (m *members) Neighbours(g *topology.Graph) []consensus.Peer {
 	at := slices.Index(m.list, m.self)
 	if at < 0 {
 		return nil

@@ -34,10 +34,10 @@ func expectList(t *testing.T, m members, want ...consensus.Peer) {
 func TestMembersThatLiveStayHoweverLongNothingChanges(t *testing.T) {
 	m := newMembers("b", nil)
 	now := time.Now()
-	if !m.hear(alive("a", "b", "c"), now, forget) {
+	if !m.Update(alive("a", "b", "c"), now, forget) {
 		t.Error("two new members are no change")
 	}
-	if m.refresh(now.Add(24*time.Hour), forget) {
+	if m.Refresh(now.Add(24*time.Hour), forget) {
 		t.Error("a day without news is a change")
 	}
 	expectList(t, m, "a", "b", "c")
@@ -46,19 +46,19 @@ func TestMembersThatLiveStayHoweverLongNothingChanges(t *testing.T) {
 func TestMembersThatFallSilentKeepTheirPlaceForAWhile(t *testing.T) {
 	m := newMembers("b", nil)
 	now := time.Now()
-	m.hear(alive("a", "b", "c"), now, forget)
-	if m.hear(alive("a", "b"), now, forget) {
+	m.Update(alive("a", "b", "c"), now, forget)
+	if m.Update(alive("a", "b"), now, forget) {
 		t.Error("a silent member lost its place at once")
 	}
-	if m.refresh(now.Add(forget-1), forget) {
+	if m.Refresh(now.Add(forget-1), forget) {
 		t.Error("a silent member lost its place too early")
 	}
-	if !m.refresh(now.Add(forget), forget) {
+	if !m.Refresh(now.Add(forget), forget) {
 		t.Error("a silent member kept its place")
 	}
 	expectList(t, m, "a", "b")
 	want := []observe.Member{{Change: "evict", Peer: "c", Reason: "silent"}}
-	if got := m.changes([]consensus.Peer{"a", "b", "c"}); !slices.Equal(got, want) {
+	if got := m.Changes([]consensus.Peer{"a", "b", "c"}); !slices.Equal(got, want) {
 		t.Errorf("changes are %v, want %v", got, want)
 	}
 }
@@ -66,41 +66,41 @@ func TestMembersThatFallSilentKeepTheirPlaceForAWhile(t *testing.T) {
 func TestMembersThatComeBackAreNotForgotten(t *testing.T) {
 	m := newMembers("b", nil)
 	now := time.Now()
-	m.hear(alive("a", "b"), now, forget)
-	m.hear(alive("b"), now, forget)
-	m.hear(alive("a", "b"), now.Add(forget/2), forget)
-	m.refresh(now.Add(2*forget), forget)
+	m.Update(alive("a", "b"), now, forget)
+	m.Update(alive("b"), now, forget)
+	m.Update(alive("a", "b"), now.Add(forget/2), forget)
+	m.Refresh(now.Add(2*forget), forget)
 	expectList(t, m, "a", "b")
 }
 
 func TestMembersThatSayGoodbyeGoAtOnce(t *testing.T) {
 	now := time.Now()
 	byNews := newMembers("b", nil)
-	byNews.hear(alive("a", "b", "c"), now, forget)
+	byNews.Update(alive("a", "b", "c"), now, forget)
 	news := alive("a", "b")
 	news.Left = []consensus.Peer{"c"}
-	if !byNews.hear(news, now, forget) {
+	if !byNews.Update(news, now, forget) {
 		t.Error("a goodbye that others told is no change")
 	}
 	byLink := newMembers("b", nil)
-	byLink.hear(alive("a", "b", "c"), now, forget)
-	if !byLink.leave("c", now, forget) {
+	byLink.Update(alive("a", "b", "c"), now, forget)
+	if !byLink.Leave("c", now, forget) {
 		t.Error("the goodbye of a neighbour is no change")
 	}
 	for _, m := range []members{byNews, byLink} {
 		expectList(t, m, "a", "b")
 		want := []observe.Member{{Change: "leave", Peer: "c"}}
-		if got := m.changes([]consensus.Peer{"a", "b", "c"}); !slices.Equal(got, want) {
+		if got := m.Changes([]consensus.Peer{"a", "b", "c"}); !slices.Equal(got, want) {
 			t.Errorf("changes are %v, want %v", got, want)
 		}
 	}
-	byLink.hear(alive("a", "b", "c"), now, forget)
+	byLink.Update(alive("a", "b", "c"), now, forget)
 	expectList(t, byLink, "a", "b", "c") // and may come back
 }
 
 func TestFixedMembersDoNotChange(t *testing.T) {
 	m := newMembers("b", []string{"c", "b", "a"})
-	if m.hear(alive("b", "d"), time.Now(), forget) {
+	if m.Update(alive("b", "d"), time.Now(), forget) {
 		t.Error("a stranger changed a fixed list")
 	}
 	expectList(t, m, "c", "b", "a")
@@ -110,7 +110,7 @@ func TestFixedMembersDoNotChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := m.neighbours(line); !slices.Equal(got, []consensus.Peer{"c", "a"}) {
+	if got := m.Neighbours(line); !slices.Equal(got, []consensus.Peer{"c", "a"}) {
 		t.Errorf("neighbours of the middle are %v", got)
 	}
 }
@@ -118,12 +118,12 @@ func TestFixedMembersDoNotChange(t *testing.T) {
 func TestEpochsAreEqualForEqualListsOnly(t *testing.T) {
 	now := time.Now()
 	a, b, c := newMembers("a", nil), newMembers("b", nil), newMembers("ab", nil)
-	a.hear(alive("a", "b"), now, forget)
-	b.hear(alive("b", "a"), now, forget)
-	if a.epoch() != b.epoch() {
+	a.Update(alive("a", "b"), now, forget)
+	b.Update(alive("b", "a"), now, forget)
+	if a.Epoch() != b.Epoch() {
 		t.Error("equal lists have different epochs")
 	}
-	if a.epoch() == c.epoch() {
+	if a.Epoch() == c.Epoch() {
 		t.Error("a,b and ab have one epoch")
 	}
 }
@@ -132,12 +132,12 @@ func TestNamesOfThoseWhoAreGoneAreForgotten(t *testing.T) {
 	m := newMembers("b", nil)
 	now := time.Now()
 	for i := range 100 {
-		m.hear(alive("b", consensus.Peer(rune('c'+i))), now.Add(time.Duration(i)*2*forget), forget)
+		m.Update(alive("b", consensus.Peer(rune('c'+i))), now.Add(time.Duration(i)*2*forget), forget)
 	}
 	if len(m.names) > 3 {
 		t.Errorf("%d names are kept of 3 members", len(m.names))
 	}
-	if got := m.name("b"); got != "name of b" {
+	if got := m.Name("b"); got != "name of b" {
 		t.Errorf("b is called %q", got)
 	}
 }
@@ -159,14 +159,14 @@ func TestGraphsAgreeUnderChurn(t *testing.T) {
 			present = rapid.Permutation(all).Draw(r, "order")[:rapid.IntRange(1, len(all)).Draw(r, "present")]
 			for _, p := range present {
 				if rapid.Bool().Draw(r, "hears") { // others miss this change
-					lists[p].hear(alive(present...), now, forget)
+					lists[p].Update(alive(present...), now, forget)
 				}
 			}
 			now = now.Add(time.Duration(rapid.IntRange(0, 90).Draw(r, "seconds")) * time.Second)
 		}
 		for _, p := range present {
-			lists[p].hear(alive(present...), now, forget)
-			lists[p].refresh(now.Add(forget), forget)
+			lists[p].Update(alive(present...), now, forget)
+			lists[p].Refresh(now.Add(forget), forget)
 		}
 		g := topology.New(1)
 		if len(present) > 1 {
@@ -183,11 +183,11 @@ func TestGraphsAgreeUnderChurn(t *testing.T) {
 				continue
 			}
 			reached[p] = true
-			if lists[p].epoch() != lists[present[0]].epoch() {
+			if lists[p].Epoch() != lists[present[0]].Epoch() {
 				r.Fatalf("%s has the members %v, %s has %v", p, lists[p].list, present[0], lists[present[0]].list)
 			}
-			for _, q := range lists[p].neighbours(g) {
-				if !slices.Contains(lists[q].neighbours(g), p) {
+			for _, q := range lists[p].Neighbours(g) {
+				if !slices.Contains(lists[q].Neighbours(g), p) {
 					r.Fatalf("%s is a neighbour of %s, and not the other way round", q, p)
 				}
 				next = append(next, q)

@@ -2,10 +2,10 @@ package node
 
 import "errors"
 
-// ErrConfig is behind the error of Open when the configuration names something that cannot be used, such as a key.
+// ErrConfig is wrapped by the error of Open when the configuration refers to something unusable, such as a bad key.
 var ErrConfig = errors.New("the configuration does not fit")
 
-// misfit is an error that speaks for itself and is an ErrConfig.
-type misfit struct{ error }
+// configError marks an error as an ErrConfig without changing its text.
+type configError struct{ error }
 
-func (m misfit) Unwrap() []error { return []error{ErrConfig, m.error} }
+func (m configError) Unwrap() []error { return []error{ErrConfig, m.error} }

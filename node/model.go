@@ -17,21 +17,21 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// Kinds of workers.
+// Values of Worker.Kind.
 const (
 	kindBuiltin = "builtin"
 	kindAttach  = "attach"
 	kindExec    = "exec"
 )
 
-// model is what a peer trains.
+// Model describes the tensors that a peer trains.
 type model struct {
 	tensor.Layout
-	initial []float32
-	common  bool              // all peers come with the same initial parameters
-	frozen  map[string]string // hashes of the tensors that all peers have to have alike
-	resumed bool              // it is that of a checkpoint
-	from    string            // where it comes from, for people
+	Initial []float32
+	Common  bool              // every peer has the same initial parameters
+	Frozen  map[string]string // hashes of the frozen tensors, by name
+	Resumed bool              // the layout was read from a checkpoint
+	Source  string            // for display
 }
 
 // openModel takes the model from the task, or else from the newest checkpoint or the first trainer that attaches.
@@ -64,29 +64,29 @@ func (n *Node) openInitial() error {
 	}
 	tensors, _, err := checkpoint.ReadModel(path)
 	if err != nil {
-		return misfit{fmt.Errorf("train.initial: %w", err)}
+		return configError{fmt.Errorf("train.initial: %w", err)}
 	}
 	buffer, err := checkpoint.Fill(tensors, n.model.Layout)
 	if err != nil {
-		return misfit{fmt.Errorf("train.initial: %s: %w", path, err)}
+		return configError{fmt.Errorf("train.initial: %s: %w", path, err)}
 	}
-	n.model.initial, n.model.common = n.model.Read(buffer, nil), true
+	n.model.Initial, n.model.Common = n.model.Read(buffer, nil), true
 	if n.worker == nil || n.worker.external == nil {
 		return nil
 	}
 	kept := n.model.Kept(buffer)
-	if !n.model.resumed { // what a checkpoint has is what counts
-		n.model.freeze(kept)
+	if !n.model.Resumed { // what a checkpoint has is what counts
+		n.model.HashFrozen(kept)
 	}
-	return n.worker.external.keep(kept)
+	return n.worker.external.SetKept(kept)
 }
 
-// initialHash is compared between peers; zero where every peer comes with its own.
-func (m model) initialHash() wire.Hash {
-	if !m.common {
+// InitialHash returns the hash that peers compare in the handshake, or zero if each initialises its own model.
+func (m model) InitialHash() wire.Hash {
+	if !m.Common {
 		return wire.Hash{}
 	}
-	return wire.ParamsHash(m.initial)
+	return wire.ParamsHash(m.Initial)
 }
 
 // builtinModel is the model of a task.
@@ -96,28 +96,28 @@ func builtinModel(t *task.Task, seed uint64) model {
 		specs = append(specs, tensor.Spec{Name: part.Name, Shape: part.Shape, Type: tensor.F32})
 	}
 	return model{
-		Layout: tensor.NewLayout(specs), initial: t.Initial(seed), common: true,
-		from: fmt.Sprintf("%s, %s", t.Spec.Dataset, t.Spec.Model),
+		Layout: tensor.NewLayout(specs), Initial: t.Initial(seed), Common: true,
+		Source: fmt.Sprintf("%s, %s", t.Spec.Dataset, t.Spec.Model),
 	}
 }
 
 // openExternal opens the door for trainers and starts the script, if this agent has one.
 func (n *Node) openExternal() error {
 	c := n.config.Worker
-	socket, err := filepath.Abs(n.config.socket())
+	socket, err := filepath.Abs(n.config.SocketPath())
 	if err != nil {
 		return fmt.Errorf("worker.socket: %w", err)
 	}
 	door, err := remote.Open(remote.Config{
 		Socket: socket, Memory: string(c.Memory), Run: n.config.Run, Peer: string(n.ID()), Name: n.config.Name,
-		Seed: n.config.Train.Seed, Log: n.figures.take, Say: n.options.Say,
+		Seed: n.config.Train.Seed, Log: n.figures.Record, Say: n.options.Say,
 	})
 	if err != nil {
 		return socketError(err)
 	}
 	e := &external{
 		door: door, overlap: c.Overlap, say: n.options.Say, cancel: n.options.Cancel,
-		wanted: make(chan chan trainerState, 1), over: make(chan struct{}),
+		stateRequests: make(chan chan trainerState, 1), done: make(chan struct{}),
 	}
 	e.place.Store(&remote.Place{})
 	n.worker = newWorker(nil, nil)
@@ -130,29 +130,29 @@ func (n *Node) openExternal() error {
 	return n.declared(e)
 }
 
-// socketError tells what is wrong with worker.socket from a disk that fails and an agent that runs.
+// socketError marks err as an ErrConfig unless it is an I/O error or the socket is in use.
 func socketError(err error) error {
 	var file *fs.PathError
 	err = fmt.Errorf("worker.socket: %w", err)
 	if errors.As(err, &file) || errors.Is(err, remote.ErrInUse) {
 		return err
 	}
-	return misfit{err}
+	return configError{err}
 }
 
 // declared learns the model of an external trainer.
 func (n *Node) declared(e *external) error {
-	saved, err := n.saved()
+	saved, err := n.savedManifest()
 	if e.script != nil {
-		e.script.recall(saved != nil)
+		e.script.SetResumed(saved != nil)
 	}
 	if err != nil {
 		return err
 	}
 	if saved != nil {
-		n.model = model{Layout: tensor.NewLayout(saved.Tensors), frozen: saved.Frozen, resumed: true}
-		n.model.from = "the model of the last checkpoint"
-		n.model.initial = make([]float32, n.model.Params) // it has better ones
+		n.model = model{Layout: tensor.NewLayout(saved.Tensors), Frozen: saved.Frozen, Resumed: true}
+		n.model.Source = "the model of the last checkpoint"
+		n.model.Initial = make([]float32, n.model.Params) // it has better ones
 		e.door.Want(saved.Tensors)
 		return nil
 	}
@@ -161,7 +161,7 @@ func (n *Node) declared(e *external) error {
 	}
 	var ended <-chan ending
 	if e.script != nil {
-		ended = e.script.ended
+		ended = e.script.exited
 	}
 	select {
 	case t := <-e.door.Trainers():
@@ -169,25 +169,25 @@ func (n *Node) declared(e *external) error {
 		if err != nil {
 			return fmt.Errorf("initial parameters: %w", err)
 		}
-		e.adopt(t)
+		e.attach(t)
 		e.door.Want(t.Model().Specs)
-		n.model = model{Layout: t.Model(), initial: initial, from: t.String()}
-		n.model.freeze(e.memory.kept)
+		n.model = model{Layout: t.Model(), Initial: initial, Source: t.String()}
+		n.model.HashFrozen(e.saved.Kept)
 		return nil
 	case end := <-ended:
-		if end.err == nil {
-			end.err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
+		if end.Err == nil {
+			end.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
 				"as docs/TRAINER.md says", ErrTrainer, e.script)
 		}
-		return end.err
+		return end.Err
 	case <-n.options.Cancel:
 		return context.Canceled
 	}
 }
 
-// saved is the manifest of the newest checkpoint of a script's model, with which a peer can be there before its
-// trainer; nil: there is none.
-func (n *Node) saved() (*checkpoint.Manifest, error) {
+// savedManifest returns the manifest of the newest checkpoint of a script's model, or nil. It lets the peer join the
+// mesh before its trainer attaches.
+func (n *Node) savedManifest() (*checkpoint.Manifest, error) {
 	if n.store == nil || n.options.Fresh {
 		return nil, nil
 	}
@@ -198,7 +198,7 @@ func (n *Node) saved() (*checkpoint.Manifest, error) {
 	return &loaded.Manifest, tensor.Check(loaded.Manifest.Tensors)
 }
 
-// pool is what the core has to know of data that all peers share.
+// pool returns the size of the data that train.share divides.
 func (n *Node) pool() consensus.Pool {
 	if n.task == nil {
 		return consensus.Pool{Samples: n.config.Data.Samples, Batch: n.config.Data.Batch}
@@ -209,13 +209,14 @@ func (n *Node) pool() consensus.Pool {
 // place tells the trainer's side where the peer stands as a block begins.
 func (l *loop) place(share consensus.Share) {
 	if e := l.worker.external; e != nil {
-		e.place.Store(&remote.Place{Step: l.machine.Steps(), Round: l.machine.Round(), Data: l.data(share)})
+		e.place.Store(&remote.Place{Step: l.machine.Steps(), Round: l.machine.Round(), Data: l.scriptData(share)})
 	}
 }
 
-// data is this peer's part of data that all peers have: what the core says, or its place among the peers.
-func (n *Node) data(share consensus.Share) *remote.Data {
-	const parts = 1024 // for shares that are not of whole shards
+// scriptData returns a script's part of the pooled data: the machine's assignment if there is one, or else a slice
+// chosen by data.index or by the peer's rank among the members.
+func (n *Node) scriptData(share consensus.Share) *remote.Data {
+	const parts = 1024 // granularity of fractional shares
 	if share.Of > 0 {
 		return &remote.Data{Shards: share.Shards, Of: share.Of, Batch: share.Batch, Pass: share.Pass, Skip: share.Skip}
 	}
@@ -240,7 +241,7 @@ func (l *loop) stalled() {
 	if e == nil {
 		return
 	}
-	if text := e.stalled(l.config.Worker.Timeout.Std()); text != "" && l.meter.Warn(l.now(), "W104", text) {
+	if text := e.CheckStall(l.config.Worker.Timeout.Std()); text != "" && l.meter.Warn(l.now(), "W104", text) {
 		l.options.Say("trainer    %s", text)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// heard opens a node and starts it, keeping what it says.
-func heard(t *testing.T, c *Config, s *said) *running {
+// startWithConsole opens a node and starts it, keeping what it says.
+func startWithConsole(t *testing.T, c *Config, s *console) *running {
 	t.Helper()
 	n, err := Open(c, Options{Version: "test", Minimal: true, Say: s.say})
 	if err != nil {
@@ -25,7 +25,7 @@ func heard(t *testing.T, c *Config, s *said) *running {
 	return start(n)
 }
 
-func (s *said) eventually(t *testing.T, want string) {
+func (s *console) eventually(t *testing.T, want string) {
 	t.Helper()
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -49,12 +49,12 @@ func TestPeersThatDoNotFitRefuseEachOtherAndTrainOn(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			var sa, sb said
-			a := heard(t, agent(t, "a"), &sa)
-			config := agent(t, "b", a.Addrs()...)
+			var sa, sb console
+			a := startWithConsole(t, agentConfig(t, "a"), &sa)
+			config := agentConfig(t, "b", a.Addrs()...)
 			c.change(config)
-			b := heard(t, config, &sb)
-			for _, s := range []*said{&sa, &sb} {
+			b := startWithConsole(t, config, &sb)
+			for _, s := range []*console{&sa, &sb} {
 				s.eventually(t, "refused    ")
 				s.eventually(t, c.want)
 				s.eventually(t, "alone; training")
@@ -78,9 +78,9 @@ func TestPeersThatDoNotFitRefuseEachOtherAndTrainOn(t *testing.T) {
 
 func TestADivergedPeerIsMissedAndDoesNotSpread(t *testing.T) {
 	t.Parallel()
-	a := start(open(t, agent(t, "a")))
-	b := start(open(t, agent(t, "b", a.Addrs()...)))
-	config := agent(t, "c", a.Addrs()...)
+	a := start(open(t, agentConfig(t, "a")))
+	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
+	config := agentConfig(t, "c", a.Addrs()...)
 	diverge(config)
 	config.Train.LocalSteps = 8
 	c := start(open(t, config))
@@ -102,15 +102,15 @@ func TestADivergedPeerIsMissedAndDoesNotSpread(t *testing.T) {
 
 func TestAPeerThatReachesNobodySaysWhyAndTrains(t *testing.T) {
 	t.Parallel()
-	gone := open(t, agent(t, "gone"))
+	gone := open(t, agentConfig(t, "gone"))
 	addr := gone.Addrs()[0]
 	gone.Close()
-	var s said
-	n, err := Open(agent(t, "a", addr), Options{Minimal: true, Say: s.say})
+	var s console
+	n, err := Open(agentConfig(t, "a", addr), Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.zero = n.zero.Add(-reportEvery) // it has tried for a while
+	n.origin = n.origin.Add(-reportEvery) // it has tried for a while
 	r := start(n)
 	s.eventually(t, "no peer reached yet (1 address, 0 answered); trying on\n  "+addr+": refused")
 	before := r.Estimate().Steps
@@ -127,19 +127,19 @@ func TestAPeerThatReachesNobodySaysWhyAndTrains(t *testing.T) {
 
 func TestNeighboursWithOtherSettingsAreNamedOnceAndMixed(t *testing.T) {
 	t.Parallel()
-	var sa, sb said
-	ca := agent(t, "a")
+	var sa, sb console
+	ca := agentConfig(t, "a")
 	ca.Train.LR, ca.Train.Task.Batch = 0.05, 8
-	a := heard(t, ca, &sa)
-	cb := agent(t, "b", a.Addrs()...)
+	a := startWithConsole(t, ca, &sa)
+	cb := agentConfig(t, "b", a.Addrs()...)
 	cb.Train.LR, cb.Train.Task.Batch, cb.Train.LocalSteps = 0.1, 8, 3
-	b := heard(t, cb, &sb)
+	b := startWithConsole(t, cb, &sb)
 	sa.eventually(t, "differs    b has train.local_steps 3 (here 1), train.lr 0.1 (here 0.05)\n")
 	sb.eventually(t, "differs    a has train.local_steps 1 (here 3), train.lr 0.05 (here 0.1)\n")
 	before := a.Estimate().Round
 	eventually(t, "rounds", func() bool { return a.Estimate().Round > before+5 })
 	b.stop(t)
-	again := heard(t, cb, &sb)
+	again := startWithConsole(t, cb, &sb)
 	eventually(t, "b is back", func() bool { return strings.Contains(sa.text(), "joined     b again") })
 	again.stop(t)
 	a.stop(t)
@@ -169,9 +169,9 @@ func TestARefusalStandsAlone(t *testing.T) {
 
 func TestAKilledNodeIsMissedByItsNeighbours(t *testing.T) {
 	t.Parallel()
-	var s said
-	a := heard(t, agent(t, "a"), &s)
-	b := start(open(t, agent(t, "b", a.Addrs()...)))
+	var s console
+	a := startWithConsole(t, agentConfig(t, "a"), &s)
+	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
 	s.eventually(t, "joined     b")
 	b.kill(ErrKilled)
 	<-b.done
@@ -183,7 +183,7 @@ func TestAKilledNodeIsMissedByItsNeighbours(t *testing.T) {
 
 func TestMembersThatAreFixedMeetInTheirPlaces(t *testing.T) {
 	t.Parallel()
-	ca, cb, cc := agent(t, "a"), agent(t, "b"), agent(t, "c")
+	ca, cb, cc := agentConfig(t, "a"), agentConfig(t, "b"), agentConfig(t, "c")
 	var ids []string
 	for _, c := range []*Config{ca, cb, cc} {
 		n := open(t, c) // makes the identity
@@ -216,8 +216,8 @@ func TestMembersThatAreFixedMeetInTheirPlaces(t *testing.T) {
 // TestLeavingIsQuickThoughNobodyListens holds up a goodbye: the neighbour is there and does not answer.
 func TestLeavingIsQuickThoughNobodyListens(t *testing.T) {
 	t.Parallel()
-	var s said
-	a := heard(t, agent(t, "a"), &s)
+	var s console
+	a := startWithConsole(t, agentConfig(t, "a"), &s)
 	stuck := launch(t, t.TempDir(), a.Addrs())
 	s.eventually(t, "joined     child")
 	stuck.pause(t)
@@ -263,11 +263,11 @@ func TestTablesOfOtherMeaning(t *testing.T) {
 			c.Train.Task.TestFraction = 0.5
 		},
 	} {
-		var sa said
-		config := agent(t, "a")
+		var sa console
+		config := agentConfig(t, "a")
 		table(config, "height,width,kind", "cat", "dog")
-		a := heard(t, config, &sa)
-		config = agent(t, "b", a.Addrs()...)
+		a := startWithConsole(t, config, &sa)
+		config = agentConfig(t, "b", a.Addrs()...)
 		change(config)
 		b := start(open(t, config))
 		sa.eventually(t, want)
@@ -280,14 +280,14 @@ func TestTablesOfOtherMeaning(t *testing.T) {
 func TestWhoeverRefusedWasReached(t *testing.T) {
 	t.Parallel()
 	for _, refused := range []bool{false, true} {
-		var s said
-		n, err := Open(agent(t, "a"), Options{Minimal: true, Say: s.say})
+		var s console
+		n, err := Open(agentConfig(t, "a"), Options{Minimal: true, Say: s.say})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer n.Close()
 		l := &loop{Node: n}
-		l.zero = time.Now().Add(-reportEvery)
+		l.origin = time.Now().Add(-reportEvery)
 		l.config.Network.Discovery.MDNS = true // nobody else is known
 		if refused {
 			l.report.reject("b", gossip.Rejected{Reason: "schema"})

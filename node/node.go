@@ -21,28 +21,28 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// Options are what a caller gives a node beside its configuration.
+// Options holds the parameters of Open that do not belong in a configuration file. The zero value is valid.
 type Options struct {
-	// Version and Revision of the program, told to other peers and to people.
+	// Version and Revision identify the program in handshakes, metrics and logs.
 	Version, Revision string
-	// Fresh puts earlier checkpoints aside instead of resuming from the newest. It is no setting: in a file it would
-	// throw away what was trained at every start.
+	// Fresh archives existing checkpoints instead of resuming. It is not a configuration key, because it would then
+	// discard progress on every start.
 	Fresh bool
-	// ConfigHash names the configuration in the event log.
+	// ConfigHash identifies the configuration in the event log.
 	ConfigHash string
-	// Say prints a line for people; nil: nothing is printed.
+	// Say prints one line of console output. It may be called concurrently. If nil, nothing is printed.
 	Say func(format string, args ...any)
-	// Log gets what concerns operators; nil: nothing.
+	// Log receives diagnostics. If nil, they are discarded.
 	Log *zap.Logger
-	// Tape sees every event before the core takes it; with Watch it is what a replay needs. nil: nobody.
+	// Tape is called, if set, with every event before the state machine handles it, which allows a replay.
 	Tape func(now consensus.Time, ev consensus.Event)
-	// Watch sees every effect of the core, in the node's loop; nil: nobody. It must not block.
+	// Watch is called, if set, with every effect of the state machine. It runs on the event loop and must not block.
 	Watch func(now consensus.Time, effect consensus.Effect, took consensus.Duration)
-	// Adversary makes adversaries by name, for peers of testnets; nil: this peer can only be honest.
+	// Adversary constructs the adversary for Node.Attack. If nil, Attack fails.
 	Adversary func(kind string, self consensus.Peer, seed uint64) (Adversary, error)
-	// Cancel ends Open while it reads files or waits for a trainer of another process; nil: it goes on.
+	// Cancel aborts Open, when closed, while it reads files or waits for a training script.
 	Cancel <-chan struct{}
-	// Minimal leaves connection management out of libp2p, for many nodes in one process.
+	// Minimal disables libp2p's connection management, to run many nodes in one process.
 	Minimal bool
 }
 
@@ -54,46 +54,46 @@ type Node struct {
 	model   model
 	figures figures
 	key     gossip.Key
-	zero    time.Time // of the run's clock
+	origin  time.Time // of the run's clock
 
-	identity    *os.File // its lock
-	fingerprint string   // of the run's key; empty: it has none
+	keyLock  *os.File // its lock
+	runKeyID string   // of the run's key; empty: it has none
 
-	mesh       *gossip.Mesh
-	store      *checkpoint.Store // nil: none
-	log        *observe.Log      // nil: none
-	metrics    *observe.Metrics
-	meter      *observe.Meter
-	server     *observe.Server // nil: none
-	clock      *pace.Clock     // nil: steps take what they take
-	worker     *worker
-	machine    *consensus.Machine
-	members    members
-	retention  retention
-	joining    bool             // looking for the state of the run: no links, no training
-	heldOut    *float64         // loss of the last evaluation; nil: none yet
-	gap        float64          // spectral gap of the graph in force
-	neighbours []consensus.Peer // in that graph
+	mesh        *gossip.Mesh
+	store       *checkpoint.Store // nil: none
+	log         *observe.Log      // nil: none
+	metrics     *observe.Metrics
+	meter       *observe.Meter
+	server      *observe.Server // nil: none
+	clock       *pace.Clock     // nil: steps take what they take
+	worker      *worker
+	machine     *consensus.Machine
+	members     members
+	retention   retention
+	joining     bool             // looking for the state of the run: no links, no training
+	evalLoss    *float64         // loss of the last evaluation; nil: none yet
+	spectralGap float64          // spectral gap of the graph in force
+	neighbours  []consensus.Peer // in that graph
 
 	honest    train.Trainer // the trainer of the peer's own data
 	adversary atomic.Pointer[Adversary]
 
-	account  account
+	counters counters
 	estimate atomic.Pointer[Estimate]
 	ready    atomic.Pointer[error]
 }
 
-// Estimate is where a node stands. Nobody writes Params.
+// Estimate is a node's current model and progress. Params must not be modified.
 type Estimate struct {
 	Round  uint64    `json:"round"`
 	Steps  uint64    `json:"steps"`
 	Params []float32 `json:"-"`
 }
 
-// Open reads the data and the newest checkpoint, and starts to listen. What it opened is closed by
-// Run, or by Close if Run is never called.
+// Open loads the data and the newest checkpoint and starts listening. The configuration must come from Load or have
+// passed Config.Validate. The caller must then call either Run or Close.
 //
-// If the model is trained in another process, Open waits until that has told it, or it is cancelled.
+// With a training script and no checkpoint, Open waits until the script has declared its model.
 func Open(c *Config, o Options) (*Node, error) {
 	if o.Say == nil {
 		o.Say = func(string, ...any) {}
@@ -108,7 +108,7 @@ func Open(c *Config, o Options) (*Node, error) {
 	for _, open := range steps {
 		err := open()
 		select {
-		case <-o.Cancel: // a large checkpoint takes its time, too
+		case <-o.Cancel:
 			err = cmp.Or(err, context.Canceled)
 		default:
 		}
@@ -136,15 +136,15 @@ func (n *Node) openTask() (err error) {
 	return nil
 }
 
-// openClock sets the run's zero.
+// openClock sets the origin of the run's clock.
 func (n *Node) openClock() error {
-	n.zero = time.Now()
+	n.origin = time.Now()
 	if t := n.config.Testnet; t != nil && t.StartAt != "" {
 		start, err := time.Parse(time.RFC3339Nano, t.StartAt)
 		if err != nil {
 			return fmt.Errorf("testnet.start_at: %w", err)
 		}
-		n.zero = n.zero.Add(time.Until(start)) // keeps the monotonic clock
+		n.origin = n.origin.Add(time.Until(start)) // keeps the monotonic clock
 	}
 	return nil
 }
@@ -175,8 +175,8 @@ func (n *Node) openWorker() error {
 	return nil
 }
 
-// shard is this peer's part of the data; all of it if they are pooled, of which the core says a part for every
-// block.
+// shard returns this peer's training data. With train.share that is all data, of which the machine assigns a part to
+// each block.
 func (n *Node) shard() (data.Shard, error) {
 	root := n.config.Train.Seed
 	if n.config.Train.Share != "" {
@@ -193,8 +193,8 @@ func (n *Node) shard() (data.Shard, error) {
 	return shards[n.config.Data.Index], nil
 }
 
-// stream names this peer's random streams. With partitions the names of the peers are part of the
-// set-up, so that a network gives the same batches whatever the peers' ids are.
+// stream returns the label of this peer's random streams. With partitions it is the peer's name, so that a testnet
+// draws the same batches whatever the peer IDs are.
 func (n *Node) stream() string {
 	if len(n.config.Data.Partitions) > 0 {
 		return n.config.Name
@@ -213,13 +213,13 @@ func (n *Node) openStore() (err error) {
 	return nil
 }
 
-// ID is the peer id of the node.
+// ID returns the node's peer ID.
 func (n *Node) ID() consensus.Peer { return n.key.Peer() }
 
-// Addrs are the addresses at which others can dial the node, ending in /p2p/ID.
+// Addrs returns the multiaddrs at which other peers can dial the node, ending in /p2p/ID.
 func (n *Node) Addrs() []string { return n.mesh.Addrs() }
 
-// HTTP is where the node serves metrics and health, or "".
+// HTTP returns the address of the node's HTTP server, or "".
 func (n *Node) HTTP() string {
 	if n.server == nil {
 		return ""
@@ -227,16 +227,16 @@ func (n *Node) HTTP() string {
 	return n.server.Addr()
 }
 
-// Task is what the node learns; nil if it is trained in another process.
+// Task returns the built-in task, or nil if the node trains another model.
 func (n *Node) Task() *task.Task { return n.task }
 
-// Estimate is where the node stands now. It may be called from any goroutine.
+// Estimate returns the current estimate. It is safe for concurrent use.
 func (n *Node) Estimate() Estimate { return *n.estimate.Load() }
 
-// State is what a status command prints. It may be called from any goroutine.
+// State returns the data that starling status prints. It is safe for concurrent use.
 func (n *Node) State() observe.State {
 	s := n.meter.State(n.now())
-	n.describe(&s)
+	n.addMeshState(&s)
 	return s
 }
 
@@ -246,7 +246,7 @@ func (n *Node) Traffic() (sent, received int64) {
 	return s.SentFrame + s.SentControl, s.ReceivedFrame + s.ReceivedControl
 }
 
-// Slow multiplies the time of the node's local steps, for testnets; it needs worker.compute.step.
+// Slow multiplies the duration of local steps by factor. It requires worker.compute.step.
 func (n *Node) Slow(factor float64) error {
 	if n.clock == nil {
 		return fmt.Errorf("slow %g: this peer has no pace; set worker.compute.step", factor)
@@ -255,5 +255,5 @@ func (n *Node) Slow(factor float64) error {
 	return nil
 }
 
-// now is the run's clock.
-func (n *Node) now() consensus.Time { return consensus.Time(max(0, time.Since(n.zero))) }
+// now reads the run's clock.
+func (n *Node) now() consensus.Time { return consensus.Time(max(0, time.Since(n.origin))) }

@@ -33,7 +33,7 @@ observe: {http: "127.0.0.1:0", events: {file: %s, level: step}}
 		filepath.Join(dir, "events.jsonl"))}
 }
 
-func agent(t testing.TB, name string, peers ...string) *Config {
+func agentConfig(t testing.TB, name string, peers ...string) *Config {
 	t.Helper()
 	c, _, err := Load(settings.Sources{Files: []settings.File{agentFile(t.TempDir(), name, peers...)}})
 	if err != nil {
@@ -96,9 +96,9 @@ func eventually(t *testing.T, what string, met func() bool) {
 
 func TestThreePeersLearnTogetherAndOneComesBack(t *testing.T) {
 	t.Parallel()
-	a := start(open(t, agent(t, "a")))
-	b := start(open(t, agent(t, "b", a.Addrs()...)))
-	configC := agent(t, "c", a.Addrs()...)
+	a := start(open(t, agentConfig(t, "a")))
+	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
+	configC := agentConfig(t, "c", a.Addrs()...)
 	c := start(open(t, configC))
 	for _, r := range []*running{a, b, c} {
 		eventually(t, "two neighbours", func() bool { return len(r.mesh.Stats().Neighbours) == 2 })

@@ -19,25 +19,25 @@ func (n *Node) openMesh() (err error) {
 	c := n.config
 	n.members = newMembers(n.ID(), c.Topology.Members)
 	if !slices.Contains(n.members.list, n.ID()) {
-		return misfit{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
+		return configError{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
 	}
 	access, err := c.Access.open()
 	if err != nil {
-		return misfit{err}
+		return configError{err}
 	}
-	n.fingerprint = access.Key.Fingerprint()
+	n.runKeyID = access.Key.Fingerprint()
 	config := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
 		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
 		Minimal: n.options.Minimal, Timing: c.timing(), Log: n.options.Log,
 		Hello: wire.Hello{
 			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.signature(),
-			Initial: n.model.initialHash(), Recipe: n.agreement(), Habits: n.habits(),
+			Initial: n.model.InitialHash(), Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
 		},
 	}
 	config.Members = len(n.members.fixed)
-	config.Degree = n.degree()
-	// A testnet lists all neighbours with their addresses; elsewhere members tell each other.
+	config.Degree = n.maxDegree()
+	// A testnet configures every neighbour's address, so it needs no membership gossip.
 	config.Fixed = c.Testnet != nil && n.members.fixed != nil
 	if n.mesh, err = gossip.Open(config); errors.Is(err, gossip.ErrInUse) {
 		return fmt.Errorf("%w, as in --listen /ip4/0.0.0.0/tcp/0; does another agent run here?", err)
@@ -45,8 +45,8 @@ func (n *Node) openMesh() (err error) {
 	return err
 }
 
-// degree is the largest number of neighbours to expect; 0: not known.
-func (n *Node) degree() int {
+// maxDegree returns the largest number of neighbours to expect, or 0 if unknown.
+func (n *Node) maxDegree() int {
 	const anyNumber = 256
 	count := len(n.members.fixed)
 	if count < 2 {
@@ -58,7 +58,7 @@ func (n *Node) degree() int {
 	}
 	g, err := n.config.Topology.Build(count, n.config.Train.Schedule)
 	if err != nil {
-		return 0 // told when the graph is needed
+		return 0 // rewire reports the error
 	}
 	most := 0
 	for v := range count {
@@ -68,8 +68,8 @@ func (n *Node) degree() int {
 }
 
 func (n *Node) openMachine() error {
-	// The peers of a testnet begin together; one that is opened later finds a run under way.
-	n.joining = n.config.Testnet == nil || time.Now().After(n.zero)
+	// Testnet peers start together, so only one that opens late needs a state transfer.
+	n.joining = n.config.Testnet == nil || time.Now().After(n.origin)
 	config, err := n.machineConfig()
 	if err != nil {
 		return err
@@ -78,16 +78,16 @@ func (n *Node) openMachine() error {
 	if n.machine, err = n.resume(config); err != nil {
 		return err
 	}
-	n.keep()
-	return n.link()
+	n.storeEstimate()
+	return n.updateLinks()
 }
 
-// machineConfig is what the core is made from, with the members known so far.
+// machineConfig rewires the mesh for the current members and returns the machine's configuration.
 func (n *Node) machineConfig() (consensus.Config, error) {
 	rewired, err := n.rewire()
 	config := consensus.Config{
 		Self: n.ID(), Epoch: rewired.Epoch, Members: rewired.Members, Graph: rewired.Graph,
-		Slow: rewired.Slow, Params: n.model.initial,
+		Slow: rewired.Slow, Params: n.model.Initial,
 		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
 		Pool: n.pool(),
 		Join: n.joining,
@@ -98,7 +98,7 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 	return config, err
 }
 
-// rewire computes the graph over the members in force and keeps links to the neighbours in it.
+// rewire builds the graph over the current members and updates the links.
 func (n *Node) rewire() (consensus.Rewired, error) {
 	var g *topology.Graph
 	var err error
@@ -108,25 +108,25 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	} else if g, err = n.config.Topology.Build(count, n.config.Train.Schedule); err != nil {
 		return consensus.Rewired{}, fmt.Errorf("topology of %d members: %w", count, err)
 	}
-	n.gap = topology.Inspect(g).SpectralGap
-	n.neighbours = n.members.neighbours(g)
-	if err := n.link(); err != nil {
+	n.spectralGap = topology.Inspect(g).SpectralGap
+	n.neighbours = n.members.Neighbours(g)
+	if err := n.updateLinks(); err != nil {
 		return consensus.Rewired{}, err
 	}
-	rewired := consensus.Rewired{Epoch: n.members.epoch(), Members: n.members.list, Graph: g}
+	rewired := consensus.Rewired{Epoch: n.members.Epoch(), Members: n.members.list, Graph: g}
 	for _, id := range n.config.Topology.Slow {
 		rewired.Slow = append(rewired.Slow, consensus.Peer(id))
 	}
 	return rewired, nil
 }
 
-// link keeps links to the neighbours in force, and to nobody while this peer looks for the state of the run.
-func (n *Node) link() error {
+// updateLinks sets the mesh's neighbours. A joining peer has none.
+func (n *Node) updateLinks() error {
 	neighbours := n.neighbours
 	if n.joining {
 		neighbours = nil
 	}
-	if err := n.mesh.SetNeighbours(n.members.epoch(), neighbours); err != nil {
+	if err := n.mesh.SetNeighbours(n.members.Epoch(), neighbours); err != nil {
 		return fmt.Errorf("topology.members: %w", err)
 	}
 	return nil
@@ -134,7 +134,7 @@ func (n *Node) link() error {
 
 func (n *Node) openObservers() (err error) {
 	c := n.config
-	source := observe.Source{Run: c.Run, Peer: string(n.ID()), Name: c.Name, Start: n.zero}
+	source := observe.Source{Run: c.Run, Peer: string(n.ID()), Name: c.Name, Start: n.origin}
 	n.metrics = observe.NewMetrics(observe.BuildInfo{Version: n.options.Version, Revision: n.options.Revision})
 	config := observe.MeterConfig{Source: source, Metrics: n.metrics}
 	if c.Observe.Events.File != "" {
@@ -171,7 +171,7 @@ func (n *Node) openLog(source observe.Source) (*observe.Log, error) {
 	})
 }
 
-// What /readyz says before and after a peer trains. A peer without neighbours is ready.
+// Reasons for /readyz to fail. A peer without neighbours is ready.
 var (
 	errStarting = errors.New("starting")
 	errJoining  = errors.New("joining: looking for the state of the run")
@@ -193,7 +193,7 @@ func (n *Node) openServer() (err error) {
 		return fmt.Errorf("%w; choose another port, or --http \"\" for none", err)
 	}
 	if err != nil {
-		return misfit{err}
+		return configError{err}
 	}
 	if t := n.config.Testnet; t != nil && t.Control {
 		n.handleControl()
@@ -202,7 +202,7 @@ func (n *Node) openServer() (err error) {
 	return nil
 }
 
-// Close closes a node that was never run.
+// Close releases the resources of a node on which Run was not called.
 func (n *Node) Close() {
 	if n.mesh != nil {
 		if err := n.mesh.Close(); err != nil {
@@ -211,7 +211,7 @@ func (n *Node) Close() {
 	}
 	n.closeObservers()
 	if n.worker != nil && n.worker.external != nil {
-		if err := n.worker.external.close(nil, ""); err != nil {
+		if err := n.worker.external.Close(nil, ""); err != nil {
 			n.options.Say("close the trainer: %v", err)
 		}
 	}
@@ -223,8 +223,8 @@ func (n *Node) Close() {
 	n.closeIdentity()
 }
 
-// closing bounds how long requests in progress may hold up the end.
-const closing = time.Second
+// httpCloseTimeout bounds the wait for requests in progress at shutdown.
+const httpCloseTimeout = time.Second
 
 // deal is the partitions as train/data reads them.
 func (d Data) deal() []data.Partition {

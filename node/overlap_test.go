@@ -17,13 +17,13 @@ func BenchmarkOverlap(b *testing.B) {
 	var took [3]time.Duration // alone, waiting, with overlap
 	for range b.N {
 		for i := range took {
-			first := attached(b, "a")
+			first := attachConfig(b, "a")
 			first.Worker.Overlap, first.Checkpoint.Every = i == 2, settings.Duration(time.Hour)
 			count := stepping(first, model, step)
 			a := start(open(b, first))
 			peers := []*running{a}
 			if i > 0 {
-				second := attached(b, "b", a.Addrs()...)
+				second := attachConfig(b, "b", a.Addrs()...)
 				second.Checkpoint.Every = first.Checkpoint.Every
 				stepping(second, model, step)
 				peers = append(peers, start(open(b, second)))

@@ -45,7 +45,7 @@ func TestReplay(t *testing.T) {
 	for _, recipe := range []string{"quorum", "pulse", "dybw"} {
 		t.Run(recipe, func(t *testing.T) {
 			t.Parallel()
-			ca, cb := agent(t, "a"), agent(t, "b")
+			ca, cb := agentConfig(t, "a"), agentConfig(t, "b")
 			ca.Train.Recipe, cb.Train.Recipe = settings.Recipe(recipe), settings.Recipe(recipe)
 			r := tape{kinds: map[string]bool{}}
 			a, err := Open(ca, Options{Minimal: true, Tape: r.tell, Watch: r.watch})

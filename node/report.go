@@ -45,9 +45,9 @@ type report struct {
 }
 
 func (r *report) block(done result) {
-	r.trained += done.took()
+	r.trained += done.Took()
 	r.steps += done.Steps
-	r.silent = done.silent
+	r.silent = done.NoLoss
 	r.loss += float64(done.Loss) * float64(done.Steps)
 }
 
@@ -76,7 +76,7 @@ func (r *report) tick(l *loop) {
 	r.isolation(l)
 	r.contacts(l)
 	passed := time.Since(r.last)
-	if passed < pause(time.Since(l.zero)) || r.steps == 0 {
+	if passed < pause(time.Since(l.origin)) || r.steps == 0 {
 		return
 	}
 	loss := fmt.Sprintf("loss %.4f  ", r.loss/float64(r.steps))
@@ -136,7 +136,7 @@ func (r *report) slowest(l *loop) string {
 	if who == "" || 10*r.waiting[who] < r.waited {
 		return ""
 	}
-	return fmt.Sprintf(", waited most for %s", l.members.name(who))
+	return fmt.Sprintf(", waited most for %s", l.members.Name(who))
 }
 
 // aloneAfter is how long a peer whose neighbours are silent waits before it says that it is alone.
@@ -197,7 +197,7 @@ func (r *report) unlike(l *loop, e gossip.Up) {
 	}
 	r.differs[e.Peer] = e.Differs
 	if e.Differs != "" {
-		text := fmt.Sprintf("%s has %s", l.members.name(e.Peer), e.Differs)
+		text := fmt.Sprintf("%s has %s", l.members.Name(e.Peer), e.Differs)
 		if strings.Contains(e.Differs, "train.task.scale ") {
 			text += ": set the same train.task.scale_by on both, or each file is scaled by itself"
 		}
@@ -208,13 +208,13 @@ func (r *report) unlike(l *loop, e gossip.Up) {
 
 // contacts says once why nobody could be reached.
 func (r *report) contacts(l *loop) {
-	if r.unheard || time.Since(l.zero) < reportEvery || len(l.reached) > 0 {
+	if r.unheard || time.Since(l.origin) < reportEvery || len(l.reached) > 0 {
 		return
 	}
 	contacts := l.mesh.Contacts()
 	text := unreached(contacts)
 	if len(contacts) == 0 && l.config.Network.Discovery.MDNS {
-		text = unfound(l.config.Run, l.fingerprint)
+		text = unfound(l.config.Run, l.runKeyID)
 	}
 	if text != "" {
 		r.unheard = true
@@ -280,8 +280,8 @@ func (l *loop) refusals() {
 	}
 }
 
-func (r *report) score(l *loop, s score) {
-	if every := pause(time.Since(l.zero)); every > reportEvery && time.Since(r.judged) < every {
+func (r *report) score(l *loop, s evaluation) {
+	if every := pause(time.Since(l.origin)); every > reportEvery && time.Since(r.judged) < every {
 		return
 	}
 	r.judged = time.Now()
@@ -301,7 +301,7 @@ func (l *loop) sayStart() {
 		l.options.Say("listening  %s", address)
 	}
 	l.options.Say("task       %s, %d parameters (model id %s)",
-		l.model.from, l.model.Params, l.signature().Hash().Short())
+		l.model.Source, l.model.Params, l.signature().Hash().Short())
 	if l.task != nil && l.task.Table() != "" {
 		l.options.Say("data       %s", l.task.Table())
 	}
@@ -309,7 +309,7 @@ func (l *loop) sayStart() {
 	if c.Train.Stop == (settings.Stop{}) && c.Worker.Kind == kindBuiltin {
 		l.options.Say("ends       on Ctrl-C; train.stop can name an end")
 	}
-	if text := l.config.Access.describe(l.fingerprint); text != "" {
+	if text := l.config.Access.describe(l.runKeyID); text != "" {
 		l.options.Say("access     %s", text)
 	}
 	if l.server != nil {
@@ -329,8 +329,8 @@ func farthest(addresses []string) []string {
 }
 
 func (l *loop) sayEnd(r Result) {
-	if l.spoiled() {
-		l.options.Say("%v; this peer stopped publishing so that it does not spread", l.failed)
+	if l.hasDiverged() {
+		l.options.Say("%v; this peer stopped publishing so that it does not spread", l.err)
 		remedy := "a lower train.lr, as in --set train.lr=" + observe.Figure(l.config.Train.LR/10, 2)
 		if l.task == nil {
 			remedy = "a lower learning rate in the script, or clipped gradients"
@@ -361,7 +361,7 @@ func (l *loop) sayEnd(r Result) {
 func (l *loop) announce() {
 	s := l.meter.State(l.now())
 	summary := wire.Summary{
-		State: l.doing(), Epoch: l.members.epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
+		State: l.doing(), Epoch: l.members.Epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
 		StepTime: consensus.Duration(float64(s.StepTime) * 1e9), Loss: finite(s.Loss), Accuracy: -1,
 		Waiting: finite(s.Waiting), Distance: finite(s.Distance),
 	}

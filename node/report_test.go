@@ -64,10 +64,10 @@ func TestLongRunsSayLess(t *testing.T) {
 	for running, want := range map[time.Duration]int{0: 3, time.Hour: 1} {
 		var r report
 		said := 0
-		l := &loop{Node: &Node{task: digits, zero: time.Now().Add(-running)}}
+		l := &loop{Node: &Node{task: digits, origin: time.Now().Add(-running)}}
 		l.options.Say = func(string, ...any) { said++ }
 		for range 3 {
-			r.score(l, score{Score: judged})
+			r.score(l, evaluation{Score: judged})
 		}
 		if said != want {
 			t.Errorf("%d of 3 evaluations told after %s, want %d", said, running, want)

@@ -8,41 +8,41 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// retention decides when training is anchored to the shared model: while drift is high and either all neighbours are
-// gone or some have finished. One that fails in the middle of a larger run does not slow the others down.
+// Guard anchors training to the shared model while drift is high and either all neighbours are gone or some have
+// finished. A single failure in a larger run does not trigger it, so that it does not slow the other peers.
 type retention struct {
 	drift
 	retained
-	options consensus.Options // complete
+	options consensus.Options // with the recipe's defaults
 	present []consensus.Peer  // linked neighbours whose estimates were mixed
 }
 
-// retained is the part of retention that a checkpoint holds as JSON.
+// history is the part of a Guard that a checkpoint stores as JSON.
 type retained struct {
-	Together uint64           `json:"together"` // local steps with neighbours, and those of a fetched state
-	Lead     float64          `json:"lead"`     // steps of the neighbour that left last for each step of this peer
-	Anchored uint64           `json:"anchored"` // local steps since the anchor was set
-	Finished []consensus.Peer `json:"finished"` // neighbours that left at or near the end of their run
+	Together  uint64           `json:"together"` // local steps with neighbours, and those of a fetched state
+	Lead      float64          `json:"lead"`     // steps of the neighbour that left last for each step of this peer
+	AnchorAge uint64           `json:"anchored"` // local steps since the anchor was set
+	Finished  []consensus.Peer `json:"finished"` // neighbours that left at or near the end of their run
 }
 
 const (
-	leastHorizon = 10 // local steps
-	// outgrown is the ratio of anchored steps to shared steps at which the anchor is dropped.
-	outgrown = 100
-	// alike is a survival that is typical of identically distributed data.
-	alike = 0.3
+	minHorizon = 10 // local steps
+	// maxAnchorAge is the ratio of anchored steps to shared steps at which the anchor is dropped.
+	maxAnchorAge = 100
+	// iidSurvival is the survival typical of identically distributed data.
+	iidSurvival = 0.3
 	// Bounds of the factor that recipes are assumed to put on an update.
-	mostScale   = 2
-	leastScale  = 1.0 / 3
+	maxScale    = 2
+	minScale    = 1.0 / 3
 	maxLead     = 100
 	maxFinished = 256
 )
 
-// alone reports whether too few neighbours are left to mix with.
-func (r *retention) alone() bool { return len(r.present) < max(1, r.options.Least()) }
+// Alone reports whether too few neighbours are left to mix with.
+func (r *retention) Alone() bool { return len(r.present) < max(1, r.options.Least()) }
 
-// mixed takes the estimate after a mix. Old estimates do not count: their sender may be dead.
-func (r *retention) mixed(used []consensus.Source, x []float32) {
+// Mixed records x, the estimate after a mix. Stale sources are ignored because their sender may have failed.
+func (r *retention) Mixed(used []consensus.Source, x []float32) {
 	fresh := false
 	for _, s := range used {
 		if s.Fresh && !slices.Contains(r.present, s.Peer) {
@@ -56,8 +56,8 @@ func (r *retention) mixed(used []consensus.Source, x []float32) {
 	}
 }
 
-// left takes the loss of a neighbour that did lead steps for each step of this peer.
-func (r *retention) left(peer consensus.Peer, lead float64, finished bool) {
+// Left records the departure of a neighbour that did lead steps for each step of this peer.
+func (r *retention) Left(peer consensus.Peer, lead float64, finished bool) {
 	if !slices.Contains(r.present, peer) {
 		return
 	}
@@ -67,12 +67,12 @@ func (r *retention) left(peer consensus.Peer, lead float64, finished bool) {
 	}
 }
 
-// trained returns the parameters that the core gets as the result of a block.
-func (r *retention) trained(job consensus.Train, done consensus.Trained) []float32 {
-	r.decide()
+// Trained records a block and returns its parameters, constrained if training is anchored.
+func (r *retention) Trained(job consensus.Train, done consensus.Trained) []float32 {
+	r.updateAnchor()
 	if r.anchor != nil {
-		r.Anchored += uint64(done.Steps)
-		return r.constrain(job.Params, done, r.horizon(), min(1, r.similarity()*float64(r.Anchored)/r.sharedSteps()))
+		r.AnchorAge += uint64(done.Steps)
+		return r.constrain(job.Params, done, r.horizon(), min(1, r.similarity()*float64(r.AnchorAge)/r.sharedSteps()))
 	}
 	if r.mean != nil {
 		if r.stale() {
@@ -84,14 +84,15 @@ func (r *retention) trained(job consensus.Train, done consensus.Trained) []float
 	return done.Params
 }
 
-// decide sets or drops the anchor. Attackers can claim to have finished, so it takes one more than their number.
-func (r *retention) decide() {
+// updateAnchor sets or drops the anchor. Attackers can claim to have finished, so the number of finished neighbours
+// must exceed train.attackers.
+func (r *retention) updateAnchor() {
 	switch {
-	case !r.alone() && len(r.Finished) <= r.options.Attackers:
-		r.anchor, r.Anchored = nil, 0
-	case !r.high || float64(r.Anchored) > outgrown*r.sharedSteps():
-		r.Finished, r.Anchored = nil, 0
-		if r.anchor != nil || r.alone() {
+	case !r.Alone() && len(r.Finished) <= r.options.Attackers:
+		r.anchor, r.AnchorAge = nil, 0
+	case !r.high || float64(r.AnchorAge) > maxAnchorAge*r.sharedSteps():
+		r.Finished, r.AnchorAge = nil, 0
+		if r.anchor != nil || r.Alone() {
 			r.Together = 0
 			r.reset()
 		}
@@ -115,32 +116,32 @@ func (r *retention) sharedSteps() float64 {
 func (r *retention) similarity() float64 {
 	scale := 1.0
 	if r.Lead > 0 {
-		scale = min(max(r.Lead, leastScale), mostScale)
+		scale = min(max(r.Lead, minScale), maxScale)
 	}
-	return math.Pow(min(max(r.survival, 0), 1)/scale/alike, 4)
+	return math.Pow(min(max(r.survival, 0), 1)/scale/iidSurvival, 4)
 }
 
 // horizon is the time constant of the decay towards the anchor. It grows as the anchor ages, so that a peer that was
 // left early still learns, and much faster where the data were alike. It also grows with the share of neighbours
 // that remain.
 func (r *retention) horizon() float64 {
-	age := float64(r.Anchored)
-	growth := 1.0/outgrown + r.similarity()
-	steps := leastHorizon + growth*age*age/r.sharedSteps()
-	if r.alone() {
+	age := float64(r.AnchorAge)
+	growth := 1.0/maxAnchorAge + r.similarity()
+	steps := minHorizon + growth*age*age/r.sharedSteps()
+	if r.Alone() {
 		return steps
 	}
 	return steps * float64(len(r.Finished)+len(r.present)) / float64(len(r.Finished))
 }
 
-// diverged discards a measurement that the last block has spoiled.
-func (r *retention) diverged() {
+// Diverged discards the measurement after a diverged block.
+func (r *retention) Diverged() {
 	if r.anchor == nil {
 		r.reset()
 	}
 }
 
-// without returns a copy of peers that lacks one.
+// without returns a copy of peers with peer removed.
 func without(peers []consensus.Peer, peer consensus.Peer) []consensus.Peer {
 	return slices.DeleteFunc(slices.Clone(peers), func(p consensus.Peer) bool { return p == peer })
 }

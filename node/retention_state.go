@@ -18,14 +18,14 @@ const (
 	anchorVector  = "retention/anchor"
 )
 
-// retentionState is the content of retentionFile.
+// State is the content of retention.json.
 type retentionState struct {
 	retained
 	Survival float64 `json:"survival"`
 }
 
-// save adds copies of the vectors to those of a checkpoint and returns the rest of the state; nil: nothing to keep.
-func (r *retention) save(vectors map[string][]float32) *retentionState {
+// Save adds the guard's vectors to those of a checkpoint and returns the remaining state, or nil if drift is low.
+func (r *retention) Save(vectors map[string][]float32) *retentionState {
 	if !r.high {
 		return nil
 	}
@@ -38,16 +38,16 @@ func (r *retention) save(vectors map[string][]float32) *retentionState {
 	return &state
 }
 
-// files returns the files that a checkpoint needs for r.
-func (r *retentionState) files() []checkpoint.File {
+// Files returns the checkpoint files for r, which may be nil.
+func (r *retentionState) Files() []checkpoint.File {
 	if r == nil {
 		return nil
 	}
 	return []checkpoint.File{{Name: retentionFile, Write: func(w io.Writer) error { return json.NewEncoder(w).Encode(r) }}}
 }
 
-// load restores what save kept.
-func (r *retention) load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
+// Load restores the state that Save returned.
+func (r *retention) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
 	if vectors[meanVector] == nil || vectors[sumVector] == nil || r.options.Share != "" {
 		return nil
 	}

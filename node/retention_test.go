@@ -35,20 +35,20 @@ func outlast(t *testing.T, parts []data.Partition, together int) (shared, final 
 		return next
 	}
 	own := func() []float32 {
-		return r.trained(consensus.Train{Params: x}, consensus.Trained{Params: step(a), Steps: 1})
+		return r.Trained(consensus.Train{Params: x}, consensus.Trained{Params: step(a), Steps: 1})
 	}
 	for range together {
 		x = vec.Mix(make([]float32, len(x)), own(), []float32{0.5}, [][]float32{step(b)})
-		r.mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
+		r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
 	}
 	shared, err = digits.Evaluate(x)
 	check(err)
-	r.left("b", 1, false)
+	r.Left("b", 1, false)
 	for range 3000 - together {
 		x = own()
-		r.mixed(nil, x)
+		r.Mixed(nil, x)
 	}
-	final, err = digits.Evaluate(r.model(x))
+	final, err = digits.Evaluate(r.Model(x))
 	check(err)
 	t.Logf("left at step %d: accuracy %.3f to %.3f, loss %.3f to %.3f",
 		together, shared.Accuracy, final.Accuracy, shared.Loss, final.Loss)
@@ -98,15 +98,15 @@ func TestWhenTrainingIsAnchored(t *testing.T) {
 		for _, name := range "abcde" {
 			all = append(all, consensus.Source{Peer: consensus.Peer(name), Weight: 0.1, Fresh: true})
 		}
-		r.mixed(all, x)
+		r.Mixed(all, x)
 		for _, s := range all[:c.leave] {
-			r.left(s.Peer, 1, c.finished)
+			r.Left(s.Peer, 1, c.finished)
 		}
-		if r.decide(); (r.anchor != nil) != c.want {
+		if r.updateAnchor(); (r.anchor != nil) != c.want {
 			t.Errorf("%s: anchored is %t", c.name, !c.want)
 		}
-		r.mixed(all, x)
-		if r.decide(); r.anchor != nil {
+		r.Mixed(all, x)
+		if r.updateAnchor(); r.anchor != nil {
 			t.Errorf("%s: still anchored after all came back", c.name)
 		}
 	}
@@ -114,11 +114,11 @@ func TestWhenTrainingIsAnchored(t *testing.T) {
 
 func TestANeighbourThatSendsNothingLeavesNoStaleModel(t *testing.T) {
 	r, x := retention{drift: drift{tensors: []vec.Range{{Hi: 1}}}}, []float32{0}
-	r.mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
+	r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
 	for range 500 {
-		x = r.trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{x[0] + 1}, Steps: 1})
+		x = r.Trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{x[0] + 1}, Steps: 1})
 	}
-	if got := r.model(x)[0]; got < 500-driftWindow-1 {
+	if got := r.Model(x)[0]; got < 500-driftWindow-1 {
 		t.Errorf("the model is that of step %g of 500", got)
 	}
 }

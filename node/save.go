@@ -19,12 +19,12 @@ import (
 // Files of a checkpoint.
 const (
 	modelFile   = checkpoint.ModelFile
-	vectorsFile = "vectors.safetensors" // all other vectors of the core
+	vectorsFile = "vectors.safetensors" // the machine's other vectors
 	machineFile = "machine.json"
 	trainerFile = "trainer.bin"
 )
 
-// estimateVector is the vector of the core's state that training resumes from.
+// EstimateVector names the vector of the machine's state that training resumes from.
 const estimateVector = "estimate"
 
 // snapshot is a peer between two blocks. Nothing in it is written again.
@@ -38,18 +38,18 @@ type snapshot struct {
 }
 
 func (n *Node) snapshot() snapshot {
-	s := snapshot{state: n.machine.State(), model: n.retention.model(n.machine.Params())}
-	s.retained = n.retention.save(s.state.Vectors)
-	s.loss = n.heldOut
+	s := snapshot{state: n.machine.State(), model: n.retention.Model(n.machine.Params())}
+	s.retained = n.retention.Save(s.state.Vectors)
+	s.loss = n.evalLoss
 	if n.worker.external != nil {
 		if loss := float64(s.state.Loss); loss > 0 {
 			s.loss = &loss
 		}
-		s.trainer = n.worker.external.state()
+		s.trainer = n.worker.external.State()
 		return s
 	}
 	state, err := n.worker.state()
-	s.trainer = func() (trainerState, error) { return trainerState{state: state}, err }
+	s.trainer = func() (trainerState, error) { return trainerState{Data: state}, err }
 	return s
 }
 
@@ -61,9 +61,9 @@ func (n *Node) save(s snapshot) observe.Checkpoint {
 	trainer, failed := s.trainer()
 	if err = errors.Join(err, failed); err == nil {
 		var saved checkpoint.Saved
-		saved, err = n.store.Save(n.manifest(s), append(append(n.ledgerContent(s.state), s.retained.files()...),
-			n.modelContent(s, trainer.kept), n.vectorsContent(s),
-			checkpoint.Bytes(machineFile, machine), checkpoint.Bytes(trainerFile, trainer.state))...)
+		saved, err = n.store.Save(n.manifest(s), append(append(n.ledgerContent(s.state), s.retained.Files()...),
+			n.encodeModel(s, trainer.Kept), n.encodeVectors(s),
+			checkpoint.Bytes(machineFile, machine), checkpoint.Bytes(trainerFile, trainer.Data))...)
 		done.Bytes = saved.Bytes
 	}
 	if err != nil {
@@ -80,15 +80,15 @@ func (n *Node) manifest(s snapshot) checkpoint.Manifest {
 		Round: s.state.Round, Steps: s.state.Steps, Saved: time.Now().UTC(), Loss: s.loss,
 	}
 	if n.task == nil {
-		m.Tensors, m.Frozen = n.model.Specs, n.model.frozen
+		m.Tensors, m.Frozen = n.model.Specs, n.model.Frozen
 	} else {
 		m.Terms = n.task.Terms()
 	}
 	return m
 }
 
-// modelContent is the whole model as its own framework would save it, with the types that it has there.
-func (n *Node) modelContent(s snapshot, kept []byte) checkpoint.File {
+// encodeModel returns the model file, with each tensor in the type that its framework uses.
+func (n *Node) encodeModel(s snapshot, kept []byte) checkpoint.File {
 	values := s.model
 	var tensors []checkpoint.Tensor
 	for _, t := range n.model.Specs {
@@ -119,8 +119,8 @@ func (n *Node) modelContent(s snapshot, kept []byte) checkpoint.File {
 	}}
 }
 
-// vectorsContent is what the model file has not, or not exactly.
-func (n *Node) vectorsContent(s snapshot) checkpoint.File {
+// encodeVectors returns the vectors file. It omits the estimate if the model file holds it exactly.
+func (n *Node) encodeVectors(s snapshot) checkpoint.File {
 	var tensors []checkpoint.Tensor
 	for _, name := range slices.Sorted(maps.Keys(s.state.Vectors)) {
 		if v := s.state.Vectors[name]; name != estimateVector || !n.model.Exact() || !slices.Equal(v, s.model) {
@@ -132,7 +132,7 @@ func (n *Node) vectorsContent(s snapshot) checkpoint.File {
 	}}
 }
 
-// resume makes the machine from the newest valid checkpoint, or a new one.
+// resume restores the machine from the newest usable checkpoint, or creates one if there is none.
 func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 	if n.store == nil {
 		return consensus.New(c)
@@ -148,14 +148,14 @@ func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 	if n.task != nil {
 		want.Terms = n.task.Terms()
 	}
-	var useless error // the newest that is whole and of no use
+	var useless error // of the newest checkpoint that is intact but cannot be restored
 	for {
 		loaded, skipped, err := n.store.Latest(want)
 		if useless != nil && loaded == nil {
 			return nil, useless
 		}
 		if err != nil {
-			return nil, err // which says it for all of them
+			return nil, err
 		}
 		var machine *consensus.Machine
 		if loaded == nil {
@@ -201,7 +201,7 @@ func (n *Node) restore(c consensus.Config, loaded *checkpoint.Loaded) (*consensu
 	if err != nil {
 		return nil, err
 	}
-	return restored, n.retention.load(loaded, s.Vectors)
+	return restored, n.retention.Load(loaded, s.Vectors)
 }
 
 // restoreTrainer gives the trainer its state, at once or when it attaches.
@@ -211,7 +211,7 @@ func (n *Node) restoreTrainer(loaded *checkpoint.Loaded, step uint64) error {
 		return err
 	}
 	if e := n.worker.external; e != nil {
-		e.memory.step, e.memory.state = step, state
+		e.saved.Step, e.saved.Data = step, state
 		return nil
 	}
 	return n.worker.trainer.Restore(state)
@@ -232,7 +232,7 @@ func (n *Node) vectors(loaded *checkpoint.Loaded) (map[string][]float32, error) 
 		}
 		vectors[estimateVector] = n.model.Read(buffer, nil)
 		if n.worker.external != nil {
-			n.worker.external.memory.kept = n.model.Kept(buffer)
+			n.worker.external.saved.Kept = n.model.Kept(buffer)
 		}
 		return nil
 	})

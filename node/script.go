@@ -17,45 +17,45 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
-// script keeps a training script running.
+// Supervisor runs a training script and restarts it when it fails.
 type script struct {
 	config Worker
 	socket string
-	door   *remote.Door // nil: that of another process, which alone knows whether the script trains
+	door   *remote.Door // nil if the agent runs in another process
 	say    func(format string, args ...any)
-	ended  chan ending // told once, when it is not started again
+	exited chan ending // receives at most one value
 
-	proven   atomic.Bool      // it has trained: when it fails it is worth another try
-	looked   chan struct{}    // closes when it is known whether it did before this agent was started
-	messages <-chan os.Signal // for the script
-	hangs    chan struct{}    // the process that runs is to be killed
-	stopping chan struct{}
-	told     bool            // by its socket; written before stopping is closed, as is now
-	now      <-chan struct{} // closes when nobody wants to wait for its end; nil: never
-	done     chan struct{}   // no process of it runs any more
+	trained     atomic.Bool      // the script has completed a step, so a restart may succeed
+	resumeKnown chan struct{}    // closed by SetResumed
+	signals     <-chan os.Signal // forwarded to the script
+	restart     chan struct{}    // requests a restart
+	stopping    chan struct{}
+	notified    bool            // the script knows that the run is over; set before stopping is closed
+	abort       <-chan struct{} // cuts the wait for the script short; set with notified
+	done        chan struct{}   // closed once the last process has exited
 }
 
-// trainerDone is the reason of a run whose script ended by itself.
+// ReasonDone is the Exit.Reason of a script that exited successfully.
 const trainerDone = "trainer done"
 
-// Pauses between two starts of a script that fails, and the time in which it may end by itself.
+// Bounds of the exponential backoff between restarts.
 const (
-	firstPause = time.Second
-	mostPause  = time.Minute
+	minBackoff = time.Second
+	maxBackoff = time.Minute
 )
 
-// mercy is how long a script that was asked to end may take before it is killed. torchrun gives its processes 30 s; if
-// it is killed earlier nobody ends those that hang.
-const mercy = 40 * time.Second
+// killGrace is the time between SIGTERM and SIGKILL. It exceeds the 30 s that torchrun gives its own workers; killing
+// torchrun earlier would orphan those that hang.
+const killGrace = 40 * time.Second
 
-// startScript starts the command of a worker, and again when it fails.
+// Start runs c.Command in the background. The caller must call SetResumed.
 func startScript(c Worker, socket string, door *remote.Door, say func(string, ...any)) *script {
 	s := &script{
-		config: c, socket: socket, door: door, say: say, ended: make(chan ending, 1), looked: make(chan struct{}),
-		hangs: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
+		config: c, socket: socket, door: door, say: say, exited: make(chan ending, 1), resumeKnown: make(chan struct{}),
+		restart: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
 	}
 	messages, silence := subprocess.Messages()
-	s.messages = messages
+	s.signals = messages
 	go func() {
 		defer close(s.done)
 		defer silence()
@@ -64,70 +64,69 @@ func startScript(c Worker, socket string, door *remote.Door, say func(string, ..
 	return s
 }
 
-// recall tells whether the script goes on from a checkpoint. It has worked then, and what fails at its start may pass:
-// a device or a port that its last life still holds.
-func (s *script) recall(resumes bool) {
+// SetResumed states whether the run resumes from a checkpoint. If so the script has worked before, and a failure at
+// start-up is retried: its previous process may still hold a device or a port.
+func (s *script) SetResumed(resumes bool) {
 	if resumes {
-		s.proven.Store(true)
+		s.trained.Store(true)
 	}
-	close(s.looked)
+	close(s.resumeKnown)
 }
 
-// RunScript runs the command of a worker for an agent that somebody else runs, until it ends.
+// RunScript runs and supervises worker.command for an agent in another process, until the script exits.
 func RunScript(ctx context.Context, c *Config, say func(format string, args ...any)) error {
-	socket, err := filepath.Abs(c.socket())
+	socket, err := filepath.Abs(c.SocketPath())
 	if err != nil {
 		return err
 	}
 	say("trainer    joins the agent at %s", socket)
 	s := startScript(c.Worker, socket, nil, say)
-	s.recall(false)
+	s.SetResumed(false)
 	select {
-	case end := <-s.ended:
-		return end.err
+	case end := <-s.exited:
+		return end.Err
 	case <-ctx.Done():
-		s.stop(false, nil)
+		s.Stop(false, nil)
 		return ctx.Err()
 	}
 }
 
-// AgentRuns tells whether Open failed because an agent with the same identity, files or socket runs.
+// AgentRuns reports whether Open failed because another agent uses the same identity, checkpoints or socket.
 func AgentRuns(err error) bool {
 	return errors.Is(err, remote.ErrInUse) || errors.Is(err, checkpoint.ErrLocked)
 }
 
-// run starts the script until it succeeds, fails too often in a row, or is stopped. One that ran for longer than
-// the longest pause did not fail at its start. One that has never trained, was refused for what it is, or cannot be
-// started would fail again.
+// run restarts the script until it succeeds, exhausts its restarts or is stopped. A run longer than maxBackoff resets
+// the count. A script that never trained, declared the wrong model or cannot be executed is not restarted.
 func (s *script) run() {
-	pause, failures := firstPause, 0
+	pause, failures := minBackoff, 0
 	for {
-		var last tail
+		var last stderrTail
 		began := time.Now()
-		err := s.attempt(&last)
+		err := s.runOnce(&last)
 		select {
 		case <-s.stopping:
 			return
 		default:
 		}
 		if err == nil {
-			s.ended <- ending{reason: trainerDone}
+			s.exited <- ending{Reason: trainerDone}
 			return
 		}
-		if time.Since(began) > mostPause {
-			pause, failures = firstPause, 0
+		if time.Since(began) > maxBackoff {
+			pause, failures = minBackoff, 0
 			if s.door == nil {
-				s.proven.Store(true) // as far as can be known here
+				s.trained.Store(true) // assumed, since only the agent sees its steps
 			}
 		}
 		select {
-		case <-s.looked:
+		case <-s.resumeKnown:
 		case <-s.stopping:
 			return
 		}
-		hopeless := errors.As(err, new(unstartable)) || s.door != nil && s.door.Unfit() || !s.proven.Load()
+		hopeless := errors.As(err, new(permanentError)) || s.door != nil && s.door.Unfit() || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || hopeless {
-			s.ended <- ending{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrTrainer, s, err, &last)}
+			s.exited <- ending{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrTrainer, s, err, &last)}
 			return
 		}
 		s.say("trainer    %s: %v; it starts again in %s", s, err, pause)
@@ -136,27 +135,27 @@ func (s *script) run() {
 		case <-s.stopping:
 			return
 		}
-		pause = min(2*pause, mostPause)
+		pause = min(2*pause, maxBackoff)
 	}
 }
 
-// String is the command.
+// String returns the command line.
 func (s *script) String() string { return strings.Join(s.config.Command, " ") }
 
-// attempt runs the script once.
-func (s *script) attempt(last *tail) error {
+// runOnce starts the script and waits for it to exit.
+func (s *script) runOnce(last *stderrTail) error {
 	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // that is what it is for
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
 	for name, value := range s.config.Env {
 		command.Env = append(command.Env, name+"="+value)
 	}
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, last
-	command.WaitDelay = time.Second // what it started may keep its standard error open
+	command.WaitDelay = time.Second // a child process may keep standard error open
 	subprocess.Apart(command, subprocess.Nothing)
 	if err := command.Start(); err != nil {
-		return explain(s.config.Command[0], err)
+		return diagnoseStart(s.config.Command[0], err)
 	}
-	if release, err := subprocess.Guard(command, mercy); err == nil {
+	if release, err := subprocess.Guard(command, killGrace); err == nil {
 		defer release()
 	} else {
 		s.say("trainer    nobody ends what %s may leave behind, or itself if this agent is killed: %v", s, err)
@@ -164,7 +163,7 @@ func (s *script) attempt(last *tail) error {
 	ended := make(chan error, 1)
 	go func() {
 		err := command.Wait()
-		if errors.Is(err, exec.ErrWaitDelay) { // it succeeded, and a process that it started goes on
+		if errors.Is(err, exec.ErrWaitDelay) { // the script succeeded but left a child running
 			err = nil
 		}
 		ended <- err
@@ -173,37 +172,37 @@ func (s *script) attempt(last *tail) error {
 		select {
 		case err := <-ended:
 			return err
-		case <-s.hangs:
-			return errors.Join(errors.New("a step took longer than worker.timeout"), s.replace(command, ended))
-		case m := <-s.messages:
-			_ = command.Process.Signal(m) // it may have ended a moment ago
+		case <-s.restart:
+			return errors.Join(errors.New("a step took longer than worker.timeout"), s.terminate(command, ended))
+		case m := <-s.signals:
+			_ = command.Process.Signal(m) // it may have just exited
 		case <-s.stopping:
-			return s.finish(command, ended)
+			return s.awaitExit(command, ended)
 		}
 	}
 }
 
-// replace ends a script that hangs. Another one is started then, unless the run ends meanwhile.
-func (s *script) replace(command *exec.Cmd, ended <-chan error) error {
+// terminate ends a hung script.
+func (s *script) terminate(command *exec.Cmd, ended <-chan error) error {
 	err := subprocess.Signal(command, subprocess.Leave)
 	select {
 	case <-ended: //nolint:errcheck // that it was asked to
 	case <-s.stopping:
-		return s.finish(command, ended)
-	case <-time.After(mercy):
+		return s.awaitExit(command, ended)
+	case <-time.After(killGrace):
 		err = errors.Join(err, subprocess.Signal(command, subprocess.Die))
 		<-ended //nolint:errcheck // that it was killed
 	}
 	return err
 }
 
-// finish waits for the end of a script whose run is over, and helps it along.
-func (s *script) finish(command *exec.Cmd, ended <-chan error) error {
-	patience, now := time.Duration(0), s.now
-	has := fmt.Sprintf("%s to end", mercy)
-	if s.told {
-		patience = mostPause
-		has = fmt.Sprintf("%s to save its model and end", mostPause)
+// awaitExit waits for the script at shutdown, escalating to SIGTERM and then SIGKILL.
+func (s *script) awaitExit(command *exec.Cmd, ended <-chan error) error {
+	patience, now := time.Duration(0), s.abort
+	has := fmt.Sprintf("%s to end", killGrace)
+	if s.notified {
+		patience = maxBackoff
+		has = fmt.Sprintf("%s to save its model and end", maxBackoff)
 	}
 	defer time.AfterFunc(unnoticed, func() {
 		s.say("trainer    %s has up to %s; Ctrl-C ends it at once", s, has)
@@ -216,7 +215,7 @@ func (s *script) finish(command *exec.Cmd, ended <-chan error) error {
 		case <-now:
 			now = nil
 		}
-		patience = mercy
+		patience = killGrace
 		if err := subprocess.Signal(command, d); err != nil {
 			return err
 		}
@@ -224,35 +223,35 @@ func (s *script) finish(command *exec.Cmd, ended <-chan error) error {
 	return <-ended
 }
 
-// giveUp kills a script that hangs; it is started again.
-func (s *script) giveUp() {
+// Restart terminates a hung script, which counts as a failure.
+func (s *script) Restart() {
 	select {
-	case s.hangs <- struct{}{}:
+	case s.restart <- struct{}{}:
 	default:
 	}
 }
 
-// stop ends the script. If it was told that the run is over it has time to end by itself, until now closes.
-func (s *script) stop(told bool, now <-chan struct{}) {
-	s.told, s.now = told, now
+// Stop terminates the script and waits for it. A script that was notified of the end of the run first gets time to
+// exit by itself, until abort is closed.
+func (s *script) Stop(told bool, now <-chan struct{}) {
+	s.notified, s.abort = told, now
 	close(s.stopping)
 	<-s.done
 }
 
-// tail passes on what a script prints to standard error, and keeps the end of it.
-type tail struct {
+// stderrTail forwards a script's standard error and keeps the last lines.
+type stderrTail struct {
 	mu   sync.Mutex
 	text []byte
 }
 
-// Lines and bytes that are kept.
 const (
 	tailLines = 8
 	tailBytes = 4 << 10
 )
 
 // Write implements io.Writer.
-func (t *tail) Write(p []byte) (int, error) {
+func (t *stderrTail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.text = append(t.text, p...)
@@ -260,8 +259,8 @@ func (t *tail) Write(p []byte) (int, error) {
 	return os.Stderr.Write(p)
 }
 
-// String returns the last lines, indented, as the end of an error; nothing if there are none.
-func (t *tail) String() string {
+// String formats the last lines as the suffix of an error message, or returns "".
+func (t *stderrTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	text := strings.TrimSpace(string(t.text))

@@ -12,7 +12,7 @@ func TestAScriptThatLeavesAProcessBehindHasSucceeded(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	var s said
+	var s console
 	c := &Config{Worker: Worker{Command: []string{shell, "-c", "sleep 600 & exit 0"}, Restarts: 1}}
 	if err := RunScript(t.Context(), c, s.say); err != nil {
 		t.Errorf("it ended with %v", err)

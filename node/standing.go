@@ -14,19 +14,19 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Standing is where a node stands and what it has done since it was opened: what testnets measure.
+// Standing holds a node's estimate and its counters since Open. Testnets compute their results from it.
 type Standing struct {
 	Estimate
 	Trained uint64 `json:"trained"` // local steps of the blocks that were not cancelled
 	Lost    uint64 `json:"lost"`    // local steps that entered no average, cancelled ones included
 	Rounds  uint64 `json:"rounds"`  // mixes at the end of a block
-	Passes  uint64 `json:"passes"`  // over the pooled data that are complete
+	Passes  uint64 `json:"passes"`  // completed passes over the pooled data
 	// Waited is the time between the ends of blocks and the mixes that followed.
 	Waited time.Duration `json:"waited_ns"`
-	// Asked is the time that the pace asked for; Late is by how much it was missed.
+	// Asked is the total step time that worker.compute scheduled; Late is the time by which steps overran it.
 	Asked time.Duration `json:"asked_ns"`
 	Late  time.Duration `json:"late_ns"`
-	// Influence is the share of each member in what is mixed here, as of the last mix.
+	// Influence is each member's weight in this peer's estimate, as of the last mix.
 	Influence []consensus.Influence `json:"influence"`
 	Sent      uint64                `json:"sent_bytes"`
 	Links     int                   `json:"links"` // neighbours that are up
@@ -34,17 +34,17 @@ type Standing struct {
 	Suspects []consensus.Peer `json:"suspects,omitempty"`
 }
 
-// Overloaded tells whether paced steps took more than 1.3 times as long as asked for.
+// Overloaded reports whether paced steps took more than 1.3 times their scheduled duration.
 func (s Standing) Overloaded() bool { return missed(s.Late, s.Asked) }
 
-// overloadedAt is by how much paced steps may miss their pace before times are not to be trusted.
+// overloadedAt is the overrun above which a testnet's timings are unreliable.
 const overloadedAt = 0.3
 
 func missed(late, asked time.Duration) bool { return float64(late) > overloadedAt*float64(asked) }
 
-// Standing may be called from any goroutine.
+// Standing returns the node's counters. It is safe for concurrent use.
 func (n *Node) Standing() Standing {
-	s := n.account.read()
+	s := n.counters.read()
 	s.Estimate = n.Estimate()
 	sent, _ := n.Traffic()
 	s.Sent = uint64(sent)
@@ -52,13 +52,13 @@ func (n *Node) Standing() Standing {
 	return s
 }
 
-// account adds up what the loop sees. Others read it.
-type account struct {
+// counters accumulates a Standing. The event loop writes it and any goroutine may read it.
+type counters struct {
 	mu sync.Mutex
 	Standing
 }
 
-func (a *account) read() Standing {
+func (a *counters) read() Standing {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.Standing
@@ -66,19 +66,18 @@ func (a *account) read() Standing {
 	return s
 }
 
-// block counts a block of the worker.
-func (a *account) block(r result) {
+func (a *counters) addBlock(r result) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.Trained += uint64(r.Steps)
-	a.Asked += r.asked
-	a.Late += r.late
+	a.Asked += r.Scheduled
+	a.Late += r.Late
 }
 
-func (a *account) effect(effect consensus.Effect) {
+func (a *counters) addEffect(addEffect consensus.Effect) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch e := effect.(type) {
+	switch e := addEffect.(type) {
 	case consensus.Lost:
 		a.Lost += uint64(e.Steps)
 	case consensus.Pass:
@@ -88,7 +87,7 @@ func (a *account) effect(effect consensus.Effect) {
 		if !e.MidBlock {
 			a.Rounds++
 		}
-		a.Influence = append(a.Influence[:0], e.Influence...) // the core reuses it
+		a.Influence = append(a.Influence[:0], e.Influence...) // the machine reuses the slice
 		for _, peer := range e.Suspects {
 			if len(a.Suspects) < maxSuspects && !slices.Contains(a.Suspects, peer) {
 				a.Suspects = append(a.Suspects, peer)
@@ -105,16 +104,16 @@ func (s Standing) Write(w io.Writer) error {
 	}
 	line = append(line, '\n')
 	for _, x := range s.Params {
-		line, _ = binary.Append(line, binary.LittleEndian, x) // a float always fits
+		line, _ = binary.Append(line, binary.LittleEndian, x) // cannot fail for a float32
 	}
 	_, err = w.Write(line)
 	return err
 }
 
-// maxStandingLine bounds the line of a standing: a share of each of some thousand members.
+// maxStandingLine bounds the JSON line. It allows for the influence of several thousand members.
 const maxStandingLine = 1 << 20
 
-// ReadStanding reads what Write wrote about a model of some parameters.
+// ReadStanding decodes the output of Standing.Write for a model with the given number of parameters.
 func ReadStanding(r io.Reader, params int) (Standing, error) {
 	limit := int64(maxStandingLine + 4*params)
 	in := bufio.NewReader(io.LimitReader(r, limit))

@@ -67,19 +67,19 @@ func FuzzReadStanding(f *testing.F) {
 
 func TestStandingTellsAnOverloadedMachine(t *testing.T) {
 	t.Parallel()
-	var a account
-	a.block(result{asked: 100 * time.Millisecond, late: 30 * time.Millisecond})
+	var a counters
+	a.addBlock(result{Scheduled: 100 * time.Millisecond, Late: 30 * time.Millisecond})
 	if a.read().Overloaded() {
 		t.Error("late by 30 % counts as overloaded")
 	}
-	a.block(result{asked: 10 * time.Millisecond, late: 10 * time.Millisecond})
+	a.addBlock(result{Scheduled: 10 * time.Millisecond, Late: 10 * time.Millisecond})
 	if !a.read().Overloaded() {
 		t.Error("late by 36 % does not count as overloaded")
 	}
 }
 
 func TestKilledNodesTakeNoCheckpoint(t *testing.T) {
-	c := agent(t, "a")
+	c := agentConfig(t, "a")
 	c.Checkpoint.Every = 1e18
 	r := start(open(t, c))
 	eventually(t, "steps", func() bool { return r.Estimate().Steps > 5 })

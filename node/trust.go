@@ -33,7 +33,7 @@ func (t *trust) turned(mixed int, now time.Time) bool {
 // answers says when members were announced that nobody has met, so many that they do not count, and when that is over.
 func (l *loop) answers() {
 	met := 1
-	if l.unmet > 0 {
+	if l.unreachable > 0 {
 		met = 0
 	}
 	if !l.met.turned(met, time.Now()) {
@@ -44,7 +44,7 @@ func (l *loop) answers() {
 		return
 	}
 	text := fmt.Sprintf("%d more were announced, and this peer cannot reach them: they do not count; if somebody makes "+
-		"them up, give the run a key (access.key_file)", l.unmet)
+		"them up, give the run a key (access.key_file)", l.unreachable)
 	l.meter.Warn(l.now(), "W109", text)
 	l.options.Say("members    %s", text)
 }

@@ -31,11 +31,11 @@ func TestTrustIsToldOnceForEachChange(t *testing.T) {
 
 func TestARobustPeerWithTooFewNeighboursSaysSo(t *testing.T) {
 	t.Parallel()
-	var s said
-	c := agent(t, "a")
+	var s console
+	c := agentConfig(t, "a")
 	c.Train.Robust, c.Train.Attackers, c.Train.Recipe = "clip", 1, "quorum"
-	a := heard(t, c, &s)
-	d := agent(t, "b", a.Addrs()...)
+	a := startWithConsole(t, c, &s)
+	d := agentConfig(t, "b", a.Addrs()...)
 	d.Train.Robust, d.Train.Attackers, d.Train.Recipe = "clip", 1, "quorum"
 	b := start(open(t, d))
 	s.eventually(t, "robust     too few neighbours for clip, 1 of the 3 that it needs: none is mixed")
@@ -48,13 +48,13 @@ func TestARobustPeerWithTooFewNeighboursSaysSo(t *testing.T) {
 
 func TestMembersThatNobodyReachesAreTold(t *testing.T) {
 	t.Parallel()
-	var s said
-	n, err := Open(agent(t, "a"), Options{Minimal: true, Say: s.say})
+	var s console
+	n, err := Open(agentConfig(t, "a"), Options{Minimal: true, Say: s.say})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	l := &loop{Node: n, met: trust{needed: 1}, unmet: 1000}
+	l := &loop{Node: n, met: trust{needed: 1}, unreachable: 1000}
 	l.answers()
 	if s.text() != "" {
 		t.Errorf("at once it said %q", s.text())
@@ -64,7 +64,7 @@ func TestMembersThatNobodyReachesAreTold(t *testing.T) {
 	if !strings.Contains(s.text(), "1000 more were announced") || n.State().Warning == "" {
 		t.Errorf("after a while it said %q", s.text())
 	}
-	l.unmet, l.met.since = 0, time.Now().Add(-reportEvery)
+	l.unreachable, l.met.since = 0, time.Now().Add(-reportEvery)
 	if l.answers(); n.State().Warning != "" {
 		t.Error("the warning stays")
 	}

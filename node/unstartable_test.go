@@ -37,12 +37,12 @@ func TestCommandsThatCannotBeStarted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = explain(path, exec.Command(path).Start())
-		if !errors.As(err, new(unstartable)) || !strings.Contains(err.Error(), c.want) {
+		err = diagnoseStart(path, exec.Command(path).Start())
+		if !errors.As(err, new(permanentError)) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
-	if err := explain("x", os.ErrDeadlineExceeded); errors.As(err, new(unstartable)) {
+	if err := diagnoseStart("x", os.ErrDeadlineExceeded); errors.As(err, new(permanentError)) {
 		t.Errorf("%v may be over the next time", err)
 	}
 }

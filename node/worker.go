@@ -30,19 +30,19 @@ type worker struct {
 	external *external // trains in the place of trainer; nil: nobody does
 }
 
-// result answers a job.
+// Result is the outcome of one block.
 type result struct {
 	consensus.Trained
-	busy   time.Duration // spent computing
-	asked  time.Duration // paced time; 0 without a pace
-	late   time.Duration // by which the paced steps missed the pace
-	silent bool          // the trainer tells no loss
-	err    error         // training cannot go on
-	over   *ending       // the run ends with its trainer; nil: it does not
+	Busy      time.Duration // time spent computing
+	Scheduled time.Duration // duration that the pace clock drew; 0 without one
+	Late      time.Duration // time by which the block overran Scheduled
+	NoLoss    bool          // the trainer reports no loss
+	Err       error         // a step failed
+	Exit      *ending       // set if the training script has exited for good
 }
 
-// took is the time of the steps, the pace included.
-func (r result) took() time.Duration { return max(r.busy, r.asked+r.late) }
+// Took returns the duration of the block, including pacing.
+func (r result) Took() time.Duration { return max(r.Busy, r.Scheduled+r.Late) }
 
 func newWorker(trainer train.Trainer, clock *pace.Clock) *worker {
 	return &worker{
@@ -51,15 +51,15 @@ func newWorker(trainer train.Trainer, clock *pace.Clock) *worker {
 	}
 }
 
-// run does jobs until the channel closes.
-func (w *worker) run() {
+// Run does jobs until the channel closes.
+func (w *worker) Run() {
 	defer close(w.results)
-	train := w.do
+	train := w.runBlock
 	if w.external != nil {
-		train = func(job consensus.Train) result { return w.external.block(w, job) }
+		train = func(job consensus.Train) result { return w.external.runBlock(w, job) }
 	}
 	for job := range w.jobs {
-		if r := train(job); !w.void(job.Block) {
+		if r := train(job); !w.Cancelled(job.Block) {
 			w.results <- r
 		}
 	}
@@ -68,9 +68,9 @@ func (w *worker) run() {
 	}
 }
 
-// begin gives the worker a block. One that waits was cancelled while the worker was in a long step: it
-// makes room, because the loop must not wait for a trainer.
-func (w *worker) begin(job consensus.Train) {
+// Submit queues a block without blocking. It replaces a queued block, which must have been cancelled during a long
+// step.
+func (w *worker) Submit(job consensus.Train) {
 	select {
 	case <-w.jobs:
 	default:
@@ -78,57 +78,55 @@ func (w *worker) begin(job consensus.Train) {
 	w.jobs <- job
 }
 
-// stop voids a block; its result does not come, or crosses the cancel and is ignored by the core.
-func (w *worker) stop(block uint64) {
+// Cancel abandons a block. Its result may still arrive if it was already complete.
+func (w *worker) Cancel(block uint64) {
 	w.cancelled.Store(block)
-	w.rouse()
+	w.notify()
 }
 
-// shorten ends a block after the local step that is running; its result comes.
-func (w *worker) shorten(block uint64) {
+// Cut ends a block after the current step. Its result is delivered.
+func (w *worker) Cut(block uint64) {
 	w.cut.Store(block)
 }
 
-// halt ends the work. The block in flight is cut short and its result still comes; then the results
-// close.
-func (w *worker) halt() {
+// Halt cuts the current block short, delivers its result and then closes Results.
+func (w *worker) Halt() {
 	w.halted.Store(true)
 	if w.external != nil {
-		w.external.hurry()
+		w.external.BeginShutdown()
 	}
-	w.rouse()
+	w.notify()
 	close(w.jobs)
 }
 
-func (w *worker) rouse() {
+func (w *worker) notify() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
-// void tells whether a block was cancelled.
-func (w *worker) void(block uint64) bool { return block <= w.cancelled.Load() }
+// Cancelled reports whether a block was cancelled.
+func (w *worker) Cancelled(block uint64) bool { return block <= w.cancelled.Load() }
 
-func (w *worker) ended(block uint64) bool { return w.halted.Load() || w.void(block) }
+func (w *worker) interrupted(block uint64) bool { return w.halted.Load() || w.Cancelled(block) }
 
-// do trains one block. Paced steps end on a schedule that is set at the start of the block, so that a
-// sleep that was too long shortens the next one.
-func (w *worker) do(job consensus.Train) result {
+// runBlock trains one block. Paced steps follow absolute deadlines, so that oversleeping shortens the next sleep.
+func (w *worker) runBlock(job consensus.Train) result {
 	r := result{Trained: consensus.Trained{Block: job.Block, Params: vec.Clone(job.Params)}}
 	w.share(job.Share)
 	due := time.Now()
-	for r.Steps < job.Steps && !w.ended(job.Block) && (r.Steps == 0 || job.Block > w.cut.Load()) {
+	for r.Steps < job.Steps && !w.interrupted(job.Block) && (r.Steps == 0 || job.Block > w.cut.Load()) {
 		began := time.Now()
 		loss, err := w.step(r.Params)
 		if err != nil {
-			r.err = fmt.Errorf("local step: %w", err)
+			r.Err = fmt.Errorf("local step: %w", err)
 			return r
 		}
 		if job.Drift != nil {
 			vec.Axpy(r.Params, 1, job.Drift)
 		}
-		r.busy += time.Since(began)
+		r.Busy += time.Since(began)
 		r.Loss = loss
 		r.Steps++
 		if w.clock != nil {
@@ -136,18 +134,18 @@ func (w *worker) do(job consensus.Train) result {
 			if job.Share.Batch > 0 {
 				step = time.Duration(float64(step) * job.Share.Batch)
 			}
-			r.asked += step
+			r.Scheduled += step
 			due = due.Add(step)
 			w.sleep(due, job.Block)
 		}
 	}
 	if w.clock != nil {
-		r.late = max(0, time.Since(due))
+		r.Late = max(0, time.Since(due))
 	}
 	return r
 }
 
-// share tells the trainer its part of pooled data.
+// share assigns the trainer its part of the pooled data.
 func (w *worker) share(part consensus.Share) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,9 +160,9 @@ func (w *worker) step(params []float32) (float32, error) {
 	return w.trainer.Step(params)
 }
 
-// sleep waits until due or until the block is ended.
+// sleep waits until due or until the block is interrupted.
 func (w *worker) sleep(due time.Time, block uint64) {
-	for !w.ended(block) {
+	for !w.interrupted(block) {
 		rest := time.Until(due)
 		if rest <= 0 {
 			return
@@ -172,21 +170,21 @@ func (w *worker) sleep(due time.Time, block uint64) {
 		timer := time.NewTimer(rest)
 		select {
 		case <-timer.C:
-		case <-w.wake: // maybe left from an earlier block: look again
+		case <-w.wake: // may be stale; check again
 			timer.Stop()
 		}
 	}
 }
 
-// teach gives the worker another trainer, from the next step on.
-func (w *worker) teach(trainer train.Trainer) {
+// SetTrainer replaces the trainer from the next step on.
+func (w *worker) SetTrainer(trainer train.Trainer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.trainer = trainer
 }
 
-// renew puts the trainer back to its start: what it remembers of steps that diverged would make the next ones diverge.
-func (w *worker) renew() error {
+// Reset puts the trainer back to its start: what it remembers of steps that diverged would make the next ones diverge.
+func (w *worker) Reset() error {
 	if w.external != nil {
 		w.external.diverged.Store(true)
 		return nil

@@ -13,14 +13,14 @@ import (
 	"github.com/starling-ml/starling/train/pace"
 )
 
-// counting adds 1 to the first parameter; the gate, if any, holds every step.
-type counting struct {
+// countingTrainer adds 1 to the first parameter; the gate, if any, holds every step.
+type countingTrainer struct {
 	gate chan struct{}
 	fail error
 	loss float32
 }
 
-func (c *counting) Step(params []float32) (float32, error) {
+func (c *countingTrainer) Step(params []float32) (float32, error) {
 	if c.gate != nil {
 		<-c.gate
 	}
@@ -28,33 +28,33 @@ func (c *counting) Step(params []float32) (float32, error) {
 	return c.loss, c.fail
 }
 
-func (c *counting) State() ([]byte, error) { return []byte("state"), nil }
+func (c *countingTrainer) State() ([]byte, error) { return []byte("state"), nil }
 
-func (c *counting) Restore([]byte) error { return nil }
+func (c *countingTrainer) Restore([]byte) error { return nil }
 
 func TestABlockIsACopyTrained(t *testing.T) {
 	t.Parallel()
-	w := newWorker(&counting{loss: 0.5}, nil)
-	go w.run()
+	w := newWorker(&countingTrainer{loss: 0.5}, nil)
+	go w.Run()
 	start := []float32{7}
-	w.begin(consensus.Train{Block: 3, Params: start, Steps: 5})
+	w.Submit(consensus.Train{Block: 3, Params: start, Steps: 5})
 	r := <-w.results
-	if r.Block != 3 || r.Steps != 5 || r.Params[0] != 12 || r.Loss != 0.5 || r.err != nil || start[0] != 7 {
+	if r.Block != 3 || r.Steps != 5 || r.Params[0] != 12 || r.Loss != 0.5 || r.Err != nil || start[0] != 7 {
 		t.Errorf("result %+v, start %v", r, start)
 	}
-	w.halt()
+	w.Halt()
 	if _, open := <-w.results; open {
 		t.Error("a halted worker has results")
 	}
 }
 
-// sharing notes what it was told.
-type sharing struct {
-	counting
+// sharingTrainer notes what it was told.
+type sharingTrainer struct {
+	countingTrainer
 	told []train.Part
 }
 
-func (s *sharing) Share(p train.Part) { s.told = append(s.told, p) }
+func (s *sharingTrainer) Share(p train.Part) { s.told = append(s.told, p) }
 
 // A trainer of pooled data is told its part before every block, and paced steps take as much of a step as the
 // batch is of the usual one.
@@ -64,28 +64,28 @@ func TestABlockOfDividedWork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trainer := &sharing{}
+	trainer := &sharingTrainer{}
 	w := newWorker(trainer, clock)
-	go w.run()
+	go w.Run()
 	share := consensus.Share{From: .5, Size: .25, Batch: .5}
-	w.begin(consensus.Train{Block: 1, Params: []float32{0}, Steps: 2, Share: share})
+	w.Submit(consensus.Train{Block: 1, Params: []float32{0}, Steps: 2, Share: share})
 	r := <-w.results
-	if r.asked != 10*time.Millisecond {
-		t.Errorf("two steps of half a batch were to take %v", r.asked)
+	if r.Scheduled != 10*time.Millisecond {
+		t.Errorf("two steps of half a batch were to take %v", r.Scheduled)
 	}
 	if len(trainer.told) != 1 || !reflect.DeepEqual(trainer.told[0], train.Part(share)) {
 		t.Errorf("the trainer was told %v", trainer.told)
 	}
-	w.halt()
+	w.Halt()
 	<-w.results
 }
 
 func TestAHaltCutsTheBlockShort(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
-	w := newWorker(&counting{gate: gate}, nil)
-	go w.run()
-	w.begin(consensus.Train{Block: 1, Params: []float32{0}, Steps: 1000})
+	w := newWorker(&countingTrainer{gate: gate}, nil)
+	go w.Run()
+	w.Submit(consensus.Train{Block: 1, Params: []float32{0}, Steps: 1000})
 	gate <- struct{}{}
 	gate <- struct{}{} // the second step runs
 	w.halted.Store(true)
@@ -100,26 +100,26 @@ func TestAHaltCutsTheBlockShort(t *testing.T) {
 	if r.Steps < 2 || r.Steps > 4 || r.Params[0] != float32(r.Steps) {
 		t.Errorf("%d steps with parameters %v", r.Steps, r.Params)
 	}
-	w.halt()
+	w.Halt()
 	<-w.results
 }
 
 func TestTheLoopNeverWaitsForALongStep(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
-	w := newWorker(&counting{gate: gate}, nil)
-	go w.run()
+	w := newWorker(&countingTrainer{gate: gate}, nil)
+	go w.Run()
 	for block := uint64(1); block <= 20; block++ { // nobody lets a step end
-		w.begin(consensus.Train{Block: block, Params: []float32{float32(block)}, Steps: 1})
+		w.Submit(consensus.Train{Block: block, Params: []float32{float32(block)}, Steps: 1})
 		if block < 20 {
-			w.stop(block)
+			w.Cancel(block)
 		}
 	}
 	close(gate)
 	if r := <-w.results; r.Block != 20 || r.Params[0] != 21 {
 		t.Errorf("the block that was not cancelled gave %+v", r)
 	}
-	w.halt()
+	w.Halt()
 	<-w.results
 }
 
@@ -135,15 +135,15 @@ func hourly(t *testing.T) *pace.Clock {
 
 func TestACancelWakesAPacedWorker(t *testing.T) {
 	t.Parallel()
-	w := newWorker(&counting{}, hourly(t))
-	go w.run()
-	w.begin(consensus.Train{Block: 1, Params: []float32{0}, Steps: 2})
-	w.stop(1)
-	w.begin(consensus.Train{Block: 2, Params: []float32{5}, Steps: 2})
+	w := newWorker(&countingTrainer{}, hourly(t))
+	go w.Run()
+	w.Submit(consensus.Train{Block: 1, Params: []float32{0}, Steps: 2})
+	w.Cancel(1)
+	w.Submit(consensus.Train{Block: 2, Params: []float32{5}, Steps: 2})
 	for len(w.jobs) > 0 { // it took the second one
 		time.Sleep(time.Millisecond)
 	}
-	w.halt()
+	w.Halt()
 	if r := <-w.results; r.Block != 2 || r.Steps > 1 {
 		t.Errorf("the block that was cut short gave %+v", r)
 	}
@@ -156,23 +156,23 @@ func TestPacedStepsAreCountedAgainstTheirPace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorker(&counting{}, clock)
+	w := newWorker(&countingTrainer{}, clock)
 	began := time.Now()
-	r := w.do(consensus.Train{Block: 1, Params: []float32{0}, Steps: 4})
-	if r.asked != 4*time.Millisecond || r.took() != r.asked+r.late || time.Since(began) < r.took() {
-		t.Errorf("asked %s, late %s, took %s", r.asked, r.late, r.took())
+	r := w.runBlock(consensus.Train{Block: 1, Params: []float32{0}, Steps: 4})
+	if r.Scheduled != 4*time.Millisecond || r.Took() != r.Scheduled+r.Late || time.Since(began) < r.Took() {
+		t.Errorf("asked %s, late %s, took %s", r.Scheduled, r.Late, r.Took())
 	}
 }
 
-// sleepy takes a time for every step.
-type sleepy struct {
-	counting
+// slowTrainer takes a time for every step.
+type slowTrainer struct {
+	countingTrainer
 	step time.Duration
 }
 
-func (s *sleepy) Step(params []float32) (float32, error) {
+func (s *slowTrainer) Step(params []float32) (float32, error) {
 	time.Sleep(s.step)
-	return s.counting.Step(params)
+	return s.countingTrainer.Step(params)
 }
 
 func TestStepsThatTakeLongerThanTheirPaceAreLate(t *testing.T) {
@@ -181,13 +181,13 @@ func TestStepsThatTakeLongerThanTheirPaceAreLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorker(&sleepy{step: 3 * time.Millisecond}, clock)
-	r := w.do(consensus.Train{Block: 1, Params: []float32{0}, Steps: 8})
-	if r.asked != 16*time.Millisecond || r.late < 8*time.Millisecond {
-		t.Errorf("asked %s, late %s", r.asked, r.late)
+	w := newWorker(&slowTrainer{step: 3 * time.Millisecond}, clock)
+	r := w.runBlock(consensus.Train{Block: 1, Params: []float32{0}, Steps: 8})
+	if r.Scheduled != 16*time.Millisecond || r.Late < 8*time.Millisecond {
+		t.Errorf("asked %s, late %s", r.Scheduled, r.Late)
 	}
-	var a account
-	a.block(r)
+	var a counters
+	a.addBlock(r)
 	if !a.read().Overloaded() {
 		t.Error("steps that take 1.5 times as long as asked for do not count as overloaded")
 	}
@@ -197,16 +197,16 @@ func TestWhatCannotBeBuiltUponIsAnError(t *testing.T) {
 	t.Parallel()
 	gone := errors.New("gone")
 	for _, c := range []struct {
-		trainer counting
+		trainer countingTrainer
 		start   float32
 		want    string
 	}{
-		{counting{fail: gone}, 0, "local step: gone"},
+		{countingTrainer{fail: gone}, 0, "local step: gone"},
 	} {
 		w := newWorker(&c.trainer, nil)
-		r := w.do(consensus.Train{Block: 1, Params: []float32{c.start}, Steps: 3})
-		if r.err == nil || !strings.Contains(r.err.Error(), c.want) {
-			t.Errorf("%v does not say %q", r.err, c.want)
+		r := w.runBlock(consensus.Train{Block: 1, Params: []float32{c.start}, Steps: 3})
+		if r.Err == nil || !strings.Contains(r.Err.Error(), c.want) {
+			t.Errorf("%v does not say %q", r.Err, c.want)
 		}
 	}
 }
