@@ -15,7 +15,7 @@ import (
 const RunKeyVariable = "STARLING_RUN_KEY"
 
 // loadAccess reads the run key from access.key_file or the environment.
-func (a Access) open() (gossip.Access, error) {
+func loadAccess(a Access) (gossip.Access, error) {
 	access := gossip.Access{}
 	for _, id := range a.Allow {
 		access.Allow = append(access.Allow, consensus.Peer(id))
@@ -41,7 +41,7 @@ func (a Access) open() (gossip.Access, error) {
 }
 
 // describe says who is turned away, or nothing.
-func (a Access) describe(fingerprint string) string {
+func describeAccess(a Access, fingerprint string) string {
 	var rules []string
 	if fingerprint != "" {
 		rules = append(rules, fmt.Sprintf("private, run key %s: whoever has no copy of it is turned away", fingerprint))

@@ -64,45 +64,24 @@ func TestPrivateRun(t *testing.T) {
 func TestWhereTheKeyIsFrom(t *testing.T) {
 	secret := strings.Repeat("0a", 32)
 	t.Setenv(RunKeyVariable, secret)
-	access, err := Access{}.open()
+	access, err := loadAccess(Access{})
 	if err != nil || fmt.Sprint(access.Key) != "(a run key)" {
 		t.Errorf("from the environment: %v, %v", access.Key, err)
 	}
-	if _, err := (Access{KeyFile: "run.key"}).open(); err == nil || strings.Contains(err.Error(), secret) {
+	if _, err := loadAccess(Access{KeyFile: "run.key"}); err == nil || strings.Contains(err.Error(), secret) {
 		t.Errorf("from both: %v", err)
 	}
 	t.Setenv(RunKeyVariable, secret[1:])
-	if _, err := (Access{}).open(); err == nil || strings.Contains(err.Error(), secret[1:9]) {
+	if _, err := loadAccess(Access{}); err == nil || strings.Contains(err.Error(), secret[1:9]) {
 		t.Errorf("a damaged one: %v", err)
 	}
 	t.Setenv(RunKeyVariable, "")
-	if _, err := (Access{}).open(); err == nil || !strings.Contains(err.Error(), "is set and empty") {
+	if _, err := loadAccess(Access{}); err == nil || !strings.Contains(err.Error(), "is set and empty") {
 		t.Errorf("an empty one: %v", err)
 	}
 	missing := settings.Path(filepath.Join(t.TempDir(), "no.key"))
-	if _, err := (Access{KeyFile: missing}).open(); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := loadAccess(Access{KeyFile: missing}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: %v", err)
-	}
-}
-
-func TestAccessIsChecked(t *testing.T) {
-	const (
-		a = "12D3KooWBiMvbvRnRhoUB3QAh3p3GYAGaDbjxwJHrvNTaSGRMbz2"
-		b = "12D3KooWLKAhVSFR6ov1Eno8ngUEwx8Pyapmqv5JtvnDqW6zh3TF"
-	)
-	_, _, err := Load(settings.Sources{Files: []settings.File{agentFile(t.TempDir(), "a")}, Set: []string{
-		"access.allow=[lab-pc," + a + "]", "topology.members=[" + a + "," + b + "]", "network.upload_limit=50kB/s",
-	}})
-	if err == nil {
-		t.Fatal("taken")
-	}
-	for _, want := range []string{
-		`"lab-pc" is no peer id`, "topology.members.1: is not in access.allow",
-		"network.upload_limit: 400kbit is less than 800kbit",
-	} {
-		if !strings.Contains(err.Error(), want) {
-			t.Errorf("%v\nmisses %q", err, want)
-		}
 	}
 }
 

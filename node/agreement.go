@@ -14,7 +14,7 @@ import (
 func (n *Node) requiredSettings() string {
 	o := n.config.Train.Options()
 	told := fmt.Sprintf("recipe=%s mix=%s late=%s static=%t graph=%s",
-		o.Recipe, o.Mix, o.Late, o.StaticDegrees, n.config.Topology.agreement())
+		o.Recipe, o.Mix, o.Late, o.StaticDegrees, graphID(n.config.Topology))
 	if n.task != nil {
 		told += " " + n.task.Terms()
 	}
@@ -64,7 +64,7 @@ func complete(o consensus.Options) consensus.Options {
 
 // graphID identifies a topology. With fixed members it hashes the edges, because the path of a graph file may differ
 // between machines.
-func (t *Topology) agreement() string {
+func graphID(t Topology) string {
 	h := fnv.New32a()
 	if count := len(t.Members); count > 0 {
 		if g, err := t.Build(count, settings.Schedule{}); err == nil { // rewire reports the error

@@ -11,7 +11,7 @@ func TestGraphsThatDifferDoNotAgree(t *testing.T) {
 	graph := func(change func(*Topology)) string {
 		topology := Topology{Topology: settings.Topology{Graph: "small-world"}}
 		change(&topology)
-		return topology.agreement()
+		return graphID(topology)
 	}
 	dynamic := graph(func(*Topology) {})
 	if dynamic != "small-world" {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -91,7 +92,7 @@ func awaitSocket(t *testing.T, c *Config) string {
 func attachConfig(t testing.TB, name string, peers ...string) *Config {
 	t.Helper()
 	c := agentConfig(t, name, peers...)
-	c.Worker = Worker{Kind: kindAttach, Socket: settings.Path(filepath.Join(t.TempDir(), "s"))}
+	c.Worker = Worker{Kind: config.KindAttach, Socket: settings.Path(filepath.Join(t.TempDir(), "s"))}
 	return c
 }
 

@@ -10,18 +10,12 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/task"
 	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/wire"
-)
-
-// Values of Worker.Kind.
-const (
-	kindBuiltin = "builtin"
-	kindAttach  = "attach"
-	kindExec    = "exec"
 )
 
 // Model describes the tensors that a peer trains.
@@ -36,7 +30,7 @@ type model struct {
 
 // openModel takes the model from the task, or else from the newest checkpoint or the first trainer that attaches.
 func (n *Node) openModel() error {
-	if n.config.Worker.Kind != kindBuiltin {
+	if n.config.Worker.Kind != config.KindBuiltin {
 		if n.config.Train.Estimator.Kind == train.Spider {
 			return errors.New("train.estimator.kind spider needs a built-in model, because a training script " +
 				"computes its own gradients: remove train.estimator")
@@ -122,7 +116,7 @@ func (n *Node) openExternal() error {
 	e.place.Store(&remote.Place{})
 	n.worker = newWorker(nil, nil)
 	n.worker.external = e
-	if c.Kind == kindExec {
+	if c.Kind == config.KindExec {
 		e.script = startScript(c, socket, door, n.options.Say)
 	} else {
 		n.options.Say("trainer    attaches at %s", socket)

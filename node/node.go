@@ -182,7 +182,10 @@ func (n *Node) shard() (data.Shard, error) {
 	if n.config.Train.Share != "" {
 		return n.task.Pool(root)
 	}
-	parts := n.config.Data.deal()
+	var parts []data.Partition
+	for _, p := range n.config.Data.Partitions {
+		parts = append(parts, p.Deal())
+	}
 	if len(parts) == 0 {
 		return n.task.Train(), nil
 	}

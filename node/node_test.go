@@ -121,3 +121,16 @@ func TestThreePeersLearnTogetherAndOneComesBack(t *testing.T) {
 		}
 	}
 }
+
+func TestHeartbeatsFollowTheSilenceThatMeansDeath(t *testing.T) {
+	t.Parallel()
+	for dead, beat := range map[string]string{"1s": "200ms", "2s": "400ms", "5s": "1s", "1m": "1s"} {
+		c, _, err := Load(settings.Sources{Set: []string{"version=1", "run=lab", "network.dead_after=" + dead}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := meshTiming(c).Heartbeat.String(); got != beat {
+			t.Errorf("dead after %s: a heartbeat every %s, want %s", dead, got, beat)
+		}
+	}
+}

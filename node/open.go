@@ -11,7 +11,6 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/topology"
-	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -21,7 +20,7 @@ func (n *Node) openMesh() (err error) {
 	if !slices.Contains(n.members.list, n.ID()) {
 		return configError{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
 	}
-	access, err := c.Access.open()
+	access, err := loadAccess(c.Access)
 	if err != nil {
 		return configError{err}
 	}
@@ -29,7 +28,7 @@ func (n *Node) openMesh() (err error) {
 	config := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
 		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
-		Minimal: n.options.Minimal, Timing: c.timing(), Log: n.options.Log,
+		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log,
 		Hello: wire.Hello{
 			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.signature(),
 			Initial: n.model.InitialHash(), Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
@@ -226,11 +225,12 @@ func (n *Node) Close() {
 // httpCloseTimeout bounds the wait for requests in progress at shutdown.
 const httpCloseTimeout = time.Second
 
-// deal is the partitions as train/data reads them.
-func (d Data) deal() []data.Partition {
-	var parts []data.Partition
-	for _, p := range d.Partitions {
-		parts = append(parts, p.Deal())
+// meshTiming shortens the heartbeat interval to fit network.dead_after.
+func meshTiming(c *Config) gossip.Timing {
+	t := gossip.DefaultTiming()
+	if dead := c.Network.DeadAfter.Std(); dead > 0 {
+		t.DeadAfter = dead
+		t.Heartbeat = min(t.Heartbeat, dead/5)
 	}
-	return parts
+	return t
 }

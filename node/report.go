@@ -11,6 +11,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/wire"
 )
@@ -306,10 +307,10 @@ func (l *loop) sayStart() {
 		l.options.Say("data       %s", l.task.Table())
 	}
 	l.options.Say("recipe     %s   topology %s", c.Train.Recipe, c.Topology.Graph)
-	if c.Train.Stop == (settings.Stop{}) && c.Worker.Kind == kindBuiltin {
+	if c.Train.Stop == (settings.Stop{}) && c.Worker.Kind == config.KindBuiltin {
 		l.options.Say("ends       on Ctrl-C; train.stop can name an end")
 	}
-	if text := l.config.Access.describe(l.runKeyID); text != "" {
+	if text := describeAccess(c.Access, l.runKeyID); text != "" {
 		l.options.Say("access     %s", text)
 	}
 	if l.server != nil {

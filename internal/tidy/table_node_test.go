@@ -6,9 +6,13 @@ var nodeRules = map[string]importRule{
 		others: []string{"golang.org/x/sys/windows"},
 		why:    "a checkpoint is files; it does not know the network",
 	},
+	"node/config": {
+		may: []string{"gossip", "observe", "wire", "internal/settings"},
+		why: "a configuration can be loaded and validated without opening a node",
+	},
 	"node": {
 		may: []string{
-			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/checkpoint",
+			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"internal/build", "internal/subprocess", "internal/seed", "internal/settings",
 		},
 		others: []string{

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"path/filepath"
@@ -126,15 +126,24 @@ func TestTheSocketBelongsToTheIdentity(t *testing.T) {
 	}
 }
 
-func TestHeartbeatsFollowTheSilenceThatMeansDeath(t *testing.T) {
-	t.Parallel()
-	for dead, beat := range map[string]string{"1s": "200ms", "2s": "400ms", "5s": "1s", "1m": "1s"} {
-		c, err := load("version: 1\nrun: lab\nnetwork: {dead_after: " + dead + "}")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := c.timing().Heartbeat.String(); got != beat {
-			t.Errorf("dead after %s: a heartbeat every %s, want %s", dead, got, beat)
+func TestAccessIsChecked(t *testing.T) {
+	const (
+		a = "12D3KooWBiMvbvRnRhoUB3QAh3p3GYAGaDbjxwJHrvNTaSGRMbz2"
+		b = "12D3KooWLKAhVSFR6ov1Eno8ngUEwx8Pyapmqv5JtvnDqW6zh3TF"
+	)
+	_, _, err := Load(settings.Sources{Set: []string{
+		"version=1", "run=lab",
+		"access.allow=[lab-pc," + a + "]", "topology.members=[" + a + "," + b + "]", "network.upload_limit=50kB/s",
+	}})
+	if err == nil {
+		t.Fatal("taken")
+	}
+	for _, want := range []string{
+		`"lab-pc" is no peer id`, "topology.members.1: is not in access.allow",
+		"network.upload_limit: 400kbit is less than 800kbit",
+	} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%v\nmisses %q", err, want)
 		}
 	}
 }

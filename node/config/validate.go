@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"errors"
@@ -42,16 +42,16 @@ func (c *Config) checkWorker(d *settings.Document) {
 	if w.Compute.Step.Factor != 0 {
 		d.Problem("worker.compute.step", "has no default to be a multiple of", "write a time, as in 40ms")
 	}
-	if !w.Compute.Step.IsZero() && w.Kind != kindBuiltin {
+	if !w.Compute.Step.IsZero() && w.Kind != KindBuiltin {
 		d.Problem("worker.compute.step", "only built-in models can be given a pace", "leave it out with kind: "+w.Kind)
 	}
-	if w.Kind == kindExec && len(w.Command) == 0 {
+	if w.Kind == KindExec && len(w.Command) == 0 {
 		d.Problem("worker.command", "missing", "write the training script, as in [python3, train.py]")
 	}
-	if w.Kind != kindExec && len(w.Command) > 0 {
+	if w.Kind != KindExec && len(w.Command) > 0 {
 		d.Problem("worker.command", "is not run with kind: "+w.Kind, "set worker.kind: exec")
 	}
-	if w.Kind != kindBuiltin && c.Train.Share != "" && (c.Data.Samples == 0 || c.Data.Batch == 0) {
+	if w.Kind != KindBuiltin && c.Train.Share != "" && (c.Data.Samples == 0 || c.Data.Batch == 0) {
 		d.Problem("data.samples", "missing: train.share divides data whose size only the script knows",
 			"set data.samples and data.batch")
 	}
@@ -112,16 +112,6 @@ func checkName(name string) error {
 		return errors.New(refused.Detail)
 	}
 	return err
-}
-
-// meshTiming shortens the heartbeat interval to fit network.dead_after.
-func (c *Config) timing() gossip.Timing {
-	t := gossip.DefaultTiming()
-	if dead := c.Network.DeadAfter.Std(); dead > 0 {
-		t.DeadAfter = dead
-		t.Heartbeat = min(t.Heartbeat, dead/5)
-	}
-	return t
 }
 
 // checkTopology builds the graph if the members are fixed. Otherwise the graph must come from a generator, which works

@@ -1,7 +1,7 @@
-// Package node runs one real peer: it connects the core to libp2p, a trainer, a disk and a clock.
+// Package config defines, loads and validates the configuration of an agent, agent.yaml. Start at [Config].
 //
-// Read loop.go first: one goroutine owns the core and everything else talks to it through channels.
-package node
+// The comments on its fields are also the descriptions in the JSON schema and the configuration reference.
+package config
 
 import (
 	"os"
@@ -12,8 +12,8 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// ConfigVersion is the version of the configuration format.
-const ConfigVersion = 1
+// Version is the version of the configuration format.
+const Version = 1
 
 // Config is the configuration of an agent, agent.yaml.
 type Config struct {
@@ -147,6 +147,13 @@ type Worker struct {
 	Compute settings.Compute `yaml:"compute,omitempty"`
 }
 
+// Values of Worker.Kind.
+const (
+	KindBuiltin = "builtin"
+	KindAttach  = "attach"
+	KindExec    = "exec"
+)
+
 // Checkpoint configures how a peer saves its state.
 type Checkpoint struct {
 	// Dir is the directory for checkpoints. An empty value disables them.
@@ -191,8 +198,8 @@ type Testnet struct {
 	Control bool `yaml:"control,omitempty"`
 }
 
-// DefaultConfig returns the default configuration.
-func DefaultConfig() *Config {
+// Default returns the default configuration.
+func Default() *Config {
 	train := settings.DefaultTrain()
 	return &Config{
 		Identity: Identity{KeyFile: "identity.key"},
@@ -205,7 +212,7 @@ func DefaultConfig() *Config {
 			ForgetAfter: settings.Duration(time.Minute),
 		},
 		Train:      Train{Train: train, Seed: 1, EvalEvery: settings.Duration(5 * time.Second)},
-		Worker:     Worker{Kind: kindBuiltin, Restarts: 5},
+		Worker:     Worker{Kind: KindBuiltin, Restarts: 5},
 		Checkpoint: Checkpoint{Dir: "checkpoints", Every: settings.Duration(10 * time.Second), Keep: 3},
 		Observe: Observe{
 			HTTP:   "127.0.0.1:7777",
@@ -217,8 +224,8 @@ func DefaultConfig() *Config {
 // Load reads and validates an agent's configuration. The error lists every problem with its position; warnings are in
 // the document.
 func Load(sources settings.Sources) (*Config, *settings.Document, error) {
-	sources.Version = ConfigVersion
-	c := DefaultConfig()
+	sources.Version = Version
+	c := Default()
 	d := settings.Load(c, sources)
 	c.check(d)
 	if c.Name == "" {
