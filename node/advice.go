@@ -33,7 +33,7 @@ func (l *loop) advise() {
 		l.meter.Warn(l.now(), "W115", text)
 		l.options.Say("suspect    %s", text)
 	}
-	if peers := len(l.members.list); peers >= max(scalingPeers, 2*l.advice.peers) {
+	if peers := len(l.members.List()); peers >= max(scalingPeers, 2*l.advice.peers) {
 		l.advice.peers = peers
 		l.options.Say("advice     %s", consensus.ScalingAdvice(1, peers))
 	}

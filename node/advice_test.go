@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/members"
 )
 
 func TestAdviceIsGivenOnce(t *testing.T) {
@@ -19,8 +20,8 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 	if l.advise(); s.text() != "" {
 		t.Errorf("a peer alone said %q", s.text())
 	}
-	n.members.list = []consensus.Peer{"a", "b", "c", "d"}
-	n.members.names["b"] = "lab-2"
+	n.members = members.New("a", []string{"a", "b", "c", "d"}, 0)
+	n.members.SetName("b", "lab-2")
 	for range 2 {
 		n.counters.addEffect(consensus.Mixed{Suspects: []consensus.Peer{"b"}})
 		l.advise()

@@ -46,7 +46,7 @@ func (l *loop) departed(peer consensus.Peer, finished bool) {
 // leftLate reports whether a neighbour left the run near its end. A link that a change of the graph has closed, or a
 // ban, is no such case.
 func (l *loop) leftLate(e gossip.Down) bool {
-	moved := e.Reason == gossip.DownRewired && l.members.alive[e.Peer] && !l.members.left[e.Peer]
+	moved := e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer)
 	if moved || e.Reason == gossip.DownBanned {
 		return false
 	}
@@ -58,13 +58,13 @@ func (l *loop) leftLate(e gossip.Down) bool {
 // warnOutlasted warns once that this peer trains on without neighbours that it has learned from.
 func (l *loop) warnOutlasted() {
 	text := ""
-	switch r := &l.retention; {
-	case r.anchor != nil && r.Alone():
+	switch r := l.retention; {
+	case r.Anchored() && r.Alone():
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " +
 			"start them again for full progress"
-	case r.anchor != nil:
+	case r.Anchored():
 		text = "some neighbours have finished; training is anchored to the shared model so as not to forget their data"
-	case len(r.present) == 0 && len(l.progress) == 0 && len(l.reached) > 0:
+	case r.Partners() == 0 && len(l.progress) == 0 && len(l.reached) > 0:
 		text = "training alone, on this peer's data only; start the others again to include theirs"
 	}
 	if text == l.outlasted {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"time"
 
 	"github.com/starling-ml/starling/observe"
 )
@@ -33,9 +32,4 @@ func (n *Node) addMeshState(s *observe.State) {
 		row.Neighbour, row.Path = true, string(link.Path)
 		row.RTT, row.SentBytes = observe.Number(link.RTT.Seconds()), uint64(link.Sent)
 	}
-}
-
-// membersNow is what refreshing the member list takes.
-func (n *Node) membersNow() (time.Time, time.Duration) {
-	return time.Now(), n.config.Topology.ForgetAfter.Std()
 }

@@ -80,11 +80,11 @@ func (l *loop) onTick() {
 	sent, received := l.Traffic()
 	l.meter.Traffic(uint64(sent), uint64(received))
 	neighbours := len(l.mesh.Stats().Neighbours)
-	silent := len(l.members.silent)
+	silent := l.members.Silent()
 	l.metrics.SetNetwork(neighbours,
-		map[string]int{"training": len(l.members.list) - silent, "silent": silent}, l.spectralGap)
+		map[string]int{"training": len(l.members.List()) - silent, "silent": silent}, l.spectralGap)
 	l.metrics.SetOverloaded(l.counters.read().Overloaded())
-	if l.members.Refresh(l.membersNow()) {
+	if l.members.Refresh(time.Now()) {
 		l.onMembersChanged()
 	}
 	l.announce()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/vec"
 )
@@ -93,12 +94,12 @@ func (e *external) awaitTrainer(w *worker, block uint64) *ending {
 func (e *external) attach(t *remote.Trainer) {
 	e.trainer, e.latest, e.overlapping, e.warmedUp = t, nil, false, false
 	e.attached.Store(t)
-	model := t.Model()
-	tensors := fmt.Sprintf("%d tensors", len(model.Specs))
-	if len(model.Specs) == 1 {
+	layout := t.Model()
+	tensors := fmt.Sprintf("%d tensors", len(layout.Specs))
+	if len(layout.Specs) == 1 {
 		tensors = "1 tensor"
 	}
-	e.say("trainer    %s: %d parameters in %s", t, model.Params, tensors)
+	e.say("trainer    %s: %d parameters in %s", t, layout.Params, tensors)
 	var err error
 	if e.saved.Data != nil {
 		err = t.Restore(e.saved.Step, e.saved.Data)
@@ -113,7 +114,7 @@ func (e *external) attach(t *remote.Trainer) {
 	if e.saved.Kept == nil {
 		e.saved.Kept = own
 	} else if err == nil {
-		if name := thawed(model.Specs, own, e.saved.Kept); name != "" {
+		if name := model.ChangedFrozen(layout.Specs, own, e.saved.Kept); name != "" {
 			e.say("trainer    %q is frozen and not as it was: the run goes on with what it had; --fresh starts anew", name)
 		}
 		err = t.SetKept(e.saved.Kept)

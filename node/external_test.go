@@ -14,6 +14,7 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -242,7 +243,7 @@ func TestPartsOfTheDataForAScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{config: &Config{}, key: key}
-	n.members.list = []consensus.Peer{"0", n.ID(), "2"}
+	n.members = members.New(n.ID(), []string{"0", string(n.ID()), "2"}, 0)
 	for _, c := range []struct {
 		share consensus.Share
 		want  remote.Data

@@ -15,6 +15,8 @@ const (
 	finalWait = 2 * time.Second
 	// finalTimeout bounds the whole exchange, the transfer of the estimates included.
 	finalTimeout = 10 * time.Second
+	// minFinalSteps is the minimum number of local steps for which a neighbour's final estimate stays valid.
+	minFinalSteps = 30
 )
 
 // finalEstimate is the contribution of a finished neighbour to the final average.
@@ -37,7 +39,7 @@ func (l *loop) keepFinal(from consensus.Peer, e consensus.Estimate) {
 	}
 	l.expireFinals()
 	if steps := l.machine.Steps(); len(l.finals) <= len(l.neighbours)+maxDeparted {
-		l.finals[from] = finalEstimate{e.Params, time.Now().Add(finalTimeout), steps + steps/4 + driftSamples}
+		l.finals[from] = finalEstimate{e.Params, time.Now().Add(finalTimeout), steps + steps/4 + minFinalSteps}
 	}
 	l.departed(from, true)
 }
@@ -55,7 +57,7 @@ func (l *loop) expireFinals() {
 // What the others have learned so far is in own already.
 func (l *loop) finalAverage(ctx context.Context, own []float32) []float32 {
 	l.expireFinals()
-	if len(l.retention.present)+len(l.finals) == 0 {
+	if l.retention.Partners()+len(l.finals) == 0 {
 		return own
 	}
 	message := l.machine.FinalEstimate(own)

@@ -54,7 +54,7 @@ func TestFrozenLayersHaveToBeTheSame(t *testing.T) {
 	c := peers[0].config
 	loop := trainWithFrozen(t, c, tensor.F32, 3)
 	again := startWithConsole(t, c, &said[3])
-	if got, want := again.signature().Hash(), peers[0].signature().Hash(); got != want {
+	if got, want := again.model.Signature().Hash(), peers[0].model.Signature().Hash(); got != want {
 		t.Errorf("the model id is %s after a restart, and was %s", got.Short(), want.Short())
 	}
 	said[3].eventually(t, `"body" is frozen and not as it was: the run goes on with what it had`)

@@ -65,7 +65,7 @@ func (l *loop) onJoined(a joinResult) {
 		l.options.Say("state      %v; starting from the initial parameters", a.err)
 	}
 	l.meter.Emit(l.now(), found)
-	if len(l.members.list) > 1 {
+	if len(l.members.List()) > 1 {
 		l.onMembersChanged()
 	}
 	l.startTraining()
@@ -78,7 +78,7 @@ func (l *loop) reportFetch(s gossip.State) observe.StateFetch {
 		Took: observe.Number(s.Took.Seconds()),
 	}
 	for _, m := range l.mesh.Members() { // the loop may not have seen all donors yet
-		l.members.names[m.Peer] = m.Name
+		l.members.SetName(m.Peer, m.Name)
 	}
 	var names []string
 	for _, donor := range s.Donors {
@@ -99,7 +99,7 @@ func (l *loop) adopt(s consensus.Snapshot) {
 	if err != nil {
 		panic("node: a state that fits the model cannot be begun with: " + err.Error())
 	}
-	l.retention.Together = s.Steps
+	l.retention.Joined(s.Steps)
 	l.storeEstimate()
 }
 

@@ -84,7 +84,7 @@ type loop struct {
 func (n *Node) Run(ctx context.Context) (Result, error) {
 	l := &loop{
 		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second), evaluator: newEvaluator(n.task),
-		saved: make(chan observe.Checkpoint, 1), reached: map[consensus.Peer]bool{}, loggedMembers: n.members.list,
+		saved: make(chan observe.Checkpoint, 1), reached: map[consensus.Peer]bool{}, loggedMembers: n.members.List(),
 		format: wire.Format{Params: n.model.Params}, trust: trust{needed: complete(n.config.Train.Options()).Least()},
 		met: trust{needed: 1}, progress: map[consensus.Peer]progress{}, finals: map[consensus.Peer]finalEstimate{},
 	}
@@ -291,7 +291,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		l.onUndelivered(e)
 	case gossip.MembersChanged:
 		l.unreachable = e.Unmet
-		if l.members.Update(e, time.Now(), l.config.Topology.ForgetAfter.Std()) {
+		if l.members.Update(e, time.Now()) {
 			l.onMembersChanged()
 		}
 	case gossip.Rejected:
@@ -315,7 +315,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 }
 
 func (l *loop) onLinkUp(e gossip.Up) {
-	l.members.names[e.Peer] = e.Name
+	l.members.SetName(e.Peer, e.Name)
 	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
 	again := ""
 	if l.reached[e.Peer] {
@@ -336,14 +336,14 @@ func (l *loop) onLinkDown(e gossip.Down) {
 	}
 	l.departed(e.Peer, l.leftLate(e))
 	l.step(consensus.Left{Peer: e.Peer})
-	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now(), l.config.Topology.ForgetAfter.Std()) {
+	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
 		l.onMembersChanged()
 	}
 }
 
 // onSummary records a member's progress for the status page.
 func (l *loop) onSummary(e gossip.Heard) {
-	if !l.members.alive[e.From] {
+	if !l.members.Alive(e.From) {
 		return
 	}
 	l.meter.Note(string(e.From), func(row *observe.PeerState) {
@@ -370,7 +370,7 @@ func (l *loop) onMembersChanged() {
 	for _, change := range l.members.Changes(l.loggedMembers) {
 		l.meter.Emit(l.now(), change)
 	}
-	l.loggedMembers = l.members.list
+	l.loggedMembers = l.members.List()
 	r, err := l.rewire()
 	if err != nil {
 		if l.meter.Warn(l.now(), "W101", err.Error()) {

@@ -11,22 +11,11 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
-	"github.com/starling-ml/starling/train/task"
 	"github.com/starling-ml/starling/train/tensor"
-	"github.com/starling-ml/starling/wire"
 )
-
-// Model describes the tensors that a peer trains.
-type model struct {
-	tensor.Layout
-	Initial []float32
-	Common  bool              // every peer has the same initial parameters
-	Frozen  map[string]string // hashes of the frozen tensors, by name
-	Resumed bool              // the layout was read from a checkpoint
-	Source  string            // for display
-}
 
 // openModel takes the model from the task, or else from the newest checkpoint or the first trainer that attaches.
 func (n *Node) openModel() error {
@@ -43,7 +32,8 @@ func (n *Node) openModel() error {
 	if err := n.openTask(); err != nil {
 		return err
 	}
-	n.model = builtinModel(n.task, n.config.Train.Seed)
+	source := fmt.Sprintf("%s, %s", n.task.Spec.Dataset, n.task.Spec.Model)
+	n.model = model.New(n.task.Tensors(), n.task.Initial(n.config.Train.Seed), source)
 	if err := n.openInitial(); err != nil {
 		return err
 	}
@@ -73,26 +63,6 @@ func (n *Node) openInitial() error {
 		n.model.HashFrozen(kept)
 	}
 	return n.worker.external.SetKept(kept)
-}
-
-// InitialHash returns the hash that peers compare in the handshake, or zero if each initialises its own model.
-func (m model) InitialHash() wire.Hash {
-	if !m.Common {
-		return wire.Hash{}
-	}
-	return wire.ParamsHash(m.Initial)
-}
-
-// builtinModel is the model of a task.
-func builtinModel(t *task.Task, seed uint64) model {
-	var specs []tensor.Spec
-	for _, part := range t.Tensors() {
-		specs = append(specs, tensor.Spec{Name: part.Name, Shape: part.Shape, Type: tensor.F32})
-	}
-	return model{
-		Layout: tensor.NewLayout(specs), Initial: t.Initial(seed), Common: true,
-		Source: fmt.Sprintf("%s, %s", t.Spec.Dataset, t.Spec.Model),
-	}
 }
 
 // openExternal opens the door for trainers and starts the script, if this agent has one.
@@ -144,7 +114,7 @@ func (n *Node) declared(e *external) error {
 		return err
 	}
 	if saved != nil {
-		n.model = model{Layout: tensor.NewLayout(saved.Tensors), Frozen: saved.Frozen, Resumed: true}
+		n.model = &model.Model{Layout: tensor.NewLayout(saved.Tensors), Frozen: saved.Frozen, Resumed: true}
 		n.model.Source = "the model of the last checkpoint"
 		n.model.Initial = make([]float32, n.model.Params) // it has better ones
 		e.door.Want(saved.Tensors)
@@ -165,7 +135,7 @@ func (n *Node) declared(e *external) error {
 		}
 		e.attach(t)
 		e.door.Want(t.Model().Specs)
-		n.model = model{Layout: t.Model(), Initial: initial, Source: t.String()}
+		n.model = &model.Model{Layout: t.Model(), Initial: initial, Source: t.String()}
 		n.model.HashFrozen(e.saved.Kept)
 		return nil
 	case end := <-ended:
@@ -225,7 +195,7 @@ func (n *Node) scriptData(share consensus.Share) *remote.Data {
 	if parts := len(n.config.Data.Partitions); parts > 0 {
 		return &remote.Data{Shards: []int{n.config.Data.Index}, Of: parts, Batch: 1}
 	}
-	list := slices.Sorted(slices.Values(n.members.list))
+	list := slices.Sorted(slices.Values(n.members.List()))
 	return &remote.Data{Shards: []int{slices.Index(list, n.ID())}, Of: len(list), Batch: 1}
 }
 

@@ -207,7 +207,7 @@ func TestMembersThatAreFixedMeetInTheirPlaces(t *testing.T) {
 	a.stop(t)
 	eventually(t, "b has lost one", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
 	b.stop(t)
-	if got := len(b.members.list); got != 3 {
+	if got := len(b.members.List()); got != 3 {
 		t.Errorf("b counts %d members of 3", got)
 	}
 	c.stop(t)

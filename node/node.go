@@ -14,6 +14,9 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
@@ -51,7 +54,7 @@ type Node struct {
 	config  *Config
 	options Options
 	task    *task.Task // nil: the model is trained in another process
-	model   model
+	model   *model.Model
 	figures figures
 	key     gossip.Key
 	origin  time.Time // of the run's clock
@@ -68,8 +71,8 @@ type Node struct {
 	clock       *pace.Clock     // nil: steps take what they take
 	worker      *worker
 	machine     *consensus.Machine
-	members     members
-	retention   retention
+	members     *members.View
+	retention   *retention.Guard
 	joining     bool             // looking for the state of the run: no links, no training
 	evalLoss    *float64         // loss of the last evaluation; nil: none yet
 	spectralGap float64          // spectral gap of the graph in force

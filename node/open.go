@@ -9,6 +9,8 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/wire"
@@ -16,8 +18,8 @@ import (
 
 func (n *Node) openMesh() (err error) {
 	c := n.config
-	n.members = newMembers(n.ID(), c.Topology.Members)
-	if !slices.Contains(n.members.list, n.ID()) {
+	n.members = members.New(n.ID(), c.Topology.Members, c.Topology.ForgetAfter.Std())
+	if !slices.Contains(n.members.List(), n.ID()) {
 		return configError{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
 	}
 	access, err := loadAccess(c.Access)
@@ -30,14 +32,14 @@ func (n *Node) openMesh() (err error) {
 		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
 		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log,
 		Hello: wire.Hello{
-			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.signature(),
+			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.model.Signature(),
 			Initial: n.model.InitialHash(), Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
 		},
 	}
-	config.Members = len(n.members.fixed)
+	config.Members = len(n.config.Topology.Members)
 	config.Degree = n.maxDegree()
 	// A testnet configures every neighbour's address, so it needs no membership gossip.
-	config.Fixed = c.Testnet != nil && n.members.fixed != nil
+	config.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
 	if n.mesh, err = gossip.Open(config); errors.Is(err, gossip.ErrInUse) {
 		return fmt.Errorf("%w, as in --listen /ip4/0.0.0.0/tcp/0; does another agent run here?", err)
 	}
@@ -47,7 +49,7 @@ func (n *Node) openMesh() (err error) {
 // maxDegree returns the largest number of neighbours to expect, or 0 if unknown.
 func (n *Node) maxDegree() int {
 	const anyNumber = 256
-	count := len(n.members.fixed)
+	count := len(n.config.Topology.Members)
 	if count < 2 {
 		switch n.config.Topology.Graph {
 		case "full", "star":
@@ -73,7 +75,7 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
-	n.retention = retention{drift: newDrift(n.model.Layout), options: complete(config.Options)}
+	n.retention = retention.New(n.model.Layout, complete(config.Options))
 	if n.machine, err = n.resume(config); err != nil {
 		return err
 	}
@@ -101,7 +103,7 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 func (n *Node) rewire() (consensus.Rewired, error) {
 	var g *topology.Graph
 	var err error
-	count := len(n.members.list)
+	count := len(n.members.List())
 	if count == 1 {
 		g = topology.New(1)
 	} else if g, err = n.config.Topology.Build(count, n.config.Train.Schedule); err != nil {
@@ -112,7 +114,7 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	if err := n.updateLinks(); err != nil {
 		return consensus.Rewired{}, err
 	}
-	rewired := consensus.Rewired{Epoch: n.members.Epoch(), Members: n.members.list, Graph: g}
+	rewired := consensus.Rewired{Epoch: n.members.Epoch(), Members: n.members.List(), Graph: g}
 	for _, id := range n.config.Topology.Slow {
 		rewired.Slow = append(rewired.Slow, consensus.Peer(id))
 	}
@@ -146,7 +148,7 @@ func (n *Node) openObservers() (err error) {
 	n.meter = observe.NewMeter(config)
 	n.metrics.SetRun(observe.RunInfo{
 		Run: c.Run, Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
-		ModelHash: n.signature().Hash().Short(),
+		ModelHash: n.model.Signature().Hash().Short(),
 	})
 	return n.openServer()
 }

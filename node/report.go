@@ -159,7 +159,7 @@ func (r *report) isolation(l *loop) {
 	if r.lonely.IsZero() {
 		r.lonely = time.Now()
 	}
-	if !r.alone && (len(l.members.list) == 1 || time.Since(r.lonely) >= aloneAfter) {
+	if !r.alone && (len(l.members.List()) == 1 || time.Since(r.lonely) >= aloneAfter) {
 		r.alone = true
 		l.meter.Warn(l.now(), "W103", lonesome)
 		l.options.Say("step %-6d %s", l.machine.Steps(), lonesome)
@@ -302,7 +302,7 @@ func (l *loop) sayStart() {
 		l.options.Say("listening  %s", address)
 	}
 	l.options.Say("task       %s, %d parameters (model id %s)",
-		l.model.Source, l.model.Params, l.signature().Hash().Short())
+		l.model.Source, l.model.Params, l.model.Signature().Hash().Short())
 	if l.task != nil && l.task.Table() != "" {
 		l.options.Say("data       %s", l.task.Table())
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -30,8 +31,8 @@ const estimateVector = "estimate"
 // snapshot is a peer between two blocks. Nothing in it is written again.
 type snapshot struct {
 	state    consensus.State
-	model    []float32       // for the model file: the estimate, or its moving average
-	retained *retentionState // nil: drift is low
+	model    []float32        // for the model file: the estimate, or its moving average
+	retained *retention.State // nil: drift is low
 	// trainer may take its time, as it may be in another process.
 	trainer func() (trainerState, error)
 	loss    *float64 // on held-out samples, or where there are none that of the last block; nil: not known yet
@@ -75,7 +76,7 @@ func (n *Node) save(s snapshot) observe.Checkpoint {
 
 func (n *Node) manifest(s snapshot) checkpoint.Manifest {
 	m := checkpoint.Manifest{
-		Run: n.config.Run, Peer: string(n.ID()), Signature: n.signature().Hash().String(),
+		Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String(),
 		Recipe: string(n.config.Train.Recipe), Seed: n.config.Train.Seed,
 		Round: s.state.Round, Steps: s.state.Steps, Saved: time.Now().UTC(), Loss: s.loss,
 	}
@@ -144,7 +145,7 @@ func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 			n.options.Say("fresh      %d earlier checkpoints were put aside", count)
 		}
 	}
-	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.signature().Hash().String()}
+	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String()}
 	if n.task != nil {
 		want.Terms = n.task.Terms()
 	}

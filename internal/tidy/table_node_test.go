@@ -10,6 +10,18 @@ var nodeRules = map[string]importRule{
 		may: []string{"gossip", "observe", "wire", "internal/settings"},
 		why: "a configuration can be loaded and validated without opening a node",
 	},
+	"node/internal/members": {
+		may: []string{"consensus", "gossip", "observe", "topology"},
+		why: "the member list depends only on the reports of the mesh",
+	},
+	"node/internal/model": {
+		may: []string{"train", "train/tensor", "wire"},
+		why: "built-in models, Go trainers and scripts share one description",
+	},
+	"node/internal/retention": {
+		may: []string{"consensus", "vec", "train/tensor", "node/checkpoint"},
+		why: "anchoring is arithmetic on estimates and needs no network",
+	},
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",

@@ -1,4 +1,4 @@
-package node
+package members
 
 import (
 	"slices"
@@ -24,7 +24,7 @@ func alive(peers ...consensus.Peer) gossip.MembersChanged {
 	return heard
 }
 
-func expectList(t *testing.T, m members, want ...consensus.Peer) {
+func expectList(t *testing.T, m *View, want ...consensus.Peer) {
 	t.Helper()
 	if !slices.Equal(m.list, want) {
 		t.Errorf("members are %v, want %v", m.list, want)
@@ -32,28 +32,28 @@ func expectList(t *testing.T, m members, want ...consensus.Peer) {
 }
 
 func TestMembersThatLiveStayHoweverLongNothingChanges(t *testing.T) {
-	m := newMembers("b", nil)
+	m := New("b", nil, forget)
 	now := time.Now()
-	if !m.Update(alive("a", "b", "c"), now, forget) {
+	if !m.Update(alive("a", "b", "c"), now) {
 		t.Error("two new members are no change")
 	}
-	if m.Refresh(now.Add(24*time.Hour), forget) {
+	if m.Refresh(now.Add(24 * time.Hour)) {
 		t.Error("a day without news is a change")
 	}
 	expectList(t, m, "a", "b", "c")
 }
 
 func TestMembersThatFallSilentKeepTheirPlaceForAWhile(t *testing.T) {
-	m := newMembers("b", nil)
+	m := New("b", nil, forget)
 	now := time.Now()
-	m.Update(alive("a", "b", "c"), now, forget)
-	if m.Update(alive("a", "b"), now, forget) {
+	m.Update(alive("a", "b", "c"), now)
+	if m.Update(alive("a", "b"), now) {
 		t.Error("a silent member lost its place at once")
 	}
-	if m.Refresh(now.Add(forget-1), forget) {
+	if m.Refresh(now.Add(forget - 1)) {
 		t.Error("a silent member lost its place too early")
 	}
-	if !m.Refresh(now.Add(forget), forget) {
+	if !m.Refresh(now.Add(forget)) {
 		t.Error("a silent member kept its place")
 	}
 	expectList(t, m, "a", "b")
@@ -64,43 +64,43 @@ func TestMembersThatFallSilentKeepTheirPlaceForAWhile(t *testing.T) {
 }
 
 func TestMembersThatComeBackAreNotForgotten(t *testing.T) {
-	m := newMembers("b", nil)
+	m := New("b", nil, forget)
 	now := time.Now()
-	m.Update(alive("a", "b"), now, forget)
-	m.Update(alive("b"), now, forget)
-	m.Update(alive("a", "b"), now.Add(forget/2), forget)
-	m.Refresh(now.Add(2*forget), forget)
+	m.Update(alive("a", "b"), now)
+	m.Update(alive("b"), now)
+	m.Update(alive("a", "b"), now.Add(forget/2))
+	m.Refresh(now.Add(2 * forget))
 	expectList(t, m, "a", "b")
 }
 
 func TestMembersThatSayGoodbyeGoAtOnce(t *testing.T) {
 	now := time.Now()
-	byNews := newMembers("b", nil)
-	byNews.Update(alive("a", "b", "c"), now, forget)
+	byNews := New("b", nil, forget)
+	byNews.Update(alive("a", "b", "c"), now)
 	news := alive("a", "b")
 	news.Left = []consensus.Peer{"c"}
-	if !byNews.Update(news, now, forget) {
+	if !byNews.Update(news, now) {
 		t.Error("a goodbye that others told is no change")
 	}
-	byLink := newMembers("b", nil)
-	byLink.Update(alive("a", "b", "c"), now, forget)
-	if !byLink.Leave("c", now, forget) {
+	byLink := New("b", nil, forget)
+	byLink.Update(alive("a", "b", "c"), now)
+	if !byLink.Leave("c", now) {
 		t.Error("the goodbye of a neighbour is no change")
 	}
-	for _, m := range []members{byNews, byLink} {
+	for _, m := range []*View{byNews, byLink} {
 		expectList(t, m, "a", "b")
 		want := []observe.Member{{Change: "leave", Peer: "c"}}
 		if got := m.Changes([]consensus.Peer{"a", "b", "c"}); !slices.Equal(got, want) {
 			t.Errorf("changes are %v, want %v", got, want)
 		}
 	}
-	byLink.Update(alive("a", "b", "c"), now, forget)
+	byLink.Update(alive("a", "b", "c"), now)
 	expectList(t, byLink, "a", "b", "c") // and may come back
 }
 
 func TestFixedMembersDoNotChange(t *testing.T) {
-	m := newMembers("b", []string{"c", "b", "a"})
-	if m.Update(alive("b", "d"), time.Now(), forget) {
+	m := New("b", []string{"c", "b", "a"}, forget)
+	if m.Update(alive("b", "d"), time.Now()) {
 		t.Error("a stranger changed a fixed list")
 	}
 	expectList(t, m, "c", "b", "a")
@@ -117,9 +117,9 @@ func TestFixedMembersDoNotChange(t *testing.T) {
 
 func TestEpochsAreEqualForEqualListsOnly(t *testing.T) {
 	now := time.Now()
-	a, b, c := newMembers("a", nil), newMembers("b", nil), newMembers("ab", nil)
-	a.Update(alive("a", "b"), now, forget)
-	b.Update(alive("b", "a"), now, forget)
+	a, b, c := New("a", nil, forget), New("b", nil, forget), New("ab", nil, forget)
+	a.Update(alive("a", "b"), now)
+	b.Update(alive("b", "a"), now)
 	if a.Epoch() != b.Epoch() {
 		t.Error("equal lists have different epochs")
 	}
@@ -129,10 +129,10 @@ func TestEpochsAreEqualForEqualListsOnly(t *testing.T) {
 }
 
 func TestNamesOfThoseWhoAreGoneAreForgotten(t *testing.T) {
-	m := newMembers("b", nil)
+	m := New("b", nil, forget)
 	now := time.Now()
 	for i := range 100 {
-		m.Update(alive("b", consensus.Peer(rune('c'+i))), now.Add(time.Duration(i)*2*forget), forget)
+		m.Update(alive("b", consensus.Peer(rune('c'+i))), now.Add(time.Duration(i)*2*forget))
 	}
 	if len(m.names) > 3 {
 		t.Errorf("%d names are kept of 3 members", len(m.names))
@@ -149,24 +149,23 @@ func TestGraphsAgreeUnderChurn(t *testing.T) {
 		kind := rapid.SampledFrom([]settings.GraphKind{"exponential", "ring", "full", "star"}).Draw(r, "graph")
 		all := []consensus.Peer{"a", "b", "c", "d", "e", "f", "g", "h", "i"}
 		now := time.Unix(1000, 0)
-		lists := map[consensus.Peer]*members{}
+		lists := map[consensus.Peer]*View{}
 		for _, p := range all {
-			m := newMembers(p, nil)
-			lists[p] = &m
+			lists[p] = New(p, nil, forget)
 		}
 		present := all
 		for range rapid.IntRange(1, 8).Draw(r, "changes") {
 			present = rapid.Permutation(all).Draw(r, "order")[:rapid.IntRange(1, len(all)).Draw(r, "present")]
 			for _, p := range present {
 				if rapid.Bool().Draw(r, "hears") { // others miss this change
-					lists[p].Update(alive(present...), now, forget)
+					lists[p].Update(alive(present...), now)
 				}
 			}
 			now = now.Add(time.Duration(rapid.IntRange(0, 90).Draw(r, "seconds")) * time.Second)
 		}
 		for _, p := range present {
-			lists[p].Update(alive(present...), now, forget)
-			lists[p].Refresh(now.Add(forget), forget)
+			lists[p].Update(alive(present...), now)
+			lists[p].Refresh(now.Add(forget))
 		}
 		g := topology.New(1)
 		if len(present) > 1 {

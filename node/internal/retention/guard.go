@@ -1,24 +1,27 @@
-package node
+// Package retention keeps a peer that outlasts its neighbours from forgetting their data. guard.go decides when to
+// constrain training; drift.go measures client drift and applies the constraint. See docs/RUNNING.md.
+package retention
 
 import (
 	"math"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
 )
 
 // Guard anchors training to the shared model while drift is high and either all neighbours are gone or some have
 // finished. A single failure in a larger run does not trigger it, so that it does not slow the other peers.
-type retention struct {
+type Guard struct {
 	drift
-	retained
+	history
 	options consensus.Options // with the recipe's defaults
 	present []consensus.Peer  // linked neighbours whose estimates were mixed
 }
 
 // history is the part of a Guard that a checkpoint stores as JSON.
-type retained struct {
+type history struct {
 	Together  uint64           `json:"together"` // local steps with neighbours, and those of a fetched state
 	Lead      float64          `json:"lead"`     // steps of the neighbour that left last for each step of this peer
 	AnchorAge uint64           `json:"anchored"` // local steps since the anchor was set
@@ -38,11 +41,25 @@ const (
 	maxFinished = 256
 )
 
+// New returns a guard for a model. The options must include the recipe's defaults.
+func New(layout tensor.Layout, options consensus.Options) *Guard {
+	return &Guard{drift: newDrift(layout), options: options}
+}
+
+// Joined records that the peer starts from a model that others have trained for the given number of steps.
+func (r *Guard) Joined(steps uint64) { r.Together = steps }
+
+// Anchored reports whether training is constrained.
+func (r *Guard) Anchored() bool { return r.anchor != nil }
+
+// Partners returns the number of linked neighbours that the peer has mixed with.
+func (r *Guard) Partners() int { return len(r.present) }
+
 // Alone reports whether too few neighbours are left to mix with.
-func (r *retention) Alone() bool { return len(r.present) < max(1, r.options.Least()) }
+func (r *Guard) Alone() bool { return len(r.present) < max(1, r.options.Least()) }
 
 // Mixed records x, the estimate after a mix. Stale sources are ignored because their sender may have failed.
-func (r *retention) Mixed(used []consensus.Source, x []float32) {
+func (r *Guard) Mixed(used []consensus.Source, x []float32) {
 	fresh := false
 	for _, s := range used {
 		if s.Fresh && !slices.Contains(r.present, s.Peer) {
@@ -57,7 +74,7 @@ func (r *retention) Mixed(used []consensus.Source, x []float32) {
 }
 
 // Left records the departure of a neighbour that did lead steps for each step of this peer.
-func (r *retention) Left(peer consensus.Peer, lead float64, finished bool) {
+func (r *Guard) Left(peer consensus.Peer, lead float64, finished bool) {
 	if !slices.Contains(r.present, peer) {
 		return
 	}
@@ -68,7 +85,7 @@ func (r *retention) Left(peer consensus.Peer, lead float64, finished bool) {
 }
 
 // Trained records a block and returns its parameters, constrained if training is anchored.
-func (r *retention) Trained(job consensus.Train, done consensus.Trained) []float32 {
+func (r *Guard) Trained(job consensus.Train, done consensus.Trained) []float32 {
 	r.updateAnchor()
 	if r.anchor != nil {
 		r.AnchorAge += uint64(done.Steps)
@@ -86,7 +103,7 @@ func (r *retention) Trained(job consensus.Train, done consensus.Trained) []float
 
 // updateAnchor sets or drops the anchor. Attackers can claim to have finished, so the number of finished neighbours
 // must exceed train.attackers.
-func (r *retention) updateAnchor() {
+func (r *Guard) updateAnchor() {
 	switch {
 	case !r.Alone() && len(r.Finished) <= r.options.Attackers:
 		r.anchor, r.AnchorAge = nil, 0
@@ -102,18 +119,18 @@ func (r *retention) updateAnchor() {
 }
 
 // stale reports whether linked neighbours have sent nothing for so long that the estimate is better than its mean.
-func (r *retention) stale() bool {
+func (r *Guard) stale() bool {
 	return float64(r.pending)*min(r.similarity(), 1) > driftWindow || r.pending > driftWindow+4*(r.measured-r.pending)
 }
 
 // sharedSteps is the amount of training behind the anchor.
-func (r *retention) sharedSteps() float64 {
+func (r *Guard) sharedSteps() float64 {
 	return float64(max(r.Together, 1)) * min(max(r.Lead, 1), maxLead)
 }
 
 // similarity is near 0 if the neighbours had other data, and 1 or more if their data were like this peer's. Recipes
 // scale the updates of a fast peer down and those of a slow one up, which changes their survival with any data.
-func (r *retention) similarity() float64 {
+func (r *Guard) similarity() float64 {
 	scale := 1.0
 	if r.Lead > 0 {
 		scale = min(max(r.Lead, minScale), maxScale)
@@ -124,7 +141,7 @@ func (r *retention) similarity() float64 {
 // horizon is the time constant of the decay towards the anchor. It grows as the anchor ages, so that a peer that was
 // left early still learns, and much faster where the data were alike. It also grows with the share of neighbours
 // that remain.
-func (r *retention) horizon() float64 {
+func (r *Guard) horizon() float64 {
 	age := float64(r.AnchorAge)
 	growth := 1.0/maxAnchorAge + r.similarity()
 	steps := minHorizon + growth*age*age/r.sharedSteps()
@@ -135,7 +152,7 @@ func (r *retention) horizon() float64 {
 }
 
 // Diverged discards the measurement after a diverged block.
-func (r *retention) Diverged() {
+func (r *Guard) Diverged() {
 	if r.anchor == nil {
 		r.reset()
 	}

@@ -1,4 +1,6 @@
-package node
+// Package members maintains the member list of a run from the reports of the mesh. The graph is computed from the list
+// alone, so peers with equal lists have equal graphs.
+package members
 
 import (
 	"hash/fnv"
@@ -13,7 +15,8 @@ import (
 )
 
 // View is one peer's view of the membership. It is not safe for concurrent use.
-type members struct {
+type View struct {
+	forget time.Duration // how long a silent member stays in the list
 	self   consensus.Peer
 	fixed  []consensus.Peer             // topology.members; nil if membership is dynamic
 	alive  map[consensus.Peer]bool      // as last reported by the mesh
@@ -23,11 +26,12 @@ type members struct {
 	list   []consensus.Peer // current members, by vertex
 }
 
-func newMembers(self consensus.Peer, fixed []string) members {
-	m := members{
+// New returns the view of self. If fixed is not empty, it is the member list and never changes.
+func New(self consensus.Peer, fixed []string, forget time.Duration) *View {
+	m := &View{
 		self: self, alive: map[consensus.Peer]bool{}, silent: map[consensus.Peer]time.Time{},
 		left: map[consensus.Peer]bool{}, names: map[consensus.Peer]string{},
-		list: []consensus.Peer{self},
+		list: []consensus.Peer{self}, forget: forget,
 	}
 	for _, id := range fixed {
 		m.fixed = append(m.fixed, consensus.Peer(id))
@@ -39,13 +43,13 @@ func newMembers(self consensus.Peer, fixed []string) members {
 }
 
 // Update applies a report of the mesh and reports whether the list changed.
-func (m *members) Update(heard gossip.MembersChanged, now time.Time, forget time.Duration) bool {
+func (m *View) Update(report gossip.MembersChanged, now time.Time) bool {
 	before := m.alive
 	m.alive, m.left = map[consensus.Peer]bool{}, map[consensus.Peer]bool{}
-	for _, peer := range heard.Left {
+	for _, peer := range report.Left {
 		m.left[peer] = true
 	}
-	for _, member := range heard.Members {
+	for _, member := range report.Members {
 		m.alive[member.Peer] = true
 		m.names[member.Peer] = member.Name
 		delete(m.silent, member.Peer)
@@ -56,7 +60,7 @@ func (m *members) Update(heard gossip.MembersChanged, now time.Time, forget time
 			m.silent[peer] = now
 		}
 	}
-	changed := m.Refresh(now, forget)
+	changed := m.Refresh(now)
 	maps.DeleteFunc(m.names, func(peer consensus.Peer, _ string) bool {
 		return !m.left[peer] && !slices.Contains(m.list, peer)
 	})
@@ -64,13 +68,13 @@ func (m *members) Update(heard gossip.MembersChanged, now time.Time, forget time
 }
 
 // Leave removes a member that announced its departure and reports whether the list changed.
-func (m *members) Leave(peer consensus.Peer, now time.Time, forget time.Duration) bool {
+func (m *View) Leave(peer consensus.Peer, now time.Time) bool {
 	m.left[peer] = true
-	return m.Refresh(now, forget)
+	return m.Refresh(now)
 }
 
 // Changes returns the joins, departures and evictions since an earlier list.
-func (m *members) Changes(before []consensus.Peer) []observe.Member {
+func (m *View) Changes(before []consensus.Peer) []observe.Member {
 	var changes []observe.Member
 	for _, peer := range m.list {
 		if !slices.Contains(before, peer) {
@@ -90,7 +94,7 @@ func (m *members) Changes(before []consensus.Peer) []observe.Member {
 }
 
 // Refresh evicts the members that have been silent for too long and reports whether the list changed.
-func (m *members) Refresh(now time.Time, forget time.Duration) bool {
+func (m *View) Refresh(now time.Time) bool {
 	if m.fixed != nil {
 		return false
 	}
@@ -101,7 +105,7 @@ func (m *members) Refresh(now time.Time, forget time.Duration) bool {
 		}
 	}
 	for peer, since := range m.silent {
-		if m.left[peer] || now.Sub(since) >= forget {
+		if m.left[peer] || now.Sub(since) >= m.forget {
 			delete(m.silent, peer)
 			continue
 		}
@@ -114,7 +118,7 @@ func (m *members) Refresh(now time.Time, forget time.Duration) bool {
 }
 
 // Name returns a member's display name, with a short ID appended if the name is ambiguous.
-func (m *members) Name(peer consensus.Peer) string {
+func (m *View) Name(peer consensus.Peer) string {
 	name := m.names[peer]
 	if name == "" {
 		return string(peer)
@@ -128,7 +132,7 @@ func (m *members) Name(peer consensus.Peer) string {
 }
 
 // Epoch returns a hash of the list, by which peers detect that their views differ.
-func (m *members) Epoch() uint64 {
+func (m *View) Epoch() uint64 {
 	h := fnv.New64a()
 	for _, peer := range m.list {
 		h.Write([]byte(peer))
@@ -138,7 +142,7 @@ func (m *members) Epoch() uint64 {
 }
 
 // Neighbours returns the members adjacent to this peer in g, a graph over the list.
-func (m *members) Neighbours(g *topology.Graph) []consensus.Peer {
+func (m *View) Neighbours(g *topology.Graph) []consensus.Peer {
 	at := slices.Index(m.list, m.self)
 	if at < 0 {
 		return nil
@@ -149,3 +153,18 @@ func (m *members) Neighbours(g *topology.Graph) []consensus.Peer {
 	}
 	return peers
 }
+
+// List returns the members, indexed by vertex. The caller must not modify it.
+func (m *View) List() []consensus.Peer { return m.list }
+
+// Silent returns the number of unresponsive members.
+func (m *View) Silent() int { return len(m.silent) }
+
+// Alive reports whether the mesh last reported peer as alive.
+func (m *View) Alive(peer consensus.Peer) bool { return m.alive[peer] }
+
+// HasLeft reports whether peer announced its departure.
+func (m *View) HasLeft(peer consensus.Peer) bool { return m.left[peer] }
+
+// SetName records a peer's display name.
+func (m *View) SetName(peer consensus.Peer, name string) { m.names[peer] = name }

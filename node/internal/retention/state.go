@@ -1,4 +1,4 @@
-package node
+package retention
 
 import (
 	"encoding/json"
@@ -19,13 +19,13 @@ const (
 )
 
 // State is the content of retention.json.
-type retentionState struct {
-	retained
+type State struct {
+	history
 	Survival float64 `json:"survival"`
 }
 
 // Save adds the guard's vectors to those of a checkpoint and returns the remaining state, or nil if drift is low.
-func (r *retention) Save(vectors map[string][]float32) *retentionState {
+func (r *Guard) Save(vectors map[string][]float32) *State {
 	if !r.high {
 		return nil
 	}
@@ -33,13 +33,13 @@ func (r *retention) Save(vectors map[string][]float32) *retentionState {
 	if r.anchor != nil {
 		vectors[anchorVector] = r.anchor
 	}
-	state := retentionState{r.retained, r.survival}
+	state := State{r.history, r.survival}
 	state.Finished = slices.Clone(state.Finished)
 	return &state
 }
 
 // Files returns the checkpoint files for r, which may be nil.
-func (r *retentionState) Files() []checkpoint.File {
+func (r *State) Files() []checkpoint.File {
 	if r == nil {
 		return nil
 	}
@@ -47,11 +47,11 @@ func (r *retentionState) Files() []checkpoint.File {
 }
 
 // Load restores the state that Save returned.
-func (r *retention) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
+func (r *Guard) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
 	if vectors[meanVector] == nil || vectors[sumVector] == nil || r.options.Share != "" {
 		return nil
 	}
-	var state retentionState
+	var state State
 	text, err := loaded.ReadAll(retentionFile)
 	if err == nil {
 		err = json.Unmarshal(text, &state)
@@ -60,7 +60,7 @@ func (r *retention) Load(loaded *checkpoint.Loaded, vectors map[string][]float32
 		return fmt.Errorf("%s: %w", retentionFile, err)
 	}
 	r.mean, r.sum, r.anchor = vectors[meanVector], vectors[sumVector], vectors[anchorVector]
-	r.retained, r.survival = state.retained, state.Survival
+	r.history, r.survival = state.history, state.Survival
 	r.measured, r.high = int(min(state.Together, 1<<30)), true
 	return nil
 }

@@ -1,4 +1,4 @@
-package node
+package model
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 )
 
 // HashFrozen records the hashes of the frozen tensors. kept holds all tensors that are not exchanged.
-func (m *model) HashFrozen(kept []byte) {
+func (m *Model) HashFrozen(kept []byte) {
 	if kept == nil {
 		return
 	}
@@ -26,7 +26,7 @@ func (m *model) HashFrozen(kept []byte) {
 }
 
 // ChangedFrozen returns the name of a frozen tensor that differs between two sets of kept tensors, or "".
-func thawed(specs []tensor.Spec, now, before []byte) string {
+func ChangedFrozen(specs []tensor.Spec, now, before []byte) string {
 	for _, t := range specs {
 		if t.Shared() {
 			continue
@@ -57,16 +57,16 @@ func hashTensor(t tensor.Spec, memory []byte) wire.Hash {
 }
 
 // Signature describes the tensors for the handshake: first the exchanged ones, then the frozen ones.
-func (n *Node) signature() wire.Signature {
+func (m *Model) Signature() wire.Signature {
 	var s, frozen wire.Signature
-	for _, t := range n.model.Specs {
+	for _, t := range m.Specs {
 		if t.Shared() {
 			as := ""
 			if t.Policy == tensor.Variance {
 				as = "a variance"
 			}
 			s = append(s, wire.Tensor{Name: t.Name, Shape: t.Shape, DType: as})
-		} else if content := n.model.Frozen[t.Name]; content != "" {
+		} else if content := m.Frozen[t.Name]; content != "" {
 			frozen = append(frozen, wire.Tensor{Name: t.Name, Shape: t.Shape, DType: wire.Frozen + content})
 		}
 	}

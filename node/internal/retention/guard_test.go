@@ -1,13 +1,15 @@
-package node
+package retention
 
 import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/task"
+	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -27,7 +29,7 @@ func outlast(t *testing.T, parts []data.Partition, together int) (shared, final 
 	check(err)
 	b, err := digits.Trainer(shards[1], 1, "b")
 	check(err)
-	r, x := retention{drift: newDrift(builtinModel(digits, 1).Layout)}, digits.Initial(1)
+	r, x := New(tensor.NewLayout(model.Specs(digits.Tensors())), consensus.Options{}), digits.Initial(1)
 	step := func(trainer train.Trainer) []float32 {
 		next := vec.Clone(x)
 		_, err := trainer.Step(next)
@@ -93,7 +95,7 @@ func TestWhenTrainingIsAnchored(t *testing.T) {
 		{name: "an attacker may have finished", options: robust, leave: 1, finished: true},
 		{name: "too few for the rule", options: robust, leave: 3, want: true},
 	} {
-		r, x := retention{options: c.options}, []float32{0}
+		r, x := Guard{options: c.options}, []float32{0}
 		var all []consensus.Source
 		for _, name := range "abcde" {
 			all = append(all, consensus.Source{Peer: consensus.Peer(name), Weight: 0.1, Fresh: true})
@@ -113,7 +115,7 @@ func TestWhenTrainingIsAnchored(t *testing.T) {
 }
 
 func TestANeighbourThatSendsNothingLeavesNoStaleModel(t *testing.T) {
-	r, x := retention{drift: drift{tensors: []vec.Range{{Hi: 1}}}}, []float32{0}
+	r, x := Guard{drift: drift{tensors: []vec.Range{{Hi: 1}}}}, []float32{0}
 	r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
 	for range 500 {
 		x = r.Trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{x[0] + 1}, Steps: 1})
