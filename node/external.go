@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/vec"
 )
@@ -16,7 +17,7 @@ import (
 // attached the current block waits, so neighbours see a slow peer, not a failed one.
 type external struct {
 	door    *remote.Door
-	script  *script // nil unless the agent starts the trainer
+	script  *script.Supervisor // nil unless the agent starts the trainer
 	overlap bool
 	say     func(format string, args ...any)
 
@@ -48,9 +49,6 @@ type trainerState struct {
 	Kept []byte // tensors that are not exchanged
 }
 
-// ErrTrainer is wrapped by the error of Open or Run when the training script cannot be kept running.
-var ErrTrainer = errors.New("the training script failed")
-
 // runBlock trains one block, starting over whenever the trainer disconnects.
 func (e *external) runBlock(w *worker, job consensus.Train) result {
 	r := result{Trained: consensus.Trained{Block: job.Block}}
@@ -72,18 +70,14 @@ func (e *external) runBlock(w *worker, job consensus.Train) result {
 }
 
 // awaitTrainer blocks until a trainer attaches, the block is interrupted or the script exits for good.
-func (e *external) awaitTrainer(w *worker, block uint64) *ending {
-	var ended <-chan ending
-	if e.script != nil {
-		ended = e.script.exited
-	}
+func (e *external) awaitTrainer(w *worker, block uint64) *script.Exit {
 	for !w.interrupted(block) {
 		select {
 		case t := <-e.door.Trainers():
 			e.attach(t)
 			return nil
 		case <-w.wake: // may be stale; check again
-		case end := <-ended:
+		case end := <-e.script.Exited():
 			return &end
 		}
 	}
@@ -249,7 +243,7 @@ func addDrift(t *remote.Trainer, by []float32) error {
 func (e *external) count(r *result, done remote.Step) {
 	r.Steps += done.Steps
 	if e.script != nil {
-		e.script.trained.Store(true)
+		e.script.MarkTrained()
 	}
 	if done.Loss != nil {
 		e.loss, e.hasLoss = float32(*done.Loss), true
@@ -351,10 +345,7 @@ func (e *external) CheckStall(timeout time.Duration) string {
 }
 
 // stepGrace is how long a trainer may take to finish its step at shutdown.
-const (
-	stepGrace = 10 * time.Second
-	unnoticed = time.Second
-)
+const stepGrace = 10 * time.Second
 
 // BeginShutdown disconnects the trainer unless it finishes its step within stepGrace.
 func (e *external) BeginShutdown() {
@@ -365,7 +356,7 @@ func (e *external) BeginShutdown() {
 		e.abort, how = e.cancel, "Ctrl-C ends it at once"
 	}
 	go func() {
-		defer time.AfterFunc(unnoticed, func() {
+		defer time.AfterFunc(script.NoticeAfter, func() {
 			if t := e.attached.Load(); t != nil {
 				e.say("trainer    %s has up to %s to end its step; %s", t, stepGrace, how)
 			}
@@ -399,10 +390,4 @@ func (e *external) Close(params []float32, why string) error {
 		err = e.trainer.Release()
 	}
 	return errors.Join(err, e.door.Close())
-}
-
-// Exit describes why a script will not be started again.
-type ending struct {
-	Reason string
-	Err    error
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/internal/script"
 )
 
 const (
@@ -29,7 +30,7 @@ type finalEstimate struct {
 
 // completed reports whether the peer has done all its training, as opposed to being interrupted.
 func (l *loop) completed() bool {
-	return !l.alreadyFinished && (l.stopReason == "steps" || l.stopReason == "time" || l.stopReason == trainerDone)
+	return !l.alreadyFinished && (l.stopReason == "steps" || l.stopReason == "time" || l.stopReason == script.ReasonDone)
 }
 
 // keepFinal stores the final estimate of a neighbour.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
@@ -87,7 +88,7 @@ func (n *Node) openExternal() error {
 	n.worker = newWorker(nil, nil)
 	n.worker.external = e
 	if c.Kind == config.KindExec {
-		e.script = startScript(c, socket, door, n.options.Say)
+		e.script = script.Start(c, socket, door, n.options.Say)
 	} else {
 		n.options.Say("trainer    attaches at %s", socket)
 	}
@@ -123,10 +124,6 @@ func (n *Node) declared(e *external) error {
 	if e.script != nil {
 		n.options.Say("trainer    %s; the mesh opens when it has told its model", e.script)
 	}
-	var ended <-chan ending
-	if e.script != nil {
-		ended = e.script.exited
-	}
 	select {
 	case t := <-e.door.Trainers():
 		initial, err := t.Initial()
@@ -138,7 +135,7 @@ func (n *Node) declared(e *external) error {
 		n.model = &model.Model{Layout: t.Model(), Initial: initial, Source: t.String()}
 		n.model.HashFrozen(e.saved.Kept)
 		return nil
-	case end := <-ended:
+	case end := <-e.script.Exited():
 		if end.Err == nil {
 			end.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
 				"as docs/TRAINER.md says", ErrTrainer, e.script)
@@ -209,3 +206,29 @@ func (l *loop) stalled() {
 		l.options.Say("trainer    %s", text)
 	}
 }
+
+// RunScript runs and supervises worker.command for an agent in another process, until the script exits.
+func RunScript(ctx context.Context, c *Config, say func(format string, args ...any)) error {
+	socket, err := filepath.Abs(c.SocketPath())
+	if err != nil {
+		return err
+	}
+	say("trainer    joins the agent at %s", socket)
+	s := script.Start(c.Worker, socket, nil, say)
+	s.SetResumed(false)
+	select {
+	case end := <-s.Exited():
+		return end.Err
+	case <-ctx.Done():
+		s.Stop(false, nil)
+		return ctx.Err()
+	}
+}
+
+// AgentRuns reports whether Open failed because another agent uses the same identity, checkpoints or socket.
+func AgentRuns(err error) bool {
+	return errors.Is(err, remote.ErrInUse) || errors.Is(err, checkpoint.ErrLocked)
+}
+
+// ErrTrainer is wrapped by the error of Open or Run when the training script cannot be kept running.
+var ErrTrainer = script.ErrFailed

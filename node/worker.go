@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/pace"
 	"github.com/starling-ml/starling/vec"
@@ -38,7 +39,7 @@ type result struct {
 	Late      time.Duration // time by which the block overran Scheduled
 	NoLoss    bool          // the trainer reports no loss
 	Err       error         // a step failed
-	Exit      *ending       // set if the training script has exited for good
+	Exit      *script.Exit  // set if the training script has exited for good
 }
 
 // Took returns the duration of the block, including pacing.

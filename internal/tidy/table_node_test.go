@@ -22,6 +22,10 @@ var nodeRules = map[string]importRule{
 		may: []string{"consensus", "vec", "train/tensor", "node/checkpoint"},
 		why: "anchoring is arithmetic on estimates and needs no network",
 	},
+	"node/internal/script": {
+		may: []string{"node/config", "train/remote", "internal/subprocess"},
+		why: "supervising a process is independent of what it trains",
+	},
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",

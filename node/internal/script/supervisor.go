@@ -1,29 +1,29 @@
-package node
+// Package script supervises the process of a training script: it starts it, forwards signals, restarts it with
+// backoff, and terminates it at shutdown. Package worker exchanges parameters with it.
+package script
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/internal/subprocess"
-	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/train/remote"
 )
 
 // Supervisor runs a training script and restarts it when it fails.
-type script struct {
-	config Worker
+type Supervisor struct {
+	config config.Worker
 	socket string
 	door   *remote.Door // nil if the agent runs in another process
 	say    func(format string, args ...any)
-	exited chan ending // receives at most one value
+	exited chan Exit // receives at most one value
 
 	trained     atomic.Bool      // the script has completed a step, so a restart may succeed
 	resumeKnown chan struct{}    // closed by SetResumed
@@ -35,8 +35,20 @@ type script struct {
 	done        chan struct{}   // closed once the last process has exited
 }
 
+// Exit describes why a script will not be started again.
+type Exit struct {
+	Reason string
+	Err    error
+}
+
+// ErrFailed is wrapped by Exit.Err.
+var ErrFailed = errors.New("the training script failed")
+
+// NoticeAfter is how long shutdown waits for a script before it tells the user.
+const NoticeAfter = time.Second
+
 // ReasonDone is the Exit.Reason of a script that exited successfully.
-const trainerDone = "trainer done"
+const ReasonDone = "trainer done"
 
 // Bounds of the exponential backoff between restarts.
 const (
@@ -49,16 +61,16 @@ const (
 const killGrace = 40 * time.Second
 
 // Start runs c.Command in the background. The caller must call SetResumed.
-func startScript(c Worker, socket string, door *remote.Door, say func(string, ...any)) *script {
-	s := &script{
-		config: c, socket: socket, door: door, say: say, exited: make(chan ending, 1), resumeKnown: make(chan struct{}),
+func Start(c config.Worker, socket string, door *remote.Door, say func(string, ...any)) *Supervisor {
+	s := &Supervisor{
+		config: c, socket: socket, door: door, say: say, exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
 		restart: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
 	}
-	messages, silence := subprocess.Messages()
-	s.signals = messages
+	signals, stopSignals := subprocess.Messages()
+	s.signals = signals
 	go func() {
 		defer close(s.done)
-		defer silence()
+		defer stopSignals()
 		s.run()
 	}()
 	return s
@@ -66,40 +78,17 @@ func startScript(c Worker, socket string, door *remote.Door, say func(string, ..
 
 // SetResumed states whether the run resumes from a checkpoint. If so the script has worked before, and a failure at
 // start-up is retried: its previous process may still hold a device or a port.
-func (s *script) SetResumed(resumes bool) {
+func (s *Supervisor) SetResumed(resumes bool) {
 	if resumes {
 		s.trained.Store(true)
 	}
 	close(s.resumeKnown)
 }
 
-// RunScript runs and supervises worker.command for an agent in another process, until the script exits.
-func RunScript(ctx context.Context, c *Config, say func(format string, args ...any)) error {
-	socket, err := filepath.Abs(c.SocketPath())
-	if err != nil {
-		return err
-	}
-	say("trainer    joins the agent at %s", socket)
-	s := startScript(c.Worker, socket, nil, say)
-	s.SetResumed(false)
-	select {
-	case end := <-s.exited:
-		return end.Err
-	case <-ctx.Done():
-		s.Stop(false, nil)
-		return ctx.Err()
-	}
-}
-
-// AgentRuns reports whether Open failed because another agent uses the same identity, checkpoints or socket.
-func AgentRuns(err error) bool {
-	return errors.Is(err, remote.ErrInUse) || errors.Is(err, checkpoint.ErrLocked)
-}
-
 // run restarts the script until it succeeds, exhausts its restarts or is stopped. A run longer than maxBackoff resets
 // the count. A script that never trained, declared the wrong model or cannot be executed is not restarted.
-func (s *script) run() {
-	pause, failures := minBackoff, 0
+func (s *Supervisor) run() {
+	backoff, failures := minBackoff, 0
 	for {
 		var last stderrTail
 		began := time.Now()
@@ -110,11 +99,11 @@ func (s *script) run() {
 		default:
 		}
 		if err == nil {
-			s.exited <- ending{Reason: trainerDone}
+			s.exited <- Exit{Reason: ReasonDone}
 			return
 		}
 		if time.Since(began) > maxBackoff {
-			pause, failures = minBackoff, 0
+			backoff, failures = minBackoff, 0
 			if s.door == nil {
 				s.trained.Store(true) // assumed, since only the agent sees its steps
 			}
@@ -124,26 +113,26 @@ func (s *script) run() {
 		case <-s.stopping:
 			return
 		}
-		hopeless := errors.As(err, new(permanentError)) || s.door != nil && s.door.Unfit() || !s.trained.Load()
-		if failures++; failures > s.config.Restarts || hopeless {
-			s.exited <- ending{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrTrainer, s, err, &last)}
+		permanent := errors.As(err, new(permanentError)) || s.door != nil && s.door.Unfit() || !s.trained.Load()
+		if failures++; failures > s.config.Restarts || permanent {
+			s.exited <- Exit{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, &last)}
 			return
 		}
-		s.say("trainer    %s: %v; it starts again in %s", s, err, pause)
+		s.say("trainer    %s: %v; it starts again in %s", s, err, backoff)
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-s.stopping:
 			return
 		}
-		pause = min(2*pause, maxBackoff)
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
 // String returns the command line.
-func (s *script) String() string { return strings.Join(s.config.Command, " ") }
+func (s *Supervisor) String() string { return strings.Join(s.config.Command, " ") }
 
 // runOnce starts the script and waits for it to exit.
-func (s *script) runOnce(last *stderrTail) error {
+func (s *Supervisor) runOnce(last *stderrTail) error {
 	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // that is what it is for
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
 	for name, value := range s.config.Env {
@@ -160,71 +149,82 @@ func (s *script) runOnce(last *stderrTail) error {
 	} else {
 		s.say("trainer    nobody ends what %s may leave behind, or itself if this agent is killed: %v", s, err)
 	}
-	ended := make(chan error, 1)
+	exited := make(chan error, 1)
 	go func() {
 		err := command.Wait()
 		if errors.Is(err, exec.ErrWaitDelay) { // the script succeeded but left a child running
 			err = nil
 		}
-		ended <- err
+		exited <- err
 	}()
 	for {
 		select {
-		case err := <-ended:
+		case err := <-exited:
 			return err
 		case <-s.restart:
-			return errors.Join(errors.New("a step took longer than worker.timeout"), s.terminate(command, ended))
+			return errors.Join(errors.New("a step took longer than worker.timeout"), s.terminate(command, exited))
 		case m := <-s.signals:
 			_ = command.Process.Signal(m) // it may have just exited
 		case <-s.stopping:
-			return s.awaitExit(command, ended)
+			return s.awaitExit(command, exited)
 		}
 	}
 }
 
 // terminate ends a hung script.
-func (s *script) terminate(command *exec.Cmd, ended <-chan error) error {
+func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
 	err := subprocess.Signal(command, subprocess.Leave)
 	select {
-	case <-ended: //nolint:errcheck // that it was asked to
+	case <-exited: //nolint:errcheck // that it was asked to
 	case <-s.stopping:
-		return s.awaitExit(command, ended)
+		return s.awaitExit(command, exited)
 	case <-time.After(killGrace):
 		err = errors.Join(err, subprocess.Signal(command, subprocess.Die))
-		<-ended //nolint:errcheck // that it was killed
+		<-exited //nolint:errcheck // that it was killed
 	}
 	return err
 }
 
 // awaitExit waits for the script at shutdown, escalating to SIGTERM and then SIGKILL.
-func (s *script) awaitExit(command *exec.Cmd, ended <-chan error) error {
-	patience, now := time.Duration(0), s.abort
+func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
+	wait, abort := time.Duration(0), s.abort
 	has := fmt.Sprintf("%s to end", killGrace)
 	if s.notified {
-		patience = maxBackoff
+		wait = maxBackoff
 		has = fmt.Sprintf("%s to save its model and end", maxBackoff)
 	}
-	defer time.AfterFunc(unnoticed, func() {
+	defer time.AfterFunc(NoticeAfter, func() {
 		s.say("trainer    %s has up to %s; Ctrl-C ends it at once", s, has)
 	}).Stop()
 	for _, d := range []subprocess.Deed{subprocess.Leave, subprocess.Die} {
 		select {
-		case err := <-ended:
+		case err := <-exited:
 			return err
-		case <-time.After(patience):
-		case <-now:
-			now = nil
+		case <-time.After(wait):
+		case <-abort:
+			abort = nil
 		}
-		patience = killGrace
+		wait = killGrace
 		if err := subprocess.Signal(command, d); err != nil {
 			return err
 		}
 	}
-	return <-ended
+	return <-exited
 }
 
+// Exited delivers the final exit of the script. On a nil Supervisor it never delivers.
+func (s *Supervisor) Exited() <-chan Exit {
+	if s == nil {
+		return nil
+	}
+	return s.exited
+}
+
+// MarkTrained records that the script has completed a step.
+func (s *Supervisor) MarkTrained() { s.trained.Store(true) }
+
 // Restart terminates a hung script, which counts as a failure.
-func (s *script) Restart() {
+func (s *Supervisor) Restart() {
 	select {
 	case s.restart <- struct{}{}:
 	default:
@@ -233,8 +233,8 @@ func (s *script) Restart() {
 
 // Stop terminates the script and waits for it. A script that was notified of the end of the run first gets time to
 // exit by itself, until abort is closed.
-func (s *script) Stop(told bool, now <-chan struct{}) {
-	s.notified, s.abort = told, now
+func (s *Supervisor) Stop(notified bool, abort <-chan struct{}) {
+	s.notified, s.abort = notified, abort
 	close(s.stopping)
 	<-s.done
 }
