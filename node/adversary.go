@@ -50,7 +50,7 @@ func (n *Node) Attack(kind string) error {
 	if d, ok := a.(slowSender); ok {
 		rate = d.Rate()
 	}
-	n.worker.SetTrainer(trainer)
+	n.local.SetTrainer(trainer)
 	n.mesh.Dawdle(rate)
 	n.adversary.Store(&a)
 	return nil

@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
-	"github.com/starling-ml/starling/train/remote"
 )
 
 // start logs the start of the run, then either joins it or begins training.
@@ -94,7 +92,11 @@ func (l *loop) onTick() {
 	l.trusts()
 	l.advise()
 	l.answers()
-	l.stalled()
+	if l.external != nil {
+		if text := l.external.CheckStall(l.config.Worker.Timeout.Std()); text != "" && l.meter.Warn(now, "W104", text) {
+			l.options.Say("trainer    %s", text)
+		}
+	}
 	l.figured()
 	l.refusals()
 	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evalAt+consensus.Time(every) {
@@ -145,29 +147,6 @@ func (n *Node) metricsOf(s train.Score) map[string]float64 {
 	return m
 }
 
-// startSave writes a checkpoint in the background. It does nothing while one is being written; the machine asks again
-// after its interval.
-func (l *loop) startSave() {
-	if l.saving {
-		return
-	}
-	s := l.snapshot()
-	l.saving = true
-	go func() { l.saved <- l.Node.save(s) }()
-}
-
-func (l *loop) onSaved(done observe.Checkpoint) {
-	l.saving = false
-	l.meter.Emit(l.now(), done)
-	switch failed := done.Outcome != "ok"; {
-	case failed && !l.unsaved: // told once: nothing changes until somebody does something
-		l.options.Say("%s; %s", done.Error, diskHint(done.Error))
-	case !failed && l.unsaved:
-		l.options.Say("checkpoint step %d saved in %s: it works again", done.Step, l.config.Checkpoint.Dir)
-	}
-	l.unsaved = done.Outcome != "ok"
-}
-
 // shutDown stops training, leaves the mesh, saves the final checkpoint and releases all resources.
 func (l *loop) shutDown(ctx context.Context) (Result, error) {
 	l.ready.Store(&errEnding)
@@ -185,8 +164,8 @@ func (l *loop) shutDown(ctx context.Context) (Result, error) {
 		result.Score = l.finalScore(result.Params)
 		errs = append(errs, l.finalSave(result.Params))
 	}
-	if e := l.worker.external; e != nil {
-		e.place.Store(&remote.Place{Step: result.Steps, Round: result.Round, Data: e.place.Load().Data})
+	if e := l.external; e != nil {
+		e.SetPosition(result.Steps, result.Round, nil)
 		errs = append(errs, e.Close(result.Params, l.stopReason))
 	}
 	l.figured()
@@ -233,7 +212,10 @@ func (l *loop) leaveMesh() error {
 // trainer's state and the estimate in the final checkpoint match.
 func (l *loop) stopWorker() {
 	l.worker.Halt()
-	for r := range l.worker.results {
+	if l.external != nil {
+		l.external.BeginShutdown()
+	}
+	for r := range l.worker.Results() {
 		if l.err == nil && l.stopReason != reasonKilled && r.Steps > 0 {
 			l.onTrained(r)
 		}
@@ -254,21 +236,6 @@ func (l *loop) finalScore(params []float32) *train.Score {
 	}
 	l.meter.Emit(l.now(), observe.Eval{Step: l.machine.Steps(), On: "own", Metrics: l.metricsOf(s)})
 	return &s
-}
-
-func (l *loop) finalSave(params []float32) error {
-	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished {
-		return nil
-	}
-	s := l.snapshot()
-	s.model, s.state.Vectors[estimateVector] = params, params
-	done := l.Node.save(s)
-	l.meter.Emit(l.now(), done)
-	if done.Outcome != "ok" {
-		return fmt.Errorf("%w: %s", ErrStorage, done.Error)
-	}
-	l.options.Say("checkpoint step %d saved in %s", done.Step, l.config.Checkpoint.Dir)
-	return nil
 }
 
 // ErrStorage is wrapped by the error of Run when the final checkpoint could not be written.

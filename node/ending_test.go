@@ -303,7 +303,7 @@ func TestADamagedCheckpointIsNamed(t *testing.T) {
 		t.Fatalf("checkpoints are %v (%v)", newest, err)
 	}
 	damaged := newest[len(newest)-1]
-	if err := os.Truncate(filepath.Join(damaged, modelFile), 100); err != nil {
+	if err := os.Truncate(filepath.Join(damaged, checkpoint.ModelFile), 100); err != nil {
 		t.Fatal(err)
 	}
 	steps, text := reopened(t, c)
@@ -337,9 +337,9 @@ func TestACheckpointOfNoUseIsSkipped(t *testing.T) {
 			t.Fatal(err)
 		}
 		switch name {
-		case trainerFile:
+		case "trainer.bin":
 			content = []byte("other")
-		case machineFile:
+		case "machine.json":
 			was := fmt.Sprintf(`"Steps":%d,`, result.Steps)
 			content = []byte(strings.Replace(string(content), was, `"Steps":1000,`, 1))
 		}

@@ -222,12 +222,12 @@ func TestATrainerThatHangs(t *testing.T) {
 		}
 		hangs <- err
 	}()
-	n := open(t, c)
-	a := start(n)
+	var s console
+	a := startWithConsole(t, c, &s)
 	if err := <-hangs; err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is given up", func() bool { return n.worker.external.attached.Load() == nil })
+	s.eventually(t, "given up after worker.timeout")
 	over := trainLoop(t, c, 1)
 	eventually(t, "another one trains", func() bool { return a.Estimate().Steps > 10 })
 	a.stop(t)
@@ -291,8 +291,8 @@ func TestAGoodbyeInTheMiddleOfABlock(t *testing.T) {
 		if r := a.stop(t); r.Params[0] != 7 {
 			t.Errorf("%s: the peer has %v", mode, r.Params)
 		}
-		if e := a.worker.external; string(e.saved.Data) != "after 7" || e.saved.Step != 7 {
-			t.Errorf("%s: the state is %q of step %d", mode, e.saved.Data, e.saved.Step)
+		if saved, err := a.worker.State()(); err != nil || string(saved.Data) != "after 7" || saved.Step != 7 {
+			t.Errorf("%s: the state is %q of step %d", mode, saved.Data, saved.Step)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/wire"
@@ -110,7 +111,7 @@ func (l *loop) handleNext(ctx context.Context) {
 		}
 	case <-l.timer.C:
 		l.onTimer()
-	case r := <-l.worker.results:
+	case r := <-l.worker.Results():
 		l.onTrained(r)
 	case ev := <-l.mesh.Events():
 		l.onMeshEvent(ev)
@@ -215,7 +216,9 @@ func (l *loop) beginBlock(job consensus.Train) {
 		job.Steps = min(job.Steps, limit-int(l.machine.Steps()))
 	}
 	l.job = job
-	l.place(job.Share)
+	if l.external != nil {
+		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))
+	}
 	l.worker.Submit(job)
 }
 
@@ -246,7 +249,7 @@ func (l *loop) onTimer() {
 }
 
 // onTrained handles the result of a block.
-func (l *loop) onTrained(r result) {
+func (l *loop) onTrained(r worker.Result) {
 	if l.worker.Cancelled(r.Block) { // the result raced with the cancellation
 		l.step(r.Trained)
 		return

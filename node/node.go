@@ -12,15 +12,10 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/members"
-	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
-	"github.com/starling-ml/starling/train"
-	"github.com/starling-ml/starling/train/data"
-	"github.com/starling-ml/starling/train/pace"
 	"github.com/starling-ml/starling/train/task"
 )
 
@@ -53,8 +48,7 @@ type Options struct {
 type Node struct {
 	config  *Config
 	options Options
-	task    *task.Task // nil: the model is trained in another process
-	model   *model.Model
+	training
 	figures figures
 	key     gossip.Key
 	origin  time.Time // of the run's clock
@@ -68,8 +62,6 @@ type Node struct {
 	metrics     *observe.Metrics
 	meter       *observe.Meter
 	server      *observe.Server // nil: none
-	clock       *pace.Clock     // nil: steps take what they take
-	worker      *worker
 	machine     *consensus.Machine
 	members     *members.View
 	retention   *retention.Guard
@@ -78,7 +70,6 @@ type Node struct {
 	spectralGap float64          // spectral gap of the graph in force
 	neighbours  []consensus.Peer // in that graph
 
-	honest    train.Trainer // the trainer of the peer's own data
 	adversary atomic.Pointer[Adversary]
 
 	counters counters
@@ -106,7 +97,8 @@ func Open(c *Config, o Options) (*Node, error) {
 	}
 	n := &Node{config: c, options: o}
 	steps := []func() error{
-		n.openIdentity, n.openClock, n.openStore, n.openModel, n.openMesh, n.openMachine, n.openObservers,
+		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.openInitial,
+		n.openMesh, n.openMachine, n.openObservers,
 	}
 	for _, open := range steps {
 		err := open()
@@ -123,22 +115,6 @@ func Open(c *Config, o Options) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) openTask() (err error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		select {
-		case <-n.options.Cancel:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	if n.task, err = task.Load(ctx, n.config.Train.Spec()); err != nil {
-		return fmt.Errorf("%w: %w", ErrData, err)
-	}
-	return nil
-}
-
 // openClock sets the origin of the run's clock.
 func (n *Node) openClock() error {
 	n.origin = time.Now()
@@ -148,73 +124,6 @@ func (n *Node) openClock() error {
 			return fmt.Errorf("testnet.start_at: %w", err)
 		}
 		n.origin = n.origin.Add(time.Until(start)) // keeps the monotonic clock
-	}
-	return nil
-}
-
-// openWorker makes the trainer over this peer's part of the data.
-func (n *Node) openWorker() error {
-	shard, err := n.shard()
-	if err != nil {
-		return fmt.Errorf("deal the data: %w", err)
-	}
-	trainer, err := n.task.Trainer(shard, n.config.Train.Seed, n.stream())
-	if err != nil {
-		return err
-	}
-	if !n.config.Worker.Compute.Step.IsZero() {
-		law, err := n.config.Worker.Compute.Pace(0)
-		if err != nil {
-			return fmt.Errorf("worker.compute: %w", err)
-		}
-		if n.clock, err = pace.NewClock(law, seed.Stream(n.config.Train.Seed, "pace", n.stream())); err != nil {
-			return fmt.Errorf("worker.compute: %w", err)
-		}
-	}
-	n.honest, n.worker = trainer, newWorker(trainer, n.clock)
-	if n.worker.fresh, err = trainer.State(); err != nil {
-		return fmt.Errorf("state of the trainer: %w", err)
-	}
-	return nil
-}
-
-// shard returns this peer's training data. With train.share that is all data, of which the machine assigns a part to
-// each block.
-func (n *Node) shard() (data.Shard, error) {
-	root := n.config.Train.Seed
-	if n.config.Train.Share != "" {
-		return n.task.Pool(root)
-	}
-	var parts []data.Partition
-	for _, p := range n.config.Data.Partitions {
-		parts = append(parts, p.Deal())
-	}
-	if len(parts) == 0 {
-		return n.task.Train(), nil
-	}
-	shards, err := n.task.Split(parts, root)
-	if err != nil {
-		return data.Shard{}, err
-	}
-	return shards[n.config.Data.Index], nil
-}
-
-// stream returns the label of this peer's random streams. With partitions it is the peer's name, so that a testnet
-// draws the same batches whatever the peer IDs are.
-func (n *Node) stream() string {
-	if len(n.config.Data.Partitions) > 0 {
-		return n.config.Name
-	}
-	return string(n.key.Peer())
-}
-
-func (n *Node) openStore() (err error) {
-	if n.config.Checkpoint.Dir == "" {
-		return nil
-	}
-	n.store, err = checkpoint.Open(string(n.config.Checkpoint.Dir), n.config.Checkpoint.Keep)
-	if err != nil {
-		return fmt.Errorf("checkpoint.dir: %w", err)
 	}
 	return nil
 }

@@ -211,8 +211,8 @@ func (n *Node) Close() {
 		}
 	}
 	n.closeObservers()
-	if n.worker != nil && n.worker.external != nil {
-		if err := n.worker.external.Close(nil, ""); err != nil {
+	if n.external != nil {
+		if err := n.external.Close(nil, ""); err != nil {
 			n.options.Say("close the trainer: %v", err)
 		}
 	}

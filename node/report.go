@@ -12,6 +12,7 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/wire"
 )
@@ -45,7 +46,7 @@ type report struct {
 	unheard  bool                                  // the lack of contacts was told
 }
 
-func (r *report) block(done result) {
+func (r *report) block(done worker.Result) {
 	r.trained += done.Took()
 	r.steps += done.Steps
 	r.silent = done.NoLoss

@@ -64,7 +64,7 @@ func TestLongRunsSayLess(t *testing.T) {
 	for running, want := range map[time.Duration]int{0: 3, time.Hour: 1} {
 		var r report
 		said := 0
-		l := &loop{Node: &Node{task: digits, origin: time.Now().Add(-running)}}
+		l := &loop{Node: &Node{training: training{task: digits}, origin: time.Now().Add(-running)}}
 		l.options.Say = func(string, ...any) { said++ }
 		for range 3 {
 			r.score(l, evaluation{Score: judged})

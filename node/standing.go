@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/worker"
 )
 
 // Standing holds a node's estimate and its counters since Open. Testnets compute their results from it.
@@ -66,7 +67,7 @@ func (a *counters) read() Standing {
 	return s
 }
 
-func (a *counters) addBlock(r result) {
+func (a *counters) addBlock(r worker.Result) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.Trained += uint64(r.Steps)

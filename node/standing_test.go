@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/worker"
 )
 
 func TestStandingSurvivesTheWire(t *testing.T) {
@@ -67,12 +68,16 @@ func FuzzReadStanding(f *testing.F) {
 
 func TestStandingTellsAnOverloadedMachine(t *testing.T) {
 	t.Parallel()
-	var a counters
-	a.addBlock(result{Scheduled: 100 * time.Millisecond, Late: 30 * time.Millisecond})
+	var a, slow counters
+	slow.addBlock(worker.Result{Scheduled: 16 * time.Millisecond, Late: 8 * time.Millisecond})
+	if !slow.read().Overloaded() {
+		t.Error("late by 50 % does not count as overloaded")
+	}
+	a.addBlock(worker.Result{Scheduled: 100 * time.Millisecond, Late: 30 * time.Millisecond})
 	if a.read().Overloaded() {
 		t.Error("late by 30 % counts as overloaded")
 	}
-	a.addBlock(result{Scheduled: 10 * time.Millisecond, Late: 10 * time.Millisecond})
+	a.addBlock(worker.Result{Scheduled: 10 * time.Millisecond, Late: 10 * time.Millisecond})
 	if !a.read().Overloaded() {
 		t.Error("late by 36 % does not count as overloaded")
 	}

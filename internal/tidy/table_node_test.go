@@ -26,6 +26,19 @@ var nodeRules = map[string]importRule{
 		may: []string{"node/config", "train/remote", "internal/subprocess"},
 		why: "supervising a process is independent of what it trains",
 	},
+	"node/internal/worker": {
+		may: []string{
+			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
+		},
+		why: "local training knows neither the mesh nor the state machine that asks for it",
+	},
+	"node/internal/snapshot": {
+		may: []string{
+			"consensus", "train/task", "train/tensor", "node/checkpoint", "node/internal/model",
+			"node/internal/worker",
+		},
+		why: "the contents of a checkpoint are defined in one place",
+	},
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",

@@ -1,9 +1,8 @@
-package node
+package worker
 
 import (
 	"errors"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 
@@ -34,7 +33,7 @@ func (c *countingTrainer) Restore([]byte) error { return nil }
 
 func TestABlockIsACopyTrained(t *testing.T) {
 	t.Parallel()
-	w := newWorker(&countingTrainer{loss: 0.5}, nil)
+	w := newWorker(t, &countingTrainer{loss: 0.5}, nil)
 	go w.Run()
 	start := []float32{7}
 	w.Submit(consensus.Train{Block: 3, Params: start, Steps: 5})
@@ -65,7 +64,7 @@ func TestABlockOfDividedWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	trainer := &sharingTrainer{}
-	w := newWorker(trainer, clock)
+	w := newWorker(t, trainer, clock)
 	go w.Run()
 	share := consensus.Share{From: .5, Size: .25, Batch: .5}
 	w.Submit(consensus.Train{Block: 1, Params: []float32{0}, Steps: 2, Share: share})
@@ -83,7 +82,7 @@ func TestABlockOfDividedWork(t *testing.T) {
 func TestAHaltCutsTheBlockShort(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
-	w := newWorker(&countingTrainer{gate: gate}, nil)
+	w := newWorker(t, &countingTrainer{gate: gate}, nil)
 	go w.Run()
 	w.Submit(consensus.Train{Block: 1, Params: []float32{0}, Steps: 1000})
 	gate <- struct{}{}
@@ -107,7 +106,7 @@ func TestAHaltCutsTheBlockShort(t *testing.T) {
 func TestTheLoopNeverWaitsForALongStep(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
-	w := newWorker(&countingTrainer{gate: gate}, nil)
+	w := newWorker(t, &countingTrainer{gate: gate}, nil)
 	go w.Run()
 	for block := uint64(1); block <= 20; block++ { // nobody lets a step end
 		w.Submit(consensus.Train{Block: block, Params: []float32{float32(block)}, Steps: 1})
@@ -135,7 +134,7 @@ func hourly(t *testing.T) *pace.Clock {
 
 func TestACancelWakesAPacedWorker(t *testing.T) {
 	t.Parallel()
-	w := newWorker(&countingTrainer{}, hourly(t))
+	w := newWorker(t, &countingTrainer{}, hourly(t))
 	go w.Run()
 	w.Submit(consensus.Train{Block: 1, Params: []float32{0}, Steps: 2})
 	w.Cancel(1)
@@ -156,9 +155,9 @@ func TestPacedStepsAreCountedAgainstTheirPace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorker(&countingTrainer{}, clock)
+	w := newWorker(t, &countingTrainer{}, clock)
 	began := time.Now()
-	r := w.runBlock(consensus.Train{Block: 1, Params: []float32{0}, Steps: 4})
+	r := w.runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 4})
 	if r.Scheduled != 4*time.Millisecond || r.Took() != r.Scheduled+r.Late || time.Since(began) < r.Took() {
 		t.Errorf("asked %s, late %s, took %s", r.Scheduled, r.Late, r.Took())
 	}
@@ -181,32 +180,27 @@ func TestStepsThatTakeLongerThanTheirPaceAreLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorker(&slowTrainer{step: 3 * time.Millisecond}, clock)
-	r := w.runBlock(consensus.Train{Block: 1, Params: []float32{0}, Steps: 8})
+	w := newWorker(t, &slowTrainer{step: 3 * time.Millisecond}, clock)
+	r := w.runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 8})
 	if r.Scheduled != 16*time.Millisecond || r.Late < 8*time.Millisecond {
 		t.Errorf("asked %s, late %s", r.Scheduled, r.Late)
 	}
-	var a counters
-	a.addBlock(r)
-	if !a.read().Overloaded() {
-		t.Error("steps that take 1.5 times as long as asked for do not count as overloaded")
+}
+
+func TestStepErrorEndsBlock(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, &countingTrainer{fail: errors.New("gone")}, nil)
+	r := w.runBlock(w, consensus.Train{Block: 1, Params: []float32{0}, Steps: 3})
+	if r.Err == nil || r.Err.Error() != "local step: gone" {
+		t.Errorf("error %v", r.Err)
 	}
 }
 
-func TestWhatCannotBeBuiltUponIsAnError(t *testing.T) {
-	t.Parallel()
-	gone := errors.New("gone")
-	for _, c := range []struct {
-		trainer countingTrainer
-		start   float32
-		want    string
-	}{
-		{countingTrainer{fail: gone}, 0, "local step: gone"},
-	} {
-		w := newWorker(&c.trainer, nil)
-		r := w.runBlock(consensus.Train{Block: 1, Params: []float32{c.start}, Steps: 3})
-		if r.Err == nil || !strings.Contains(r.Err.Error(), c.want) {
-			t.Errorf("%v does not say %q", r.Err, c.want)
-		}
+func newWorker(t *testing.T, trainer train.Trainer, clock *pace.Clock) *Worker {
+	t.Helper()
+	local, err := NewLocal(trainer, clock)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return New(local)
 }

@@ -1,11 +1,6 @@
-package node
+package snapshot
 
-import (
-	"encoding/json"
-
-	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/node/checkpoint"
-)
+import "github.com/starling-ml/starling/consensus"
 
 // coverageFile records which samples the model was trained on, with train.share: shards.
 const coverageFile = "ledger.json"
@@ -37,17 +32,4 @@ func coverageOf(r *consensus.RotaState, shards, samples int) coverage {
 		}
 	}
 	return l
-}
-
-// ledgerContent is the ledger of a checkpoint, if the data are in shards.
-func (n *Node) ledgerContent(s consensus.State) []checkpoint.File {
-	if s.Division == nil || s.Division.Rota == nil {
-		return nil
-	}
-	l := coverageOf(s.Division.Rota, complete(n.config.Train.Options()).Shards, n.pool().Samples)
-	text, err := json.MarshalIndent(l, "", "  ")
-	if err != nil {
-		panic("node: a ledger has only numbers and names: " + err.Error())
-	}
-	return []checkpoint.File{checkpoint.Bytes(coverageFile, append(text, '\n'))}
 }

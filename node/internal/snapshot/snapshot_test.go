@@ -1,0 +1,51 @@
+package snapshot
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/worker"
+	"github.com/starling-ml/starling/train/tensor"
+)
+
+// The estimate survives exactly even if the model file holds an average, in a lower precision.
+func TestRoundTrip(t *testing.T) {
+	t.Parallel()
+	format := Format{Model: &model.Model{Layout: tensor.NewLayout([]tensor.Spec{
+		{Name: "w", Shape: []int{2}, Type: tensor.BF16},
+		{Name: "local", Shape: []int{1}, Type: tensor.F32, Policy: tensor.Keep},
+	})}}
+	want := Snapshot{
+		Machine: consensus.State{Steps: 7, Vectors: map[string][]float32{EstimateVector: {1.001, 2}, "other": {3, 4}}},
+		Model:   []float32{0.5, 2},
+		Trainer: worker.State{Step: 7, Data: []byte("adam"), Kept: []byte{1, 2, 3, 4}},
+	}
+	files, err := format.Encode(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, err := checkpoint.Open(t.TempDir(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	if _, err := store.Save(checkpoint.Manifest{Steps: 7}, files...); err != nil {
+		t.Fatal(err)
+	}
+	loaded, _, err := store.Latest(checkpoint.Wanted{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := format.Decode(loaded)
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Error(err, diff)
+	}
+	loaded.Manifest.Steps++
+	if _, err := format.Decode(loaded); err == nil {
+		t.Error("decoded a machine whose step differs from the manifest's")
+	}
+}

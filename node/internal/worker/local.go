@@ -1,0 +1,106 @@
+package worker
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/train/pace"
+	"github.com/starling-ml/starling/vec"
+)
+
+// Local is the Backend for a trainer in this process.
+type Local struct {
+	clock   *pace.Clock // nil if steps run at full speed
+	initial []byte      // the trainer's state before the first step
+
+	mu      sync.Mutex // held during a step
+	trainer train.Trainer
+}
+
+// NewLocal returns a backend whose steps are paced by clock, if it is not nil.
+func NewLocal(trainer train.Trainer, clock *pace.Clock) (*Local, error) {
+	initial, err := trainer.State()
+	if err != nil {
+		return nil, fmt.Errorf("state of the trainer: %w", err)
+	}
+	return &Local{clock: clock, initial: initial, trainer: trainer}, nil
+}
+
+// runBlock trains one block. Paced steps follow absolute deadlines, so that oversleeping shortens the next sleep.
+func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
+	r := Result{Trained: consensus.Trained{Block: job.Block, Params: vec.Clone(job.Params)}}
+	l.share(job.Share)
+	due := time.Now()
+	for w.continues(job, r.Steps) {
+		began := time.Now()
+		loss, err := l.step(r.Params)
+		if err != nil {
+			r.Err = fmt.Errorf("local step: %w", err)
+			return r
+		}
+		if job.Drift != nil {
+			vec.Axpy(r.Params, 1, job.Drift)
+		}
+		r.Busy += time.Since(began)
+		r.Loss = loss
+		r.Steps++
+		if l.clock != nil {
+			step := l.clock.Next()
+			if job.Share.Batch > 0 {
+				step = time.Duration(float64(step) * job.Share.Batch)
+			}
+			r.Scheduled += step
+			due = due.Add(step)
+			w.sleep(due, job.Block)
+		}
+	}
+	if l.clock != nil {
+		r.Late = max(0, time.Since(due))
+	}
+	return r
+}
+
+// share assigns the trainer its part of the pooled data.
+func (l *Local) share(part consensus.Share) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s, ok := l.trainer.(train.Sharer); ok && part.Batch > 0 {
+		s.Share(train.Part(part))
+	}
+}
+
+func (l *Local) step(params []float32) (float32, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.trainer.Step(params)
+}
+
+// SetTrainer replaces the trainer from the next step on.
+func (l *Local) SetTrainer(trainer train.Trainer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.trainer = trainer
+}
+
+// State implements Backend. It waits for the current step.
+func (l *Local) State() func() (State, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	data, err := l.trainer.State()
+	return func() (State, error) { return State{Data: data}, err }
+}
+
+// Restore implements Backend.
+func (l *Local) Restore(s State) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.trainer.Restore(s.Data)
+}
+
+// Reset implements Backend. It restores the trainer's initial state.
+func (l *Local) Reset() error { return l.Restore(State{Data: l.initial}) }
+
+func (*Local) finish() {}

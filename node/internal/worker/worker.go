@@ -1,0 +1,140 @@
+// Package worker runs blocks of local steps outside the event loop. Start at [Worker]. Its backend is either [Local],
+// a trainer in this process, or [External], a training script.
+package worker
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/script"
+)
+
+// Worker trains one block at a time on its own goroutine.
+type Worker struct {
+	Backend
+
+	jobs    chan consensus.Train
+	results chan Result
+	wake    chan struct{} // signals a change of cancelled or halted
+
+	cancelled atomic.Uint64 // blocks up to this one are abandoned
+	cut       atomic.Uint64 // blocks up to this one end after the current step
+	halted    atomic.Bool
+}
+
+// Backend executes the local steps of a Worker.
+type Backend interface {
+	// State requests the trainer's state. The returned function waits for it.
+	State() func() (State, error)
+	// Restore loads the state of a checkpoint. It must be called before Worker.Run.
+	Restore(State) error
+	// Reset discards the optimizer state of a diverged block, which would make the next one diverge too.
+	Reset() error
+
+	runBlock(w *Worker, job consensus.Train) Result
+	finish() // called after the last block
+}
+
+// State is the part of a trainer that a checkpoint stores.
+type State struct {
+	Step uint64 // local step at which Data was captured
+	Data []byte
+	Kept []byte // tensors that are not exchanged
+}
+
+// Result is the outcome of one block.
+type Result struct {
+	consensus.Trained
+	Busy      time.Duration // time spent computing
+	Scheduled time.Duration // duration that the pace clock drew; 0 without one
+	Late      time.Duration // time by which the block overran Scheduled
+	NoLoss    bool          // the trainer reports no loss
+	Err       error         // a step failed
+	Exit      *script.Exit  // set if the training script has exited for good
+}
+
+// Took returns the duration of the block, including pacing.
+func (r Result) Took() time.Duration { return max(r.Busy, r.Scheduled+r.Late) }
+
+// New returns a worker. The caller starts Run.
+func New(b Backend) *Worker {
+	return &Worker{
+		Backend: b, jobs: make(chan consensus.Train, 1), results: make(chan Result, 1), wake: make(chan struct{}, 1),
+	}
+}
+
+// Run trains the submitted blocks until Halt is called.
+func (w *Worker) Run() {
+	defer close(w.results)
+	for job := range w.jobs {
+		if r := w.runBlock(w, job); !w.Cancelled(job.Block) {
+			w.results <- r
+		}
+	}
+	w.finish()
+}
+
+// Results delivers the result of each block.
+func (w *Worker) Results() <-chan Result { return w.results }
+
+// Submit queues a block without blocking. It replaces a queued block, which must have been cancelled during a long
+// step.
+func (w *Worker) Submit(job consensus.Train) {
+	select {
+	case <-w.jobs:
+	default:
+	}
+	w.jobs <- job
+}
+
+// Cancel abandons a block. Its result may still arrive if it was already complete.
+func (w *Worker) Cancel(block uint64) {
+	w.cancelled.Store(block)
+	w.notify()
+}
+
+// Cut ends a block after the current step. Its result is delivered.
+func (w *Worker) Cut(block uint64) {
+	w.cut.Store(block)
+}
+
+// Halt cuts the current block short, delivers its result and then closes Results.
+func (w *Worker) Halt() {
+	w.halted.Store(true)
+	w.notify()
+	close(w.jobs)
+}
+
+func (w *Worker) notify() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Cancelled reports whether a block was cancelled.
+func (w *Worker) Cancelled(block uint64) bool { return block <= w.cancelled.Load() }
+
+func (w *Worker) interrupted(block uint64) bool { return w.halted.Load() || w.Cancelled(block) }
+
+// continues reports whether a block takes another step after done steps. A cut block takes at least one.
+func (w *Worker) continues(job consensus.Train, done int) bool {
+	return done < job.Steps && !w.interrupted(job.Block) && (done == 0 || job.Block > w.cut.Load())
+}
+
+// sleep waits until due or until the block is interrupted.
+func (w *Worker) sleep(due time.Time, block uint64) {
+	for !w.interrupted(block) {
+		rest := time.Until(due)
+		if rest <= 0 {
+			return
+		}
+		timer := time.NewTimer(rest)
+		select {
+		case <-timer.C:
+		case <-w.wake: // may be stale; check again
+			timer.Stop()
+		}
+	}
+}
