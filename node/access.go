@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
@@ -38,16 +37,4 @@ func loadAccess(a Access) (gossip.Access, error) {
 		return access, fmt.Errorf("%s is set and empty: give it the run's key, or unset it for an open run", RunKeyVariable)
 	}
 	return access, err
-}
-
-// describe says who is turned away, or nothing.
-func describeAccess(a Access, fingerprint string) string {
-	var rules []string
-	if fingerprint != "" {
-		rules = append(rules, fmt.Sprintf("private, run key %s: whoever has no copy of it is turned away", fingerprint))
-	}
-	if n := len(a.Allow); n > 0 {
-		rules = append(rules, fmt.Sprintf("only the %d peers of access.allow may take part", n))
-	}
-	return strings.Join(rules, "; ")
 }

@@ -94,7 +94,7 @@ func TestAPeerThatFindsNobodySaysWhatToCompare(t *testing.T) {
 		"run.key": "compare run lonely and run key ",
 	} {
 		c := agentConfig(t, "a")
-		c.Run, c.Network.Discovery.MDNS = "lonely", true
+		c.Run = "lonely"
 		if name != "" {
 			path := filepath.Join(t.TempDir(), name)
 			key, _, err := gossip.LoadOrCreateRunKey(path)
@@ -110,6 +110,7 @@ func TestAPeerThatFindsNobodySaysWhatToCompare(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.origin = n.origin.Add(-time.Minute) // it has looked for long
+		c.Network.Discovery.MDNS = true       // after Open, so that nothing is multicast
 		r := start(n)
 		s.eventually(t, want)
 		r.stop(t)

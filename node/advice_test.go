@@ -16,15 +16,20 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	l := &loop{Node: n}
-	if l.advise(); s.text() != "" {
+	l := newLoop(n)
+	advise := func() {
+		status := l.status()
+		status.Links = 1 // no warning about isolation
+		l.report.Tick(status)
+	}
+	if advise(); s.text() != "" {
 		t.Errorf("a peer alone said %q", s.text())
 	}
-	n.members = members.New("a", []string{"a", "b", "c", "d"}, 0)
+	*n.members = *members.New("a", []string{"a", "b", "c", "d"}, 0)
 	n.members.SetName("b", "lab-2")
 	for range 2 {
 		n.counters.addEffect(consensus.Mixed{Suspects: []consensus.Peer{"b"}})
-		l.advise()
+		advise()
 	}
 	for _, want := range []string{"estimates of lab-2", "train.robust: nna and train.attackers: 1", "multiply it by 2,"} {
 		if strings.Count(s.text(), want) != 1 {

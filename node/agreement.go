@@ -13,10 +13,10 @@ import (
 // the graph. The text is part of the wire protocol.
 func (n *Node) requiredSettings() string {
 	o := n.config.Train.Options()
-	told := fmt.Sprintf("recipe=%s mix=%s late=%s static=%t graph=%s",
+	text := fmt.Sprintf("recipe=%s mix=%s late=%s static=%t graph=%s",
 		o.Recipe, o.Mix, o.Late, o.StaticDegrees, graphID(n.config.Topology))
 	if n.task != nil {
-		told += " " + n.task.Terms()
+		text += " " + n.task.Terms()
 	}
 	for _, p := range []struct {
 		name  string
@@ -28,34 +28,31 @@ func (n *Node) requiredSettings() string {
 		{"sums", o.RunningSums, true},
 		{"full_w", o.FullW, true},
 		{"share", o.Share, o.Share != ""},
-		{"shards", n.shards(o), o.Share == consensus.ByShards},
+		{"shards", fmt.Sprintf("%d/%d", n.recipeOptions().Shards, n.pool().Samples), o.Share == consensus.ByShards},
 	} {
 		value := "none"
 		if p.given {
 			value = strings.ReplaceAll(fmt.Sprint(p.value), " ", ",")
 		}
-		told += " " + p.name + "=" + value
+		text += " " + p.name + "=" + value
 	}
-	return told
+	return text
 }
 
 // advisorySettings encodes the settings that may differ between peers, but cause a warning. Only built-in models take
 // their learning rate and batch size from the configuration.
 func (n *Node) advisorySettings() string {
 	t := n.config.Train
-	told := fmt.Sprintf("train.local_steps=%d", max(1, complete(t.Options()).LocalSteps))
+	text := fmt.Sprintf("train.local_steps=%d", max(1, n.recipeOptions().LocalSteps))
 	if n.task != nil {
-		told += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s", t.LR, t.Task.Batch, n.task.Scaling())
+		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s", t.LR, t.Task.Batch, n.task.Scaling())
 	}
-	return told
-}
-
-func (n *Node) shards(o consensus.Options) string {
-	return fmt.Sprintf("%d/%d", complete(o).Shards, n.pool().Samples)
+	return text
 }
 
 // recipeOptions returns the options of the recipe with its defaults filled in.
-func complete(o consensus.Options) consensus.Options {
+func (n *Node) recipeOptions() consensus.Options {
+	o := n.config.Train.Options()
 	if c, err := consensus.Compose(o, nil); err == nil { // consensus.New reports the error
 		o = c.Options
 	}

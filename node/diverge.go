@@ -14,7 +14,7 @@ import (
 func (l *loop) expel(e consensus.Expel) {
 	detail := observe.Poison(e)
 	l.mesh.Expel(e.Peer, detail)
-	l.report.reject(l.members.Name(e.Peer), gossip.Rejected{
+	l.report.Rejected(gossip.Rejected{
 		Peer: e.Peer, Reason: wire.Reason(e.Reason), Detail: detail, Count: 1,
 	})
 }

@@ -7,8 +7,11 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/report"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/wire"
 )
 
 // start logs the start of the run, then either joins it or begins training.
@@ -19,7 +22,7 @@ func (l *loop) start(ctx context.Context) {
 		Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph), Host: c.Name,
 		Steps: l.machine.Steps(),
 	})
-	l.sayStart()
+	l.report.Start(l.ID(), l.Addrs(), l.HTTP(), l.model)
 	if l.joining {
 		l.ready.Store(&errJoining)
 		l.join(ctx)
@@ -53,8 +56,7 @@ func (l *loop) checkAlreadyFinished() {
 
 // startTraining marks the peer ready and arms the timer.
 func (l *loop) startTraining() {
-	l.report.isolation(l)
-	l.report.last = time.Now()
+	l.report.TrainingStarted(l.status())
 	var none error
 	l.ready.Store(&none)
 	l.schedule()
@@ -86,21 +88,16 @@ func (l *loop) onTick() {
 		l.onMembersChanged()
 	}
 	l.announce()
-	l.report.tick(l)
-	l.warnOutlasted()
-	l.expireFinals()
-	l.trusts()
-	l.advise()
-	l.answers()
+	l.shutdown.Expire()
+	l.report.Tick(l.status())
+	l.report.Flush(&l.scriptMetrics, l.machine.Steps())
 	if l.external != nil {
-		if text := l.external.CheckStall(l.config.Worker.Timeout.Std()); text != "" && l.meter.Warn(now, "W104", text) {
-			l.options.Say("trainer    %s", text)
+		if text := l.external.CheckStall(l.config.Worker.Timeout.Std()); text != "" {
+			l.report.WarnLimited("W104", "trainer", text)
 		}
 	}
-	l.figured()
-	l.refusals()
-	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evalAt+consensus.Time(every) {
-		l.evalAt = now
+	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evaluator.lastAt+consensus.Time(every) {
+		l.evaluator.lastAt = now
 		if l.task != nil {
 			l.evaluator.submit(l.Estimate())
 		}
@@ -111,17 +108,15 @@ func (l *loop) onTick() {
 func (l *loop) onEvaluated(s evaluation) {
 	l.evaluator.busy = false
 	if s.err != nil {
-		if l.meter.Warn(l.now(), "W102", s.err.Error()) {
-			l.options.Say("evaluation %v", s.err)
-		}
+		l.report.WarnLimited("W102", "evaluation", s.err.Error())
 		return
 	}
 	l.meter.Over("W102")
 	l.meter.Emit(l.now(), observe.Eval{Step: s.Steps, On: "own", Metrics: l.metricsOf(s.Score)})
 	if loss := s.Loss; !math.IsNaN(loss) && !math.IsInf(loss, 0) {
-		l.evalLoss = &loss
+		l.evaluator.lastLoss = &loss
 	}
-	l.report.score(l, s)
+	l.report.Evaluation(s.Steps, s.Score)
 	if t := l.config.Train.Stop.Target; t != nil && l.config.Testnet == nil {
 		value := l.metricsOf(s.Score)[t.Metric]
 		if (t.AtLeast != nil && value >= *t.AtLeast) || (t.AtMost != nil && value <= *t.AtMost) {
@@ -168,13 +163,17 @@ func (l *loop) shutDown(ctx context.Context) (Result, error) {
 		e.SetPosition(result.Steps, result.Round, nil)
 		errs = append(errs, e.Close(result.Params, l.stopReason))
 	}
-	l.figured()
+	l.report.Flush(&l.scriptMetrics, result.Steps)
 	exit := 0
 	if l.err != nil {
 		exit = 1
 	}
 	l.meter.Emit(l.now(), observe.RunEnd{Reason: l.stopReason, Steps: result.Steps, Exit: exit})
-	l.sayEnd(result)
+	if l.hasDiverged() {
+		l.report.Diverged(l.err)
+	} else {
+		l.report.Done(result.Reason, result.Steps, result.Score)
+	}
 	l.closeObservers()
 	if l.store != nil {
 		errs = append(errs, l.store.Close())
@@ -188,13 +187,22 @@ func (l *loop) finalModel(ctx context.Context) []float32 {
 	if l.stopReason == reasonKilled || l.alreadyFinished {
 		return l.machine.Params()
 	}
-	l.handOver()
+	if !l.hasDiverged() {
+		l.step(consensus.Leaving{}) // hands over what the recipe conserves, such as push-sum mass
+		if n := l.shutdown.AwaitHandover(); n > 0 {
+			l.options.Say("leaving    %d neighbours did not acknowledge the handover", n)
+		}
+	}
 	x := l.machine.Params()
 	if l.stopReason != "target" { // the target was met by the estimate itself
 		x = l.retention.Model(x)
 	}
-	if l.completed() {
-		x = l.finalAverage(ctx, x)
+	completed := l.stopReason == "steps" || l.stopReason == "time" || l.stopReason == script.ReasonDone
+	if completed && l.shutdown.HasPartners() {
+		finals := l.shutdown.ExchangeFinals(ctx, l.machine.FinalEstimate(x), l.stopReason == "steps")
+		var count int
+		x, count = l.machine.FinalAverage(x, finals)
+		l.options.Say("final      average with %d finished neighbours; %d still training", count, l.shutdown.Training())
 	}
 	l.estimate.Store(&Estimate{Round: l.machine.Round(), Steps: l.machine.Steps(), Params: x})
 	return x
@@ -253,5 +261,38 @@ func (n *Node) closeObservers() {
 		if err := n.log.Close(); err != nil {
 			n.options.Say("%v", err)
 		}
+	}
+}
+
+// announce gossips this peer's progress to all members.
+func (l *loop) announce() {
+	s := l.meter.State(l.now())
+	summary := wire.Summary{
+		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
+		StepTime: consensus.Duration(float64(s.StepTime) * 1e9), Loss: finite(s.Loss), Accuracy: -1,
+		Waiting: finite(s.Waiting), Distance: finite(s.Distance),
+	}
+	if accuracy, ok := s.Eval["eval/accuracy"]; ok {
+		summary.Accuracy = finite(accuracy)
+	}
+	if l.joining {
+		summary.State = wire.Joining
+	}
+	l.mesh.Announce(summary)
+}
+
+// finite converts n for the wire format, which allows no NaN or infinity.
+func finite(n observe.Number) float32 {
+	if f := float64(n); !math.IsNaN(f) && !math.IsInf(f, 0) {
+		return float32(f)
+	}
+	return 0
+}
+
+func (l *loop) status() report.Status {
+	s := l.Standing()
+	return report.Status{
+		Steps: l.machine.Steps(), Joining: l.joining, Links: s.Links, Training: l.shutdown.Training(),
+		Unreachable: l.unreachable, Suspects: s.Suspects,
 	}
 }

@@ -27,7 +27,7 @@ func (n *Node) openExternal() error {
 	}
 	n.external, err = worker.OpenExternal(c.Worker, remote.Config{
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
-		Seed: c.Train.Seed, Log: n.figures.Record, Say: n.options.Say,
+		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
 	}, n.options.Cancel)
 	if err != nil {
 		return socketError(err)

@@ -242,7 +242,7 @@ func TestPartsOfTheDataForAScript(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{config: &Config{}, key: key}
+	n := &Node{config: &Config{}, identity: identity{key: key}}
 	n.members = members.New(n.ID(), []string{"0", string(n.ID()), "2"}, 0)
 	for _, c := range []struct {
 		share consensus.Share

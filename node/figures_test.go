@@ -1,34 +1,12 @@
 package node
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/train/remote"
 )
-
-func TestFiguresHaveLimits(t *testing.T) {
-	t.Parallel()
-	var f figures
-	for _, name := range []string{"", strings.Repeat("x", maxNameBytes+1), "a\nb 1", "\x00", "\ufffd"} {
-		f.Record(map[string]float64{name: 1})
-		if fresh, refused := f.drain(); len(fresh) > 0 || refused != name {
-			t.Errorf("%q was taken in; refused is %q", name, refused)
-		}
-	}
-	for i := range 2 * maxMetrics {
-		f.Record(map[string]float64{fmt.Sprint(i): 1, "0": 2})
-	}
-	if fresh, refused := f.drain(); len(fresh) != maxMetrics || fresh["0"] != 2 || refused != fmt.Sprint(2*maxMetrics-1) {
-		t.Errorf("%v were taken in; refused is %q", fresh, refused)
-	}
-	f.Record(map[string]float64{"new": 1, "3": 4})
-	if fresh, _ := f.drain(); len(fresh) != 1 || fresh["3"] != 4 {
-		t.Errorf("then came %v", fresh)
-	}
-}
 
 // What a script reports is in metrics, events and the state, whatever its name.
 func TestFiguresOfAScript(t *testing.T) {

@@ -10,6 +10,13 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
+// identity holds the peer's credentials.
+type identity struct {
+	key      gossip.Key
+	keyLock  *os.File
+	runKeyID string // fingerprint of the run key, if any
+}
+
 // openIdentity loads or creates the key and locks its file. Two agents with one identity would keep replacing each
 // other's links.
 func (n *Node) openIdentity() (err error) {

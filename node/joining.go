@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 )
 
@@ -53,41 +50,23 @@ func (n *Node) awaitsInitialModel() bool {
 // onJoined starts training from the fetched state, or else from the initial parameters.
 func (l *loop) onJoined(a joinResult) {
 	l.joining = false
-	found := observe.StateFetch{Outcome: "fetched"}
 	switch {
 	case a.err == nil:
 		l.adopt(a.state.Snapshot)
-		found = l.reportFetch(a.state)
+		for _, m := range l.mesh.Members() { // the loop may not have seen all donors yet
+			l.members.SetName(m.Peer, m.Name)
+		}
+		l.report.Fetched(a.state)
 	case errors.Is(a.err, gossip.ErrNoState):
-		found.Outcome = "new"
+		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "new"})
 	default:
-		found.Outcome, found.Error = "failed", a.err.Error()
+		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "failed", Error: a.err.Error()})
 		l.options.Say("state      %v; starting from the initial parameters", a.err)
 	}
-	l.meter.Emit(l.now(), found)
 	if len(l.members.List()) > 1 {
 		l.onMembersChanged()
 	}
 	l.startTraining()
-}
-
-// reportFetch reports a completed state transfer and returns its log event.
-func (l *loop) reportFetch(s gossip.State) observe.StateFetch {
-	e := observe.StateFetch{
-		Outcome: "fetched", Origin: string(s.Origin), Round: s.Round, Step: s.Steps, Bytes: s.Bytes,
-		Took: observe.Number(s.Took.Seconds()),
-	}
-	for _, m := range l.mesh.Members() { // the loop may not have seen all donors yet
-		l.members.SetName(m.Peer, m.Name)
-	}
-	var names []string
-	for _, donor := range s.Donors {
-		e.Donors = append(e.Donors, string(donor))
-		names = append(names, l.members.Name(donor))
-	}
-	l.options.Say("state      fetched step %s from %s: %s in %.1f s, checksum ok",
-		withCommas(s.Steps), strings.Join(names, ", "), checkpoint.Size(s.Bytes), s.Took.Seconds())
-	return e
 }
 
 // adopt replaces the machine with one that starts from s.
@@ -101,22 +80,4 @@ func (l *loop) adopt(s consensus.Snapshot) {
 	}
 	l.retention.Joined(s.Steps)
 	l.storeEstimate()
-}
-
-// onServed reports a state transfer to a joining peer.
-func (l *loop) onServed(e gossip.Served) {
-	l.meter.Emit(l.now(), observe.StateServe{
-		Peer: string(e.To), Step: e.Snapshot.Steps, Bytes: e.Bytes, Took: observe.Number(e.Took.Seconds()),
-	})
-	l.options.Say("served     %s with the state of step %s: %s in %.1f s",
-		e.Name, withCommas(e.Snapshot.Steps), checkpoint.Size(e.Bytes), e.Took.Seconds())
-}
-
-// withCommas formats n with thousands separators.
-func withCommas(n uint64) string {
-	digits := strconv.FormatUint(n, 10)
-	for at := len(digits) - 3; at > 0; at -= 3 {
-		digits = digits[:at] + "," + digits[at:]
-	}
-	return digits
 }

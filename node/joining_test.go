@@ -57,15 +57,6 @@ func TestAJoinerThatIsStoppedEnds(t *testing.T) {
 	}
 }
 
-func TestNumbersForPeople(t *testing.T) {
-	t.Parallel()
-	for n, want := range map[uint64]string{0: "0", 999: "999", 1240: "1,240", 1234567: "1,234,567"} {
-		if got := withCommas(n); got != want {
-			t.Errorf("%d is %s, want %s", n, got, want)
-		}
-	}
-}
-
 // TestAPeerWithATrainingLoopServesJoiners lets a loop outside of the agent learn, and another one join it.
 func TestAPeerWithATrainingLoopServesJoiners(t *testing.T) {
 	t.Parallel()

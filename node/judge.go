@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/task"
 )
@@ -10,7 +11,11 @@ type evaluator struct {
 	task   *task.Task
 	jobs   chan Estimate
 	scores chan evaluation
-	busy   bool // owned by the event loop
+
+	// The event loop owns these fields.
+	busy     bool
+	lastAt   consensus.Time // when the last periodic evaluation was due
+	lastLoss *float64       // last finite loss, if any
 }
 
 // evaluation is the score of one estimate.
@@ -24,18 +29,18 @@ func newEvaluator(t *task.Task) *evaluator {
 	return &evaluator{task: t, jobs: make(chan Estimate, 1), scores: make(chan evaluation, 1)}
 }
 
-func (j *evaluator) run() {
-	defer close(j.scores)
-	for e := range j.jobs {
-		s, err := j.task.Evaluate(e.Params)
-		j.scores <- evaluation{Estimate: e, Score: s, err: err}
+func (v *evaluator) run() {
+	defer close(v.scores)
+	for e := range v.jobs {
+		s, err := v.task.Evaluate(e.Params)
+		v.scores <- evaluation{Estimate: e, Score: s, err: err}
 	}
 }
 
 // submit starts an evaluation unless one is running.
-func (j *evaluator) submit(e Estimate) {
-	if !j.busy {
-		j.busy = true
-		j.jobs <- e
+func (v *evaluator) submit(e Estimate) {
+	if !v.busy {
+		v.busy = true
+		v.jobs <- e
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/internal/report"
+	"github.com/starling-ml/starling/node/internal/shutdown"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
@@ -48,48 +50,51 @@ type Result struct {
 	Late float64
 }
 
-// loop is the state of one run that only its goroutine touches.
+// loop is the state of a running node. Only the goroutine of Run uses it.
 type loop struct {
 	*Node
-	timer           *time.Timer
-	tick            *time.Ticker
-	evaluator       *evaluator
-	saved           chan observe.Checkpoint
-	saving          bool
-	unsaved         bool   // the last checkpoint failed
-	stopReason      string // why the run ends; empty: it goes on
-	alreadyFinished bool   // it was when this peer started, which has nothing to add
-	err             error
-	report          report
-	advice          advice
-	trust           trust
-	met             trust            // of members that were announced
-	unreachable     int              // announced, and not reached
-	evalAt          consensus.Time   // of the last evaluation
-	loggedMembers   []consensus.Peer // the member list that was told
-	// format tells how long an estimate is on the wire, frameBytes how long the last one sent was.
-	format     wire.Format
-	frameBytes int64
-	reached    map[consensus.Peer]bool
-	joined     chan joinResult           // nil unless this peer joins
-	handing    map[consensus.Peer]uint64 // estimates by which this peer hands over what it has, until they arrive
+	report    *report.Reporter
+	shutdown  *shutdown.Coordinator
+	evaluator *evaluator
+	saver
 
-	job       consensus.Train // the block in flight
-	progress  map[consensus.Peer]progress
-	finals    map[consensus.Peer]finalEstimate
-	outlasted string // the warning in force about neighbours that have left
+	timer  *time.Timer
+	tick   *time.Ticker
+	joined chan joinResult // nil unless this peer fetches the run's state
+
+	job           consensus.Train  // the current block
+	frameBytes    int64            // encoded size of the last estimate sent
+	unreachable   int              // announced members that could not be reached
+	loggedMembers []consensus.Peer // the member list as of the last logged change
+
+	stopReason      string // set to end the run
+	alreadyFinished bool   // the checkpoint met train.stop, so there is nothing new to save
+	err             error
 }
 
-// Run trains until the context ends, a stop condition is met, or training fails. It then tells the
-// neighbours, saves a checkpoint and closes everything.
-func (n *Node) Run(ctx context.Context) (Result, error) {
+func newLoop(n *Node) *loop {
 	l := &loop{
 		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second), evaluator: newEvaluator(n.task),
-		saved: make(chan observe.Checkpoint, 1), reached: map[consensus.Peer]bool{}, loggedMembers: n.members.List(),
-		format: wire.Format{Params: n.model.Params}, trust: trust{needed: complete(n.config.Train.Options()).Least()},
-		met: trust{needed: 1}, progress: map[consensus.Peer]progress{}, finals: map[consensus.Peer]finalEstimate{},
+		saver: saver{saved: make(chan observe.Checkpoint, 1)}, loggedMembers: n.members.List(),
+		frameBytes: int64(n.wireFormat().EstimateSize()),
 	}
-	l.frameBytes = int64(l.format.EstimateSize())
+	l.report = report.New(report.Config{
+		Agent: n.config, Task: n.task, RunKeyID: n.runKeyID, MinMixed: n.recipeOptions().Least(),
+		Members: n.members, Retention: n.retention, Contacts: n.mesh.Contacts,
+		Now: n.now, Meter: n.meter, Say: n.options.Say,
+	})
+	l.shutdown = shutdown.New(shutdown.Config{
+		Stop: n.config.Train.Stop, Mesh: n.mesh, Retention: n.retention, Snapshots: l.joinSnapshots,
+		Steps:  func() uint64 { return n.machine.Steps() }, // adopt replaces the machine
+		Degree: func() int { return len(n.neighbours) },
+	})
+	return l
+}
+
+// Run trains until ctx is done, train.stop is met or training fails. It then notifies the neighbours, saves a
+// checkpoint and closes the node. It may be called only once.
+func (n *Node) Run(ctx context.Context) (Result, error) {
+	l := newLoop(n)
 	defer l.timer.Stop()
 	defer l.tick.Stop()
 	go n.worker.Run()
@@ -157,14 +162,14 @@ func (l *loop) step(ev consensus.Event) {
 func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
 	body := observe.FromEffect(effect, took)
 	if p, ok := body.(observe.Publish); ok {
-		p.Bytes, p.Whole = l.frameBytes, int64(l.format.EstimateSize())
+		p.Bytes, p.Whole = l.frameBytes, int64(l.wireFormat().EstimateSize())
 		body = p
 	}
 	if body != nil {
 		l.meter.Emit(now, body)
 	}
 	l.counters.addEffect(effect)
-	l.report.effect(effect, took)
+	l.report.Effect(effect, took)
 	if l.options.Watch != nil {
 		l.options.Watch(now, effect, took)
 	}
@@ -183,9 +188,9 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.worker.Cut(e.Block)
 	case consensus.Send:
 		if estimate, ok := e.Message.(consensus.Estimate); ok {
-			l.frameBytes = int64(l.format.SizeOf(estimate))
+			l.frameBytes = int64(l.wireFormat().SizeOf(estimate))
 			if estimate.Last {
-				l.handing[e.To] = estimate.Seq
+				l.shutdown.ExpectDelivery(e.To, estimate.Seq)
 			}
 		}
 		l.mesh.Send(e.To, e.Message, e.Replace)
@@ -199,7 +204,7 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.retention.Diverged()
 		l.onDiverged(e)
 	case consensus.Mixed:
-		l.retention.Mixed(l.linked(e.Used), l.machine.Params())
+		l.retention.Mixed(l.shutdown.Linked(e.Used), l.machine.Params())
 	case consensus.Published, consensus.Lost, consensus.Straggling,
 		consensus.Leased, consensus.Pass, consensus.Ignored:
 	default:
@@ -264,7 +269,7 @@ func (l *loop) onTrained(r worker.Result) {
 		return
 	}
 	l.counters.addBlock(r)
-	l.report.block(r)
+	l.report.Block(r)
 	loss := observe.Number(r.Loss)
 	if r.NoLoss {
 		loss = observe.Number(math.NaN())
@@ -286,7 +291,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		l.onLinkDown(e)
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
-		l.step(l.track(e))
+		l.step(l.shutdown.Receive(e))
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")
 		l.step(consensus.Sent{To: e.To, Seq: e.Seq})
@@ -301,15 +306,15 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		l.meter.Emit(l.now(), observe.FrameReject{
 			Peer: string(e.Peer), Reason: string(e.Reason), Detail: e.Detail, Count: e.Count,
 		})
-		l.report.reject(l.members.Name(e.Peer), e)
+		l.report.Rejected(e)
 	case gossip.Heard:
 		l.onSummary(e)
 	case gossip.Wanted:
 		e.Answer(l.joinSnapshots())
 	case gossip.Served:
-		l.onServed(e)
+		l.report.Served(e)
 	case gossip.SameKey:
-		l.report.sameKey(l, e)
+		l.report.DuplicateIdentity(e)
 	case nil: // closed
 		l.stopReason = "stopped"
 	default:
@@ -320,15 +325,8 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 func (l *loop) onLinkUp(e gossip.Up) {
 	l.members.SetName(e.Peer, e.Name)
 	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
-	again := ""
-	if l.reached[e.Peer] {
-		again = " again"
-	}
-	l.reached[e.Peer] = true
-	l.progress[e.Peer] = progress{}
-	delete(l.finals, e.Peer)
-	l.options.Say("joined     %s%s (%s)", l.members.Name(e.Peer), again, e.Path)
-	l.report.unlike(l, e)
+	l.shutdown.Add(e.Peer)
+	l.report.LinkUp(e)
 	l.step(consensus.Joined{Peer: e.Peer})
 }
 
@@ -337,7 +335,9 @@ func (l *loop) onLinkDown(e gossip.Down) {
 	if e.Reason != gossip.DownRewired {
 		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
 	}
-	l.departed(e.Peer, l.leftLate(e))
+	// A neighbour that was banned, or moved by a change of the graph, has not finished.
+	moved := e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer)
+	l.shutdown.Remove(e.Peer, !moved && e.Reason != gossip.DownBanned && l.shutdown.NearEnd(e.Peer, l.now()))
 	l.step(consensus.Left{Peer: e.Peer})
 	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
 		l.onMembersChanged()

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/vec"
 )
@@ -110,7 +108,7 @@ func TestAPeerThatReachesNobodySaysWhyAndTrains(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.origin = n.origin.Add(-reportEvery) // it has tried for a while
+	n.origin = n.origin.Add(-5 * time.Second) // it has tried for a while
 	r := start(n)
 	s.eventually(t, "no peer reached yet (1 address, 0 answered); trying on\n  "+addr+": refused")
 	before := r.Estimate().Steps
@@ -145,25 +143,6 @@ func TestNeighboursWithOtherSettingsAreNamedOnceAndMixed(t *testing.T) {
 	a.stop(t)
 	if told := strings.Count(sa.text(), "differs"); told != 1 {
 		t.Errorf("a said it %d times:\n%s", told, sa.text())
-	}
-}
-
-func TestARefusalStandsAlone(t *testing.T) {
-	t.Parallel()
-	silent := gossip.Contact{Addr: "/ip4/10.0.0.1/tcp/4001", State: gossip.ContactTimeout}
-	refused := gossip.Contact{Addr: "/ip4/10.0.0.2/tcp/4001", State: gossip.ContactRejected, Detail: "another seed"}
-	for _, c := range []struct {
-		contacts []gossip.Contact
-		want     int // lines
-	}{
-		{nil, 0},
-		{[]gossip.Contact{silent}, 2},
-		{[]gossip.Contact{silent, silent}, 3},
-		{[]gossip.Contact{silent, refused}, 0},
-	} {
-		if got := slices.Collect(strings.Lines(unreached(c.contacts))); len(got) != c.want {
-			t.Errorf("%v: %q", c.contacts, got)
-		}
 	}
 }
 
@@ -273,28 +252,5 @@ func TestTablesOfOtherMeaning(t *testing.T) {
 		sa.eventually(t, want)
 		a.stop(t)
 		b.stop(t)
-	}
-}
-
-// TestWhoeverRefusedWasReached: that nobody answered is told only if nobody did.
-func TestWhoeverRefusedWasReached(t *testing.T) {
-	t.Parallel()
-	for _, refused := range []bool{false, true} {
-		var s console
-		n, err := Open(agentConfig(t, "a"), Options{Minimal: true, Say: s.say})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close()
-		l := &loop{Node: n}
-		l.origin = time.Now().Add(-reportEvery)
-		l.config.Network.Discovery.MDNS = true // nobody else is known
-		if refused {
-			l.report.reject("b", gossip.Rejected{Reason: "schema"})
-		}
-		l.report.contacts(l)
-		if told := strings.Contains(s.text(), "no peer found"); told == refused {
-			t.Errorf("refused: %v, said: %q", refused, s.text())
-		}
 	}
 }

@@ -4,16 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/checkpoint"
-	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/task"
@@ -44,37 +41,23 @@ type Options struct {
 	Minimal bool
 }
 
-// Node is one peer that is open: it listens, and trains once Run is called.
+// Node is an open peer. It listens from Open on, and trains during Run.
 type Node struct {
 	config  *Config
 	options Options
+	origin  time.Time // when the run's clock reads 0
+
+	identity
+	network
 	training
-	figures figures
-	key     gossip.Key
-	origin  time.Time // of the run's clock
+	observers
 
-	keyLock  *os.File // its lock
-	runKeyID string   // of the run's key; empty: it has none
+	machine   *consensus.Machine
+	retention *retention.Guard
+	store     *checkpoint.Store // nil if checkpoints are disabled
 
-	mesh        *gossip.Mesh
-	store       *checkpoint.Store // nil: none
-	log         *observe.Log      // nil: none
-	metrics     *observe.Metrics
-	meter       *observe.Meter
-	server      *observe.Server // nil: none
-	machine     *consensus.Machine
-	members     *members.View
-	retention   *retention.Guard
-	joining     bool             // looking for the state of the run: no links, no training
-	evalLoss    *float64         // loss of the last evaluation; nil: none yet
-	spectralGap float64          // spectral gap of the graph in force
-	neighbours  []consensus.Peer // in that graph
-
+	estimate  atomic.Pointer[Estimate]
 	adversary atomic.Pointer[Adversary]
-
-	counters counters
-	estimate atomic.Pointer[Estimate]
-	ready    atomic.Pointer[error]
 }
 
 // Estimate is a node's current model and progress. Params must not be modified.

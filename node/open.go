@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/topology"
@@ -75,7 +77,7 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
-	n.retention = retention.New(n.model.Layout, complete(config.Options))
+	n.retention = retention.New(n.model.Layout, n.recipeOptions())
 	if n.machine, err = n.resume(config); err != nil {
 		return err
 	}
@@ -235,4 +237,26 @@ func meshTiming(c *Config) gossip.Timing {
 		t.Heartbeat = min(t.Heartbeat, dead/5)
 	}
 	return t
+}
+
+func (n *Node) wireFormat() wire.Format { return wire.Format{Params: n.model.Params} }
+
+// network holds the mesh and this peer's place in it.
+type network struct {
+	mesh        *gossip.Mesh
+	members     *members.View
+	joining     bool             // fetching the run's state: no links and no training
+	neighbours  []consensus.Peer // in the current graph
+	spectralGap float64          // of the current graph
+}
+
+// observers holds the outputs through which a node is monitored.
+type observers struct {
+	meter         *observe.Meter
+	metrics       *observe.Metrics
+	log           *observe.Log          // nil if disabled
+	server        *observe.Server       // nil if disabled
+	ready         atomic.Pointer[error] // the answer of /readyz
+	counters      counters
+	scriptMetrics report.ScriptMetrics
 }

@@ -11,6 +11,13 @@ import (
 	"github.com/starling-ml/starling/observe"
 )
 
+// saver tracks the checkpoint that is being written in the background.
+type saver struct {
+	saved      chan observe.Checkpoint
+	saving     bool
+	saveFailed bool // the last attempt failed
+}
+
 func (n *Node) openStore() (err error) {
 	if n.config.Checkpoint.Dir == "" {
 		return nil
@@ -25,7 +32,7 @@ func (n *Node) openStore() (err error) {
 func (n *Node) snapshotFormat() snapshot.Format {
 	return snapshot.Format{
 		Run: n.config.Run, Model: n.model, Task: n.task,
-		Shards: complete(n.config.Train.Options()).Shards, Samples: n.pool().Samples,
+		Shards: n.recipeOptions().Shards, Samples: n.pool().Samples,
 	}
 }
 
@@ -44,12 +51,12 @@ func (l *loop) onSaved(done observe.Checkpoint) {
 	l.saving = false
 	l.meter.Emit(l.now(), done)
 	switch failed := done.Outcome != "ok"; {
-	case failed && !l.unsaved: // told once: nothing changes until somebody does something
+	case failed && !l.saveFailed: // report only the first failure in a row
 		l.options.Say("%s; %s", done.Error, diskHint(done.Error))
-	case !failed && l.unsaved:
+	case !failed && l.saveFailed:
 		l.options.Say("checkpoint step %d saved in %s: it works again", done.Step, l.config.Checkpoint.Dir)
 	}
-	l.unsaved = done.Outcome != "ok"
+	l.saveFailed = done.Outcome != "ok"
 }
 
 func (l *loop) finalSave(params []float32) error {
@@ -102,7 +109,7 @@ func (l *loop) manifest(s consensus.State) checkpoint.Manifest {
 		Recipe: string(l.config.Train.Recipe), Seed: l.config.Train.Seed, Round: s.Round, Steps: s.Steps,
 	}
 	if l.task != nil {
-		m.Terms, m.Loss = l.task.Terms(), l.evalLoss
+		m.Terms, m.Loss = l.task.Terms(), l.evaluator.lastLoss
 	} else if loss := float64(s.Loss); loss > 0 { // no held-out samples: rank by training loss
 		m.Loss = &loss
 	}
@@ -158,7 +165,7 @@ func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 	}
 }
 
-// diskHint tells what to do about a checkpoint that could not be written.
+// diskHint suggests a remedy for a failed checkpoint.
 func diskHint(text string) string {
 	if strings.Contains(text, "no space left") {
 		return "training goes on; free some space or set checkpoint.dir"

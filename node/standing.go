@@ -36,12 +36,10 @@ type Standing struct {
 }
 
 // Overloaded reports whether paced steps took more than 1.3 times their scheduled duration.
-func (s Standing) Overloaded() bool { return missed(s.Late, s.Asked) }
+func (s Standing) Overloaded() bool { return float64(s.Late) > overloadedAt*float64(s.Asked) }
 
 // overloadedAt is the overrun above which a testnet's timings are unreliable.
 const overloadedAt = 0.3
-
-func missed(late, asked time.Duration) bool { return float64(late) > overloadedAt*float64(asked) }
 
 // Standing returns the node's counters. It is safe for concurrent use.
 func (n *Node) Standing() Standing {
@@ -52,6 +50,9 @@ func (n *Node) Standing() Standing {
 	s.Links = len(n.mesh.Stats().Neighbours)
 	return s
 }
+
+// maxSuspects bounds Standing.Suspects.
+const maxSuspects = 32
 
 // counters accumulates a Standing. The event loop writes it and any goroutine may read it.
 type counters struct {

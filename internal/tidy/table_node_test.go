@@ -39,6 +39,18 @@ var nodeRules = map[string]importRule{
 		},
 		why: "the contents of a checkpoint are defined in one place",
 	},
+	"node/internal/shutdown": {
+		may: []string{"consensus", "gossip", "internal/settings", "node/internal/retention"},
+		why: "the final exchanges need the mesh but neither trainer nor disk",
+	},
+	"node/internal/report": {
+		may: []string{
+			"consensus", "gossip", "observe", "train", "train/task", "internal/settings", "node/checkpoint",
+			"node/config", "node/internal/members", "node/internal/model", "node/internal/retention",
+			"node/internal/worker",
+		},
+		why: "console output observes a run and cannot change it",
+	},
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",

@@ -1,4 +1,4 @@
-package node
+package report
 
 import (
 	"maps"
@@ -12,7 +12,7 @@ import (
 
 // ScriptMetrics buffers the named values that a training script logs. Each name becomes a Prometheus series, so their
 // number is limited. The zero value is ready to use.
-type figures struct {
+type ScriptMetrics struct {
 	mu      sync.Mutex
 	names   map[string]bool
 	fresh   map[string]observe.Number // not yet reported
@@ -25,7 +25,7 @@ const (
 )
 
 // Record stores values. It is safe for concurrent use.
-func (f *figures) Record(values map[string]float64) {
+func (f *ScriptMetrics) Record(values map[string]float64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.names == nil {
@@ -46,7 +46,7 @@ func validName(name string) bool {
 }
 
 // drain returns what was recorded and rejected since the last call.
-func (f *figures) drain() (fresh map[string]observe.Number, refused string) {
+func (f *ScriptMetrics) drain() (fresh map[string]observe.Number, refused string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fresh, refused = f.fresh, f.refused
@@ -55,16 +55,16 @@ func (f *figures) drain() (fresh map[string]observe.Number, refused string) {
 }
 
 // Flush emits the buffered metrics. Those named eval/... are also emitted as an evaluation.
-func (l *loop) figured() {
-	fresh, refused := l.figures.drain()
-	if refused != "" && l.meter.Warn(l.now(), "W108", refused) {
-		l.options.Say("trainer    the figure %.80q is left out: a run has at most %d, with names of up to %d printable bytes",
+func (r *Reporter) Flush(f *ScriptMetrics, step uint64) {
+	fresh, refused := f.drain()
+	if refused != "" && r.Meter.Warn(r.Now(), "W108", refused) {
+		r.Say("trainer    the figure %.80q is left out: a run has at most %d, with names of up to %d printable bytes",
 			refused, maxMetrics, maxNameBytes)
 	}
 	if len(fresh) == 0 {
 		return
 	}
-	l.meter.Emit(l.now(), observe.Figures{Step: l.machine.Steps(), Values: fresh})
+	r.Meter.Emit(r.Now(), observe.Figures{Step: step, Values: fresh})
 	eval := map[string]float64{}
 	for name, value := range fresh {
 		if strings.HasPrefix(name, "eval/") {
@@ -72,6 +72,6 @@ func (l *loop) figured() {
 		}
 	}
 	if len(eval) > 0 {
-		l.meter.Emit(l.now(), observe.Eval{Step: l.machine.Steps(), On: "own", Metrics: eval})
+		r.Meter.Emit(r.Now(), observe.Eval{Step: step, On: "own", Metrics: eval})
 	}
 }

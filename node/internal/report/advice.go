@@ -1,0 +1,77 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+)
+
+// scalingPeers is the size of a run from which a larger learning rate is advised.
+const scalingPeers = 4
+
+// advice records what has been reported about the quality of training.
+type advice struct {
+	suspects         int       // number of peers in the last warning about outliers
+	peers            int       // size of the run at the last advice on the learning rate
+	retentionWarning string    // the active warning about departed neighbours
+	belowQuorum      debouncer // train.robust has too few estimates
+}
+
+// advise suggests a robust rule when there are new suspects, and a higher learning rate when the run has grown.
+func (r *Reporter) advise(suspects []consensus.Peer) {
+	if len(suspects) > r.suspects {
+		r.suspects = len(suspects)
+		names := make([]string, len(suspects))
+		for i, peer := range suspects {
+			names[i] = r.Members.Name(peer)
+		}
+		text := fmt.Sprintf("estimates of %s are too far away for training to explain, and damage the model: %s",
+			strings.Join(names, ", "), consensus.RobustAdvice(len(names)))
+		r.warn("W115", "suspect", text)
+	}
+	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) {
+		r.peers = peers
+		r.Say("advice     %s", consensus.ScalingAdvice(1, peers))
+	}
+}
+
+// checkRetention warns when the peer keeps training after neighbours have left.
+func (r *Reporter) checkRetention(training int) {
+	text := ""
+	switch guard := r.Retention; {
+	case guard.Anchored() && guard.Alone():
+		text = "training alone, anchored to the shared model so as not to forget the data of the others; " +
+			"start them again for full progress"
+	case guard.Anchored():
+		text = "some neighbours have finished; training is anchored to the shared model so as not to forget their data"
+	case guard.Partners() == 0 && training == 0 && len(r.differences) > 0:
+		text = "training alone, on this peer's data only; start the others again to include theirs"
+	}
+	if text == r.retentionWarning {
+		return
+	}
+	if r.retentionWarning = text; text == "" {
+		r.Meter.Over("W120")
+		return
+	}
+	r.warn("W120", "warning", text)
+}
+
+// checkRobustQuorum warns while train.robust has too few estimates to filter. The rule then discards all of them,
+// which is otherwise hard to tell from normal training.
+func (r *Reporter) checkRobustQuorum() {
+	mixed := len(r.lastMix.Used)
+	if mixed == 0 || !r.belowQuorum.update(mixed < r.MinMixed, time.Now()) { // checkIsolation covers 0
+		return
+	}
+	if !r.belowQuorum.active {
+		r.Meter.Over("W107")
+		r.Say("robust     enough neighbours for %s again: %d", r.Agent.Train.Robust, mixed)
+		return
+	}
+	text := fmt.Sprintf("too few neighbours for %s, %d of the %d that it needs: none is mixed; use a topology of larger "+
+		"degree, or fewer train.attackers", r.Agent.Train.Robust, mixed, r.MinMixed)
+	r.warn("W107", "robust", text)
+}

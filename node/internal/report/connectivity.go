@@ -1,0 +1,171 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
+)
+
+// connectivity records what has been reported about other peers.
+type connectivity struct {
+	isolatedSince   time.Time // zero while there is a link
+	isolationWarned bool
+	contactsSettled bool   // a peer has answered, or the lack of answers was reported
+	duplicate       string // the last agent reported to use this identity
+	unreachable     debouncer
+
+	differences map[consensus.Peer]string // the differing settings of every peer that was ever linked
+	rejections  map[string]time.Time      // when each message was printed; zero if it is queued
+}
+
+// LinkUp reports a new link. Differing settings may be intended, so each difference is reported once.
+func (r *Reporter) LinkUp(e gossip.Up) {
+	name, again := r.Members.Name(e.Peer), ""
+	before, known := r.differences[e.Peer]
+	if known {
+		again = " again"
+	}
+	r.differences[e.Peer], r.contactsSettled = e.Differs, true
+	r.Say("joined     %s%s (%s)", name, again, e.Path)
+	if e.Differs == "" || e.Differs == before {
+		return
+	}
+	text := fmt.Sprintf("%s has %s", name, e.Differs)
+	if strings.Contains(e.Differs, "train.task.scale ") {
+		text += ": set the same train.task.scale_by on both, or each file is scaled by itself"
+	}
+	r.warn("W105", "differs", text)
+}
+
+// isolationDelay is how long a peer that knows other members may lack links before it warns.
+const isolationDelay = 30 * time.Second
+
+// checkIsolation reports when the peer starts and stops training alone.
+func (r *Reporter) checkIsolation(s Status) {
+	if s.Joining {
+		return
+	}
+	if s.Links > 0 {
+		if r.isolationWarned {
+			r.Say("together   averaging with neighbours after %s alone", time.Since(r.isolatedSince).Round(time.Second))
+		}
+		r.isolationWarned, r.isolatedSince = false, time.Time{}
+		r.Meter.Over("W103")
+		return
+	}
+	if r.isolatedSince.IsZero() {
+		r.isolatedSince = time.Now()
+	}
+	if !r.isolationWarned && (len(r.Members.List()) == 1 || time.Since(r.isolatedSince) >= isolationDelay) {
+		const text = "alone; training without averaging until a neighbour joins"
+		r.isolationWarned = true
+		r.Meter.Warn(r.Now(), "W103", text)
+		r.Say("step %-6d %s", s.Steps, text)
+	}
+}
+
+// DuplicateIdentity warns, once per agent, that another agent uses this peer's key.
+func (r *Reporter) DuplicateIdentity(e gossip.SameKey) {
+	if r.duplicate == e.Other {
+		return
+	}
+	r.duplicate = e.Other
+	earlier := ""
+	if e.Earlier {
+		earlier = "; this one trains alone meanwhile"
+	}
+	by := ""
+	if e.By != "" {
+		by = ", says " + e.By
+	}
+	text := fmt.Sprintf("%s uses the identity of this agent%s: delete %s on the machine that has a copy, "+
+		"and start its agent again%s", e.Other, by, r.Agent.Identity.KeyFile, earlier)
+	r.warn("W106", "identity", text)
+}
+
+// checkContacts explains once why no peer has been reached.
+func (r *Reporter) checkContacts() {
+	if r.contactsSettled || time.Duration(r.Now()) < minInterval {
+		return
+	}
+	contacts := r.Contacts()
+	text := dialFailures(contacts)
+	if len(contacts) == 0 && r.Agent.Network.Discovery.MDNS {
+		text = discoveryHint(r.Agent.Run, r.RunKeyID)
+	}
+	if text != "" {
+		r.contactsSettled = true
+		r.Say("%s", text)
+	}
+}
+
+// discoveryHint explains an unsuccessful mDNS search. The service name depends on the run's name and key, so
+// mismatched peers never see each other and cannot report the mismatch.
+func discoveryHint(run, fingerprint string) string {
+	if fingerprint != "" {
+		run += " and run key " + fingerprint
+	}
+	return fmt.Sprintf("no peer found yet in the local network; compare run %s with what the others print, "+
+		"or name an address of theirs with --peer: a firewall may be in the way", run)
+}
+
+// dialFailures lists the state of each bootstrap address, or returns "" if any answered. A rejection is reported
+// separately, in more detail.
+func dialFailures(contacts []gossip.Contact) string {
+	if len(contacts) == 0 {
+		return ""
+	}
+	addresses := "addresses"
+	if len(contacts) == 1 {
+		addresses = "address"
+	}
+	text := fmt.Sprintf("no peer reached yet (%d %s, 0 answered); trying on", len(contacts), addresses)
+	for _, c := range contacts {
+		if c.State == gossip.ContactOK || c.State == gossip.ContactRejected {
+			return ""
+		}
+		text += fmt.Sprintf("\n  %s: %s %s", c.Addr, c.State, c.Detail)
+	}
+	return text
+}
+
+// maxRejections limits the distinct rejections printed per minute, because remote peers control their text.
+const maxRejections = 20
+
+// Rejected queues a message about a rejected frame or handshake.
+func (r *Reporter) Rejected(e gossip.Rejected) {
+	r.contactsSettled = true
+	text := fmt.Sprintf("%s: %s: %s", r.Members.Name(e.Peer), e.Reason, e.Detail)
+	if _, printed := r.rejections[text]; !printed && len(r.rejections) < maxRejections {
+		r.rejections[text] = time.Time{}
+	}
+}
+
+// printRejections prints the queued rejections, each at most once a minute.
+func (r *Reporter) printRejections() {
+	for text, printed := range r.rejections {
+		switch {
+		case printed.IsZero():
+			r.Say("refused    %s", text)
+			r.rejections[text] = time.Now()
+		case time.Since(printed) > time.Minute:
+			delete(r.rejections, text)
+		}
+	}
+}
+
+// checkUnreachable warns while announced members are ignored because they cannot be reached.
+func (r *Reporter) checkUnreachable(count int) {
+	if !r.unreachable.update(count > 0, time.Now()) {
+		return
+	}
+	if count == 0 {
+		r.Meter.Over("W109")
+		return
+	}
+	r.warn("W109", "members", fmt.Sprintf("%d more were announced but are unreachable, and are ignored; if they are "+
+		"forged, give the run a key (access.key_file)", count))
+}

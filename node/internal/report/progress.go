@@ -1,0 +1,148 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/worker"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train"
+)
+
+// minInterval is the time between progress lines at the start of a run.
+const minInterval = 5 * time.Second
+
+// printInterval grows with the age of the run, to keep the log of a long run readable.
+func printInterval(running time.Duration) time.Duration {
+	return min(max(minInterval, running/20), time.Minute)
+}
+
+// progress holds the data of the progress lines.
+type progress struct {
+	interval
+	lastMix  consensus.Mixed
+	pass     consensus.Pass // zero unless the data are shared in shards
+	lastEval time.Time      // when an evaluation was last printed
+}
+
+// interval accumulates the work since the last progress line.
+type interval struct {
+	start     time.Time
+	steps     int
+	loss      float64 // sum over steps
+	noLoss    bool    // the trainer reports none
+	trained   time.Duration
+	mixed     consensus.Duration
+	waited    consensus.Duration
+	waitedFor map[consensus.Peer]consensus.Duration
+}
+
+// Block records a completed block.
+func (r *Reporter) Block(done worker.Result) {
+	r.trained += done.Took()
+	r.steps += done.Steps
+	r.noLoss = done.NoLoss
+	r.loss += float64(done.Loss) * float64(done.Steps)
+}
+
+// Effect records an effect of the state machine and the time it took to compute.
+func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
+	if pass, ok := e.(consensus.Pass); ok {
+		r.pass = pass
+	}
+	mix, ok := e.(consensus.Mixed)
+	if !ok {
+		return
+	}
+	r.mixed += took
+	r.waited += mix.Waited
+	if mix.WaitedFor != "" {
+		if r.waitedFor == nil {
+			r.waitedFor = map[consensus.Peer]consensus.Duration{}
+		}
+		r.waitedFor[mix.WaitedFor] += mix.Waited
+	}
+	mix.Used, mix.Missing = slices.Clone(mix.Used), slices.Clone(mix.Missing) // the machine reuses the slices
+	r.lastMix = mix
+}
+
+// printProgress prints a progress line if one is due.
+func (r *Reporter) printProgress(step uint64) {
+	elapsed := time.Since(r.start)
+	if elapsed < printInterval(time.Duration(r.Now())) || r.steps == 0 {
+		return
+	}
+	loss := fmt.Sprintf("loss %.4f  ", r.loss/float64(r.steps))
+	if r.noLoss {
+		loss = ""
+	}
+	r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", step, loss, r.stepTime(elapsed),
+		len(r.lastMix.Used), len(r.lastMix.Used)+len(r.lastMix.Missing), oldest(r.lastMix), r.slowest()+r.shards())
+	r.interval = interval{start: r.start.Add(elapsed)}
+}
+
+// shards formats the progress of all peers through the pooled data.
+func (r *Reporter) shards() string {
+	if r.pass.Of == 0 {
+		return ""
+	}
+	return fmt.Sprintf("   pass %d, %d of %d shards", r.pass.Number, r.pass.Done, r.pass.Of)
+}
+
+// stepTime formats the mean duration of a step and its parts.
+func (r *interval) stepTime(elapsed time.Duration) string {
+	unit, digits := time.Millisecond, 1
+	if elapsed < time.Duration(r.steps)*time.Millisecond {
+		unit, digits = time.Microsecond, 0
+	}
+	perStep := func(d time.Duration) string {
+		return strconv.FormatFloat(float64(d)/float64(unit)/float64(r.steps), 'f', digits, 64)
+	}
+	return fmt.Sprintf("%s %s (compute %s, mix %s, wait %s)", perStep(elapsed), unit.String()[1:], perStep(r.trained),
+		perStep(time.Duration(r.mixed)), perStep(time.Duration(r.waited)))
+}
+
+// oldest formats the age of the oldest estimate in a mix. It uses time because the round numbers of asynchronous peers
+// are not comparable.
+func oldest(m consensus.Mixed) string {
+	if len(m.Used) == 0 {
+		return ""
+	}
+	var worst consensus.Duration
+	for _, s := range m.Used {
+		worst = max(worst, s.Age)
+	}
+	return fmt.Sprintf(", oldest %s", time.Duration(worst).Round(time.Millisecond))
+}
+
+// slowest names the neighbour waited for longest, if it caused at least a tenth of the waiting.
+func (r *Reporter) slowest() string {
+	var who consensus.Peer
+	for peer, d := range r.waitedFor {
+		if d > r.waitedFor[who] || d == r.waitedFor[who] && peer < who {
+			who = peer
+		}
+	}
+	if who == "" || 10*r.waitedFor[who] < r.waited {
+		return ""
+	}
+	return fmt.Sprintf(", waited most for %s", r.Members.Name(who))
+}
+
+// Evaluation prints a score. In long runs it prints at most one per interval.
+func (r *Reporter) Evaluation(step uint64, s train.Score) {
+	if every := printInterval(time.Duration(r.Now())); every > minInterval && time.Since(r.lastEval) < every {
+		return
+	}
+	r.lastEval = time.Now()
+	if r.Task.Classes() == nil {
+		r.Say("eval       step %d  loss %.4f  rmse %s", step, s.Loss, observe.Figure(s.RMSE, 4))
+		return
+	}
+	class, recall := s.Worst()
+	r.Say("eval       step %d  accuracy %.3f  loss %.4f  worst class %.2f (%s)",
+		step, s.Accuracy, s.Loss, recall, r.Task.Classes()[class])
+}

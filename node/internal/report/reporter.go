@@ -1,0 +1,109 @@
+// Package report writes an agent's console output and raises its warnings. It only observes: nothing here affects
+// training. Start at [Reporter.Tick].
+package report
+
+import (
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/node/internal/retention"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train/task"
+)
+
+// Config holds the dependencies of a Reporter.
+type Config struct {
+	Agent    *config.Config
+	Task     *task.Task // nil unless the model is built in
+	RunKeyID string     // fingerprint of the run key, if any
+	MinMixed int        // number of estimates that train.robust needs in a mix
+
+	Members   *members.View
+	Retention *retention.Guard
+	Contacts  func() []gossip.Contact
+
+	Now   func() consensus.Time // the run's clock
+	Meter *observe.Meter
+	Say   func(format string, args ...any)
+}
+
+// Reporter summarises a run and suppresses repeated messages. It is not safe for concurrent use.
+type Reporter struct {
+	Config
+	progress
+	connectivity
+	advice
+}
+
+// Status is the state of the peer at a tick.
+type Status struct {
+	Steps       uint64
+	Joining     bool
+	Links       int              // open links
+	Training    int              // linked neighbours that have not finished
+	Unreachable int              // announced members that could not be reached
+	Suspects    []consensus.Peer // neighbours whose estimates were outliers
+}
+
+// New returns a reporter.
+func New(c Config) *Reporter {
+	return &Reporter{Config: c, connectivity: connectivity{
+		differences: map[consensus.Peer]string{}, rejections: map[string]time.Time{},
+	}}
+}
+
+// TrainingStarted begins the first progress interval.
+func (r *Reporter) TrainingStarted(s Status) {
+	r.checkIsolation(s)
+	r.interval.start = time.Now()
+}
+
+// Tick prints whatever is due. It is called once a second.
+func (r *Reporter) Tick(s Status) {
+	r.checkIsolation(s)
+	r.checkContacts()
+	r.printProgress(s.Steps)
+	r.checkRetention(s.Training)
+	r.checkRobustQuorum()
+	r.advise(s.Suspects)
+	r.checkUnreachable(s.Unreachable)
+	r.printRejections()
+}
+
+// WarnLimited raises a recurring warning, and prints it only as often as the meter logs it.
+func (r *Reporter) WarnLimited(id, label, text string) {
+	if r.Meter.Warn(r.Now(), id, text) {
+		r.Say("%-10s %s", label, text)
+	}
+}
+
+// warn raises a warning and prints it.
+func (r *Reporter) warn(id, label, text string) {
+	r.Meter.Warn(r.Now(), id, text)
+	r.Say("%-10s %s", label, text)
+}
+
+// debouncer follows a condition, but ignores changes that last less than minInterval.
+type debouncer struct {
+	active bool
+	since  time.Time // when the condition began to differ from active; zero if it does not
+}
+
+// update reports whether active changed.
+func (d *debouncer) update(condition bool, now time.Time) bool {
+	switch {
+	case condition == d.active:
+		d.since = time.Time{}
+		return false
+	case d.since.IsZero():
+		d.since = now
+	}
+	if now.Sub(d.since) < minInterval {
+		return false
+	}
+	*d = debouncer{active: condition}
+	return true
+}

@@ -1,0 +1,92 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train"
+)
+
+// Start prints the peer's identity, addresses and settings.
+func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *model.Model) {
+	c := r.Agent
+	r.Say("run        %s   peer %s   name %s", c.Run, id, c.Name)
+	for _, address := range loopbackLast(addrs) {
+		r.Say("listening  %s", address)
+	}
+	r.Say("task       %s, %d parameters (model id %s)",
+		m.Source, m.Params, m.Signature().Hash().Short())
+	if r.Task != nil && r.Task.Table() != "" {
+		r.Say("data       %s", r.Task.Table())
+	}
+	r.Say("recipe     %s   topology %s", c.Train.Recipe, c.Topology.Graph)
+	if c.Train.Stop == (settings.Stop{}) && r.Task != nil {
+		r.Say("ends       on Ctrl-C; train.stop can name an end")
+	}
+	if text := describeAccess(c.Access, r.RunKeyID); text != "" {
+		r.Say("access     %s", text)
+	}
+	if httpAddr != "" {
+		r.Say("status     http://%s   or starling status; /metrics for Prometheus", httpAddr)
+	}
+}
+
+// describeAccess formats the admission rules, or returns "" for an open run.
+func describeAccess(a config.Access, fingerprint string) string {
+	var rules []string
+	if fingerprint != "" {
+		rules = append(rules, fmt.Sprintf("private, run key %s: whoever has no copy of it is turned away", fingerprint))
+	}
+	if n := len(a.Allow); n > 0 {
+		rules = append(rules, fmt.Sprintf("only the %d peers of access.allow may take part", n))
+	}
+	return strings.Join(rules, "; ")
+}
+
+// loopbackLast sorts the addresses that other machines can dial first.
+func loopbackLast(addresses []string) []string {
+	local := func(address string) int {
+		if strings.HasPrefix(address, "/ip4/127.") || strings.HasPrefix(address, "/ip6/::1/") {
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedStableFunc(slices.Values(addresses), func(a, b string) int { return local(a) - local(b) })
+}
+
+// Diverged prints how to recover from a run that diverged.
+func (r *Reporter) Diverged(err error) {
+	r.Say("%v; this peer stopped publishing so that it does not spread", err)
+	remedy := "a lower train.lr, as in --set train.lr=" + observe.Figure(r.Agent.Train.LR/10, 2)
+	if r.Task == nil {
+		remedy = "a lower learning rate in the script, or clipped gradients"
+	}
+	if step := r.Meter.State(r.Now()).CheckpointStep; step > 0 {
+		r.Say("resume from checkpoint step %d: start this peer again, perhaps with %s", step, remedy)
+	} else {
+		r.Say("look at this peer's data, and try %s", remedy)
+	}
+}
+
+// Done prints the result of a run. s may be nil.
+func (r *Reporter) Done(reason string, steps uint64, s *train.Score) {
+	score := ""
+	switch {
+	case s == nil:
+	case r.Task.Classes() != nil:
+		score = fmt.Sprintf("   accuracy %.3f", s.Accuracy)
+	default:
+		score = "   rmse " + observe.Figure(s.RMSE, 4)
+	}
+	r.Say("done       %s at step %d%s", reason, steps, score)
+	if r.Task != nil && r.Agent.Checkpoint.Dir != "" && r.Agent.Testnet == nil && steps > 0 {
+		r.Say("next       starling model predict %s ROWS.csv asks the model; starling up goes on with it",
+			r.Agent.Checkpoint.Dir)
+	}
+}
