@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -294,5 +296,68 @@ func TestAGoodbyeInTheMiddleOfABlock(t *testing.T) {
 		if saved, err := a.worker.State()(); err != nil || string(saved.Data) != "after 7" || saved.Step != 7 {
 			t.Errorf("%s: the state is %q of step %d", mode, saved.Data, saved.Step)
 		}
+	}
+}
+
+func TestSpiderNeedsABuiltinModel(t *testing.T) {
+	t.Parallel()
+	c := attachConfig(t, "a")
+	c.Train.Estimator.Kind = train.Spider
+	if _, err := Open(c, Options{}); err == nil || !strings.Contains(err.Error(), "remove train.estimator") {
+		t.Errorf("error %v", err)
+	}
+}
+
+// A data loader that goes on after its script, with the same standard error, makes no failure of a success.
+func TestAScriptThatLeavesAProcessBehindHasSucceeded(t *testing.T) {
+	t.Parallel()
+	shell, err := exec.LookPath("sh")
+	if err != nil {
+		t.Skip(err)
+	}
+	var s console
+	c := &Config{Worker: Worker{Command: []string{shell, "-c", "sleep 600 & exit 0"}, Restarts: 1}}
+	if err := RunScript(t.Context(), c, s.say); err != nil {
+		t.Errorf("it ended with %v", err)
+	}
+	if text := s.text(); len(s.lines) != 1 {
+		t.Errorf("it said\n%s", text)
+	}
+}
+
+// What a script reports is in metrics, events and the state, whatever its name.
+func TestFiguresOfAScript(t *testing.T) {
+	t.Parallel()
+	c := attachConfig(t, "a")
+	c.Observe.HTTP = "127.0.0.1:0"
+	c.Observe.Events.File = settings.Path(t.TempDir() + "/events.jsonl")
+	hostile := `f1"} 9 # "macro" \` + "`é"
+	over := make(chan error, 1)
+	go func() {
+		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
+		for answer := remote.Go; err == nil && answer != remote.Stop; {
+			if err = client.Log(map[string]float64{hostile: 0.5, "eval/accuracy": 0.75, "step": 7}); err == nil {
+				answer, err = client.Turn(1, 1)
+			}
+		}
+		over <- err
+	}()
+	n := open(t, c)
+	a := start(n)
+	eventually(t, "they are in the metrics", func() bool {
+		_, metrics := fetch(t, n, "/metrics")
+		return strings.Contains(metrics, `starling_figure{name="f1\"} 9 # \"macro\" \\`+"`é\"} 0.5\n") &&
+			strings.Contains(metrics, "starling_figure{name=\"step\"} 7\n") &&
+			strings.Contains(metrics, "starling_accuracy_ratio{split=\"eval\"} 0.75\n")
+	})
+	if got := n.State().Figures; got[hostile] != 0.5 || len(got) != 3 {
+		t.Errorf("the state has %v", got)
+	}
+	a.stop(t)
+	if err := <-over; err != nil {
+		t.Error(err)
+	}
+	if countEvents(t, c)["figures"] == 0 {
+		t.Error("no event has them")
 	}
 }

@@ -2,10 +2,12 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/observe"
@@ -96,4 +98,41 @@ func TestARunningNodeFeedsMetricsAndState(t *testing.T) {
 	}
 	a.stop(t)
 	b.stop(t)
+}
+
+func TestATestnetSlowsAPeerOverHTTP(t *testing.T) {
+	c := agentConfig(t, "slow")
+	c.Testnet = &Testnet{Control: true}
+	n := open(t, c)
+	t.Cleanup(n.Close)
+	for query, want := range map[string]int{
+		"?factor=10": http.StatusNoContent, "?factor=ten": http.StatusBadRequest, "": http.StatusBadRequest,
+	} {
+		response, err := http.Post("http://"+n.HTTP()+ComputePath+query, "", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%q: %s", query, response.Status)
+		}
+	}
+	if next := n.clock.Next(); next != 20*time.Millisecond {
+		t.Errorf("a step of 2 ms that is ten times slower takes %s", next)
+	}
+	plain := open(t, soloConfig(t))
+	t.Cleanup(plain.Close)
+	if err := plain.Attack("noise"); !errors.Is(err, errNoAdversary) {
+		t.Errorf("a peer outside of testnets is made to lie: %v", err)
+	}
+	if err := plain.Slow(2); err == nil || !strings.Contains(err.Error(), "worker.compute.step") {
+		t.Errorf("slowing a peer without a pace: %v", err)
+	}
+	response, err := http.Post("http://"+plain.HTTP()+ComputePath+"?factor=1", "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response.Body.Close(); response.StatusCode != http.StatusNotFound {
+		t.Errorf("an agent outside of testnets can be slowed: %s", response.Status)
+	}
 }

@@ -8,47 +8,11 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/node/internal/shutdown"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
-	"github.com/starling-ml/starling/train"
-	"github.com/starling-ml/starling/wire"
 )
-
-// ErrData is wrapped by the error of Open when the data set cannot be read.
-var ErrData = errors.New("load the data")
-
-// ErrDiverged is wrapped by the error of Run when a local step failed or produced a non-finite value.
-var ErrDiverged = errors.New("training diverged")
-
-// divergenceError wraps ErrDiverged with the step and the cause.
-type divergenceError struct {
-	step  uint64
-	cause error
-}
-
-func (d *divergenceError) Error() string   { return fmt.Sprintf("step %d: %v", d.step, d.cause) }
-func (d *divergenceError) Unwrap() []error { return []error{ErrDiverged, d.cause} }
-
-// ErrKilled is a cancellation cause that makes Run simulate a crash: it notifies no neighbour and skips the final
-// evaluation and checkpoint.
-var ErrKilled = errors.New("killed")
-
-// reasonKilled is the reason of such an end.
-const reasonKilled = "killed"
-
-// Result describes how a run ended.
-type Result struct {
-	Reason string // stopped, killed, time, steps, target, diverged, trainer done or trainer failed
-	Round  uint64
-	Steps  uint64
-	Score  *train.Score // on the held-out samples; nil when it could not be measured
-	Params []float32
-	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
-	Late float64
-}
 
 // loop is the state of a running node. Only the goroutine of Run uses it.
 type loop struct {
@@ -106,6 +70,34 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	return l.shutDown(ctx)
 }
 
+// start logs the start of the run, then either joins it or begins training.
+func (l *loop) start(ctx context.Context) {
+	c := l.config
+	l.meter.Emit(l.now(), observe.RunStart{
+		ConfigHash: l.options.ConfigHash, Version: l.options.Version, Seed: c.Train.Seed,
+		Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph), Host: c.Name,
+		Steps: l.machine.Steps(),
+	})
+	l.report.Start(l.ID(), l.Addrs(), l.HTTP(), l.model)
+	if l.joining {
+		l.ready.Store(&errJoining)
+		l.join(ctx)
+		l.schedule()
+		return
+	}
+	if l.checkAlreadyFinished(); l.stopReason == "" {
+		l.startTraining()
+	}
+}
+
+// startTraining marks the peer ready and arms the timer.
+func (l *loop) startTraining() {
+	l.report.TrainingStarted(l.status())
+	var none error
+	l.ready.Store(&none)
+	l.schedule()
+}
+
 // handleNext waits for one input and handles it.
 func (l *loop) handleNext(ctx context.Context) {
 	select {
@@ -155,23 +147,6 @@ func (l *loop) step(ev consensus.Event) {
 	if l.stopReason == "" {
 		l.schedule()
 		l.checkStop()
-	}
-}
-
-// observe passes an effect to the event log, the counters, the console and Options.Watch.
-func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
-	body := observe.FromEffect(effect, took)
-	if p, ok := body.(observe.Publish); ok {
-		p.Bytes, p.Whole = l.frameBytes, int64(l.wireFormat().EstimateSize())
-		body = p
-	}
-	if body != nil {
-		l.meter.Emit(now, body)
-	}
-	l.counters.addEffect(effect)
-	l.report.Effect(effect, took)
-	if l.options.Watch != nil {
-		l.options.Watch(now, effect, took)
 	}
 }
 
@@ -282,114 +257,56 @@ func (l *loop) onTrained(r worker.Result) {
 	l.step(r.Trained)
 }
 
-// onMeshEvent dispatches an event of the mesh.
-func (l *loop) onMeshEvent(ev gossip.Event) {
-	switch e := ev.(type) {
-	case gossip.Up:
-		l.onLinkUp(e)
-	case gossip.Down:
-		l.onLinkDown(e)
-	case gossip.Inbound:
-		l.metrics.CountExchange("received", "ok")
-		l.step(l.shutdown.Receive(e))
-	case gossip.Delivered:
-		l.metrics.CountExchange("sent", "ok")
-		l.step(consensus.Sent{To: e.To, Seq: e.Seq})
-	case gossip.Undelivered:
-		l.onUndelivered(e)
-	case gossip.MembersChanged:
-		l.unreachable = e.Unmet
-		if l.members.Update(e, time.Now()) {
-			l.onMembersChanged()
-		}
-	case gossip.Rejected:
-		l.meter.Emit(l.now(), observe.FrameReject{
-			Peer: string(e.Peer), Reason: string(e.Reason), Detail: e.Detail, Count: e.Count,
-		})
-		l.report.Rejected(e)
-	case gossip.Heard:
-		l.onSummary(e)
-	case gossip.Wanted:
-		e.Answer(l.joinSnapshots())
-	case gossip.Served:
-		l.report.Served(e)
-	case gossip.SameKey:
-		l.report.DuplicateIdentity(e)
-	case nil: // closed
-		l.stopReason = "stopped"
-	default:
-		panic(fmt.Sprintf("node: unknown event %T", ev))
-	}
-}
-
-func (l *loop) onLinkUp(e gossip.Up) {
-	l.members.SetName(e.Peer, e.Name)
-	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
-	l.shutdown.Add(e.Peer)
-	l.report.LinkUp(e)
-	l.step(consensus.Joined{Peer: e.Peer})
-}
-
-func (l *loop) onLinkDown(e gossip.Down) {
-	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
-	if e.Reason != gossip.DownRewired {
-		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
-	}
-	// A neighbour that was banned, or moved by a change of the graph, has not finished.
-	moved := e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer)
-	l.shutdown.Remove(e.Peer, !moved && e.Reason != gossip.DownBanned && l.shutdown.NearEnd(e.Peer, l.now()))
-	l.step(consensus.Left{Peer: e.Peer})
-	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
-		l.onMembersChanged()
-	}
-}
-
-// onSummary records a member's progress for the status page.
-func (l *loop) onSummary(e gossip.Heard) {
-	if !l.members.Alive(e.From) {
-		return
-	}
-	l.meter.Note(string(e.From), func(row *observe.PeerState) {
-		row.Step, row.StepTime = e.Summary.Steps, observe.Seconds(e.Summary.StepTime)
-		if e.Summary.State == wire.Joining {
-			row.Status = "joining"
-		} else if row.Status != "straggling" {
-			row.Status = "training"
-		}
-	})
-}
-
-func (l *loop) onUndelivered(e gossip.Undelivered) {
-	outcome := "late"
-	if e.Reason == gossip.Refused {
-		outcome = "rejected"
-	}
-	l.metrics.CountExchange("sent", outcome)
-	l.step(consensus.SendFailed{To: e.To, Seq: e.Seq})
-}
-
-// onMembersChanged rebuilds the graph and passes it to the machine.
-func (l *loop) onMembersChanged() {
-	for _, change := range l.members.Changes(l.loggedMembers) {
-		l.meter.Emit(l.now(), change)
-	}
-	l.loggedMembers = l.members.List()
-	r, err := l.rewire()
-	if err != nil {
-		if l.meter.Warn(l.now(), "W101", err.Error()) {
-			l.options.Say("topology   %v; the old one stays", err)
-		}
-		return
-	}
-	l.meter.Over("W101")
-	if l.joining {
-		return
-	}
-	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.members.Neighbours(r.Graph)))
-	l.step(r)
-}
-
 // storeEstimate makes the machine's estimate visible to other goroutines.
 func (n *Node) storeEstimate() {
 	n.estimate.Store(&Estimate{Round: n.machine.Round(), Steps: n.machine.Steps(), Params: n.machine.Params()})
+}
+
+// onDiverged resets the trainer after the machine has rolled back a diverged block, or ends the run if no retries are
+// left.
+func (l *loop) onDiverged(e consensus.Diverged) {
+	what := e.What
+	if e.At >= 0 {
+		what += fmt.Sprintf(", in tensor %q", l.model.Name(e.At))
+	}
+	l.err = &divergenceError{step: e.Steps, cause: errors.New(what)}
+	if e.Tries > 0 {
+		if err := l.worker.Reset(); err == nil {
+			l.options.Say("%v; nothing of it was published, going back (tries left: %d)", l.err, e.Tries)
+			l.err = nil
+			return
+		}
+	}
+	l.stopReason = "diverged"
+}
+
+// onTick does the periodic work, once a second.
+func (l *loop) onTick() {
+	now := l.now()
+	l.meter.Tick(now)
+	sent, received := l.Traffic()
+	l.meter.Traffic(uint64(sent), uint64(received))
+	neighbours := len(l.mesh.Stats().Neighbours)
+	silent := l.members.Silent()
+	l.metrics.SetNetwork(neighbours,
+		map[string]int{"training": len(l.members.List()) - silent, "silent": silent}, l.spectralGap)
+	l.metrics.SetOverloaded(l.counters.read().Overloaded())
+	if l.members.Refresh(time.Now()) {
+		l.onMembersChanged()
+	}
+	l.announce()
+	l.shutdown.Expire()
+	l.report.Tick(l.status())
+	l.report.Flush(&l.scriptMetrics, l.machine.Steps())
+	if l.external != nil {
+		if text := l.external.CheckStall(l.config.Worker.Timeout.Std()); text != "" {
+			l.report.WarnLimited("W104", "trainer", text)
+		}
+	}
+	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evaluator.lastAt+consensus.Time(every) {
+		l.evaluator.lastAt = now
+		if l.task != nil {
+			l.evaluator.submit(l.Estimate())
+		}
+	}
 }

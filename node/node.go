@@ -111,6 +111,58 @@ func (n *Node) openClock() error {
 	return nil
 }
 
+func (n *Node) openMachine() error {
+	// Testnet peers start together, so only one that opens late needs a state transfer.
+	n.joining = n.config.Testnet == nil || time.Now().After(n.origin)
+	config, err := n.machineConfig()
+	if err != nil {
+		return err
+	}
+	n.retention = retention.New(n.model.Layout, n.recipeOptions())
+	if n.machine, err = n.resume(config); err != nil {
+		return err
+	}
+	n.storeEstimate()
+	return n.updateLinks()
+}
+
+// machineConfig rewires the mesh for the current members and returns the machine's configuration.
+func (n *Node) machineConfig() (consensus.Config, error) {
+	rewired, err := n.rewire()
+	config := consensus.Config{
+		Self: n.ID(), Epoch: rewired.Epoch, Members: rewired.Members, Graph: rewired.Graph,
+		Slow: rewired.Slow, Params: n.model.Initial,
+		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
+		Pool: n.pool(),
+		Join: n.joining,
+	}
+	if n.store != nil {
+		config.SaveEvery = n.config.Checkpoint.Every.Core()
+	}
+	return config, err
+}
+
+// Close releases the resources of a node on which Run was not called.
+func (n *Node) Close() {
+	if n.mesh != nil {
+		if err := n.mesh.Close(); err != nil {
+			n.options.Say("close the network: %v", err)
+		}
+	}
+	n.closeObservers()
+	if n.external != nil {
+		if err := n.external.Close(nil, ""); err != nil {
+			n.options.Say("close the trainer: %v", err)
+		}
+	}
+	if n.store != nil {
+		if err := n.store.Close(); err != nil {
+			n.options.Say("close the checkpoints: %v", err)
+		}
+	}
+	n.closeIdentity()
+}
+
 // ID returns the node's peer ID.
 func (n *Node) ID() consensus.Peer { return n.key.Peer() }
 
@@ -142,15 +194,6 @@ func (n *Node) State() observe.State {
 func (n *Node) Traffic() (sent, received int64) {
 	s := n.mesh.Stats()
 	return s.SentFrame + s.SentControl, s.ReceivedFrame + s.ReceivedControl
-}
-
-// Slow multiplies the duration of local steps by factor. It requires worker.compute.step.
-func (n *Node) Slow(factor float64) error {
-	if n.clock == nil {
-		return fmt.Errorf("slow %g: this peer has no pace; set worker.compute.step", factor)
-	}
-	n.clock.Slow(factor)
-	return nil
 }
 
 // now reads the run's clock.

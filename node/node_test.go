@@ -1,98 +1,11 @@
 package node
 
 import (
-	"context"
-	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
 )
-
-// agentFile is the configuration of one of a few agents on loopback that train the digits.
-func agentFile(dir, name string, peers ...string) settings.File {
-	return settings.File{Name: name + ".yaml", Text: fmt.Appendf(nil, `
-version: 1
-run: test
-name: %s
-identity: {key_file: %s}
-network:
-  listen: [/ip4/127.0.0.1/tcp/0]
-  peers: [%s]
-  discovery: {mdns: false}
-  dead_after: 2s
-train:
-  recipe: quorum
-  eval_every: 0
-checkpoint: {dir: %s, every: 100ms}
-worker: {compute: {step: 2ms}}
-observe: {http: "127.0.0.1:0", events: {file: %s, level: step}}
-`, name, filepath.Join(dir, "identity.key"), strings.Join(peers, ", "), filepath.Join(dir, "ckpt"),
-		filepath.Join(dir, "events.jsonl"))}
-}
-
-func agentConfig(t testing.TB, name string, peers ...string) *Config {
-	t.Helper()
-	c, _, err := Load(settings.Sources{Files: []settings.File{agentFile(t.TempDir(), name, peers...)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-func open(t testing.TB, c *Config) *Node {
-	t.Helper()
-	n, err := Open(c, Options{Version: "test", Minimal: true, Say: func(format string, args ...any) {
-		t.Logf(c.Name+": "+format, args...)
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
-// running is a node at work.
-type running struct {
-	*Node
-	kill   context.CancelCauseFunc
-	done   chan struct{}
-	result Result
-	err    error
-}
-
-func start(n *Node) *running {
-	ctx, kill := context.WithCancelCause(context.Background())
-	r := &running{Node: n, kill: kill, done: make(chan struct{})}
-	go func() {
-		defer close(r.done)
-		r.result, r.err = n.Run(ctx)
-	}()
-	return r
-}
-
-func (r *running) stop(t testing.TB) Result {
-	t.Helper()
-	r.kill(nil)
-	<-r.done
-	if r.err != nil {
-		t.Fatal(r.err)
-	}
-	return r.result
-}
-
-// eventually waits for a condition; a test that never meets it ends by the deadline of go test.
-func eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	deadline, ok := t.Deadline()
-	for !met() {
-		if ok && time.Until(deadline) < 5*time.Second {
-			t.Fatalf("never: %s", what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
 
 func TestThreePeersLearnTogetherAndOneComesBack(t *testing.T) {
 	t.Parallel()
@@ -131,6 +44,53 @@ func TestHeartbeatsFollowTheSilenceThatMeansDeath(t *testing.T) {
 		}
 		if got := meshTiming(c).Heartbeat.String(); got != beat {
 			t.Errorf("dead after %s: a heartbeat every %s, want %s", dead, got, beat)
+		}
+	}
+}
+
+func TestWhatCannotBeOpened(t *testing.T) {
+	first := open(t, soloConfig(t))
+	t.Cleanup(first.Close)
+	tcp, _, _ := strings.Cut(first.Addrs()[0], "/p2p/")
+	for _, c := range []struct {
+		name   string
+		change func(*Config)
+		want   []string
+	}{
+		{"a port in use", func(c *Config) { c.Network.Listen = []string{tcp} }, []string{
+			tcp, "in use", "--listen",
+		}},
+		{"an http port in use", func(c *Config) { c.Observe.HTTP = first.HTTP() }, []string{
+			"observe.http", "choose another port",
+		}},
+		{"no password", func(c *Config) { c.Observe.HTTP = "0.0.0.0:0" }, []string{"observe.password_file"}},
+		{"a folder in a file", func(c *Config) { c.Checkpoint.Dir = c.Identity.KeyFile }, []string{"checkpoint.dir"}},
+		{"a folder in use", func(c *Config) { c.Checkpoint.Dir = first.config.Checkpoint.Dir }, []string{
+			"another agent", "checkpoint.dir",
+		}},
+		{"an identity in use", func(c *Config) { c.Identity.KeyFile = first.config.Identity.KeyFile }, []string{
+			"another agent", "identity.key_file",
+		}},
+		{"a log in a file", func(c *Config) { c.Observe.Events.File = c.Identity.KeyFile + "/events" }, []string{
+			"open event log",
+		}},
+		{"no data", func(c *Config) { c.Train.Task.Dataset = "/nowhere/data.csv" }, []string{"/nowhere/data.csv"}},
+		{"members without me", func(c *Config) {
+			c.Topology.Members = []string{string(first.ID())}
+		}, []string{"topology.members does not list this peer", "add it"}},
+	} {
+		config := soloConfig(t)
+		c.change(config)
+		n, err := Open(config, Options{Minimal: true})
+		if err == nil {
+			n.Close()
+			t.Errorf("%s is no error", c.name)
+			continue
+		}
+		for _, want := range c.want {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %q does not say %q", c.name, err, want)
+			}
 		}
 	}
 }

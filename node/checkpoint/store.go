@@ -221,41 +221,6 @@ func (s *Store) names() ([]string, error) {
 	return names, nil
 }
 
-// prune forgets all but the newest checkpoints, counted from the one that was just saved. Newer ones and those that
-// are unfit are put aside: they did not load, or are not of this peer or its time line.
-func (s *Store) prune(latest string) error {
-	if err := s.fault("prune"); err != nil {
-		return err
-	}
-	names, err := s.names()
-	if err != nil {
-		return err
-	}
-	at := max(0, slices.Index(names, latest))
-	kept := names[at : at+1 : at+1]
-	for i, name := range names {
-		switch {
-		case i > at && !slices.Contains(s.unfit, name):
-			kept = append(kept, name)
-		case i != at:
-			if err := s.retire(name); err != nil {
-				return err
-			}
-		}
-	}
-	names = kept
-	best := s.best(names)
-	for _, name := range names[min(s.keep, len(names)):] {
-		if name == best {
-			continue
-		}
-		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
-			return err
-		}
-	}
-	return s.forget()
-}
-
 // writeFile writes and flushes one file, and returns its size and hash.
 func writeFile(path string, write func(io.Writer) error) (FileInfo, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)

@@ -77,7 +77,8 @@ func TestLongRunsSayLess(t *testing.T) {
 			t.Errorf("%d of 3 evaluations told after %s, want %d", printed, running, want)
 		}
 	}
-	if first, later := printInterval(time.Minute), printInterval(24*time.Hour); first != minInterval || later != time.Minute {
+	first, later := printInterval(time.Minute), printInterval(24*time.Hour)
+	if first != minInterval || later != time.Minute {
 		t.Errorf("a line every %s, and every %s after a day", first, later)
 	}
 }
@@ -91,9 +92,14 @@ func TestTrustIsToldOnceForEachChange(t *testing.T) {
 		after time.Duration
 		want  bool
 	}{
-		{2, 0, false}, {2, minInterval, true}, {1, minInterval, false}, // once
-		{3, time.Second, false}, {2, time.Second, false}, {3, time.Second, false}, // for a moment
-		{4, minInterval, true}, {3, minInterval, false},
+		{2, 0, false},
+		{2, minInterval, true},
+		{1, minInterval, false}, // reported once
+		{3, time.Second, false},
+		{2, time.Second, false},
+		{3, time.Second, false}, // too brief
+		{4, minInterval, true},
+		{3, minInterval, false},
 	} {
 		at = at.Add(step.after)
 		if got := w.update(step.mixed < 3, at); got != step.want {

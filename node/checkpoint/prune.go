@@ -77,3 +77,51 @@ func (s *Store) restoreReplaced() error {
 	}
 	return err
 }
+
+// prune forgets all but the newest checkpoints, counted from the one that was just saved. Newer ones and those that
+// are unfit are put aside: they did not load, or are not of this peer or its time line.
+func (s *Store) prune(latest string) error {
+	if err := s.fault("prune"); err != nil {
+		return err
+	}
+	names, err := s.names()
+	if err != nil {
+		return err
+	}
+	at := max(0, slices.Index(names, latest))
+	kept := names[at : at+1 : at+1]
+	for i, name := range names {
+		switch {
+		case i > at && !slices.Contains(s.unfit, name):
+			kept = append(kept, name)
+		case i != at:
+			if err := s.retire(name); err != nil {
+				return err
+			}
+		}
+	}
+	names = kept
+	best := s.best(names)
+	for _, name := range names[min(s.keep, len(names)):] {
+		if name == best {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
+			return err
+		}
+	}
+	return s.forget()
+}
+
+// best returns the checkpoint with the least loss, or "" if none has one. It is kept beside the newest: a run that
+// goes wrong slowly would otherwise push out the last one that was any good.
+func (s *Store) best(names []string) string {
+	best, least := "", 0.0
+	for _, name := range names {
+		m, err := readManifest(filepath.Join(s.dir, name))
+		if err == nil && m.Loss != nil && (best == "" || *m.Loss < least) {
+			best, least = name, *m.Loss
+		}
+	}
+	return best
+}

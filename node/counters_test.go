@@ -82,23 +82,3 @@ func TestStandingTellsAnOverloadedMachine(t *testing.T) {
 		t.Error("late by 36 % does not count as overloaded")
 	}
 }
-
-func TestKilledNodesTakeNoCheckpoint(t *testing.T) {
-	c := agentConfig(t, "a")
-	c.Checkpoint.Every = 1e18
-	r := start(open(t, c))
-	eventually(t, "steps", func() bool { return r.Estimate().Steps > 5 })
-	if s := r.Standing(); s.Trained < 5 || s.Asked == 0 {
-		t.Errorf("standing %+v", s)
-	}
-	r.kill(ErrKilled)
-	<-r.done
-	if r.err != nil || r.result.Reason != "killed" {
-		t.Error(r.err, r.result.Reason)
-	}
-	again := open(t, c)
-	defer again.Close()
-	if steps := again.Estimate().Steps; steps != 0 {
-		t.Errorf("a killed node resumed at step %d", steps)
-	}
-}

@@ -13,26 +13,6 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// startWithConsole opens a node and starts it, keeping what it says.
-func startWithConsole(t *testing.T, c *Config, s *console) *running {
-	t.Helper()
-	n, err := Open(c, Options{Version: "test", Minimal: true, Say: s.say})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return start(n)
-}
-
-func (s *console) eventually(t *testing.T, want string) {
-	t.Helper()
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("it said\n%s", s.text())
-		}
-	})
-	eventually(t, want, func() bool { return strings.Contains(s.text(), want) })
-}
-
 func TestPeersThatDoNotFitRefuseEachOtherAndTrainOn(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

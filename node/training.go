@@ -10,12 +10,10 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
-	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/pace"
-	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/task"
 )
 
@@ -158,11 +156,3 @@ func (n *Node) pool() consensus.Pool {
 	}
 	return consensus.Pool{Samples: n.task.Train().Len(), Batch: n.task.Spec.Batch}
 }
-
-// AgentRuns reports whether Open failed because another agent uses the same identity, checkpoints or socket.
-func AgentRuns(err error) bool {
-	return errors.Is(err, remote.ErrInUse) || errors.Is(err, checkpoint.ErrLocked)
-}
-
-// ErrTrainer is wrapped by the error of Open or Run when the training script cannot be kept running.
-var ErrTrainer = script.ErrFailed

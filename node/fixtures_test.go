@@ -1,0 +1,181 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+)
+
+// agentFile is the configuration of one of a few agents on loopback that train the digits.
+func agentFile(dir, name string, peers ...string) settings.File {
+	return settings.File{Name: name + ".yaml", Text: fmt.Appendf(nil, `
+version: 1
+run: test
+name: %s
+identity: {key_file: %s}
+network:
+  listen: [/ip4/127.0.0.1/tcp/0]
+  peers: [%s]
+  discovery: {mdns: false}
+  dead_after: 2s
+train:
+  recipe: quorum
+  eval_every: 0
+checkpoint: {dir: %s, every: 100ms}
+worker: {compute: {step: 2ms}}
+observe: {http: "127.0.0.1:0", events: {file: %s, level: step}}
+`, name, filepath.Join(dir, "identity.key"), strings.Join(peers, ", "), filepath.Join(dir, "ckpt"),
+		filepath.Join(dir, "events.jsonl"))}
+}
+
+func agentConfig(t testing.TB, name string, peers ...string) *Config {
+	t.Helper()
+	c, _, err := Load(settings.Sources{Files: []settings.File{agentFile(t.TempDir(), name, peers...)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func open(t testing.TB, c *Config) *Node {
+	t.Helper()
+	n, err := Open(c, Options{Version: "test", Minimal: true, Say: func(format string, args ...any) {
+		t.Logf(c.Name+": "+format, args...)
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// running is a node at work.
+type running struct {
+	*Node
+	kill   context.CancelCauseFunc
+	done   chan struct{}
+	result Result
+	err    error
+}
+
+func start(n *Node) *running {
+	ctx, kill := context.WithCancelCause(context.Background())
+	r := &running{Node: n, kill: kill, done: make(chan struct{})}
+	go func() {
+		defer close(r.done)
+		r.result, r.err = n.Run(ctx)
+	}()
+	return r
+}
+
+func (r *running) stop(t testing.TB) Result {
+	t.Helper()
+	r.kill(nil)
+	<-r.done
+	if r.err != nil {
+		t.Fatal(r.err)
+	}
+	return r.result
+}
+
+// eventually waits for a condition; a test that never meets it ends by the deadline of go test.
+func eventually(t *testing.T, what string, met func() bool) {
+	t.Helper()
+	deadline, ok := t.Deadline()
+	for !met() {
+		if ok && time.Until(deadline) < 5*time.Second {
+			t.Fatalf("never: %s", what)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// console is what a node said, line by line.
+type console struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (s *console) say(format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lines = append(s.lines, fmt.Sprintf(format, args...))
+}
+
+func (s *console) text() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.Join(s.lines, "\n")
+}
+
+func (s *console) eventually(t *testing.T, want string) {
+	t.Helper()
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("it said\n%s", s.text())
+		}
+	})
+	eventually(t, want, func() bool { return strings.Contains(s.text(), want) })
+}
+
+// startWithConsole opens a node and starts it, keeping what it says.
+func startWithConsole(t *testing.T, c *Config, s *console) *running {
+	t.Helper()
+	n, err := Open(c, Options{Version: "test", Minimal: true, Say: s.say})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return start(n)
+}
+
+// soloConfig is an agent that knows nobody and takes steps as fast as it can.
+func soloConfig(t *testing.T) *Config {
+	c := agentConfig(t, "alone")
+	c.Worker.Compute = settings.Compute{}
+	return c
+}
+
+// runToEnd runs such an agent to its end.
+func runToEnd(t *testing.T, c *Config) (Result, string, error) {
+	t.Helper()
+	var s console
+	n, err := Open(c, Options{Minimal: true, Say: s.say})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := start(n)
+	<-r.done
+	return r.result, s.text(), r.err
+}
+
+// countEvents counts the kinds of events in an agent's log and checks that none is missing.
+func countEvents(t *testing.T, c *Config) map[string]int {
+	t.Helper()
+	text, err := os.ReadFile(string(c.Observe.Events.File))
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := map[string]int{}
+	seq := 0
+	for line := range strings.Lines(string(text)) {
+		var e struct {
+			Seq int
+			Ev  string
+		}
+		if err := json.Unmarshal([]byte(line), &e); err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		if seq++; e.Seq != seq {
+			t.Fatalf("line %d follows line %d", e.Seq, seq-1)
+		}
+		kinds[e.Ev]++
+	}
+	return kinds
+}

@@ -1,0 +1,120 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/internal/members"
+	"github.com/starling-ml/starling/topology"
+	"github.com/starling-ml/starling/wire"
+)
+
+// network holds the mesh and this peer's place in it.
+type network struct {
+	mesh        *gossip.Mesh
+	members     *members.View
+	joining     bool             // fetching the run's state: no links and no training
+	neighbours  []consensus.Peer // in the current graph
+	spectralGap float64          // of the current graph
+}
+
+func (n *Node) openMesh() (err error) {
+	c := n.config
+	n.members = members.New(n.ID(), c.Topology.Members, c.Topology.ForgetAfter.Std())
+	if !slices.Contains(n.members.List(), n.ID()) {
+		return configError{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
+	}
+	access, err := loadAccess(c.Access)
+	if err != nil {
+		return configError{err}
+	}
+	n.runKeyID = access.Key.Fingerprint()
+	config := gossip.Config{
+		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
+		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
+		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log,
+		Hello: wire.Hello{
+			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.model.Signature(),
+			Initial: n.model.InitialHash(), Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
+		},
+	}
+	config.Members = len(n.config.Topology.Members)
+	config.Degree = n.maxDegree()
+	// A testnet configures every neighbour's address, so it needs no membership gossip.
+	config.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
+	if n.mesh, err = gossip.Open(config); errors.Is(err, gossip.ErrInUse) {
+		return fmt.Errorf("%w, as in --listen /ip4/0.0.0.0/tcp/0; does another agent run here?", err)
+	}
+	return err
+}
+
+// meshTiming shortens the heartbeat interval to fit network.dead_after.
+func meshTiming(c *Config) gossip.Timing {
+	t := gossip.DefaultTiming()
+	if dead := c.Network.DeadAfter.Std(); dead > 0 {
+		t.DeadAfter = dead
+		t.Heartbeat = min(t.Heartbeat, dead/5)
+	}
+	return t
+}
+
+// maxDegree returns the largest number of neighbours to expect, or 0 if unknown.
+func (n *Node) maxDegree() int {
+	const anyNumber = 256
+	count := len(n.config.Topology.Members)
+	if count < 2 {
+		switch n.config.Topology.Graph {
+		case "full", "star":
+			return anyNumber
+		}
+		return 0
+	}
+	g, err := n.config.Topology.Build(count, n.config.Train.Schedule)
+	if err != nil {
+		return 0 // rewire reports the error
+	}
+	most := 0
+	for v := range count {
+		most = max(most, g.Degree(v))
+	}
+	return most
+}
+
+// rewire builds the graph over the current members and updates the links.
+func (n *Node) rewire() (consensus.Rewired, error) {
+	var g *topology.Graph
+	var err error
+	count := len(n.members.List())
+	if count == 1 {
+		g = topology.New(1)
+	} else if g, err = n.config.Topology.Build(count, n.config.Train.Schedule); err != nil {
+		return consensus.Rewired{}, fmt.Errorf("topology of %d members: %w", count, err)
+	}
+	n.spectralGap = topology.Inspect(g).SpectralGap
+	n.neighbours = n.members.Neighbours(g)
+	if err := n.updateLinks(); err != nil {
+		return consensus.Rewired{}, err
+	}
+	rewired := consensus.Rewired{Epoch: n.members.Epoch(), Members: n.members.List(), Graph: g}
+	for _, id := range n.config.Topology.Slow {
+		rewired.Slow = append(rewired.Slow, consensus.Peer(id))
+	}
+	return rewired, nil
+}
+
+// updateLinks sets the mesh's neighbours. A joining peer has none.
+func (n *Node) updateLinks() error {
+	neighbours := n.neighbours
+	if n.joining {
+		neighbours = nil
+	}
+	if err := n.mesh.SetNeighbours(n.members.Epoch(), neighbours); err != nil {
+		return fmt.Errorf("topology.members: %w", err)
+	}
+	return nil
+}
+
+func (n *Node) wireFormat() wire.Format { return wire.Format{Params: n.model.Params} }

@@ -1,0 +1,153 @@
+package node
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/wire"
+)
+
+// onMeshEvent dispatches an event of the mesh.
+func (l *loop) onMeshEvent(ev gossip.Event) {
+	switch e := ev.(type) {
+	case gossip.Up:
+		l.onLinkUp(e)
+	case gossip.Down:
+		l.onLinkDown(e)
+	case gossip.Inbound:
+		l.metrics.CountExchange("received", "ok")
+		l.step(l.shutdown.Receive(e))
+	case gossip.Delivered:
+		l.metrics.CountExchange("sent", "ok")
+		l.step(consensus.Sent{To: e.To, Seq: e.Seq})
+	case gossip.Undelivered:
+		l.onUndelivered(e)
+	case gossip.MembersChanged:
+		l.unreachable = e.Unmet
+		if l.members.Update(e, time.Now()) {
+			l.onMembersChanged()
+		}
+	case gossip.Rejected:
+		l.meter.Emit(l.now(), observe.FrameReject{
+			Peer: string(e.Peer), Reason: string(e.Reason), Detail: e.Detail, Count: e.Count,
+		})
+		l.report.Rejected(e)
+	case gossip.Heard:
+		l.onSummary(e)
+	case gossip.Wanted:
+		e.Answer(l.joinSnapshots())
+	case gossip.Served:
+		l.report.Served(e)
+	case gossip.SameKey:
+		l.report.DuplicateIdentity(e)
+	case nil: // closed
+		l.stopReason = "stopped"
+	default:
+		panic(fmt.Sprintf("node: unknown event %T", ev))
+	}
+}
+
+func (l *loop) onLinkUp(e gossip.Up) {
+	l.members.SetName(e.Peer, e.Name)
+	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
+	l.shutdown.Add(e.Peer)
+	l.report.LinkUp(e)
+	l.step(consensus.Joined{Peer: e.Peer})
+}
+
+func (l *loop) onLinkDown(e gossip.Down) {
+	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
+	if e.Reason != gossip.DownRewired {
+		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
+	}
+	// A neighbour that was banned, or moved by a change of the graph, has not finished.
+	moved := e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer)
+	l.shutdown.Remove(e.Peer, !moved && e.Reason != gossip.DownBanned && l.shutdown.NearEnd(e.Peer, l.now()))
+	l.step(consensus.Left{Peer: e.Peer})
+	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
+		l.onMembersChanged()
+	}
+}
+
+// onSummary records a member's progress for the status page.
+func (l *loop) onSummary(e gossip.Heard) {
+	if !l.members.Alive(e.From) {
+		return
+	}
+	l.meter.Note(string(e.From), func(row *observe.PeerState) {
+		row.Step, row.StepTime = e.Summary.Steps, observe.Seconds(e.Summary.StepTime)
+		if e.Summary.State == wire.Joining {
+			row.Status = "joining"
+		} else if row.Status != "straggling" {
+			row.Status = "training"
+		}
+	})
+}
+
+func (l *loop) onUndelivered(e gossip.Undelivered) {
+	outcome := "late"
+	if e.Reason == gossip.Refused {
+		outcome = "rejected"
+	}
+	l.metrics.CountExchange("sent", outcome)
+	l.step(consensus.SendFailed{To: e.To, Seq: e.Seq})
+}
+
+// onMembersChanged rebuilds the graph and passes it to the machine.
+func (l *loop) onMembersChanged() {
+	for _, change := range l.members.Changes(l.loggedMembers) {
+		l.meter.Emit(l.now(), change)
+	}
+	l.loggedMembers = l.members.List()
+	r, err := l.rewire()
+	if err != nil {
+		if l.meter.Warn(l.now(), "W101", err.Error()) {
+			l.options.Say("topology   %v; the old one stays", err)
+		}
+		return
+	}
+	l.meter.Over("W101")
+	if l.joining {
+		return
+	}
+	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.members.Neighbours(r.Graph)))
+	l.step(r)
+}
+
+// expel temporarily bans a neighbour that sent an invalid estimate.
+func (l *loop) expel(e consensus.Expel) {
+	detail := observe.Poison(e)
+	l.mesh.Expel(e.Peer, detail)
+	l.report.Rejected(gossip.Rejected{
+		Peer: e.Peer, Reason: wire.Reason(e.Reason), Detail: detail, Count: 1,
+	})
+}
+
+// announce gossips this peer's progress to all members.
+func (l *loop) announce() {
+	s := l.meter.State(l.now())
+	summary := wire.Summary{
+		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
+		StepTime: consensus.Duration(float64(s.StepTime) * 1e9), Loss: finite(s.Loss), Accuracy: -1,
+		Waiting: finite(s.Waiting), Distance: finite(s.Distance),
+	}
+	if accuracy, ok := s.Eval["eval/accuracy"]; ok {
+		summary.Accuracy = finite(accuracy)
+	}
+	if l.joining {
+		summary.State = wire.Joining
+	}
+	l.mesh.Announce(summary)
+}
+
+// finite converts n for the wire format, which allows no NaN or infinity.
+func finite(n observe.Number) float32 {
+	if f := float64(n); !math.IsNaN(f) && !math.IsInf(f, 0) {
+		return float32(f)
+	}
+	return 0
+}

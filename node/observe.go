@@ -1,0 +1,166 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/report"
+	"github.com/starling-ml/starling/observe"
+)
+
+// observers holds the outputs through which a node is monitored.
+type observers struct {
+	meter         *observe.Meter
+	metrics       *observe.Metrics
+	log           *observe.Log          // nil if disabled
+	server        *observe.Server       // nil if disabled
+	ready         atomic.Pointer[error] // the answer of /readyz
+	counters      counters
+	scriptMetrics report.ScriptMetrics
+}
+
+func (n *Node) openObservers() (err error) {
+	c := n.config
+	source := observe.Source{Run: c.Run, Peer: string(n.ID()), Name: c.Name, Start: n.origin}
+	n.metrics = observe.NewMetrics(observe.BuildInfo{Version: n.options.Version, Revision: n.options.Revision})
+	config := observe.MeterConfig{Source: source, Metrics: n.metrics}
+	if c.Observe.Events.File != "" {
+		if n.log, err = n.openLog(source); err != nil {
+			return err
+		}
+		n.metrics.SetDropped("events", n.log.Dropped)
+		config.Sink = n.log
+	}
+	n.meter = observe.NewMeter(config)
+	n.metrics.SetRun(observe.RunInfo{
+		Run: c.Run, Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
+		ModelHash: n.model.Signature().Hash().Short(),
+	})
+	return n.openServer()
+}
+
+func (n *Node) openLog(source observe.Source) (*observe.Log, error) {
+	events := n.config.Observe.Events
+	level, err := observe.ParseLevel(events.Level)
+	if err != nil {
+		return nil, err
+	}
+	return observe.OpenLog(observe.LogConfig{
+		Source: source, Level: level, Path: string(events.File),
+		RotateBytes: int64(events.Rotate), Keep: events.Keep,
+		Told: func(err error) {
+			if err != nil {
+				n.options.Say("events     are lost: %v; training goes on; free some space or set observe.events.file", err)
+				return
+			}
+			n.options.Say("events     written to %s: it works again", events.File)
+		},
+	})
+}
+
+// Reasons for /readyz to fail. A peer without neighbours is ready.
+var (
+	errStarting = errors.New("starting")
+	errJoining  = errors.New("joining: looking for the state of the run")
+	errEnding   = errors.New("ending")
+)
+
+func (n *Node) openServer() (err error) {
+	n.ready.Store(&errStarting)
+	if n.config.Observe.HTTP == "" {
+		return nil
+	}
+	n.server, err = observe.Listen(observe.ServerConfig{
+		Addr: n.config.Observe.HTTP, PasswordFile: string(n.config.Observe.PasswordFile),
+		Hosts: n.config.Observe.Hosts, Gatherer: n.metrics.Registry(), State: n.State,
+		Ready: func() error { return *n.ready.Load() }, Log: n.options.Log,
+	})
+	var taken *net.OpError
+	if errors.As(err, &taken) {
+		return fmt.Errorf("%w; choose another port, or --http \"\" for none", err)
+	}
+	if err != nil {
+		return configError{err}
+	}
+	if t := n.config.Testnet; t != nil && t.Control {
+		n.handleControl()
+	}
+	n.server.Start()
+	return nil
+}
+
+// httpCloseTimeout bounds the wait for requests in progress at shutdown.
+const httpCloseTimeout = time.Second
+
+func (n *Node) closeObservers() {
+	ctx, cancel := context.WithTimeout(context.Background(), httpCloseTimeout)
+	defer cancel()
+	if n.server != nil {
+		if err := n.server.Close(ctx); err != nil {
+			n.options.Say("close the http server: %v", err)
+		}
+	}
+	if n.log != nil {
+		if err := n.log.Close(); err != nil {
+			n.options.Say("%v", err)
+		}
+	}
+}
+
+// addMeshState adds members and links to the meter's state. It is safe for concurrent use.
+func (n *Node) addMeshState(s *observe.State) {
+	s.Recipe, s.Topology = string(n.config.Train.Recipe), string(n.config.Topology.Graph)
+	s.Version, s.Listen, s.RunKey = n.options.Version, n.Addrs(), n.runKeyID
+	if errors.Is(*n.ready.Load(), errJoining) {
+		s.Status = "joining"
+	}
+	alive := map[string]bool{}
+	for _, member := range n.mesh.Members() {
+		alive[string(member.Peer)] = true
+		row := s.Row(string(member.Peer))
+		row.Name, row.Addrs = member.Name, member.Addrs
+		if member.Peer == n.ID() {
+			row.Self, row.Status, row.Step, row.StepTime = true, s.Status, s.Step, s.StepTime
+		}
+	}
+	for i := range s.Peers {
+		if row := &s.Peers[i]; !alive[row.Peer] {
+			row.Status = "silent"
+		}
+	}
+	for _, link := range n.mesh.Stats().Neighbours {
+		row := s.Row(string(link.Peer))
+		row.Neighbour, row.Path = true, string(link.Path)
+		row.RTT, row.SentBytes = observe.Number(link.RTT.Seconds()), uint64(link.Sent)
+	}
+}
+
+// observe passes an effect to the event log, the counters, the console and Options.Watch.
+func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
+	body := observe.FromEffect(effect, took)
+	if p, ok := body.(observe.Publish); ok {
+		p.Bytes, p.Whole = l.frameBytes, int64(l.wireFormat().EstimateSize())
+		body = p
+	}
+	if body != nil {
+		l.meter.Emit(now, body)
+	}
+	l.counters.addEffect(effect)
+	l.report.Effect(effect, took)
+	if l.options.Watch != nil {
+		l.options.Watch(now, effect, took)
+	}
+}
+
+func (l *loop) status() report.Status {
+	s := l.Standing()
+	return report.Status{
+		Steps: l.machine.Steps(), Joining: l.joining, Links: s.Links, Training: l.shutdown.Training(),
+		Unreachable: l.unreachable, Suspects: s.Suspects,
+	}
+}

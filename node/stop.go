@@ -1,0 +1,150 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train"
+)
+
+// Result describes how a run ended.
+type Result struct {
+	Reason string // stopped, killed, time, steps, target, diverged, trainer done or trainer failed
+	Round  uint64
+	Steps  uint64
+	Score  *train.Score // on the held-out samples; nil when it could not be measured
+	Params []float32
+	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
+	Late float64
+}
+
+// reasonKilled is the reason of such an end.
+const reasonKilled = "killed"
+
+// hasDiverged reports whether the run ended because training diverged. Any other failure leaves a usable estimate.
+func (l *loop) hasDiverged() bool { return errors.Is(l.err, ErrDiverged) }
+
+// checkAlreadyFinished stops a resumed peer whose checkpoint already meets train.stop.
+func (l *loop) checkAlreadyFinished() {
+	stop := l.config.Train.Stop
+	if stop.Target != nil && l.task != nil && l.machine.Steps() > 0 {
+		l.evaluator.submit(l.Estimate())
+		l.onEvaluated(<-l.evaluator.scores)
+	}
+	if l.stopReason == "" {
+		l.checkStop()
+	}
+	l.alreadyFinished = l.stopReason != ""
+	switch l.stopReason {
+	case "target":
+		l.options.Say("finished   this run has reached train.stop.target: change it, or start anew with --fresh")
+	case "steps":
+		l.options.Say("finished   this run has had its %d steps: raise train.stop.steps, or start anew with --fresh",
+			stop.Steps)
+	}
+}
+
+// checkStop ends the run when a stop condition is met.
+func (l *loop) checkStop() {
+	stop := l.config.Train.Stop
+	switch {
+	case stop.Time > 0 && l.now() >= consensus.Time(stop.Time.Core()):
+		l.stopReason = "time"
+	case stop.Steps > 0 && l.machine.Steps() >= uint64(stop.Steps) && !l.machine.Expects():
+		l.stopReason = "steps"
+	}
+}
+
+// shutDown stops training, leaves the mesh, saves the final checkpoint and releases all resources.
+func (l *loop) shutDown(ctx context.Context) (Result, error) {
+	l.ready.Store(&errEnding)
+	l.stopWorker()
+	result := Result{Reason: l.stopReason, Round: l.machine.Round(), Steps: l.machine.Steps()}
+	if a := l.counters.read(); a.Asked > 0 {
+		result.Late = float64(a.Late) / float64(a.Asked)
+	}
+	result.Params = l.finalModel(ctx)
+	errs := []error{l.err, l.leaveMesh()}
+	if l.saving {
+		l.onSaved(<-l.saved)
+	}
+	if !l.hasDiverged() && l.stopReason != reasonKilled {
+		result.Score = l.finalScore(result.Params)
+		errs = append(errs, l.finalSave(result.Params))
+	}
+	if e := l.external; e != nil {
+		e.SetPosition(result.Steps, result.Round, nil)
+		errs = append(errs, e.Close(result.Params, l.stopReason))
+	}
+	l.report.Flush(&l.scriptMetrics, result.Steps)
+	exit := 0
+	if l.err != nil {
+		exit = 1
+	}
+	l.meter.Emit(l.now(), observe.RunEnd{Reason: l.stopReason, Steps: result.Steps, Exit: exit})
+	if l.hasDiverged() {
+		l.report.Diverged(l.err)
+	} else {
+		l.report.Done(result.Reason, result.Steps, result.Score)
+	}
+	l.closeObservers()
+	if l.store != nil {
+		errs = append(errs, l.store.Close())
+	}
+	l.closeIdentity()
+	return result, errors.Join(errs...)
+}
+
+// finalModel runs the last exchanges with the neighbours and returns the resulting model.
+func (l *loop) finalModel(ctx context.Context) []float32 {
+	if l.stopReason == reasonKilled || l.alreadyFinished {
+		return l.machine.Params()
+	}
+	if !l.hasDiverged() {
+		l.step(consensus.Leaving{}) // hands over what the recipe conserves, such as push-sum mass
+		if n := l.shutdown.AwaitHandover(); n > 0 {
+			l.options.Say("leaving    %d neighbours did not acknowledge the handover", n)
+		}
+	}
+	x := l.machine.Params()
+	if l.stopReason != "target" { // the target was met by the estimate itself
+		x = l.retention.Model(x)
+	}
+	completed := l.stopReason == "steps" || l.stopReason == "time" || l.stopReason == script.ReasonDone
+	if completed && l.shutdown.HasPartners() {
+		finals := l.shutdown.ExchangeFinals(ctx, l.machine.FinalEstimate(x), l.stopReason == "steps")
+		var count int
+		x, count = l.machine.FinalAverage(x, finals)
+		l.options.Say("final      average with %d finished neighbours; %d still training", count, l.shutdown.Training())
+	}
+	l.estimate.Store(&Estimate{Round: l.machine.Round(), Steps: l.machine.Steps(), Params: x})
+	return x
+}
+
+// leaveMesh closes the mesh, and notifies the neighbours unless the node was killed.
+func (l *loop) leaveMesh() error {
+	if l.stopReason == reasonKilled {
+		return l.mesh.Kill()
+	}
+	return l.mesh.Close()
+}
+
+// stopWorker stops the worker and the evaluator. The completed steps of the current block are applied, so that the
+// trainer's state and the estimate in the final checkpoint match.
+func (l *loop) stopWorker() {
+	l.worker.Halt()
+	if l.external != nil {
+		l.external.BeginShutdown()
+	}
+	for r := range l.worker.Results() {
+		if l.err == nil && l.stopReason != reasonKilled && r.Steps > 0 {
+			l.onTrained(r)
+		}
+	}
+	close(l.evaluator.jobs)
+	for range l.evaluator.scores {
+	}
+}

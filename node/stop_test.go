@@ -1,0 +1,211 @@
+package node
+
+import (
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
+)
+
+func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
+	c := soloConfig(t)
+	c.Train.Stop.Steps = 30
+	c.Train.Recipe = "local" // blocks of eight steps
+	result, text, err := runToEnd(t, c)
+	if err != nil || result.Reason != "steps" || result.Steps != 30 || result.Score == nil {
+		t.Errorf("ended with %+v, %v", result, err)
+	}
+	if !strings.Contains(text, "done       steps at step") {
+		t.Errorf("it said\n%s", text)
+	}
+	for _, ev := range []string{"run.start", "step", "eval", "checkpoint", "run.end"} {
+		if countEvents(t, c)[ev] == 0 {
+			t.Errorf("the event log has no %s", ev)
+		}
+	}
+	before := newestManifest(t, c)
+	for range 2 {
+		again, text, err := runToEnd(t, c)
+		if err != nil || again.Reason != "steps" || again.Steps != result.Steps || again.Score == nil {
+			t.Errorf("started again it ended with %+v, %v", again, err)
+		}
+		if !strings.Contains(text, "this run has had its 30 steps: raise train.stop.steps") ||
+			newestManifest(t, c) != before {
+			t.Errorf("a run that was over said\n%s\nand has the checkpoint %s instead of %s",
+				text, newestManifest(t, c), before)
+		}
+	}
+	if aside, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "aside-*")); len(aside) > 0 || err != nil {
+		t.Errorf("%q were put aside (%v)", aside, err)
+	}
+}
+
+// newestManifest is the manifest of the newest checkpoint, which has the time.
+func newestManifest(t *testing.T, c *Config) string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "ckpt-*", "manifest.json"))
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	manifest, err := os.ReadFile(files[len(files)-1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(manifest)
+}
+
+func TestARunEndsAtItsTarget(t *testing.T) {
+	c := soloConfig(t)
+	c.Train.EvalEvery = settings.Duration(time.Nanosecond)
+	half := 0.5
+	c.Train.Stop.Target = &settings.Target{Metric: "eval/accuracy", AtLeast: &half}
+	result, text, err := runToEnd(t, c)
+	if err != nil || result.Reason != "target" {
+		t.Errorf("ended with %+v, %v", result, err)
+	}
+	if !strings.Contains(text, "eval       step") {
+		t.Errorf("it said\n%s", text)
+	}
+	before := newestManifest(t, c)
+	half = 0.3 // the last steps may have made it a little worse
+	result, text, err = runToEnd(t, c)
+	if err != nil || result.Reason != "target" || newestManifest(t, c) != before ||
+		!strings.Contains(text, "this run has reached train.stop.target") {
+		t.Errorf("started again it ended with %+v, %v, and said\n%s", result, err, text)
+	}
+}
+
+func TestTheClockOfARunStartsAtItsInstant(t *testing.T) {
+	begin := time.Now().Add(300 * time.Millisecond)
+	c := soloConfig(t)
+	c.Train.Stop.Steps = 5
+	c.Testnet = &Testnet{StartAt: begin.Format(time.RFC3339Nano)}
+	n, err := Open(c, Options{Minimal: true, Tape: func(_ consensus.Time, ev consensus.Event) {
+		if time.Now().Before(begin) {
+			t.Errorf("%s came before the start", ev)
+		}
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := start(n)
+	if <-r.done; r.err != nil || r.result.Steps < 5 {
+		t.Errorf("ended with %+v, %v", r.result, r.err)
+	}
+
+	c = soloConfig(t)
+	c.Train.Stop.Time = settings.Duration(time.Hour)
+	c.Testnet = &Testnet{StartAt: time.Now().Add(-2 * time.Hour).Format(time.RFC3339Nano)}
+	if result, _, err := runToEnd(t, c); err != nil || result.Reason != "time" {
+		t.Errorf("a run that was over when it began ended with %+v, %v", result, err)
+	}
+}
+
+// diverge makes every step blow the parameters up by 8 orders of magnitude.
+func diverge(c *Config) { c.Train.LR, c.Train.WeightDecay = 1e5, 1e3 }
+
+func TestAPeerThatDivergesStopsAndSaysSo(t *testing.T) {
+	c := soloConfig(t)
+	diverge(c)
+	result, text, err := runToEnd(t, c)
+	if !errors.Is(err, ErrDiverged) || result.Reason != "diverged" || result.Score != nil {
+		t.Errorf("ended with %+v, %v", result, err)
+	}
+	if !strings.Contains(text, "; this peer stopped publishing so that it does not spread") {
+		t.Errorf("it said\n%s", text)
+	}
+	if strings.Contains(text, "checkpoint step") {
+		t.Errorf("a diverged estimate was saved:\n%s", text)
+	}
+}
+
+// hasMixed tells whether a peer has mixed with another one.
+func hasMixed(r *running) bool {
+	shares := r.Standing().Influence
+	return len(shares) == 2 && min(shares[0].Value, shares[1].Value) > 0
+}
+
+// TestMassIsHandedOver lets one of two peers of push-sum stop: all that both had is at the other one then.
+func TestMassIsHandedOver(t *testing.T) {
+	t.Parallel()
+	config := agentConfig(t, "a")
+	config.Train.Recipe = "sgp"
+	a := start(open(t, config))
+	config = agentConfig(t, "b", a.Addrs()...)
+	config.Train.Recipe = "sgp"
+	b := start(open(t, config))
+	eventually(t, "both mix", func() bool { return hasMixed(a) && hasMixed(b) })
+	a.stop(t)
+	eventually(t, "b alone", func() bool { return len(b.mesh.Stats().Neighbours) == 0 })
+	b.stop(t)
+	left, kept := a.machine.State().Mass, b.machine.State().Mass
+	if each := 1e-3; left != 0 || math.Abs(kept/(2*each)-1) > 1e-6 {
+		t.Errorf("a has kept %g and b has %g: want nothing, and what two newcomers have", left, kept)
+	}
+}
+
+func TestPeersThatFinishTogetherHaveOneModel(t *testing.T) {
+	t.Parallel()
+	for _, recipe := range []settings.Recipe{"dpsgd", "gt"} {
+		t.Run(string(recipe), func(t *testing.T) {
+			t.Parallel()
+			var peers []*running
+			var configs []*Config
+			var known []string
+			for _, name := range []string{"a", "b", "c"} {
+				c := attachConfig(t, name, known...)
+				c.Train.Recipe, c.Train.Stop.Steps = recipe, 200
+				peers, configs = append(peers, startWithoutTrainer(t, c)), append(configs, c)
+				known = peers[0].Addrs()
+			}
+			var loops []<-chan loopResult
+			for _, p := range peers {
+				eventually(t, "all links", func() bool { return len(p.mesh.Stats().Neighbours) == 2 })
+			}
+			for goal, c := range configs {
+				loops = append(loops, trainLoop(t, c, float32(goal)))
+			}
+			for i, p := range peers {
+				<-p.done
+				loop, want := <-loops[i], peers[0].result.Params
+				if p.err != nil || !slices.Equal(loop.last, want) || want[0] < 0.7 || want[0] > 1.3 {
+					t.Errorf("loop %d ended with %v, %v; the first peer with %v, which should be near 1", i, loop.last, p.err, want)
+				}
+			}
+		})
+	}
+}
+
+// startWithoutTrainer starts a peer that knows its model from a checkpoint and trains when a loop attaches.
+func startWithoutTrainer(t *testing.T, c *Config) *running {
+	first := *c
+	first.Network.Peers, first.Train.Stop.Steps = nil, 1
+	loop := trainLoop(t, &first, 1)
+	<-start(open(t, &first)).done
+	<-loop
+	return start(open(t, c))
+}
+
+func TestANeighbourThatNeverFinishesDoesNotBlockTheEnd(t *testing.T) {
+	t.Parallel()
+	ca := attachConfig(t, "a")
+	a := startWithoutTrainer(t, ca)
+	cb := attachConfig(t, "b", a.Addrs()...)
+	cb.Train.Stop.Steps = 200
+	b := startWithoutTrainer(t, cb)
+	eventually(t, "a link", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
+	la, lb := trainLoop(t, ca, 0), trainLoop(t, cb, 1)
+	if <-b.done; b.err != nil || b.result.Reason != "steps" {
+		t.Errorf("ended with %+v, %v", b.result, b.err)
+	}
+	a.stop(t)
+	<-la
+	<-lb
+}
