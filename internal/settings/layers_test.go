@@ -306,3 +306,36 @@ func TestHashIsOfTheValuesInForce(t *testing.T) {
 		t.Error("another value has the same hash")
 	}
 }
+
+func TestExponentWithoutDecimalPoint(t *testing.T) {
+	t.Parallel()
+	type values struct {
+		Rate  float64
+		Name  string
+		Swept settings.Tree
+	}
+	decode := func(text string) (v values, err error) {
+		err = settings.Load(&v, settings.Sources{Files: []settings.File{{Text: []byte(text)}}}).Err()
+		return v, err
+	}
+	text := "{rate: 1e-7, name: 2e5, swept: 3e-4}"
+	for range 2 { // the second pass reads the output of Write
+		v, err := decode(text)
+		if err != nil || v.Rate != 1e-7 || v.Name != "2e5" {
+			t.Fatalf("%s: got %+v, %v", text, v, err)
+		}
+		var swept values
+		sweep := settings.Sources{Overrides: []settings.Override{{Path: "rate", Tree: v.Swept}}}
+		if err := settings.Load(&swept, sweep).Err(); err != nil || swept.Rate != 3e-4 {
+			t.Errorf("%s: swept rate %g, %v", text, swept.Rate, err)
+		}
+		var out strings.Builder
+		if err := settings.Write(&out, &v, &values{}); err != nil {
+			t.Fatal(err)
+		}
+		text = out.String()
+	}
+	if _, err := decode(`rate: "1e-7"`); err == nil {
+		t.Error("a quoted string was accepted as a number")
+	}
+}

@@ -47,6 +47,7 @@ const (
 	text
 	number
 	boolean
+	exponent // such as 1e-3: text in YAML 1.1 and a number in YAML 1.2, so it is accepted as both
 )
 
 func newMapping(at position) *node {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
@@ -154,11 +155,16 @@ func keyText(key ast.MapKeyNode) (string, bool) {
 	}
 }
 
+var exponentForm = regexp.MustCompile(`^[-+]?[0-9]+[eE][-+]?[0-9]+$`)
+
 func (p *parsing) scalar(n ast.Node) *node {
 	s := &node{at: p.at(n)}
 	switch n := n.(type) {
 	case *ast.StringNode:
 		s.plain, s.text = text, n.Value
+		if n.Token.Type == token.StringType && exponentForm.MatchString(n.Value) {
+			s.plain = exponent
+		}
 	case *ast.LiteralNode:
 		s.plain, s.text = text, n.Value.Value
 	case *ast.IntegerNode, *ast.FloatNode, *ast.InfinityNode, *ast.NanNode:

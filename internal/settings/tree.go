@@ -104,7 +104,7 @@ func (n *node) raw() any {
 
 // rawScalar is a number or a truth where the text may be one, or else text.
 func (n *node) rawScalar() any {
-	if n.plain == text {
+	if n.plain == text || n.plain == exponent {
 		return escape(n.text)
 	}
 	for _, t := range []reflect.Type{reflect.TypeFor[int64](), reflect.TypeFor[uint64](), reflect.TypeFor[float64]()} {
