@@ -1,2 +1,19 @@
-// Package node runs one real peer: it connects the core to libp2p, a trainer, a disk and a clock.
+// Package node runs one peer on a real network. It connects the state machine of package consensus to the libp2p
+// mesh, a trainer, a checkpoint store and the clock. Call [Open], then [Node.Run]; docs/LIBRARY.md has examples.
+//
+// One goroutine, the event loop, owns the state machine. The mesh, the worker, the evaluator and the checkpoint
+// writer run beside it and report through channels. Read loop.go first, then mesh_events.go and stop.go.
+//
+// The parts are:
+//
+//	config              agent.yaml: types, defaults and validation
+//	checkpoint          atomic storage of checkpoints; safetensors and NPZ files
+//	internal/model      the tensors of a model and its signature
+//	internal/worker     runs blocks of local steps, in this process or in a training script
+//	internal/script     starts, restarts and stops the process of a training script
+//	internal/members    the member list from which the graph is built
+//	internal/snapshot   the contents of a checkpoint
+//	internal/retention  keeps a peer from forgetting the data of neighbours that have left
+//	internal/shutdown   the handover and the final average at the end of a run
+//	internal/report     console output and warnings
 package node

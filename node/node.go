@@ -18,6 +18,8 @@ import (
 
 // Options holds the parameters of Open that do not belong in a configuration file. The zero value is valid.
 type Options struct {
+	// Model, if set, is trained in place of the built-in model of train.task.
+	Model *Model
 	// Version and Revision identify the program in handshakes, metrics and logs.
 	Version, Revision string
 	// Fresh archives existing checkpoints instead of resuming. It is not a configuration key, because it would then

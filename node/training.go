@@ -33,11 +33,13 @@ type training struct {
 // openTraining sets up the model and its worker.
 func (n *Node) openTraining() error {
 	switch {
-	case n.config.Worker.Kind == config.KindBuiltin:
+	case n.config.Worker.Kind == config.KindBuiltin && n.options.Model == nil:
 		return n.openBuiltin()
 	case n.config.Train.Estimator.Kind == train.Spider:
 		return errors.New("train.estimator.kind spider needs a built-in model, because other trainers " +
 			"compute their own gradients: remove train.estimator")
+	case n.options.Model != nil:
+		return n.openCustom(n.options.Model)
 	default:
 		return n.openExternal()
 	}

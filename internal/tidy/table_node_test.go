@@ -1,6 +1,7 @@
 package tidy
 
 var nodeRules = map[string]importRule{
+
 	"node/checkpoint": {
 		may:    []string{"consensus", "vec", "train", "train/tensor", "wire"},
 		others: []string{"golang.org/x/sys/windows"},
@@ -51,15 +52,16 @@ var nodeRules = map[string]importRule{
 		},
 		why: "console output observes a run and cannot change it",
 	},
+	"settings": {
+		may: []string{"internal/settings"},
+		why: "it only gives other modules names for the types in configurations",
+	},
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
-			"internal/build", "internal/subprocess", "internal/seed", "internal/settings",
+			"internal/seed", "internal/settings",
 		},
-		others: []string{
-			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/",
-			"github.com/prometheus/",
-		},
-		why: "a node is run by a testnet and a command, and knows neither",
+		others: []string{"go.uber.org/zap"},
+		why:    "a node is run by a testnet and a command, and knows neither",
 	},
 }

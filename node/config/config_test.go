@@ -2,6 +2,7 @@ package config
 
 import (
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -145,5 +146,26 @@ func TestAccessIsChecked(t *testing.T) {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%v\nmisses %q", err, want)
 		}
+	}
+}
+
+func TestValidate(t *testing.T) {
+	t.Parallel()
+	c := Default()
+	c.Run, c.Checkpoint.Dir, c.Observe.HTTP = "${not a variable}", "", ""
+	c.Topology.Graph, c.Topology.Edges, c.Topology.Members = "edges", [][]float64{{0, 1}}, []string{"a", "b"}
+	c.Train.LR, c.Train.WeightDecay = 1e-7, 2.5e-9
+	before := *c
+	if err := c.Validate(); err != nil || !reflect.DeepEqual(*c, before) {
+		t.Fatalf("error %v, configuration %+v", err, c)
+	}
+	c.Worker.Kind, c.Checkpoint.Keep = KindExec, 0
+	const want = "worker.command: missing; write the training script, as in [python3, train.py]\n" +
+		"checkpoint.keep: 0 must be at least 1"
+	if err := c.Validate(); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+	if new(Config).Validate() == nil {
+		t.Error("the zero configuration is valid")
 	}
 }

@@ -1,9 +1,12 @@
 package config
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/gossip"
@@ -11,6 +14,28 @@ import (
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/wire"
 )
+
+// Validate applies the checks of Load to a configuration that was built or changed in code. The error has one line
+// per problem. Version may be left at zero.
+func (c *Config) Validate() error {
+	// Ranges and enumerations are checked during decoding, so c takes the same path as a file.
+	versioned := *c
+	versioned.Version = cmp.Or(c.Version, Version)
+	var text bytes.Buffer
+	if err := settings.Write(&text, &versioned, Default()); err != nil {
+		return err
+	}
+	_, _, err := Load(settings.Sources{Files: []settings.File{{Text: text.Bytes()}}})
+	var problems settings.Problems
+	if !errors.As(err, &problems) {
+		return err
+	}
+	var errs []error
+	for _, p := range problems { // positions in the generated text would mislead
+		errs = append(errs, errors.New(strings.TrimPrefix(p.String(), p.Where()+": ")))
+	}
+	return errors.Join(errs...)
+}
 
 // check reports the problems that the schema tags cannot express.
 func (c *Config) check(d *settings.Document) {
@@ -28,8 +53,6 @@ func (c *Config) check(d *settings.Document) {
 	if c.Observe.HTTP != "" {
 		d.Check("observe.http", observe.CheckAddress(c.Observe.HTTP, string(c.Observe.PasswordFile)))
 	}
-	_, err := observe.ParseLevel(c.Observe.Events.Level)
-	d.Check("observe.events.level", err)
 	if c.Testnet != nil && c.Testnet.StartAt != "" {
 		_, err := time.Parse(time.RFC3339Nano, c.Testnet.StartAt)
 		d.Check("testnet.start_at", err)
