@@ -1,6 +1,18 @@
 package tidy
 
+var exampleRule = importRule{
+	may: []string{
+		"consensus", "topology", "train", "settings", "node", "node/config", "testnet/sim", "examples/regression",
+	},
+	why: "an example uses only what another module can import",
+}
+
 var nodeRules = map[string]importRule{
+	"examples":            {why: "it only builds and runs the examples"},
+	"examples/regression": {why: "a trainer needs no package of Starling"},
+	"examples/mesh":       exampleRule,
+	"examples/simulated":  exampleRule,
+	"examples/topology":   exampleRule,
 
 	"node/checkpoint": {
 		may:    []string{"consensus", "vec", "train", "train/tensor", "wire"},
