@@ -41,7 +41,7 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 	}
 }
 
-func TestARobustPeerWithTooFewNeighboursSaysSo(t *testing.T) {
+func TestRobustQuorumWarning(t *testing.T) {
 	t.Parallel()
 	var s console
 	c := agentConfig(t, "a")

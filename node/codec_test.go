@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// Over libp2p a codec saves what it says, and links that are new begin again: a peer that comes back with
-// its checkpoint is understood and understands.
-func TestEstimatesAreSmallAndPeersComeBack(t *testing.T) {
+// Compression works over libp2p, and its state is reset when a restarted peer reconnects.
+func TestCompressionSurvivesReconnect(t *testing.T) {
 	t.Parallel()
 	coded := func(name string, peers ...string) *Config {
 		c := agentConfig(t, name, peers...)
@@ -19,7 +18,7 @@ func TestEstimatesAreSmallAndPeersComeBack(t *testing.T) {
 	configB := coded("b", a.Addrs()...)
 	b := start(open(t, configB))
 	mixes := func(r *running) float64 { return metric(t, r.Node, "starling_mixes_total") }
-	// An estimate of the two is whole, all others are a byte a value and a head.
+	// After the first estimate, each takes one byte per value plus a header.
 	small := func() bool { return metric(t, a.Node, "starling_compression_ratio") > 3 }
 	eventually(t, "small estimates", small)
 	b.stop(t)
@@ -40,7 +39,7 @@ func TestEstimatesAreSmallAndPeersComeBack(t *testing.T) {
 	}
 }
 
-// metric returns the value of one series of a node; 0: it is not there.
+// metric returns the value of a series, or 0 if it is absent.
 func metric(t *testing.T, n *Node, name string) float64 {
 	t.Helper()
 	_, all := fetch(t, n, "/metrics")

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/node/internal/worker"
 )
 
-func TestStandingSurvivesTheWire(t *testing.T) {
+func TestStandingRoundTrip(t *testing.T) {
 	t.Parallel()
 	want := Standing{
 		Estimate: Estimate{Round: 3, Steps: 40, Params: []float32{1, -2.5, 1e-30}},
@@ -33,12 +33,12 @@ func TestStandingSurvivesTheWire(t *testing.T) {
 		"endless": strings.Repeat(" ", 2<<20),
 	} {
 		if _, err := ReadStanding(strings.NewReader(bad), 3); err == nil {
-			t.Errorf("%s: taken", what)
+			t.Errorf("%s: no error", what)
 		}
 	}
 }
 
-// FuzzReadStanding reads what a process tells its testnet: what is read can be written and read again.
+// FuzzReadStanding checks that any accepted input survives a round trip.
 func FuzzReadStanding(f *testing.F) {
 	var whole bytes.Buffer
 	if err := (Standing{Estimate: Estimate{Steps: 4, Params: []float32{1, -2}}, Links: 1}).Write(&whole); err != nil {
@@ -66,7 +66,7 @@ func FuzzReadStanding(f *testing.F) {
 	})
 }
 
-func TestStandingTellsAnOverloadedMachine(t *testing.T) {
+func TestOverloaded(t *testing.T) {
 	t.Parallel()
 	var a, slow counters
 	slow.addBlock(worker.Result{Scheduled: 16 * time.Millisecond, Late: 8 * time.Millisecond})

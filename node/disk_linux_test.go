@@ -13,7 +13,7 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
-// smallDisk tells the test binary that it runs where it may mount a file system.
+// smallDisk is set in the environment of a test binary that may mount file systems.
 const smallDisk = "STARLING_TEST_SMALL_DISK"
 
 // fullDisk mounts a small file system and fills it with a file.
@@ -31,9 +31,8 @@ func fullDisk(t *testing.T, size string, bytes int) (dir, filler string) {
 	return dir, filler
 }
 
-// TestAFullDiskIsToldOnceAndSoIsItsEnd runs a peer whose checkpoints go to a real file system that is full, and
-// then is not.
-func TestAFullDiskIsToldOnceAndSoIsItsEnd(t *testing.T) {
+// Checkpoints go to a real file system that is full at first.
+func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)
@@ -51,7 +50,7 @@ func TestAFullDiskIsToldOnceAndSoIsItsEnd(t *testing.T) {
 		return err == nil && bytes.Count(log, []byte(`"ev":"checkpoint"`)) > 3
 	})
 	if told := strings.Count(s.text(), "checkpoint failed"); told != 1 {
-		t.Errorf("it was told %d times:\n%s", told, s.text())
+		t.Errorf("printed %d times:\n%s", told, s.text())
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
@@ -63,8 +62,7 @@ func TestAFullDiskIsToldOnceAndSoIsItsEnd(t *testing.T) {
 	}
 }
 
-// TestEventsThatAreLostAreToldOnce fills the disk of the event log, and frees it.
-func TestEventsThatAreLostAreToldOnce(t *testing.T) {
+func TestFullEventLogDiskIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)
@@ -77,7 +75,7 @@ func TestEventsThatAreLostAreToldOnce(t *testing.T) {
 	r := startWithConsole(t, c, &s)
 	eventually(t, "many are lost", func() bool { return r.log.Dropped() > 100 })
 	if told := strings.Count(s.text(), "events     are lost: "); told != 1 {
-		t.Errorf("it was told %d times:\n%s", told, s.text())
+		t.Errorf("printed %d times:\n%s", told, s.text())
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
@@ -86,8 +84,8 @@ func TestEventsThatAreLostAreToldOnce(t *testing.T) {
 	r.stop(t)
 }
 
-// TestSharedMemoryThatIsFull lets a trainer attach where its parameters have no room, and again when they have.
-func TestSharedMemoryThatIsFull(t *testing.T) {
+// Attaching fails while shared memory is full and succeeds once space is freed.
+func TestFullSharedMemory(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)
@@ -127,7 +125,7 @@ func TestSharedMemoryThatIsFull(t *testing.T) {
 	}
 }
 
-// runInMountNamespace runs the test in a process that may mount, and nobody else sees it.
+// runInMountNamespace reruns the test in private user and mount namespaces.
 func runInMountNamespace(t *testing.T) {
 	t.Helper()
 	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
@@ -141,7 +139,7 @@ func runInMountNamespace(t *testing.T) {
 	var out strings.Builder
 	again.Stdout, again.Stderr = &out, &out
 	if err := again.Start(); err != nil {
-		t.Skipf("this machine lets nobody mount a file system of his own: %v", err)
+		t.Skipf("user namespaces are unavailable: %v", err)
 	}
 	if err := again.Wait(); err != nil {
 		t.Errorf("%v\n%s", err, out.String())

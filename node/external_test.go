@@ -21,7 +21,7 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// trainingLoop is a training loop in Go: it pulls a vector to a goal of its own, as data of its own would.
+// trainingLoop stands in for a training script. Each step moves the parameters towards goal.
 type trainingLoop struct {
 	*remote.Client
 	goal float32
@@ -55,7 +55,7 @@ func (l *trainingLoop) run() error {
 	}
 }
 
-// loopResult is a loop that is over.
+// loopResult is the outcome of a trainingLoop.
 type loopResult struct {
 	*trainingLoop
 	err error
@@ -99,8 +99,8 @@ func attachConfig(t testing.TB, name string, peers ...string) *Config {
 	return c
 }
 
-// Two peers whose loops pull to different goals meet between them, and each loop is told of the other's work.
-func TestTwoTrainingLoopsLearnTogether(t *testing.T) {
+// Two scripts with different goals converge between them, and each receives its peer's final model.
+func TestTwoScriptsConverge(t *testing.T) {
 	t.Parallel()
 	for _, overlap := range []bool{false, true} {
 		t.Run(fmt.Sprintf("overlap %t", overlap), func(t *testing.T) {
@@ -132,8 +132,8 @@ func TestTwoTrainingLoopsLearnTogether(t *testing.T) {
 	}
 }
 
-// A peer outlives its trainer: the next one goes on from the peer's parameters, with the state that the last one left.
-func TestALostTrainerIsReplaced(t *testing.T) {
+// The replacement gets the peer's parameters and its predecessor's state.
+func TestDisconnectedTrainerIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := attachConfig(t, "a")
 	first := make(chan *remote.Client, 1)
@@ -151,7 +151,7 @@ func TestALostTrainerIsReplaced(t *testing.T) {
 	a := start(open(t, c))
 	client := <-first
 	eventually(t, "a checkpoint", func() bool { return a.State().CheckpointStep > 0 })
-	if err := client.Drop(); err != nil { // in the middle of whatever it does
+	if err := client.Drop(); err != nil {
 		t.Fatal(err)
 	}
 	second, err := remote.Attach(string(c.Worker.Socket), remote.Copied, vector())
@@ -160,7 +160,7 @@ func TestALostTrainerIsReplaced(t *testing.T) {
 	}
 	restored := ""
 	second.Restore = func(state []byte) { restored = string(state) }
-	tensor.F32.Write(second.Tensor(0), []float32{5, 5, 5}) // its own idea of a beginning
+	tensor.F32.Write(second.Tensor(0), []float32{5, 5, 5}) // must be overwritten
 	answer, err := second.Turn(0, 0)
 	if err != nil || answer != remote.Changed || restored != "of the first" || second.Place.Step == 0 {
 		t.Errorf("the second trainer got %s at step %d with the state %q, %v", answer, second.Place.Step, restored, err)
@@ -169,12 +169,11 @@ func TestALostTrainerIsReplaced(t *testing.T) {
 	if tensor.F32.Read(got, second.Tensor(0)); got[0] != 0 {
 		t.Errorf("it begins with %v", got)
 	}
-	go func() { _, _ = second.Turn(1, 1) }() // the answer is that the run is over
+	go func() { _, _ = second.Turn(1, 1) }() // returns Stop
 	a.stop(t)
 }
 
-// A block that ended in NaN is forgotten, and the script trains on from what was before.
-func TestAScriptThatDivergesOnceGoesBack(t *testing.T) {
+func TestDivergedScriptRollsBack(t *testing.T) {
 	t.Parallel()
 	c := attachConfig(t, "a")
 	recovered := make(chan []float32, 1)
@@ -207,12 +206,11 @@ func TestAScriptThatDivergesOnceGoesBack(t *testing.T) {
 	eventually(t, "it trains on", func() bool { return a.Estimate().Params[1] > 0.5 })
 	a.stop(t)
 	if text := s.text(); !strings.Contains(text, `a parameter is not finite, in tensor "w"; nothing of it was published`) {
-		t.Errorf("it said\n%s", text)
+		t.Errorf("output:\n%s", text)
 	}
 }
 
-// A trainer that never comes to the end of its step does not keep a peer from ending.
-func TestATrainerThatHangs(t *testing.T) {
+func TestHungTrainerTimesOut(t *testing.T) {
 	t.Parallel()
 	c := attachConfig(t, "a")
 	c.Worker.Timeout = 1
@@ -220,7 +218,7 @@ func TestATrainerThatHangs(t *testing.T) {
 	go func() {
 		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
 		if err == nil {
-			_, err = client.Turn(0, 0) // and no other
+			_, err = client.Turn(0, 0) // then hang
 		}
 		hangs <- err
 	}()
@@ -238,7 +236,7 @@ func TestATrainerThatHangs(t *testing.T) {
 	}
 }
 
-func TestPartsOfTheDataForAScript(t *testing.T) {
+func TestScriptData(t *testing.T) {
 	t.Parallel()
 	key, err := gossip.LoadOrCreateKey(filepath.Join(t.TempDir(), "key"))
 	if err != nil {
@@ -263,8 +261,8 @@ func TestPartsOfTheDataForAScript(t *testing.T) {
 	}
 }
 
-// What was done between the last mix and the goodbye counts, and what the loop leaves is kept with it.
-func TestAGoodbyeInTheMiddleOfABlock(t *testing.T) {
+// The steps since the last mix and the script's state are both kept.
+func TestScriptExitsMidBlock(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{remote.Shared, remote.Copied, remote.Sent} {
 		c := attachConfig(t, "a")
@@ -308,8 +306,8 @@ func TestSpiderNeedsABuiltinModel(t *testing.T) {
 	}
 }
 
-// A data loader that goes on after its script, with the same standard error, makes no failure of a success.
-func TestAScriptThatLeavesAProcessBehindHasSucceeded(t *testing.T) {
+// A child, such as a data loader, may outlive the script and keep its standard error open.
+func TestScriptSucceedsDespiteOrphan(t *testing.T) {
 	t.Parallel()
 	shell, err := exec.LookPath("sh")
 	if err != nil {
@@ -321,12 +319,12 @@ func TestAScriptThatLeavesAProcessBehindHasSucceeded(t *testing.T) {
 		t.Errorf("it ended with %v", err)
 	}
 	if text := s.text(); len(s.lines) != 1 {
-		t.Errorf("it said\n%s", text)
+		t.Errorf("output:\n%s", text)
 	}
 }
 
-// What a script reports is in metrics, events and the state, whatever its name.
-func TestFiguresOfAScript(t *testing.T) {
+// Logged values reach Prometheus, the event log and the state, even if their names need escaping.
+func TestScriptMetricsAreExported(t *testing.T) {
 	t.Parallel()
 	c := attachConfig(t, "a")
 	c.Observe.HTTP = "127.0.0.1:0"

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// agentFile is the configuration of one of a few agents on loopback that train the digits.
+// agentFile returns the configuration of a loopback agent that trains the digits.
 func agentFile(dir, name string, peers ...string) settings.File {
 	return settings.File{Name: name + ".yaml", Text: fmt.Appendf(nil, `
 version: 1
@@ -56,7 +56,7 @@ func open(t testing.TB, c *Config) *Node {
 	return n
 }
 
-// running is a node at work.
+// running is a node whose Run is in progress.
 type running struct {
 	*Node
 	kill   context.CancelCauseFunc
@@ -85,19 +85,19 @@ func (r *running) stop(t testing.TB) Result {
 	return r.result
 }
 
-// eventually waits for a condition; a test that never meets it ends by the deadline of go test.
+// eventually polls a condition until shortly before the test's deadline.
 func eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
 	deadline, ok := t.Deadline()
 	for !met() {
 		if ok && time.Until(deadline) < 5*time.Second {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// console is what a node said, line by line.
+// console records a node's console output.
 type console struct {
 	mu    sync.Mutex
 	lines []string
@@ -119,13 +119,13 @@ func (s *console) eventually(t *testing.T, want string) {
 	t.Helper()
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("it said\n%s", s.text())
+			t.Logf("output:\n%s", s.text())
 		}
 	})
 	eventually(t, want, func() bool { return strings.Contains(s.text(), want) })
 }
 
-// startWithConsole opens a node and starts it, keeping what it says.
+// startWithConsole opens and runs a node and records its output in s.
 func startWithConsole(t *testing.T, c *Config, s *console) *running {
 	t.Helper()
 	n, err := Open(c, Options{Version: "test", Minimal: true, Say: s.say})
@@ -135,14 +135,14 @@ func startWithConsole(t *testing.T, c *Config, s *console) *running {
 	return start(n)
 }
 
-// soloConfig is an agent that knows nobody and takes steps as fast as it can.
+// soloConfig configures an agent without peers or pacing.
 func soloConfig(t *testing.T) *Config {
 	c := agentConfig(t, "alone")
 	c.Worker.Compute = settings.Compute{}
 	return c
 }
 
-// runToEnd runs such an agent to its end.
+// runToEnd runs an agent until it stops and returns its result and output.
 func runToEnd(t *testing.T, c *Config) (Result, string, error) {
 	t.Helper()
 	var s console

@@ -24,8 +24,8 @@ func trainWithFrozen(t *testing.T, c *Config, dtype tensor.Number, body float32)
 	return over
 }
 
-// Peers learn together on top of the same frozen layers, whatever types they have them in, and refuse others by name.
-func TestFrozenLayersHaveToBeTheSame(t *testing.T) {
+// Frozen tensors may differ in precision, but not in value.
+func TestFrozenTensorsMustMatch(t *testing.T) {
 	t.Parallel()
 	var peers [3]*running
 	var said [4]console

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-func TestGraphsThatDifferDoNotAgree(t *testing.T) {
+func TestGraphIDDistinguishesTopologies(t *testing.T) {
 	t.Parallel()
 	graph := func(change func(*Topology)) string {
 		topology := Topology{Topology: settings.Topology{Graph: "small-world"}}

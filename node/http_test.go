@@ -43,7 +43,7 @@ func zeros(metrics string, names []string) (missing []string) {
 	return missing
 }
 
-func TestARunningNodeFeedsMetricsAndState(t *testing.T) {
+func TestMetricsAndStateRoutes(t *testing.T) {
 	t.Parallel()
 	config := agentConfig(t, "a")
 	config.Train.EvalEvery = settings.Duration(1)
@@ -100,7 +100,7 @@ func TestARunningNodeFeedsMetricsAndState(t *testing.T) {
 	b.stop(t)
 }
 
-func TestATestnetSlowsAPeerOverHTTP(t *testing.T) {
+func TestControlRoutes(t *testing.T) {
 	c := agentConfig(t, "slow")
 	c.Testnet = &Testnet{Control: true}
 	n := open(t, c)

@@ -14,8 +14,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// TestPrivateRun opens two agents with copies of one key and one without: the two meet, and the third learns
-// nothing but why it is refused.
+// TestPrivateRun checks that two agents with the key connect, and that a third learns only why it is rejected.
 func TestPrivateRun(t *testing.T) {
 	dir := t.TempDir()
 	if _, _, err := gossip.LoadOrCreateRunKey(filepath.Join(dir, "run.key")); err != nil {
@@ -61,7 +60,7 @@ func TestPrivateRun(t *testing.T) {
 	}
 }
 
-func TestWhereTheKeyIsFrom(t *testing.T) {
+func TestRunKeySources(t *testing.T) {
 	secret := strings.Repeat("0a", 32)
 	t.Setenv(RunKeyVariable, secret)
 	access, err := loadAccess(Access{})
@@ -85,9 +84,8 @@ func TestWhereTheKeyIsFrom(t *testing.T) {
 	}
 }
 
-// Peers with different run keys never hear of each other in the local network. What each says is all that people have
-// to find out why.
-func TestAPeerThatFindsNobodySaysWhatToCompare(t *testing.T) {
+// Peers with different run keys cannot discover each other, so the hint is the user's only diagnostic.
+func TestDiscoveryHint(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{
 		"":        "compare run lonely with what the others print",
@@ -109,7 +107,7 @@ func TestAPeerThatFindsNobodySaysWhatToCompare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.origin = n.origin.Add(-time.Minute) // it has looked for long
+		n.origin = n.origin.Add(-time.Minute) // skip the delay before the message
 		c.Network.Discovery.MDNS = true       // after Open, so that nothing is multicast
 		r := start(n)
 		s.eventually(t, want)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestAJoinerGoesOnWhereTheRunIs lets a peer join that has no time to learn anything by itself.
-func TestAJoinerGoesOnWhereTheRunIs(t *testing.T) {
+// The joining peer's steps are too slow for it to learn anything itself.
+func TestJoiningPeerFetchesState(t *testing.T) {
 	t.Parallel()
 	var sa, sb console
 	a := startWithConsole(t, agentConfig(t, "lab-pc"), &sa)
@@ -33,7 +33,7 @@ func TestAJoinerGoesOnWhereTheRunIs(t *testing.T) {
 	}
 	line := regexp.MustCompile(`state      fetched step [0-9,]+ from lab-pc: 14\.4 KB in [0-9.]+ s, checksum ok`)
 	if !line.MatchString(sb.text()) {
-		t.Errorf("it said\n%s", sb.text())
+		t.Errorf("output:\n%s", sb.text())
 	}
 	sa.eventually(t, "served     home-gpu with the state of step ")
 	for r, kind := range map[*running]string{a: "state.serve", b: "state.fetch"} {
@@ -44,8 +44,7 @@ func TestAJoinerGoesOnWhereTheRunIs(t *testing.T) {
 	}
 }
 
-// TestAJoinerThatIsStoppedEnds stops a peer while it still looks for the run.
-func TestAJoinerThatIsStoppedEnds(t *testing.T) {
+func TestCancelWhileJoining(t *testing.T) {
 	t.Parallel()
 	c := agentConfig(t, "a", "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWLZw7zeopmDEML7TojkvTpiZaeZJdT4bPmn33VjdYkJxr")
 	n := open(t, c)
@@ -57,8 +56,7 @@ func TestAJoinerThatIsStoppedEnds(t *testing.T) {
 	}
 }
 
-// TestAPeerWithATrainingLoopServesJoiners lets a loop outside of the agent learn, and another one join it.
-func TestAPeerWithATrainingLoopServesJoiners(t *testing.T) {
+func TestStateTransferBetweenScripts(t *testing.T) {
 	t.Parallel()
 	var s console
 	first := attachConfig(t, "a")

@@ -71,7 +71,7 @@ func (p *process) read(out io.Reader) {
 	}
 }
 
-// kill ends the process as a power cut would.
+// kill sends SIGKILL and waits for the process.
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill() // it may be dead
 	_ = p.cmd.Wait()         // it was killed, which is an error
@@ -90,7 +90,7 @@ func (p *process) await(t *testing.T, word string) string {
 	return ""
 }
 
-func TestAKilledProcessResumesWhileTheOthersGoOn(t *testing.T) {
+func TestKilledProcessResumes(t *testing.T) {
 	t.Parallel()
 	a := start(open(t, agentConfig(t, "a")))
 	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
@@ -121,7 +121,7 @@ func TestAKilledProcessResumesWhileTheOthersGoOn(t *testing.T) {
 	}
 }
 
-// losses are the training losses in the event log of an agent, in order, for each of its lives.
+// losses returns the training losses in an agent's event log, one slice per start.
 func losses(t *testing.T, dir string) [][]float64 {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "events.jsonl"))
@@ -153,8 +153,7 @@ func mean(x []float64) float64 {
 	return sum / float64(len(x))
 }
 
-// TestAMeshThatIsKilledGoesOnWhereItWas kills all processes of a run at once and starts them again.
-func TestAMeshThatIsKilledGoesOnWhereItWas(t *testing.T) {
+func TestWholeMeshResumesAfterKill(t *testing.T) {
 	t.Parallel()
 	const some = 10 // blocks over which a loss is averaged
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
@@ -183,7 +182,7 @@ func TestAMeshThatIsKilledGoesOnWhereItWas(t *testing.T) {
 	for _, dir := range dirs {
 		eventually(t, "a peer trains again", func() bool { return len(losses(t, dir)) == 2 && len(losses(t, dir)[1]) > some })
 		lives := losses(t, dir)
-		// The first peer knew nothing and began at ln 10; the others fetched what it had learned by then.
+		// Only the first peer started untrained, at a loss of ln 10.
 		if begun, again := losses(t, dirs[0])[0][0], lives[1][0]; again > begun/2 {
 			t.Errorf("the loss was %.3f at first, and begins again at %.3f", begun, again)
 		}

@@ -13,12 +13,12 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-func TestPeersThatDoNotFitRefuseEachOtherAndTrainOn(t *testing.T) {
+func TestMismatchedPeersRejectEachOther(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name   string
 		change func(*Config)
-		want   string // said by both
+		want   string // printed by both peers
 	}{
 		{"model", func(c *Config) { c.Train.Task.Model = "mlp-8" }, `"layer1.weight" is [64, `},
 		{"seed", func(c *Config) { c.Train.Seed = 2 }, "give both the same seed"},
@@ -54,7 +54,7 @@ func TestPeersThatDoNotFitRefuseEachOtherAndTrainOn(t *testing.T) {
 	}
 }
 
-func TestADivergedPeerIsMissedAndDoesNotSpread(t *testing.T) {
+func TestDivergenceDoesNotSpread(t *testing.T) {
 	t.Parallel()
 	a := start(open(t, agentConfig(t, "a")))
 	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
@@ -78,7 +78,7 @@ func TestADivergedPeerIsMissedAndDoesNotSpread(t *testing.T) {
 	}
 }
 
-func TestAPeerThatReachesNobodySaysWhyAndTrains(t *testing.T) {
+func TestUnreachableBootstrapPeer(t *testing.T) {
 	t.Parallel()
 	gone := open(t, agentConfig(t, "gone"))
 	addr := gone.Addrs()[0]
@@ -88,7 +88,7 @@ func TestAPeerThatReachesNobodySaysWhyAndTrains(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.origin = n.origin.Add(-5 * time.Second) // it has tried for a while
+	n.origin = n.origin.Add(-5 * time.Second) // skip the delay before the message
 	r := start(n)
 	s.eventually(t, "no peer reached yet (1 address, 0 answered); trying on\n  "+addr+": refused")
 	before := r.Estimate().Steps
@@ -96,14 +96,14 @@ func TestAPeerThatReachesNobodySaysWhyAndTrains(t *testing.T) {
 	eventually(t, "ready", func() bool { return *r.ready.Load() == nil })
 	r.stop(t)
 	if told := strings.Count(s.text(), "no peer reached yet"); told != 1 {
-		t.Errorf("it was told %d times", told)
+		t.Errorf("printed %d times", told)
 	}
 	if *r.ready.Load() == nil {
 		t.Error("a peer that has ended is ready")
 	}
 }
 
-func TestNeighboursWithOtherSettingsAreNamedOnceAndMixed(t *testing.T) {
+func TestDifferingSettingsWarnOnce(t *testing.T) {
 	t.Parallel()
 	var sa, sb console
 	ca := agentConfig(t, "a")
@@ -126,7 +126,7 @@ func TestNeighboursWithOtherSettingsAreNamedOnceAndMixed(t *testing.T) {
 	}
 }
 
-func TestAKilledNodeIsMissedByItsNeighbours(t *testing.T) {
+func TestNeighbourDetectsCrash(t *testing.T) {
 	t.Parallel()
 	var s console
 	a := startWithConsole(t, agentConfig(t, "a"), &s)
@@ -140,7 +140,7 @@ func TestAKilledNodeIsMissedByItsNeighbours(t *testing.T) {
 	a.stop(t)
 }
 
-func TestMembersThatAreFixedMeetInTheirPlaces(t *testing.T) {
+func TestFixedMembersFollowGraph(t *testing.T) {
 	t.Parallel()
 	ca, cb, cc := agentConfig(t, "a"), agentConfig(t, "b"), agentConfig(t, "c")
 	var ids []string
@@ -172,8 +172,8 @@ func TestMembersThatAreFixedMeetInTheirPlaces(t *testing.T) {
 	c.stop(t)
 }
 
-// TestLeavingIsQuickThoughNobodyListens holds up a goodbye: the neighbour is there and does not answer.
-func TestLeavingIsQuickThoughNobodyListens(t *testing.T) {
+// The neighbour is suspended, so it stays connected but reads nothing.
+func TestShutdownWithUnresponsiveNeighbour(t *testing.T) {
 	t.Parallel()
 	var s console
 	a := startWithConsole(t, agentConfig(t, "a"), &s)
@@ -183,7 +183,7 @@ func TestLeavingIsQuickThoughNobodyListens(t *testing.T) {
 	a.kill(nil)
 	select {
 	case <-a.done:
-	case <-time.After(30 * time.Second): // a write that nobody takes may last a minute
+	case <-time.After(30 * time.Second): // a blocked write times out only after a minute
 		t.Fatal("the goodbye waits for a neighbour that does not read")
 	}
 	if a.err != nil {
@@ -191,8 +191,8 @@ func TestLeavingIsQuickThoughNobodyListens(t *testing.T) {
 	}
 }
 
-// TestTablesOfOtherMeaning: models of two tables have the same shapes, and their average means nothing.
-func TestTablesOfOtherMeaning(t *testing.T) {
+// Two tables may give models of the same shape whose average is meaningless.
+func TestMismatchedTables(t *testing.T) {
 	t.Parallel()
 	table := func(c *Config, header string, classes ...string) {
 		text := header + "\n"

@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-func TestThreePeersLearnTogetherAndOneComesBack(t *testing.T) {
+func TestThreePeersWithRestart(t *testing.T) {
 	t.Parallel()
 	a := start(open(t, agentConfig(t, "a")))
 	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
@@ -35,7 +35,7 @@ func TestThreePeersLearnTogetherAndOneComesBack(t *testing.T) {
 	}
 }
 
-func TestHeartbeatsFollowTheSilenceThatMeansDeath(t *testing.T) {
+func TestHeartbeatScalesWithDeadAfter(t *testing.T) {
 	t.Parallel()
 	for dead, beat := range map[string]string{"1s": "200ms", "2s": "400ms", "5s": "1s", "1m": "1s"} {
 		c, _, err := Load(settings.Sources{Set: []string{"version=1", "run=lab", "network.dead_after=" + dead}})
@@ -48,7 +48,7 @@ func TestHeartbeatsFollowTheSilenceThatMeansDeath(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeOpened(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	first := open(t, soloConfig(t))
 	t.Cleanup(first.Close)
 	tcp, _, _ := strings.Cut(first.Addrs()[0], "/p2p/")
@@ -89,7 +89,7 @@ func TestWhatCannotBeOpened(t *testing.T) {
 		}
 		for _, want := range c.want {
 			if !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: %q does not say %q", c.name, err, want)
+				t.Errorf("%s: %q does not contain %q", c.name, err, want)
 			}
 		}
 	}

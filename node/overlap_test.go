@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// A step of a script with a neighbour as fast as itself, beside one of the same script alone: what mixing costs it, and
-// what is left of that when it goes on beside the steps.
+// BenchmarkOverlap measures a script's step time with one equally fast neighbour, with and without overlap, relative
+// to its step time alone.
 func BenchmarkOverlap(b *testing.B) {
 	const steps, step = 100, 40 * time.Millisecond
 	model := []tensor.Spec{{Name: "w", Shape: []int{1_000_000}, Type: tensor.F32}}
@@ -49,7 +49,7 @@ func BenchmarkOverlap(b *testing.B) {
 	b.ReportMetric(float64(took[2])/float64(took[0]), "overlap")
 }
 
-// stepping starts a script that takes so long for a step, and tells when each begins.
+// stepping starts a script with a fixed step time and delivers the start time of each step.
 func stepping(c *Config, model []tensor.Spec, step time.Duration) <-chan time.Time {
 	began := make(chan time.Time, 1000)
 	go func() {

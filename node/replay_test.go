@@ -11,9 +11,9 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// tape is what a node was told and what it did, in order.
+// tape records a node's events and effects in order.
 type tape struct {
-	mu      sync.Mutex // the test looks at kinds while the node runs
+	mu      sync.Mutex // guards kinds
 	kinds   map[string]bool
 	at      []consensus.Time
 	events  []consensus.Event
@@ -27,7 +27,7 @@ func (r *tape) tell(now consensus.Time, ev consensus.Event) {
 	r.at, r.events, r.effects = append(r.at, now), append(r.events, ev), append(r.effects, nil)
 }
 
-// has tells whether events of all kinds given came.
+// has reports whether an event of each kind was recorded.
 func (r *tape) has(kinds ...string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,7 +39,7 @@ func (r *tape) watch(_ consensus.Time, effect consensus.Effect, _ consensus.Dura
 	r.effects[last] = append(r.effects[last], fmt.Sprint(effect))
 }
 
-// TestReplay feeds what a real node was told to a fresh machine, which must do the same, line by line.
+// TestReplay feeds a real node's events to a new machine, which must return the same effects.
 func TestReplay(t *testing.T) {
 	t.Parallel()
 	for _, recipe := range []string{"quorum", "pulse", "dybw"} {

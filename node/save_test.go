@@ -13,7 +13,7 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
-func TestTrainingGoesOnWithoutADisk(t *testing.T) {
+func TestTrainingSurvivesFailedCheckpoints(t *testing.T) {
 	c := soloConfig(t)
 	var s console
 	n, err := Open(c, Options{Minimal: true, Say: s.say})
@@ -32,11 +32,11 @@ func TestTrainingGoesOnWithoutADisk(t *testing.T) {
 		t.Errorf("ended with %v", r.err)
 	}
 	if strings.Contains(s.text(), "failed: checkpoint failed") || !strings.Contains(s.text(), "training goes on") {
-		t.Errorf("it said\n%s", s.text())
+		t.Errorf("output:\n%s", s.text())
 	}
 }
 
-func TestCheckpointsOfOthersAreRefusedAndCanBePutAside(t *testing.T) {
+func TestForeignCheckpointsNeedFresh(t *testing.T) {
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 10
 	runToEnd(t, c)
@@ -57,7 +57,7 @@ func TestCheckpointsOfOthersAreRefusedAndCanBePutAside(t *testing.T) {
 	}
 }
 
-// reopened returns the step from which an agent goes on, and what it says of that.
+// reopened returns the step at which an agent resumes, and its output.
 func reopened(t *testing.T, c *Config) (steps uint64, text string) {
 	t.Helper()
 	var s console
@@ -69,7 +69,7 @@ func reopened(t *testing.T, c *Config) (steps uint64, text string) {
 	return n.Estimate().Steps, s.text()
 }
 
-func TestADamagedCheckpointIsNamed(t *testing.T) {
+func TestResumeSkipsDamagedCheckpoint(t *testing.T) {
 	c := soloConfig(t)
 	c.Checkpoint.Every = settings.Duration(time.Millisecond)
 	c.Train.Stop.Steps = 40
@@ -88,12 +88,12 @@ func TestADamagedCheckpointIsNamed(t *testing.T) {
 	}
 	want := "checkpoint " + filepath.Base(damaged) + " was skipped: model.safetensors has 100 bytes"
 	if !strings.Contains(text, want) {
-		t.Errorf("it said\n%s", text)
+		t.Errorf("output:\n%s", text)
 	}
 }
 
-// TestACheckpointOfNoUseIsSkipped writes checkpoints that are what their manifests say, and yet nothing to go on from.
-func TestACheckpointOfNoUseIsSkipped(t *testing.T) {
+// These checkpoints pass verification but cannot be restored.
+func TestResumeSkipsUnrestorableCheckpoint(t *testing.T) {
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 10
 	result, _, _ := runToEnd(t, c)
@@ -140,7 +140,7 @@ func TestACheckpointOfNoUseIsSkipped(t *testing.T) {
 		"checkpoint ckpt-00001001 was skipped: its manifest.json names no files",
 	} {
 		if !strings.Contains(text, want) {
-			t.Errorf("it does not say %q:\n%s", want, text)
+			t.Errorf("it does not contain %q:\n%s", want, text)
 		}
 	}
 }

@@ -21,7 +21,7 @@ type Result struct {
 	Late float64
 }
 
-// reasonKilled is the reason of such an end.
+// reasonKilled is the Result.Reason for ErrKilled.
 const reasonKilled = "killed"
 
 // hasDiverged reports whether the run ended because training diverged. Any other failure leaves a usable estimate.

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
+func TestStopAtStepLimit(t *testing.T) {
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 30
 	c.Train.Recipe = "local" // blocks of eight steps
@@ -23,7 +23,7 @@ func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
 	if !strings.Contains(text, "done       steps at step") {
-		t.Errorf("it said\n%s", text)
+		t.Errorf("output:\n%s", text)
 	}
 	for _, ev := range []string{"run.start", "step", "eval", "checkpoint", "run.end"} {
 		if countEvents(t, c)[ev] == 0 {
@@ -47,7 +47,7 @@ func TestARunEndsAtItsNumberOfSteps(t *testing.T) {
 	}
 }
 
-// newestManifest is the manifest of the newest checkpoint, which has the time.
+// newestManifest returns the newest checkpoint's manifest, which includes the time of the save.
 func newestManifest(t *testing.T, c *Config) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "ckpt-*", "manifest.json"))
@@ -61,7 +61,7 @@ func newestManifest(t *testing.T, c *Config) string {
 	return string(manifest)
 }
 
-func TestARunEndsAtItsTarget(t *testing.T) {
+func TestStopAtTarget(t *testing.T) {
 	c := soloConfig(t)
 	c.Train.EvalEvery = settings.Duration(time.Nanosecond)
 	half := 0.5
@@ -71,7 +71,7 @@ func TestARunEndsAtItsTarget(t *testing.T) {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
 	if !strings.Contains(text, "eval       step") {
-		t.Errorf("it said\n%s", text)
+		t.Errorf("output:\n%s", text)
 	}
 	before := newestManifest(t, c)
 	half = 0.3 // the last steps may have made it a little worse
@@ -82,7 +82,7 @@ func TestARunEndsAtItsTarget(t *testing.T) {
 	}
 }
 
-func TestTheClockOfARunStartsAtItsInstant(t *testing.T) {
+func TestStartAt(t *testing.T) {
 	begin := time.Now().Add(300 * time.Millisecond)
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 5
@@ -111,7 +111,7 @@ func TestTheClockOfARunStartsAtItsInstant(t *testing.T) {
 // diverge makes every step blow the parameters up by 8 orders of magnitude.
 func diverge(c *Config) { c.Train.LR, c.Train.WeightDecay = 1e5, 1e3 }
 
-func TestAPeerThatDivergesStopsAndSaysSo(t *testing.T) {
+func TestDivergenceStopsPeer(t *testing.T) {
 	c := soloConfig(t)
 	diverge(c)
 	result, text, err := runToEnd(t, c)
@@ -119,20 +119,20 @@ func TestAPeerThatDivergesStopsAndSaysSo(t *testing.T) {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
 	if !strings.Contains(text, "; this peer stopped publishing so that it does not spread") {
-		t.Errorf("it said\n%s", text)
+		t.Errorf("output:\n%s", text)
 	}
 	if strings.Contains(text, "checkpoint step") {
 		t.Errorf("a diverged estimate was saved:\n%s", text)
 	}
 }
 
-// hasMixed tells whether a peer has mixed with another one.
+// hasMixed reports whether a peer has mixed with a neighbour.
 func hasMixed(r *running) bool {
 	shares := r.Standing().Influence
 	return len(shares) == 2 && min(shares[0].Value, shares[1].Value) > 0
 }
 
-// TestMassIsHandedOver lets one of two peers of push-sum stop: all that both had is at the other one then.
+// When one of two push-sum peers stops, the other ends up with all the mass.
 func TestMassIsHandedOver(t *testing.T) {
 	t.Parallel()
 	config := agentConfig(t, "a")
@@ -151,7 +151,7 @@ func TestMassIsHandedOver(t *testing.T) {
 	}
 }
 
-func TestPeersThatFinishTogetherHaveOneModel(t *testing.T) {
+func TestFinalAverageGivesOneModel(t *testing.T) {
 	t.Parallel()
 	for _, recipe := range []settings.Recipe{"dpsgd", "gt"} {
 		t.Run(string(recipe), func(t *testing.T) {
@@ -193,7 +193,7 @@ func startWithoutTrainer(t *testing.T, c *Config) *running {
 	return start(open(t, c))
 }
 
-func TestANeighbourThatNeverFinishesDoesNotBlockTheEnd(t *testing.T) {
+func TestShutdownDoesNotWaitForEndlessNeighbour(t *testing.T) {
 	t.Parallel()
 	ca := attachConfig(t, "a")
 	a := startWithoutTrainer(t, ca)

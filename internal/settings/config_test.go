@@ -14,7 +14,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the expected output in testdata")
 
-// config is a configuration with everything that a real one has.
+// config has every kind of field that a real configuration has.
 type config struct {
 	Version  int               `yaml:"version"`
 	Run      string            `yaml:"run" jsonschema:"required"`
@@ -64,7 +64,7 @@ func file(name, text string) []settings.File {
 	return []settings.File{{Name: name, Text: []byte(text)}}
 }
 
-// good is a configuration without mistakes, for tests that add something to it.
+// good is a valid configuration for tests to extend.
 const good = `version: 1
 run: digits
 peers:
@@ -72,7 +72,7 @@ peers:
   - {select: 4-7}
 `
 
-// TestGallery compares what is said about bad files with testdata/gallery, to the letter.
+// TestGallery compares the messages for invalid files with testdata/gallery.
 func TestGallery(t *testing.T) {
 	t.Parallel()
 	names, err := filepath.Glob("testdata/gallery/*.yaml")

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// Choices is a word that must be one of a list.
+// Choices is implemented by string types with a fixed set of valid values.
 type Choices interface{ Choices() []string }
 
-// decoder fills structs from the tree and reports what does not fit.
+// decoder fills structs from the tree and reports mismatches.
 type decoder struct {
-	root   reflect.Type // of the whole configuration, to tell where a key belongs
+	root   reflect.Type // the top-level type, to suggest where a misplaced key belongs
 	report func(path string, at position, what, hint string)
 }
 
@@ -55,7 +55,7 @@ func (d *decoder) value(path string, n *node, v reflect.Value, r rules) {
 	}
 }
 
-// expect reports a node of another kind; an empty value stands for no map and no list.
+// expect checks the kind of n and reports a mismatch. A null is accepted as an absent map or list.
 func (d *decoder) expect(path string, n *node, k kind) bool {
 	if n.kind == k {
 		return true
@@ -78,7 +78,7 @@ func quoted(n *node) string {
 	return strconv.Quote(n.text)
 }
 
-// text gives a scalar, as it was written, to a type with a form of its own.
+// text decodes a scalar with UnmarshalText.
 func (d *decoder) text(path string, n *node, u encoding.TextUnmarshaler) {
 	if !d.expect(path, n, scalar) {
 		return
@@ -126,7 +126,7 @@ func (d *decoder) missing(path string, n *node, fields []field) {
 	}
 }
 
-// unknown reports a key that the struct has not. Secrets are read from files, never inline.
+// unknown reports a key that matches no field.
 func (d *decoder) unknown(path, name string, at position, fields []field) {
 	names := make([]string, len(fields))
 	for i, f := range fields {
@@ -136,7 +136,7 @@ func (d *decoder) unknown(path, name string, at position, fields []field) {
 	if _, ok := lookup(fields, name+"_file"); ok {
 		hint = fmt.Sprintf("secrets are read from files: use %q", name+"_file")
 	}
-	hint = cmp.Or(hint, underscored(d.root, name, at), Suggest(name, names), elsewhere(d.root, name),
+	hint = cmp.Or(hint, suggestVariable(d.root, name, at), Suggest(name, names), suggestSection(d.root, name),
 		"known here: "+strings.Join(names, ", "))
 	what := fmt.Sprintf("unknown key %q", name)
 	if at.line == 0 {
@@ -161,9 +161,9 @@ func (d *decoder) dictionary(path string, n *node, v reflect.Value) {
 	v.Set(all)
 }
 
-// list fills a slice; a text from outside files may hold its items with commas between them.
+// list fills a slice. Flags and environment variables may give it as comma-separated text.
 func (d *decoder) list(path string, n *node, v reflect.Value, r rules) {
-	if n.kind == scalar && n.plain == anything {
+	if n.kind == scalar && n.plain == untyped {
 		n = separate(n)
 	}
 	if !d.expect(path, n, sequence) {
@@ -185,7 +185,7 @@ func separate(n *node) *node {
 		return list
 	}
 	for part := range strings.SplitSeq(n.text, ",") {
-		list.items = append(list.items, &node{at: n.at, text: strings.TrimSpace(part), plain: anything})
+		list.items = append(list.items, &node{at: n.at, text: strings.TrimSpace(part), plain: untyped})
 	}
 	return list
 }

@@ -1,7 +1,7 @@
-// Package settings reads configuration: YAML files, the environment and the command line, in layers,
-// into a struct. Every value remembers where it came from, and all mistakes are reported at once, each
-// with file, line and column, the offending line, and what to do about it.
+// Package settings decodes layered configuration, from YAML files, the environment and the command line, into a
+// struct. It records the origin of every value and reports all problems at once, each with a position and a hint.
+// Start at [Load].
 //
-// It also holds what an agent's configuration and a testnet's manifest share: quantities with units,
-// and the sections that describe the task, the recipe, the data and the pace.
+// It also defines the units and sections that agent configurations and testnet manifests share. The public package
+// settings has an alias for every type.
 package settings

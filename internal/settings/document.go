@@ -9,26 +9,26 @@ import (
 	"strings"
 )
 
-// Document is a configuration that was read: where its values are from, and what is wrong with it.
+// Document holds the origins of a loaded configuration's values, and its problems.
 type Document struct {
-	target   any
-	root     *node
-	problems Problems
-	warnings Problems
-	deny     bool
-	unread   bool // the text is not even YAML, or is of another version: more complaints would mislead
+	target     any
+	root       *node
+	problems   Problems
+	warnings   Problems
+	deny       bool
+	unreadable bool // invalid YAML or another version; further problems would mislead
 }
 
-// Problem reports a mistake in the value at a path. A path gets no second one, and none when a value
-// above or below it has one: the new complaint may only follow from that.
+// Problem reports an error at path. It is dropped if that path, an ancestor or a descendant already has one, which is
+// probably its cause.
 func (d *Document) Problem(path, what, hint string) {
 	at := d.locate(path)
-	if !d.unread && !d.blamed(path) {
+	if !d.unreadable && !d.hasRelatedProblem(path) {
 		d.report(path, at, what, hint)
 	}
 }
 
-// Check reports err, if there is one, as a problem at a path. What follows "; " in it is the hint.
+// Check reports a non-nil err as a problem at path. Text after "; " becomes the hint.
 func (d *Document) Check(path string, err error) {
 	if err != nil {
 		what, hint, _ := strings.Cut(err.Error(), "; ")
@@ -43,9 +43,9 @@ func (d *Document) OneOf(path, word string, choices []string) {
 	}
 }
 
-// Warn reports something that works and is likely to disappoint. The id is stable, such as W012.
+// Warn reports a valid but inadvisable setting. The id, such as W012, is stable.
 func (d *Document) Warn(path, id, what, hint string) {
-	if d.unread {
+	if d.unreadable {
 		return
 	}
 	p := Problem{Path: path, ID: id, What: what, Hint: hint, at: d.locate(path)}
@@ -64,17 +64,17 @@ func (d *Document) Err() error {
 	return all.sorted()
 }
 
-// Warnings returns what Warn reported, in the order of the lines.
+// Warnings returns the warnings in source order.
 func (d *Document) Warnings() Problems { return d.warnings.sorted() }
 
-// Has tells whether a layer above the defaults sets the value.
+// Has reports whether any source sets the value at path.
 func (d *Document) Has(path string) bool {
 	_, ok := d.root.find(path)
 	return ok
 }
 
-// Origin tells where the value at a path is from: "agent.yaml:31", "--set", the name of a variable or a
-// flag, or "default".
+// Origin returns the source of the value at path: "agent.yaml:31", "--set", the name of a variable or flag, or
+// "default".
 func (d *Document) Origin(path string) string {
 	e, ok := d.root.find(path)
 	if !ok {
@@ -92,8 +92,8 @@ func (d *Document) Line(path string) int {
 	return e.value.at.line
 }
 
-// Overlay fills target with what the layers say at a path, over what target holds: it makes the value
-// that a group has by laying its section over the defaults. Mistakes were reported by Load.
+// Overlay decodes the section at path over the values already in target, as a group overrides the defaults. It ignores
+// errors, which Load has reported.
 func (d *Document) Overlay(path string, target any) {
 	e, ok := d.root.find(path)
 	if !ok {
@@ -104,7 +104,7 @@ func (d *Document) Overlay(path string, target any) {
 	silent.value(path, e.value, v, rules{})
 }
 
-// locate returns the place of the value at a path, or of the key of the nearest one above it.
+// locate returns the position of the value at path, or of its nearest ancestor's key.
 func (d *Document) locate(path string) position {
 	e, ok := d.root.find(path)
 	if !ok || e.value.kind != scalar {
@@ -114,13 +114,13 @@ func (d *Document) locate(path string) position {
 }
 
 func (d *Document) report(path string, at position, what, hint string) {
-	if path == "version" && d.blamed(path) {
-		return // its own check has told more than the types can
+	if path == "version" && d.hasRelatedProblem(path) {
+		return // checkVersion has reported it
 	}
 	d.problems = append(d.problems, Problem{Path: path, What: what, Hint: hint, at: at})
 }
 
-func (d *Document) blamed(path string) bool {
+func (d *Document) hasRelatedProblem(path string) bool {
 	for _, p := range d.problems {
 		if p.Path != "" && (within(path, p.Path) || within(p.Path, path)) {
 			return true
@@ -129,12 +129,12 @@ func (d *Document) blamed(path string) bool {
 	return false
 }
 
-// within tells whether a path is the other one, or below it.
+// within reports whether path equals above or is a descendant of it.
 func within(path, above string) bool {
 	return path == above || above == "" || strings.HasPrefix(path, above+".")
 }
 
-// checkVersion refuses files of another version. The key is the first thing a future format can rely on.
+// checkVersion rejects files of another format version.
 func (d *Document) checkVersion(version int) {
 	if version == 0 {
 		return
@@ -146,7 +146,7 @@ func (d *Document) checkVersion(version int) {
 	}
 	given, err := strconv.Atoi(e.value.text)
 	if err != nil || given == version {
-		return // what is no number is reported with the other types
+		return // the decoder reports a non-numeric version
 	}
 	what := fmt.Sprintf("this file is version %d; this binary reads version %d", given, version)
 	hint := "upgrade starling"
@@ -154,10 +154,10 @@ func (d *Document) checkVersion(version int) {
 		hint = fmt.Sprintf("set version: %d", version)
 	}
 	d.problems = Problems{{What: what, Hint: hint, at: e.value.at}}
-	d.unread = true
+	d.unreadable = true
 }
 
-// Hash is a fingerprint of the effective configuration.
+// Hash returns a fingerprint of the effective configuration.
 func (d *Document) Hash() string {
 	var text strings.Builder
 	for _, v := range d.Values() {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-func TestProblemPointsAtTheNearestThing(t *testing.T) {
+func TestProblemPosition(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ path, want string }{
 		{"run", "a.yaml:2:6"},                           // a value
@@ -32,7 +32,7 @@ func TestProblemPointsAtTheNearestThing(t *testing.T) {
 	}
 }
 
-func TestOneProblemAPath(t *testing.T) {
+func TestOneProblemPerPath(t *testing.T) {
 	t.Parallel()
 	_, d := load(settings.Sources{Files: file("a.yaml", good+"topology: {degree: x}\n")})
 	d.Problem("topology.degree", "is odd", "")   // has a problem
@@ -49,7 +49,7 @@ func TestOneProblemAPath(t *testing.T) {
 	}
 }
 
-func TestNothingMoreIsSaidAboutWhatIsNotYAML(t *testing.T) {
+func TestSyntaxErrorSuppressesOtherProblems(t *testing.T) {
 	t.Parallel()
 	_, d := load(settings.Sources{Files: file("a.yaml", "{")})
 	d.Problem("run", "is wrong", "")
@@ -59,7 +59,7 @@ func TestNothingMoreIsSaidAboutWhatIsNotYAML(t *testing.T) {
 	}
 }
 
-func TestWarningsAreNoErrorsUnlessDenied(t *testing.T) {
+func TestDenyWarnings(t *testing.T) {
 	t.Parallel()
 	for _, deny := range []bool{false, true} {
 		_, d := load(settings.Sources{Files: file("a.yaml", good), DenyWarnings: deny})

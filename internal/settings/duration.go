@@ -30,10 +30,10 @@ func (d *Duration) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// String is the duration as people write it: 1m, not 1m0s.
+// String formats the duration without trailing zero units: 1m, not 1m0s.
 func (d Duration) String() string {
 	text := time.Duration(d).String()
 	if strings.HasSuffix(text, "m0s") {
@@ -45,25 +45,25 @@ func (d Duration) String() string {
 	return text
 }
 
-// Std is the duration for the standard library.
+// Std converts d to a time.Duration.
 func (d Duration) Std() time.Duration { return time.Duration(d) }
 
-// Core is the duration for the core.
+// Core converts d to a consensus.Duration.
 func (d Duration) Core() consensus.Duration { return consensus.Duration(d) }
 
-// Form is the pattern of the text and an example.
+// Form returns a regular expression and an example for the JSON schema.
 func (Duration) Form() (pattern, example string) {
 	return `^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$`, "40ms"
 }
 
-// Span is a time that is given by itself (40ms) or as a multiple of another that its key names (10x,
-// 15%). At most one of the two parts is set.
+// Span is either an absolute duration (40ms) or a multiple of a reference duration (10x, 15%). At most one field is
+// set.
 type Span struct {
 	Factor   float64
 	Duration Duration
 }
 
-// UnmarshalText reads a span.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Span) UnmarshalText(text []byte) error {
 	word := string(text)
 	var parsed Span
@@ -88,10 +88,10 @@ func (s *Span) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (s Span) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// String is the span as it is written; factors below 1 are shares.
+// String formats the span, with factors below 1 as percentages.
 func (s Span) String() string {
 	switch {
 	case s.Factor >= 1:
@@ -103,10 +103,10 @@ func (s Span) String() string {
 	}
 }
 
-// IsZero tells whether nothing was given.
+// IsZero reports whether the span is unset.
 func (s Span) IsZero() bool { return s == Span{} }
 
-// Form is the pattern of the text and an example.
+// Form returns a regular expression and an example for the JSON schema.
 func (Span) Form() (pattern, example string) {
 	return `^(0|[0-9]+(\.[0-9]+)?[x%]|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$`, "10x"
 }

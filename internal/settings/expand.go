@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// reference is a variable in a value: ${NAME}, ${NAME:-default}, ${NAME:?message}; $$ is a dollar.
+// reference matches ${NAME}, ${NAME:-default}, ${NAME:?message} and the escape $$.
 var reference = regexp.MustCompile(`\$\$|\$\{([^}]*)\}`)
 
 var variable = regexp.MustCompile(`^([A-Za-z_][A-Za-z0-9_]*)(?::([-?])(.*))?$`)
 
-// expand replaces the variables in a scalar, which then may stand for anything.
-func (p *parsing) expand(s *node) {
+// expand substitutes the variables in a scalar, which then becomes untyped.
+func (p *sourceParser) expand(s *node) {
 	if p.lookup == nil || !strings.Contains(s.text, "$") {
 		return
 	}
@@ -21,7 +21,7 @@ func (p *parsing) expand(s *node) {
 		if found == "$$" {
 			return "$"
 		}
-		s.plain = anything
+		s.plain = untyped
 		return p.replace(s.at, found)
 	})
 	if len(p.problems) > before {
@@ -30,7 +30,7 @@ func (p *parsing) expand(s *node) {
 }
 
 // replace returns the value of one reference.
-func (p *parsing) replace(at position, found string) string {
+func (p *sourceParser) replace(at position, found string) string {
 	parts := variable.FindStringSubmatch(found[2 : len(found)-1])
 	if parts == nil {
 		p.report(at, fmt.Sprintf("%s is no variable", found), "write ${NAME}, ${NAME:-default}, ${NAME:?message} or $${")

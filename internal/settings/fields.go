@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// field is one key that a struct knows.
+// field maps a key to a struct field.
 type field struct {
 	name  string
 	index []int
 	rules rules
 }
 
-// rules are what the jsonschema tag of a field demands; the published schema is made from the same tag.
+// rules holds the constraints of a jsonschema tag. The published schema uses the same tag.
 type rules struct {
 	required bool
 	enum     []string
@@ -68,8 +68,8 @@ func parseRules(tag string) rules {
 	return r
 }
 
-// broken says what is wrong with x, or "".
-func (l limit) broken(x float64) string {
+// violation describes how x violates the limit, or returns "".
+func (l limit) violation(x float64) string {
 	words, ok := "", true
 	switch l.name {
 	case "minimum":

@@ -37,7 +37,7 @@ func FuzzLoad(f *testing.F) {
 		d.Values()
 		if err := d.Err(); err != nil {
 			if err.Error() == "" {
-				t.Fatal("an error without words")
+				t.Fatal("empty error message")
 			}
 			return
 		}

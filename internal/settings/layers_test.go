@@ -50,7 +50,7 @@ func TestLaterLayersWin(t *testing.T) {
 	}
 }
 
-func TestValuesTellTheirOrigin(t *testing.T) {
+func TestValueOrigins(t *testing.T) {
 	t.Parallel()
 	_, d := load(settings.Sources{
 		Files: file("a.yaml", good+"sweep: {train.local_steps: [1, 2]}\n"),
@@ -199,7 +199,7 @@ func TestNoFilesAtAll(t *testing.T) {
 	}
 }
 
-func TestOverlayLaysAGroupOverTheDefaults(t *testing.T) {
+func TestOverlay(t *testing.T) {
 	t.Parallel()
 	_, d := load(settings.Sources{Files: file("a.yaml", good), Set: []string{"peers.slow.compute.jitter=5%"}})
 	merged := settings.Compute{Step: settings.Span{Duration: 40e6}, Law: "occasional", Jitter: 0.1}
@@ -214,7 +214,7 @@ func TestOverlayLaysAGroupOverTheDefaults(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrittenIsReadBack(t *testing.T) {
+func TestWriteRoundTrip(t *testing.T) {
 	t.Parallel()
 	text := good + `train:
   task: {dataset: csv, path: /dev/null, label: 7, classes: [a, 1]}
@@ -265,7 +265,7 @@ func TestPathsAreRelativeToTheirFile(t *testing.T) {
 	}
 }
 
-func TestOpenReadsFilesAndSaysWhichItCannot(t *testing.T) {
+func TestOpen(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "a.yaml")
 	if _, err := settings.Open(name); err == nil || err.Error() != "read "+name+": no such file or directory" {
@@ -280,7 +280,6 @@ func TestOpenReadsFilesAndSaysWhichItCannot(t *testing.T) {
 	}
 }
 
-// Some editors begin files with a mark that no eye can see.
 func TestOpenSkipsTheByteOrderMark(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "marked.yaml")
@@ -293,7 +292,7 @@ func TestOpenSkipsTheByteOrderMark(t *testing.T) {
 	}
 }
 
-func TestHashIsOfTheValuesInForce(t *testing.T) {
+func TestHashCoversEffectiveValues(t *testing.T) {
 	t.Parallel()
 	hash := func(text string, set ...string) string {
 		_, d := load(settings.Sources{Files: file("a.yaml", text), Set: set})

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// prefix begins the names of variables that are settings.
+// prefix starts the names of environment variables that set keys.
 const prefix = "STARLING_"
 
-// Load reads all layers into target, a pointer to a struct that holds the defaults. It always returns a
-// document: the caller adds what it finds wrong with Problem and Warn, and then asks for Err.
+// Load decodes all sources into target, a pointer to a struct that holds the defaults. It always returns a document;
+// the caller adds its own findings with Problem and Warn, then checks Err.
 //
-// Fields are named by their yaml tags; an embedded struct with the tag ",inline" lends its fields. The
-// jsonschema tag may hold required, enum=, minimum=, maximum=, exclusiveMinimum= and exclusiveMaximum=.
+// Keys come from yaml tags, and ",inline" flattens an embedded struct. The jsonschema tag may hold required, enum=,
+// minimum=, maximum=, exclusiveMinimum= and exclusiveMaximum=.
 func Load(target any, s Sources) *Document {
 	d := &Document{target: target, deny: s.DenyWarnings}
 	d.readFiles(s)
@@ -35,10 +35,10 @@ func Load(target any, s Sources) *Document {
 		}
 		d.override(o.Origin, o.Path, o.Value)
 	}
-	if d.unread {
+	if d.unreadable {
 		return d
 	}
-	if d.checkVersion(s.Version); d.unread {
+	if d.checkVersion(s.Version); d.unreadable {
 		return d
 	}
 	d.fill()
@@ -52,7 +52,7 @@ func (d *Document) fill() {
 	dec.value("", d.root, v, rules{})
 }
 
-// readFiles merges the files. The root is never nil: without files it is nowhere.
+// readFiles merges the files into d.root, which is an empty map if there are none.
 func (d *Document) readFiles(s Sources) {
 	defer func() {
 		if d.root == nil {
@@ -60,23 +60,23 @@ func (d *Document) readFiles(s Sources) {
 		}
 	}()
 	for i, f := range s.Files {
-		p := parsing{source: newFile(f, i), lookup: environment(s.Environ)}
+		p := sourceParser{source: newFile(f, i), lookup: environment(s.Environ)}
 		tree := p.document(f.Text)
 		d.problems = append(d.problems, p.problems...)
 		if tree == nil {
-			d.unread = d.unread || len(p.problems) > 0
+			d.unreadable = d.unreadable || len(p.problems) > 0
 			tree = newMapping(position{p.source, 1, 1})
 		}
 		if tree.kind != mapping {
 			d.report("", tree.at, fmt.Sprintf("expected a map of settings, got %s", tree.kind), "")
-			d.unread = true
+			d.unreadable = true
 			continue
 		}
 		d.root = merge(d.root, tree)
 	}
 }
 
-// environment looks variables up.
+// environment returns a lookup function over environ.
 func environment(environ []string) func(string) (string, bool) {
 	values := map[string]string{}
 	for _, pair := range environ {
@@ -89,7 +89,7 @@ func environment(environ []string) func(string) (string, bool) {
 	}
 }
 
-// readEnviron applies STARLING_A__B=value, in the order of the environment. An empty variable is none.
+// readEnviron applies each non-empty STARLING_A__B=value in order.
 func (d *Document) readEnviron(s Sources) {
 	for _, pair := range s.Environ {
 		name, value, _ := strings.Cut(pair, "=")
@@ -101,14 +101,13 @@ func (d *Document) readEnviron(s Sources) {
 	}
 }
 
-// layer makes a source without lines; layers are ordered as they are made.
+// layer returns a source that is not a file. It sorts after all files.
 func (d *Document) layer(name string) *source {
 	const afterFiles = 1 << 20
 	return &source{name: name, order: afterFiles}
 }
 
-// override puts one value from outside files into the tree. Lists and maps are written as in files,
-// in brackets and braces; everything else is taken as it is.
+// override sets one value from a flag or variable. A value that starts with a bracket or brace is parsed as YAML.
 func (d *Document) override(origin, path, value string) {
 	from := d.layer(origin)
 	at := position{source: from}
@@ -116,9 +115,9 @@ func (d *Document) override(origin, path, value string) {
 		d.report("", at, "names no setting", "name one, as in train.lr")
 		return
 	}
-	n := &node{at: at, text: value, plain: anything}
+	n := &node{at: at, text: value, plain: untyped}
 	if trimmed := strings.TrimSpace(value); strings.HasPrefix(trimmed, "[") || strings.HasPrefix(trimmed, "{") {
-		p := parsing{source: from}
+		p := sourceParser{source: from}
 		n = p.document([]byte(value))
 		for _, problem := range p.problems {
 			d.report(path, at, problem.What, problem.Hint)
@@ -126,12 +125,12 @@ func (d *Document) override(origin, path, value string) {
 		if n == nil {
 			return
 		}
-		n.unplace(at)
+		n.setPosition(at)
 	}
 	d.put(path, n)
 }
 
-// put lays a value over the tree.
+// put merges n into the tree at path.
 func (d *Document) put(path string, n *node) {
 	root, ok := set(d.root, split(path), n)
 	if !ok {
@@ -141,24 +140,24 @@ func (d *Document) put(path string, n *node) {
 	d.root = root
 }
 
-// unplace forgets lines: a value of the command line has none.
-func (n *node) unplace(at position) {
+// setPosition sets the position of n and all its descendants.
+func (n *node) setPosition(at position) {
 	n.at = at
 	for name, e := range n.field {
 		e.key = at
 		n.field[name] = e
-		e.value.unplace(at)
+		e.value.setPosition(at)
 	}
 	for _, item := range n.items {
-		item.unplace(at)
+		item.setPosition(at)
 	}
 }
 
-// Keys lists the keys at the top of some files, which tell what the files are. What is not YAML has none.
+// Keys returns the sorted top-level keys of files, by which a caller can tell their kind. Invalid YAML has none.
 func Keys(files []File) []string {
 	var keys []string
 	for i, f := range files {
-		p := parsing{source: newFile(f, i)}
+		p := sourceParser{source: newFile(f, i)}
 		if tree := p.document(f.Text); tree != nil {
 			keys = append(keys, tree.keys...)
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// merge lays over on top of base: maps merge, everything else replaces. Neither is written.
+// merge returns base overridden by over, modifying neither. Maps are merged and all else is replaced.
 func merge(base, over *node) *node {
 	if base == nil || base.kind != mapping || over.kind != mapping {
 		return over
@@ -24,9 +24,8 @@ func merge(base, over *node) *node {
 	return both
 }
 
-// set returns a copy of base in which the value at a path is replaced. Items of lists are found by name
-// or number; maps are made where there are none. It fails where a path enters a list that has no such
-// item.
+// set returns a copy of base with value merged in at path, creating maps as needed. List items are addressed by name
+// or index; it fails if there is no such item.
 func set(base *node, path []string, value *node) (*node, bool) {
 	if len(path) == 0 {
 		return merge(base, value), true

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// kind is what a node holds.
+// kind is the YAML kind of a node.
 type kind int
 
 const (
@@ -13,15 +13,15 @@ const (
 	mapping
 	sequence
 	null
-	unusable // it has been reported; nothing more is said about it
+	unusable // already reported as a problem
 )
 
-// String names the kind as messages do.
+// String returns the kind's name for error messages.
 func (k kind) String() string {
 	return [...]string{"a value", "a map", "a list", "nothing", "nothing"}[k]
 }
 
-// node is one value of the tree that all layers are merged into, before it meets a struct.
+// node is a value in the tree into which all sources are merged before decoding.
 type node struct {
 	kind  kind
 	at    position
@@ -38,12 +38,11 @@ type entry struct {
 	value *node
 }
 
-// scalarType is what YAML takes an unquoted scalar for. Values of the environment and the command line,
-// and those with a variable in them, may stand for anything.
+// scalarType is the YAML type of a scalar. Values from flags and variables are untyped.
 type scalarType int
 
 const (
-	anything scalarType = iota
+	untyped scalarType = iota
 	text
 	number
 	boolean
@@ -62,7 +61,7 @@ func (n *node) put(name string, e entry) {
 	n.field[name] = e
 }
 
-// label is how an item of a list is called in paths: by its name if it has one, or by its number.
+// label returns the path element for a list item: its name, or else its index.
 func (n *node) label(i int) string {
 	if name := n.items[i].name(); name != "" {
 		return name
@@ -70,7 +69,7 @@ func (n *node) label(i int) string {
 	return strconv.Itoa(i)
 }
 
-// name is the value of the key "name", if a path can hold it.
+// name returns the value of the key "name" if it is usable as a path element.
 func (n *node) name() string {
 	if n.kind != mapping {
 		return ""
@@ -98,8 +97,8 @@ func (n *node) index(label string) int {
 	return -1
 }
 
-// child returns the value below n that a path leads to first, and the rest of the path. Keys may hold
-// dots, as those of a sweep do: the longest that fits counts.
+// child follows the first step of path and returns the rest. Keys may contain dots, as in a sweep, so the longest
+// match wins.
 func (n *node) child(path []string) (below entry, rest []string, ok bool) {
 	if n.kind == sequence {
 		if i := n.index(path[0]); i >= 0 {
@@ -114,8 +113,7 @@ func (n *node) child(path []string) (below entry, rest []string, ok bool) {
 	return entry{}, nil, false
 }
 
-// find returns the value at a path; if it is missing, what is known of the nearest value above it, and
-// false.
+// find returns the entry at path, or its nearest existing ancestor and false.
 func (n *node) find(path string) (entry, bool) {
 	here := entry{key: n.at, value: n}
 	for rest := split(path); len(rest) > 0; {

@@ -12,15 +12,15 @@ import (
 	"github.com/goccy/go-yaml/token"
 )
 
-// parsing turns the text of one source into a tree.
-type parsing struct {
+// sourceParser turns the text of one source into a tree.
+type sourceParser struct {
 	source   *source
-	lookup   func(name string) (string, bool) // of the environment; nil: ${} stays as it is
+	lookup   func(name string) (string, bool) // looks up variables; nil disables substitution
 	problems Problems
 }
 
 // document returns the tree, or nil if the text is empty or is not YAML.
-func (p *parsing) document(text []byte) *node {
+func (p *sourceParser) document(text []byte) *node {
 	start := position{p.source, 1, 1}
 	if len(text) > maxFile {
 		p.report(start, fmt.Sprintf("larger than %d KiB", maxFile>>10), "is this the right file? edges fit a topology file")
@@ -50,7 +50,7 @@ func (p *parsing) document(text []byte) *node {
 	return p.value(bodies[0])
 }
 
-// parse calls the parser, which is known to panic on some texts that are not YAML.
+// parse calls the YAML parser, which panics on some invalid input.
 func parse(text []byte) (file *ast.File, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -61,7 +61,7 @@ func parse(text []byte) (file *ast.File, err error) {
 }
 
 // syntax reports an error of the parser.
-func (p *parsing) syntax(err error) {
+func (p *sourceParser) syntax(err error) {
 	at, what := position{p.source, 1, 1}, err.Error()
 	var located yaml.Error
 	if errors.As(err, &located) {
@@ -73,14 +73,14 @@ func (p *parsing) syntax(err error) {
 	p.report(at, what, "")
 }
 
-func (p *parsing) report(at position, what, hint string) {
+func (p *sourceParser) report(at position, what, hint string) {
 	p.problems = append(p.problems, Problem{at: at, What: what, Hint: hint})
 }
 
 const noAnchors = "anchors and aliases are not read"
 
-// at returns where a node begins: a block of keys begins with its first key.
-func (p *parsing) at(n ast.Node) position {
+// at returns the position of a node. A block mapping starts at its first key.
+func (p *sourceParser) at(n ast.Node) position {
 	switch m := n.(type) {
 	case *ast.MappingNode:
 		if !m.IsFlowStyle && len(m.Values) > 0 {
@@ -92,15 +92,15 @@ func (p *parsing) at(n ast.Node) position {
 	return p.place(n.GetToken())
 }
 
-func (p *parsing) place(t *token.Token) position {
+func (p *sourceParser) place(t *token.Token) position {
 	if t == nil || t.Position == nil {
 		return position{p.source, 1, 1}
 	}
 	return position{p.source, max(1, t.Position.Line), max(1, t.Position.Column)}
 }
 
-// value converts a node of the parser and reports what configuration files must not hold.
-func (p *parsing) value(n ast.Node) *node {
+// value converts an AST node and reports unsupported YAML features.
+func (p *sourceParser) value(n ast.Node) *node {
 	switch n := n.(type) {
 	case *ast.MappingNode:
 		return p.mapping(n, n.Values)
@@ -122,7 +122,7 @@ func (p *parsing) value(n ast.Node) *node {
 	return &node{kind: unusable, at: p.at(n)}
 }
 
-func (p *parsing) mapping(first ast.Node, values []*ast.MappingValueNode) *node {
+func (p *sourceParser) mapping(first ast.Node, values []*ast.MappingValueNode) *node {
 	m := newMapping(p.at(first))
 	for _, v := range values {
 		key := p.at(v.Key)
@@ -157,7 +157,7 @@ func keyText(key ast.MapKeyNode) (string, bool) {
 
 var exponentForm = regexp.MustCompile(`^[-+]?[0-9]+[eE][-+]?[0-9]+$`)
 
-func (p *parsing) scalar(n ast.Node) *node {
+func (p *sourceParser) scalar(n ast.Node) *node {
 	s := &node{at: p.at(n)}
 	switch n := n.(type) {
 	case *ast.StringNode:
@@ -178,12 +178,11 @@ func (p *parsing) scalar(n ast.Node) *node {
 	return s
 }
 
-// maxDepth bounds the nesting of a file: the parser is recursive, and a stack that overflows ends the
-// process.
+// maxDepth bounds nesting, because the parser is recursive and a stack overflow is fatal.
 const maxDepth = 200
 
-// tooDeep tells whether a text may nest too deeply, and in which line. It looks at brackets and at the
-// markers that open a level within one line, quoted or not, and at the steps of the indentation.
+// tooDeep reports whether text may nest too deeply, and on which line. It conservatively counts brackets, indentation
+// levels and inline markers, even inside quotes.
 func tooDeep(text []byte) (line int, deep bool) {
 	brackets, levels := 0, []int{}
 	for i, l := range bytes.Split(text, []byte("\n")) {

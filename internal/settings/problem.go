@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// Problem is a mistake in a configuration, or a warning.
+// Problem is an error or a warning about a configuration.
 type Problem struct {
-	Path string // of the value, "" if the place says it all
+	Path string // key path; may be empty
 	What string
-	Hint string // what to do, if that is known
+	Hint string // suggested fix; may be empty
 	ID   string // of a warning, such as W012
 
 	at position
 }
 
-// Problems are all mistakes of a configuration. It is an error.
+// Problems is an error that lists the problems of a configuration.
 type Problems []Problem
 
-// Where is the place of the problem: "file:line:column", or the flag or variable that holds the value.
+// Where returns "file:line:column", or the name of the flag or variable that set the value.
 func (p Problem) Where() string {
 	if p.at.line == 0 {
 		return p.at.source.name
@@ -29,7 +29,7 @@ func (p Problem) Where() string {
 	return fmt.Sprintf("%s:%d:%d", p.at.source.name, p.at.line, p.at.column)
 }
 
-// String is the problem in one line.
+// String formats the problem on one line.
 func (p Problem) String() string {
 	text := p.Where() + ": "
 	if p.Path != "" {
@@ -70,7 +70,7 @@ func (p Problem) snippet() string {
 	return shown + "\n     | " + indent + "^\n"
 }
 
-// MarshalJSON tells the place in fields of their own.
+// MarshalJSON encodes the problem with its source, line and column.
 func (p Problem) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		Source string `json:"source"`
@@ -83,7 +83,7 @@ func (p Problem) MarshalJSON() ([]byte, error) {
 	}{p.at.source.name, p.at.line, p.at.column, p.Path, p.What, p.Hint, p.ID})
 }
 
-// Error is every problem with its line, and how many there are.
+// Error formats every problem with its source line, followed by their count.
 func (ps Problems) Error() string {
 	count := fmt.Sprintf("%d problems", len(ps))
 	if len(ps) == 1 {
@@ -92,7 +92,7 @@ func (ps Problems) Error() string {
 	return ps.String() + count + "; schema: starling config schema"
 }
 
-// String is every problem with its line, each ending in a newline.
+// String formats every problem with its source line.
 func (ps Problems) String() string {
 	var b strings.Builder
 	for _, p := range ps {

@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// unit is one way to write a quantity: a suffix and what it is worth.
+// unit is a suffix and its multiplier.
 type unit struct {
-	suffix string
-	worth  float64
+	suffix     string
+	multiplier float64
 }
 
-// errUnit and errForm are in errors about quantities, so that a type with several forms can tell more.
+// errUnit and errForm let types with several notations give a better hint.
 var (
 	errUnit = errors.New("has no unit")
 	errForm = errors.New("is not a length of time")
 )
 
-// quantity parses a number with one of the units; hints show the first. "0" needs none. With errUnit the
-// bare number is returned.
+// quantity parses a number followed by one of units; 0 needs none. Hints use the first unit. With errUnit it also
+// returns the bare number.
 func quantity(text string, units []unit) (float64, error) {
 	number := strings.TrimRight(text, letters)
 	suffix := strings.TrimSpace(text[len(number):])
@@ -40,7 +40,7 @@ func quantity(text string, units []unit) (float64, error) {
 	}
 	for _, u := range units {
 		if u.suffix == suffix {
-			return x * u.worth, nil
+			return x * u.multiplier, nil
 		}
 	}
 	for _, u := range units {
@@ -63,16 +63,15 @@ func suffixes(units []unit) string {
 	return strings.Join(names, ", ")
 }
 
-// shortest prints x in the largest of the units, which are given from small to large, that leaves at
-// least 1 before the point.
+// shortest formats x in the largest unit that does not exceed it. units must be ascending.
 func shortest(x float64, units []unit) string {
 	best := units[0]
 	for _, u := range units {
-		if x >= u.worth {
+		if x >= u.multiplier {
 			best = u
 		}
 	}
-	return decimal(x/best.worth) + best.suffix
+	return decimal(x/best.multiplier) + best.suffix
 }
 
 func decimal(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
@@ -92,7 +91,7 @@ var sizes = []unit{
 // Bytes is an amount of memory or storage, written as 256MB or 64KiB.
 type Bytes int64
 
-// UnmarshalText reads an amount.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	x, err := quantity(string(text), sizes)
 	if err == nil && x >= math.MaxInt64 {
@@ -104,10 +103,10 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (b Bytes) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// String is the amount as it is written.
+// String formats the value with its unit.
 func (b Bytes) String() string {
 	if b > 0 && b%1024 == 0 && b%1000 != 0 {
 		return shortest(float64(b), []unit{{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}})
@@ -115,7 +114,7 @@ func (b Bytes) String() string {
 	return shortest(float64(b), []unit{{"B", 1}, {"kB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}})
 }
 
-// Form is the pattern of the text and an example.
+// Form returns a regular expression and an example for the JSON schema.
 func (Bytes) Form() (pattern, example string) {
 	return `^(0|[0-9]+(\.[0-9]+)?(B|[kKMGT]B|[KMG]iB))$`, "256MB"
 }
@@ -136,10 +135,10 @@ var rates = []unit{
 	{"Gbit/s", 1e9 / 8},
 }
 
-// Rate is a speed of transfer in bytes per second, written as 50Mbit or 50MB/s; 0 is no limit.
+// Rate is a bandwidth in bytes per second, written as 50Mbit or 50MB/s. 0 means no limit.
 type Rate float64
 
-// UnmarshalText reads a rate.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Rate) UnmarshalText(text []byte) error {
 	x, err := quantity(string(text), rates)
 	if err == nil {
@@ -148,10 +147,10 @@ func (r *Rate) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (r Rate) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// String is the rate as it is written.
+// String formats the value with its unit.
 func (r Rate) String() string {
 	if r == 0 {
 		return "0"
@@ -159,17 +158,17 @@ func (r Rate) String() string {
 	return shortest(float64(r), []unit{{"bit", 1.0 / 8}, {"kbit", 1e3 / 8}, {"Mbit", 1e6 / 8}, {"Gbit", 1e9 / 8}})
 }
 
-// Form is the pattern of the text and an example.
+// Form returns a regular expression and an example for the JSON schema.
 func (Rate) Form() (pattern, example string) {
 	return `^(0|[0-9]+(\.[0-9]+)?([kMG]?bit(/s)?|[kKMG]?B/s))$`, "50Mbit"
 }
 
 var factors = []unit{{"x", 1}}
 
-// Factor multiplies something that its key names; it is written as 10x.
+// Factor is a multiplier, written as 10x.
 type Factor float64
 
-// UnmarshalText reads a factor; a bare number is refused, so that nobody takes it for a time.
+// UnmarshalText parses a factor. It rejects a bare number, which could be mistaken for a duration.
 func (f *Factor) UnmarshalText(text []byte) error {
 	x, err := quantity(string(text), factors)
 	if err == nil {
@@ -178,21 +177,21 @@ func (f *Factor) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (f Factor) MarshalText() ([]byte, error) { return []byte(f.String()), nil }
 
-// String is the factor as it is written.
+// String formats the value with its unit.
 func (f Factor) String() string { return decimal(float64(f)) + "x" }
 
-// Form is the pattern of the text and an example.
+// Form returns a regular expression and an example for the JSON schema.
 func (Factor) Form() (pattern, example string) { return `^(0|[0-9]+(\.[0-9]+)?x)$`, "10x" }
 
 var percents = []unit{{"%", 1}}
 
-// Percent is a share, written as 10% and held as 0.1.
+// Percent is a fraction, written as 10% and stored as 0.1.
 type Percent float64
 
-// UnmarshalText reads a share.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (p *Percent) UnmarshalText(text []byte) error {
 	x, err := quantity(string(text), percents)
 	if errors.Is(err, errUnit) && x <= 1 {
@@ -204,11 +203,11 @@ func (p *Percent) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes what UnmarshalText reads.
+// MarshalText implements encoding.TextMarshaler.
 func (p Percent) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// String is the share as it is written.
+// String formats the value with its unit.
 func (p Percent) String() string { return strconv.FormatFloat(100*float64(p), 'g', 12, 64) + "%" }
 
-// Form is the pattern of the text and an example.
+// Form returns a regular expression and an example for the JSON schema.
 func (Percent) Form() (pattern, example string) { return `^(0|[0-9]+(\.[0-9]+)?%)$`, "10%" }

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// scalar fills a word, a truth or a number.
+// scalar decodes a string, boolean or number.
 func (d *decoder) scalar(path string, n *node, v reflect.Value, r rules) {
 	if n.kind == null {
 		d.report(path, n.at, "has no value", `give one, or remove the key`)
@@ -47,25 +48,20 @@ func (d *decoder) word(path string, n *node, v reflect.Value, r rules) {
 	}
 }
 
-// oneOf says what is wrong with a word that is not among the choices; without choices all are right.
+// oneOf describes a word that is not among choices. With no choices, any word is valid.
 func oneOf(word string, choices []string) (what, hint string) {
-	for _, c := range choices {
-		if word == c {
-			return "", ""
-		}
-	}
-	if len(choices) == 0 {
+	if len(choices) == 0 || slices.Contains(choices, word) {
 		return "", ""
 	}
 	hint = Suggest(word, choices)
-	if hint != "" && len(choices) > mostListed {
+	if hint != "" && len(choices) > maxListed {
 		return fmt.Sprintf("%q is not one of the %d that are known", word, len(choices)), hint
 	}
 	return fmt.Sprintf("%q is not one of %s", word, strings.Join(choices, ", ")), hint
 }
 
-// mostListed is the number of choices from which on they are listed only when none is like the word.
-const mostListed = 10
+// maxListed is the number of choices above which a suggestion replaces the full list.
+const maxListed = 10
 
 func (d *decoder) boolean(path string, n *node, v reflect.Value) {
 	switch {
@@ -82,7 +78,7 @@ func (d *decoder) number(path string, n *node, v reflect.Value, r rules) {
 	x, what := parseNumber(n, v.Type())
 	if what == "" {
 		for _, l := range r.limits {
-			if broken := l.broken(x); broken != "" {
+			if broken := l.violation(x); broken != "" {
 				what = n.text + " " + broken
 			}
 		}
@@ -94,7 +90,7 @@ func (d *decoder) number(path string, n *node, v reflect.Value, r rules) {
 	setNumber(v, n.text)
 }
 
-// parseNumber says what is wrong with the text as a number of type t, or "".
+// parseNumber parses n as type t. On failure, what describes the problem.
 func parseNumber(n *node, t reflect.Type) (x float64, what string) {
 	digits := strings.TrimLeft(n.text, "+-")
 	octal := len(digits) > 1 && digits[0] == '0' && '0' <= digits[1] && digits[1] <= '9'

@@ -15,8 +15,7 @@ type Value struct {
 	Origin string `json:"origin"`
 }
 
-// Values lists the effective settings in the order of the struct. What is empty and was not set by
-// anybody is left out.
+// Values lists the effective settings in field order, omitting those that are both zero and unset.
 func (d *Document) Values() []Value {
 	var all []Value
 	d.walk("", reflect.ValueOf(d.target).Elem(), func(path, text string, empty bool) {

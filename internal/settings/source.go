@@ -11,22 +11,22 @@ import (
 	"strings"
 )
 
-// Sources are the layers of a configuration, the later ones over the earlier ones: the defaults that
-// the target already holds, Files in their order, Environ, Set, Overrides.
+// Sources lists the layers of a configuration. From lowest to highest precedence they are the defaults, Files in
+// order, Environ, Set and Overrides.
 type Sources struct {
 	Files []File
-	// Environ is what os.Environ returns, or nil: STARLING_A__B_C sets a.b_c if it is not empty, and
-	// ${NAME} in files is replaced.
+	// Environ is the result of os.Environ, or nil. A non-empty STARLING_A__B_C sets a.b_c, and ${NAME} is substituted
+	// in files.
 	Environ []string
-	// Reserved are variables that begin with STARLING_ and are no settings.
+	// Reserved lists variables that start with STARLING_ but are not configuration keys.
 	Reserved []string
 	// Set holds key=value pairs, as in --set train.lr=0.1.
 	Set []string
 	// Overrides are values of dedicated flags and of sweeps.
 	Overrides []Override
-	// Version is the version of the format that this program reads; 0: the format has none.
+	// Version is the required format version, or 0 for an unversioned format.
 	Version int
-	// DenyWarnings makes problems of warnings.
+	// DenyWarnings turns warnings into errors.
 	DenyWarnings bool
 }
 
@@ -36,15 +36,14 @@ type File struct {
 	Text []byte
 }
 
-// Override is one value from elsewhere. Origin is how people know it, such as "--listen".
+// Override sets one value. Origin, such as "--listen", names its source in messages.
 type Override struct {
 	Origin, Path, Value string
-	// Tree is the value instead of Value, if it is not zero: it keeps the place where it was written.
+	// Tree replaces Value if it is not zero, and keeps its own source position.
 	Tree Tree
 }
 
-// maxFile bounds a configuration file, so that a wrong file is an error instead of a long wait: the time
-// that the parser needs can grow with the square of the length.
+// maxFile bounds the size of a file, because parsing can take quadratic time.
 const maxFile = 256 << 10
 
 // Open reads files; "-" is standard input.
@@ -65,7 +64,7 @@ func read(name string) ([]byte, error) {
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
-			return nil, errors.Unwrap(err) // the caller tells the name
+			return nil, errors.Unwrap(err) // the caller adds the name
 		}
 		defer file.Close()
 		in = file
@@ -78,12 +77,12 @@ func read(name string) ([]byte, error) {
 	return bytes.TrimPrefix(text, byteOrderMark), err
 }
 
-// byteOrderMark begins text files of some editors.
+// byteOrderMark is written at the start of a file by some editors.
 var byteOrderMark = []byte("\ufeff")
 
-// source is where a value came from: a line of a file, or something that has no lines.
+// source is a file, flag or environment variable.
 type source struct {
-	name  string   // of the file, or what Origin tells
+	name  string
 	lines []string // of a file
 	order int      // of the layer
 }
@@ -94,7 +93,7 @@ type position struct {
 	line, column int
 }
 
-// String is the place as "file:line", or the name of what has no lines.
+// String returns "file:line", or the name of a source that is not a file.
 func (p position) String() string {
 	if p.line == 0 {
 		return p.source.name

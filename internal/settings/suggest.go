@@ -44,8 +44,8 @@ func paths(t reflect.Type, above string) []string {
 	return all
 }
 
-// elsewhere tells where a key belongs that is unknown where it stands, or "".
-func elsewhere(t reflect.Type, key string) string {
+// suggestSection returns a hint if key exists in another section, or "".
+func suggestSection(t reflect.Type, key string) string {
 	for _, path := range paths(t, "") {
 		if strings.HasSuffix(path, "."+key) {
 			return fmt.Sprintf("did you mean %q?", path)
@@ -54,8 +54,8 @@ func elsewhere(t reflect.Type, key string) string {
 	return ""
 }
 
-// underscored tells which variable was meant by one with single underscores where two are needed, or "".
-func underscored(t reflect.Type, key string, at position) string {
+// suggestVariable returns a hint if a variable has single underscores where it needs two, or "".
+func suggestVariable(t reflect.Type, key string, at position) string {
 	if !strings.HasPrefix(at.source.name, prefix) {
 		return ""
 	}

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Path names a file or a folder. In a file it is relative to the folder of that file, elsewhere to the
-// working directory; ~/ is the home of the user.
+// Path is a file system path. In a configuration file it is relative to that file's directory, elsewhere to the
+// working directory. A leading ~/ is the user's home directory.
 type Path string
 
-// resolve returns the path as seen from the working directory.
+// resolve makes the path usable from the working directory.
 func (p Path) resolve(at position) Path {
 	text := string(p)
 	if rest, ok := strings.CutPrefix(text, "~/"); ok {
@@ -27,13 +27,13 @@ func (p Path) resolve(at position) Path {
 // Word is a name that may look like a number, such as a class or a peer, and needs no quotes.
 type Word string
 
-// UnmarshalText takes the word as it is written.
+// UnmarshalText accepts any text.
 func (w *Word) UnmarshalText(text []byte) error {
 	*w = Word(text)
 	return nil
 }
 
-// Words converts a list for others.
+// Words converts list to strings.
 func Words(list []Word) []string {
 	var all []string
 	for _, w := range list {

@@ -9,11 +9,11 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// Tree is a value of any kind as it was written, such as one of a sweep. It remembers its place, so that
-// what is found wrong when it is laid over a configuration (Override.Tree) is told there.
+// Tree is an undecoded YAML value, such as one entry of a sweep. It keeps its position, so that problems found when it
+// is applied as an Override point to where it was written.
 type Tree struct{ node *node }
 
-// String is the value in one line, maps and lists in braces and brackets.
+// String formats the value in YAML flow style.
 func (t Tree) String() string {
 	var b strings.Builder
 	if t.node != nil {
@@ -49,16 +49,16 @@ func (n *node) inline(b *strings.Builder) {
 	}
 }
 
-// MarshalText is String: a list of settings shows the value in one line.
+// MarshalText returns the same text as String.
 func (t Tree) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// IsMap tells whether the value has keys.
+// IsMap reports whether the value is a map.
 func (t Tree) IsMap() bool { return t.node != nil && t.node.kind == mapping }
 
-// IsScalar tells whether the value is one word or number.
+// IsScalar reports whether the value is a scalar.
 func (t Tree) IsScalar() bool { return t.node != nil && t.node.kind == scalar }
 
-// Get returns what a key of a map holds; the zero Tree if it is not there.
+// Get returns the value of a key, or the zero Tree.
 func (t Tree) Get(key string) Tree {
 	if !t.IsMap() {
 		return Tree{}
@@ -80,7 +80,7 @@ func (t Tree) Without(key string) Tree {
 	return Tree{rest}
 }
 
-// raw is the tree as maps, lists and scalars, so that Write writes what was read.
+// raw converts the tree to maps, lists and scalars for Write.
 func (n *node) raw() any {
 	switch n.kind {
 	case mapping:
@@ -102,7 +102,7 @@ func (n *node) raw() any {
 	}
 }
 
-// rawScalar is a number or a truth where the text may be one, or else text.
+// rawScalar returns a number or boolean if the scalar can be one, and text otherwise.
 func (n *node) rawScalar() any {
 	if n.plain == text || n.plain == exponent {
 		return escape(n.text)
@@ -120,8 +120,8 @@ func (n *node) rawScalar() any {
 	return escape(n.text)
 }
 
-// Difference returns the first value in which two documents of one kind differ, by its path; "" if there
-// is none. Values at and below the paths of skip do not count.
+// Difference returns the first path at which two documents differ, or "", and both values. It ignores the subtrees in
+// skip.
 func (d *Document) Difference(other *Document, skip ...string) (path, mine, others string) {
 	here, there := d.byPath(skip), other.byPath(skip)
 	for _, v := range append(d.Values(), other.Values()...) {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// form is what every type with a form of its own can do.
+// form is implemented by every unit type.
 type form interface {
 	encoding.TextMarshaler
 	Form() (pattern, example string)
@@ -126,8 +126,8 @@ func TestUnitsRefuse(t *testing.T) {
 	}
 }
 
-// TestUnitsComeBack: whatever is written is read as the same value and matches the published pattern.
-func TestUnitsComeBack(t *testing.T) {
+// Formatted values parse back unchanged and match the schema's pattern.
+func TestUnitsRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		whole := rapid.Int64Range(0, 1<<50).Draw(t, "whole")

@@ -12,8 +12,8 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// Write writes a configuration as YAML that Load reads back over the same defaults, which are a pointer to
-// such a struct as Load's target is. What is zero by default and in the configuration is left out.
+// Write encodes config as YAML that Load reads back over the same defaults. Both arguments point to structs of one
+// type. Fields that are zero in both are omitted.
 func Write(w io.Writer, config, defaults any) error {
 	tree, _ := plain(reflect.Indirect(reflect.ValueOf(config)), reflect.Indirect(reflect.ValueOf(defaults)))
 	text, err := yaml.MarshalWithOptions(tree, yaml.Indent(2), yaml.IndentSequence(true))
@@ -24,10 +24,9 @@ func Write(w io.Writer, config, defaults any) error {
 	return err
 }
 
-// plain returns v as maps, lists and scalars, and whether it says something: that it is not zero, or that
-// it is zero where base is not.
+// plain converts v to maps, lists and scalars, and reports whether it must be written: whether v or base is non-zero.
 func plain(v, base reflect.Value) (any, bool) {
-	says := !v.IsZero() || !reflect.DeepEqual(v.Interface(), base.Interface())
+	needed := !v.IsZero() || !reflect.DeepEqual(v.Interface(), base.Interface())
 	if t, ok := v.Interface().(Tree); ok {
 		if t.node == nil {
 			return nil, false
@@ -36,7 +35,7 @@ func plain(v, base reflect.Value) (any, bool) {
 	}
 	if m, ok := v.Interface().(encoding.TextMarshaler); ok && v.Kind() != reflect.Pointer {
 		text, err := m.MarshalText()
-		return escape(string(text)), says && err == nil
+		return escape(string(text)), needed && err == nil
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -60,13 +59,13 @@ func plain(v, base reflect.Value) (any, bool) {
 		}
 		return list, v.Len() > 0 || base.Len() > 0
 	case reflect.String:
-		return escape(v.String()), says
+		return escape(v.String()), needed
 	default:
-		return v.Interface(), says
+		return v.Interface(), needed
 	}
 }
 
-// escape doubles dollars that Load would take for variables.
+// escape doubles the dollar signs that Load would treat as variable references.
 func escape(text string) string {
 	if reference.MatchString(text) {
 		return strings.ReplaceAll(text, "$", "$$")
@@ -87,7 +86,7 @@ func plainMap(v reflect.Value) any {
 func plainStruct(v, base reflect.Value) (any, bool) {
 	fields := yaml.MapSlice{}
 	for _, f := range fieldsOf(v.Type()) {
-		if value, says := plain(v.FieldByIndex(f.index), base.FieldByIndex(f.index)); says {
+		if value, needed := plain(v.FieldByIndex(f.index), base.FieldByIndex(f.index)); needed {
 			fields = append(fields, yaml.MapItem{Key: f.name, Value: value})
 		}
 	}

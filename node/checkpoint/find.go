@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// ModelFile is the file of a checkpoint that holds the estimate, by tensor.
+// ModelFile is the file of a checkpoint that holds the model's tensors.
 const ModelFile = "model.safetensors"
 
-// Find returns a checkpoint to be read beside a running peer: that in the folder itself, or the newest
-// valid one below it. It takes no lock and changes nothing.
+// Find returns the checkpoint in dir, or the newest valid one below it. It takes no lock and writes nothing, so it can
+// be used while the peer runs.
 func Find(dir string) (*Loaded, error) {
 	if _, err := os.Stat(filepath.Join(dir, manifestName)); !errors.Is(err, fs.ErrNotExist) {
 		return (&Store{dir: filepath.Dir(dir)}).load(filepath.Base(dir))
@@ -38,8 +38,7 @@ func Find(dir string) (*Loaded, error) {
 	return nil, errors.New(strings.Join(reasons, "\n"))
 }
 
-// ReadModel reads the tensors of a model, and the notes beside them: of a checkpoint, of the newest one in a folder, or
-// of a safetensors file.
+// ReadModel reads tensors and metadata from a safetensors file, a checkpoint or a directory of checkpoints.
 func ReadModel(path string) (tensors []Tensor, notes map[string]string, err error) {
 	info, err := os.Stat(path)
 	if err != nil {

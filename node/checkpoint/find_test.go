@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestFindTakesTheNewestThatIsWhole(t *testing.T) {
+func TestFindReturnsNewestValid(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if _, err := Find(dir); err == nil || err.Error() != dir+" holds no checkpoint" {
@@ -39,7 +39,7 @@ func TestFindTakesTheNewestThatIsWhole(t *testing.T) {
 	}
 }
 
-func TestFindTellsWhyAllAreSkipped(t *testing.T) {
+func TestFindReportsSkipped(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "ckpt-00000001"), 0o755); err != nil {

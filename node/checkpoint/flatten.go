@@ -9,8 +9,7 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// Flatten lays tensors out as the flat parameter vector of a model. It names the first tensor that the
-// model has and the file has not, or has with another shape.
+// Flatten concatenates tensors into the parameter vector of model. The error names the first mismatch.
 func Flatten(tensors []Tensor, model []train.Tensor) ([]float32, error) {
 	byName := make(map[string]Tensor, len(tensors))
 	for _, t := range tensors {
@@ -36,7 +35,7 @@ func Flatten(tensors []Tensor, model []train.Tensor) ([]float32, error) {
 	return flat, nil
 }
 
-// floats returns the numbers of a tensor, each rounded to a float32.
+// floats returns the elements as float32.
 func (t Tensor) floats() []float32 {
 	if t.Raw == nil {
 		return t.Values
@@ -46,8 +45,8 @@ func (t Tensor) floats() []float32 {
 	return values
 }
 
-// Fill lays the tensors of a file out as a model has them in memory. Floats may have another type there. It names
-// the first tensor that differs.
+// Fill copies tensors into a buffer with the model's layout, converting between float types. The error names the first
+// mismatch.
 func Fill(tensors []Tensor, model tensor.Layout) ([]byte, error) {
 	byName := make(map[string]Tensor, len(tensors))
 	for _, t := range tensors {
@@ -57,7 +56,7 @@ func Fill(tensors []Tensor, model tensor.Layout) ([]byte, error) {
 	for i, s := range model.Specs {
 		t, ok := byName[s.Name]
 		if !ok {
-			return nil, missing(s, tensors, model.Specs)
+			return nil, missingTensorError(s, tensors, model.Specs)
 		}
 		got := tensor.Spec{Name: s.Name, Shape: t.Shape, Type: cmp.Or(t.Type, tensor.F32)}
 		same := got.Type == s.Type
@@ -76,9 +75,9 @@ func Fill(tensors []Tensor, model tensor.Layout) ([]byte, error) {
 	return buffer, nil
 }
 
-// missing says that a file has not all of a model, and what it may have instead: of tied tensors each library saves
-// another one.
-func missing(want tensor.Spec, tensors []Tensor, model []tensor.Spec) error {
+// missingTensorError names a missing tensor and a likely substitute: libraries differ in which of two tied tensors
+// they save.
+func missingTensorError(want tensor.Spec, tensors []Tensor, model []tensor.Spec) error {
 	for _, t := range tensors {
 		known := slices.ContainsFunc(model, func(s tensor.Spec) bool { return s.Name == t.Name })
 		if !known && slices.Equal(t.Shape, want.Shape) {

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// saver goes on from the newest checkpoint and prints a line after every save.
+// saver resumes from the newest checkpoint and prints the step after every save.
 func saver(dir string) error {
 	s, err := Open(dir, 2)
 	if err != nil {
@@ -49,9 +49,9 @@ func saver(dir string) error {
 // kills is how often a process is killed in each folder.
 var kills = 50
 
-// TestProcessesKilledWhileTheySaveLoseNothing kills a process that does nothing but save, at a random
-// moment, again and again. What it said was saved must be there, and nothing may be half written.
-func TestProcessesKilledWhileTheySaveLoseNothing(t *testing.T) {
+// A process that saves in a loop is killed at random times. Every save it reported must survive, and no partial
+// checkpoint may remain.
+func TestKillDuringSave(t *testing.T) {
 	t.Parallel()
 	const folders = 4
 	for folder := range folders {
@@ -84,8 +84,7 @@ func TestProcessesKilledWhileTheySaveLoseNothing(t *testing.T) {
 	}
 }
 
-// killOnce starts a saver, kills it some time after its first save, and returns the last step that it
-// said was saved.
+// killOnce starts a saver, kills it some time after its first save, and returns the last step it reported.
 func killOnce(t *testing.T, dir string, after time.Duration) (said uint64) {
 	t.Helper()
 	saver := exec.Command(os.Args[0])

@@ -10,31 +10,29 @@ import (
 	"path/filepath"
 )
 
-// Wanted is what a checkpoint must be of to be resumed from. With an empty signature any model will do, and with empty
-// terms whatever its inputs and outputs stand for.
+// Wanted identifies the checkpoints that a peer may resume from. An empty Signature or Terms matches any.
 type Wanted struct{ Run, Peer, Signature, Terms string }
 
-// Loaded is a checkpoint whose files were all found to be what its manifest says.
+// Loaded is a checkpoint whose files were verified against its manifest.
 type Loaded struct {
 	Name     string
 	Manifest Manifest
 	dir      string
 }
 
-// Skipped is a checkpoint that did not load.
+// Skipped is a checkpoint that could not be used.
 type Skipped struct{ Name, Reason string }
 
-// String names the checkpoint and tells why.
+// String returns the name and the reason.
 func (s Skipped) String() string {
 	return fmt.Sprintf("checkpoint %s was skipped: %s", s.Name, s.Reason)
 }
 
-// ErrForeign is behind the error for a checkpoint of another run, peer or model.
+// ErrForeign is wrapped by the error for a checkpoint of another run, peer or model.
 var ErrForeign = errors.New("it belongs to something else")
 
-// Latest returns the newest valid checkpoint, or nil when there is none, and every newer one that was
-// skipped. When all that are valid are of another run, peer or model it is an error: guessing would lose
-// somebody's work.
+// Latest returns the newest valid checkpoint that matches want, or nil, and the newer ones that it skipped. If there
+// are valid checkpoints but none matches, it returns ErrForeign rather than risk overwriting another run.
 func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 	names, err := s.names()
 	if err != nil {
@@ -42,18 +40,18 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 	}
 	var skipped []Skipped
 	var foreign error
-	s.unfit, s.foreign, s.current = nil, nil, ""
+	s.skipped, s.foreign, s.current = nil, nil, ""
 	for _, name := range names {
 		loaded, err := s.load(name)
 		if s.refused[name] != nil {
 			err = s.refused[name]
 		}
 		if err != nil {
-			skipped, s.unfit = append(skipped, Skipped{name, err.Error()}), append(s.unfit, name)
+			skipped, s.skipped = append(skipped, Skipped{name, err.Error()}), append(s.skipped, name)
 			continue
 		}
 		if err := want.check(loaded.Manifest); err != nil {
-			skipped, s.unfit = append(skipped, Skipped{name, "it " + err.Error()}), append(s.unfit, name)
+			skipped, s.skipped = append(skipped, Skipped{name, "it " + err.Error()}), append(s.skipped, name)
 			s.foreign = append(s.foreign, name)
 			if foreign == nil {
 				foreign = fmt.Errorf("checkpoint %s in %s %w", name, s.dir, err)
@@ -66,7 +64,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 	return nil, skipped, foreign
 }
 
-// Refuse has Latest skip a checkpoint that is what its manifest says and yet of no use.
+// Refuse makes Latest skip a checkpoint that is intact but could not be restored.
 func (s *Store) Refuse(name string, why error) {
 	if s.refused == nil {
 		s.refused = map[string]error{}
@@ -110,7 +108,7 @@ func (s *Store) load(name string) (*Loaded, error) {
 }
 
 func verify(path string, want FileInfo) error {
-	info, err := os.Stat(path) // before it is opened: a pipe would wait for somebody who writes
+	info, err := os.Stat(path) // opening a named pipe would block
 	switch {
 	case err != nil:
 		return err
@@ -134,7 +132,7 @@ func verify(path string, want FileInfo) error {
 	return nil
 }
 
-// Read hands a file of the checkpoint to read, with its size.
+// Read calls read with the content and size of one file.
 func (l *Loaded) Read(name string, read func(r io.Reader, size int64) error) error {
 	info, ok := l.Manifest.Files[name]
 	if !ok {

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 )
 
-// ErrLocked says that somebody else has the lock of a file.
+// ErrLocked is returned when a file is already locked.
 var ErrLocked = errors.New("it is in use by another agent")
 
-// lockDir takes the lock of a directory until the file is closed or the process ends.
+// lockDir locks a directory until the returned file is closed or the process exits.
 func lockDir(dir string) (*os.File, error) {
 	file, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

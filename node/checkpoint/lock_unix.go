@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Lock takes the lock of a file until it is closed or the process ends. ErrLocked means that it is taken.
+// Lock locks a file until it is closed or the process exits. It returns ErrLocked instead of waiting.
 func Lock(file *os.File) error {
 	err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -17,8 +17,8 @@ func Lock(file *os.File) error {
 	return err
 }
 
-// Unlock gives the lock up and closes the file. Closing alone would not do: a program that this process is
-// just starting may hold a copy of the file for a moment.
+// Unlock unlocks and closes the file. Closing is not enough: a child process holds a copy of the descriptor between
+// fork and exec.
 func Unlock(file *os.File) error {
 	return errors.Join(syscall.Flock(int(file.Fd()), syscall.LOCK_UN), file.Close())
 }

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Lock takes the lock of a file until it is closed or the process ends. ErrLocked means that it is taken.
+// Lock locks a file until it is closed or the process exits. It returns ErrLocked instead of waiting.
 func Lock(file *os.File) error {
 	const mode = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
-	beyond := &windows.Overlapped{OffsetHigh: 1 << 30} // others may not even read what is locked
+	beyond := &windows.Overlapped{OffsetHigh: 1 << 30} // lock past the end: a locked range is unreadable
 	err := windows.LockFileEx(windows.Handle(file.Fd()), mode, 0, 1, 0, beyond)
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
 		return ErrLocked
@@ -18,5 +18,5 @@ func Lock(file *os.File) error {
 	return err
 }
 
-// Unlock gives the lock up and closes the file.
+// Unlock unlocks and closes the file.
 func Unlock(file *os.File) error { return file.Close() }

@@ -1,9 +1,8 @@
-// Package checkpoint keeps a peer's state on disk so that a crash at any instant loses at most the time
-// since the last save.
+// Package checkpoint stores a peer's state so that a crash loses only the work since the last save. It also reads and
+// writes model files. Start at [Store.Save] and [Store.Latest].
 //
-// A checkpoint is a directory ckpt-<steps> with its files and one manifest that names the size and
-// SHA-256 of each. It is written beside under a temporary name, flushed, and renamed: a checkpoint is
-// there as a whole or not at all, and the model, the trainer and the machine in it are of one moment.
+// A checkpoint is a directory ckpt-<steps> with a manifest that lists the size and SHA-256 of each file. It is written
+// under a temporary name, synced and renamed, so it is either complete or absent.
 package checkpoint
 
 import (
@@ -25,31 +24,31 @@ const (
 	maxManifestBytes = 1 << 20
 )
 
-// Manifest says what a checkpoint holds and whose it is.
+// Manifest describes the owner and the contents of a checkpoint.
 type Manifest struct {
 	Version int    `json:"version"`
 	Run     string `json:"run"`
 	Peer    string `json:"peer"`
 	// Signature is the hash of the model's tensors: names, shapes, types.
 	Signature string `json:"signature"`
-	// Terms say what a built-in model's inputs and outputs stand for.
+	// Terms describes the columns and classes of a built-in model.
 	Terms string `json:"terms,omitempty"`
-	// Tensors are those of a model that is trained in another process.
+	// Tensors is the layout of a training script's model.
 	Tensors []tensor.Spec `json:"tensors,omitempty"`
-	// Frozen are hashes of those that are frozen, by name.
+	// Frozen maps the names of frozen tensors to their hashes.
 	Frozen map[string]string `json:"frozen,omitempty"`
 	Recipe string            `json:"recipe"`
 	Seed   uint64            `json:"seed"`
 	Round  uint64            `json:"round"`
 	Steps  uint64            `json:"steps"`
 	Saved  time.Time         `json:"saved"`
-	// Loss on held-out samples, as it was evaluated last; nil: it was not.
+	// Loss is the last held-out loss of a built-in model, or the training loss of any other. It is nil if unknown.
 	Loss *float64 `json:"loss,omitempty"`
-	// Files are the sizes and hashes of the files beside the manifest, filled in by Save.
+	// Files describes the other files of the checkpoint. Save sets it.
 	Files map[string]FileInfo `json:"files"`
 }
 
-// FileInfo is what a file must be for the checkpoint to be valid.
+// FileInfo is the expected size and hash of a file.
 type FileInfo struct {
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"`

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// FuzzManifest loads checkpoints with any manifest: none may name a file outside of its folder, and none
-// may be taken for whole unless the files are there.
+// FuzzManifest checks that no manifest can refer outside its directory or load without its files.
 func FuzzManifest(f *testing.F) {
 	text, err := json.Marshal(Manifest{
 		Version: manifestVersion, Run: "lab", Peer: "p1", Signature: "d877", Steps: 7, Saved: time.Unix(1, 0).UTC(),
@@ -20,7 +19,7 @@ func FuzzManifest(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(string(text))
-	// The SHA-256 of nothing.
+	// The SHA-256 of an empty file.
 	const empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 	for _, name := range []string{"model", "gone", "../model", "/etc/passwd", ".", "..", ""} {
 		f.Add(strings.Replace(string(text), `"files":{}`, `"files":{"`+name+`":{"bytes":0,"sha256":"`+empty+`"}}`, 1))

@@ -10,25 +10,23 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// kinds are NumPy's names of types of numbers. It has none for BF16.
-var kinds = map[tensor.Number]string{
+// numpyTypes maps element types to NumPy's names. NumPy has no BF16.
+var numpyTypes = map[tensor.Number]string{
 	tensor.F64: "<f8", tensor.F32: "<f4", tensor.F16: "<f2", tensor.I64: "<i8", "I32": "<i4", "I16": "<i2", "I8": "|i1",
 	"U8": "|u1", "BOOL": "|b1",
 }
 
-// WriteNPZ writes tensors as numpy.savez does: a zip file with one .npy file for each. BF16 becomes float32. A note of
-// the task lies beside them as task.json.
+// WriteNPZ writes tensors as numpy.savez does: a zip archive with one .npy file each. BF16 is converted to float32,
+// and the TaskNote is stored as task.json.
 func WriteNPZ(out io.Writer, tensors []Tensor, notes map[string]string) error {
 	archive := zip.NewWriter(out)
 	for _, t := range tensors {
 		if t.Type == tensor.BF16 {
-			t.Values = make([]float32, len(t.Raw)/2)
-			t.Type.Read(t.Values, t.Raw)
-			t.Raw = nil
+			t.Values, t.Raw = t.floats(), nil
 		}
-		kind := kinds[tensor.F32]
+		kind := numpyTypes[tensor.F32]
 		if t.Raw != nil {
-			kind = kinds[t.Type]
+			kind = numpyTypes[t.Type]
 		}
 		if kind == "" {
 			return fmt.Errorf("tensor %q: NumPy has no %s", t.Name, t.Type)
@@ -56,8 +54,7 @@ func WriteNPZ(out io.Writer, tensors []Tensor, notes map[string]string) error {
 	return archive.Close()
 }
 
-// npyHeader is the start of a .npy file of version 1.0: a magic, the length of what follows, and a Python
-// dictionary that ends at a multiple of 64 bytes.
+// npyHeader returns a version 1.0 header: the magic string, a length, and a Python dictionary padded to 64 bytes.
 func npyHeader(kind string, shape []int) []byte {
 	var dims strings.Builder
 	for _, n := range shape {

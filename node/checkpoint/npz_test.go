@@ -10,7 +10,7 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// What numpy.savez writes for the same arrays, but for the time stamps of the archive.
+// The output matches that of numpy.savez, apart from timestamps.
 func TestNPZ(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
@@ -55,8 +55,7 @@ func TestNPZ(t *testing.T) {
 	}
 }
 
-// A model of several types comes back as it was, and fills the memory of a trainer that has the same.
-func TestModelsOfSeveralTypes(t *testing.T) {
+func TestFillConvertsTypes(t *testing.T) {
 	t.Parallel()
 	all := []Tensor{
 		{Name: "w", Shape: []int{2}, Values: []float32{1, -2}},

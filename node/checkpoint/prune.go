@@ -12,41 +12,41 @@ import (
 
 const (
 	asidePrefix = "aside-"
-	// oldSuffix marks what nobody asked to have put aside: it is forgotten in time.
+	// oldSuffix marks checkpoints that were archived automatically. Only the newest of them are kept.
 	oldSuffix = "-old"
-	// replacedPrefix is before the name of a checkpoint while another takes its place.
+	// replacedPrefix marks a checkpoint while it is being replaced.
 	replacedPrefix = ".replaced-"
 )
 
-// PutAside renames all checkpoints so that a fresh start does not find them. They are not deleted.
+// PutAside archives all checkpoints under names that Latest ignores, and returns their number.
 func (s *Store) PutAside() (int, error) {
 	names, err := s.names()
 	if err != nil {
 		return 0, err
 	}
 	for _, name := range names {
-		if err := s.putAside(name, ""); err != nil {
+		if err := s.archive(name, ""); err != nil {
 			return 0, fmt.Errorf("put checkpoint %s aside: %w", name, err)
 		}
 	}
 	return len(names), nil
 }
 
-// retire puts a checkpoint aside that is in the way. One of somebody else stays for good.
+// retire archives an unusable checkpoint. One that belongs to another run, peer or model is never deleted.
 func (s *Store) retire(name string) error {
 	if slices.Contains(s.foreign, name) {
-		return s.putAside(name, "")
+		return s.archive(name, "")
 	}
-	return s.putAside(name, oldSuffix)
+	return s.archive(name, oldSuffix)
 }
 
-func (s *Store) putAside(name, suffix string) error {
+func (s *Store) archive(name, suffix string) error {
 	path := filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, time.Now().UnixNano(), suffix))
 	return os.Rename(filepath.Join(s.dir, name), path)
 }
 
-// forget deletes all but the newest of those that were retired, as many as there are checkpoints.
-func (s *Store) forget() error {
+// pruneRetired deletes all but the newest s.keep retired checkpoints.
+func (s *Store) pruneRetired() error {
 	old, err := filepath.Glob(filepath.Join(s.dir, asidePrefix+savedPrefix+"*"+oldSuffix))
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (s *Store) forget() error {
 	return nil
 }
 
-// restoreReplaced gives a checkpoint its name back if none took its place, and else deletes it.
+// restoreReplaced completes or rolls back an interrupted replacement.
 func (s *Store) restoreReplaced() error {
 	replaced, err := filepath.Glob(filepath.Join(s.dir, replacedPrefix+"*"))
 	for _, path := range replaced {
@@ -78,8 +78,8 @@ func (s *Store) restoreReplaced() error {
 	return err
 }
 
-// prune forgets all but the newest checkpoints, counted from the one that was just saved. Newer ones and those that
-// are unfit are put aside: they did not load, or are not of this peer or its time line.
+// prune keeps latest, its most recent predecessors and the best checkpoint, and deletes the rest. Checkpoints that
+// Latest skipped, or that are ahead of latest, are retired instead.
 func (s *Store) prune(latest string) error {
 	if err := s.fault("prune"); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (s *Store) prune(latest string) error {
 	kept := names[at : at+1 : at+1]
 	for i, name := range names {
 		switch {
-		case i > at && !slices.Contains(s.unfit, name):
+		case i > at && !slices.Contains(s.skipped, name):
 			kept = append(kept, name)
 		case i != at:
 			if err := s.retire(name); err != nil {
@@ -110,11 +110,11 @@ func (s *Store) prune(latest string) error {
 			return err
 		}
 	}
-	return s.forget()
+	return s.pruneRetired()
 }
 
-// best returns the checkpoint with the least loss, or "" if none has one. It is kept beside the newest: a run that
-// goes wrong slowly would otherwise push out the last one that was any good.
+// best returns the checkpoint with the lowest loss, or "" if none has one. It is always kept, so that a slowly
+// degrading run does not evict its last good model.
 func (s *Store) best(names []string) string {
 	best, least := "", 0.0
 	for _, name := range names {

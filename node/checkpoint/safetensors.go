@@ -15,16 +15,16 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// Tensor is one named tensor, in row-major order: float32 Values, or numbers of any Type as they are in memory.
+// Tensor is a named tensor in row-major order. It holds either float32 Values or Raw elements of any Type.
 type Tensor struct {
 	Name   string
 	Shape  []int
 	Values []float32
 	Type   tensor.Number // of Raw
-	Raw    []byte        // nil: there are Values
+	Raw    []byte        // nil if Values is used
 }
 
-// bytes returns the length of the tensor's values, or an error if they are not as many as its shape has.
+// bytes returns the size of the data, or an error if it does not match the shape.
 func (t Tensor) bytes() (int64, error) {
 	n, err := elements(t.Shape)
 	held := 4 * int64(len(t.Values))
@@ -38,13 +38,13 @@ func (t Tensor) bytes() (int64, error) {
 	return held, nil
 }
 
-// Limits of what ReadTensors accepts: a header holds the names of tensors, and of a table's columns.
+// The header can be large, because its metadata lists the columns of a table.
 const (
 	maxHeaderBytes = 100 << 20
 	metadataKey    = "__metadata__"
 )
 
-// TaskNote is the note in a file of tensors that says in JSON what a built-in model's inputs and outputs stand for.
+// TaskNote is the metadata key whose JSON value describes the inputs and outputs of a built-in model.
 const TaskNote = "task"
 
 type tensorHeader struct {
@@ -73,7 +73,7 @@ func WriteTensors(out io.Writer, tensors []Tensor, metadata map[string]string) e
 	return buffered.Flush()
 }
 
-// write writes the numbers of a tensor.
+// write writes the elements in little-endian order.
 func (t Tensor) write(out io.Writer) error {
 	if t.Raw != nil {
 		_, err := out.Write(t.Raw)
@@ -117,7 +117,7 @@ func encodeHeader(tensors []Tensor, metadata map[string]string) ([]byte, error) 
 	if len(header) > maxHeaderBytes-8 {
 		return nil, fmt.Errorf("header of %d bytes: at most %d are read", len(header), maxHeaderBytes)
 	}
-	// Spaces up to a multiple of eight align the values for readers that map the file.
+	// Pad to a multiple of eight, to align the data for readers that use mmap.
 	return append(header, strings.Repeat(" ", (8-len(header)%8)%8)...), nil
 }
 
@@ -127,7 +127,7 @@ func ReadTensors(in io.Reader, size int64) ([]Tensor, map[string]string, error) 
 	buffered := bufio.NewReaderSize(in, 1<<20)
 	var length [8]byte
 	if _, err := io.ReadFull(buffered, length[:]); err != nil {
-		return nil, nil, fmt.Errorf("safetensors: %w", short(err))
+		return nil, nil, fmt.Errorf("safetensors: %w", truncatedError(err))
 	}
 	n := binary.LittleEndian.Uint64(length[:])
 	if n > maxHeaderBytes || int64(n) > size-8 {
@@ -136,7 +136,7 @@ func ReadTensors(in io.Reader, size int64) ([]Tensor, map[string]string, error) 
 	}
 	header := make([]byte, n)
 	if _, err := io.ReadFull(buffered, header); err != nil {
-		return nil, nil, fmt.Errorf("safetensors: %w", short(err))
+		return nil, nil, fmt.Errorf("safetensors: %w", truncatedError(err))
 	}
 	tensors, metadata, err := decodeHeader(header, size-8-int64(n))
 	if err != nil {
@@ -149,20 +149,20 @@ func ReadTensors(in io.Reader, size int64) ([]Tensor, map[string]string, error) 
 			err = readValues(buffered, t.Values)
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("safetensors: tensor %q: %w", tensors[i].Name, short(err))
+			return nil, nil, fmt.Errorf("safetensors: tensor %q: %w", tensors[i].Name, truncatedError(err))
 		}
 	}
 	return tensors, metadata, nil
 }
 
-func short(err error) error {
+func truncatedError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the file is cut short")
 	}
 	return err
 }
 
-// decodeHeader checks that the tensors fill exactly the bytes of the body, and makes room for them.
+// decodeHeader validates the header against the size of the body and allocates the tensors.
 func decodeHeader(header []byte, body int64) ([]Tensor, map[string]string, error) {
 	var entries map[string]json.RawMessage
 	if err := json.Unmarshal(header, &entries); err != nil {
@@ -191,7 +191,7 @@ func decodeHeader(header []byte, body int64) ([]Tensor, map[string]string, error
 		x, y := heads[a.Name].Offsets, heads[b.Name].Offsets
 		return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[1], y[1]))
 	})
-	if err := place(tensors, heads, body); err != nil {
+	if err := checkOffsets(tensors, heads, body); err != nil {
 		return nil, nil, err
 	}
 	for i, t := range tensors {
@@ -206,8 +206,8 @@ func decodeHeader(header []byte, body int64) ([]Tensor, map[string]string, error
 	return tensors, metadata, nil
 }
 
-// place checks that the tensors lie one after the other and end with the body.
-func place(tensors []Tensor, heads map[string]tensorHeader, body int64) error {
+// checkOffsets verifies that the tensors are contiguous and fill the body.
+func checkOffsets(tensors []Tensor, heads map[string]tensorHeader, body int64) error {
 	at := int64(0)
 	for _, t := range tensors {
 		head := heads[t.Name]
@@ -231,7 +231,7 @@ func place(tensors []Tensor, heads map[string]tensorHeader, body int64) error {
 	return nil
 }
 
-// elements multiplies a shape without overflow.
+// elements returns the number of elements of a shape, checking for overflow.
 func elements(shape []int) (int64, error) {
 	n := int64(1)
 	for _, d := range shape {

@@ -36,7 +36,7 @@ func decode(content []byte) ([]Tensor, map[string]string, error) {
 	return ReadTensors(bytes.NewReader(content), int64(len(content)))
 }
 
-func TestTensorsComeBackAsTheyWere(t *testing.T) {
+func TestTensorsRoundTrip(t *testing.T) {
 	t.Parallel()
 	metadata := map[string]string{"run": "lab"}
 	content := encode(t, tensors(), metadata)
@@ -60,7 +60,7 @@ func TestTensorsComeBackAsTheyWere(t *testing.T) {
 
 func byName(a, b Tensor) int { return strings.Compare(a.Name, b.Name) }
 
-func TestTheFormatIsThatOfOtherPrograms(t *testing.T) {
+func TestSafetensorsEncoding(t *testing.T) {
 	t.Parallel()
 	got := encode(t, []Tensor{{Name: "w", Shape: []int{1, 2}, Values: []float32{1, -2}}}, nil)
 	header := `{"w":{"dtype":"F32","shape":[1,2],"data_offsets":[0,8]}}`
@@ -70,7 +70,7 @@ func TestTheFormatIsThatOfOtherPrograms(t *testing.T) {
 	}
 }
 
-func TestTensorsThatCannotBeWritten(t *testing.T) {
+func TestWriteTensorsErrors(t *testing.T) {
 	t.Parallel()
 	for _, bad := range [][]Tensor{
 		{{Name: "a", Shape: []int{2}, Values: []float32{1}}},
@@ -90,7 +90,7 @@ func file(header string, body int) []byte {
 	return append(append(content, header...), make([]byte, body)...)
 }
 
-func TestFilesThatAreRefused(t *testing.T) {
+func TestReadTensorsErrors(t *testing.T) {
 	t.Parallel()
 	whole := encode(t, tensors(), nil)
 	big := fmt.Sprint(int64(1) << 40)
@@ -117,7 +117,7 @@ func TestFilesThatAreRefused(t *testing.T) {
 		{"metadata of numbers", file(`{"__metadata__":{"a":1}}`, 0), "metadata"},
 	} {
 		if _, _, err := decode(c.content); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v does not say %q", c.name, err, c.want)
+			t.Errorf("%s: %v does not contain %q", c.name, err, c.want)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func FuzzReadTensors(f *testing.F) {
 			return
 		}
 		if meta == nil {
-			t.Fatal("nobody can add a note")
+			t.Fatal("metadata is nil")
 		}
 		values := 0
 		for _, tensor := range got {
@@ -172,7 +172,7 @@ func TestFlattenFollowsTheModel(t *testing.T) {
 		{tensors()[:3], "3 tensors, the model 2"},
 	} {
 		if _, err := Flatten(c.have, model); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%v does not say %q", err, c.want)
+			t.Errorf("%v does not contain %q", err, c.want)
 		}
 	}
 }

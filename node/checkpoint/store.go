@@ -29,19 +29,19 @@ type Store struct {
 	dir  string
 	keep int
 	lock *os.File
-	// unfit are the checkpoints that Latest skipped. They must not push out what is good.
-	unfit   []string
-	foreign []string // those of them that are of another run, peer or model
-	// current is the checkpoint that was loaded or saved last: the next of its steps replaces it.
+	// skipped lists the checkpoints that Latest skipped. They do not count towards keep.
+	skipped []string
+	foreign []string // the skipped ones that belong to another run, peer or model
+	// current is the checkpoint last loaded or saved. A save at the same step replaces it.
 	current string
-	// refused are those that were of no use, and why.
+	// refused holds the arguments of Refuse.
 	refused map[string]error
-	// fault is asked before each stage of a save; tests let it fail or panic there.
+	// fault is called before each stage of a save, for fault injection in tests.
 	fault func(stage string) error
 }
 
-// Open makes the directory if need be, locks it, and clears what a killed process left half written.
-// keep is the number of checkpoints kept, at least 1; with 1 a disk error in the newest loses the run.
+// Open creates and locks the directory and cleans up after an interrupted save. The store keeps the newest keep
+// checkpoints, and at least one.
 func Open(dir string, keep int) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("open checkpoints: %w", err)
@@ -61,7 +61,7 @@ func Open(dir string, keep int) (*Store, error) {
 	return s, nil
 }
 
-// Close gives up the lock.
+// Close releases the lock.
 func (s *Store) Close() error { return Unlock(s.lock) }
 
 // File is one file of a checkpoint to be written.
@@ -70,7 +70,7 @@ type File struct {
 	Write func(io.Writer) error
 }
 
-// Bytes is a File with the content given.
+// Bytes returns a File with the given content.
 func Bytes(name string, content []byte) File {
 	return File{name, func(w io.Writer) error {
 		_, err := w.Write(content)
@@ -78,56 +78,56 @@ func Bytes(name string, content []byte) File {
 	}}
 }
 
-// Saved tells of a finished save.
+// Saved describes a completed save.
 type Saved struct {
 	Name  string
 	Bytes int64
 }
 
-// Save writes a checkpoint and then forgets all but the newest and the best. When it fails, every earlier
-// checkpoint is still there.
+// Save writes a checkpoint, then deletes all but the newest and the best. If writing fails, all earlier checkpoints
+// remain.
 func (s *Store) Save(m Manifest, files ...File) (Saved, error) {
 	m.Version, m.Saved, m.Files = manifestVersion, time.Now().UTC(), map[string]FileInfo{}
 	name := fmt.Sprintf("%s%08d", savedPrefix, m.Steps)
 	temporary, err := os.MkdirTemp(s.dir, savingPrefix)
 	if err != nil {
-		return Saved{}, s.explain(err, files)
+		return Saved{}, s.saveError(err, files)
 	}
-	total, err := s.fill(temporary, &m, files)
+	total, err := s.writeAll(temporary, &m, files)
 	if err == nil {
 		err = s.install(temporary, filepath.Join(s.dir, name))
 	}
 	if err != nil {
-		return Saved{}, s.explain(errors.Join(err, os.RemoveAll(temporary)), files)
+		return Saved{}, s.saveError(errors.Join(err, os.RemoveAll(temporary)), files)
 	}
-	delete(s.refused, name) // it is another one now
+	delete(s.refused, name) // the name now refers to a new checkpoint
 	s.current = name
 	if err := s.prune(name); err != nil {
-		return Saved{}, s.explain(err, files)
+		return Saved{}, s.saveError(err, files)
 	}
 	return Saved{name, total}, nil
 }
 
-// explain words an error of Save.
-func (s *Store) explain(err error, files []File) error {
+// saveError wraps err, and adds the required space if the disk is full.
+func (s *Store) saveError(err error, files []File) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("checkpoint failed: no space left on %s (needs %s): %w", s.dir, Size(needed(files)), err)
+		return fmt.Errorf("checkpoint failed: no space left on %s (needs %s): %w", s.dir, Size(totalSize(files)), err)
 	}
 	return fmt.Errorf("checkpoint failed: %w", err)
 }
 
-// needed is how much a disk must hold for files to be saved.
-func needed(files []File) int64 {
+// totalSize returns the encoded size of files.
+func totalSize(files []File) int64 {
 	var count counter
 	for _, file := range files {
 		if file.Write(&count) != nil {
-			break // it was no matter of space
+			break
 		}
 	}
 	return int64(count)
 }
 
-// Size is an amount of bytes for people.
+// Size formats a number of bytes for display.
 func Size(bytes int64) string {
 	amount, unit := float64(bytes)/1e3, "KB"
 	switch {
@@ -141,8 +141,8 @@ func Size(bytes int64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(amount, 'f', 1, 64), ".0") + " " + unit
 }
 
-// fill writes the files and, after them, the manifest. The bytes are counted even when it fails.
-func (s *Store) fill(dir string, m *Manifest, files []File) (int64, error) {
+// writeAll writes the files, then the manifest, and returns their total size.
+func (s *Store) writeAll(dir string, m *Manifest, files []File) (int64, error) {
 	total := int64(0)
 	for _, file := range files {
 		if err := s.fault("write " + file.Name); err != nil {
@@ -166,8 +166,8 @@ func (s *Store) fill(dir string, m *Manifest, files []File) (int64, error) {
 	return total + info.Bytes, err
 }
 
-// install gives a complete directory its name. One of the same name is replaced if training came from there, and else
-// put aside: it is a checkpoint that did not load, or of a time line that was left.
+// install renames a complete directory into place. An existing checkpoint of that name is replaced if training
+// continued from it, and retired otherwise.
 func (s *Store) install(temporary, final string) error {
 	if err := s.fault("rename"); err != nil {
 		return err
@@ -207,7 +207,7 @@ func (s *Store) names() ([]string, error) {
 	}
 	var names []string
 	for _, entry := range entries {
-		folder := entry.IsDir() || entry.Type() == fs.ModeSymlink // as of one that was moved to another disk
+		folder := entry.IsDir() || entry.Type() == fs.ModeSymlink // it may have been moved to another disk
 		if folder && strings.HasPrefix(entry.Name(), savedPrefix) {
 			names = append(names, entry.Name())
 		}
@@ -221,7 +221,7 @@ func (s *Store) names() ([]string, error) {
 	return names, nil
 }
 
-// writeFile writes and flushes one file, and returns its size and hash.
+// writeFile writes and syncs one file, and returns its size and hash.
 func writeFile(path string, write func(io.Writer) error) (FileInfo, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -250,7 +250,7 @@ func (c *counter) Write(p []byte) (int, error) {
 
 func syncDir(path string) error {
 	if runtime.GOOS == "windows" {
-		return nil // it flushes files alone
+		return nil // Windows cannot sync a directory
 	}
 	dir, err := os.Open(path)
 	if err != nil {

@@ -24,14 +24,14 @@ func openStore(t *testing.T, dir string, keep int) *Store {
 	return s
 }
 
-// manifest is of the run that mine wants.
+// manifest returns a manifest that matches mine.
 func manifest(steps uint64) Manifest {
 	return Manifest{
 		Run: mine.Run, Peer: mine.Peer, Signature: mine.Signature, Terms: mine.Terms, Steps: steps, Round: steps / 2,
 	}
 }
 
-// content is two files that tell their step.
+// content returns two files that contain the step number.
 func content(steps uint64) []File {
 	return []File{
 		Bytes("model", fmt.Appendf(nil, "model of step %d", steps)), Bytes("trainer", fmt.Appendf(nil, "%d", steps)),
@@ -47,7 +47,7 @@ func save(t *testing.T, s *Store, steps uint64) Saved {
 	return saved
 }
 
-// expectLatest checks that the newest valid checkpoint is whole and of a step, and what was skipped.
+// expectLatest checks the step and contents of the newest valid checkpoint, and the reasons for skipped ones.
 func expectLatest(t *testing.T, s *Store, steps uint64, skips ...string) {
 	t.Helper()
 	loaded, skipped, err := s.Latest(mine)
@@ -71,12 +71,12 @@ func expectLatest(t *testing.T, s *Store, steps uint64, skips ...string) {
 	}
 	for i, s := range skipped {
 		if !strings.Contains(s.String(), skips[i]) {
-			t.Errorf("%q does not say %q", s, skips[i])
+			t.Errorf("%q does not contain %q", s, skips[i])
 		}
 	}
 }
 
-func TestTheNewestIsLoadedAndOldOnesAreForgotten(t *testing.T) {
+func TestSaveAndPrune(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := openStore(t, dir, 2)
@@ -96,7 +96,7 @@ func TestTheNewestIsLoadedAndOldOnesAreForgotten(t *testing.T) {
 	}
 }
 
-func TestADamagedCheckpointIsSkippedByName(t *testing.T) {
+func TestLatestSkipsDamaged(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name   string
@@ -141,13 +141,13 @@ func TestADamagedCheckpointIsSkippedByName(t *testing.T) {
 			c.damage(t, filepath.Join(dir, "ckpt-00000200"))
 			expectLatest(t, s, 100, "ckpt-00000200 was skipped: ")
 			expectLatest(t, s, 100, c.says)
-			save(t, s, 200) // training came by again
+			save(t, s, 200) // training reaches the same step again
 			expectLatest(t, s, 200)
 		})
 	}
 }
 
-func TestACheckpointOnAnotherDisk(t *testing.T) {
+func TestSymlinkedCheckpoint(t *testing.T) {
 	t.Parallel()
 	dir, other := t.TempDir(), t.TempDir()
 	s := openStore(t, dir, 1)
@@ -168,7 +168,7 @@ func TestACheckpointOnAnotherDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectLatest(t, s, 100)
-	save(t, s, 200) // which forgets the link, and nothing of the other disk
+	save(t, s, 200) // prunes the link but not its target
 	expectLatest(t, s, 200)
 	if _, err := os.Stat(filepath.Join(moved, manifestName)); err != nil {
 		t.Error(err)
@@ -186,7 +186,7 @@ func edit(t *testing.T, path string, change func([]byte) []byte) {
 	}
 }
 
-// replace puts in the place of a file what cannot be read as one.
+// replace replaces a file with a directory.
 func replace(t *testing.T, path string) {
 	t.Helper()
 	remove(t, path)
@@ -202,8 +202,8 @@ func remove(t *testing.T, path string) {
 	}
 }
 
-// TestADamagedCheckpointPushesNothingOut saves again before and after the steps of a damaged one.
-func TestADamagedCheckpointPushesNothingOut(t *testing.T) {
+// The next save may be before or after the step of the damaged checkpoint.
+func TestDamagedCheckpointEvictsNothing(t *testing.T) {
 	t.Parallel()
 	for _, next := range []uint64{150, 300} {
 		dir := t.TempDir()
@@ -223,8 +223,7 @@ func TestADamagedCheckpointPushesNothingOut(t *testing.T) {
 	}
 }
 
-// TestAForeignCheckpointIsSkippedWhereThereIsOneOfMine copies a newer checkpoint of another peer into the folder.
-func TestAForeignCheckpointIsSkippedWhereThereIsOneOfMine(t *testing.T) {
+func TestLatestSkipsForeign(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, t.TempDir(), 3)
 	save(t, s, 100)
@@ -266,8 +265,7 @@ func TestForeignCheckpointsAreRefused(t *testing.T) {
 	}
 }
 
-// TestSavingTheSameStepsAgainLeavesOneCheckpoint starts a finished run over and over.
-func TestSavingTheSameStepsAgainLeavesOneCheckpoint(t *testing.T) {
+func TestSaveReplacesSameStep(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for range 3 {
@@ -287,8 +285,8 @@ func TestSavingTheSameStepsAgainLeavesOneCheckpoint(t *testing.T) {
 	}
 }
 
-// TestAKillWhileACheckpointIsReplacedLosesNothing ends a save of the same steps between the two renames.
-func TestAKillWhileACheckpointIsReplacedLosesNothing(t *testing.T) {
+// The save is interrupted between its two renames.
+func TestCrashDuringReplace(t *testing.T) {
 	t.Parallel()
 	for _, full := range []bool{false, true} {
 		dir := t.TempDir()
@@ -322,8 +320,8 @@ func TestAKillWhileACheckpointIsReplacedLosesNothing(t *testing.T) {
 	}
 }
 
-// TestWhatNobodyPutAsideIsForgottenInTime damages the newest checkpoint again and again, after a fresh start.
-func TestWhatNobodyPutAsideIsForgottenInTime(t *testing.T) {
+// Retired checkpoints are pruned; those archived by PutAside are not.
+func TestPruneRetired(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, t.TempDir(), 2)
 	for range 3 {
@@ -351,7 +349,7 @@ func TestWhatNobodyPutAsideIsForgottenInTime(t *testing.T) {
 // stages are all points at which a save can be interrupted.
 var stages = []string{"write model", "write trainer", "write manifest.json", "rename", "prune"}
 
-func TestAKillAtAnyPointLosesNothing(t *testing.T) {
+func TestCrashAtEachStage(t *testing.T) {
 	t.Parallel()
 	for _, stage := range stages {
 		t.Run(stage, func(t *testing.T) {
@@ -391,8 +389,7 @@ func TestAKillAtAnyPointLosesNothing(t *testing.T) {
 	}
 }
 
-// A run that goes wrong slowly does not push out the last checkpoint that was any good.
-func TestTheBestCheckpointIsKept(t *testing.T) {
+func TestBestCheckpointIsKept(t *testing.T) {
 	s := openStore(t, t.TempDir(), 2)
 	for step, loss := range []float64{0.9, 0.2, 0.3, 0.5, 2, 40} {
 		m := manifest(uint64(step))
@@ -408,7 +405,7 @@ func TestTheBestCheckpointIsKept(t *testing.T) {
 	expectLatest(t, s, 5)
 }
 
-func TestAFullDiskKeepsWhatIsThere(t *testing.T) {
+func TestFullDiskKeepsEarlierCheckpoints(t *testing.T) {
 	t.Parallel()
 	for _, stage := range stages[:4] {
 		dir := t.TempDir()
@@ -432,7 +429,7 @@ func TestAFullDiskKeepsWhatIsThere(t *testing.T) {
 	}
 }
 
-func TestAFileThatFailsEndsTheSave(t *testing.T) {
+func TestWriteErrorAbortsSave(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, t.TempDir(), 1)
 	save(t, s, 100)
@@ -448,7 +445,7 @@ func TestAFileThatFailsEndsTheSave(t *testing.T) {
 	expectLatest(t, s, 100)
 }
 
-func TestAFolderIsForOneProcess(t *testing.T) {
+func TestDirectoryLock(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := openStore(t, dir, 1)
@@ -461,7 +458,7 @@ func TestAFolderIsForOneProcess(t *testing.T) {
 	openStore(t, dir, 1)
 }
 
-func TestAFolderThatCannotBeMade(t *testing.T) {
+func TestOpenInvalidDirectory(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
@@ -472,7 +469,7 @@ func TestAFolderThatCannotBeMade(t *testing.T) {
 	}
 }
 
-func TestSizesForPeople(t *testing.T) {
+func TestSize(t *testing.T) {
 	t.Parallel()
 	for bytes, want := range map[int64]string{12: "12 bytes", 75_400: "75.4 KB", 40_200_000: "40.2 MB"} {
 		if got := Size(bytes); got != want {

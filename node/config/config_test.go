@@ -14,7 +14,7 @@ func load(text string) (*Config, error) {
 	return c, err
 }
 
-// FuzzConfig: what an agent's file says wrong is told, and never panics.
+// FuzzConfig checks that Load never panics.
 func FuzzConfig(f *testing.F) {
 	f.Add("version: 1\nrun: lab\n")
 	f.Add("version: 1\nrun: lab\nnetwork: {listen: [/ip4/0.0.0.0/tcp/0], peers: [/ip4/1.2.3.4/tcp/1/p2p/12D3KooW]}")
@@ -23,12 +23,12 @@ func FuzzConfig(f *testing.F) {
 	f.Add("version: 1\nrun: lab\nworker: {kind: exec, command: [a]}\ntrain: {share: shards}\ndata: {samples: 9, batch: 2}")
 	f.Fuzz(func(t *testing.T, text string) {
 		if _, err := load(text); err != nil && err.Error() == "" {
-			t.Fatal("an error without words")
+			t.Fatal("empty error message")
 		}
 	})
 }
 
-func TestTheSmallestFileIsEnough(t *testing.T) {
+func TestMinimalFile(t *testing.T) {
 	t.Parallel()
 	c, err := load("version: 1\nrun: lab\n")
 	if err != nil {
@@ -39,7 +39,7 @@ func TestTheSmallestFileIsEnough(t *testing.T) {
 	}
 }
 
-func TestMistakesInAFileAreAllTold(t *testing.T) {
+func TestLoadReportsAllProblems(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, text string
@@ -69,7 +69,7 @@ func TestMistakesInAFileAreAllTold(t *testing.T) {
 			"version: 1\nrun: lab\ntrain: {share: speed}\ndata: {partitions: [{}, {only_classes: [7]}]}",
 			[]string{"train.share: speed divides data that all peers have, and data.partitions.1 deals them otherwise"},
 		},
-		{"a factor of nothing", "version: 1\nrun: lab\nworker: {compute: {step: 10x}}", []string{
+		{"relative step time", "version: 1\nrun: lab\nworker: {compute: {step: 10x}}", []string{
 			"worker.compute.step: has no default to be a multiple of; write a time, as in 40ms",
 		}},
 		{"a file without members", "version: 1\nrun: lab\ntopology: {graph: file, file: lab.edges}", []string{
@@ -80,19 +80,19 @@ func TestMistakesInAFileAreAllTold(t *testing.T) {
 			"observe.events.level", "always, window, step",
 		}},
 		{"a run of two lines", "version: 1\nrun: \"a\\nb\"\n", []string{"agent.yaml:2:6: run: text", "cannot be printed"}},
-		{"a name that turns a terminal red", "version: 1\nrun: lab\nname: \"\\e[31m\"", []string{"name: text"}},
+		{"escape sequence in the name", "version: 1\nrun: lab\nname: \"\\e[31m\"", []string{"name: text"}},
 		{"no key", "version: 1\nrun: lab\nidentity: {key_file: ''}", []string{"identity.key_file: is empty"}},
-		{"an early death", "version: 1\nrun: lab\nnetwork: {dead_after: 1ns}", []string{"1ns is shorter than 100ms"}},
+		{"short dead_after", "version: 1\nrun: lab\nnetwork: {dead_after: 1ns}", []string{"1ns is shorter than 100ms"}},
 		{"a port alone", "version: 1\nrun: lab\nobserve: {http: '7777'}", []string{`observe.http: "7777": want host:port`}},
 		{"no port", "version: 1\nrun: lab\nobserve: {http: '127.0.0.1:77777'}", []string{"want host:port"}},
-		{"an open door", "version: 1\nrun: lab\nobserve: {http: ':7777'}", []string{
+		{"public HTTP without a password", "version: 1\nrun: lab\nobserve: {http: ':7777'}", []string{
 			"observe.http: :7777 can be reached from other machines: set observe.password_file",
 		}},
 		{"a worker", "version: 1\nrun: lab\nworker: {kind: magic}", []string{"worker.kind", "builtin, attach, exec"}},
 		{"no script", "version: 1\nrun: lab\nworker: {kind: exec}", []string{
 			"worker.command: missing; write the training script, as in [python3, train.py]",
 		}},
-		{"a script that nobody starts", "version: 1\nrun: lab\nworker: {command: [x]}", []string{"set worker.kind: exec"}},
+		{"command without exec", "version: 1\nrun: lab\nworker: {command: [x]}", []string{"set worker.kind: exec"}},
 		{"data of unknown size", "version: 1\nrun: lab\nworker: {kind: attach}\ntrain: {share: speed}", []string{
 			"set data.samples and data.batch",
 		}},
@@ -102,19 +102,19 @@ func TestMistakesInAFileAreAllTold(t *testing.T) {
 	} {
 		_, err := load(c.text)
 		if err == nil {
-			t.Errorf("%s is taken", c.name)
+			t.Errorf("%s: no error", c.name)
 			continue
 		}
 		for _, want := range c.want {
 			if !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: %v\ndoes not say %q", c.name, err, want)
+				t.Errorf("%s: %v\ndoes not contain %q", c.name, err, want)
 			}
 		}
 	}
 }
 
-// Several agents of one folder have a socket each, as they have a key each.
-func TestTheSocketBelongsToTheIdentity(t *testing.T) {
+// Agents in one directory have different keys, and therefore different sockets.
+func TestSocketPath(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"": "identity.sock", "identity: {key_file: b.key}": "b.sock", "identity: {key_file: lab/c}": "lab/c.sock",
@@ -137,7 +137,7 @@ func TestAccessIsChecked(t *testing.T) {
 		"access.allow=[lab-pc," + a + "]", "topology.members=[" + a + "," + b + "]", "network.upload_limit=50kB/s",
 	}})
 	if err == nil {
-		t.Fatal("taken")
+		t.Fatal("no error")
 	}
 	for _, want := range []string{
 		`"lab-pc" is no peer id`, "topology.members.1: is not in access.allow",

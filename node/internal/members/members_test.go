@@ -31,7 +31,7 @@ func expectList(t *testing.T, m *View, want ...consensus.Peer) {
 	}
 }
 
-func TestMembersThatLiveStayHoweverLongNothingChanges(t *testing.T) {
+func TestLiveMembersNeverExpire(t *testing.T) {
 	m := New("b", nil, forget)
 	now := time.Now()
 	if !m.Update(alive("a", "b", "c"), now) {
@@ -43,7 +43,7 @@ func TestMembersThatLiveStayHoweverLongNothingChanges(t *testing.T) {
 	expectList(t, m, "a", "b", "c")
 }
 
-func TestMembersThatFallSilentKeepTheirPlaceForAWhile(t *testing.T) {
+func TestSilentMembersExpire(t *testing.T) {
 	m := New("b", nil, forget)
 	now := time.Now()
 	m.Update(alive("a", "b", "c"), now)
@@ -63,7 +63,7 @@ func TestMembersThatFallSilentKeepTheirPlaceForAWhile(t *testing.T) {
 	}
 }
 
-func TestMembersThatComeBackAreNotForgotten(t *testing.T) {
+func TestReturningMembersDoNotExpire(t *testing.T) {
 	m := New("b", nil, forget)
 	now := time.Now()
 	m.Update(alive("a", "b"), now)
@@ -73,7 +73,7 @@ func TestMembersThatComeBackAreNotForgotten(t *testing.T) {
 	expectList(t, m, "a", "b")
 }
 
-func TestMembersThatSayGoodbyeGoAtOnce(t *testing.T) {
+func TestLeavingMembersAreRemovedAtOnce(t *testing.T) {
 	now := time.Now()
 	byNews := New("b", nil, forget)
 	byNews.Update(alive("a", "b", "c"), now)
@@ -128,7 +128,7 @@ func TestEpochsAreEqualForEqualListsOnly(t *testing.T) {
 	}
 }
 
-func TestNamesOfThoseWhoAreGoneAreForgotten(t *testing.T) {
+func TestNamesOfFormerMembersAreDropped(t *testing.T) {
 	m := New("b", nil, forget)
 	now := time.Now()
 	for i := range 100 {
@@ -142,8 +142,7 @@ func TestNamesOfThoseWhoAreGoneAreForgotten(t *testing.T) {
 	}
 }
 
-// Whoever holds the same members has the same graph, whatever it heard in which order: each edge is known to both of
-// its ends, and nobody is cut off.
+// Peers that end up with the same members build the same symmetric, connected graph, whatever reports they missed.
 func TestGraphsAgreeUnderChurn(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		kind := rapid.SampledFrom([]settings.GraphKind{"exponential", "ring", "full", "star"}).Draw(r, "graph")

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-func TestPaceIsReadable(t *testing.T) {
+func TestStepTimeFormat(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		steps  int
@@ -47,8 +47,7 @@ func TestOldestIsAnAge(t *testing.T) {
 	}
 }
 
-// The first address is one to give to another machine, if there is any.
-func TestAddressesOfThisMachineAloneAreLast(t *testing.T) {
+func TestLoopbackLast(t *testing.T) {
 	t.Parallel()
 	got := loopbackLast([]string{"/ip4/127.0.0.1/tcp/1", "/ip4/192.0.2.7/tcp/1", "/ip6/::1/tcp/1", "/ip4/192.0.2.7/udp/1"})
 	want := []string{"/ip4/192.0.2.7/tcp/1", "/ip4/192.0.2.7/udp/1", "/ip4/127.0.0.1/tcp/1", "/ip6/::1/tcp/1"}
@@ -57,7 +56,7 @@ func TestAddressesOfThisMachineAloneAreLast(t *testing.T) {
 	}
 }
 
-func TestLongRunsSayLess(t *testing.T) {
+func TestLongRunsPrintLessOften(t *testing.T) {
 	t.Parallel()
 	digits, err := task.Load(t.Context(), task.Spec{})
 	if err != nil {
@@ -83,7 +82,7 @@ func TestLongRunsSayLess(t *testing.T) {
 	}
 }
 
-func TestTrustIsToldOnceForEachChange(t *testing.T) {
+func TestDebouncer(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(0, 0)
 	var w debouncer
@@ -111,7 +110,7 @@ func TestTrustIsToldOnceForEachChange(t *testing.T) {
 	}
 }
 
-func TestARefusalStandsAlone(t *testing.T) {
+func TestDialFailures(t *testing.T) {
 	t.Parallel()
 	silent := gossip.Contact{Addr: "/ip4/10.0.0.1/tcp/4001", State: gossip.ContactTimeout}
 	refused := gossip.Contact{Addr: "/ip4/10.0.0.2/tcp/4001", State: gossip.ContactRejected, Detail: "another seed"}
@@ -130,7 +129,7 @@ func TestARefusalStandsAlone(t *testing.T) {
 	}
 }
 
-func TestFiguresHaveLimits(t *testing.T) {
+func TestScriptMetricsLimits(t *testing.T) {
 	t.Parallel()
 	var f ScriptMetrics
 	for _, name := range []string{"", strings.Repeat("x", maxNameBytes+1), "a\nb 1", "\x00", "\ufffd"} {
@@ -151,7 +150,7 @@ func TestFiguresHaveLimits(t *testing.T) {
 	}
 }
 
-func TestNumbersForPeople(t *testing.T) {
+func TestWithCommas(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[uint64]string{0: "0", 999: "999", 1240: "1,240", 1234567: "1,234,567"} {
 		if got := withCommas(n); got != want {

@@ -57,7 +57,7 @@ func outlast(t *testing.T, parts []data.Partition, together int) (shared, final 
 	return shared, final
 }
 
-func TestASurvivorKeepsTheClassesOfOthers(t *testing.T) {
+func TestSurvivorRetainsOtherClasses(t *testing.T) {
 	t.Parallel()
 	halves := []data.Partition{
 		{OnlyClasses: []string{"0", "1", "2", "3", "4"}}, {OnlyClasses: []string{"5", "6", "7", "8", "9"}},
@@ -69,7 +69,7 @@ func TestASurvivorKeepsTheClassesOfOthers(t *testing.T) {
 	}
 }
 
-func TestASurvivorThatIsLeftEarlyKeepsLearning(t *testing.T) {
+func TestEarlySurvivorKeepsLearning(t *testing.T) {
 	t.Parallel()
 	halves := make([]data.Partition, 2)
 	_, alone := outlast(t, halves, 0)
@@ -80,7 +80,7 @@ func TestASurvivorThatIsLeftEarlyKeepsLearning(t *testing.T) {
 	}
 }
 
-func TestWhenTrainingIsAnchored(t *testing.T) {
+func TestAnchorConditions(t *testing.T) {
 	robust := consensus.Options{Robust: consensus.NNA, Attackers: 1}
 	for _, c := range []struct {
 		name           string
@@ -114,7 +114,7 @@ func TestWhenTrainingIsAnchored(t *testing.T) {
 	}
 }
 
-func TestANeighbourThatSendsNothingLeavesNoStaleModel(t *testing.T) {
+func TestSilentNeighbourLeavesNoStaleModel(t *testing.T) {
 	r, x := Guard{drift: drift{tensors: []vec.Range{{Hi: 1}}}}, []float32{0}
 	r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
 	for range 500 {

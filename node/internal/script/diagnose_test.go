@@ -11,8 +11,7 @@ import (
 	"testing"
 )
 
-// What cannot be started says what to do, and is not tried again.
-func TestCommandsThatCannotBeStarted(t *testing.T) {
+func TestDiagnoseStart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, c := range map[string]struct {

@@ -31,7 +31,7 @@ func (c *countingTrainer) State() ([]byte, error) { return []byte("state"), nil 
 
 func (c *countingTrainer) Restore([]byte) error { return nil }
 
-func TestABlockIsACopyTrained(t *testing.T) {
+func TestBlockTrainsACopy(t *testing.T) {
 	t.Parallel()
 	w := newWorker(t, &countingTrainer{loss: 0.5}, nil)
 	go w.Run()
@@ -47,7 +47,7 @@ func TestABlockIsACopyTrained(t *testing.T) {
 	}
 }
 
-// sharingTrainer notes what it was told.
+// sharingTrainer records the calls of Share.
 type sharingTrainer struct {
 	countingTrainer
 	told []train.Part
@@ -55,9 +55,8 @@ type sharingTrainer struct {
 
 func (s *sharingTrainer) Share(p train.Part) { s.told = append(s.told, p) }
 
-// A trainer of pooled data is told its part before every block, and paced steps take as much of a step as the
-// batch is of the usual one.
-func TestABlockOfDividedWork(t *testing.T) {
+// The trainer gets its share before each block, and paced step time scales with the batch size.
+func TestBlockWithShare(t *testing.T) {
 	t.Parallel()
 	clock, err := pace.NewClock(pace.Law{Step: 10 * time.Millisecond}, seed.Stream(1, "pace"))
 	if err != nil {
@@ -79,7 +78,7 @@ func TestABlockOfDividedWork(t *testing.T) {
 	<-w.results
 }
 
-func TestAHaltCutsTheBlockShort(t *testing.T) {
+func TestHaltCutsBlockShort(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
 	w := newWorker(t, &countingTrainer{gate: gate}, nil)
@@ -103,12 +102,12 @@ func TestAHaltCutsTheBlockShort(t *testing.T) {
 	<-w.results
 }
 
-func TestTheLoopNeverWaitsForALongStep(t *testing.T) {
+func TestSubmitNeverBlocks(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
 	w := newWorker(t, &countingTrainer{gate: gate}, nil)
 	go w.Run()
-	for block := uint64(1); block <= 20; block++ { // nobody lets a step end
+	for block := uint64(1); block <= 20; block++ { // the first step is blocked
 		w.Submit(consensus.Train{Block: block, Params: []float32{float32(block)}, Steps: 1})
 		if block < 20 {
 			w.Cancel(block)
@@ -122,7 +121,7 @@ func TestTheLoopNeverWaitsForALongStep(t *testing.T) {
 	<-w.results
 }
 
-// hourly is a pace that no test waits for.
+// hourly returns a clock with one-hour steps.
 func hourly(t *testing.T) *pace.Clock {
 	t.Helper()
 	clock, err := pace.NewClock(pace.Law{Step: time.Hour}, seed.Stream(1))
@@ -132,7 +131,7 @@ func hourly(t *testing.T) *pace.Clock {
 	return clock
 }
 
-func TestACancelWakesAPacedWorker(t *testing.T) {
+func TestCancelWakesPacedWorker(t *testing.T) {
 	t.Parallel()
 	w := newWorker(t, &countingTrainer{}, hourly(t))
 	go w.Run()
@@ -149,7 +148,7 @@ func TestACancelWakesAPacedWorker(t *testing.T) {
 	<-w.results
 }
 
-func TestPacedStepsAreCountedAgainstTheirPace(t *testing.T) {
+func TestPacedBlockDuration(t *testing.T) {
 	t.Parallel()
 	clock, err := pace.NewClock(pace.Law{Step: time.Millisecond}, seed.Stream(1))
 	if err != nil {
@@ -163,7 +162,7 @@ func TestPacedStepsAreCountedAgainstTheirPace(t *testing.T) {
 	}
 }
 
-// slowTrainer takes a time for every step.
+// slowTrainer sleeps in every step.
 type slowTrainer struct {
 	countingTrainer
 	step time.Duration
@@ -174,7 +173,7 @@ func (s *slowTrainer) Step(params []float32) (float32, error) {
 	return s.countingTrainer.Step(params)
 }
 
-func TestStepsThatTakeLongerThanTheirPaceAreLate(t *testing.T) {
+func TestOverrunIsCounted(t *testing.T) {
 	t.Parallel()
 	clock, err := pace.NewClock(pace.Law{Step: 2 * time.Millisecond}, seed.Stream(1))
 	if err != nil {
