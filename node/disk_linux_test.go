@@ -44,7 +44,7 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 	var s console
 	r := startWithConsole(t, c, &s)
 	s.eventually(t, "checkpoint failed: no space left on "+string(c.Checkpoint.Dir)+" (needs ")
-	s.eventually(t, "training goes on; free some space or set checkpoint.dir")
+	s.eventually(t, "training continues; free some space or set checkpoint.dir")
 	eventually(t, "more tries", func() bool {
 		log, err := os.ReadFile(string(c.Observe.Events.File)) // its last line may be half written
 		return err == nil && bytes.Count(log, []byte(`"ev":"checkpoint"`)) > 3
@@ -55,7 +55,7 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually(t, "saved in "+string(c.Checkpoint.Dir)+": it works again")
+	s.eventually(t, "saved in "+string(c.Checkpoint.Dir)+": recovered")
 	r.stop(t)
 	if tries := countEvents(t, c)["checkpoint"]; tries < 5 {
 		t.Errorf("%d tries are in the log", tries)
@@ -80,7 +80,7 @@ func TestFullEventLogDiskIsReportedOnce(t *testing.T) {
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually(t, "events     written to "+string(c.Observe.Events.File)+": it works again")
+	s.eventually(t, "events     written to "+string(c.Observe.Events.File)+": recovered")
 	r.stop(t)
 }
 

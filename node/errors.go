@@ -10,7 +10,7 @@ import (
 )
 
 // ErrConfig is wrapped by the error of Open when the configuration refers to something unusable, such as a bad key.
-var ErrConfig = errors.New("the configuration does not fit")
+var ErrConfig = errors.New("invalid configuration")
 
 // configError marks an error as an ErrConfig without changing its text.
 type configError struct{ error }

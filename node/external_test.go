@@ -205,7 +205,7 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 	}
 	eventually(t, "it trains on", func() bool { return a.Estimate().Params[1] > 0.5 })
 	a.stop(t)
-	if text := s.text(); !strings.Contains(text, `a parameter is not finite, in tensor "w"; nothing of it was published`) {
+	if text := s.text(); !strings.Contains(text, `a parameter is not finite, in tensor "w"; nothing was published`) {
 		t.Errorf("output:\n%s", text)
 	}
 }
@@ -227,7 +227,7 @@ func TestHungTrainerTimesOut(t *testing.T) {
 	if err := <-hangs; err != nil {
 		t.Fatal(err)
 	}
-	s.eventually(t, "given up after worker.timeout")
+	s.eventually(t, "disconnected after worker.timeout")
 	over := trainLoop(t, c, 1)
 	eventually(t, "another one trains", func() bool { return a.Estimate().Steps > 10 })
 	a.stop(t)

@@ -53,7 +53,7 @@ func controlHandler(do func(query url.Values) error) http.Handler {
 // Slow multiplies the duration of local steps by factor. It requires worker.compute.step.
 func (n *Node) Slow(factor float64) error {
 	if n.clock == nil {
-		return fmt.Errorf("slow %g: this peer has no pace; set worker.compute.step", factor)
+		return fmt.Errorf("slow %g: steps are not paced; set worker.compute.step", factor)
 	}
 	n.clock.Slow(factor)
 	return nil
@@ -76,7 +76,7 @@ type dataPoisoner interface {
 type slowSender interface{ Rate() int }
 
 // errNoAdversary is returned by Attack outside a testnet.
-var errNoAdversary = errors.New("this peer can only be honest: it is not part of a testnet")
+var errNoAdversary = errors.New("attacks are available only in a testnet")
 
 // Attack makes this peer Byzantine from now on. Options.Adversary resolves kind.
 func (n *Node) Attack(kind string) error {
@@ -89,7 +89,7 @@ func (n *Node) Attack(kind string) error {
 	}
 	shard, err := n.shard()
 	if err != nil {
-		return fmt.Errorf("deal the data: %w", err)
+		return fmt.Errorf("partition the data: %w", err)
 	}
 	trainer := n.honest
 	if s, ok := a.(dataPoisoner); ok {

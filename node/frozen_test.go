@@ -57,7 +57,7 @@ func TestFrozenTensorsMustMatch(t *testing.T) {
 	if got, want := again.model.Signature().Hash(), peers[0].model.Signature().Hash(); got != want {
 		t.Errorf("the model id is %s after a restart, and was %s", got.Short(), want.Short())
 	}
-	said[3].eventually(t, `"body" is frozen and not as it was: the run goes on with what it had`)
+	said[3].eventually(t, `"body" is frozen but has changed: keeping the saved values`)
 	again.stop(t)
 	if l := <-loop; l.err != nil {
 		t.Error(l.err)

@@ -76,7 +76,7 @@ func (l *loop) adopt(s consensus.Snapshot) {
 		l.machine, err = consensus.Join(config, s)
 	}
 	if err != nil {
-		panic("node: a state that fits the model cannot be begun with: " + err.Error())
+		panic("node: cannot start from a verified snapshot: " + err.Error())
 	}
 	l.retention.Joined(s.Steps)
 	l.storeEstimate()

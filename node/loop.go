@@ -272,7 +272,7 @@ func (l *loop) onDiverged(e consensus.Diverged) {
 	l.err = &divergenceError{step: e.Steps, cause: errors.New(what)}
 	if e.Tries > 0 {
 		if err := l.worker.Reset(); err == nil {
-			l.options.Say("%v; nothing of it was published, going back (tries left: %d)", l.err, e.Tries)
+			l.options.Say("%v; nothing was published, rolling back (retries left: %d)", l.err, e.Tries)
 			l.err = nil
 			return
 		}

@@ -106,7 +106,7 @@ func (l *loop) onMembersChanged() {
 	r, err := l.rewire()
 	if err != nil {
 		if l.meter.Warn(l.now(), "W101", err.Error()) {
-			l.options.Say("topology   %v; the old one stays", err)
+			l.options.Say("topology   %v; keeping the previous graph", err)
 		}
 		return
 	}

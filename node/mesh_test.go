@@ -90,7 +90,7 @@ func TestUnreachableBootstrapPeer(t *testing.T) {
 	}
 	n.origin = n.origin.Add(-5 * time.Second) // skip the delay before the message
 	r := start(n)
-	s.eventually(t, "no peer reached yet (1 address, 0 answered); trying on\n  "+addr+": refused")
+	s.eventually(t, "no peer reached yet (1 address, 0 answered); retrying\n  "+addr+": refused")
 	before := r.Estimate().Steps
 	eventually(t, "steps", func() bool { return r.Estimate().Steps > before })
 	eventually(t, "ready", func() bool { return *r.ready.Load() == nil })

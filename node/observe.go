@@ -55,10 +55,10 @@ func (n *Node) openLog(source observe.Source) (*observe.Log, error) {
 		RotateBytes: int64(events.Rotate), Keep: events.Keep,
 		Told: func(err error) {
 			if err != nil {
-				n.options.Say("events     are lost: %v; training goes on; free some space or set observe.events.file", err)
+				n.options.Say("events     are lost: %v; training continues; free some space or set observe.events.file", err)
 				return
 			}
-			n.options.Say("events     written to %s: it works again", events.File)
+			n.options.Say("events     written to %s: recovered", events.File)
 		},
 	})
 }
@@ -66,7 +66,7 @@ func (n *Node) openLog(source observe.Source) (*observe.Log, error) {
 // Reasons for /readyz to fail. A peer without neighbours is ready.
 var (
 	errStarting = errors.New("starting")
-	errJoining  = errors.New("joining: looking for the state of the run")
+	errJoining  = errors.New("joining: fetching the state of the run")
 	errEnding   = errors.New("ending")
 )
 

@@ -54,7 +54,7 @@ func (l *loop) onSaved(done observe.Checkpoint) {
 	case failed && !l.saveFailed: // report only the first failure in a row
 		l.options.Say("%s; %s", done.Error, diskHint(done.Error))
 	case !failed && l.saveFailed:
-		l.options.Say("checkpoint step %d saved in %s: it works again", done.Step, l.config.Checkpoint.Dir)
+		l.options.Say("checkpoint step %d saved in %s: recovered", done.Step, l.config.Checkpoint.Dir)
 	}
 	l.saveFailed = done.Outcome != "ok"
 }
@@ -168,9 +168,9 @@ func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 // diskHint suggests a remedy for a failed checkpoint.
 func diskHint(text string) string {
 	if strings.Contains(text, "no space left") {
-		return "training goes on; free some space or set checkpoint.dir"
+		return "training continues; free some space or set checkpoint.dir"
 	}
-	return "training goes on; look at checkpoint.dir"
+	return "training continues; look at checkpoint.dir"
 }
 
 func (n *Node) restore(c consensus.Config, loaded *checkpoint.Loaded) (*consensus.Machine, error) {

@@ -26,12 +26,12 @@ func TestTrainingSurvivesFailedCheckpoints(t *testing.T) {
 	r := start(n)
 	eventually(t, "a failed checkpoint", func() bool { return strings.Contains(s.text(), "checkpoint failed: ") })
 	before := r.Estimate().Steps
-	eventually(t, "training goes on", func() bool { return r.Estimate().Steps > before+10 })
+	eventually(t, "training continues", func() bool { return r.Estimate().Steps > before+10 })
 	r.kill(nil)
 	if <-r.done; !errors.Is(r.err, ErrStorage) {
 		t.Errorf("ended with %v", r.err)
 	}
-	if strings.Contains(s.text(), "failed: checkpoint failed") || !strings.Contains(s.text(), "training goes on") {
+	if strings.Contains(s.text(), "failed: checkpoint failed") || !strings.Contains(s.text(), "training continues") {
 		t.Errorf("output:\n%s", s.text())
 	}
 }

@@ -42,7 +42,7 @@ func (l *loop) checkAlreadyFinished() {
 	case "target":
 		l.options.Say("finished   this run has reached train.stop.target: change it, or start anew with --fresh")
 	case "steps":
-		l.options.Say("finished   this run has had its %d steps: raise train.stop.steps, or start anew with --fresh",
+		l.options.Say("finished   this run has completed its %d steps: raise train.stop.steps, or start anew with --fresh",
 			stop.Steps)
 	}
 }

@@ -36,7 +36,7 @@ func TestStopAtStepLimit(t *testing.T) {
 		if err != nil || again.Reason != "steps" || again.Steps != result.Steps || again.Score == nil {
 			t.Errorf("started again it ended with %+v, %v", again, err)
 		}
-		if !strings.Contains(text, "this run has had its 30 steps: raise train.stop.steps") ||
+		if !strings.Contains(text, "this run has completed its 30 steps: raise train.stop.steps") ||
 			newestManifest(t, c) != before {
 			t.Errorf("a run that was over said\n%s\nand has the checkpoint %s instead of %s",
 				text, newestManifest(t, c), before)

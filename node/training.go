@@ -54,7 +54,7 @@ func (n *Node) openBuiltin() error {
 	n.model = model.New(n.task.Tensors(), n.task.Initial(n.config.Train.Seed), source)
 	shard, err := n.shard()
 	if err != nil {
-		return fmt.Errorf("deal the data: %w", err)
+		return fmt.Errorf("partition the data: %w", err)
 	}
 	if n.honest, err = n.task.Trainer(shard, n.config.Train.Seed, n.stream()); err != nil {
 		return err

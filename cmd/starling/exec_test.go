@@ -87,7 +87,7 @@ func TestAScriptThatHangs(t *testing.T) {
 	await(t, lines, "recipe")
 	appears(t, sign)
 	interrupt(agent)
-	await(t, lines, "to end its step; another Ctrl-C ends all at once, without a checkpoint")
+	await(t, lines, "to end its step; a second Ctrl-C exits at once, without a checkpoint")
 	interrupt(agent)
 	if err := agent.Wait(); agent.ProcessState.ExitCode() != exitInterrupted {
 		t.Errorf("got %v", err)

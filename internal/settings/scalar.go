@@ -100,7 +100,7 @@ func parseNumber(n *node, t reflect.Type) (x float64, what string) {
 	case reflect.Float64, reflect.Float32:
 		whole = "a number"
 		if x, err = strconv.ParseFloat(n.text, t.Bits()); err == nil && (math.IsInf(x, 0) || math.IsNaN(x)) {
-			return 0, n.text + " is no finite number"
+			return 0, n.text + " is not a finite number"
 		}
 	case reflect.Uint, reflect.Uint64, reflect.Uint32, reflect.Uint16, reflect.Uint8:
 		var u uint64

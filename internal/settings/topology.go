@@ -108,7 +108,7 @@ func (t Topology) Check(d *Document, path string, n int, s Schedule) *topology.G
 	case "random-regular", "small-world", "circulant":
 	default:
 		if t.Degree > 0 {
-			d.Problem(join(path, "degree"), fmt.Sprintf("the peers of graph %s have as many neighbours as it says", kind),
+			d.Problem(join(path, "degree"), fmt.Sprintf("graph %s has no degree parameter", kind),
 				"leave it out, or use graph: circulant, random-regular or small-world")
 			return nil
 		}

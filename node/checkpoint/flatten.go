@@ -82,7 +82,7 @@ func missingTensorError(want tensor.Spec, tensors []Tensor, model []tensor.Spec)
 		known := slices.ContainsFunc(model, func(s tensor.Spec) bool { return s.Name == t.Name })
 		if !known && slices.Equal(t.Shape, want.Shape) {
 			return fmt.Errorf("tensor %q is missing, and %q is not in the model: if they are the same, "+
-				"load the file in the training script, above starling", want.Name, t.Name)
+				"load the file in the training script, before starling.wrap", want.Name, t.Name)
 		}
 	}
 	return fmt.Errorf("tensor %q is missing", want.Name)

@@ -29,7 +29,7 @@ func (s Skipped) String() string {
 }
 
 // ErrForeign is wrapped by the error for a checkpoint of another run, peer or model.
-var ErrForeign = errors.New("it belongs to something else")
+var ErrForeign = errors.New("foreign checkpoint")
 
 // Latest returns the newest valid checkpoint that matches want, or nil, and the newer ones that it skipped. If there
 // are valid checkpoints but none matches, it returns ErrForeign rather than risk overwriting another run.
@@ -76,15 +76,15 @@ func (w Wanted) check(m Manifest) error {
 	const next = "set another checkpoint.dir, or start anew with --fresh"
 	switch {
 	case m.Run != w.Run:
-		return fmt.Errorf("is of run %q and this is run %q: %s: %w", m.Run, w.Run, next, ErrForeign)
+		return fmt.Errorf("belongs to run %q and this is run %q: %s: %w", m.Run, w.Run, next, ErrForeign)
 	case m.Peer != w.Peer:
-		return fmt.Errorf("is of peer %s and this is peer %s: use its identity.key_file; or %s: %w",
+		return fmt.Errorf("belongs to peer %s and this is peer %s: use its identity.key_file; or %s: %w",
 			m.Peer, w.Peer, next, ErrForeign)
 	case w.Signature != "" && m.Signature != w.Signature && m.Tensors != nil:
-		return fmt.Errorf("is of a model that a training script has, and this run has none: go on with "+
+		return fmt.Errorf("holds a training script's model, and this run has no script: resume with "+
 			"starling exec -- COMMAND; or %s: %w", next, ErrForeign)
 	case w.Signature != "" && m.Signature != w.Signature:
-		return fmt.Errorf("is of model %s and this run trains model %s: %s: %w",
+		return fmt.Errorf("holds model %s and this run trains model %s: %s: %w",
 			m.Signature, w.Signature, next, ErrForeign)
 	case w.Terms != "" && m.Terms != "" && m.Terms != w.Terms:
 		return fmt.Errorf("has learned %s and this run has %s: give it the same data; or %s: %w",
@@ -113,7 +113,7 @@ func verify(path string, want FileInfo) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return errors.New("is no file")
+		return errors.New("is not a regular file")
 	case info.Size() != want.Bytes:
 		return fmt.Errorf("has %d bytes instead of %d", info.Size(), want.Bytes)
 	}

@@ -59,7 +59,7 @@ func readManifest(dir string) (Manifest, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, missing := os.Stat(dir); missing != nil {
-			return Manifest{}, fmt.Errorf("it leads nowhere: %w", missing)
+			return Manifest{}, fmt.Errorf("its directory is missing: %w", missing)
 		}
 		return Manifest{}, errors.New("it has no manifest.json")
 	}
@@ -67,7 +67,7 @@ func readManifest(dir string) (Manifest, error) {
 		return Manifest{}, err
 	}
 	if !info.Mode().IsRegular() {
-		return Manifest{}, errors.New("its manifest.json is no file")
+		return Manifest{}, errors.New("its manifest.json is not a regular file")
 	}
 	if info.Size() > maxManifestBytes {
 		return Manifest{}, fmt.Errorf("its manifest.json of %d bytes is larger than %d", info.Size(), maxManifestBytes)

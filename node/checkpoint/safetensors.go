@@ -213,7 +213,7 @@ func checkOffsets(tensors []Tensor, heads map[string]tensorHeader, body int64) e
 		head := heads[t.Name]
 		width := int64(head.DType.Size())
 		if width == 0 {
-			return fmt.Errorf("tensor %q is %.20q, which is not read here", t.Name, head.DType)
+			return fmt.Errorf("tensor %q is %.20q, which is not supported", t.Name, head.DType)
 		}
 		n, err := elements(head.Shape)
 		if err != nil {

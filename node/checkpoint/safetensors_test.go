@@ -106,7 +106,7 @@ func TestReadTensorsErrors(t *testing.T) {
 		{"a tail", append(slices.Clone(whole), 1, 2, 3, 4), "4 bytes follow"},
 		{"a huge header", []byte("\xff\xff\xff\xff\xff\xff\xff\x7f{}"), "header of"},
 		{"no JSON", file("hello", 0), "invalid"},
-		{"null", file(`{"a":null}`, 0), "is not read here"},
+		{"null", file(`{"a":null}`, 0), "is not supported"},
 		{"bytes of eight bits", file(`{"a":{"dtype":"F8","shape":[1],"data_offsets":[0,1]}}`, 1), `tensor "a" is "F8"`},
 		{"a huge shape", file(`{"a":{"dtype":"F32","shape":[`+big+`,`+big+`],"data_offsets":[0,4]}}`, 4), "out of range"},
 		{"more than the file", file(`{"a":{"dtype":"F32","shape":[1000000],"data_offsets":[0,4000000]}}`, 4), "does not fit"},

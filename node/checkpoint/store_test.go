@@ -110,10 +110,10 @@ func TestLatestSkipsDamaged(t *testing.T) {
 			edit(t, filepath.Join(dir, "model"), func(b []byte) []byte { return b[:5] })
 		}, "model has 5 bytes instead of"},
 		{"a file less", func(t *testing.T, dir string) { remove(t, filepath.Join(dir, "trainer")) }, "trainer"},
-		{"no file", func(t *testing.T, dir string) { replace(t, filepath.Join(dir, "model")) }, "model is no file"},
+		{"no file", func(t *testing.T, dir string) { replace(t, filepath.Join(dir, "model")) }, "model is not a regular file"},
 		{"no file as manifest", func(t *testing.T, dir string) {
 			replace(t, filepath.Join(dir, manifestName))
-		}, "its manifest.json is no file"},
+		}, "its manifest.json is not a regular file"},
 		{"no manifest", func(t *testing.T, dir string) { remove(t, filepath.Join(dir, manifestName)) }, "no manifest.json"},
 		{"half a manifest", func(t *testing.T, dir string) {
 			edit(t, filepath.Join(dir, manifestName), func(b []byte) []byte { return b[:len(b)/2] })
@@ -161,7 +161,7 @@ func TestSymlinkedCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	loaded, skipped, err := s.Latest(mine)
-	if loaded != nil || err != nil || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, "it leads nowhere") {
+	if loaded != nil || err != nil || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, "its directory is missing") {
 		t.Errorf("got %v, %v, %v", loaded, skipped, err)
 	}
 	if err := os.Rename(moved+"-away", moved); err != nil {
@@ -232,7 +232,7 @@ func TestLatestSkipsForeign(t *testing.T) {
 	if _, err := s.Save(theirs, content(200)...); err != nil {
 		t.Fatal(err)
 	}
-	expectLatest(t, s, 100, "checkpoint ckpt-00000200 was skipped: it is of peer p2 and this is peer p1")
+	expectLatest(t, s, 100, "checkpoint ckpt-00000200 was skipped: it belongs to peer p2 and this is peer p1")
 }
 
 func TestForeignCheckpointsAreRefused(t *testing.T) {
@@ -243,9 +243,9 @@ func TestForeignCheckpointsAreRefused(t *testing.T) {
 		want Wanted
 		says string
 	}{
-		{Wanted{"other", "p1", "d877", ""}, `is of run "lab" and this is run "other"`},
-		{Wanted{"lab", "p2", "d877", ""}, "is of peer p1 and this is peer p2"},
-		{Wanted{"lab", "p1", "0000", ""}, "is of model d877 and this run trains model 0000"},
+		{Wanted{"other", "p1", "d877", ""}, `belongs to run "lab" and this is run "other"`},
+		{Wanted{"lab", "p2", "d877", ""}, "belongs to peer p1 and this is peer p2"},
+		{Wanted{"lab", "p1", "0000", ""}, "holds model d877 and this run trains model 0000"},
 		{Wanted{"lab", "p1", "d877", "columns=b,a"}, "has learned columns=a,b and this run has columns=b,a"},
 	} {
 		loaded, _, err := s.Latest(c.want)

@@ -59,7 +59,7 @@ func TestLoadReportsAllProblems(t *testing.T) {
 			"give the real port",
 		}},
 		{"nowhere", "version: 1\nrun: lab\nnetwork: {listen: [], discovery: {mdns: false}}", []string{
-			"nobody can reach this peer and it knows nobody",
+			"no listen address, bootstrap peer or discovery",
 		}},
 		{"an index", "version: 1\nrun: lab\ndata: {index: 2, partitions: [{}, {}]}", []string{
 			"data.index: 2 is not among the 2 partitions; indices are 0 to 1",
@@ -70,7 +70,7 @@ func TestLoadReportsAllProblems(t *testing.T) {
 			[]string{"train.share: speed divides data that all peers have, and data.partitions.1 deals them otherwise"},
 		},
 		{"relative step time", "version: 1\nrun: lab\nworker: {compute: {step: 10x}}", []string{
-			"worker.compute.step: has no default to be a multiple of; write a time, as in 40ms",
+			"worker.compute.step: cannot be a multiple in an agent's configuration; write a time, as in 40ms",
 		}},
 		{"a file without members", "version: 1\nrun: lab\ntopology: {graph: file, file: lab.edges}", []string{
 			"topology.members: missing",
@@ -97,7 +97,7 @@ func TestLoadReportsAllProblems(t *testing.T) {
 			"set data.samples and data.batch",
 		}},
 		{"a pace for a script", "version: 1\nrun: lab\nworker: {kind: attach, compute: {step: 1s}}", []string{
-			"worker.compute.step: only built-in models can be given a pace",
+			"worker.compute.step: training scripts cannot be paced",
 		}},
 	} {
 		_, err := load(c.text)

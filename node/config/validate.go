@@ -48,7 +48,7 @@ func (c *Config) check(d *settings.Document) {
 		d.Problem("checkpoint.every", "must be above 0", "write it as in 1m")
 	}
 	if c.Identity.KeyFile == "" {
-		d.Problem("identity.key_file", "is empty", "name a file; it is made at the first start")
+		d.Problem("identity.key_file", "is empty", "name a file; it is created on first start")
 	}
 	if c.Observe.HTTP != "" {
 		d.Check("observe.http", observe.CheckAddress(c.Observe.HTTP, string(c.Observe.PasswordFile)))
@@ -63,10 +63,10 @@ func (c *Config) checkWorker(d *settings.Document) {
 	w := c.Worker
 	w.Compute.Check(d, "worker.compute", settings.Duration(time.Second))
 	if w.Compute.Step.Factor != 0 {
-		d.Problem("worker.compute.step", "has no default to be a multiple of", "write a time, as in 40ms")
+		d.Problem("worker.compute.step", "cannot be a multiple in an agent's configuration", "write a time, as in 40ms")
 	}
 	if !w.Compute.Step.IsZero() && w.Kind != KindBuiltin {
-		d.Problem("worker.compute.step", "only built-in models can be given a pace", "leave it out with kind: "+w.Kind)
+		d.Problem("worker.compute.step", "training scripts cannot be paced", "leave it out with kind: "+w.Kind)
 	}
 	if w.Kind == KindExec && len(w.Command) == 0 {
 		d.Problem("worker.command", "missing", "write the training script, as in [python3, train.py]")
@@ -92,7 +92,7 @@ func (c *Config) checkAccess(d *settings.Document) {
 	for i, id := range c.Topology.Members {
 		if !slices.Contains(c.Access.Allow, id) {
 			d.Problem(fmt.Sprintf("topology.members.%d", i), "is not in access.allow",
-				"add it there: members must be able to meet")
+				"add it there: members must be allowed to connect")
 		}
 	}
 }
@@ -105,12 +105,12 @@ func (c *Config) checkNetwork(d *settings.Document) {
 	d.Check("name", checkName(c.Name))
 	if dead := c.Network.DeadAfter; dead > 0 && dead < minDeadAfter {
 		d.Problem("network.dead_after", fmt.Sprintf("%s is shorter than %s", dead, minDeadAfter),
-			"a busy machine is silent for longer")
+			"busy peers would be considered failed")
 	}
 	checkBandwidth(d, "network.upload_limit", c.Network.UploadLimit)
 	checkBandwidth(d, "network.download_limit", c.Network.DownloadLimit)
 	if len(c.Network.Listen) == 0 && len(c.Network.Peers) == 0 && !c.Network.Discovery.MDNS {
-		d.Problem("network", "nobody can reach this peer and it knows nobody", "set listen or peers")
+		d.Problem("network", "no listen address, bootstrap peer or discovery", "set listen or peers")
 	}
 	d.Check("network.listen", gossip.Config{Listen: c.Network.Listen}.CheckAddresses())
 	d.Check("network.announce", gossip.Config{Announce: c.Network.Announce}.CheckAddresses())
@@ -120,7 +120,7 @@ func (c *Config) checkNetwork(d *settings.Document) {
 func checkBandwidth(d *settings.Document, path string, limit settings.Rate) {
 	if limit != 0 && limit < gossip.LeastBandwidth {
 		d.Problem(path, fmt.Sprintf("%s is less than %s", limit, settings.Rate(gossip.LeastBandwidth)),
-			"with less no model gets through; 0 is no limit")
+			"raise it, or use 0 for no limit")
 	}
 }
 

@@ -122,7 +122,7 @@ func dialFailures(contacts []gossip.Contact) string {
 	if len(contacts) == 1 {
 		addresses = "address"
 	}
-	text := fmt.Sprintf("no peer reached yet (%d %s, 0 answered); trying on", len(contacts), addresses)
+	text := fmt.Sprintf("no peer reached yet (%d %s, 0 answered); retrying", len(contacts), addresses)
 	for _, c := range contacts {
 		if c.State == gossip.ContactOK || c.State == gossip.ContactRejected {
 			return ""

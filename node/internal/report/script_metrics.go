@@ -58,7 +58,7 @@ func (f *ScriptMetrics) drain() (fresh map[string]observe.Number, refused string
 func (r *Reporter) Flush(f *ScriptMetrics, step uint64) {
 	fresh, refused := f.drain()
 	if refused != "" && r.Meter.Warn(r.Now(), "W108", refused) {
-		r.Say("trainer    the figure %.80q is left out: a run has at most %d, with names of up to %d printable bytes",
+		r.Say("trainer    metric %.80q dropped: the limit is %d names of up to %d printable bytes",
 			refused, maxMetrics, maxNameBytes)
 	}
 	if len(fresh) == 0 {

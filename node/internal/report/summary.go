@@ -27,7 +27,7 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 	}
 	r.Say("recipe     %s   topology %s", c.Train.Recipe, c.Topology.Graph)
 	if c.Train.Stop == (settings.Stop{}) && r.Task != nil {
-		r.Say("ends       on Ctrl-C; train.stop can name an end")
+		r.Say("ends       on Ctrl-C; set train.stop for a limit")
 	}
 	if text := describeAccess(c.Access, r.RunKeyID); text != "" {
 		r.Say("access     %s", text)
@@ -41,7 +41,7 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 func describeAccess(a config.Access, fingerprint string) string {
 	var rules []string
 	if fingerprint != "" {
-		rules = append(rules, fmt.Sprintf("private, run key %s: whoever has no copy of it is turned away", fingerprint))
+		rules = append(rules, fmt.Sprintf("private, run key %s: peers without it are rejected", fingerprint))
 	}
 	if n := len(a.Allow); n > 0 {
 		rules = append(rules, fmt.Sprintf("only the %d peers of access.allow may take part", n))
@@ -65,7 +65,7 @@ func (r *Reporter) Diverged(err error) {
 	r.Say("%v; this peer stopped publishing so that it does not spread", err)
 	remedy := "a lower train.lr, as in --set train.lr=" + observe.Figure(r.Agent.Train.LR/10, 2)
 	if r.Task == nil {
-		remedy = "a lower learning rate in the script, or clipped gradients"
+		remedy = "a lower learning rate in the trainer, or clipped gradients"
 	}
 	if step := r.Meter.State(r.Now()).CheckpointStep; step > 0 {
 		r.Say("resume from checkpoint step %d: start this peer again, perhaps with %s", step, remedy)
@@ -86,7 +86,7 @@ func (r *Reporter) Done(reason string, steps uint64, s *train.Score) {
 	}
 	r.Say("done       %s at step %d%s", reason, steps, score)
 	if r.Task != nil && r.Agent.Checkpoint.Dir != "" && r.Agent.Testnet == nil && steps > 0 {
-		r.Say("next       starling model predict %s ROWS.csv asks the model; starling up goes on with it",
+		r.Say("next       starling model predict %s ROWS.csv makes predictions; starling up resumes training",
 			r.Agent.Checkpoint.Dir)
 	}
 }

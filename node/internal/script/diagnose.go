@@ -24,9 +24,9 @@ func diagnoseStart(program string, err error) error {
 	case errors.Is(err, exec.ErrNotFound):
 		return permanentError{fmt.Errorf("%w: install it, or give its path", err)}
 	case errors.Is(err, fs.ErrNotExist) && missing != nil:
-		return permanentError{fmt.Errorf("%w: paths begin in the folder in which starling was started", err)}
+		return permanentError{fmt.Errorf("%w: paths are relative to the working directory", err)}
 	case errors.Is(err, fs.ErrNotExist):
-		return permanentError{fmt.Errorf("it needs %s, which is not here: correct that, or %s%s",
+		return permanentError{fmt.Errorf("it needs %s, which does not exist: correct that, or %s%s",
 			interpreter(program), named, program)}
 	case missing == nil && info.IsDir():
 		return permanentError{errors.New("it is a folder: name a program")}

@@ -20,9 +20,9 @@ func TestDiagnoseStart(t *testing.T) {
 		want    string
 	}{
 		"plain.py":   {"print(1)\n", 0o644, "permission denied: chmod +x "},
-		"foreign.py": {"#!/no/such/python\r\nprint(1)\n", 0o755, `it needs "/no/such/python\r", which is not here`},
+		"foreign.py": {"#!/no/such/python\r\nprint(1)\n", 0o755, `it needs "/no/such/python\r", which does not exist`},
 		"bare":       {"print(1)\n", 0o755, "exec format error: name the program that runs it"},
-		"nowhere":    {want: "no such file or directory: paths begin in the folder"},
+		"nowhere":    {want: "no such file or directory: paths are relative to"},
 		"folder":     {mode: os.ModeDir | 0o755, want: "it is a folder"},
 	} {
 		path := filepath.Join(dir, name)

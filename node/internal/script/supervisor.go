@@ -147,7 +147,7 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 	if release, err := subprocess.Guard(command, killGrace); err == nil {
 		defer release()
 	} else {
-		s.say("trainer    nobody ends what %s may leave behind, or itself if this agent is killed: %v", s, err)
+		s.say("trainer    %s and its children may outlive this agent: %v", s, err)
 	}
 	exited := make(chan error, 1)
 	go func() {

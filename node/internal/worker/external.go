@@ -76,7 +76,7 @@ func (e *External) ExpectModel(specs []tensor.Spec) {
 func (e *External) AwaitModel() (*model.Model, error) {
 	if e.script != nil {
 		e.script.SetResumed(false)
-		e.say("trainer    %s; the mesh opens when it has told its model", e.script)
+		e.say("trainer    %s; the mesh opens once it has declared its model", e.script)
 	}
 	select {
 	case t := <-e.listener.Trainers():
@@ -130,7 +130,7 @@ func (e *External) attach(t *remote.Trainer) {
 		e.saved.Kept = own
 	} else if err == nil {
 		if name := model.ChangedFrozen(layout.Specs, own, e.saved.Kept); name != "" {
-			e.say("trainer    %q is frozen and not as it was: the run goes on with what it had; --fresh starts anew", name)
+			e.say("trainer    %q is frozen but has changed: keeping the saved values; --fresh starts anew", name)
 		}
 		err = t.SetKept(e.saved.Kept)
 	}
@@ -186,7 +186,7 @@ func (e *External) CheckStall(timeout time.Duration) string {
 		if e.script != nil {
 			e.script.Restart()
 		}
-		return text + ": given up after worker.timeout"
+		return text + ": disconnected after worker.timeout"
 	case busy > max(minStall, stallFactor*longest):
 		return text + "; worker.timeout can end it"
 	}
@@ -198,7 +198,7 @@ const stepGrace = 10 * time.Second
 
 // BeginShutdown disconnects the trainer unless it finishes its step within stepGrace.
 func (e *External) BeginShutdown() {
-	how := "another Ctrl-C ends all at once, without a checkpoint"
+	how := "a second Ctrl-C exits at once, without a checkpoint"
 	select {
 	case <-e.cancel:
 	default:
