@@ -64,7 +64,7 @@ func (l *loop) onEvaluated(s evaluation) {
 	if t := l.config.Train.Stop.Target; t != nil && l.config.Testnet == nil {
 		value := l.metricsOf(s.Score)[t.Metric]
 		if (t.AtLeast != nil && value >= *t.AtLeast) || (t.AtMost != nil && value <= *t.AtMost) {
-			l.stopReason = "target"
+			l.stopReason = reasonTarget
 		}
 	}
 }

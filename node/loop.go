@@ -102,7 +102,7 @@ func (l *loop) startTraining() {
 func (l *loop) handleNext(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-		l.stopReason = "stopped"
+		l.stopReason = reasonStopped
 		if errors.Is(context.Cause(ctx), ErrKilled) {
 			l.stopReason = reasonKilled
 		}
@@ -240,7 +240,7 @@ func (l *loop) onTrained(r worker.Result) {
 	}
 	if r.Err != nil {
 		l.err = &divergenceError{step: l.machine.Steps() + uint64(r.Steps), cause: r.Err}
-		l.stopReason = "diverged"
+		l.stopReason = reasonDiverged
 		return
 	}
 	l.counters.addBlock(r)
@@ -277,7 +277,7 @@ func (l *loop) onDiverged(e consensus.Diverged) {
 			return
 		}
 	}
-	l.stopReason = "diverged"
+	l.stopReason = reasonDiverged
 }
 
 // onTick does the periodic work, once a second.

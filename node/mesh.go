@@ -32,7 +32,7 @@ func (n *Node) openMesh() (err error) {
 		return configError{err}
 	}
 	n.runKeyID = access.Key.Fingerprint()
-	config := gossip.Config{
+	mesh := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
 		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
 		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log,
@@ -41,11 +41,11 @@ func (n *Node) openMesh() (err error) {
 			Initial: n.model.InitialHash(), Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
 		},
 	}
-	config.Members = len(n.config.Topology.Members)
-	config.Degree = n.maxDegree()
+	mesh.Members = len(n.config.Topology.Members)
+	mesh.Degree = n.maxDegree()
 	// A testnet configures every neighbour's address, so it needs no membership gossip.
-	config.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
-	if n.mesh, err = gossip.Open(config); errors.Is(err, gossip.ErrInUse) {
+	mesh.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
+	if n.mesh, err = gossip.Open(mesh); errors.Is(err, gossip.ErrInUse) {
 		return fmt.Errorf("%w, as in --listen /ip4/0.0.0.0/tcp/0; does another agent run here?", err)
 	}
 	return err
@@ -63,12 +63,12 @@ func meshTiming(c *Config) gossip.Timing {
 
 // maxDegree returns the largest number of neighbours to expect, or 0 if unknown.
 func (n *Node) maxDegree() int {
-	const anyNumber = 256
+	const denseDegree = 256
 	count := len(n.config.Topology.Members)
 	if count < 2 {
 		switch n.config.Topology.Graph {
 		case "full", "star":
-			return anyNumber
+			return denseDegree
 		}
 		return 0
 	}

@@ -45,7 +45,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 	case gossip.SameKey:
 		l.report.DuplicateIdentity(e)
 	case nil: // closed
-		l.stopReason = "stopped"
+		l.stopReason = reasonStopped
 	default:
 		panic(fmt.Sprintf("node: unknown event %T", ev))
 	}

@@ -116,12 +116,12 @@ func (n *Node) openClock() error {
 func (n *Node) openMachine() error {
 	// Testnet peers start together, so only one that opens late needs a state transfer.
 	n.joining = n.config.Testnet == nil || time.Now().After(n.origin)
-	config, err := n.machineConfig()
+	c, err := n.machineConfig()
 	if err != nil {
 		return err
 	}
 	n.retention = retention.New(n.model.Layout, n.recipeOptions())
-	if n.machine, err = n.resume(config); err != nil {
+	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}
 	n.storeEstimate()
@@ -131,7 +131,7 @@ func (n *Node) openMachine() error {
 // machineConfig rewires the mesh for the current members and returns the machine's configuration.
 func (n *Node) machineConfig() (consensus.Config, error) {
 	rewired, err := n.rewire()
-	config := consensus.Config{
+	c := consensus.Config{
 		Self: n.ID(), Epoch: rewired.Epoch, Members: rewired.Members, Graph: rewired.Graph,
 		Slow: rewired.Slow, Params: n.model.Initial,
 		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
@@ -139,9 +139,9 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 		Join: n.joining,
 	}
 	if n.store != nil {
-		config.SaveEvery = n.config.Checkpoint.Every.Core()
+		c.SaveEvery = n.config.Checkpoint.Every.Core()
 	}
-	return config, err
+	return c, err
 }
 
 // Close releases the resources of a node on which Run was not called.

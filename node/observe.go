@@ -28,15 +28,15 @@ func (n *Node) openObservers() (err error) {
 	c := n.config
 	source := observe.Source{Run: c.Run, Peer: string(n.ID()), Name: c.Name, Start: n.origin}
 	n.metrics = observe.NewMetrics(observe.BuildInfo{Version: n.options.Version, Revision: n.options.Revision})
-	config := observe.MeterConfig{Source: source, Metrics: n.metrics}
+	meter := observe.MeterConfig{Source: source, Metrics: n.metrics}
 	if c.Observe.Events.File != "" {
 		if n.log, err = n.openLog(source); err != nil {
 			return err
 		}
 		n.metrics.SetDropped("events", n.log.Dropped)
-		config.Sink = n.log
+		meter.Sink = n.log
 	}
-	n.meter = observe.NewMeter(config)
+	n.meter = observe.NewMeter(meter)
 	n.metrics.SetRun(observe.RunInfo{
 		Run: c.Run, Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
 		ModelHash: n.model.Signature().Hash().Short(),

@@ -21,8 +21,15 @@ type Result struct {
 	Late float64
 }
 
-// reasonKilled is the Result.Reason for ErrKilled.
-const reasonKilled = "killed"
+// Values of Result.Reason. Package script has two more.
+const (
+	reasonStopped  = "stopped"
+	reasonKilled   = "killed"
+	reasonTime     = "time"
+	reasonSteps    = "steps"
+	reasonTarget   = "target"
+	reasonDiverged = "diverged"
+)
 
 // hasDiverged reports whether the run ended because training diverged. Any other failure leaves a usable estimate.
 func (l *loop) hasDiverged() bool { return errors.Is(l.err, ErrDiverged) }
@@ -39,9 +46,9 @@ func (l *loop) checkAlreadyFinished() {
 	}
 	l.alreadyFinished = l.stopReason != ""
 	switch l.stopReason {
-	case "target":
+	case reasonTarget:
 		l.options.Say("finished   this run has reached train.stop.target: change it, or start anew with --fresh")
-	case "steps":
+	case reasonSteps:
 		l.options.Say("finished   this run has completed its %d steps: raise train.stop.steps, or start anew with --fresh",
 			stop.Steps)
 	}
@@ -52,9 +59,9 @@ func (l *loop) checkStop() {
 	stop := l.config.Train.Stop
 	switch {
 	case stop.Time > 0 && l.now() >= consensus.Time(stop.Time.Core()):
-		l.stopReason = "time"
+		l.stopReason = reasonTime
 	case stop.Steps > 0 && l.machine.Steps() >= uint64(stop.Steps) && !l.machine.Expects():
-		l.stopReason = "steps"
+		l.stopReason = reasonSteps
 	}
 }
 
@@ -110,12 +117,12 @@ func (l *loop) finalModel(ctx context.Context) []float32 {
 		}
 	}
 	x := l.machine.Params()
-	if l.stopReason != "target" { // the target was met by the estimate itself
+	if l.stopReason != reasonTarget { // the target was met by the estimate itself
 		x = l.retention.Model(x)
 	}
-	completed := l.stopReason == "steps" || l.stopReason == "time" || l.stopReason == script.ReasonDone
+	completed := l.stopReason == reasonSteps || l.stopReason == reasonTime || l.stopReason == script.ReasonDone
 	if completed && l.shutdown.HasPartners() {
-		finals := l.shutdown.ExchangeFinals(ctx, l.machine.FinalEstimate(x), l.stopReason == "steps")
+		finals := l.shutdown.ExchangeFinals(ctx, l.machine.FinalEstimate(x), l.stopReason == reasonSteps)
 		var count int
 		x, count = l.machine.FinalAverage(x, finals)
 		l.options.Say("final      average with %d finished neighbours; %d still training", count, l.shutdown.Training())
