@@ -33,7 +33,8 @@ func (p *sourceParser) expand(s *node) {
 func (p *sourceParser) replace(at position, found string) string {
 	parts := variable.FindStringSubmatch(found[2 : len(found)-1])
 	if parts == nil {
-		p.report(at, fmt.Sprintf("%s is not a valid variable reference", found), "write ${NAME}, ${NAME:-default}, ${NAME:?message} or $${")
+		p.report(at, fmt.Sprintf("%s is not a valid variable reference", found),
+			"write ${NAME}, ${NAME:-default}, ${NAME:?message} or $${")
 		return ""
 	}
 	name, operator, word := parts[1], parts[2], parts[3]

@@ -110,7 +110,9 @@ func TestLatestSkipsDamaged(t *testing.T) {
 			edit(t, filepath.Join(dir, "model"), func(b []byte) []byte { return b[:5] })
 		}, "model has 5 bytes instead of"},
 		{"a file less", func(t *testing.T, dir string) { remove(t, filepath.Join(dir, "trainer")) }, "trainer"},
-		{"no file", func(t *testing.T, dir string) { replace(t, filepath.Join(dir, "model")) }, "model is not a regular file"},
+		{"no file", func(t *testing.T, dir string) {
+			replace(t, filepath.Join(dir, "model"))
+		}, "model is not a regular file"},
 		{"no file as manifest", func(t *testing.T, dir string) {
 			replace(t, filepath.Join(dir, manifestName))
 		}, "its manifest.json is not a regular file"},
@@ -161,7 +163,8 @@ func TestSymlinkedCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	loaded, skipped, err := s.Latest(mine)
-	if loaded != nil || err != nil || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, "its directory is missing") {
+	if loaded != nil || err != nil || len(skipped) != 1 ||
+		!strings.Contains(skipped[0].Reason, "its directory is missing") {
 		t.Errorf("got %v, %v, %v", loaded, skipped, err)
 	}
 	if err := os.Rename(moved+"-away", moved); err != nil {

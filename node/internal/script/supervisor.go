@@ -133,7 +133,7 @@ func (s *Supervisor) String() string { return strings.Join(s.config.Command, " "
 
 // runOnce starts the script and waits for it to exit.
 func (s *Supervisor) runOnce(last *stderrTail) error {
-	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // that is what it is for
+	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // user-configured
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
 	for name, value := range s.config.Env {
 		command.Env = append(command.Env, name+"="+value)
@@ -175,12 +175,12 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
 	err := subprocess.Signal(command, subprocess.Leave)
 	select {
-	case <-exited: //nolint:errcheck // that it was asked to
+	case <-exited: //nolint:errcheck // the exit status only reflects the signal
 	case <-s.stopping:
 		return s.awaitExit(command, exited)
 	case <-time.After(killGrace):
 		err = errors.Join(err, subprocess.Signal(command, subprocess.Die))
-		<-exited //nolint:errcheck // that it was killed
+		<-exited //nolint:errcheck // as above
 	}
 	return err
 }
