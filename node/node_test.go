@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/config"
 )
 
 func TestThreePeersWithRestart(t *testing.T) {
@@ -75,6 +76,10 @@ func TestOpenErrors(t *testing.T) {
 			"open event log",
 		}},
 		{"no data", func(c *Config) { c.Train.Task.Dataset = "/nowhere/data.csv" }, []string{"/nowhere/data.csv"}},
+		{"no command", func(c *Config) { c.Worker.Kind = config.KindExec }, []string{"worker.command is empty"}},
+		{"index out of range", func(c *Config) {
+			c.Data = Data{Index: 2, Partitions: make([]settings.Partition, 2)}
+		}, []string{"data.index 2"}},
 		{"members without me", func(c *Config) {
 			c.Topology.Members = []string{string(first.ID())}
 		}, []string{"topology.members does not list this peer", "add it"}},

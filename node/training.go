@@ -110,6 +110,9 @@ func (n *Node) shard() (data.Shard, error) {
 	if len(parts) == 0 {
 		return n.task.Train(), nil
 	}
+	if i := n.config.Data.Index; i < 0 || i >= len(parts) {
+		return data.Shard{}, configError{fmt.Errorf("data.index %d is not among the %d partitions", i, len(parts))}
+	}
 	shards, err := n.task.Split(parts, root)
 	if err != nil {
 		return data.Shard{}, err

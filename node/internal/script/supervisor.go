@@ -133,6 +133,9 @@ func (s *Supervisor) String() string { return strings.Join(s.config.Command, " "
 
 // runOnce starts the script and waits for it to exit.
 func (s *Supervisor) runOnce(last *stderrTail) error {
+	if len(s.config.Command) == 0 {
+		return permanentError{errors.New("worker.command is empty: name the training script")}
+	}
 	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // user-configured
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
 	for name, value := range s.config.Env {
