@@ -10,19 +10,32 @@ const ConfigVersion = config.Version
 
 // The configuration and its sections are defined in package config.
 type (
-	Config     = config.Config     // agent.yaml
-	Identity   = config.Identity   // section identity
-	Access     = config.Access     // section access
-	Network    = config.Network    // section network
-	Discovery  = config.Discovery  // section network.discovery
-	Topology   = config.Topology   // section topology
-	Train      = config.Train      // section train
-	Data       = config.Data       // section data
-	Worker     = config.Worker     // section worker
-	Checkpoint = config.Checkpoint // section checkpoint
-	Observe    = config.Observe    // section observe
-	Events     = config.Events     // section observe.events
-	Testnet    = config.Testnet    // section testnet
+	// Config is the content of agent.yaml.
+	Config = config.Config
+	// Identity is the section identity.
+	Identity = config.Identity
+	// Access is the section access.
+	Access = config.Access
+	// Network is the section network.
+	Network = config.Network
+	// Discovery is the section network.discovery.
+	Discovery = config.Discovery
+	// Topology is the section topology.
+	Topology = config.Topology
+	// Train is the section train.
+	Train = config.Train
+	// Data is the section data.
+	Data = config.Data
+	// Worker is the section worker.
+	Worker = config.Worker
+	// Checkpoint is the section checkpoint.
+	Checkpoint = config.Checkpoint
+	// Observe is the section observe.
+	Observe = config.Observe
+	// Events is the section observe.events.
+	Events = config.Events
+	// Testnet is the section testnet.
+	Testnet = config.Testnet
 )
 
 // DefaultConfig calls [config.Default].

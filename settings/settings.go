@@ -10,54 +10,92 @@ func Open(names ...string) ([]File, error) { return settings.Open(names...) }
 
 // Inputs and results of loading.
 type (
-	Sources  = settings.Sources  // the layers to load: Files, Environ, Set and Overrides
-	File     = settings.File     // the Name and Text of a YAML file
-	Override = settings.Override // one value from a flag or a sweep
-	Tree     = settings.Tree     // an undecoded YAML value
-	Document = settings.Document // the warnings and the origin of each value
-	Value    = settings.Value    // one effective setting
-	Problem  = settings.Problem  // one error or warning, with its position
-	Problems = settings.Problems // the error of a failed load
+	// Sources holds the layers to load: Files, Environ, Set and Overrides.
+	Sources = settings.Sources
+	// File holds the Name and Text of a YAML file.
+	File = settings.File
+	// Override is one value from a flag or a sweep.
+	Override = settings.Override
+	// Tree is an undecoded YAML value.
+	Tree = settings.Tree
+	// Document holds the warnings and the origin of each value.
+	Document = settings.Document
+	// Value is one effective setting.
+	Value = settings.Value
+	// Problem is one error or warning, with its position.
+	Problem = settings.Problem
+	// Problems is the error of a failed load.
+	Problems = settings.Problems
 )
 
 // Scalar values.
 type (
-	Duration = settings.Duration // converts from time.Duration
-	Span     = settings.Span     // a Duration, or a Factor of another duration
-	Bytes    = settings.Bytes    // a size in bytes
-	Rate     = settings.Rate     // bytes per second
-	Factor   = settings.Factor   // a multiplier, written as 10x
-	Percent  = settings.Percent  // a fraction: 0.1 is written as 10%
-	Path     = settings.Path     // a file or directory
-	Word     = settings.Word     // a name that may look like a number
+	// Duration is a time.Duration written as 40ms or 1m30s.
+	Duration = settings.Duration
+	// Span is a Duration, or a Factor of another duration.
+	Span = settings.Span
+	// Bytes is a size in bytes.
+	Bytes = settings.Bytes
+	// Rate is a bandwidth in bytes per second.
+	Rate = settings.Rate
+	// Factor is a multiplier, written as 10x.
+	Factor = settings.Factor
+	// Percent is a fraction: 0.1 is written as 10%.
+	Percent = settings.Percent
+	// Path is a file or directory.
+	Path = settings.Path
+	// Word is a name that may look like a number.
+	Word = settings.Word
 )
 
 // Enumerations.
 type (
-	Choices       = settings.Choices       // lists the valid values of an enumeration
-	Recipe        = settings.Recipe        // train.recipe
-	Dataset       = settings.Dataset       // train.task.dataset
-	CodecKind     = settings.CodecKind     // train.codec.kind
-	GraphKind     = settings.GraphKind     // topology.graph
-	Law           = settings.Law           // compute.law
-	PartitionKind = settings.PartitionKind // the method of a Partition
+	// Choices lists the valid values of an enumeration.
+	Choices = settings.Choices
+	// Recipe is the type of the key train.recipe.
+	Recipe = settings.Recipe
+	// Dataset is the type of the key train.task.dataset.
+	Dataset = settings.Dataset
+	// CodecKind is the type of the key train.codec.kind.
+	CodecKind = settings.CodecKind
+	// GraphKind is the type of the key topology.graph.
+	GraphKind = settings.GraphKind
+	// Law is the type of the key compute.law.
+	Law = settings.Law
+	// PartitionKind is the method of a Partition.
+	PartitionKind = settings.PartitionKind
 )
 
 // Sections.
 type (
-	Topology  = settings.Topology  // topology
-	Train     = settings.Train     // train
-	Task      = settings.Task      // train.task
-	Wait      = settings.Wait      // train.wait
-	Pulse     = settings.Pulse     // train.pulse
-	Gap       = settings.Gap       // train.gap
-	Outer     = settings.Outer     // train.outer
-	Codec     = settings.Codec     // train.codec
-	Shards    = settings.Shards    // train.shards
-	Schedule  = settings.Schedule  // train.schedule
-	Stop      = settings.Stop      // train.stop
-	Target    = settings.Target    // train.stop.target
-	Compute   = settings.Compute   // the duration of a peer's steps
-	Link      = settings.Link      // a peer's network connection
-	Partition = settings.Partition // a peer's part of the data
+	// Topology is the type of the key topology.
+	Topology = settings.Topology
+	// Train is the type of the key train.
+	Train = settings.Train
+	// Task is the type of the key train.task.
+	Task = settings.Task
+	// Wait is the type of the key train.wait.
+	Wait = settings.Wait
+	// Pulse is the type of the key train.pulse.
+	Pulse = settings.Pulse
+	// Gap is the type of the key train.gap.
+	Gap = settings.Gap
+	// Outer is the type of the key train.outer.
+	Outer = settings.Outer
+	// Codec is the type of the key train.codec.
+	Codec = settings.Codec
+	// Shards is the type of the key train.shards.
+	Shards = settings.Shards
+	// Schedule is the type of the key train.schedule.
+	Schedule = settings.Schedule
+	// Stop is the type of the key train.stop.
+	Stop = settings.Stop
+	// Target is the type of the key train.stop.target.
+	Target = settings.Target
+	// Compute is the duration of a peer's steps.
+	Compute = settings.Compute
+	// Link is a peer's network connection.
+	Link = settings.Link
+	// Partition is a peer's part of the data.
+	Partition = settings.Partition
 )
