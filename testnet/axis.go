@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 const recipeKey = "train.recipe"
@@ -33,9 +33,9 @@ type combination []choice
 func (m *Manifest) axes() []axis {
 	var all []axis
 	if len(m.Cases) > 0 {
-		cases := axis{key: caseKey}
+		cases := axis{key: naming.CaseKey}
 		for _, c := range m.Cases {
-			cases.values = append(cases.values, choice{caseKey, c.Name, c.overrides()})
+			cases.values = append(cases.values, choice{naming.CaseKey, c.Name, c.overrides()})
 		}
 		all = append(all, cases)
 	}
@@ -72,11 +72,6 @@ func (a axis) labels() []string {
 		all = append(all, v.label)
 	}
 	return all
-}
-
-// means tells whether a word names the axis: its key, or any part of it.
-func (a axis) means(word string) bool {
-	return a.key == word || slices.Contains(strings.Split(a.key, "."), word)
 }
 
 // has reports whether the axis has a choice with this label.
@@ -136,11 +131,11 @@ func (c combination) label(recipe string, root uint64) string {
 	text := recipe
 	for _, one := range c {
 		if one.key != recipeKey {
-			text += fmt.Sprintf("-%s=%s", lastKey(one.key), one.label)
+			text += fmt.Sprintf("-%s=%s", naming.ShortKey(one.key), one.label)
 		}
 	}
 	if len(text) > maxLabelLen {
 		text = fmt.Sprintf("%s-%x", text[:maxLabelLen], seed.Derive(0, text))
 	}
-	return fileName(text + "-" + strconv.FormatUint(root, 10))
+	return naming.FileName(text + "-" + strconv.FormatUint(root, 10))
 }

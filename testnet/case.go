@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // Case is a variant of a network, such as one slow peer or another split of the data.
@@ -20,9 +21,6 @@ type Case struct {
 	// Set overrides manifest keys, as --set does. Maps are merged; other values are replaced.
 	Set map[string]settings.Tree `yaml:"set,omitempty"`
 }
-
-// caseKey is how results, conditions and --only call the case.
-const caseKey = "case"
 
 // caseName excludes the separators that --only uses.
 var caseName = regexp.MustCompile(`^[^\s,=]+$`)
@@ -60,7 +58,7 @@ func (l *Loaded) checkCases() {
 
 // fixedKeys cannot differ between the runs of a manifest.
 var fixedKeys = []string{
-	"sweep", "seeds", "seed", "expect", "output", "version", "name", "cases", "tune", "quick", caseKey,
+	"sweep", "seeds", "seed", "expect", "output", "version", "name", "cases", "tune", "quick", naming.CaseKey,
 }
 
 // checkVariable reports a key that cannot differ between the runs of a manifest.

@@ -11,20 +11,23 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
+	"github.com/starling-ml/starling/topology"
 )
 
 // check reports the errors that the schema cannot express: references, limits across keys, and features that the
 // runtime lacks. It returns the graph that it checked, or nil if the topology is invalid.
-func (l *Loaded) check() {
+func (l *Loaded) check() *topology.Graph {
 	if l.Document.Has("name") && strings.TrimSpace(l.Name) == "" {
 		l.Document.Problem("name", "empty", "name the network; folders and reports use the name")
 	}
 	if l.Peers.Count < 1 {
-		return // reported already, and everything depends on it
+		return nil // reported already, and everything depends on it
 	}
 	l.checkPeers()
-	if l.graph = l.Topology.Check(l.Document, "topology", l.Peers.Count, l.Train.Schedule); l.graph != nil {
-		l.Train.Check(l.Document, "train", l.graph)
+	graph := l.Topology.Check(l.Document, "topology", l.Peers.Count, l.Train.Schedule)
+	if graph != nil {
+		l.Train.Check(l.Document, "train", graph)
 	}
 	if l.Train.Stop.Time == 0 {
 		l.Document.Problem("train.stop.time", "missing", "say how long the network runs, as in time: 60s")
@@ -35,6 +38,7 @@ func (l *Loaded) check() {
 	l.checkBounds()
 	l.checkRuntime()
 	l.checkSchedule()
+	return graph
 }
 
 // checkChoices checks the sections that are common to all runs: cases, sweep, tune, quick and expect.
@@ -183,10 +187,10 @@ func (l *Loaded) checkValues(path, key string, values []settings.Tree) {
 	seen := map[string]bool{}
 	for _, value := range values {
 		label := sweptChoice(key, value).label
-		if seen[fileName(label)] {
+		if seen[naming.FileName(label)] {
 			l.Document.Problem(path, fmt.Sprintf("%s has %s twice", key, label), "remove one")
 		}
-		seen[fileName(label)] = true
+		seen[naming.FileName(label)] = true
 	}
 }
 
@@ -203,8 +207,8 @@ func (l *Loaded) checkVariant(path string, variant settings.Tree) {
 }
 
 func (l *Loaded) checkExpectation(i int) {
-	e, path := &l.Expect[i], "expect."+strconv.Itoa(i)
-	if _, recall := recallClass(e.Metric); !recall {
+	e, path := l.Expect[i], "expect."+strconv.Itoa(i)
+	if !strings.HasPrefix(e.metric(), "recall/") {
 		l.Document.OneOf(path+".metric", e.metric(), append(Metrics(), "recall/CLASS"))
 	}
 	if e.AtLeast == nil && e.AtMost == nil && e.LessThan == nil {
@@ -219,7 +223,7 @@ func (l *Loaded) checkExpectation(i int) {
 	switch {
 	case e.When != "" && !strings.Contains(e.When, "="):
 		l.Document.Problem(path+".when", fmt.Sprintf("%q is not a condition", e.When), `write it as in "slow = 10x"`)
-	case !e.concerns(l.axes()):
+	case !applies(e, l.axes()):
 		l.Document.Problem(path+".when", fmt.Sprintf("no run has %q", e.When), "name a swept key and one of its values")
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -69,10 +70,10 @@ func (l *Loaded) Hash() string {
 // openDirectory creates a folder named after the time and the manifest, or opens the one being resumed, and writes
 // meta.json and config.yaml.
 func openDirectory(l *Loaded) (*directory, error) {
-	if l.Output.Keep == "none" && l.resume == "" {
+	if l.Output.Keep == "none" && l.ResumeDir() == "" {
 		return &directory{}, nil
 	}
-	d := &directory{path: l.resume, meta: newMeta(l)}
+	d := &directory{path: l.ResumeDir(), meta: newMeta(l)}
 	if err := d.mkdir(l); err != nil {
 		return nil, fmt.Errorf("make the folder of a run: %w; set output.dir, or output.keep: none", err)
 	}
@@ -86,12 +87,15 @@ func openDirectory(l *Loaded) (*directory, error) {
 	}))
 }
 
+// Path returns the folder, or "" if nothing is written.
+func (d *directory) Path() string { return d.path }
+
 // mkdir creates the folder, unless it is being resumed, and its results subfolder.
 func (d *directory) mkdir(l *Loaded) error {
 	if err := os.MkdirAll(l.Output.Dir, 0o755); err != nil {
 		return err
 	}
-	stamp := filepath.Join(l.Output.Dir, d.meta.Started.Format("2006-01-02T15-04-05")+"-"+fileName(l.Name))
+	stamp := filepath.Join(l.Output.Dir, d.meta.Started.Format("2006-01-02T15-04-05")+"-"+naming.FileName(l.Name))
 	for i := 1; d.path == ""; i++ {
 		name := stamp
 		if i > 1 {
@@ -135,7 +139,7 @@ func (d *directory) finish(l *Loaded, s *Summary) (string, error) {
 	}
 	return d.path, errors.Join(
 		d.end(),
-		d.write("topology.edges", func(w io.Writer) error { return topology.Write(l.graph, "edges", w) }),
+		d.write("topology.edges", func(w io.Writer) error { return topology.Write(l.Graph(), "edges", w) }),
 		d.writeSummary(s),
 	)
 }
@@ -183,14 +187,4 @@ func (d *directory) write(name string, content func(io.Writer) error) error {
 		return fmt.Errorf("write %s: %w", file.Name(), err)
 	}
 	return nil
-}
-
-// fileName replaces what a file name should not hold.
-func fileName(text string) string {
-	return strings.Map(func(r rune) rune {
-		if strings.ContainsRune(`/\:*?"<>| `, r) {
-			return '_'
-		}
-		return r
-	}, text)
 }

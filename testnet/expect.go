@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // Expectation is an assertion about the median of a metric over seeds. If it fails, the command exits with status 4.
@@ -179,14 +181,14 @@ func (e Expectation) condition() (name, value string) {
 	return strings.TrimSpace(name), strings.TrimSpace(value)
 }
 
-// concerns tells whether the expectation is about some runs of these axes.
-func (e Expectation) concerns(axes []axis) bool {
+// applies reports whether an expectation concerns any run of these axes.
+func applies(e Expectation, axes []axis) bool {
 	name, value := e.condition()
 	met := e.When == ""
 	for _, a := range axes {
 		switch {
 		case a.key != recipeKey:
-			met = met || a.means(name) && a.has(value)
+			met = met || naming.KeyMatches(a.key, name) && a.has(value)
 		case e.Recipe != "" && !a.has(e.Recipe), e.Of != "" && !slices.ContainsFunc(e.baselines(), a.has):
 			return false
 		}
@@ -201,7 +203,7 @@ func (e Expectation) matches(r *Result) bool {
 	}
 	name, value := e.condition()
 	for key, swept := range r.Sweep {
-		if swept == value && (axis{key: key}).means(name) {
+		if swept == value && naming.KeyMatches(key, name) {
 			return true
 		}
 	}
@@ -269,12 +271,6 @@ func formatValue(value float64) string {
 		return "unknown"
 	}
 	return fmt.Sprintf("%.4g", value)
-}
-
-// lastKey returns the part of a dotted key that tells most: "slow" of peers.groups.slow.compute.step
-// would be ambiguous, so it is the last one.
-func lastKey(key string) string {
-	return key[strings.LastIndexByte(key, '.')+1:]
 }
 
 // recallClass returns the class of a recall metric: recall/7 or eval/recall/7.

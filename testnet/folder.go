@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // Folder is the content of a finished job's folder.
@@ -47,7 +48,7 @@ func OpenFolder(path string) (*Folder, error) {
 	err := f.read("summary.json", &f.Summary, &f.Summary.V)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s has no summary.json: its runs were cut short (%s); continue them with "+
-			"starling testnet run MANIFEST --resume %s", path, f.Meta.Verdict, quoted(path))
+			"starling testnet run MANIFEST --resume %s", path, f.Meta.Verdict, naming.ShellQuote(path))
 	}
 	if err != nil {
 		return nil, err

@@ -13,18 +13,18 @@ import (
 type Journal struct{ log *eventLog }
 
 // OpenJournal creates the journal and network.json of a plan. The run's clock is 0 at start.
-func OpenJournal(plan *Plan, start time.Time) (*Journal, error) {
-	if plan.Dir == "" {
+func OpenJournal(p *Plan, start time.Time) (*Journal, error) {
+	if p.Dir == "" {
 		return &Journal{}, nil
 	}
 	source := observe.Source{
-		Run: plan.Name, Peer: "network", Name: "network", Start: start, Virtual: plan.Runtime == VirtualTime,
+		Run: p.Name, Peer: "network", Name: "network", Start: start, Virtual: p.Runtime == VirtualTime,
 	}
-	l, err := openLog(plan, plan.Dir, source)
+	l, err := openLog(p, p.Dir, source)
 	if err != nil {
 		return &Journal{}, err
 	}
-	return &Journal{log: l}, writeNetwork(plan)
+	return &Journal{log: l}, writeNetwork(p)
 }
 
 // Perturb logs a scheduled action.

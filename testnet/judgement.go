@@ -9,21 +9,15 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Judgement is how good the peers' own models are at the end of a run.
-type Judgement struct {
-	Task      *task.Task
-	Estimates [][]float32 // of the peers that run
-}
-
-// Fill evaluates every estimate on the held-out data and writes means, minima and the fingerprint of the
-// estimates into a result.
-func (j Judgement) Fill(r *Result) error {
+// Evaluate scores the peers' final estimates on the held-out data. It writes the model metrics and the model hash
+// into r.
+func Evaluate(r *Result, t *task.Task, estimates [][]float32) error {
 	r.Recall = map[string]float64{}
-	share := 1 / float64(len(j.Estimates))
+	share := 1 / float64(len(estimates))
 	var loss float64
 	r.AccuracyMin = math.Inf(1)
-	for _, estimate := range j.Estimates {
-		score, err := j.Task.Evaluate(estimate)
+	for _, estimate := range estimates {
+		score, err := t.Evaluate(estimate)
 		if err != nil {
 			return err
 		}
@@ -31,18 +25,18 @@ func (j Judgement) Fill(r *Result) error {
 		r.RMSE += share * score.RMSE
 		r.Accuracy += share * score.Accuracy
 		r.AccuracyMin = min(r.AccuracyMin, score.Accuracy)
-		for class, name := range j.Task.Classes() {
+		for class, name := range t.Classes() {
 			if score.Support[class] > 0 {
 				r.Recall[name] += share * score.Recall[class]
 			}
 		}
 	}
-	if len(j.Estimates) == 0 {
+	if len(estimates) == 0 {
 		r.AccuracyMin, loss = 0, math.NaN()
 	}
 	r.Loss = observe.Number(loss)
-	r.Distance = observe.Number(consensusDistance(j.Estimates))
-	r.ModelHash = sim.Hash(j.Estimates)
+	r.Distance = observe.Number(consensusDistance(estimates))
+	r.ModelHash = sim.Hash(estimates)
 	return nil
 }
 

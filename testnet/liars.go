@@ -22,14 +22,19 @@ func (l *Loaded) initialAttacks(selectors *resolver) []Action {
 	return actions
 }
 
-// Liars tells, by vertex, which peers are made to lie. They are left out of what is measured, with attack: none
-// too, so that runs with and without an attack are measured on the same peers.
-func (p *Plan) Liars() []bool {
-	liars := make([]bool, len(p.Members))
+// Liars returns Attackers.
+//
+// Deprecated: Use Attackers.
+func (p *Plan) Liars() []bool { return p.Attackers() }
+
+// Attackers reports, by vertex, which peers have an attack action. They are excluded from the model metrics even with
+// attack: none, so that runs with and without an attack are measured on the same peers.
+func (p *Plan) Attackers() []bool {
+	attackers := make([]bool, len(p.Members))
 	for _, a := range p.Actions {
-		liars[a.Peer] = liars[a.Peer] || a.Do == Attack
+		attackers[a.Peer] = attackers[a.Peer] || a.Do == Attack
 	}
-	return liars
+	return attackers
 }
 
 // Turn starts or ends a peer's attack in a simulated network. The caller must replace the training data of an

@@ -1,6 +1,7 @@
 package testnet
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/starling-ml/starling/internal/settings"
@@ -42,7 +43,7 @@ func load(sources settings.Sources) *Loaded {
 	if !l.Document.Has("topology.seed") {
 		m.Topology.Seed = m.Seed
 	}
-	l.check()
+	l.graph = l.check()
 	return l
 }
 
@@ -70,7 +71,7 @@ func (c combination) and(more combination) combination { return append(c[:len(c)
 // with returns the manifest with a combination applied.
 func (l *Loaded) with(c combination) *Loaded {
 	sources := l.sources
-	sources.Overrides = append(sources.Overrides[:len(sources.Overrides):len(sources.Overrides)], c.overrides()...)
+	sources.Overrides = append(slices.Clip(sources.Overrides), c.overrides()...)
 	return load(sources)
 }
 
@@ -78,7 +79,7 @@ func (l *Loaded) with(c combination) *Loaded {
 // selects a peer beyond that number.
 func (l *Loaded) WithPeers(count int) (*Loaded, error) {
 	sources := l.sources
-	sources.Overrides = append(sources.Overrides[:len(sources.Overrides):len(sources.Overrides)], settings.Override{
+	sources.Overrides = append(slices.Clip(sources.Overrides), settings.Override{
 		Origin: "another number of peers", Path: "peers.count", Value: strconv.Itoa(count),
 	})
 	other, err := Load(sources)

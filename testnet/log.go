@@ -24,7 +24,7 @@ type eventLog struct {
 }
 
 // openLog creates events.jsonl in folder and writes the run.start event.
-func openLog(plan *Plan, folder string, source observe.Source) (*eventLog, error) {
+func openLog(p *Plan, folder string, source observe.Source) (*eventLog, error) {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return nil, fmt.Errorf("make the folder of an event log: %w", err)
 	}
@@ -33,11 +33,11 @@ func openLog(plan *Plan, folder string, source observe.Source) (*eventLog, error
 		return nil, fmt.Errorf("open an event log: %w", err)
 	}
 	l := &eventLog{file: file, out: bufio.NewWriter(file)}
-	l.stream = observe.NewStream(l.out, source, plan.Events)
+	l.stream = observe.NewStream(l.out, source, p.Events)
 	l.meter = observe.NewMeter(observe.MeterConfig{Source: source, Sink: l.stream})
 	l.meter.Emit(0, observe.RunStart{
-		ConfigHash: plan.Hash, Version: build.Read().Version, Seed: plan.Seed,
-		Recipe: plan.Options.Recipe, Topology: plan.Kind,
+		ConfigHash: p.Hash, Version: build.Read().Version, Seed: p.Seed,
+		Recipe: p.Options.Recipe, Topology: p.Kind,
 	})
 	return l, nil
 }

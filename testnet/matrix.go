@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // matrix compares recipes in several cases: a row for each set of other swept values, a column for each
@@ -38,12 +40,12 @@ func newMatrix(results []Result) matrix {
 // rowLabel returns the case and the swept values other than the recipe.
 func (r *Result) rowLabel() string {
 	var parts []string
-	if name, ok := r.Sweep[caseKey]; ok {
+	if name, ok := r.Sweep[naming.CaseKey]; ok {
 		parts = append(parts, name)
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Sweep)) {
-		if key != caseKey {
-			parts = append(parts, lastKey(key)+"="+r.Sweep[key])
+		if key != naming.CaseKey {
+			parts = append(parts, naming.ShortKey(key)+"="+r.Sweep[key])
 		}
 	}
 	return strings.Join(parts, " ")

@@ -39,7 +39,7 @@ type NetworkPeer struct {
 	Late bool    `json:"late,omitempty"` // it joins during the run
 }
 
-func (p *Plan) network() Network {
+func networkOf(p *Plan) Network {
 	n := Network{
 		V: NetworkVersion, Name: p.Name, Recipe: p.Recipe, Seed: p.Seed, Sweep: p.Sweep, Runtime: string(p.Runtime),
 		Graph: p.Kind, Metric: p.Stop.Metric, Target: p.Stop.Target, Length: p.Stop.Time.Seconds(), Edges: [][2]int{},
@@ -56,7 +56,7 @@ func (p *Plan) network() Network {
 }
 
 func writeNetwork(p *Plan) error {
-	text, err := json.Marshal(p.network())
+	text, err := json.Marshal(networkOf(p))
 	if err != nil {
 		return fmt.Errorf("describe the network: %w", err)
 	}

@@ -121,11 +121,11 @@ func (l *Loaded) Plans() ([]*Plan, error) {
 	for _, c := range product(l.selectedAxes()) {
 		one := l.with(c)
 		for _, root := range l.seeds() {
-			plan, err := one.resolve(c, root)
+			p, err := one.resolve(c, root)
 			if err != nil {
 				return nil, err
 			}
-			plans = append(plans, plan)
+			plans = append(plans, p)
 		}
 	}
 	return plans, nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // Quick selects a subset of a manifest's runs. Omitted keys select everything.
@@ -41,14 +42,14 @@ func (l *Loaded) Only(terms ...string) error {
 			part, value = "", term
 		}
 		at := slices.IndexFunc(l.selectedAxes(), func(a axis) bool {
-			return (part == "" || a.means(part)) && a.has(value)
+			return (part == "" || naming.KeyMatches(a.key, part)) && a.has(value)
 		})
 		if at < 0 {
 			return fmt.Errorf("%s: no swept key has this value; swept are %s", term, l.describeAxes())
 		}
 		key := l.selectedAxes()[at].key
 		kept[key] = append(kept[key], value)
-		l.selection.args = append(l.selection.args, "--only "+quoted(term))
+		l.selection.args = append(l.selection.args, "--only "+naming.ShellQuote(term))
 	}
 	l.restrict(kept)
 	return nil
@@ -69,7 +70,7 @@ func (l *Loaded) Quickly() error {
 	l.selection.args = append(l.selection.args, "--quick")
 	kept := map[string][]string{}
 	if q.Cases != nil {
-		kept[caseKey] = settings.Words(q.Cases)
+		kept[naming.CaseKey] = settings.Words(q.Cases)
 	}
 	for key, values := range q.Sweep {
 		kept[key] = settings.Words(values)
@@ -141,7 +142,7 @@ func (l *Loaded) checkQuick() {
 	}
 	for _, a := range l.axes() {
 		path, names := "quick.sweep."+a.key, settings.Words(q.Sweep[a.key])
-		if a.key == caseKey {
+		if a.key == naming.CaseKey {
 			path, names = "quick.cases", settings.Words(q.Cases)
 		}
 		for _, name := range names {

@@ -21,15 +21,16 @@ type record struct {
 // virtualStart is the wall time of virtual time zero, so that equal runs write equal bytes.
 var virtualStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func newRecord(plan *Plan, frame int) (*record, error) {
-	r := &record{plan: plan, frame: frame, byPeer: map[consensus.Peer]*eventLog{}}
+// newRecord creates the logs of a plan. Frame is the size of an estimate in bytes.
+func newRecord(p *Plan, frame int) (*record, error) {
+	r := &record{plan: p, frame: frame, byPeer: map[consensus.Peer]*eventLog{}}
 	var err error
-	if r.journal, err = OpenJournal(plan, virtualStart); err != nil || plan.Dir == "" {
+	if r.journal, err = OpenJournal(p, virtualStart); err != nil || p.Dir == "" {
 		return r, err
 	}
-	for _, m := range plan.Members {
-		source := observe.Source{Run: plan.Name, Peer: m.Name, Name: m.Name, Start: virtualStart, Virtual: true}
-		l, err := openLog(plan, filepath.Join(plan.Dir, "peers", m.Name), source)
+	for _, m := range p.Members {
+		source := observe.Source{Run: p.Name, Peer: m.Name, Name: m.Name, Start: virtualStart, Virtual: true}
+		l, err := openLog(p, filepath.Join(p.Dir, "peers", m.Name), source)
 		if err != nil {
 			return nil, errors.Join(err, r.close(0, err))
 		}

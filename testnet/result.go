@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // Result holds the measurements of one run. Its JSON names are stable within version 1 of the summary.
@@ -146,7 +147,7 @@ func (r *Result) recall(metric string) (float64, bool) {
 func (r *Result) label() string {
 	text := r.Recipe
 	for _, key := range slices.Sorted(maps.Keys(r.Sweep)) {
-		text += " " + lastKey(key) + "=" + r.Sweep[key]
+		text += " " + naming.ShortKey(key) + "=" + r.Sweep[key]
 	}
 	return text
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-ml/starling/testnet/internal/naming"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -30,29 +31,29 @@ func (j Job) Run(ctx context.Context) (*Summary, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	c := newCampaign(j, dir)
-	err = c.run(ctx)
-	results := c.results()
-	if err != nil && len(results) == 0 {
-		return nil, dir.path, dir.fail(err)
+	s := newScheduler(j, dir)
+	err = s.run(ctx)
+	runs := s.finished()
+	if err != nil && len(runs) == 0 {
+		return nil, dir.Path(), dir.fail(err)
 	}
-	summary := &Summary{V: FolderVersion, Runs: results, Expectations: []Verdict{}, Partial: err != nil}
+	summary := &Summary{V: FolderVersion, Runs: runs, Expectations: []Verdict{}, Partial: err != nil}
 	if err != nil {
-		return summary, dir.path, dir.abort(summary, err)
+		return summary, dir.Path(), dir.abort(summary, err)
 	}
-	summary.Expectations = j.Manifest.judge(results)
+	summary.Expectations = j.Manifest.judge(runs)
 	kept, err := dir.finish(j.Manifest, summary)
 	return summary, kept, err
 }
 
 // judge checks the expectations that apply to the selected runs.
-func (l *Loaded) judge(results []Result) []Verdict {
+func (l *Loaded) judge(runs []Result) []Verdict {
 	verdicts := []Verdict{}
 	for i, e := range l.Expect {
-		if !e.concerns(l.selectedAxes()) {
+		if !applies(e, l.selectedAxes()) {
 			continue
 		}
-		verdict := Judge(e, results)
+		verdict := Judge(e, runs)
 		verdict.Line = l.Document.Line(fmt.Sprintf("expect.%d.metric", i))
 		verdicts = append(verdicts, verdict)
 	}
@@ -76,7 +77,7 @@ func (l *Loaded) Headline() string {
 	text := fmt.Sprintf("%s  %d %s", l.Name, l.Count(), plural("run", l.Count()))
 	var parts []string
 	for _, a := range l.selectedAxes() {
-		parts = append(parts, fmt.Sprintf("%d %s", len(a.values), plural(lastKey(a.key), len(a.values))))
+		parts = append(parts, fmt.Sprintf("%d %s", len(a.values), plural(naming.ShortKey(a.key), len(a.values))))
 	}
 	each := ""
 	if n := len(l.seeds()); n > 1 {
@@ -131,7 +132,7 @@ func (l *Loaded) command() string {
 // ResumeCommand returns the command that continues the runs of a folder.
 func (l *Loaded) ResumeCommand(folder string) string {
 	words := append([]string{l.command()}, l.selection.args...)
-	return strings.Join(append(words, "--resume", quoted(folder)), " ")
+	return strings.Join(append(words, "--resume", naming.ShellQuote(folder)), " ")
 }
 
 // Repeat returns the command that repeats one run of a manifest.
@@ -142,17 +143,9 @@ func (l *Loaded) Repeat(r Result) string {
 		if a.key == recipeKey {
 			term = r.Recipe
 		}
-		args += " --only " + quoted(term)
+		args += " --only " + naming.ShellQuote(term)
 	}
 	return fmt.Sprintf("%s --seed %d", args, r.Seed)
-}
-
-// quoted is a word as a shell takes it.
-func quoted(word string) string {
-	if strings.ContainsAny(word, " ,[]{}'\"$*?") {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
 }
 
 // plural returns word in the number that suits count.

@@ -52,7 +52,7 @@ func TestAttackers(t *testing.T) {
 		t.Errorf("got %q, want %q", got, attacks)
 	}
 	want := []bool{false, true, false, true, false, true, false, false}
-	if attackers := plan.Liars(); !slices.Equal(attackers, want) {
+	if attackers := plan.Attackers(); !slices.Equal(attackers, want) {
 		t.Errorf("attackers are %v, want %v", attackers, want)
 	}
 	if slices.Contains(plan.Late(), true) {

@@ -11,16 +11,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// Behaviour is the version of the results that the first release stored.
-const Behaviour = 1
-
 // resultsVersion rises with every change that gives another result for the same manifest and seed, so that a
 // resumed job does not mix results of different algorithms.
-const resultsVersion = Behaviour + 1
+const resultsVersion = 2
 
 // storedResult is the content of results/KEY.json.
 type storedResult struct {
@@ -64,10 +62,11 @@ func (d *directory) recall(key string) (Result, bool) {
 }
 
 // keep stores the result of a run atomically.
-func (d *directory) keep(o storedResult) error {
+func (d *directory) keep(key, label string, r Result) error {
 	if d.path == "" {
 		return nil
 	}
+	o := storedResult{Key: key, Label: label, Result: r}
 	name := filepath.Join(resultsDir, o.Key+".part")
 	if err := d.write(name, func(w io.Writer) error { return json.NewEncoder(w).Encode(o) }); err != nil {
 		return err
@@ -110,6 +109,9 @@ func (l *Loaded) Resume(folder string) error {
 	return nil
 }
 
+// ResumeDir returns the folder that Resume selected, or "".
+func (l *Loaded) ResumeDir() string { return l.resume }
+
 func orNotGiven(value string) string {
 	if value == "" {
 		return "not given"
@@ -124,15 +126,18 @@ func (l *Loaded) latest() (string, error) {
 		return "", err
 	}
 	var newest string
-	var known Meta
+	var started time.Time
 	for _, path := range folders {
-		var m Meta
+		var m struct {
+			Name    string    `json:"name"`
+			Started time.Time `json:"started"`
+		}
 		text, err := os.ReadFile(path)
 		if err != nil || json.Unmarshal(text, &m) != nil || m.Name != l.Name {
 			continue
 		}
-		if newest == "" || !m.Started.Before(known.Started) {
-			newest, known = filepath.Dir(path), m
+		if newest == "" || !m.Started.Before(started) {
+			newest, started = filepath.Dir(path), m.Started
 		}
 	}
 	if newest == "" {

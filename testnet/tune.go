@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 
 // Tune is a grid search for each combination of case and sweep. Candidates run with separate seeds, and the reported
@@ -59,16 +60,16 @@ func (t *Tune) axes() []axis {
 func (t *Tune) names() string {
 	var names []string
 	for _, key := range slices.Sorted(maps.Keys(t.Keys)) {
-		names = append(names, lastKey(key))
+		names = append(names, naming.ShortKey(key))
 	}
 	return strings.Join(names, " and ")
 }
 
 // best returns the index of the best candidate, where results[i] are those of candidate i.
-func (t *Tune) best(candidates []combination, results [][]Result) int {
+func (t *Tune) best(candidates []combination, runs [][]Result) int {
 	best := 0
 	for i := range candidates {
-		if t.compare(candidates, results, i, best) < 0 {
+		if t.compare(candidates, runs, i, best) < 0 {
 			best = i
 		}
 	}
@@ -76,10 +77,10 @@ func (t *Tune) best(candidates []combination, results [][]Result) int {
 }
 
 // compare is negative when candidate i is better than candidate j.
-func (t *Tune) compare(candidates []combination, results [][]Result, i, j int) int {
+func (t *Tune) compare(candidates []combination, runs [][]Result, i, j int) int {
 	return cmp.Or(
-		cmp.Compare(cost(results[i], t.by()), cost(results[j], t.by())),
-		cmp.Compare(cost(results[i], "loss"), cost(results[j], "loss")),
+		cmp.Compare(cost(runs[i], t.by()), cost(runs[j], t.by())),
+		cmp.Compare(cost(runs[i], "loss"), cost(runs[j], "loss")),
 		slices.CompareFunc(candidates[i], candidates[j], compareChoices),
 	)
 }
@@ -87,12 +88,12 @@ func (t *Tune) compare(candidates []combination, results [][]Result, i, j int) i
 func (t *Tune) by() string { return Expectation{Metric: cmp.Or(t.By, "time_to_target")}.metric() }
 
 // cost returns the median of a metric, signed so that lower is better. NaN becomes +Inf.
-func cost(results []Result, metric string) float64 {
-	all := make([]int, len(results))
+func cost(runs []Result, metric string) float64 {
+	all := make([]int, len(runs))
 	for i := range all {
 		all[i] = i
 	}
-	value := median(results, all, metric)
+	value := median(runs, all, metric)
 	if metric == "accuracy" {
 		value = -value
 	}

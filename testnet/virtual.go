@@ -24,8 +24,8 @@ const (
 )
 
 // Run implements testnet.Runtime.
-func (Virtual) Run(ctx context.Context, plan *Plan) (result Result, err error) {
-	r, err := newSimulation(ctx, plan)
+func (Virtual) Run(ctx context.Context, p *Plan) (result Result, err error) {
+	r, err := newSimulation(ctx, p)
 	if err != nil {
 		return Result{}, err
 	}
@@ -58,21 +58,21 @@ type simulation struct {
 	cancelled func() error
 }
 
-func newSimulation(ctx context.Context, plan *Plan) (*simulation, error) {
-	loaded, err := task.Load(ctx, plan.Task)
+func newSimulation(ctx context.Context, p *Plan) (*simulation, error) {
+	loaded, err := task.Load(ctx, p.Task)
 	if err != nil {
 		return nil, err
 	}
-	r := &simulation{plan: plan, task: loaded, tally: NewTally(len(plan.Members))}
+	r := &simulation{plan: p, task: loaded, tally: NewTally(len(p.Members))}
 	r.attackers = map[consensus.Peer]bool{}
-	for i, attacks := range plan.Liars() {
-		r.attackers[consensus.Peer(plan.Members[i].Name)] = attacks
+	for i, attacks := range p.Attackers() {
+		r.attackers[consensus.Peer(p.Members[i].Name)] = attacks
 	}
 	config := sim.Config{
-		Graph: plan.Graph, Params: loaded.Initial(plan.Seed), Options: plan.Options, Seed: plan.Seed,
+		Graph: p.Graph, Params: loaded.Initial(p.Seed), Options: p.Options, Seed: p.Seed,
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
-		MixCost:    plan.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
+		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err
@@ -80,10 +80,10 @@ func newSimulation(ctx context.Context, plan *Plan) (*simulation, error) {
 	if r.network, err = sim.New(config); err != nil {
 		return nil, err
 	}
-	if r.recorder, err = newRecord(plan, config.FrameBytes); err != nil {
+	if r.recorder, err = newRecord(p, config.FrameBytes); err != nil {
 		return nil, err
 	}
-	for _, a := range plan.Actions {
+	for _, a := range p.Actions {
 		r.network.At(consensus.Time(a.At), func() { r.apply(a) })
 	}
 	return r, nil
@@ -221,5 +221,5 @@ func (r *simulation) result() (Result, error) {
 	r.tally.Fill(&result, consensus.Duration(r.network.Now()), r.honest())
 	result.SentBytes = r.network.SentBytes()
 	result.TimeToTarget = r.reached
-	return result, Judgement{Task: r.task, Estimates: r.estimates()}.Fill(&result)
+	return result, Evaluate(&result, r.task, r.estimates())
 }

@@ -47,7 +47,7 @@ func newReferee(s *site, net network) (*referee, error) {
 	r := &referee{
 		site: s, network: net, task: s.task, verdicts: make(chan verdict, 1),
 		last: make([]*node.Standing, len(s.ids)), past: make([]node.Standing, len(s.ids)),
-		liars: s.plan.Liars(), usage: newUsageLog(len(s.ids), s.plan.Stop.Time),
+		liars: s.plan.Attackers(), usage: newUsageLog(len(s.ids), s.plan.Stop.Time),
 	}
 	var err error
 	r.journal, err = testnet.OpenJournal(s.plan, s.start)

@@ -1,0 +1,192 @@
+package testnet
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"sync"
+)
+
+// scheduler executes the trials of a job. When the last tuning trial of an experiment ends, its reported trials go to
+// the front of the queue.
+type scheduler struct {
+	job     Job
+	dir     *directory
+	batches []*batch // one per experiment
+	total   int      // number of trials
+
+	mu        sync.Mutex // guards the fields below and the batches, and serialises calls of Progress
+	changed   *sync.Cond
+	ready     []queuedTrial
+	running   int
+	exclusive bool // a real-time trial is running and needs the whole machine
+	done      int
+}
+
+// batch collects the results of an experiment's current trials: first the tuning trials, then the reported ones.
+type batch struct {
+	experiment Experiment
+	results    []Result
+	reported   []bool // results[i] is that of a finished reported trial
+	pending    int
+}
+
+type queuedTrial struct {
+	trial Trial
+	batch *batch
+	index int // in batch.results
+}
+
+func (t queuedTrial) virtual() bool { return t.batch.experiment.Runtime == VirtualTime }
+
+func newScheduler(j Job, dir *directory) *scheduler {
+	s := &scheduler{job: j, dir: dir, total: j.Manifest.Count()}
+	s.changed = sync.NewCond(&s.mu)
+	for _, e := range j.Manifest.Experiments() {
+		trials := e.TuningTrials()
+		if j.Manifest.Tune == nil {
+			trials = e.ReportedTrials(nil)
+		}
+		b := &batch{experiment: e}
+		s.batches, s.ready = append(s.batches, b), append(s.ready, b.start(trials)...)
+	}
+	return s
+}
+
+// start resets the batch for the given trials and returns their queue entries.
+func (b *batch) start(trials []Trial) []queuedTrial {
+	b.results, b.reported, b.pending = make([]Result, len(trials)), make([]bool, len(trials)), len(trials)
+	queued := make([]queuedTrial, len(trials))
+	for i, t := range trials {
+		queued[i] = queuedTrial{trial: t, batch: b, index: i}
+	}
+	return queued
+}
+
+// run executes all trials and stops at the first error.
+func (s *scheduler) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.changed.Broadcast()
+	})()
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for t, ok := s.next(ctx); ok; t, ok = s.next(ctx) {
+				p, result, err := s.execute(ctx, t.trial)
+				if err != nil {
+					cancel(err)
+				}
+				s.end(t, p, result, err)
+			}
+		})
+	}
+	workers.Wait()
+	return context.Cause(ctx)
+}
+
+// next waits until a trial may start. It returns false when none is left.
+func (s *scheduler) next(ctx context.Context) (queuedTrial, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for ctx.Err() == nil {
+		if at := s.startable(); at >= 0 {
+			t := s.ready[at]
+			s.ready = slices.Delete(s.ready, at, at+1)
+			s.running++
+			s.exclusive = !t.virtual()
+			return t, true
+		}
+		if s.running == 0 {
+			break
+		}
+		s.changed.Wait()
+	}
+	return queuedTrial{}, false
+}
+
+// startable returns the index of the trial to start now, or -1. Virtual trials go first and in parallel, then
+// real-time trials one at a time.
+func (s *scheduler) startable() int {
+	if s.exclusive {
+		return -1
+	}
+	if at := slices.IndexFunc(s.ready, queuedTrial.virtual); at >= 0 {
+		return at
+	}
+	if s.running == 0 && len(s.ready) > 0 {
+		return 0
+	}
+	return -1
+}
+
+// execute runs one trial, or loads its stored result.
+func (s *scheduler) execute(ctx context.Context, t Trial) (*Plan, Result, error) {
+	p, key, err := t.Resolve()
+	if err != nil {
+		return nil, Result{}, err
+	}
+	if !t.Tuning && s.job.Manifest.Output.Events != "none" {
+		p.Dir = s.folder(p)
+	}
+	if stored, ok := s.dir.recall(key); ok {
+		stored.Recipe, stored.Sweep, stored.Tuned = p.Recipe, p.Sweep, p.Tuned // the labels may have changed
+		return p, stored, nil
+	}
+	runtime := s.job.Runtimes[p.Runtime]
+	if runtime == nil {
+		return nil, Result{}, fmt.Errorf("%s: runtime %s is not available here", p.Label, p.Runtime)
+	}
+	result, err := runtime.Run(ctx, p)
+	if err != nil {
+		return nil, Result{}, fmt.Errorf("%s: %w", p.Label, err)
+	}
+	return p, result, s.dir.keep(key, p.Label, result)
+}
+
+// folder returns where a reported run writes its logs. A job's only run uses the job's folder.
+func (s *scheduler) folder(p *Plan) string {
+	if s.dir.Path() == "" || s.total == 1 {
+		return s.dir.Path()
+	}
+	return filepath.Join(s.dir.Path(), p.Label)
+}
+
+// end records the outcome of a trial.
+func (s *scheduler) end(t queuedTrial, p *Plan, result Result, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.changed.Broadcast()
+	s.running--
+	s.exclusive = false
+	if err != nil {
+		return
+	}
+	s.done++
+	b := t.batch
+	b.results[t.index], b.reported[t.index] = result, !t.trial.Tuning
+	if b.pending--; b.pending == 0 && t.trial.Tuning {
+		s.ready = slices.Insert(s.ready, 0, b.start(b.experiment.ReportedTrials(b.results))...)
+	}
+	if s.job.Progress != nil {
+		s.job.Progress(s.done, s.total, p, result)
+	}
+}
+
+// finished returns the results of the finished reported trials, ordered by experiment and seed.
+func (s *scheduler) finished() []Result {
+	var all []Result
+	for _, b := range s.batches {
+		for i, reported := range b.reported {
+			if reported {
+				all = append(all, b.results[i])
+			}
+		}
+	}
+	return all
+}
