@@ -7,13 +7,17 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+
+	"github.com/starling-ml/starling/testnet/manifest"
+	"github.com/starling-ml/starling/testnet/plan"
+	"github.com/starling-ml/starling/testnet/rundir"
 )
 
 // scheduler executes the trials of a job. When the last tuning trial of an experiment ends, its reported trials go to
 // the front of the queue.
 type scheduler struct {
 	job     Job
-	dir     *directory
+	dir     *rundir.Writer
 	batches []*batch // one per experiment
 	total   int      // number of trials
 
@@ -27,21 +31,21 @@ type scheduler struct {
 
 // batch collects the results of an experiment's current trials: first the tuning trials, then the reported ones.
 type batch struct {
-	experiment Experiment
+	experiment manifest.Experiment
 	results    []Result
 	reported   []bool // results[i] is that of a finished reported trial
 	pending    int
 }
 
 type queuedTrial struct {
-	trial Trial
+	trial manifest.Trial
 	batch *batch
 	index int // in batch.results
 }
 
-func (t queuedTrial) virtual() bool { return t.batch.experiment.Runtime == VirtualTime }
+func (t queuedTrial) virtual() bool { return t.batch.experiment.Runtime == plan.VirtualTime }
 
-func newScheduler(j Job, dir *directory) *scheduler {
+func newScheduler(j Job, dir *rundir.Writer) *scheduler {
 	s := &scheduler{job: j, dir: dir, total: j.Manifest.Count()}
 	s.changed = sync.NewCond(&s.mu)
 	for _, e := range j.Manifest.Experiments() {
@@ -56,7 +60,7 @@ func newScheduler(j Job, dir *directory) *scheduler {
 }
 
 // start resets the batch for the given trials and returns their queue entries.
-func (b *batch) start(trials []Trial) []queuedTrial {
+func (b *batch) start(trials []manifest.Trial) []queuedTrial {
 	b.results, b.reported, b.pending = make([]Result, len(trials)), make([]bool, len(trials)), len(trials)
 	queued := make([]queuedTrial, len(trials))
 	for i, t := range trials {
@@ -126,7 +130,7 @@ func (s *scheduler) startable() int {
 }
 
 // execute runs one trial, or loads its stored result.
-func (s *scheduler) execute(ctx context.Context, t Trial) (*Plan, Result, error) {
+func (s *scheduler) execute(ctx context.Context, t manifest.Trial) (*Plan, Result, error) {
 	p, key, err := t.Resolve()
 	if err != nil {
 		return nil, Result{}, err
@@ -134,7 +138,7 @@ func (s *scheduler) execute(ctx context.Context, t Trial) (*Plan, Result, error)
 	if !t.Tuning && s.job.Manifest.Output.Events != "none" {
 		p.Dir = s.folder(p)
 	}
-	if stored, ok := s.dir.recall(key); ok {
+	if stored, ok := s.dir.LoadResult(key); ok {
 		stored.Recipe, stored.Sweep, stored.Tuned = p.Recipe, p.Sweep, p.Tuned // the labels may have changed
 		return p, stored, nil
 	}
@@ -146,7 +150,7 @@ func (s *scheduler) execute(ctx context.Context, t Trial) (*Plan, Result, error)
 	if err != nil {
 		return nil, Result{}, fmt.Errorf("%s: %w", p.Label, err)
 	}
-	return p, result, s.dir.keep(key, p.Label, result)
+	return p, result, s.dir.StoreResult(key, p.Label, result)
 }
 
 // folder returns where a reported run writes its logs. A job's only run uses the job's folder.

@@ -3,40 +3,72 @@ package tidy
 var testnetRules = map[string]importRule{
 	"testnet": {
 		may: []string{
-			"consensus", "topology", "train", "train/...", "wire", "vec", "observe", "testnet/sim",
-			"testnet/attack", "internal/build", "internal/seed", "internal/settings",
+			"testnet/manifest", "testnet/plan", "testnet/results", "testnet/rundir", "testnet/virtual",
+			"consensus", "train", "train/...", "internal/settings",
 		},
-		others: []string{"github.com/goccy/go-yaml"},
-		why:    "a simulation must run without sockets: what needs a node or libp2p belongs in testnet/local",
+		why: "a simulation must run without sockets: code that needs a node or libp2p belongs in testnet/local",
+	},
+	"testnet/internal/naming": {why: "manifests, results and run folders share these string conventions"},
+	"testnet/results": {
+		may: []string{"testnet/internal/naming", "testnet/sim", "consensus", "observe", "train", "train/task", "vec"},
+		why: "results are measured and printed the same way for every manifest and runtime",
+	},
+	"testnet/plan": {
+		may: []string{
+			"testnet/results", "testnet/sim", "testnet/attack", "consensus", "topology", "observe", "train", "train/...",
+			"internal/seed", "internal/settings",
+		},
+		why: "a runtime needs a plan, but not the manifest that it came from",
+	},
+	"testnet/manifest": {
+		may: []string{
+			"testnet/plan", "testnet/results", "testnet/attack", "testnet/internal/naming", "consensus", "topology",
+			"observe", "internal/seed", "internal/settings",
+		},
+		why: "loading a manifest runs nothing and writes nothing",
+	},
+	"testnet/rundir": {
+		may: []string{
+			"testnet/manifest", "testnet/plan", "testnet/results", "testnet/internal/naming", "consensus", "topology",
+			"observe", "internal/build", "internal/settings",
+		},
+		why: "every runtime writes the same folder layout",
+	},
+	"testnet/virtual": {
+		may: []string{
+			"testnet/plan", "testnet/results", "testnet/rundir", "testnet/sim", "testnet/attack", "consensus", "wire",
+			"train", "train/...",
+		},
+		why: "a simulation must run without sockets",
 	},
 	"testnet/attack": {
 		may: []string{"consensus", "vec", "train/draw", "train/data", "internal/seed"},
-		why: "an adversary is a function of what a peer hears and does, so that it lies in every runtime alike",
+		why: "an adversary only transforms events and effects, so it behaves the same in every runtime",
 	},
 	"testnet/eventlog": {
-		why: "logs are read by their format, which is what outlives the program that wrote them",
+		why: "logs of any version are read by their format alone",
 	},
 	"testnet/report": {
 		may:    []string{"testnet", "testnet/eventlog", "topology", "observe", "internal/seed"},
 		others: []string{"gonum.org/v1/plot"},
-		why:    "a report is made of the files that runs left, by whatever version, and starts nothing",
+		why:    "a report reads the run folders of any version and runs nothing",
 	},
 	"testnet/sim": {
 		may: []string{"consensus", "topology", "train", "wire", "vec", "observe", "internal/seed"},
-		why: "a simulation must run without sockets, and the one with 5,000 peers is the code that ships",
+		why: "a simulation must run without sockets, on the same state machine as a real peer",
 	},
 	"testnet/storm": {
 		may: []string{
 			"testnet", "testnet/attack", "testnet/sim", "consensus", "topology", "train", "vec", "internal/seed",
 			"internal/settings",
 		},
-		why: "thousands of networks are tried in the time that one with sockets takes",
+		why: "testing thousands of networks is only feasible in virtual time",
 	},
 	"testnet/local": {
 		may: []string{
 			"testnet", "testnet/attack", "node", "node/checkpoint", "gossip", "consensus", "topology", "train",
 			"train/...", "vec", "wire", "observe", "internal/build", "internal/seed", "internal/settings",
-			"internal/subprocess",
+			"internal/subprocess", "testnet/results",
 		},
 		others: []string{"go.uber.org/zap", "golang.org/x/", "github.com/libp2p/", "github.com/multiformats/"},
 		why:    "a local network runs nodes; only commands run it",
@@ -52,6 +84,6 @@ var testnetRules = map[string]importRule{
 	"testnet/demo": {
 		may:    []string{"testnet", "consensus", "internal/settings"},
 		others: []string{"golang.org/x/sync/"},
-		why:    "a demo is a few plans and what their results say; whoever runs it brings the runtime",
+		why:    "a demo builds plans and explains their results; the caller supplies the runtime",
 	},
 }

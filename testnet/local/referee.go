@@ -8,6 +8,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/testnet/results"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/task"
 )
@@ -243,5 +244,5 @@ func (r *referee) result() (testnet.Result, error) {
 	r.tally().Fill(&result, consensus.Duration(r.ended), live)
 	result.Usage = r.usage.result()
 	result.TimeToTarget = r.site.plan.Stop.Reached(r.readings)
-	return result, testnet.Judgement{Task: r.task, Estimates: r.estimates()}.Fill(&result)
+	return result, results.Evaluate(&result, r.task, r.estimates())
 }

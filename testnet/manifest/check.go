@@ -1,0 +1,161 @@
+package manifest
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/testnet/plan"
+	"github.com/starling-ml/starling/topology"
+)
+
+// check reports the errors that the schema cannot express: references, limits across keys, and features that the
+// runtime lacks. It returns the graph that it checked, or nil if the topology is invalid.
+func (l *Loaded) check() *topology.Graph {
+	if l.Document.Has("name") && strings.TrimSpace(l.Name) == "" {
+		l.Document.Problem("name", "empty", "name the network; folders and reports use the name")
+	}
+	if l.Peers.Count < 1 {
+		return nil // reported already, and everything depends on it
+	}
+	l.checkPeers()
+	graph := l.Topology.Check(l.Document, "topology", l.Peers.Count, l.Train.Schedule)
+	if graph != nil {
+		l.Train.Check(l.Document, "train", graph)
+	}
+	if l.Train.Stop.Time == 0 {
+		l.Document.Problem("train.stop.time", "missing", "say how long the network runs, as in time: 60s")
+	}
+	if l.UntilTarget && l.Train.Stop.Target == nil {
+		l.Document.Problem("until_target", "there is no target", "set train.stop.target, or remove until_target")
+	}
+	l.checkBounds()
+	l.checkRuntime()
+	l.checkSchedule()
+	return graph
+}
+
+// checkChoices checks the sections that are common to all runs: cases, sweep, tune, quick and expect.
+func (l *Loaded) checkChoices() {
+	l.checkCases()
+	l.checkSweep()
+	l.checkTune()
+	l.checkRuns()
+	l.checkQuick()
+	for i := range l.Expect {
+		l.checkExpectation(i)
+	}
+}
+
+// checkPeers reports invalid groups, step time distributions and data partitions.
+func (l *Loaded) checkPeers() {
+	base := l.Peers.Defaults.Compute.Step.Duration
+	if base == 0 {
+		l.Document.Problem("peers.defaults.compute.step", "must be a time", "write it as in 40ms")
+		return
+	}
+	l.Peers.Defaults.Compute.Check(l.Document, "peers.defaults.compute", base)
+	l.Peers.Defaults.Data.Check(l.Document, "peers.defaults.data")
+	l.Train.CheckPooled(l.Document, "train", "peers.defaults.data", l.Peers.Defaults.Data)
+	selectors := l.newResolver(l.Seed)
+	seen := map[string]bool{}
+	for i, g := range l.Peers.Groups {
+		path := l.groupPath(i)
+		if seen[g.Name] {
+			l.Document.Problem(path+".name", fmt.Sprintf("two groups are called %q", g.Name), "rename one")
+		}
+		seen[g.Name] = true
+		members, err := selectors.resolve(g.Select)
+		l.Document.Check(path+".select", err)
+		selectors.groups[g.Name] = members
+		peer := l.peerOf(i)
+		peer.Compute.Check(l.Document, path+".compute", base)
+		peer.Data.Check(l.Document, path+".data")
+		l.Train.CheckPooled(l.Document, "train", path+".data", peer.Data)
+		if peer.Data.Partition != l.Peers.Defaults.Data.Partition {
+			l.Document.Problem(path+".data.partition", "all peers must use the same partition",
+				"set it in peers.defaults.data")
+		}
+	}
+}
+
+// newResolver returns a selector resolver with no groups.
+func (l *Loaded) newResolver(root uint64) *resolver {
+	return &resolver{count: l.Peers.Count, groups: map[string][]int{}, random: seed.Stream(root, "choose")}
+}
+
+// groupPath is the path of a group in the document.
+func (l *Loaded) groupPath(i int) string {
+	name := l.Peers.Groups[i].Name
+	if _, err := strconv.Atoi(name); err == nil || name == "" || strings.Contains(name, ".") {
+		name = strconv.Itoa(i)
+	}
+	return "peers.groups." + name
+}
+
+// peerOf returns the defaults merged with a group's settings.
+func (l *Loaded) peerOf(group int) Peer {
+	peer := l.Peers.Defaults
+	l.Document.Overlay(l.groupPath(group), &peer)
+	return peer
+}
+
+// checkRuntime reports settings that only the virtual runtime supports.
+func (l *Loaded) checkRuntime() {
+	if l.Runtime == plan.VirtualTime {
+		return
+	}
+	paths := []string{"peers.mixing", "peers.defaults.link"}
+	for i := range l.Peers.Groups {
+		paths = append(paths, l.groupPath(i)+".link")
+	}
+	for _, path := range paths {
+		if l.Document.Has(path) {
+			l.Document.Problem(path, fmt.Sprintf("runtime %s has real links and real mixing", l.Runtime),
+				"remove it, or use runtime: virtual")
+		}
+	}
+}
+
+func (l *Loaded) checkSchedule() {
+	selectors := l.newResolver(l.Seed)
+	for i, g := range l.Peers.Groups {
+		members, err := selectors.resolve(g.Select)
+		if err != nil {
+			return // reported with the group
+		}
+		selectors.groups[l.Peers.Groups[i].Name] = members
+	}
+	for i := range l.Schedule {
+		p := &l.Schedule[i]
+		path := "schedule." + strconv.Itoa(i)
+		p.check(func(key, what, hint string) { l.Document.Problem(path+"."+key, what, hint) })
+		l.checkSupported(path, p.Do)
+		if p.Do == plan.Partition {
+			_, err := p.partition(0, selectors)
+			l.Document.Check(path+".groups", err)
+		} else if p.Peers != "" {
+			_, err := selectors.resolve(p.Peers)
+			l.Document.Check(path+".peers", err)
+		}
+		if stop := l.Train.Stop.Time; stop > 0 && p.At > stop {
+			l.Document.Problem(path+".at", fmt.Sprintf("%s is after the end of the run at %s", p.At, stop),
+				"let the run take longer, or remove it")
+		}
+	}
+}
+
+// checkSupported reports a scheduled action that the runtime does not support.
+func (l *Loaded) checkSupported(path string, do plan.Deed) {
+	switch {
+	case l.Runtime == plan.InProcess && (do == plan.Pause || do == plan.Resume):
+		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot %s a peer", l.Runtime, do),
+			"use runtime: process or virtual")
+	case l.Runtime != plan.VirtualTime && do == plan.Partition:
+		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot partition the network", l.Runtime),
+			"use runtime: virtual")
+	case l.Runtime != plan.VirtualTime && do == plan.Relink:
+		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s has real links", l.Runtime), "use runtime: virtual")
+	}
+}

@@ -1,0 +1,94 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/starling-ml/starling/testnet/internal/naming"
+	"github.com/starling-ml/starling/testnet/plan"
+	"github.com/starling-ml/starling/testnet/results"
+)
+
+// Headline returns a one-line summary of the runs.
+func (l *Loaded) Headline() string {
+	text := fmt.Sprintf("%s  %d %s", l.Name, l.Count(), plural("run", l.Count()))
+	var parts []string
+	for _, a := range l.selectedAxes() {
+		parts = append(parts, fmt.Sprintf("%d %s", len(a.values), plural(naming.ShortKey(a.key), len(a.values))))
+	}
+	each := ""
+	if n := len(l.seeds()); n > 1 {
+		each = fmt.Sprintf("%d seeds", n)
+	}
+	if l.Tune != nil {
+		tuning := len(l.Tune.seeds(l.Seed))
+		each = fmt.Sprintf("(%d %s x %d seeds to tune + %d)",
+			len(l.Tune.candidates()), l.Tune.names(), tuning, len(l.seeds()))
+	}
+	if each != "" {
+		parts = append(parts, each)
+	}
+	if parts != nil {
+		text += " = " + strings.Join(parts, " x ")
+	}
+	clock := map[plan.RuntimeName]string{
+		plan.VirtualTime: "virtual clock", plan.InProcess: "libp2p hosts in one process", plan.Processes: "one process a peer",
+	}
+	return text + "   " + clock[l.Runtime]
+}
+
+// Choices returns a line for each key that varies between runs.
+func (l *Loaded) Choices() []string {
+	var lines []string
+	for _, a := range l.selectedAxes() {
+		lines = append(lines, fmt.Sprintf("%s: %s", a.key, strings.Join(a.labels(), ", ")))
+	}
+	if l.Tune != nil {
+		for _, a := range l.Tune.axes() {
+			lines = append(lines, fmt.Sprintf("%s: tuned over %s", a.key, strings.Join(a.labels(), ", ")))
+		}
+	}
+	if seeds := l.seeds(); len(seeds) > 1 {
+		lines = append(lines, fmt.Sprintf("seeds: %d to %d", seeds[0], seeds[len(seeds)-1]))
+	}
+	return lines
+}
+
+// command returns the command line that runs the manifest.
+func (l *Loaded) command() string {
+	args := "starling testnet run"
+	for _, f := range l.sources.Files {
+		args += " " + f.Name
+	}
+	for _, pair := range l.sources.Set {
+		args += " --set '" + pair + "'"
+	}
+	return args
+}
+
+// ResumeCommand returns the command that continues the runs of a folder.
+func (l *Loaded) ResumeCommand(folder string) string {
+	words := append([]string{l.command()}, l.selection.args...)
+	return strings.Join(append(words, "--resume", naming.ShellQuote(folder)), " ")
+}
+
+// Repeat returns the command that repeats one run of a manifest.
+func (l *Loaded) Repeat(r results.Result) string {
+	args := l.command()
+	for _, a := range l.axes() {
+		term := a.key + "=" + r.Sweep[a.key]
+		if a.key == recipeKey {
+			term = r.Recipe
+		}
+		args += " --only " + naming.ShellQuote(term)
+	}
+	return fmt.Sprintf("%s --seed %d", args, r.Seed)
+}
+
+// plural returns word in the number that suits count.
+func plural(word string, count int) string {
+	if count == 1 || strings.HasSuffix(word, "s") {
+		return word
+	}
+	return word + "s"
+}

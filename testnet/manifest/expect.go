@@ -1,0 +1,74 @@
+package manifest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/testnet/internal/naming"
+	"github.com/starling-ml/starling/testnet/results"
+)
+
+// Verdicts checks the expectations that apply to the selected runs.
+func (l *Loaded) Verdicts(runs []results.Result) []results.Verdict {
+	verdicts := []results.Verdict{}
+	for i, e := range l.Expect {
+		if !applies(e, l.selectedAxes()) {
+			continue
+		}
+		verdict := results.Judge(e, runs)
+		verdict.Line = l.Document.Line(fmt.Sprintf("expect.%d.metric", i))
+		verdicts = append(verdicts, verdict)
+	}
+	return verdicts
+}
+
+// applies reports whether an expectation concerns any run of these axes.
+func applies(e results.Expectation, axes []axis) bool {
+	name, value := e.Condition()
+	met := e.When == ""
+	for _, a := range axes {
+		switch {
+		case a.key != recipeKey:
+			met = met || naming.KeyMatches(a.key, name) && a.has(value)
+		case e.Recipe != "" && !a.has(e.Recipe), e.Of != "" && !slices.ContainsFunc(e.Baselines(), a.has):
+			return false
+		}
+	}
+	return met
+}
+
+func (l *Loaded) checkExpectation(i int) {
+	e, path := l.Expect[i], "expect."+strconv.Itoa(i)
+	if !strings.HasPrefix(e.MetricName(), "recall/") {
+		l.Document.OneOf(path+".metric", e.MetricName(), append(results.Metrics(), "recall/CLASS"))
+	}
+	if e.AtLeast == nil && e.AtMost == nil && e.LessThan == nil {
+		l.Document.Problem(path, "expects nothing", "add at_least, at_most or less_than")
+	}
+	if e.Recipe != "" {
+		l.Document.OneOf(path+".recipe", e.Recipe, l.recipes())
+	}
+	for _, name := range e.Baselines() {
+		l.Document.OneOf(path+".of", name, l.recipes())
+	}
+	switch {
+	case e.When != "" && !strings.Contains(e.When, "="):
+		l.Document.Problem(path+".when", fmt.Sprintf("%q is not a condition", e.When), `write it as in "slow = 10x"`)
+	case !applies(e, l.axes()):
+		l.Document.Problem(path+".when", fmt.Sprintf("no run has %q", e.When), "name a swept key and one of its values")
+	}
+}
+
+// recipes lists the names of the recipes that are run.
+func (l *Loaded) recipes() []string {
+	for _, a := range l.selectedAxes() {
+		if a.key == recipeKey {
+			return a.labels()
+		}
+	}
+	return []string{cmp.Or(string(l.Train.Recipe), consensus.Recipes()[0].Name)}
+}

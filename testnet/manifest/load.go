@@ -1,0 +1,116 @@
+package manifest
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/plan"
+	"github.com/starling-ml/starling/topology"
+)
+
+// Loaded is a validated manifest with the origin of each value.
+type Loaded struct {
+	*Manifest
+	Document  *settings.Document
+	graph     *topology.Graph
+	sources   settings.Sources
+	selection selection
+	resume    string // the folder being resumed; empty for a new job
+}
+
+// Load reads a manifest and validates every combination of its cases and sweep. The error lists all problems with
+// their positions. Warnings are in Document.
+func Load(sources settings.Sources) (*Loaded, error) {
+	sources.Version = Version
+	l := load(sources)
+	l.checkChoices()
+	if err := l.Document.Err(); err != nil {
+		return l, err
+	}
+	for _, c := range l.combinationsToCheck() {
+		if err := l.with(c).Document.Err(); err != nil {
+			return l, err
+		}
+	}
+	return l, nil
+}
+
+// load reads one combination and records its problems in the document.
+func load(sources settings.Sources) *Loaded {
+	m := Default()
+	l := &Loaded{Manifest: m, sources: sources}
+	l.Document = settings.Load(m, sources)
+	if !l.Document.Has("topology.seed") {
+		m.Topology.Seed = m.Seed
+	}
+	l.graph = l.check()
+	return l
+}
+
+// combinationsToCheck returns every combination with the first tuning candidate, and the first combination with every
+// candidate.
+func (l *Loaded) combinationsToCheck() []combination {
+	all := product(l.axes())
+	if l.Tune == nil {
+		return all
+	}
+	candidates := l.Tune.candidates()
+	var some []combination
+	for _, c := range all {
+		some = append(some, c.and(candidates[0]))
+	}
+	for _, candidate := range candidates[1:] {
+		some = append(some, all[0].and(candidate))
+	}
+	return some
+}
+
+// with returns the manifest with a combination applied.
+func (l *Loaded) with(c combination) *Loaded {
+	sources := l.sources
+	sources.Overrides = append(slices.Clip(sources.Overrides), c.overrides()...)
+	return load(sources)
+}
+
+// WithPeers returns the manifest with another number of peers and the same selection of runs. It fails if a group
+// selects a peer beyond that number.
+func (l *Loaded) WithPeers(count int) (*Loaded, error) {
+	sources := l.sources
+	sources.Overrides = append(slices.Clip(sources.Overrides), settings.Override{
+		Origin: "another number of peers", Path: "peers.count", Value: strconv.Itoa(count),
+	})
+	other, err := Load(sources)
+	if err != nil {
+		return nil, err
+	}
+	other.selection = l.selection
+	return other, nil
+}
+
+// Graph returns the manifest's graph, before cases and sweep are applied.
+func (l *Loaded) Graph() *topology.Graph { return l.graph }
+
+// Effective returns the manifest as YAML, including the defaults that apply to its runtime.
+func (l *Loaded) Effective() (string, error) {
+	var text strings.Builder
+	m, defaults := *l.Manifest, Default()
+	if m.Runtime != plan.VirtualTime { // links are real
+		m.Peers.Defaults.Link, defaults.Peers.Defaults.Link = settings.Link{}, settings.Link{}
+	}
+	err := settings.Write(&text, &m, defaults)
+	return text.String(), err
+}
+
+// Hash returns a hash of the effective manifest.
+func (l *Loaded) Hash() string {
+	text, err := l.Effective()
+	if err != nil {
+		return "" // creating the run folder reports the error
+	}
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}

@@ -1,0 +1,104 @@
+package manifest
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/plan"
+)
+
+// resultsVersion rises with every change that gives another result for the same manifest and seed, so that a
+// resumed job does not mix results of different algorithms.
+const resultsVersion = 2
+
+// resumableKeys may change when a job is resumed. They select, check or store runs, and do not affect any one result.
+var resumableKeys = []string{"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description"}
+
+// key returns a hash of everything that determines a run's result. The run's combination must be applied to l.
+func (l *Loaded) key(p *plan.Plan) (string, error) {
+	m, defaults := *l.Manifest, Default()
+	m.Name, m.Description, m.Output = "", "", defaults.Output
+	m.Cases, m.Sweep, m.Tune, m.Quick, m.Expect = nil, nil, nil, nil, nil
+	m.Seed, m.Seeds = p.Seed, 1
+	var text strings.Builder
+	if err := settings.Write(&text, &m, defaults); err != nil {
+		return "", err
+	}
+	fmt.Fprintf(&text, "\nbehaviour %d, until target %t", resultsVersion, p.Stop.AtTarget)
+	sum := sha256.Sum256([]byte(text.String()))
+	return hex.EncodeToString(sum[:12]), nil
+}
+
+// Resume makes the job continue in an existing folder, or with "latest" in this manifest's newest folder in
+// output.dir. Stored results with the same settings, seed and results version are reused. Cases, sweep, tune and seeds
+// may differ from the stored manifest; other settings that affect results may not.
+func (l *Loaded) Resume(folder string) error {
+	if folder == "latest" {
+		latest, err := l.latest()
+		if err != nil {
+			return err
+		}
+		folder = latest
+	}
+	text, err := os.ReadFile(filepath.Join(folder, "config.yaml"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s is not the folder of a run: it has no config.yaml", folder)
+	}
+	if err != nil {
+		return err
+	}
+	// The name "-" makes paths relative to the working directory, which is how they were stored.
+	before := settings.Load(Default(), settings.Sources{Files: []settings.File{{Name: "-", Text: text}}})
+	if path, mine, theirs := l.Document.Difference(before, resumableKeys...); path != "" {
+		return fmt.Errorf("%s is %s here and %s in %s: use the manifest of that folder, or start a new one",
+			path, orNotGiven(mine), orNotGiven(theirs), folder)
+	}
+	l.resume = folder
+	return nil
+}
+
+// ResumeDir returns the folder that Resume selected, or "".
+func (l *Loaded) ResumeDir() string { return l.resume }
+
+func orNotGiven(value string) string {
+	if value == "" {
+		return "not given"
+	}
+	return value
+}
+
+// latest returns the newest folder of a manifest with this name.
+func (l *Loaded) latest() (string, error) {
+	folders, err := filepath.Glob(filepath.Join(l.Output.Dir, "*", "meta.json"))
+	if err != nil {
+		return "", err
+	}
+	var newest string
+	var started time.Time
+	for _, path := range folders {
+		var m struct {
+			Name    string    `json:"name"`
+			Started time.Time `json:"started"`
+		}
+		text, err := os.ReadFile(path)
+		if err != nil || json.Unmarshal(text, &m) != nil || m.Name != l.Name {
+			continue
+		}
+		if newest == "" || !m.Started.Before(started) {
+			newest, started = filepath.Dir(path), m.Started
+		}
+	}
+	if newest == "" {
+		return "", fmt.Errorf("no run of %s in %s to resume", l.Name, l.Output.Dir)
+	}
+	return newest, nil
+}

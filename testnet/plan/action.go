@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/testnet/attack"
+)
+
+// Deed is the kind of an Action.
+type Deed string
+
+// The kinds of action. Only the virtual runtime supports Partition and Relink.
+const (
+	Slow      Deed = "slow"      // multiply the peer's step times
+	Pause     Deed = "pause"     // suspend the peer, like SIGSTOP
+	Resume    Deed = "resume"    // continue after Pause
+	Kill      Deed = "kill"      // terminate the peer, like SIGKILL
+	Restart   Deed = "restart"   // start a terminated peer from its checkpoint
+	Join      Deed = "join"      // start the peer without a checkpoint
+	Leave     Deed = "leave"     // shut the peer down gracefully
+	Attack    Deed = "attack"    // start or end an attack by the peer
+	Partition Deed = "partition" // split the network
+	Relink    Deed = "link"      // change the peer's link
+)
+
+// Choices lists the kinds of action.
+func (Deed) Choices() []string {
+	var all []string
+	for _, d := range []Deed{Slow, Pause, Resume, Kill, Restart, Join, Leave, Attack, Partition, Relink} {
+		all = append(all, string(d))
+	}
+	return all
+}
+
+// Action is one scheduled operation on one peer.
+type Action struct {
+	At     time.Duration // since the start of the run
+	Do     Deed
+	Peer   int            // its vertex
+	Factor float64        // slow: factor on step times; 1 restores them
+	Side   int            // partition: the peer's side; 0 reconnects it
+	Fresh  bool           // restart: without the checkpoint
+	Link   *settings.Link // link: the new settings
+	Kind   attack.Kind    // attack: the kind of attack
+	Line   int            // of the manifest, 0 if unknown
+}
+
+// Late reports, by vertex, which peers are absent at the start because their first lifecycle action is a join.
+func (p *Plan) Late() []bool {
+	late, seen := make([]bool, len(p.Members)), make([]bool, len(p.Members))
+	for _, a := range p.Actions {
+		late[a.Peer] = late[a.Peer] || !seen[a.Peer] && a.Do == Join
+		seen[a.Peer] = seen[a.Peer] || a.Do != Slow && a.Do != Relink && a.Do != Partition && a.Do != Attack
+	}
+	return late
+}
+
+// Attackers reports, by vertex, which peers have an attack action. They are excluded from the model metrics even with
+// attack: none, so that runs with and without an attack are measured on the same peers.
+func (p *Plan) Attackers() []bool {
+	attackers := make([]bool, len(p.Members))
+	for _, a := range p.Actions {
+		attackers[a.Peer] = attackers[a.Peer] || a.Do == Attack
+	}
+	return attackers
+}
+
+// Liars returns Attackers.
+//
+// Deprecated: Use Attackers.
+func (p *Plan) Liars() []bool { return p.Attackers() }
