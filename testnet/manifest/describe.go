@@ -32,7 +32,8 @@ func (l *Loaded) Headline() string {
 		text += " = " + strings.Join(parts, " x ")
 	}
 	clock := map[plan.RuntimeName]string{
-		plan.VirtualTime: "virtual clock", plan.InProcess: "libp2p hosts in one process", plan.Processes: "one process a peer",
+		plan.VirtualTime: "virtual clock", plan.InProcess: "libp2p hosts in one process",
+		plan.Processes: "one process a peer",
 	}
 	return text + "   " + clock[l.Runtime]
 }

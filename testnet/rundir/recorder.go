@@ -14,7 +14,7 @@ import (
 	"github.com/starling-ml/starling/testnet/plan"
 )
 
-// Recorder writes the event logs of a simulated run: the journal, and peers/NAME/events.jsonl for each peer. If the plan
+// Recorder writes the logs of a simulated run: the journal, and peers/NAME/events.jsonl for each peer. If the plan
 // has no folder, it does nothing.
 type Recorder struct {
 	plan    *plan.Plan
