@@ -13,7 +13,7 @@ func newTestnet() *cobra.Command {
 		newTestnetStorm())
 }
 
-// manifest are the flags with which a manifest is read.
+// manifest holds the flags for loading a manifest.
 type manifest struct {
 	inputs
 	only   []string
@@ -28,13 +28,13 @@ func (m *manifest) add(cmd *cobra.Command) {
 	flags.StringVarP(&m.output, "output", "o", "", "folder for the results (default output.dir of the manifest)")
 }
 
-// addChoice adds the flags that say which runs are meant, for commands that run nothing.
+// addChoice adds the flags that select runs, for commands that run nothing.
 func (m *manifest) addChoice(cmd *cobra.Command) {
 	m.addSet(cmd)
 	cmd.Flags().StringSliceVar(&m.only, "only", nil, "run only some of the sweep, as in --only pulse,step=10x")
 }
 
-// load reads the manifest of that name with the flags over it.
+// load reads the named manifest and applies the flags.
 func (m *manifest) load(cmd *cobra.Command, name string) (*testnet.Loaded, error) {
 	m.files = []string{name}
 	files, err := m.read()

@@ -33,7 +33,7 @@ func newTestnetCheck() *cobra.Command {
 	return cmd
 }
 
-// describe tells what a manifest runs.
+// describe prints what a manifest runs.
 func describe(w io.Writer, l *testnet.Loaded) error {
 	text := l.Name
 	if l.Description != "" {

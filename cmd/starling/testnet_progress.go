@@ -12,22 +12,22 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// progress tells of finished runs: a bar on a terminal, else a line every few seconds.
+// progress reports finished runs: a bar on a terminal, else a line every few seconds.
 type progress struct {
 	out     io.Writer
 	name    string
 	started time.Time
-	told    time.Time
+	printed time.Time
 	pool    *mpb.Progress // nil: lines
 	bar     *mpb.Bar
-	last    chan string // what the bar says of the last run; never empty
+	last    chan string // always holds the text about the last run
 }
 
-// quiet is the time between two lines where lines stay.
+// quiet is the interval between progress lines outside a terminal.
 const quiet = 5 * time.Second
 
 func newProgress(out io.Writer, name string, runs int) *progress {
-	p := &progress{out: out, name: name, started: time.Now(), told: time.Now()}
+	p := &progress{out: out, name: name, started: time.Now(), printed: time.Now()}
 	if !isTerminal(out) {
 		return p
 	}
@@ -39,25 +39,25 @@ func newProgress(out io.Writer, name string, runs int) *progress {
 		mpb.AppendDecorators(
 			decor.CountersNoUnit("  %d/%d"),
 			decor.OnComplete(decor.AverageETA(decor.ET_STYLE_GO, decor.WC{W: 1}), ""),
-			decor.Any(func(s decor.Statistics) string { return clip(p.peek(), s.AvailableWidth-barWidth-spared) }),
+			decor.Any(func(s decor.Statistics) string { return clip(p.peek(), s.AvailableWidth-barWidth-etaWidth) }),
 		))
 	return p
 }
 
 const (
 	barWidth = 24 // columns
-	spared   = 26 // columns for the counters and the time that is left
+	etaWidth = 26 // columns for the counters and the time that is left
 )
 
-// peek returns what is said of the last run.
+// peek returns the text about the last run.
 func (p *progress) peek() string {
 	last := <-p.last
 	p.last <- last
 	return last
 }
 
-// tell is a testnet.Progress.
-func (p *progress) tell(done, all int, plan *testnet.Plan, result testnet.Result) {
+// update is a testnet.Progress.
+func (p *progress) update(done, all int, plan *testnet.Plan, result testnet.Result) {
 	last := lastRun(plan, result)
 	if p.bar != nil {
 		<-p.last
@@ -66,10 +66,10 @@ func (p *progress) tell(done, all int, plan *testnet.Plan, result testnet.Result
 		return
 	}
 	now := time.Now()
-	if done < all && now.Sub(p.told) < quiet {
+	if done < all && now.Sub(p.printed) < quiet {
 		return
 	}
-	p.told = now
+	p.printed = now
 	line := fmt.Sprintf("%s  %d of %d runs", p.name, done, all)
 	if done < all {
 		left := now.Sub(p.started) / time.Duration(done) * time.Duration(all-done)
@@ -78,7 +78,7 @@ func (p *progress) tell(done, all int, plan *testnet.Plan, result testnet.Result
 	fmt.Fprintln(p.out, line+"   "+last)
 }
 
-// lastRun says in few words how a run went.
+// lastRun summarises a run.
 func lastRun(plan *testnet.Plan, result testnet.Result) string {
 	text := "last: " + plan.Label
 	if plan.Stop.Metric == "" {

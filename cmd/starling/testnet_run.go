@@ -19,13 +19,13 @@ func newTestnetRun() *cobra.Command {
 		Long: "Runs every combination of the manifest's cases and sweep with every seed,\n" +
 			"prints a table (or the summary as JSON) and leaves the results in a folder.\n" +
 			"Exits with 4 if an expectation fails. --resume continues interrupted runs:\n" +
-			"what their folder has is not run again.",
+			"results already in their folder are reused.",
 		Example: "  starling testnet run stragglers.yaml\n" +
 			"  starling testnet run stragglers.yaml --set runtime=process --only auto --json\n" +
 			"  starling testnet run stragglers.yaml --resume latest",
 	}
 	m.add(cmd)
-	cmd.Flags().BoolVar(&quick, "quick", false, "run the part that the manifest's section quick describes")
+	cmd.Flags().BoolVar(&quick, "quick", false, "run only the manifest's quick section")
 	cmd.Flags().StringVar(&resume, "resume", "", "continue the runs of a folder, or of the latest one")
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -49,14 +49,14 @@ func newTestnetRun() *cobra.Command {
 	return cmd
 }
 
-// runManifest runs all that was chosen, prints what it showed, and says where the files are.
+// runManifest executes the selected runs and prints the summary and the output folder.
 func runManifest(cmd *cobra.Command, l *testnet.Loaded, asJSON bool) error {
 	fmt.Fprintln(cmd.ErrOrStderr(), l.Headline())
 	p := newProgress(cmd.ErrOrStderr(), l.Name, l.Count())
-	summary, dir, err := testnet.Job{Manifest: l, Runtimes: runtimes(), Progress: p.tell}.Run(cmd.Context())
+	summary, dir, err := testnet.Job{Manifest: l, Runtimes: runtimes(), Progress: p.update}.Run(cmd.Context())
 	p.clear()
 	if summary != nil {
-		// What was measured is told even if it could not be written, or is not all.
+		// Print the results even if they are partial or could not be saved.
 		err = errors.Join(err, printSummary(cmd, l, summary, asJSON))
 	}
 	if err != nil {

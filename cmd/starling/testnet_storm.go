@@ -14,24 +14,24 @@ func newTestnetStorm() *cobra.Command {
 	var first, count uint64
 	var smallest bool
 	cmd := &cobra.Command{
-		Use: "storm", Short: "try random networks with random faults", Args: arguments(0, 0),
-		Long: "Runs the network that each seed stands for in virtual time: a recipe with\n" +
-			"options, slow and badly connected peers, kills, pauses, partitions. All peers\n" +
-			"are watched: nobody may wait for the dead, keep lists that grow, or lose\n" +
-			"touch. Exits with 4 if a promise was broken, and says how to repeat it.",
+		Use: "storm", Short: "test random networks with random faults", Args: arguments(0, 0),
+		Long: "Generates a network from each seed and runs it in virtual time: a recipe with\n" +
+			"options, slow peers, bad links, kills, pauses and partitions. Checks that no\n" +
+			"peer stalls, leaks memory or fails to reach consensus. Exits with 4 if an\n" +
+			"invariant is violated, and prints the command that repeats the failure.",
 		Example: "  starling testnet storm --seeds 5000\n" +
 			"  starling testnet storm --first 1234 --seeds 1 --smallest > found.yaml",
 	}
 	cmd.Flags().Uint64Var(&first, "first", 1, "the first seed")
 	cmd.Flags().Uint64Var(&count, "seeds", 100, "how many seeds")
 	cmd.Flags().BoolVar(&smallest, "smallest", false,
-		"print the smallest manifest that breaks the same promise")
+		"print the smallest manifest that violates the same invariant")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s := &stormLog{
 			cmd: cmd, count: count, next: first, ahead: map[uint64]bool{},
-			started: time.Now(), told: time.Now(), smallest: smallest,
+			started: time.Now(), printed: time.Now(), smallest: smallest,
 		}
-		if err := storm.Campaign(cmd.Context(), first, count, s.tell); err != nil {
+		if err := storm.Campaign(cmd.Context(), first, count, s.update); err != nil {
 			fmt.Fprintf(cmd.ErrOrStderr(),
 				"storm  stopped after %d seeds, %d broken\n  go on: starling testnet storm --first %d --seeds %d\n",
 				s.done, s.broken, s.next, first+count-s.next)
@@ -42,20 +42,20 @@ func newTestnetStorm() *cobra.Command {
 	return cmd
 }
 
-// stormLog tells how a campaign goes.
+// stormLog prints the progress of a campaign.
 type stormLog struct {
-	cmd           *cobra.Command
-	count         uint64
-	next          uint64          // the first seed that is not done
-	ahead         map[uint64]bool // later ones that are
-	smallest      bool
-	started, told time.Time
-	done, broken  uint64
-	events        uint64
-	found         []storm.Outcome
+	cmd              *cobra.Command
+	count            uint64
+	next             uint64          // the first seed that is not done
+	ahead            map[uint64]bool // later seeds that are done
+	smallest         bool
+	started, printed time.Time
+	done, broken     uint64
+	events           uint64
+	found            []storm.Outcome
 }
 
-func (s *stormLog) tell(o storm.Outcome) {
+func (s *stormLog) update(o storm.Outcome) {
 	s.done++
 	s.events += o.Events
 	s.ahead[o.Seed] = true
@@ -69,13 +69,13 @@ func (s *stormLog) tell(o storm.Outcome) {
 			o.Seed, o.Manifest.Train.Recipe, o.Manifest.Peers.Count, o.Findings[0], o.Seed)
 		s.found = append(s.found, o)
 	}
-	if now := time.Now(); now.Sub(s.told) > quiet {
-		s.told = now
+	if now := time.Now(); now.Sub(s.printed) > quiet {
+		s.printed = now
 		fmt.Fprintf(s.cmd.ErrOrStderr(), "storm  %d of %d seeds, %d broken\n", s.done, s.count, s.broken)
 	}
 }
 
-// end says what all seeds showed together.
+// end prints the totals, and the minimised manifest if requested.
 func (s *stormLog) end() error {
 	if s.smallest && len(s.found) > 0 {
 		first := s.found[0]

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/train/pace"
 )
 
-// question are the flags of `starling topology suggest`, in the forms that manifests have.
+// question holds the flags of `starling topology suggest`, in manifest syntax.
 type question struct {
 	estimate.Question
 	law, step, up, latency string
@@ -93,7 +93,7 @@ peers: {count: 2}
 train: {task: {dataset: digits, model: softmax}, lr: 1, stop: {time: 1s}}
 `
 
-// read takes the words for times and rates as a manifest does.
+// read parses the durations and rates with the manifest loader.
 func (q *question) read() error {
 	name, _, _ := strings.Cut(q.law, ",")
 	if name = strings.TrimSpace(name); !slices.Contains(pace.Kinds(), name) {

@@ -7,45 +7,43 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// alie is "a little is enough" (Baruch et al. 2019, 1902.06156) among neighbours: it says the average of what it
-// heard, moved in every parameter by a little less than honest peers differ anyway. Nobody stands out, and all
-// moves go the same way.
+// alie is the "a little is enough" attack (Baruch et al. 2019, 1902.06156). It sends the mean of its neighbourhood's
+// estimates, shifted in every parameter by a few standard deviations, always in the same direction.
 type alie struct {
-	speaker
-	heard map[consensus.Peer][]float32
+	rewriter
+	received map[consensus.Peer][]float32
 }
 
-// little is by how many deviations the average is moved. The paper's 1.5 does nothing among neighbours who mix all
-// the time.
-const little = 4
+// alieShift is the shift in standard deviations. The paper's 1.5 has no effect on peers that mix continuously.
+const alieShift = 4
 
-func newALIE() *alie { return &alie{heard: map[consensus.Peer][]float32{}} }
+func newALIE() *alie { return &alie{received: map[consensus.Peer][]float32{}} }
 
 // Alter implements Adversary.
 func (s *alie) Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
 	switch ev := ev.(type) {
 	case consensus.Received:
 		if e, ok := ev.Message.(consensus.Estimate); ok && e.Params != nil {
-			s.heard[ev.From] = e.Params
+			s.received[ev.From] = e.Params
 		}
 	case consensus.Left:
-		delete(s.heard, ev.Peer)
+		delete(s.received, ev.Peer)
 	}
-	return s.say(ev, effects, s.move)
+	return s.rewrite(ev, effects, s.shiftedMean)
 }
 
-// move returns the moved average of x and what was heard.
-func (s *alie) move(x []float32) []float32 {
+// shiftedMean returns the shifted mean of x and the received estimates.
+func (s *alie) shiftedMean(x []float32) []float32 {
 	all := [][]float32{x}
-	names := make([]consensus.Peer, 0, len(s.heard))
-	for name, params := range s.heard {
+	names := make([]consensus.Peer, 0, len(s.received))
+	for name, params := range s.received {
 		if len(params) == len(x) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		all = append(all, s.heard[name])
+		all = append(all, s.received[name])
 	}
 	y := make([]float32, len(x))
 	for i := range y {
@@ -57,7 +55,7 @@ func (s *alie) move(x []float32) []float32 {
 		}
 		mean := sum / float64(len(all))
 		variance := max(0, squares/float64(len(all))-float64(mean*mean))
-		y[i] = float32(mean - float64(little*math.Sqrt(variance)))
+		y[i] = float32(mean - float64(alieShift*math.Sqrt(variance)))
 	}
 	return y
 }

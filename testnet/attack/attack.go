@@ -1,9 +1,8 @@
-// Package attack holds peers that lie, for networks that are tested against them. The machine of such a peer is
-// the honest one; an adversary stands between it and the others and changes what it does. It serves the
-// simulator and real peers alike.
+// Package attack implements Byzantine peers for testing. An attacker runs the honest state machine, and an [Adversary]
+// rewrites its effects, in the simulator and on real peers alike. Start reading at [New].
 //
-// One file holds one adversary. They send finite, well-formed messages, because whatever is neither dies on the
-// wire; only Explode is out of all proportion, which the core refuses.
+// Adversaries send finite, well-formed messages, because the wire decoder rejects all others. Only Explode sends
+// values so large that the state machine rejects them.
 package attack
 
 import (
@@ -14,24 +13,24 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Adversary changes what a peer does. One goroutine at a time calls it.
+// Adversary rewrites a peer's effects. It need not be safe for concurrent use.
 type Adversary interface {
-	// Alter returns what is done in the place of effects, which the honest machine answered ev with. It writes to
-	// neither; the observations among the effects stay.
+	// Alter returns the effects to execute instead of the honest machine's response to ev. It must not modify its
+	// arguments or drop observations.
 	Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect
 }
 
-// Student is an adversary that also learns what is not so.
+// Student is an adversary that poisons its training data.
 type Student interface {
 	Adversary
-	// Learns returns the samples that the peer trains on in the place of its own.
+	// Learns returns the data that the peer trains on instead of its own.
 	Learns(own data.Shard) data.Shard
 }
 
-// Dawdler is an adversary that sends slowly.
+// Dawdler is an adversary that throttles its uplink.
 type Dawdler interface {
 	Adversary
-	// Rate is the number of bytes that the peer sends in a second.
+	// Rate returns the uplink rate in bytes per second.
 	Rate() int
 }
 
@@ -56,28 +55,28 @@ const (
 	Boast      Kind = "boast"
 )
 
-// liar is who a peer is, for what it makes up.
-type liar struct {
+// attacker identifies the attacking peer and seeds its random choices.
+type attacker struct {
 	self consensus.Peer
 	seed uint64 // of the run
 }
 
-// adversaries holds a row for each kind.
+// adversaries is the registry of attacks.
 var adversaries = []struct {
 	kind Kind
-	make func(l liar) Adversary
+	make func(l attacker) Adversary
 }{
-	{SignFlip, func(liar) Adversary { return &signFlip{} }},
+	{SignFlip, func(attacker) Adversary { return &signFlip{} }},
 	{Noise, newNoise},
-	{ALIE, func(liar) Adversary { return newALIE() }},
-	{Stale, func(liar) Adversary { return &stale{} }},
-	{Equivocate, func(l liar) Adversary { return &equivocate{liar: l} }},
-	{Silence, func(liar) Adversary { return silence{} }},
-	{Flood, func(l liar) Adversary { return &flood{liar: l} }},
-	{SlowLoris, func(liar) Adversary { return slowLoris{} }},
-	{LabelFlip, func(liar) Adversary { return labelFlip{} }},
-	{Explode, func(liar) Adversary { return &explode{} }},
-	{Boast, func(l liar) Adversary { return &boast{l} }},
+	{ALIE, func(attacker) Adversary { return newALIE() }},
+	{Stale, func(attacker) Adversary { return &stale{} }},
+	{Equivocate, func(l attacker) Adversary { return &equivocate{attacker: l} }},
+	{Silence, func(attacker) Adversary { return silence{} }},
+	{Flood, func(l attacker) Adversary { return &flood{attacker: l} }},
+	{SlowLoris, func(attacker) Adversary { return slowLoris{} }},
+	{LabelFlip, func(attacker) Adversary { return labelFlip{} }},
+	{Explode, func(attacker) Adversary { return &explode{} }},
+	{Boast, func(l attacker) Adversary { return &boast{l} }},
 }
 
 // Choices lists the kinds, and None.
@@ -89,14 +88,14 @@ func (Kind) Choices() []string {
 	return all
 }
 
-// New returns an adversary for a peer of a run with a seed; nil for None.
+// New returns an adversary for peer self in a run with seed root. It returns nil for None.
 func New(kind Kind, self consensus.Peer, root uint64) (Adversary, error) {
 	if kind == None {
 		return nil, nil //nolint:nilnil // an honest peer has no adversary
 	}
 	for _, a := range adversaries {
 		if a.kind == kind {
-			return a.make(liar{self: self, seed: root}), nil
+			return a.make(attacker{self: self, seed: root}), nil
 		}
 	}
 	return nil, fmt.Errorf("attack %q is unknown: use one of %s", kind, strings.Join(kind.Choices(), ", "))

@@ -6,11 +6,11 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// boast learns honestly and claims to be as far as numbers go: in rounds, in versions, in passes over the data.
-type boast struct{ liar }
+// boast trains honestly but claims the largest possible round, version and pass numbers.
+type boast struct{ attacker }
 
-// furthest is what it claims.
-const furthest = math.MaxUint64
+// maxCounter is the value that boast claims.
+const maxCounter = math.MaxUint64
 
 // Alter implements Adversary.
 func (b *boast) Alter(_ consensus.Event, effects []consensus.Effect) []consensus.Effect {
@@ -22,7 +22,7 @@ func (b *boast) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 			continue
 		}
 		if e, ok := send.Message.(consensus.Estimate); ok {
-			e.Round, e.Steps, e.StepTime, e.Degree = furthest, furthest, math.MaxInt64, 1<<20
+			e.Round, e.Steps, e.StepTime, e.Degree = maxCounter, maxCounter, math.MaxInt64, 1<<20
 			send.Message = e
 		}
 		altered = append(altered, send)
@@ -33,19 +33,19 @@ func (b *boast) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 	return altered
 }
 
-// claims are one message of each kind, about this peer and about its neighbour.
+// claims returns one message of each kind, about this peer and about the receiver.
 func (b *boast) claims(to consensus.Peer) []consensus.Message {
 	all := []consensus.Message{
-		consensus.Intent{Round: furthest, Include: true},
-		consensus.Degree{Round: furthest, Active: 1 << 20},
-		consensus.Established{Cycle: furthest, Round: furthest, U: min(b.self, to), V: max(b.self, to)},
+		consensus.Intent{Round: maxCounter, Include: true},
+		consensus.Degree{Round: maxCounter, Active: 1 << 20},
+		consensus.Established{Cycle: maxCounter, Round: maxCounter, U: min(b.self, to), V: max(b.self, to)},
 	}
 	for _, about := range []consensus.Peer{b.self, to} {
 		all = append(all,
-			consensus.Done{Round: furthest, Peer: about},
-			consensus.Done{Round: furthest - 1, Peer: about, Gone: true},
-			consensus.Speed{Peer: about, Version: furthest, StepTime: 1},
-			consensus.Leases{Pass: furthest},
+			consensus.Done{Round: maxCounter, Peer: about},
+			consensus.Done{Round: maxCounter - 1, Peer: about, Gone: true},
+			consensus.Speed{Peer: about, Version: maxCounter, StepTime: 1},
+			consensus.Leases{Pass: maxCounter},
 			consensus.Leases{Pass: 1 << 40, List: []consensus.Lease{{Issued: math.MaxInt, Holder: about, Done: 1}}},
 		)
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// flood repeats everything it says many times, and with its estimates talks about peers and rounds that do not exist.
+// flood repeats every message, and follows its estimates with messages about peers and rounds that do not exist.
 type flood struct {
-	liar
+	attacker
 	count uint64
 }
 
@@ -24,13 +24,13 @@ func (f *flood) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 		if !ok {
 			continue
 		}
-		_, own := send.Message.(consensus.Estimate) // with what it passes on, rumours would multiply on every way round
+		_, own := send.Message.(consensus.Estimate) // junk after forwarded messages would multiply around cycles
 		for range copies {
 			altered = append(altered, send)
 			if !own {
 				continue
 			}
-			for _, message := range f.chatter() {
+			for _, message := range f.junk() {
 				altered = append(altered, consensus.Send{To: send.To, Message: message})
 			}
 		}
@@ -38,8 +38,8 @@ func (f *flood) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 	return altered
 }
 
-// chatter is a message of each kind about nothing.
-func (f *flood) chatter() []consensus.Message {
+// junk returns one meaningless message of each kind.
+func (f *flood) junk() []consensus.Message {
 	f.count++
 	nobody := consensus.Peer("nobody-" + strconv.FormatUint(f.count, 10))
 	return []consensus.Message{

@@ -5,8 +5,8 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// labelFlip is honest about what it learned from samples with wrong labels: of ten classes the first is called the
-// last, the second the last but one, and so on; targets of a regression change their sign.
+// labelFlip follows the protocol but trains on wrong labels. It reverses the order of classes, or negates regression
+// targets.
 type labelFlip struct{}
 
 // Alter implements Adversary.

@@ -9,27 +9,27 @@ import (
 	"github.com/starling-ml/starling/train/draw"
 )
 
-// noise adds noise that is some times as large as the parameters themselves.
+// noise adds Gaussian noise that is larger than the parameters.
 type noise struct {
-	speaker
+	rewriter
 	random *rand.Rand
 }
 
-// loudness is the deviation of the noise in root mean squares of the parameters.
-const loudness = 3
+// noiseScale is the standard deviation of the noise relative to the root mean square of the parameters.
+const noiseScale = 3
 
-func newNoise(l liar) Adversary {
+func newNoise(l attacker) Adversary {
 	return &noise{random: seed.Stream(l.seed, "attack", string(l.self))}
 }
 
 // Alter implements Adversary.
 func (n *noise) Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
-	return n.say(ev, effects, func(x []float32) []float32 {
+	return n.rewrite(ev, effects, func(x []float32) []float32 {
 		sum := 0.0
 		for _, v := range x {
 			sum += float64(float64(v) * float64(v))
 		}
-		deviation := loudness * math.Sqrt(sum/float64(len(x)))
+		deviation := noiseScale * math.Sqrt(sum/float64(len(x)))
 		y := make([]float32, len(x))
 		for i, v := range x {
 			y[i] = v + float32(deviation*draw.Normal(n.random))

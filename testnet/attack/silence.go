@@ -2,7 +2,7 @@ package attack
 
 import "github.com/starling-ml/starling/consensus"
 
-// silence is there, as its heartbeat shows, and never says anything.
+// silence stays connected and sends heartbeats, but no messages.
 type silence struct{}
 
 // Alter implements Adversary.

@@ -2,8 +2,7 @@ package attack
 
 import "github.com/starling-ml/starling/consensus"
 
-// slowLoris is honest and lets its estimates out a few bytes at a time: each keeps its receivers busy for minutes,
-// and those that wait for it waiting.
+// slowLoris sends honest estimates so slowly that each occupies its receiver for minutes.
 type slowLoris struct{}
 
 // Alter implements Adversary.

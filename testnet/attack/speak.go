@@ -2,23 +2,23 @@ package attack
 
 import "github.com/starling-ml/starling/consensus"
 
-// speaker changes the estimates that a peer sends. With a codec these are differences to what the neighbour has;
-// a liar sends whole ones, which every codec lets it do.
-type speaker struct {
-	own  []float32 // what this peer learned last
-	from []float32 // what was changed last, and what became of it: all neighbours are told the same
-	said []float32
+// rewriter replaces the estimates that a peer sends. It turns codec frames into dense estimates, which receivers
+// accept under every codec.
+type rewriter struct {
+	own    []float32 // parameters after the last block
+	input  []float32 // input and output of the last change, reused for all neighbours
+	output []float32
 }
 
-// say puts every estimate through change.
-func (s *speaker) say(
+// rewrite applies change to every outgoing estimate.
+func (s *rewriter) rewrite(
 	ev consensus.Event, effects []consensus.Effect, change func(x []float32) []float32,
 ) []consensus.Effect {
-	return s.tell(ev, effects, func(e consensus.Estimate, _ consensus.Peer) consensus.Estimate {
-		if len(s.from) == 0 || &s.from[0] != &e.Params[0] {
-			s.from, s.said = e.Params, change(e.Params)
+	return s.rewritePerPeer(ev, effects, func(e consensus.Estimate, _ consensus.Peer) consensus.Estimate {
+		if len(s.input) == 0 || &s.input[0] != &e.Params[0] {
+			s.input, s.output = e.Params, change(e.Params)
 		}
-		e.Params = s.said
+		e.Params = s.output
 		if e.Extra != nil {
 			e.Extra = change(e.Extra)
 		}
@@ -26,8 +26,8 @@ func (s *speaker) say(
 	})
 }
 
-// tell puts every estimate through change, with its receiver.
-func (s *speaker) tell(
+// rewritePerPeer is like rewrite, but change also sees the receiver.
+func (s *rewriter) rewritePerPeer(
 	ev consensus.Event, effects []consensus.Effect,
 	change func(e consensus.Estimate, to consensus.Peer) consensus.Estimate,
 ) []consensus.Effect {

@@ -2,15 +2,15 @@ package attack
 
 import "github.com/starling-ml/starling/consensus"
 
-// stale says for ever what it learned first, each time as if it were new.
+// stale keeps sending its first estimate under new sequence numbers.
 type stale struct {
-	speaker
+	rewriter
 	first []float32
 }
 
 // Alter implements Adversary.
 func (s *stale) Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
-	return s.say(ev, effects, func(x []float32) []float32 {
+	return s.rewrite(ev, effects, func(x []float32) []float32 {
 		if s.first == nil {
 			s.first = x
 		}

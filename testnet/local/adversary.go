@@ -6,7 +6,7 @@ import (
 	"github.com/starling-ml/starling/testnet/attack"
 )
 
-// Adversary makes adversaries for real peers, as node.Options takes it.
+// Adversary adapts attack.New to node.Options.Adversary.
 func Adversary(kind string, self consensus.Peer, root uint64) (node.Adversary, error) {
 	return attack.New(attack.Kind(kind), self, root)
 }

@@ -13,24 +13,23 @@ import (
 	"github.com/starling-ml/starling/internal/subprocess"
 )
 
-// child is a process that a network started. It ends with this process, whatever happens to that: it is
-// asked to leave when the run ends, and on Linux the kernel kills it when its parent dies.
+// child is a peer process. It does not outlive this process: it is terminated when the run ends, and on Linux the
+// kernel kills it if its parent dies.
 type child struct {
 	command  *exec.Cmd
 	folder   string
-	expected atomic.Bool // it was asked to end
+	expected atomic.Bool // its exit was requested
 	done     chan struct{}
-	err      error // once done
+	err      error // valid after done is closed
 }
 
-// Names of what a child printed.
+// Files that capture a child's output.
 const (
 	outFile = "stdout.log"
 	errFile = "stderr.log"
 )
 
-// startChild starts a program in a folder, where it leaves what it prints. Settings in the environment
-// are not for it.
+// startChild starts a program in folder and captures its output there. STARLING_ variables are not inherited.
 func startChild(folder, program string, args []string) (*child, error) {
 	command := exec.Command(program, args...) //nolint:gosec // the caller chooses the program
 	command.Dir = folder
@@ -40,9 +39,9 @@ func startChild(folder, program string, args []string) (*child, error) {
 	for _, name := range []string{outFile, errFile} {
 		file, err := os.OpenFile(filepath.Join(folder, name), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 		if err != nil {
-			return nil, fmt.Errorf("open a file for what it prints: %w", err)
+			return nil, fmt.Errorf("open its output file: %w", err)
 		}
-		defer file.Close() // the child has it
+		defer file.Close() // the child has its own descriptor
 		files = append(files, file)
 	}
 	command.Stdout, command.Stderr = files[0], files[1]
@@ -57,8 +56,8 @@ func startChild(folder, program string, args []string) (*child, error) {
 	return c, nil
 }
 
-// ended is the error of a child that ended though nobody asked it to, with the last lines it printed.
-func (c *child) ended() error {
+// exitError returns an error with the child's last output if it exited unexpectedly.
+func (c *child) exitError() error {
 	if c.expected.Load() || c.diverged() {
 		return nil
 	}
@@ -69,10 +68,10 @@ func (c *child) ended() error {
 	return fmt.Errorf("%w\n%s", cause, c.lastLines())
 }
 
-// exitDiverged is how starling up ends when training diverged.
+// exitDiverged is the exit status of starling up when training diverges.
 const exitDiverged = 6
 
-// diverged tells whether the child has ended because its training diverged: it said goodbye, and the others go on.
+// diverged reports whether the child exited because its training diverged. That does not fail the run.
 func (c *child) diverged() bool {
 	select {
 	case <-c.done:
@@ -82,25 +81,25 @@ func (c *child) diverged() bool {
 	}
 }
 
-// lastLines are the last lines that the child printed to standard error.
+// lastLines returns the end of the child's standard error.
 func (c *child) lastLines() string {
 	const most, width = 8, 4 << 10
 	text, err := os.ReadFile(filepath.Join(c.folder, errFile))
 	if err != nil {
-		return "  (it printed nothing that can be read)"
+		return "  (its output could not be read)"
 	}
 	text = text[max(0, len(text)-width):]
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return "  " + strings.Join(lines[max(0, len(lines)-most):], "\n  ")
 }
 
-// ask asks the child to leave in good order.
-func (c *child) ask() error {
+// terminate asks the child to shut down gracefully.
+func (c *child) terminate() error {
 	c.expected.Store(true)
 	return subprocess.Signal(c.command, subprocess.Leave)
 }
 
-// kill ends the child and everything it started, at once, and waits for it.
+// kill kills the child and its descendants, and waits for it.
 func (c *child) kill() error {
 	c.expected.Store(true)
 	err := subprocess.Signal(c.command, subprocess.Die)
@@ -108,6 +107,6 @@ func (c *child) kill() error {
 	return err
 }
 
-// pause stops the child as it stands; resume lets it go on.
+// pause suspends the child, and resume continues it.
 func (c *child) pause() error  { return subprocess.Signal(c.command, subprocess.Halt) }
 func (c *child) resume() error { return subprocess.Signal(c.command, subprocess.Proceed) }

@@ -12,27 +12,27 @@ import (
 	"github.com/starling-ml/starling/node"
 )
 
-// client talks to the peers of a site over their control endpoints.
+// client calls the control endpoints of peer processes.
 type client struct {
-	http   *http.Client
-	site   *site
-	params int // of the model
+	http       *http.Client
+	deployment *deployment
+	params     int // of the model
 }
 
-// answerWithin is how long a peer may take to answer: one that is stuck must not hold up the others.
-const answerWithin = time.Second
+// requestTimeout keeps one stuck peer from delaying the others.
+const requestTimeout = time.Second
 
-func newClient(s *site) *client {
+func newClient(d *deployment) *client {
 	transport := &http.Transport{MaxIdleConnsPerHost: 2}
-	return &client{http: &http.Client{Transport: transport, Timeout: answerWithin}, site: s, params: s.task.Size()}
+	return &client{http: &http.Client{Transport: transport, Timeout: requestTimeout}, deployment: d, params: d.task.Size()}
 }
 
 func (c *client) url(vertex int, path string) string {
-	return fmt.Sprintf("http://127.0.0.1:%d%s", c.site.https[vertex], path)
+	return fmt.Sprintf("http://127.0.0.1:%d%s", c.deployment.httpPorts[vertex], path)
 }
 
-// standing asks a peer where it stands; nil: it does not answer now.
-func (c *client) standing(ctx context.Context, vertex int) *node.Standing {
+// status returns a peer's estimate and counters, or nil if it does not answer.
+func (c *client) status(ctx context.Context, vertex int) *node.Standing {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url(vertex, node.StandingPath), http.NoBody)
 	if err != nil {
 		return nil
@@ -45,53 +45,53 @@ func (c *client) standing(ctx context.Context, vertex int) *node.Standing {
 	if response.StatusCode != http.StatusOK {
 		return nil
 	}
-	standing, err := node.ReadStanding(response.Body, c.params)
+	status, err := node.ReadStanding(response.Body, c.params)
 	if err != nil {
 		return nil
 	}
-	return &standing
+	return &status
 }
 
-// tell gives a peer orders.
-func (c *client) tell(ctx context.Context, vertex int, orders ...order) error {
-	for _, o := range orders {
-		if err := c.order(ctx, vertex, o); err != nil {
+// send posts control requests to a peer, in order.
+func (c *client) send(ctx context.Context, vertex int, requests ...control) error {
+	for _, o := range requests {
+		if err := c.post(ctx, vertex, o); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *client) order(ctx context.Context, vertex int, o order) error {
+func (c *client) post(ctx context.Context, vertex int, o control) error {
 	target := c.url(vertex, o.path) + "?" + url.Values{o.key: {o.value}}.Encode()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, http.NoBody)
 	if err != nil {
 		return err
 	}
-	name := c.site.plan.Members[vertex].Name
+	name := c.deployment.plan.Members[vertex].Name
 	response, err := c.http.Do(request)
 	if err != nil {
 		return fmt.Errorf("tell peer %s %s %s: %w", name, o.key, o.value, err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusNoContent {
-		text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // what came says enough
+		text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // a partial body is enough for the message
 		return fmt.Errorf("tell peer %s %s %s: %s: %s", name, o.key, o.value, response.Status,
 			strings.TrimSpace(string(text)))
 	}
 	return nil
 }
 
-// upWithin is how long a peer may take until it listens, on a machine with too much to do.
-const upWithin = time.Minute
+// startupTimeout is how long a peer may take to start listening on a loaded machine.
+const startupTimeout = time.Minute
 
-// tellOnceUp does it as soon as the peer answers.
-func (c *client) tellOnceUp(ctx context.Context, vertex int, all orders) error {
-	deadline := time.Now().Add(upWithin)
+// sendWithRetry retries send until it succeeds or startupTimeout passes.
+func (c *client) sendWithRetry(ctx context.Context, vertex int, all controls) error {
+	deadline := time.Now().Add(startupTimeout)
 	for {
-		err := c.tell(ctx, vertex, all...)
+		err := c.send(ctx, vertex, all...)
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // a peer that was killed, or a run that is over, needs it no more
+			return nil //nolint:nilerr // the peer was killed or the run is over
 		}
 		if err == nil || time.Now().After(deadline) {
 			return err

@@ -17,19 +17,19 @@ import (
 // killed peer's host closes, so its neighbours notice at once.
 type InProcess struct{}
 
-// hostCost is the processor time that opening one host takes.
+// hostCost is the CPU time to open one host.
 const hostCost = 100 * time.Millisecond
 
 // Run implements testnet.Runtime.
 func (InProcess) Run(ctx context.Context, plan *testnet.Plan) (testnet.Result, error) {
-	if err := checkFiles(plan, mostFiles()); err != nil {
+	if err := checkFiles(plan, openFileLimit()); err != nil {
 		return testnet.Result{}, err
 	}
 	return run(ctx, plan, leadOf(plan, hostCost), openHosts)
 }
 
-// checkFiles refuses a network whose connections this process could not open: it would fail in the middle. A peer has
-// a port and a log; a link has two ends, twice as long as both dial at once. 0 files allowed: as many as one likes.
+// checkFiles rejects a network that would exceed the open file limit; 0 means no limit. A peer needs a listener and a
+// log. A link needs two sockets, or four while both ends dial at once.
 func checkFiles(plan *testnet.Plan, allowed uint64) error {
 	const others = 32
 	needed := uint64(others + 2*len(plan.Members) + 4*len(plan.Graph.Edges()))
@@ -40,27 +40,27 @@ func checkFiles(plan *testnet.Plan, allowed uint64) error {
 		"raise that with ulimit -n %d, or set runtime to process", len(plan.Members), needed, allowed, 2*needed)
 }
 
-// hosts are the peers of one process.
+// hosts is a network whose peers all run in this process.
 type hosts struct {
-	site   *site
-	peers  []*host // by vertex; nil: it does not run
-	slow   slowdowns
-	kinds  map[int]attack.Kind // how peers lie
-	errors chan error
+	deployment *deployment
+	peers      []*host // by vertex; nil if not running
+	slow       slowdowns
+	attacks    map[int]attack.Kind // current attack, by vertex
+	errors     chan error
 }
 
-// host is one peer at work.
+// host is one running peer.
 type host struct {
 	*node.Node
-	end  context.CancelCauseFunc
-	done chan struct{}
-	err  error       // once done
-	gone atomic.Bool // its training diverged
+	cancel   context.CancelCauseFunc
+	done     chan struct{}
+	err      error // valid after done is closed
+	diverged atomic.Bool
 }
 
-func openHosts(s *site) (network, error) {
+func openHosts(s *deployment) (network, error) {
 	h := &hosts{
-		site: s, peers: make([]*host, len(s.ids)), slow: slowdowns{}, kinds: map[int]attack.Kind{},
+		deployment: s, peers: make([]*host, len(s.ids)), slow: slowdowns{}, attacks: map[int]attack.Kind{},
 		errors: make(chan error, len(s.ids)),
 	}
 	for v, late := range s.plan.Late() {
@@ -76,24 +76,24 @@ func openHosts(s *site) (network, error) {
 
 // open starts the peer at a vertex.
 func (h *hosts) open(vertex int, fresh bool) error {
-	c := h.site.agent(vertex)
-	c.Observe.HTTP, c.Testnet.Control = "", false // the referee reaches it directly
-	if !h.site.kept {
+	c := h.deployment.agentConfig(vertex)
+	c.Observe.HTTP, c.Testnet.Control = "", false // the supervisor calls the node directly
+	if !h.deployment.kept {
 		c.Observe.Events.File = ""
-		if !h.site.restarts() {
+		if !h.deployment.restarts() {
 			c.Checkpoint.Dir = ""
 		}
 	}
 	program := build.Read()
 	n, err := node.Open(c, node.Options{
-		Version: program.Version, Revision: program.Revision, ConfigHash: h.site.plan.Hash, Minimal: true,
+		Version: program.Version, Revision: program.Revision, ConfigHash: h.deployment.plan.Hash, Minimal: true,
 		Adversary: Adversary, Fresh: fresh,
 	})
 	if err != nil {
 		return fmt.Errorf("peer %s: %w", c.Name, err)
 	}
 	err = n.Slow(h.slow.of(vertex))
-	if kind := h.kinds[vertex]; err == nil && kind != "" {
+	if kind := h.attacks[vertex]; err == nil && kind != "" {
 		err = n.Attack(string(kind))
 	}
 	if err != nil {
@@ -101,27 +101,27 @@ func (h *hosts) open(vertex int, fresh bool) error {
 		return err
 	}
 	ctx, end := context.WithCancelCause(context.Background())
-	p := &host{Node: n, end: end, done: make(chan struct{})}
+	p := &host{Node: n, cancel: end, done: make(chan struct{})}
 	h.peers[vertex] = p
 	go func() {
 		defer close(p.done)
 		_, p.err = n.Run(ctx)
-		if errors.Is(p.err, node.ErrDiverged) { // it said goodbye, and the others go on
-			p.gone.Store(true)
+		if errors.Is(p.err, node.ErrDiverged) { // the peer has left; the run continues
+			p.diverged.Store(true)
 			p.err = nil
 		}
 		if p.err != nil {
 			p.err = fmt.Errorf("peer %s: %w", c.Name, p.err)
-			tell(h.errors, p.err)
+			reportError(h.errors, p.err)
 		}
 	}()
 	return nil
 }
 
-func (h *hosts) standings(context.Context) []*node.Standing {
+func (h *hosts) statuses(context.Context) []*node.Standing {
 	all := make([]*node.Standing, len(h.peers))
 	for v, p := range h.peers {
-		if p != nil && !p.gone.Load() {
+		if p != nil && !p.diverged.Load() {
 			s := p.Standing()
 			all[v] = &s
 		}
@@ -138,12 +138,12 @@ func (h *hosts) act(_ context.Context, a testnet.Action) error {
 			return p.Slow(a.Factor)
 		}
 	case testnet.Attack:
-		h.kinds[a.Peer] = a.Kind
+		h.attacks[a.Peer] = a.Kind
 		if p != nil {
 			return p.Attack(string(a.Kind))
 		}
 	case testnet.Kill, testnet.Leave:
-		var cause error // nil: it says goodbye
+		var cause error // nil means a graceful shutdown
 		if a.Do == testnet.Kill {
 			cause = node.ErrKilled
 		}
@@ -157,13 +157,13 @@ func (h *hosts) act(_ context.Context, a testnet.Action) error {
 		}
 	case testnet.Pause, testnet.Resume, testnet.Partition, testnet.Relink:
 		return fmt.Errorf("%s peer %d: runtime %s cannot; use runtime: %s",
-			a.Do, a.Peer, testnet.InProcess, able(a.Do))
+			a.Do, a.Peer, testnet.InProcess, runtimeFor(a.Do))
 	}
-	return nil // it is so already
+	return nil // already in the requested state
 }
 
-// able is a runtime that can do what hosts in one process cannot.
-func able(do testnet.Deed) testnet.RuntimeName {
+// runtimeFor returns a runtime that supports an action which InProcess does not.
+func runtimeFor(do testnet.Deed) testnet.RuntimeName {
 	if do == testnet.Pause || do == testnet.Resume {
 		return testnet.Processes
 	}
@@ -172,15 +172,15 @@ func able(do testnet.Deed) testnet.RuntimeName {
 
 func (h *hosts) failed() <-chan error { return h.errors }
 
-// stop lets all peers say goodbye; where files are kept they also take a last checkpoint.
+// stop stops all peers. If the folder is kept, they shut down gracefully and take a final checkpoint.
 func (h *hosts) stop() error {
 	var cause error
-	if !h.site.kept {
+	if !h.deployment.kept {
 		cause = node.ErrKilled
 	}
 	for _, p := range h.peers {
 		if p != nil {
-			p.end(cause)
+			p.cancel(cause)
 		}
 	}
 	var errs []error
@@ -194,7 +194,7 @@ func (h *hosts) stop() error {
 
 // stop ends a peer and waits for it.
 func (p *host) stop(cause error) error {
-	p.end(cause)
+	p.cancel(cause)
 	<-p.done
 	return p.err
 }

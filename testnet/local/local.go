@@ -1,6 +1,6 @@
-// Package local runs the networks of manifests for real on this machine: as libp2p hosts in one process
-// (InProcess) or with one operating system process a peer (Processes). A referee looks at the peers from
-// outside, as the virtual clock does from above, so that all runtimes measure the same things.
+// Package local runs a plan with real peers on loopback: as libp2p hosts in one process ([InProcess]) or with one
+// process per peer ([Processes]). A supervisor polls the peers and applies the schedule, and reports the same metrics
+// as the virtual runtime. Start reading at run in local.go, then supervisor.go.
 package local
 
 import (
@@ -13,27 +13,27 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// network is a network at work, as the referee sees it.
+// network is the supervisor's view of the running peers.
 type network interface {
-	// standings tells where the peers stand, by vertex; nil for those that do not run.
-	standings(ctx context.Context) []*node.Standing
+	// statuses returns each peer's estimate and counters by vertex, with nil for a peer that is not running.
+	statuses(ctx context.Context) []*node.Standing
 	act(ctx context.Context, a testnet.Action) error
-	// failed gives the error of a peer that ended by itself.
+	// failed delivers the errors of peers that exit unexpectedly.
 	failed() <-chan error
 	// stop ends all peers and waits for them.
 	stop() error
 }
 
-// launch starts all peers of a site. They begin to train at its start.
-type launch func(s *site) (network, error)
+// launch starts the peers of a deployment. They begin training at its start time.
+type launch func(d *deployment) (network, error)
 
-// errLate is in the error of a network that was not complete at its start.
+// errLate means that some links were still down at the start time.
 var errLate = errors.New("the network was not complete when it should have started")
 
-// attempts is how often a network is started, each time with twice the time to get ready.
+// attempts is how often a network is launched. Each attempt doubles the time allowed for connecting.
 const attempts = 5
 
-// run starts a network, watches it to its end, and measures it. Its clock begins after lead.
+// run launches a network, runs it to the end and measures it. The run's clock starts after lead.
 func run(ctx context.Context, plan *testnet.Plan, lead time.Duration, start launch) (testnet.Result, error) {
 	for attempt := 1; ; attempt++ {
 		result, err := runOnce(ctx, plan, lead, start)
@@ -47,31 +47,31 @@ func run(ctx context.Context, plan *testnet.Plan, lead time.Duration, start laun
 func runOnce(
 	ctx context.Context, plan *testnet.Plan, lead time.Duration, start launch,
 ) (result testnet.Result, err error) {
-	s, err := newSite(ctx, plan, lead)
+	d, err := newDeployment(ctx, plan, lead)
 	if err != nil {
 		return result, err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	net, err := start(s)
+	defer func() { err = errors.Join(err, d.close()) }()
+	net, err := start(d)
 	if err != nil {
 		return result, err
 	}
-	return s.referee(ctx, net)
+	return d.supervise(ctx, net)
 }
 
-// referee runs a network that has been started to its end.
-func (s *site) referee(ctx context.Context, net network) (result testnet.Result, err error) {
-	r, err := newReferee(s, net)
+// supervise runs a launched network to the end.
+func (d *deployment) supervise(ctx context.Context, net network) (result testnet.Result, err error) {
+	r, err := newSupervisor(d, net)
 	if err != nil {
 		return result, errors.Join(err, net.stop())
 	}
-	err = s.await(ctx, net)
+	err = d.await(ctx, net)
 	if err == nil {
-		err = r.watch(ctx)
+		err = r.loop(ctx)
 	}
 	stopped := net.stop()
 	if err == nil {
-		err = stopped // what goes wrong afterwards is a consequence
+		err = stopped // an earlier error takes precedence
 	}
 	if closed := r.journal.Close(r.now(), err); err == nil {
 		err = closed
@@ -82,12 +82,12 @@ func (s *site) referee(ctx context.Context, net network) (result testnet.Result,
 	return r.result()
 }
 
-// await waits for the start and demands that every link is up by then.
-func (s *site) await(ctx context.Context, net network) error {
-	const look = 50 * time.Millisecond
+// await waits for the start time and fails unless every link is up by then.
+func (d *deployment) await(ctx context.Context, net network) error {
+	const tick = 50 * time.Millisecond
 	complete := false
-	for until := time.Until(s.start); until > 0; until = time.Until(s.start) {
-		wait := min(until, look)
+	for until := time.Until(d.start); until > 0; until = time.Until(d.start) {
+		wait := min(until, tick)
 		if complete {
 			wait = until
 		}
@@ -98,7 +98,7 @@ func (s *site) await(ctx context.Context, net network) error {
 			return err
 		case <-time.After(wait):
 		}
-		complete = complete || s.complete(net.standings(ctx))
+		complete = complete || d.connected(net.statuses(ctx))
 	}
 	if !complete {
 		return fmt.Errorf("%w: give the machine more time or fewer peers", errLate)
@@ -106,35 +106,35 @@ func (s *site) await(ctx context.Context, net network) error {
 	return nil
 }
 
-// complete tells whether every peer that is there from the start has a link to all such neighbours.
-func (s *site) complete(standings []*node.Standing) bool {
-	late := s.plan.Late()
-	for v, standing := range standings {
+// connected reports whether all links between the initial peers are up.
+func (d *deployment) connected(statuses []*node.Standing) bool {
+	late := d.plan.Late()
+	for v, status := range statuses {
 		if late[v] {
 			continue
 		}
 		links := 0
-		for _, neighbour := range s.plan.Graph.Neighbours(v) {
+		for _, neighbour := range d.plan.Graph.Neighbours(v) {
 			if !late[neighbour] {
 				links++
 			}
 		}
-		if standing == nil || standing.Links < links {
+		if status == nil || status.Links < links {
 			return false
 		}
 	}
 	return true
 }
 
-// tell passes an error on unless enough of them wait already: the first one ends the run.
-func tell(errors chan<- error, err error) {
+// reportError sends err without blocking. Later errors may be dropped, because the first one ends the run.
+func reportError(errors chan<- error, err error) {
 	select {
 	case errors <- err:
 	default:
 	}
 }
 
-// slowdowns remembers how slow peers are, for those that are started again.
+// slowdowns holds each peer's step time factor, so that a restart keeps it.
 type slowdowns map[int]float64
 
 func (s slowdowns) of(vertex int) float64 {

@@ -14,13 +14,13 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// reals are the runtimes with a real clock.
-var reals = map[testnet.RuntimeName]testnet.Runtime{testnet.InProcess: InProcess{}, testnet.Processes: Processes{}}
+// realRuntimes are the runtimes with a real clock.
+var realRuntimes = map[testnet.RuntimeName]testnet.Runtime{testnet.InProcess: InProcess{}, testnet.Processes: Processes{}}
 
-// eachRuntime runs a test on both.
+// eachRuntime runs a test on each real runtime.
 func eachRuntime(t *testing.T, test func(t *testing.T, name testnet.RuntimeName, r testnet.Runtime)) {
 	t.Helper()
-	for name, r := range reals {
+	for name, r := range realRuntimes {
 		t.Run(string(name), func(t *testing.T) {
 			t.Parallel()
 			test(t, name, r)
@@ -28,7 +28,7 @@ func eachRuntime(t *testing.T, test func(t *testing.T, name testnet.RuntimeName,
 	}
 }
 
-// Every figure of a result is measured, and what a run leaves is where virtual runs leave it.
+// A real run fills in every metric and uses the same folder layout as a virtual run.
 func TestResults(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
@@ -80,8 +80,7 @@ func lastLine(t *testing.T, path string) map[string]any {
 	return fields
 }
 
-// A killed peer comes back from its checkpoint; the others never stop, and the work of both its lives
-// counts.
+// A killed peer restarts from its checkpoint while the others continue. The steps of both incarnations count.
 func TestKillAndRestart(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
@@ -110,7 +109,7 @@ func TestKillAndRestart(t *testing.T) {
 	})
 }
 
-// A peer that joins is not there before, and one that leaves says goodbye.
+// A joining peer is absent at first, and a leaving peer shuts down gracefully.
 func TestJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
@@ -144,7 +143,7 @@ func TestJoinAndLeave(t *testing.T) {
 	})
 }
 
-// startsIn returns at which steps a peer started, by its log.
+// startsIn returns the step counts at which a peer started, according to its log.
 func startsIn(t *testing.T, path string) []uint64 {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -179,14 +178,14 @@ func TestPause(t *testing.T) {
 		t.Errorf("a host was paused: %v", err)
 	}
 	p.Actions = []testnet.Action{{Do: testnet.Partition, Side: 1}}
-	for name, runtime := range reals {
+	for name, runtime := range realRuntimes {
 		if _, err := runtime.Run(t.Context(), p); err == nil || !strings.Contains(err.Error(), "use runtime: virtual") {
 			t.Errorf("%s was cut: %v", name, err)
 		}
 	}
 }
 
-// longestGap is the longest time between two events of a log, in seconds.
+// longestGap returns the longest time between two events of a log, in seconds.
 func longestGap(t *testing.T, path string) float64 {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -206,8 +205,8 @@ func longestGap(t *testing.T, path string) float64 {
 	return gap
 }
 
-// A peer that is told to lie does: its neighbours refuse what it says. It does not count in what is measured.
-func TestLiars(t *testing.T) {
+// Neighbours reject an attacker's estimates, and the metrics exclude it.
+func TestAttackers(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		for seconds := 2; ; seconds *= 2 { // a busy machine needs more time
@@ -233,7 +232,7 @@ func TestLiars(t *testing.T) {
 	})
 }
 
-// Where everybody's training diverges, everybody says goodbye, and the run goes on to its end with nobody.
+// If all peers diverge and leave, the run still ends normally.
 func TestPeersThatDivergeLeave(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
@@ -245,8 +244,7 @@ func TestPeersThatDivergeLeave(t *testing.T) {
 	})
 }
 
-// Steps end a run as time does.
-func TestSteps(t *testing.T) {
+func TestStopAtSteps(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		r, err := runtime.Run(t.Context(), plan(t, "runtime="+string(name), "train.stop={time: 1m, steps: 30}"))
@@ -256,7 +254,7 @@ func TestSteps(t *testing.T) {
 	})
 }
 
-// Orders are carried out while the network runs.
+// Plan.Orders are applied while the network runs.
 func TestOrders(t *testing.T) {
 	t.Parallel()
 	p := plan(t, "runtime=inproc")
@@ -272,11 +270,11 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// Nothing is left behind: no process, no folder.
+// An interrupted run leaves no process and no temporary folder.
 func TestInterrupt(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	for name, runtime := range reals {
+	for name, runtime := range realRuntimes {
 		ctx, cancel := context.WithCancel(t.Context())
 		p := plan(t, "runtime="+string(name), "train.stop.time=1m")
 		p.Watch = func(testnet.Moment) { cancel() }

@@ -7,10 +7,10 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// lonely is a network of some peers that never find each other.
-type lonely struct{ peers int }
+// disconnected is a network whose peers never connect.
+type disconnected struct{ peers int }
 
-func (l lonely) standings(context.Context) []*node.Standing {
+func (l disconnected) statuses(context.Context) []*node.Standing {
 	all := make([]*node.Standing, l.peers)
 	for i := range all {
 		all[i] = &node.Standing{}
@@ -18,6 +18,6 @@ func (l lonely) standings(context.Context) []*node.Standing {
 	return all
 }
 
-func (lonely) act(context.Context, testnet.Action) error { return nil }
-func (lonely) failed() <-chan error                      { return nil }
-func (lonely) stop() error                               { return nil }
+func (disconnected) act(context.Context, testnet.Action) error { return nil }
+func (disconnected) failed() <-chan error                      { return nil }
+func (disconnected) stop() error                               { return nil }

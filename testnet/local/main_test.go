@@ -17,7 +17,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// TestMain lets the test binary be other programs: one that runs a peer, and one that starts children.
+// TestMain lets the test binary act as a peer or as a parent of child processes.
 func TestMain(m *testing.M) {
 	roles := map[string]func() error{"up": up, "parent": parent}
 	if role := roles[os.Args[min(1, len(os.Args)-1)]]; role != nil {
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// up is what starling up does.
+// up runs a peer like starling up.
 func up() error {
 	files, err := settings.Open(os.Args[3])
 	if err != nil {
@@ -53,7 +53,7 @@ func up() error {
 	return err
 }
 
-// plan is one run of a small network of three peers, the last of them slow.
+// plan returns a plan with three peers, the last of them slow.
 func plan(t *testing.T, set ...string) *testnet.Plan {
 	t.Helper()
 	const text = `

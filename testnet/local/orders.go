@@ -8,26 +8,26 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// order is a request to the control of a peer in another process.
-type order struct{ path, key, value string }
+// control is a request to the control endpoint of a peer process.
+type control struct{ path, key, value string }
 
-// orders are those in force, one for each path.
-type orders []order
+// controls holds the latest request for each path.
+type controls []control
 
-// orderOf is what an action asks of a peer that runs; without a path there is nothing to ask.
-func orderOf(a testnet.Action) order {
+// controlOf returns the request that applies an action. Its path is empty if the action needs none.
+func controlOf(a testnet.Action) control {
 	switch a.Do {
 	case testnet.Slow:
-		return order{node.ComputePath, "factor", fmt.Sprint(a.Factor)}
+		return control{node.ComputePath, "factor", fmt.Sprint(a.Factor)}
 	case testnet.Attack:
-		return order{node.AttackPath, "kind", string(a.Kind)}
+		return control{node.AttackPath, "kind", string(a.Kind)}
 	default:
-		return order{}
+		return control{}
 	}
 }
 
-// with returns the orders with one that replaces the last of its kind.
-func (o orders) with(latest order) orders {
-	kept := slices.DeleteFunc(slices.Clone(o), func(old order) bool { return old.path == latest.path })
+// with returns a copy in which latest replaces any request with the same path.
+func (o controls) with(latest control) controls {
+	kept := slices.DeleteFunc(slices.Clone(o), func(old control) bool { return old.path == latest.path })
 	return append(kept, latest)
 }

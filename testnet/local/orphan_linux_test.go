@@ -22,7 +22,7 @@ func parent() error {
 	return nil
 }
 
-// A network that is killed leaves no peers behind.
+// Killing the supervising process also kills its peers.
 func TestNoOrphans(t *testing.T) {
 	t.Parallel()
 	command := exec.Command(os.Args[0], "parent", "-", t.TempDir())

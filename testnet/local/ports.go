@@ -8,20 +8,19 @@ import (
 	"time"
 )
 
-// Ports below those that systems give to outgoing connections: a peer that is started again finds its
-// port free.
+// The range lies below the ephemeral ports, so that a restarted peer finds its port free.
 const (
 	lowPort  = 10_000
 	portSpan = 22_000
 )
 
-// cursor moves over the ports, so that networks of one process stay out of each other's way; it begins
-// somewhere, for those of other processes.
+// cursor rotates through the range so that networks in one process get different ports. Its arbitrary start makes
+// collisions with other processes unlikely.
 var cursor atomic.Int64
 
 func init() { cursor.Store(time.Now().UnixNano() / int64(time.Microsecond) % portSpan) }
 
-// freePorts finds some TCP ports on loopback that nobody listens on.
+// freePorts returns count unused TCP ports on loopback.
 func freePorts(count int) ([]int, error) {
 	var ports []int
 	for range portSpan {

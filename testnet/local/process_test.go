@@ -12,12 +12,12 @@ import (
 	"github.com/starling-ml/starling/node"
 )
 
-// A peer that cannot start ends the run, and its last words are told.
-func TestChildThatDiesAtTheStart(t *testing.T) {
+// A peer that cannot start fails the run, and the error includes its output.
+func TestChildFailsAtStartup(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "broken")
 	script := "#!/bin/sh\necho cannot listen: in use >&2\nexit 5\n"
-	if err := os.WriteFile(program, []byte(script), 0o700); err != nil { //nolint:gosec // it must be run
+	if err := os.WriteFile(program, []byte(script), 0o700); err != nil { //nolint:gosec // it must be executable
 		t.Fatal(err)
 	}
 	_, err := Processes{Program: program}.Run(t.Context(), plan(t, "runtime=process"))
@@ -34,8 +34,8 @@ func TestChildThatDiesAtTheStart(t *testing.T) {
 	}
 }
 
-// Killing a child takes what it started along; one that has ended already is no error.
-func TestKillTakesTheGroup(t *testing.T) {
+// Killing a child also kills its descendants. Killing an exited child is not an error.
+func TestKillEndsTheProcessGroup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c, err := startChild(dir, "/bin/sh", []string{"-c", "sleep 1000 & echo $! >pid; wait"})
@@ -44,7 +44,7 @@ func TestKillTakesTheGroup(t *testing.T) {
 	}
 	var pid string
 	for pid == "" {
-		text, _ := os.ReadFile(filepath.Join(dir, "pid")) // until it is there
+		text, _ := os.ReadFile(filepath.Join(dir, "pid")) // retried until the file exists
 		pid = strings.TrimSpace(string(text))
 		time.Sleep(time.Millisecond)
 	}
@@ -52,34 +52,34 @@ func TestKillTakesTheGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for exec.Command("kill", "-0", pid).Run() == nil && !zombie(pid) {
-		time.Sleep(time.Millisecond) // it dies in a moment; a test that hangs here has failed
+		time.Sleep(time.Millisecond) // the test times out here if the process survives
 	}
 	if err := c.kill(); err != nil {
 		t.Errorf("killing the dead: %v", err)
 	}
-	if err := c.ended(); err != nil {
+	if err := c.exitError(); err != nil {
 		t.Errorf("a killed child counts as failed: %v", err)
 	}
 }
 
-// zombie tells whether a process has ended and only waits for its parent to notice.
+// zombie reports whether a process has exited but has not been reaped.
 func zombie(pid string) bool {
 	stat, err := os.ReadFile(filepath.Join("/proc", pid, "stat"))
 	return err == nil && strings.Contains(string(stat), ") Z ")
 }
 
-// Every peer's configuration survives being written, and says what the plan says.
+// Each peer's configuration round-trips through YAML and matches the plan.
 func TestAgentsReadBackTheirConfiguration(t *testing.T) {
 	t.Parallel()
 	p := plan(t, "runtime=process", "train.recipe=quorum", "train.mix=fresh", "train.wait.quorum=1",
 		"schedule=[{at: 100ms, do: kill, peers: 1, restart_after: 100ms}]",
 		"peers.defaults.compute={step: 10ms, law: shifted, fixed: 0.5x, tail: 0.5x}")
-	s, err := newSite(t.Context(), p, time.Second)
+	s, err := newDeployment(t.Context(), p, time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.close()
-	want := s.agent(2)
+	want := s.agentConfig(2)
 	var text strings.Builder
 	if err := settings.Write(&text, want, node.DefaultConfig()); err != nil {
 		t.Fatal(err)
@@ -125,13 +125,13 @@ func TestPorts(t *testing.T) {
 	}
 }
 
-// A network that is not complete in time starts again with more time, and then gives up.
+// A network that does not connect in time is retried with a longer lead, and finally fails.
 func TestLateNetworks(t *testing.T) {
 	t.Parallel()
 	tries := 0
-	_, err := run(t.Context(), plan(t, "runtime=inproc"), time.Millisecond, func(s *site) (network, error) {
+	_, err := run(t.Context(), plan(t, "runtime=inproc"), time.Millisecond, func(s *deployment) (network, error) {
 		tries++
-		return lonely{len(s.ids)}, nil
+		return disconnected{len(s.ids)}, nil
 	})
 	if err == nil || tries != attempts || !strings.Contains(err.Error(), "not complete") {
 		t.Errorf("%d tries, error %v", tries, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,14 +15,14 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// Processes is the runtime with one process a peer. Every peer has a folder with its configuration, its
-// identity, its checkpoints, its event log and what it printed.
+// Processes is the runtime with one process per peer. Each peer has a folder with its configuration, key, checkpoints,
+// event log and output.
 type Processes struct {
-	// Program runs a peer when it is called as `Program up -f agent.yaml`; empty: this program.
+	// Program is run as `Program up -f agent.yaml`. The default is the current executable.
 	Program string
 }
 
-// processCost is the processor time that starting one process takes.
+// processCost is the CPU time to start one process.
 const processCost = 600 * time.Millisecond
 
 // Run implements testnet.Runtime.
@@ -33,31 +34,32 @@ func (p Processes) Run(ctx context.Context, plan *testnet.Plan) (testnet.Result,
 			return testnet.Result{}, fmt.Errorf("find this program to start peers with: %w", err)
 		}
 	}
-	return run(ctx, plan, leadOf(plan, processCost), func(s *site) (network, error) { return startProcesses(program, s) })
+	start := func(d *deployment) (network, error) { return startProcesses(program, d) }
+	return run(ctx, plan, leadOf(plan, processCost), start)
 }
 
-// processes are the peers of a network, each in a process.
+// processes is a network with one process per peer.
 type processes struct {
-	site    *site
-	program string
-	peers   []*child // by vertex; nil: it does not run
-	paused  []bool
-	orders  []orders // by vertex: what a peer is told again when it starts or goes on
-	// reminders end the telling of orders to peers that did not listen yet, by vertex; nil: none.
-	reminders []context.CancelFunc
-	client    *client
-	known     []*node.Standing // the last answers, of peers that run
-	errors    chan error
+	deployment *deployment
+	program    string
+	peers      []*child // by vertex; nil if not running
+	paused     []bool
+	controls   []controls // by vertex; sent again after a restart or resume
+	// retries holds, by vertex, the function that cancels a pending sendControls, or nil.
+	retries []context.CancelFunc
+	client  *client
+	known   []*node.Standing // last status of each running peer
+	errors  chan error
 }
 
-func startProcesses(program string, s *site) (network, error) {
-	count := len(s.ids)
+func startProcesses(program string, d *deployment) (network, error) {
+	count := len(d.ids)
 	p := &processes{
-		site: s, program: program, peers: make([]*child, count), paused: make([]bool, count),
-		orders: make([]orders, count), reminders: make([]context.CancelFunc, count),
-		known: make([]*node.Standing, count), errors: make(chan error, count), client: newClient(s),
+		deployment: d, program: program, peers: make([]*child, count), paused: make([]bool, count),
+		controls: make([]controls, count), retries: make([]context.CancelFunc, count),
+		known: make([]*node.Standing, count), errors: make(chan error, count), client: newClient(d),
 	}
-	for v, late := range s.plan.Late() {
+	for v, late := range d.plan.Late() {
 		if late {
 			continue
 		}
@@ -70,8 +72,8 @@ func startProcesses(program string, s *site) (network, error) {
 
 // start starts the peer at a vertex.
 func (p *processes) start(vertex int, fresh bool) error {
-	c := p.site.agent(vertex)
-	folder := p.site.folder(vertex)
+	c := p.deployment.agentConfig(vertex)
+	folder := p.deployment.folder(vertex)
 	path := filepath.Join(folder, configFile)
 	file, err := os.Create(path)
 	if err != nil {
@@ -91,15 +93,15 @@ func (p *processes) start(vertex int, fresh bool) error {
 	p.peers[vertex] = started
 	go func() {
 		<-started.done
-		if err := started.ended(); err != nil {
-			tell(p.errors, fmt.Errorf("peer %s: %w", c.Name, err))
+		if err := started.exitError(); err != nil {
+			reportError(p.errors, fmt.Errorf("peer %s: %w", c.Name, err))
 		}
 	}()
 	return nil
 }
 
-// standings asks all peers at once. A peer that is paused or does not answer stands where it stood.
-func (p *processes) standings(ctx context.Context) []*node.Standing {
+// statuses polls all peers concurrently. A peer that is paused or does not answer keeps its last status.
+func (p *processes) statuses(ctx context.Context) []*node.Standing {
 	var asked sync.WaitGroup
 	answers := make([]*node.Standing, len(p.peers))
 	for v, running := range p.peers {
@@ -108,7 +110,7 @@ func (p *processes) standings(ctx context.Context) []*node.Standing {
 			continue
 		}
 		if running != nil && !p.paused[v] {
-			asked.Go(func() { answers[v] = p.client.standing(ctx, v) })
+			asked.Go(func() { answers[v] = p.client.status(ctx, v) })
 		}
 	}
 	asked.Wait()
@@ -117,9 +119,7 @@ func (p *processes) standings(ctx context.Context) []*node.Standing {
 			p.known[v] = answer
 		}
 	}
-	all := make([]*node.Standing, len(p.known))
-	copy(all, p.known)
-	return all
+	return slices.Clone(p.known)
 }
 
 // usages implements meter.
@@ -135,9 +135,9 @@ func (p *processes) usages() []*usage {
 
 func (p *processes) act(ctx context.Context, a testnet.Action) error {
 	v := a.Peer
-	order := orderOf(a)
-	if order.path != "" {
-		p.orders[v] = p.orders[v].with(order)
+	request := controlOf(a)
+	if request.path != "" {
+		p.controls[v] = p.controls[v].with(request)
 	}
 	running := p.peers[v]
 	starts := a.Do == testnet.Restart || a.Do == testnet.Join
@@ -145,29 +145,29 @@ func (p *processes) act(ctx context.Context, a testnet.Action) error {
 	case running == nil && starts:
 		return p.restart(ctx, a)
 	case running == nil, starts:
-		return nil // it is so already
+		return nil // already in the requested state
 	}
 	switch a.Do {
 	case testnet.Slow, testnet.Attack:
-		if !p.paused[v] { // else it is told when it goes on
-			p.remind(ctx, v)
+		if !p.paused[v] { // otherwise they are sent on resume
+			p.sendControls(ctx, v)
 		}
 	case testnet.Pause:
-		p.forget(v)
+		p.cancelControls(v)
 		p.paused[v] = true
 		return running.pause()
 	case testnet.Resume:
 		p.paused[v] = false
-		p.remind(ctx, v)
+		p.sendControls(ctx, v)
 		return running.resume()
 	case testnet.Kill:
-		p.forget(v)
+		p.cancelControls(v)
 		p.peers[v], p.paused[v], p.known[v] = nil, false, nil
 		return running.kill()
 	case testnet.Leave:
-		p.forget(v)
+		p.cancelControls(v)
 		p.peers[v], p.known[v] = nil, nil
-		return p.dismiss(running, v)
+		return p.shutdown(running, v)
 	case testnet.Partition, testnet.Relink:
 		return fmt.Errorf("%s peer %d: runtime %s cannot; use runtime: %s",
 			a.Do, v, testnet.Processes, testnet.VirtualTime)
@@ -176,63 +176,62 @@ func (p *processes) act(ctx context.Context, a testnet.Action) error {
 	return nil
 }
 
-// dismiss lets a peer leave in good order, and kills it if it does not.
-func (p *processes) dismiss(running *child, vertex int) error {
+// shutdown stops a peer gracefully, and kills it after killGrace.
+func (p *processes) shutdown(running *child, vertex int) error {
 	if p.paused[vertex] {
 		p.paused[vertex] = false
 		if err := running.resume(); err != nil {
 			return err
 		}
 	}
-	if err := running.ask(); err != nil {
+	if err := running.terminate(); err != nil {
 		return err
 	}
 	select {
 	case <-running.done:
 		return nil
-	case <-time.After(patience):
+	case <-time.After(killGrace):
 		return running.kill()
 	}
 }
 
-// restart starts a peer that does not run, as slow as it was and as false.
+// restart starts a stopped peer and restores its slowdown and attack.
 func (p *processes) restart(ctx context.Context, a testnet.Action) error {
 	if err := p.start(a.Peer, a.Fresh || a.Do == testnet.Join); err != nil {
 		return err
 	}
-	p.remind(ctx, a.Peer)
+	p.sendControls(ctx, a.Peer)
 	return nil
 }
 
-// remind tells a peer the orders in force as soon as it listens: it may have been started a moment ago. The others
-// go on meanwhile.
-func (p *processes) remind(ctx context.Context, vertex int) {
-	p.forget(vertex)
-	all := p.orders[vertex]
+// sendControls sends a peer its current controls in the background, because it may not be listening yet.
+func (p *processes) sendControls(ctx context.Context, vertex int) {
+	p.cancelControls(vertex)
+	all := p.controls[vertex]
 	if len(all) == 0 {
 		return
 	}
-	ctx, p.reminders[vertex] = context.WithCancel(ctx)
+	ctx, p.retries[vertex] = context.WithCancel(ctx)
 	go func() {
-		if err := p.client.tellOnceUp(ctx, vertex, all); err != nil {
-			tell(p.errors, err)
+		if err := p.client.sendWithRetry(ctx, vertex, all); err != nil {
+			reportError(p.errors, err)
 		}
 	}()
 }
 
-// forget ends a reminder that is under way.
-func (p *processes) forget(vertex int) {
-	if stop := p.reminders[vertex]; stop != nil {
+// cancelControls cancels a pending sendControls.
+func (p *processes) cancelControls(vertex int) {
+	if stop := p.retries[vertex]; stop != nil {
 		stop()
 	}
 }
 
 func (p *processes) failed() <-chan error { return p.errors }
 
-// patience is how long peers get to leave in good order.
-const patience = 10 * time.Second
+// killGrace is the time that peers get to shut down gracefully.
+const killGrace = 10 * time.Second
 
-// stop asks all peers to leave and kills those that do not.
+// stop shuts all peers down, and kills those that remain after killGrace.
 func (p *processes) stop() error {
 	p.client.close()
 	var errs []error
@@ -243,26 +242,19 @@ func (p *processes) stop() error {
 		if p.paused[v] {
 			errs = append(errs, running.resume())
 		}
-		errs = append(errs, running.ask())
+		errs = append(errs, running.terminate())
 	}
-	deadline := time.After(patience)
+	grace, cancel := context.WithTimeout(context.Background(), killGrace)
+	defer cancel()
 	for _, running := range p.peers {
 		if running == nil {
 			continue
 		}
 		select {
 		case <-running.done:
-		case <-deadline:
-			deadline = closedTimer()
+		case <-grace.Done():
 			errs = append(errs, running.kill())
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// closedTimer is a deadline that is over for good.
-func closedTimer() <-chan time.Time {
-	over := make(chan time.Time)
-	close(over)
-	return over
 }

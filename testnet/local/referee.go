@@ -13,236 +13,237 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// referee watches a network: it evaluates the average model now and then, carries out the schedule, and
-// adds up what the peers have done. One goroutine calls it.
-type referee struct {
-	site     *site
-	network  network
-	task     *task.Task
-	journal  *testnet.Journal
-	last     []*node.Standing // by vertex, of the peers that run
-	past     []node.Standing  // sums over those that were killed or have left
-	liars    []bool           // by vertex
-	readings []testnet.Reading
-	usage    *usageLog
+// supervisor applies the schedule to a network, polls its peers and evaluates their average model. It is not safe for
+// concurrent use.
+type supervisor struct {
+	deployment *deployment
+	network    network
+	task       *task.Task
+	journal    *testnet.Journal
+	last       []*node.Standing // by vertex; nil if not running
+	past       []node.Standing  // by vertex: counters of earlier incarnations
+	attackers  []bool           // by vertex
+	readings   []testnet.Reading
+	usage      *usageLog
 
-	verdicts chan verdict
-	busy     bool      // an evaluation is under way
-	rested   time.Time // when the next one may begin
-	ended    consensus.Time
+	evaluations chan evaluation
+	evaluating  bool
+	nextEval    time.Time // earliest start of the next evaluation
+	polledAt    consensus.Time
 }
 
-// verdict is an evaluation of the average model.
-type verdict struct {
-	at    consensus.Time
-	tally *testnet.Tally
-	score train.Score
-	took  time.Duration
-	err   error
+// evaluation is the score of the average model at one time.
+type evaluation struct {
+	at       consensus.Time
+	counters *testnet.Tally
+	score    train.Score
+	took     time.Duration
+	err      error
 }
 
-// share is the part of one processor that evaluations may take: the peers need the machine.
-const share = 0.05
+// evalCPUShare is the fraction of one CPU that evaluations may use. The peers need the rest.
+const evalCPUShare = 0.05
 
-func newReferee(s *site, net network) (*referee, error) {
-	r := &referee{
-		site: s, network: net, task: s.task, verdicts: make(chan verdict, 1),
-		last: make([]*node.Standing, len(s.ids)), past: make([]node.Standing, len(s.ids)),
-		liars: s.plan.Attackers(), usage: newUsageLog(len(s.ids), s.plan.Stop.Time),
+func newSupervisor(d *deployment, net network) (*supervisor, error) {
+	s := &supervisor{
+		deployment: d, network: net, task: d.task, evaluations: make(chan evaluation, 1),
+		last: make([]*node.Standing, len(d.ids)), past: make([]node.Standing, len(d.ids)),
+		attackers: d.plan.Attackers(), usage: newUsageLog(len(d.ids), d.plan.Stop.Time),
 	}
 	var err error
-	r.journal, err = testnet.OpenJournal(s.plan, s.start)
-	return r, err
+	s.journal, err = testnet.OpenJournal(d.plan, d.start)
+	return s, err
 }
 
-// now is the run's clock.
-func (r *referee) now() consensus.Time { return consensus.Time(max(0, time.Since(r.site.start))) }
+// now returns the time on the run's clock.
+func (s *supervisor) now() consensus.Time {
+	return consensus.Time(max(0, time.Since(s.deployment.start)))
+}
 
-// watch lets the network run for its time. The first failure of a peer that nobody killed ends it.
-func (r *referee) watch(ctx context.Context) error {
-	plan := r.site.plan
-	end := time.NewTimer(time.Until(r.site.start.Add(plan.Stop.Time)))
+// loop runs until a stop condition is met or a peer fails unexpectedly.
+func (s *supervisor) loop(ctx context.Context) error {
+	plan := s.deployment.plan
+	end := time.NewTimer(time.Until(s.deployment.start.Add(plan.Stop.Time)))
 	defer end.Stop()
-	look := time.NewTicker(plan.Stop.EvalEvery())
-	defer look.Stop()
-	schedule := newSchedule(plan.Actions, r.site.start)
+	tick := time.NewTicker(plan.Stop.EvalEvery())
+	defer tick.Stop()
+	schedule := newSchedule(plan.Actions, s.deployment.start)
 	defer schedule.timer.Stop()
-	r.look(ctx)
-	for !r.over() {
+	s.startEvaluation(ctx)
+	for !s.shouldStop() {
 		var err error
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case err = <-r.network.failed():
+		case err = <-s.network.failed():
 		case a := <-plan.Orders:
-			err = r.act(ctx, a)
+			err = s.act(ctx, a)
 		case <-schedule.timer.C:
 			for _, a := range schedule.due() {
 				if err == nil {
-					err = r.act(ctx, a)
+					err = s.act(ctx, a)
 				}
 			}
-		case v := <-r.verdicts:
-			err = r.take(v)
-		case <-look.C:
-			r.look(ctx)
+		case v := <-s.evaluations:
+			err = s.record(v)
+		case <-tick.C:
+			s.startEvaluation(ctx)
 		case <-end.C:
-			return r.finish(ctx)
+			return s.finish(ctx)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return r.finish(ctx)
+	return s.finish(ctx)
 }
 
-// over tells whether the fastest peer has done its steps, or the target is met and ends the run.
-func (r *referee) over() bool {
-	stop := r.site.plan.Stop
-	if stop.AtTarget && stop.Reached(r.readings) != nil {
+// shouldStop reports whether the step limit, or a target that ends the run, has been reached.
+func (s *supervisor) shouldStop() bool {
+	stop := s.deployment.plan.Stop
+	if stop.AtTarget && stop.Reached(s.readings) != nil {
 		return true
 	}
 	limit := stop.Steps
 	if limit == 0 {
 		return false
 	}
-	for v := range r.last {
-		if r.total(v).Trained >= limit {
+	for v := range s.last {
+		if s.total(v).Trained >= limit {
 			return true
 		}
 	}
 	return false
 }
 
-// look asks the peers where they stand and has their average evaluated, unless the last evaluation is
-// too recent.
-func (r *referee) look(ctx context.Context) {
-	if r.busy || time.Now().Before(r.rested) {
+// startEvaluation polls the peers and scores their average in the background, unless that would exceed evalCPUShare.
+func (s *supervisor) startEvaluation(ctx context.Context) {
+	if s.evaluating || time.Now().Before(s.nextEval) {
 		return
 	}
-	r.ask(ctx)
-	estimates := r.estimates()
+	s.poll(ctx)
+	estimates := s.estimates()
 	if len(estimates) == 0 {
-		return // everybody is dead
+		return // no honest peer is running
 	}
-	r.busy = true
-	v := verdict{at: r.ended, tally: r.tally()}
+	s.evaluating = true
+	v := evaluation{at: s.polledAt, counters: s.counters()}
 	mean := testnet.Average(estimates)
 	go func() {
 		began := time.Now()
-		v.score, v.err = r.task.Evaluate(mean)
+		v.score, v.err = s.task.Evaluate(mean)
 		v.took = time.Since(began)
-		r.verdicts <- v
+		s.evaluations <- v
 	}()
 }
 
-// ask updates where the peers stand.
-func (r *referee) ask(ctx context.Context) {
-	r.last = r.network.standings(ctx)
-	r.ended = r.now()
-	if m, ok := r.network.(meter); ok {
-		r.usage.note(time.Duration(r.ended), m.usages())
+// poll updates the peers' statuses and resource usage.
+func (s *supervisor) poll(ctx context.Context) {
+	s.last = s.network.statuses(ctx)
+	s.polledAt = s.now()
+	if m, ok := s.network.(meter); ok {
+		s.usage.record(time.Duration(s.polledAt), m.usages())
 	}
 }
 
-// take notes an evaluation.
-func (r *referee) take(v verdict) error {
-	r.busy = false
-	r.rested = time.Now().Add(time.Duration(float64(v.took) * (1/share - 1)))
+// record logs a finished evaluation.
+func (s *supervisor) record(v evaluation) error {
+	s.evaluating = false
+	s.nextEval = time.Now().Add(time.Duration(float64(v.took) * (1/evalCPUShare - 1)))
 	if v.err != nil {
 		return v.err
 	}
-	moment := testnet.MomentOf(v.at, r.task, v.score, v.tally)
-	r.readings = append(r.readings, moment.Reading)
-	r.journal.Eval(moment)
-	if watch := r.site.plan.Watch; watch != nil {
-		watch(moment)
+	progress := testnet.MomentOf(v.at, s.task, v.score, v.counters)
+	s.readings = append(s.readings, progress.Reading)
+	s.journal.Eval(progress)
+	if watch := s.deployment.plan.Watch; watch != nil {
+		watch(progress)
 	}
 	return nil
 }
 
-// finish waits for the evaluation under way and makes the last one.
-func (r *referee) finish(ctx context.Context) error {
-	if r.busy {
-		if err := r.take(<-r.verdicts); err != nil {
+// finish waits for any running evaluation and makes a final one.
+func (s *supervisor) finish(ctx context.Context) error {
+	if s.evaluating {
+		if err := s.record(<-s.evaluations); err != nil {
 			return err
 		}
 	}
-	r.rested = time.Time{}
-	if r.look(ctx); r.busy {
-		return r.take(<-r.verdicts)
+	s.nextEval = time.Time{}
+	if s.startEvaluation(ctx); s.evaluating {
+		return s.record(<-s.evaluations)
 	}
 	return nil
 }
 
-// act carries out an action. What a peer had done until it was killed still counts.
-func (r *referee) act(ctx context.Context, a testnet.Action) error {
+// act applies an action. It keeps the counters of a peer that the action stops.
+func (s *supervisor) act(ctx context.Context, a testnet.Action) error {
 	v := a.Peer
-	r.journal.Perturb(r.now(), a, r.site.ids[v])
+	s.journal.Perturb(s.now(), a, s.deployment.ids[v])
 	if a.Do == testnet.Kill || a.Do == testnet.Leave {
-		r.ask(ctx)
-		r.past[v], r.last[v] = r.total(v), nil
-		r.usage.forget(v)
+		s.poll(ctx)
+		s.past[v], s.last[v] = s.total(v), nil
+		s.usage.reset(v)
 	}
-	return r.network.act(ctx, a)
+	return s.network.act(ctx, a)
 }
 
-// total is what a peer has done over all its lives.
-func (r *referee) total(vertex int) node.Standing {
-	sum := r.past[vertex]
-	if s := r.last[vertex]; s != nil {
-		sum.Estimate, sum.Influence = s.Estimate, s.Influence
-		sum.Suspects = slices.Concat(sum.Suspects, s.Suspects)
-		sum.Trained += s.Trained
-		sum.Lost += s.Lost
-		sum.Rounds += s.Rounds
-		sum.Passes = max(sum.Passes, s.Passes)
-		sum.Waited += s.Waited
-		sum.Asked += s.Asked
-		sum.Late += s.Late
-		sum.Sent += s.Sent
+// total returns a peer's counters summed over its incarnations.
+func (s *supervisor) total(vertex int) node.Standing {
+	sum := s.past[vertex]
+	if status := s.last[vertex]; status != nil {
+		sum.Estimate, sum.Influence = status.Estimate, status.Influence
+		sum.Suspects = slices.Concat(sum.Suspects, status.Suspects)
+		sum.Trained += status.Trained
+		sum.Lost += status.Lost
+		sum.Rounds += status.Rounds
+		sum.Passes = max(sum.Passes, status.Passes)
+		sum.Waited += status.Waited
+		sum.Asked += status.Asked
+		sum.Late += status.Late
+		sum.Sent += status.Sent
 	}
 	return sum
 }
 
-// tally is what has been done until now.
-func (r *referee) tally() *testnet.Tally {
-	t := testnet.NewTally(len(r.site.ids))
-	for v, id := range r.site.ids {
-		s := r.total(v)
+// counters returns the counters of all peers so far.
+func (s *supervisor) counters() *testnet.Tally {
+	t := testnet.NewTally(len(s.deployment.ids))
+	for v, id := range s.deployment.ids {
+		status := s.total(v)
 		t.Add(id, testnet.Sums{
-			Steps: s.Trained, Lost: s.Lost, Rounds: s.Rounds, Passes: s.Passes,
-			Waited: consensus.Duration(s.Waited), Influence: s.Influence, Suspects: s.Suspects,
+			Steps: status.Trained, Lost: status.Lost, Rounds: status.Rounds, Passes: status.Passes,
+			Waited: consensus.Duration(status.Waited), Influence: status.Influence, Suspects: status.Suspects,
 		})
 	}
 	return t
 }
 
-// estimates are those of the honest peers that run, in the order of vertices.
-func (r *referee) estimates() [][]float32 {
+// estimates returns the estimates of the running honest peers, in vertex order.
+func (s *supervisor) estimates() [][]float32 {
 	var all [][]float32
-	for v, s := range r.last {
-		if s != nil && !r.liars[v] {
-			all = append(all, s.Params)
+	for v, status := range s.last {
+		if status != nil && !s.attackers[v] {
+			all = append(all, status.Params)
 		}
 	}
 	return all
 }
 
-// result puts together what was measured.
-func (r *referee) result() (testnet.Result, error) {
-	result := r.site.plan.Result()
+// result assembles the run's measurements.
+func (s *supervisor) result() (testnet.Result, error) {
+	result := s.deployment.plan.Result()
 	var live []consensus.Peer
-	for v, id := range r.site.ids {
-		if r.last[v] != nil && !r.liars[v] {
+	for v, id := range s.deployment.ids {
+		if s.last[v] != nil && !s.attackers[v] {
 			live = append(live, id)
 		}
-		total := r.total(v)
+		total := s.total(v)
 		result.SentBytes += total.Sent
 		result.Overloaded = result.Overloaded || total.Overloaded()
 	}
-	r.tally().Fill(&result, consensus.Duration(r.ended), live)
-	result.Usage = r.usage.result()
-	result.TimeToTarget = r.site.plan.Stop.Reached(r.readings)
-	return result, results.Evaluate(&result, r.task, r.estimates())
+	s.counters().Fill(&result, consensus.Duration(s.polledAt), live)
+	result.Usage = s.usage.result()
+	result.TimeToTarget = s.deployment.plan.Stop.Reached(s.readings)
+	return result, results.Evaluate(&result, s.task, s.estimates())
 }

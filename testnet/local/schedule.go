@@ -6,7 +6,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// schedule hands out the actions of a plan when they are due.
+// schedule releases a plan's actions when they are due.
 type schedule struct {
 	actions []testnet.Action // still to come
 	start   time.Time
@@ -15,19 +15,19 @@ type schedule struct {
 
 func newSchedule(actions []testnet.Action, start time.Time) *schedule {
 	s := &schedule{actions: actions, start: start, timer: time.NewTimer(0)}
-	s.set()
+	s.arm()
 	return s
 }
 
-// set the timer to the next action; without one it stays silent.
-func (s *schedule) set() {
+// arm sets the timer for the next action, if there is one.
+func (s *schedule) arm() {
 	s.timer.Stop()
 	if len(s.actions) > 0 {
 		s.timer.Reset(time.Until(s.start.Add(s.actions[0].At)))
 	}
 }
 
-// due takes the actions whose time has come.
+// due removes and returns the actions that are due.
 func (s *schedule) due() []testnet.Action {
 	count := 0
 	for count < len(s.actions) && time.Since(s.start) >= s.actions[count].At {
@@ -35,6 +35,6 @@ func (s *schedule) due() []testnet.Action {
 	}
 	due := s.actions[:count]
 	s.actions = s.actions[count:]
-	s.set()
+	s.arm()
 	return due
 }

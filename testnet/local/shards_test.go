@@ -10,8 +10,8 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// Real peers agree on the shards without anybody who hands them out: passes are complete although one of them dies, and
-// the last checkpoint says what was trained.
+// Real peers lease shards without a coordinator. Passes complete although one peer dies, and the last checkpoint
+// records the progress.
 func TestShards(t *testing.T) {
 	t.Parallel()
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
@@ -39,7 +39,7 @@ func TestShards(t *testing.T) {
 		if err == nil {
 			err = json.Unmarshal(text, &ledger)
 		}
-		if err != nil || ledger.Shards != 12 || ledger.Passes+1 < r.Passes { // another peer may have heard more
+		if err != nil || ledger.Shards != 12 || ledger.Passes+1 < r.Passes { // another peer may know of more
 			t.Errorf("%d passes are complete, and the ledger says\n%s\n%v", r.Passes, text, err)
 		}
 	})

@@ -6,16 +6,16 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// usage is what a process needs of its machine.
+// usage is the resident memory, in MB, and the open files of a process.
 type usage struct{ memory, files float64 }
 
-// meter is a network whose peers are processes of their own.
+// meter is implemented by networks that can measure each peer's resource usage.
 type meter interface {
-	// usages are by vertex; nil for peers that do not run, or where the system does not tell.
+	// usages returns the usage by vertex, with nil where the peer is not running or the usage is unknown.
 	usages() []*usage
 }
 
-// usageLog adds up what the processes of a run needed.
+// usageLog accumulates usage samples during a run.
 type usageLog struct {
 	length time.Duration // of the run
 	all    total
@@ -35,7 +35,7 @@ func (t *total) add(u usage) {
 	t.count++
 }
 
-// mean of nothing is zero.
+// mean returns zero if there are no samples.
 func (t total) mean() usage {
 	n := max(t.count, 1)
 	return usage{t.memory / n, t.files / n}
@@ -45,8 +45,8 @@ func newUsageLog(peers int, length time.Duration) *usageLog {
 	return &usageLog{length: max(length, 1), early: make([]total, peers), late: make([]total, peers)}
 }
 
-// note takes a look at all processes.
-func (l *usageLog) note(at time.Duration, now []*usage) {
+// record adds one sample of each process.
+func (l *usageLog) record(at time.Duration, now []*usage) {
 	for v, u := range now {
 		if u == nil {
 			continue
@@ -61,10 +61,10 @@ func (l *usageLog) note(at time.Duration, now []*usage) {
 	}
 }
 
-// forget starts anew with a peer whose process was killed: a young process says nothing about growth.
-func (l *usageLog) forget(vertex int) { l.early[vertex], l.late[vertex] = total{}, total{} }
+// reset discards the growth samples of a stopped peer, which cannot be compared with those of its next process.
+func (l *usageLog) reset(vertex int) { l.early[vertex], l.late[vertex] = total{}, total{} }
 
-// result returns nil when nothing was measured. Without a peer that lived long enough growth is 1.
+// result returns nil if there are no samples. Growth is 1 if no peer ran long enough.
 func (l *usageLog) result() *testnet.Usage {
 	if l.all.count == 0 {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// usageOf asks the kernel what a process needs; nil when it has ended.
+// usageOf reads a process's usage from /proc. It returns nil if the process has exited.
 func usageOf(pid int) *usage {
 	folder := fmt.Sprintf("/proc/%d", pid)
 	text, err := os.ReadFile(folder + "/statm")
@@ -24,8 +24,8 @@ func usageOf(pid int) *usage {
 	return &usage{memory: resident * float64(os.Getpagesize()) / 1e6, files: float64(len(files))}
 }
 
-// mostFiles returns how many files this process may have open; 0: that is not known.
-func mostFiles() uint64 {
+// openFileLimit returns this process's limit on open files, or 0 if it is unknown.
+func openFileLimit() uint64 {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
 		return 0

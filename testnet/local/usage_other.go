@@ -2,8 +2,8 @@
 
 package local
 
-// usageOf is not known on this system.
+// usageOf is not supported on this system.
 func usageOf(int) *usage { return nil }
 
-// mostFiles is not known on this system.
-func mostFiles() uint64 { return 0 }
+// openFileLimit is unknown on this system.
+func openFileLimit() uint64 { return 0 }

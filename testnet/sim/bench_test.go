@@ -7,12 +7,11 @@ import (
 	"github.com/starling-ml/starling/testnet/sim"
 )
 
-// BenchmarkEvents measures the simulator with the core: a thousand peers that exchange small estimates
-// over links that take time. It reports events a second.
+// BenchmarkEvents reports events per second for a thousand peers that exchange small estimates over delayed links.
 func BenchmarkEvents(b *testing.B) {
 	for _, recipe := range []string{"dpsgd", "quorum", "auto", "dybw"} {
 		b.Run(recipe, func(b *testing.B) {
-			l := lab{
+			l := fixture{
 				graph: circulant(1000, 4), law: shifted, options: consensus.Options{Recipe: recipe},
 				params: make([]float32, 16), link: sim.Link{Rate: 8 * 64 / 0.01, Latency: units(0.01)},
 			}

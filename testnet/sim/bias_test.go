@@ -7,11 +7,11 @@ import (
 	"github.com/starling-ml/starling/train"
 )
 
-// pull is a network of six peers with F_j = (w - c_j)^2 / 2, c_0 = 6 and the others 0, so that the
-// optimum is 1.000, and peer 0 always four times slower.
-func pull(options consensus.Options) lab {
-	return lab{
-		graph: scattered(6, 9, 1), law: homogeneous, laws: map[int]law{0: law(homogeneous).times(4)},
+// biasNetwork returns six peers with F_j = (w - c_j)^2 / 2, where c_0 = 6 and the others are 0, so the optimum is 1.
+// Peer 0 is four times slower.
+func biasNetwork(options consensus.Options) fixture {
+	return fixture{
+		graph: randomConnected(6, 9, 1), law: homogeneous, laws: map[int]law{0: law(homogeneous).times(4)},
 		slow: map[int]bool{0: true}, options: options, seed: 1,
 		trainer: func(i int) train.Trainer {
 			center := float32(0)
@@ -23,9 +23,9 @@ func pull(options consensus.Options) lab {
 	}
 }
 
-// settled is where the average estimate ends, averaged over the second half of a run. Peers that wait
-// have applied a gradient that the slow one has yet to apply, which is worth a little more than eta.
-func settled(t *testing.T, l lab) float64 {
+// fixedPoint returns the mean estimate, averaged over the second half of a run. Waiting peers have applied a gradient
+// that the slow one has not, which shifts the result by slightly more than eta.
+func fixedPoint(t *testing.T, l fixture) float64 {
 	t.Helper()
 	const horizon, readings = 4000, 500
 	network := l.run(t, horizon/2)
@@ -37,7 +37,7 @@ func settled(t *testing.T, l lab) float64 {
 	return sum / readings
 }
 
-// What a permanently slow peer with data of its own does to the fixed point of each recipe.
+// Checks how a permanently slow peer with distinct data shifts the fixed point of each recipe.
 func TestBias(t *testing.T) {
 	heavy(t)
 	for name, c := range map[string]struct {
@@ -55,7 +55,7 @@ func TestBias(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			within(t, "the average estimate", settled(t, pull(c.options)), c.want, c.tolerance)
+			within(t, "the average estimate", fixedPoint(t, biasNetwork(c.options)), c.want, c.tolerance)
 		})
 	}
 }

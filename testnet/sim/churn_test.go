@@ -9,30 +9,30 @@ import (
 	"github.com/starling-ml/starling/train"
 )
 
-// start is a model on which peers of one network begin apart: each trains once, to a place of its own.
-type start struct {
+// initialValue is a trainer that moves its peer to a distinct value once and then does nothing.
+type initialValue struct {
 	at   float32
 	done bool
 }
 
-func (s *start) Step(params []float32) (float32, error) {
+func (s *initialValue) Step(params []float32) (float32, error) {
 	if !s.done {
 		params[0], s.done = s.at, true
 	}
 	return 0, nil
 }
 
-func (*start) State() ([]byte, error) { return nil, nil }
-func (*start) Restore([]byte) error   { return nil }
+func (*initialValue) State() ([]byte, error) { return nil, nil }
+func (*initialValue) Restore([]byte) error   { return nil }
 
-// Push-sum keeps the mean of what its peers began with though members come and go: whoever leaves hands its
-// mass over, whoever joins brings none to speak of. Without the hand-over, it would be the mean of those who stayed.
-func TestMeanOutlivesLeavesAndJoins(t *testing.T) {
+// Push-sum preserves the initial mean under churn: a leaving peer hands over its mass, and a joining peer brings
+// almost none. Without the handover, the result would be the mean of the remaining peers.
+func TestPushSumKeepsTheMeanUnderChurn(t *testing.T) {
 	t.Parallel()
 	const n = 8
-	l := lab{graph: circulant(n, 4), law: shifted, options: consensus.Options{Recipe: "sgp"}, seed: 3}
+	l := fixture{graph: circulant(n, 4), law: shifted, options: consensus.Options{Recipe: "sgp"}, seed: 3}
 	l.link = sim.Link{Latency: units(0.05), Rate: 1000}
-	l.trainer = func(i int) train.Trainer { return &start{at: float32(i * i)} }
+	l.trainer = func(i int) train.Trainer { return &initialValue{at: float32(i * i)} }
 	network := l.build(t)
 	want := 0.0
 	for i := range n {
@@ -59,8 +59,7 @@ func TestMeanOutlivesLeavesAndJoins(t *testing.T) {
 	}
 }
 
-// Recipes that correct what data far apart do to them find the optimum of whoever is there, after goodbyes and after
-// deaths: what a peer took with it is made good.
+// After peers leave or die, bias-correcting recipes converge to the optimum of the remaining peers.
 func TestOptimumAfterChurn(t *testing.T) {
 	t.Parallel()
 	for name, options := range map[string]consensus.Options{
@@ -73,7 +72,7 @@ func TestOptimumAfterChurn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const n = 6
-			l := lab{graph: circulant(n, 4), law: homogeneous, options: options, seed: 5}
+			l := fixture{graph: circulant(n, 4), law: homogeneous, options: options, seed: 5}
 			l.link = sim.Link{Latency: units(0.02)}
 			l.trainer = func(i int) train.Trainer { return quadratic{center: float32(i), eta: 0.02} }
 			network := l.build(t)
@@ -87,7 +86,7 @@ func TestOptimumAfterChurn(t *testing.T) {
 					network.Kill(who)
 				}
 				network.Run(at(now + 12))
-				if turn < 5 { // the last one stays away
+				if turn < 5 { // the last one does not return
 					if err := network.Restart(who, true); err != nil {
 						t.Fatal(err)
 					}
@@ -95,7 +94,7 @@ func TestOptimumAfterChurn(t *testing.T) {
 			}
 			network.Run(at(1500))
 			sum := 0.0
-			for range 200 { // an average over time: peers are never all between the same two steps
+			for range 200 { // average over time, because peers are never all at the same step
 				network.Run(network.Now() + at(1))
 				sum += mean(network) / 200
 			}

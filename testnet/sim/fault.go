@@ -2,8 +2,7 @@ package sim
 
 import "github.com/starling-ml/starling/consensus"
 
-// Slow multiplies the step times of a peer by factor, from now on and for the rest of its running
-// block; 1 is its own pace again.
+// Slow multiplies a peer's step times by factor, including the rest of its current block. Factor 1 restores them.
 func (n *Network) Slow(name consensus.Peer, factor float64) {
 	p := n.byName[name]
 	if b := p.block; b != nil {
@@ -17,8 +16,7 @@ func (n *Network) Slow(name consensus.Peer, factor float64) {
 	p.slow = factor
 }
 
-// Pause stops a peer as SIGSTOP does: it computes and answers nothing until Resume. Its neighbours
-// count it as gone when the silence lasts.
+// Pause suspends a peer like SIGSTOP until Resume. Its neighbours declare it dead after Config.Silence.
 func (n *Network) Pause(name consensus.Peer) {
 	p := n.byName[name]
 	if p.machine == nil || p.paused {
@@ -32,13 +30,13 @@ func (n *Network) Pause(name consensus.Peer) {
 	absence := p.absences
 	n.after(p, n.config.Silence, func() {
 		if p.paused && p.absences == absence {
-			n.leave(p)
+			n.disconnectAll(p)
 			n.remove(p)
 		}
 	})
 }
 
-// Resume lets a paused peer go on where it stopped.
+// Resume continues a paused peer.
 func (n *Network) Resume(name consensus.Peer) {
 	p := n.byName[name]
 	if !p.paused {
@@ -54,64 +52,63 @@ func (n *Network) Resume(name consensus.Peer) {
 		n.after(p, 0, func() { n.step(p, ev) })
 	}
 	n.transmit(p)
-	if p.away {
+	if p.disconnected {
 		n.join(p)
 	}
 }
 
-// Kill ends a peer as SIGKILL does. Its neighbours see their connections close at once; the others
-// take it off the member list when the silence lasts.
-func (n *Network) Kill(name consensus.Peer) { n.end(n.byName[name], n.config.Silence) }
+// Kill terminates a peer like SIGKILL. Its neighbours see the connections close, and it is removed from the member
+// list after Config.Silence.
+func (n *Network) Kill(name consensus.Peer) { n.terminate(n.byName[name], n.config.Silence) }
 
-// Leave ends a peer that says goodbye, once what it hands over has arrived or the silence has passed: everybody
-// takes it off the member list one latency later.
+// Leave shuts a peer down gracefully. It stops when its final messages have arrived, or after Config.Silence, and is
+// removed from the member list one latency later.
 func (n *Network) Leave(name consensus.Peer) {
 	p := n.byName[name]
 	if p.machine == nil || p.leaving {
 		return
 	}
 	if p.paused {
-		n.end(p, p.Link.Latency)
+		n.terminate(p, p.Link.Latency)
 		return
 	}
 	n.step(p, consensus.Leaving{})
-	if len(p.batch) == 0 { // nothing was handed over
-		n.end(p, p.Link.Latency)
+	if len(p.batch) == 0 { // no final messages
+		n.terminate(p, p.Link.Latency)
 		return
 	}
 	p.leaving = true
-	n.after(p, n.config.Silence, func() { n.end(p, p.Link.Latency) })
+	n.after(p, n.config.Silence, func() { n.terminate(p, p.Link.Latency) })
 }
 
-// depart ends a leaving peer whose uplink is empty when the last it sent has arrived.
-func (n *Network) depart(p *peer) {
+// finishLeaving stops a leaving peer once its last message has arrived. Its uplink must be empty.
+func (n *Network) finishLeaving(p *peer) {
 	if p.leaving {
-		n.after(p, p.Link.Latency+p.Link.Jitter, func() { n.end(p, p.Link.Latency) })
+		n.after(p, p.Link.Latency+p.Link.Jitter, func() { n.terminate(p, p.Link.Latency) })
 	}
 }
 
-// end ends a peer, which is a member for a while longer.
-func (n *Network) end(p *peer, longer consensus.Duration) {
+// terminate stops a peer and removes it from the member list after a delay.
+func (n *Network) terminate(p *peer, delay consensus.Duration) {
 	if p.machine == nil {
 		return
 	}
-	if !p.away {
-		n.leave(p)
+	if !p.disconnected {
+		n.disconnectAll(p)
 	}
-	p.life++
-	p.machine, p.block, p.held, p.batch, p.stuck = nil, nil, nil, nil, nil
-	p.paused, p.leaving, p.owed, p.uplink = false, false, 0, uplink{}
+	p.incarnation++
+	p.machine, p.block, p.held, p.batch, p.blocked = nil, nil, nil, nil, nil
+	p.paused, p.leaving, p.mixDebt, p.uplink = false, false, 0, uplink{}
 	p.absences++
 	absence := p.absences
-	n.queue.push(n.now+consensus.Time(longer), func() {
+	n.queue.push(n.now+consensus.Time(delay), func() {
 		if p.absences == absence {
 			n.remove(p)
 		}
 	})
 }
 
-// Restart starts a peer that is not running, from its last checkpoint. Without one, as a late peer is,
-// or when fresh is asked for, it joins as a newcomer.
+// Restart starts a stopped peer from its last checkpoint. If it has none, or fresh is set, it joins as a new peer.
 func (n *Network) Restart(name consensus.Peer, fresh bool) error {
 	p := n.byName[name]
 	if p.machine != nil {

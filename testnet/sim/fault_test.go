@@ -10,8 +10,8 @@ import (
 )
 
 // trainedAt lists when the blocks of a peer end, in units.
-func trainedAt(notes *[]note, self consensus.Peer) sim.Observer {
-	return record(notes, func(n note) bool {
+func trainedAt(notes *[]observation, self consensus.Peer) sim.Observer {
+	return record(notes, func(n observation) bool {
 		_, ok := n.ev.(consensus.Trained)
 		return ok && n.self == self
 	})
@@ -19,7 +19,7 @@ func trainedAt(notes *[]note, self consensus.Peer) sim.Observer {
 
 func at(x float64) consensus.Time { return consensus.Time(units(x)) }
 
-func expectTimes(t *testing.T, notes []note, want ...float64) {
+func expectTimes(t *testing.T, notes []observation, want ...float64) {
 	t.Helper()
 	for i, w := range want {
 		if i >= len(notes) || math.Abs(notes[i].at-w) > 1e-6 {
@@ -28,7 +28,7 @@ func expectTimes(t *testing.T, notes []note, want ...float64) {
 	}
 }
 
-func times(notes []note) []float64 {
+func times(notes []observation) []float64 {
 	var list []float64
 	for _, n := range notes {
 		list = append(list, n.at)
@@ -37,17 +37,17 @@ func times(notes []note) []float64 {
 }
 
 // pair is two peers that exchange estimates without delay and never wait.
-func pair(notes *[]note) lab {
-	return lab{
+func pair(notes *[]observation) fixture {
+	return fixture{
 		graph: circulant(2, 2), law: constant, options: consensus.Options{Recipe: "quorum", Timeout: 1},
 		observer: trainedAt(notes, "000"),
 	}
 }
 
-// Slowing a peer down stretches what is left of its block, and the blocks after it.
+// A slowdown stretches the rest of the current block and all later blocks.
 func TestSlow(t *testing.T) {
 	t.Parallel()
-	var notes []note
+	var notes []observation
 	network := pair(&notes).build(t)
 	network.At(at(0.5), func() { network.Slow("000", 3) })
 	network.At(at(2+3), func() { network.Slow("000", 1) })
@@ -55,10 +55,10 @@ func TestSlow(t *testing.T) {
 	expectTimes(t, notes, 2, 5, 6, 7)
 }
 
-// Times beyond the end of the clock are as good as never.
+// A duration that would overflow the clock behaves like never.
 func TestTimesBeyondTheClock(t *testing.T) {
 	t.Parallel()
-	var notes []note
+	var notes []observation
 	l := pair(&notes)
 	l.link = sim.Link{Rate: 1e-9}
 	l.options.LocalSteps = 3
@@ -71,23 +71,23 @@ func TestTimesBeyondTheClock(t *testing.T) {
 	}
 }
 
-// A pause stops the clock of a block; afterwards it goes on where it stopped.
+// A pause suspends the current block, which continues on resume.
 func TestPause(t *testing.T) {
 	t.Parallel()
-	var notes []note
+	var notes []observation
 	network := pair(&notes).build(t)
 	network.At(at(1.25), func() { network.Pause("000") })
-	network.At(at(1.5), func() { network.Pause("000") }) // again: nothing
+	network.At(at(1.5), func() { network.Pause("000") }) // idempotent
 	network.At(at(3.25), func() { network.Resume("000") })
-	network.At(at(3.5), func() { network.Resume("000") }) // again: nothing
+	network.At(at(3.5), func() { network.Resume("000") }) // idempotent
 	network.Run(at(9))
 	expectTimes(t, notes, 1, 4, 5)
 }
 
-// Slowing down a paused peer stretches what is left when it goes on.
+// A slowdown during a pause stretches the rest of the block.
 func TestSlowDuringAPause(t *testing.T) {
 	t.Parallel()
-	var notes []note
+	var notes []observation
 	network := pair(&notes).build(t)
 	network.At(at(0.5), func() { network.Pause("000") })
 	network.At(at(1), func() { network.Slow("000", 2) })
@@ -96,13 +96,13 @@ func TestSlowDuringAPause(t *testing.T) {
 	expectTimes(t, notes, 3, 5)
 }
 
-// A long pause is noticed: the neighbours go on without the peer and take it back afterwards.
-func TestLongPauseIsNoticed(t *testing.T) {
+// After a long pause, neighbours continue without the peer, and reconnect when it resumes.
+func TestLongPauseIsDetected(t *testing.T) {
 	t.Parallel()
-	var left, joined, rewired []note
-	l := lab{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "dpsgd"}, silence: units(2)}
+	var left, joined, rewired []observation
+	l := fixture{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "dpsgd"}, silence: units(2)}
 	l.observer = func(now consensus.Time, self consensus.Peer, ev consensus.Event, _ []consensus.Effect) {
-		n := note{at: float64(now) / float64(unit), self: self, ev: ev}
+		n := observation{at: float64(now) / float64(unit), self: self, ev: ev}
 		switch ev.(type) {
 		case consensus.Left:
 			left = append(left, n)
@@ -133,23 +133,23 @@ func TestLongPauseIsNoticed(t *testing.T) {
 	}
 }
 
-// counting counts its steps in its state.
+// counting is a trainer whose state is its step count.
 type counting struct{ steps byte }
 
 func (c *counting) Step([]float32) (float32, error) { c.steps++; return 0, nil }
 func (c *counting) State() ([]byte, error)          { return []byte{c.steps}, nil }
 func (c *counting) Restore(state []byte) error      { c.steps = state[0]; return nil }
 
-// A peer that is killed and restarted goes on from its last checkpoint, its trainer too.
+// A restart restores both the machine and the trainer from the last checkpoint.
 func TestRestartFromACheckpoint(t *testing.T) {
 	t.Parallel()
 	trainers := map[int]*counting{}
-	l := lab{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "quorum"}, saves: units(4)}
+	l := fixture{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "quorum"}, saves: units(4)}
 	l.trainer = func(i int) train.Trainer { trainers[i] = &counting{}; return trainers[i] }
 	network := l.build(t)
 	network.Run(at(10.5))
 	network.Kill("001")
-	network.Kill("001") // again: nothing
+	network.Kill("001") // idempotent
 	if len(network.Live()) != 3 {
 		t.Fatal("the killed peer still runs")
 	}
@@ -177,10 +177,10 @@ func TestRestartFromACheckpoint(t *testing.T) {
 	}
 }
 
-// A peer that is restarted afresh takes its neighbours' average, not the initial estimate.
+// A fresh restart begins from the neighbours' average, not the initial estimate.
 func TestFreshRestartJoinsTheRun(t *testing.T) {
 	t.Parallel()
-	l := lab{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "quorum"}, saves: units(1)}
+	l := fixture{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "quorum"}, saves: units(1)}
 	l.params = []float32{0}
 	l.trainer = func(int) train.Trainer { return quadratic{center: 100, eta: 0.2} }
 	network := l.build(t)
@@ -198,8 +198,7 @@ func TestFreshRestartJoinsTheRun(t *testing.T) {
 	}
 }
 
-// Every recipe lives through the death of a peer, and through its return.
-func TestEveryRecipeOutlivesAPeer(t *testing.T) {
+func TestRecipesSurviveKillAndRestart(t *testing.T) {
 	t.Parallel()
 	for _, recipe := range everyRecipe {
 		l := busy(recipe)
@@ -228,10 +227,10 @@ func TestEveryRecipeOutlivesAPeer(t *testing.T) {
 	}
 }
 
-// Mixing is paid for by the next block, at the peer's own speed.
+// Mixing time is added to the next block and scales with the peer's step time.
 func TestMixingTakesTime(t *testing.T) {
 	t.Parallel()
-	var notes []note
+	var notes []observation
 	l := pair(&notes)
 	l.mixCost = 0.4 // one replica: a tenth of a step
 	l.run(t, 5)

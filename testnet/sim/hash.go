@@ -7,8 +7,7 @@ import (
 	"math"
 )
 
-// Hash returns a fingerprint of the estimates of all running peers, in the order of vertices: two runs
-// that agree on it agree to the bit.
+// Hash returns a hash of the exact bits of the running peers' estimates, in vertex order.
 func (n *Network) Hash() string {
 	var estimates [][]float32
 	for _, m := range n.Live() {
@@ -17,7 +16,7 @@ func (n *Network) Hash() string {
 	return Hash(estimates)
 }
 
-// Hash returns a fingerprint of estimates and their order.
+// Hash returns a hash of the exact bits of the estimates, in order.
 func Hash(estimates [][]float32) string {
 	sum := sha256.New()
 	var word [4]byte

@@ -10,10 +10,10 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// ideal is a dumb twin of dybw: the threshold rule as one global loop, without messages. A round ends
-// when both ends of a tree edge that this cycle has not used yet have finished.
+// ideal is a reference model of dybw: the threshold rule as one global loop, without messages. A round ends when both
+// ends of a tree edge that this cycle has not used yet have finished.
 type ideal struct {
-	lab  lab
+	lab  fixture
 	tree []topology.Edge
 	late consensus.Late
 }
@@ -58,7 +58,7 @@ func (d ideal) first(finish []float64, used []int) int {
 	return best
 }
 
-// barrier returns the mean of the largest of everybody's step times.
+// barrier returns the mean of the maximum step time over peers.
 func (d ideal) barrier() float64 {
 	draw := d.draws("barrier")
 	sum := 0.0

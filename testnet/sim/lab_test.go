@@ -60,11 +60,11 @@ func (l law) times(factor float64) law {
 	return func(r *rand.Rand) float64 { return factor * l(r) }
 }
 
-// lab describes a network for a test. The zero values mean: exact links, nothing to train.
-type lab struct {
+// fixture describes a test network. By default links are ideal and nothing is trained.
+type fixture struct {
 	graph    *topology.Graph
 	law      law                       // of every peer
-	laws     map[int]law               // of single peers instead
+	laws     map[int]law               // overrides by peer
 	trainer  func(i int) train.Trainer // nil: nothing to train
 	params   []float32
 	options  consensus.Options
@@ -81,7 +81,7 @@ type lab struct {
 func number(i int) consensus.Peer { return consensus.Peer(fmt.Sprintf("%03d", i)) }
 
 // build returns the network at time zero.
-func (l lab) build(t testing.TB) *sim.Network {
+func (l fixture) build(t testing.TB) *sim.Network {
 	t.Helper()
 	if l.params == nil {
 		l.params = []float32{0}
@@ -103,7 +103,7 @@ func (l lab) build(t testing.TB) *sim.Network {
 	return network
 }
 
-func (l lab) peer(i int) sim.Peer {
+func (l fixture) peer(i int) sim.Peer {
 	draw, own := l.laws[i]
 	if !own {
 		draw = l.law
@@ -120,8 +120,8 @@ func (l lab) peer(i int) sim.Peer {
 	return p
 }
 
-// run builds the network and takes it to the given number of units.
-func (l lab) run(t testing.TB, horizon float64) *sim.Network {
+// run builds the network and runs it for horizon units.
+func (l fixture) run(t testing.TB, horizon float64) *sim.Network {
 	t.Helper()
 	network := l.build(t)
 	network.Run(consensus.Time(units(horizon)))
@@ -152,8 +152,8 @@ func circulant(n, degree int) *topology.Graph {
 	return g
 }
 
-// scattered returns a connected graph: the path 0..n-1 and random edges up to a number.
-func scattered(n, edges int, seedValue uint64) *topology.Graph {
+// randomConnected returns the path 0..n-1 with random edges added up to the given total.
+func randomConnected(n, edges int, seedValue uint64) *topology.Graph {
 	g := topology.New(n)
 	join := func(u, v int) {
 		if err := g.Add(u, v, 1); err != nil {

@@ -9,12 +9,11 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// boot gives a peer a machine, from its checkpoint if it has one, and starts it now. A peer without a
-// checkpoint joins a run that is under way.
+// boot creates and starts a peer's machine. After time zero, a peer without a checkpoint joins the run.
 func (n *Network) boot(p *peer, connected []consensus.Peer) error {
-	p.lanes = map[lane]consensus.Time{}
+	p.streams = map[stream]consensus.Time{}
 	p.wake = consensus.Never
-	v := n.views[p.seen]
+	v := n.views[p.detectedSide]
 	config := consensus.Config{
 		Self:      p.Name,
 		Epoch:     v.epoch,
@@ -38,8 +37,8 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 	return nil
 }
 
-// present returns the names of the neighbours of p that are there from the start.
-func (n *Network) present(p *peer) []consensus.Peer {
+// initialNeighbours returns the neighbours of p that are not late.
+func (n *Network) initialNeighbours(p *peer) []consensus.Peer {
 	var names []consensus.Peer
 	for _, j := range n.config.Graph.Neighbours(p.vertex) {
 		if !n.peers[j].Late {
@@ -49,9 +48,9 @@ func (n *Network) present(p *peer) []consensus.Peer {
 	return names
 }
 
-// load makes the machine and puts the trainer where it was.
+// load creates the machine and restores the trainer, from the checkpoint if there is one.
 func (n *Network) load(p *peer, config consensus.Config) (err error) {
-	trainer := p.fresh
+	trainer := p.initialTrainer
 	if p.saved == nil {
 		p.machine, err = consensus.New(config)
 	} else {
@@ -77,43 +76,43 @@ func (n *Network) save(p *peer) {
 	p.saved.trainer = state
 }
 
-// leave tells the neighbours of p that it is gone, one latency later.
-func (n *Network) leave(p *peer) {
-	p.away, p.missed = true, n.now+consensus.Time(p.Link.Latency)
+// disconnectAll takes down all links of p after one latency.
+func (n *Network) disconnectAll(p *peer) {
+	p.disconnected, p.leftAt = true, n.now+consensus.Time(p.Link.Latency)
 	for _, j := range n.config.Graph.Neighbours(p.vertex) {
-		n.part(p, n.peers[j], p.Link.Latency)
+		n.disconnect(p, n.peers[j], p.Link.Latency)
 	}
 }
 
-// part tells both ends of a link, in a while, that the other one is gone.
-func (n *Network) part(p, q *peer, wait consensus.Duration) {
+// disconnect delivers Left to both ends of a link after wait.
+func (n *Network) disconnect(p, q *peer, wait consensus.Duration) {
 	n.after(q, wait, func() { n.step(q, consensus.Left{Peer: p.Name}) })
 	n.after(p, wait, func() { n.step(p, consensus.Left{Peer: q.Name}) })
 }
 
-// join brings p back: onto the member list, and one latency later into touch with its neighbours.
+// join adds p to the member list and connects it to its neighbours.
 func (n *Network) join(p *peer) {
-	p.away = false
+	p.disconnected = false
 	if p.removed {
 		p.removed = false
 		n.rewire()
 	}
 	for _, j := range n.config.Graph.Neighbours(p.vertex) {
-		n.meet(p, n.peers[j])
+		n.connect(p, n.peers[j])
 	}
 }
 
-// meet tells both ends of a link, one latency later, that the other one is there. One that is away
-// meets the other when it comes back, and one beyond a partition when that ends.
-func (n *Network) meet(p, q *peer) {
-	if p.away || q.away || p.seen != q.seen || n.expelled[between(p, q)] {
+// connect delivers Joined to both ends of a link after one latency. If an end is down or partitioned away, the link is
+// connected when it returns.
+func (n *Network) connect(p, q *peer) {
+	if p.disconnected || q.disconnected || p.detectedSide != q.detectedSide || n.expelled[between(p, q)] {
 		return
 	}
 	if p.side != q.side {
-		p.unmet = append(p.unmet, q)
+		p.pendingLinks = append(p.pendingLinks, q)
 		return
 	}
-	wait := max(p.Link.Latency, consensus.Duration(max(p.missed, q.missed)-n.now)) // Joined must not overtake Left
+	wait := max(p.Link.Latency, consensus.Duration(max(p.leftAt, q.leftAt)-n.now)) // Joined must not overtake Left
 	n.after(q, wait, func() { n.step(q, consensus.Joined{Peer: p.Name}) })
 	n.after(p, wait, func() { n.step(p, consensus.Joined{Peer: q.Name}) })
 }
@@ -124,11 +123,11 @@ func (n *Network) remove(p *peer) {
 	n.rewire()
 }
 
-// rewire tells every peer the member list and the graph that is left, at the same instant.
+// rewire delivers the current member list and graph to all peers at the same instant.
 func (n *Network) rewire() {
-	n.look()
+	n.updateViews()
 	for _, p := range n.peers {
-		v := n.views[p.seen]
+		v := n.views[p.detectedSide]
 		if p.removed || p.machine == nil || p.epoch == v.epoch {
 			continue
 		}
@@ -141,7 +140,7 @@ func (n *Network) rewire() {
 	}
 }
 
-// view is a member list, the graph among its members, and those of them that everybody knows to be slow.
+// view is a member list, the graph among its members, and the members declared slow.
 type view struct {
 	epoch   uint64
 	members []consensus.Peer
@@ -150,11 +149,11 @@ type view struct {
 	roster  *consensus.Roster
 }
 
-// look makes the views of all sides; without a partition there is one.
-func (n *Network) look() {
+// updateViews rebuilds the view of each side. Without a partition there is one side.
+func (n *Network) updateViews() {
 	vertices := map[int][]int{}
 	for _, p := range n.peers {
-		vertices[p.seen] = append(vertices[p.seen], p.vertex)
+		vertices[p.detectedSide] = append(vertices[p.detectedSide], p.vertex)
 	}
 	clear(n.views)
 	for side, all := range vertices {
@@ -162,7 +161,7 @@ func (n *Network) look() {
 	}
 }
 
-// view is what the peers at some vertices know.
+// view returns the view whose members are the given vertices.
 func (n *Network) view(vertices []int) *view {
 	v := &view{graph: n.config.Graph}
 	for _, vertex := range vertices {
@@ -194,7 +193,7 @@ func induced(g *topology.Graph, vertices []int) *topology.Graph {
 	return part
 }
 
-// epoch is the fingerprint of a member list.
+// epoch returns the hash of a member list.
 func epoch(members []consensus.Peer) uint64 {
 	names := make([]string, len(members))
 	for i, m := range members {

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Recipes by the names of the study.
+// The recipes that the study compares.
 var (
 	dpsgd      = consensus.Options{Recipe: "dpsgd"}
 	barrier    = consensus.Options{Recipe: "barrier"}
@@ -25,10 +25,10 @@ var (
 	noMid      = consensus.Options{Recipe: "pulse", Pulse: &consensus.PulseOptions{NoMidBlock: true}}
 )
 
-// studySeeds are three, or as many as STARLING_SEEDS says. The claims of the study were made with ten.
+// studySeeds returns three seeds, or STARLING_SEEDS many. The published figures used ten.
 func studySeeds() []uint64 { return seedsOr(3) }
 
-// seedsOr returns as many seeds as STARLING_SEEDS says, or count.
+// seedsOr returns count seeds, unless STARLING_SEEDS overrides the number.
 func seedsOr(count int) []uint64 {
 	if asked, err := strconv.Atoi(os.Getenv("STARLING_SEEDS")); err == nil && asked > 0 {
 		count = asked
@@ -40,7 +40,7 @@ func seedsOr(count int) []uint64 {
 	return seeds
 }
 
-// capacity is how much longer training must take because peer 3 is ten times slower.
+// capacity is the unavoidable slowdown from peer 3 being ten times slower.
 const capacity = 8 / 7.1
 
 // between checks a ratio of the study.
@@ -54,7 +54,7 @@ func between(t *testing.T, what string, got, low, high float64) {
 
 var inf = math.Inf(1)
 
-// heavy marks tests that simulate for seconds in one goroutine, where there is no race to be found.
+// heavy marks a long single-goroutine test, in which the race detector has nothing to find.
 func heavy(t *testing.T) {
 	t.Helper()
 	if raceEnabled {
@@ -63,17 +63,17 @@ func heavy(t *testing.T) {
 	t.Parallel()
 }
 
-// Data dealt evenly, with and without a peer that is ten times slower.
+// IID data, with and without a peer that is ten times slower.
 func TestStudyIID(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
-	even := study{options: dpsgd, race: true}.over(t, seeds)
-	evenPulse := study{options: pulse, race: true}.over(t, seeds)
-	all := study{options: dpsgd, slow: 10, race: true, horizon: 1600}.over(t, seeds)
-	globally := study{options: barrier, slow: 10, race: true, horizon: 1600}.over(t, seeds)
-	pieces := study{options: pulse, slow: 10, race: true}.over(t, seeds)
-	constant := study{options: quorum2, slow: 10, race: true}.over(t, seeds)
-	jumps := study{options: jump, slow: 10, race: true}.over(t, seeds)
+	even := study{options: dpsgd, race: true}.runSeeds(t, seeds)
+	evenPulse := study{options: pulse, race: true}.runSeeds(t, seeds)
+	all := study{options: dpsgd, slow: 10, race: true, horizon: 1600}.runSeeds(t, seeds)
+	globally := study{options: barrier, slow: 10, race: true, horizon: 1600}.runSeeds(t, seeds)
+	pieces := study{options: pulse, slow: 10, race: true}.runSeeds(t, seeds)
+	constant := study{options: quorum2, slow: 10, race: true}.runSeeds(t, seeds)
+	jumps := study{options: jump, slow: 10, race: true}.runSeeds(t, seeds)
 	limit := even.time() * capacity
 
 	between(t, "pulse / dpsgd without a straggler", evenPulse.time()/even.time(), 0, 1.2)
@@ -84,43 +84,43 @@ func TestStudyIID(t *testing.T) {
 	between(t, "jumps / pieces", jumps.time()/pieces.time(), 1.4, inf)
 }
 
-// Without pulses in the middle of a block, pieces diverge.
+// Splitting an update into pieces diverges without mid-block mixing.
 func TestStudyPiecesNeedPulses(t *testing.T) {
 	heavy(t)
-	between(t, "time without pulses", study{options: noMid, slow: 10, horizon: 250}.over(t, studySeeds()).time(), inf, inf)
+	between(t, "time without pulses", study{options: noMid, slow: 10, horizon: 250}.runSeeds(t, studySeeds()).time(), inf, inf)
 }
 
-// Random slowness alone: waiting for all pays for the slowest every round.
+// With random step times, waiting for all neighbours costs the slowest step in every round.
 func TestStudyExponential(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
-	all := study{options: dpsgd, law: exponential, race: true}.over(t, seeds)
-	beats := study{options: pulse, law: exponential, race: true}.over(t, seeds)
+	all := study{options: dpsgd, law: exponential, race: true}.runSeeds(t, seeds)
+	beats := study{options: pulse, law: exponential, race: true}.runSeeds(t, seeds)
 	between(t, "dpsgd / pulse", all.time()/beats.time(), 1.7, inf)
 }
 
-// When communication takes five times as long as a step (the net "c5"), eight steps a round pay off.
+// When communication takes five times as long as a step, eight local steps per round are faster.
 func TestStudyLocalSteps(t *testing.T) {
 	heavy(t)
 	eight := dpsgd
 	eight.LocalSteps = 8
 	seeds := studySeeds()
-	one := study{options: dpsgd, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.over(t, seeds)
-	many := study{options: eight, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.over(t, seeds)
+	one := study{options: dpsgd, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.runSeeds(t, seeds)
+	many := study{options: eight, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.runSeeds(t, seeds)
 	between(t, "one step / eight steps a round", one.time()/many.time(), 1.7, inf)
 }
 
-// The slow peer alone holds a class: the data that silent exclusion takes out of a model.
+// Only the slow peer has one class, so excluding it removes that class from the model.
 func TestStudyExclusiveClass(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
-	even := study{excl: true, options: dpsgd}.over(t, seeds)
-	pieces := study{excl: true, options: pulse, slow: 10}.over(t, seeds)
-	constant := study{excl: true, options: quorum2, slow: 10}.over(t, seeds)
-	damped := study{excl: true, options: quorum2Inv, slow: 10, race: true}.over(t, seeds)
-	fresh := study{excl: true, options: quorum2New, slow: 10}.over(t, seeds)
-	backup := study{excl: true, options: backup75, slow: 10, eta: 0.8}.over(t, seeds)
-	once := study{excl: true, options: unscaled, slow: 10, race: true}.over(t, seeds)
+	even := study{excl: true, options: dpsgd}.runSeeds(t, seeds)
+	pieces := study{excl: true, options: pulse, slow: 10}.runSeeds(t, seeds)
+	constant := study{excl: true, options: quorum2, slow: 10}.runSeeds(t, seeds)
+	damped := study{excl: true, options: quorum2Inv, slow: 10, race: true}.runSeeds(t, seeds)
+	fresh := study{excl: true, options: quorum2New, slow: 10}.runSeeds(t, seeds)
+	backup := study{excl: true, options: backup75, slow: 10, eta: 0.8}.runSeeds(t, seeds)
+	once := study{excl: true, options: unscaled, slow: 10, race: true}.runSeeds(t, seeds)
 
 	between(t, "pulse / limit", pieces.time()/(even.time()*capacity), 0, 1.35)
 	between(t, "fresh only / pulse", fresh.time()/pieces.time(), 1.4, inf)
@@ -132,7 +132,8 @@ func TestStudyExclusiveClass(t *testing.T) {
 	between(t, "recall of backup against no straggler", backup.recall()-even.recall(), -1, -.08)
 }
 
-// A peer whose mixing eats the beat must not pulse; then pulse is as good as quorum and keeps the class.
+// A peer whose mixing takes most of the mixing interval must not mix mid-block. Pulse then matches quorum and keeps
+// the class.
 func TestStudyStarvation(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
@@ -143,35 +144,34 @@ func TestStudyStarvation(t *testing.T) {
 		{slow: 60, excl: true},
 	} {
 		c.options = pulse
-		beats := c.over(t, seeds)
+		beats := c.runSeeds(t, seeds)
 		c.options = quorum2Inv
-		waits := c.over(t, seeds)
+		waits := c.runSeeds(t, seeds)
 		name := fmt.Sprintf("%gx, mixing %g, exclusive %t: ", c.slow, c.complete().mixCost, c.excl)
 		between(t, name+"pulse / quorum", beats.time()/waits.time(), 0, 1.25)
 		between(t, name+"recall of pulse against quorum", beats.recall()-waits.recall(), -.1, 1)
 	}
 }
 
-// The default: as good as waiting for all without a straggler, near the limit with one, and the class of the
-// slow peer stays known.
+// The default matches dpsgd without a straggler, is near the capacity limit with one, and keeps the slow peer's class.
 func TestStudyAuto(t *testing.T) {
 	heavy(t)
 	seeds := seedsOr(10) // at this learning rate a median of three varies by a fifth
 	for _, excl := range []bool{false, true} {
-		even := study{excl: excl, options: dpsgd}.over(t, seeds)
-		evenAuto := study{excl: excl, options: auto}.over(t, seeds)
-		slowAuto := study{excl: excl, options: auto, slow: 10}.over(t, seeds)
+		even := study{excl: excl, options: dpsgd}.runSeeds(t, seeds)
+		evenAuto := study{excl: excl, options: auto}.runSeeds(t, seeds)
+		slowAuto := study{excl: excl, options: auto, slow: 10}.runSeeds(t, seeds)
 		name := fmt.Sprintf("exclusive %t: ", excl)
 		between(t, name+"auto / dpsgd without a straggler", evenAuto.time()/even.time(), 0, 1.05)
 		between(t, name+"auto / limit", slowAuto.time()/(even.time()*capacity), 0, 1.35)
 		between(t, name+"recall of auto against no straggler", slowAuto.recall()-even.recall(), -.03, 1)
 	}
-	all := study{options: dpsgd, law: exponential, race: true}.over(t, seeds)
-	ours := study{options: auto, law: exponential, race: true}.over(t, seeds)
+	all := study{options: dpsgd, law: exponential, race: true}.runSeeds(t, seeds)
+	ours := study{options: auto, law: exponential, race: true}.runSeeds(t, seeds)
 	between(t, "exponential times: dpsgd / auto", all.time()/ours.time(), 1.7, inf)
 }
 
-// Events per unit: recipes that never wait make seven gradients and a tenth.
+// Recipes that never wait compute 7.1 gradients per unit.
 func TestStudyGradients(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -189,8 +189,8 @@ func TestStudyGradients(t *testing.T) {
 	}
 }
 
-// Without a slow peer pulse is quorum, event for event: only what is in the estimates may differ,
-// because a peer that by chance was measured as a little fast or slow scales its update.
+// Without a straggler, pulse and quorum produce the same events. Only the parameters may differ, because pulse scales
+// updates by the measured speed.
 func TestPulseIsQuorumWithoutStraggler(t *testing.T) {
 	t.Parallel()
 	sequence := func(options consensus.Options) []string {

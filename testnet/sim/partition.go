@@ -2,39 +2,39 @@ package sim
 
 import "github.com/starling-ml/starling/consensus"
 
-// Side puts a peer on a side of a partition. What peers of two sides send each other does not arrive, and
-// when that has lasted for the silence they take each other for gone: links and member lists go by sides.
-// Everybody starts on side 0, and a peer that is back there is in touch at once.
+// Side moves a peer to a side of a partition. Messages between sides do not arrive. After Config.Silence the peers
+// detect this, and each side has its own links and member list. All peers start on side 0, and a peer that returns to
+// it reconnects at once.
 func (n *Network) Side(name consensus.Peer, side int) {
 	p := n.byName[name]
-	p.side, p.sided = side, n.now
+	p.side, p.sideChangedAt = side, n.now
 	at := n.now
 	if side != 0 {
 		at += consensus.Time(n.config.Silence)
 	}
-	if at != n.noticed { // one notice for all peers that change sides together
-		n.noticed = at
-		n.queue.push(at, n.notice)
+	if at != n.detectAt { // one event for all peers that change sides together
+		n.detectAt = at
+		n.queue.push(at, n.detectPartitions)
 	}
 }
 
-// notice makes known which peers are on other sides by now.
-func (n *Network) notice() {
+// detectPartitions updates links and member lists for the side changes that peers have detected by now.
+func (n *Network) detectPartitions() {
 	before := make([]int, len(n.peers))
 	moved := false
 	for v, p := range n.peers {
-		before[v] = p.seen
-		if p.side == 0 || n.now >= p.sided+consensus.Time(n.config.Silence) {
-			p.seen = p.side
+		before[v] = p.detectedSide
+		if p.side == 0 || n.now >= p.sideChangedAt+consensus.Time(n.config.Silence) {
+			p.detectedSide = p.side
 		}
-		moved = moved || p.seen != before[v]
+		moved = moved || p.detectedSide != before[v]
 	}
 	for _, p := range n.peers {
-		n.unstick(p)
-		unmet := p.unmet
-		p.unmet = nil
+		n.flushBlocked(p)
+		unmet := p.pendingLinks
+		p.pendingLinks = nil
 		for _, q := range unmet {
-			n.meet(p, q)
+			n.connect(p, q)
 		}
 	}
 	if !moved {
@@ -42,32 +42,32 @@ func (n *Network) notice() {
 	}
 	for _, e := range n.config.Graph.Edges() {
 		p, q := n.peers[e.U], n.peers[e.V]
-		was, is := before[e.U] == before[e.V], p.seen == q.seen
+		was, is := before[e.U] == before[e.V], p.detectedSide == q.detectedSide
 		switch {
-		case was && !is && !p.away && !q.away:
-			n.part(p, q, 0)
+		case was && !is && !p.disconnected && !q.disconnected:
+			n.disconnect(p, q, 0)
 		case !was && is:
-			n.meet(p, q)
+			n.connect(p, q)
 		}
 	}
 	n.rewire()
 }
 
-// stuck is an agreement message that a partition holds up: a stream loses nothing while it lives.
-type stuck struct {
-	send consensus.Send
-	life int // of the receiver: another one has another stream
+// blockedSend is a control message delayed by a partition. Streams are reliable, so it is not lost.
+type blockedSend struct {
+	send        consensus.Send
+	incarnation int // of the receiver; a restart ends the stream
 }
 
-// unstick delivers what a partition has held up, unless the two ends have missed each other by now.
-func (n *Network) unstick(p *peer) {
-	held := p.stuck
-	p.stuck = nil
+// flushBlocked delivers the messages that a healed partition delayed, and drops those whose stream has ended.
+func (n *Network) flushBlocked(p *peer) {
+	held := p.blocked
+	p.blocked = nil
 	for _, s := range held {
 		switch to := n.byName[s.send.To]; {
-		case to.life != s.life || to.seen != p.seen:
+		case to.incarnation != s.incarnation || to.detectedSide != p.detectedSide:
 		case to.side != p.side:
-			p.stuck = append(p.stuck, s)
+			p.blocked = append(p.blocked, s)
 		default:
 			n.deliver(p, s.send, true)
 		}

@@ -9,68 +9,68 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Peer is one peer of the network to build.
+// Peer configures one simulated peer.
 type Peer struct {
 	Name consensus.Peer
-	// Slow says that everybody knows this peer to be slow: dybw makes it a leaf of its tree.
+	// Slow declares the peer slow to all members. Recipe dybw makes it a leaf of its tree.
 	Slow bool
-	// Late says that the peer is not there before Network.Restart.
+	// Late means that the peer is absent until Network.Restart.
 	Late bool
-	// Trainer does the local steps, at the virtual time at which they end; nil: estimates change by
-	// mixing alone.
+	// Trainer runs the local steps of a block at the virtual time at which it ends. If nil, only mixing changes the
+	// estimate.
 	Trainer train.Trainer
-	// Pace returns how long the peer's next local step takes. It is called once a step in the order of
-	// steps, so the k-th step takes the same time under every recipe.
+	// Pace returns the duration of the next local step. It is called once per step, in order, so the k-th step takes
+	// the same time under every recipe.
 	Pace func() consensus.Duration
-	// Step is the typical time of a step, in which Config.MixCost is counted.
+	// Step is the typical step time, the unit of Config.MixCost.
 	Step consensus.Duration
 	Link Link
 }
 
-// peer is a Peer at work.
+// peer is the state of a simulated peer.
 type peer struct {
 	Peer
-	vertex  int
-	machine *consensus.Machine // nil: killed
-	life    int                // rises when the peer is killed, so that what it left behind is void
-	wake    consensus.Time     // the Wake that is scheduled
-	batch   []consensus.Send   // estimates of the Step that is being carried out
-	uplink  uplink
-	// adversary stands before the machine; nil: the peer is honest.
-	adversary Adversary
-	lanes     map[lane]consensus.Time // last arrival
-	stuck     []stuck                 // oldest first
-	unmet     []*peer                 // neighbours that started, or this one did, during a partition
+	vertex      int
+	machine     *consensus.Machine // nil if not running
+	incarnation int                // incremented when the peer stops, to invalidate its pending events
+	wake        consensus.Time     // the Wake that is scheduled
+	batch       []consensus.Send   // estimates sent by the current Step
+	uplink      uplink
+	// adversary is nil if the peer is honest.
+	adversary    Adversary
+	streams      map[stream]consensus.Time // latest arrival time per stream
+	blocked      []blockedSend             // oldest first
+	pendingLinks []*peer                   // neighbours to connect when a partition heals
 
-	block  *block
-	owed   consensus.Duration // mixing time that the next block pays
-	slow   float64            // factor on the time of every step
-	paused bool
-	held   []consensus.Event // what arrived during a pause
+	block   *block
+	mixDebt consensus.Duration // mixing time to add to the next block
+	slow    float64            // factor on the time of every step
+	paused  bool
+	held    []consensus.Event // events that arrived during a pause
 
-	leaving bool // it has said its last, which is on the way
+	leaving bool // its final messages are in flight
 
-	epoch    uint64 // of the member list it was told last
-	absences int    // pauses, kills and restarts so far
-	away     bool   // its neighbours have been told that it left
-	removed  bool   // not on the member list
+	epoch        uint64 // of the last member list delivered to it
+	absences     int    // pauses, kills and restarts so far
+	disconnected bool   // its links are down
+	removed      bool   // not on the member list
 
-	missed consensus.Time // when its neighbours learn of its latest absence
+	leftAt consensus.Time // when its neighbours receive the latest Left
 
-	side  int            // of the partition; 0: no partition, or with all those that are on no side
-	sided consensus.Time // when it came to its side
-	seen  int            // the side as peers know it: they have to miss each other first
+	side          int // of a partition; 0 by default
+	sideChangedAt consensus.Time
+	detectedSide  int // follows side after Config.Silence
 
-	fresh []byte      // state of the trainer at the start
-	saved *checkpoint // nil: none yet
+	initialTrainer []byte      // state of the trainer at the start
+	saved          *checkpoint // nil: none yet
 }
 
-// block is local training under way.
+// block is local training in progress.
 type block struct {
 	train consensus.Train
 	steps []consensus.Duration // of each local step
 	end   consensus.Time
-	left  consensus.Duration // while paused: what was left to do
+	left  consensus.Duration // remaining time, while paused
 }
 
 // checkpoint is what survives a kill.
@@ -79,11 +79,11 @@ type checkpoint struct {
 	trainer []byte
 }
 
-// begin starts a block. It ends after the time of its steps and of the mixing owed.
-func (n *Network) begin(p *peer, t consensus.Train) {
+// startBlock starts a block, which lasts for its steps plus any outstanding mixing time.
+func (n *Network) startBlock(p *peer, t consensus.Train) {
 	p.block = &block{train: t, steps: make([]consensus.Duration, t.Steps)}
-	took := p.owed
-	p.owed = 0
+	took := p.mixDebt
+	p.mixDebt = 0
 	work := p.slow
 	if t.Share.Batch > 0 {
 		work *= t.Share.Batch
@@ -96,9 +96,9 @@ func (n *Network) begin(p *peer, t consensus.Train) {
 	n.finishIn(p, took)
 }
 
-// cut ends the block under way after the local step that is running. Time that mixing or a pause added
-// to the block counts as spent before its last steps.
-func (n *Network) cut(p *peer, number uint64) {
+// cutBlock ends the current block after the running step. Time added by mixing or a pause counts as spent before the
+// block's last steps.
+func (n *Network) cutBlock(p *peer, number uint64) {
 	b := p.block
 	if b == nil || b.train.Block != number {
 		return
@@ -122,20 +122,20 @@ func (n *Network) cut(p *peer, number uint64) {
 	n.finishIn(p, left)
 }
 
-// finishIn sets the end of the block under way; an end that was set before is void.
+// finishIn reschedules the end of the current block.
 func (n *Network) finishIn(p *peer, left consensus.Duration) {
 	b := p.block
 	end := n.now + consensus.Time(left)
 	b.end = end
 	n.after(p, left, func() {
 		if p.block == b && b.end == end && !p.paused {
-			n.finish(p)
+			n.finishBlock(p)
 		}
 	})
 }
 
-// finish does the local steps of a block whose time has passed and tells the machine.
-func (n *Network) finish(p *peer) {
+// finishBlock runs the block's local steps and delivers Trained.
+func (n *Network) finishBlock(p *peer) {
 	t := p.block.train
 	p.block = nil
 	done := consensus.Trained{Block: t.Block, Params: t.Params, Steps: t.Steps}
@@ -158,7 +158,7 @@ func (n *Network) finish(p *peer) {
 	n.step(p, done)
 }
 
-// chargeMix makes a peer pay for mixing some replicas: its running block ends later, or its next one.
+// chargeMix adds the time of a mix to the peer's current block, or else to its next.
 func (n *Network) chargeMix(p *peer, replicas int) {
 	cost := stretch(p.Step, n.config.MixCost*float64(replicas)/4*p.slow)
 	if cost == 0 {
@@ -166,13 +166,13 @@ func (n *Network) chargeMix(p *peer, replicas int) {
 	}
 	n.after(p, 0, func() { n.step(p, consensus.MixTook{Duration: cost}) })
 	if p.block == nil {
-		p.owed += cost
+		p.mixDebt += cost
 		return
 	}
 	n.finishIn(p, consensus.Duration(p.block.end-n.now)+cost)
 }
 
-// forever is 36 years: beyond every run, with room to add it to any time of one.
+// forever is 36 years: longer than any run, but safe to add to any time in one.
 const forever consensus.Duration = 1 << 60
 
 // stretch multiplies a duration and rounds to nanoseconds.

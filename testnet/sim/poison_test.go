@@ -11,8 +11,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// watch calls another observer too.
-func (l *lab) watch(also sim.Observer) {
+// addObserver chains another observer.
+func (l *fixture) addObserver(also sim.Observer) {
 	first := l.observer
 	l.observer = func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
 		first(at, self, ev, effects)
@@ -20,16 +20,16 @@ func (l *lab) watch(also sim.Observer) {
 	}
 }
 
-// Young models that move fast, one peer ten times slower that alone has a class: under no recipe does an honest
-// peer come near the proportion (100) beyond which its estimates are refused. It comes nearest where a slow peer's
-// steps are enlarged.
-func TestHonestPeersStayInProportion(t *testing.T) {
+// Peers reject an estimate that is 100 times larger than their own. Honest peers must stay far below that under every
+// recipe, even early in training with a straggler that has an exclusive class. Recipes that scale up a slow peer's
+// updates come closest.
+func TestHonestPeersStayBelowTheRejectionThreshold(t *testing.T) {
 	t.Parallel()
 	for _, recipe := range consensus.Recipes() {
 		s := study{excl: true, slow: 10, eta: 0.8, options: consensus.Options{Recipe: recipe.Name}}.complete()
 		l := s.network(t, 3, &outcome{})
 		worst, largest := float32(0), map[consensus.Peer]float32{}
-		l.watch(func(_ consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
+		l.addObserver(func(_ consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
 			switch e := ev.(type) {
 			case consensus.Trained:
 				largest[self] = vec.Peak(e.Params)
@@ -53,8 +53,7 @@ func TestHonestPeersStayInProportion(t *testing.T) {
 	}
 }
 
-// A peer whose learning rate is absurd tries again, publishes nothing and says goodbye; the others learn as if it
-// had never been there.
+// A peer with an absurd learning rate retries, publishes nothing and leaves. The others are unaffected.
 func TestAPeerThatDivergesLeaves(t *testing.T) {
 	t.Parallel()
 	for _, recipe := range []string{"auto", "dpsgd", "gt"} {
@@ -73,7 +72,7 @@ func TestAPeerThatDivergesLeaves(t *testing.T) {
 			return wild
 		}
 		var tries []int
-		l.watch(func(_ consensus.Time, self consensus.Peer, _ consensus.Event, effects []consensus.Effect) {
+		l.addObserver(func(_ consensus.Time, self consensus.Peer, _ consensus.Event, effects []consensus.Effect) {
 			for _, effect := range effects {
 				switch e := effect.(type) {
 				case consensus.Diverged:
@@ -87,7 +86,7 @@ func TestAPeerThatDivergesLeaves(t *testing.T) {
 		})
 		network := l.run(t, 60)
 		loss := s.score(t, newMLP(), average(network)).Loss
-		if len(tries) != 3 || tries[2] != 0 || len(network.Live()) != peersOfStudy-1 || loss > 1 {
+		if len(tries) != 3 || tries[2] != 0 || len(network.Live()) != studyPeers-1 || loss > 1 {
 			t.Errorf("%s: tries %v, %d peers left, loss %.3f", recipe, tries, len(network.Live()), loss)
 		}
 	}

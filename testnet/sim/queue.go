@@ -6,10 +6,10 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// event is something that happens at one instant of virtual time.
+// event is a callback at an instant of virtual time.
 type event struct {
 	at  consensus.Time
-	seq uint64 // order of scheduling, so that events of one instant have one order
+	seq uint64 // scheduling order, which breaks ties
 	do  func()
 }
 
@@ -32,7 +32,7 @@ func (q *queue) push(at consensus.Time, do func()) {
 	}
 }
 
-// next returns the time of the earliest event, or the end of time when there is none.
+// next returns the time of the earliest event, or math.MaxInt64 if the queue is empty.
 func (q *queue) next() consensus.Time {
 	if len(q.heap) == 0 {
 		return math.MaxInt64

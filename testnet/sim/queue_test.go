@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// The heap gives what sorting by time, and for equal times by the order of pushing, would give.
+// The heap pops in the order of a stable sort by time.
 func TestQueueSorts(t *testing.T) {
 	t.Parallel()
 	for seedValue := range uint64(50) {
@@ -31,7 +31,7 @@ func TestQueueSorts(t *testing.T) {
 	}
 }
 
-// Pushes and pops may alternate: nothing comes before what was popped.
+// With interleaved pushes and pops, popped times never decrease.
 func TestQueueNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 0))

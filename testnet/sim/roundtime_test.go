@@ -20,7 +20,7 @@ func harmonic(n int) float64 {
 }
 
 // roundTime measures the mean duration of a round with exact links and nothing to train.
-func roundTime(t *testing.T, l lab, horizon float64) float64 {
+func roundTime(t *testing.T, l fixture, horizon float64) float64 {
 	t.Helper()
 	return horizon / rounds(l.run(t, horizon))
 }
@@ -37,20 +37,19 @@ func within(t *testing.T, what string, got, want, tolerance float64) {
 func TestBarrierRoundIsHarmonic(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{4, 10} {
-		l := lab{graph: circulant(n, 2), law: exponential, options: consensus.Options{Recipe: "barrier"}, seed: 1}
+		l := fixture{graph: circulant(n, 2), law: exponential, options: consensus.Options{Recipe: "barrier"}, seed: 1}
 		within(t, "barrier round", roundTime(t, l, 8000), harmonic(n), 0.03)
 	}
 }
 
-// The mean of the c-th smallest of N exponential times is H_N - H_(N-c): on a full graph backup closes
-// a round when the fastest peer has heard its share of the others. (With less than a half, the others
-// are enough for a round of their own.)
+// The mean of the c-th smallest of N exponential times is H_N - H_(N-c). On a full graph, backup closes a round when
+// the fastest peer has its quorum. (With a quorum below half, the remaining peers could close a separate round.)
 func TestBackupRoundIsAnOrderStatistic(t *testing.T) {
 	t.Parallel()
 	const n = 8
 	for fraction, c := range map[float64]int{0.5: 5, 0.75: 7, 1: 8} { // itself and ceil(fraction * 7)
 		options := consensus.Options{Recipe: "backup", Mix: consensus.Mutual, Fraction: fraction, Late: consensus.Abort}
-		l := lab{graph: circulant(n, n), law: exponential, options: options, seed: 1}
+		l := fixture{graph: circulant(n, n), law: exponential, options: options, seed: 1}
 		within(t, "backup round", roundTime(t, l, 4000), harmonic(n)-harmonic(n-c), 0.03)
 	}
 }
@@ -85,10 +84,10 @@ func TestDybwRoundTimes(t *testing.T) {
 	}
 }
 
-// check compares the table with an ideal threshold rule on the path 0..N-1, whose tree it was made
-// with, and the machines with the ideal rule on the tree that they agree on.
+// check compares the table with the reference model on the path 0..N-1, from which the table was computed, and the
+// machines with the reference model on their own spanning tree.
 func (c roundCase) check(t *testing.T) {
-	l := lab{graph: scattered(c.peers, c.edges, 1), law: c.law, laws: c.laws, seed: 1}
+	l := fixture{graph: randomConnected(c.peers, c.edges, 1), law: c.law, laws: c.laws, seed: 1}
 	l.slow = map[int]bool{0: c.laws != nil}
 	var path []topology.Edge
 	for i := 1; i < c.peers; i++ {
@@ -105,9 +104,9 @@ func (c roundCase) check(t *testing.T) {
 	}
 }
 
-// throughput is the mean number of rounds of a peer per unit between two times: the first rounds are
-// short because everybody starts at the same time.
-func throughput(t *testing.T, l lab, from, to float64) float64 {
+// throughput returns a peer's mean rounds per unit between two times. The first rounds are excluded because the
+// simultaneous start shortens them.
+func throughput(t *testing.T, l fixture, from, to float64) float64 {
 	t.Helper()
 	network := l.run(t, from)
 	before := meanRounds(network)
@@ -139,11 +138,11 @@ func TestCirculantThroughput(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			for degree, want := range c.throughput {
-				l := lab{graph: circulant(100, degree), law: c.law, options: consensus.Options{Recipe: "dpsgd"}, seed: 2}
+				l := fixture{graph: circulant(100, degree), law: c.law, options: consensus.Options{Recipe: "dpsgd"}, seed: 2}
 				from, to, tolerance := 500.0, 2500.0, 0.03
-				if degree > 8 { // many messages a round
+				if degree > 8 { // many messages per round
 					from, to, tolerance = 50, 50+max(200, 8000/float64(degree)), 0.05
-					if c.name == "pareto" { // whose longest steps outlast such a window
+					if c.name == "pareto" { // its longest steps exceed such a window
 						tolerance = 0.12
 					}
 				}

@@ -9,13 +9,13 @@ import (
 	"github.com/starling-ml/starling/testnet/sim"
 )
 
-// BenchmarkScaleMixing measures how the simulator grows with the peers: all of them mix vectors of 100
-// over links that take time. The time of an event and the bytes of a peer must stay where they are.
+// BenchmarkScaleMixing mixes vectors of 100 parameters in growing networks. Time per event and memory per peer should
+// stay constant.
 func BenchmarkScaleMixing(b *testing.B) {
 	for _, recipe := range []string{"dpsgd", "auto"} {
 		for _, peers := range []int{100, 1000, 10_000} {
 			b.Run(fmt.Sprintf("%s/%d", recipe, peers), func(b *testing.B) {
-				l := lab{
+				l := fixture{
 					graph: circulant(peers, 4), law: shifted, options: consensus.Options{Recipe: recipe},
 					params: make([]float32, 100), link: sim.Link{Rate: 8 * 400 / 0.01, Latency: units(0.01)},
 				}
@@ -29,7 +29,7 @@ func BenchmarkScaleMixing(b *testing.B) {
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(network.Events()-before), "ns/event")
 				b.ReportMetric(float64(bytes)/float64(peers), "bytes/peer")
-				b.ReportMetric(0, "ns/op") // of a hundred steps of any peers
+				b.ReportMetric(0, "ns/op") // per hundred local steps
 				runtime.KeepAlive(l.graph)
 			})
 		}
@@ -44,12 +44,11 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// BenchmarkScaleStart measures how long a network takes to be built, and the loss of a peer to be known
-// to all.
+// BenchmarkScaleStart measures building a network and propagating the loss of a peer.
 func BenchmarkScaleStart(b *testing.B) {
 	for _, peers := range []int{100, 1000, 10_000} {
 		b.Run(fmt.Sprint(peers), func(b *testing.B) {
-			l := lab{graph: circulant(peers, 4), law: shifted, options: consensus.Options{Recipe: "auto"}}
+			l := fixture{graph: circulant(peers, 4), law: shifted, options: consensus.Options{Recipe: "auto"}}
 			for b.Loop() {
 				network := l.build(b)
 				network.Run(at(0.1))

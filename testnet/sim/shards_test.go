@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/train"
 )
 
-// pooled are samples that all peers have. They count how often each is read.
+// pooled is a shared data set that counts the reads of each sample.
 type pooled struct{ reads []int }
 
 func (p *pooled) Len() int      { return len(p.reads) }
@@ -20,9 +20,8 @@ func (p *pooled) Read(i int, x []float32) float32 {
 	return x[0]
 }
 
-// What the core counts is what trainers read: through kills, restarts and a slow peer, every sample is read in every
-// pass, and few more than once.
-func TestShardsAreReadAsTheyAreCounted(t *testing.T) {
+// Despite kills, restarts and a slow peer, every sample is read in every counted pass, and few are read twice.
+func TestEveryPassReadsEverySample(t *testing.T) {
 	t.Parallel()
 	const samples, batch, n = 997, 5, 6
 	data := &pooled{reads: make([]int, samples)}

@@ -1,7 +1,8 @@
-// Package sim runs a network of peers in virtual time: the same consensus.Machine that a real peer
-// runs, with a simulated clock, simulated compute and simulated links. One seed gives the same bits on
-// every run and machine. It reads in one go: New builds the peers, Run takes the earliest event from a
-// queue and feeds it to a machine, act carries out what the machine asks for.
+// Package sim is a discrete-event simulator. It runs the same consensus.Machine as a real peer, with a simulated
+// clock, compute and links. One seed gives the same bits on every run and machine.
+//
+// Start reading at [New], which builds the peers, and [Network.Run], which feeds queued events to the machines and
+// executes their effects.
 package sim
 
 import (
@@ -18,7 +19,7 @@ import (
 type Config struct {
 	Peers   []Peer
 	Graph   *topology.Graph
-	Params  []float32 // initial estimate of every peer; nobody writes it
+	Params  []float32 // initial estimate of every peer; read-only
 	Options consensus.Options
 	Seed    uint64
 	// Pool is the size of the data that all peers have (share: shards).
@@ -28,18 +29,18 @@ type Config struct {
 	// MessageSize, if set, overrides FrameBytes and returns the wire size of an estimate in bytes. It lets short
 	// vectors stand in for a large model.
 	MessageSize func(consensus.Estimate) int
-	// MixCost is the time in which a peer mixes four replicas, in steps of its own.
+	// MixCost is the time to mix four replicas, as a multiple of Peer.Step.
 	MixCost float64
-	// Silence is how long a paused or killed peer goes unnoticed; 0: 3 s.
+	// Silence is the failure detection timeout. The default is 3 s.
 	Silence consensus.Duration
-	// SaveEvery is the least time between two checkpoints of a peer; 0: none are taken.
+	// SaveEvery is the minimum interval between a peer's checkpoints. Zero disables them.
 	SaveEvery consensus.Duration
-	// Observe sees every event that reached a machine and what the machine answered; nil: nobody does.
+	// Observe is optional.
 	Observe Observer
 }
 
-// Observer is told, in the order of virtual time, what happened to a peer and what its machine asked
-// for. The effects are valid only during the call.
+// Observer is called with every event and the resulting effects, in order of virtual time. The effects are valid only
+// during the call.
 type Observer func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect)
 
 // Network is a running simulation. It is not safe for concurrent use.
@@ -50,17 +51,17 @@ type Network struct {
 	peers  []*peer // by vertex
 	byName map[consensus.Peer]*peer
 	views  map[int]*view // by side of a partition
-	// expelled are the links that are down because one end sent poison.
+	// expelled holds the links that are down because of an Expel effect.
 	expelled map[pair]bool
 	jitter   *rand.Rand
 	losses   *rand.Rand
-	noticed  consensus.Time // when the last notice of a partition is due
-	sent     uint64         // bytes of estimates and agreement messages that have left an uplink
+	detectAt consensus.Time // time of the last scheduled detectPartitions
+	sent     uint64         // bytes of estimates and control messages transmitted
 	events   uint64
 	stopped  bool
 }
 
-// New builds a network whose peers start at time zero, but for those that are late.
+// New builds a network. All peers that are not late start at time zero.
 func New(c Config) (*Network, error) {
 	if c.Graph == nil || c.Graph.N() != len(c.Peers) {
 		return nil, errors.New("the graph must have one vertex for each peer")
@@ -84,12 +85,12 @@ func New(c Config) (*Network, error) {
 		n.peers = append(n.peers, p)
 		n.byName[p.Name] = p
 	}
-	n.look()
+	n.updateViews()
 	for _, p := range n.peers {
 		if p.Late {
 			continue
 		}
-		if err := n.boot(p, n.present(p)); err != nil {
+		if err := n.boot(p, n.initialNeighbours(p)); err != nil {
 			return nil, err
 		}
 	}
@@ -99,7 +100,7 @@ func New(c Config) (*Network, error) {
 // add prepares the peer at vertex i; boot gives it a machine.
 func (n *Network) add(i int) (*peer, error) {
 	p := &peer{Peer: n.config.Peers[i], vertex: i, slow: 1}
-	p.removed, p.away = p.Late, p.Late
+	p.removed, p.disconnected = p.Late, p.Late
 	if p.Pace == nil {
 		return nil, fmt.Errorf("peer %s has no pace", p.Name)
 	}
@@ -111,12 +112,12 @@ func (n *Network) add(i int) (*peer, error) {
 		if err != nil {
 			return nil, fmt.Errorf("state of the trainer of peer %s: %w", p.Name, err)
 		}
-		p.fresh = state
+		p.initialTrainer = state
 	}
 	return p, nil
 }
 
-// Run takes the network to time until: every event up to and including that instant has happened.
+// Run processes all events up to and including time until.
 func (n *Network) Run(until consensus.Time) {
 	for n.queue.next() <= until && !n.stopped {
 		e := n.queue.pop()
@@ -128,24 +129,23 @@ func (n *Network) Run(until consensus.Time) {
 	}
 }
 
-// Stop ends the run after the event that is under way; the network stays at its time.
+// Stop ends the run after the current event, without advancing the clock.
 func (n *Network) Stop() { n.stopped = true }
 
-// At runs do at a point in time, before what is scheduled later for the same instant. Schedules of
-// faults use it.
+// At schedules do. Callbacks for the same instant run in the order in which they were scheduled.
 func (n *Network) At(at consensus.Time, do func()) { n.queue.push(max(at, n.now), do) }
 
-// after runs do in a while, unless the peer has been killed by then.
+// after schedules do after wait. It is dropped if the peer stops first.
 func (n *Network) after(p *peer, wait consensus.Duration, do func()) {
-	life := p.life
+	incarnation := p.incarnation
 	n.queue.push(n.now+consensus.Time(wait), func() {
-		if p.life == life {
+		if p.incarnation == incarnation {
 			do()
 		}
 	})
 }
 
-// step feeds one event to a machine and acts on what it asks for.
+// step feeds one event to a machine and executes the effects.
 func (n *Network) step(p *peer, ev consensus.Event) {
 	if p.machine == nil {
 		return
@@ -164,26 +164,26 @@ func (n *Network) step(p *peer, ev consensus.Event) {
 	}
 	p.batch = p.batch[:0]
 	for _, effect := range effects {
-		n.act(p, effect)
+		n.execute(p, effect)
 	}
 	n.enqueue(p)
 	n.arm(p)
 }
 
-// act carries out one effect. What it causes happens through the queue, never inside this call.
-func (n *Network) act(p *peer, effect consensus.Effect) {
+// execute executes one effect. Resulting events go through the queue, so machines are never re-entered.
+func (n *Network) execute(p *peer, effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.Train:
-		n.begin(p, e)
+		n.startBlock(p, e)
 	case consensus.CancelTrain:
 		p.block = nil
 	case consensus.CutTrain:
-		n.cut(p, e.Block)
+		n.cutBlock(p, e.Block)
 	case consensus.Send:
 		if _, bulk := e.Message.(consensus.Estimate); bulk {
 			p.batch = append(p.batch, e)
 		} else {
-			n.control(p, e)
+			n.sendControl(p, e)
 		}
 	case consensus.Save:
 		n.save(p)
@@ -211,9 +211,9 @@ func (n *Network) arm(p *peer) {
 	if at == consensus.Never {
 		return
 	}
-	life := p.life
+	incarnation := p.incarnation
 	n.queue.push(max(at, n.now), func() {
-		if p.life == life && p.wake == at {
+		if p.incarnation == incarnation && p.wake == at {
 			p.wake = consensus.Never
 			n.step(p, consensus.Wake{})
 		}
@@ -223,10 +223,10 @@ func (n *Network) arm(p *peer) {
 // Now returns the virtual time.
 func (n *Network) Now() consensus.Time { return n.now }
 
-// Events returns how many events machines have been fed.
+// Events returns the number of events delivered to machines.
 func (n *Network) Events() uint64 { return n.events }
 
-// SentBytes returns what has left the uplinks.
+// SentBytes returns the number of bytes transmitted by all peers.
 func (n *Network) SentBytes() uint64 { return n.sent }
 
 // Running returns the names of the peers that are running, in the order of vertices.

@@ -16,10 +16,9 @@ import (
 
 var everyRecipe = []string{"dpsgd", "barrier", "backup", "dybw", "quorum", "pulse"}
 
-// busy is a network in which everything happens: random step times, one slow peer, links that take
-// time and vary, mixing that takes time.
-func busy(recipe string) lab {
-	return lab{
+// busy returns a network with random step times, a straggler, latency, jitter and mixing cost.
+func busy(recipe string) fixture {
+	return fixture{
 		graph: circulant(8, 4), law: tenfold, laws: map[int]law{3: law(homogeneous).times(10)},
 		params: []float32{1, 2, 3}, options: consensus.Options{Recipe: recipe}, seed: 7, mixCost: 0.02,
 		link: sim.Link{Rate: 8 * 12 / 0.025, Latency: units(0.005), Jitter: units(0.002)},
@@ -57,8 +56,7 @@ func TestOneSeedGivesOneHash(t *testing.T) {
 	}
 }
 
-// Looking at a network on the way changes nothing.
-func TestRunInPiecesIsRunAtOnce(t *testing.T) {
+func TestIncrementalRunMatchesSingleRun(t *testing.T) {
 	t.Parallel()
 	whole := busy("pulse").run(t, 50)
 	pieces := busy("pulse").build(t)
@@ -70,7 +68,7 @@ func TestRunInPiecesIsRunAtOnce(t *testing.T) {
 	}
 }
 
-// Stop ends a run after the event that is under way, for good.
+// Stop ends a run permanently after the current event.
 func TestStop(t *testing.T) {
 	t.Parallel()
 	l := busy("quorum")
@@ -89,10 +87,10 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// planted sets the estimate once and then leaves it alone.
-type planted struct{ start []float32 }
+// setOnce is a trainer that sets the estimate in its first step only.
+type setOnce struct{ start []float32 }
 
-func (p *planted) Step(params []float32) (float32, error) {
+func (p *setOnce) Step(params []float32) (float32, error) {
 	if p.start != nil {
 		copy(params, p.start)
 		p.start = nil
@@ -100,18 +98,18 @@ func (p *planted) Step(params []float32) (float32, error) {
 	return 0, nil
 }
 
-func (*planted) State() ([]byte, error) { return nil, nil }
-func (*planted) Restore([]byte) error   { return nil }
+func (*setOnce) State() ([]byte, error) { return nil, nil }
+func (*setOnce) Restore([]byte) error   { return nil }
 
 // Without delay and training, k rounds of dpsgd multiply the estimates by W to the k.
 func TestRoundsWithoutTrainingArePowersOfW(t *testing.T) {
 	t.Parallel()
-	g := scattered(7, 11, 5)
+	g := randomConnected(7, 11, 5)
 	starts := make([]float64, g.N())
-	l := lab{graph: g, law: constant, options: consensus.Options{Recipe: "dpsgd"}, params: []float32{0}}
+	l := fixture{graph: g, law: constant, options: consensus.Options{Recipe: "dpsgd"}, params: []float32{0}}
 	l.trainer = func(i int) train.Trainer {
 		starts[i] = float64(i * i)
-		return &planted{start: []float32{float32(i * i)}}
+		return &setOnce{start: []float32{float32(i * i)}}
 	}
 	network := l.run(t, 12)
 	want := starts
@@ -193,7 +191,7 @@ func TestRecipesShareTheirStepTimes(t *testing.T) {
 	}
 }
 
-func TestNewRefusesWhatCannotRun(t *testing.T) {
+func TestNewRejectsInvalidConfigs(t *testing.T) {
 	t.Parallel()
 	pace := func() consensus.Duration { return unit }
 	two := circulant(2, 2)

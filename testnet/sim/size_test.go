@@ -8,8 +8,7 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// An estimate takes the bytes and the time of what it carries. FrameBytes is what dense parameters take,
-// a head of 90 bytes with it here.
+// An estimate's size and transmit time follow its payload. FrameBytes here includes a header of 90 bytes.
 func TestSizeFollowsThePayload(t *testing.T) {
 	t.Parallel()
 	x := make([]float32, 10)
@@ -28,7 +27,7 @@ func TestSizeFollowsThePayload(t *testing.T) {
 		if got := n.size(s); got != c.want {
 			t.Errorf("%v has %d bytes, want %d", c.e, got, c.want)
 		}
-		if got, want := n.airtime(p, s), consensus.Duration(c.want)*consensus.Second; got != want {
+		if got, want := n.transmitTime(p, s), consensus.Duration(c.want)*consensus.Second; got != want {
 			t.Errorf("%v takes %d ns at a byte a second, want %d", c.e, got, want)
 		}
 	}
@@ -38,8 +37,7 @@ func TestSizeFollowsThePayload(t *testing.T) {
 	}
 }
 
-// What a codec saves is saved on the uplink: the bytes of a run shrink, and estimates that whole would
-// take as long as five blocks keep up with the blocks.
+// A codec reduces the bytes sent, so an uplink keeps up although dense estimates would take five blocks.
 func TestCodecsSaveUplink(t *testing.T) {
 	t.Parallel()
 	const size = 1000

@@ -14,14 +14,13 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// study is one scenario of the study of recipes: digits, an MLP 64-48-10, eight peers on the circulant
-// +-1, +-2, batches of 16 with replacement, plain SGD, and peer 3 as the straggler. Its unit is one
-// normal step. The zero values mean: iid data, U[.9, 1.1], no straggler, the net "lan", and mixing four
-// replicas takes 0.02.
+// study is one scenario of the recipe comparison: digits, an MLP 64-48-10, eight peers on the circulant +-1, +-2,
+// batches of 16 with replacement, plain SGD, and peer 3 as the straggler. Times are in normal steps. The defaults are
+// IID data, step times U[.9, 1.1], no straggler, LAN links, and 0.02 to mix four replicas.
 type study struct {
 	excl    bool // peer 3 alone holds the digit 7
 	law     law
-	slow    float64 // peer 3 is that many times slower; 0: it is not
+	slow    float64 // slowdown of peer 3; 0: none
 	options consensus.Options
 	eta     float64 // 0: 1.6
 	mixCost float64
@@ -34,7 +33,7 @@ type study struct {
 // targetLoss: the target is reached when the average model's test loss is at most this.
 const targetLoss = 0.18
 
-// outcome is what one run of a study showed.
+// outcome is the result of one run of a study.
 type outcome struct {
 	time      float64 // to the target, in units; infinite: not reached
 	recall    float64 // of the digit 7, mean over the peers' own models
@@ -42,8 +41,8 @@ type outcome struct {
 	messages  float64 // per unit
 }
 
-// peersOfStudy is N.
-const peersOfStudy = 8
+// studyPeers is the number of peers.
+const studyPeers = 8
 
 func (s study) complete() study {
 	if s.law == nil {
@@ -64,7 +63,7 @@ func (s study) complete() study {
 	return s
 }
 
-// run is one seed of a study.
+// run runs the study with one seed.
 func (s study) run(t testing.TB, seedValue uint64) outcome {
 	s = s.complete()
 	var out outcome
@@ -84,7 +83,7 @@ func (s study) run(t testing.TB, seedValue uint64) outcome {
 	out.gradients /= elapsed
 	out.messages /= elapsed
 	for _, m := range network.Live() {
-		out.recall += s.score(t, judge, m.Params()).Recall[7] / peersOfStudy
+		out.recall += s.score(t, judge, m.Params()).Recall[7] / studyPeers
 	}
 	return out
 }
@@ -115,11 +114,11 @@ func (s study) score(t testing.TB, model train.Model, params []float32) train.Sc
 }
 
 // network describes the network of a seed, which counts gradients and messages in out.
-func (s study) network(t testing.TB, seedValue uint64, out *outcome) lab {
+func (s study) network(t testing.TB, seedValue uint64, out *outcome) fixture {
 	params := newMLP().Init(seed.Stream(seedValue, "init"))
-	shards := s.deal(seedValue)
-	l := lab{
-		graph: circulant(peersOfStudy, 4), law: s.law, params: params, options: s.options,
+	shards := s.split(seedValue)
+	l := fixture{
+		graph: circulant(studyPeers, 4), law: s.law, params: params, options: s.options,
 		seed: seedValue, mixCost: s.mixCost,
 		link: sim.Link{Rate: float64(32*len(params)) / (s.publish / 4), Latency: units(s.latency)},
 		trainer: func(i int) train.Trainer {
@@ -154,25 +153,25 @@ var digits = sync.OnceValue(func() data.Split {
 	return split
 })
 
-// part is some samples of another.
-type part struct {
+// subset is a selection of a data set's samples.
+type subset struct {
 	train.Samples
 	rows []int
 }
 
-func (p part) Len() int                        { return len(p.rows) }
-func (p part) Read(i int, x []float32) float32 { return p.Samples.Read(p.rows[i], x) }
+func (p subset) Len() int                        { return len(p.rows) }
+func (p subset) Read(i int, x []float32) float32 { return p.Samples.Read(p.rows[i], x) }
 
-// deal shuffles the training images and deals them round-robin.
-func (s study) deal(seedValue uint64) []part {
+// split shuffles the training images and assigns them round-robin.
+func (s study) split(seedValue uint64) []subset {
 	all := digits().Train
-	shards := make([]part, peersOfStudy)
+	shards := make([]subset, studyPeers)
 	for i := range shards {
 		shards[i].Samples = all
 	}
 	pixels := make([]float32, all.Features())
 	for k, row := range seed.Stream(seedValue, "deal").Perm(all.Len()) {
-		to := k % peersOfStudy
+		to := k % studyPeers
 		if s.excl && all.Read(row, pixels) == 7 {
 			to = 3
 		}
@@ -198,8 +197,8 @@ func average(n *sim.Network) []float32 {
 // results are the outcomes of one study over seeds.
 type results []outcome
 
-// over runs a study with several seeds, on the cores that are free.
-func (s study) over(t testing.TB, seeds []uint64) results {
+// runSeeds runs a study with several seeds in parallel.
+func (s study) runSeeds(t testing.TB, seeds []uint64) results {
 	t.Helper()
 	out := make(results, len(seeds))
 	var runs sync.WaitGroup
@@ -217,7 +216,7 @@ func (s study) over(t testing.TB, seeds []uint64) results {
 	return out
 }
 
-// slots bounds the runs at a time.
+// slots limits the number of concurrent runs.
 var slots = make(chan struct{}, 2)
 
 func (r results) median(get func(outcome) float64) float64 {

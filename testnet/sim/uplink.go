@@ -6,36 +6,35 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Link is how a peer is attached to the network. Its uplink carries one estimate at a time; what has
-// left it arrives after the latency. Downlinks are unlimited.
+// Link describes a peer's connection. The uplink transmits one estimate at a time, which then arrives after the
+// latency. Downlinks are unlimited.
 type Link struct {
-	Rate    float64            // bits per second of the uplink; 0: estimates leave at once
+	Rate    float64            // uplink rate in bits per second; 0 means unlimited
 	Latency consensus.Duration // from the end of a transmission to the arrival
 	Jitter  consensus.Duration // the latency varies uniformly by up to this much, never below zero
-	Loss    float64            // share of the estimates that do not arrive; the sender is told
+	Loss    float64            // fraction of estimates lost; the sender gets SendFailed
 }
 
-// SetLink changes how a peer is attached, from the next transmission on.
+// SetLink changes a peer's link, starting with the next transmission.
 func (n *Network) SetLink(name consensus.Peer, link Link) { n.byName[name].Link = link }
 
-// controlBytes is what an agreement message is counted as; its transmission takes no time.
+// controlBytes is the nominal size of a control message. Transmitting one takes no time.
 const controlBytes = 64
 
-// uplink is the queue of estimates that wait for the network card of a peer.
+// uplink is a peer's transmit queue.
 type uplink struct {
 	waiting []consensus.Send // oldest first
 	busy    bool             // one is being transmitted
 	turn    int              // which neighbour is served first in the next publish
 }
 
-// lane keeps messages of one kind between two peers in order, as a stream does.
-type lane struct {
+// stream identifies an ordered channel to a neighbour, for either estimates or control messages.
+type stream struct {
 	to      consensus.Peer
 	control bool
 }
 
-// enqueue puts the estimates of one Step in the uplink, with another neighbour first every time, and
-// replaces those that a newer one makes useless.
+// enqueue queues the estimates of one Step, rotating which neighbour goes first.
 func (n *Network) enqueue(p *peer) {
 	if len(p.batch) == 0 {
 		return
@@ -48,10 +47,10 @@ func (n *Network) enqueue(p *peer) {
 	n.transmit(p)
 }
 
-// mostWaiting is how many estimates may wait for one neighbour, as in front of a real link.
-const mostWaiting = 8
+// maxQueued is the queue limit per neighbour. It matches real links.
+const maxQueued = 8
 
-// queueFrame appends an estimate, or lets it take the place of a replaceable one for the same peer.
+// queueFrame appends an estimate, or overwrites a replaceable one for the same peer.
 func (n *Network) queueFrame(p *peer, s consensus.Send) {
 	same := 0
 	for i, old := range p.uplink.waiting {
@@ -65,7 +64,7 @@ func (n *Network) queueFrame(p *peer, s consensus.Send) {
 			return
 		}
 	}
-	if same >= mostWaiting {
+	if same >= maxQueued {
 		n.fail(p, s)
 		return
 	}
@@ -84,21 +83,21 @@ func (n *Network) transmit(p *peer) {
 		return
 	}
 	if len(p.uplink.waiting) == 0 {
-		n.depart(p)
+		n.finishLeaving(p)
 		return
 	}
 	s := p.uplink.waiting[0]
 	p.uplink.waiting = p.uplink.waiting[:copy(p.uplink.waiting, p.uplink.waiting[1:])]
 	p.uplink.busy = true
-	n.after(p, n.airtime(p, s), func() {
+	n.after(p, n.transmitTime(p, s), func() {
 		p.uplink.busy = false
 		n.transmitted(p, s)
 		n.transmit(p)
 	})
 }
 
-// airtime is how long the uplink of p is busy with an estimate.
-func (n *Network) airtime(p *peer, s consensus.Send) consensus.Duration {
+// transmitTime returns how long an estimate occupies the uplink of p.
+func (n *Network) transmitTime(p *peer, s consensus.Send) consensus.Duration {
 	if p.Link.Rate == 0 {
 		return 0
 	}
@@ -106,7 +105,7 @@ func (n *Network) airtime(p *peer, s consensus.Send) consensus.Duration {
 	return consensus.Duration(min(took, float64(forever)))
 }
 
-// size is the length of an estimate in bytes: Config.FrameBytes is that of dense parameters alone.
+// size returns the wire size of an estimate in bytes. Config.FrameBytes is the size with dense parameters only.
 func (n *Network) size(s consensus.Send) int {
 	e := s.Message.(consensus.Estimate)
 	if n.config.MessageSize != nil {
@@ -116,7 +115,7 @@ func (n *Network) size(s consensus.Send) int {
 	return max(0, n.config.FrameBytes-4*len(n.config.Params)+payload)
 }
 
-// transmitted hands an estimate to the network, or gives it up when the other end cannot be reached.
+// transmitted delivers an estimate that has left the uplink, or reports it as failed.
 func (n *Network) transmitted(p *peer, s consensus.Send) {
 	to := n.byName[s.To]
 	if to.machine == nil || to.side != p.side {
@@ -132,26 +131,25 @@ func (n *Network) transmitted(p *peer, s consensus.Send) {
 	n.step(p, consensus.Sent{To: s.To, Seq: s.Message.(consensus.Estimate).Seq})
 }
 
-// control sends an agreement message. These are tiny and have a stream of their own: they pass the
-// estimates that wait in the uplink and keep their order among themselves.
-func (n *Network) control(p *peer, s consensus.Send) {
+// sendControl sends a control message. These use their own stream and overtake queued estimates.
+func (n *Network) sendControl(p *peer, s consensus.Send) {
 	n.sent += controlBytes
 	if to := n.byName[s.To]; to.side != p.side {
-		p.stuck = append(p.stuck, stuck{s, to.life})
+		p.blocked = append(p.blocked, blockedSend{s, to.incarnation})
 		return
 	}
 	n.deliver(p, s, true)
 }
 
-// deliver lets a message arrive after the latency, never before an earlier one of its lane.
+// deliver schedules a message's arrival after the latency, in order within its stream.
 func (n *Network) deliver(p *peer, s consensus.Send, control bool) {
 	to := n.byName[s.To]
-	key := lane{to: s.To, control: control}
-	at := max(n.now+consensus.Time(n.latency(p)), p.lanes[key])
-	p.lanes[key] = at
-	life := to.life
+	key := stream{to: s.To, control: control}
+	at := max(n.now+consensus.Time(n.latency(p)), p.streams[key])
+	p.streams[key] = at
+	incarnation := to.incarnation
 	n.queue.push(at, func() {
-		if to.life == life {
+		if to.incarnation == incarnation {
 			n.step(to, consensus.Received{From: p.Name, Message: s.Message})
 		}
 	})

@@ -8,24 +8,24 @@ import (
 	"github.com/starling-ml/starling/testnet/sim"
 )
 
-// note is an event that reached a machine.
-type note struct {
+// observation is an event that reached a machine.
+type observation struct {
 	at   float64 // units
 	self consensus.Peer
 	ev   consensus.Event
 }
 
-// record collects all events that keep wants.
-func record(notes *[]note, keep func(note) bool) sim.Observer {
+// record returns an observer that collects the events for which keep is true.
+func record(notes *[]observation, keep func(observation) bool) sim.Observer {
 	return func(at consensus.Time, self consensus.Peer, ev consensus.Event, _ []consensus.Effect) {
-		n := note{at: float64(at) / float64(unit), self: self, ev: ev}
+		n := observation{at: float64(at) / float64(unit), self: self, ev: ev}
 		if keep(n) {
 			*notes = append(*notes, n)
 		}
 	}
 }
 
-func estimateFrom(n note, from consensus.Peer) bool {
+func estimateFrom(n observation, from consensus.Peer) bool {
 	r, ok := n.ev.(consensus.Received)
 	if !ok || r.From != from {
 		return false
@@ -34,15 +34,15 @@ func estimateFrom(n note, from consensus.Peer) bool {
 	return ok
 }
 
-// An uplink carries one estimate after the other, another neighbour first every time.
-func TestUplinkIsAQueueWithTurns(t *testing.T) {
+// An uplink transmits one estimate at a time and rotates which neighbour goes first.
+func TestUplinkRotatesNeighbours(t *testing.T) {
 	t.Parallel()
-	var notes []note
-	l := lab{
+	var notes []observation
+	l := fixture{
 		graph: circulant(5, 4), law: constant, options: consensus.Options{Recipe: "dpsgd"},
 		// one frame of 4 bytes takes 0.125
 		link:     sim.Link{Rate: 32 / 0.125, Latency: units(0.25)},
-		observer: record(&notes, func(n note) bool { return estimateFrom(n, "000") }),
+		observer: record(&notes, func(n observation) bool { return estimateFrom(n, "000") }),
 	}
 	l.run(t, 4)
 	var at []float64
@@ -51,7 +51,7 @@ func TestUplinkIsAQueueWithTurns(t *testing.T) {
 		at = append(at, n.at)
 		order = append(order, n.self)
 	}
-	// peer 0 is everybody's first, so it closes its round at 1.375 and its next block ends at 2.375
+	// every peer sends to peer 0 first, so it closes its round at 1.375 and its next block ends at 2.375
 	if want := []float64{1.375, 1.5, 1.625, 1.75, 2.75, 2.875, 3, 3.125}; !slices.Equal(at, want) {
 		t.Errorf("estimates arrive at %v, expected %v", at, want)
 	}
@@ -61,12 +61,12 @@ func TestUplinkIsAQueueWithTurns(t *testing.T) {
 	}
 }
 
-// An estimate that waits in the uplink gives way to a newer one; the sender is told. dpsgd's never do.
+// A newer estimate replaces a queued one, and the sender gets SendFailed. Estimates of dpsgd are never replaced.
 func TestNewerEstimateReplacesAQueuedOne(t *testing.T) {
 	t.Parallel()
 	for recipe, replaces := range map[string]bool{"quorum": true, "dpsgd": false} {
 		var failed, arrived []uint64
-		l := lab{
+		l := fixture{
 			graph: circulant(5, 4), law: constant, options: consensus.Options{Recipe: recipe},
 			link: sim.Link{Rate: 32 / 0.8},
 		}
@@ -90,16 +90,16 @@ func TestNewerEstimateReplacesAQueuedOne(t *testing.T) {
 	}
 }
 
-// Agreement messages do not wait behind estimates.
+// Control messages do not wait behind estimates.
 func TestControlPassesBulk(t *testing.T) {
 	t.Parallel()
-	var first *note
-	l := lab{
+	var first *observation
+	l := fixture{
 		graph: circulant(3, 2), law: constant, options: consensus.Options{Recipe: "barrier"},
 		link: sim.Link{Rate: 32 / 0.5, Latency: units(0.25)},
 		observer: func(at consensus.Time, self consensus.Peer, ev consensus.Event, _ []consensus.Effect) {
 			if r, ok := ev.(consensus.Received); ok && first == nil {
-				first = &note{at: float64(at) / float64(unit), self: self, ev: r}
+				first = &observation{at: float64(at) / float64(unit), self: self, ev: r}
 			}
 		},
 	}
@@ -109,7 +109,7 @@ func TestControlPassesBulk(t *testing.T) {
 	}
 }
 
-// Jitter never lets a message overtake an earlier one of its lane, and never makes latency negative.
+// Jitter never reorders a stream or makes the latency negative.
 func TestJitterKeepsTheOrder(t *testing.T) {
 	t.Parallel()
 	seqs := map[consensus.Peer]uint64{}
@@ -117,7 +117,7 @@ func TestJitterKeepsTheOrder(t *testing.T) {
 	l.link = sim.Link{Rate: 1e9, Latency: units(0.3), Jitter: units(3)}
 	arrivals := 0
 	l.observer = func(_ consensus.Time, self consensus.Peer, ev consensus.Event, _ []consensus.Effect) {
-		if n := (note{self: self, ev: ev}); !estimateFrom(n, "000") {
+		if n := (observation{self: self, ev: ev}); !estimateFrom(n, "000") {
 			return
 		}
 		arrivals++
@@ -136,7 +136,7 @@ func TestJitterKeepsTheOrder(t *testing.T) {
 // Bytes are counted when they have left an uplink.
 func TestSentBytes(t *testing.T) {
 	t.Parallel()
-	l := lab{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "dpsgd"}}
+	l := fixture{graph: circulant(4, 2), law: constant, options: consensus.Options{Recipe: "dpsgd"}}
 	if got := l.run(t, 10).SentBytes(); got != 10*4*2*4 {
 		t.Errorf("%d bytes in ten rounds of four peers with two neighbours each and four bytes a frame", got)
 	}

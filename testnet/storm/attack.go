@@ -9,57 +9,57 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// harmless are the attacks that no recipe needs a rule against: they cost time, or are refused by everybody.
+// harmless lists the attacks that need no robust rule: they only cost time, or every peer rejects them.
 var harmless = []attack.Kind{attack.Silence, attack.SlowLoris, attack.Flood, attack.Explode, attack.Boast}
 
-// mute are those whose peers may be waited for as long as they go on: docs/SECURITY.md says by whom.
-var mute = []attack.Kind{attack.Silence, attack.SlowLoris, attack.Boast}
+// stalling lists the attacks that may block other peers for as long as they last. See docs/SECURITY.md.
+var stalling = []attack.Kind{attack.Silence, attack.SlowLoris, attack.Boast}
 
-// attack draws one or two peers that lie for a while, and a rule that bears them if the recipe and the graph have
-// one. Where there is none, they do what needs none. Then they are started again, as honest as the others, who must
-// take them back: what they have kept to themselves is not told later.
-func (d draw) attack(m *testnet.Manifest, graph *topology.Graph) {
-	liars := 1 + d.IntN(min(2, m.Peers.Count))
+// attack adds one or two temporary attackers, and a robust rule if the recipe and graph allow one. Otherwise it uses a
+// harmless attack. The attackers then restart as honest peers, because they would never resend what they withheld, and
+// the others must accept them again.
+func (d generator) attack(m *testnet.Manifest, graph *topology.Graph) {
+	attackers := 1 + d.IntN(min(2, m.Peers.Count))
 	p := testnet.Perturbation{
-		At: d.span(5e8, 1e10), For: d.span(1e8, 8e9), Do: testnet.Attack, Peers: d.exactly(liars, m.Peers.Count),
-		Kind: attack.Kind(one(d, attack.None.Choices()[1:]...)),
+		At: d.duration(5e8, 1e10), For: d.duration(1e8, 8e9), Do: testnet.Attack, Peers: d.exactly(attackers, m.Peers.Count),
+		Kind: attack.Kind(pick(d, attack.None.Choices()[1:]...)),
 	}
 	guarded := m.Train
-	guarded.Robust, guarded.Attackers = one(d, consensus.Clip, consensus.Trim, consensus.NNA), liars
+	guarded.Robust, guarded.Attackers = pick(d, consensus.Clip, consensus.Trim, consensus.NNA), attackers
 	if _, err := consensus.Compose(guarded.Options(), graph); err == nil {
 		m.Train = guarded
 	} else if !slices.Contains(harmless, p.Kind) {
-		p.Kind = one(d, harmless...)
+		p.Kind = pick(d, harmless...)
 	}
-	if p.Kind == attack.Explode && slices.ContainsFunc(m.Schedule, newcomers) {
+	if p.Kind == attack.Explode && slices.ContainsFunc(m.Schedule, startsFresh) {
 		p.Kind = attack.Flood
 	}
 	m.Schedule = append(m.Schedule, p, testnet.Perturbation{
-		At: p.At + p.For, Do: testnet.Kill, Peers: p.Peers, RestartAfter: d.span(1e8, 8e9),
+		At: p.At + p.For, Do: testnet.Kill, Peers: p.Peers, RestartAfter: d.duration(1e8, 8e9),
 	})
 }
 
-// newcomers tells whether peers come that have nothing to compare with what their neighbours say. If all of these
-// explode, they do too.
-func newcomers(p testnet.Perturbation) bool { return p.Fresh || p.Do == testnet.Join }
+// startsFresh reports whether p starts peers without state. Such a peer cannot recognise exploded estimates if all its
+// neighbours send them.
+func startsFresh(p testnet.Perturbation) bool { return p.Fresh || p.Do == testnet.Join }
 
-// turn makes a peer lie, or honest again.
-func (r *run) turn(a testnet.Action) error {
+// setAttack starts or ends a peer's attack.
+func (r *run) setAttack(a testnet.Action) error {
 	adversary, err := r.plan.Turn(r.network, a)
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
-	_, astray := adversary.(attack.Student)
-	r.season.learners[name].astray = astray
-	r.watch.peers[name].mute = slices.Contains(mute, a.Kind)
+	_, poisoned := adversary.(attack.Student)
+	r.workload.trainers[name].poisoned = poisoned
+	r.checker.peers[name].stalling = slices.Contains(stalling, a.Kind)
 	return err
 }
 
-// exactly selects so many peers.
-func (d draw) exactly(some, count int) testnet.Selector { return selector(d.Perm(count)[:some]) }
+// exactly selects a given number of random peers.
+func (d generator) exactly(some, count int) testnet.Selector { return selector(d.Perm(count)[:some]) }
 
-// muted tells whether somebody keeps the others waiting on purpose.
-func (w *watch) muted() bool {
-	for _, m := range w.plan.Members {
-		if w.peers[consensus.Peer(m.Name)].mute {
+// underStallingAttack reports whether any peer is running a stalling attack.
+func (c *checker) underStallingAttack() bool {
+	for _, m := range c.plan.Members {
+		if c.peers[consensus.Peer(m.Name)].stalling {
 			return true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-ml/starling/testnet/attack"
 )
 
-// Every attack is drawn, with a rule for those that need one, and ends before the calm.
+// Every attack is generated, has a robust rule if it needs one, and ends before the recovery phase.
 func TestAttacksThatNeedARuleHaveOne(t *testing.T) {
 	t.Parallel()
 	seen := map[attack.Kind]int{}

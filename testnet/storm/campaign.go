@@ -9,23 +9,22 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// Outcome is what the network of one seed showed.
+// Outcome is the manifest and the report of one seed.
 type Outcome struct {
 	Seed     uint64
 	Manifest *testnet.Manifest
 	Report
 }
 
-// repeated is which seeds are run twice, to see that both runs are the same to the bit.
-const repeated = 16
+// repeatEvery selects the seeds that are run twice to check determinism.
+const repeatEvery = 16
 
-// Campaign runs the networks of count seeds from the first on, on all processors, and tells of each, one call at
-// a time.
-func Campaign(ctx context.Context, first, count uint64, tell func(Outcome)) error {
+// Campaign runs count seeds starting at first, in parallel, and calls report for each. Calls are not concurrent.
+func Campaign(ctx context.Context, first, count uint64, report func(Outcome)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Uint64
-	var telling sync.Mutex
+	var mu sync.Mutex
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
@@ -35,9 +34,9 @@ func Campaign(ctx context.Context, first, count uint64, tell func(Outcome)) erro
 					cancel(err)
 					return
 				}
-				telling.Lock()
-				tell(outcome)
-				telling.Unlock()
+				mu.Lock()
+				report(outcome)
+				mu.Unlock()
 			}
 		})
 	}
@@ -45,14 +44,14 @@ func Campaign(ctx context.Context, first, count uint64, tell func(Outcome)) erro
 	return context.Cause(ctx)
 }
 
-// Try runs the network of a seed.
+// Try generates and runs the network of a seed.
 func Try(root uint64) (Outcome, error) {
 	o := Outcome{Seed: root, Manifest: Draw(root)}
 	plan, err := Load(o.Manifest)
 	if err != nil {
 		return o, err
 	}
-	if o.Report, err = Run(plan, nil); err != nil || root%repeated != 0 {
+	if o.Report, err = Run(plan, nil); err != nil || root%repeatEvery != 0 {
 		return o, err
 	}
 	again, err := Run(plan, nil)

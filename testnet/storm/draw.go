@@ -17,17 +17,17 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// weather is how long the faults of a drawn network go on. Calm follows, of which Run takes what it needs.
-const weather = 20 * time.Second
+// faultPeriod is the nominal length of the fault phase. Run adds the recovery phase.
+const faultPeriod = 20 * time.Second
 
-// Draw returns the manifest that a seed stands for: a network of 1 to 24 peers, a recipe with options that
-// go together, and faults that all end but for goodbyes.
+// Draw generates the manifest of a seed: 1 to 24 peers, a recipe with compatible options, and faults. All faults are
+// temporary except leave.
 func Draw(root uint64) *testnet.Manifest {
-	d := draw{Rand: seed.Stream(root, "storm")}
+	d := generator{Rand: seed.Stream(root, "storm")}
 	m := testnet.DefaultManifest()
 	m.Version, m.Name = testnet.ManifestVersion, "storm-"+strconv.FormatUint(root, 10)
 	m.Seed, m.Output.Keep, m.Output.Events = root, "none", "none"
-	m.Train.Stop.Time = settings.Duration(weather)
+	m.Train.Stop.Time = settings.Duration(faultPeriod)
 	m.Train.Task.Model, m.Train.Task.Batch = "softmax", 1
 	d.peers(m)
 	graph := d.topology(m)
@@ -41,7 +41,7 @@ func Draw(root uint64) *testnet.Manifest {
 	return m
 }
 
-// Load reads a manifest as if it had been written to a file, and returns its only run.
+// Load validates a manifest by writing and reading it, and returns its first plan.
 func Load(m *testnet.Manifest) (*testnet.Plan, error) {
 	text, err := Text(m)
 	if err != nil {
@@ -58,33 +58,33 @@ func Load(m *testnet.Manifest) (*testnet.Plan, error) {
 	return plans[0], nil
 }
 
-// Text is the manifest as a file.
+// Text returns the manifest as YAML.
 func Text(m *testnet.Manifest) ([]byte, error) {
 	var text bytes.Buffer
 	err := settings.Write(&text, m, testnet.DefaultManifest())
 	return text.Bytes(), err
 }
 
-// draw makes choices.
-type draw struct{ *rand.Rand }
+// generator makes the random choices of a manifest.
+type generator struct{ *rand.Rand }
 
-func (d draw) chance(of float64) bool { return d.Float64() < of }
+func (d generator) chance(of float64) bool { return d.Float64() < of }
 
-func one[T any](d draw, of ...T) T { return of[d.IntN(len(of))] }
+func pick[T any](d generator, of ...T) T { return of[d.IntN(len(of))] }
 
-// span draws a time; short ones are as likely as long ones.
-func (d draw) span(low, high time.Duration) settings.Duration {
+// duration draws a log-uniform duration.
+func (d generator) duration(low, high time.Duration) settings.Duration {
 	x := float64(low) * vec.Exp(d.Float64()*vec.Log(float64(high)/float64(low)))
 	return settings.Duration(time.Duration(x).Round(time.Millisecond))
 }
 
-// peers draws how many there are, how fast and how well connected. Networks of many peers take longer
-// steps, so that all seeds cost about the same.
-func (d draw) peers(m *testnet.Manifest) {
+// peers draws the number of peers, their speeds and their links. Larger networks get longer steps, so that all seeds
+// cost about the same.
+func (d generator) peers(m *testnet.Manifest) {
 	m.Peers.Count = 1 + d.IntN(24)
 	least := 10 * time.Millisecond * time.Duration(1+m.Peers.Count/3)
 	base := &m.Peers.Defaults
-	base.Compute = settings.Compute{Step: settings.Span{Duration: d.span(least, 10*least)}}
+	base.Compute = settings.Compute{Step: settings.Span{Duration: d.duration(least, 10*least)}}
 	switch d.IntN(4) {
 	case 0:
 		base.Compute.Jitter = 0.2
@@ -97,29 +97,29 @@ func (d draw) peers(m *testnet.Manifest) {
 	for i := range d.IntN(3) {
 		m.Peers.Groups = append(m.Peers.Groups, testnet.Group{
 			Name: fmt.Sprintf("slow%d", i), Select: d.some(m.Peers.Count),
-			Peer: testnet.Peer{Compute: settings.Compute{Step: settings.Span{Factor: one(d, 1.5, 3, 10)}}},
+			Peer: testnet.Peer{Compute: settings.Compute{Step: settings.Span{Factor: pick(d, 1.5, 3, 10)}}},
 		})
 	}
 }
 
-// link draws a connection; half of them are good.
-func (d draw) link() settings.Link {
-	l := settings.Link{Latency: d.span(time.Millisecond, 100*time.Millisecond)}
+// link draws a link. Half of all links have only latency.
+func (d generator) link() settings.Link {
+	l := settings.Link{Latency: d.duration(time.Millisecond, 100*time.Millisecond)}
 	if d.chance(0.5) {
 		return l
 	}
 	l.Jitter = l.Latency / 2
-	l.Loss = one[settings.Percent](d, 0, 0.01, 0.1, 0.3)
-	l.Up = one[settings.Rate](d, 0, 100e3, 1e6)
+	l.Loss = pick[settings.Percent](d, 0, 0.01, 0.1, 0.3)
+	l.Up = pick[settings.Rate](d, 0, 100e3, 1e6)
 	return l
 }
 
 // some selects a few peers.
-func (d draw) some(count int) testnet.Selector {
+func (d generator) some(count int) testnet.Selector {
 	return selector(d.Perm(count)[:1+d.IntN(1+count/4)])
 }
 
-// selector selects these peers.
+// selector returns a selector for the given peers.
 func selector(chosen []int) testnet.Selector {
 	slices.Sort(chosen)
 	names := make([]string, len(chosen))
@@ -129,26 +129,26 @@ func selector(chosen []int) testnet.Selector {
 	return testnet.Selector(strings.Join(names, ", "))
 }
 
-// topology draws a graph that there is for so many peers.
-func (d draw) topology(m *testnet.Manifest) *topology.Graph {
+// topology draws a graph that exists for the number of peers.
+func (d generator) topology(m *testnet.Manifest) *topology.Graph {
 	for {
-		m.Topology = settings.Topology{Graph: settings.GraphKind(one(d, topology.Kinds()...)), Seed: m.Seed}
+		m.Topology = settings.Topology{Graph: settings.GraphKind(pick(d, topology.Kinds()...)), Seed: m.Seed}
 		if graph, err := m.Topology.Build(m.Peers.Count, settings.Schedule{}); err == nil {
 			return graph
 		}
 	}
 }
 
-// recipe draws options until they go together.
-func (d draw) recipe(m *testnet.Manifest, graph *topology.Graph) {
-	recipe := one(d, consensus.Recipes()...)
+// recipe draws a recipe, then options until they are compatible.
+func (d generator) recipe(m *testnet.Manifest, graph *topology.Graph) {
+	recipe := pick(d, consensus.Recipes()...)
 	plain := m.Train
 	plain.Recipe = settings.Recipe(recipe.Name)
 	for {
 		m.Train = plain
 		for _, option := range recipe.Options {
-			if turn, ok := options[option.Name]; ok && d.chance(0.2) {
-				turn(d, &m.Train)
+			if set, ok := options[option.Name]; ok && d.chance(0.2) {
+				set(d, &m.Train)
 			}
 		}
 		g := graph

@@ -7,25 +7,25 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// extent is the longest queue or map in a machine.
-type extent struct {
+// largestContainer is the longest slice or map in a machine.
+type largestContainer struct {
 	path string
 	len  int
 	seen map[uintptr]bool
 }
 
-// measure walks through a machine, so that no list can be forgotten here: a new field is measured with the
-// others. Vectors of numbers and what peers share are no queues.
-func measure(m *consensus.Machine) extent {
-	e := extent{seen: map[uintptr]bool{}}
+// findLargest walks a machine by reflection, so that new fields are covered automatically. It skips parameter vectors
+// and shared data.
+func findLargest(m *consensus.Machine) largestContainer {
+	e := largestContainer{seen: map[uintptr]bool{}}
 	e.walk(reflect.ValueOf(m), "machine")
 	return e
 }
 
-// shared are the types of what is made once for all peers.
+// shared lists the types that all peers share.
 var shared = []reflect.Type{reflect.TypeFor[*topology.Graph](), reflect.TypeFor[*consensus.Roster]()}
 
-func (e *extent) walk(v reflect.Value, path string) {
+func (e *largestContainer) walk(v reflect.Value, path string) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if v.IsNil() || e.seen[v.Pointer()] || v.Type() == shared[0] || v.Type() == shared[1] {
@@ -37,7 +37,7 @@ func (e *extent) walk(v reflect.Value, path string) {
 		e.walk(v.Elem(), path)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "parts" { // of a ledger: a thousand numbers
+			if name := v.Type().Field(i).Name; name != "parts" { // a ledger's parts hold about a thousand numbers
 				e.walk(v.Field(i), path+"."+name)
 			}
 		}
@@ -61,7 +61,7 @@ func (e *extent) walk(v reflect.Value, path string) {
 	}
 }
 
-func (e *extent) note(length int, path string) {
+func (e *largestContainer) note(length int, path string) {
 	if length > e.len {
 		e.len, e.path = length, path
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Ten thousand rounds in which no estimate arrives leave nothing behind: no list is longer than after the first
-// thousand, and memory is as it was.
-func TestFailedRoundsLeaveNothingBehind(t *testing.T) {
+// When no estimate arrives, queues and heap are no larger after ten thousand rounds than after one thousand.
+func TestFailedRoundsDoNotLeak(t *testing.T) {
 	graph, err := topology.Generate(topology.Spec{Graph: "full", N: 4})
 	if err != nil {
 		t.Fatal(err)
@@ -36,21 +35,21 @@ func TestFailedRoundsLeaveNothingBehind(t *testing.T) {
 	if raceEnabled {
 		rounds = 2000
 	}
-	early, earlyHeap := after(network, 1000)
-	late, lateHeap := after(network, rounds)
+	early, earlyHeap := sizeAfter(network, 1000)
+	late, lateHeap := sizeAfter(network, rounds)
 	t.Logf("longest list %d and %d, heap %.2f and %.2f MB", early, late, earlyHeap, lateHeap)
 	if late > early || lateHeap > earlyHeap+1 {
 		t.Error("failed rounds leave something behind")
 	}
 }
 
-// after returns the length of the longest list and the heap in MB after so many rounds of every peer.
-func after(n *sim.Network, rounds uint64) (longest int, heap float64) {
+// sizeAfter runs every peer to the given round and returns the longest container's length and the heap in MB.
+func sizeAfter(n *sim.Network, rounds uint64) (longest int, heap float64) {
 	for _, m := range n.Live() {
 		for m.Round() < rounds {
 			n.Run(n.Now() + consensus.Time(consensus.Second))
 		}
-		longest = max(longest, measure(m).len)
+		longest = max(longest, findLargest(m).len)
 	}
 	runtime.GC()
 	var memory runtime.MemStats

@@ -9,18 +9,18 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// fault draws one line of a schedule.
-func (d draw) fault(count int) testnet.Perturbation {
+// fault draws one schedule entry.
+func (d generator) fault(count int) testnet.Perturbation {
 	const ms = time.Millisecond
 	p := testnet.Perturbation{
 		At: settings.Duration(time.Duration(500+d.IntN(18_000)) * ms), Peers: d.some(count),
-		Do: one(d, testnet.Slow, testnet.Pause, testnet.Kill, testnet.Kill, testnet.Partition, testnet.Relink,
+		Do: pick(d, testnet.Slow, testnet.Pause, testnet.Kill, testnet.Kill, testnet.Partition, testnet.Relink,
 			testnet.Join, testnet.Leave),
 	}
-	length := d.span(100*ms, 12_000*ms) // shorter and longer than the silence after which a peer is missed
+	length := d.duration(100*ms, 12_000*ms) // both shorter and longer than the failure timeout
 	switch p.Do {
 	case testnet.Slow:
-		p.Compute, p.For = one[settings.Factor](d, 2, 5, 20), length
+		p.Compute, p.For = pick[settings.Factor](d, 2, 5, 20), length
 	case testnet.Pause:
 		p.For = length
 	case testnet.Kill:
@@ -33,8 +33,8 @@ func (d draw) fault(count int) testnet.Perturbation {
 	return p
 }
 
-// sides cuts a network in two or three, one of which may be all that are in none.
-func (d draw) sides(count int) []testnet.Selector {
+// sides draws one or two groups of a partition. The remaining peers form another.
+func (d generator) sides(count int) []testnet.Selector {
 	sides := make([][]string, 1+d.IntN(2))
 	for peer := range count {
 		if side := d.IntN(len(sides) + 1); side < len(sides) {

@@ -9,66 +9,66 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// size is the number of parameters: few, and more than one.
-const size = 6
+// numParams is the size of the synthetic model.
+const numParams = 6
 
-// season says what peers learn: in a storm each walks to a point of its own; in the calm afterwards each
-// takes one long step its own way and then learns nothing, so that all that moves is mixing.
-type season struct {
-	calm     bool
-	learners map[consensus.Peer]*learner
+// workload holds the synthetic trainers. During faults, each descends to its own optimum. During recovery, each takes
+// one large step and then stops learning, so that only mixing changes the estimates.
+type workload struct {
+	recovering bool
+	trainers   map[consensus.Peer]*trainer
 }
 
-// over tells whether these peers have taken their long step.
-func (s *season) over(peers []consensus.Peer) bool {
-	return !slices.ContainsFunc(peers, func(p consensus.Peer) bool { return !s.learners[p].left })
+// allFrozen reports whether the given peers have all taken their large step.
+func (s *workload) allFrozen(peers []consensus.Peer) bool {
+	return !slices.ContainsFunc(peers, func(p consensus.Peer) bool { return !s.trainers[p].frozen })
 }
 
-// learner trains F(w) = |w - centre|^2 / 2 with noise. Its centre is at most 1 from 0.
-type learner struct {
-	season *season
-	centre [size]float32
-	noise  *rand.Rand
-	left   bool // it has taken its long step
-	astray bool // it learns the opposite
+// trainer minimises |w - centre|^2 / 2 with noisy gradients. Each coordinate of centre is in [-1, 1].
+type trainer struct {
+	workload *workload
+	centre   [numParams]float32
+	noise    *rand.Rand
+	frozen   bool // it has taken its large step
+	poisoned bool // it descends to -centre
 }
 
-func (s *season) learner(plan *testnet.Plan, vertex int) *learner {
+func (s *workload) newTrainer(plan *testnet.Plan, vertex int) *trainer {
 	name := plan.Members[vertex].Name
-	l := &learner{season: s, noise: seed.Stream(plan.Seed, "learn", name)}
-	for i := range l.centre {
-		l.centre[i] = 2*l.noise.Float32() - 1
+	t := &trainer{workload: s, noise: seed.Stream(plan.Seed, "learn", name)}
+	for i := range t.centre {
+		t.centre[i] = 2*t.noise.Float32() - 1
 	}
-	if s.learners == nil {
-		s.learners = map[consensus.Peer]*learner{}
+	if s.trainers == nil {
+		s.trainers = map[consensus.Peer]*trainer{}
 	}
-	s.learners[consensus.Peer(name)] = l
-	return l
+	s.trainers[consensus.Peer(name)] = t
+	return t
 }
 
-func (l *learner) Step(params []float32) (float32, error) {
+func (t *trainer) Step(params []float32) (float32, error) {
 	const rate, noise = 0.1, 0.2
-	if l.season.calm {
-		if !l.left {
-			l.left = true
+	if t.workload.recovering {
+		if !t.frozen {
+			t.frozen = true
 			for i := range params {
-				params[i] += l.centre[i]
+				params[i] += t.centre[i]
 			}
 		}
 		return 0, nil
 	}
 	var loss float32
 	side := float32(1)
-	if l.astray {
+	if t.poisoned {
 		side = -1
 	}
 	for i, w := range params {
-		gap := w - side*l.centre[i] + noise*(2*l.noise.Float32()-1)
+		gap := w - side*t.centre[i] + noise*(2*t.noise.Float32()-1)
 		loss += gap * gap / 2
 		params[i] = w - rate*gap
 	}
 	return loss, nil
 }
 
-func (*learner) State() ([]byte, error) { return nil, nil }
-func (*learner) Restore([]byte) error   { return nil }
+func (*trainer) State() ([]byte, error) { return nil, nil }
+func (*trainer) Restore([]byte) error   { return nil }

@@ -8,20 +8,20 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// Shrink leaves out of a manifest what its finding does not need: faults, options, slow peers, bad links,
-// and peers. It runs the network once for each thing that it tries to leave out.
+// Shrink minimises a failing manifest. It removes faults, options, slow groups, link settings and peers as long as the
+// rule is still violated, with one run per attempt.
 func Shrink(m *testnet.Manifest, rule string) *testnet.Manifest {
 	for {
-		smaller := slices.IndexFunc(lesser(m), func(try *testnet.Manifest) bool { return breaks(try, rule) })
+		smaller := slices.IndexFunc(simplifications(m), func(try *testnet.Manifest) bool { return violates(try, rule) })
 		if smaller < 0 {
 			return m
 		}
-		m = lesser(m)[smaller]
+		m = simplifications(m)[smaller]
 	}
 }
 
-// breaks tells whether a manifest is one, and its network breaks the rule.
-func breaks(m *testnet.Manifest, rule string) bool {
+// violates reports whether a manifest is valid and its run violates the rule.
+func violates(m *testnet.Manifest, rule string) bool {
 	plan, err := Load(m)
 	if err != nil {
 		return false
@@ -30,8 +30,8 @@ func breaks(m *testnet.Manifest, rule string) bool {
 	return err == nil && slices.ContainsFunc(report.Findings, func(f Finding) bool { return f.Rule == rule })
 }
 
-// lesser returns the manifests with one thing less.
-func lesser(m *testnet.Manifest) []*testnet.Manifest {
+// simplifications returns the manifests that are one step simpler than m.
+func simplifications(m *testnet.Manifest) []*testnet.Manifest {
 	var all []*testnet.Manifest
 	try := func(change func(m *testnet.Manifest)) {
 		less := *m

@@ -1,6 +1,6 @@
-// Package storm tests whole networks against faults that nobody thought of. A seed stands for a network, a
-// recipe with options, and faults at random times; it runs in virtual time with a watch over all peers.
-// Afterwards there is calm: everybody must be heard by everybody again.
+// Package storm is a randomised fault-injection test in virtual time. [Draw] generates a network, a recipe and faults
+// from a seed. [Run] injects the faults while checking invariants, and then checks that the peers recover and reach
+// consensus. [Shrink] minimises a failure. Start reading at Run, then checker.go.
 package storm
 
 import (
@@ -16,77 +16,77 @@ import (
 	"github.com/starling-ml/starling/train"
 )
 
-// Finding is a promise that was not kept.
+// Finding is a violated invariant.
 type Finding struct {
-	Rule string // one word
-	Text string // who, when, how much
+	Rule string // name of the invariant
+	Text string // the peers, time and values involved
 }
 
-// String is the finding in one line.
+// String formats the finding on one line.
 func (f Finding) String() string { return f.Rule + ": " + f.Text }
 
-// Report is what a run showed.
+// Report is the result of a run.
 type Report struct {
 	Findings []Finding
 	Hash     string // of all estimates at the end
 	Events   uint64
-	Longest  time.Duration // in which a peer closed no round, faults around it left out
+	Longest  time.Duration // longest wait of any peer, counted from the latest fault
 }
 
 const (
-	silence    = 5 * consensus.Second // after which a peer counts as dead, as with real links
-	saves      = consensus.Second     // between two checkpoints
-	frameBytes = 3000                 // of an estimate, as of the model that manifests name
+	failureTimeout     = 5 * consensus.Second // matches real links
+	checkpointInterval = consensus.Second
+	frameBytes         = 3000 // about the size of the generated manifests' model
 )
 
-// Run runs a plan in virtual time and returns what was wrong. It stops at the first finding. told sees every event;
-// nil: nobody does.
-func Run(plan *testnet.Plan, told sim.Observer) (report Report, err error) {
-	r := &run{plan: plan, watch: newWatch(plan, told)}
+// Run runs a plan in virtual time and stops at the first finding. The observer may be nil.
+func Run(plan *testnet.Plan, observer sim.Observer) (report Report, err error) {
+	r := &run{plan: plan, checker: newChecker(plan, observer)}
 	defer func() {
 		if broken := recover(); broken != nil {
-			r.watch.find("panic", "%v at %s in %s", broken, clock(r.now()), where())
+			r.checker.failf("panic", "%v at %s in %s", broken, formatTime(r.now()), panicSites())
 			report = r.report()
 		}
 	}()
 	if err := r.build(); err != nil {
 		return report, err
 	}
-	r.storm()
-	r.calm()
+	r.faultPhase()
+	r.recoveryPhase()
 	if r.failed != nil {
 		return report, r.failed
 	}
 	return r.report(), nil
 }
 
-// run is a storm under way.
+// run is the state of one test.
 type run struct {
-	plan    *testnet.Plan
-	network *sim.Network
-	watch   *watch
-	season  season
-	failed  error
+	plan     *testnet.Plan
+	network  *sim.Network
+	checker  *checker
+	workload workload
+	failed   error
 }
 
 func (r *run) build() error {
 	peers, err := r.plan.Simulated(func(vertex int) (train.Trainer, error) {
-		return r.season.learner(r.plan, vertex), nil
+		return r.workload.newTrainer(r.plan, vertex), nil
 	})
 	if err != nil {
 		return err
 	}
 	r.network, err = sim.New(sim.Config{
-		Peers: peers, Graph: r.plan.Graph, Params: make([]float32, size), Options: r.plan.Options, Seed: r.plan.Seed,
-		FrameBytes: frameBytes, MixCost: r.plan.MixCost, Silence: silence, SaveEvery: saves, Observe: r.watch.observe,
+		Peers: peers, Graph: r.plan.Graph, Params: make([]float32, numParams), Options: r.plan.Options, Seed: r.plan.Seed,
+		FrameBytes: frameBytes, MixCost: r.plan.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval,
+		Observe: r.checker.observe,
 	})
 	if err != nil {
 		return err
 	}
-	r.watch.network = r.network
+	r.checker.network = r.network
 	for _, a := range r.plan.Actions {
 		r.network.At(consensus.Time(a.At), func() {
-			r.watch.disturbed(r.network.Now(), a)
+			r.checker.recordFault(r.network.Now(), a)
 			if err := r.perform(a); err != nil && r.failed == nil {
 				r.failed = err
 			}
@@ -97,73 +97,73 @@ func (r *run) build() error {
 
 func (r *run) perform(a testnet.Action) error {
 	if a.Do == testnet.Attack {
-		return r.turn(a)
+		return r.setAttack(a)
 	}
 	return r.plan.Perform(r.network, a)
 }
 
-// look is the time between two looks at all peers.
-const look = consensus.Time(consensus.Second)
+// checkInterval is the time between checks of the whole network.
+const checkInterval = consensus.Time(consensus.Second)
 
-// storm runs until the last fault is over.
-func (r *run) storm() {
+// faultPhase runs until the last fault has ended.
+func (r *run) faultPhase() {
 	end := consensus.Time(r.plan.Stop.Time)
 	for _, a := range r.plan.Actions {
 		end = max(end, consensus.Time(a.At))
 	}
-	for looks := 1; r.network.Now() < end && r.watch.fine(); looks++ {
-		r.network.Run(min(end, r.network.Now()+look))
-		r.watch.look(r.network)
-		if looks%4 == 0 { // lists that grow stay long, and it is a long walk
-			r.watch.measure(r.network)
+	for checks := 1; r.network.Now() < end && r.checker.ok(); checks++ {
+		r.network.Run(min(end, r.network.Now()+checkInterval))
+		r.checker.checkProgress(r.network)
+		if checks%4 == 0 { // the walk is expensive, and a leak stays visible
+			r.checker.checkQueues(r.network)
 		}
 	}
 }
 
-// calm gives the peers the time to find together.
-func (r *run) calm() {
-	r.season.calm = true
+// recoveryPhase runs without faults until the peers reach consensus or stop converging.
+func (r *run) recoveryPhase() {
+	r.workload.recovering = true
 	began := r.network.Now()
-	known := began + consensus.Time(silence+consensus.Second) // who is there
-	for r.watch.fine() && (r.network.Now() < known || !r.season.over(r.network.Running())) {
-		r.pass()
-		if r.network.Now() > known+r.watch.patience() {
-			return // somebody's blocks are thrown away again and again: its recipe says so
+	known := began + consensus.Time(failureTimeout+consensus.Second) // all failures are detected by then
+	for r.checker.ok() && (r.network.Now() < known || !r.workload.allFrozen(r.network.Running())) {
+		r.advance()
+		if r.network.Now() > known+r.checker.convergenceWindow() {
+			return // the recipe keeps discarding some peer's blocks, as documented
 		}
 	}
-	r.watch.settledAt = r.network.Now()
-	agree, since, before := r.agrees(), r.network.Now(), math.Inf(1)
-	for looks := 1; r.watch.fine(); looks++ {
-		r.pass()
-		gap, apart := r.watch.apart(r.network)
-		if gap == 0 || !agree && looks == 10 {
+	r.checker.settledAt = r.network.Now()
+	agree, since, before := r.expectsConsensus(), r.network.Now(), math.Inf(1)
+	for checks := 1; r.checker.ok(); checks++ {
+		r.advance()
+		gap, apart := r.checker.disagreement(r.network)
+		if gap == 0 || !agree && checks == 10 {
 			break
 		}
-		if r.network.Now() > since+r.watch.patience() {
-			if agree && gap > closer*before {
-				r.watch.find("apart", "%s after %s without faults", apart, clock(r.network.Now()-began))
+		if r.network.Now() > since+r.checker.convergenceWindow() {
+			if agree && gap > minContraction*before {
+				r.checker.failf("apart", "%s after %s without faults", apart, formatTime(r.network.Now()-began))
 			}
 			since, before = r.network.Now(), gap
 		}
 	}
-	if r.watch.fine() {
-		r.watch.measure(r.network)
-		r.watch.checkMean()
+	if r.checker.ok() {
+		r.checker.checkQueues(r.network)
+		r.checker.checkMean()
 	}
 }
 
-// closer is what must be left of a difference when peers have had patience for as long again. Sparse graphs on which
-// few edges are mixed at a time need long to agree, but they get there.
-const closer = 0.95
+// minContraction is the largest fraction of a disagreement that may remain after a convergence window. It is lenient
+// because sparse graphs with few active edges converge slowly.
+const minContraction = 0.95
 
-// pass lets some time go by.
-func (r *run) pass() {
-	r.network.Run(r.network.Now() + look)
-	r.watch.look(r.network)
+// advance runs for one checkInterval and checks progress.
+func (r *run) advance() {
+	r.network.Run(r.network.Now() + checkInterval)
+	r.checker.checkProgress(r.network)
 }
 
 func (r *run) report() Report {
-	report := Report{Findings: r.watch.findings, Longest: time.Duration(r.watch.longest)}
+	report := Report{Findings: r.checker.findings, Longest: time.Duration(r.checker.longestWait)}
 	if r.network != nil {
 		report.Hash, report.Events = r.network.Hash(), r.network.Events()
 	}
@@ -177,11 +177,11 @@ func (r *run) now() consensus.Time {
 	return r.network.Now()
 }
 
-// clock writes a virtual time as people read it.
-func clock(at consensus.Time) string { return time.Duration(at).Round(time.Millisecond).String() }
+// formatTime formats a virtual time for a finding.
+func formatTime(at consensus.Time) string { return time.Duration(at).Round(time.Millisecond).String() }
 
-// where names the places of ours that a panic went through.
-func where() string {
+// panicSites returns the innermost stack frames in package consensus.
+func panicSites() string {
 	var places []string
 	for _, line := range strings.Split(string(debug.Stack()), "\n") {
 		_, place, ours := strings.Cut(line, "/consensus/")

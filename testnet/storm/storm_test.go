@@ -8,7 +8,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// What was found once stays fixed: each of these networks broke a promise.
+// Each regression manifest once violated an invariant.
 func TestRegressions(t *testing.T) {
 	t.Parallel()
 	paths, err := filepath.Glob("../regressions/*.yaml")
@@ -39,7 +39,7 @@ func TestRegressions(t *testing.T) {
 	}
 }
 
-// A few of the seeds that make campaign runs by the thousand.
+// Runs the first few of the seeds that `make campaign` covers.
 func TestStorms(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(40)
