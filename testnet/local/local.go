@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/testnet/attack"
 )
 
 // network is the supervisor's view of the running peers.
@@ -142,4 +144,9 @@ func (s slowdowns) of(vertex int) float64 {
 		return factor
 	}
 	return 1
+}
+
+// Adversary adapts attack.New to node.Options.Adversary.
+func Adversary(kind string, self consensus.Peer, root uint64) (node.Adversary, error) {
+	return attack.New(attack.Kind(kind), self, root)
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/testnet"
 )
 
 // A peer that cannot start fails the run, and the error includes its output.
@@ -137,3 +139,18 @@ func TestLateNetworks(t *testing.T) {
 		t.Errorf("%d tries, error %v", tries, err)
 	}
 }
+
+// disconnected is a network whose peers never connect.
+type disconnected struct{ peers int }
+
+func (l disconnected) statuses(context.Context) []*node.Standing {
+	all := make([]*node.Standing, l.peers)
+	for i := range all {
+		all[i] = &node.Standing{}
+	}
+	return all
+}
+
+func (disconnected) act(context.Context, testnet.Action) error { return nil }
+func (disconnected) failed() <-chan error                      { return nil }
+func (disconnected) stop() error                               { return nil }
