@@ -1,11 +1,11 @@
-# Sixteen processes that train for an hour while somebody kills, stops and slows them at random. Peers 0 to 3 are
-# never killed: whether memory and open files grow is seen in them. Two cores have room to spare.
+# Fault-injection test: sixteen processes train for an hour and are killed, paused and slowed at random. Peers 0 to 3
+# are never killed, so they show any growth in memory and open files. Two cores are enough.
 #
 #   make soak
 #   make soak SOAK=10m
 version: 1
 name: soak
-description: sixteen processes under a punisher
+description: sixteen processes under fault injection
 seed: 1
 runtime: process
 
@@ -28,8 +28,8 @@ schedule:
   - {every: 23s, do: kill, peers: "random: 1 of young", restart_after: 4s}
   - {every: 61s, do: kill, peers: "random: 3 of young", restart_after: 9s}
   - {every: 97s, do: kill, peers: "random: 1 of young", restart_after: 15s, fresh: true}
-  - {every: 37s, do: pause, peers: "random: 1", for: 2s} # nobody notices
-  - {every: 53s, do: pause, peers: "random: 1", for: 12s} # they are missed
+  - {every: 37s, do: pause, peers: "random: 1", for: 2s} # shorter than the failure timeout
+  - {every: 53s, do: pause, peers: "random: 1", for: 12s} # longer than the failure timeout
   - {every: 41s, do: slow, peers: "random: 2", compute: 10x, for: 20s}
 
 expect:

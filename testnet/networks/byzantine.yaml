@@ -1,19 +1,19 @@
-# Twelve peers, of which two lie: every attack against every rule. This is the table of docs/SECURITY.md. The honest
-# peers have the same step times, data and start in all runs, and only they are measured.
+# Two of twelve peers attack: every attack against every robust rule, for the table in docs/SECURITY.md. The honest
+# peers have the same step times, data and initial model in all runs, and only they are measured.
 #
-#   plain   the default recipe without a rule: believes everybody
-#   clip    shortens the estimates that are farthest from one's own
+#   plain   the default recipe without a rule: trusts every neighbour
+#   clip    clips the estimates that are farthest from the peer's own
 #   trim    leaves out the largest and the smallest values of every parameter
-#   nna     leaves out the estimates that are farthest from one's own
+#   nna     leaves out the estimates that are farthest from the peer's own
 #
-# Each peer has eight neighbours, and some have both liars among them, so the rules bear two: that takes at least
+# Each peer has eight neighbours, and some have both attackers among them. Tolerating two takes at least
 # five neighbours.
 #
 #   starling testnet run testnet/networks/byzantine.yaml --quick
 #   starling testnet run testnet/networks/byzantine.yaml --only alike,sign-flip --set runtime=process
 version: 1
 name: byzantine
-description: two of twelve peers lie
+description: two of twelve peers attack
 seed: 1
 runtime: virtual
 
@@ -33,7 +33,7 @@ train:
 
 cases:
   - name: alike
-    description: everybody has a fair share of the data
+    description: IID data
   - name: different
     description: classes in random shares (alpha 0.3)
     set:

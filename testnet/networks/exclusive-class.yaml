@@ -1,10 +1,9 @@
-# Peer 3 is ten times slower and the only one with images of the digit 7. Whoever drops the slow peer
-# drops the 7 from the model, while accuracy and consensus distance look healthy. The metric that shows
-# it is influence_min_ratio. Both runs wait for the same two of four neighbours; they differ in whom they
-# mix with:
+# Peer 3 is ten times slower and the only one with images of the digit 7. A recipe that drops the slow peer loses that
+# class, while accuracy and consensus distance look healthy; influence_min_ratio reveals it. Both runs wait for two of
+# four neighbours and differ in the mix set:
 #
-#   fresh   only those who said something new: the slow peer is averaged away
-#   latest  the last word of every neighbour
+#   fresh   only neighbours with a new estimate: the slow peer loses its influence
+#   latest  the latest estimate of every neighbour
 #
 #   starling testnet run testnet/networks/exclusive-class.yaml
 version: 1

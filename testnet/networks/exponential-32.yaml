@@ -1,6 +1,5 @@
-# Thirty-two peers on an exponential graph: each is a neighbour of those 1, 2, 4, 8 and 16 further on, so
-# news reaches everybody in five rounds. Every fourth peer is three times slower, and the data are dealt
-# unevenly.
+# Thirty-two peers on an exponential graph: each is linked to those at distance 1, 2, 4, 8 and 16, so an update
+# reaches all peers within five rounds. Every fourth peer is three times slower, and the data are non-IID.
 #
 #   starling testnet run testnet/networks/exponential-32.yaml
 version: 1

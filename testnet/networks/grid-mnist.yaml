@@ -24,7 +24,7 @@ train:
 
 cases:
   - name: iid
-    description: nobody is slow, data are alike
+    description: no peer is slow, IID data
   - name: iid-10x
     description: one peer is ten times slower
     set:
@@ -34,7 +34,7 @@ cases:
     set:
       peers.groups: [{name: slow, select: 3, compute: {step: 10x}, data: {only_classes: [7]}}]
   - name: exclusive-even
-    description: peer 3 alone has the digit 7 and nobody is slow
+    description: peer 3 alone has the digit 7 and no peer is slow
     set:
       peers.groups: [{name: slow, select: 3, compute: {step: 1x}, data: {only_classes: [7]}}]
 

@@ -1,6 +1,5 @@
-# The main rows of grid.yaml with one process a peer, on this machine's loopback: eight agents that train,
-# sleep out the steps of a slower machine, and exchange their estimates over libp2p. Step sizes are those that
-# the grid found. Twenty minutes:
+# The main cases of grid.yaml with one process per peer on loopback. Agents sleep to emulate slower machines and
+# exchange estimates over libp2p. Learning rates are those that grid.yaml tuned. It takes twenty minutes:
 #
 #   starling testnet run testnet/networks/grid-real.yaml --set runtime=process
 version: 1
@@ -12,7 +11,7 @@ runtime: virtual
 peers:
   count: 8
   defaults:
-    compute: {step: 40ms, jitter: 10%} # two cores carry eight peers
+    compute: {step: 40ms, jitter: 10%} # two cores can run eight peers
 
 topology: {graph: circulant, degree: 4}
 
@@ -22,7 +21,7 @@ train:
 
 cases:
   - name: iid
-    description: nobody is slow, data are alike
+    description: no peer is slow, IID data
   - name: iid-10x
     description: one peer is ten times slower
     set:
@@ -32,7 +31,7 @@ cases:
     set:
       peers.groups: [{name: slow, select: 3, compute: {step: 10x}, data: {only_classes: [7]}}]
   - name: exclusive-even
-    description: peer 3 alone has the digit 7 and nobody is slow
+    description: peer 3 alone has the digit 7 and no peer is slow
     set:
       peers.groups: [{name: slow, select: 3, compute: {step: 1x}, data: {only_classes: [7]}}]
 

@@ -1,13 +1,12 @@
-# Every recipe in every case: docs/RECIPES-COMPARED.md shows nine of them. One thing at a time is changed
-# around two base cases: iid (nobody is slow, everybody's data are alike) and exclusive (peer 3 is ten times
-# slower and alone has the images of the digit 7). The step size is tuned for every recipe in every case,
-# on seeds that are used for nothing else.
+# Every recipe in every case; see docs/BENCHMARKS.md. Each case changes one thing in one of two base cases: iid (equal
+# speeds, IID data) and exclusive (peer 3 is ten times slower and the only one with the digit 7). The learning rate is
+# tuned for each recipe and case on separate seeds.
 #
-# A part of it in minutes:
+# A subset that takes minutes:
 #
 #   starling testnet run testnet/networks/grid.yaml --quick
 #
-# All of it, which --resume continues when it was cut short:
+# The full grid, which --resume continues after an interruption:
 #
 #   starling testnet run testnet/networks/grid.yaml
 version: 1
@@ -31,7 +30,7 @@ train:
 
 cases:
   - name: iid
-    description: nobody is slow, data are alike; the base of what follows
+    description: no peer is slow, IID data; the base for the following cases
   - name: iid-4x
     description: one peer is four times slower
     set:
@@ -53,11 +52,11 @@ cases:
     set:
       peers.defaults.compute: {law: exponential}
   - name: dirichlet
-    description: classes in random shares (alpha 0.1), nobody is slow
+    description: classes in random shares (alpha 0.1), no peer is slow
     set:
       peers.defaults.data: {partition: dirichlet, alpha: 0.1}
   - name: iid-fast
-    description: links that cost nothing
+    description: unlimited uplinks
     set:
       peers.defaults.link: {up: 0, latency: 200us}
   - name: iid-slow-link
@@ -81,12 +80,12 @@ cases:
     set:
       schedule: [{at: 1s, do: join, peers: 5}]
   - name: exclusive
-    description: peer 3 is ten times slower and alone has the digit 7; the base of what follows
+    description: peer 3 is ten times slower and alone has the digit 7; the base for the following cases
     set:
       until_target: false # recall is measured at the end
       peers.groups: [{name: slow, select: 3, compute: {step: 10x}, data: {only_classes: [7]}}]
   - name: exclusive-even
-    description: peer 3 alone has the digit 7 and nobody is slow, what recall is held against
+    description: peer 3 alone has the digit 7 and no peer is slow; the baseline for recall
     set:
       until_target: false # recall is measured at the end
       peers.groups: [{name: slow, select: 3, compute: {step: 1x}, data: {only_classes: [7]}}]
@@ -95,12 +94,12 @@ cases:
     set:
       peers.groups: [{name: slow, select: 3, compute: {step: 4x}, data: {only_classes: [7]}}]
   - name: exclusive-random-10x
-    description: nobody is always slow, every tenth step takes ten times as long
+    description: no permanent straggler, every tenth step takes ten times as long
     set:
       peers.groups: [{name: slow, select: 3, compute: {step: 1x}, data: {only_classes: [7]}}]
       peers.defaults.compute: {law: occasional, probability: 10%, times: 10x}
   - name: exclusive-fast
-    description: links that cost nothing
+    description: unlimited uplinks
     set:
       peers.defaults.link: {up: 0, latency: 200us}
       peers.groups: [{name: slow, select: 3, compute: {step: 10x}, data: {only_classes: [7]}}]

@@ -1,12 +1,11 @@
-# Most of the peers are there for a moment only: nine of twelve are gone after a second, and one of those that stay is
-# slow. Dealt once and for all, the data of the nine are gone with them. In shards that peers take as they go, what
-# the dead have left is taken by others, and every sample is trained in every pass over the data:
+# Nine of twelve peers die after a second, and one survivor is slow. With a static partition, their data are lost.
+# With leased shards, the survivors take over, and every pass still covers every sample:
 #
 #   starling testnet run testnet/networks/orphans.yaml
 #   starling events runs --kind pass
 version: 1
 name: orphans
-description: nine of twelve peers die early, and their data are everybody's
+description: nine of twelve peers die early, with static or leased data
 seed: 42
 runtime: virtual
 

@@ -1,5 +1,5 @@
-# Data that every peer has may be divided by speed: a peer that is ten times slower gets a tenth of a share
-# and of a batch, and nobody waits for it. Compare with waiting for it, and with going on without it:
+# Pooled data can be divided by speed: a peer that is ten times slower gets a tenth of the usual share and batch, so
+# no peer waits for it. This is compared with waiting for the straggler and with continuing without it:
 #
 #   starling testnet run testnet/networks/pooled.yaml
 version: 1

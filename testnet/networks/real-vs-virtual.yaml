@@ -1,10 +1,10 @@
-# Does the virtual clock tell the truth? Peer 7 is five times slower. The same manifest is run in virtual
-# time and with one process a peer, and a script prints the times of both:
+# Validates the simulator against real peers. Peer 7 is five times slower. A script runs this manifest in virtual time
+# and with one process per peer, and prints both times:
 #
 #   scripts/real-vs-virtual.sh
 #
-# Steps take 40 ms, so that two cores carry eight peers. The three runs of every recipe differ in their
-# seeds; medians are compared. The target is a loss, because accuracy on 360 images comes in jumps.
+# Steps take 40 ms, so that two cores can run eight peers. The three runs of every recipe differ in their
+# seeds; medians are compared. The target is a loss, because accuracy on 360 images is too coarse.
 version: 1
 name: real-vs-virtual
 description: one of eight peers is five times slower

@@ -1,5 +1,5 @@
-# Eight equal peers on a ring, each with its share of the handwritten digits: the smallest network
-# worth looking at. Nobody is slow, so the default recipe does what waiting for all does.
+# A minimal example: eight equal peers on a ring, each with a share of the handwritten digits. Without stragglers, the
+# default recipe behaves like waiting for all neighbours.
 #
 #   starling testnet run testnet/networks/ring-8.yaml
 #   starling testnet run testnet/networks/ring-8.yaml --set runtime=process

@@ -1,6 +1,5 @@
-# Eight peers around a hub: the topology to avoid. All news goes through peer 0. When it is slow,
-# waiting for neighbours means waiting for the hub, and in the middle of the run it dies: the others are
-# alone until it is back.
+# Eight peers around a hub, a topology to avoid. All updates pass through peer 0. It is slow, which delays every peer
+# that waits for it, and it dies mid-run, which isolates the others until it restarts.
 #
 #   starling testnet run testnet/networks/star-9.yaml
 #   starling topology check star -n 9

@@ -1,10 +1,10 @@
 # Eight equal peers, but peer 3 is ten times slower. The same network is run with six recipes on the same
 # step times, the same data and the same start.
 #
-#   dpsgd   waits for all neighbours: everybody runs at the speed of the slow peer
+#   dpsgd   waits for all neighbours: every peer runs at the speed of the slow peer
 #   backup  waits for three of four neighbours; both ends of an edge agree on what is mixed
 #   dybw    the same with a number of backup neighbours that follows from the speeds
-#   quorum  waits for half of its neighbours, and mixes the last word of all of them
+#   quorum  waits for half of its neighbours, and mixes the latest estimate of all of them
 #   pulse   the same, and the slow peer publishes and mixes in the middle of its steps
 #   auto    the default: pulse at the pace of the fastest peer, with a bound on the weight of slow peers
 #

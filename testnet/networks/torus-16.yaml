@@ -1,6 +1,5 @@
-# Sixteen peers on a torus. One step in ten takes ten times as long, on a random peer: nobody is always
-# slow, but in every round somebody is. Waiting for all four neighbours pays for the slowest of them;
-# waiting for half of them does not.
+# Sixteen peers on a torus. One step in ten takes ten times as long, so every round has different stragglers. Waiting
+# for all four neighbours costs the time of the slowest; waiting for half of them does not.
 #
 #   starling testnet run testnet/networks/torus-16.yaml
 version: 1

@@ -1,5 +1,5 @@
-# After some had left, the graph of the others had an eigenvalue below -1/3, where d2 with full_w diverges. Peers look at that
-# whenever their graph changes.
+# After peers leave, the remaining graph has an eigenvalue below -1/3, where d2 with full_w diverges. Peers must check
+# the spectrum whenever their graph changes.
 version: 1
 name: a-graph-that-full-weights-do-not-suit
 seed: 8005107

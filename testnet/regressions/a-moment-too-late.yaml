@@ -1,5 +1,5 @@
-# Peers 4, 6 and 8 finish a block shortly after the others have closed their round, in every round: nobody ever mixed
-# them. A peer that has been left out for long now waits for the next round instead of training.
+# Peers 4, 6 and 8 finish each block just after the others close their round, and so are never mixed. A peer that has
+# been excluded for long must wait for the next round instead of training.
 version: 1
 name: a-moment-too-late
 seed: 10411

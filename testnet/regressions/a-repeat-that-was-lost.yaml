@@ -1,5 +1,5 @@
-# An estimate that could not be read was repeated under a new number, and got lost. Only the number before was sent again:
-# both ends of the edge that closed a round waited for each other for ever.
+# An undecodable estimate is resent under a new sequence number, and the resend is lost. The retry must not use the
+# old number, or both ends of the edge deadlock.
 version: 1
 name: a-repeat-that-was-lost
 seed: 2000131

@@ -1,5 +1,5 @@
-# A peer that was shut out, killed and restored kept what it had learned to correct for neighbours that it no longer had, and
-# went straight on for ever.
+# An expelled peer is killed and restored. It must drop the bias corrections for its former neighbours, or it drifts
+# without bound.
 version: 1
 name: alone-with-corrections
 seed: 2000164

@@ -1,5 +1,5 @@
-# A slow uplink left out every other estimate, and with it always the same half of the fragments: what was in them was never
-# mixed. The next fragment is now told when the last one has left.
+# A slow uplink drops every other estimate. The sender must advance to the next fragment only after the last one was
+# sent, or half of the fragments are never mixed.
 version: 1
 name: always-the-same-fragment
 seed: 4003195

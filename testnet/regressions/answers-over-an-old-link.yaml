@@ -1,5 +1,5 @@
-# Peer 3 had said yes to peer 0, which died before it answered and came back. Over the new link peer 3 said no and
-# still waited for the answer: with it all its neighbours. What was agreed over an old link is now void.
+# Peer 3 accepts an edge with peer 0, which restarts before it answers. Agreements must end with their link, or peer 3
+# and its neighbours wait forever.
 version: 1
 name: answers-over-an-old-link
 seed: 684

@@ -1,5 +1,5 @@
-# Three of ten messages are lost on every link. Ends of a link learned corrections from different estimates, and went on
-# using them until all started again, which the next loss soon followed: estimates grew over minutes.
+# Every link loses 30 % of the messages, so its ends compute bias corrections from different estimates. Using these
+# until the next global reset makes the estimates grow without bound.
 version: 1
 name: corrections-and-losses
 seed: 50000245

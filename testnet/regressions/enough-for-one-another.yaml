@@ -1,5 +1,5 @@
-# Neighbours on a ring that finish together were the half that a round waits for. Nobody needed the links between such
-# groups, and they drifted apart. Both ends now count the rounds that an edge misses, and wait for each other.
+# Ring neighbours that finish together satisfy each other's quorum, and the groups drift apart. Both ends of an edge
+# must count the rounds that it misses and eventually wait for each other.
 version: 1
 name: enough-for-one-another
 seed: 11777

@@ -1,5 +1,5 @@
-# An estimate arrived a moment after the end of its link. The neighbour was started anew and counted from 1 again, and nothing
-# it said was newer than that: near the optimum, where dbw waits for all, everybody stood still.
+# An estimate arrives just after its link went down, and the sender restarts its sequence numbers at 1. The late
+# estimate must not make the new ones look old, or dbw stalls when it waits for all neighbours.
 version: 1
 name: late-over-an-old-link
 seed: 6001432

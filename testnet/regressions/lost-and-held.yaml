@@ -1,5 +1,5 @@
-# An estimate that got lost was to be sent again while others were still under way. What builds on them has to wait, and
-# the peer asked to be woken for it at once, again and again: time stood still.
+# A lost estimate is due for a retry that must wait for frames in flight. The peer must not keep requesting an
+# immediate wake-up, which is a livelock.
 version: 1
 name: lost-and-held
 seed: 200035

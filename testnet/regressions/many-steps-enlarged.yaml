@@ -1,5 +1,5 @@
-# Peers next to slow ones train for long, and a newcomer made its eight steps count like their eighty: it overshot, ever
-# further. Updates of many steps are no longer enlarged.
+# Neighbours of slow peers train long blocks. A joining peer must not scale its eight steps up to their eighty, or it
+# overshoots further each round.
 version: 1
 name: many-steps-enlarged
 seed: 1000237

@@ -1,5 +1,5 @@
-# Four peers slept for so long that the others took them off their lists. When they were neighbours again, one end of each link
-# counted what it gave from 0 and the other end did not take it: all mass of push-sum went into such links.
+# Four peers pause until they are removed from the member list. When they return, both ends of each link must agree on
+# its push-sum totals, or these links absorb all mass.
 version: 1
 name: old-neighbours-anew
 seed: 11002425

@@ -1,6 +1,5 @@
-# Equally fast peers ask one another for an average at the same moment. Each then moved by two halves and more of what
-# it had before, and differences grew a hundred times. Whoever waits for an answer now gives only what it has not
-# promised.
+# Equally fast peers request pairwise averages at the same time. A peer with a pending request may give only the
+# weight that it has not already committed, or differences grow a hundredfold.
 version: 1
 name: peers-that-ask-at-once
 seed: 1176

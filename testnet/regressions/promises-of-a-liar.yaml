@@ -1,5 +1,5 @@
-# A flooding peer had answered for rounds far ahead. After it was killed and came back honest, its neighbours still counted on
-# estimates for them. What is only announced is now forgotten with the link.
+# A flooding peer announces rounds far ahead and then restarts honest. Its neighbours must drop the announcements with
+# the link, or they wait for those estimates.
 version: 1
 name: promises-of-a-liar
 seed: 7002189

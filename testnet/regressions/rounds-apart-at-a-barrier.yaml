@@ -1,5 +1,5 @@
-# Leaving peers cut a ring in parts, which went on in rounds of their own. When the parts met again, each waited in its round for
-# the others to finish theirs.
+# Departures split a ring into components that reach different rounds. When they reconnect, the barrier must not
+# deadlock with each waiting in its own round.
 version: 1
 name: rounds-apart-at-a-barrier
 seed: 7000138

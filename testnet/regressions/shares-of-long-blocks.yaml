@@ -1,5 +1,5 @@
-# Peers 1 and 2 are ten times slower, so that a fast one has most of the samples, and what it learned in eight steps
-# counted almost five times: it jumped further beyond its aim every time.
+# Peers 1 and 2 are ten times slower, so one fast peer gets most of the samples. Its eight-step update must not be
+# scaled by almost five, or it overshoots further each round.
 version: 1
 name: shares-of-long-blocks
 seed: 51002066

@@ -1,5 +1,5 @@
-# Two slow peers of five. The yes of a slow peer overtook its estimate, and the fast ones closed the round
-# without it: in every round, so that nobody ever heard the slow. Whoever gets a yes now waits for the estimate.
+# Two of five peers are slow, and their intents overtake their estimates. A peer that gets a positive intent must wait
+# for the estimate, or the slow peers are never mixed.
 version: 1
 name: small-messages-overtake
 seed: 115

@@ -1,5 +1,5 @@
-# d2 with a timeout that is over before estimates are there: a peer that mixed with nobody went on by its last correction, and
-# corrected that the next time.
+# The timeout of d2 expires before any estimate arrives. A peer that mixes with no neighbour must not keep applying
+# and compounding its last correction.
 version: 1
 name: timeouts-and-corrections
 seed: 12003972

@@ -1,5 +1,5 @@
-# A fifth of six values was one, and the gamma that goes with a fifth was too large for it: what had not been told yet made
-# estimates oscillate, with momentum ever wider. Frames now carry no fewer values than their share.
+# Rounding a fifth of six values down to one makes gamma too large, and with momentum the estimates oscillate and
+# grow. A sparse frame must carry at least its share of the values.
 version: 1
 name: too-few-values
 seed: 200493

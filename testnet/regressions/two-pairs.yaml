@@ -1,5 +1,5 @@
-# Four peers that finish at the same moment: each closed its round with the first estimate that came, and two pairs never
-# met. Whoever waits for a neighbour that it has missed for long now keeps its round open for it.
+# Four peers finish together and each closes its round with the first estimate, forming two pairs that never mix. A
+# peer must keep its round open for a neighbour that it has missed for long.
 version: 1
 name: two-pairs
 seed: 50370

@@ -1,6 +1,5 @@
-# Peer 7 had published for a round and died, came back from an older checkpoint, and went past that round. Its
-# neighbours still had the old estimate, said yes to it and waited for an answer for ever. Whoever skips a round now
-# says no to those who count on it there.
+# Peer 7 publishes for a round, restarts from an older checkpoint and skips that round. It must decline the neighbours
+# that accepted its old estimate, or they wait forever.
 version: 1
 name: yes-to-an-old-life
 seed: 684
