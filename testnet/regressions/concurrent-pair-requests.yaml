@@ -1,7 +1,7 @@
 # Equally fast peers request pairwise averages at the same time. A peer with a pending request may give only the
 # weight that it has not already committed, or differences grow a hundredfold.
 version: 1
-name: peers-that-ask-at-once
+name: concurrent-pair-requests
 seed: 1176
 peers:
   count: 22

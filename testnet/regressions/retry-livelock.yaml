@@ -1,7 +1,7 @@
 # A lost estimate is due for a retry that must wait for frames in flight. The peer must not keep requesting an
 # immediate wake-up, which is a livelock.
 version: 1
-name: lost-and-held
+name: retry-livelock
 seed: 200035
 peers:
   count: 13

@@ -1,7 +1,7 @@
 # Peer 7 publishes for a round, restarts from an older checkpoint and skips that round. It must decline the neighbours
 # that accepted its old estimate, or they wait forever.
 version: 1
-name: yes-to-an-old-life
+name: round-skipped-after-restart
 seed: 684
 peers:
   count: 12

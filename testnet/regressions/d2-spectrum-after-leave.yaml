@@ -1,7 +1,7 @@
 # After peers leave, the remaining graph has an eigenvalue below -1/3, where d2 with full_w diverges. Peers must check
 # the spectrum whenever their graph changes.
 version: 1
-name: a-graph-that-full-weights-do-not-suit
+name: d2-spectrum-after-leave
 seed: 8005107
 peers: {count: 13, defaults: {compute: {step: 99ms}, link: {latency: 500us}}}
 topology: {graph: exponential, seed: 8005107}

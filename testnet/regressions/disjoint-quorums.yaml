@@ -1,7 +1,7 @@
 # Ring neighbours that finish together satisfy each other's quorum, and the groups drift apart. Both ends of an edge
 # must count the rounds that it misses and eventually wait for each other.
 version: 1
-name: enough-for-one-another
+name: disjoint-quorums
 seed: 11777
 peers:
   count: 7

@@ -1,7 +1,7 @@
 # Neighbours of slow peers train long blocks. A joining peer must not scale its eight steps up to their eighty, or it
 # overshoots further each round.
 version: 1
-name: many-steps-enlarged
+name: scaled-update-overshoot
 seed: 1000237
 peers:
   count: 21

@@ -1,7 +1,7 @@
 # A flooding peer announces rounds far ahead and then restarts honest. Its neighbours must drop the announcements with
 # the link, or they wait for those estimates.
 version: 1
-name: promises-of-a-liar
+name: stale-announcements
 seed: 7002189
 peers: {count: 20, defaults: {compute: {step: 93ms}, link: {latency: 2ms, jitter: 1ms, loss: 10%}}}
 topology: {graph: ring, seed: 7002189}

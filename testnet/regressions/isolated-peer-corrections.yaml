@@ -1,7 +1,7 @@
 # An expelled peer is killed and restored. It must drop the bias corrections for its former neighbours, or it drifts
 # without bound.
 version: 1
-name: alone-with-corrections
+name: isolated-peer-corrections
 seed: 2000164
 peers: {count: 5, defaults: {compute: {step: 26ms}, link: {latency: 500us}}}
 topology: {graph: circulant, seed: 2000164}

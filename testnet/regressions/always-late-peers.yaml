@@ -1,7 +1,7 @@
 # Peers 4, 6 and 8 finish each block just after the others close their round, and so are never mixed. A peer that has
 # been excluded for long must wait for the next round instead of training.
 version: 1
-name: a-moment-too-late
+name: always-late-peers
 seed: 10411
 peers:
   count: 9

@@ -1,7 +1,7 @@
 # An undecodable estimate is resent under a new sequence number, and the resend is lost. The retry must not use the
 # old number, or both ends of the edge deadlock.
 version: 1
-name: a-repeat-that-was-lost
+name: lost-resend
 seed: 2000131
 peers:
   count: 13
