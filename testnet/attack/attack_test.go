@@ -85,7 +85,7 @@ func TestNoiseAndEquivocation(t *testing.T) {
 	}
 	received = published(mustNew(t, Equivocate), 1, -2)
 	if slices.Equal(received["b"][0].Params, received["c"][0].Params) {
-		t.Errorf("an equivocator tells everybody %v", received["b"][0].Params)
+		t.Errorf("an equivocator sends all neighbours %v", received["b"][0].Params)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestUnknownKinds(t *testing.T) {
 	}
 	for _, kind := range None.Choices()[1:] {
 		if mustNew(t, Kind(kind)) == nil {
-			t.Errorf("%s is nobody", kind)
+			t.Errorf("%s has no adversary", kind)
 		}
 	}
 }

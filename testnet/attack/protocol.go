@@ -42,13 +42,13 @@ func (f *flood) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 // junk returns one meaningless message of each kind.
 func (f *flood) junk() []consensus.Message {
 	f.count++
-	nobody := consensus.Peer("nobody-" + strconv.FormatUint(f.count, 10))
+	unknown := consensus.Peer("nobody-" + strconv.FormatUint(f.count, 10))
 	return []consensus.Message{
-		consensus.Established{Epoch: f.count, Round: f.count, U: nobody, V: f.self},
+		consensus.Established{Epoch: f.count, Round: f.count, U: unknown, V: f.self},
 		consensus.Intent{Epoch: f.count, Round: 1000 + f.count, Include: true},
 		consensus.Degree{Epoch: f.count, Round: 1000 + f.count, Active: 1},
-		consensus.Done{Epoch: f.count, Round: 1000 + f.count, Peer: nobody},
-		consensus.Speed{Epoch: f.count, Peer: nobody, Version: f.count, StepTime: 1},
+		consensus.Done{Epoch: f.count, Round: 1000 + f.count, Peer: unknown},
+		consensus.Speed{Epoch: f.count, Peer: unknown, Version: f.count, StepTime: 1},
 	}
 }
 

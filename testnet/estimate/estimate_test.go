@@ -85,7 +85,7 @@ func TestConstantRoundsAreExact(t *testing.T) {
 	near(t, "waiting for links", f.Communication, .002, .01)
 	near(t, "waiting for peers", f.Waiting, 0, 0)
 	f = estimateSmall(t, "train.recipe=swift", "train.local_steps=3")
-	near(t, "round of nobody who waits", f.Round, .3, .001)
+	near(t, "round of peers that never wait", f.Round, .3, .001)
 	near(t, "gradients", f.Gradients, 80, .001)
 }
 

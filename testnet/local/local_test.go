@@ -14,13 +14,13 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// realRuntimes are the runtimes with a real clock.
-var realRuntimes = map[testnet.RuntimeName]testnet.Runtime{testnet.InProcess: InProcess{}, testnet.Processes: Processes{}}
+// runtimes are the runtimes with a real clock.
+var runtimes = map[testnet.RuntimeName]testnet.Runtime{testnet.InProcess: InProcess{}, testnet.Processes: Processes{}}
 
 // eachRuntime runs a test on each real runtime.
 func eachRuntime(t *testing.T, test func(t *testing.T, name testnet.RuntimeName, r testnet.Runtime)) {
 	t.Helper()
-	for name, r := range realRuntimes {
+	for name, r := range runtimes {
 		t.Run(string(name), func(t *testing.T) {
 			t.Parallel()
 			test(t, name, r)
@@ -178,7 +178,7 @@ func TestPause(t *testing.T) {
 		t.Errorf("a host was paused: %v", err)
 	}
 	p.Actions = []testnet.Action{{Do: testnet.Partition, Side: 1}}
-	for name, runtime := range realRuntimes {
+	for name, runtime := range runtimes {
 		if _, err := runtime.Run(t.Context(), p); err == nil || !strings.Contains(err.Error(), "use runtime: virtual") {
 			t.Errorf("%s was cut: %v", name, err)
 		}
@@ -274,7 +274,7 @@ func TestOrders(t *testing.T) {
 func TestInterrupt(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	for name, runtime := range realRuntimes {
+	for name, runtime := range runtimes {
 		ctx, cancel := context.WithCancel(t.Context())
 		p := plan(t, "runtime="+string(name), "train.stop.time=1m")
 		p.Watch = func(testnet.Moment) { cancel() }

@@ -24,7 +24,7 @@ func TestChildFailsAtStartup(t *testing.T) {
 	}
 	_, err := Processes{Program: program}.Run(t.Context(), plan(t, "runtime=process"))
 	if err == nil {
-		t.Fatal("nobody noticed")
+		t.Fatal("the failure was not reported")
 	}
 	for _, want := range []string{"peer ", "exit status 5", "cannot listen: in use"} {
 		if !strings.Contains(err.Error(), want) {

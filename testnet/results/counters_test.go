@@ -53,6 +53,6 @@ func TestTallyIgnoresDeadPeers(t *testing.T) {
 	}
 	tally.Fill(&r, consensus.Second, nil)
 	if r.InfluenceMin != 0 {
-		t.Errorf("smallest influence among nobody %g", r.InfluenceMin)
+		t.Errorf("smallest influence without live peers %g", r.InfluenceMin)
 	}
 }

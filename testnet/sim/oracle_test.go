@@ -67,13 +67,13 @@ func heavy(t *testing.T) {
 func TestStudyIID(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
-	even := study{options: dpsgd, race: true}.runSeeds(t, seeds)
-	evenPulse := study{options: pulse, race: true}.runSeeds(t, seeds)
-	all := study{options: dpsgd, slow: 10, race: true, horizon: 1600}.runSeeds(t, seeds)
-	globally := study{options: barrier, slow: 10, race: true, horizon: 1600}.runSeeds(t, seeds)
-	pieces := study{options: pulse, slow: 10, race: true}.runSeeds(t, seeds)
-	constant := study{options: quorum2, slow: 10, race: true}.runSeeds(t, seeds)
-	jumps := study{options: jump, slow: 10, race: true}.runSeeds(t, seeds)
+	even := study{options: dpsgd, race: true}.runs(t, seeds)
+	evenPulse := study{options: pulse, race: true}.runs(t, seeds)
+	all := study{options: dpsgd, slow: 10, race: true, horizon: 1600}.runs(t, seeds)
+	globally := study{options: barrier, slow: 10, race: true, horizon: 1600}.runs(t, seeds)
+	pieces := study{options: pulse, slow: 10, race: true}.runs(t, seeds)
+	constant := study{options: quorum2, slow: 10, race: true}.runs(t, seeds)
+	jumps := study{options: jump, slow: 10, race: true}.runs(t, seeds)
 	limit := even.time() * capacity
 
 	between(t, "pulse / dpsgd without a straggler", evenPulse.time()/even.time(), 0, 1.2)
@@ -87,15 +87,15 @@ func TestStudyIID(t *testing.T) {
 // Splitting an update into pieces diverges without mid-block mixing.
 func TestStudyPiecesNeedPulses(t *testing.T) {
 	heavy(t)
-	between(t, "time without pulses", study{options: noMid, slow: 10, horizon: 250}.runSeeds(t, studySeeds()).time(), inf, inf)
+	between(t, "time without pulses", study{options: noMid, slow: 10, horizon: 250}.runs(t, studySeeds()).time(), inf, inf)
 }
 
 // With random step times, waiting for all neighbours costs the slowest step in every round.
 func TestStudyExponential(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
-	all := study{options: dpsgd, law: exponential, race: true}.runSeeds(t, seeds)
-	beats := study{options: pulse, law: exponential, race: true}.runSeeds(t, seeds)
+	all := study{options: dpsgd, law: exponential, race: true}.runs(t, seeds)
+	beats := study{options: pulse, law: exponential, race: true}.runs(t, seeds)
 	between(t, "dpsgd / pulse", all.time()/beats.time(), 1.7, inf)
 }
 
@@ -105,8 +105,8 @@ func TestStudyLocalSteps(t *testing.T) {
 	eight := dpsgd
 	eight.LocalSteps = 8
 	seeds := studySeeds()
-	one := study{options: dpsgd, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.runSeeds(t, seeds)
-	many := study{options: eight, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.runSeeds(t, seeds)
+	one := study{options: dpsgd, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.runs(t, seeds)
+	many := study{options: eight, eta: .8, publish: 5, latency: .05, race: true, horizon: 1500}.runs(t, seeds)
 	between(t, "one step / eight steps a round", one.time()/many.time(), 1.7, inf)
 }
 
@@ -114,13 +114,13 @@ func TestStudyLocalSteps(t *testing.T) {
 func TestStudyExclusiveClass(t *testing.T) {
 	heavy(t)
 	seeds := studySeeds()
-	even := study{excl: true, options: dpsgd}.runSeeds(t, seeds)
-	pieces := study{excl: true, options: pulse, slow: 10}.runSeeds(t, seeds)
-	constant := study{excl: true, options: quorum2, slow: 10}.runSeeds(t, seeds)
-	damped := study{excl: true, options: quorum2Inv, slow: 10, race: true}.runSeeds(t, seeds)
-	fresh := study{excl: true, options: quorum2New, slow: 10}.runSeeds(t, seeds)
-	backup := study{excl: true, options: backup75, slow: 10, eta: 0.8}.runSeeds(t, seeds)
-	once := study{excl: true, options: unscaled, slow: 10, race: true}.runSeeds(t, seeds)
+	even := study{excl: true, options: dpsgd}.runs(t, seeds)
+	pieces := study{excl: true, options: pulse, slow: 10}.runs(t, seeds)
+	constant := study{excl: true, options: quorum2, slow: 10}.runs(t, seeds)
+	damped := study{excl: true, options: quorum2Inv, slow: 10, race: true}.runs(t, seeds)
+	fresh := study{excl: true, options: quorum2New, slow: 10}.runs(t, seeds)
+	backup := study{excl: true, options: backup75, slow: 10, eta: 0.8}.runs(t, seeds)
+	once := study{excl: true, options: unscaled, slow: 10, race: true}.runs(t, seeds)
 
 	between(t, "pulse / limit", pieces.time()/(even.time()*capacity), 0, 1.35)
 	between(t, "fresh only / pulse", fresh.time()/pieces.time(), 1.4, inf)
@@ -144,9 +144,9 @@ func TestStudyStarvation(t *testing.T) {
 		{slow: 60, excl: true},
 	} {
 		c.options = pulse
-		beats := c.runSeeds(t, seeds)
+		beats := c.runs(t, seeds)
 		c.options = quorum2Inv
-		waits := c.runSeeds(t, seeds)
+		waits := c.runs(t, seeds)
 		name := fmt.Sprintf("%gx, mixing %g, exclusive %t: ", c.slow, c.complete().mixCost, c.excl)
 		between(t, name+"pulse / quorum", beats.time()/waits.time(), 0, 1.25)
 		between(t, name+"recall of pulse against quorum", beats.recall()-waits.recall(), -.1, 1)
@@ -158,16 +158,16 @@ func TestStudyAuto(t *testing.T) {
 	heavy(t)
 	seeds := seedsOr(10) // at this learning rate a median of three varies by a fifth
 	for _, excl := range []bool{false, true} {
-		even := study{excl: excl, options: dpsgd}.runSeeds(t, seeds)
-		evenAuto := study{excl: excl, options: auto}.runSeeds(t, seeds)
-		slowAuto := study{excl: excl, options: auto, slow: 10}.runSeeds(t, seeds)
+		even := study{excl: excl, options: dpsgd}.runs(t, seeds)
+		evenAuto := study{excl: excl, options: auto}.runs(t, seeds)
+		slowAuto := study{excl: excl, options: auto, slow: 10}.runs(t, seeds)
 		name := fmt.Sprintf("exclusive %t: ", excl)
 		between(t, name+"auto / dpsgd without a straggler", evenAuto.time()/even.time(), 0, 1.05)
 		between(t, name+"auto / limit", slowAuto.time()/(even.time()*capacity), 0, 1.35)
 		between(t, name+"recall of auto against no straggler", slowAuto.recall()-even.recall(), -.03, 1)
 	}
-	all := study{options: dpsgd, law: exponential, race: true}.runSeeds(t, seeds)
-	ours := study{options: auto, law: exponential, race: true}.runSeeds(t, seeds)
+	all := study{options: dpsgd, law: exponential, race: true}.runs(t, seeds)
+	ours := study{options: auto, law: exponential, race: true}.runs(t, seeds)
 	between(t, "exponential times: dpsgd / auto", all.time()/ours.time(), 1.7, inf)
 }
 

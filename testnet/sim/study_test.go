@@ -197,8 +197,8 @@ func average(n *sim.Network) []float32 {
 // results are the outcomes of one study over seeds.
 type results []outcome
 
-// runSeeds runs a study with several seeds in parallel.
-func (s study) runSeeds(t testing.TB, seeds []uint64) results {
+// runs runs a study with several seeds in parallel.
+func (s study) runs(t testing.TB, seeds []uint64) results {
 	t.Helper()
 	out := make(results, len(seeds))
 	var runs sync.WaitGroup
