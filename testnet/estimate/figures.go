@@ -69,9 +69,15 @@ func Of(plan *testnet.Plan) (Figures, error) {
 	var actual, ideal counters
 	var runs errgroup.Group
 	runs.Go(func() (err error) { actual, err = w.simulate(*plan); return err })
-	runs.Go(func() (err error) { ideal, err = w.simulate(withIdealLinks(*plan)); return err })
+	delayed := slices.ContainsFunc(plan.Members, func(m testnet.Member) bool { return !m.Link.IsZero() })
+	if delayed {
+		runs.Go(func() (err error) { ideal, err = w.simulate(withIdealLinks(*plan)); return err })
+	}
 	if err := runs.Wait(); err != nil {
 		return Figures{}, fmt.Errorf("%s with %d peers: %w", plan.Recipe, len(plan.Members), err)
+	}
+	if !delayed {
+		ideal = actual
 	}
 	return newFigures(plan, actual, ideal), nil
 }
