@@ -16,17 +16,28 @@ import (
 
 // Types of package [manifest].
 type (
-	Manifest     = manifest.Manifest     // the file format
-	Loaded       = manifest.Loaded       // a validated manifest
-	Peers        = manifest.Peers        // the peers section
-	Peer         = manifest.Peer         // settings of a peer
-	Group        = manifest.Group        // settings of some peers
-	Output       = manifest.Output       // the output section
-	Case         = manifest.Case         // a variant of the network
-	Tune         = manifest.Tune         // the tune section
-	Quick        = manifest.Quick        // the quick section
-	Selector     = manifest.Selector     // names peers
-	Perturbation = manifest.Perturbation // a schedule entry
+	// Manifest is the file format.
+	Manifest = manifest.Manifest
+	// Loaded is a validated manifest.
+	Loaded = manifest.Loaded
+	// Peers is the peers section.
+	Peers = manifest.Peers
+	// Peer holds the settings of a peer.
+	Peer = manifest.Peer
+	// Group holds the settings of some peers.
+	Group = manifest.Group
+	// Output is the output section.
+	Output = manifest.Output
+	// Case is a variant of the network.
+	Case = manifest.Case
+	// Tune is the tune section.
+	Tune = manifest.Tune
+	// Quick is the quick section.
+	Quick = manifest.Quick
+	// Selector names peers.
+	Selector = manifest.Selector
+	// Perturbation is a schedule entry.
+	Perturbation = manifest.Perturbation
 )
 
 // ManifestVersion is [manifest.Version].
@@ -40,12 +51,18 @@ func DefaultManifest() *Manifest { return manifest.Default() }
 
 // Types of package [plan].
 type (
-	Plan        = plan.Plan        // one resolved run
-	Member      = plan.Member      // a peer of a plan
-	Stop        = plan.Stop        // limits and target of a run
-	Action      = plan.Action      // a scheduled operation on a peer
-	Deed        = plan.Deed        // the kind of an action
-	RuntimeName = plan.RuntimeName // selects a runtime
+	// Plan is one resolved run.
+	Plan = plan.Plan
+	// Member is a peer of a plan.
+	Member = plan.Member
+	// Stop holds the limits and target of a run.
+	Stop = plan.Stop
+	// Action is a scheduled operation on a peer.
+	Action = plan.Action
+	// Deed is the kind of an action.
+	Deed = plan.Deed
+	// RuntimeName selects a runtime.
+	RuntimeName = plan.RuntimeName
 )
 
 // Constants of package [plan].
@@ -67,16 +84,26 @@ const (
 
 // Types of package [results].
 type (
-	Result      = results.Result      // the measurements of one run
-	Usage       = results.Usage       // resource usage of a peer process
-	Summary     = results.Summary     // the results of a job
-	Style       = results.Style       // options of Summary.WriteTable
-	Verdict     = results.Verdict     // the outcome of an expectation
-	Expectation = results.Expectation // an assertion about results
-	Reading     = results.Reading     // an evaluation of the average model
-	Tally       = results.Tally       // the counters of a run
-	Sums        = results.Sums        // the counters of a peer
-	Moment      = results.Moment      // a progress report
+	// Result holds the measurements of one run.
+	Result = results.Result
+	// Usage is the resource usage of a peer process.
+	Usage = results.Usage
+	// Summary holds the results of a job.
+	Summary = results.Summary
+	// Style holds the options of Summary.WriteTable.
+	Style = results.Style
+	// Verdict is the outcome of an expectation.
+	Verdict = results.Verdict
+	// Expectation is an assertion about results.
+	Expectation = results.Expectation
+	// Reading is an evaluation of the average model.
+	Reading = results.Reading
+	// Tally holds the counters of a run.
+	Tally = results.Tally
+	// Sums holds the counters of a peer.
+	Sums = results.Sums
+	// Moment is a progress report.
+	Moment = results.Moment
 )
 
 // Metrics calls [results.Metrics].
@@ -106,11 +133,16 @@ func Average(estimates [][]float32) []float32 { return results.Average(estimates
 
 // Types of package [rundir].
 type (
-	Folder      = rundir.Folder      // the folder of a finished job
-	Meta        = rundir.Meta        // meta.json
-	Journal     = rundir.Journal     // the network-wide event log
-	Network     = rundir.Network     // network.json
-	NetworkPeer = rundir.NetworkPeer // a peer in network.json
+	// Folder is the folder of a finished job.
+	Folder = rundir.Folder
+	// Meta is the content of meta.json.
+	Meta = rundir.Meta
+	// Journal is the network-wide event log.
+	Journal = rundir.Journal
+	// Network is the content of network.json.
+	Network = rundir.Network
+	// NetworkPeer is a peer in network.json.
+	NetworkPeer = rundir.NetworkPeer
 )
 
 // Constants of package [rundir].

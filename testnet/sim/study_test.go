@@ -197,7 +197,7 @@ func average(n *sim.Network) []float32 {
 // results are the outcomes of one study over seeds.
 type results []outcome
 
-// runs runs a study with several seeds in parallel.
+// runs executes a study with several seeds in parallel.
 func (s study) runs(t testing.TB, seeds []uint64) results {
 	t.Helper()
 	out := make(results, len(seeds))
