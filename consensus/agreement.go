@@ -15,7 +15,7 @@ import "slices"
 type agreement struct {
 	closer closer
 	late   Late
-	stake  participation
+	stake  Participation
 
 	linked bool         // a link came up whose other end had not spoken at the end of the last block
 	closed bool         // the answers of this round are out
@@ -64,7 +64,7 @@ func (a *agreement) apply(m *Machine, done Trained) {
 		m.enter(s.round)
 	}
 	a.linked = a.linked && !m.view.allHeard()
-	scale := a.stake.scale(m.round, done.Steps)
+	scale := participationScale(&a.stake, m.round, done.Steps)
 	if !m.options.Participation {
 		scale = 1
 	}

@@ -270,10 +270,10 @@ func TestParticipationScale(t *testing.T) {
 		"of several steps": {[]uint64{19, 39, 59}, 4, 2},
 		"of many steps":    {[]uint64{19, 39, 59}, 20, 1},
 	} {
-		var p participation
+		var p Participation
 		var got float32
 		for _, round := range c.rounds {
-			got = p.scale(round, c.steps)
+			got = participationScale(&p, round, c.steps)
 		}
 		if d := float64(got) - c.want; d < -1e-6 || d > 1e-6 {
 			t.Errorf("%s: %v, want %v", name, got, c.want)

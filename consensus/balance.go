@@ -22,12 +22,6 @@ const (
 	lossWindow = 20
 )
 
-// BalanceState holds the measurements from which recipe auto scales a peer's updates.
-type BalanceState struct {
-	Loss float64 // moving average of the training loss; 0: the trainer reports none
-	Lag  float64 // fraction by which updates are enlarged for the slow peers in the last mix
-}
-
 // balance decides how much fast and slow peers count under recipe auto.
 type balance BalanceState
 

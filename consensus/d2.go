@@ -96,7 +96,7 @@ func (*d2) lost(*Machine, *neighbour)                   {}
 
 func (d *d2) save(s *State) {
 	d.again.save(s)
-	s.vector("correction", d.c)
+	stateVector(s.Vectors, "correction", d.c)
 }
 
 func (d *d2) load(_ *Machine, s State) {

@@ -76,7 +76,7 @@ func (c *established) closes(m *Machine) bool {
 
 // establish floods the first edge of this peer that the cycle wants and whose ends have both finished.
 func (c *established) establish(m *Machine) {
-	me, member := m.view.vertex[m.config.Self]
+	me, member := m.view.roster.Vertex(m.config.Self)
 	if !member {
 		return
 	}
@@ -84,7 +84,7 @@ func (c *established) establish(m *Machine) {
 		if !n.live {
 			continue
 		}
-		e := between(me, m.view.vertex[n.name])
+		e := between(me, m.view.roster.VertexOf(n.name))
 		if l := n.inbox.at(m.round); l != nil && l.estimate != nil && c.cover.wants(e) {
 			c.announce(m, e)
 			return
@@ -137,8 +137,8 @@ func (c *established) hearEstablished(m *Machine, from *neighbour, won Establish
 
 // note takes an established edge into the state and tells whether it was news.
 func (c *established) note(m *Machine, won Established) bool {
-	u, known := m.view.vertex[won.U]
-	v, alsoKnown := m.view.vertex[won.V]
+	u, known := m.view.roster.Vertex(won.U)
+	v, alsoKnown := m.view.roster.Vertex(won.V)
 	if !known || !alsoKnown {
 		return false
 	}
@@ -151,7 +151,7 @@ func (c *established) note(m *Machine, won Established) bool {
 	}
 	if won.Cycle == c.cycle && c.mark(between(u, v)) {
 		news = true
-		if n := m.view.find(won.other(m.config.Self)); n != nil {
+		if n := m.view.find(won.Other(m.config.Self)); n != nil {
 			n.missed += missedCycle // until the next mix over it
 		}
 	}
@@ -178,7 +178,7 @@ func (c *established) mark(e edge) bool {
 
 // notePartner remembers that this peer is an end of an edge that won the round it is in.
 func (c *established) notePartner(m *Machine, won Established) {
-	if other := won.other(m.config.Self); won.Round == m.round && other != "" {
+	if other := won.Other(m.config.Self); won.Round == m.round && other != "" {
 		c.partner, c.partnerRound = other, won.Round+1
 	}
 }
@@ -233,7 +233,7 @@ func (c *established) force(m *Machine) {
 	}
 	for _, n := range m.view.neighbours {
 		if n.live {
-			c.announce(m, between(m.view.vertex[m.config.Self], m.view.vertex[n.name]))
+			c.announce(m, between(m.view.roster.VertexOf(m.config.Self), m.view.roster.VertexOf(n.name)))
 			c.partnerRound = 0
 			return
 		}

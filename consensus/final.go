@@ -7,10 +7,6 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Final reports whether e is the contribution of a finished peer to the final average. A last estimate that hands
-// over a conserved sum is not one: it has a degree, because its sender still had live neighbours.
-func (e Estimate) Final() bool { return e.Last && e.Degree == 0 }
-
 // FinalEstimate returns the message that contributes x to the final average. The driver sends it after Leaving,
 // when the machine publishes nothing more.
 func (m *Machine) FinalEstimate(x []float32) Estimate {

@@ -5,45 +5,28 @@ import (
 	"slices"
 )
 
-// TrackState is what is known about the frames of one link. The vectors are "base/NAME/SEQ",
-// "flying/NAME/SEQ" and "heard/NAME/SEQ", and with "/meant" what a frame was to say.
-type TrackState struct {
-	Base, Flying, Heard []VersionState
-	Held                bool
-	SentAt, Unread      uint64
-	Turn                int
-}
-
-// VersionState is an estimate as both ends of a link have it.
-type VersionState struct {
-	Seq  uint64
-	Core []uint32
-	Age  int
-	Turn int
-}
-
 // track adds what is known about the frames of a link; nil: nothing is.
-func (s *State) track(n *neighbour) *TrackState {
+func stateTrack(s map[string][]float32, n *neighbour) *TrackState {
 	t := &n.track
 	if t.base == nil && len(t.flying) == 0 && len(t.heard) == 0 && t.unread == 0 {
 		return nil
 	}
 	saved := &TrackState{Held: t.held, SentAt: t.sentAt, Unread: t.unread, Turn: t.turn}
 	if t.base != nil {
-		saved.Base = s.versions("base", n.name, []*version{t.base})
+		saved.Base = stateVersions(s, "base", n.name, []*version{t.base})
 	}
-	saved.Flying = s.versions("flying", n.name, t.flying)
-	saved.Heard = s.versions("heard", n.name, t.heard)
+	saved.Flying = stateVersions(s, "flying", n.name, t.flying)
+	saved.Heard = stateVersions(s, "heard", n.name, t.heard)
 	return saved
 }
 
-func (s *State) versions(what string, of Peer, all []*version) []VersionState {
+func stateVersions(s map[string][]float32, what string, of Peer, all []*version) []VersionState {
 	var saved []VersionState
 	for _, v := range all {
 		name := versionName(what, of, v.seq)
-		s.Vectors[name] = v.said
+		s[name] = v.said
 		if v.meant != nil {
-			s.Vectors[name+"/meant"] = v.meant
+			s[name+"/meant"] = v.meant
 		}
 		saved = append(saved, VersionState{Seq: v.seq, Core: v.core, Age: v.age, Turn: v.turn})
 	}
@@ -56,21 +39,21 @@ func (t *track) load(s State, of Peer, saved *TrackState) {
 		return
 	}
 	t.held, t.sentAt, t.unread, t.turn = saved.Held, saved.SentAt, saved.Unread, max(0, saved.Turn)
-	if base := s.loadVersions("base", of, saved.Base); len(base) > 0 {
+	if base := stateLoadVersions(s.Vectors, "base", of, saved.Base); len(base) > 0 {
 		t.base = base[0]
 	}
-	t.flying = s.loadVersions("flying", of, saved.Flying)
-	t.heard = s.loadVersions("heard", of, saved.Heard)
+	t.flying = stateLoadVersions(s.Vectors, "flying", of, saved.Flying)
+	t.heard = stateLoadVersions(s.Vectors, "heard", of, saved.Heard)
 }
 
-func (s *State) loadVersions(what string, of Peer, saved []VersionState) []*version {
+func stateLoadVersions(s map[string][]float32, what string, of Peer, saved []VersionState) []*version {
 	var all []*version
 	for _, v := range saved {
 		name := versionName(what, of, v.Seq)
-		beyond := func(i uint32) bool { return int(i) >= len(s.Vectors[name]) }
-		if said := s.Vectors[name]; said != nil && !slices.ContainsFunc(v.Core, beyond) {
+		beyond := func(i uint32) bool { return int(i) >= len(s[name]) }
+		if said := s[name]; said != nil && !slices.ContainsFunc(v.Core, beyond) {
 			all = append(all, &version{
-				seq: v.Seq, meant: s.Vectors[name+"/meant"], said: said, core: v.Core, age: v.Age, turn: max(0, v.Turn),
+				seq: v.Seq, meant: s[name+"/meant"], said: said, core: v.Core, age: v.Age, turn: max(0, v.Turn),
 			})
 		}
 	}

@@ -92,8 +92,8 @@ func (*gt) lost(*Machine, *neighbour)                   {}
 
 func (g *gt) save(s *State) {
 	g.again.save(s)
-	s.vector("tracker", g.s)
-	s.vector("moved", g.moved)
+	stateVector(s.Vectors, "tracker", g.s)
+	stateVector(s.Vectors, "moved", g.moved)
 }
 
 func (g *gt) load(_ *Machine, s State) {

@@ -320,7 +320,7 @@ func (w *network) learnPooled(x []float32, s Share) {
 func (w *network) send(from Peer, e Send) {
 	w.messages++
 	kind := fmt.Sprintf("%T", e.Message)
-	w.sent[kind[len("consensus."):]]++
+	w.sent[kind[len("protocol."):]]++
 	if w.dead[e.To] || w.cut[[2]Peer{from, e.To}] {
 		return
 	}

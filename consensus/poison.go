@@ -12,12 +12,6 @@ import (
 // explodes is beyond it after a block or two, and one such estimate in an average is worse than none.
 const proportion = 100
 
-// Reasons of Expel.
-const (
-	NotFinite = "nan"      // a value that is not a number, or infinite
-	Exploded  = "exploded" // a parameter out of all proportion
-)
-
 // gauge notes how large the largest parameter of this peer is: at least 1, because young models have next to
 // nothing.
 func (m *Machine) gauge(x []float32) { m.size = max(1, vec.Peak(x)) }

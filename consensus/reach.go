@@ -53,7 +53,7 @@ func (r *reach) sync(m *Machine) {
 		done: horizon{after: make([]uint64, n)}, gone: horizon{after: make([]uint64, n)},
 	}
 	for was, name := range old.members {
-		if is, ok := m.view.vertex[name]; ok {
+		if is, ok := m.view.roster.Vertex(name); ok {
 			r.done.put(is, old.done.after[was])
 			r.gone.put(is, old.gone.after[was])
 		}
@@ -63,7 +63,7 @@ func (r *reach) sync(m *Machine) {
 // announceDone floods that this peer has finished its round.
 func (r *reach) announceDone(m *Machine) {
 	r.sync(m)
-	if me, member := m.view.vertex[m.config.Self]; member && r.done.raise(me, m.round) {
+	if me, member := m.view.roster.Vertex(m.config.Self); member && r.done.raise(me, m.round) {
 		m.flood(Done{Epoch: m.view.epoch, Round: m.round, Peer: m.config.Self}, "")
 	}
 }
@@ -72,7 +72,7 @@ func (r *reach) announceDone(m *Machine) {
 func (r *reach) announceGone(m *Machine) {
 	r.sync(m)
 	for _, n := range m.view.neighbours {
-		if !n.live && r.gone.raise(m.view.vertex[n.name], m.round) {
+		if !n.live && r.gone.raise(m.view.roster.VertexOf(n.name), m.round) {
 			m.flood(Done{Epoch: m.view.epoch, Round: m.round, Peer: n.name, Gone: true}, "")
 		}
 	}
@@ -81,7 +81,7 @@ func (r *reach) announceGone(m *Machine) {
 // hear takes a Done and passes it on once.
 func (r *reach) hear(m *Machine, from *neighbour, d Done) string {
 	r.sync(m)
-	vertex, ok := m.view.vertex[d.Peer]
+	vertex, ok := m.view.roster.Vertex(d.Peer)
 	if !ok {
 		m.held.keep(from.name, d)
 		return ReasonNotMember
@@ -108,7 +108,7 @@ func (r *reach) missing(m *Machine) []bool {
 		}
 		missing[vertex] = true
 	}
-	me := m.view.vertex[m.config.Self]
+	me := m.view.roster.VertexOf(m.config.Self)
 	if since := max(m.round, 1); r.gone.newest >= since {
 		for vertex, after := range r.gone.after {
 			if after >= since && vertex != me {
@@ -118,9 +118,9 @@ func (r *reach) missing(m *Machine) []bool {
 	}
 	for _, n := range m.view.neighbours {
 		if !n.live {
-			mark(m.view.vertex[n.name])
+			mark(m.view.roster.VertexOf(n.name))
 		} else if missing != nil {
-			missing[m.view.vertex[n.name]] = false // seen with one's own eyes
+			missing[m.view.roster.VertexOf(n.name)] = false // seen with one's own eyes
 		}
 	}
 	return missing
@@ -130,7 +130,7 @@ func (r *reach) missing(m *Machine) []bool {
 // the same until the answer changes; nil if this peer is no member.
 func (r *reach) reached(m *Machine) []bool {
 	missing := r.missing(m)
-	me, member := m.view.vertex[m.config.Self]
+	me, member := m.view.roster.Vertex(m.config.Self)
 	if !member {
 		return nil
 	}

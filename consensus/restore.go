@@ -25,7 +25,7 @@ func Restore(c Config, s State) (*Machine, error) {
 	m.pace.timed = max(s.Timed, 0)
 	m.shares.own, m.shares.some, m.shares.last = s.Influence, s.Influenced >= 0, s.Influenced
 	m.shares.period = s.MixPeriod
-	m.last = s.dress(s.Last, "last")
+	m.last = stateDress(s.Vectors, s.Last, "last")
 	if m.last.Params == nil {
 		m.last = Estimate{}
 	}
@@ -48,8 +48,8 @@ func Restore(c Config, s State) (*Machine, error) {
 }
 
 // dress gives an estimate its parameters back.
-func (s *State) dress(e Estimate, name string) Estimate {
-	e.Params = s.Vectors[name]
+func stateDress(s map[string][]float32, e Estimate, name string) Estimate {
+	e.Params = s[name]
 	return e
 }
 
@@ -58,7 +58,7 @@ func (n *neighbour) load(s State, saved NeighbourState) {
 	n.loss = saved.Loss
 	n.used, n.queued, n.resolved = saved.Used, saved.Queued, saved.Resolved
 	n.retry, n.share, n.missed = max(0, saved.Retry), saved.Share, saved.Missed
-	n.replica = replica{Estimate: s.dress(saved.Replica, "replica/"+string(n.name)), arrived: saved.Arrived}
+	n.replica = replica{Estimate: stateDress(s.Vectors, saved.Replica, "replica/"+string(n.name)), arrived: saved.Arrived}
 	if n.replica.Params == nil {
 		n.replica, n.used = replica{}, 0
 	}
@@ -72,7 +72,7 @@ func (n *neighbour) load(s State, saved NeighbourState) {
 	}
 	for _, l := range saved.Letters {
 		letter := letter{round: l.Round, arrived: l.Arrived, intent: answer(l.Intent), active: l.Active}
-		if e := s.dress(l.Estimate, letterName(n.name, l.Round)); e.Params != nil {
+		if e := stateDress(s.Vectors, l.Estimate, letterName(n.name, l.Round)); e.Params != nil {
 			letter.estimate = &e
 		}
 		n.inbox = append(n.inbox, letter)

@@ -31,13 +31,6 @@ type entry struct {
 	heard Time // when it changed last
 }
 
-// Claim is a shard that this peer works on.
-type Claim struct {
-	Pass  uint64
-	Shard int
-	At    int // samples of it that were trained, by this peer or before it
-}
-
 // mostIssued is where counting ends how often a shard was taken in a pass. Only somebody who makes it up gets there.
 const mostIssued = 1 << 20
 
@@ -135,11 +128,11 @@ func (r *rota) turn(m *Machine, shard int) turn {
 	if e.Issued == 0 {
 		t.heard = Never
 	}
-	_, member := m.view.vertex[e.Holder]
+	_, member := m.view.roster.Vertex(e.Holder)
 	switch {
 	case member && e.Holder != m.config.Self && m.now <= e.heard+Time(m.options.Lease):
 		t.kind, t.issued = 2, e.Issued
-	case r.home[shard] != m.view.vertex[m.config.Self]:
+	case r.home[shard] != m.view.roster.VertexOf(m.config.Self):
 		t.kind = 1
 	}
 	return t
@@ -171,7 +164,7 @@ func (r *rota) due(m *Machine) bool { return m.now >= r.told+Time(m.options.Leas
 // learn takes what somebody says of a shard, and tells whether it is new.
 func (r *rota) learn(m *Machine, l Lease) bool {
 	e := &r.table[l.Shard]
-	joined := e.join(l)
+	joined := e.Merge(l)
 	if joined == e.Lease {
 		return false
 	}
@@ -258,7 +251,7 @@ func (r *rota) valid(m *Machine, l Lease) bool {
 
 func (r *rota) isNew(l Lease) bool {
 	known := r.table[l.Shard].Lease
-	return known.join(l) != known
+	return known.Merge(l) != known
 }
 
 // greet tells a neighbour that just became live the whole table.

@@ -2,20 +2,6 @@ package consensus
 
 import "slices"
 
-// RotaState is what a peer knows of the shards.
-type RotaState struct {
-	Pass   uint64
-	Told   Time
-	Leases []LeaseState // those of which something is known
-	Mine   []Claim
-}
-
-// LeaseState is a lease and when it changed last.
-type LeaseState struct {
-	Lease
-	Heard Time
-}
-
 func (r *rota) save() *RotaState {
 	if r == nil {
 		return nil

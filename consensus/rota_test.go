@@ -155,10 +155,10 @@ func TestLeasesJoinInAnyOrder(t *testing.T) {
 		again := append(rapid.Permutation(heard).Draw(r, "order"), heard[0])
 		var one, other Lease
 		for _, l := range heard {
-			one = one.join(l)
+			one = one.Merge(l)
 		}
 		for _, l := range again {
-			other = other.join(l)
+			other = other.Merge(l)
 		}
 		if diff := cmp.Diff(one, other); diff != "" {
 			r.Fatal(diff)

@@ -5,20 +5,6 @@ import (
 	"slices"
 )
 
-// Share is the part of the pooled work that a peer does: batches are drawn from the samples at
-// [From, From+Size) of the pool, as shares of 1, and are Batch times as large as usual. Zero: the peer trains
-// on data of its own with the usual batch.
-type Share struct {
-	From, Size, Batch float64
-
-	// Under share: shards the samples are those of Shards in their order, each without the first Skip that were
-	// trained before. Shard i of Of has the samples from i*samples/Of to (i+1)*samples/Of; their order in it is one
-	// of its own in every Pass, the same for all peers.
-	Shards, Skip []int
-	Of           int
-	Pass         uint64
-}
-
 // Pool is what the core has to know of pooled data.
 type Pool struct{ Samples, Batch int }
 
@@ -63,7 +49,7 @@ func (d *division) next(m *Machine) Share {
 
 // compute divides [0, 1) among the members, in the order of their vertices.
 func (d *division) compute(m *Machine) Share {
-	me, member := m.view.vertex[m.config.Self]
+	me, member := m.view.roster.Vertex(m.config.Self)
 	if !member {
 		return Share{Size: 1, Batch: 1}
 	}
@@ -124,7 +110,7 @@ func (d *division) trained(m *Machine, took Duration, steps int) {
 
 // say floods this peer's speed.
 func (d *division) say(m *Machine, version uint64) {
-	if _, member := m.view.vertex[m.config.Self]; !member {
+	if _, member := m.view.roster.Vertex(m.config.Self); !member {
 		return
 	}
 	s := Speed{
@@ -142,7 +128,7 @@ func (d *division) note(s Speed) {
 // hear takes a Speed and passes it on once. A peer that has lost its state hears from others what it said
 // before, and says it anew.
 func (d *division) hear(m *Machine, from *neighbour, s Speed) string {
-	if _, member := m.view.vertex[s.Peer]; !member {
+	if _, member := m.view.roster.Vertex(s.Peer); !member {
 		m.held.keep(from.name, s)
 		return ReasonNotMember
 	}
@@ -182,14 +168,6 @@ func (d *division) rewired(m *Machine) {
 		}
 	}
 	d.told, d.stale = told, true
-}
-
-// DivisionState is what a peer knows of the speeds of all.
-type DivisionState struct {
-	Unit            float64
-	Measured, Since int
-	Told            []Speed
-	Rota            *RotaState // share: shards
 }
 
 func (d *division) save(m *Machine) *DivisionState {

@@ -2,13 +2,6 @@ package consensus
 
 import "fmt"
 
-// Snapshot is an estimate as its origin published it, from which a peer can start that joins the run.
-type Snapshot struct {
-	Origin            Peer
-	Seq, Round, Steps uint64
-	Params            []float32 // nobody writes it
-}
-
 // Snapshots returns what this peer can hand on to one that joins: the estimate that it published last, and those
 // that it has of its live neighbours. There is none until somebody has published.
 func (m *Machine) Snapshots() []Snapshot {

@@ -32,13 +32,13 @@ func (t *timetable) of(m *Machine) []float64 {
 	}
 	t.version, t.round = m.view.version, m.round
 	t.weights = t.weights[:0]
-	me, member := m.view.vertex[m.config.Self]
+	me, member := m.view.roster.Vertex(m.config.Self)
 	if !member {
 		return t.weights
 	}
 	mates := t.plan.Mates(me, m.round)
 	for _, n := range m.view.neighbours {
-		at, found := slices.BinarySearchFunc(mates, m.view.vertex[n.name], func(m topology.Mate, v int) int {
+		at, found := slices.BinarySearchFunc(mates, m.view.roster.VertexOf(n.name), func(m topology.Mate, v int) int {
 			return cmp.Compare(m.Peer, v)
 		})
 		weight := 0.0

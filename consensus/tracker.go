@@ -107,8 +107,8 @@ func (*tracker) resolved(*Machine, *neighbour, uint64, bool) {}
 
 func (t *tracker) save(s *State) {
 	s.Restart = t.generation
-	s.vector("tracker", t.z)
-	s.vector("moved", t.last)
+	stateVector(s.Vectors, "tracker", t.z)
+	stateVector(s.Vectors, "moved", t.last)
 }
 
 // load begins a generation if a link is down: the other end has forgotten its ledger.

@@ -20,7 +20,7 @@ type tree struct {
 // plant computes the tree over the members of the current list that this peer can reach.
 func (t *tree) plant(m *Machine, reached []bool) {
 	t.edges = nil
-	if _, member := m.view.vertex[m.config.Self]; !member {
+	if _, member := m.view.roster.Vertex(m.config.Self); !member {
 		return
 	}
 	g := m.view.graph

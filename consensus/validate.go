@@ -16,7 +16,7 @@ func (c Config) validate() error {
 			"say what is in the pool (data.samples, data.batch)",
 			c.Self, c.Pool.Samples, c.Pool.Batch)
 	}
-	if twice := c.Roster.twice; len(twice) > 0 {
+	if twice := c.Roster.Duplicates(); len(twice) > 0 {
 		return fmt.Errorf("member %q is listed twice: give every peer its own name", twice[0])
 	}
 	return nil

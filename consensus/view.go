@@ -14,7 +14,7 @@ type view struct {
 	epoch      uint64
 	version    int // rises with every Rewired
 	members    []Peer
-	vertex     map[Peer]int // of every member; shared: read, never written or ranged over
+	roster     *Roster
 	graph      *topology.Graph
 	slow       []bool // by vertex
 	neighbours []*neighbour
@@ -29,10 +29,10 @@ func (v *view) rewire(self Peer, r Rewired) {
 	if roster == nil {
 		roster = NewRoster(r.Members, r.Slow)
 	}
-	v.vertex, v.slow = roster.vertex, roster.slow
+	v.roster, v.slow = roster, roster.Slow()
 	v.version++
 	v.neighbours = nil
-	me, member := v.vertex[self]
+	me, member := v.roster.Vertex(self)
 	if !member {
 		drop(old)
 		return

@@ -45,7 +45,8 @@ func resolve(line string, aliases map[string]string) string {
 
 func moduleAPI(t *testing.T, dir string) (api []string, aliases map[string]string) {
 	t.Helper()
-	aliases = map[string]string{}
+	// Clients could not name the type of State.Stake.
+	aliases = map[string]string{"consensus.participation": "protocol.Participation"}
 	files := map[string]string{}
 	list := command(t, dir, "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...")
 	for _, line := range lines(output(t, list)) {

@@ -38,9 +38,14 @@ var baseRules = map[string]importRule{
 		pure:   true,
 	},
 	"consensus": {
-		may: []string{"vec", "topology", "internal/seed"},
+		may: []string{"consensus/...", "vec", "topology", "internal/seed"},
 		why: "the core is a function of state, time and event; whatever it imported, the simulator and the node " +
 			"would have to agree on",
+		pure: true,
+	},
+	"consensus/protocol": {
+		may:  []string{"vec", "topology"},
+		why:  "every part of the core uses these types, so they depend on none of them",
 		pure: true,
 	},
 	"train": {

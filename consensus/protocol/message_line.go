@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 // String returns the canonical line.
 func (e Estimate) String() string {

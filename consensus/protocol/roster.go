@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 // Roster tells where the members of a list are in its graph. Machines of one process can share it: a
 // network of many peers does not hold the list again at each of them. Nobody writes it.
@@ -24,3 +24,18 @@ func NewRoster(members, slow []Peer) *Roster {
 	}
 	return r
 }
+
+// Vertex returns the vertex of a peer and whether the peer is a member.
+func (r *Roster) Vertex(name Peer) (int, bool) {
+	v, ok := r.vertex[name]
+	return v, ok
+}
+
+// Slow reports by vertex which members are known to be slow.
+func (r *Roster) Slow() []bool { return r.slow }
+
+// Duplicates returns the members that are listed more than once.
+func (r *Roster) Duplicates() []Peer { return r.twice }
+
+// VertexOf returns the vertex of a member.
+func (r *Roster) VertexOf(name Peer) int { return r.vertex[name] }

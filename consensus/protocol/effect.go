@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 import "github.com/starling-ml/starling/vec"
 
@@ -167,3 +167,17 @@ func (Straggling) effect()  {}
 func (Leased) effect()      {}
 func (Pass) effect()        {}
 func (Ignored) effect()     {}
+
+// Share is the part of the pooled work that a peer does: batches are drawn from the samples at
+// [From, From+Size) of the pool, as shares of 1, and are Batch times as large as usual. Zero: the peer trains
+// on data of its own with the usual batch.
+type Share struct {
+	From, Size, Batch float64
+
+	// Under share: shards the samples are those of Shards in their order, each without the first Skip that were
+	// trained before. Shard i of Of has the samples from i*samples/Of to (i+1)*samples/Of; their order in it is one
+	// of its own in every Pass, the same for all peers.
+	Shards, Skip []int
+	Of           int
+	Pass         uint64
+}

@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 // Peer names a peer. Over libp2p it is the peer id; in simulations a short name. Sums and ties run in
 // the order of names, so names must be compared by their bytes only.
@@ -52,8 +52,8 @@ type Established struct {
 	U, V                Peer // U < V
 }
 
-// other returns the other end of an edge of a peer; "" if it is none of its edges.
-func (e Established) other(self Peer) Peer {
+// Other returns the other end of an edge of a peer; "" if it is none of its edges.
+func (e Established) Other(self Peer) Peer {
 	switch self {
 	case e.U:
 		return e.V
@@ -99,3 +99,7 @@ func (Intent) message()      {}
 func (Degree) message()      {}
 func (Done) message()        {}
 func (Speed) message()       {}
+
+// Final reports whether e is the contribution of a finished peer to the final average. A last estimate that hands
+// over a conserved sum is not one: it has a degree, because its sender still had live neighbours.
+func (e Estimate) Final() bool { return e.Last && e.Degree == 0 }

@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 // Reasons of Ignored and Lost. They are part of the event log: do not reword them.
 const (
@@ -24,4 +24,10 @@ const (
 	ReasonPoison        = "estimate out of all proportion"
 	ReasonDiverged      = "training diverged"
 	ReasonJoining       = "newcomer takes its neighbours' average"
+)
+
+// Reasons of Expel.
+const (
+	NotFinite = "nan"      // a value that is not a number, or infinite
+	Exploded  = "exploded" // a parameter out of all proportion
 )

@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 import (
 	"strings"
@@ -41,11 +41,23 @@ func drawEvent(r *rapid.T) Event {
 		return MixTook{Duration: Duration(rapid.Int64().Draw(r, "took"))}
 	case 7:
 		return Rewired{
-			Epoch: number.Draw(r, "epoch"), Members: letters(4), Graph: randomGraph(number.Draw(r, "graph"), 4),
+			Epoch: number.Draw(r, "epoch"), Members: []Peer{"a", "b", "c", "d"}, Graph: drawGraph(r, 4),
 			Slow: rapid.SliceOfN(peer, 1, 2).Draw(r, "slow"),
 		}
 	}
 	return Received{From: peer.Draw(r, "from"), Message: drawMessage(r, peer, number, vector)}
+}
+
+func drawGraph(r *rapid.T, n int) *topology.Graph {
+	g := topology.New(n)
+	for v := range n {
+		for u := range v {
+			if rapid.Bool().Draw(r, "edge") {
+				g.Add(u, v, 1)
+			}
+		}
+	}
+	return g
 }
 
 func drawMessage(

@@ -1,4 +1,4 @@
-package consensus
+package protocol
 
 import (
 	"fmt"
@@ -28,9 +28,9 @@ const MaxShards = 4096
 // MaxLeases is the length of the longest list of leases in one message.
 const MaxLeases = 96
 
-// join is what is known to a peer that has heard both. In whatever order and however often leases arrive, everybody
+// Merge is what is known to a peer that has heard both. In whatever order and however often leases arrive, everybody
 // ends up with the same.
-func (l Lease) join(other Lease) Lease {
+func (l Lease) Merge(other Lease) Lease {
 	done := max(l.Done, other.Done)
 	if other.Issued > l.Issued || (other.Issued == l.Issued && other.Holder > l.Holder) {
 		l = other
