@@ -75,7 +75,7 @@ func (l *line) float64(key string, f float64) *line {
 	return l.put(key, strconv.FormatFloat(f, 'g', -1, 64))
 }
 
-// vectorOrNone prints a vector that most messages do not have.
+// vectorOrNone prints a vector unless it is nil.
 func (l *line) vectorOrNone(key string, x []float32) *line {
 	if x == nil {
 		return l
@@ -137,7 +137,7 @@ func fingerprint(x []float32) uint64 {
 	return h.Sum64()
 }
 
-// escape makes a name one word without the characters that lines are split at.
+// escape percent-encodes the characters that separate the fields of a line.
 func escape(p Peer) string {
 	var b strings.Builder
 	for i := range len(p) {

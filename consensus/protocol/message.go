@@ -1,58 +1,49 @@
 package protocol
 
-// Peer names a peer. Over libp2p it is the peer id; in simulations a short name. Sums and ties run in
-// the order of names, so names must be compared by their bytes only.
-type Peer string
-
-// Time is a point of the driver's clock in nanoseconds since the start of the run.
-type Time int64
-
-// Duration is a length of time in nanoseconds.
-type Duration int64
-
-// Second is the unit in which people read a Duration.
-const Second Duration = 1e9
-
-// Never is the time of a Wake that is not needed.
-const Never Time = 1<<63 - 1
-
-// Message is what one peer says to another. The set is closed: Estimate, Established, Intent,
-// Degree, Done, Speed, Leases. Every message carries the membership Epoch, a fingerprint of the member list. Estimates,
-// intents and degrees concern one edge and are taken whatever the list of the sender; an Established of
-// another list closes its round but does not count for the tree.
+// Message is sent from one peer to another. It is one of Estimate, Established, Intent, Degree, Done, Speed and
+// Leases.
+//
+// Every message carries an Epoch, the fingerprint of its sender's member list. Estimate, Intent and Degree concern
+// one edge and are accepted from any epoch. An Established from another epoch closes its round but does not count
+// towards the cycle.
 type Message interface {
 	message()
 	String() string
 }
 
-// Estimate is a published estimate of the parameters, taken after training and before mixing.
+// Estimate is a peer's parameters, published after training and before mixing.
 type Estimate struct {
-	Epoch    uint64   // fingerprint of the sender's member list
-	Round    uint64   // blocks closed by the sender before this one
-	Seq      uint64   // rises by one with every publish of this sender, mid-block ones included
-	Steps    uint64   // local steps behind this estimate, in total
-	StepTime Duration // the sender's measured time of one local step; 0: not measured yet
+	Epoch    uint64
+	Round    uint64   // rounds that the sender has closed
+	Seq      uint64   // increases with every publish of the sender, including those in the middle of a block
+	Steps    uint64   // total local steps of the sender
+	StepTime Duration // measured time of one local step; 0: not measured yet
 	Degree   int      // live neighbours of the sender, for Metropolis weights
 	Loss     float32  // training loss of the last block
-	Work     int      // local steps of the block behind it; 0 in the middle of a block
+	Work     int      // local steps of the last block; 0 in the middle of a block
 	Params   []float32
-	Last     bool // the sender leaves: this carries what it hands over, and nothing follows
+	Last     bool // the sender is leaving
 
-	// What follows is zero except in the recipes and switches that need it.
-	Base   uint64    // seq of the sender's publish that Frame, Weight and Extra build on; 0: none
-	Answer uint64    // seq of the receiver's estimate that this one answers (adpsgd); 0: none
-	Weight float64   // sgp: weight given since Base; adpsgd: part of the way to move; auto: shortest step time in ns
-	Extra  []float32 // what else is averaged: the tracker or its sum since Base (gt), slow weights (noloco)
-	Frame  []byte    // the parameters in a codec's form, to be decoded on the replica of Base; Params is nil then
+	// The remaining fields are used only by some recipes and by codecs.
+
+	Base   uint64    // Seq of the sender's estimate to which Frame, Weight and Extra are relative; 0: none
+	Answer uint64    // Seq of the receiver's estimate that this one answers or acknowledges; 0: none
+	Weight float64   // sgp: weight sent since Base; adpsgd: mixing weight; auto: shortest step time in ns
+	Extra  []float32 // gt: the block's update; sgp and gt with running sums: the sum sent since Base
+	Frame  []byte    // the encoded parameters; Params is nil if it is set
 }
 
-// Established is flooded by the peer that closes a round of dybw: the tree edge {U, V} has been used.
+// Final reports whether e is the contribution of a finished peer to the final average. A last estimate that hands
+// over a conserved sum is not one: it has a degree, because its sender still had live neighbours.
+func (e Estimate) Final() bool { return e.Last && e.Degree == 0 }
+
+// Established is flooded by a peer that closes a round of dybw or aau over the edge {U, V}.
 type Established struct {
 	Epoch, Cycle, Round uint64
 	U, V                Peer // U < V
 }
 
-// Other returns the other end of an edge of a peer; "" if it is none of its edges.
+// Other returns the end of the edge opposite self, or "" if self is not an end.
 func (e Established) Other(self Peer) Peer {
 	switch self {
 	case e.U:
@@ -63,34 +54,66 @@ func (e Established) Other(self Peer) Peer {
 	return ""
 }
 
-// Intent tells a neighbour whether its estimate of this round would be mixed; an edge is active when
-// both ends say Include.
+// Intent tells a neighbour whether the sender is ready to mix that neighbour's estimate of the round. An edge is
+// active when both ends set Include.
 type Intent struct {
 	Epoch, Round uint64
 	Include      bool
 }
 
-// Degree tells an active neighbour over how many active edges the sender mixes in this round.
+// Degree tells the other end of an active edge how many active edges the sender has in the round.
 type Degree struct {
 	Epoch, Round uint64
 	Active       int
 }
 
-// Done is flooded by a peer that has finished a round, for the global barrier. With Gone it is flooded
-// by a neighbour of Peer that cannot reach it: nobody waits for Peer in this round (barrier, dybw).
+// Done is flooded by Peer when it has finished a round of the global barrier. With Gone, it is flooded by a neighbour
+// that cannot reach Peer, so that no member waits for Peer in that round.
 type Done struct {
 	Epoch, Round uint64
 	Peer         Peer
 	Gone         bool
 }
 
-// Speed is flooded by a peer whose measured speed has changed, so that all members compute the same
-// shares of the work (share: speed).
+// Speed is flooded by a peer whose measured speed has changed, so that all members divide pooled data alike.
 type Speed struct {
 	Epoch    uint64
 	Peer     Peer
-	Version  uint64   // rises with every Speed of this peer
-	StepTime Duration // of one local step with an equal share of the work
+	Version  uint64   // increases with every Speed of Peer
+	StepTime Duration // of one local step with an equal share of the batch
+}
+
+// Leases is flooded by a peer that has leased or finished shards of pooled data. A new neighbour is sent all leases.
+// With an empty List it only announces the pass.
+type Leases struct {
+	Epoch uint64
+	Pass  uint64 // over the data, counted from 1; all earlier passes are complete
+	List  []Lease
+}
+
+// Lease is the progress of one shard in a pass. It is not exclusive: several peers on one shard only waste time.
+type Lease struct {
+	Shard  int
+	Issued int  // times the shard was leased in this pass
+	Holder Peer // the latest holder; empty: none
+	Done   int  // samples trained, from the start of the shard
+}
+
+// MaxShards bounds the number of shards, because every peer stores a lease for each.
+const MaxShards = 4096
+
+// MaxLeases bounds the leases in one message.
+const MaxLeases = 96
+
+// Merge combines two reports on the same shard. It is commutative, associative and idempotent, so peers converge
+// whatever the order of messages.
+func (l Lease) Merge(other Lease) Lease {
+	done := max(l.Done, other.Done)
+	if other.Issued > l.Issued || (other.Issued == l.Issued && other.Holder > l.Holder) {
+		l = other
+	}
+	l.Done = done
+	return l
 }
 
 func (Estimate) message()    {}
@@ -99,7 +122,4 @@ func (Intent) message()      {}
 func (Degree) message()      {}
 func (Done) message()        {}
 func (Speed) message()       {}
-
-// Final reports whether e is the contribution of a finished peer to the final average. A last estimate that hands
-// over a conserved sum is not one: it has a degree, because its sender still had live neighbours.
-func (e Estimate) Final() bool { return e.Last && e.Degree == 0 }
+func (Leases) message()      {}

@@ -29,5 +29,5 @@ const (
 // Reasons of Expel.
 const (
 	NotFinite = "nan"      // a value that is not a number, or infinite
-	Exploded  = "exploded" // a parameter out of all proportion
+	Exploded  = "exploded" // a parameter far larger than any of this peer's
 )

@@ -1,19 +1,18 @@
 package protocol
 
-// Roster tells where the members of a list are in its graph. Machines of one process can share it: a
-// network of many peers does not hold the list again at each of them. Nobody writes it.
+// Roster maps members to the vertices of their graph. It is immutable, so the machines of a simulation can share one.
 type Roster struct {
-	vertex map[Peer]int // read, never ranged over
-	slow   []bool       // by vertex
-	twice  []Peer       // members that are listed again
+	vertex     map[Peer]int // read, never ranged over
+	slow       []bool       // by vertex
+	duplicates []Peer
 }
 
-// NewRoster makes the roster of a member list and of those of its members that are known to be slow.
+// NewRoster indexes a member list; slow lists the members that are known to be slow.
 func NewRoster(members, slow []Peer) *Roster {
 	r := &Roster{vertex: make(map[Peer]int, len(members)), slow: make([]bool, len(members))}
 	for i, name := range members {
 		if _, known := r.vertex[name]; known {
-			r.twice = append(r.twice, name)
+			r.duplicates = append(r.duplicates, name)
 		}
 		r.vertex[name] = i
 	}
@@ -35,7 +34,7 @@ func (r *Roster) Vertex(name Peer) (int, bool) {
 func (r *Roster) Slow() []bool { return r.slow }
 
 // Duplicates returns the members that are listed more than once.
-func (r *Roster) Duplicates() []Peer { return r.twice }
+func (r *Roster) Duplicates() []Peer { return r.duplicates }
 
 // VertexOf returns the vertex of a member.
 func (r *Roster) VertexOf(name Peer) int { return r.vertex[name] }

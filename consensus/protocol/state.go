@@ -1,46 +1,53 @@
 package protocol
 
-// State is what Restore needs. Right after a Save it describes the peer exactly, and the restored one
-// continues identically; at any other time the block in flight is trained again from the estimate.
+// State is the content of a checkpoint. A machine restored from the State taken right after a Save continues
+// identically. From any other State, it repeats the block in flight.
 //
-// Everything but Vectors encodes as JSON. Only the vector "estimate" is needed: a restored peer counts
-// the other ones that are left out as missing.
+// Everything but Vectors is stored as JSON, so the field names in this file are part of the checkpoint format. Only
+// the vector "estimate" is required.
 type State struct {
-	Now        Time // the driver's clock; a restored machine may live on another one
+	Now        Time // a restored machine may run on a different clock
 	Epoch      uint64
 	Round, Seq uint64
-	Block      uint64 // the one in flight
+	Block      uint64 // in flight
 	Steps      uint64
 	Loss       float32
 	Slow, Join bool
 	Saved      Time
-	Step       Duration // measured times
-	Timed      int      // auto: blocks in the average Step
-	Send, Mix  Duration
-	Whole      Duration // sending, without a codec
+	Step       Duration // measured time of a local step
+	Timed      int      // auto: blocks averaged in Step
+	Send, Mix  Duration // measured times of a publish and a mix
+	Whole      Duration // estimated time of a publish without a codec
 	Influence  float64
-	Influenced Time // when influence was last counted; negative: never
+	Influenced Time // of the last mix; negative: none
 	MixPeriod  Duration
 	Last       Estimate
 	Neighbours []NeighbourState
-	Pieces     int            // pulse: held pieces to come
+	Pieces     int            // pulse, auto: pieces of the held update that remain
 	Balance    BalanceState   // auto
-	Stake      Participation  // mutual: participation
+	Stake      Participation  // mutual edges
 	Tree       *TreeState     // dybw, aau
-	Exchange   *ExchangeState // adpsgd: under way; nil: none
-	Restart    uint64         // d2, gt: the round in which corrections are forgotten, or their generation
-	Next       uint64         // and the one after that
-	Restarted  uint64         // and the last one
-	With       []Peer         // and the neighbours of the last round
-	Mass       float64        // sgp: the weight
-	Gain       *GainState     // dbw
-	Division   *DivisionState // share: speed
-	Done, Gone []uint64       // barrier, dybw, aau: by vertex, 1 + latest round told
+	Exchange   *ExchangeState // adpsgd, noloco: the exchange in flight, if any
+	Restart    uint64         // d2, gt: round of the next reset; with running sums, the generation
+	Next       uint64         // d2, gt: round of the reset after that
+	Restarted  uint64         // d2, gt: round of the last reset
+	With       []Peer         // d2, gt: live neighbours in the last round
+	Mass       float64        // sgp: the push-sum weight
+	Gain       *GainState     // unused
+	Division   *DivisionState // pooled data
+	Done, Gone []uint64       // barrier, dybw, aau: by vertex, 1 + the latest round announced
 
 	Vectors map[string][]float32 `json:"-"`
 }
 
-// NeighbourState is what a peer knows of a neighbour. Liveness is not part of it: links are new.
+// SetVector stores x under name unless x is nil.
+func (s *State) SetVector(name string, x []float32) {
+	if x != nil {
+		s.Vectors[name] = x
+	}
+}
+
+// NeighbourState is the state kept for one neighbour. It excludes liveness, because links do not survive a restart.
 type NeighbourState struct {
 	Name             Peer
 	Degree           int
@@ -49,19 +56,19 @@ type NeighbourState struct {
 	Loss             float64  // auto
 	Replica          Estimate // its Params are the vector "replica/NAME"
 	Arrived          Time
-	Past             bool
+	Past             bool // Replica may predate the link
 	Used             uint64
 	Queued, Resolved uint64
 	Retry            Time
-	Share            float64
+	Share            float64 // influence
 	Letters          []LetterState
-	Missed           int          // mutual: rounds without a mix with it
-	Track            *TrackState  // frames of a codec; nil: none
-	Ledger           *LedgerState // sgp, gt with running sums; nil: none
-	Heard            *HeardState  // cutoff, dbw; nil: nothing yet
+	Missed           int          // mutual edges: rounds without a mix
+	Track            *TrackState  // codecs
+	Ledger           *LedgerState // sgp, gt with running sums
+	Heard            *HeardState  // cutoff, dbw
 }
 
-// LetterState is what a neighbour said about an open round.
+// LetterState holds a neighbour's messages for one open round.
 type LetterState struct {
 	Round    uint64
 	Estimate Estimate // Seq 0: none; its Params are the vector "letter/NAME/ROUND"
@@ -70,20 +77,20 @@ type LetterState struct {
 	Active   int
 }
 
-// TreeState is where a peer of dybw or aau is in its cycle.
+// TreeState is the progress of a cycle of dybw or aau.
 type TreeState struct {
 	Cycle, Open uint64
 	Used        [][2]int
 }
 
-// ExchangeState is an average that an adpsgd peer has asked for. What it told is the vector "exchange".
+// ExchangeState is an unanswered request for a pairwise average. The estimate sent is the vector "exchange".
 type ExchangeState struct {
 	To    Peer
 	Seq   uint64
 	Began Time
 }
 
-// HeardState is when the last estimate of a neighbour came, and the last times between two of them, oldest first.
+// HeardState holds the arrival time of a neighbour's last estimate and the recent intervals, oldest first.
 type HeardState struct {
 	Last  Time
 	Times []Duration
@@ -101,16 +108,14 @@ type BalanceState struct {
 	Lag  float64 // fraction by which updates are enlarged for the slow peers in the last mix
 }
 
-// Participation measures in how many rounds a peer takes part. Late peers that skip or abort rounds
-// apply fewer updates, and the run would converge to the optimum of the fast peers' data; dividing
-// the update by the participation rate restores the balance.
+// Participation measures how often a peer contributes an update.
 type Participation struct {
-	Gap  float64 // rounds per update, averaged; 0: no update yet
+	Gap  float64 // moving average of the rounds per update; 0: no update yet
 	Next uint64  // the round after that of the last update
 }
 
-// TrackState is what is known about the frames of one link. The vectors are "base/NAME/SEQ",
-// "flying/NAME/SEQ" and "heard/NAME/SEQ", and with "/meant" what a frame was to say.
+// TrackState is the codec state of one link. Its vectors are "base/NAME/SEQ", "flying/NAME/SEQ" and "heard/NAME/SEQ".
+// The suffix "/meant" marks the values before encoding.
 type TrackState struct {
 	Base, Flying, Heard []VersionState
 	Held                bool
@@ -118,7 +123,7 @@ type TrackState struct {
 	Turn                int
 }
 
-// VersionState is an estimate as both ends of a link have it.
+// VersionState describes an estimate that both ends of a link have decoded.
 type VersionState struct {
 	Seq  uint64
 	Core []uint32
@@ -126,52 +131,51 @@ type VersionState struct {
 	Turn int
 }
 
-// LedgerState is what a link has given and taken; its amounts are the vectors "given/NAME/I", "taken/NAME/I"
-// and "due/NAME".
+// LedgerState holds the running sums of one link. Its vectors are "given/NAME/I", "taken/NAME/I" and "due/NAME".
 type LedgerState struct {
 	Base, Sent, From, Seen, Heard uint64
 	Given, Parts, Taken           []GiftState
 	Due                           float64
 }
 
-// GiftState is one gift without its amount.
+// GiftState is one delta in a LedgerState, without its vector.
 type GiftState struct {
 	Seq           uint64
 	Weight, Scale float64
 }
 
-// DivisionState is what a peer knows of the speeds of all.
+// DivisionState holds the speeds by which pooled data are divided.
 type DivisionState struct {
 	Unit            float64
 	Measured, Since int
 	Told            []Speed
-	Rota            *RotaState // share: shards
+	Rota            *RotaState // nil without shards
 }
 
-// RotaState is what a peer knows of the shards.
+// RotaState is the lease table.
 type RotaState struct {
 	Pass   uint64
 	Told   Time
-	Leases []LeaseState // those of which something is known
+	Leases []LeaseState // of shards that were leased or trained in this pass
 	Mine   []Claim
 }
 
-// LeaseState is a lease and when it changed last.
+// LeaseState is a lease and the time of its last change.
 type LeaseState struct {
 	Lease
 	Heard Time
 }
 
-// Claim is a shard that this peer works on.
+// Claim is a shard on which this peer trains.
 type Claim struct {
 	Pass  uint64
 	Shard int
-	At    int // samples of it that were trained, by this peer or before it
+	At    int // samples trained by this peer and earlier holders
 }
 
-// Snapshot is an estimate as its origin published it, from which a peer can start that joins the run.
+// Snapshot is a published estimate from which a joining peer can start.
 type Snapshot struct {
 	Origin            Peer
 	Seq, Round, Steps uint64
-	Params            []float32 // nobody writes it
+	Params            []float32
 }

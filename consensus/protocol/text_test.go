@@ -121,7 +121,7 @@ func TestParseEventNamesWhatIsWrong(t *testing.T) {
 		"":                                   "no event word",
 		"woke":                               `"woke" is not an event`,
 		"wake at=5":                          `wake has no field "at"`,
-		"sent to=a seq=-1":                   `"-1" is not a number without sign`,
+		"sent to=a seq=-1":                   `"-1" is not an unsigned integer`,
 		"sent to=a seq=1 seq=2":              "given twice",
 		"trained steps=x":                    `"x" is not an integer`,
 		"trained loss=much":                  `"much" is not a number`,

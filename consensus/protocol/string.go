@@ -2,12 +2,13 @@ package protocol
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/starling-ml/starling/vec"
 )
 
-// String returns the canonical line.
+// String returns the canonical line, as does the String method of every effect, event and message.
 func (e Train) String() string {
 	return newLine("train").uint("block", e.Block).int("steps", int64(e.Steps)).vector("params", e.Params).
 		vectorOrNone("drift", e.Drift).float64("from", e.Share.From).float64("share", e.Share.Size).
@@ -15,10 +16,8 @@ func (e Train) String() string {
 		ints("skip", e.Share.Skip).int("of", int64(e.Share.Of)).String()
 }
 
-// String returns the canonical line.
 func (e CutTrain) String() string { return newLine("cut-train").uint("block", e.Block).String() }
 
-// String returns the canonical line.
 func (e CancelTrain) String() string { return newLine("cancel-train").uint("block", e.Block).String() }
 
 // String returns the canonical line; the message's own line follows its receiver.
@@ -26,22 +25,18 @@ func (e Send) String() string {
 	return newLine("send").peer("to", e.To).flag("replace", e.Replace).String() + " " + e.Message.String()
 }
 
-// String returns the canonical line.
 func (e Save) String() string { return newLine("save").uint("round", e.Round).String() }
 
-// String returns the canonical line.
 func (e Expel) String() string {
 	return newLine("expel").peer("peer", e.Peer).uint("seq", e.Seq).put("reason", e.Reason).
 		float32("value", e.Value).float32("usual", e.Usual).String()
 }
 
-// String returns the canonical line.
 func (e Diverged) String() string {
 	return newLine("diverged").uint("steps", e.Steps).put("what", fmt.Sprintf("%q", e.What)).
 		int("tries", int64(e.Tries)).String()
 }
 
-// String returns the canonical line.
 func (e Published) String() string {
 	l := newLine("published").uint("round", e.Round).uint("seq", e.Seq).int("steps", int64(e.Steps)).
 		float32("loss", e.Loss).int("to", int64(e.To)).flag("mid-block", e.MidBlock).
@@ -83,19 +78,16 @@ func sources(used []Source) string {
 	return strings.Join(texts, ",")
 }
 
-// String returns the canonical line.
 func (e Lost) String() string {
 	l := newLine("lost").uint("round", e.Round).int("steps", int64(e.Steps))
 	return l.put("reason", fmt.Sprintf("%q", e.Reason)).String()
 }
 
-// String returns the canonical line.
 func (e Straggling) String() string {
 	l := newLine("straggling").peer("peer", e.Peer)
 	return l.put("ratio", fmt.Sprintf("%.3g", e.Ratio)).flag("on", e.On).String()
 }
 
-// String returns the canonical line.
 func (e Leased) String() string {
 	l := newLine("leased").uint("pass", e.Pass).int("shard", int64(e.Shard)).int("sample", int64(e.Sample))
 	if e.End != "" {
@@ -104,12 +96,102 @@ func (e Leased) String() string {
 	return l.String()
 }
 
-// String returns the canonical line.
 func (p Pass) String() string {
 	return newLine("pass").uint("number", p.Number).int("done", int64(p.Done)).int("of", int64(p.Of)).String()
 }
 
-// String returns the canonical line.
 func (e Ignored) String() string {
 	return newLine("ignored").peer("from", e.From).put("reason", fmt.Sprintf("%q", e.Reason)).String()
+}
+
+func (Wake) String() string { return "wake" }
+
+// String returns the canonical line; edges are pairs of vertices.
+func (e Rewired) String() string {
+	var edges []string
+	if e.Graph != nil {
+		for _, edge := range e.Graph.Edges() {
+			edges = append(edges, strconv.Itoa(edge.U)+"-"+strconv.Itoa(edge.V))
+		}
+	}
+	l := newLine("rewired").uint("epoch", e.Epoch).peers("members", e.Members)
+	if len(edges) > 0 {
+		l.put("edges", strings.Join(edges, ","))
+	}
+	return l.peers("slow", e.Slow).String()
+}
+
+func (e Joined) String() string { return newLine("joined").peer("peer", e.Peer).String() }
+
+func (e Left) String() string { return newLine("left").peer("peer", e.Peer).String() }
+
+// String returns the canonical line; the message's own line follows its sender.
+func (e Received) String() string {
+	return newLine("received").peer("from", e.From).String() + " " + e.Message.String()
+}
+
+func (e Trained) String() string {
+	return newLine("trained").uint("block", e.Block).int("steps", int64(e.Steps)).
+		float32("loss", e.Loss).flag("untimed", e.Untimed).vector("params", e.Params).String()
+}
+
+func (e Sent) String() string { return newLine("sent").peer("to", e.To).uint("seq", e.Seq).String() }
+
+func (e SendFailed) String() string {
+	return newLine("send-failed").peer("to", e.To).uint("seq", e.Seq).String()
+}
+
+func (Leaving) String() string { return "leaving" }
+
+func (e MixTook) String() string {
+	return newLine("mix-took").int("duration", int64(e.Duration)).String()
+}
+
+func (e Estimate) String() string {
+	return newLine("estimate").uint("epoch", e.Epoch).uint("round", e.Round).uint("seq", e.Seq).
+		uint("steps", e.Steps).int("step-time", int64(e.StepTime)).int("degree", int64(e.Degree)).
+		float32("loss", e.Loss).int("work", int64(e.Work)).vector("params", e.Params).
+		uint("base", e.Base).uint("answer", e.Answer).float64("weight", e.Weight).
+		vectorOrNone("extra", e.Extra).bytes("frame", e.Frame).flag("last", e.Last).String()
+}
+
+func (e Established) String() string {
+	return newLine("established").uint("epoch", e.Epoch).uint("cycle", e.Cycle).uint("round", e.Round).
+		peer("u", e.U).peer("v", e.V).String()
+}
+
+func (i Intent) String() string {
+	return newLine("intent").uint("epoch", i.Epoch).uint("round", i.Round).flag("include", i.Include).String()
+}
+
+func (d Degree) String() string {
+	return newLine("degree").uint("epoch", d.Epoch).uint("round", d.Round).
+		int("active", int64(d.Active)).String()
+}
+
+func (d Done) String() string {
+	return newLine("done").uint("epoch", d.Epoch).uint("round", d.Round).peer("peer", d.Peer).
+		flag("gone", d.Gone).String()
+}
+
+func (s Speed) String() string {
+	return newLine("speed").uint("epoch", s.Epoch).peer("peer", s.Peer).uint("version", s.Version).
+		int("step-time", int64(s.StepTime)).String()
+}
+
+// String returns the canonical line; leases are shard:issued:holder:done.
+func (l Leases) String() string {
+	line := newLine("leases").uint("epoch", l.Epoch).uint("pass", l.Pass)
+	if len(l.List) == 0 {
+		return line.String()
+	}
+	texts := make([]string, len(l.List))
+	for i, lease := range l.List {
+		texts[i] = lease.text()
+	}
+	return line.put("list", strings.Join(texts, ",")).String()
+}
+
+func (l Lease) text() string {
+	return fmt.Sprintf("%d:%d:%s:%d", l.Shard, l.Issued, escape(l.Holder), l.Done)
 }
