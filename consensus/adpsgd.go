@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/vec"
 )
 
 // adpsgdRecipe is AD-PSGD (Lian et al. 2018, 1710.06952): at the end of a block a peer and one random
@@ -181,7 +182,7 @@ func (a *adpsgd) spare(m *Machine) (value []float32, part float64) {
 		return m.x, a.part
 	}
 	rest := 1 - a.part
-	return moveBy(m.x, float32(a.part/rest), a.open.said, m.x), a.part * rest
+	return vec.MoveBy(m.x, float32(a.part/rest), a.open.said, m.x), a.part * rest
 }
 
 // answered ends the exchange that this peer has asked for.

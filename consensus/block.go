@@ -1,6 +1,10 @@
 package consensus
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/vec"
+)
 
 // block is the local training in flight.
 type block struct {
@@ -83,7 +87,7 @@ func (m *Machine) advance(done Trained, scale float32) {
 		m.x = done.Params
 		return
 	}
-	m.x = moveBy(m.x, scale, m.block.snapshot, done.Params)
+	m.x = vec.MoveBy(m.x, scale, m.block.snapshot, done.Params)
 }
 
 // cancel throws the block in flight away.

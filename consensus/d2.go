@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/starling-ml/starling/topology"
+	"github.com/starling-ml/starling/vec"
 )
 
 // d2Recipe is D2 (Tang et al. 2018, 1803.07068). The paper's x(t+1) = W (2x(t) - x(t-1) - eta g(t) + eta
@@ -51,7 +52,7 @@ func (d *d2) apply(m *Machine, done Trained) {
 		d.again.ask(m)
 		d.c = nil
 	}
-	m.x = plus(m.x, d.c)
+	m.x = vec.Plus(m.x, d.c)
 	d.h = m.x
 }
 

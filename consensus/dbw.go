@@ -1,6 +1,10 @@
 package consensus
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/vec"
+)
 
 // dbwRecipe is DBW (Xu, Neglia, Sebastianelli 2020, 2004.14696), per peer and without a server: wait for so many
 // neighbours that the expected gain of the step, divided by the expected time, is largest. The gain of a step with k
@@ -44,7 +48,7 @@ type dbw struct {
 
 // apply learns from a block's update.
 func (d *dbw) apply(m *Machine, done Trained) {
-	d.updates = push(d.updates, difference(1, m.block.snapshot, done.Params), recent)
+	d.updates = push(d.updates, vec.Difference(1, m.block.snapshot, done.Params), recent)
 	d.forecast.apply(m, done)
 }
 

@@ -240,5 +240,5 @@ func (n *neighbour) facing(params []float32) []float32 {
 	if v == nil || v.meant == nil {
 		return params
 	}
-	return moveBy(params, 1, v.said, v.meant)
+	return vec.MoveBy(params, 1, v.said, v.meant)
 }

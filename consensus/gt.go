@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/starling-ml/starling/vec"
+
 // gtRecipe is gradient tracking in rounds: with one local step the scheme of VRL-SGD (Liang et al. 2019,
 // 1912.12844) over neighbours, with several K-GT (Liu et al. 2023, 2301.01313). A peer adds to every local
 // step what its neighbourhood's steps were more than its own:
@@ -44,7 +46,7 @@ func (g *gt) apply(m *Machine, done Trained) {
 	if m.round != before { // a round was left out
 		g.again.ask(m)
 	}
-	g.moved, g.count = add(done.Params, -1, m.block.snapshot), done.Steps
+	g.moved, g.count = vec.AddScaled(done.Params, -1, m.block.snapshot), done.Steps
 }
 
 // gather takes the estimates of the round, and with them what their blocks did. A mate that does not say

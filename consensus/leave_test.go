@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/vec"
 )
 
 // departure is a network in which one peer leaves at some moment, and is gone a while later.
@@ -38,7 +40,7 @@ func (w *network) among(f func(m *Machine, way gift)) {
 		for _, n := range m.view.neighbours {
 			if n.live {
 				more := n.ledger.underWay(&w.peers[n.name].view.find(p).ledger)
-				way.weight, way.amount = way.weight+more.weight+n.ledger.due.weight, plus(way.amount, more.amount)
+				way.weight, way.amount = way.weight+more.weight+n.ledger.due.weight, vec.Plus(way.amount, more.amount)
 			}
 		}
 		f(m, way)

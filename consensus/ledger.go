@@ -3,6 +3,8 @@ package consensus
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/starling-ml/starling/vec"
 )
 
 // ledger is what two ends of a link have given each other, for recipes whose sums over all peers must not
@@ -68,7 +70,7 @@ func (l *ledger) give(seq uint64, amount []float32, weight float64) {
 	kept := append([]gift(nil), l.given[:least]...)
 	for i, g := range l.given[least+1:] {
 		if i == 0 {
-			g.amount, g.weight = plus(l.given[least].amount, g.amount), l.given[least].weight+g.weight
+			g.amount, g.weight = vec.Plus(l.given[least].amount, g.amount), l.given[least].weight+g.weight
 		}
 		kept = append(kept, g)
 	}
@@ -92,7 +94,7 @@ func (l *ledger) since(seq uint64) gift {
 				g = g.part(l.weight(seq, g.seq))
 			}
 			all.weight += g.weight
-			all.amount = plus(all.amount, g.amount)
+			all.amount = vec.Plus(all.amount, g.amount)
 		}
 		before = g.seq
 	}
@@ -114,7 +116,7 @@ func (l *ledger) weight(after, until uint64) float64 {
 func (g gift) part(weight float64) gift {
 	if weight < g.weight {
 		if g.amount != nil {
-			g.amount = scaled(float32(weight/g.weight), g.amount)
+			g.amount = vec.Scaled(float32(weight/g.weight), g.amount)
 		}
 		g.weight = weight
 	}
@@ -224,20 +226,9 @@ func (g gift) less(earlier gift) gift {
 	switch {
 	case earlier.amount == nil:
 	case g.amount == nil:
-		g.amount = difference(1, earlier.amount, make([]float32, len(earlier.amount)))
+		g.amount = vec.Difference(1, earlier.amount, make([]float32, len(earlier.amount)))
 	default:
-		g.amount = difference(1, earlier.amount, g.amount)
+		g.amount = vec.Difference(1, earlier.amount, g.amount)
 	}
 	return g
-}
-
-// plus returns x + y, where either may be missing.
-func plus(x, y []float32) []float32 {
-	switch {
-	case x == nil:
-		return y
-	case y == nil:
-		return x
-	}
-	return add(x, 1, y)
 }

@@ -73,7 +73,7 @@ func (m *Machine) merge() []float32 {
 	if m.mixed.base == nil {
 		return mixed
 	}
-	return moveBy(m.x, 1, m.mixed.base, mixed)
+	return vec.MoveBy(m.x, 1, m.mixed.base, mixed)
 }
 
 // combine returns the origin mixed with the mix set.

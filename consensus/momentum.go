@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/starling-ml/starling/vec"
+
 // momentum is quasi-global momentum (Lin et al., 2102.04761) in displacements of whole blocks:
 // before publishing x += beta*v, and after mixing v = beta*v + (1-beta)*(x - the block's first x).
 // It follows the movement of the average instead of the local gradient.
@@ -10,7 +12,7 @@ type momentum struct {
 
 func (q *momentum) push(m *Machine) {
 	if q.v != nil {
-		m.x = add(m.x, q.beta, q.v)
+		m.x = vec.AddScaled(m.x, q.beta, q.v)
 	}
 }
 

@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/starling-ml/starling/vec"
+
 // nolocoRecipe is NoLoCo (Kolehmainen et al. 2025, 2506.10911): DiLoCo without an average over everybody. A block
 // of many local steps is one gradient of an outer optimizer with momentum, and slow weights are pulled together
 // in pairs of peers, partners drawn uniformly.
@@ -53,7 +55,7 @@ func (l *noloco) apply(m *Machine, done Trained) {
 			velocity[i] += float32(momentum * l.velocity[i])
 		}
 	}
-	l.velocity, m.x = velocity, add(slow, 1, velocity)
+	l.velocity, m.x = velocity, vec.AddScaled(slow, 1, velocity)
 }
 
 // hear moves the velocity as an exchange has moved the slow weights.
@@ -66,7 +68,7 @@ func (l *noloco) hear(m *Machine, from *neighbour, message Message) string {
 	if l.velocity == nil {
 		l.velocity = make([]float32, len(before))
 	}
-	l.velocity = moveBy(l.velocity, 1, before, m.x)
+	l.velocity = vec.MoveBy(l.velocity, 1, before, m.x)
 	return reason
 }
 

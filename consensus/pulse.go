@@ -1,5 +1,7 @@
 package consensus
 
+import "github.com/starling-ml/starling/vec"
+
 // pulse is the rule of a peer that keeps the beat of its neighbourhood although its own block may
 // last longer. With no slow peer it does what quorum does, event for event.
 //
@@ -30,7 +32,7 @@ type heldUpdate struct {
 
 // hold splits gain times the block's update into pieces and adds the first.
 func (h *heldUpdate) hold(m *Machine, done Trained, gain float64, pieces int) {
-	h.piece, h.left = difference(float32(gain/float64(pieces)), m.block.snapshot, done.Params), pieces
+	h.piece, h.left = vec.Difference(float32(gain/float64(pieces)), m.block.snapshot, done.Params), pieces
 	h.push(m, 1)
 }
 
@@ -118,7 +120,7 @@ func (h *heldUpdate) push(m *Machine, times int) {
 		h.left = 0
 	}
 	if times = min(times, h.left); times > 0 {
-		m.x = add(m.x, float32(times), h.piece)
+		m.x = vec.AddScaled(m.x, float32(times), h.piece)
 		m.block.moved = true
 		h.left -= times
 	}

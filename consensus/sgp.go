@@ -1,6 +1,10 @@
 package consensus
 
-import "math"
+import (
+	"math"
+
+	"github.com/starling-ml/starling/vec"
+)
 
 // sgpRecipe is stochastic gradient push (Assran et al. 2019, 1811.10792). A peer has a mass: a sum of
 // parameters, and a weight that the sum is to be divided by. It gives every neighbour a part of its mass
@@ -74,7 +78,7 @@ func (p *sgp) speak(m *Machine, steps int) {
 	for _, n := range m.view.neighbours {
 		if n.live {
 			part := whole * metropolis(degree, n.degree)
-			n.ledger.give(m.seq+1, scaled(float32(part), m.x), part)
+			n.ledger.give(m.seq+1, vec.Scaled(float32(part), m.x), part)
 			p.weight -= part
 		}
 	}
@@ -96,7 +100,7 @@ func (p *sgp) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) {
 	n.ledger.heard = m.round
 	if reason == "" && more.weight >= leastMass && more.amount != nil {
 		n.ledger.due.weight += more.weight
-		n.ledger.due.amount = plus(n.ledger.due.amount, more.amount)
+		n.ledger.due.amount = vec.Plus(n.ledger.due.amount, more.amount)
 	}
 	if e.Last {
 		p.absorb(m, n.ledger.due)
@@ -136,7 +140,7 @@ func (p *sgp) absorb(m *Machine, more gift) {
 		return
 	}
 	share := float32(more.weight / (p.weight + more.weight))
-	m.x = m.blend(m.x, []float32{share}, [][]float32{scaled(float32(1/more.weight), more.amount)})
+	m.x = m.blend(m.x, []float32{share}, [][]float32{vec.Scaled(float32(1/more.weight), more.amount)})
 	m.block.moved = true
 	p.weight += more.weight
 }
@@ -149,7 +153,7 @@ func (p *sgp) bequeath(m *Machine) {
 	}
 	part := p.weight / float64(m.view.live())
 	for _, n := range m.view.linkedNeighbours() {
-		n.ledger.give(m.seq+1, scaled(float32(part), m.x), part)
+		n.ledger.give(m.seq+1, vec.Scaled(float32(part), m.x), part)
 	}
 	p.weight = 0
 }
@@ -168,7 +172,7 @@ func (p *sgp) gather(m *Machine) {
 			continue
 		}
 		gave := n.replica.Estimate
-		gave.Params = scaled(float32(1/due.weight), due.amount)
+		gave.Params = vec.Scaled(float32(1/due.weight), due.amount)
 		m.take(n, &gave, n.replica.arrived, due.weight/total)
 		n.ledger.due = gift{}
 	}

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Mass is neither made nor lost: what peers have, and what was given and not counted, adds up to N.
@@ -47,7 +48,7 @@ func (l *ledger) underWay(other *ledger) gift {
 		}
 		if other.taken[i].seq == l.base { // the end counts from an earlier one still
 			way.weight += other.taken[i].weight
-			way.amount = plus(way.amount, other.taken[i].amount)
+			way.amount = vec.Plus(way.amount, other.taken[i].amount)
 		}
 	}
 	return way

@@ -25,10 +25,10 @@ type tracker struct {
 func (*tracker) steps(m *Machine) int { return m.pace.steps }
 
 func (t *tracker) apply(m *Machine, done Trained) {
-	d := difference(1, m.block.snapshot, done.Params)
-	z := plus(t.z, d)
+	d := vec.Difference(1, m.block.snapshot, done.Params)
+	z := vec.Plus(t.z, d)
 	if t.last != nil {
-		z = add(z, -1, t.last)
+		z = vec.AddScaled(z, -1, t.last)
 	}
 	t.last = d
 	degree, keep := m.view.live(), 1.0
@@ -38,16 +38,10 @@ func (t *tracker) apply(m *Machine, done Trained) {
 		}
 		w := metropolis(degree, n.degree)
 		keep -= w
-		n.ledger.give(m.seq+1, scaled(float32(w), z), 0)
+		n.ledger.give(m.seq+1, vec.Scaled(float32(w), z), 0)
 	}
-	t.z = scaled(float32(keep), z)
-	m.x = add(m.x, 1, z)
-}
-
-func scaled(by float32, x []float32) []float32 {
-	y := make([]float32, len(x))
-	vec.Axpy(y, by, x)
-	return y
+	t.z = vec.Scaled(float32(keep), z)
+	m.x = vec.AddScaled(m.x, 1, z)
 }
 
 func (t *tracker) frame(m *Machine, n *neighbour) (Estimate, bool) {
@@ -65,7 +59,7 @@ func (t *tracker) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) 
 	}
 	if generation == t.generation && (e.Extra == nil || len(e.Extra) == len(m.x)) {
 		if more, reason := n.ledger.take(e); reason == "" {
-			t.z = plus(t.z, more.amount)
+			t.z = vec.Plus(t.z, more.amount)
 		}
 	}
 	switch {
@@ -73,7 +67,7 @@ func (t *tracker) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) 
 	case n.ledger.splits(e.Answer): // what it has counted cannot be told
 		t.renew(m, t.generation+1)
 	default:
-		t.z = plus(t.z, n.ledger.settle(e.Answer).amount)
+		t.z = vec.Plus(t.z, n.ledger.settle(e.Answer).amount)
 	}
 	return e, ""
 }
@@ -94,7 +88,7 @@ func (t *tracker) bequeath(m *Machine) {
 	if t.z == nil || t.last == nil {
 		return
 	}
-	part := scaled(1/float32(m.view.live()), add(t.z, -1, t.last))
+	part := vec.Scaled(1/float32(m.view.live()), vec.AddScaled(t.z, -1, t.last))
 	for _, n := range m.view.linkedNeighbours() {
 		n.ledger.give(m.seq+1, part, 0)
 	}
