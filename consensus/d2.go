@@ -97,7 +97,7 @@ func (*d2) lost(*Machine, *neighbour)                   {}
 
 func (d *d2) save(s *State) {
 	d.again.save(s)
-	stateVector(s.Vectors, "correction", d.c)
+	s.SetVector("correction", d.c)
 }
 
 func (d *d2) load(_ *Machine, s State) {

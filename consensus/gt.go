@@ -94,8 +94,8 @@ func (*gt) lost(*Machine, *neighbour)                   {}
 
 func (g *gt) save(s *State) {
 	g.again.save(s)
-	stateVector(s.Vectors, "tracker", g.s)
-	stateVector(s.Vectors, "moved", g.moved)
+	s.SetVector("tracker", g.s)
+	s.SetVector("moved", g.moved)
 }
 
 func (g *gt) load(_ *Machine, s State) {

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/starling-ml/starling/vec"
+	"github.com/starling-ml/starling/consensus/internal/ledger"
 )
 
 // departure is a network in which one peer leaves at some moment, and is gone a while later.
@@ -30,17 +30,16 @@ func departure(r *rapid.T, t *testing.T, o Options) *network {
 }
 
 // among calls f with every living peer and what it has given to its neighbours that they have not counted.
-func (w *network) among(f func(m *Machine, way gift)) {
+func (w *network) among(f func(m *Machine, way ledger.Delta)) {
 	for _, p := range w.names {
 		m := w.peers[p]
 		if w.dead[p] {
 			continue
 		}
-		var way gift
+		var way ledger.Delta
 		for _, n := range m.view.neighbours {
 			if n.live {
-				more := n.ledger.underWay(&w.peers[n.name].view.find(p).ledger)
-				way.weight, way.amount = way.weight+more.weight+n.ledger.due.weight, vec.Plus(way.amount, more.amount)
+				way.Add(w.inTransit(p, n.name))
 			}
 		}
 		f(m, way)
@@ -52,7 +51,7 @@ func TestWhoLeavesTakesNoMass(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "sgp"})
 		total := 0.0
-		w.among(func(m *Machine, way gift) { total += m.rule.(*sgp).weight + way.weight })
+		w.among(func(m *Machine, way ledger.Delta) { total += m.rule.(*sgp).weight + way.Weight })
 		if want := float64(len(w.names)); math.Abs(total-want) > 1e-6 {
 			r.Fatalf("the mass is %v of %v", total, want)
 		}
@@ -64,12 +63,12 @@ func TestWhoLeavesTakesItsPullAlone(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "gt", RunningSums: true})
 		tracked, pulls := 0.0, 0.0
-		w.among(func(m *Machine, way gift) {
+		w.among(func(m *Machine, way ledger.Delta) {
 			rule := m.rule.(*tracker)
 			if rule.generation != 0 {
 				r.Fatalf("%s is in generation %d", m.config.Self, rule.generation)
 			}
-			tracked += first(rule.z) + first(way.amount)
+			tracked += first(rule.z) + first(way.Vector)
 			pulls += first(rule.last)
 		})
 		if math.Abs(tracked-pulls) > 1e-3 {

@@ -3,6 +3,7 @@ package consensus
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -19,13 +20,13 @@ type neighbour struct {
 	loss     float64  // auto: moving average of its training loss; 0: it reports none
 	outliers int      // consecutive estimates that were too far away; see screen
 
-	replica replica // its newest estimate here
-	past    bool    // the replica may be from before the link: the neighbour may count anew
-	used    uint64  // seq of the newest estimate mixed
-	inbox   inbox   // what it said about rounds that are still open here
-	missed  int     // mutual: rounds since the last mix with it that should have been one
-	track   track   // frames of a codec, sent and heard
-	ledger  ledger  // sums given and taken (sgp, gt with running sums)
+	replica replica       // its newest estimate here
+	past    bool          // the replica may be from before the link: the neighbour may count anew
+	used    uint64        // seq of the newest estimate mixed
+	inbox   inbox         // what it said about rounds that are still open here
+	missed  int           // mutual: rounds since the last mix with it that should have been one
+	track   track         // frames of a codec, sent and heard
+	ledger  ledger.Ledger // sums given and taken (sgp, gt with running sums)
 
 	arrivals arrivals // of its estimates (cutoff, dbw)
 

@@ -60,7 +60,7 @@ func TestWeightsWithoutMeasure(t *testing.T) {
 				t.Fatalf("%s: peer %s is at %v after %v", name, p, m.Params(), ev)
 			}
 		}
-		base := w.peers["a"].view.find("b").ledger.from // of sgp and gt
+		base := savedLedger(w.peers["a"].State(), "b").From // of sgp and gt
 		for i := range uint64(30) {
 			w.at(w.now+Time(i)*700, "a", Received{From: "b", Message: Estimate{
 				Round: w.peers["b"].Round() + i, Seq: w.peers["b"].seq + i + 1, Base: base, Answer: w.peers["a"].seq, Degree: 2,

@@ -66,7 +66,7 @@ func (n *neighbour) load(s State, saved NeighbourState) {
 	if n.live { // a new link begins with whole estimates
 		n.track.load(s, n.name, saved.Track)
 	}
-	n.ledger.load(s, n.name, saved.Ledger)
+	n.ledger.Load(s, n.name, saved.Ledger)
 	if h := saved.Heard; h != nil {
 		n.arrivals = arrivals{some: true, last: h.Last, times: h.Times}
 	}

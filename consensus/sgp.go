@@ -3,6 +3,7 @@ package consensus
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -78,14 +79,14 @@ func (p *sgp) speak(m *Machine, steps int) {
 	for _, n := range m.view.neighbours {
 		if n.live {
 			part := whole * metropolis(degree, n.degree)
-			n.ledger.give(m.seq+1, vec.Scaled(float32(part), m.x), part)
+			n.ledger.Give(m.seq+1, vec.Scaled(float32(part), m.x), part)
 			p.weight -= part
 		}
 	}
 	m.publish(steps, false)
 }
 
-func (p *sgp) frame(m *Machine, n *neighbour) (Estimate, bool) { return n.ledger.write(m.last), true }
+func (p *sgp) frame(m *Machine, n *neighbour) (Estimate, bool) { return n.ledger.Attach(m.last), true }
 
 // read counts what a neighbour gives; it is mixed at the end of the block. Parameters without
 // a weight are no honest peer's.
@@ -96,16 +97,16 @@ func (p *sgp) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) {
 	if e.Weight > mostMass*float64(len(m.view.members)) {
 		return e, ReasonMalformed
 	}
-	more, reason := n.ledger.take(e)
-	n.ledger.heard = m.round
-	if reason == "" && more.weight >= leastMass && more.amount != nil {
-		n.ledger.due.weight += more.weight
-		n.ledger.due.amount = vec.Plus(n.ledger.due.amount, more.amount)
+	more, reason := n.ledger.Take(e)
+	n.ledger.LastRound = m.round
+	if reason == "" && more.Weight >= leastMass && more.Vector != nil {
+		n.ledger.Pending.Weight += more.Weight
+		n.ledger.Pending.Vector = vec.Plus(n.ledger.Pending.Vector, more.Vector)
 	}
 	if e.Last {
-		p.absorb(m, n.ledger.due)
-		p.absorb(m, n.ledger.settle(e.Answer))
-		n.ledger = ledger{base: m.seq, heard: m.round}
+		p.absorb(m, n.ledger.Pending)
+		p.absorb(m, n.ledger.Close(e.Answer))
+		n.ledger = ledger.Open(m.seq, m.round)
 	}
 	e.Extra, e.Weight, e.Base, e.Answer = nil, 0, 0, 0
 	return e, ""
@@ -113,47 +114,47 @@ func (p *sgp) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) {
 
 func (*sgp) resolved(_ *Machine, n *neighbour, seq uint64, arrived bool) {
 	if arrived {
-		n.ledger.sent = max(n.ledger.sent, seq)
+		n.ledger.MarkSent(seq)
 	}
 }
 
 // lost takes back what has not been sent when a link fails. If it did arrive, that mass is there
 // twice, parameters and weight alike.
 func (p *sgp) lost(m *Machine, n *neighbour) {
-	p.absorb(m, n.ledger.due)
-	p.absorb(m, n.ledger.unsent())
-	n.ledger = ledger{base: m.seq, heard: m.round}
+	p.absorb(m, n.ledger.Pending)
+	p.absorb(m, n.ledger.Unsent())
+	n.ledger = ledger.Open(m.seq, m.round)
 }
 
 // rewired opens ledgers with new neighbours. One may have been a neighbour before, and know higher numbers.
 func (*sgp) rewired(m *Machine) {
 	for _, n := range m.view.neighbours {
-		if l := &n.ledger; l.base == 0 && l.seen == 0 && l.given == nil {
-			l.base, l.heard = m.seq, m.round
+		if l := &n.ledger; l.Unused() {
+			*l = ledger.Open(m.seq, m.round)
 		}
 	}
 }
 
 // absorb adds mass to this peer's own, at whatever moment.
-func (p *sgp) absorb(m *Machine, more gift) {
-	if more.weight < leastMass {
+func (p *sgp) absorb(m *Machine, more ledger.Delta) {
+	if more.Weight < leastMass {
 		return
 	}
-	share := float32(more.weight / (p.weight + more.weight))
-	m.x = m.blend(m.x, []float32{share}, [][]float32{vec.Scaled(float32(1/more.weight), more.amount)})
+	share := float32(more.Weight / (p.weight + more.Weight))
+	m.x = m.blend(m.x, []float32{share}, [][]float32{vec.Scaled(float32(1/more.Weight), more.Vector)})
 	m.block.moved = true
-	p.weight += more.weight
+	p.weight += more.Weight
 }
 
 // bequeath gives all mass away in equal parts.
 func (p *sgp) bequeath(m *Machine) {
 	for _, n := range m.view.neighbours {
-		p.absorb(m, n.ledger.due)
-		n.ledger.due = gift{}
+		p.absorb(m, n.ledger.Pending)
+		n.ledger.Pending = ledger.Delta{}
 	}
 	part := p.weight / float64(m.view.live())
 	for _, n := range m.view.linkedNeighbours() {
-		n.ledger.give(m.seq+1, vec.Scaled(float32(part), m.x), part)
+		n.ledger.Give(m.seq+1, vec.Scaled(float32(part), m.x), part)
 	}
 	p.weight = 0
 }
@@ -161,20 +162,20 @@ func (p *sgp) bequeath(m *Machine) {
 func (p *sgp) gather(m *Machine) {
 	total := p.weight
 	for _, n := range m.view.neighbours {
-		total += n.ledger.due.weight
+		total += n.ledger.Pending.Weight
 	}
 	for _, n := range m.view.neighbours {
-		due := n.ledger.due
-		if due.weight == 0 {
+		due := n.ledger.Pending
+		if due.Weight == 0 {
 			if n.live {
 				m.miss(n)
 			}
 			continue
 		}
 		gave := n.replica.Estimate
-		gave.Params = vec.Scaled(float32(1/due.weight), due.amount)
-		m.take(n, &gave, n.replica.arrived, due.weight/total)
-		n.ledger.due = gift{}
+		gave.Params = vec.Scaled(float32(1/due.Weight), due.Vector)
+		m.take(n, &gave, n.replica.arrived, due.Weight/total)
+		n.ledger.Pending = ledger.Delta{}
 	}
 	p.weight = total
 }
@@ -186,7 +187,7 @@ func (lagWait) begin(*Machine) {}
 
 func (l lagWait) open(m *Machine) bool {
 	for _, n := range m.view.neighbours {
-		if n.live && n.replica.Seq > 0 && n.ledger.heard+uint64(l.most) <= m.round {
+		if n.live && n.replica.Seq > 0 && n.ledger.LastRound+uint64(l.most) <= m.round {
 			return m.overdue()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/vec"
 )
@@ -28,30 +29,14 @@ func TestPushSumKeepsItsMass(t *testing.T) {
 			weight, sum = weight+mass, sum+mass*float64(m.Params()[0])
 			want += float64(i * i)
 			for _, n := range m.view.neighbours {
-				weight, sum = weight+n.ledger.due.weight, sum+first(n.ledger.due.amount)
-				way := n.ledger.underWay(&w.peers[n.name].view.find(p).ledger)
-				weight, sum = weight+way.weight, sum+first(way.amount)
+				way := w.inTransit(p, n.name)
+				weight, sum = weight+way.Weight, sum+first(way.Vector)
 			}
 		}
 		if math.Abs(weight-float64(n)) > 1e-9 || math.Abs(sum-want) > 1e-4*max(1, want) {
 			r.Fatalf("weight %v of %d, sum %v, want %v", weight, n, sum, want)
 		}
 	})
-}
-
-// underWay returns what the other end of a link has not counted yet.
-func (l *ledger) underWay(other *ledger) gift {
-	way := l.sum()
-	for i := len(other.taken) - 1; i >= 0; i-- {
-		if i == len(other.taken)-1 {
-			way = way.less(other.taken[i])
-		}
-		if other.taken[i].seq == l.base { // the end counts from an earlier one still
-			way.weight += other.taken[i].weight
-			way.amount = vec.Plus(way.amount, other.taken[i].amount)
-		}
-	}
-	return way
 }
 
 func first(x []float32) float64 {
@@ -154,19 +139,19 @@ func TestPushSumOverLossyLinks(t *testing.T) {
 	if weight > 1e-20 || largest < 1e6 {
 		t.Errorf("lost mail: weight %v, largest estimate %v, want nothing and diverged", weight, largest)
 	}
-	var givers, takers [6][6]ledger
+	var givers, takers [6][6]ledger.Ledger
 	weight, largest = pushes(400, func(from, to int, round uint64, amount, weight float64) (float64, float64) {
 		giver, taker := &givers[from][to], &takers[from][to]
-		giver.give(round, []float32{float32(amount)}, weight)
+		giver.Give(round, []float32{float32(amount)}, weight)
 		if lost(from, to, round) {
 			return 0, 0
 		}
-		more, reason := taker.take(giver.write(Estimate{Seq: round}))
+		more, reason := taker.Take(giver.Attach(Estimate{Seq: round}))
 		if reason != "" {
 			t.Fatal(reason)
 		}
-		giver.answered(taker.seen)
-		return float64(more.amount[0]), more.weight
+		giver.Acknowledge(round)
+		return float64(more.Vector[0]), more.Weight
 	})
 	if weight < 4 || weight > 6 || largest > 1.2 {
 		t.Errorf("over ledgers: weight %v, largest estimate %v, want almost 6 and about 1", weight, largest)
@@ -191,4 +176,33 @@ func TestPushSumStaysWithinItsRange(t *testing.T) {
 		}
 		w.run(200_000)
 	})
+}
+
+// inTransit returns what a peer has given to a neighbour and the neighbour has not mixed yet.
+func (w *network) inTransit(from, to Peer) (sum ledger.Delta) {
+	sender, receiver := w.peers[from].State(), w.peers[to].State()
+	out, in := savedLedger(sender, to), savedLedger(receiver, from)
+	for i, d := range out.Given {
+		sum.Add(ledger.Delta{Weight: d.Weight, Vector: sender.Vectors[fmt.Sprintf("given/%s/%d", to, i)]})
+	}
+	for i, d := range in.Taken {
+		vector := receiver.Vectors[fmt.Sprintf("taken/%s/%d", from, i)]
+		if i == len(in.Taken)-1 && vector != nil {
+			sum.Add(ledger.Delta{Weight: -d.Weight, Vector: vec.Scaled(-1, vector)})
+		}
+		if d.Seq == out.Base { // the receiver still counts from an earlier base
+			sum.Add(ledger.Delta{Weight: d.Weight, Vector: vector})
+		}
+	}
+	sum.Add(ledger.Delta{Weight: in.Due, Vector: receiver.Vectors["due/"+string(from)]})
+	return sum
+}
+
+func savedLedger(s State, peer Peer) LedgerState {
+	for _, n := range s.Neighbours {
+		if n.Name == peer && n.Ledger != nil {
+			return *n.Ledger
+		}
+	}
+	return LedgerState{}
 }

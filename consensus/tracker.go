@@ -1,6 +1,9 @@
 package consensus
 
-import "github.com/starling-ml/starling/vec"
+import (
+	"github.com/starling-ml/starling/consensus/internal/ledger"
+	"github.com/starling-ml/starling/vec"
+)
 
 // tracker is gradient tracking without rounds (R-FAST, Zhu et al. 2023, 2307.11617). A block is not added to
 // the estimate: it measures which way this peer's data pull. What the peer moves by is its share z of the
@@ -38,14 +41,14 @@ func (t *tracker) apply(m *Machine, done Trained) {
 		}
 		w := metropolis(degree, n.degree)
 		keep -= w
-		n.ledger.give(m.seq+1, vec.Scaled(float32(w), z), 0)
+		n.ledger.Give(m.seq+1, vec.Scaled(float32(w), z), 0)
 	}
 	t.z = vec.Scaled(float32(keep), z)
 	m.x = vec.AddScaled(m.x, 1, z)
 }
 
 func (t *tracker) frame(m *Machine, n *neighbour) (Estimate, bool) {
-	e := n.ledger.write(m.last)
+	e := n.ledger.Attach(m.last)
 	e.Weight = float64(t.generation)
 	return e, true
 }
@@ -58,16 +61,16 @@ func (t *tracker) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) 
 		t.renew(m, generation)
 	}
 	if generation == t.generation && (e.Extra == nil || len(e.Extra) == len(m.x)) {
-		if more, reason := n.ledger.take(e); reason == "" {
-			t.z = vec.Plus(t.z, more.amount)
+		if more, reason := n.ledger.Take(e); reason == "" {
+			t.z = vec.Plus(t.z, more.Vector)
 		}
 	}
 	switch {
 	case !e.Last:
-	case n.ledger.splits(e.Answer): // what it has counted cannot be told
+	case n.ledger.Merged(e.Answer): // what it has counted cannot be told
 		t.renew(m, t.generation+1)
 	default:
-		t.z = vec.Plus(t.z, n.ledger.settle(e.Answer).amount)
+		t.z = vec.Plus(t.z, n.ledger.Close(e.Answer).Vector)
 	}
 	return e, ""
 }
@@ -79,7 +82,7 @@ const mostGenerations = 1 << 50
 func (t *tracker) renew(m *Machine, generation uint64) {
 	t.generation, t.z = generation, t.last
 	for _, n := range m.view.neighbours {
-		n.ledger = ledger{}
+		n.ledger = ledger.Ledger{}
 	}
 }
 
@@ -90,7 +93,7 @@ func (t *tracker) bequeath(m *Machine) {
 	}
 	part := vec.Scaled(1/float32(m.view.live()), vec.AddScaled(t.z, -1, t.last))
 	for _, n := range m.view.linkedNeighbours() {
-		n.ledger.give(m.seq+1, part, 0)
+		n.ledger.Give(m.seq+1, part, 0)
 	}
 	t.z, t.last = nil, nil
 }
@@ -101,8 +104,8 @@ func (*tracker) resolved(*Machine, *neighbour, uint64, bool) {}
 
 func (t *tracker) save(s *State) {
 	s.Restart = t.generation
-	stateVector(s.Vectors, "tracker", t.z)
-	stateVector(s.Vectors, "moved", t.last)
+	s.SetVector("tracker", t.z)
+	s.SetVector("moved", t.last)
 }
 
 // load begins a generation if a link is down: the other end has forgotten its ledger.

@@ -48,6 +48,11 @@ var baseRules = map[string]importRule{
 		why:  "every part of the core uses these types, so they depend on none of them",
 		pure: true,
 	},
+	"consensus/internal/ledger": {
+		may:  []string{"consensus/protocol", "vec"},
+		why:  "running sums concern one link and need no machine",
+		pure: true,
+	},
 	"train": {
 		may:    []string{"vec", "train/draw", "internal/seed"},
 		others: []string{gonum},

@@ -1,36 +1,38 @@
-package consensus
+package ledger
 
 import (
 	"math"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // What one end takes is what the other gave, whatever is lost or repeated on the way.
 func TestLedgersLoseNothing(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		var giver, taker ledger
+		var giver, taker Ledger
 		given, taken := 0.0, 0.0
 		for seq := uint64(1); seq <= 60; seq++ {
 			amount := float64(rapid.IntRange(1, 9).Draw(r, "amount"))
-			giver.give(seq, []float32{float32(amount)}, amount)
+			giver.Give(seq, []float32{float32(amount)}, amount)
 			given += amount
-			e := giver.write(Estimate{Seq: seq})
+			e := giver.Attach(protocol.Estimate{Seq: seq})
 			for range rapid.IntRange(0, 2).Draw(r, "arrives") {
-				if more, reason := taker.take(e); reason == "" {
-					taken += more.weight
-					if float64(more.amount[0]) != more.weight {
-						r.Fatalf("took %v with the weight %v", more.amount, more.weight)
+				if more, reason := taker.Take(e); reason == "" {
+					taken += more.Weight
+					if float64(more.Vector[0]) != more.Weight {
+						r.Fatalf("took %v with the weight %v", more.Vector, more.Weight)
 					}
 				}
 			}
 			if rapid.Bool().Draw(r, "answers") {
-				giver.answered(taker.seen)
+				giver.Acknowledge(taker.seen)
 			}
 		}
-		if more, reason := taker.take(giver.write(Estimate{Seq: 61})); reason == "" {
-			taken += more.weight
+		if more, reason := taker.Take(giver.Attach(protocol.Estimate{Seq: 61})); reason == "" {
+			taken += more.Weight
 		}
 		if taken != given {
 			r.Fatalf("%v was given and %v taken", given, taken)
@@ -38,19 +40,19 @@ func TestLedgersLoseNothing(t *testing.T) {
 	})
 	// One end that opens its ledger anew names where, and the other one counts from there. What is on its way
 	// from before is not counted any more.
-	var giver, taker ledger
-	giver.give(1, []float32{2}, 1)
-	early := giver.write(Estimate{Seq: 1})
-	if _, reason := taker.take(early); reason != "" {
+	var giver, taker Ledger
+	giver.Give(1, []float32{2}, 1)
+	early := giver.Attach(protocol.Estimate{Seq: 1})
+	if _, reason := taker.Take(early); reason != "" {
 		t.Fatal(reason)
 	}
-	giver = ledger{base: 2}
-	giver.give(4, []float32{3}, 1)
-	if more, reason := taker.take(giver.write(Estimate{Seq: 4})); reason != "" || more.weight != 1 || more.amount[0] != 3 {
+	giver = Ledger{base: 2}
+	giver.Give(4, []float32{3}, 1)
+	if more, reason := taker.Take(giver.Attach(protocol.Estimate{Seq: 4})); reason != "" || more.Weight != 1 || more.Vector[0] != 3 {
 		t.Errorf("a ledger opened anew: %v, %q", more, reason)
 	}
 	early.Seq = 5
-	if _, reason := taker.take(early); reason != ReasonNoBase {
+	if _, reason := taker.Take(early); reason != protocol.ReasonNoBase {
 		t.Errorf("a sum from before: %q", reason)
 	}
 }
@@ -59,22 +61,22 @@ func TestLedgersLoseNothing(t *testing.T) {
 func TestLedgersOverLongLinks(t *testing.T) {
 	for _, way := range []int{1, 7, 20, 150} {
 		for _, every := range []uint64{1, 10} { // estimates of the giver for one of the taker
-			var giver, taker ledger
-			var there, back []Estimate
+			var giver, taker Ledger
+			var there, back []protocol.Estimate
 			longest := 0.0
 			for seq := uint64(1); seq <= 4000; seq++ {
-				giver.give(seq, []float32{1}, 1)
-				there = append(there, giver.write(Estimate{Seq: seq}))
+				giver.Give(seq, []float32{1}, 1)
+				there = append(there, giver.Attach(protocol.Estimate{Seq: seq}))
 				longest = max(longest, there[len(there)-1].Weight)
 				if seq%every == 0 {
-					back = append(back, taker.write(Estimate{Seq: seq}))
+					back = append(back, taker.Attach(protocol.Estimate{Seq: seq}))
 				}
 				if len(there) > way {
-					taker.take(there[0])
+					taker.Take(there[0])
 					there = there[1:]
 				}
 				if len(back) > (way+int(every)-1)/int(every) {
-					giver.answered(back[0].Answer)
+					giver.Acknowledge(back[0].Answer)
 					back = back[1:]
 				}
 			}
@@ -90,15 +92,15 @@ func TestLedgersOverLongLinks(t *testing.T) {
 // its weight, and amounts in that proportion.
 func TestLedgersSettleLate(t *testing.T) {
 	for counted := uint64(0); counted <= 100; counted++ {
-		var giver ledger
+		var giver Ledger
 		for seq := uint64(1); seq <= 100; seq++ {
-			giver.give(seq, []float32{3 * float32(seq)}, float64(seq))
+			giver.Give(seq, []float32{3 * float32(seq)}, float64(seq))
 		}
-		back := giver.settle(counted)
-		if want := float64(100*101/2 - counted*(counted+1)/2); back.weight != want {
-			t.Errorf("%d counted: %v came back, want %v", counted, back.weight, want)
-		} else if want > 0 && math.Abs(float64(back.amount[0])/want-3) > 1e-5 {
-			t.Errorf("%d counted: the amount %v with the weight %v, want three times that", counted, back.amount, want)
+		back := giver.Close(counted)
+		if want := float64(100*101/2 - counted*(counted+1)/2); back.Weight != want {
+			t.Errorf("%d counted: %v came back, want %v", counted, back.Weight, want)
+		} else if want > 0 && math.Abs(float64(back.Vector[0])/want-3) > 1e-5 {
+			t.Errorf("%d counted: the amount %v with the weight %v, want three times that", counted, back.Vector, want)
 		}
 	}
 }
