@@ -41,7 +41,7 @@ func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
 		p := newPlane(t, Options{Recipe: "choco"}, 0.02)
 		if forgetful {
 			for _, m := range p.peers {
-				m.link = &forgetting{framed{codec: m.options.Codec}}
+				m.link = &forgetting{m.link}
 			}
 		}
 		return p.settled(400_000)
@@ -52,13 +52,13 @@ func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
 }
 
 // forgetting sends the largest values of the estimate, and zeros for the others.
-type forgetting struct{ framed }
+type forgetting struct{ link }
 
 func (f *forgetting) frame(m *Machine, n *neighbour) (Estimate, bool) {
 	zero := make([]float32, len(m.x))
 	e := m.last
 	top := slices.Clone(zero)
-	for _, i := range vec.Largest(e.Params, zero, share(f.codec.Keep, len(zero))) {
+	for _, i := range vec.Largest(e.Params, zero, (len(zero)+4)/5) {
 		top[i] = e.Params[i]
 	}
 	e.Params = top

@@ -3,6 +3,7 @@ package consensus
 import (
 	"fmt"
 
+	"github.com/starling-ml/starling/consensus/codec"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -14,32 +15,13 @@ func (m *Machine) gamma() float64 {
 	return m.options.Gamma
 }
 
-// safeGamma returns a gamma that a codec bears. What has not been sent yet is missing from all mixes, so
-// the less a frame carries of it, the smaller the steps have to be. The core set of slim is old.
-func safeGamma(c vec.Codec) float64 {
-	switch c.Kind {
-	case vec.TopK:
-		return min(1, 1.5*c.Keep)
-	case vec.Slim:
-		return 0.6 * c.Keep
-	case vec.Fragment:
-		return 1 / float64(c.Parts)
-	default:
-		return 1
-	}
-}
-
-// mostGamma returns the largest gamma that is let through. Runs of ours with momentum 0.5 converged up to it
-// and diverged at 1.3 times as much.
-func mostGamma(c vec.Codec) float64 { return min(1, 1.5*safeGamma(c)) }
-
 // defaultCodec fills in what belongs to a codec.
 func defaultCodec(o *Options) {
 	if o.Codec.Kind == vec.Dense || o.Codec.Check() != nil {
 		return
 	}
 	o.Codec = o.Codec.WithDefaults()
-	setDefault(&o.Gamma, safeGamma(o.Codec))
+	setDefault(&o.Gamma, codec.DefaultGamma(o.Codec))
 }
 
 // codecPiece is what a codec asks of a recipe.
@@ -66,9 +48,9 @@ func (o Options) undersent() error {
 		return fmt.Errorf("codec: %w", err)
 	}
 	c := o.Codec.WithDefaults()
-	if most := mostGamma(c); o.Gamma > most {
+	if most := codec.MaxGamma(c); o.Gamma > most {
 		return fmt.Errorf("gamma %.4g with codec %s: mixing outruns what the frames carry and the peers diverge; "+
-			"give %.3g, or leave it out", o.Gamma, c.Kind, safeGamma(c))
+			"give %.3g, or leave it out", o.Gamma, c.Kind, codec.DefaultGamma(c))
 	}
 	return nil
 }

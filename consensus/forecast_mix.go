@@ -42,7 +42,7 @@ func (onTime) catchUp(m *Machine) {
 	for _, n := range m.view.neighbours {
 		if n.live && n.fresh() && n.replica.Seq-n.used > 1 {
 			weights = append(weights, float32(m.gamma()*metropolis(degree, n.degree)))
-			inputs = append(inputs, n.facing(n.replica.Params))
+			inputs = append(inputs, n.track.Compensate(n.replica.Params))
 		}
 	}
 	if inputs != nil {

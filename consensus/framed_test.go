@@ -1,14 +1,17 @@
 package consensus
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/consensus/codec"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/vec"
-	"pgregory.net/rapid"
 )
 
 // plane is a network of eight peers in 512 dimensions, each of which pulls to a point of its own.
@@ -122,7 +125,7 @@ func TestCodecsReachTheOptimum(t *testing.T) {
 		{Kind: vec.Fragment},
 		{Kind: vec.Fragment, Parts: 8},
 	} {
-		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: safeGamma(c.WithDefaults())}
+		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: codec.DefaultGamma(c.WithDefaults())}
 		got := newPlane(t, o, rate).settled(until)
 		o.Codec = vec.Codec{}
 		dense := newPlane(t, o, rate).settled(until)
@@ -148,7 +151,7 @@ func TestFewValuesNeedASmallGamma(t *testing.T) {
 		if got := newPlane(t, o, 0.02).settled(400_000); got < 1 {
 			t.Errorf("%+v with gamma %v settles %.3g from the optimum although it is refused", c.codec, c.gamma, got)
 		}
-		o.Gamma, o.Momentum = mostGamma(c.codec.WithDefaults()), 0.5
+		o.Gamma, o.Momentum = codec.MaxGamma(c.codec.WithDefaults()), 0.5
 		if _, err := Compose(o, nil); err != nil {
 			t.Error(err)
 		}
@@ -159,19 +162,19 @@ func TestFewValuesNeedASmallGamma(t *testing.T) {
 }
 
 // blind adds differences up without asking what they build on, as over a stream that never loses anything.
-type blind struct{ framed }
+type blind struct{ link }
 
 func (b *blind) frame(m *Machine, n *neighbour) (Estimate, bool) {
-	e := b.write(m, n, m.last)
+	e, _ := b.link.frame(m, n)
 	b.resolved(m, n, e.Seq, true)
 	return e, true
 }
 
 func (b *blind) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) {
-	if last := len(n.track.heard) - 1; last >= 0 {
-		e.Base = n.track.heard[last].seq
+	if n.replica.Seq > 0 {
+		e.Base = n.replica.Seq
 	}
-	return b.framed.read(m, n, e)
+	return b.link.read(m, n, e)
 }
 
 // Differences of int8 with 5 % of them lost and nobody told go wrong when they are added up, and do no harm
@@ -185,13 +188,13 @@ func TestSilentLossDoesNotAddUp(t *testing.T) {
 		p.vanish = func(Peer, Peer) bool { return random.Float64() < 0.05 }
 		if naive {
 			for _, m := range p.peers {
-				m.link = &blind{framed{codec: m.options.Codec}}
+				m.link = &blind{m.link}
 			}
 		}
 		return p.settled(until)
 	}
 	for _, c := range []vec.Codec{{Kind: vec.Int8}, {Kind: vec.TopK}, {Kind: vec.Slim}, {Kind: vec.Fragment}} {
-		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: safeGamma(c.WithDefaults())}
+		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: codec.DefaultGamma(c.WithDefaults())}
 		exact := newPlane(t, o, 0.02).settled(until)
 		if got := run(o, false); got > 1.2*exact {
 			t.Errorf("%s: 5 %% lost settles %.3g from the optimum, none lost %.3g", c.Kind, got, exact)
@@ -223,13 +226,16 @@ func TestReplicasAreWhatWasSaid(t *testing.T) {
 		}
 		said := map[[2]Peer]map[uint64][]float32{}
 		w.check = func(p Peer, m *Machine, _ Event, _ []Effect) {
-			for _, n := range m.view.neighbours {
+			s := m.State()
+			for i, n := range m.view.neighbours {
 				out, in := [2]Peer{p, n.name}, [2]Peer{n.name, p}
-				if v := n.track.told(); v != nil {
+				if track := s.Neighbours[i].Track; track != nil {
 					if said[out] == nil {
 						said[out] = map[uint64][]float32{}
 					}
-					said[out][v.seq] = v.said
+					for _, v := range track.Flying {
+						said[out][v.Seq] = s.Vectors[fmt.Sprintf("flying/%s/%d", n.name, v.Seq)]
+					}
 				}
 				if seq := n.replica.Seq; seq > 0 && !slices.Equal(n.replica.Params, said[in][seq]) {
 					r.Fatalf("%s has something else of %s than publish %d", p, n.name, seq)

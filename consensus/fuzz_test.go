@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/codec"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -34,14 +35,18 @@ func FuzzFrame(f *testing.F) {
 		return m
 	}
 	for k, kind := range framing {
-		m := receiver(f, kind)
+		coder, link := codec.New(vec.Codec{Kind: kind}.WithDefaults(), "b", size, false), &codec.Link{}
+		encode := func(seq uint64, x []float32) []byte {
+			defer coder.Resolve(link, seq, true)
+			return coder.Encode(link, Estimate{Seq: seq, Params: x}, false).Frame
+		}
+		encode(1, whole)
 		moved := slices.Clone(whole)
 		moved[3], moved[30] = 9, -0.5
-		link := m.link.(*framed)
-		first, base := link.encode(m, Estimate{Seq: 2, Params: moved}, &version{seq: 1, said: whole})
+		first := encode(2, moved)
 		moved = slices.Clone(moved)
 		moved[4] = 1
-		second, _ := link.encode(m, Estimate{Seq: 3, Params: moved}, base)
+		second := encode(3, moved)
 		f.Add(uint8(k), first, second)
 		f.Add(uint8(k), first[:len(first)-1], first)
 	}

@@ -20,7 +20,7 @@ func (m *Machine) take(n *neighbour, e *Estimate, arrived Time, weight float64) 
 		Age: Duration(m.now - arrived), Staleness: int64(m.round) - int64(e.Round), Fresh: e.Seq > n.used,
 	})
 	m.mixed.weights = append(m.mixed.weights, float32(weight))
-	m.mixed.inputs = append(m.mixed.inputs, n.facing(e.Params))
+	m.mixed.inputs = append(m.mixed.inputs, n.track.Compensate(e.Params))
 	n.used = max(n.used, e.Seq)
 }
 

@@ -3,6 +3,7 @@ package consensus
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/codec"
 	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/topology"
 )
@@ -25,7 +26,7 @@ type neighbour struct {
 	used    uint64        // seq of the newest estimate mixed
 	inbox   inbox         // what it said about rounds that are still open here
 	missed  int           // mutual: rounds since the last mix with it that should have been one
-	track   track         // frames of a codec, sent and heard
+	track   codec.Link    // frames of a codec, sent and heard
 	ledger  ledger.Ledger // sums given and taken (sgp, gt with running sums)
 
 	arrivals arrivals // of its estimates (cutoff, dbw)

@@ -64,7 +64,7 @@ func (n *neighbour) load(s State, saved NeighbourState) {
 	}
 	n.past = saved.Past || !n.live
 	if n.live { // a new link begins with whole estimates
-		n.track.load(s, n.name, saved.Track)
+		n.track.Load(s, n.name, saved.Track)
 	}
 	n.ledger.Load(s, n.name, saved.Ledger)
 	if h := saved.Heard; h != nil {

@@ -50,7 +50,7 @@ func stateNeighbour(s map[string][]float32, n *neighbour) NeighbourState {
 		Name: n.name, Degree: n.degree, StepTime: n.stepTime, Slow: n.slow, Loss: n.loss,
 		Replica: stateStrip(s, n.replica.Estimate, "replica/"+string(n.name)), Arrived: n.replica.arrived,
 		Past: n.past, Used: n.used, Queued: n.queued, Resolved: n.resolved, Retry: n.retry, Share: n.share,
-		Track: stateTrack(s, n), Ledger: n.ledger.Save(&State{Vectors: s}, n.name), Heard: n.arrivals.save(), Missed: n.missed,
+		Track: n.track.Save(&State{Vectors: s}, n.name), Ledger: n.ledger.Save(&State{Vectors: s}, n.name), Heard: n.arrivals.save(), Missed: n.missed,
 	}
 	for _, l := range n.inbox {
 		letter := LetterState{Round: l.round, Arrived: l.arrived, Intent: int8(l.intent), Active: l.active}

@@ -3,6 +3,7 @@ package consensus
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/codec"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
 )
@@ -70,6 +71,6 @@ func (m *Machine) switches() {
 		m.shield = &shield{rule: m.options.Robust, attackers: m.options.Attackers}
 	}
 	if m.options.Codec.Kind != vec.Dense {
-		m.link = &framed{codec: m.options.Codec}
+		m.link = &framed{codec.New(m.options.Codec, m.config.Self, len(m.x), m.replace)}
 	}
 }

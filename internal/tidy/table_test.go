@@ -53,6 +53,11 @@ var baseRules = map[string]importRule{
 		why:  "running sums concern one link and need no machine",
 		pure: true,
 	},
+	"consensus/codec": {
+		may:  []string{"consensus/protocol", "vec", "internal/seed"},
+		why:  "compression concerns one link and needs no machine",
+		pure: true,
+	},
 	"train": {
 		may:    []string{"vec", "train/draw", "internal/seed"},
 		others: []string{gonum},

@@ -1,0 +1,209 @@
+// Package codec compresses the estimates on a link, with error feedback (CHOCO, 1902.00340; DoubleSqueeze,
+// 1905.05957). Package vec has the byte formats of the dense, sparse and quantised encodings.
+//
+// A frame holds the difference from a base, an earlier estimate that the receiver is known to have. Whatever a frame
+// omits is therefore part of the next difference. Each frame names its base. A receiver that lacks the base reports
+// that and is sent the full estimate, so silent losses do not accumulate.
+package codec
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
+)
+
+// Coder encodes and decodes the estimates of one peer.
+type Coder struct {
+	codec   vec.Codec
+	self    protocol.Peer
+	size    int  // parameters in an estimate
+	replace bool // a newer estimate may replace a queued one
+
+	// The frame encoded last is reused for links with the same base.
+	cached struct {
+		base, result *version
+		frame        []byte
+	}
+}
+
+// Link is the codec state for one neighbour. The zero value is a new link, which starts with a full estimate.
+type Link struct {
+	base     *version   // newest sent version that has arrived
+	inFlight []*version // sent after base, oldest first
+	deferred bool       // a publish waits for a version in flight
+	lastFull uint64     // sequence number of the last estimate sent in full
+	fragment int        // codec block: the next fragment to send
+
+	received  []*version // the neighbour's versions that a frame may use as its base
+	undecoded uint64     // sequence number of the neighbour's last estimate, if decoding it failed
+}
+
+// version is an estimate as the receiver decodes it.
+type version struct {
+	seq      uint64
+	decoded  []float32
+	exact    []float32 // at the sender, the estimate before encoding; nil if it was sent in full
+	core     []uint32  // codec slim: indices that both ends know
+	coreAge  int       // codec slim: frames that have used core
+	fragment int       // codec block: the fragment that this version updated
+}
+
+// Bounds on the versions of a link. An uplink queues fewer estimates for one neighbour.
+const (
+	maxInFlight = 8
+	maxReceived = 16
+)
+
+// New returns a coder for estimates of size parameters. The codec must have its defaults filled in. With replace, the
+// uplink may drop a queued estimate in favour of a newer one.
+func New(c vec.Codec, self protocol.Peer, size int, replace bool) *Coder {
+	return &Coder{codec: c, self: self, size: size, replace: replace}
+}
+
+// Congested reports whether the link must resolve a version in flight before it takes another.
+func (c *Coder) Congested(l *Link) bool {
+	// A second full estimate could replace the first in the queue while a frame already uses the first as its base.
+	awaitsBase := c.replace && l.base == nil && len(l.inFlight) > 0 && c.needsBase()
+	return awaitsBase || len(l.inFlight) >= maxInFlight
+}
+
+func (c *Coder) needsBase() bool { return c.codec.Kind != vec.BF16 }
+
+// Defer records that a publish was withheld from a congested link.
+func (l *Link) Defer() { l.deferred = true }
+
+// Deferred reports whether a withheld publish has yet to be encoded.
+func (l *Link) Deferred() bool { return l.deferred }
+
+// Encode returns e as it is sent over the link. With full, the link's base is not used.
+func (c *Coder) Encode(l *Link, e protocol.Estimate, full bool) protocol.Estimate {
+	l.deferred = false
+	l.fragment %= max(1, c.codec.Parts) // a checkpoint may have had more fragments
+	e.Answer = l.undecoded
+	base := l.base
+	if full {
+		base = nil
+	}
+	if v := c.cached.result; v == nil || c.cached.base != base || v.fragment != l.fragment || v.seq != e.Seq {
+		c.cached.frame, c.cached.result = c.encodeFrame(e, base, l.fragment)
+		c.cached.base, c.cached.result.fragment = base, l.fragment
+	}
+	if !c.replace { // otherwise Resolve advances, so that replacement cannot drop the same fragment every time
+		l.fragment++
+	}
+	l.forget(e.Seq)
+	l.inFlight = append(l.inFlight, c.cached.result)
+	if c.cached.frame == nil {
+		l.lastFull = e.Seq
+		return e
+	}
+	e.Params, e.Frame = nil, c.cached.frame
+	if c.needsBase() {
+		e.Base = base.seq
+	}
+	return e
+}
+
+// Resolve records that estimate seq has arrived, which makes it the base, or that it never will.
+func (c *Coder) Resolve(l *Link, seq uint64, arrived bool) {
+	if !arrived {
+		l.forget(seq)
+	} else if i := index(l.inFlight, seq); i >= 0 {
+		l.base, l.inFlight = l.inFlight[i], l.inFlight[i+1:]
+		if c.replace {
+			l.fragment = l.base.fragment + 1
+		}
+	}
+}
+
+// Decode replaces the frame in e by its parameters, or returns the reason why it cannot. If resync is true, one end
+// lacks a base, and the caller should send its last estimate again under a new sequence number.
+func (c *Coder) Decode(l *Link, from protocol.Peer, e *protocol.Estimate) (reason string, resync bool) {
+	if resync = e.Answer > l.lastFull; resync {
+		l.base, l.inFlight = nil, nil
+	}
+	v, reason := c.decodeVersion(l, from, *e)
+	if reason != "" {
+		l.undecoded = e.Seq
+		return reason, resync || reason == protocol.ReasonNoBase
+	}
+	l.undecoded = 0
+	l.remember(v, e.Base)
+	e.Params, e.Frame, e.Base, e.Answer = v.decoded, nil, 0, 0
+	return "", resync
+}
+
+func (c *Coder) decodeVersion(l *Link, from protocol.Peer, e protocol.Estimate) (*version, string) {
+	if e.Frame == nil {
+		if len(e.Params) != c.size {
+			return nil, protocol.ReasonWrongLength
+		}
+		return &version{seq: e.Seq, decoded: e.Params}, ""
+	}
+
+	var base *version
+	if c.needsBase() {
+		i := index(l.received, e.Base)
+		if i < 0 {
+			return nil, protocol.ReasonNoBase
+		}
+		base = l.received[i]
+	}
+	v, err := c.decodeFrame(from, e.Seq, e.Frame, base)
+	if err != nil {
+		return nil, protocol.ReasonMalformed
+	}
+	return v, ""
+}
+
+// Compensate returns the neighbour's parameters shifted by the encoding error of the last frame sent to it. A mix
+// then compares the decoded estimates of both ends, so compression does not move their mean.
+func (l *Link) Compensate(params []float32) []float32 {
+	v := l.base
+	if len(l.inFlight) > 0 {
+		v = l.inFlight[len(l.inFlight)-1]
+	}
+	if v == nil || v.exact == nil {
+		return params
+	}
+	return vec.MoveBy(params, 1, v.decoded, v.exact)
+}
+
+// remember adds a received version and drops those that no later frame can use as its base.
+func (l *Link) remember(v *version, base uint64) {
+	kept := make([]*version, 0, len(l.received)+1)
+	for i, old := range l.received {
+		if old.seq >= base && old.seq != v.seq && base != 0 && (len(l.received) < maxReceived || i != 1) {
+			kept = append(kept, old)
+		}
+	}
+	l.received = append(kept, v)
+}
+
+func (l *Link) forget(seq uint64) {
+	l.inFlight = slices.DeleteFunc(l.inFlight, func(v *version) bool { return v.seq == seq })
+}
+
+func index(versions []*version, seq uint64) int {
+	return slices.IndexFunc(versions, func(v *version) bool { return v.seq == seq })
+}
+
+// DefaultGamma returns a consensus step size at which the codec converges. The less of the difference a frame
+// carries, the smaller the step must be. Slim needs less than top-k because its core set is stale.
+func DefaultGamma(c vec.Codec) float64 {
+	switch c.Kind {
+	case vec.TopK:
+		return min(1, 1.5*c.Keep)
+	case vec.Slim:
+		return 0.6 * c.Keep
+	case vec.Fragment:
+		return 1 / float64(c.Parts)
+	default:
+		return 1
+	}
+}
+
+// MaxGamma returns the largest accepted step size. Simulations with momentum 0.5 converge up to it and diverge at
+// 1.3 times as much.
+func MaxGamma(c vec.Codec) float64 { return min(1, 1.5*DefaultGamma(c)) }
