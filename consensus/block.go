@@ -33,7 +33,7 @@ func (m *Machine) begin() {
 		train.Drift = d.drift(m)
 	}
 	if m.division != nil {
-		m.block.share = m.division.next(m)
+		m.block.share = m.division.Next(m.block.asked)
 		train.Share = m.block.share
 	}
 	m.emit(train)
@@ -73,7 +73,7 @@ func (m *Machine) trained(done Trained) {
 		m.tryPublish(done.Steps, false)
 	}
 	if m.division != nil {
-		m.division.trained(m, took, done.Steps)
+		m.division.Trained(took, done.Steps)
 	}
 	m.phase, m.waited = waiting, m.now
 	m.wait.begin(m)

@@ -5,7 +5,11 @@
 // fills in; see recipe.go. Nothing here blocks, reads a clock or touches a file.
 package consensus
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus/shard"
+)
 
 // Machine is one peer. It is not safe for concurrent use.
 //
@@ -55,15 +59,15 @@ type Machine struct {
 	trouble   trouble // blocks that diverged lately
 	conserves bool    // sums over all peers must not change
 
-	flight    flight     // the last publish on its way out
-	replace   bool       // a newer estimate replaces one still queued
-	skipBusy  bool       // no publish while the uplink is busy
-	cause     Peer       // whose message this Step took; empty for other events
-	stays     bool       // the next Step begins with a publish for another round, without a block before it
-	momentum  *momentum  // nil: none
-	timetable *timetable // nil: every neighbour is a mate in every round
-	shield    *shield    // nil: the plain average
-	division  *division  // of pooled work; nil: everybody has data of its own
+	flight    flight         // the last publish on its way out
+	replace   bool           // a newer estimate replaces one still queued
+	skipBusy  bool           // no publish while the uplink is busy
+	cause     Peer           // whose message this Step took; empty for other events
+	stays     bool           // the next Step begins with a publish for another round, without a block before it
+	momentum  *momentum      // nil: none
+	timetable *timetable     // nil: every neighbour is a mate in every round
+	shield    *shield        // nil: the plain average
+	division  *shard.Divider // of pooled work; nil: everybody has data of its own
 }
 
 // phase says what the peer is doing.

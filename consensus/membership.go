@@ -10,7 +10,7 @@ func (m *Machine) rewired(r Rewired) {
 		}
 	}
 	if m.division != nil {
-		m.division.rewired(m)
+		m.division.Rewired()
 	}
 	if w, ok := m.rule.(rewirer); ok {
 		w.rewired(m)
@@ -31,7 +31,7 @@ func (m *Machine) greet(n *neighbour) {
 	}
 	m.rule.greet(m, n)
 	if m.division != nil {
-		m.division.greet(m, n)
+		m.division.LinkUp(n.name)
 	}
 }
 

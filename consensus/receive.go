@@ -23,11 +23,15 @@ func (m *Machine) hear(n *neighbour, message Message) string {
 		return m.receivedEstimate(n, message)
 	case Speed:
 		if m.division != nil {
-			return m.division.hear(m, n, message)
+			reason := m.division.ReceiveSpeed(n.name, message)
+			if reason == ReasonNotMember {
+				m.held.keep(n.name, message)
+			}
+			return reason
 		}
 	case Leases:
-		if m.division != nil && m.division.rota != nil {
-			return m.division.rota.hear(m, n, message)
+		if m.division != nil {
+			return m.division.ReceiveLeases(n.name, message)
 		}
 	}
 	return m.rule.hear(m, n, message)

@@ -38,7 +38,7 @@ func Restore(c Config, s State) (*Machine, error) {
 		m.momentum.v = s.Vectors["momentum"]
 	}
 	if m.division != nil {
-		m.division.load(m, s.Division)
+		m.division.Load(s.Division)
 	}
 	if k, ok := m.rule.(keeper); ok {
 		k.load(m, s)
@@ -96,7 +96,7 @@ func (m *Machine) rebase() {
 		}
 	}
 	if m.division != nil {
-		m.division.rota.shift(shift)
+		m.division.ShiftClock(shift)
 	}
 	if s, ok := m.rule.(shifter); ok {
 		s.shift(shift)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // diary writes down which samples were trained in blocks that were published, and when passes were complete.
@@ -172,17 +174,17 @@ func TestImpossibleLeases(t *testing.T) {
 	w := newNetwork(t, ring(4, 1), Options{Recipe: "quorum", Share: ByShards}, nil)
 	w.run(10_000)
 	m := w.peers["a"]
-	before := m.division.rota.save()
+	before := m.State().Division.Rota
 	for _, l := range []Leases{
 		{Pass: 1, List: []Lease{{Shard: 3, Issued: 9}, {Shard: 64}}},
 		{Pass: 1, List: []Lease{{Shard: -1}}},
 		{Pass: 1, List: []Lease{{Shard: 5, Done: 17}}},
 		{Pass: 1, List: []Lease{{Shard: 5, Done: -1}}},
-		{Pass: 1, List: []Lease{{Shard: 5, Issued: mostIssued + 1}}},
-		{Pass: furthest + 2},
+		{Pass: 1, List: []Lease{{Shard: 5, Issued: 1<<20 + 1}}},
+		{Pass: protocol.MaxLead + 2},
 	} {
 		m.Step(w.now, Received{From: "b", Message: l})
-		if diff := cmp.Diff(before, m.division.rota.save()); diff != "" {
+		if diff := cmp.Diff(before, m.State().Division.Rota); diff != "" {
 			t.Errorf("%v is taken: %s", l, diff)
 		}
 	}

@@ -26,8 +26,7 @@ func divided(t *testing.T, recipe string, factor float64) *network {
 func sharesOf(w *network) []Share {
 	var all []Share
 	for _, name := range w.names {
-		m := w.peers[name]
-		all = append(all, m.division.next(m))
+		all = append(all, w.blocks[name].train.Share)
 	}
 	return all
 }
@@ -68,17 +67,15 @@ func TestEverybodyComputesTheSameShares(t *testing.T) {
 	t.Parallel()
 	w := divided(t, "quorum", 3)
 	w.run(300_000)
-	before, told := 0.0, w.peers["a"].division.told
+	before, told := 0.0, w.peers["a"].State().Division.Told
 	for i, s := range sharesOf(w) {
 		m := w.peers[w.names[i]]
 		if math.Abs(s.From-before) > 1e-12 || math.Abs(s.Batch-6*s.Size) > 1e-12 {
 			t.Errorf("peer %s has %+v, and the one before ends at %v", w.names[i], s, before)
 		}
 		before = s.From + s.Size
-		for name, speed := range told {
-			if m.division.told[name] != speed {
-				t.Errorf("%s takes %s for %v, and a for %v", w.names[i], name, m.division.told[name], speed)
-			}
+		if got := m.State().Division.Told; !slices.Equal(got, told) {
+			t.Errorf("%s has the speeds %v, a has %v", w.names[i], got, told)
 		}
 	}
 	if math.Abs(before-1) > 1e-9 {
@@ -108,47 +105,5 @@ func TestSpeedsAreDamped(t *testing.T) {
 	w.run(1_400_000)
 	if s := sharesOf(w)[2]; math.Abs(s.Batch-6/(5*5+1.0)) > 0.06 {
 		t.Errorf("a peer that became five times slower does %v of the usual work", s.Batch)
-	}
-}
-
-// A peer that comes back without its state tells its speed anew, and one that claims to be infinitely fast
-// gets no more than its bound.
-func TestLostStateAndAbsurdSpeeds(t *testing.T) {
-	t.Parallel()
-	w := divided(t, "dpsgd", 1)
-	w.run(50_000)
-	m := w.peers["b"]
-	m.division = &division{told: map[Peer]Speed{}, stale: true}
-	m.Step(w.now, Received{From: "a", Message: Speed{Epoch: m.view.epoch, Peer: "b", Version: 9, StepTime: 5000}})
-	if m.division.told["b"].Version != 9 {
-		t.Error("what others know of this peer is not taken before it has measured anything")
-	}
-	m.division.unit, m.division.measured = 1000, 1
-	wrong := Speed{Epoch: m.view.epoch, Peer: "b", Version: 12, StepTime: 5000}
-	effects := m.Step(w.now, Received{From: "a", Message: wrong})
-	said := slices.ContainsFunc(effects, func(e Effect) bool {
-		s, ok := e.(Send)
-		return ok && s.Message == Speed{Epoch: m.view.epoch, Peer: "b", Version: 13, StepTime: 1000}
-	})
-	if !said {
-		t.Errorf("a peer does not correct what is said of it: %v", effects)
-	}
-	for _, wrong := range []Speed{
-		{Peer: "a", Version: 1 << 40, StepTime: 0},
-		{Peer: "b", Version: math.MaxUint64, StepTime: 1},
-		{Peer: "z", Version: 1, StepTime: 1},
-	} {
-		before := len(m.division.told)
-		m.Step(w.now, Received{From: "a", Message: wrong})
-		if len(m.division.told) != before || m.division.told["b"].Version != 13 {
-			t.Errorf("%v is taken", wrong)
-		}
-	}
-	for _, name := range w.names {
-		m.division.note(Speed{Peer: name, Version: 99, StepTime: 1000})
-	}
-	m.division.note(Speed{Peer: "c", Version: 100, StepTime: 1})
-	if s := m.division.next(m); s.Batch < 6/(mostUnlike+5.0)-1e-9 {
-		t.Errorf("a peer that claims to be a thousand times faster leaves %v of the work", s.Batch)
 	}
 }

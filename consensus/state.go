@@ -28,7 +28,7 @@ func (m *Machine) State() State {
 		s.Vectors["momentum"] = m.momentum.v
 	}
 	if m.division != nil {
-		s.Division = m.division.save(m)
+		s.Division = m.division.Save()
 	}
 	if k, ok := m.rule.(keeper); ok {
 		k.save(&s)

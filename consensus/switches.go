@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/codec"
+	"github.com/starling-ml/starling/consensus/shard"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
 )
@@ -62,10 +63,9 @@ func (m *Machine) switches() {
 		m.timetable = &timetable{}
 	}
 	if m.options.Share != "" {
-		m.division = &division{told: map[Peer]Speed{}, stale: true}
-	}
-	if m.options.Share == ByShards {
-		m.division.rota = newRota(m)
+		m.division = shard.NewDivider(shardHost{m}, shard.Config{
+			Pool: m.config.Pool, Shards: m.options.Shards, Lease: m.options.Lease,
+		})
 	}
 	if m.options.Robust != "" {
 		m.shield = &shield{rule: m.options.Robust, attackers: m.options.Attackers}

@@ -58,6 +58,11 @@ var baseRules = map[string]importRule{
 		why:  "compression concerns one link and needs no machine",
 		pure: true,
 	},
+	"consensus/shard": {
+		may:  []string{"consensus/protocol", "vec", "internal/seed"},
+		why:  "dividing data is independent of how estimates are mixed",
+		pure: true,
+	},
 	"train": {
 		may:    []string{"vec", "train/draw", "internal/seed"},
 		others: []string{gonum},

@@ -1,4 +1,4 @@
-package consensus
+package shard
 
 import (
 	"fmt"
@@ -7,27 +7,29 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // owners names the home of every shard.
-func owners(shards int, members []Peer, weights map[Peer]float64) []Peer {
+func owners(shards int, members []protocol.Peer, weights map[protocol.Peer]float64) []protocol.Peer {
 	list := make([]float64, len(members))
 	for i, name := range members {
 		list[i] = weights[name]
 	}
-	all := make([]Peer, shards)
-	for shard, i := range homes(shards, members, list) {
+	all := make([]protocol.Peer, shards)
+	for shard, i := range rendezvous(shards, members, list) {
 		all[shard] = members[i]
 	}
 	return all
 }
 
-func drawMembers(r *rapid.T) ([]Peer, map[Peer]float64) {
+func drawMembers(r *rapid.T) ([]protocol.Peer, map[protocol.Peer]float64) {
 	names := rapid.SliceOfNDistinct(rapid.StringN(1, 8, -1), 2, 12, rapid.ID).Draw(r, "members")
-	weights := map[Peer]float64{}
-	members := make([]Peer, len(names))
+	weights := map[protocol.Peer]float64{}
+	members := make([]protocol.Peer, len(names))
 	for i, name := range names {
-		members[i] = Peer(name)
+		members[i] = protocol.Peer(name)
 		weights[members[i]] = rapid.Float64Range(0.1, 10).Draw(r, "weight")
 	}
 	return members, weights
@@ -40,7 +42,7 @@ func TestOnlyShardsOfWhoChangesMove(t *testing.T) {
 		members, weights := drawMembers(r)
 		before := owners(200, members, weights)
 		changed := members[0]
-		var gone, now Peer
+		var gone, now protocol.Peer
 		after := slices.Clone(members)
 		switch rapid.SampledFrom([]string{"leave", "rename", "speed", "order"}).Draw(r, "change") {
 		case "leave":
@@ -67,17 +69,17 @@ func TestOnlyShardsOfWhoChangesMove(t *testing.T) {
 // three times its part; what that costs is made up for by peers that have nothing left to do.
 func TestHomesFollowTheWeights(t *testing.T) {
 	t.Parallel()
-	const shards = MaxShards
-	weights, sum := map[Peer]float64{}, 0.0
-	var members []Peer
+	const shards = protocol.MaxShards
+	weights, sum := map[protocol.Peer]float64{}, 0.0
+	var members []protocol.Peer
 	for i := range 8 {
-		name := Peer(fmt.Sprint("peer ", i))
+		name := protocol.Peer(fmt.Sprint("peer ", i))
 		members = append(members, name)
 		weights[name] = float64(1 + i%3)
 		sum += weights[name]
 	}
-	count := func(all []Peer) map[Peer]float64 {
-		n := map[Peer]float64{}
+	count := func(all []protocol.Peer) map[protocol.Peer]float64 {
+		n := map[protocol.Peer]float64{}
 		for _, owner := range all {
 			n[owner]++
 		}
@@ -94,7 +96,7 @@ func TestHomesFollowTheWeights(t *testing.T) {
 		}
 	}
 	weights["newcomer"] = 2
-	taken := map[Peer]float64{}
+	taken := map[protocol.Peer]float64{}
 	for shard, owner := range owners(shards, append(members, "newcomer"), weights) {
 		if owner != before[shard] {
 			taken[before[shard]]++
