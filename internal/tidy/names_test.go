@@ -54,7 +54,7 @@ func declared(declaration ast.Decl) []*ast.Ident {
 }
 
 // documented wants a comment on every exported name: functions, types, methods of exported types, and
-// constants and variables, which may share the comment of their group. A row of methods of one name, as
+// constants, variables and aliases, which may share the comment of their group. A row of methods of one name, as
 // the variants of a sum type have, shares the comment of the first.
 func documented(s *source) []string {
 	if s.isTest() || s.tree.Name.Name == "main" {
@@ -93,7 +93,7 @@ func undocumented(group *ast.GenDecl, spec ast.Spec) []*ast.Ident {
 	var list []*ast.Ident
 	switch spec := spec.(type) {
 	case *ast.TypeSpec:
-		if spec.Doc == nil && spec.Comment == nil && (group.Doc == nil || len(group.Specs) > 1) {
+		if spec.Doc == nil && spec.Comment == nil && (group.Doc == nil || len(group.Specs) > 1 && !spec.Assign.IsValid()) {
 			list = append(list, spec.Name)
 		}
 	case *ast.ValueSpec:
@@ -161,6 +161,7 @@ func TestDocumentedCatches(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ bad, name, good string }{
 		{"func F() {}", "F", "// F does.\nfunc F() {}\nfunc f() {}"},
+		{"// Two.\ntype (\n A int\n b int\n)", "A", "// Two.\ntype (\n A = int\n B = int\n)"},
 		{"type t int\ntype T t", "T", "// T is.\ntype T int"},
 		{"// M is.\ntype M int\nfunc (*M) Do() {}", "Do", "type m[T any] int\nfunc (*m[T]) Do() {}"},
 		{
