@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"math"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// Long vectors are compared on a sample; on even vectors the sample is exact.
+func TestDistanceOfLongVectors(t *testing.T) {
+	for _, n := range []int{3, sampleSize, sampleSize + 1, 10 * sampleSize} {
+		a, b := make([]float32, n), make([]float32, n)
+		for i := range b {
+			b[i] = 2
+		}
+		if got, want := math.Sqrt(squaredDistance(a, b)), 2*math.Sqrt(float64(n)); math.Abs(got/want-1) > 1e-9 {
+			t.Errorf("%d: got %v, want %v", n, got, want)
+		}
+	}
+}
+
+// A newcomer has nothing to compare with, and goes by the middle of its neighbours.
+func TestNewcomersLeaveOutWhatExploded(t *testing.T) {
+	m := newMachine(1, Settings{})
+	got := m.average(withoutExploded([][]float32{{300}, {1e9}, {500}}))
+	if got[0] != 400 {
+		t.Errorf("a newcomer takes %v", got)
+	}
+}
+
+// Of a large model as much is looked at as distances are measured on.
+func TestLargeEstimatesAreSampled(t *testing.T) {
+	x := make([]float32, 10*sampleSize)
+	for i := range x {
+		x[i] = 1
+	}
+	if !sampleWithin(x, 1) || sampleWithin(x, 0.5) {
+		t.Error("what is within bounds is another")
+	}
+	if x[0] = 2; sampleWithin(x, 1) {
+		t.Error("the first parameter is not looked at")
+	}
+}
+
+// What it costs to check the estimates of four neighbours, beside what it costs to mix them.
+func BenchmarkPoison(b *testing.B) {
+	const n = 1 << 20
+	m := newMachine(1, Settings{})
+	x, weights, inputs := make([]float32, n), []float32{0.2, 0.2, 0.2, 0.2}, [][]float32{}
+	for range weights {
+		inputs = append(inputs, make([]float32, n))
+	}
+	b.Run("check", func(b *testing.B) {
+		for b.Loop() {
+			for _, input := range inputs {
+				m.outOfBounds(protocol.Estimate{Params: input})
+			}
+		}
+	})
+	b.Run("mix", func(b *testing.B) {
+		for b.Loop() {
+			m.Blend(x, weights, inputs)
+		}
+	})
+}

@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
+)
+
+// handleLeaving stops the peer. A last estimate carries whatever its recipe conserves.
+func (m *Machine) handleLeaving() {
+	if m.phase == training {
+		m.Emit(protocol.CancelTrain{Block: m.block.Number})
+	}
+	m.phase = stopped
+	if c, ok := m.policy.Rule.(Conserver); ok && m.Degree() > 0 {
+		c.HandOver(m)
+		m.Publish(0, false)
+	}
+}
+
+// FinalEstimate implements consensus.Machine.FinalEstimate.
+func (m *Machine) FinalEstimate(x []float32) protocol.Estimate {
+	return protocol.Estimate{
+		Epoch: m.Epoch(), Round: m.Round(), Seq: m.Seq() + 1, Steps: m.Steps(), StepTime: m.timing.Step,
+		Params: x, Last: true,
+	}
+}
+
+// FinalAverage implements consensus.Machine.FinalAverage.
+func (m *Machine) FinalAverage(own []float32, finals map[protocol.Peer][]float32) (x []float32, neighbours int) {
+	all := map[protocol.Peer][]float32{}
+	maps.Copy(all, finals)
+	all[m.Self()] = own
+	var inputs [][]float32
+	for _, peer := range slices.Sorted(maps.Keys(all)) {
+		if x := all[peer]; peer == m.Self() || len(x) == len(own) && vec.Within(x, m.paramLimit()) {
+			inputs = append(inputs, x)
+		}
+	}
+	if neighbours = len(inputs) - 1; neighbours < max(1, m.MinInputs()) {
+		return own, 0
+	}
+	return m.average(inputs), neighbours
+}

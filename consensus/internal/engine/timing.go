@@ -1,0 +1,138 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// Timing holds the moving averages of the times that a peer measures. Zero means not measured yet.
+type Timing struct {
+	Step    protocol.Duration // one local step
+	Samples int               // blocks averaged in Step, up to Policy.StepWindow
+	Send    protocol.Duration // from a publish until its last copy is sent
+	Mix     protocol.Duration // one mix, as the driver reports it
+
+	denseSend protocol.Duration // Send without a codec
+	minBlock  protocol.Duration
+	slow      bool // this peer is a straggler
+	scratch   []protocol.Duration
+}
+
+const (
+	// Smoothing is the weight of a new sample in an exponential moving average.
+	Smoothing = 0.2
+	// MaxStepTime, about 19 hours, bounds a reported step time so that its multiples do not overflow.
+	MaxStepTime protocol.Duration = 1 << 46
+
+	// A peer becomes a straggler and recovers at these multiples of the median step time.
+	stragglerEnter = 2.0
+	stragglerLeave = 1.5
+)
+
+func smooth(mean, sample protocol.Duration) protocol.Duration {
+	if mean == 0 {
+		return sample
+	}
+	return mean + (sample - mean).Times(Smoothing)
+}
+
+func (t *Timing) recordBlock(took protocol.Duration, steps, window int) {
+	if steps <= 0 || took <= 0 {
+		return
+	}
+	step := took / protocol.Duration(steps)
+	if window == 0 {
+		t.Step = smooth(t.Step, step)
+		return
+	}
+	t.Samples = min(t.Samples, window-1) + 1
+	t.Step += (step - t.Step) / protocol.Duration(t.Samples)
+}
+
+// Timing returns this peer's measured times.
+func (m *Machine) Timing() Timing { return m.timing }
+
+// MedianStep returns the upper median of the known step times of this peer and its live neighbours, or 0.
+func (m *Machine) MedianStep() protocol.Duration {
+	all := m.timing.scratch[:0]
+	if m.timing.Step > 0 {
+		all = append(all, m.timing.Step)
+	}
+	for n := range m.Live() {
+		if n.StepTime > 0 {
+			all = append(all, n.StepTime)
+		}
+	}
+	if m.timing.scratch = all; len(all) == 0 {
+		return 0
+	}
+	slices.Sort(all)
+	return all[len(all)/2]
+}
+
+// MedianBlock returns the typical duration of a block in the neighbourhood, or 0 if it is unknown.
+func (m *Machine) MedianBlock() protocol.Duration {
+	median := m.MedianStep()
+	switch {
+	case median == 0:
+		return 0
+	case m.policy.Budget > 0:
+		return max(m.policy.Budget, median)
+	}
+	return max(median*protocol.Duration(m.policy.LocalSteps), m.timing.minBlock)
+}
+
+// SetMinBlock sets a lower bound for MedianBlock, for rules that lengthen their blocks on slow links.
+func (m *Machine) SetMinBlock(d protocol.Duration) { m.timing.minBlock = d }
+
+// Age returns the time since the replica of n arrived.
+func (m *Machine) Age(n *Neighbour) protocol.Duration { return m.now.Sub(n.Arrived) }
+
+// WaitStart returns when the current wait began.
+func (m *Machine) WaitStart() protocol.Time { return m.round.waitStart }
+
+// TimeoutFrom returns when the configured timeout expires for a wait that begins at start, or Never.
+func (m *Machine) TimeoutFrom(start protocol.Time) protocol.Time {
+	limit := m.policy.Timeout
+	if m.policy.TimeoutFactor > 0 {
+		limit = Shorter(limit, m.MedianBlock().Times(m.policy.TimeoutFactor))
+	}
+	if limit <= 0 {
+		return protocol.Never
+	}
+	return start.Add(limit)
+}
+
+// Timeout returns when the configured timeout expires for the current wait, or Never.
+func (m *Machine) Timeout() protocol.Time { return m.TimeoutFrom(m.round.waitStart) }
+
+// TimedOut reports whether the current wait has reached Timeout.
+func (m *Machine) TimedOut() bool { return m.now >= m.Timeout() }
+
+// Shorter returns the shorter of two durations, of which 0 means unknown.
+func Shorter(a, b protocol.Duration) protocol.Duration {
+	if a == 0 || (b > 0 && b < a) {
+		return b
+	}
+	return a
+}
+
+// updateStragglers emits Straggling for this peer and for each neighbour whose status has changed.
+func (m *Machine) updateStragglers() {
+	median := m.MedianStep()
+	update := func(name protocol.Peer, step protocol.Duration, slow *bool) {
+		if step == 0 || median == 0 {
+			return
+		}
+		ratio := float64(step) / float64(median)
+		if !*slow && ratio > stragglerEnter || *slow && ratio < stragglerLeave {
+			*slow = !*slow
+			m.Emit(protocol.Straggling{Peer: name, Ratio: ratio, On: *slow})
+		}
+	}
+	update(m.Self(), m.timing.Step, &m.timing.slow)
+	for n := range m.Live() {
+		update(n.Name, n.StepTime, &n.Slow)
+	}
+}

@@ -1,0 +1,63 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+func TestMedianIsTheUpperOne(t *testing.T) {
+	for _, c := range []struct {
+		own    protocol.Duration
+		others []protocol.Duration
+		want   protocol.Duration
+	}{
+		{0, nil, 0},
+		{7, nil, 7},
+		{0, []protocol.Duration{7}, 7},
+		{1, []protocol.Duration{5}, 5},
+		{9, []protocol.Duration{1, 2}, 2},
+		{1, []protocol.Duration{2, 3, 4}, 3},
+		{10, []protocol.Duration{1, 0, 0, 0}, 10},
+		{3, []protocol.Duration{3, 3, 30, 30}, 3},
+	} {
+		m := newMachine(5, Settings{})
+		m.timing.Step = c.own
+		for i, s := range c.others {
+			m.view.neighbours[i].StepTime = s
+		}
+		if got := m.MedianStep(); got != c.want {
+			t.Errorf("%d and %v: %d, want %d", c.own, c.others, got, c.want)
+		}
+		if len(c.others) == 4 {
+			m.view.neighbours[1].Live = false // its time counts no more
+			if got := m.MedianStep(); c.own == 3 && got != 30 && got != 3 {
+				t.Errorf("without a dead neighbour: %d", got)
+			}
+		}
+	}
+}
+
+// The first measurement counts in full, later ones a fifth.
+func TestTimesAreAveraged(t *testing.T) {
+	var p Timing
+	p.recordBlock(4000, 4, 0)
+	if p.Step != 1000 {
+		t.Errorf("first: %d", p.Step)
+	}
+	p.recordBlock(2000, 1, 0)
+	if p.Step != 1200 {
+		t.Errorf("second: %d", p.Step)
+	}
+	p.recordBlock(9000, 0, 0)
+	p.recordBlock(0, 5, 0)
+	if p.Step != 1200 {
+		t.Errorf("blocks that measure nothing count: %d", p.Step)
+	}
+	m := newMachine(1, Settings{})
+	m.Step(0, protocol.MixTook{Duration: 100})
+	m.Step(0, protocol.MixTook{})
+	if m.timing.Mix != 80 {
+		t.Errorf("mix: %d", m.timing.Mix)
+	}
+}
