@@ -5,7 +5,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -56,103 +55,6 @@ func TestPathSearchTimes(t *testing.T) {
 			d.next = func(finish []Time) Time { return joinNext(g, part, finish) }
 			d.compare(t, r, g, Options{Recipe: "aau", Late: late}, root)
 		})
-	}
-}
-
-// all returns what a peer sees that reaches every member but some.
-func all(n int, but ...int) []bool {
-	reached := make([]bool, n)
-	for i := range reached {
-		reached[i] = true
-	}
-	for _, i := range but {
-		reached[i] = false
-	}
-	return reached
-}
-
-// The visited test of the paper stops here: on the path 0-1-2-3 the edges 0-1 and 2-3 visit everybody,
-// and 1-2 visits nobody new. Counting parts, 1-2 joins two.
-func TestPathSearchDoesNotStopWhenEverybodyIsVisited(t *testing.T) {
-	j := &joining{}
-	j.plant(nil, all(4))
-	j.mark(edge{0, 1})
-	j.mark(edge{2, 3})
-	if j.complete() || !j.wants(edge{1, 2}) {
-		t.Error("two parts of two are taken for the whole")
-	}
-	if j.wants(edge{0, 1}) {
-		t.Error("an edge within a part is wanted")
-	}
-	if !j.mark(edge{1, 2}) || !j.complete() {
-		t.Error("one part is not complete")
-	}
-	j.restart()
-	if j.complete() || !j.wants(edge{0, 1}) {
-		t.Error("the next cycle wants nothing")
-	}
-}
-
-// The parts are those of the marked edges, in whatever order they are heard, and a cycle takes as many
-// joining edges as there are others.
-func TestPartsDoNotDependOnTheOrder(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
-		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
-		gone := n + 1
-		if rapid.Bool().Draw(r, "one gone") {
-			gone = n - 1
-		}
-		reached := all(n)
-		if gone < n {
-			reached[gone] = false
-		}
-		edges := randomGraph(root, n).Edges()
-		edges = edges[:seed.Stream(root, "some").IntN(len(edges)+1)]
-		marked := topology.New(n)
-		for _, e := range edges {
-			if reached[e.U] && reached[e.V] {
-				if err := marked.Add(e.U, e.V, 1); err != nil {
-					r.Fatal(err)
-				}
-			}
-		}
-		j := &joining{}
-		j.plant(nil, reached)
-		news := 0
-		for _, e := range rapid.Permutation(edges).Draw(r, "order") {
-			if j.mark(edge{e.U, e.V}) && reached[e.U] && reached[e.V] {
-				news++
-			}
-		}
-		whole := j.most > 1
-		for u := range n {
-			for v, joined := range component(marked, u, nil) {
-				if v <= u || !reached[u] || !reached[v] {
-					continue
-				}
-				if j.wants(edge{u, v}) == joined {
-					r.Fatalf("%d-%d: joined is %v", u, v, joined)
-				}
-				whole = whole && joined
-			}
-		}
-		if j.complete() != whole || news != j.most-j.parts {
-			r.Fatalf("complete is %v, want %v; %d edges joined %d members to %d parts",
-				j.complete(), whole, news, j.most, j.parts)
-		}
-	})
-}
-
-// An edge to a member that is not reached here is remembered for the time when it is.
-func TestPathSearchRemembersWhatItCannotUse(t *testing.T) {
-	j := &joining{}
-	j.plant(nil, all(3, 2))
-	if !j.mark(edge{1, 2}) || j.wants(edge{1, 2}) || j.complete() {
-		t.Error("an edge to a member that is gone is forgotten, wanted or counted")
-	}
-	j.plant(nil, nil) // this peer is no member any more
-	if j.wants(edge{0, 1}) || j.complete() {
-		t.Error("a peer that is no member wants an edge")
 	}
 }
 

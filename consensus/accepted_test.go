@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"math"
 	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -69,9 +68,11 @@ var choices = map[string]func(r *rapid.T, o *Options){
 }
 
 func TestEveryOptionIsDrawn(t *testing.T) {
-	for _, option := range allOptions {
-		if choices[option.Name] == nil {
-			t.Errorf("option %s is not drawn", option.Name)
+	for _, r := range Recipes() {
+		for _, option := range r.Options {
+			if choices[option.Name] == nil {
+				t.Errorf("option %s is not drawn", option.Name)
+			}
 		}
 	}
 }
@@ -83,7 +84,7 @@ func promised(c Composition) float64 {
 	switch {
 	case o.Robust != "" || len(c.Warnings) > 0:
 		return 1.05 // what the slow peer alone knows may be lost
-	case gives(o)&agreed != 0 && !o.Participation && o.Late != Carry:
+	case gives(o)&recipe.Agreed != 0 && !o.Participation && o.Late != Carry:
 		return 0.75 // its share shrinks
 	case o.Recipe == "noloco":
 		return 0.6 // beyond rate_cap its share shrinks; its blocks are long
@@ -101,7 +102,8 @@ func TestWhatComposeAcceptsConverges(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		o := Options{Recipe: rapid.SampledFrom(recipeList()).Draw(r, "recipe")}
 		var names []string
-		for _, option := range lookup(o.Recipe).options() {
+		info, _ := LookupRecipe(o.Recipe)
+		for _, option := range info.Options {
 			names = append(names, option.Name)
 		}
 		chosen := rapid.SliceOfNDistinct(rapid.SampledFrom(names), 0, 3, rapid.ID).Draw(r, "options")
@@ -144,15 +146,11 @@ func refused(r *rapid.T, o Options, options int, err error) {
 	}
 }
 
-func recipeList() []string { return strings.Split(recipeNames(), ", ") }
-
-func describe(o Options) string {
-	var set []string
-	for _, option := range allOptions {
-		if option.set(o) {
-			set = append(set, option.Name)
-		}
+func recipeList() (names []string) {
+	for _, r := range Recipes() {
+		names = append(names, r.Name)
 	}
-	slices.Sort(set)
-	return fmt.Sprintf("%s with %v: %+v", o.Recipe, set, o)
+	return names
 }
+
+func describe(o Options) string { return fmt.Sprintf("%+v", o) }

@@ -144,11 +144,14 @@ func TestLostAnswersAreGivenUp(t *testing.T) {
 	}
 	m := exchanging(t)
 	m.Step(1500, answer)
-	if m.Params()[0] != 6 || !m.block.moved {
+	if m.Params()[0] != 6 {
 		t.Errorf("after the answer: %v", m.Params())
 	}
 	if effects := m.Step(1600, answer); effects[0].(Ignored).Reason != ReasonNoExchange || m.Params()[0] != 6 {
 		t.Errorf("an answer counts twice: %v", effects)
+	}
+	if m.Step(2000, Trained{Block: 2, Params: []float32{5}, Steps: 1}); m.Params()[0] != 7 {
+		t.Errorf("an update of 1 after the answer gives %v, want 7", m.Params())
 	}
 }
 
@@ -190,29 +193,6 @@ func TestNewcomersMoveNobody(t *testing.T) {
 	m.Step(20, Received{From: "c", Message: Estimate{Seq: 1, Params: []float32{4}}})
 	if m.Params()[0] != 6 {
 		t.Errorf("starts from %v, its neighbours' average is 6", m.Params())
-	}
-}
-
-// Partners are drawn alike often, the slow one too, and another seed draws others.
-func TestPartnersAreUniform(t *testing.T) {
-	m := published(t, Options{Recipe: "adpsgd"})
-	count, other := map[Peer]int{}, 0
-	for i := range uint64(4000) {
-		m.config.Seed = 1
-		first := m.draw("adpsgd", i).name
-		count[first]++
-		m.config.Seed = 2
-		if m.draw("adpsgd", i).name != first {
-			other++
-		}
-	}
-	for _, p := range letters(5)[1:] {
-		if count[p] < 900 || count[p] > 1100 {
-			t.Errorf("%s was drawn %d times of 4000, want about 1000", p, count[p])
-		}
-	}
-	if other < 2700 || other > 3300 {
-		t.Errorf("two seeds draw different partners %d times of 4000, want about 3000", other)
 	}
 }
 
@@ -261,3 +241,6 @@ func TestSimultaneousAsksMeetHalfway(t *testing.T) {
 		}
 	}
 }
+
+// halfway is the Weight of a request.
+const halfway = 0.5

@@ -6,8 +6,10 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/policy"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/topology"
 )
 
 // Small messages may overtake estimates on their way: the edges stay mutual, the weights equal, and
@@ -152,13 +154,19 @@ func TestEverybodyPlantsTheSameTree(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "dybw"}, func(_ int, c *Config) { c.Slow = []Peer{"b"} })
+		trees := map[Peer]*recordedCover{}
+		w.rebuild(recipe.Complete(Options{Recipe: "dybw"}), func(name Peer, p *engine.Policy) {
+			closer := p.Rule.(*policy.Mutual).Closer.(*policy.EdgeCloser)
+			trees[name] = &recordedCover{Cover: closer.Cover}
+			closer.Cover = trees[name]
+		})
 		dead := seed.Stream(root, "dead").IntN(n)
 		w.run(5000)
 		w.kill(w.names[dead], 10)
 		wrong := "not run"
 		for until := Time(30_000); wrong != "" && until < 60_000; until += 500 {
 			w.run(until)
-			wrong = wrongTrees(w, dead)
+			wrong = wrongTrees(w, trees, dead)
 		}
 		if wrong != "" {
 			r.Fatal(wrong)
@@ -167,7 +175,7 @@ func TestEverybodyPlantsTheSameTree(t *testing.T) {
 }
 
 // wrongTrees tells where the trees of a network without its dead peer differ or have too many edges; "": nowhere.
-func wrongTrees(w *network, dead int) string {
+func wrongTrees(w *network, trees map[Peer]*recordedCover, dead int) string {
 	gone := make([]bool, len(w.names))
 	gone[dead] = true
 	parts := map[string]bool{}
@@ -175,8 +183,8 @@ func wrongTrees(w *network, dead int) string {
 		if i == dead {
 			continue
 		}
-		edges := w.peers[p].rule.(*agreement).closer.(*established).cover.(*spanning).tree.edges
-		part, size := component(w.graph, i, gone), 0
+		edges := trees[p].edges
+		part, size := policy.Component(w.graph, i, gone), 0
 		for _, in := range part {
 			if in {
 				size++
@@ -185,7 +193,7 @@ func wrongTrees(w *network, dead int) string {
 		if len(edges) != size-1 {
 			return fmt.Sprintf("%s: %d edges for a part of %d", p, len(edges), size)
 		}
-		parts[lineOf(part, edges)] = true
+		parts[fmt.Sprint(part, edges)] = true
 	}
 	if len(parts) > 2 { // one dead peer cuts a ring with chords into two parts at most
 		return fmt.Sprintf("trees differ: %v", parts)
@@ -193,90 +201,18 @@ func wrongTrees(w *network, dead int) string {
 	return ""
 }
 
-func lineOf(part []bool, edges []edge) string {
-	text := ""
-	for _, in := range part {
-		text += map[bool]string{true: "x", false: "."}[in]
-	}
-	for _, e := range edges {
-		text += " " + string(rune('a'+e.u)) + string(rune('a'+e.v))
-	}
-	return text
+// recordedCover records the edges that a cover wants at the start of a cycle.
+type recordedCover struct {
+	policy.Cover
+	edges []policy.Edge
 }
 
-// component is what repeated squaring of reachability gives.
-func TestComponentTwin(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
-		n, root := rapid.IntRange(1, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
-		g := topology.New(n)
-		stream := seed.Stream(root, "component")
-		for range n {
-			if u, v := stream.IntN(n), stream.IntN(n); u != v {
-				if err := g.Add(u, v, 1); err != nil {
-					r.Fatal(err)
-				}
-			}
-		}
-		missing := make([]bool, n)
-		for i := range missing {
-			missing[i] = i > 0 && stream.IntN(4) == 0
-		}
-		want := make([]bool, n)
-		want[0] = true
-		for range n {
-			for u := range n {
-				for v := range n {
-					if want[u] && g.Has(u, v) && !missing[v] {
-						want[v] = true
-					}
-				}
-			}
-		}
-		for v, in := range component(g, 0, missing) {
-			if in != want[v] {
-				r.Fatalf("vertex %d: %v, want %v", v, in, want[v])
-			}
-		}
-	})
-}
-
-func TestHorizonOnlyRises(t *testing.T) {
-	h := horizon{after: make([]uint64, 2)}
-	for _, c := range []struct {
-		vertex int
-		round  uint64
-		news   bool
-	}{{0, 0, true}, {0, 0, false}, {1, 5, true}, {1, 4, false}, {1, 6, true}, {0, ^uint64(0), false}} {
-		if got := h.raise(c.vertex, c.round); got != c.news {
-			t.Errorf("%+v: news is %v", c, got)
-		}
-	}
-	if h.newest != 7 {
-		t.Errorf("newest %d", h.newest)
-	}
-}
-
-// The rate of taking part: rounds per update, averaged; no update counts for more than eight steps by it.
-func TestParticipationScale(t *testing.T) {
-	for name, c := range map[string]struct {
-		rounds []uint64
-		steps  int
-		want   float64
-	}{
-		"every round":      {[]uint64{0, 1, 2, 3}, 1, 1},
-		"one late":         {[]uint64{0, 1, 4}, 1, 1.4},
-		"every third":      {[]uint64{2, 5, 8, 11}, 1, 3},
-		"every twentieth":  {[]uint64{19, 39, 59}, 1, 8},
-		"of several steps": {[]uint64{19, 39, 59}, 4, 2},
-		"of many steps":    {[]uint64{19, 39, 59}, 20, 1},
-	} {
-		var p Participation
-		var got float32
-		for _, round := range c.rounds {
-			got = participationScale(&p, round, c.steps)
-		}
-		if d := float64(got) - c.want; d < -1e-6 || d > 1e-6 {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
+func (c *recordedCover) Init(view Rewired, reachable []bool) {
+	c.Cover.Init(view, reachable)
+	c.edges = nil
+	for _, e := range view.Graph.Edges() {
+		if edge := (policy.Edge{e.U, e.V}); c.Wants(edge) {
+			c.edges = append(c.edges, edge)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/consensus/internal/policy"
 )
 
 // The paper's (Chen et al. 2016, 1604.00981): of all workers a fixed number are backups; a round ends when the
@@ -50,7 +52,7 @@ func TestNobodyIsAMomentTooLateForEver(t *testing.T) {
 		}
 	}
 	w.run(20_000)
-	if longest < 2 || longest > 2*mostMissed {
+	if longest < 2 || longest > 2*policy.MaxMissedRounds {
 		t.Errorf("peer e was left out of up to %d rounds in a row", longest)
 	}
 }

@@ -28,33 +28,12 @@ func TestFloodingNeighbourIsBounded(t *testing.T) {
 			m.Step(Time(i), Received{From: "b", Message: Done{Round: i % 7, Peer: "q"}})
 			m.Step(Time(i), Received{From: "q", Message: Estimate{Epoch: 9, Seq: i, Params: []float32{1, 2}}})
 		}
-		if got := len(m.view.find("b").inbox); got > 8 {
+		if got := len(m.engine.Neighbour("b").Inbox); got > 8 {
 			t.Errorf("%s: %d letters are kept, the limit is 8", name, got)
 		}
-		if len(m.held) > heldLimit {
-			t.Errorf("%s: %d messages are held", name, len(m.held))
+		if b := m.engine.Neighbour("b").Inbox; len(b) > 0 && o.Late != Abort && b[0].Round != 0 {
+			t.Errorf("%s: the oldest round kept is %d, round 0 is still open", name, b[0].Round)
 		}
-		if b := m.view.find("b").inbox; len(b) > 0 && o.Late != Abort && b[0].round != 0 {
-			t.Errorf("%s: the oldest round kept is %d, round 0 is still open", name, b[0].round)
-		}
-	}
-}
-
-func TestInboxKeepsOldestAndNewest(t *testing.T) {
-	var b inbox
-	for _, round := range []uint64{3, 1, 9, 2, 12, 0} {
-		b.open(round, 4)
-	}
-	var got []uint64
-	for _, l := range b {
-		got = append(got, l.round)
-	}
-	if len(got) != 4 || got[0] != 0 || got[1] != 1 || got[2] != 2 {
-		t.Errorf("kept %v, want 0, 1, 2 and one later", got)
-	}
-	b.before(2)
-	if len(b) == 0 || b[0].round != 2 {
-		t.Errorf("after dropping rounds before 2: %v", b)
 	}
 }
 
@@ -156,7 +135,7 @@ func playEvent(m *Machine, at func(int) uint64, i int, flight uint64) Event {
 	case 5:
 		return Sent{To: who, Seq: at(i + 4)}
 	case 6:
-		return SendFailed{To: who, Seq: m.seq}
+		return SendFailed{To: who, Seq: m.engine.Seq()}
 	case 7:
 		n := 2 + int(at(i+4)%4)
 		return Rewired{Epoch: at(i + 5), Members: letters(n), Graph: ring(n, 1), Slow: []Peer{who}}

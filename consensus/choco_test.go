@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -17,7 +18,7 @@ func TestChocoReachesWhatWholeEstimatesReach(t *testing.T) {
 		p := newPlane(t, o, 0.02)
 		p.step = jitter(3, map[Peer]float64{"a": 4})
 		got := p.settled(until)
-		whole := Options{Recipe: "quorum", Momentum: 0.3, Gamma: p.peers["a"].options.Gamma}
+		whole := Options{Recipe: "quorum", Momentum: 0.3, Gamma: p.options.Gamma}
 		q := newPlane(t, whole, 0.02)
 		q.step = jitter(3, map[Peer]float64{"a": 4})
 		if want := q.settled(until); got > 1.25*want {
@@ -40,9 +41,7 @@ func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
 	settle := func(forgetful bool) float64 {
 		p := newPlane(t, Options{Recipe: "choco"}, 0.02)
 		if forgetful {
-			for _, m := range p.peers {
-				m.link = &forgetting{m.link}
-			}
+			p.rebuild(p.options, func(_ Peer, to *engine.Policy) { to.Link = &forgetting{to.Link} })
 		}
 		return p.settled(400_000)
 	}
@@ -52,11 +51,11 @@ func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
 }
 
 // forgetting sends the largest values of the estimate, and zeros for the others.
-type forgetting struct{ link }
+type forgetting struct{ engine.Link }
 
-func (f *forgetting) frame(m *Machine, n *neighbour) (Estimate, bool) {
-	zero := make([]float32, len(m.x))
-	e := m.last
+func (f *forgetting) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, bool) {
+	zero := make([]float32, len(m.Params()))
+	e := m.Last()
 	top := slices.Clone(zero)
 	for _, i := range vec.Largest(e.Params, zero, (len(zero)+4)/5) {
 		top[i] = e.Params[i]

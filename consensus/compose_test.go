@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -121,41 +120,6 @@ func compose(t *testing.T, o Options) Composition {
 		t.Fatal(err)
 	}
 	return c
-}
-
-// The registry is complete: every recipe runs, says everything about itself, and lists only options
-// that exist.
-func TestRecipesAreDocumented(t *testing.T) {
-	names := []string{}
-	for _, r := range Recipes() {
-		names = append(names, r.Name)
-		for what, text := range map[string]string{
-			"title": r.Title, "wait": r.Wait, "mix": r.Mix, "equation": r.Equation, "source": r.Source,
-			"when": r.When, "when not": r.WhenNot,
-		} {
-			if text == "" {
-				t.Errorf("%s says no %s", r.Name, what)
-			}
-		}
-		for _, option := range r.Options {
-			if !slices.ContainsFunc(allOptions, func(o Option) bool { return o.Name == option.Name }) {
-				t.Errorf("%s lists %q, which is no option", r.Name, option.Name)
-			}
-			if option.Default == "" || option.Meaning == "" {
-				t.Errorf("%s: option %s has no default or meaning", r.Name, option.Name)
-			}
-		}
-		if found, ok := LookupRecipe(r.Name); !ok || found.Title != r.Title {
-			t.Errorf("%s is not found by its name", r.Name)
-		}
-	}
-	if _, ok := LookupRecipe("none"); ok {
-		t.Error("a recipe that does not exist was found")
-	}
-	slices.Sort(names)
-	if once := slices.Compact(slices.Clone(names)); !slices.Equal(names, once) {
-		t.Errorf("a recipe is listed twice: %v", names)
-	}
 }
 
 func TestNewRefusesBrokenConfigs(t *testing.T) {

@@ -1,34 +1,76 @@
 package consensus
 
-import "github.com/starling-ml/starling/topology"
+import (
+	"cmp"
+	"fmt"
 
-// Config is what a machine is made from. There are no setters.
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/consensus/shard"
+	"github.com/starling-ml/starling/topology"
+)
+
+// Config configures a Machine. Its slices and its graph must not be modified afterwards.
 type Config struct {
 	Self    Peer
-	Epoch   uint64
-	Members []Peer          // Members[i] is the peer at vertex i of Graph
-	Graph   *topology.Graph // nobody writes it
-	Params  []float32       // initial estimate, the same on every peer of a run; nobody writes it
+	Epoch   uint64 // fingerprint of Members
+	Members []Peer // Members[i] is the peer at vertex i of Graph
+	Graph   *topology.Graph
+	Params  []float32 // initial estimate, the same at every peer
 	Options Options
-	// Seed is that of the run, the same at every peer: random partners are drawn from it.
+	// Seed is the seed of the run, the same at every peer. Random partners are derived from it.
 	Seed uint64
-	// Pool is the size of the data that all peers have, and how many samples a local step takes (share: shards).
+	// Pool is required with ByShards.
 	Pool Pool
-	// Connected lists neighbours that are live from the start (simulations); others need Joined.
+	// Connected lists the neighbours that are live from the start. All others need a Joined event.
 	Connected []Peer
-	// Slow lists members known to be slow when the member list was made, the same at every member:
-	// dybw makes them leaves of its spanning tree. Nil is always right, only slower.
+	// Slow lists members known to be slow, the same at every peer. Recipe dybw makes them leaves of its spanning tree.
+	// It affects only speed and may be nil.
 	Slow []Peer
-	// Roster is that of Members and Slow if the driver has one to share; nil: the machine makes its own.
+	// Roster is that of Members and Slow, if the driver shares one between machines. It may be nil.
 	Roster *Roster
-	// Join says that the run is under way: the peer starts from the average of its neighbours' first
-	// estimates instead of Params, and publishes nothing before it has one.
+	// Join says that the run has already begun. The peer replaces Params by the average of its neighbours' estimates.
 	Join bool
-	// SaveEvery is the least time between two Save effects; 0: never.
+	// SaveEvery is the minimum time between two Save effects; 0: none are emitted.
 	SaveEvery Duration
-	// MaxAhead bounds the rounds that messages of one neighbour may be buffered ahead of ours.
-	MaxAhead int // 0: 64
-	// Split runs the ranges of one mix, on several cores if the driver likes; nil: in line. The result
-	// is the same to the bit.
+	// MaxAhead bounds the rounds for which one neighbour's messages are buffered; 0: 64.
+	MaxAhead int
+	// Split calls run on ranges that cover [0, n), possibly in parallel, and waits for them. It does not affect the
+	// result of a mix and may be nil.
 	Split func(n int, run func(lo, hi int))
+}
+
+// Pool describes pooled data: the number of samples, and how many of them a local step uses.
+type Pool = shard.Pool
+
+// resolve validates c and translates it for the engine.
+func (c Config) resolve() (engine.Config, engine.Policy, error) {
+	if c.Roster == nil {
+		c.Roster = NewRoster(c.Members, c.Slow)
+	}
+	composition, err := Compose(c.Options, nil) // the graph may change, so only the driver checks it
+	if err = cmp.Or(err, c.validate()); err != nil {
+		return engine.Config{}, engine.Policy{}, err
+	}
+	return engine.Config{
+		Membership: Rewired{Epoch: c.Epoch, Members: c.Members, Graph: c.Graph, Slow: c.Slow, Roster: c.Roster},
+		Self:       c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool, Join: c.Join,
+		SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split,
+	}, recipe.Build(composition.Options), nil
+}
+
+func (c Config) validate() error {
+	switch {
+	case c.Graph == nil || c.Graph.N() != len(c.Members):
+		return fmt.Errorf("peer %q: graph and member list differ in length (%d members): give one vertex per member",
+			c.Self, len(c.Members))
+	case len(c.Params) == 0:
+		return fmt.Errorf("peer %q: no initial parameters: give the model's initial vector", c.Self)
+	case c.Options.Share == ByShards && (c.Pool.Samples < 1 || c.Pool.Batch < 1):
+		return fmt.Errorf("peer %q: cannot make shards of %d samples in batches of %d: set data.samples and data.batch",
+			c.Self, c.Pool.Samples, c.Pool.Batch)
+	case len(c.Roster.Duplicates()) > 0:
+		return fmt.Errorf("member %q is listed twice: give every peer its own name", c.Roster.Duplicates()[0])
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -70,7 +71,7 @@ type table []float64
 func (x table) times(g *topology.Graph, lazy bool) table {
 	y := make(table, len(x))
 	for i := range x {
-		w := metropolis(g.Degree(i), g.Degree(i))
+		w := engine.Metropolis(g.Degree(i), g.Degree(i))
 		if lazy {
 			w /= 2
 		}
@@ -139,7 +140,7 @@ func away(t *testing.T, o Options, revive func(c Config, s State) (*Machine, err
 	w.call(150_000, func() { old = reload(t, w.peers["c"].State()) })
 	w.call(190_000, func() { w.kill("c", 3000) })
 	w.call(260_000, func() {
-		c := w.peers["c"].config
+		c := w.configs["c"]
 		c.Connected = nil
 		m, err := revive(c, old)
 		if err != nil {

@@ -145,7 +145,7 @@ func BenchmarkStep(b *testing.B) {
 				at Time
 				ev Event
 			}
-			c := w.peers["d"].config
+			c := w.configs["d"]
 			w.check = func(p Peer, _ *Machine, ev Event, _ []Effect) {
 				if p == "d" {
 					all = append(all, struct {

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/policy"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -51,16 +54,11 @@ func circulantWith(t *testing.T, least float64) *topology.Graph {
 func TestD2NeedsEigenvaluesAboveAThird(t *testing.T) {
 	largest := func(g *topology.Graph, o Options, checked bool) float64 {
 		w := newNetwork(t, g, Options{Recipe: "dpsgd"}, spread)
-		for name, m := range w.peers {
-			c := m.config
-			var err error
-			if w.peers[name], err = assemble(c, lookup("d2").complete(o)); err != nil {
-				t.Fatal(err)
-			}
+		w.rebuild(recipe.Complete(o), func(_ Peer, p *engine.Policy) {
 			if !checked {
-				w.peers[name].rule.(*d2).graph = w.peers[name].view.graph
+				p.Mix = policy.Lockstep{} // W itself
 			}
-		}
+		})
 		w.run(300_000)
 		most := 0.0
 		for _, m := range w.peers {

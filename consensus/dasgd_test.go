@@ -52,8 +52,8 @@ func TestDaSGDKeepsTheBlocksUpdate(t *testing.T) {
 		if m.Params()[0] != want {
 			t.Errorf("gamma %v: %v, want %v", gamma, m.Params(), want)
 		}
-		if to := sends(effects, 1); len(to) != 1 || m.last.Params[0] != want || m.last.Round != 0 {
-			t.Errorf("gamma %v: told %v: %v", gamma, to, m.last)
+		if to := sends(effects, 1); len(to) != 1 || m.engine.Last().Params[0] != want || m.engine.Last().Round != 0 {
+			t.Errorf("gamma %v: told %v: %v", gamma, to, m.engine.Last())
 		}
 	}
 }
@@ -97,7 +97,7 @@ func TestDaSGDDelayFollowsTheLatency(t *testing.T) {
 		w.learn = func(_ Peer, x []float32, _ int) { x[0]++ }
 		start := mean(w)[0]
 		w.run(100_500)
-		if moved, sent := mean(w)[0]-start, w.peers["a"].seq; math.Abs(moved-100) > 0.01 || sent != 100/delay {
+		if moved, sent := mean(w)[0]-start, w.peers["a"].engine.Seq(); math.Abs(moved-100) > 0.01 || sent != 100/delay {
 			t.Errorf("delay %d: 100 blocks moved the mean by %.2f with %d publishes", delay, moved, sent)
 		}
 	}

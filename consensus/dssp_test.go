@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 )
 
@@ -27,7 +28,7 @@ func TestGapIsBounded(t *testing.T) {
 			for _, other := range w.neighbours(p) {
 				its := w.peers[other]
 				finished := int(its.Round())
-				if its.phase == waiting {
+				if its.engine.Waiting() {
 					finished++
 				}
 				if ahead := int(m.Round()) - finished; ahead > o.GapMax {
@@ -75,42 +76,6 @@ func TestGapHidesSlownessThatPasses(t *testing.T) {
 	}
 }
 
-// Between the bounds a peer waits only for an estimate that is due, and for a quarter of its block at most.
-func TestWaitBetweenTheBounds(t *testing.T) {
-	for name, c := range map[string]struct {
-		age, theirs Duration
-		gap         int
-		until       Time // 0: no wait
-	}{
-		"within gap_min":     {290, 300, 1, 0},
-		"due":                {290, 300, 2, 1025},
-		"slightly overdue":   {310, 300, 4, 1025},
-		"not due":            {200, 300, 4, 0},
-		"long overdue":       {590, 300, 2, 0},
-		"unknown block time": {0, 0, 2, 0},
-		"beyond gap_max":     {0, 300, 5, Never},
-	} {
-		m := &Machine{options: Options{GapMin: 1, GapMax: 4}, now: 1000, round: 10}
-		m.pace.step, m.block.done = 100, 1
-		n := &neighbour{live: true, stepTime: c.theirs}
-		n.replica = replica{Estimate: Estimate{Seq: 1, Round: uint64(10 - c.gap), Work: 1}, arrived: m.now - Time(c.age)}
-		m.view.neighbours = []*neighbour{n}
-		d := &dssp{}
-		d.begin(m)
-		if open := d.open(m); open != (c.until == 0) || !open && d.wake(m) != c.until {
-			t.Errorf("%s: open %t, wakes at %d, want a wait until %d", name, open, d.wake(m), c.until)
-		}
-		m.now = 1025
-		if d.open(m) != (c.until != Never) {
-			t.Errorf("%s: open %t after the timeout", name, d.open(m))
-		}
-		m.now, n.replica.Seq, n.replica.Round = 1001, 2, n.replica.Round+1
-		if !d.open(m) {
-			t.Errorf("%s: still waits after the estimate arrived", name)
-		}
-	}
-}
-
 func TestSlowMajoritySkips(t *testing.T) {
 	w := newNetwork(t, ring(5, 2), Options{Recipe: "dssp"}, nil)
 	w.step = jitter(3, map[Peer]float64{"b": 3, "c": 3, "d": 3})
@@ -125,18 +90,10 @@ func TestSlowMajoritySkips(t *testing.T) {
 func TestSkippingFreesTheOthersFromAStraggler(t *testing.T) {
 	measured(t)
 	blocks := func(o Options) (others, slow uint64) {
-		r := lookup(o.Recipe)
-		complete := r.complete(o)
+		complete := recipe.Complete(o)
 		complete.MaxSkip = o.MaxSkip
 		w := newNetwork(t, ring(8, 2), Options{Recipe: "swift"}, nil)
-		for name, m := range w.peers {
-			c := m.config
-			c.Options = o
-			var err error
-			if w.peers[name], err = assemble(c, complete); err != nil {
-				t.Fatal(err)
-			}
-		}
+		w.rebuild(complete, nil)
 		w.step = jitter(3, map[Peer]float64{"d": 4})
 		w.run(1_000_000)
 		return w.peers["a"].Steps(), w.peers["d"].Steps()
@@ -150,36 +107,6 @@ func TestSkippingFreesTheOthersFromAStraggler(t *testing.T) {
 	}
 	if skips < free*95/100 || still < free/5 {
 		t.Errorf("skipping: %d blocks, and %d of the slow peer; without any wait %d", skips, still, free)
-	}
-}
-
-// A peer that skips is always at the front when it speaks, but no further than max_skip at once and never ahead of
-// another slow neighbour by more than the bound. One that was away joins at once.
-func TestSkipTarget(t *testing.T) {
-	for _, c := range []struct {
-		rounds []uint64
-		want   uint64
-	}{
-		{nil, 10},
-		{[]uint64{10, 12}, 12},
-		{[]uint64{9, 14}, 13}, // max_skip 3
-		{[]uint64{7, 12}, 12},
-		{[]uint64{6, 12}, 11}, // 7 finished, gap_max 4
-		{[]uint64{3, 12}, 10}, // nor back
-		{[]uint64{3, 99}, 99},
-	} {
-		m := &Machine{options: Options{GapMin: 1, GapMax: 4}, round: 10}
-		for _, round := range c.rounds {
-			n := &neighbour{live: true}
-			n.replica.Estimate = Estimate{Seq: 1, Round: round}
-			dead := &neighbour{}
-			dead.replica.Estimate = Estimate{Seq: 1, Round: 1000}
-			m.view.neighbours = append(m.view.neighbours, n, dead)
-		}
-		m.enter(m.skipTo(3))
-		if m.round != c.want {
-			t.Errorf("neighbours in %v: round %d, want %d", c.rounds, m.round, c.want)
-		}
 	}
 }
 

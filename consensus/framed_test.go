@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/codec"
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/vec"
 )
@@ -17,28 +19,24 @@ import (
 // plane is a network of eight peers in 512 dimensions, each of which pulls to a point of its own.
 type plane struct {
 	*network
-	points map[Peer][]float32
-	best   []float64 // the mean of the points, where all should meet
-	bytes  map[bool]int
-	frames map[bool]int // by whether they are frames of a codec
+	options Options
+	points  map[Peer][]float32
+	best    []float64 // the mean of the points, where all should meet
+	bytes   map[bool]int
+	frames  map[bool]int // by whether they are frames of a codec
 }
 
 const planeSize = 512
 
 func newPlane(t *testing.T, o Options, rate float32) *plane {
 	t.Helper()
-	o = lookup(o.Recipe).complete(o) // not refused, whatever is to be shown
 	p := &plane{
 		points: map[Peer][]float32{}, best: make([]float64, planeSize), bytes: map[bool]int{}, frames: map[bool]int{},
 	}
 	p.network = newNetwork(t, ring(8, 2), Options{}, func(_ int, c *Config) { c.Params = make([]float32, planeSize) })
-	for name, m := range p.peers {
-		c := m.config
-		c.Options = o
-		var err error
-		if p.peers[name], err = assemble(c, o); err != nil {
-			t.Fatal(err)
-		}
+	p.options = recipe.Complete(o)
+	p.rebuild(p.options, nil)
+	for _, name := range p.names {
 		random := seed.Stream(1, "point", string(name))
 		points := make([]float32, planeSize)
 		for i := range points {
@@ -162,19 +160,19 @@ func TestFewValuesNeedASmallGamma(t *testing.T) {
 }
 
 // blind adds differences up without asking what they build on, as over a stream that never loses anything.
-type blind struct{ link }
+type blind struct{ engine.Link }
 
-func (b *blind) frame(m *Machine, n *neighbour) (Estimate, bool) {
-	e, _ := b.link.frame(m, n)
-	b.resolved(m, n, e.Seq, true)
+func (b *blind) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, bool) {
+	e, _ := b.Link.Encode(m, n)
+	b.Resolve(m, n, e.Seq, true)
 	return e, true
 }
 
-func (b *blind) read(m *Machine, n *neighbour, e Estimate) (Estimate, string) {
-	if n.replica.Seq > 0 {
-		e.Base = n.replica.Seq
+func (b *blind) Decode(m *engine.Machine, n *engine.Neighbour, e Estimate) (Estimate, string) {
+	if n.Replica.Seq > 0 {
+		e.Base = n.Replica.Seq
 	}
-	return b.link.read(m, n, e)
+	return b.Link.Decode(m, n, e)
 }
 
 // Differences of int8 with 5 % of them lost and nobody told go wrong when they are added up, and do no harm
@@ -187,9 +185,7 @@ func TestSilentLossDoesNotAddUp(t *testing.T) {
 		random := seed.Stream(5, "loss")
 		p.vanish = func(Peer, Peer) bool { return random.Float64() < 0.05 }
 		if naive {
-			for _, m := range p.peers {
-				m.link = &blind{m.link}
-			}
+			p.rebuild(p.options, func(_ Peer, to *engine.Policy) { to.Link = &blind{to.Link} })
 		}
 		return p.settled(until)
 	}
@@ -227,18 +223,18 @@ func TestReplicasAreWhatWasSaid(t *testing.T) {
 		said := map[[2]Peer]map[uint64][]float32{}
 		w.check = func(p Peer, m *Machine, _ Event, _ []Effect) {
 			s := m.State()
-			for i, n := range m.view.neighbours {
-				out, in := [2]Peer{p, n.name}, [2]Peer{n.name, p}
+			for i, n := range m.engine.Neighbours() {
+				out, in := [2]Peer{p, n.Name}, [2]Peer{n.Name, p}
 				if track := s.Neighbours[i].Track; track != nil {
 					if said[out] == nil {
 						said[out] = map[uint64][]float32{}
 					}
 					for _, v := range track.Flying {
-						said[out][v.Seq] = s.Vectors[fmt.Sprintf("flying/%s/%d", n.name, v.Seq)]
+						said[out][v.Seq] = s.Vectors[fmt.Sprintf("flying/%s/%d", n.Name, v.Seq)]
 					}
 				}
-				if seq := n.replica.Seq; seq > 0 && !slices.Equal(n.replica.Params, said[in][seq]) {
-					r.Fatalf("%s has something else of %s than publish %d", p, n.name, seq)
+				if seq := n.Replica.Seq; seq > 0 && !slices.Equal(n.Replica.Params, said[in][seq]) {
+					r.Fatalf("%s has something else of %s than publish %d", p, n.Name, seq)
 				}
 			}
 		}

@@ -17,7 +17,7 @@ func TestNobodyFollowsABoast(t *testing.T) {
 		w.step = jitter(1, nil)
 		w.run(20_500)
 		w.at(w.now, "a", Received{From: "b", Message: Estimate{
-			Round: w.peers["b"].Round(), Seq: w.peers["b"].seq + 1, Steps: math.MaxUint64, StepTime: math.MaxInt64,
+			Round: w.peers["b"].Round(), Seq: w.peers["b"].engine.Seq() + 1, Steps: math.MaxUint64, StepTime: math.MaxInt64,
 			Degree: 1 << 20, Work: 1 << 30, Loss: math.MaxFloat32, Params: []float32{1, 2},
 		}})
 		for _, number := range []uint64{math.MaxUint64, math.MaxUint64 - 1, 1 << 41} {

@@ -52,12 +52,12 @@ func FuzzFrame(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, first, second []byte) {
 		m := receiver(t, framing[int(kind)%len(framing)])
-		n := m.view.find("b")
+		n := m.engine.Neighbour("b")
 		for i, frame := range [][]byte{first, second} {
-			before, copied := n.replica.Params, slices.Clone(n.replica.Params)
-			e := Estimate{Seq: uint64(i + 2), Base: n.replica.Seq, Frame: frame}
+			before, copied := n.Replica.Params, slices.Clone(n.Replica.Params)
+			e := Estimate{Seq: uint64(i + 2), Base: n.Replica.Seq, Frame: frame}
 			m.Step(Time(i), Received{From: "b", Message: e})
-			if got := n.replica.Params; len(got) != size || !vec.Finite(got) {
+			if got := n.Replica.Params; len(got) != size || !vec.Finite(got) {
 				t.Fatalf("frame %x became %v", frame, got)
 			}
 			if !slices.Equal(before, copied) {
@@ -122,7 +122,7 @@ func savedStates(t testing.TB) []saved {
 		if err != nil {
 			t.Fatal(err)
 		}
-		states = append(states, saved{name, m.config, text, m.State().Vectors})
+		states = append(states, saved{name, w.configs["a"], text, m.State().Vectors})
 	}
 	return states
 }

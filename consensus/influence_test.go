@@ -43,27 +43,3 @@ func TestInfluenceRevealsSilentExclusion(t *testing.T) {
 		t.Errorf("fresh %.3f is not clearly less than dpsgd %.3f", fresh, fair)
 	}
 }
-
-// Long vectors are compared on a sample; on even vectors the sample is exact.
-func TestDistanceOfLongVectors(t *testing.T) {
-	for _, n := range []int{3, sampled, sampled + 1, 10 * sampled} {
-		a, b := make([]float32, n), make([]float32, n)
-		for i := range b {
-			b[i] = 2
-		}
-		if got, want := math.Sqrt(squaredDistance(a, b)), 2*math.Sqrt(float64(n)); math.Abs(got/want-1) > 1e-9 {
-			t.Errorf("%d: got %v, want %v", n, got, want)
-		}
-	}
-}
-
-func TestDamping(t *testing.T) {
-	for _, c := range []struct {
-		age, median Duration
-		want        float64
-	}{{0, 100, 1}, {200, 100, 1}, {300, 100, 0.5}, {1200, 100, 1. / 11}, {1200, 0, 1}} {
-		if got := damp(1, c.age, c.median); math.Abs(got-c.want) > 1e-12 {
-			t.Errorf("age %d, median %d: %v, want %v", c.age, c.median, got, c.want)
-		}
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -14,17 +15,8 @@ func reckless(t *testing.T, o Options, factor float64) float64 {
 	if _, err := Compose(o, ring(6, 2)); err == nil {
 		t.Errorf("%s is accepted", describe(o))
 	}
-	r := lookup(o.Recipe)
 	w := newNetwork(t, ring(6, 2), Options{Recipe: "dpsgd"}, func(_ int, c *Config) { c.Params = []float32{0} })
-	for name, m := range w.peers {
-		c := m.config
-		c.Options = o
-		m, err := assemble(c, r.complete(o))
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.peers[name] = m
-	}
+	w.rebuild(recipe.Complete(o), nil)
 	w.step = jitter(2, map[Peer]float64{"a": factor})
 	w.learn = towards(0.02, map[Peer][]float32{"a": {6}, "b": {0}, "c": {0}, "d": {0}, "e": {0}, "f": {0}})
 	const until = 1_500_000

@@ -20,7 +20,7 @@ func departure(r *rapid.T, t *testing.T, o Options) *network {
 	w.call(at+10_000, func() {
 		w.dead[who] = true
 		for _, p := range w.names {
-			if p != who && w.peers[p].view.find(who) != nil {
+			if p != who && w.peers[p].engine.Neighbour(who) != nil {
 				w.feed(p, Left{Peer: who})
 			}
 		}
@@ -37,9 +37,9 @@ func (w *network) among(f func(m *Machine, way ledger.Delta)) {
 			continue
 		}
 		var way ledger.Delta
-		for _, n := range m.view.neighbours {
-			if n.live {
-				way.Add(w.inTransit(p, n.name))
+		for _, n := range m.engine.Neighbours() {
+			if n.Live {
+				way.Add(w.inTransit(p, n.Name))
 			}
 		}
 		f(m, way)
@@ -51,7 +51,7 @@ func TestWhoLeavesTakesNoMass(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "sgp"})
 		total := 0.0
-		w.among(func(m *Machine, way ledger.Delta) { total += m.rule.(*sgp).weight + way.Weight })
+		w.among(func(m *Machine, way ledger.Delta) { total += m.State().Mass + way.Weight })
 		if want := float64(len(w.names)); math.Abs(total-want) > 1e-6 {
 			r.Fatalf("the mass is %v of %v", total, want)
 		}
@@ -64,12 +64,12 @@ func TestWhoLeavesTakesItsPullAlone(t *testing.T) {
 		w := departure(r, t, Options{Recipe: "gt", RunningSums: true})
 		tracked, pulls := 0.0, 0.0
 		w.among(func(m *Machine, way ledger.Delta) {
-			rule := m.rule.(*tracker)
-			if rule.generation != 0 {
-				r.Fatalf("%s is in generation %d", m.config.Self, rule.generation)
+			s := m.State()
+			if s.Restart != 0 {
+				r.Fatalf("%s is in generation %d", m.engine.Self(), s.Restart)
 			}
-			tracked += first(rule.z) + first(way.Vector)
-			pulls += first(rule.last)
+			tracked += first(s.Vectors["tracker"]) + first(way.Vector)
+			pulls += first(s.Vectors["moved"])
 		})
 		if math.Abs(tracked-pulls) > 1e-3 {
 			r.Fatalf("trackers add up to %v, pulls to %v", tracked, pulls)
@@ -88,7 +88,7 @@ func TestNothingFollowsAGoodbye(t *testing.T) {
 				t.Errorf("%s: %s", name, e)
 			}
 		}
-		done := Trained{Block: m.block.number, Params: []float32{1, 2}}
+		done := Trained{Block: m.engine.Block().Number, Params: []float32{1, 2}}
 		for _, ev := range []Event{Wake{}, Joined{Peer: "a"}, done, Leaving{}} {
 			if got := m.Step(w.now, ev); len(got) != 1 || got[0] != (Ignored{Reason: ReasonGone}) {
 				t.Errorf("%s: %s is answered by %v", name, ev, got)

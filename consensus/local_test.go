@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"math"
 	"strings"
 	"testing"
 
@@ -121,57 +120,6 @@ func TestDefaultsOfLocal(t *testing.T) {
 	c := compose(t, Options{Recipe: "quorum", Budget: Second})
 	if len(c.Warnings) != 1 || c.Warnings[0].ID != "W009 unequal-work" {
 		t.Errorf("a budget alone: %v", c.Warnings)
-	}
-}
-
-// A block is bounded, and one that outlasts the budget does one step.
-func TestStepsWithinABudget(t *testing.T) {
-	for _, c := range []struct {
-		budget, step Duration
-		want         int
-	}{{1000, 0, 1}, {1000, 100, 10}, {1000, 101, 9}, {1000, 3000, 1}, {1 << 40, 1, 4096}} {
-		m := &Machine{options: Options{Budget: c.budget}, pace: pace{step: c.step, steps: 5}}
-		if got := (plain{}).steps(m); got != c.want {
-			t.Errorf("%d of %d: %d steps, want %d", c.step, c.budget, got, c.want)
-		}
-	}
-	m := &Machine{pace: pace{steps: 5}}
-	if got := (plain{}).steps(m); got != 5 {
-		t.Errorf("without a budget: %d steps, want 5", got)
-	}
-	if got := (budgeted{}).steps(m); got != 1 {
-		t.Errorf("before anything is measured: %d steps, want 1", got)
-	}
-}
-
-// The usual work is the upper median of those that are there; nothing is made to count for more than eight steps.
-func TestUsualWork(t *testing.T) {
-	for _, c := range []struct {
-		steps int
-		works []int
-		want  float32
-	}{
-		{4, nil, 1},
-		{4, []int{8, 8}, 2},
-		{16, []int{8, 8}, 0.5},
-		{2, []int{4}, 2},
-		{8, []int{0, 0, 4}, 1},
-		{1, []int{99, 99}, 8},
-		{3, []int{99, 99}, 8. / 3},
-		{10, []int{99, 99}, 1},
-	} {
-		m := &Machine{}
-		for _, work := range c.works {
-			n := &neighbour{live: true}
-			n.replica.Work = work
-			m.view.neighbours = append(m.view.neighbours, n, &neighbour{})
-		}
-		if got := m.normaliser(c.steps); math.Abs(float64(got-c.want)) > 1e-7 {
-			t.Errorf("%d steps among %v: times %v, want %v", c.steps, c.works, got, c.want)
-		}
-	}
-	if got := (&Machine{}).normaliser(0); got != 1 {
-		t.Errorf("a block without steps: times %v", got)
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
-
-	"github.com/starling-ml/starling/internal/seed"
 )
 
 // mixedOf returns the mix among the effects.
@@ -36,10 +34,9 @@ func TestWhomAPeerMixes(t *testing.T) {
 		"barrier": {Options{Recipe: "barrier", Timeout: 10}, []Peer{"b"}, []Peer{"c", "d"}, 1},
 	} {
 		m := published(t, c.o)
-		m.view.find("d").replica = replica{}
-		m.view.unlink("e")
-		say(m, 1001, "b")
-		effects := m.effects
+		m.engine.Neighbour("d").Replica = Estimate{}
+		m.Step(1000, Left{Peer: "e"})
+		effects := say(m, 1001, "b")
 		if m.Round() == 0 {
 			effects = m.Step(1010, Wake{})
 		}
@@ -70,77 +67,6 @@ func equalPeers(a, b []Peer) bool {
 	return true
 }
 
-// Weights come from the live degree here and the degree told there, so no row exceeds one, whatever a
-// neighbour tells.
-func TestWeightsFromDegrees(t *testing.T) {
-	for _, c := range []struct {
-		mine, theirs int
-		want         float64
-	}{{4, 4, 0.2}, {4, 2, 0.2}, {4, 9, 0.1}, {1, 1, 0.5}, {0, 0, 0.5}, {2, -7, 1. / 3}, {3, 0, 0.25}} {
-		if got := metropolis(c.mine, c.theirs); got != c.want {
-			t.Errorf("%d and %d: %v, want %v", c.mine, c.theirs, got, c.want)
-		}
-	}
-}
-
-// blend is x + sum w (in - x), and a mix makes a new vector.
-func TestBlendMakesANewVector(t *testing.T) {
-	m := published(t, Options{Recipe: "quorum"})
-	x, in := []float32{1, 2, 3}, []float32{5, 2, -1}
-	m.x = x
-	got := m.blend(m.x, []float32{0.25}, [][]float32{in})
-	if got[0] != 2 || got[1] != 2 || got[2] != 2 || x[0] != 1 || in[0] != 5 {
-		t.Errorf("got %v from %v and %v", got, x, in)
-	}
-}
-
-// When the estimate moved during the block, what the block learned is added to where it is now.
-func TestUpdateIsAddedToAMovedEstimate(t *testing.T) {
-	m := published(t, Options{Recipe: "quorum"})
-	m.block.snapshot, m.x = []float32{1}, []float32{5}
-	m.block.moved = true
-	m.advance(Trained{Params: []float32{4}}, 1)
-	if m.x[0] != 8 {
-		t.Errorf("at %v, want 5 + (4 - 1)", m.x)
-	}
-	m.block.moved = false
-	params := []float32{7}
-	m.advance(Trained{Params: params}, 1)
-	if &m.x[0] != &params[0] {
-		t.Error("the trainer's vector was copied although nothing moved")
-	}
-	m.advance(Trained{Params: params}, 2)
-	if m.x[0] != 7+2*(7-1) {
-		t.Errorf("scaled: at %v", m.x)
-	}
-}
-
-// momentum against its definition in float64.
-func TestMomentumTwin(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
-		stream := seed.Stream(rapid.Uint64().Draw(r, "seed"), "momentum")
-		beta := rapid.Float64Range(0.1, 0.95).Draw(r, "beta")
-		m := published(t, Options{Recipe: "quorum", Momentum: beta})
-		q := &momentum{beta: float32(beta)}
-		x, v := 1.0, 0.0
-		m.x = []float32{1}
-		for range 20 {
-			start, learned, pulled := x, stream.NormFloat64(), stream.NormFloat64()
-			m.block.snapshot = m.x
-			m.x = []float32{m.x[0] + float32(learned)}
-			q.push(m)
-			x += learned + beta*v
-			m.x = []float32{m.x[0] + float32(pulled)} // the mix
-			x += pulled
-			q.learn(m)
-			v = beta*v + (1-beta)*(x-start)
-			if math.Abs(float64(m.x[0])-x) > 1e-3*(1+math.Abs(x)) {
-				r.Fatalf("at %v, by definition %v", m.x[0], x)
-			}
-		}
-	})
-}
-
 // Influence against a plain computation of its definition.
 func TestInfluenceTwin(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
@@ -168,9 +94,9 @@ func TestInfluenceTwin(t *testing.T) {
 					counts[s.Peer] = float64(s.Weight) / (1 + max(0, float64(s.Age)-2*period)/period)
 				}
 				sum := 0.0
-				for _, n := range m.view.neighbours {
-					share[n.name] += gain * (counts[n.name] - share[n.name])
-					sum += share[n.name]
+				for _, n := range m.engine.Neighbours() {
+					share[n.Name] += gain * (counts[n.Name] - share[n.Name])
+					sum += share[n.Name]
 				}
 				own += gain * (self - own)
 				sum += own

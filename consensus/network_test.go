@@ -7,6 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/fixture"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
@@ -15,13 +18,14 @@ import (
 // network is a dumb event loop around machines: the least world in which a recipe can run. Everything
 // in it is a function of its fields.
 type network struct {
-	t     testing.TB
-	names []Peer
-	graph *topology.Graph
-	peers map[Peer]*Machine
-	queue events
-	count int
-	now   Time
+	t       testing.TB
+	names   []Peer
+	graph   *topology.Graph
+	peers   map[Peer]*Machine
+	configs map[Peer]Config
+	queue   events
+	count   int
+	now     Time
 
 	step    func(p Peer, block uint64) Duration   // time of one local step
 	lose    func(from, to Peer) bool              // whether an estimate is lost; nil: never
@@ -85,35 +89,11 @@ func (q *events) Pop() any {
 	return last
 }
 
-// letters returns n peer names of one byte.
-func letters(n int) []Peer {
-	names := make([]Peer, n)
-	for i := range names {
-		names[i] = Peer(rune('a' + i))
-	}
-	return names
-}
-
-// ring joins i with i+1 to i+reach.
-func ring(n, reach int) *topology.Graph {
-	g := topology.New(n)
-	for i := range n {
-		for k := 1; k <= reach; k++ {
-			if j := (i + k) % n; j != i {
-				if err := g.Add(i, j, 1); err != nil {
-					panic(err)
-				}
-			}
-		}
-	}
-	return g
-}
-
 // newNetwork makes machines that are all connected. change may edit a peer's config.
 func newNetwork(t testing.TB, g *topology.Graph, o Options, change func(i int, c *Config)) *network {
 	t.Helper()
 	w := &network{
-		t: t, names: letters(g.N()), graph: g, peers: map[Peer]*Machine{},
+		t: t, names: letters(g.N()), graph: g, peers: map[Peer]*Machine{}, configs: map[Peer]Config{},
 		step:    func(Peer, uint64) Duration { return 1000 },
 		latency: func(Peer, Peer) Duration { return 10 },
 		sending: 5,
@@ -145,7 +125,7 @@ func (w *network) add(c Config) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.peers[c.Self] = m
+	w.peers[c.Self], w.configs[c.Self] = m, c
 	w.at(w.now, c.Self, Wake{})
 }
 
@@ -405,5 +385,27 @@ func jitter(root uint64, factor map[Peer]float64) func(Peer, uint64) Duration {
 			d *= f
 		}
 		return Duration(d)
+	}
+}
+
+var (
+	letters     = fixture.Names
+	ring        = fixture.Ring
+	randomGraph = fixture.RandomGraph
+)
+
+// rebuild replaces all machines before the start, with complete options that Compose need not accept. If change is
+// not nil, it edits each peer's policy.
+func (w *network) rebuild(o Options, change func(Peer, *engine.Policy)) {
+	for name := range w.peers {
+		config, _, err := w.configs[name].resolve()
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		p := recipe.Build(o)
+		if change != nil {
+			change(name, &p)
+		}
+		w.peers[name] = &Machine{engine.New(config, p)}
 	}
 }

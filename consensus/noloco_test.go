@@ -23,7 +23,7 @@ func TestOuterStepOfAPair(t *testing.T) {
 	}
 	at := func(when string, want, velocity float32) {
 		t.Helper()
-		if got := m.rule.(*noloco).velocity; m.Params()[0] != want || got[0] != velocity {
+		if got := m.State().Vectors["velocity"]; m.Params()[0] != want || got[0] != velocity {
 			t.Errorf("%s: slow weights %v, velocity %v, want %v and %v", when, m.Params(), got, want, velocity)
 		}
 	}
@@ -59,7 +59,7 @@ func TestExchangesKeepTheMeanOfSlowWeights(t *testing.T) {
 		w.run(1_000_000)
 		after := mean(w)
 		for _, m := range w.peers {
-			for k, v := range m.rule.(*noloco).velocity {
+			for k, v := range m.State().Vectors["velocity"] {
 				after[k] += a / (1 - a) * float64(v) / float64(n)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -63,57 +64,13 @@ func TestWeightsWithoutMeasure(t *testing.T) {
 		base := savedLedger(w.peers["a"].State(), "b").From // of sgp and gt
 		for i := range uint64(30) {
 			w.at(w.now+Time(i)*700, "a", Received{From: "b", Message: Estimate{
-				Round: w.peers["b"].Round() + i, Seq: w.peers["b"].seq + i + 1, Base: base, Answer: w.peers["a"].seq, Degree: 2,
+				Round: w.peers["b"].Round() + i, Seq: w.peers["b"].engine.Seq() + i + 1,
+				Base: base, Answer: w.peers["a"].engine.Seq(), Degree: 2,
 				Weight: math.MaxFloat64 / float64(30-i), Params: []float32{1, 2}, Extra: []float32{50, 50},
 			}})
 		}
 		w.run(60_000)
 	}
-}
-
-// A newcomer has nothing to compare with, and goes by the middle of its neighbours.
-func TestNewcomersLeaveOutWhatExploded(t *testing.T) {
-	m := &Machine{x: []float32{0}}
-	got := m.average(credible([][]float32{{300}, {1e9}, {500}}))
-	if got[0] != 400 {
-		t.Errorf("a newcomer takes %v", got)
-	}
-}
-
-// Of a large model as much is looked at as distances are measured on.
-func TestLargeEstimatesAreSampled(t *testing.T) {
-	x := make([]float32, 10*sampled)
-	for i := range x {
-		x[i] = 1
-	}
-	if !looksWithin(x, 1) || looksWithin(x, 0.5) {
-		t.Error("what is within bounds is another")
-	}
-	if x[0] = 2; looksWithin(x, 1) {
-		t.Error("the first parameter is not looked at")
-	}
-}
-
-// What it costs to check the estimates of four neighbours, beside what it costs to mix them.
-func BenchmarkPoison(b *testing.B) {
-	const n = 1 << 20
-	m := &Machine{size: 1}
-	x, weights, inputs := make([]float32, n), []float32{0.2, 0.2, 0.2, 0.2}, [][]float32{}
-	for range weights {
-		inputs = append(inputs, make([]float32, n))
-	}
-	b.Run("check", func(b *testing.B) {
-		for b.Loop() {
-			for _, input := range inputs {
-				m.spoiled(nil, Estimate{Params: input})
-			}
-		}
-	})
-	b.Run("mix", func(b *testing.B) {
-		for b.Loop() {
-			m.blend(x, weights, inputs)
-		}
-	})
 }
 
 func diverging(t *testing.T) *Machine {
@@ -177,7 +134,7 @@ func TestTroubleIsForgotten(t *testing.T) {
 		return said
 	}
 	nan := float32(math.NaN())
-	for round, good := range []int{1, sound, 1} {
+	for round, good := range []int{1, engine.FailureWindow, 1} {
 		if said := step(nan); !strings.Contains(said, []string{"tries=2", "tries=1", "tries=2"}[round]) {
 			t.Errorf("failure %d: %s", round+1, said)
 		}

@@ -10,23 +10,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
 )
-
-// randomGraph is a ring, so that it is connected, with chords.
-func randomGraph(root uint64, n int) *topology.Graph {
-	g := ring(n, 1)
-	stream := seed.Stream(root, "chords")
-	for range n / 2 {
-		if u, v := stream.IntN(n), stream.IntN(n); u != v {
-			if err := g.Add(u, v, 1); err != nil {
-				panic(err)
-			}
-		}
-	}
-	return g
-}
 
 // spread gives every peer its own first parameters.
 func spread(i int, c *Config) {
@@ -100,20 +88,12 @@ func powers(g *topology.Graph, rounds int) [][][]float64 {
 // agreeing are the recipes whose matrix is symmetric in every round, whoever is slow.
 func agreeing() map[string]Options {
 	all := every()
-	maps.DeleteFunc(all, func(_ string, o Options) bool { return gives(o)&(agreed|lockStep) == 0 })
+	maps.DeleteFunc(all, func(_ string, o Options) bool { return gives(o)&(recipe.Agreed|recipe.Lockstep) == 0 })
 	return all
 }
 
 // gives returns what the pieces of a recipe give together.
-func gives(o Options) capability {
-	r := lookup(o.Recipe)
-	r.defaults(&o)
-	var all capability
-	for _, p := range r.pieces(o) {
-		all |= p.gives
-	}
-	return all
-}
+func gives(o Options) recipe.Trait { return recipe.Traits(recipe.Complete(o)) }
 
 // Both ends of every edge of a round use the same weight, no row has more than 1 off its diagonal,
 // and nothing of another round is mixed. So the matrix of the round is doubly stochastic.
@@ -181,8 +161,8 @@ func (w *network) drain(r *rapid.T) {
 	w.last = last
 	w.run(w.now + 1_000_000)
 	for p, m := range w.peers {
-		skipped := slices.ContainsFunc(m.view.neighbours, func(n *neighbour) bool {
-			return n.live && w.peers[n.name].Round() > last && !n.inbox.finished(m.round)
+		skipped := slices.ContainsFunc(m.engine.Neighbours(), func(n *engine.Neighbour) bool {
+			return n.Live && w.peers[n.Name].Round() > last && !n.Inbox.Finished(m.Round())
 		})
 		if m.Round() <= last && !skipped {
 			r.Fatalf("%s is still in round %d of %d", p, m.Round(), last)

@@ -72,7 +72,6 @@ type (
 	HeardState     = protocol.HeardState
 	GainState      = protocol.GainState
 	BalanceState   = protocol.BalanceState
-	Participation  = protocol.Participation
 	TrackState     = protocol.TrackState
 	VersionState   = protocol.VersionState
 	LedgerState    = protocol.LedgerState

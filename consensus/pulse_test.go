@@ -43,20 +43,19 @@ func slowNetwork(t *testing.T, o Options, factor float64) *network {
 // The pieces of an update sum to c times the update, whatever happens in between.
 func TestPiecesSumToTheScaledUpdate(t *testing.T) {
 	w := slowNetwork(t, Options{Recipe: "pulse"}, 6)
-	p := w.peers["d"].rule.(*pulse)
 	var held []float32
 	added, left, updates := 0, 0, 0
-	w.check = func(peer Peer, _ *Machine, ev Event, _ []Effect) {
+	w.check = func(peer Peer, m *Machine, ev Event, _ []Effect) {
 		if peer != "d" {
 			return
 		}
 		if _, ended := ev.(Trained); ended {
-			held, added = p.piece, 1
-		} else if p.left < left {
-			added += left - p.left
+			held, added = m.State().Vectors["piece"], 1
+		} else if m.State().Pieces < left {
+			added += left - m.State().Pieces
 		}
-		left = p.left
-		if p.left == 0 && held != nil {
+		left = m.State().Pieces
+		if m.State().Pieces == 0 && held != nil {
 			if got := float64(held[0]) * float64(added); math.Abs(got-6) > 0.6 {
 				t.Errorf("%d pieces of %v sum to %v, want about 6 times the update", added, held[0], got)
 			}
@@ -80,16 +79,15 @@ func TestPiecesEndWithTheNeighbours(t *testing.T) {
 	w := slowNetwork(t, Options{Recipe: "pulse"}, 6)
 	w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) }
 	m := w.peers["d"]
-	p := m.rule.(*pulse)
-	for until := Time(0); p.left < 3 && until < 100_000; until += 10 {
+	for until := Time(0); m.State().Pieces < 3 && until < 100_000; until += 10 {
 		w.run(until)
 	}
-	left := p.left
+	left := m.State().Pieces
 	for _, n := range w.neighbours("d") {
 		m.Step(w.now, Left{Peer: n})
 	}
 	before := m.Params()
-	m.Step(p.due, Wake{})
+	m.Step(m.Wake(), Wake{})
 	if x := m.Params(); left < 3 || !slices.Equal(x, before) {
 		t.Errorf("with %d pieces left it went from %v to %v", left, before, x)
 	}
@@ -134,7 +132,7 @@ func TestPulseDoesNotStarve(t *testing.T) {
 				return cost
 			}
 			w.run(1_000_000)
-			blocks := w.peers["d"].block.number
+			blocks := w.peers["d"].engine.Block().Number
 			atMost := 1_000_000 / (1000 * factor)
 			if float64(blocks) < atMost/4 {
 				t.Errorf("%v times slower, mixing %v: %d blocks of at most %.0f", factor, cost, blocks, atMost)
@@ -156,10 +154,10 @@ func TestPartsOfPulseSwitchOff(t *testing.T) {
 		}
 		w.check = func(p Peer, m *Machine, ev Event, _ []Effect) {
 			if _, ended := ev.(Trained); ended && p == "d" {
-				jumps = append(jumps, m.last.Params[0]-before)
+				jumps = append(jumps, m.engine.Last().Params[0]-before)
 			}
 			if p == "d" {
-				before = m.x[0]
+				before = m.Params()[0]
 			}
 		}
 		w.run(50_000)

@@ -241,8 +241,8 @@ func TestPulseTwin(t *testing.T) {
 		twin.run(20_000_000)
 		for i, p := range w.names {
 			m, o := w.peers[p], twin.peers[i]
-			if d := int(m.seq) - o.seq; d < -1 || d > 1 { // the end may cut between the two
-				t.Errorf("seed %d: %s published %d times, its twin %d", root, p, m.seq, o.seq)
+			if d := int(m.engine.Seq()) - o.seq; d < -1 || d > 1 { // the end may cut between the two
+				t.Errorf("seed %d: %s published %d times, its twin %d", root, p, m.engine.Seq(), o.seq)
 			}
 			if x := float64(m.Params()[0]); math.Abs(x-o.x) > 0.05*(1+math.Abs(o.x)) {
 				t.Errorf("seed %d: %s is at %v, its twin at %v", root, p, x, o.x)

@@ -1,73 +1,65 @@
 package consensus
 
-import "slices"
+import (
+	"fmt"
+	"math"
 
-// RecipeInfo is a named, documented composition of a wait policy and a mix set.
-type RecipeInfo struct {
-	Name     string
-	Title    string
-	Wait     string // when a peer mixes
-	Mix      string // with whom
-	Equation string
-	Source   string // the paper behind it
-	When     string // when to use it
-	WhenNot  string
-	Options  []Option // the options it reads; in the registry without those that are common to many
-}
+	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/topology"
+)
 
-// Option is an option as a recipe reads it.
-type Option struct {
-	Name    string // as in configuration files
-	Default string
-	Meaning string
-	set     func(o Options) bool // whether it differs from its zero value
-}
+// Options and descriptions of recipes; see package [recipe].
+type (
+	Options      = recipe.Options
+	PulseOptions = recipe.PulseOptions
+	Late         = recipe.Late
+	MixSet       = recipe.MixSet
+	Weighting    = recipe.Weighting
+	Robust       = recipe.Robust
+	Sharing      = recipe.Sharing
+	Composition  = recipe.Composition
+	Warning      = recipe.Warning
+	RecipeInfo   = recipe.RecipeInfo
+	Option       = recipe.Option
+)
 
-// withDefault returns the option for a recipe that has another default.
-func (o Option) withDefault(text string) Option {
-	o.Default = text
-	return o
-}
-
-// composed is a recipe with what builds it.
-type composed struct {
-	RecipeInfo
-	build    func(m *Machine)
-	defaults func(o *Options)
-	pieces   func(o Options) []socketPiece
-}
+// Values of options.
+const (
+	Abort      = recipe.Abort
+	Carry      = recipe.Carry
+	Skip       = recipe.Skip
+	Cut        = recipe.Cut
+	Mutual     = recipe.Mutual
+	Latest     = recipe.Latest
+	Fresh      = recipe.Fresh
+	Constant   = recipe.Constant
+	InverseAge = recipe.InverseAge
+	Clip       = recipe.Clip
+	Trim       = recipe.Trim
+	NNA        = recipe.NNA
+	BySpeed    = recipe.BySpeed
+	ByShards   = recipe.ByShards
+)
 
 // Recipes returns all recipes, the default first.
-func Recipes() []RecipeInfo {
-	all := make([]RecipeInfo, len(recipes))
-	for i, r := range recipes {
-		all[i] = r.RecipeInfo
-		all[i].Options = r.options()
-	}
-	return all
+func Recipes() []RecipeInfo { return recipe.All() }
+
+// LookupRecipe returns the named recipe.
+func LookupRecipe(name string) (RecipeInfo, bool) { return recipe.Lookup(name) }
+
+// Compose fills in the defaults of a recipe and refuses options that are known not to converge. g may be nil.
+func Compose(o Options, g *topology.Graph) (Composition, error) { return recipe.Compose(o, g) }
+
+// ScalingAdvice tells a user how to change a learning rate that was tuned for a run of from peers when the run has
+// to peers. Averaging enlarges the batch, not the step, so more peers at the same rate save little time.
+func ScalingAdvice(from, to int) string {
+	ratio := float64(to) / float64(from)
+	return fmt.Sprintf("%d peers average up to %.3g times the samples of %d in a step: if the learning rate was tuned "+
+		"for %d, multiply it by %.2g, or by up to %.3g with small batches", to, ratio, from, from, math.Sqrt(ratio), ratio)
 }
 
-// LookupRecipe returns the recipe of that name.
-func LookupRecipe(name string) (RecipeInfo, bool) {
-	r := lookup(name)
-	if r == nil {
-		return RecipeInfo{}, false
-	}
-	info := r.RecipeInfo
-	info.Options = r.options()
-	return info, true
-}
-
-func lookup(name string) *composed {
-	for i := range recipes {
-		if recipes[i].Name == name {
-			return &recipes[i]
-		}
-	}
-	return nil
-}
-
-// reads tells whether the recipe reads the option.
-func (r *composed) reads(name string) bool {
-	return slices.ContainsFunc(r.options(), func(o Option) bool { return o.Name == name })
+// RobustAdvice tells a user what to do about the given number of peers in Mixed.Suspects.
+func RobustAdvice(suspects int) string {
+	return fmt.Sprintf("check their data and learning rate, or set train.robust: nna and train.attackers: %d "+
+		"(every peer then needs %d neighbours)", suspects, Options{Robust: NNA, Attackers: suspects}.Least())
 }

@@ -58,7 +58,7 @@ func TestNewcomerJoinsARunUnderWay(t *testing.T) {
 	for name, o := range every() {
 		w := newNetwork(t, ring(6, 1), o, nil)
 		w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) }
-		c := w.peers["c"].config
+		c := w.configs["c"]
 		w.kill("c", 10)
 		w.run(100_000)
 		c.Join, c.Connected = true, nil

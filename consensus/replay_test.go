@@ -16,7 +16,7 @@ func TestReplayOfALog(t *testing.T) {
 			w.call(20_000, func() { w.kill("f", 300) })
 			w.logging = true
 			w.run(60_000)
-			m, err := New(w.peers["d"].config)
+			m, err := New(w.configs["d"])
 			if err != nil {
 				t.Fatal(err)
 			}

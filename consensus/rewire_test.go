@@ -79,55 +79,6 @@ func (w *network) links() map[[2]Peer]bool {
 	return links
 }
 
-func TestRewireKeepsWhatStays(t *testing.T) {
-	var v view
-	v.link("b")
-	v.link("c")
-	v.rewire("a", Rewired{Epoch: 1, Members: letters(4), Graph: ring(4, 1)})
-	b := v.find("b")
-	b.replica.Params, b.used = []float32{1}, 7
-	if !b.live || v.find("d").live || v.find("c") != nil {
-		t.Fatalf("a is linked to b and c, its neighbours are b and d: %v", v.neighbours)
-	}
-	v.rewire("a", Rewired{Epoch: 2, Members: letters(3), Graph: ring(3, 1)})
-	if v.find("b") != b || b.used != 7 || !b.live {
-		t.Error("b stayed a neighbour and lost what was known of it")
-	}
-	if c := v.find("c"); !c.live || c.replica.Params != nil {
-		t.Error("c's link is up, so it is live, without an estimate")
-	}
-	v.rewire("a", Rewired{Epoch: 3, Members: []Peer{"c", "x"}, Graph: ring(2, 1)})
-	if len(v.neighbours) != 0 || b.live {
-		t.Error("a is no member any more and still has neighbours")
-	}
-	v.rewire("a", Rewired{Epoch: 4, Members: letters(3), Graph: ring(3, 1)})
-	if v.find("b") == b || v.find("b").replica.Params != nil || !v.find("b").live {
-		t.Error("b came back with what was known of it before")
-	}
-}
-
-// Neighbours are in the order of their names, whatever the order of the list.
-func TestNeighboursAreSorted(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
-		members := rapid.Permutation(letters(9)).Draw(r, "members")
-		var v view
-		v.rewire("e", Rewired{Members: members, Graph: randomGraph(rapid.Uint64().Draw(r, "seed"), 9)})
-		var names []Peer
-		for _, n := range v.neighbours {
-			names = append(names, n.name)
-			if v.find(n.name) != n {
-				r.Fatalf("%s is not found", n.name)
-			}
-		}
-		if !slices.IsSorted(names) || slices.Contains(names, "e") {
-			r.Fatalf("neighbours %v", names)
-		}
-		if v.find("nobody") != nil {
-			r.Fatal("found somebody who is no neighbour")
-		}
-	})
-}
-
 // A peer that is nobody's neighbour, or alone, trains on.
 func TestLonelyPeersTrain(t *testing.T) {
 	for name, o := range every() {
@@ -152,24 +103,17 @@ func TestLonelyPeersTrain(t *testing.T) {
 
 // What came too early for the member list is heard when the list comes, the oldest dropped first.
 func TestHeldMessages(t *testing.T) {
-	var h held
-	for i := range uint64(heldLimit + 3) {
-		h.keep("b", Intent{Epoch: 9, Round: i})
-	}
-	if len(h) != heldLimit || h[0].Message.(Intent).Round != 3 {
-		t.Errorf("%d messages from round %v", len(h), h[0].Message)
-	}
 	w := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil)
 	m := w.peers["a"]
 	m.Step(0, Wake{})
 	m.Step(1, Received{From: "x", Message: Estimate{Epoch: 4, Seq: 1, Params: []float32{7, 7}}})
 	m.Step(2, Rewired{Epoch: 3, Members: []Peer{"a", "b"}, Graph: ring(2, 1)})
-	if m.view.find("x") != nil {
+	if m.engine.Neighbour("x") != nil {
 		t.Fatal("x is not in the list")
 	}
 	m.Step(3, Received{From: "x", Message: Estimate{Epoch: 4, Seq: 1, Params: []float32{7, 7}}})
 	m.Step(4, Rewired{Epoch: 4, Members: []Peer{"a", "x"}, Graph: ring(2, 1)})
-	if got := m.view.find("x").replica.Seq; got != 1 {
+	if got := m.engine.Neighbour("x").Replica.Seq; got != 1 {
 		t.Errorf("x's estimate, held until the list came, has seq %d", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
 )
@@ -51,10 +52,9 @@ func hostile(p Peer) bool { return p == "a" || p == "i" }
 
 // onlyFresh mixes those alone that answered, which no option allows, with a quorum of p.
 func (s siege) onlyFresh(p int) siege {
-	for _, m := range s.peers {
-		m.mix.(*latest).onlyFresh = true
-		m.wait.(*quorumWait).need = func(*Machine) int { return p }
-	}
+	o := recipe.Complete(s.configs["a"].Options)
+	o.Mix, o.Quorum = Fresh, p
+	s.rebuild(o, nil)
 	return s
 }
 
@@ -210,60 +210,6 @@ func TestRulesStayAmongTheHonest(t *testing.T) {
 			}
 		}
 	})
-}
-
-// Trimming in ranges gives the bits of trimming at once, and the twin that sorts each column agrees.
-func TestTrimmingInRanges(t *testing.T) {
-	stream := seed.Stream(1, "trim")
-	const n, count, b = 100, 7, 2
-	inputs, weights := make([][]float32, count), make([]float32, count)
-	x := make([]float32, n)
-	for j := range inputs {
-		weights[j] = float32(stream.Float64() / count)
-		for range n {
-			inputs[j] = append(inputs[j], float32(stream.IntN(5)))
-		}
-	}
-	whole, parts := make([]float32, n), make([]float32, n)
-	trim := trimming{x, weights, inputs, b}
-	trim.mix(whole, 0, n)
-	for lo := 0; lo < n; lo += 30 {
-		trim.mix(parts, lo, min(lo+30, n))
-	}
-	if !slices.Equal(whole, parts) {
-		t.Error("ranges differ from the whole")
-	}
-	for i := range n {
-		places := []int{0, 1, 2, 3, 4, 5, 6}
-		slices.SortStableFunc(places, func(a, b int) int { return int(inputs[a][i] - inputs[b][i]) })
-		want := 0.0
-		for _, j := range places[b : count-b] {
-			want += float64(weights[j]) * float64(inputs[j][i])
-		}
-		if math.Abs(float64(whole[i])-want) > 1e-6 {
-			t.Errorf("parameter %d: %v, want %v", i, whole[i], want)
-		}
-	}
-	if allocs := testing.AllocsPerRun(10, func() { trim.mix(whole, 0, n) }); allocs > 2 {
-		t.Errorf("%v allocations for %d parameters", allocs, n)
-	}
-}
-
-// A newcomer believes the middle of its neighbours, because its own estimate says nothing.
-func TestNewcomersBelieveTheMiddle(t *testing.T) {
-	m := &Machine{x: []float32{7}, options: Options{Robust: NNA, Attackers: 1}, shield: &shield{attackers: 1}}
-	for _, c := range []struct {
-		want   float32
-		others []float32
-	}{{2, []float32{1, 100, 2, 3}[:3]}, {2.5, []float32{1, 100, 2, 3}}, {4, []float32{4}}} {
-		var inputs [][]float32
-		for _, v := range c.others {
-			inputs = append(inputs, []float32{v})
-		}
-		if got := m.average(inputs)[0]; got != c.want {
-			t.Errorf("of %v it takes %v, want %v", c.others, got, c.want)
-		}
-	}
 }
 
 func TestComposeOfRobust(t *testing.T) {

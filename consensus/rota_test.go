@@ -21,7 +21,7 @@ type diary struct {
 func keepDiary(w *network) *diary {
 	d := &diary{block: map[Peer]Share{}, trained: map[uint64][]int{}, complete: map[uint64]Time{}}
 	w.check = func(p Peer, m *Machine, ev Event, effects []Effect) {
-		d.pool = m.config.Pool
+		d.pool = w.configs[m.engine.Self()].Pool
 		for _, e := range effects {
 			switch e := e.(type) {
 			case Published:
@@ -142,30 +142,6 @@ func TestAPassIsAsFastAsAllTogether(t *testing.T) {
 			t.Errorf("one %v times slower: a pass takes %.0f, want %.0f and little more", factor, got, want)
 		}
 	}
-}
-
-// Leases may come in any order and several times: everybody ends up with the same.
-func TestLeasesJoinInAnyOrder(t *testing.T) {
-	t.Parallel()
-	lease := rapid.Custom(func(r *rapid.T) Lease {
-		n := rapid.IntRange(0, 3)
-		holder := rapid.SampledFrom([]Peer{"", "a", "b"}).Draw(r, "holder")
-		return Lease{Issued: n.Draw(r, "issued"), Holder: holder, Done: n.Draw(r, "done")}
-	})
-	rapid.Check(t, func(r *rapid.T) {
-		heard := rapid.SliceOfN(lease, 1, 6).Draw(r, "leases")
-		again := append(rapid.Permutation(heard).Draw(r, "order"), heard[0])
-		var one, other Lease
-		for _, l := range heard {
-			one = one.Merge(l)
-		}
-		for _, l := range again {
-			other = other.Merge(l)
-		}
-		if diff := cmp.Diff(one, other); diff != "" {
-			r.Fatal(diff)
-		}
-	})
 }
 
 // What others say of the shards is checked before any of it is taken.

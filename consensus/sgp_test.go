@@ -25,11 +25,11 @@ func TestPushSumKeepsItsMass(t *testing.T) {
 		weight, sum, want := 0.0, 0.0, 0.0
 		for i, p := range w.names {
 			m := w.peers[p]
-			mass := m.rule.(*sgp).weight
+			mass := m.State().Mass
 			weight, sum = weight+mass, sum+mass*float64(m.Params()[0])
 			want += float64(i * i)
-			for _, n := range m.view.neighbours {
-				way := w.inTransit(p, n.name)
+			for _, n := range m.engine.Neighbours() {
+				way := w.inTransit(p, n.Name)
 				weight, sum = weight+way.Weight, sum+first(way.Vector)
 			}
 		}
@@ -67,7 +67,7 @@ func TestPushSumKeepsTheOptimum(t *testing.T) {
 		if got := w.peers["c"].Params()[0]; math.Abs(float64(got)-1) > 0.1 {
 			t.Errorf("overlap %d, a fifth lost: %.4f, want 1", overlap, got)
 		}
-		a, c := w.peers["a"].rule.(*sgp).weight, w.peers["c"].rule.(*sgp).weight
+		a, c := w.peers["a"].State().Mass, w.peers["c"].State().Mass
 		if overlap == 0 && a < 2*c {
 			t.Errorf("the slow peer has the weight %.3f, another %.3f", a, c)
 		}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/consensus/internal/engine"
 )
 
 // TestNewcomerBeginsWithASnapshot takes what a peer hands on, gives it to a newcomer that meets its neighbours
@@ -20,7 +22,7 @@ func TestNewcomerBeginsWithASnapshot(t *testing.T) {
 				t.Parallel()
 				w := newNetwork(t, ring(6, 1), o, nil)
 				w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) }
-				config := w.peers["c"].config
+				config := w.configs["c"]
 				w.kill("c", 10)
 				w.run(100_000)
 				all := w.peers["e"].Snapshots()
@@ -67,7 +69,7 @@ func TestNewcomerBeginsWithASnapshot(t *testing.T) {
 // A newcomer that hears nobody goes on alone from what it has fetched.
 func TestANewcomerIsPatientForAWhile(t *testing.T) {
 	w := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil)
-	m, err := Join(w.peers["a"].config, Snapshot{Round: 7, Steps: 70, Params: []float32{3, 4}})
+	m, err := Join(w.configs["a"], Snapshot{Round: 7, Steps: 70, Params: []float32{3, 4}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,19 +77,19 @@ func TestANewcomerIsPatientForAWhile(t *testing.T) {
 	for _, c := range []struct {
 		at     Time
 		trains bool
-	}{{begun, false}, {begun + Time(introduction) - 1, false}, {begun + Time(introduction), true}} {
+	}{{begun, false}, {begun + Time(engine.BootstrapTimeout) - 1, false}, {begun + Time(engine.BootstrapTimeout), true}} {
 		effects := m.Step(c.at, Wake{})
 		if _, trains := effects[0].(Train); trains != c.trains {
 			t.Errorf("at %d it answers %v", c.at, effects)
 		}
-		if !c.trains && m.Wake() != begun+Time(introduction) {
+		if !c.trains && m.Wake() != begun+Time(engine.BootstrapTimeout) {
 			t.Errorf("at %d it wants to be woken at %d", c.at, m.Wake())
 		}
 	}
 }
 
 func TestASnapshotOfAnotherModelIsRefused(t *testing.T) {
-	c := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil).peers["a"].config
+	c := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil).configs["a"]
 	if _, err := Join(c, Snapshot{Params: make([]float32, len(c.Params)+1)}); err == nil {
 		t.Error("a snapshot of another length is taken")
 	}
@@ -101,7 +103,7 @@ func afterCrash(t *testing.T, o Options) (*network, Estimate) {
 	w.kill("a", 10)
 	w.run(30_000)
 	b := w.peers["b"]
-	return w, Estimate{Round: b.Round(), Seq: b.seq, Degree: 4, Params: []float32{1e9, 1e9}}
+	return w, Estimate{Round: b.Round(), Seq: b.engine.Seq(), Degree: 4, Params: []float32{1e9, 1e9}}
 }
 
 // One of a newcomer's neighbours sends an estimate that exploded before there is anything to compare it with. It is
@@ -110,13 +112,13 @@ func TestNewcomersKeepNothingThatExploded(t *testing.T) {
 	t.Parallel()
 	for name, o := range every() {
 		w, exploded := afterCrash(t, o)
-		m, err := Join(w.peers["a"].config, Snapshot{Round: 5, Params: []float32{-1e9, 1e9}})
+		m, err := Join(w.configs["a"], Snapshot{Round: 5, Params: []float32{-1e9, 1e9}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		w.peers["a"], w.dead["a"] = m, false
 		w.check = func(p Peer, m *Machine, ev Event, _ []Effect) {
-			if x := m.Params(); !m.join && max(x[0], x[1]) > 1e3 {
+			if x := m.Params(); !m.engine.Joining() && max(x[0], x[1]) > 1e3 {
 				t.Fatalf("%s: peer %s is at %v after %v", name, p, x, ev)
 			}
 		}
@@ -127,7 +129,7 @@ func TestNewcomersKeepNothingThatExploded(t *testing.T) {
 		}
 		w.at(w.now+6, "a", Received{From: "b", Message: exploded})
 		w.run(60_000)
-		if m.join {
+		if m.engine.Joining() {
 			t.Errorf("%s: it is a newcomer still", name)
 		}
 	}
@@ -139,7 +141,7 @@ func TestANewcomerLeavesAGuideThatExploded(t *testing.T) {
 	t.Parallel()
 	for name, o := range every() {
 		w, exploded := afterCrash(t, o)
-		config := w.peers["a"].config
+		config := w.configs["a"]
 		config.Join, config.Connected = true, nil
 		m, err := New(config)
 		if err != nil {
@@ -175,7 +177,7 @@ func TestANewcomerOutlivesItsGuide(t *testing.T) {
 	const useless = 1e30
 	for name, o := range every() {
 		for _, fetched := range []bool{true, false} {
-			config := newNetwork(t, ring(5, 2), o, nil).peers["a"].config
+			config := newNetwork(t, ring(5, 2), o, nil).configs["a"]
 			config.Join, config.Connected = true, nil
 			m, err := New(config)
 			if fetched {
@@ -190,14 +192,14 @@ func TestANewcomerOutlivesItsGuide(t *testing.T) {
 				m.Step(now, Joined{Peer: "b"})
 				m.Step(now, Received{From: "b", Message: Estimate{Seq: 1, Degree: 4, Params: []float32{useless, useless}}})
 			}
-			now += Time(introduction)
+			now += Time(engine.BootstrapTimeout)
 			m.Step(now, Wake{})
 			if m.Params()[0] != useless {
 				t.Fatalf("%s: the newcomer begins at %v", name, m.Params())
 			}
 			nan := float32(math.NaN())
-			m.Step(now+1, Trained{Block: m.block.number, Steps: 1, Loss: nan, Params: []float32{nan, nan}})
-			if x := m.Params(); m.phase != training || !slices.Equal(x, config.Params) {
+			m.Step(now+1, Trained{Block: m.engine.Block().Number, Steps: 1, Loss: nan, Params: []float32{nan, nan}})
+			if x := m.Params(); !m.engine.Training() || !slices.Equal(x, config.Params) {
 				t.Errorf("%s: fetched %v: the newcomer goes on at %v", name, fetched, x)
 			}
 		}
@@ -208,7 +210,7 @@ func TestANewcomerOutlivesItsGuide(t *testing.T) {
 func TestNothingStaysOfAUselessState(t *testing.T) {
 	t.Parallel()
 	for name, o := range every() {
-		config := newNetwork(t, ring(5, 2), o, nil).peers["a"].config
+		config := newNetwork(t, ring(5, 2), o, nil).configs["a"]
 		config.Connected = []Peer{"b", "c", "d", "e"}
 		m, err := Join(config, Snapshot{Round: 5, Steps: math.MaxUint64, Params: []float32{1e30, -1e30}})
 		if err != nil {
@@ -224,7 +226,7 @@ func TestNothingStaysOfAUselessState(t *testing.T) {
 		if m.Steps() != 101 || m.Expects() {
 			t.Errorf("%s: it is at step %d", name, m.Steps())
 		}
-		if x := m.Params(); m.join || x[0] != 1.5 || x[1] != 2 {
+		if x := m.Params(); m.engine.Joining() || x[0] != 1.5 || x[1] != 2 {
 			t.Errorf("%s: the average of its neighbours is %v", name, x)
 		}
 	}

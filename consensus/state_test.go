@@ -101,7 +101,7 @@ func compareSteps(r *rapid.T, twin *Machine, now Time, ev Event, effects []Effec
 func TestRestoreRefusesAnotherModel(t *testing.T) {
 	w := newNetwork(t, ring(2, 1), Options{Recipe: "quorum"}, nil)
 	s := w.peers["a"].State()
-	c := w.peers["a"].config
+	c := w.configs["a"]
 	c.Params = []float32{1, 2, 3}
 	if _, err := Restore(c, s); err == nil || !strings.Contains(err.Error(), "2 parameters, the model has 3") {
 		t.Errorf("got %v", err)
@@ -121,7 +121,7 @@ func TestRestoreNeedsOnlyTheEstimate(t *testing.T) {
 		w.run(20_000)
 		s := reload(t, w.peers["b"].State())
 		s.Vectors = map[string][]float32{"estimate": s.Vectors["estimate"]}
-		c := w.peers["b"].config
+		c := w.configs["b"]
 		c.Connected = nil
 		restored, err := Restore(c, s)
 		if err != nil {

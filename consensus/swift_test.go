@@ -31,7 +31,7 @@ func TestSwiftNeverWaits(t *testing.T) {
 			if _, ended := ev.(Trained); ended && (closed != 1 || began != 1) {
 				r.Fatalf("%s closed %d rounds and began %d blocks at the end of one", p, closed, began)
 			}
-			if m.phase == waiting {
+			if m.engine.Waiting() {
 				r.Fatalf("%s waits after %s", p, ev)
 			}
 		}
@@ -56,8 +56,8 @@ func TestSwiftMixesEverybodysLatest(t *testing.T) {
 					t.Errorf("%s mixed with %v", p, mixed.Used)
 				}
 				for _, s := range mixed.Used {
-					if n := m.view.find(s.Peer); s.Seq != n.replica.Seq {
-						t.Errorf("%s mixed seq %d of %s, it has %d", p, s.Seq, s.Peer, n.replica.Seq)
+					if n := m.engine.Neighbour(s.Peer); s.Seq != n.Replica.Seq {
+						t.Errorf("%s mixed seq %d of %s, it has %d", p, s.Seq, s.Peer, n.Replica.Seq)
 					}
 					least, most = min(least, s.Weight), max(most, s.Weight)
 				}

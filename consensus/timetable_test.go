@@ -192,27 +192,13 @@ func TestGroupsSpreadTheSlow(t *testing.T) {
 	}
 }
 
-// A list that does not suit the schedule, or a graph that lacks pairs of it, falls back to all neighbours.
-func TestScheduleWithHolesIsNone(t *testing.T) {
-	for _, kind := range []string{"one-peer-exponential", "base", "cells", "groups"} {
-		v := view{}
-		v.rewire("a", Rewired{Members: letters(7), Graph: ring(7, 1)})
-		plan := planFor(topology.ScheduleSpec{Kind: kind}, &v)
-		for round := range uint64(4) {
-			if mates := plan.Mates(0, round); len(mates) != 2 {
-				t.Errorf("%s over a ring of seven: mates %v in round %d", kind, mates, round)
-			}
-		}
-	}
-}
-
 func TestComposeOfSchedules(t *testing.T) {
 	for _, c := range []struct {
 		recipe, kind string
 		n            int
 		want         string
 	}{
-		{"quorum", "base", 8, "schedule base needs rounds in step"},
+		{"quorum", "base", 8, "schedule base needs rounds in lockstep"},
 		{"pulse", "matching", 8, "use recipe dpsgd"},
 		{"dybw", "matching", 8, "use recipe dpsgd"},
 		{"dpsgd", "ring", 8, `"ring" is not one of one-peer-exponential, base, matching, cells, groups`},

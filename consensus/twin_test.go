@@ -179,8 +179,8 @@ func TestQuorumTwin(t *testing.T) {
 		twin := newQuorumTwin(g, need)
 		w := newNetwork(t, g, Options{Recipe: "quorum", Quorum: need, Weights: Constant}, spread)
 		for _, m := range w.peers {
-			for _, other := range m.view.neighbours {
-				other.replica.Params = w.peers[other.name].x
+			for _, other := range m.engine.Neighbours() {
+				other.Replica.Params = w.peers[other.Name].Params()
 			}
 		}
 		w.step = drawn(root)

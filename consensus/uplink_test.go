@@ -3,6 +3,8 @@ package consensus
 import (
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/consensus/internal/engine"
 )
 
 // sends lists who got the estimate of that seq.
@@ -26,14 +28,16 @@ func TestTimeOfSendingToEverybody(t *testing.T) {
 		want   Duration
 	}{
 		"all": {
-			[]Event{Sent{"b", 1}, Sent{"c", 1}, Sent{"d", 1}, Sent{"e", 1}}, []Time{1010, 1020, 1030, 1040}, 40,
+			[]Event{sent("b", 1), sent("c", 1), sent("d", 1), sent("e", 1)}, []Time{1010, 1020, 1030, 1040}, 40,
 		},
-		"not yet":     {[]Event{Sent{"b", 1}, Sent{"c", 1}, Sent{"d", 1}}, []Time{1010, 1020, 1030}, 0},
-		"twice":       {[]Event{Sent{"b", 1}, Sent{"b", 1}, Sent{"c", 1}, Sent{"d", 1}}, []Time{1010, 1020, 1030, 1040}, 0},
-		"one failed":  {[]Event{Sent{"b", 1}, Sent{"c", 1}, Sent{"d", 1}, SendFailed{"e", 1}}, []Time{1, 2, 3, 9000}, 3},
-		"all failed":  {[]Event{SendFailed{"b", 1}, SendFailed{"c", 1}, SendFailed{"d", 1}, SendFailed{"e", 1}}, nil, 0},
-		"one left":    {[]Event{Sent{"b", 1}, Sent{"c", 1}, Sent{"d", 1}, Left{"e"}}, []Time{1010, 1020, 1030, 9000}, 30},
-		"not its own": {[]Event{Sent{"b", 2}, Sent{"x", 1}, SendFailed{"b", 7}}, nil, 0},
+		"not yet": {[]Event{sent("b", 1), sent("c", 1), sent("d", 1)}, []Time{1010, 1020, 1030}, 0},
+		"twice": {
+			[]Event{sent("b", 1), sent("b", 1), sent("c", 1), sent("d", 1)}, []Time{1010, 1020, 1030, 1040}, 0,
+		},
+		"one failed":  {[]Event{sent("b", 1), sent("c", 1), sent("d", 1), failed("e", 1)}, []Time{1, 2, 3, 9000}, 3},
+		"all failed":  {[]Event{failed("b", 1), failed("c", 1), failed("d", 1), failed("e", 1)}, nil, 0},
+		"one left":    {[]Event{sent("b", 1), sent("c", 1), sent("d", 1), Left{Peer: "e"}}, []Time{1010, 1020, 1030, 9000}, 30},
+		"not its own": {[]Event{sent("b", 2), sent("x", 1), failed("b", 7)}, nil, 0},
 	} {
 		m := published(t, Options{Recipe: "pulse"})
 		for i, ev := range c.events {
@@ -46,8 +50,8 @@ func TestTimeOfSendingToEverybody(t *testing.T) {
 			}
 			m.Step(at, ev)
 		}
-		if m.pace.send != c.want {
-			t.Errorf("%s: %d, want %d", name, m.pace.send, c.want)
+		if m.State().Send != c.want {
+			t.Errorf("%s: %d, want %d", name, m.State().Send, c.want)
 		}
 	}
 }
@@ -55,21 +59,21 @@ func TestTimeOfSendingToEverybody(t *testing.T) {
 // Pulse does not publish while a frame is queued or being sent; a newer Sent settles the older ones.
 func TestPulseSkipsWhileTheUplinkIsBusy(t *testing.T) {
 	m := published(t, Options{Recipe: "pulse"})
-	if !m.uplinkBusy() {
+	if !m.engine.Any((*engine.Neighbour).Busy) {
 		t.Fatal("four frames are out and the uplink is not busy")
 	}
 	for _, p := range letters(5)[1:] {
 		say(m, 1010, p)
 	}
 	effects := m.Step(2000, Trained{Block: 2, Params: []float32{2}, Steps: 1})
-	if len(sends(effects, 2)) != 0 || m.seq != 1 {
+	if len(sends(effects, 2)) != 0 || m.engine.Seq() != 1 {
 		t.Error("published although the uplink was busy")
 	}
 	for _, p := range []Peer{"b", "c", "d"} {
 		m.Step(2000, Sent{To: p, Seq: 1})
 	}
 	m.Step(2000, SendFailed{To: "e", Seq: 1})
-	if m.uplinkBusy() {
+	if m.engine.Any((*engine.Neighbour).Busy) {
 		t.Error("all frames are settled and the uplink is busy")
 	}
 	m.Step(2500, Wake{})
@@ -90,17 +94,19 @@ func TestQuorumReplacesQueuedEstimates(t *testing.T) {
 		}
 	}
 	m.Step(2010, SendFailed{To: "b", Seq: 1}) // replaced by the newer one
-	if m.nextRetry() != Never {
+	if m.Wake() != Never {
 		t.Error("an estimate that was replaced is to be sent again")
 	}
-	if !m.view.find("b").busy() {
+	if !m.engine.Neighbour("b").Busy() {
 		t.Error("the newer one is still out")
 	}
 	m.Step(2020, Sent{To: "b", Seq: 2})
-	if m.view.find("b").busy() {
+	if m.engine.Neighbour("b").Busy() {
 		t.Error("the newer one was sent")
 	}
-	for _, e := range published(t, Options{Recipe: "dpsgd"}).effects {
+	m = newNetwork(t, ring(5, 2), Options{Recipe: "dpsgd"}, nil).peers["a"]
+	m.Step(0, Wake{})
+	for _, e := range m.Step(1000, Trained{Block: 1, Params: m.Params(), Steps: 1}) {
 		if s, ok := e.(Send); ok && s.Replace {
 			t.Errorf("%s must arrive: its round waits for it", s)
 		}
@@ -178,3 +184,6 @@ func TestOrderOfEffects(t *testing.T) {
 		w.run(20_000)
 	}
 }
+
+func sent(to Peer, seq uint64) Event   { return Sent{To: to, Seq: seq} }
+func failed(to Peer, seq uint64) Event { return SendFailed{To: to, Seq: seq} }

@@ -97,7 +97,7 @@ func wrap(text string, indent int) string {
 // otherForms are options of the core that are another way to write a value.
 var otherForms = map[string]string{
 	"grace_fraction": "15%: that share of the median block time",
-	"timeout_factor": "10x: so many median block times",
+	"timeout_factor": "10x: that many median block times",
 }
 
 // recipeOptions lists the keys that a recipe reads.

@@ -67,17 +67,6 @@ func (e Mixed) String() string {
 	return l.String()
 }
 
-func sources(used []Source) string {
-	texts := make([]string, len(used))
-	for i, s := range used {
-		texts[i] = fmt.Sprintf("%s:%s@%d", escape(s.Peer), float32Text(s.Weight), s.Round)
-		if s.Fresh {
-			texts[i] += "+"
-		}
-	}
-	return strings.Join(texts, ",")
-}
-
 func (e Lost) String() string {
 	l := newLine("lost").uint("round", e.Round).int("steps", int64(e.Steps))
 	return l.put("reason", fmt.Sprintf("%q", e.Reason)).String()
@@ -194,4 +183,15 @@ func (l Leases) String() string {
 
 func (l Lease) text() string {
 	return fmt.Sprintf("%d:%d:%s:%d", l.Shard, l.Issued, escape(l.Holder), l.Done)
+}
+
+func sources(used []Source) string {
+	texts := make([]string, len(used))
+	for i, s := range used {
+		texts[i] = fmt.Sprintf("%s:%s@%d", escape(s.Peer), float32Text(s.Weight), s.Round)
+		if s.Fresh {
+			texts[i] += "+"
+		}
+	}
+	return strings.Join(texts, ",")
 }

@@ -63,6 +63,30 @@ var baseRules = map[string]importRule{
 		why:  "dividing data is independent of how estimates are mixed",
 		pure: true,
 	},
+	"consensus/internal/engine": {
+		may:  []string{"consensus/protocol", "consensus/codec", "consensus/shard", "vec", "topology"},
+		why:  "the engine knows no recipe and no policy",
+		pure: true,
+	},
+	"consensus/internal/policy": {
+		may:  []string{"consensus/protocol", "consensus/internal/engine", "topology"},
+		why:  "shared policies know no recipe",
+		pure: true,
+	},
+	"consensus/recipe": {
+		may: []string{
+			"consensus/protocol", "consensus/codec", 
+"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
+			"vec", "topology", "internal/seed",
+		},
+		why:  "a recipe combines policies and does not construct machines",
+		pure: true,
+	},
+	"consensus/internal/fixture": {
+		may:  []string{"consensus/protocol", "topology", "internal/seed"},
+		why:  "the tests of every package of the core import it",
+		pure: true,
+	},
 	"train": {
 		may:    []string{"vec", "train/draw", "internal/seed"},
 		others: []string{gonum},

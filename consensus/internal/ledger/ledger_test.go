@@ -48,7 +48,8 @@ func TestLedgersLoseNothing(t *testing.T) {
 	}
 	giver = Ledger{base: 2}
 	giver.Give(4, []float32{3}, 1)
-	if more, reason := taker.Take(giver.Attach(protocol.Estimate{Seq: 4})); reason != "" || more.Weight != 1 || more.Vector[0] != 3 {
+	more, reason := taker.Take(giver.Attach(protocol.Estimate{Seq: 4}))
+	if reason != "" || more.Weight != 1 || more.Vector[0] != 3 {
 		t.Errorf("a ledger opened anew: %v, %q", more, reason)
 	}
 	early.Seq = 5

@@ -1,0 +1,32 @@
+package protocol
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+)
+
+// Leases may come in any order and several times: everybody ends up with the same.
+func TestLeasesJoinInAnyOrder(t *testing.T) {
+	t.Parallel()
+	lease := rapid.Custom(func(r *rapid.T) Lease {
+		n := rapid.IntRange(0, 3)
+		holder := rapid.SampledFrom([]Peer{"", "a", "b"}).Draw(r, "holder")
+		return Lease{Issued: n.Draw(r, "issued"), Holder: holder, Done: n.Draw(r, "done")}
+	})
+	rapid.Check(t, func(r *rapid.T) {
+		heard := rapid.SliceOfN(lease, 1, 6).Draw(r, "leases")
+		again := append(rapid.Permutation(heard).Draw(r, "order"), heard[0])
+		var one, other Lease
+		for _, l := range heard {
+			one = one.Merge(l)
+		}
+		for _, l := range again {
+			other = other.Merge(l)
+		}
+		if diff := cmp.Diff(one, other); diff != "" {
+			r.Fatal(diff)
+		}
+	})
+}
