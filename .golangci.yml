@@ -88,6 +88,9 @@ linters:
   exclusions:
     generated: strict
     rules:
+      - path: ^consensus/(protocol|recipe)\.go$   # groups of aliases share a comment
+        linters: [revive]
+        text: comment on exported type
       - path: _test\.go
         linters: [errcheck, errorlint, unparam]
       - linters: [errcheck]

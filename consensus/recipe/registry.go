@@ -41,7 +41,7 @@ var registry = []*definition{
 }
 
 // RecipeInfo describes a recipe to users.
-type RecipeInfo struct {
+type RecipeInfo struct { //nolint:revive // released as consensus.RecipeInfo
 	Name     string
 	Title    string
 	Wait     string // when a peer mixes

@@ -75,8 +75,8 @@ var baseRules = map[string]importRule{
 	},
 	"consensus/recipe": {
 		may: []string{
-			"consensus/protocol", "consensus/codec", 
-"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
+			"consensus/protocol", "consensus/codec",
+			"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
 			"vec", "topology", "internal/seed",
 		},
 		why:  "a recipe combines policies and does not construct machines",

@@ -22,7 +22,7 @@ type Timing struct {
 const (
 	// Smoothing is the weight of a new sample in an exponential moving average.
 	Smoothing = 0.2
-	// MaxStepTime, about 19 hours, bounds a reported step time so that its multiples do not overflow.
+	// MaxStepTime (19 hours) bounds a reported step time so that its multiples do not overflow.
 	MaxStepTime protocol.Duration = 1 << 46
 
 	// A peer becomes a straggler and recovers at these multiples of the median step time.
