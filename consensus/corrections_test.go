@@ -28,7 +28,7 @@ func TestComposeOfCorrections(t *testing.T) {
 	for want, o := range map[string]Options{
 		"same weights in all rounds": {Recipe: "d2", Schedule: matching},
 		"conserved sums":             {Recipe: "gt", Robust: NNA},
-		"rounds in step":             {Recipe: "gt", RunningSums: true, Schedule: matching},
+		"rounds in lockstep":         {Recipe: "gt", RunningSums: true, Schedule: matching},
 		"sums":                       {Recipe: "sgp", Robust: Trim},
 		"whole":                      {Recipe: "d2", Momentum: 0.5},
 	} {

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// TestMain keeps the properties to a few seconds; -rapid.checks=1000 looks longer. Failing draws are
-// printed with their seed and not written to disk. The race detector, under which everything takes many times as
-// long, has less to find in a room without goroutines: there it sees a few draws of each.
+// TestMain gives the property tests a fixed seed and few draws; -rapid.seed=0 -rapid.checks=1000 searches further.
+// Under the race detector they draw fewer, since the core has no goroutines.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
@@ -17,7 +16,7 @@ func TestMain(m *testing.M) {
 	if raceEnabled {
 		checks = "2"
 	}
-	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true"} {
+	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true", "rapid.seed": "7"} {
 		if !given[name] {
 			if err := flag.Set(name, value); err != nil {
 				panic(err)

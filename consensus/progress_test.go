@@ -4,19 +4,17 @@ import (
 	"fmt"
 	"testing"
 
+	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/vec"
-	"pgregory.net/rapid"
 )
 
-// every names all recipes with the options that change how they wait.
+// every returns each registered recipe and some variants, so that a new recipe gets the common tests.
 func every() map[string]Options {
-	return map[string]Options{
-		"dpsgd":          {Recipe: "dpsgd"},
-		"barrier":        {Recipe: "barrier"},
-		"quorum":         {Recipe: "quorum"},
+	all := map[string]Options{
 		"quorum-grace":   {Recipe: "quorum", GraceFraction: 0.2},
-		"pulse":          {Recipe: "pulse"},
 		"backup-skip":    {Recipe: "backup", Late: Skip},
 		"backup-abort":   {Recipe: "backup", Late: Abort},
 		"backup-carry":   {Recipe: "backup", Late: Carry},
@@ -30,27 +28,16 @@ func every() map[string]Options {
 		"aau-skip":       {Recipe: "aau", Late: Skip},
 		"aau-abort":      {Recipe: "aau", Late: Abort},
 		"aau-carry":      {Recipe: "aau", Late: Carry},
-		"swift":          {Recipe: "swift"},
 		"swift-damped":   {Recipe: "swift", Weights: InverseAge, Momentum: 0.3},
-		"adpsgd":         {Recipe: "adpsgd"},
 		"adpsgd-plain":   {Recipe: "adpsgd", RateCap: 1},
 		"noloco":         {Recipe: "noloco", LocalSteps: 2},
-		"cutoff":         {Recipe: "cutoff"},
-		"dbw":            {Recipe: "dbw"},
-		"dasgd":          {Recipe: "dasgd"},
-		"dssp":           {Recipe: "dssp"},
 		"dssp-fixed":     {Recipe: "dssp", GapMin: 2, GapMax: 2, MaxSkip: 1},
-		"d2":             {Recipe: "d2"},
-		"gt":             {Recipe: "gt"},
 		"gt-sums":        {Recipe: "gt", RunningSums: true},
-		"sgp":            {Recipe: "sgp"},
 		"sgp-overlap":    {Recipe: "sgp", Overlap: 2},
-		"auto":           {Recipe: "auto"},
 		"pulse-int8":     {Recipe: "pulse", Codec: vec.Codec{Kind: vec.Int8}},
 		"dpsgd-bf16":     {Recipe: "dpsgd", Codec: vec.Codec{Kind: vec.BF16}},
 		"dybw-int8":      {Recipe: "dybw", Codec: vec.Codec{Kind: vec.Int8}},
 		"swift-slim":     {Recipe: "swift", Codec: vec.Codec{Kind: vec.Slim}},
-		"choco":          {Recipe: "choco"},
 		"pulse-auto":     {Recipe: "pulse", Codec: vec.Codec{Kind: vec.Auto}},
 		"dpsgd-share":    {Recipe: "dpsgd", Share: BySpeed},
 		"dpsgd-shards":   {Recipe: "dpsgd", Share: ByShards},
@@ -59,6 +46,16 @@ func every() map[string]Options {
 		"sgp-share":      {Recipe: "sgp", Share: BySpeed},
 		"dpsgd-block":    {Recipe: "dpsgd", Codec: vec.Codec{Kind: vec.Fragment}},
 	}
+	for _, r := range Recipes() {
+		o := Options{Recipe: r.Name}
+		if recipe.Complete(o).LocalSteps > 1 { // the tests count rounds in a fixed time
+			o.LocalSteps = 1
+		}
+		if all[r.Name].Recipe == "" && all[r.Name+"-skip"].Recipe == "" {
+			all[r.Name] = o
+		}
+	}
+	return all
 }
 
 // Nobody hangs: under random delays and with peers dying and coming back, every live peer goes on

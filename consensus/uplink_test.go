@@ -37,8 +37,10 @@ func TestTimeOfSendingToEverybody(t *testing.T) {
 		"one failed": {
 			[]Event{sent("b", 1), sent("c", 1), sent("d", 1), failed("e", 1)}, []Time{1, 2, 3, 9000}, 3,
 		},
-		"all failed":  {[]Event{failed("b", 1), failed("c", 1), failed("d", 1), failed("e", 1)}, nil, 0},
-		"one left":    {[]Event{sent("b", 1), sent("c", 1), sent("d", 1), Left{Peer: "e"}}, []Time{1010, 1020, 1030, 9000}, 30},
+		"all failed": {[]Event{failed("b", 1), failed("c", 1), failed("d", 1), failed("e", 1)}, nil, 0},
+		"one left": {
+			[]Event{sent("b", 1), sent("c", 1), sent("d", 1), Left{Peer: "e"}}, []Time{1010, 1020, 1030, 9000}, 30,
+		},
 		"not its own": {[]Event{sent("b", 2), sent("x", 1), failed("b", 7)}, nil, 0},
 	} {
 		m := published(t, Options{Recipe: "pulse"})
