@@ -218,7 +218,8 @@ func TestHungTrainerTimesOut(t *testing.T) {
 	go func() {
 		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
 		if err == nil {
-			_, err = client.Turn(0, 0) // then hang
+			t.Cleanup(func() { client.Drop() }) // also keeps the garbage collector from closing the socket
+			_, err = client.Turn(0, 0)          // then hang
 		}
 		hangs <- err
 	}()
