@@ -78,8 +78,7 @@ var testnetRules = map[string]importRule{
 			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
 			"internal/settings",
 		},
-		others: []string{"golang.org/x/sync/"},
-		why:    "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
+		why: "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},
 	"testnet/demo": {
 		may:    []string{"testnet", "consensus", "internal/settings"},

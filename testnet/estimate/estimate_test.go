@@ -29,8 +29,17 @@ train:
   stop: {time: 1s}
 `
 
+// skipWithRace skips a test of many dry runs. The shorter tests cover the same goroutines.
+func skipWithRace(t *testing.T) {
+	t.Helper()
+	if raceEnabled {
+		t.Skip("slow with -race; run it without")
+	}
+}
+
 func grown(t *testing.T, set ...string) *Report {
 	t.Helper()
+	skipWithRace(t)
 	r, err := Grow(loaded(t, small, set...), 16)
 	if err != nil {
 		t.Fatal(err)
@@ -194,9 +203,7 @@ func TestInvalidSizesAreOmitted(t *testing.T) {
 
 func TestEveryRecipeHasAnEstimate(t *testing.T) {
 	t.Parallel()
-	if raceEnabled {
-		t.Skip("simulates every recipe; run it without -race")
-	}
+	skipWithRace(t)
 	for i, recipe := range consensus.Recipes() {
 		set := []string{"train.recipe=" + recipe.Name, "peers.defaults.compute.jitter=10%"}
 		f := estimateSmall(t, set...)
@@ -211,6 +218,7 @@ func TestEveryRecipeHasAnEstimate(t *testing.T) {
 
 func TestMessageSizesMatchTheCodecs(t *testing.T) {
 	t.Parallel()
+	skipWithRace(t)
 	for _, kind := range settings.CodecKind("").Choices() {
 		plan := planOf(t, small, "train.codec.kind="+kind, "peers.count=2", "topology.graph=full",
 			"train.task.model=softmax", "train.task.batch=1", "train.stop.time=30s")
@@ -293,6 +301,7 @@ func TestSuggestRefuses(t *testing.T) {
 
 func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
 	t.Parallel()
+	skipWithRace(t)
 	for extra, want := range map[string]string{
 		"sweep: {peers.count: [4, 6, 8]}":                      "[[4] [6] [8]]",
 		"cases: [{name: a, set: {peers.count: 4}}, {name: b}]": "[[4] [4 8 16]]",

@@ -8,11 +8,11 @@ package estimate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
@@ -66,18 +66,22 @@ func Of(plan *testnet.Plan) (Figures, error) {
 		return Figures{}, err
 	}
 	w := workload{params: t.Size(), pool: consensus.Pool{Samples: t.Train().Len(), Batch: t.Spec.Batch}}
-	var actual, ideal counters
-	var runs errgroup.Group
-	runs.Go(func() (err error) { actual, err = w.simulate(*plan); return err })
+	var ideal counters
+	var idealErr error
+	var background sync.WaitGroup
 	delayed := slices.ContainsFunc(plan.Members, func(m testnet.Member) bool { return !m.Link.IsZero() })
 	if delayed {
-		runs.Go(func() (err error) { ideal, err = w.simulate(withIdealLinks(*plan)); return err })
+		background.Go(func() { ideal, idealErr = w.simulate(withIdealLinks(*plan)) })
 	}
-	if err := runs.Wait(); err != nil {
+	actual, err := w.simulate(*plan)
+	background.Wait()
+	// Peers that publish as fast as their uplink allows can exceed the budget on ideal links. All waiting then counts
+	// as Waiting; the round time and the throughput do not depend on the ideal run.
+	if !delayed || errors.Is(idealErr, errTooLarge) {
+		ideal, idealErr = actual, nil
+	}
+	if err = cmp.Or(err, idealErr); err != nil {
 		return Figures{}, fmt.Errorf("%s with %d peers: %w", plan.Recipe, len(plan.Members), err)
-	}
-	if !delayed {
-		ideal = actual
 	}
 	return newFigures(plan, actual, ideal), nil
 }

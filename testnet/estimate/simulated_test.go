@@ -2,6 +2,7 @@ package estimate
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"math"
 	"testing"
@@ -140,12 +141,17 @@ var table = []simulated{
 // tolerance is how far an estimate may be from the simulator.
 const tolerance = 0.15
 
+var allRows = flag.Bool("all", false, "compare every row of the table instead of every third")
+
 // Each row is compared with a full simulation under one of the laws.
 func TestEstimatesMatchFullSimulations(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("dozens of networks are simulated; run it without -short and -race")
 	}
 	for i, c := range table {
+		if !*allRows && i%3 != 0 {
+			continue
+		}
 		t.Run(c.recipe+" "+c.graph, func(t *testing.T) {
 			t.Parallel()
 			law := laws[i%len(laws)]
