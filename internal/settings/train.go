@@ -10,98 +10,107 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Train says what is learned, how a peer learns, and how peers agree.
+// Train configures the task, the optimizer and the recipe.
 type Train struct {
-	// Task is what is learned.
+	// Task selects the data set and the built-in model.
 	Task Task `yaml:"task,omitempty"`
-	// Recipe is how peers wait and mix; starling recipes lists them.
+	// Recipe is the algorithm by which peers wait for and average with their neighbours. The command starling recipes
+	// lists them.
 	Recipe Recipe `yaml:"recipe,omitempty"`
-	// LocalSteps is the number of local steps between two publications; 0: the recipe's default.
+	// LocalSteps is the number of local steps per block, after which a peer publishes its estimate. The default
+	// depends on the recipe.
 	LocalSteps int `yaml:"local_steps,omitempty" jsonschema:"minimum=0,maximum=1000000"`
-	// LR is the learning rate.
+	// LR is the learning rate of a built-in model.
 	LR float64 `yaml:"lr,omitempty" jsonschema:"exclusiveMinimum=0"`
-	// LRSchedule changes the learning rate with the local steps.
+	// LRSchedule varies the learning rate with the peer's own step count.
 	LRSchedule train.Schedule `yaml:"lr_schedule,omitempty"`
-	// Momentum is the share of the last local update that is repeated.
+	// Momentum is the SGD momentum of a built-in model.
 	Momentum float64 `yaml:"momentum,omitempty" jsonschema:"minimum=0,exclusiveMaximum=1"`
-	// WeightDecay pulls every parameter to 0 by lr * weight_decay of itself a step.
+	// WeightDecay shrinks every parameter by the fraction lr * weight_decay per step.
 	WeightDecay float64 `yaml:"weight_decay,omitempty" jsonschema:"minimum=0"`
 	// Estimator is how a local step of a built-in model estimates the gradient.
 	Estimator train.Estimator `yaml:"estimator,omitempty"`
-	// Wait is how long a peer waits for its neighbours.
+	// Wait configures how long a peer waits for its neighbours before it mixes.
 	Wait Wait `yaml:"wait,omitempty"`
-	// Late is what happens to a block that still runs when its round closes (backup, dybw).
+	// Late selects what happens to a block that is still running when its round closes (backup, dybw): abort discards
+	// it, carry lets it continue, skip applies its update in a later round, and cut ends it after the current step.
 	Late consensus.Late `yaml:"late,omitempty" jsonschema:"enum=abort,enum=carry,enum=skip,enum=cut"`
-	// Mix is whom a peer mixes with (backup, quorum).
+	// Mix selects the estimates to mix (backup, quorum): mutual uses the edges that both ends agree on, latest the
+	// newest estimate of every neighbour, and fresh only those received since the last mix, which underweights slow
+	// peers.
 	Mix consensus.MixSet `yaml:"mix,omitempty" jsonschema:"enum=mutual,enum=latest,enum=fresh"`
-	// Weights is how the weight of an estimate depends on its age (backup, quorum).
+	// Weights selects whether mixing weights are constant or decrease with the age of an estimate (backup, quorum).
 	Weights consensus.Weighting `yaml:"weights,omitempty" jsonschema:"enum=constant,enum=inverse-age"`
-	// StaticDegrees takes mixing weights from all neighbours: one message less, slower mixing (backup, dybw).
+	// StaticDegrees computes mixing weights from the whole graph instead of the round's active edges. It saves a
+	// message but mixes more slowly (backup, dybw).
 	StaticDegrees bool `yaml:"static_degrees,omitempty"`
-	// Participation divides a peer's update by the share of the rounds it takes part in (backup, dybw).
+	// Participation divides a peer's update by the fraction of rounds it takes part in (backup, dybw).
 	Participation bool `yaml:"participation,omitempty"`
-	// QuasiGlobalMomentum is momentum over whole blocks; 0: none.
+	// QuasiGlobalMomentum is the momentum applied across blocks. 0 disables it.
 	QuasiGlobalMomentum float64 `yaml:"quasi_global_momentum,omitempty" jsonschema:"minimum=0,exclusiveMaximum=1"`
-	// Pulse switches parts of the recipe pulse off, for experiments.
+	// Pulse configures the recipe pulse, for ablations.
 	Pulse *Pulse `yaml:"pulse,omitempty"`
-	// Budget is the time of a block, in place of a number of local steps.
+	// Budget ends each block after this duration instead of a number of local steps.
 	Budget Duration `yaml:"budget,omitempty"`
-	// Normalise weighs a block's update by the usual number of steps over those that were done.
+	// Normalise scales a block's update by the usual number of steps divided by the number taken, as in FedNova.
 	Normalise bool `yaml:"normalise,omitempty"`
-	// Gamma is the share of the way to the average that a mix goes; 0: the recipe's default.
+	// Gamma is the consensus step size: the fraction of the distance to the average that a mix moves. The default
+	// depends on the recipe.
 	Gamma float64 `yaml:"gamma,omitempty" jsonschema:"minimum=0,maximum=1"`
-	// RateCap is the largest factor on the update of a peer that updates rarely (adpsgd, sgp).
+	// RateCap limits the factor by which a slow peer's update is scaled up; 1 disables scaling. The default is 4 for
+	// adpsgd and 100 for sgp.
 	RateCap float64 `yaml:"rate_cap,omitempty" jsonschema:"minimum=0"`
-	// Overlap is the number of blocks that go on while a mix is under way (sgp).
+	// Overlap is the number of blocks a peer may train without hearing from a neighbour (sgp). 0 means no limit.
 	Overlap int `yaml:"overlap,omitempty" jsonschema:"minimum=0"`
-	// Gap is how many blocks a peer may be ahead of its neighbours (dssp).
+	// Gap bounds how many blocks a peer may be ahead of its slowest neighbour (dssp).
 	Gap Gap `yaml:"gap,omitempty"`
 	// FullW mixes with W instead of (I+W)/2 (d2).
 	FullW bool `yaml:"full_w,omitempty"`
-	// RunningSums lets trackers travel as sums, and nobody is waited for (gt).
+	// RunningSums sends gradient trackers as running sums, so that no peer waits (gt).
 	RunningSums bool `yaml:"running_sums,omitempty"`
-	// Outer is how slow weights move (noloco).
+	// Outer configures the outer optimizer (noloco).
 	Outer Outer `yaml:"outer,omitempty"`
-	// Robust is the rule against hostile neighbours; empty: none.
+	// Robust selects Byzantine-robust aggregation: clip shortens the largest differences, trim takes a trimmed mean
+	// per parameter, and nna averages the nearest estimates. The default is the plain average.
 	Robust consensus.Robust `yaml:"robust,omitempty" jsonschema:"enum=clip,enum=trim,enum=nna"`
-	// Attackers is the number of hostile neighbours that robust bears; 0: 1.
+	// Attackers is the number of Byzantine neighbours that robust tolerates. The default is 1.
 	Attackers int `yaml:"attackers,omitempty" jsonschema:"minimum=0"`
-	// Codec writes estimates in fewer bytes.
+	// Codec configures the compression of estimates.
 	Codec Codec `yaml:"codec,omitempty"`
-	// Share divides data that all peers have. speed: samples and batch in proportion to speed; shards: peers take
-	// shards until each was trained once; empty: equally.
+	// Share divides a data set that every peer holds: speed assigns samples and batch sizes in proportion to speed,
+	// and shards leases shards so that each is trained once per pass. By default work is not rebalanced.
 	Share consensus.Sharing `yaml:"share,omitempty" jsonschema:"enum=speed,enum=shards"`
-	// Shards is how share: shards goes about it.
+	// Shards configures share: shards.
 	Shards Shards `yaml:"shards,omitempty"`
-	// Schedule is who mixes with whom in which round; by default everybody with all neighbours.
+	// Schedule varies the graph from round to round. By default every peer mixes with all its neighbours.
 	Schedule Schedule `yaml:"schedule,omitempty"`
-	// Stop is when training ends; by default it does not.
+	// Stop ends training when the first of its conditions is met. By default training continues until interrupted.
 	Stop Stop `yaml:"stop,omitempty"`
 }
 
-// Shards is how peers share data in shards.
+// Shards configures the leasing of data shards.
 type Shards struct {
-	// Count is the number of shards, four or more for each peer; 0: 64.
+	// Count is the number of shards; use at least four per peer. The default is 64.
 	Count int `yaml:"count,omitempty" jsonschema:"minimum=0,maximum=4096"`
-	// Lease is after what silence of its holder a shard is given to somebody else; 0: 60s.
+	// Lease is how long a shard's holder may be silent before the shard is reassigned. The default is 60s.
 	Lease Duration `yaml:"lease,omitempty"`
 }
 
 // Gap is how many blocks a peer may be ahead of its slowest neighbour (dssp).
 type Gap struct {
-	// Min is always allowed; 0: 1.
+	// Min is the lead, in blocks, that is always allowed. The default is 1.
 	Min int `yaml:"min,omitempty" jsonschema:"minimum=0"`
-	// Max is allowed where running on makes the wait shorter; 0: 8.
+	// Max is the largest lead, allowed only when it shortens the wait. The default is 8.
 	Max int `yaml:"max,omitempty" jsonschema:"minimum=0"`
-	// Skip is the number of rounds that a peer that is behind skips at once at most; 0: max.
+	// Skip is the largest number of rounds that a lagging peer skips at once. The default is max.
 	Skip int `yaml:"skip,omitempty" jsonschema:"minimum=0"`
 }
 
-// Outer is how the slow weights of noloco move.
+// Outer configures the outer optimizer of noloco.
 type Outer struct {
-	// Rate is their step size; 0: 0.7.
+	// Rate is the outer learning rate. The default is 0.7.
 	Rate float64 `yaml:"rate,omitempty" jsonschema:"minimum=0,maximum=2"`
-	// Momentum is the share of the last movement that is repeated; 0: 0.5.
+	// Momentum is the outer momentum. The default is 0.5.
 	Momentum float64 `yaml:"momentum,omitempty" jsonschema:"minimum=0,exclusiveMaximum=1"`
 }
 
@@ -116,71 +125,74 @@ func (CodecKind) Choices() []string {
 	}
 }
 
-// Codec says how estimates are written in fewer bytes.
+// Codec configures the compression of estimates.
 type Codec struct {
-	// Kind is the codec; empty: float32 values as they are. auto: dense or int8, whichever suits the links.
+	// Kind is the codec. The default, dense, sends float32 values; auto chooses dense or int8 to suit the links.
 	Kind CodecKind `yaml:"kind,omitempty"`
-	// Block is the number of values that share a scale (int8); 0: 256.
+	// Block is the number of values that share a scale (int8). The default is 256.
 	Block int `yaml:"block,omitempty" jsonschema:"minimum=0"`
-	// Keep is the share of the values that is sent (top-k, slim); 0: 0.2.
+	// Keep is the fraction of values that is sent (top-k, slim). The default is 0.2.
 	Keep float64 `yaml:"keep,omitempty" jsonschema:"minimum=0,maximum=1"`
-	// Random is the share of keep that is drawn at random (slim); 0: 0.25.
+	// Random is the fraction of the sent values that is chosen at random (slim). The default is 0.25.
 	Random float64 `yaml:"random,omitempty" jsonschema:"minimum=0,maximum=1"`
-	// Parts is the number of fragments, one of which is sent at a time (block); 0: 4.
+	// Parts is the number of fragments, of which one is sent at a time (block). The default is 4.
 	Parts int `yaml:"parts,omitempty" jsonschema:"minimum=0"`
 }
 
-// Schedule is who mixes with whom in which round.
+// Schedule selects which peers mix in each round.
 type Schedule struct {
-	// Kind is the schedule; empty: none.
+	// Kind is the name of the schedule. By default there is none.
 	Kind string `yaml:"kind,omitempty"`
-	// Size is the number of mates of base, or the number of peers of a cell or a group; 0: the default.
+	// Size is the maximum degree of base (default 1), the minimum cell size of cells (default the square root of the
+	// number of peers) or the maximum size of groups (default 4).
 	Size int `yaml:"size,omitempty" jsonschema:"minimum=0"`
-	// Every is the number of rounds after which cells exchange with one another; 0: 4.
+	// Every is the number of rounds between exchanges across cells. The default is 4.
 	Every int `yaml:"every,omitempty" jsonschema:"minimum=0"`
-	// Seed of matchings and groups.
+	// Seed is the seed of the schedules matching and groups.
 	Seed uint64 `yaml:"seed,omitempty"`
 }
 
 // Wait is how long a peer waits for its neighbours before it mixes.
 type Wait struct {
-	// Quorum is the number of neighbours that must have said something new; 0: half of them.
+	// Quorum is the number of neighbours from which a new estimate is required. The default is half of the live
+	// neighbours.
 	Quorum int `yaml:"quorum,omitempty" jsonschema:"minimum=0"`
-	// Fraction is the share of the neighbours that backup waits for; 0: 0.75.
+	// Fraction is the fraction of neighbours that backup waits for. The default is 0.75.
 	Fraction float64 `yaml:"fraction,omitempty" jsonschema:"minimum=0,maximum=1"`
 	// Grace is the extra wait after the quorum: a time, or a multiple of the median block time.
 	Grace Span `yaml:"grace,omitempty"`
-	// Timeout is the longest wait: a time, or a multiple of the median block time; 0: none.
+	// Timeout is the longest wait: a duration, or a multiple of the median block time. 0 means no limit, unless the
+	// recipe sets one.
 	Timeout Span `yaml:"timeout,omitempty"`
 }
 
 // Pulse holds the constants of the recipe pulse.
 type Pulse struct {
-	// MaxPieces is the largest factor by which a slow peer repeats its update; 0: 8, 1: no scaling.
+	// MaxPieces limits the factor by which a slow peer repeats its update; 1 disables scaling. The default is 8.
 	MaxPieces int `yaml:"max_pieces,omitempty" jsonschema:"minimum=0"`
-	// NoMidBlock switches publishing and mixing inside a block off: it diverges.
+	// NoMidBlock disables publishing and mixing within a block. Training then diverges.
 	NoMidBlock bool `yaml:"no_mid_block,omitempty"`
-	// Jump adds the whole scaled update at once: it is slower.
+	// Jump applies the whole scaled update at once, which converges more slowly.
 	Jump bool `yaml:"jump,omitempty"`
 }
 
-// Stop is when training ends: at the first of what is given.
+// Stop holds the conditions that end training.
 type Stop struct {
-	// Time since the start of the run.
+	// Time is the time limit, counted from the start of the run.
 	Time Duration `yaml:"time,omitempty"`
-	// Steps is the number of local steps of a peer.
+	// Steps is the limit on each peer's local steps.
 	Steps int `yaml:"steps,omitempty" jsonschema:"minimum=0"`
-	// Target is a metric that is good enough.
+	// Target is the value of a metric at which training ends.
 	Target *Target `yaml:"target,omitempty"`
 }
 
-// Target is a value of a metric that a run wants to reach.
+// Target is a threshold on a metric.
 type Target struct {
-	// Metric is eval/accuracy or eval/loss; of a regression eval/rmse or eval/loss.
+	// Metric is eval/loss, eval/accuracy (classification) or eval/rmse (regression).
 	Metric string `yaml:"metric" jsonschema:"required,enum=eval/accuracy,enum=eval/loss,enum=eval/rmse"`
-	// AtLeast is met from below.
+	// AtLeast is the threshold for eval/accuracy.
 	AtLeast *float64 `yaml:"at_least,omitempty"`
-	// AtMost is met from above.
+	// AtMost is the threshold for eval/loss and eval/rmse.
 	AtMost *float64 `yaml:"at_most,omitempty"`
 }
 
