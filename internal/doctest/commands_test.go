@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// install builds the program of this tree into the folder that it returns, once.
+// install builds the binary once and returns its directory.
 func install(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
@@ -25,7 +25,7 @@ func install(t *testing.T) string {
 	return dir
 }
 
-// installation is run in the source.
+// installation is the command that builds the binary, run in the repository's root.
 const installation = "go install ./cmd/starling"
 
 var installed = sync.OnceValues(func() (string, error) {
@@ -33,7 +33,7 @@ var installed = sync.OnceValues(func() (string, error) {
 	return programs, r.shell(root(), installation)
 })
 
-// programs is where the program is installed.
+// programs is the directory of the binary.
 var programs string
 
 func TestMain(m *testing.M) {
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestCommands runs every command of every page, a page in its own folder from top to bottom.
+// TestCommands runs each page's commands in order, in a directory per page.
 func TestCommands(t *testing.T) {
 	t.Parallel()
 	programs := install(t)
@@ -65,7 +65,7 @@ func TestCommands(t *testing.T) {
 			r.installed = programs
 			for _, c := range list {
 				if args, ok := strings.CutPrefix(c.text, "go run ./cmd/starling "); ok {
-					c.text = "starling " + args // which go run makes and runs
+					c.text = "starling " + args // already built
 				}
 				began, rule := time.Now(), ruleOf(c.text)
 				if err := rule.try(r, c); err != nil {
@@ -83,8 +83,8 @@ var notCommands = map[string]string{
 	"starling run key 1": "bytes that are hashed", // docs/PROTOCOL.md
 }
 
-// TestMentionsOfTheTools tries what pages say in passing about go test and make, by the same rules.
-func TestMentionsOfTheTools(t *testing.T) {
+// TestInlineToolCommands checks the go test and make commands in inline code.
+func TestInlineToolCommands(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	for _, p := range pages(t) {
@@ -98,16 +98,15 @@ func TestMentionsOfTheTools(t *testing.T) {
 	}
 }
 
-// TestMentions holds what pages and networks say about commands in passing to the program: its command and
-// its flags must exist.
-func TestMentions(t *testing.T) {
+// TestInlineStarlingCommands checks that the commands and flags in inline code and in manifest comments exist.
+func TestInlineStarlingCommands(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	r.installed = install(t)
-	said := map[string]string{} // where by command
+	mentioned := map[string]string{} // command to file
 	for _, p := range pages(t) {
 		for _, text := range p.mentions("starling") {
-			said[text] = p.path
+			mentioned[text] = p.path
 		}
 	}
 	files, err := filepath.Glob(filepath.Join(root(), "testnet", "networks", "*.yaml"))
@@ -116,14 +115,14 @@ func TestMentions(t *testing.T) {
 	}
 	for _, file := range files {
 		for _, m := range comments.FindAllStringSubmatch(read(t, "testnet/networks/"+filepath.Base(file)), -1) {
-			said[m[1]] = file
+			mentioned[m[1]] = file
 		}
 	}
-	for text, where := range said {
+	for text, where := range mentioned {
 		if _, ok := notCommands[text]; ok {
 			continue
 		}
-		if err := r.understood(text); err != nil {
+		if err := r.checkUsage(text); err != nil {
 			t.Errorf("%s: %s: %v", where, text, err)
 		}
 	}
@@ -134,9 +133,8 @@ var (
 	useLine  = regexp.MustCompile(`(?m)^Usage:\n  (starling[a-z ]*?)( [^a-z].*)?$`)
 )
 
-// understood asks for the help of a command instead of running it: flags must parse, and the help must be
-// that of the command and not of a group above it.
-func (r *reader) understood(text string) error {
+// checkUsage runs a command with --help. The flags must parse, and the help must be its own, not its parent's.
+func (r *reader) checkUsage(text string) error {
 	text, _, _ = strings.Cut(text, " -- ") // what follows is another program's
 	help, err := r.output(text + " --help")
 	if err != nil {
@@ -144,7 +142,7 @@ func (r *reader) understood(text string) error {
 	}
 	use := useLine.FindStringSubmatch(help)
 	if use == nil {
-		return fmt.Errorf("its help has no line of use:\n%s", help)
+		return fmt.Errorf("its help has no usage line:\n%s", help)
 	}
 	rest, ok := strings.CutPrefix(text, use[1])
 	group := strings.Contains(help, "\n  "+use[1]+" [command]\n")
@@ -154,7 +152,7 @@ func (r *reader) understood(text string) error {
 	return nil
 }
 
-func TestUnderstoodCatches(t *testing.T) {
+func TestCheckUsage(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	r.installed = install(t)
@@ -162,7 +160,7 @@ func TestUnderstoodCatches(t *testing.T) {
 		"starling testnet run x.yaml --only pulse": true, "starling testnet": true, "starling --help": true,
 		"starling testnet walk": false, "starling tea": false, "starling up --sugar": false,
 	} {
-		if err := r.understood(text); (err == nil) != right {
+		if err := r.checkUsage(text); (err == nil) != right {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -1,4 +1,6 @@
-// Package doctest holds the documentation to the program. Every command that a page shows is run, or tried
-// by a rule that says why it cannot be run as it is; links lead somewhere; and what there is to know about
-// recipes and networks has its place. A page that is wrong is worse than none.
+// Package doctest tests the documentation against the program. It runs every command in a console block, or checks
+// it by a rule in rules_test.go, and verifies links and the names of pages and tests.
+//
+// It also generates the recipe and configuration references. Run make generate after changing a recipe or a
+// configuration key.
 package doctest

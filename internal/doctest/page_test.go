@@ -1,6 +1,7 @@
 package doctest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,11 +9,12 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// page is one file of Markdown.
+// page is a Markdown file.
 type page struct {
 	path string // relative to the root, with slashes
 	text string
@@ -21,19 +23,17 @@ type page struct {
 // root is the directory of go.mod.
 func root() string { return filepath.Join("..", "..") }
 
-// pages are all files of Markdown in the order of their paths.
-func pages(t *testing.T) []page {
+// files returns the sorted paths of the repository's files, without build output and hidden directories other than .ci.
+func files(t *testing.T) (all []string) {
 	t.Helper()
-	var all []page
 	err := fs.WalkDir(os.DirFS(root()), ".", func(name string, d fs.DirEntry, err error) error {
-		base := path.Base(name)
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (base == "bin" || base == "runs" || name != "." && strings.HasPrefix(base, ".")):
+		case d.IsDir() && name != ".ci" && skipped.MatchString(path.Base(name)):
 			return fs.SkipDir
-		case !d.IsDir() && path.Ext(name) == ".md":
-			all = append(all, page{name, read(t, name)})
+		case d.Type().IsRegular():
+			all = append(all, name)
 		}
 		return nil
 	})
@@ -43,7 +43,25 @@ func pages(t *testing.T) []page {
 	return all
 }
 
-// read returns a file of the tree.
+var skipped = regexp.MustCompile(`^(bin|runs|__pycache__|\..+)$`)
+
+// pages returns all Markdown files.
+func pages(t *testing.T) (all []page) {
+	t.Helper()
+	for _, name := range files(t) {
+		if path.Ext(name) == ".md" {
+			all = append(all, page{name, read(t, name)})
+		}
+	}
+	return all
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(filepath.Join(root(), filepath.FromSlash(name)))
+	return err == nil
+}
+
+// read returns the contents of a file in the repository.
 func read(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root(), filepath.FromSlash(name)))
@@ -57,18 +75,18 @@ func read(t *testing.T, name string) string {
 type command struct {
 	where  string // path:line
 	text   string
-	sample []string // lines that it is said to print
+	sample []string // the output that the page shows
 }
 
-// commands reads the console blocks of a page. A block in another language of shells is a mistake: nobody
-// would know which of its lines are commands.
+// commands parses the console blocks of a page. Other shell blocks are an error, because they do not separate
+// commands from output.
 func (p page) commands() (list []command, err error) {
 	language, fenced := "", false
 	for i, line := range strings.Split(p.text, "\n") {
 		where := fmt.Sprintf("%s:%d", p.path, i+1)
 		if fence, ok := strings.CutPrefix(line, "```"); ok {
 			if fenced, language = !fenced, fence; fenced && shells.MatchString(fence) {
-				err = errors.Join(err, fmt.Errorf("%s: a block of %s: call it console, and its commands $", where, fence))
+				err = errors.Join(err, fmt.Errorf("%s: %s block: use console, and prefix commands with $", where, fence))
 			}
 			continue
 		}
@@ -83,22 +101,24 @@ func (p page) commands() (list []command, err error) {
 		}
 	}
 	if fenced {
-		err = errors.Join(err, fmt.Errorf("%s: the last block has no end", p.path))
+		err = errors.Join(err, fmt.Errorf("%s: the last block is not closed", p.path))
 	}
 	return list, err
 }
 
 var (
-	shells = regexp.MustCompile(`^(sh|bash|shell|zsh|shell-session|terminal)$`)
-	blocks = regexp.MustCompile("(?ms)^```.*?^```$")
-	spans  = regexp.MustCompile("`([^`\n]+)`")
-	links  = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	shells      = regexp.MustCompile(`^(sh|bash|shell|zsh|shell-session|terminal)$`)
+	blocks      = regexp.MustCompile("(?ms)^```.*?^```$")
+	spans       = regexp.MustCompile("`([^`\n]+)`")
+	headings    = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\w -]`)
+	links       = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 )
 
-// prose is the text without its blocks.
+// prose returns the text outside code blocks.
 func (p page) prose() string { return blocks.ReplaceAllString(p.text, "") }
 
-// mentions are the code spans of the prose that begin with some words.
+// mentions returns the inline code spans that begin with the given words.
 func (p page) mentions(begin string) (list []string) {
 	for _, m := range spans.FindAllStringSubmatch(p.prose(), -1) {
 		if strings.HasPrefix(m[1], begin+" ") {
@@ -108,21 +128,30 @@ func (p page) mentions(begin string) (list []string) {
 	return list
 }
 
-// targets are the files and folders of the tree that the page links to, relative to the root.
-func (p page) targets() (list []string) {
+// target is the destination of a link within the repository. The path is relative to the root.
+type target struct{ path, anchor string }
+
+func (p page) targets() (list []target) {
 	for _, m := range links.FindAllStringSubmatch(p.prose(), -1) {
-		target, _, _ := strings.Cut(m[1], "#")
-		if target != "" && !strings.Contains(target, ":") {
-			list = append(list, path.Join(path.Dir(p.path), target))
+		if name, anchor, _ := strings.Cut(m[1], "#"); !strings.Contains(name, ":") {
+			list = append(list, target{path.Join(path.Dir(p.path), cmp.Or(name, path.Base(p.path))), anchor})
 		}
 	}
 	return list
 }
 
-func TestPageIsRead(t *testing.T) {
+// anchors returns the anchors that GitHub gives the page's headings.
+func (p page) anchors() (list []string) {
+	for _, m := range headings.FindAllStringSubmatch(p.prose(), -1) {
+		list = append(list, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return list
+}
+
+func TestPageParsing(t *testing.T) {
 	t.Parallel()
-	p := page{"docs/x.md", "A [link](../a.md#part), [out](https://b.c), [part](#part) and `starling up -f x`.\n" +
-		"```\n$ no\n```\n```console\n$ one\nprinted\n\n$ two # why\n```\n```go\n[no](no.md)\n```\n"}
+	p := page{"dir/x.md", "A [link](../a.md#part), [out](https://b.c), [part](#part) and `starling up -f x`.\n" +
+		"```\n$ no\n```\n```console\n$ one\nprinted\n\n$ two # why\n```\n```go\n[no](no.md)\n# no\n```\n## A, `b-c`\n"}
 	list, err := p.commands()
 	if err != nil || len(list) != 2 {
 		t.Fatalf("got %q, %v", list, err)
@@ -130,18 +159,21 @@ func TestPageIsRead(t *testing.T) {
 	if list[1].text != "two" {
 		t.Errorf("got %+v", list[1])
 	}
-	if c := list[0]; c.where != "docs/x.md:6" || c.text != "one" || strings.Join(c.sample, "|") != "printed|" {
+	if c := list[0]; c.where != "dir/x.md:6" || c.text != "one" || strings.Join(c.sample, "|") != "printed|" {
 		t.Errorf("got %+v", c)
 	}
-	if got := p.targets(); len(got) != 1 || got[0] != "a.md" {
+	if got := p.targets(); !slices.Equal(got, []target{{"a.md", "part"}, {"dir/x.md", "part"}}) {
 		t.Errorf("targets %q", got)
+	}
+	if got := p.anchors(); !slices.Equal(got, []string{"a-b-c"}) {
+		t.Errorf("anchors %q", got)
 	}
 	if got := p.mentions("starling"); len(got) != 1 || got[0] != "starling up -f x" {
 		t.Errorf("mentions %q", got)
 	}
 	for _, bad := range []string{"```bash\nls\n```\n", "```console\n$ ls\n"} {
 		if _, err := (page{"x.md", bad}).commands(); err == nil {
-			t.Errorf("no complaint about %q", bad)
+			t.Errorf("no error for %q", bad)
 		}
 	}
 }

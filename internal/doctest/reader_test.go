@@ -16,18 +16,17 @@ import (
 	"time"
 )
 
-// limit ends a command that hangs; it says nothing about how long one should take.
+// limit is the timeout for a command that hangs.
 const limit = 2 * time.Minute
 
-// reader follows a page: a shell in an empty folder beside the sources, with the program on its path.
+// reader runs a page's commands as its reader would: in a scratch directory, with the binary on the path.
 type reader struct {
 	ctx       context.Context
 	dir       string
-	installed string // folder of the program
+	installed string // directory of the binary
 }
 
-// newReader makes the folder, with what pages take for granted: the networks, the scripts, and a reader's
-// own tables.
+// newReader creates the directory with the files that pages assume: manifests, scripts and CSV files.
 func newReader(t *testing.T) *reader {
 	t.Helper()
 	if runtime.GOOS == "windows" {
@@ -62,7 +61,7 @@ func rows() []byte {
 	return []byte(strings.Join(header, ",") + "\n" + strings.Join(row, ",") + "\n")
 }
 
-// houses is a table of prices, with a column that tells nothing.
+// houses returns a table of n prices, with one irrelevant column.
 func houses(n int) []byte {
 	table := "name,size,rooms,price\n"
 	for i := range n {
@@ -72,7 +71,7 @@ func houses(n int) []byte {
 	return []byte(table)
 }
 
-// process is a shell that runs text in a folder.
+// process returns a shell command that runs text in dir.
 func (r *reader) process(ctx context.Context, dir, text string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", "-c", text)
 	cmd.Dir = dir
@@ -110,7 +109,7 @@ func (r *reader) output(text string) (string, error) {
 	return string(out), err
 }
 
-// up runs an agent until it has taken a step and interrupts it: it must save a checkpoint and end well.
+// up runs an agent on loopback until its first step, then interrupts it. It must save a checkpoint and exit with 0.
 func (r *reader) up(c command) error {
 	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
@@ -123,26 +122,26 @@ func (r *reader) up(c command) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	var said strings.Builder
+	var output strings.Builder
 	saved, trained := false, make(chan error, 1)
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
-		fmt.Fprintln(&said, lines.Text())
+		fmt.Fprintln(&output, lines.Text())
 		if at, ok := strings.CutPrefix(lines.Text(), "status "); ok {
 			go func() {
-				trained <- trains(ctx, strings.Fields(at)[0])
+				trained <- awaitStep(ctx, strings.Fields(at)[0])
 				cmd.Process.Signal(os.Interrupt)
 			}()
 		}
 		saved = saved || strings.HasPrefix(lines.Text(), "checkpoint step ")
 	}
 	if err := cmd.Wait(); err != nil || !saved {
-		return fmt.Errorf("ended with error %v, saved a checkpoint: %v\n%s", err, saved, &said)
+		return fmt.Errorf("ended with error %v, saved a checkpoint: %v\n%s", err, saved, &output)
 	}
 	return <-trained
 }
 
-// trains waits until an agent is healthy and has taken a step.
-func trains(ctx context.Context, at string) error {
+// awaitStep waits until an agent is healthy and has taken a step.
+func awaitStep(ctx context.Context, at string) error {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		if err := get(ctx, at+"/healthz", nil); err != nil {
 			continue
@@ -158,22 +157,22 @@ func trains(ctx context.Context, at string) error {
 	return ctx.Err()
 }
 
-// get reads JSON, if anything is to be read.
+// get fetches a URL and decodes its JSON body unless into is nil.
 func get(ctx context.Context, url string, into any) error {
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(ask)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", url, response.Status)
 	}
 	if into == nil {
 		return nil
 	}
-	return json.NewDecoder(answer.Body).Decode(into)
+	return json.NewDecoder(response.Body).Decode(into)
 }

@@ -13,8 +13,7 @@ import (
 	"testing"
 )
 
-// rule says how the commands that match it are tried. The first that matches counts; what none matches is
-// run as it is.
+// rule checks the commands that match it. The first match applies, and a command without one runs unchanged.
 type rule struct {
 	what *regexp.Regexp
 	why  string
@@ -23,31 +22,37 @@ type rule struct {
 
 var rules = []rule{
 	{
-		regexp.MustCompile(`^(\w+=\S+ )*go test `), "it would run this test: packages and names of tests must exist",
+		regexp.MustCompile(`^git clone `), "needs the network: the URL must match the module path",
+		func(r *reader, c command) error {
+			return r.shell(root(), `test "https://$(go list -m)" = `+strings.Fields(c.text)[2])
+		},
+	},
+	{
+		regexp.MustCompile(`^(\w+=\S+ )*go test `), "would recurse: its packages and tests must exist",
 		(*reader).goTest,
 	},
 	{
-		regexp.MustCompile(`^make \w`), "it takes minutes: the target must exist, with its line of help",
+		regexp.MustCompile(`^make \w`), "takes minutes: the target must exist and have help text",
 		(*reader).target,
 	},
 	{
-		regexp.MustCompile(`^` + regexp.QuoteMeta(installation) + `$`), "it is what made the program of this test",
+		regexp.MustCompile(`^` + regexp.QuoteMeta(installation) + `$`), "already run to build the binary",
 		func(*reader, command) error { _, err := installed(); return err },
 	},
 	{
-		regexp.MustCompile(`^starling up\b`), "it runs until it is stopped: it is, once it trains; ports are free ones",
+		regexp.MustCompile(`^starling up\b`), "never ends: run on free ports until its first step",
 		(*reader).up,
 	},
 	{
-		regexp.MustCompile(`^starling exec\b`), "it trains a script of the reader's (TestPython does): flags must exist",
-		func(r *reader, c command) error { return r.understood(c.text) },
+		regexp.MustCompile(`^starling exec\b`), "needs the user's script: flags must exist",
+		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 	{
-		regexp.MustCompile(`^starling status\b`), "it asks an agent, and the reader's is stopped by now: flags must exist",
-		func(r *reader, c command) error { return r.understood(c.text) },
+		regexp.MustCompile(`^starling status\b`), "needs a running agent: flags must exist",
+		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 	{
-		regexp.MustCompile(`^python3 -m venv `), "installing pip takes a while: an environment without it is made",
+		regexp.MustCompile(`^python3 -m venv `), "installing pip is slow: run without it",
 		func(r *reader, c command) error {
 			if _, err := exec.LookPath("python3"); errors.Is(err, exec.ErrNotFound) {
 				return nil
@@ -56,7 +61,7 @@ var rules = []rule{
 		},
 	},
 	{
-		regexp.MustCompile(`^(pip install|python3) \S+`), "it needs packages, or minutes: what it names must be there",
+		regexp.MustCompile(`^(pip install|python3) \S+`), "needs packages or minutes: the path must exist",
 		func(_ *reader, c command) error {
 			named, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(c.text, "pip install "), "python3 "), " ")
 			_, err := os.Stat(filepath.Join(root(), filepath.FromSlash(named)))
@@ -64,33 +69,33 @@ var rules = []rule{
 		},
 	},
 	{
-		regexp.MustCompile(`^starling demo\b`), "a second of each recipe is enough to see that it runs",
+		regexp.MustCompile(`^starling demo\b`), "real time: run for one second per recipe",
 		func(r *reader, c command) error { return r.run(c.text + " --seconds 1") },
 	},
 	{
-		regexp.MustCompile(`^starling testnet run .*runtime=`), "real time: a second is enough to see that it runs",
+		regexp.MustCompile(`^starling testnet run .*runtime=`), "real time: run for one second",
 		func(r *reader, c command) error { return r.run(c.text + " --set train.stop.time=1s --set expect=[]") },
 	},
 	{
 		regexp.MustCompile(`^starling (testnet|topology|report|estimate) `),
-		"the same to the bit every time: prints what the page says",
+		"deterministic: the output must match the page",
 		(*reader).exact,
 	},
 }
 
-// ruleOf returns how a command is tried.
+// ruleOf returns the rule for a command.
 func ruleOf(text string) rule {
 	if i := slices.IndexFunc(rules, func(r rule) bool { return r.what.MatchString(text) }); i >= 0 {
 		return rules[i]
 	}
-	return rule{why: "as it is", try: func(r *reader, c command) error { return r.run(c.text) }}
+	return rule{why: "run unchanged", try: func(r *reader, c command) error { return r.run(c.text) }}
 }
 
 // exact runs a command that must print its sample, where ... stands for any lines.
 func (r *reader) exact(c command) error {
 	out, err := r.output(c.text)
 	if err != nil || len(c.sample) == 0 || runtime.GOARCH != "amd64" {
-		return err // other machines may round otherwise
+		return err // other machines may round differently
 	}
 	want := regexp.QuoteMeta(strings.Join(c.sample, "\n")) + `\n*`
 	want = `\A` + strings.ReplaceAll(want, `\.\.\.`+"\n", `(.*\n)*`) + `\z`
@@ -100,18 +105,18 @@ func (r *reader) exact(c command) error {
 	return nil
 }
 
-// ownFlags are flags of go test that change nothing about which tests there are.
+// ownFlags are the standard flags of go test that do not select tests.
 var ownFlags = []string{
 	"-short", "-race", "-v", "-count", "-shuffle", "-cpu", "-timeout", "-benchtime", "-benchmem",
 	"-fuzztime",
 }
 
-// goTest looks for the packages, tests and flags that a line of go test names.
+// goTest checks that the packages, tests and flags of a go test command exist.
 func (r *reader) goTest(c command) error {
 	words := strings.Fields(c.text)
 	words = words[slices.Index(words, "test")+1:]
-	var packages, strange []string
-	names := map[string]string{} // by the word that their functions begin with
+	var packages, custom []string
+	names := map[string]string{} // patterns by function prefix
 	for i := 0; i < len(words); i++ {
 		flag, value, given := strings.Cut(words[i], "=")
 		begin, named := map[string]string{"-run": "Test", "-bench": "Benchmark", "-fuzz": "Fuzz"}[flag]
@@ -125,7 +130,7 @@ func (r *reader) goTest(c command) error {
 			names[begin] = value
 		case slices.Contains(ownFlags, flag):
 		case strings.HasPrefix(flag, "-"):
-			strange = append(strange, words[i])
+			custom = append(custom, words[i])
 		}
 	}
 	list := exec.Command("go", append([]string{"list", "-f", "{{.Dir}}", "--"}, packages...)...)
@@ -139,15 +144,14 @@ func (r *reader) goTest(c command) error {
 			return err
 		}
 	}
-	if len(strange) == 0 {
+	if len(custom) == 0 {
 		return nil
 	}
-	none := append([]string{"go test -vet=off -run '^$'"}, append(packages, strange...)...)
+	none := append([]string{"go test -vet=off -run '^$'"}, append(packages, custom...)...)
 	return r.shell(root(), strings.Join(none, " "))
 }
 
-// declared looks for a test, benchmark or fuzz target that a pattern matches. What matches nothing, or
-// anything, is said on purpose.
+// declared checks that a pattern matches a test, benchmark or fuzz target. It accepts the idioms for none and all.
 func declared(dirs []string, begin, pattern string) error {
 	if pattern == "^$" || pattern == "." || pattern == "NONE" {
 		return nil
@@ -177,7 +181,7 @@ func declared(dirs []string, begin, pattern string) error {
 	return fmt.Errorf("no %s function matches %q", begin, pattern)
 }
 
-// target looks for the targets that a line of make names.
+// target checks that the targets and variables of a make command exist.
 func (r *reader) target(c command) error {
 	text, err := os.ReadFile(filepath.Join(root(), "Makefile"))
 	if err != nil {
@@ -198,15 +202,15 @@ func (r *reader) target(c command) error {
 	return r.shell(root(), "make -n "+strings.TrimPrefix(c.text, "make "))
 }
 
-func TestRulesCatch(t *testing.T) {
+func TestRules(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	for _, bad := range []string{
 		"go test ./nowhere", "go test ./vec -run TestNothingOfThatName", "make tea", "make fuzz TEA=1m", "false",
-		"go test", "go test -bench=NoSuch ./vec", "echo x > nowhere/y",
+		"git clone elsewhere", "go test", "go test -bench=NoSuch ./vec", "echo x > nowhere/y",
 	} {
 		if ruleOf(bad).try(r, command{text: bad}) == nil {
-			t.Errorf("no complaint about %q", bad)
+			t.Errorf("no error for %q", bad)
 		}
 	}
 	for _, good := range []string{
