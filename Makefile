@@ -13,30 +13,30 @@ GOFUMPT       := bin/gofumpt-v0.12.0
 .DEFAULT_GOAL := build
 
 .PHONY: help
-help: ## what can be made
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 10
+help: ## list the targets
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
 
 .PHONY: build
-build: ## the program, as bin/starling
+build: ## build bin/starling
 	$(GO) build -o bin/starling ./cmd/starling
 
 .PHONY: release
-release: ## the program for other machines, in bin/release
+release: ## cross-compile into bin/release
 	for system in linux/amd64 linux/arm64 darwin/arm64 windows/amd64; do \
 	  GOOS=$${system%/*} GOARCH=$${system#*/} CGO_ENABLED=0 \
 	  $(GO) build -trimpath -o bin/release/$${system%/*}-$${system#*/}/ ./cmd/starling || exit; \
 	done
 
 .PHONY: test
-test: ## all tests
+test: ## run all tests
 	$(GO) test ./...
 
 .PHONY: race
-race: ## all tests of the program in random order under the race detector
+race: ## run the tests in random order with the race detector
 	.ci/run race
 
 .PHONY: lint
-lint: $(GOLANGCI_LINT) ## vet, golangci-lint and the rules of internal/tidy
+lint: $(GOLANGCI_LINT) ## run vet, golangci-lint and internal/tidy
 	$(GO) vet ./...
 	$(GOLANGCI_LINT) run
 	$(GO) test ./internal/tidy
@@ -46,7 +46,7 @@ fmt: $(GOFUMPT) ## format all code
 	$(GOFUMPT) -w .
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME each (30s)
+fuzz: ## run each fuzz target for FUZZTIME (30s)
 	@grep -rhoE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]+' . >/dev/null || { echo 'no fuzz target'; exit 1; }
 	@set -e; grep -rlE --include='*_test.go' '^func Fuzz' . | sort | while read -r file; do \
 	  sed -nE 's/^func (Fuzz[A-Za-z0-9_]+)\(.*/\1/p' "$$file" | while read -r target; do \
@@ -56,45 +56,51 @@ fuzz: ## every fuzz target for FUZZTIME each (30s)
 	done
 
 .PHONY: bench
-bench: ## every benchmark for BENCHTIME each (1s)
+bench: ## run each benchmark for BENCHTIME (1s)
 	$(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
 
 .PHONY: sim
-sim: ## the short simulations that CI runs
+sim: ## run the included manifests in virtual time, as CI does
 	.ci/run simulations
 
 .PHONY: study
-study: ## what recipes claim of each other, with ten seeds instead of three
+study: ## run the recipe comparison tests with ten seeds instead of three
 	STARLING_SEEDS=10 go test ./testnet/sim -run TestStudy -v
 
 .PHONY: campaign
-campaign: build ## SEEDS random networks in random storms (1000), from seed FIRST (1) on: failures say how to repeat them
+campaign: build ## simulate SEEDS (1000) random networks with faults, from seed FIRST (1)
 	bin/starling testnet storm --first $(FIRST) --seeds $(SEEDS)
 
 .PHONY: soak
-soak: build ## sixteen processes under a punisher for SOAK (1h)
+soak: build ## inject faults into 16 processes for SOAK (1h)
 	bin/starling testnet run testnet/soak.yaml --set train.stop.time=$(SOAK)
 
 .PHONY: compare
-compare: ## docs/RECIPES-COMPARED.md from all its runs: under 30 minutes, resumes when interrupted
+compare: ## update the recipe comparison in docs/BENCHMARKS.md (under 30 minutes; resumable)
 	scripts/compare.sh
 
 .PHONY: plots
-plots: ## the plots of docs/recipes.md
+plots: ## redraw the plots of docs/RECIPES.md
 	scripts/recipe-plots.sh
+	$(GO) test ./internal/doctest -run TestGenerated -update
+
+.PHONY: generate
+generate: ## update the JSON schemas and the generated sections of the manual
+	$(GO) test ./cmd/starling -run TestSchemas -update
+	$(GO) test ./internal/doctest -run TestGenerated -update
 
 .PHONY: pytorch-newest
-pytorch-newest: build ## the tests of python/ with the newest PyTorch, JAX, Lightning and transformers: gigabytes
+pytorch-newest: build ## test python/ with the newest PyTorch, JAX, Lightning and transformers (downloads gigabytes)
 	python3 -m venv bin/newest
 	bin/newest/bin/pip install --quiet --upgrade numpy pytest torch jax lightning transformers accelerate
 	cd python && PATH="$(CURDIR)/bin:$$PATH" OMP_NUM_THREADS=1 ../bin/newest/bin/python -m pytest -rs
 
 .PHONY: ci
-ci: ## all that CI does
+ci: ## run all CI checks
 	.ci/run
 
 .PHONY: clean
-clean: ## remove what was built and what was run
+clean: ## remove bin/ and runs/
 	rm -rf bin runs
 
 $(GOLANGCI_LINT):

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Generates docs/RECIPES-COMPARED.md and its plot, in under 30 minutes on two cores. An interrupted call resumes;
-# delete FOLDER to measure again.
+# Measures the recipe comparison and updates docs/BENCHMARKS.md, in under 30 minutes on two cores. An interrupted
+# call resumes; delete FOLDER to measure again.
 #
 #   scripts/compare.sh [FOLDER]
 #
@@ -34,6 +34,4 @@ run grid grid --set until_target=true --set 'tune.keys={train.lr: [0.57, 1.13, 1
 	--only iid,iid-10x,iid-random-10x,iid-comm-1to5,iid-death,dirichlet,dirichlet-10x,exclusive-even,exclusive
 run mnist grid-mnist --set 'tune.keys={train.lr: [0.4]}' --set seeds=2 --only dpsgd,auto
 run real grid-real --set runtime=process --set train.stop.time=10s --set seeds=1 --only dpsgd,auto
-go run ./scripts/compare "$folder" >"$folder/page.md"
-mv "$folder/page.md" docs/RECIPES-COMPARED.md
-mv "$folder/speedup.svg" docs/plots/speedup.svg
+go run ./scripts/compare "$folder"

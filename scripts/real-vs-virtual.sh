@@ -1,7 +1,6 @@
 #!/bin/sh
-# Runs one manifest in virtual time and with one process a peer, and prints the time of a round and the
-# time to the target of both (medians over the seeds), and by how much they differ. Exits with 4 if any
-# differs by more than 25 %.
+# Runs a manifest in virtual time and with one process per peer, and compares the median round time and time to
+# target. Exits with 4 if either differs by more than 25 %.
 #
 #   scripts/real-vs-virtual.sh [MANIFEST] [more arguments of `starling testnet run`]
 #
@@ -26,7 +25,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 for each in virtual "$runtime"; do
 	"$program" testnet run "$manifest" --set "runtime=$each" --set output.keep=all --output "$work/$each" "$@" \
-		>"$work/table" || [ $? -eq 4 ] || exit 1 # expectations are not the question here
+		>"$work/table" || [ $? -eq 4 ] || exit 1 # ignore failed expectations
 done
 
 awk -F, -v limit="${LIMIT:-0.25}" -v real="$runtime" -v busy="$busy" -v cores="$cores" '
@@ -70,6 +69,6 @@ END {
 		if (bad) failed = 1
 	}
 	if (any) print "this machine was overloaded: steps took more than 1.3 times as long as asked, do not trust the real times"
-	if (busy + 0 > cores) printf "%.1f programs wanted the %d cores before the first run: other work makes real times longer\n", busy, cores
+	if (busy + 0 > cores) printf "the load average was %.1f on %d cores before the first run, which inflates real times\n", busy, cores
 	exit failed ? 4 : 0
 }' "$work"/virtual/*/summary.csv "$work/$runtime"/*/summary.csv

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Draws the plots of docs/recipes.md: every recipe beside dpsgd and auto in the network of
-# testnet/networks/stragglers.yaml, three seeds. A minute; the same bytes every time.
+# Draws the plots of docs/RECIPES.md: every recipe beside dpsgd and auto in the network of
+# testnet/networks/stragglers.yaml, three seeds. It takes a minute and is deterministic.
 #
 #   scripts/recipe-plots.sh [FOLDER]
 #

@@ -3,9 +3,8 @@
 #
 #   scripts/testnet.sh [MANIFEST or TOPOLOGY-FILE] [PEERS] [more arguments of `starling testnet run`]
 #
-# A manifest (.yaml) is run as it is, with PEERS peers if given. A topology file (.edges, .dot, .json) says
-# who is whose neighbour in a run of testnet/networks/ring-8.yaml, with as many peers as the file has
-# unless PEERS says otherwise. RUNTIME=inproc or RUNTIME=process runs it for real.
+# A topology file (.edges, .dot, .json) replaces the graph of testnet/networks/ring-8.yaml. PEERS overrides the
+# number of peers. RUNTIME=inproc or RUNTIME=process runs over libp2p instead of in virtual time.
 set -eu
 
 case ${1:-} in
@@ -35,7 +34,7 @@ case $what in
 	[ -n "$peers" ] || peers=$("$program" topology check --json "$file" | sed -n 's/.*"peers":\([0-9]*\).*/\1/p')
 	name=$(basename "${what%.*}" | tr -c 'A-Za-z0-9._\n-' -)
 	set -- --set "topology={graph: file, file: $file}" --set "name=$name" \
-		--set "description=equal peers on the graph of $name" --set 'expect=[]' "$@" # what is expected is of the ring
+		--set "description=equal peers on the graph of $name" --set 'expect=[]' "$@" # they hold only for the ring
 	;;
 esac
 [ -z "$peers" ] || set -- --set "peers.count=$peers" "$@"

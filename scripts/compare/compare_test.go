@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/starling-ml/starling/testnet"
 )
 
-// results are those of a grid in which the baseline needs 2 s where nobody is slow, and 10 s elsewhere, and
-// another recipe always takes a share of that.
+// results returns runs in which the baseline takes 2 s without stragglers and 10 s with them, and another recipe
+// takes the given share of that.
 func results(share, recall float64) []testnet.Result {
 	var all []testnet.Result
 	for _, s := range append([]scene{{name: "1-of-2"}}, scenes...) {
@@ -52,8 +53,28 @@ func scaling() []testnet.Result {
 	return all
 }
 
-func TestThePageHasEveryTable(t *testing.T) {
+// copyPage copies the real page to a new directory, and returns the directory and the text.
+func copyPage(t *testing.T) (docs, page string) {
+	t.Helper()
+	docs, page = t.TempDir(), readPage(t, "../../docs")
+	if err := os.CopyFS(docs, fstest.MapFS{"BENCHMARKS.md": {Data: []byte(page)}, "plots/speedup.svg": {}}); err != nil {
+		t.Fatal(err)
+	}
+	return docs, page
+}
+
+func readPage(t *testing.T, docs string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(docs, "BENCHMARKS.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestTablesAreReplacedInPlace(t *testing.T) {
 	folder := t.TempDir()
+	docs, before := copyPage(t)
 	for name, runs := range map[string][]testnet.Result{
 		"shares": results(0.3, 0.9), "speedup": scaling(), "grid": results(0.5, 0.8),
 		"mnist": results(0.75, 0.9), "real": results(1, 0.9),
@@ -66,37 +87,47 @@ func TestThePageHasEveryTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var out bytes.Buffer
-	if err := compare(folder, &out); err != nil {
+	if err := compare(folder, docs); err != nil {
 		t.Fatal(err)
 	}
+	after := readPage(t, docs)
 	for _, row := range []string{
 		"| `quick` | – | – | 3.0 |", "| 32.0 s | 16.0 s | 8.0 s |", "| `quick` | 0.50 | 2.22 |", "| `quick` | -0.100 |",
 		"| `quick` | 1.50 [", "| `quick` | 2.00 [",
 	} {
-		if !strings.Contains(out.String(), row) {
+		if !strings.Contains(after, row) {
 			t.Errorf("no row has %q", row)
 		}
 	}
-	if svg, err := os.ReadFile(filepath.Join(folder, "speedup.svg")); err != nil || !bytes.Contains(svg, []byte("ideal")) {
+	svg, err := os.ReadFile(filepath.Join(docs, "plots", "speedup.svg"))
+	if err != nil || !bytes.Contains(svg, []byte("ideal")) {
 		t.Errorf("the plot lacks the ideal: %v", err)
 	}
-	if strings.Contains(out.String(), "{{") || !strings.Contains(out.String(), "| `quick` | 0.") {
-		t.Errorf("a table is missing:\n%s", out.String())
+	for _, table := range marked.FindAllString(before, -1) {
+		if strings.Contains(after, table) {
+			t.Errorf("not replaced:\n%s", table)
+		}
+	}
+	if marked.ReplaceAllString(before, "$1") != marked.ReplaceAllString(after, "$1") {
+		t.Errorf("text outside the tables changed:\n%s", after)
 	}
 }
 
 func TestMissingAndBrokenSummaries(t *testing.T) {
 	folder := t.TempDir()
-	if err := compare(folder, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), "shares.json") {
+	docs, before := copyPage(t)
+	if err := compare(folder, docs); err == nil || !strings.Contains(err.Error(), "shares.json") {
 		t.Errorf("an empty folder: %v", err)
 	}
 	for text, want := range map[string]string{"{": "--json", `{"v":1,"partial":true}`: "--resume", `{"v":1}`: "--resume"} {
 		if err := os.WriteFile(filepath.Join(folder, "shares.json"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := compare(folder, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := compare(folder, docs); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q in it", text, err, want)
 		}
+	}
+	if readPage(t, docs) != before {
+		t.Error("the page changed")
 	}
 }

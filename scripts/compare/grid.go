@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// scene is a case of the grid as the page shows it.
+// scene is a case of a manifest, with its capacity limit.
 type scene struct {
 	name string
 	// even is the case without a straggler that sets the limit: time of dpsgd in it * slowdown.
@@ -18,7 +18,7 @@ type scene struct {
 	slowdown float64
 }
 
-// scenes are the cases of grid.yaml that scripts/compare.sh runs. Step times of a tenth at 10x have mean 1.9.
+// scenes are the cases of grid.yaml that scripts/compare.sh runs. If one step in ten takes 10x, the mean is 1.9.
 var scenes = []scene{
 	{"iid", "iid", 1},
 	{"iid-10x", "iid", 8 / 7.1},
@@ -31,7 +31,7 @@ var scenes = []scene{
 	{"exclusive", "exclusive-even", 8 / 7.1},
 }
 
-// The recipe that everything is held against, and the class that the slow peer alone has.
+// The baseline recipe, and the class that only the slow peer has.
 const baseline, class = "dpsgd", "7"
 
 // grid is the results by case and recipe.
@@ -81,15 +81,14 @@ func (g grid) ratio(s scene, recipe string) float64 {
 	return g.median(s.name, recipe, timeToTarget) / (g.median(s.even, baseline, timeToTarget) * s.slowdown)
 }
 
-// recallGap is the recall of the slow peer's class at the end, less that of the baseline where nobody is
-// slow, on the same seeds.
+// recallGap is the final recall of the slow peer's class, minus that of the baseline without stragglers.
 func (g grid) recallGap(s scene, recipe string) float64 {
 	recall := func(r testnet.Result) float64 { return r.Recall[class] }
 	return g.median(s.name, recipe, recall) - g.median("exclusive-even", baseline, recall)
 }
 
-// insert returns the table of that name.
-func (g grid) insert(name string) (string, error) {
+// render returns the table of that name.
+func (g grid) render(name string) (string, error) {
 	switch name {
 	case "shares":
 		return g.shares(), nil
@@ -104,10 +103,10 @@ func (g grid) insert(name string) (string, error) {
 	case "main":
 		return g.main(), nil
 	}
-	return "", fmt.Errorf("page.tmpl asks for a table %q, which there is not", name)
+	return "", fmt.Errorf("unknown table %q", name)
 }
 
-// megabytes is what a peer has sent until the target: the bytes of the run, in proportion to the time.
+// megabytes estimates what a peer sends until the target, assuming a constant rate.
 func (g grid) megabytes(s scene, recipe string) float64 {
 	return g.median(s.name, recipe, func(r testnet.Result) float64 {
 		return float64(r.SentBytes) / 1e6 / float64(r.Peers) * timeToTarget(r) / r.Time
@@ -132,7 +131,7 @@ func (g grid) table(scenes []scene, figure func(s scene, recipe string) float64,
 	return b.String()
 }
 
-// readable writes what is never reached as a dash.
+// readable formats x, or returns a dash if x is not finite.
 func readable(x float64, format string) string {
 	if math.IsInf(x, 0) || math.IsNaN(x) {
 		return "–"
@@ -143,7 +142,7 @@ func readable(x float64, format string) string {
 // times are the baseline's times to the target, from which the limits follow.
 func (g grid) times() string {
 	var b strings.Builder
-	b.WriteString("| case | `" + baseline + "`, median [least, most] s |\n|---|---|\n")
+	b.WriteString("| case | `" + baseline + "`, median [min, max] s |\n|---|---|\n")
 	for _, s := range scenes {
 		if s.name == s.even {
 			fmt.Fprintf(&b, "| %s | %s |\n", s.name, g.spread(s.name, baseline))
@@ -152,7 +151,7 @@ func (g grid) times() string {
 	return b.String()
 }
 
-// costs is the table of what recipes lose of the slow peer's class, and what they send.
+// costs returns the table of recall gaps and bytes sent.
 func (g grid) costs() string {
 	var b strings.Builder
 	b.WriteString("| recipe | recall gap | iid, MB | iid-comm-1to5, MB |\n|---|---|---|---|\n")
@@ -164,11 +163,11 @@ func (g grid) costs() string {
 	return b.String()
 }
 
-// main has the few rows that are repeated under other circumstances: times, and how they stand to the limit.
+// main returns the table of times and their ratios to the capacity limit, for the main cases only.
 func (g grid) main() string {
 	var b strings.Builder
-	b.WriteString("| recipe | iid, s | iid-10x, s | / limit | exclusive, s | / limit | recall of 7, gap |" +
-		" nobody slow: recall gap |\n|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| recipe | iid, s | iid-10x, s | / limit | exclusive, s | / limit | recall gap |" +
+		" recall gap, equal speeds |\n|---|---|---|---|---|---|---|---|\n")
 	slow := []scene{{"iid-10x", "iid", 8 / 7.1}, {"exclusive", "exclusive-even", 8 / 7.1}}
 	even := scene{"exclusive-even", "exclusive-even", 1}
 	for _, recipe := range g.recipes {
@@ -182,7 +181,7 @@ func (g grid) main() string {
 	return b.String()
 }
 
-// spread is the median time to the target, the least and the most.
+// spread formats the median time to the target and its range.
 func (g grid) spread(name, recipe string) string {
 	var all []float64
 	for _, r := range g.runs[[2]string{name, recipe}] {

@@ -1,64 +1,62 @@
-// Command compare prints docs/RECIPES-COMPARED.md from the output of `starling testnet run --json`, which
-// scripts/compare.sh collects in a folder. It also writes the page's plot to that folder, as speedup.svg.
+// Command compare updates the recipe comparison in docs/BENCHMARKS.md, and its plot, from the summaries that
+// scripts/compare.sh collects in a folder. Run it in the repository's root:
 //
 //	go run ./scripts/compare FOLDER
 package main
 
 import (
-	_ "embed"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/starling-ml/starling/testnet"
 )
 
-//go:embed page.tmpl
-var page string
+// marked matches a generated table with its markers. The first marker names the summary file and the table.
+var marked = regexp.MustCompile(`(<!-- compare: (\w+) (\w+) -->\n)(?:\|.*\n|\n)*<!-- end -->`)
 
 func main() {
 	if len(os.Args) != 2 {
 		fmt.Fprintln(os.Stderr, "usage: compare FOLDER, which scripts/compare.sh fills")
 		os.Exit(2)
 	}
-	if err := compare(os.Args[1], os.Stdout); err != nil {
+	if err := compare(os.Args[1], "docs"); err != nil {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}
 }
 
-// compare writes the page: every line {{FILE TABLE}} of page.tmpl becomes a table of the results in FILE.json.
-func compare(folder string, out io.Writer) error {
-	grids := map[string]grid{}
-	for line := range strings.Lines(page) {
-		words := strings.Fields(strings.Trim(strings.TrimSpace(line), "{}"))
-		if !strings.HasPrefix(line, "{{") || len(words) != 2 {
-			if _, err := io.WriteString(out, line); err != nil {
-				return err
-			}
-			continue
-		}
-		g, known := grids[words[0]]
-		if !known {
-			var err error
-			if g, err = readGrid(filepath.Join(folder, words[0]+".json")); err != nil {
-				return err
-			}
-			grids[words[0]] = g
-		}
-		text, err := g.insert(words[1])
-		if err != nil {
-			return err
-		}
-		if _, err := io.WriteString(out, text); err != nil {
-			return err
-		}
+// compare replaces the marked tables of the page in the directory docs. Invalid input leaves the page unchanged.
+func compare(folder, docs string) error {
+	path := filepath.Join(docs, "BENCHMARKS.md")
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("%w; run this in the repository's root", err)
 	}
-	return grids["speedup"].plotSpeedup(filepath.Join(folder, "speedup.svg"))
+	page := string(content)
+	tables := marked.FindAllStringSubmatch(page, -1)
+	if len(tables) == 0 || len(tables) != strings.Count(page, "<!-- compare:") {
+		return fmt.Errorf("%s: put each table between <!-- compare: FILE TABLE --> and <!-- end -->", path)
+	}
+	grids := map[string]grid{}
+	for _, m := range tables {
+		marker, file, name := m[1], m[2], m[3]
+		if grids[file], err = readGrid(filepath.Join(folder, file+".json")); err != nil {
+			return err
+		}
+		table, err := grids[file].render(name)
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		page = strings.Replace(page, m[0], marker+"\n"+table+"\n<!-- end -->", 1)
+	}
+	if err := grids["speedup"].plotSpeedup(filepath.Join(docs, "plots", "speedup.svg")); err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(page), 0o644)
 }
 
 func readGrid(path string) (grid, error) {
@@ -68,10 +66,10 @@ func readGrid(path string) (grid, error) {
 	}
 	var s testnet.Summary
 	if err := json.Unmarshal(text, &s); err != nil {
-		return grid{}, fmt.Errorf("%s: %w; give what `starling testnet run --json` prints", path, err)
+		return grid{}, fmt.Errorf("%s: %w; expected the output of `starling testnet run --json`", path, err)
 	}
 	if s.Partial || len(s.Runs) == 0 {
-		return grid{}, fmt.Errorf("%s: %w", path, errors.New("the runs were cut short: continue them with --resume"))
+		return grid{}, fmt.Errorf("%s: the runs are incomplete: continue them with --resume", path)
 	}
 	return newGrid(s.Runs), nil
 }
