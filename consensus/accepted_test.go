@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// choices are values for every option, some of which do not go with some recipes.
+// choices draws a value for each option. Not every recipe accepts every value.
 var choices = map[string]func(r *rapid.T, o *Options){
 	"local_steps":    func(r *rapid.T, o *Options) { o.LocalSteps = rapid.IntRange(1, 4).Draw(r, "steps") },
 	"quorum":         func(r *rapid.T, o *Options) { o.Quorum = rapid.IntRange(1, 4).Draw(r, "quorum") },
@@ -77,28 +77,28 @@ func TestEveryOptionIsDrawn(t *testing.T) {
 	}
 }
 
-// promised is how far from the optimum 1 the average estimate may settle when one of six peers is four
-// times slower and alone pulls away, to 6: what docs/recipes.md states.
-func promised(c Composition) float64 {
+// allowedBias bounds the distance of the mean estimate from the optimum of skewedData when peer a is four times
+// slower.
+func allowedBias(c Composition) float64 {
 	o := c.Options
 	switch {
 	case o.Robust != "" || len(c.Warnings) > 0:
-		return 1.05 // what the slow peer alone knows may be lost
-	case gives(o)&recipe.Agreed != 0 && !o.Participation && o.Late != Carry:
-		return 0.75 // its share shrinks
+		return 1.05 // the slow peer's data may be lost
+	case traitsOf(o)&recipe.Agreed != 0 && !o.Participation && o.Late != Carry:
+		return 0.75 // its influence shrinks
 	case o.Recipe == "noloco":
-		return 0.6 // beyond rate_cap its share shrinks; its blocks are long
+		return 0.6 // its slowness exceeds rate_cap
 	case (o.Recipe == "cutoff" || o.Recipe == "dbw") && o.Weights == InverseAge:
 		return 0.8 // it counts by its work, 0.25 of 5.25, which puts the optimum at 0.29
 	case o.Weights == InverseAge:
-		return 0.3 // its share is damped
+		return 0.3 // its weight is damped
 	}
 	return 0.15
 }
 
-// Whatever Compose accepts settles near the optimum of peers that pull to different points.
-func TestWhatComposeAcceptsConverges(t *testing.T) {
-	measured(t)
+// Every accepted composition converges near the optimum of skewed data.
+func TestAcceptedOptionsConverge(t *testing.T) {
+	skipUnderRace(t)
 	rapid.Check(t, func(r *rapid.T) {
 		o := Options{Recipe: rapid.SampledFrom(recipeList()).Draw(r, "recipe")}
 		var names []string
@@ -112,12 +112,12 @@ func TestWhatComposeAcceptsConverges(t *testing.T) {
 		}
 		c, err := Compose(o, ring(6, 2))
 		if err != nil {
-			refused(r, o, len(chosen), err)
+			checkAdvice(r, o, len(chosen), err)
 			return
 		}
 		factor := rapid.SampledFrom([]float64{1, 4}).Draw(r, "factor")
-		got, apart := pull(t, c.Options, factor, 1_500_000)
-		most := promised(c)
+		got, apart := runSkewed(t, c.Options, factor, 1_500_000)
+		most := allowedBias(c)
 		if factor == 1 && o.Robust == "" {
 			most = min(most, 0.3)
 		}
@@ -128,21 +128,21 @@ func TestWhatComposeAcceptsConverges(t *testing.T) {
 	})
 }
 
-// advice is in every error of Compose: what to do instead, and perhaps with which recipe.
+// advice matches the alternative that every error of Compose must name.
 var advice = regexp.MustCompile(`\b(use|give|add|leave|remove|set)\b(?: recipe (\w+))?`)
 
-// refused holds an error of Compose to what it says: the recipe it names goes with the option that was chosen.
-func refused(r *rapid.T, o Options, options int, err error) {
-	said := advice.FindStringSubmatch(err.Error())
-	if said == nil {
-		r.Fatalf("%s: refused without the nearest set that works: %v", describe(o), err)
+// checkAdvice checks that err names an alternative, and that a recipe it names accepts the options.
+func checkAdvice(r *rapid.T, o Options, options int, err error) {
+	match := advice.FindStringSubmatch(err.Error())
+	if match == nil {
+		r.Fatalf("%s: refused without an alternative: %v", describe(o), err)
 	}
-	if said[2] == "" || options > 1 { // each of several may need another recipe
+	if match[2] == "" || options > 1 { // each of several may need another recipe
 		return
 	}
-	o.Recipe = said[2]
+	o.Recipe = match[2]
 	if _, again := Compose(o, ring(6, 2)); again != nil {
-		r.Fatalf("%s: refused with the advice %q, which is refused too: %v", describe(o), said[0], again)
+		r.Fatalf("%s: refused with the advice %q, which is refused too: %v", describe(o), match[0], again)
 	}
 }
 

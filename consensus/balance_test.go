@@ -48,7 +48,7 @@ func TestAutoAdvancesAtThePaceOfTheFastestPeer(t *testing.T) {
 // Slow peers enlarge their updates only while a fast peer averages them.
 func TestAutoStopsEnlargingUpdatesWhenTheFastPeerIsSilent(t *testing.T) {
 	w := drifting(t, 1, 1000, 5000, 5000)
-	w.vanish = func(from, _ Peer) bool { return from == "a" && w.now > 50_000 }
+	w.loseSilently = func(from, _ Peer) bool { return from == "a" && w.now > 50_000 }
 	if got := advanceOf(w, "b", 70_000, 400_000); got <= 0 || got > 0.22 {
 		t.Errorf("peers with a fifth of the speed advance at %.2f", got)
 	}

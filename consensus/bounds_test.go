@@ -13,10 +13,9 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// A neighbour that runs far ahead, or floods, fills no memory: letters, held messages and the edges of
-// a cycle have limits. What is needed first is kept.
+// A flooding neighbour cannot grow its inbox beyond MaxAhead, and the oldest rounds are kept.
 func TestFloodingNeighbourIsBounded(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		w := newNetwork(t, ring(4, 1), o, func(_ int, c *Config) { c.MaxAhead = 8 })
 		m := w.peers["a"]
 		m.Step(0, Wake{})
@@ -29,7 +28,7 @@ func TestFloodingNeighbourIsBounded(t *testing.T) {
 			m.Step(Time(i), Received{From: "q", Message: Estimate{Epoch: 9, Seq: i, Params: []float32{1, 2}}})
 		}
 		if got := len(m.engine.Neighbour("b").Inbox); got > 8 {
-			t.Errorf("%s: %d letters are kept, the limit is 8", name, got)
+			t.Errorf("%s: %d inbox entries, want at most 8", name, got)
 		}
 		if b := m.engine.Neighbour("b").Inbox; len(b) > 0 && o.Late != Abort && b[0].Round != 0 {
 			t.Errorf("%s: the oldest round kept is %d, round 0 is still open", name, b[0].Round)
@@ -37,10 +36,10 @@ func TestFloodingNeighbourIsBounded(t *testing.T) {
 	}
 }
 
-// Whatever arrives in whatever order, a machine does not panic, asks for at most one block at a time
-// and never writes a vector it was given.
+// Under any sequence of events, a machine does not panic, has at most one block in flight and modifies no input
+// vector.
 func TestAnyEventsInAnyOrder(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) {
@@ -57,17 +56,17 @@ func TestAnyEventsInAnyOrder(t *testing.T) {
 func FuzzMachine(f *testing.F) {
 	f.Add(uint8(0), []byte("\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09"))
 	f.Add(uint8(4), []byte("hello, is there anybody out there? just step if you can hear me"))
-	all := every()
+	all := variants()
 	names := slices.Sorted(maps.Keys(all))
 	f.Fuzz(func(t *testing.T, which uint8, script []byte) {
 		play(t, all[names[int(which)%len(names)]], script[:min(len(script), 1000)])
 	})
 }
 
-// play turns bytes into events that mostly make sense.
+// play builds a machine and drives it with a script.
 func play(t rapid.TB, o Options, script []byte) {
 	c := Config{
-		Self: "a", Members: letters(4), Graph: ring(4, 1), Params: []float32{1, 2}, Options: o,
+		Self: "a", Members: peerNames(4), Graph: ring(4, 1), Params: []float32{1, 2}, Options: o,
 		Connected: []Peer{"b"}, SaveEvery: 20, Join: len(script)%5 == 0, Pool: Pool{Samples: 100, Batch: 3},
 	}
 	m, err := New(c)
@@ -80,7 +79,7 @@ func play(t rapid.TB, o Options, script []byte) {
 	drive(t, m, 0, script)
 }
 
-// drive feeds a machine of two parameters what a script says, from a time on.
+// drive decodes a script into plausible events for a machine of two parameters, and checks the invariants.
 func drive(t rapid.TB, m *Machine, now Time, script []byte) {
 	at := func(i int) uint64 { return uint64(script[i%len(script)]) }
 	flight := uint64(0)
@@ -107,7 +106,7 @@ func drive(t rapid.TB, m *Machine, now Time, script []byte) {
 		for first, want := range given {
 			for k, f := range unsafe.Slice(first, len(want)) {
 				if f != want[k] {
-					t.Fatalf("a vector that was handed in was written")
+					t.Fatalf("an input vector was modified")
 				}
 			}
 		}
@@ -123,7 +122,7 @@ func drive(t rapid.TB, m *Machine, now Time, script []byte) {
 }
 
 func playEvent(m *Machine, at func(int) uint64, i int, flight uint64) Event {
-	who := letters(5)[at(i+2)%5]
+	who := peerNames(5)[at(i+2)%5]
 	round := m.Round() + at(i+3)%4
 	switch at(i) % 20 {
 	case 0, 1, 2:
@@ -138,25 +137,25 @@ func playEvent(m *Machine, at func(int) uint64, i int, flight uint64) Event {
 		return SendFailed{To: who, Seq: m.engine.Seq()}
 	case 7:
 		n := 2 + int(at(i+4)%4)
-		return Rewired{Epoch: at(i + 5), Members: letters(n), Graph: ring(n, 1), Slow: []Peer{who}}
+		return Rewired{Epoch: at(i + 5), Members: peerNames(n), Graph: ring(n, 1), Slow: []Peer{who}}
 	case 8:
 		return Received{From: who, Message: Intent{Round: round, Include: at(i+4)%2 == 0}}
 	case 9:
 		return Received{From: who, Message: Degree{Round: round, Active: int(at(i + 4))}}
 	case 10:
-		v := letters(5)[at(i+4)%5]
+		v := peerNames(5)[at(i+4)%5]
 		return Received{From: who, Message: Established{
 			Epoch: at(i+5) % 2, Cycle: at(i+6) % 3, Round: round, U: min(who, v), V: max(who, v),
 		}}
 	case 11:
-		return Received{From: who, Message: Done{Round: round, Peer: letters(5)[at(i+4)%5], Gone: at(i+5)%2 == 0}}
+		return Received{From: who, Message: Done{Round: round, Peer: peerNames(5)[at(i+4)%5], Gone: at(i+5)%2 == 0}}
 	case 12:
 		return MixTook{Duration: Duration(at(i + 4))}
 	case 13:
 		return Wake{}
 	case 14:
 		return Received{From: who, Message: Speed{
-			Epoch: at(i+5) % 2, Peer: letters(5)[at(i+4)%5], Version: at(i + 6), StepTime: longTime(at(i+7), at(i+8)),
+			Epoch: at(i+5) % 2, Peer: peerNames(5)[at(i+4)%5], Version: at(i + 6), StepTime: longTime(at(i+7), at(i+8)),
 		}}
 	case 15:
 		return Received{From: who, Message: Leases{Epoch: at(i+5) % 2, Pass: at(i+4) % 4, List: []Lease{
@@ -166,7 +165,7 @@ func playEvent(m *Machine, at func(int) uint64, i int, flight uint64) Event {
 	return Received{From: who, Message: playEstimate(at, i, round)}
 }
 
-// playEstimate turns bytes into what the wire lets through: finite values, as many as the model has, or a frame.
+// playEstimate decodes an estimate that package wire would accept.
 func playEstimate(at func(int) uint64, i int, round uint64) Estimate {
 	e := Estimate{
 		Round: round, Seq: at(i + 4), StepTime: longTime(at(i+5), at(i+7)), Degree: int(at(i + 6)),
@@ -184,13 +183,13 @@ func playEstimate(at func(int) uint64, i int, round uint64) Estimate {
 	return e
 }
 
-// longTime is any time that the wire lets through, most often a short one.
+// longTime decodes a non-negative duration of any magnitude.
 func longTime(digits, size uint64) Duration {
 	return Duration(digits << (size % 8 * 8) & math.MaxInt64)
 }
 
-// join puts two graphs side by side.
-func join(a, b *topology.Graph) *topology.Graph {
+// disjointUnion returns a graph with the components a and b.
+func disjointUnion(a, b *topology.Graph) *topology.Graph {
 	g := topology.New(a.N() + b.N())
 	for _, e := range a.Edges() {
 		if err := g.Add(e.U, e.V, 1); err != nil {

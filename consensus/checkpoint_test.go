@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// reload sends a state through what a checkpoint does: JSON for the rest, vectors by name.
+// reload encodes and decodes a state as a checkpoint does.
 func reload(t testing.TB, s State) State {
 	t.Helper()
 	text, err := json.Marshal(s)
@@ -24,10 +24,9 @@ func reload(t testing.TB, s State) State {
 	return back
 }
 
-// A machine restored from a checkpoint continues identically: it is fed what the original is fed, and
-// its effects are equal line by line.
+// A restored machine returns the same effects as the original for the same events.
 func TestRestoredMachineContinuesIdentically(t *testing.T) {
-	all := every()
+	all := variants()
 	all["quorum-momentum"] = Options{Recipe: "quorum", Momentum: 0.5}
 	for name, o := range all {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +38,7 @@ func TestRestoredMachineContinuesIdentically(t *testing.T) {
 
 func continues(t *testing.T, r *rapid.T, o Options) {
 	n, root := rapid.IntRange(1, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
-	self := letters(n)[rapid.IntRange(0, n-1).Draw(r, "peer")]
+	self := peerNames(n)[rapid.IntRange(0, n-1).Draw(r, "peer")]
 	configs := map[Peer]Config{}
 	w := newNetwork(t, randomGraph(root, n), o, func(i int, c *Config) {
 		spread(i, c)
@@ -49,29 +48,29 @@ func continues(t *testing.T, r *rapid.T, o Options) {
 	w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(0.5, 6).Draw(r, "slow")})
 	w.latency = delays(root, 300)
 	w.learn = towards(0.2, map[Peer][]float32{"a": {5, 5}, "b": {-5, 1}})
-	var twin *Machine
-	var behind Time // the twin's clock started later
+	var resumed *Machine
+	var behind Time // offset of the restored machine's clock
 	w.check = func(p Peer, m *Machine, ev Event, effects []Effect) {
 		if p != self {
 			return
 		}
-		if twin != nil {
-			compareSteps(r, twin, w.now-behind, ev, effects)
+		if resumed != nil {
+			compareSteps(r, resumed, w.now-behind, ev, effects)
 		}
 		if _, ok := saveOf(effects); ok {
 			restored, err := Restore(configs[self], reload(t, m.State()))
 			if err != nil {
 				r.Fatal(err)
 			}
-			twin, behind = restored, w.now
-			start := twin.Step(0, Wake{})
+			resumed, behind = restored, w.now
+			start := resumed.Step(0, Wake{})
 			if got, want := start[len(start)-1].String(), effects[len(effects)-1].String(); got != want {
 				r.Fatalf("restored machine starts with %s, want %s", got, want)
 			}
 		}
 	}
 	w.run(40_000)
-	if twin == nil {
+	if resumed == nil {
 		r.Fatal("nothing was saved in 40 blocks")
 	}
 }
@@ -85,12 +84,12 @@ func saveOf(effects []Effect) (Save, bool) {
 	return Save{}, false
 }
 
-func compareSteps(r *rapid.T, twin *Machine, now Time, ev Event, effects []Effect) {
+func compareSteps(r *rapid.T, resumed *Machine, now Time, ev Event, effects []Effect) {
 	var want, got []string
 	for _, e := range effects {
 		want = append(want, e.String())
 	}
-	for _, e := range twin.Step(now, ev) {
+	for _, e := range resumed.Step(now, ev) {
 		got = append(got, e.String())
 	}
 	if a, b := strings.Join(got, "\n"), strings.Join(want, "\n"); a != b {
@@ -113,9 +112,8 @@ func TestRestoreRefusesAnotherModel(t *testing.T) {
 	}
 }
 
-// A checkpoint that kept only the estimate is enough: the rest counts as missing.
 func TestRestoreNeedsOnlyTheEstimate(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		w := newNetwork(t, ring(5, 1), o, spread)
 		w.step = jitter(1, map[Peer]float64{"b": 5})
 		w.run(20_000)

@@ -16,29 +16,29 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// plane is a network of eight peers in 512 dimensions, each of which pulls to a point of its own.
-type plane struct {
+// quadratic is a network of eight peers, each with a quadratic loss around its own point.
+type quadratic struct {
 	*network
 	options Options
 	points  map[Peer][]float32
-	best    []float64 // the mean of the points, where all should meet
+	best    []float64 // the optimum: the mean of the points
 	bytes   map[bool]int
-	frames  map[bool]int // by whether they are frames of a codec
+	frames  map[bool]int // by whether they are encoded
 }
 
-const planeSize = 512
+const quadraticSize = 512
 
-func newPlane(t *testing.T, o Options, rate float32) *plane {
+func newQuadratic(t *testing.T, o Options, rate float32) *quadratic {
 	t.Helper()
-	p := &plane{
-		points: map[Peer][]float32{}, best: make([]float64, planeSize), bytes: map[bool]int{}, frames: map[bool]int{},
+	p := &quadratic{
+		points: map[Peer][]float32{}, best: make([]float64, quadraticSize), bytes: map[bool]int{}, frames: map[bool]int{},
 	}
-	p.network = newNetwork(t, ring(8, 2), Options{}, func(_ int, c *Config) { c.Params = make([]float32, planeSize) })
+	p.network = newNetwork(t, ring(8, 2), Options{}, func(_ int, c *Config) { c.Params = make([]float32, quadraticSize) })
 	p.options = recipe.Complete(o)
 	p.rebuild(p.options, nil)
 	for _, name := range p.names {
 		random := seed.Stream(1, "point", string(name))
-		points := make([]float32, planeSize)
+		points := make([]float32, quadraticSize)
 		for i := range points {
 			points[i] = 2*random.Float32() - 1
 			p.best[i] += float64(points[i]) / 8
@@ -47,12 +47,12 @@ func newPlane(t *testing.T, o Options, rate float32) *plane {
 	}
 	p.step = jitter(3, nil)
 	p.learn = towards(rate, p.points)
-	p.check = func(_ Peer, _ *Machine, _ Event, effects []Effect) { p.weigh(effects) }
+	p.check = func(_ Peer, _ *Machine, _ Event, effects []Effect) { p.countSent(effects) }
 	return p
 }
 
-// weigh counts the estimates that are sent and their bytes.
-func (p *plane) weigh(effects []Effect) {
+// countSent counts the sent estimates and their bytes.
+func (p *quadratic) countSent(effects []Effect) {
 	for _, e := range effects {
 		if send, ok := e.(Send); ok {
 			if e, ok := send.Message.(Estimate); ok {
@@ -63,8 +63,8 @@ func (p *plane) weigh(effects []Effect) {
 	}
 }
 
-// off returns the mean square of how far peers are from where they should meet.
-func (p *plane) off() float64 {
+// squaredError returns the mean squared distance of the parameters from the optimum.
+func (p *quadratic) squaredError() float64 {
 	sum := 0.0
 	for _, name := range p.names {
 		for i, v := range p.peers[name].Params() {
@@ -72,47 +72,44 @@ func (p *plane) off() float64 {
 			sum += float64(d * d)
 		}
 	}
-	if sum /= 8 * planeSize; math.IsNaN(sum) {
+	if sum /= 8 * quadraticSize; math.IsNaN(sum) {
 		return math.Inf(1)
 	}
 	return sum
 }
 
-// settled runs the network and returns off, over the second half of the time.
-func (p *plane) settled(until Time) float64 {
+// settled runs the network and returns the mean of squaredError over the second half of the run.
+func (p *quadratic) settled(until Time) float64 {
 	sum, count := 0.0, 0
 	for at := until / 2; at <= until; at += until / 40 {
 		p.run(at)
-		sum, count = sum+p.off(), count+1
+		sum, count = sum+p.squaredError(), count+1
 	}
 	return sum / float64(count)
 }
 
 func coded(recipe string, c vec.Codec) Options { return Options{Recipe: recipe, Codec: c} }
 
-// The bytes of a frame: a value in 2, 1 and a bit, 3 for each of a fifth, 2 for each of a fifth that is
-// hardly ever named, and 4 for each of a quarter. Only the first estimate of a link is whole.
+// Each codec stays within its bytes per value, and only the first estimate on a link is sent in full.
 func TestFramesAreSmall(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	for kind, most := range map[vec.CodecKind]float64{
 		vec.BF16: 2, vec.Int8: 1.02, vec.TopK: 0.61, vec.Slim: 0.45, vec.Fragment: 1.01,
 	} {
-		p := newPlane(t, coded("quorum", vec.Codec{Kind: kind}), 0.05)
+		p := newQuadratic(t, coded("quorum", vec.Codec{Kind: kind}), 0.05)
 		p.run(100_000)
-		if each := float64(p.bytes[true]) / float64(p.frames[true]) / planeSize; each > most {
-			t.Errorf("%s: %.3f bytes a value, want %.2f at most", kind, each, most)
+		if each := float64(p.bytes[true]) / float64(p.frames[true]) / quadraticSize; each > most {
+			t.Errorf("%s: %.3f bytes per value, want at most %.2f", kind, each, most)
 		}
 		if p.frames[false] > 32 {
-			t.Errorf("%s: %d estimates over 32 links were sent whole, and %d frames", kind, p.frames[false], p.frames[true])
+			t.Errorf("%s: %d full estimates on 32 links, and %d frames", kind, p.frames[false], p.frames[true])
 		}
 	}
 }
 
-// The oracles of codecs on quadratics (algorithm family, section 4): momentum with int8 is as close to the
-// optimum as without a codec. So is every other one as without a codec and with the gamma that it needs:
-// what costs is the slower mixing.
+// Every codec converges as well as dense estimates with the same gamma, so only the smaller gamma has a cost.
 func TestCodecsReachTheOptimum(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	const until, rate = 400_000, 0.02
 	for _, c := range []vec.Codec{
 		{Kind: vec.BF16},
@@ -124,18 +121,18 @@ func TestCodecsReachTheOptimum(t *testing.T) {
 		{Kind: vec.Fragment, Parts: 8},
 	} {
 		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: codec.DefaultGamma(c.WithDefaults())}
-		got := newPlane(t, o, rate).settled(until)
+		got := newQuadratic(t, o, rate).settled(until)
 		o.Codec = vec.Codec{}
-		dense := newPlane(t, o, rate).settled(until)
+		dense := newQuadratic(t, o, rate).settled(until)
 		if got > 1.2*dense {
 			t.Errorf("%+v: settles %.3g from the optimum, dense with gamma %v %.3g", c, got, o.Gamma, dense)
 		}
 	}
 }
 
-// What Compose refuses diverges: few values at a time, and more of the way to the average than they carry.
-func TestFewValuesNeedASmallGamma(t *testing.T) {
-	measured(t)
+// Sparse codecs diverge with a gamma that Compose refuses, and converge with the largest that it accepts.
+func TestSparseCodecsNeedASmallGamma(t *testing.T) {
+	skipUnderRace(t)
 	for _, c := range []struct {
 		codec vec.Codec
 		gamma float64
@@ -146,64 +143,62 @@ func TestFewValuesNeedASmallGamma(t *testing.T) {
 		if _, err := Compose(o, nil); err == nil || !strings.Contains(err.Error(), "gamma") {
 			t.Errorf("%+v with gamma %v: %v", c.codec, c.gamma, err)
 		}
-		if got := newPlane(t, o, 0.02).settled(400_000); got < 1 {
+		if got := newQuadratic(t, o, 0.02).settled(400_000); got < 1 {
 			t.Errorf("%+v with gamma %v settles %.3g from the optimum although it is refused", c.codec, c.gamma, got)
 		}
 		o.Gamma, o.Momentum = codec.MaxGamma(c.codec.WithDefaults()), 0.5
 		if _, err := Compose(o, nil); err != nil {
 			t.Error(err)
 		}
-		if got := newPlane(t, o, 0.02).settled(400_000); got > 0.02 {
+		if got := newQuadratic(t, o, 0.02).settled(400_000); got > 0.02 {
 			t.Errorf("%+v with gamma %v settles %.3g from the optimum although it is accepted", c.codec, o.Gamma, got)
 		}
 	}
 }
 
-// blind adds differences up without asking what they build on, as over a stream that never loses anything.
-type blind struct{ engine.Link }
+// uncheckedBase applies each frame to the latest replica, as if the link lost nothing.
+type uncheckedBase struct{ engine.Link }
 
-func (b *blind) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, bool) {
+func (b *uncheckedBase) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, bool) {
 	e, _ := b.Link.Encode(m, n)
 	b.Resolve(m, n, e.Seq, true)
 	return e, true
 }
 
-func (b *blind) Decode(m *engine.Machine, n *engine.Neighbour, e Estimate) (Estimate, string) {
+func (b *uncheckedBase) Decode(m *engine.Machine, n *engine.Neighbour, e Estimate) (Estimate, string) {
 	if n.Replica.Seq > 0 {
 		e.Base = n.Replica.Seq
 	}
 	return b.Link.Decode(m, n, e)
 }
 
-// Differences of int8 with 5 % of them lost and nobody told go wrong when they are added up, and do no harm
-// when each names what it builds on and what is missing is asked for.
-func TestSilentLossDoesNotAddUp(t *testing.T) {
-	measured(t)
+// Silently losing 5% of the frames is harmless only because each frame names its base.
+func TestSilentLossDoesNotAccumulate(t *testing.T) {
+	skipUnderRace(t)
 	const until = 400_000
 	run := func(o Options, naive bool) float64 {
-		p := newPlane(t, o, 0.02)
+		p := newQuadratic(t, o, 0.02)
 		random := seed.Stream(5, "loss")
-		p.vanish = func(Peer, Peer) bool { return random.Float64() < 0.05 }
+		p.loseSilently = func(Peer, Peer) bool { return random.Float64() < 0.05 }
 		if naive {
-			p.rebuild(p.options, func(_ Peer, to *engine.Policy) { to.Link = &blind{to.Link} })
+			p.rebuild(p.options, func(_ Peer, to *engine.Policy) { to.Link = &uncheckedBase{to.Link} })
 		}
 		return p.settled(until)
 	}
 	for _, c := range []vec.Codec{{Kind: vec.Int8}, {Kind: vec.TopK}, {Kind: vec.Slim}, {Kind: vec.Fragment}} {
 		o := Options{Recipe: "quorum", Momentum: 0.5, Codec: c, Gamma: codec.DefaultGamma(c.WithDefaults())}
-		exact := newPlane(t, o, 0.02).settled(until)
+		exact := newQuadratic(t, o, 0.02).settled(until)
 		if got := run(o, false); got > 1.2*exact {
 			t.Errorf("%s: 5 %% lost settles %.3g from the optimum, none lost %.3g", c.Kind, got, exact)
 		}
 		if got := run(o, true); c.Kind == vec.Int8 && got < 10*exact {
-			t.Errorf("%s: added up blindly settles %.3g from the optimum, none lost %.3g", c.Kind, got, exact)
+			t.Errorf("%s: without base checks it settles %.3g from the optimum, without loss %.3g", c.Kind, got, exact)
 		}
 	}
 }
 
-// Whatever is lost or replaced on the way, told or not, a neighbour never takes a frame for something that
-// was not said: every replica is what the sender believes it to be.
-func TestReplicasAreWhatWasSaid(t *testing.T) {
+// Under reported and silent losses, every replica equals what its sender expects the receiver to decode.
+func TestReplicasMatchTheSender(t *testing.T) {
 	kinds := []vec.CodecKind{vec.BF16, vec.Int8, vec.TopK, vec.Slim, vec.Fragment}
 	rapid.Check(t, func(r *rapid.T) {
 		o := coded(rapid.SampledFrom([]string{"quorum", "pulse", "swift", "dasgd"}).Draw(r, "recipe"),
@@ -212,7 +207,7 @@ func TestReplicasAreWhatWasSaid(t *testing.T) {
 		random := seed.Stream(rapid.Uint64().Draw(r, "seed"), "loss")
 		lost := func(Peer, Peer) bool { return random.Float64() < 0.1 }
 		if w.lose = lost; rapid.Bool().Draw(r, "silent") {
-			w.vanish = lost
+			w.loseSilently = lost
 		}
 		w.latency = delays(random.Uint64(), rapid.IntRange(1, 3000).Draw(r, "delay"))
 		w.learn = func(_ Peer, x []float32, _ int) {
@@ -220,21 +215,21 @@ func TestReplicasAreWhatWasSaid(t *testing.T) {
 				x[i] += random.Float32() - 0.4
 			}
 		}
-		said := map[[2]Peer]map[uint64][]float32{}
+		sent := map[[2]Peer]map[uint64][]float32{}
 		w.check = func(p Peer, m *Machine, _ Event, _ []Effect) {
 			s := m.State()
 			for i, n := range m.engine.Neighbours() {
 				out, in := [2]Peer{p, n.Name}, [2]Peer{n.Name, p}
 				if track := s.Neighbours[i].Track; track != nil {
-					if said[out] == nil {
-						said[out] = map[uint64][]float32{}
+					if sent[out] == nil {
+						sent[out] = map[uint64][]float32{}
 					}
 					for _, v := range track.Flying {
-						said[out][v.Seq] = s.Vectors[fmt.Sprintf("flying/%s/%d", n.Name, v.Seq)]
+						sent[out][v.Seq] = s.Vectors[fmt.Sprintf("flying/%s/%d", n.Name, v.Seq)]
 					}
 				}
-				if seq := n.Replica.Seq; seq > 0 && !slices.Equal(n.Replica.Params, said[in][seq]) {
-					r.Fatalf("%s has something else of %s than publish %d", p, n.Name, seq)
+				if seq := n.Replica.Seq; seq > 0 && !slices.Equal(n.Replica.Params, sent[in][seq]) {
+					r.Fatalf("%s has a replica of %s that differs from publish %d", p, n.Name, seq)
 				}
 			}
 		}

@@ -35,12 +35,12 @@ func TestComposeFillsInDefaults(t *testing.T) {
 		}
 		again, err := Compose(c.Options, nil)
 		if err != nil || again.Options.Late != c.Options.Late || again.Options.Mix != c.Options.Mix {
-			t.Errorf("%q: a complete set is not complete: %+v, %v", given, again, err)
+			t.Errorf("%q: Compose is not idempotent: %+v, %v", given, again, err)
 		}
 	}
 }
 
-// Sets that do not converge are refused, with the clash and the nearest set that works.
+// An error names the conflict and an alternative.
 func TestComposeRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		o    Options
@@ -58,7 +58,7 @@ func TestComposeRefuses(t *testing.T) {
 			[]string{"static_degrees needs edges agreed on", "use recipe dybw"},
 		},
 		"mutual without rounds": {Options{Recipe: "quorum", Mix: Mutual}, []string{"use recipe backup or dybw"}},
-		"fragments and mates in turn": {
+		"fragments with a periodic schedule": {
 			Options{Recipe: "dpsgd", Codec: vec.Codec{Kind: vec.Fragment}, Schedule: topology.ScheduleSpec{Kind: "base"}},
 			[]string{"the same fragment each time", "use codec int8"},
 		},
@@ -85,7 +85,7 @@ func TestComposeRefuses(t *testing.T) {
 
 func TestComposeWarns(t *testing.T) {
 	parts := ring(4, 1)
-	lonely := ring(1, 1)
+	isolated := ring(1, 1)
 	for id, c := range map[string]Composition{
 		"W001 option-unused":             compose(t, Options{Recipe: "dpsgd", Quorum: 2}),
 		"W003 fresh-drops-slow":          compose(t, Options{Recipe: "quorum", Mix: Fresh}),
@@ -107,7 +107,7 @@ func TestComposeWarns(t *testing.T) {
 	if err != nil || len(c.Warnings) != 1 || c.Warnings[0].ID != "W011 lag-looks-hostile" {
 		t.Errorf("clip with top-k: %v, %v", c.Warnings, err)
 	}
-	c, err = Compose(Options{}, join(parts, lonely))
+	c, err = Compose(Options{}, disjointUnion(parts, isolated))
 	if err != nil || len(c.Warnings) != 1 || c.Warnings[0].ID != "W002 parts" {
 		t.Errorf("two parts: %v, %v", c.Warnings, err)
 	}
@@ -123,9 +123,9 @@ func compose(t *testing.T, o Options) Composition {
 }
 
 func TestNewRefusesBrokenConfigs(t *testing.T) {
-	good := Config{Self: "a", Members: letters(3), Graph: ring(3, 1), Params: []float32{1}}
+	good := Config{Self: "a", Members: peerNames(3), Graph: ring(3, 1), Params: []float32{1}}
 	for want, change := range map[string]func(c *Config){
-		"differ in length":      func(c *Config) { c.Members = letters(2) },
+		"differ in length":      func(c *Config) { c.Members = peerNames(2) },
 		"no initial parameters": func(c *Config) { c.Params = nil },
 		"listed twice":          func(c *Config) { c.Members = []Peer{"a", "b", "a"} },
 		"is unknown":            func(c *Config) { c.Options.Recipe = "x" },
@@ -136,9 +136,9 @@ func TestNewRefusesBrokenConfigs(t *testing.T) {
 			t.Errorf("got %v, want %q in it", err, want)
 		}
 	}
-	nobody := good
-	nobody.Graph = nil
-	if _, err := New(nobody); err == nil {
-		t.Error("a config without a graph was taken")
+	noGraph := good
+	noGraph.Graph = nil
+	if _, err := New(noGraph); err == nil {
+		t.Error("a config without a graph was accepted")
 	}
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// sixth is the data of six peers of which a pulls to 6 and the others to 0; the optimum is 1.
-var sixth = map[Peer][]float32{"a": {6}, "b": {0}, "c": {0}, "d": {0}, "e": {0}, "f": {0}}
+// skewedData holds the local optima of six peers. The global optimum is 1.
+var skewedData = map[Peer][]float32{"a": {6}, "b": {0}, "c": {0}, "d": {0}, "e": {0}, "f": {0}}
 
-// exactly fails unless all estimates settle at the optimum together, with peer a so many times slower.
-func exactly(t *testing.T, o Options, factor, tolerance float64) {
+// checkExact fails unless all estimates converge to the optimum when peer a is slower by factor.
+func checkExact(t *testing.T, o Options, factor, tolerance float64) {
 	t.Helper()
-	got, apart := pull(t, o, factor, 3_000_000)
+	got, apart := runSkewed(t, o, factor, 3_000_000)
 	if math.Abs(got-1) > tolerance || apart > tolerance {
-		t.Errorf("%s, %v times slower: %.6f and %.6f apart, want 1 and nothing within %v",
+		t.Errorf("%s, %v times slower: mean %.6f and spread %.6f, want 1 and 0 within %v",
 			describe(o), factor, got, apart, tolerance)
 	}
 }
@@ -41,10 +41,9 @@ func TestComposeOfCorrections(t *testing.T) {
 	}
 }
 
-// A peer that dies takes its correction with it. The others notice, agree on a round in which all forget theirs,
-// and settle at the optimum of those that are left.
-func TestCorrectionsStartAgainWithoutTheDead(t *testing.T) {
-	measured(t)
+// After a crash, the remaining peers reset their corrections and converge to the optimum of their own data.
+func TestCorrectionsResetAfterACrash(t *testing.T) {
+	skipUnderRace(t)
 	for _, o := range []Options{{Recipe: "d2"}, {Recipe: "gt", LocalSteps: 2}, {Recipe: "gt", RunningSums: true}} {
 		w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params = []float32{0} })
 		w.step = jitter(2, nil)
@@ -63,7 +62,7 @@ func TestCorrectionsStartAgainWithoutTheDead(t *testing.T) {
 	}
 }
 
-// table is the estimates of some peers, in the order of their names.
+// table holds one scalar estimate per peer, in name order.
 type table []float64
 
 // times returns sum_j w_ij x_j with the Metropolis weights of a graph whose peers have equal degrees; lazy
@@ -92,22 +91,21 @@ func (x table) plus(scale float64, y table) table {
 	return z
 }
 
-// step returns what one local step towards the data of sixth adds.
+// step returns the update of one local step on skewedData.
 func (x table) step() table {
 	d := make(table, len(x))
-	for i, p := range letters(len(x)) {
-		d[i] = 0.02 * (float64(sixth[p][0]) - x[i])
+	for i, p := range peerNames(len(x)) {
+		d[i] = 0.02 * (float64(skewedData[p][0]) - x[i])
 	}
 	return d
 }
 
-// follows runs six peers from 0, 1, 4, 9, ... and compares the estimates after every round with those of
-// an equation.
-func follows(t *testing.T, o Options, next func(x table) table) {
+// checkRecurrence runs six peers and compares the estimates after every round with the recurrence next.
+func checkRecurrence(t *testing.T, o Options, next func(x table) table) {
 	t.Helper()
 	g := ring(6, 2)
 	w := newNetwork(t, g, o, func(i int, c *Config) { c.Params = []float32{float32(i * i)} })
-	w.step, w.learn = jitter(3, nil), towards(0.02, sixth)
+	w.step, w.learn = jitter(3, nil), towards(0.02, skewedData)
 	rounds := []table{{0, 1, 4, 9, 16, 25}}
 	for range 60 {
 		rounds = append(rounds, next(rounds[len(rounds)-1]))
@@ -130,12 +128,11 @@ func follows(t *testing.T, o Options, next func(x table) table) {
 	}
 }
 
-// away stops peer c at a time and brings it back later as the machine that revive makes of its config and of its
-// state when it was last seen.
-func away(t *testing.T, o Options, revive func(c Config, s State) (*Machine, error)) *network {
+// crashAndRevive returns a network in which peer c crashes and is later rebuilt by revive from an older state.
+func crashAndRevive(t *testing.T, o Options, revive func(c Config, s State) (*Machine, error)) *network {
 	t.Helper()
 	w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params = []float32{0} })
-	w.step, w.learn = jitter(2, nil), towards(0.02, sixth)
+	w.step, w.learn = jitter(2, nil), towards(0.02, skewedData)
 	var old State
 	w.call(150_000, func() { old = reload(t, w.peers["c"].State()) })
 	w.call(190_000, func() { w.kill("c", 3000) })
@@ -156,10 +153,9 @@ func away(t *testing.T, o Options, revive func(c Config, s State) (*Machine, err
 	return w
 }
 
-// A peer that crashes and is restarted from an older state, or comes back with nothing, does not move the
-// optimum for good: corrections start again, and mass is weighed.
+// A peer that restarts from an old checkpoint, or without one, causes no permanent bias.
 func TestCorrectionsAfterARestart(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	for _, o := range []Options{
 		{Recipe: "d2"},
 		{Recipe: "gt", LocalSteps: 2},
@@ -173,12 +169,12 @@ func TestCorrectionsAfterARestart(t *testing.T) {
 		}
 		for name, revive := range map[string]func(Config, State) (*Machine, error){
 			"from its state": Restore,
-			"as a newcomer": func(c Config, _ State) (*Machine, error) {
+			"as a joining peer": func(c Config, _ State) (*Machine, error) {
 				c.Join = true
 				return New(c)
 			},
 		} {
-			w := away(t, o, revive)
+			w := crashAndRevive(t, o, revive)
 			w.run(3_000_000)
 			for p, m := range w.peers {
 				if got := float64(m.Params()[0]); math.Abs(got-1) > tolerance {
@@ -189,16 +185,15 @@ func TestCorrectionsAfterARestart(t *testing.T) {
 	}
 }
 
-// What Compose refuses goes wrong when it is run all the same: with full weights that change from round to round
-// d2 diverges until its peers give up, trackers that free runners share in pairs miss each other, robust rules drop
-// what sums consist of, a gamma keeps mass back.
+// The refused combinations do fail: d2 diverges under a schedule, asynchronous trackers miss their partners, and
+// robust rules and gamma break conserved sums.
 func TestRefusedCorrectionsFail(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	matching := topology.ScheduleSpec{Kind: "matching"}
 	for _, c := range []struct {
 		o      Options
 		slower float64 // peer a
-		least  float64 // off the optimum
+		least  float64 // distance from the optimum
 	}{
 		{Options{Recipe: "d2", FullW: true, Schedule: matching}, 1, 100},
 		{Options{Recipe: "d2", FullW: true, Schedule: topology.ScheduleSpec{Kind: "cells", Size: 2}}, 1, 100},
@@ -209,7 +204,7 @@ func TestRefusedCorrectionsFail(t *testing.T) {
 		{Options{Recipe: "sgp", Robust: NNA}, 4, 0.5},
 		{Options{Recipe: "sgp", Gamma: 0.5}, 4, 0.1},
 	} {
-		if off := reckless(t, c.o, c.slower); off < c.least {
+		if off := biasOfRefused(t, c.o, c.slower); off < c.least {
 			t.Errorf("%s is only %.4f off", describe(c.o), off)
 		}
 	}

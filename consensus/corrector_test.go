@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// pull runs peers that each pull to a point of their own and returns the mean of all estimates, and
-// how far they are apart.
-func pull(t *testing.T, o Options, factor float64, until Time) (mean, apart float64) {
+// runSkewed trains on skewedData with peer a slower by factor. It returns the mean of the estimates and their largest
+// spread over the second half of the run.
+func runSkewed(t *testing.T, o Options, factor float64, until Time) (mean, apart float64) {
 	w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params = []float32{0} })
 	w.step = jitter(2, map[Peer]float64{"a": factor})
-	w.learn = towards(0.02, map[Peer][]float32{"a": {6}, "b": {0}, "c": {0}, "d": {0}, "e": {0}, "f": {0}})
+	w.learn = towards(0.02, skewedData)
 	sum, count := 0.0, 0
 	w.check = func(Peer, *Machine, Event, []Effect) {
 		if w.now < until/2 {
@@ -29,15 +29,14 @@ func pull(t *testing.T, o Options, factor float64, until Time) (mean, apart floa
 	return sum / float64(count), apart
 }
 
-// Six peers pull to 6, 0, 0, 0, 0, 0; the optimum is 1. One that is always four times slower pulls
-// less under skip, and is given its weight back by the participation correction.
+// Under late skip, a slow peer's data are underweighted unless participation corrects for it.
 func TestParticipationRestoresTheOptimum(t *testing.T) {
-	measured(t)
-	full, _ := pull(t, Options{Recipe: "dpsgd"}, 4, 3_000_000)
-	skip, _ := pull(t, Options{Recipe: "dybw"}, 4, 2_000_000)
-	corrected, _ := pull(t, Options{Recipe: "dybw", Participation: true}, 4, 2_000_000)
+	skipUnderRace(t)
+	full, _ := runSkewed(t, Options{Recipe: "dpsgd"}, 4, 3_000_000)
+	skip, _ := runSkewed(t, Options{Recipe: "dybw"}, 4, 2_000_000)
+	corrected, _ := runSkewed(t, Options{Recipe: "dybw", Participation: true}, 4, 2_000_000)
 	if math.Abs(full-1) > 0.03 {
-		t.Errorf("everybody waits: %.3f, want 1", full)
+		t.Errorf("dpsgd: %.3f, want 1", full)
 	}
 	if skip > 0.7 {
 		t.Errorf("skip: %.3f, want clearly less than 1", skip)
@@ -47,26 +46,26 @@ func TestParticipationRestoresTheOptimum(t *testing.T) {
 	}
 }
 
-// Replicas of everybody keep the optimum whoever is slow; so do held pieces.
+// Mixing every neighbour's latest estimate keeps a slow peer's data in the model; mix fresh does not.
 func TestLatestKeepsTheOptimum(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	for _, o := range []Options{{Recipe: "quorum", Weights: Constant}, {Recipe: "pulse"}} {
-		if got, _ := pull(t, o, 4, 2_000_000); math.Abs(got-1) > 0.25 {
+		if got, _ := runSkewed(t, o, 4, 2_000_000); math.Abs(got-1) > 0.25 {
 			t.Errorf("%s: %.3f, want 1", o.Recipe, got)
 		}
 	}
-	if got, _ := pull(t, Options{Recipe: "quorum", Mix: Fresh, Weights: Constant}, 4, 2_000_000); got > 0.7 {
+	if got, _ := runSkewed(t, Options{Recipe: "quorum", Mix: Fresh, Weights: Constant}, 4, 2_000_000); got > 0.7 {
 		t.Errorf("fresh: %.3f, want clearly less than 1", got)
 	}
 }
 
-// Quasi-global momentum reaches the optimum, and sooner.
+// Quasi-global momentum reaches the same optimum sooner.
 func TestMomentumSpeedsUp(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	for _, recipe := range []string{"dpsgd", "quorum"} {
-		plain, _ := pull(t, Options{Recipe: recipe}, 1, 60_000)
-		fast, _ := pull(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 60_000)
-		final, _ := pull(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 2_000_000)
+		plain, _ := runSkewed(t, Options{Recipe: recipe}, 1, 60_000)
+		fast, _ := runSkewed(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 60_000)
+		final, _ := runSkewed(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 2_000_000)
 		if fast < plain+0.05 {
 			t.Errorf("%s: after 60 steps %.3f with momentum, %.3f without", recipe, fast, plain)
 		}
@@ -76,12 +75,12 @@ func TestMomentumSpeedsUp(t *testing.T) {
 	}
 }
 
-// A wait that is limited gives up: a live neighbour that never publishes stops nobody.
-func TestTimeoutGivesUp(t *testing.T) {
-	measured(t)
-	for name, o := range every() {
+// With a timeout, a live neighbour that never publishes blocks no peer.
+func TestTimeoutEndsTheWait(t *testing.T) {
+	skipUnderRace(t)
+	for name, o := range variants() {
 		if o.Recipe == "pulse" {
-			continue // has a limit of its own
+			continue // has its own timeout
 		}
 		o.TimeoutFactor, o.Timeout = 5, 20_000
 		w := newNetwork(t, ring(5, 1), o, nil)
@@ -100,9 +99,9 @@ func TestTimeoutGivesUp(t *testing.T) {
 	}
 }
 
-// Estimates that are lost on a link that stays up are sent again where rounds wait for them.
+// Failed sends on a live link block no recipe.
 func TestLostEstimatesAreSentAgain(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		w := newNetwork(t, ring(4, 1), o, nil)
 		scale := Second
 		w.step = func(Peer, uint64) Duration { return scale }

@@ -9,19 +9,18 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Under every recipe a neighbour whose estimates are poison enters nobody's parameters, is put out by its
-// receivers, and stops nobody.
-func TestPoisonEntersNothing(t *testing.T) {
+// Under every recipe, an invalid estimate is never mixed, its sender is expelled, and training continues.
+func TestInvalidEstimatesAreNeverMixed(t *testing.T) {
 	nan := float32(math.NaN())
-	for name, o := range every() {
+	for name, o := range variants() {
 		for _, bad := range [][]float32{{nan, 0}, {1, float32(math.Inf(-1))}, {1e9, 1}} {
 			w := newNetwork(t, ring(6, 2), o, nil)
 			w.step = jitter(3, map[Peer]float64{"d": 3})
-			put := 0
+			expelled := 0
 			w.check = func(p Peer, m *Machine, _ Event, effects []Effect) {
 				for _, e := range effects {
 					if _, ok := e.(Expel); ok {
-						put++
+						expelled++
 					}
 				}
 				if x := m.Params()[0]; !(x > -10 && x < 10) {
@@ -37,18 +36,17 @@ func TestPoisonEntersNothing(t *testing.T) {
 			w.run(20_000)
 			before := w.peers["b"].Round()
 			w.run(60_000)
-			if put != 2 || w.peers["b"].Round() < before+5 {
-				t.Errorf("%s, %v: put out %d times; %d rounds afterwards", name, bad, put, w.peers["b"].Round()-before)
+			if expelled != 2 || w.peers["b"].Round() < before+5 {
+				t.Errorf("%s, %v: expelled %d times; %d rounds afterwards", name, bad, expelled, w.peers["b"].Round()-before)
 			}
 		}
 	}
 }
 
-// A neighbour that gives weights as large as numbers get makes nothing that is no number of the peer that takes them,
-// which would be put out by the others for it.
-func TestWeightsWithoutMeasure(t *testing.T) {
+// Huge weights must not make the receiver's parameters overflow, which would get the receiver expelled.
+func TestHugeWeightsDoNotOverflow(t *testing.T) {
 	t.Parallel()
-	for name, o := range every() {
+	for name, o := range variants() {
 		w := newNetwork(t, ring(4, 1), o, nil)
 		w.run(5_500)
 		w.check = func(p Peer, m *Machine, ev Event, effects []Effect) {
@@ -76,7 +74,7 @@ func TestWeightsWithoutMeasure(t *testing.T) {
 func diverging(t *testing.T) *Machine {
 	t.Helper()
 	m, err := New(Config{
-		Self: "a", Members: letters(3), Graph: ring(3, 1), Params: []float32{1}, Options: Options{Recipe: "quorum"},
+		Self: "a", Members: peerNames(3), Graph: ring(3, 1), Params: []float32{1}, Options: Options{Recipe: "quorum"},
 		Connected: []Peer{"b", "c"},
 	})
 	if err != nil {
@@ -95,7 +93,7 @@ func lines(effects []Effect) string {
 	return strings.Join(all, "; ") + ";"
 }
 
-// Three blocks in a row that diverge end a peer; each but the last is tried again from the neighbours' average.
+// A diverged block is retried from the neighbours' average. The third failure stops the peer.
 func TestDivergedBlocksAreTriedAgain(t *testing.T) {
 	m := diverging(t)
 	for i, done := range []Trained{
@@ -119,24 +117,24 @@ func TestDivergedBlocksAreTriedAgain(t *testing.T) {
 		}
 	}
 	if m.Wake() != Never {
-		t.Error("a peer that gave up wants to be woken")
+		t.Error("a stopped peer requests a Wake")
 	}
 }
 
-// Good blocks in between are forgotten failures only when there are many.
-func TestTroubleIsForgotten(t *testing.T) {
+// Failures expire after FailureWindow healthy blocks.
+func TestFailuresExpire(t *testing.T) {
 	m := diverging(t)
 	now, block := Time(10), uint64(0)
 	step := func(loss float32) string {
 		now, block = now+10, block+1
-		said := lines(m.Step(now, Trained{Block: block, Params: []float32{1}, Steps: 1, Loss: loss}))
+		effects := lines(m.Step(now, Trained{Block: block, Params: []float32{1}, Steps: 1, Loss: loss}))
 		m.Step(now+1, Received{From: "b", Message: Estimate{Seq: block + 1, Degree: 2, Params: []float32{1}}})
-		return said
+		return effects
 	}
 	nan := float32(math.NaN())
 	for round, good := range []int{1, engine.FailureWindow, 1} {
-		if said := step(nan); !strings.Contains(said, []string{"tries=2", "tries=1", "tries=2"}[round]) {
-			t.Errorf("failure %d: %s", round+1, said)
+		if effects := step(nan); !strings.Contains(effects, []string{"tries=2", "tries=1", "tries=2"}[round]) {
+			t.Errorf("failure %d: %s", round+1, effects)
 		}
 		for range good {
 			step(0)

@@ -14,11 +14,11 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// framing are the codecs that write frames.
+// framing lists the codecs that always encode frames.
 var framing = []vec.CodecKind{vec.BF16, vec.Int8, vec.TopK, vec.Slim, vec.Fragment}
 
-// FuzzFrame has a neighbour send its estimate whole and then two frames, the second of which builds on the first
-// where that can be read: what is made of them is finite and as long as the model, and what they built on stays.
+// FuzzFrame sends a full estimate and two arbitrary frames. The replica must stay finite and keep its length, and a
+// frame must not modify its base.
 func FuzzFrame(f *testing.F) {
 	const size = 40
 	whole := make([]float32, size)
@@ -61,14 +61,14 @@ func FuzzFrame(f *testing.F) {
 				t.Fatalf("frame %x became %v", frame, got)
 			}
 			if !slices.Equal(before, copied) {
-				t.Fatalf("frame %x wrote what it builds on", frame)
+				t.Fatalf("frame %x modified its base", frame)
 			}
 		}
 	})
 }
 
-// FuzzState changes numbers of a saved state, each given by its place and then its value: the state is refused, or the
-// machine that goes on with it keeps its promises.
+// FuzzState corrupts numbers in a checkpoint; changes holds pairs of an index and a value. Restore must refuse the
+// state or return a machine that keeps its invariants.
 func FuzzState(f *testing.F) {
 	all := savedStates(f)
 	f.Add(uint8(0), []byte{0, 0, 1, 3, 0, 0x80, 0x80, 0x80, 0x80, 0x10}, []byte("what comes after a damaged state"))
@@ -82,7 +82,7 @@ func FuzzState(f *testing.F) {
 			}
 			number, used := binary.Varint(changes[2:])
 			text = s.with(int(binary.LittleEndian.Uint16(changes)), number, text)
-			changes = changes[2+max(1, used):] // no number: 0
+			changes = changes[2+max(1, used):] // an invalid varint counts as 0
 		}
 		s.resume(t, text, script[:min(len(script), 200)])
 	})
@@ -94,14 +94,14 @@ func TestStatesWithOneWrongNumber(t *testing.T) {
 	for i, s := range savedStates(t) {
 		for at := range numbers.FindAllIndex(s.text, -1) {
 			if raceEnabled && (i+at)%21 != 0 {
-				continue // it has little to find here, and takes its time
+				continue // slow, and free of goroutines
 			}
 			s.resume(t, s.with(at, wrong[(i+at)%len(wrong)], s.text), script)
 		}
 	}
 }
 
-// saved is a peer as a checkpoint has it.
+// saved is a peer's checkpoint and config.
 type saved struct {
 	name    string
 	config  Config
@@ -109,10 +109,10 @@ type saved struct {
 	vectors map[string][]float32
 }
 
-// savedStates are peers of all recipes in the middle of a run.
+// savedStates returns a checkpoint from the middle of a run for every variant.
 func savedStates(t testing.TB) []saved {
 	var states []saved
-	all := every()
+	all := variants()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		w := newNetwork(t, ring(4, 1), all[name], spread)
 		w.step = jitter(1, map[Peer]float64{"b": 3})
@@ -127,7 +127,7 @@ func savedStates(t testing.TB) []saved {
 	return states
 }
 
-// numbers finds those of a state, in which no name has any.
+// numbers matches the numbers in a JSON state. No name in it contains a digit.
 var numbers = regexp.MustCompile(`-?\d[\d.e+-]*`)
 
 // with replaces one of the numbers of a text.
@@ -137,7 +137,7 @@ func (s saved) with(at int, number int64, text []byte) []byte {
 	return slices.Concat(text[:place[0]], strconv.AppendInt(nil, number, 10), text[place[1]:])
 }
 
-// resume goes on with a state, if it is one.
+// resume restores the state in text, if it is valid, and drives the machine.
 func (s saved) resume(t testing.TB, text, script []byte) {
 	var state State
 	if json.Unmarshal(text, &state) != nil {
@@ -145,9 +145,9 @@ func (s saved) resume(t testing.TB, text, script []byte) {
 	}
 	state.Vectors = s.vectors
 	defer func() {
-		if trouble := recover(); trouble != nil {
-			t.Errorf("%s goes on with %s: %v", s.name, text, trouble)
-			panic(trouble)
+		if panicked := recover(); panicked != nil {
+			t.Errorf("%s panics after restoring %s: %v", s.name, text, panicked)
+			panic(panicked)
 		}
 	}()
 	if m, err := Restore(s.config, state); err == nil {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// shareOf returns the mean influence of the peer with its neighbours at the end of a run.
-func shareOf(t *testing.T, o Options, peer Peer) float64 {
+// influenceOf returns a peer's mean influence on its neighbours at the end of a run.
+func influenceOf(t *testing.T, o Options, peer Peer) float64 {
 	sum, count := 0.0, 0
 	w := newNetwork(t, ring(8, 2), o, nil)
 	w.step = jitter(3, map[Peer]float64{"d": 10})
@@ -27,12 +27,12 @@ func shareOf(t *testing.T, o Options, peer Peer) float64 {
 	return sum / float64(count)
 }
 
-// Influence shows what the consensus distance hides: mixing only what is fresh drops the slow peer.
+// Influence reveals that mix fresh excludes a slow peer, which the consensus distance does not.
 func TestInfluenceRevealsSilentExclusion(t *testing.T) {
-	fresh := shareOf(t, Options{Recipe: "quorum", Mix: Fresh, Weights: Constant}, "d")
-	latest := shareOf(t, Options{Recipe: "quorum", Weights: Constant}, "d")
-	pulse := shareOf(t, Options{Recipe: "pulse"}, "d")
-	fair := shareOf(t, Options{Recipe: "dpsgd"}, "d")
+	fresh := influenceOf(t, Options{Recipe: "quorum", Mix: Fresh, Weights: Constant}, "d")
+	latest := influenceOf(t, Options{Recipe: "quorum", Weights: Constant}, "d")
+	pulse := influenceOf(t, Options{Recipe: "pulse"}, "d")
+	fair := influenceOf(t, Options{Recipe: "dpsgd"}, "d")
 	if !(fresh < latest && latest < pulse && pulse < fair*1.3) {
 		t.Errorf("shares of the slow peer: fresh %.3f, latest %.3f, pulse %.3f, dpsgd %.3f", fresh, latest, pulse, fair)
 	}

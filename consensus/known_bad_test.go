@@ -8,9 +8,9 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// reckless runs a set that Compose refuses, as pull does, and returns how far the average estimate settles
-// from the optimum, 1. Infinity: it diverged.
-func reckless(t *testing.T, o Options, factor float64) float64 {
+// biasOfRefused trains on skewedData with options that Compose refuses. It returns the distance of the mean estimate
+// from the optimum, or infinity after divergence.
+func biasOfRefused(t *testing.T, o Options, factor float64) float64 {
 	t.Helper()
 	if _, err := Compose(o, ring(6, 2)); err == nil {
 		t.Errorf("%s is accepted", describe(o))
@@ -18,7 +18,7 @@ func reckless(t *testing.T, o Options, factor float64) float64 {
 	w := newNetwork(t, ring(6, 2), Options{Recipe: "dpsgd"}, func(_ int, c *Config) { c.Params = []float32{0} })
 	w.rebuild(recipe.Complete(o), nil)
 	w.step = jitter(2, map[Peer]float64{"a": factor})
-	w.learn = towards(0.02, map[Peer][]float32{"a": {6}, "b": {0}, "c": {0}, "d": {0}, "e": {0}, "f": {0}})
+	w.learn = towards(0.02, skewedData)
 	const until = 1_500_000
 	sum, count := 0.0, 0
 	for at := Time(until / 2); at < until; at += 700 {
@@ -33,42 +33,37 @@ func reckless(t *testing.T, o Options, factor float64) float64 {
 	return math.Inf(1)
 }
 
-// The rows of the table of known-bad combinations that no recipe's own test shows: what Compose refuses or
-// warns about fails when it is run all the same, and the set that it names does not.
-//
-// Others are in corrector_test.go (mix fresh), local_test.go (unequal work), robust_test.go (attackers that
-// answer first), and in the tests of the recipes whose sums must add up.
-func TestKnownBadSetsFail(t *testing.T) {
-	measured(t)
+// Combinations that Compose refuses or warns about do fail. The tests of recipes and robust rules cover the others.
+func TestKnownBadOptionsFail(t *testing.T) {
+	skipUnderRace(t)
 	matching := topology.ScheduleSpec{Kind: "matching"}
-	// Peers that run freely wait for mates of a round in which the others are not.
-	if off := reckless(t, Options{Recipe: "quorum", Schedule: matching}, 1); off < 0.5 {
-		t.Errorf("a schedule among free runners is only %.3f off", off)
+	// Peers in different rounds wait for different partners.
+	if off := biasOfRefused(t, Options{Recipe: "quorum", Schedule: matching}, 1); off < 0.5 {
+		t.Errorf("a schedule without lockstep is only %.3f off", off)
 	}
-	if off, _ := pull(t, Options{Recipe: "dpsgd", Schedule: matching}, 1, 1_500_000); math.Abs(off-1) > 0.1 {
-		t.Errorf("a schedule in step settles at %.3f, want 1", off)
+	if off, _ := runSkewed(t, Options{Recipe: "dpsgd", Schedule: matching}, 1, 1_500_000); math.Abs(off-1) > 0.1 {
+		t.Errorf("a schedule in lockstep settles at %.3f, want 1", off)
 	}
-	// Updates that count as much as their batches scale the trackers' corrections with them.
-	if off := reckless(t, Options{Recipe: "gt", Share: BySpeed}, 4); off < 0.3 {
-		t.Errorf("tracked updates of divided work settle only %.3f off", off)
+	// Scaling updates by the batch size also scales the correction.
+	if off := biasOfRefused(t, Options{Recipe: "gt", Share: BySpeed}, 4); off < 0.3 {
+		t.Errorf("gt with share speed is only %.3f off", off)
 	}
-	// A fixed share of mutual edges never hears a peer that is always slow.
+	// With a fixed fraction and late abort, a peer that is always slow is never mixed.
 	warned := compose(t, Options{Recipe: "backup", Late: Abort})
-	if got, _ := pull(t, warned.Options, 4, 1_500_000); len(warned.Warnings) != 1 || got > 0.1 {
+	if got, _ := runSkewed(t, warned.Options, 4, 1_500_000); len(warned.Warnings) != 1 || got > 0.1 {
 		t.Errorf("mutual without coverage settles at %.3f, want nearly 0; %v", got, warned.Warnings)
 	}
-	// With constant steps the fast decide in pairs.
+	// Pairwise averaging with a constant step is biased towards fast peers.
 	warned = compose(t, Options{Recipe: "adpsgd", RateCap: 1})
-	if got, _ := pull(t, warned.Options, 4, 1_500_000); len(warned.Warnings) != 1 || got > 0.6 {
+	if got, _ := runSkewed(t, warned.Options, 4, 1_500_000); len(warned.Warnings) != 1 || got > 0.6 {
 		t.Errorf("pairs with constant steps settle at %.3f, want clearly less than 1; %v", got, warned.Warnings)
 	}
 }
 
-// Replicas of everybody are balanced: who updates rarely is in the mixes of others all the time. Steps
-// enlarged by rate, which pairs need, put the slow peer's optimum in everybody's place; Compose refuses
-// participation with replicas.
+// Replicas already count a slow peer in full. Scaling its updates as well biases the model towards its data, which is
+// why Compose refuses participation with replicas.
 func TestRateScalingOverReplicasOvershoots(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	settle := func(enlarged float32) float64 {
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "swift"}, func(_ int, c *Config) { c.Params = []float32{0} })
 		w.step = jitter(2, map[Peer]float64{"a": 4})

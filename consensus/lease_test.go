@@ -9,17 +9,17 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// diary writes down which samples were trained in blocks that were published, and when passes were complete.
-type diary struct {
+// sampleLog records the samples of published blocks and when each pass completed.
+type sampleLog struct {
 	pool     Pool
 	block    map[Peer]Share
-	trained  map[uint64][]int // by pass, how often by sample
+	trained  map[uint64][]int // counts by pass and sample
 	complete map[uint64]Time
 	again    int // samples that were trained more than once in their pass
 }
 
-func keepDiary(w *network) *diary {
-	d := &diary{block: map[Peer]Share{}, trained: map[uint64][]int{}, complete: map[uint64]Time{}}
+func logSamples(w *network) *sampleLog {
+	d := &sampleLog{block: map[Peer]Share{}, trained: map[uint64][]int{}, complete: map[uint64]Time{}}
 	w.check = func(p Peer, m *Machine, ev Event, effects []Effect) {
 		d.pool = w.configs[m.engine.Self()].Pool
 		for _, e := range effects {
@@ -41,7 +41,7 @@ func keepDiary(w *network) *diary {
 }
 
 // count reads a Share as a trainer does.
-func (d *diary) count(s Share, samples int) {
+func (d *sampleLog) count(s Share, samples int) {
 	if d.trained[s.Pass] == nil {
 		d.trained[s.Pass] = make([]int, d.pool.Samples)
 	}
@@ -56,8 +56,8 @@ func (d *diary) count(s Share, samples int) {
 	}
 }
 
-// missed returns a pass that is said to be complete, and a sample that nobody trained in it.
-func (d *diary) missed() (pass uint64, sample int, some bool) {
+// missed returns a sample that was not trained in a completed pass, if there is one.
+func (d *sampleLog) missed() (pass uint64, sample int, some bool) {
 	for pass := range d.complete {
 		if d.trained[pass] == nil {
 			return pass, 0, true
@@ -71,8 +71,7 @@ func (d *diary) missed() (pass uint64, sample int, some bool) {
 	return 0, 0, false
 }
 
-// Peers die at any time, for good or to come back with nothing: a pass is complete when every sample was trained, and
-// there is always a next one.
+// While peers crash and rejoin without state, passes keep completing, and each covers every sample.
 func TestEverySampleIsTrainedInEveryPass(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
@@ -88,7 +87,7 @@ func TestEverySampleIsTrainedInEveryPass(t *testing.T) {
 		})
 		w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(0.3, 10).Draw(r, "slow")})
 		w.latency = delays(root, 1000)
-		d := keepDiary(w)
+		d := logSamples(w)
 		for i := range rapid.IntRange(0, 5).Draw(r, "kills") {
 			p := w.names[(i*5+1)%6]
 			at := Time(rapid.IntRange(0, 60_000).Draw(r, "at"))
@@ -101,15 +100,15 @@ func TestEverySampleIsTrainedInEveryPass(t *testing.T) {
 		before := len(d.complete)
 		w.run(600_000)
 		if len(d.complete) <= before {
-			r.Fatalf("%d passes, and no more in 500 blocks; the dead are %v", before, w.dead)
+			r.Fatalf("%d passes, and no more in 500 blocks; crashed: %v", before, w.dead)
 		}
 		if pass, sample, some := d.missed(); some {
-			r.Fatalf("pass %d is complete, and nobody trained sample %d in it", pass, sample)
+			r.Fatalf("pass %d is complete without sample %d", pass, sample)
 		}
 	})
 }
 
-// revive starts a killed peer anew, without what it knew.
+// revive restarts a killed peer without its state.
 func (w *network) revive(c Config) {
 	delete(w.dead, c.Self)
 	c.Join, c.Connected = true, nil
@@ -122,17 +121,16 @@ func (w *network) revive(c Config) {
 	}
 }
 
-// A pass takes as long as the samples take all peers together, whoever is slow; what is trained twice at its end
-// is little where shards are small.
-func TestAPassIsAsFastAsAllTogether(t *testing.T) {
-	measured(t)
+// With small shards, a pass runs at nearly the combined speed of all peers.
+func TestPassRunsAtTheCombinedSpeed(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	for _, factor := range []float64{1, 4, 10} {
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "swift", Share: ByShards, Shards: 100}, func(_ int, c *Config) {
 			c.Pool = Pool{Samples: 3000, Batch: 5}
 		})
 		w.step = jitter(1, map[Peer]float64{"a": factor})
-		d := keepDiary(w)
+		d := logSamples(w)
 		w.run(1_000_000)
 		steps := float64(d.pool.Samples) / float64(d.pool.Batch)
 		want := 1000 * steps / (5 + 1/factor)
@@ -144,8 +142,8 @@ func TestAPassIsAsFastAsAllTogether(t *testing.T) {
 	}
 }
 
-// What others say of the shards is checked before any of it is taken.
-func TestImpossibleLeases(t *testing.T) {
+// A message with an invalid lease changes nothing.
+func TestInvalidLeasesAreIgnored(t *testing.T) {
 	t.Parallel()
 	w := newNetwork(t, ring(4, 1), Options{Recipe: "quorum", Share: ByShards}, nil)
 	w.run(10_000)
@@ -161,7 +159,7 @@ func TestImpossibleLeases(t *testing.T) {
 	} {
 		m.Step(w.now, Received{From: "b", Message: l})
 		if diff := cmp.Diff(before, m.State().Division.Rota); diff != "" {
-			t.Errorf("%v is taken: %s", l, diff)
+			t.Errorf("%v is accepted: %s", l, diff)
 		}
 	}
 	old := m.Step(w.now, Received{From: "b", Message: Leases{}})

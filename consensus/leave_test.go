@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/ledger"
 )
 
-// departure is a network in which one peer leaves at some moment, and is gone a while later.
+// departure runs a network in which a random peer leaves and later closes its links.
 func departure(r *rapid.T, t *testing.T, o Options) *network {
 	n, root := rapid.IntRange(3, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 	w := newNetwork(t, randomGraph(root, n), o, spread)
@@ -29,62 +29,62 @@ func departure(r *rapid.T, t *testing.T, o Options) *network {
 	return w
 }
 
-// among calls f with every living peer and what it has given to its neighbours that they have not counted.
-func (w *network) among(f func(m *Machine, way ledger.Delta)) {
+// eachLive calls f with every live peer and the sum of its deltas in transit.
+func (w *network) eachLive(f func(m *Machine, transit ledger.Delta)) {
 	for _, p := range w.names {
 		m := w.peers[p]
 		if w.dead[p] {
 			continue
 		}
-		var way ledger.Delta
+		var transit ledger.Delta
 		for _, n := range m.engine.Neighbours() {
 			if n.Live {
-				way.Add(w.inTransit(p, n.Name))
+				transit.Add(w.inTransit(p, n.Name))
 			}
 		}
-		f(m, way)
+		f(m, transit)
 	}
 }
 
-// A peer of push-sum that leaves takes no mass with it, whatever is on its way to and from it.
-func TestWhoLeavesTakesNoMass(t *testing.T) {
+// Push-sum loses no mass when a peer leaves, even with messages in transit.
+func TestLeavingConservesMass(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "sgp"})
 		total := 0.0
-		w.among(func(m *Machine, way ledger.Delta) { total += m.State().Mass + way.Weight })
+		w.eachLive(func(m *Machine, transit ledger.Delta) { total += m.State().Mass + transit.Weight })
 		if want := float64(len(w.names)); math.Abs(total-want) > 1e-6 {
 			r.Fatalf("the mass is %v of %v", total, want)
 		}
 	})
 }
 
-// One that tracks leaves the others with the sum of their own pulls, so that nobody has to begin anew.
-func TestWhoLeavesTakesItsPullAlone(t *testing.T) {
+// After a peer leaves, the trackers sum to the updates of the remaining peers, without a new generation.
+func TestLeavingKeepsTheTrackingInvariant(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "gt", RunningSums: true})
-		tracked, pulls := 0.0, 0.0
-		w.among(func(m *Machine, way ledger.Delta) {
+		tracked, updates := 0.0, 0.0
+		w.eachLive(func(m *Machine, transit ledger.Delta) {
 			s := m.State()
 			if s.Restart != 0 {
 				r.Fatalf("%s is in generation %d", m.engine.Self(), s.Restart)
 			}
-			tracked += first(s.Vectors["tracker"]) + first(way.Vector)
-			pulls += first(s.Vectors["moved"])
+			tracked += first(s.Vectors["tracker"]) + first(transit.Vector)
+			updates += first(s.Vectors["moved"])
 		})
-		if math.Abs(tracked-pulls) > 1e-3 {
-			r.Fatalf("trackers add up to %v, pulls to %v", tracked, pulls)
+		if math.Abs(tracked-updates) > 1e-3 {
+			r.Fatalf("trackers sum to %v, updates to %v", tracked, updates)
 		}
 	})
 }
 
-// After a goodbye a machine asks for nothing and takes nothing.
-func TestNothingFollowsAGoodbye(t *testing.T) {
-	for name, o := range every() {
+// After Leaving, a machine starts no block and ignores all events.
+func TestLeavingStopsTheMachine(t *testing.T) {
+	for name, o := range variants() {
 		w := newNetwork(t, ring(4, 1), o, spread)
 		w.run(20_000)
 		m := w.peers["b"]
 		for _, e := range m.Step(w.now, Leaving{}) {
-			if _, asks := e.(Train); asks {
+			if _, trains := e.(Train); trains {
 				t.Errorf("%s: %s", name, e)
 			}
 		}
@@ -95,7 +95,7 @@ func TestNothingFollowsAGoodbye(t *testing.T) {
 			}
 		}
 		if m.Wake() != Never {
-			t.Errorf("%s: wants to be woken", name)
+			t.Errorf("%s: requests a Wake", name)
 		}
 	}
 }

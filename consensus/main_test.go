@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// measured skips a test of many seconds that measures numbers when the race detector makes them minutes.
-func measured(t *testing.T) {
+// skipUnderRace skips a long numerical test, which the race detector would slow to minutes.
+func skipUnderRace(t *testing.T) {
 	t.Helper()
 	if raceEnabled {
 		t.Skip("numbers are measured without the race detector")

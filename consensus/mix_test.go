@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -19,8 +20,8 @@ func mixedOf(t testing.TB, effects []Effect) Mixed {
 	return Mixed{}
 }
 
-// Whom a peer mixes, by mix set: a has b (new), c (old), d (never heard), e (not live).
-func TestWhomAPeerMixes(t *testing.T) {
+// Neighbour b is fresh, c is stale, d has no replica and e is not live.
+func TestMixSets(t *testing.T) {
 	for name, c := range map[string]struct {
 		o       Options
 		used    []Peer
@@ -36,7 +37,7 @@ func TestWhomAPeerMixes(t *testing.T) {
 		m := published(t, c.o)
 		m.engine.Neighbour("d").Replica = Estimate{}
 		m.Step(1000, Left{Peer: "e"})
-		effects := say(m, 1001, "b")
+		effects := deliver(m, 1001, "b")
 		if m.Round() == 0 {
 			effects = m.Step(1010, Wake{})
 		}
@@ -49,26 +50,13 @@ func TestWhomAPeerMixes(t *testing.T) {
 				fresh++
 			}
 		}
-		if !equalPeers(used, c.used) || !equalPeers(mixed.Missing, c.missing) || fresh != c.fresh {
+		if !slices.Equal(used, c.used) || !slices.Equal(mixed.Missing, c.missing) || fresh != c.fresh {
 			t.Errorf("%s: used %v, missing %v, %d fresh", name, used, mixed.Missing, fresh)
 		}
 	}
 }
 
-func equalPeers(a, b []Peer) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
-}
-
-// Influence against a plain computation of its definition.
-func TestInfluenceTwin(t *testing.T) {
+func TestInfluenceMatchesReference(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		root := rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "quorum"}, nil)

@@ -12,10 +12,9 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// Small messages may overtake estimates on their way: the edges stay mutual, the weights equal, and
-// nobody hangs.
-func TestAgreementWhenSmallMessagesOvertake(t *testing.T) {
-	for name, o := range agreeing() {
+// When control messages overtake estimates, weights stay symmetric and no peer deadlocks.
+func TestHandshakeUnderReordering(t *testing.T) {
+	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) {
@@ -38,9 +37,9 @@ func TestAgreementWhenSmallMessagesOvertake(t *testing.T) {
 	}
 }
 
-// With everybody on time, a round of the agreeing recipes mixes what dpsgd mixes.
-func TestOnTimeEverybodyIsMixed(t *testing.T) {
-	for name, o := range agreeing() {
+// Without late peers, most edges are active in a round.
+func TestPunctualPeersAreMixed(t *testing.T) {
+	for name, o := range symmetricVariants() {
 		if o.Recipe == "dybw" || o.Recipe == "aau" {
 			continue // closes when two have finished, by design
 		}
@@ -61,9 +60,8 @@ func TestOnTimeEverybodyIsMixed(t *testing.T) {
 	}
 }
 
-// A slow peer is mixed under skip, loses its blocks under abort, and holds everybody under carry of
-// dybw: once a cycle its tree edge has to be used.
-func TestWhatLateDoesToASlowPeer(t *testing.T) {
+// A slow peer keeps its blocks under skip and loses them under abort. Under carry, dybw waits for it once per cycle.
+func TestLatePolicies(t *testing.T) {
 	run := func(o Options) (fast, slow uint64, lost int) {
 		w := newNetwork(t, ring(6, 1), o, nil)
 		w.step = jitter(2, map[Peer]float64{"b": 6})
@@ -86,16 +84,15 @@ func TestWhatLateDoesToASlowPeer(t *testing.T) {
 			t.Errorf("%s: carry %d and skip %d blocks, about 50 fit", recipe, carried, skipped)
 		}
 		if recipe == "dybw" && fast > carried*3/2 {
-			t.Errorf("dybw carry: the fast did %d blocks, the slow one %d", fast, carried)
+			t.Errorf("dybw carry: fast peers did %d blocks, the slow one %d", fast, carried)
 		}
 	}
 }
 
-// Cut counts a part of a slow peer's block in every round that closes without it: it is mixed more often than under
-// skip, with the steps that it had done, and no step is thrown away.
+// Under cut, a slow peer contributes partial blocks. It is mixed more often than under skip and loses no step.
 func TestCutCountsPartialWork(t *testing.T) {
 	const blockSteps = 4
-	run := func(recipe string, late Late) (heard int, blocks []int, steps uint64) {
+	run := func(recipe string, late Late) (received int, blocks []int, steps uint64) {
 		w := newNetwork(t, ring(6, 1), Options{Recipe: recipe, Late: late, LocalSteps: blockSteps}, nil)
 		w.step = jitter(2, map[Peer]float64{"b": 6})
 		w.check = func(p Peer, _ *Machine, ev Event, _ []Effect) {
@@ -107,17 +104,17 @@ func TestCutCountsPartialWork(t *testing.T) {
 		w.run(800_000)
 		for e := range w.weights {
 			if e.from == "b" {
-				heard++
+				received++
 			}
 		}
 		if got := w.peers["b"].Steps(); got != steps {
 			t.Errorf("%s, %s: %d steps count of %d", recipe, late, got, steps)
 		}
-		return heard, blocks, steps
+		return received, blocks, steps
 	}
 	for _, recipe := range []string{"dybw", "aau", "backup"} {
 		skipped, _, all := run(recipe, Skip)
-		heard, blocks, steps := run(recipe, Cut)
+		received, blocks, steps := run(recipe, Cut)
 		short := 0
 		for _, n := range blocks {
 			if n < 1 || n > blockSteps {
@@ -128,14 +125,13 @@ func TestCutCountsPartialWork(t *testing.T) {
 			}
 		}
 		t.Logf("%s: mixed over %d edges in %d blocks, %d short, %d steps; skip %d edges, %d steps",
-			recipe, heard, len(blocks), short, steps, skipped, all)
-		if 2*heard < 3*skipped || 2*short < len(blocks) || steps < all*3/4 {
-			t.Errorf("%s: cut mixes over %d edges, skip over %d; steps %d and %d", recipe, heard, skipped, steps, all)
+			recipe, received, len(blocks), short, steps, skipped, all)
+		if 2*received < 3*skipped || 2*short < len(blocks) || steps < all*3/4 {
+			t.Errorf("%s: cut mixes over %d edges, skip over %d; steps %d and %d", recipe, received, skipped, steps, all)
 		}
 	}
 }
 
-// Saving the degree message costs nothing but the weights.
 func TestStaticDegreesSaveMessages(t *testing.T) {
 	run := func(static bool) *network {
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "dybw", StaticDegrees: static}, nil)
@@ -148,9 +144,9 @@ func TestStaticDegreesSaveMessages(t *testing.T) {
 	}
 }
 
-// All peers compute one tree; slow peers are leaves of it; who is gone is not in it. Views differ for a moment,
-// while a peer is a round ahead of those who announce the gone: what is asked is that they come together again.
-func TestEverybodyPlantsTheSameTree(t *testing.T) {
+// After a crash, connected peers converge on one spanning tree without the crashed peer. Their views may differ
+// briefly.
+func TestPeersAgreeOnTheSpanningTree(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "dybw"}, func(_ int, c *Config) { c.Slow = []Peer{"b"} })
@@ -174,7 +170,7 @@ func TestEverybodyPlantsTheSameTree(t *testing.T) {
 	})
 }
 
-// wrongTrees tells where the trees of a network without its dead peer differ or have too many edges; "": nowhere.
+// wrongTrees describes how the trees of the remaining peers differ or fail to span, or returns "".
 func wrongTrees(w *network, trees map[Peer]*recordedCover, dead int) string {
 	gone := make([]bool, len(w.names))
 	gone[dead] = true

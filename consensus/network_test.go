@@ -15,8 +15,7 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// network is a dumb event loop around machines: the least world in which a recipe can run. Everything
-// in it is a function of its fields.
+// network is a minimal deterministic simulator for machines. A test sets its function fields before it calls run.
 type network struct {
 	t       testing.TB
 	names   []Peer
@@ -27,22 +26,22 @@ type network struct {
 	count   int
 	now     Time
 
-	step    func(p Peer, block uint64) Duration   // time of one local step
-	lose    func(from, to Peer) bool              // whether an estimate is lost; nil: never
-	vanish  func(from, to Peer) bool              // whether an estimate is lost and nobody is told; nil: never
-	bulk    func(from, to Peer) Duration          // more of it for estimates; nil: they keep the order
-	latency func(from, to Peer) Duration          // of a message
-	sending Duration                              // from a Send until its Sent
-	mixing  func(p Peer) Duration                 // charged to the block in flight, or the next one
-	learn   func(p Peer, x []float32, steps int)  // local steps in place
-	check   func(Peer, *Machine, Event, []Effect) // after every Step
+	step         func(p Peer, block uint64) Duration   // time of one local step
+	lose         func(from, to Peer) bool              // whether a send of an estimate fails; may be nil
+	loseSilently func(from, to Peer) bool              // whether an estimate is lost silently; may be nil
+	bulk         func(from, to Peer) Duration          // extra latency of estimates, which reorders; may be nil
+	latency      func(from, to Peer) Duration          // of a message
+	sending      Duration                              // from a Send until its Sent
+	mixing       func(p Peer) Duration                 // charged to the block in flight, or the next one
+	learn        func(p Peer, x []float32, steps int)  // local steps in place
+	check        func(Peer, *Machine, Event, []Effect) // after every Step
 
 	dead     map[Peer]bool
 	current  map[[2]Peer]bool // links of the latest graph; nil: of the first
 	cut      map[[2]Peer]bool // links that lose everything
 	arrived  map[[2]Peer]Time // links are first in, first out
 	finish   map[Peer]*item   // the Trained in flight
-	blocks   map[Peer]begun   // what it is of
+	blocks   map[Peer]begun   // the Train in flight
 	debt     map[Peer]Duration
 	planned  map[Peer]Time // of the next Wake
 	mixes    map[Peer]int
@@ -56,7 +55,7 @@ type network struct {
 	longest  map[Peer]Duration // longest time between two closed rounds
 	weights  map[edgeRound]float32
 	messages int
-	last     uint64 // no training after this round: Train is not answered
+	last     uint64 // Train is not answered after this round
 }
 
 type edgeRound struct {
@@ -64,7 +63,7 @@ type edgeRound struct {
 	from, to Peer
 }
 
-// item is an event on its way to a peer.
+// item is a scheduled event or function.
 type item struct {
 	at    Time
 	order int
@@ -93,7 +92,7 @@ func (q *events) Pop() any {
 func newNetwork(t testing.TB, g *topology.Graph, o Options, change func(i int, c *Config)) *network {
 	t.Helper()
 	w := &network{
-		t: t, names: letters(g.N()), graph: g, peers: map[Peer]*Machine{}, configs: map[Peer]Config{},
+		t: t, names: peerNames(g.N()), graph: g, peers: map[Peer]*Machine{}, configs: map[Peer]Config{},
 		step:    func(Peer, uint64) Duration { return 1000 },
 		latency: func(Peer, Peer) Duration { return 10 },
 		sending: 5,
@@ -136,13 +135,13 @@ func (w *network) at(at Time, to Peer, ev Event) *item {
 	return i
 }
 
-// call runs a function of the test at a time.
+// call schedules a function.
 func (w *network) call(at Time, run func()) {
 	w.count++
 	heap.Push(&w.queue, &item{at: at, order: w.count, run: run})
 }
 
-// run handles events until the time or the number of events is over.
+// run handles the events up to a time.
 func (w *network) run(until Time) {
 	w.t.Helper()
 	for w.queue.Len() > 0 && w.queue[0].at <= until {
@@ -154,7 +153,7 @@ func (w *network) run(until Time) {
 			w.feed(i.to, i.ev)
 		}
 		if w.count > 5_000_000 {
-			w.t.Fatal("the network does not come to an end: too many events")
+			w.t.Fatal("too many events: the network is in a livelock")
 		}
 	}
 	w.now = until
@@ -176,7 +175,7 @@ func (w *network) feed(to Peer, ev Event) {
 	}
 }
 
-// wakeAt feeds Wake at the time unless the machine wants it at another one by then.
+// wakeAt schedules a Wake, which is dropped if the machine has postponed it by then.
 func (w *network) wakeAt(to Peer, at Time) {
 	if w.planned[to] == at {
 		return
@@ -192,11 +191,11 @@ func (w *network) wakeAt(to Peer, at Time) {
 	})
 }
 
-func (w *network) record(p Peer, way string, what fmt.Stringer) {
+func (w *network) record(p Peer, direction string, what fmt.Stringer) {
 	if !w.logging {
 		return
 	}
-	line := fmt.Sprintf("%d %s %s %s", w.now, p, way, what)
+	line := fmt.Sprintf("%d %s %s %s", w.now, p, direction, what)
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%d %s", w.hash, line)
 	w.hash = h.Sum64()
@@ -211,7 +210,7 @@ func (w *network) carryOut(p Peer, e Effect) {
 		w.cutShort(p)
 	case CancelTrain:
 		if end := w.finish[p]; end != nil { // else the network is drained, and the block was not begun
-			end.to, end.ev = p, Trained{Block: e.Block} // crosses the cancel
+			end.to, end.ev = p, Trained{Block: e.Block} // arrives despite the cancellation
 			delete(w.finish, p)
 		}
 	case Send:
@@ -259,7 +258,7 @@ func (w *network) cutShort(p Peer) {
 	heap.Fix(&w.queue, f.index)
 }
 
-// learned returns what a block makes of its parameters.
+// learned returns the parameters after a block.
 func (w *network) learned(p Peer, e Train) []float32 {
 	x := slices.Clone(e.Params)
 	if e.Drift == nil && e.Share.Batch == 0 {
@@ -268,7 +267,7 @@ func (w *network) learned(p Peer, e Train) []float32 {
 	}
 	for range e.Steps {
 		if e.Share.Of > 0 {
-			w.learnPooled(x, Share{Size: 1}) // a shard is like any other
+			w.learnPooled(x, Share{Size: 1}) // all shards have the same distribution
 		} else if e.Share.Size > 0 {
 			w.learnPooled(x, e.Share)
 		} else {
@@ -281,7 +280,7 @@ func (w *network) learned(p Peer, e Train) []float32 {
 	return x
 }
 
-// learnPooled does a local step on a part of the pool, in which the data of all peers follow one another.
+// learnPooled does a local step on a range of the pool, which concatenates the data of all peers.
 func (w *network) learnPooled(x []float32, s Share) {
 	start := slices.Clone(x)
 	each := 1 / float64(len(w.names))
@@ -309,7 +308,7 @@ func (w *network) send(from Peer, e Send) {
 		w.at(w.now+Time(w.sending), from, SendFailed{To: e.To, Seq: estimate.Seq})
 		return
 	}
-	if isEstimate && w.vanish != nil && w.vanish(from, e.To) {
+	if isEstimate && w.loseSilently != nil && w.loseSilently(from, e.To) {
 		w.at(w.now+Time(w.sending), from, Sent{To: e.To, Seq: estimate.Seq})
 		return
 	}
@@ -349,7 +348,7 @@ func (w *network) mixed(p Peer, e Mixed) {
 	}
 }
 
-// kill stops a peer; its neighbours notice after a while.
+// kill crashes a peer. Its neighbours receive Left after the delay notice.
 func (w *network) kill(p Peer, notice Duration) {
 	w.dead[p] = true
 	delete(w.finish, p)
@@ -366,7 +365,7 @@ func (w *network) neighbours(p Peer) []Peer {
 	return names
 }
 
-// towards makes every peer walk to a point of its own.
+// towards returns gradient descent on a quadratic loss around each peer's point.
 func towards(rate float32, points map[Peer][]float32) func(Peer, []float32, int) {
 	return func(p Peer, x []float32, steps int) {
 		for range steps {
@@ -389,7 +388,7 @@ func jitter(root uint64, factor map[Peer]float64) func(Peer, uint64) Duration {
 }
 
 var (
-	letters     = fixture.Names
+	peerNames   = fixture.Names
 	ring        = fixture.Ring
 	randomGraph = fixture.RandomGraph
 )

@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// One neighbour says for a while that everybody is at the end of all numbers. Nobody follows it there, and once it
-// counts as others do it is mixed again, whatever the recipe.
-func TestNobodyFollowsABoast(t *testing.T) {
+// No peer follows a neighbour that reports huge counters. The neighbour is mixed again once its counters are
+// plausible.
+func TestHugeCountersAreIgnored(t *testing.T) {
 	t.Parallel()
-	all := every()
+	all := variants()
 	all["shards"] = Options{Recipe: "quorum", Share: ByShards}
 	all["speed"] = Options{Recipe: "dpsgd", Share: BySpeed}
 	for name, o := range all {
@@ -21,7 +21,7 @@ func TestNobodyFollowsABoast(t *testing.T) {
 			Degree: 1 << 20, Work: 1 << 30, Loss: math.MaxFloat32, Params: []float32{1, 2},
 		}})
 		for _, number := range []uint64{math.MaxUint64, math.MaxUint64 - 1, 1 << 41} {
-			for _, message := range boasts(number) {
+			for _, message := range messagesWithCounter(number) {
 				w.at(w.now, "a", Received{From: "b", Message: message})
 			}
 		}
@@ -37,7 +37,7 @@ func TestNobodyFollowsABoast(t *testing.T) {
 		w.run(100_000)
 		for peer, m := range w.peers {
 			if w.rounds[peer] < before[peer]+4 || m.Round() > 1000 {
-				t.Errorf("%s: peer %s closed %d rounds after the boast and is in round %d",
+				t.Errorf("%s: peer %s closed %d rounds after the forged messages and is in round %d",
 					name, peer, w.rounds[peer]-before[peer], m.Round())
 			}
 		}
@@ -51,8 +51,8 @@ func TestNobodyFollowsABoast(t *testing.T) {
 	}
 }
 
-// boasts are one message of each kind.
-func boasts(number uint64) []Message {
+// messagesWithCounter returns messages of every kind with the given round, cycle, version or pass.
+func messagesWithCounter(number uint64) []Message {
 	return []Message{
 		Estimate{Round: number, Seq: 1 << 30, Steps: number, Params: []float32{1, 2}},
 		Intent{Round: number, Include: true},

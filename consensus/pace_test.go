@@ -2,11 +2,11 @@ package consensus
 
 import "testing"
 
-// The first steps of a script may take a hundred times as long as the others, and say nothing about them.
-func TestABlockWithoutATimeLeavesThePace(t *testing.T) {
+// A trainer's warm-up can take a hundred times as long as its later steps.
+func TestUntimedBlockKeepsTheStepTime(t *testing.T) {
 	t.Parallel()
 	m, err := New(Config{
-		Self: "a", Members: letters(1), Graph: ring(1, 0), Params: []float32{0}, Options: Options{Recipe: "dpsgd"},
+		Self: "a", Members: peerNames(1), Graph: ring(1, 0), Params: []float32{0}, Options: Options{Recipe: "dpsgd"},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// every returns each registered recipe and some variants, so that a new recipe gets the common tests.
-func every() map[string]Options {
+// variants returns each registered recipe and some variants, so that a new recipe gets the common tests.
+func variants() map[string]Options {
 	all := map[string]Options{
 		"quorum-grace":   {Recipe: "quorum", GraceFraction: 0.2},
 		"backup-skip":    {Recipe: "backup", Late: Skip},
@@ -58,10 +58,9 @@ func every() map[string]Options {
 	return all
 }
 
-// Nobody hangs: under random delays and with peers dying and coming back, every live peer goes on
-// closing rounds (or, under abort, at least goes on training).
-func TestProgressUnderDeaths(t *testing.T) {
-	for name, o := range every() {
+// Under random delays and crashes, every live peer keeps advancing its round.
+func TestProgressUnderCrashes(t *testing.T) {
+	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) { progress(r, t, o) })

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// spread gives every peer its own first parameters.
+// spread gives every peer different initial parameters.
 func spread(i int, c *Config) {
 	c.Params = []float32{float32(i * i), float32(10 - 3*i)}
 }
@@ -31,7 +31,7 @@ func mean(w *network) []float64 {
 	return sum
 }
 
-// Without training, dpsgd computes W^k x0 exactly, whatever the speeds: it mixes rounds, not times.
+// Without training, lockstep recipes compute W^k x0 at any speeds.
 func TestRoundsArePowersOfTheMatrix(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -85,20 +85,19 @@ func powers(g *topology.Graph, rounds int) [][][]float64 {
 	return all
 }
 
-// agreeing are the recipes whose matrix is symmetric in every round, whoever is slow.
-func agreeing() map[string]Options {
-	all := every()
-	maps.DeleteFunc(all, func(_ string, o Options) bool { return gives(o)&(recipe.Agreed|recipe.Lockstep) == 0 })
+// symmetricVariants returns the variants whose mixing matrix is symmetric in every round.
+func symmetricVariants() map[string]Options {
+	all := variants()
+	maps.DeleteFunc(all, func(_ string, o Options) bool { return traitsOf(o)&(recipe.Agreed|recipe.Lockstep) == 0 })
 	return all
 }
 
-// gives returns what the pieces of a recipe give together.
-func gives(o Options) recipe.Trait { return recipe.Traits(recipe.Complete(o)) }
+func traitsOf(o Options) recipe.Trait { return recipe.Traits(recipe.Complete(o)) }
 
-// Both ends of every edge of a round use the same weight, no row has more than 1 off its diagonal,
-// and nothing of another round is mixed. So the matrix of the round is doubly stochastic.
+// The matrix of every round is doubly stochastic: it is symmetric, the off-diagonal weights of a row sum to at most
+// 1, and only estimates of that round are mixed.
 func TestWeightsAreSymmetric(t *testing.T) {
-	for name, o := range agreeing() {
+	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) {
@@ -133,7 +132,7 @@ func checkMixes(r *rapid.T, p Peer, effects []Effect) {
 			}
 		}
 		if sum > 1 {
-			r.Fatalf("%s gave away %v of itself", p, sum)
+			r.Fatalf("the weights of %s sum to %v", p, sum)
 		}
 		shares := 0.0
 		for _, s := range mixed.Influence {
@@ -151,8 +150,8 @@ func delays(root uint64, longest int) func(a, b Peer) Duration {
 	}
 }
 
-// drain lets everybody close the latest round that anybody is in, and go no further. A peer may be left in it whose
-// neighbour has skipped it: it would hear so from the next block.
+// drain runs until all peers have closed the latest round that any of them is in. A peer may remain in a round that
+// its neighbour skipped, because only the neighbour's next publish would release it.
 func (w *network) drain(r *rapid.T) {
 	last := uint64(0)
 	for _, m := range w.peers {
@@ -170,9 +169,9 @@ func (w *network) drain(r *rapid.T) {
 	}
 }
 
-// Mixing keeps the mean: without training it does not move, in any round that everybody has closed.
+// Without training, the mean is unchanged once all peers have closed the same round.
 func TestMixingKeepsTheMean(t *testing.T) {
-	for name, o := range agreeing() {
+	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) {
@@ -193,7 +192,7 @@ func TestMixingKeepsTheMean(t *testing.T) {
 	}
 }
 
-// rename maps peer i to another name; everything else of the network is the same.
+// renamed runs a network in which peer i is called names[i], and returns the estimates by i.
 func renamed(t *testing.T, o Options, names []Peer, root uint64) map[int][]float32 {
 	g := topology.New(len(names))
 	order := slices.Clone(names)
@@ -220,18 +219,18 @@ func renamed(t *testing.T, o Options, names []Peer, root uint64) map[int][]float
 	return out
 }
 
-// Names do not matter but for the order of sums: relabelled peers give the same result, to rounding.
+// Names affect only the order of sums, and thus only rounding.
 func TestRelabelledPeersPermuteTheResult(t *testing.T) {
 	for _, recipe := range []string{"dpsgd", "quorum", "pulse", "backup", "barrier"} {
 		rapid.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
-			names := rapid.Permutation(letters(n)).Draw(r, "names")
+			names := rapid.Permutation(peerNames(n)).Draw(r, "names")
 			o := Options{Recipe: recipe}
-			one, other := renamed(t, o, letters(n), root), renamed(t, o, names, root)
+			one, other := renamed(t, o, peerNames(n), root), renamed(t, o, names, root)
 			for i := range one {
 				for d := range one[i] {
 					if math.Abs(float64(one[i][d]-other[i][d])) > 1e-3 {
-						r.Fatalf("%s: peer %d: %v as %s, %v as %s", recipe, i, one[i], letters(n)[i], other[i], names[i])
+						r.Fatalf("%s: peer %d: %v as %s, %v as %s", recipe, i, one[i], peerNames(n)[i], other[i], names[i])
 					}
 				}
 			}
@@ -239,9 +238,9 @@ func TestRelabelledPeersPermuteTheResult(t *testing.T) {
 	}
 }
 
-// Only ratios of times matter: all of them doubled, the same rounds close in the same order.
+// Only ratios of times matter: doubling all times leaves the round counts unchanged.
 func TestDoubledTimesKeepTheRounds(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		if o.Share != "" {
 			continue // a share of a time is rounded to whole nanoseconds
 		}
@@ -268,10 +267,9 @@ func TestDoubledTimesKeepTheRounds(t *testing.T) {
 	}
 }
 
-// One seed, one run, to the last line.
 func TestSameSeedSameHash(t *testing.T) {
-	measured(t)
-	for name, o := range every() {
+	skipUnderRace(t)
+	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run := func(root uint64) uint64 {

@@ -8,12 +8,10 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// The paper's (2306.06559): a round ends at the first time at which both ends of an edge have finished
-// that joins two parts of the edges used in this cycle; unfinished peers train on (skip). Ours: the part
-// test in place of the visited test, and that all edges count which the last finisher completes.
+// In 2306.06559, a round ends when both ends of a wanted edge have finished, and unfinished peers train on. Unlike
+// the paper, the reference below wants edges that join two components, and counts all edges that finish together.
 
-// joinNext returns theta and joins the parts over the edges that win the round: those whose later end
-// finishes then, which are several if that end is the same.
+// joinNext returns the closing time theta and joins the components over all edges that finish at that time.
 func joinNext(g *topology.Graph, part []int, finish []Time) Time {
 	theta := Never
 	for _, e := range g.Edges() {
@@ -51,15 +49,15 @@ func TestPathSearchTimes(t *testing.T) {
 			for i := range part {
 				part[i] = i
 			}
-			d := thresholds{n: n, step: drawn(root), late: late}
+			d := thresholds{n: n, step: exponentialSteps(root), late: late}
 			d.next = func(finish []Time) Time { return joinNext(g, part, finish) }
 			d.compare(t, r, g, Options{Recipe: "aau", Late: late}, root)
 		})
 	}
 }
 
-// In every cycle the mixed edges join all peers, so nobody is left out for longer than two cycles.
-func TestPathSearchHearsEverybody(t *testing.T) {
+// Every cycle connects all peers, so each peer is mixed within two cycles.
+func TestPathSearchMixesEveryPeer(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "aau"}, nil)
@@ -93,12 +91,11 @@ func TestPathSearchIsShorterThanATree(t *testing.T) {
 	}
 }
 
-// A peer that pulls to a point of its own and is four times slower counts less, and in full with
-// participation.
+// A slow peer's data are underweighted unless participation corrects for it.
 func TestParticipationInPathSearch(t *testing.T) {
-	measured(t)
-	skip, _ := pull(t, Options{Recipe: "aau"}, 4, 2_000_000)
-	corrected, _ := pull(t, Options{Recipe: "aau", Participation: true}, 4, 2_000_000)
+	skipUnderRace(t)
+	skip, _ := runSkewed(t, Options{Recipe: "aau"}, 4, 2_000_000)
+	corrected, _ := runSkewed(t, Options{Recipe: "aau", Participation: true}, 4, 2_000_000)
 	if skip > 0.7 {
 		t.Errorf("skip: %.3f, want clearly less than 1", skip)
 	}

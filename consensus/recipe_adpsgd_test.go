@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The paper's step: at the end of a block the peer and one neighbour have the average of the two.
-func TestAPairHasItsAverage(t *testing.T) {
+// As in the paper, both partners end an exchange at their average.
+func TestExchangeAveragesAPair(t *testing.T) {
 	w := newNetwork(t, ring(2, 1), Options{Recipe: "adpsgd"}, spread)
 	w.step = func(p Peer, _ uint64) Duration { return map[Peer]Duration{"a": 1000, "b": 50_000}[p] }
 	w.run(1005)
@@ -23,8 +23,7 @@ func TestAPairHasItsAverage(t *testing.T) {
 	}
 }
 
-// Ours: whoever is busy, whatever was learned while an exchange was under way and in whatever order
-// messages arrive, the two moves of an exchange cancel. What is left of the mean's movement is the updates.
+// The two moves of an exchange cancel under any timing, so only updates move the mean.
 func TestExchangesKeepTheMean(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -60,8 +59,7 @@ func TestExchangesKeepTheMean(t *testing.T) {
 	})
 }
 
-// The paper's graph must be bipartite, or peers that wait for one another stop. Here a triangle whose
-// peers all ask at once goes on: nobody waits, one exchange at a time is under way at each.
+// Simultaneous requests on a triangle would deadlock the paper's algorithm, which needs a bipartite graph.
 func TestExchangesDoNotDeadlock(t *testing.T) {
 	w := newNetwork(t, ring(3, 1), Options{Recipe: "adpsgd"}, spread)
 	w.latency = func(Peer, Peer) Duration { return 1700 } // longer than a block
@@ -83,44 +81,42 @@ func TestExchangesDoNotDeadlock(t *testing.T) {
 	}
 }
 
-// exchanging is a machine a that has asked b for an average at 1000, as seq 1.
+// exchanging returns peer a after it has sent request 1 to b at time 1000.
 func exchanging(t *testing.T) *Machine {
 	t.Helper()
 	m, err := New(Config{
-		Self: "a", Members: letters(2), Graph: ring(2, 1), Params: []float32{0},
+		Self: "a", Members: peerNames(2), Graph: ring(2, 1), Params: []float32{0},
 		Options: Options{Recipe: "adpsgd"}, Connected: []Peer{"b"},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.Step(0, Wake{})
-	if got := asked(m.Step(1000, Trained{Block: 1, Params: []float32{4}, Steps: 1})); got != 1 {
-		t.Fatalf("asked %d times", got)
+	if got := countRequests(m.Step(1000, Trained{Block: 1, Params: []float32{4}, Steps: 1})); got != 1 {
+		t.Fatalf("sent %d requests, want 1", got)
 	}
 	return m
 }
 
-// asked counts the averages that effects ask for.
-func asked(effects []Effect) int {
+func countRequests(effects []Effect) int {
 	count := 0
 	for _, e := range effects {
-		if s, ok := e.(Send); ok && isAsk(s) {
+		if s, ok := e.(Send); ok && isRequest(s) {
 			count++
 		}
 	}
 	return count
 }
 
-// isAsk tells whether an estimate asks for an average.
-func isAsk(s Send) bool {
+func isRequest(s Send) bool {
 	e := s.Message.(Estimate)
 	return e.Answer == 0 && e.Weight > 0
 }
 
-// One exchange at a time: the next one begins when this one is answered or will not be.
-func TestLostAnswersAreGivenUp(t *testing.T) {
-	heard := Estimate{Seq: 1, Answer: 1, Weight: halfway, StepTime: 1000, Params: []float32{8}}
-	answer := Received{From: "b", Message: heard}
+// The next request is sent only after the open one is answered, fails or times out.
+func TestOneRequestIsOpenAtATime(t *testing.T) {
+	received := Estimate{Seq: 1, Answer: 1, Weight: requestWeight, StepTime: 1000, Params: []float32{8}}
+	answer := Received{From: "b", Message: received}
 	for name, c := range map[string]struct {
 		before []Event
 		block  uint64 // at whose end the next exchange begins
@@ -135,7 +131,7 @@ func TestLostAnswersAreGivenUp(t *testing.T) {
 			m.Step(1500, ev)
 		}
 		block := uint64(2)
-		for asked(m.Step(Time(1000*block), Trained{Block: block, Params: []float32{4}, Steps: 1})) == 0 && block < 99 {
+		for countRequests(m.Step(Time(1000*block), Trained{Block: block, Params: []float32{4}, Steps: 1})) == 0 && block < 99 {
 			block++
 		}
 		if block != c.block {
@@ -155,20 +151,20 @@ func TestLostAnswersAreGivenUp(t *testing.T) {
 	}
 }
 
-// A partner answers with its estimate from before, once, and greetings are not asked to average. Half of it is promised
-// to its own exchange: it gives half of the rest.
+// A request is answered once, with the estimate before the move. The weight is halved here, because the peer's own
+// request is open.
 func TestPartnersAnswerOnce(t *testing.T) {
 	m := exchanging(t)
-	ask := Received{From: "b", Message: Estimate{Seq: 3, Weight: halfway, StepTime: 1000, Params: []float32{8}}}
-	effects := m.Step(1500, ask)
+	request := Received{From: "b", Message: Estimate{Seq: 3, Weight: requestWeight, StepTime: 1000, Params: []float32{8}}}
+	effects := m.Step(1500, request)
 	s, ok := effects[0].(Send)
 	if e, _ := s.Message.(Estimate); !ok || e.Answer != 3 || e.Params[0] != 4 || e.Weight != 0.25 || m.Params()[0] != 5 {
 		t.Errorf("answered %v and has %v", effects, m.Params())
 	}
 	for name, ev := range map[string]Event{
-		"again":    ask,
-		"older":    Received{From: "b", Message: Estimate{Seq: 2, Weight: halfway, Params: []float32{8}}},
-		"greeting": Received{From: "b", Message: Estimate{Seq: 4, Params: []float32{8}}},
+		"again":      request,
+		"older":      Received{From: "b", Message: Estimate{Seq: 2, Weight: requestWeight, Params: []float32{8}}},
+		"no request": Received{From: "b", Message: Estimate{Seq: 4, Params: []float32{8}}},
 	} {
 		if m.Step(1600, ev); m.Params()[0] != 5 {
 			t.Errorf("%s: moved to %v", name, m.Params())
@@ -176,17 +172,17 @@ func TestPartnersAnswerOnce(t *testing.T) {
 	}
 }
 
-// A newcomer has nothing to average with: whoever asks it is answered, and neither moves.
-func TestNewcomersMoveNobody(t *testing.T) {
+// A joining peer answers a request so that neither partner moves.
+func TestJoiningPeerEchoesRequests(t *testing.T) {
 	m, err := New(Config{
-		Self: "a", Members: letters(3), Graph: ring(3, 1), Params: []float32{0}, Join: true,
+		Self: "a", Members: peerNames(3), Graph: ring(3, 1), Params: []float32{0}, Join: true,
 		Options: Options{Recipe: "adpsgd"}, Connected: []Peer{"b", "c"},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.Step(0, Wake{})
-	effects := m.Step(10, Received{From: "b", Message: Estimate{Seq: 3, Weight: halfway, Params: []float32{8}}})
+	effects := m.Step(10, Received{From: "b", Message: Estimate{Seq: 3, Weight: requestWeight, Params: []float32{8}}})
 	if e, _ := effects[0].(Send).Message.(Estimate); e.Answer != 3 || e.Params[0] != 8 {
 		t.Errorf("answered %v", effects)
 	}
@@ -196,8 +192,8 @@ func TestNewcomersMoveNobody(t *testing.T) {
 	}
 }
 
-// With a constant step the peers that update often decide; in proportion to 1/rate all count alike.
-func TestStepInProportionToRarity(t *testing.T) {
+// A constant step is biased towards fast peers. A step in proportion to slowness is not.
+func TestRateScalingRemovesBias(t *testing.T) {
 	constant := settledMean(t, Options{Recipe: "adpsgd", RateCap: 1}, 4)
 	capped := settledMean(t, Options{Recipe: "adpsgd"}, 4)
 	if constant > 0.4 {
@@ -208,9 +204,8 @@ func TestStepInProportionToRarity(t *testing.T) {
 	}
 }
 
-// Ours: whatever is under way at once, an estimate is made of parts of what there was, none of them negative. Peers
-// that ask one another at the same moment would otherwise swap their estimates, or come to lie outside of them all.
-func TestExchangesStayWithinWhatThereWas(t *testing.T) {
+// Every estimate stays a convex combination of the initial ones, even with concurrent requests.
+func TestExchangesStayInTheConvexHull(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 6).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		recipe := rapid.SampledFrom([]string{"adpsgd", "noloco"}).Draw(r, "recipe")
@@ -218,7 +213,7 @@ func TestExchangesStayWithinWhatThereWas(t *testing.T) {
 			spread(i, c)
 			c.Seed = root
 		})
-		if delay := rapid.IntRange(0, 5000).Draw(r, "delay"); delay > 0 { // 0: all ask at the same moment
+		if delay := rapid.IntRange(0, 5000).Draw(r, "delay"); delay > 0 { // 0: all requests are simultaneous
 			w.latency = delays(root, delay)
 		}
 		largest := float32((n - 1) * (n - 1))
@@ -231,8 +226,7 @@ func TestExchangesStayWithinWhatThereWas(t *testing.T) {
 	})
 }
 
-// Two peers that do everything at the same time agree all the same.
-func TestSimultaneousAsksMeetHalfway(t *testing.T) {
+func TestSimultaneousRequestsAverage(t *testing.T) {
 	w := newNetwork(t, ring(2, 1), Options{Recipe: "adpsgd"}, spread)
 	w.run(1500)
 	for _, p := range w.names {
@@ -242,5 +236,5 @@ func TestSimultaneousAsksMeetHalfway(t *testing.T) {
 	}
 }
 
-// halfway is the Weight of a request.
-const halfway = 0.5
+// requestWeight is the Weight of a request.
+const requestWeight = 0.5

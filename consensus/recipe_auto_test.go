@@ -2,8 +2,7 @@ package consensus
 
 import "testing"
 
-// waitsOf runs five peers, all joined, and returns the longest time that peer a waited after the first rounds, in
-// beats of 1000.
+// waitsOf runs a clique of five and returns the longest wait of peer a after a warm-up, in beats of 1000.
 func waitsOf(t *testing.T, recipe string, step func(p Peer, block uint64) Duration, change func(w *network)) float64 {
 	t.Helper()
 	w := newNetwork(t, ring(5, 2), Options{Recipe: recipe}, nil)
@@ -23,8 +22,8 @@ func waitsOf(t *testing.T, recipe string, step func(p Peer, block uint64) Durati
 	return float64(longest) / 1000
 }
 
-// Peers that are about equally fast wait for each other, so that what is mixed is young.
-func TestAutoMixesYoungEstimates(t *testing.T) {
+// Peers of similar speed wait for each other, which lowers the age of mixed estimates.
+func TestAutoMixesRecentEstimates(t *testing.T) {
 	age := func(recipe string) float64 {
 		w := newNetwork(t, ring(8, 2), Options{Recipe: recipe}, nil)
 		w.step = jitter(3, nil)
@@ -66,10 +65,10 @@ func TestAutoWaitsForNoStraggler(t *testing.T) {
 	}
 }
 
-// A peer of which nothing is heard any more, and whose link seems to be up, is waited for in two rounds at most.
-func TestAutoForgetsWhoFellSilent(t *testing.T) {
+// A silent neighbour on a live link is waited for during at most two beats.
+func TestAutoStopsWaitingForASilentPeer(t *testing.T) {
 	got := waitsOf(t, "auto", func(Peer, uint64) Duration { return 1000 }, func(w *network) {
-		w.vanish = func(from, _ Peer) bool { return from == "e" && w.now > 15_500 }
+		w.loseSilently = func(from, _ Peer) bool { return from == "e" && w.now > 15_500 }
 	})
 	if got > 0.05 {
 		t.Errorf("five beats after a peer fell silent a still waits %.2f beats", got)

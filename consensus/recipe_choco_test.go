@@ -8,40 +8,38 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// The papers' claim: a small part of every difference is enough to reach what whole estimates reach. Ours:
-// without rounds too, beside a peer that is four times slower.
-func TestChocoReachesWhatWholeEstimatesReach(t *testing.T) {
-	measured(t)
+// Sparse differences converge as well as dense estimates, even asynchronously and with a straggler.
+func TestChocoMatchesDenseEstimates(t *testing.T) {
+	skipUnderRace(t)
 	const until = 600_000
 	for _, c := range []vec.Codec{{}, {Kind: vec.TopK, Keep: 0.05}, {Kind: vec.Slim}} {
 		o := Options{Recipe: "choco", Codec: c}
-		p := newPlane(t, o, 0.02)
+		p := newQuadratic(t, o, 0.02)
 		p.step = jitter(3, map[Peer]float64{"a": 4})
 		got := p.settled(until)
 		whole := Options{Recipe: "quorum", Momentum: 0.3, Gamma: p.options.Gamma}
-		q := newPlane(t, whole, 0.02)
+		q := newQuadratic(t, whole, 0.02)
 		q.step = jitter(3, map[Peer]float64{"a": 4})
 		if want := q.settled(until); got > 1.25*want {
-			t.Errorf("%+v settles %.3g from the optimum, whole estimates with the same gamma %.3g", c, got, want)
+			t.Errorf("%+v settles %.3g from the optimum, dense estimates with the same gamma %.3g", c, got, want)
 		}
-		most := 0.61 // of four bytes a value
+		most := 0.61 // bytes per value
 		if c.Keep > 0 {
 			most = 0.2
 		}
-		if each := float64(p.bytes[true]) / float64(p.frames[true]) / planeSize; each > most {
-			t.Errorf("%+v: %.3f bytes a value", c, each)
+		if each := float64(p.bytes[true]) / float64(p.frames[true]) / quadraticSize; each > most {
+			t.Errorf("%+v: %.3f bytes per value", c, each)
 		}
 	}
 }
 
-// Without error feedback nothing comes of it: top values of the estimates themselves (not of differences)
-// leave the others behind for good.
+// Top-k of the estimates themselves never transmits the smaller values.
 func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
-	measured(t)
-	settle := func(forgetful bool) float64 {
-		p := newPlane(t, Options{Recipe: "choco"}, 0.02)
-		if forgetful {
-			p.rebuild(p.options, func(_ Peer, to *engine.Policy) { to.Link = &forgetting{to.Link} })
+	skipUnderRace(t)
+	settle := func(dropFeedback bool) float64 {
+		p := newQuadratic(t, Options{Recipe: "choco"}, 0.02)
+		if dropFeedback {
+			p.rebuild(p.options, func(_ Peer, to *engine.Policy) { to.Link = &noFeedback{to.Link} })
 		}
 		return p.settled(400_000)
 	}
@@ -50,10 +48,10 @@ func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
 	}
 }
 
-// forgetting sends the largest values of the estimate, and zeros for the others.
-type forgetting struct{ engine.Link }
+// noFeedback sends the largest values of the estimate, and zeros for the others.
+type noFeedback struct{ engine.Link }
 
-func (f *forgetting) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, bool) {
+func (f *noFeedback) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, bool) {
 	zero := make([]float32, len(m.Params()))
 	e := m.Last()
 	top := slices.Clone(zero)
@@ -64,8 +62,7 @@ func (f *forgetting) Encode(m *engine.Machine, n *engine.Neighbour) (Estimate, b
 	return e, true
 }
 
-// Members, defaults and what is refused.
-func TestChocoFillsIn(t *testing.T) {
+func TestChocoDefaults(t *testing.T) {
 	o := compose(t, Options{Recipe: "choco"}).Options
 	if o.Codec != (vec.Codec{Kind: vec.TopK, Keep: 0.2}) || o.Gamma < 0.299 || o.Gamma > 0.301 || o.Momentum != 0.3 {
 		t.Errorf("filled in %+v", o)

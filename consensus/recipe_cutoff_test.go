@@ -7,8 +7,7 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// Throughput is what cutoff is for: with peers that are sometimes ten times slower it trains much more than dpsgd,
-// and nothing is lost where all are equally fast. Slow peers do not make the number go down and down.
+// With occasional slow blocks, cutoff has a much higher throughput than dpsgd. Without them it loses none.
 func TestCutoffTrainsMore(t *testing.T) {
 	steps := func(recipe string, slow bool) (sum uint64) {
 		w := newNetwork(t, ring(8, 2), Options{Recipe: recipe}, nil)
@@ -33,8 +32,8 @@ func TestCutoffTrainsMore(t *testing.T) {
 	}
 }
 
-// A peer that is always slow keeps its place: the others do not wait for it, and its word stays in the mixes.
-func TestForecastsLeaveTheSlowBehind(t *testing.T) {
+// A peer that is always slow is mixed but not waited for.
+func TestForecastsDoNotWaitForAStraggler(t *testing.T) {
 	for _, recipe := range []string{"cutoff", "dbw"} {
 		w := newNetwork(t, ring(6, 2), Options{Recipe: recipe}, nil)
 		w.step = jitter(2, map[Peer]float64{"b": 10})
@@ -69,7 +68,7 @@ func TestLatePeerCatchesUp(t *testing.T) {
 		"robust":   {Options{Recipe: "cutoff", Robust: NNA}, 2, 1},
 	} {
 		m, err := New(Config{
-			Self: "a", Members: letters(4), Graph: ring(4, 3), Params: []float32{0}, Options: c.o, Connected: letters(4)[1:],
+			Self: "a", Members: peerNames(4), Graph: ring(4, 3), Params: []float32{0}, Options: c.o, Connected: peerNames(4)[1:],
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -11,14 +11,13 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// The paper's claim (D2, theorem 2 and its remarks): the bias of different data is gone. Plain dpsgd with the
-// same step keeps its peers apart.
+// D2 has no bias from skewed data (theorem 2 of the paper). With the same step, dpsgd does not reach consensus.
 func TestD2IsExact(t *testing.T) {
-	measured(t)
-	exactly(t, Options{Recipe: "d2"}, 1, 1e-3)
-	exactly(t, Options{Recipe: "d2", LocalSteps: 4}, 1, 1e-3)
-	exactly(t, Options{Recipe: "d2"}, 3, 1e-3)
-	if _, apart := pull(t, Options{Recipe: "dpsgd"}, 1, 1_500_000); apart < 0.1 {
+	skipUnderRace(t)
+	checkExact(t, Options{Recipe: "d2"}, 1, 1e-3)
+	checkExact(t, Options{Recipe: "d2", LocalSteps: 4}, 1, 1e-3)
+	checkExact(t, Options{Recipe: "d2"}, 3, 1e-3)
+	if _, apart := runSkewed(t, Options{Recipe: "dpsgd"}, 1, 1_500_000); apart < 0.1 {
 		t.Errorf("dpsgd leaves its peers %.4f apart, want them clearly apart", apart)
 	}
 }
@@ -49,8 +48,8 @@ func circulantWith(t *testing.T, least float64) *topology.Graph {
 	return nil
 }
 
-// The paper's assumption 1: it diverges where W has an eigenvalue of -0.40, and not at -0.32. Compose knows the
-// bound, and so does a peer whose graph has changed to such a one; (I+W)/2 is above it on every graph.
+// As assumption 1 of the paper predicts, D2 diverges at an eigenvalue of -0.40 and not at -0.32. Compose refuses such
+// a graph, and a running peer falls back to (I+W)/2.
 func TestD2NeedsEigenvaluesAboveAThird(t *testing.T) {
 	largest := func(g *topology.Graph, o Options, checked bool) float64 {
 		w := newNetwork(t, g, Options{Recipe: "dpsgd"}, spread)
@@ -72,7 +71,7 @@ func TestD2NeedsEigenvaluesAboveAThird(t *testing.T) {
 		t.Errorf("at -0.40 the largest estimate is %v, want it diverged", got)
 	}
 	if got := largest(bad, full, true); got > 1e3 {
-		t.Errorf("at -0.40, as members have left: the largest estimate is %v", got)
+		t.Errorf("at -0.40 with the fallback, the largest estimate is %v", got)
 	}
 	if _, err := Compose(full, bad); err == nil || !strings.Contains(err.Error(), "eigenvalue -0.4") {
 		t.Errorf("at -0.40: %v", err)
@@ -94,7 +93,7 @@ func TestD2NeedsEigenvaluesAboveAThird(t *testing.T) {
 // The paper's equation, x(t+1) = W (2x(t) - x(t-1) - eta g(t) + eta g(t-1)) after x(1) = W (x(0) - eta g(0)).
 func TestD2FollowsThePaper(t *testing.T) {
 	var last table // x(t-1) - eta g(t-1)
-	follows(t, Options{Recipe: "d2"}, func(x table) table {
+	checkRecurrence(t, Options{Recipe: "d2"}, func(x table) table {
 		now := x.plus(1, x.step())
 		y := now
 		if last != nil {

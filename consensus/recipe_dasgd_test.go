@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The paper's recursion with a delay of one block. When all are equally fast it is x' = W x + D: without
-// training the powers of W, one block late, because what peers start from is told at the end of the first.
+// With equal speeds and a delay of one block, x' = W x + D. Without training that gives the powers of W one block
+// late, because the initial estimates are published after the first block.
 func TestDaSGDIsOneBlockLate(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -35,12 +35,11 @@ func TestDaSGDIsOneBlockLate(t *testing.T) {
 	})
 }
 
-// Nothing that a block learned is lost in the merge, and neighbours are compared with what the block
-// started from: x + D + gamma sum w (rep - x).
+// The merge keeps the whole update and is relative to the block's start: x + D + gamma sum w (rep - x).
 func TestDaSGDKeepsTheBlocksUpdate(t *testing.T) {
 	for gamma, want := range map[float64]float32{0: 2 + 5 + 3*0.5, 1: 2 + 5 + 3*0.5, 0.5: 2 + 5 + 3*0.25} {
 		m, err := New(Config{
-			Self: "a", Members: letters(2), Graph: ring(2, 1), Params: []float32{2},
+			Self: "a", Members: peerNames(2), Graph: ring(2, 1), Params: []float32{2},
 			Options: Options{Recipe: "dasgd", Gamma: gamma}, Connected: []Peer{"b"},
 		})
 		if err != nil {
@@ -53,14 +52,13 @@ func TestDaSGDKeepsTheBlocksUpdate(t *testing.T) {
 			t.Errorf("gamma %v: %v, want %v", gamma, m.Params(), want)
 		}
 		if to := sends(effects, 1); len(to) != 1 || m.engine.Last().Params[0] != want || m.engine.Last().Round != 0 {
-			t.Errorf("gamma %v: told %v: %v", gamma, to, m.engine.Last())
+			t.Errorf("gamma %v: sent to %v: %v", gamma, to, m.engine.Last())
 		}
 	}
 }
 
-// The paper's claim: messages are hidden behind training. With links that take most of a block dpsgd
-// closes half of the rounds, and dasgd, a block later, is closer to the common optimum.
-func TestDaSGDHidesMessages(t *testing.T) {
+// Communication overlaps training. With a latency of almost a block, dasgd closes about twice the rounds of dpsgd.
+func TestDaSGDHidesLatency(t *testing.T) {
 	run := func(recipe string) (rounds uint64, gap float64) {
 		w := newNetwork(t, ring(6, 1), Options{Recipe: recipe}, spread)
 		w.latency = func(Peer, Peer) Duration { return 900 }
@@ -73,16 +71,15 @@ func TestDaSGDHidesMessages(t *testing.T) {
 		return w.peers["a"].Round(), math.Abs(mean(w)[0]-10) + math.Abs(mean(w)[1]-10)
 	}
 	late, lateGap := run("dasgd")
-	inStep, inStepGap := run("dpsgd")
-	if late < 49 || inStep > 27 {
-		t.Errorf("%d rounds by dasgd, %d by dpsgd", late, inStep)
+	lockstep, lockstepGap := run("dpsgd")
+	if late < 49 || lockstep > 27 {
+		t.Errorf("%d rounds by dasgd, %d by dpsgd", late, lockstep)
 	}
-	if lateGap > inStepGap/2 {
-		t.Errorf("after 50 blocks dasgd is %.3f from the optimum, dpsgd %.3f", lateGap, inStepGap)
+	if lateGap > lockstepGap/2 {
+		t.Errorf("after 50 blocks dasgd is %.3f from the optimum, dpsgd %.3f", lateGap, lockstepGap)
 	}
 }
 
-// Ours: with peers of different speed constant weights keep the data of the slow one in the model.
 func TestDaSGDKeepsSlowPeersData(t *testing.T) {
 	if got := settledMean(t, Options{Recipe: "dasgd"}, 4); math.Abs(got-1) > 0.1 {
 		t.Errorf("the average estimate settles at %.3f, the optimum is 1", got)
@@ -105,7 +102,7 @@ func TestDaSGDDelayFollowsTheLatency(t *testing.T) {
 
 func TestDaSGDRestoresAnExchangeInFlight(t *testing.T) {
 	c := Config{
-		Self: "a", Members: letters(2), Graph: ring(2, 1), Params: []float32{0},
+		Self: "a", Members: peerNames(2), Graph: ring(2, 1), Params: []float32{0},
 		Options: Options{Recipe: "dasgd"}, Connected: []Peer{"b"},
 	}
 	m, err := New(c)

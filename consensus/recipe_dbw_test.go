@@ -6,9 +6,9 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// The paper's claim: fewer neighbours are waited for early on than near the optimum.
+// As in the paper, peers wait longer near the optimum.
 func TestWaitsForMoreNearTheOptimum(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	const dimension = 100
 	w := newNetwork(t, ring(9, 4), Options{Recipe: "dbw"}, func(_ int, c *Config) {
 		c.Params = make([]float32, dimension)
@@ -43,7 +43,7 @@ func TestWaitsForMoreNearTheOptimum(t *testing.T) {
 	}
 }
 
-// Updates that are pure noise, as near the optimum, are no reason to wait for everybody.
+// Updates that are pure noise, as near the optimum, do not make a peer wait for all neighbours.
 func TestNoiseDoesNotStallDBW(t *testing.T) {
 	w := newNetwork(t, ring(9, 4), Options{Recipe: "dbw"}, nil)
 	stream := seed.Stream(4, "noise")

@@ -11,8 +11,7 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// The papers' claim: nobody is more than gap_max blocks ahead of a neighbour, whoever is slow and however long
-// messages take; skipping does not break it.
+// No peer leads a neighbour by more than gap_max blocks, at any speeds and latencies, even with skipping.
 func TestGapIsBounded(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -40,8 +39,8 @@ func TestGapIsBounded(t *testing.T) {
 	})
 }
 
-// hopWorld is Hop's random slowness: every block of every peer is six times longer with probability 1/8.
-func hopWorld(t *testing.T, o Options) *network {
+// randomSlowdowns returns a network with Hop's workload: each block is six times longer with probability 1/8.
+func randomSlowdowns(t *testing.T, o Options) *network {
 	w := newNetwork(t, ring(8, 2), o, nil)
 	usual := jitter(7, nil)
 	w.step = func(p Peer, block uint64) Duration {
@@ -54,12 +53,11 @@ func hopWorld(t *testing.T, o Options) *network {
 	return w
 }
 
-// The claims of Hop and DSSP: slowness that comes and goes is hidden behind a gap, so much the better the larger
-// it is; chosen at run time, up to gap_max, it does better than the fixed gap_min.
-func TestGapHidesSlownessThatPasses(t *testing.T) {
-	measured(t)
+// As in Hop and DSSP, a larger gap hides more transient slowness, and a dynamic gap beats a fixed gap_min.
+func TestGapHidesTransientSlowness(t *testing.T) {
+	skipUnderRace(t)
 	blocks := func(o Options) (done uint64) {
-		w := hopWorld(t, o)
+		w := randomSlowdowns(t, o)
 		w.run(2_000_000)
 		for _, m := range w.peers {
 			done += m.Steps()
@@ -70,9 +68,9 @@ func TestGapHidesSlownessThatPasses(t *testing.T) {
 	fixed := blocks(Options{Recipe: "dssp", GapMin: 1, GapMax: 1})
 	chosen := blocks(Options{Recipe: "dssp", GapMin: 1, GapMax: 4})
 	wide := blocks(Options{Recipe: "dssp", GapMin: 4, GapMax: 4})
-	t.Logf("in step %d, gap 1 %d, gap 1 to 4 %d, gap 4 %d", step, fixed, chosen, wide)
+	t.Logf("lockstep %d, gap 1 %d, gap 1 to 4 %d, gap 4 %d", step, fixed, chosen, wide)
 	if fixed < step*11/10 || chosen < fixed*11/10 || wide < chosen {
-		t.Errorf("in step %d blocks, gap 1 %d, gap 1 to 4 %d, gap 4 %d", step, fixed, chosen, wide)
+		t.Errorf("lockstep %d blocks, gap 1 %d, gap 1 to 4 %d, gap 4 %d", step, fixed, chosen, wide)
 	}
 }
 
@@ -85,10 +83,9 @@ func TestSlowMajoritySkips(t *testing.T) {
 	}
 }
 
-// Hop's claim, and the known bad set: a bound alone brings everybody to the speed of a peer that is always slow;
-// one that skips holds nobody up while it is not slower than gap_max.
+// As in Hop, a bound alone slows all peers to a permanent straggler's speed, and skipping prevents that.
 func TestSkippingFreesTheOthersFromAStraggler(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	blocks := func(o Options) (others, slow uint64) {
 		complete := recipe.Complete(o)
 		complete.MaxSkip = o.MaxSkip
@@ -110,8 +107,8 @@ func TestSkippingFreesTheOthersFromAStraggler(t *testing.T) {
 	}
 }
 
-// A peer that was away holds its neighbours up for one block of its own, however far behind it is.
-func TestPeerThatWasAwayJoinsAtOnce(t *testing.T) {
+// A reconnected peer delays its neighbours for one of its blocks, however far behind it is.
+func TestReconnectedPeerSkipsAhead(t *testing.T) {
 	w := newNetwork(t, ring(5, 1), Options{Recipe: "dssp", MaxSkip: 1, GapMax: 1}, nil)
 	others := w.neighbours("b")
 	w.run(10_000)
@@ -139,8 +136,6 @@ func TestPeerThatWasAwayJoinsAtOnce(t *testing.T) {
 	}
 }
 
-// Ours: the mix is that of the newest estimates, so the optimum stays where it is although one peer updates four
-// times less, and that peer alone has another optimum.
 func TestSkippingKeepsSlowPeersData(t *testing.T) {
 	if got := settledMean(t, Options{Recipe: "dssp"}, 4); math.Abs(got-1) > 0.15 {
 		t.Errorf("the average estimate settles at %.3f, the optimum is 1", got)

@@ -11,17 +11,13 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// The paper's (Xiong, Yan, Singh, Li 2021, 2102.06280): a round ends at theta, the first time at which both ends
-// of a tree edge have finished that was not used in this cycle; whoever has finished mixes by Metropolis weights
-// on the active edges; a cycle uses the whole tree, so the union of its rounds is connected; and rounds are
-// shorter than when everybody waits for all. Ours: what the late do (the paper leaves it open), trees that are
-// agreed on without a sequencer (agreement_test.go), and that all edges count which the last finisher completes.
+// In 2102.06280, a round ends at theta, when both ends of an unused tree edge have finished. The paper leaves open
+// what late peers do. The reference below also counts all edges that finish together.
 
-// thresholds computes the closing times of the threshold rule from its definition: theta(k) is the
-// first time at which both ends of a tree edge that was not used in this cycle have finished.
+// thresholds is a reference that computes closing times without messages.
 type thresholds struct {
 	n     int
-	next  func(finish []Time) Time // theta, given when everybody finishes
+	next  func(finish []Time) Time // theta, given each peer's finishing time
 	step  func(p Peer, block uint64) Duration
 	block []uint64
 	late  Late
@@ -29,7 +25,7 @@ type thresholds struct {
 
 // run returns theta of the first rounds.
 func (d *thresholds) run(rounds int) []Time {
-	names := letters(d.n)
+	names := peerNames(d.n)
 	finish := make([]Time, d.n)
 	d.block = make([]uint64, d.n)
 	begin := func(i int, at Time) {
@@ -52,8 +48,7 @@ func (d *thresholds) run(rounds int) []Time {
 	return all
 }
 
-// useNext returns theta and uses up the edges that win the round: those whose later end finishes then,
-// which are several if that end is the same.
+// useNext returns theta and marks all tree edges that finish at that time.
 func useNext(tree []topology.Edge, used map[topology.Edge]bool, finish []Time) Time {
 	theta := Never
 	for _, e := range tree {
@@ -78,14 +73,14 @@ func TestThresholdTimes(t *testing.T) {
 			n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 			g := randomGraph(root, n)
 			tree, used := topology.SpanningTree(g, func(int) bool { return false }), map[topology.Edge]bool{}
-			d := thresholds{n: n, step: drawn(root), late: late}
+			d := thresholds{n: n, step: exponentialSteps(root), late: late}
 			d.next = func(finish []Time) Time { return useNext(tree, used, finish) }
 			d.compare(t, r, g, Options{Recipe: "dybw", Late: late}, root)
 		})
 	}
 }
 
-// compare fails unless somebody closed every round at its time.
+// compare fails unless some peer closes each round at the reference time.
 func (d *thresholds) compare(t *testing.T, r *rapid.T, g *topology.Graph, o Options, root uint64) {
 	want := d.run(12)
 	closed := map[Time]bool{}
@@ -96,16 +91,16 @@ func (d *thresholds) compare(t *testing.T, r *rapid.T, g *topology.Graph, o Opti
 	}
 	for k, theta := range want {
 		if !closed[theta/10_000] && !closed[(theta+5000)/10_000] {
-			r.Fatalf("%s, late %s: nobody closed round %d at %d", o.Recipe, o.Late, k, theta)
+			r.Fatalf("%s, late %s: no peer closed round %d at %d", o.Recipe, o.Late, k, theta)
 		}
 	}
 }
 
-// Under carry nobody skips or loses a block: t_i(k) of the theorem, by its recursion.
+// Under carry, closing times follow the recursion for t_i(k) in the paper's theorem.
 func TestCarryTimes(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
-		g, step := randomGraph(root, n), drawn(root)
+		g, step := randomGraph(root, n), exponentialSteps(root)
 		tree := topology.SpanningTree(g, func(int) bool { return false })
 		got := closings(t, g, Options{Recipe: "dybw", Late: Carry}, root, 60_000_000)
 		begun := make([]Time, n)
@@ -113,10 +108,10 @@ func TestCarryTimes(t *testing.T) {
 		for round := range 12 {
 			finish := make([]Time, n)
 			for i := range finish {
-				finish[i] = begun[i] + Time(step(letters(n)[i], uint64(round+1)))
+				finish[i] = begun[i] + Time(step(peerNames(n)[i], uint64(round+1)))
 			}
 			theta := useNext(tree, used, finish)
-			for i, p := range letters(n) {
+			for i, p := range peerNames(n) {
 				begun[i] = max(finish[i], theta)
 				near(r, fmt.Sprintf("%s, round %d", p, round), got[p][round], begun[i])
 			}
@@ -131,7 +126,7 @@ func TestEveryCycleUsesTheTree(t *testing.T) {
 		g := randomGraph(root, n)
 		tree := topology.SpanningTree(g, func(int) bool { return false })
 		w := newNetwork(t, g, Options{Recipe: "dybw"}, nil)
-		w.step = drawn(root)
+		w.step = exponentialSteps(root)
 		w.latency = func(Peer, Peer) Duration { return 1 }
 		mixed := map[[2]Peer]uint64{}
 		w.check = func(p Peer, _ *Machine, _ Event, effects []Effect) {
@@ -155,10 +150,10 @@ func TestEveryCycleUsesTheTree(t *testing.T) {
 	})
 }
 
-// Mean duration of a round of the threshold rule relative to a global barrier: six peers, a ring with
-// three chords, exponential steps (other graphs and paths for trees: abort .373, carry .689, skip .378).
+// The mean round time relative to a global barrier, for six peers with exponential step times. The expected ratios
+// come from other graphs and trees, hence the tolerance.
 func TestRoundTimesOfTheThresholdRule(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	g := ring(6, 1)
 	for _, e := range [][2]int{{0, 3}, {1, 4}, {2, 5}} {
 		if err := g.Add(e[0], e[1], 1); err != nil {
@@ -201,11 +196,10 @@ func roundTime(t *testing.T, g *topology.Graph, o Options) float64 {
 	return float64(done) / rounds
 }
 
-// A cycle is of one member list. A peer may be saved after it has got another list and before it has looked at the
-// cycle again: what it used then is nothing that the new list knows.
+// A checkpoint taken right after Rewired must not hold edges whose vertices refer to the old member list.
 func TestCyclesOfOtherListsAreNotSaved(t *testing.T) {
 	m, err := New(Config{
-		Self: "b", Members: letters(3), Graph: ring(3, 1), Params: []float32{0},
+		Self: "b", Members: peerNames(3), Graph: ring(3, 1), Params: []float32{0},
 		Options: Options{Recipe: "dybw"}, Connected: []Peer{"a", "c"},
 	})
 	if err != nil {
@@ -218,6 +212,6 @@ func TestCyclesOfOtherListsAreNotSaved(t *testing.T) {
 	}
 	m.Step(2, Rewired{Epoch: 7, Members: []Peer{"b", "c"}, Graph: ring(2, 1)})
 	if tree := m.State().Tree; len(tree.Used) != 0 || tree.Open != 4 {
-		t.Errorf("saved of another list: %+v", tree)
+		t.Errorf("saved edges of the old member list: %+v", tree)
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// uneven is a network of 16 peers, three of them four times slower, each of which walks to a point of its
-// own.
+// uneven is a network of 16 peers with different local optima, three of them four times slower.
 type uneven struct {
 	*network
 	points map[Peer][]float32
@@ -17,10 +16,10 @@ type uneven struct {
 func newUneven(t *testing.T, o Options) uneven {
 	t.Helper()
 	u := uneven{points: map[Peer][]float32{}}
-	u.network = newNetwork(t, ring(16, 2), o, func(_ int, c *Config) { c.Params = make([]float32, siegeParams) })
+	u.network = newNetwork(t, ring(16, 2), o, func(_ int, c *Config) { c.Params = make([]float32, pointSize) })
 	for _, p := range u.names {
 		stream := seed.Stream(5, "point", string(p))
-		for range siegeParams {
+		for range pointSize {
 			u.points[p] = append(u.points[p], float32(stream.NormFloat64()))
 		}
 	}
@@ -32,7 +31,7 @@ func newUneven(t *testing.T, o Options) uneven {
 // bias returns the squared distance of the average estimate to the average of the points.
 func (u uneven) bias() float64 {
 	sum := 0.0
-	for i := range siegeParams {
+	for i := range pointSize {
 		d := 0.0
 		for _, p := range u.names {
 			d += float64(u.peers[p].Params()[i]-u.points[p][i]) / 16
@@ -42,11 +41,9 @@ func (u uneven) bias() float64 {
 	return sum
 }
 
-// The paper's claim (FedNova): with unequal numbers of local steps the plain average is that of another
-// problem, and updates divided by their steps solve the right one. Ours: the usual steps are those of the
-// neighbourhood.
+// As FedNova shows, unequal numbers of local steps bias the average, and normalising the updates removes the bias.
 func TestUnequalWorkMovesTheOptimum(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	bias := map[string]float64{}
 	for name, o := range map[string]Options{
 		"plain":      {Recipe: "dpsgd", Budget: 8000},
@@ -56,7 +53,7 @@ func TestUnequalWorkMovesTheOptimum(t *testing.T) {
 		"local":      {Recipe: "local", Budget: 8000, Weights: Constant},
 	} {
 		u := newUneven(t, o)
-		u.run(12_000_000) // in step with a peer four times slower this is a quarter of the others' rounds
+		u.run(12_000_000) // long enough for lockstep with the slow peers
 		bias[name] = u.bias()
 		t.Logf("%s: %.2g", name, bias[name])
 	}
@@ -70,9 +67,9 @@ func TestUnequalWorkMovesTheOptimum(t *testing.T) {
 	}
 }
 
-// PR-SGD: a block of eight steps sends an eighth of the messages, and the network learns as fast.
+// As in PR-SGD, blocks of eight steps need about an eighth of the messages at the same throughput.
 func TestLocalSendsAnEighth(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	run := func(o Options) uneven {
 		u := newUneven(t, o)
 		u.run(1_000_000)

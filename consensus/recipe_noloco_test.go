@@ -8,12 +8,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The paper's outer step with one pair: v = a v + b D, x += v, and each of the two moves by half of b times what is
-// between their slow weights, which enters the velocity too.
+// The outer step is v = a v + b D, x += v. An exchange moves both x and v by b/2 times the difference.
 func TestOuterStepOfAPair(t *testing.T) {
 	o := Options{Recipe: "noloco", LocalSteps: 3, OuterRate: 0.5, OuterMoment: 0.25, RateCap: 1}
 	m, err := New(Config{
-		Self: "a", Members: letters(2), Graph: ring(2, 1), Params: []float32{0}, Options: o, Connected: []Peer{"b"},
+		Self: "a", Members: peerNames(2), Graph: ring(2, 1), Params: []float32{0}, Options: o, Connected: []Peer{"b"},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -32,17 +31,17 @@ func TestOuterStepOfAPair(t *testing.T) {
 	at("a block of 8", 4, 4) // b D
 	m.Step(1100, Received{From: "b", Message: Estimate{Seq: 1, Answer: 1, Weight: 0.25, Params: []float32{20}}})
 	at("an answer", 8, 8) // 0.25 (20-4)
-	m.Step(1200, Received{From: "b", Message: Estimate{Seq: 2, Weight: halfway, Params: []float32{-8}}})
-	at("an ask", 4, 4)
-	train(2000, 2, 4) // trained from 4: nothing learned
-	at("a block of nothing", 5, 1)
+	m.Step(1200, Received{From: "b", Message: Estimate{Seq: 2, Weight: requestWeight, Params: []float32{-8}}})
+	at("a request", 4, 4)
+	train(2000, 2, 4) // a zero update
+	at("a zero update", 5, 1)
 	if !slices.Equal(m.State().Vectors["velocity"], []float32{1}) {
 		t.Errorf("saved velocity: %v", m.State().Vectors["velocity"])
 	}
 }
 
-// Ours: exchanges keep the mean of the slow weights and that of the velocities, whoever is busy and however long
-// messages take; so without training the mean ends where its velocity carries it, x + a/(1-a) v.
+// Exchanges preserve the means of the slow weights and of the velocities. Without training, the mean of x + a/(1-a) v
+// is therefore constant.
 func TestExchangesKeepTheMeanOfSlowWeights(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -72,19 +71,18 @@ func TestExchangesKeepTheMeanOfSlowWeights(t *testing.T) {
 	})
 }
 
-// The paper's pairs are uniform, and pairs of whoever is ready make classes of one speed that never mix: here
-// every peer asks each of its neighbours equally often, whoever is slow.
+// Partners are uniform regardless of speed. Pairing only idle peers would form groups that never mix.
 func TestPartnersAreDrawnWhateverTheirSpeed(t *testing.T) {
 	w := newNetwork(t, ring(6, 2), Options{Recipe: "noloco", LocalSteps: 2}, nil)
 	w.step = jitter(2, map[Peer]float64{"b": 6, "c": 6})
-	asks := map[Peer]map[Peer]int{}
+	requests := map[Peer]map[Peer]int{}
 	w.check = func(p Peer, _ *Machine, _ Event, effects []Effect) {
 		for _, e := range effects {
-			if s, ok := e.(Send); ok && isAsk(s) {
-				if asks[p] == nil {
-					asks[p] = map[Peer]int{}
+			if s, ok := e.(Send); ok && isRequest(s) {
+				if requests[p] == nil {
+					requests[p] = map[Peer]int{}
 				}
-				asks[p][s.To]++
+				requests[p][s.To]++
 			}
 		}
 	}
@@ -92,10 +90,10 @@ func TestPartnersAreDrawnWhateverTheirSpeed(t *testing.T) {
 	for _, p := range w.names {
 		sum := 0
 		for _, n := range w.neighbours(p) {
-			sum += asks[p][n]
+			sum += requests[p][n]
 		}
 		for _, n := range w.neighbours(p) {
-			share := float64(asks[p][n]) / float64(sum)
+			share := float64(requests[p][n]) / float64(sum)
 			if math.Abs(share-0.25) > 4*math.Sqrt(0.25*0.75/float64(sum)) {
 				t.Errorf("%s asked %s in %.2f of its %d exchanges, want a quarter", p, n, share, sum)
 			}
@@ -103,8 +101,7 @@ func TestPartnersAreDrawnWhateverTheirSpeed(t *testing.T) {
 	}
 }
 
-// The paper's claims: a message each way in many local steps, and outer momentum gets there sooner than averages
-// in pairs alone.
+// As in the paper, outer momentum converges faster than pairwise averaging alone, with as few messages.
 func TestOuterMomentumIsFaster(t *testing.T) {
 	left := func(o Options) (gap float64, sent int) {
 		w := newNetwork(t, ring(6, 1), o, nil)
@@ -126,7 +123,7 @@ func TestOuterMomentumIsFaster(t *testing.T) {
 	}
 }
 
-// Ours: with updates in proportion to 1/rate the optimum stays nearly where it is; without, the fast decide.
+// Scaling updates by slowness removes most of the bias towards fast peers.
 func TestNolocoKeepsTheOptimum(t *testing.T) {
 	const slower = 2
 	scaled := settledMean(t, Options{Recipe: "noloco", LocalSteps: 2}, slower)

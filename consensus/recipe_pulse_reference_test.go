@@ -9,23 +9,22 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// pulseTwin is the proposed default of the study written down once more, from its definition: one loop
-// over the next thing that happens in a network whose messages take no time and whose mixing is free.
-type pulseTwin struct {
+// pulseReference implements pulse independently, from its definition, with no latency and no cost of mixing.
+type pulseReference struct {
 	g     *topology.Graph
 	step  func(Peer, uint64) Duration
 	train func(i int, x float64) float64
 	now   float64
-	peers []*pulseTwinPeer
+	peers []*pulsePeer
 }
 
-type pulseTwinPeer struct {
-	x, said     float64
-	saidAt      float64
+type pulsePeer struct {
+	x, sent     float64
+	sentAt      float64
 	seq         int
 	used        map[int]int
 	s           float64 // moving average of the time of a step; 0: not measured
-	told        float64 // s as told with the last publish
+	reported    float64 // s at the last publish
 	m, beat     float64
 	block       uint64
 	began, ends float64
@@ -38,22 +37,22 @@ type pulseTwinPeer struct {
 	limit       float64
 }
 
-func newPulseTwin(g *topology.Graph, step func(Peer, uint64) Duration, train func(int, float64) float64) *pulseTwin {
-	w := &pulseTwin{g: g, step: step, train: train}
+func newPulseReference(g *topology.Graph, step func(Peer, uint64) Duration, train func(int, float64) float64) *pulseReference {
+	w := &pulseReference{g: g, step: step, train: train}
 	for range g.N() {
-		w.peers = append(w.peers, &pulseTwinPeer{used: map[int]int{}, due: math.Inf(1), ends: math.Inf(1)})
+		w.peers = append(w.peers, &pulsePeer{used: map[int]int{}, due: math.Inf(1), ends: math.Inf(1)})
 	}
 	return w
 }
 
 // median is the upper median of the step times that peer i knows.
-func (w *pulseTwin) median(i int) float64 {
+func (w *pulseReference) median(i int) float64 {
 	var all []float64
 	if s := w.peers[i].s; s > 0 {
 		all = append(all, s)
 	}
 	for _, j := range w.g.Neighbours(i) {
-		if s := w.peers[j].told; s > 0 {
+		if s := w.peers[j].reported; s > 0 {
 			all = append(all, s)
 		}
 	}
@@ -64,7 +63,7 @@ func (w *pulseTwin) median(i int) float64 {
 	return all[len(all)/2]
 }
 
-func (w *pulseTwin) learnBeat(i int) {
+func (w *pulseReference) learnBeat(i int) {
 	p := w.peers[i]
 	if p.m == 0 && p.block > 0 {
 		if p.m = w.median(i); p.m > 0 {
@@ -74,7 +73,7 @@ func (w *pulseTwin) learnBeat(i int) {
 	}
 }
 
-func (w *pulseTwin) begin(i int) {
+func (w *pulseReference) begin(i int) {
 	p := w.peers[i]
 	p.block++
 	p.began, p.snapshot, p.waits = w.now, p.x, false
@@ -84,12 +83,12 @@ func (w *pulseTwin) begin(i int) {
 	if p.beat > 0 && p.s > 0 {
 		p.steps = min(max(int(p.beat/p.s+0.3), 1), 64)
 	}
-	p.ends = w.now + float64(w.step(letters(w.g.N())[i], p.block))*float64(p.steps)
+	p.ends = w.now + float64(w.step(peerNames(w.g.N())[i], p.block))*float64(p.steps)
 }
 
-func (w *pulseTwin) publish(i int) {
+func (w *pulseReference) publish(i int) {
 	p := w.peers[i]
-	p.said, p.saidAt, p.told = p.x, w.now, p.s
+	p.sent, p.sentAt, p.reported = p.x, w.now, p.s
 	p.seq++
 	for _, j := range w.g.Neighbours(i) {
 		if !w.peers[j].waits {
@@ -98,23 +97,23 @@ func (w *pulseTwin) publish(i int) {
 	}
 }
 
-func (w *pulseTwin) mix(i int) {
+func (w *pulseReference) mix(i int) {
 	p := w.peers[i]
 	x := p.x
 	m := w.median(i)
 	for _, j := range w.g.Neighbours(i) {
 		o := w.peers[j]
 		weight := topology.Weight(w.g.Degree(i), w.g.Degree(j))
-		if age := w.now - o.saidAt; m > 0 && age > 2*m {
+		if age := w.now - o.sentAt; m > 0 && age > 2*m {
 			weight /= 1 + (age-2*m)/m
 		}
-		x += weight * (o.said - p.x)
+		x += weight * (o.sent - p.x)
 		p.used[j] = o.seq
 	}
 	p.x = x
 }
 
-func (w *pulseTwin) done(i int) {
+func (w *pulseReference) done(i int) {
 	p := w.peers[i]
 	learned := p.snapshot
 	for range p.steps {
@@ -146,7 +145,7 @@ func (w *pulseTwin) done(i int) {
 	w.publish(i)
 }
 
-func (w *pulseTwin) pulse(i int) {
+func (w *pulseReference) pulse(i int) {
 	p := w.peers[i]
 	if p.due += p.beat; p.due <= w.now {
 		p.due = w.now + p.beat
@@ -159,8 +158,8 @@ func (w *pulseTwin) pulse(i int) {
 	w.mix(i)
 }
 
-// close mixes and goes on if peer i has waited enough.
-func (w *pulseTwin) close(i int) bool {
+// close mixes and begins the next block if the wait of peer i is over.
+func (w *pulseReference) close(i int) bool {
 	p := w.peers[i]
 	fresh := 0
 	for _, j := range w.g.Neighbours(i) {
@@ -176,7 +175,7 @@ func (w *pulseTwin) close(i int) bool {
 	return true
 }
 
-func (w *pulseTwin) run(until float64) {
+func (w *pulseReference) run(until float64) {
 	for i, p := range w.peers {
 		p.ends = float64(startOf(i))
 	}
@@ -194,7 +193,7 @@ func (w *pulseTwin) run(until float64) {
 		if at > until {
 			return
 		}
-		w.now = max(w.now, at) // a beat that was learned late may be due since
+		w.now = max(w.now, at) // a pulse may be overdue when the beat becomes known
 		switch p := w.peers[next]; {
 		case p.waits:
 		case p.block == 0:
@@ -210,25 +209,24 @@ func (w *pulseTwin) run(until float64) {
 	}
 }
 
-// startOf spreads the starts: beats that begin together would tie for ever.
+// startOf staggers the starts to avoid ties.
 func startOf(i int) Time { return Time(137_031 * i) }
 
-// The machine does what the definition says, with peers up to twelve times slower. The seeds are fixed:
-// the machine counts whole nanoseconds, and a ratio that falls on one of the recipe's limits to the
-// nanosecond would part the two.
-func TestPulseTwin(t *testing.T) {
+// The seeds are fixed: the machine rounds to nanoseconds, so a ratio exactly at a threshold would separate it from
+// the reference.
+func TestPulseMatchesReference(t *testing.T) {
 	for root := range uint64(80) {
 		stream := seed.Stream(root, "pulse twin")
 		n := 2 + stream.IntN(7)
 		g := randomGraph(root, n)
-		law := jitter(root, map[Peer]float64{"b": 1 + 11*stream.Float64(), "c": 0.3 + 3*stream.Float64()})
-		step := func(p Peer, block uint64) Duration { return 1000 * law(p, block) }
+		draw := jitter(root, map[Peer]float64{"b": 1 + 11*stream.Float64(), "c": 0.3 + 3*stream.Float64()})
+		step := func(p Peer, block uint64) Duration { return 1000 * draw(p, block) }
 		points := map[Peer][]float32{}
-		for i, p := range letters(n) {
+		for i, p := range peerNames(n) {
 			points[p] = []float32{float32(3 * i)}
 		}
 		train := func(i int, x float64) float64 { return x + 0.05*(float64(3*i)-x) }
-		twin := newPulseTwin(g, step, train)
+		reference := newPulseReference(g, step, train)
 		w := newNetwork(t, g, Options{Recipe: "pulse"}, func(_ int, c *Config) { c.Params = []float32{0} })
 		w.step, w.learn = step, towards(0.05, points)
 		w.latency = func(Peer, Peer) Duration { return 1 }
@@ -238,14 +236,14 @@ func TestPulseTwin(t *testing.T) {
 			w.at(startOf(i), p, Wake{})
 		}
 		w.run(20_000_000)
-		twin.run(20_000_000)
+		reference.run(20_000_000)
 		for i, p := range w.names {
-			m, o := w.peers[p], twin.peers[i]
-			if d := int(m.engine.Seq()) - o.seq; d < -1 || d > 1 { // the end may cut between the two
-				t.Errorf("seed %d: %s published %d times, its twin %d", root, p, m.engine.Seq(), o.seq)
+			m, o := w.peers[p], reference.peers[i]
+			if d := int(m.engine.Seq()) - o.seq; d < -1 || d > 1 { // the run may end between the two publishes
+				t.Errorf("seed %d: %s published %d times, the reference %d", root, p, m.engine.Seq(), o.seq)
 			}
 			if x := float64(m.Params()[0]); math.Abs(x-o.x) > 0.05*(1+math.Abs(o.x)) {
-				t.Errorf("seed %d: %s is at %v, its twin at %v", root, p, x, o.x)
+				t.Errorf("seed %d: %s is at %v, the reference at %v", root, p, x, o.x)
 			}
 		}
 	}

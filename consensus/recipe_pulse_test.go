@@ -16,7 +16,7 @@ func TestPulseIsQuorumWithoutStragglers(t *testing.T) {
 		run := func(o Options) []string {
 			w := newNetwork(t, ring(8, 2), o, spread)
 			w.step = func(p Peer, block uint64) Duration {
-				return 950 + jitter(root, nil)(p, block)/20 // within 5 %, so nobody counts as slower
+				return 950 + jitter(root, nil)(p, block)/20 // within 5%, so no peer counts as slow
 			}
 			w.learn = towards(0.1, map[Peer][]float32{"a": {1, 1}, "d": {5, -1}})
 			w.logging = true
@@ -74,8 +74,8 @@ func TestPiecesSumToTheScaledUpdate(t *testing.T) {
 	}
 }
 
-// What is left of a slow peer's pieces is not for itself: alone it would jump many times as far as it has learned.
-func TestPiecesEndWithTheNeighbours(t *testing.T) {
+// A peer without neighbours drops its remaining pieces, because no mix would scale them down.
+func TestIsolatedPeerDropsItsPieces(t *testing.T) {
 	w := slowNetwork(t, Options{Recipe: "pulse"}, 6)
 	w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) }
 	m := w.peers["d"]
@@ -119,11 +119,11 @@ func TestPulsesKeepTheBeat(t *testing.T) {
 	}
 }
 
-// Mixing that eats the beat must not starve training: blocks of peers 30 and 60 times slower end.
+// Expensive mixing must not starve the training of very slow peers.
 func TestPulseDoesNotStarve(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	for _, factor := range []float64{10, 30, 60} {
-		for _, cost := range []Duration{20, 100, 600} { // per own step of 1000, so 60 times: 36 beats a mix
+		for _, cost := range []Duration{20, 100, 600} { // per 1000 of the peer's step time
 			w := slowNetwork(t, Options{Recipe: "pulse"}, factor)
 			w.mixing = func(p Peer) Duration {
 				if p == "d" {
@@ -142,7 +142,7 @@ func TestPulseDoesNotStarve(t *testing.T) {
 }
 
 // With MaxPieces 1 nothing is scaled; with Jump everything is added at once.
-func TestPartsOfPulseSwitchOff(t *testing.T) {
+func TestPulseAblations(t *testing.T) {
 	push := func(o PulseOptions) []float32 {
 		w := slowNetwork(t, Options{Recipe: "pulse", Pulse: &o}, 6)
 		var jumps []float32
@@ -171,8 +171,8 @@ func TestPartsOfPulseSwitchOff(t *testing.T) {
 	}
 }
 
-// The straggler is named, once, by itself and by its neighbours.
-func TestStragglerIsNamed(t *testing.T) {
+// The straggler and each of its neighbours report it once.
+func TestStragglerIsReported(t *testing.T) {
 	w := slowNetwork(t, Options{Recipe: "quorum"}, 5)
 	w.logging = true
 	w.run(60_000)
@@ -181,10 +181,10 @@ func TestStragglerIsNamed(t *testing.T) {
 		if strings.Contains(line, "straggling peer=d") {
 			named++
 		} else if strings.Contains(line, "straggling") {
-			t.Errorf("somebody else is called a straggler: %s", line)
+			t.Errorf("another peer is reported: %s", line)
 		}
 	}
 	if named != 5 { // d and its four neighbours
-		t.Errorf("named %d times, want 5", named)
+		t.Errorf("reported %d times, want 5", named)
 	}
 }

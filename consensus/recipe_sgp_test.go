@@ -13,14 +13,14 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Mass is neither made nor lost: what peers have, and what was given and not counted, adds up to N.
+// The mass at peers and in transit is constant.
 func TestPushSumKeepsItsMass(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "sgp"}, spread)
 		w.step, w.latency = jitter(root, map[Peer]float64{"b": 4}), delays(root, 3000)
 		count, every := 0, rapid.IntRange(2, 9).Draw(r, "lost")
-		w.vanish = func(Peer, Peer) bool { count++; return count%every == 0 }
+		w.loseSilently = func(Peer, Peer) bool { count++; return count%every == 0 }
 		w.run(200_000)
 		weight, sum, want := 0.0, 0.0, 0.0
 		for i, p := range w.names {
@@ -29,8 +29,8 @@ func TestPushSumKeepsItsMass(t *testing.T) {
 			weight, sum = weight+mass, sum+mass*float64(m.Params()[0])
 			want += float64(i * i)
 			for _, n := range m.engine.Neighbours() {
-				way := w.inTransit(p, n.Name)
-				weight, sum = weight+way.Weight, sum+first(way.Vector)
+				transit := w.inTransit(p, n.Name)
+				weight, sum = weight+transit.Weight, sum+first(transit.Vector)
 			}
 		}
 		if math.Abs(weight-float64(n)) > 1e-9 || math.Abs(sum-want) > 1e-4*max(1, want) {
@@ -46,13 +46,12 @@ func first(x []float32) float64 {
 	return float64(x[0])
 }
 
-// Whoever is slow, the optimum stays: mass gathers in proportion to 1/rate, and updates count by it. Waiting
-// for those behind is exact too. Messages that are lost move nothing.
+// Neither a straggler nor lost messages bias the result. Mass accumulates at the slow peer and weights its updates.
 func TestPushSumKeepsTheOptimum(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	for _, o := range []Options{{Recipe: "sgp"}, {Recipe: "sgp", Overlap: 2}} {
 		for _, factor := range []float64{1, 4} {
-			if got, _ := pull(t, o, factor, 3_000_000); math.Abs(got-1) > 0.03 {
+			if got, _ := runSkewed(t, o, factor, 3_000_000); math.Abs(got-1) > 0.03 {
 				t.Errorf("%s, %v times slower: %.4f, want 1", describe(o), factor, got)
 			}
 		}
@@ -60,9 +59,9 @@ func TestPushSumKeepsTheOptimum(t *testing.T) {
 	for _, overlap := range []int{0, 2} {
 		o := Options{Recipe: "sgp", Overlap: overlap}
 		w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params = []float32{0} })
-		w.step, w.learn = jitter(2, map[Peer]float64{"a": 4}), towards(0.02, sixth)
+		w.step, w.learn = jitter(2, map[Peer]float64{"a": 4}), towards(0.02, skewedData)
 		count := 0
-		w.vanish = func(Peer, Peer) bool { count++; return count%5 == 0 }
+		w.loseSilently = func(Peer, Peer) bool { count++; return count%5 == 0 }
 		w.run(3_000_000)
 		if got := w.peers["c"].Params()[0]; math.Abs(float64(got)-1) > 0.1 {
 			t.Errorf("overlap %d, a fifth lost: %.4f, want 1", overlap, got)
@@ -74,31 +73,30 @@ func TestPushSumKeepsTheOptimum(t *testing.T) {
 	}
 }
 
-// The paper's claim turned round: with a constant step the fast decide. One of six that is four times slower
-// then counts 1 of 21, not 1 of 6. Compose warns.
+// With the paper's constant step, one of six peers that is four times slower counts 1/21 instead of 1/6.
 func TestPushSumWithAConstantStepIsBiased(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	warned := compose(t, Options{Recipe: "sgp", RateCap: 1})
 	if len(warned.Warnings) != 1 || !strings.HasPrefix(warned.Warnings[0].ID, "W010") {
 		t.Errorf("rate_cap 1: %v", warned.Warnings)
 	}
-	if got, _ := pull(t, warned.Options, 4, 3_000_000); math.Abs(got-6.0/21) > 0.02 {
+	if got, _ := runSkewed(t, warned.Options, 4, 3_000_000); math.Abs(got-6.0/21) > 0.02 {
 		t.Errorf("rate_cap 1 settles at %.4f, want %.4f", got, 6.0/21)
 	}
-	if got, _ := pull(t, Options{Recipe: "sgp", RateCap: 2}, 4, 3_000_000); math.Abs(got-6*2.0/22) > 0.03 {
+	if got, _ := runSkewed(t, Options{Recipe: "sgp", RateCap: 2}, 4, 3_000_000); math.Abs(got-6*2.0/22) > 0.03 {
 		t.Errorf("rate_cap 2 settles at %.4f, want %.4f", got, 6*2.0/22)
 	}
-	if got, _ := pull(t, Options{Recipe: "sgp"}, 10, 3_000_000); math.Abs(got-1) > 0.05 {
+	if got, _ := runSkewed(t, Options{Recipe: "sgp"}, 10, 3_000_000); math.Abs(got-1) > 0.05 {
 		t.Errorf("ten times slower: %.4f, want 1", got)
 	}
 }
 
-// post carries parts of mass between six peers in rounds. It returns whether a part arrives.
-type post func(from, to int, round uint64, amount, weight float64) (float64, float64)
+// transport returns the amount and the weight that arrive when a peer sends mass.
+type transport func(from, to int, round uint64, amount, weight float64) (float64, float64)
 
-// pushes runs the paper's push-sum in rounds, with the updates of sixth, and returns all weight that is left and
-// the largest estimate.
-func pushes(rounds uint64, carry post) (weight, largest float64) {
+// pushSumReference runs the paper's synchronous push-sum on skewedData. It returns the total weight and the largest
+// estimate.
+func pushSumReference(rounds uint64, carry transport) (weight, largest float64) {
 	g := ring(6, 2)
 	x, w := make(table, 6), table{1, 1, 1, 1, 1, 1}
 	for round := uint64(1); round <= rounds; round++ {
@@ -124,33 +122,32 @@ func pushes(rounds uint64, carry post) (weight, largest float64) {
 	return weight, largest
 }
 
-// Where a message that is lost takes its mass with it, the weights go to nothing and estimates out of all
-// bounds. The same losses do nothing to the same peers over ledgers.
+// If lost messages lose their mass, the weights vanish and the estimates diverge. Ledgers prevent that.
 func TestPushSumOverLossyLinks(t *testing.T) {
 	lost := func(from, to int, round uint64) bool {
 		return seed.Derive(7, "lost", fmt.Sprint(from, to, round))%5 == 0
 	}
-	weight, largest := pushes(400, func(from, to int, round uint64, amount, weight float64) (float64, float64) {
+	weight, largest := pushSumReference(400, func(from, to int, round uint64, amount, weight float64) (float64, float64) {
 		if lost(from, to, round) {
 			return 0, 0
 		}
 		return amount, weight
 	})
 	if weight > 1e-20 || largest < 1e6 {
-		t.Errorf("lost mail: weight %v, largest estimate %v, want nothing and diverged", weight, largest)
+		t.Errorf("without ledgers: weight %v, largest estimate %v, want 0 and divergence", weight, largest)
 	}
-	var givers, takers [6][6]ledger.Ledger
-	weight, largest = pushes(400, func(from, to int, round uint64, amount, weight float64) (float64, float64) {
-		giver, taker := &givers[from][to], &takers[from][to]
-		giver.Give(round, []float32{float32(amount)}, weight)
+	var senders, receivers [6][6]ledger.Ledger
+	weight, largest = pushSumReference(400, func(from, to int, round uint64, amount, weight float64) (float64, float64) {
+		sender, receiver := &senders[from][to], &receivers[from][to]
+		sender.Give(round, []float32{float32(amount)}, weight)
 		if lost(from, to, round) {
 			return 0, 0
 		}
-		more, reason := taker.Take(giver.Attach(Estimate{Seq: round}))
+		more, reason := receiver.Take(sender.Attach(Estimate{Seq: round}))
 		if reason != "" {
 			t.Fatal(reason)
 		}
-		giver.Acknowledge(round)
+		sender.Acknowledge(round)
 		return float64(more.Vector[0]), more.Weight
 	})
 	if weight < 4 || weight > 6 || largest > 1.2 {
@@ -158,8 +155,8 @@ func TestPushSumOverLossyLinks(t *testing.T) {
 	}
 }
 
-// No estimate leaves the range of those that peers start from, when nobody learns anything, whatever links
-// and peers do: what is lost or counted twice goes with its weight.
+// Without training, estimates stay within their initial range, because mass is lost or duplicated only together with
+// its weight.
 func TestPushSumStaysWithinItsRange(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -167,7 +164,7 @@ func TestPushSumStaysWithinItsRange(t *testing.T) {
 		w := newNetwork(t, randomGraph(root, n), o, func(i int, c *Config) { c.Params = []float32{float32(i)} })
 		w.step, w.latency = jitter(root, map[Peer]float64{"b": 3}), delays(root, 2500)
 		count, every := 0, rapid.IntRange(2, 9).Draw(r, "lost")
-		w.vanish = func(Peer, Peer) bool { count++; return count%every == 0 }
+		w.loseSilently = func(Peer, Peer) bool { count++; return count%every == 0 }
 		flap(w, root, rapid.IntRange(0, 12).Draw(r, "flaps"))
 		w.check = func(p Peer, m *Machine, ev Event, _ []Effect) {
 			if x := m.Params()[0]; !(x >= -0.001 && x <= float32(n)-0.999) {

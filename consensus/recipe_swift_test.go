@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The paper's claim: nobody ever waits, whoever is slow, dead or far away.
+// No peer waits, despite stragglers, crashes and latency.
 func TestSwiftNeverWaits(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(1, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -41,7 +41,7 @@ func TestSwiftNeverWaits(t *testing.T) {
 
 // Every mix takes the newest estimate of every live neighbour, by the same weight whatever its age;
 // inverse-age damps what is old.
-func TestSwiftMixesEverybodysLatest(t *testing.T) {
+func TestSwiftMixesAllReplicas(t *testing.T) {
 	oldest := func(o Options) (least, most float32) {
 		least = 1
 		w := newNetwork(t, ring(5, 1), o, nil)
@@ -74,8 +74,7 @@ func TestSwiftMixesEverybodysLatest(t *testing.T) {
 	}
 }
 
-// Ours: with constant weights the optimum stays where it is although one peer updates four times less,
-// and that peer alone has another optimum. Damped by age the slow peer's data weigh less, never nothing.
+// With constant weights, a slow peer's data count in full. Damping lowers their weight but does not remove it.
 func TestSwiftKeepsSlowPeersData(t *testing.T) {
 	constant := settledMean(t, Options{Recipe: "swift"}, 4)
 	damped := settledMean(t, Options{Recipe: "swift", Weights: InverseAge}, 4)
@@ -87,8 +86,8 @@ func TestSwiftKeepsSlowPeersData(t *testing.T) {
 	}
 }
 
-// settledMean is where the average estimate of six peers ends, averaged over time. Peer b alone pulls to
-// 6, the others to 0, and it is slower by a factor; the optimum of all is 1.
+// settledMean returns the long-run mean estimate of six peers. The local optimum is 6 for the slower peer b and 0 for
+// the others, so the global optimum is 1.
 func settledMean(t *testing.T, o Options, slower float64) float64 {
 	t.Helper()
 	w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params, c.Seed = []float32{1}, 5 })
@@ -110,7 +109,6 @@ func settledMean(t *testing.T, o Options, slower float64) float64 {
 	return sum / float64(readings)
 }
 
-// Quasi-global momentum goes with it: peers that agree on the way get there sooner.
 func TestSwiftWithMomentumIsFaster(t *testing.T) {
 	gap := func(momentum float64) float64 {
 		w := newNetwork(t, ring(6, 1), Options{Recipe: "swift", Momentum: momentum}, nil)

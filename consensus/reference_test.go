@@ -12,11 +12,11 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Dumb twins: the same rounds computed from the definition, without messages. Delays of the network are
-// one nanosecond against steps of millions, so they may be told from a block and nothing else.
+// The references compute rounds from their definitions, without messages. The network's latency is 1 ns against steps
+// of about 1 ms, so it is negligible.
 
-// drawn returns the time of a local step: exponential, at least one tenth.
-func drawn(root uint64) func(p Peer, block uint64) Duration {
+// exponentialSteps returns exponentially distributed step times, shifted by a tenth of their mean.
+func exponentialSteps(root uint64) func(p Peer, block uint64) Duration {
 	return func(p Peer, block uint64) Duration {
 		u := seed.Stream(root, "drawn", string(p), fmt.Sprint(block)).Float64()
 		return Duration(1e6 * (0.1 - math.Log(1-u)))
@@ -26,7 +26,7 @@ func drawn(root uint64) func(p Peer, block uint64) Duration {
 // closings runs a recipe and returns when each peer closed each round.
 func closings(t *testing.T, g *topology.Graph, o Options, root uint64, until Time) map[Peer][]Time {
 	w := newNetwork(t, g, o, nil)
-	w.step = drawn(root)
+	w.step = exponentialSteps(root)
 	w.latency = func(Peer, Peer) Duration { return 1 }
 	w.sending = 1
 	all := map[Peer][]Time{}
@@ -41,26 +41,26 @@ func closings(t *testing.T, g *topology.Graph, o Options, root uint64, until Tim
 	return all
 }
 
-// near fails unless two times are equal but for messages.
+// near fails unless got exceeds want by at most the latency of messages.
 func near(r *rapid.T, what string, got, want Time) {
 	if d := got - want; d < 0 || d > 5000 {
 		r.Fatalf("%s: closed at %d, by definition at %d", what, got, want)
 	}
 }
 
-// dpsgd is a max-plus recursion over the neighbours, the barrier one over everybody.
+// Closing times follow a max-plus recursion: over the neighbours for dpsgd, over all peers for barrier.
 func TestLocalAndGlobalBarrierTimes(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := randomGraph(root, n)
-		step := drawn(root)
+		step := exponentialSteps(root)
 		for _, recipe := range []string{"dpsgd", "barrier"} {
 			got := closings(t, g, Options{Recipe: recipe}, root, 60_000_000)
 			at := make([]Time, n)
 			for round := range 10 {
 				finished := make([]Time, n)
 				for i := range finished {
-					finished[i] = at[i] + Time(step(letters(n)[i], uint64(round+1)))
+					finished[i] = at[i] + Time(step(peerNames(n)[i], uint64(round+1)))
 				}
 				for i := range at {
 					at[i] = finished[i]
@@ -70,7 +70,7 @@ func TestLocalAndGlobalBarrierTimes(t *testing.T) {
 						}
 					}
 				}
-				for i, p := range letters(n) {
+				for i, p := range peerNames(n) {
 					near(r, fmt.Sprintf("%s, %s, round %d", recipe, p, round), got[p][round], at[i])
 				}
 			}
@@ -78,13 +78,12 @@ func TestLocalAndGlobalBarrierTimes(t *testing.T) {
 	})
 }
 
-// quorumTwin is quorum with constant weights over a network without delays, written as a loop over
-// the next thing that happens.
-type quorumTwin struct {
+// quorumReference implements quorum independently, with constant weights and no latency.
+type quorumReference struct {
 	g       *topology.Graph
 	need    int
 	x       [][]float64
-	said    [][]float64 // last published
+	sent    [][]float64 // last published
 	seq     []int
 	used    [][]int // used[i][j]: seq of j's estimate when i mixed last
 	finish  []Time
@@ -93,10 +92,10 @@ type quorumTwin struct {
 	mixes   []int
 }
 
-func newQuorumTwin(g *topology.Graph, need int) *quorumTwin {
+func newQuorumReference(g *topology.Graph, need int) *quorumReference {
 	n := g.N()
-	q := &quorumTwin{
-		g: g, need: need, x: make([][]float64, n), said: make([][]float64, n), seq: make([]int, n),
+	q := &quorumReference{
+		g: g, need: need, x: make([][]float64, n), sent: make([][]float64, n), seq: make([]int, n),
 		used: make([][]int, n), finish: make([]Time, n), block: make([]uint64, n), waiting: make([]bool, n),
 		mixes: make([]int, n),
 	}
@@ -107,13 +106,13 @@ func newQuorumTwin(g *topology.Graph, need int) *quorumTwin {
 		q.used[i] = make([]int, n)
 	}
 	for i := range n {
-		q.said[i] = q.x[i]
+		q.sent[i] = q.x[i]
 	}
 	return q
 }
 
-func (q *quorumTwin) run(step func(Peer, uint64) Duration, until Time) {
-	names := letters(q.g.N())
+func (q *quorumReference) run(step func(Peer, uint64) Duration, until Time) {
+	names := peerNames(q.g.N())
 	for i := range q.finish {
 		q.block[i] = 1
 		q.finish[i] = Time(step(names[i], 1))
@@ -130,23 +129,20 @@ func (q *quorumTwin) run(step func(Peer, uint64) Duration, until Time) {
 			return
 		}
 		q.finish[next] = Never
-		q.said[next] = slices.Clone(q.x[next])
+		q.sent[next] = slices.Clone(q.x[next])
 		q.seq[next]++
 		q.waiting[next] = true
-		for again := true; again; { // whoever can mix does, and lets nobody else go on, as it only trains
-			again = false
-			for i := range q.waiting {
-				if q.waiting[i] && q.fresh(i) >= min(q.need, q.g.Degree(i)) {
-					q.mix(i)
-					q.block[i]++
-					q.finish[i] = now + Time(step(names[i], q.block[i]))
-				}
+		for i := range q.waiting {
+			if q.waiting[i] && q.fresh(i) >= min(q.need, q.g.Degree(i)) {
+				q.mix(i)
+				q.block[i]++
+				q.finish[i] = now + Time(step(names[i], q.block[i]))
 			}
 		}
 	}
 }
 
-func (q *quorumTwin) fresh(i int) int {
+func (q *quorumReference) fresh(i int) int {
 	count := 0
 	for _, j := range q.g.Neighbours(i) {
 		if q.seq[j] > q.used[i][j] {
@@ -156,44 +152,43 @@ func (q *quorumTwin) fresh(i int) int {
 	return count
 }
 
-func (q *quorumTwin) mix(i int) {
+func (q *quorumReference) mix(i int) {
 	q.waiting[i] = false
 	q.mixes[i]++
 	mixed := slices.Clone(q.x[i])
 	for _, j := range q.g.Neighbours(i) {
 		for d := range mixed {
-			mixed[d] += topology.Weight(q.g.Degree(i), q.g.Degree(j)) * (q.said[j][d] - q.x[i][d])
+			mixed[d] += topology.Weight(q.g.Degree(i), q.g.Degree(j)) * (q.sent[j][d] - q.x[i][d])
 		}
 		q.used[i][j] = q.seq[j]
 	}
 	q.x[i] = mixed
 }
 
-func TestQuorumTwin(t *testing.T) {
+func TestQuorumMatchesReference(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		need := rapid.IntRange(1, 3).Draw(r, "quorum")
 		g := randomGraph(root, n)
-		// All replicas start from the run's first parameters; here everybody starts elsewhere, so the twin
-		// is told what the machines believe.
-		twin := newQuorumTwin(g, need)
+		// A machine assumes that all peers start alike. Here they do not, so the test sets the initial replicas.
+		reference := newQuorumReference(g, need)
 		w := newNetwork(t, g, Options{Recipe: "quorum", Quorum: need, Weights: Constant}, spread)
 		for _, m := range w.peers {
 			for _, other := range m.engine.Neighbours() {
 				other.Replica.Params = w.peers[other.Name].Params()
 			}
 		}
-		w.step = drawn(root)
+		w.step = exponentialSteps(root)
 		w.latency = func(Peer, Peer) Duration { return 1 }
 		w.run(15_000_000)
-		twin.run(drawn(root), 15_000_000)
+		reference.run(exponentialSteps(root), 15_000_000)
 		for i, p := range w.names {
-			if d := w.mixes[p] - twin.mixes[i]; d < -1 || d > 1 { // the end may cut between the two
-				r.Fatalf("%s mixed %d times, its twin %d", p, w.mixes[p], twin.mixes[i])
+			if d := w.mixes[p] - reference.mixes[i]; d < -1 || d > 1 { // the run may end between the two mixes
+				r.Fatalf("%s mixed %d times, the reference %d", p, w.mixes[p], reference.mixes[i])
 			}
 			for d, f := range w.peers[p].Params() {
-				if math.Abs(float64(f)-twin.x[i][d]) > 0.02*(1+math.Abs(twin.x[i][d])) {
-					r.Fatalf("%s is at %v, its twin at %v", p, w.peers[p].Params(), twin.x[i])
+				if math.Abs(float64(f)-reference.x[i][d]) > 0.02*(1+math.Abs(reference.x[i][d])) {
+					r.Fatalf("%s is at %v, the reference at %v", p, w.peers[p].Params(), reference.x[i])
 				}
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// Links that come and go, seen at different times by their two ends, stop nobody for good.
+// No peer deadlocks when links flap and their ends notice at different times.
 func TestProgressOverFlappingLinks(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) {
@@ -53,9 +53,9 @@ func flap(w *network, root uint64, times int) {
 	}
 }
 
-// A newcomer starts from its neighbours' average and soon counts like everybody else.
-func TestNewcomerJoinsARunUnderWay(t *testing.T) {
-	for name, o := range every() {
+// A joining peer starts from its neighbours' average and then closes rounds.
+func TestJoinARunningMesh(t *testing.T) {
+	for name, o := range variants() {
 		w := newNetwork(t, ring(6, 1), o, nil)
 		w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) }
 		c := w.configs["c"]
@@ -71,12 +71,12 @@ func TestNewcomerJoinsARunUnderWay(t *testing.T) {
 		others := w.peers["d"].Params()[0]
 		w.run(w.now + 500)
 		if got := w.peers["c"].Params()[0]; got < others/2 {
-			t.Errorf("%s: newcomer starts from %v, its neighbours have %v", name, got, others)
+			t.Errorf("%s: joining peer starts from %v, its neighbours have %v", name, got, others)
 		}
 		before := w.rounds["c"]
 		w.run(w.now + 60_000)
 		if w.rounds["c"] < before+5 {
-			t.Errorf("%s: newcomer closed %d rounds in 60 blocks", name, w.rounds["c"]-before)
+			t.Errorf("%s: joining peer closed %d rounds in 60 blocks", name, w.rounds["c"]-before)
 		}
 	}
 }

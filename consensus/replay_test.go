@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// The log of a peer, fed line by line to a fresh machine, gives its effects line by line.
+// Replaying a peer's logged events on a new machine reproduces its effects.
 func TestReplayOfALog(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newNetwork(t, ring(6, 2), o, spread)
@@ -31,11 +31,11 @@ func replay(t *testing.T, m *Machine, log []string, peer Peer) {
 	for _, line := range log {
 		stamp, rest, _ := strings.Cut(line, " ")
 		who, rest, _ := strings.Cut(rest, " ")
-		way, what, _ := strings.Cut(rest, " ")
+		direction, what, _ := strings.Cut(rest, " ")
 		if Peer(who) != peer {
 			continue
 		}
-		if way == ">" {
+		if direction == ">" {
 			if len(effects) == 0 || effects[0] != what {
 				t.Fatalf("at %s the log has %q, the replay %q", stamp, what, effects)
 			}

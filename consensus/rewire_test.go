@@ -10,9 +10,9 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Lists change at different times at different peers, links follow, and nobody hangs.
+// No peer deadlocks when member lists and links change at different times at different peers.
 func TestProgressOverNewMemberLists(t *testing.T) {
-	for name, o := range every() {
+	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(r *rapid.T) {
@@ -39,8 +39,8 @@ func TestProgressOverNewMemberLists(t *testing.T) {
 	}
 }
 
-// rewireAll gives everybody a new list and graph within a few blocks. Links that the new graph does
-// not need go down, new ones come up, before or after the list. The order of the list changes too.
+// rewireAll gives all peers a shuffled member list and a new graph within a few blocks. Each link changes before or
+// after the list.
 func rewireAll(w *network, root, epoch uint64, at Time) {
 	stream := seed.Stream(root, "rewire", string(rune('0'+epoch)))
 	members := slices.Clone(w.names)
@@ -79,9 +79,8 @@ func (w *network) links() map[[2]Peer]bool {
 	return links
 }
 
-// A peer that is nobody's neighbour, or alone, trains on.
-func TestLonelyPeersTrain(t *testing.T) {
-	for name, o := range every() {
+func TestIsolatedPeersTrain(t *testing.T) {
+	for name, o := range variants() {
 		apart := topology.New(3)
 		if err := apart.Add(0, 1, 1); err != nil {
 			t.Fatal(err)
@@ -101,7 +100,7 @@ func TestLonelyPeersTrain(t *testing.T) {
 	}
 }
 
-// What came too early for the member list is heard when the list comes, the oldest dropped first.
+// A message from a future neighbour is delivered after the Rewired that adds its sender.
 func TestHeldMessages(t *testing.T) {
 	w := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil)
 	m := w.peers["a"]

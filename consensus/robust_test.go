@@ -14,23 +14,22 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// siege is a network of 16 peers with 8 neighbours each, of which a and i are hostile: they answer first and
-// say 100 everywhere. Peers e and m have both of them as neighbours. Each honest peer walks to a point of
-// its own.
-type siege struct {
+// attacked is a network of 16 peers of degree 8 with different local optima. Peers a and i are Byzantine: they answer
+// first and set every parameter to 100. Peers e and m are adjacent to both.
+type attacked struct {
 	*network
 	points map[Peer][]float32
 }
 
-const siegeParams = 10
+const pointSize = 10
 
-func besiege(t *testing.T, o Options) siege {
+func newAttacked(t *testing.T, o Options) attacked {
 	t.Helper()
-	s := siege{points: map[Peer][]float32{}}
-	s.network = newNetwork(t, ring(16, 4), o, func(_ int, c *Config) { c.Params = make([]float32, siegeParams) })
+	s := attacked{points: map[Peer][]float32{}}
+	s.network = newNetwork(t, ring(16, 4), o, func(_ int, c *Config) { c.Params = make([]float32, pointSize) })
 	for _, p := range s.names {
 		stream := seed.Stream(3, "point", string(p))
-		for range siegeParams {
+		for range pointSize {
 			s.points[p] = append(s.points[p], float32(stream.NormFloat64()))
 		}
 	}
@@ -50,19 +49,19 @@ func besiege(t *testing.T, o Options) siege {
 
 func hostile(p Peer) bool { return p == "a" || p == "i" }
 
-// onlyFresh mixes those alone that answered, which no option allows, with a quorum of p.
-func (s siege) onlyFresh(p int) siege {
+// onlyFresh selects mix fresh with a quorum of p, which Compose refuses under a robust rule.
+func (s attacked) onlyFresh(p int) attacked {
 	o := recipe.Complete(s.configs["a"].Options)
 	o.Mix, o.Quorum = Fresh, p
 	s.rebuild(o, nil)
 	return s
 }
 
-// wrong runs the network and returns the mean squared distance of honest peers to their optimum.
-func (s siege) wrong() float64 {
+// honestError runs the network and returns the mean squared distance of the honest peers from their optimum.
+func (s attacked) honestError() float64 {
 	s.run(400_000)
 	sum := 0.0
-	for i := range siegeParams {
+	for i := range pointSize {
 		best := 0.0
 		for _, p := range s.names {
 			if !hostile(p) {
@@ -78,17 +77,17 @@ func (s siege) wrong() float64 {
 	return sum
 }
 
-func against(rule Robust, attackers int) Options {
+func robustQuorum(rule Robust, attackers int) Options {
 	return Options{Recipe: "quorum", Weights: Constant, Robust: rule, Attackers: attackers}
 }
 
-// Our table (algorithm-family): the fastest p of 8 are mixed, two attackers answer first. Three estimates bear
-// one attacker, and two peers have two of them; five bear two.
-func TestFastestFewAndAttackersWhoAnswerFirst(t *testing.T) {
-	measured(t)
-	for _, rule := range []Robust{Trim, NNA} { // clip shortens twice as many, and holds
-		three := besiege(t, against(rule, 1)).onlyFresh(3).wrong()
-		five := besiege(t, against(rule, 2)).onlyFresh(5).wrong()
+// If only the fastest neighbours are mixed, both attackers are among them. A quorum of three tolerates one and fails;
+// a quorum of five tolerates both.
+func TestSmallQuorumFailsAgainstFastAttackers(t *testing.T) {
+	skipUnderRace(t)
+	for _, rule := range []Robust{Trim, NNA} { // clip limits 2b inputs and would not fail
+		three := newAttacked(t, robustQuorum(rule, 1)).onlyFresh(3).honestError()
+		five := newAttacked(t, robustQuorum(rule, 2)).onlyFresh(5).honestError()
 		t.Logf("%s: fastest 3 %.2g, fastest 5 %.2g", rule, three, five)
 		if three < 13 {
 			t.Errorf("%s of the fastest 3 is wrong by %.2g, want it broken", rule, three)
@@ -99,28 +98,28 @@ func TestFastestFewAndAttackersWhoAnswerFirst(t *testing.T) {
 	}
 }
 
-// With the newest of all neighbours every rule holds, and the plain average does not.
-func TestNewestOfAllHoldsAgainstAttackers(t *testing.T) {
-	measured(t)
-	plain := besiege(t, Options{Recipe: "quorum", Weights: Constant}).wrong()
+// With mix latest, every robust rule resists the attack, and the plain average does not.
+func TestRobustRulesResistAttackers(t *testing.T) {
+	skipUnderRace(t)
+	plain := newAttacked(t, Options{Recipe: "quorum", Weights: Constant}).honestError()
 	t.Logf("plain: %.2g", plain)
 	if plain < 250 {
 		t.Errorf("the plain average is wrong by %.2g, want it broken", plain)
 	}
 	for _, recipe := range []string{"quorum", "pulse", "dpsgd"} {
 		for rule, most := range map[Robust]float64{Clip: 4, Trim: 1, NNA: 1} {
-			o := against(rule, 2)
+			o := robustQuorum(rule, 2)
 			o.Recipe = recipe
-			wrong := besiege(t, o).wrong()
-			t.Logf("%s, %s: %.2g", recipe, rule, wrong)
-			if wrong > most {
-				t.Errorf("%s with %s is wrong by %.2g, want at most %v", recipe, rule, wrong, most)
+			honestError := newAttacked(t, o).honestError()
+			t.Logf("%s, %s: %.2g", recipe, rule, honestError)
+			if honestError > most {
+				t.Errorf("%s with %s is wrong by %.2g, want at most %v", recipe, rule, honestError, most)
 			}
 		}
 	}
 }
 
-// mixed lets one peer at x mix the estimates of its neighbours by a rule.
+// mixedBy returns the result of one mix of a peer at x with the other values.
 func mixedBy(t *testing.T, o Options, x float32, others ...float32) (float32, Mixed) {
 	t.Helper()
 	n := len(others) + 1
@@ -130,14 +129,14 @@ func mixedBy(t *testing.T, o Options, x float32, others ...float32) (float32, Mi
 			t.Fatal(err)
 		}
 	}
-	c := Config{Self: "a", Members: letters(n), Graph: g, Params: []float32{x, 0}, Options: o, Connected: letters(n)[1:]}
+	c := Config{Self: "a", Members: peerNames(n), Graph: g, Params: []float32{x, 0}, Options: o, Connected: peerNames(n)[1:]}
 	m, err := New(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.Step(0, Wake{})
 	for i, v := range others {
-		m.Step(5, Received{From: letters(n)[i+1], Message: Estimate{Seq: 1, Degree: n - 1, Params: []float32{v, 0}}})
+		m.Step(5, Received{From: peerNames(n)[i+1], Message: Estimate{Seq: 1, Degree: n - 1, Params: []float32{v, 0}}})
 	}
 	for _, e := range m.Step(10, Trained{Block: 1, Params: []float32{x, 0}, Steps: 1}) {
 		if mixed, ok := e.(Mixed); ok {
@@ -150,7 +149,7 @@ func mixedBy(t *testing.T, o Options, x float32, others ...float32) (float32, Mi
 }
 
 // Five neighbours at 1, 2, 3, -10 and 50 of a peer at 0, each of weight 1/6, one or two of them hostile.
-func TestRulesByHand(t *testing.T) {
+func TestRobustRuleExamples(t *testing.T) {
 	for _, c := range []struct {
 		rule    Robust
 		b       int
@@ -163,7 +162,7 @@ func TestRulesByHand(t *testing.T) {
 		{Trim, 2, 2, "30 30 30 30 30"},
 		{NNA, 1, 1 + 2 + 3 - 10, "6 6 6 6 +Inf"},
 		{NNA, 2, 1 + 2 + 3, "6 6 6 +Inf +Inf"},
-		{NNA, 3, 0, "+Inf +Inf +Inf +Inf +Inf"}, // too few to believe anybody
+		{NNA, 3, 0, "+Inf +Inf +Inf +Inf +Inf"}, // fewer than 2b+1 inputs
 		{Trim, 3, 0, "+Inf +Inf +Inf +Inf +Inf"},
 	} {
 		got, mixed := mixedBy(t, Options{Recipe: "dpsgd", Robust: c.rule, Attackers: c.b}, 0, 1, 2, 3, -10, 50)
@@ -180,22 +179,21 @@ func TestRulesByHand(t *testing.T) {
 	}
 }
 
-// A rule that bears no attack takes the plain average when it is left nothing to do, whatever the order of
-// the neighbours, and never goes beyond what honest ones say when attackers are at most b.
-func TestRulesStayAmongTheHonest(t *testing.T) {
+// With at most b attackers in any order, the result stays within the range of the honest values.
+func TestRobustRulesStayInTheHonestRange(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		b := rapid.IntRange(1, 3).Draw(r, "b")
 		value := rapid.Float32Range(-1, 1)
 		honest := rapid.SliceOfN(value, b+1, b+4).Draw(r, "honest")
-		evil := rapid.SliceOfN(rapid.SampledFrom([]float32{-99, -7, 7, 50, 99}), b, b).Draw(r, "evil")
+		forged := rapid.SliceOfN(rapid.SampledFrom([]float32{-99, -7, 7, 50, 99}), b, b).Draw(r, "evil")
 		x := value.Draw(r, "x")
-		order := rapid.Permutation(append(slices.Clone(honest), evil...)).Draw(r, "order")
+		order := rapid.Permutation(append(slices.Clone(honest), forged...)).Draw(r, "order")
 		low, high := min(x, slices.Min(honest)), max(x, slices.Max(honest))
 		for _, rule := range []Robust{Clip, Trim, NNA} {
 			o := Options{Recipe: "dpsgd", Robust: rule, Attackers: b}
 			got, mixed := mixedBy(t, o, x, order...)
 			slack := float32(1e-6)
-			if rule == Clip { // shortened, not left out: by no more than the farthest honest one
+			if rule == Clip { // a clipped input still pulls as far as an honest one
 				slack += high - low
 			}
 			if !(got >= low-slack && got <= high+slack) {
@@ -237,8 +235,8 @@ func TestComposeOfRobust(t *testing.T) {
 			t.Errorf("%s: %d attackers by default", name, got.Options.Attackers)
 		}
 	}
-	// A quorum that is not given is raised: four of eight neighbours would do, five are waited for.
-	w := newNetwork(t, ring(9, 4), against(NNA, 2), nil)
+	// The default quorum of four is raised to the five inputs that the rule needs.
+	w := newNetwork(t, ring(9, 4), robustQuorum(NNA, 2), nil)
 	w.step = func(p Peer, _ uint64) Duration { return 1000 * Duration(1+p[0]-'a') }
 	w.check = func(p Peer, m *Machine, _ Event, effects []Effect) {
 		for _, e := range effects {

@@ -23,9 +23,8 @@ func pairsOf(t testing.TB, s topology.ScheduleSpec, n int) *topology.Graph {
 	return g
 }
 
-// The papers' claim (Ying 2021, Takezawa 2023): all estimates are equal after a period, although nobody
-// speaks to more than one other in a round. Speeds do not matter.
-func TestOneMateARoundAveragesExactly(t *testing.T) {
+// With one partner per round, all estimates are equal after one period (Ying 2021, Takezawa 2023).
+func TestOnePartnerPerRoundAveragesExactly(t *testing.T) {
 	for _, c := range []struct {
 		kind   string
 		n      int
@@ -99,8 +98,8 @@ func TestSchedulesKeepTheMean(t *testing.T) {
 	})
 }
 
-// Nobody hangs: peers die, links flap, lists change.
-func TestSchedulesGoOn(t *testing.T) {
+// No peer deadlocks under crashes, flapping links and membership changes.
+func TestSchedulesMakeProgress(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		s := drawSpec(r, n)
@@ -140,8 +139,8 @@ func TestSchedulesGoOn(t *testing.T) {
 	})
 }
 
-// A lost estimate is sent again, or a later one in its place, although its receiver is no mate any more.
-func TestSchedulesBearLosses(t *testing.T) {
+// A failed send is retried even if its receiver is no longer a partner.
+func TestSchedulesTolerateLoss(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		s := drawSpec(r, n)
@@ -160,8 +159,8 @@ func TestSchedulesBearLosses(t *testing.T) {
 	})
 }
 
-// Peers that everybody knows to be slow are spread over the groups, from the roster of the list.
-func TestGroupsSpreadTheSlow(t *testing.T) {
+// Members listed in Config.Slow are placed in different groups.
+func TestGroupsSeparateSlowPeers(t *testing.T) {
 	o := Options{Recipe: "dpsgd", Schedule: topology.ScheduleSpec{Kind: "groups", Size: 4}}
 	w := newNetwork(t, pairsOf(t, o.Schedule, 8), o, func(_ int, c *Config) { c.Slow = []Peer{"a", "f"} })
 	w.learn = towards(0.02, map[Peer][]float32{
@@ -184,7 +183,7 @@ func TestGroupsSpreadTheSlow(t *testing.T) {
 	if together > 0 {
 		t.Errorf("the two slow peers were in one group %d times", together)
 	}
-	// What a slow peer alone has is in the average like that of the others.
+	// A slow peer's data count like any other's.
 	for d, got := range mean(w) {
 		if math.Abs(got-1) > 0.05 {
 			t.Errorf("mean %v in dimension %d, want 1", got, d)
@@ -215,6 +214,6 @@ func TestComposeOfSchedules(t *testing.T) {
 	q, _ := LookupRecipe("quorum")
 	named := func(o Option) bool { return o.Name == "schedule" }
 	if !slices.ContainsFunc(d.Options, named) || slices.ContainsFunc(q.Options, named) {
-		t.Error("dpsgd reads schedules and quorum does not")
+		t.Error("want the option schedule for dpsgd and not for quorum")
 	}
 }

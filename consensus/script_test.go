@@ -9,14 +9,14 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// Interaction scripts: one machine, fed by hand. Run with -rewrite to accept new output, and read the
+// Interaction scripts: one machine, driven by a file of events. Run with -rewrite to accept new output, and read the
 // difference before you commit it.
 //
 //	new self=a members=(a,b,c) edges=(0-1,1-2) recipe=dpsgd
 //	step t=100
 //	trained block=1 steps=1 params=[1,2]
 //	----
-//	the effects, one a line, and when the machine wants to be woken
+//	the effects, one per line, and the time of the next Wake
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		s := &script{}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// divided is a network of six in which peer a is so many times slower and the work is divided by speed.
+// divided returns six peers under share speed, with peer a slower by factor.
 func divided(t *testing.T, recipe string, factor float64) *network {
 	t.Helper()
 	w := newNetwork(t, ring(6, 2), Options{Recipe: recipe, Share: BySpeed}, func(_ int, c *Config) {
@@ -18,11 +18,11 @@ func divided(t *testing.T, recipe string, factor float64) *network {
 		}
 		return 1000
 	}
-	w.learn = towards(0.02, map[Peer][]float32{"a": {6}, "b": {0}, "c": {0}, "d": {0}, "e": {0}, "f": {0}})
+	w.learn = towards(0.02, skewedData)
 	return w
 }
 
-// sharesOf asks every machine for its share.
+// sharesOf returns the share of each peer's latest block.
 func sharesOf(w *network) []Share {
 	var all []Share
 	for _, name := range w.names {
@@ -31,10 +31,9 @@ func sharesOf(w *network) []Share {
 	return all
 }
 
-// The paper's claim (DBS, 2007.11831): with batches in proportion to speed, nobody waits for the slow one, and
-// a round takes N / (sum of speeds).
-func TestDividedWorkTakesEverybodyTheSameTime(t *testing.T) {
-	measured(t)
+// With batches in proportion to speed, a round takes N / (sum of speeds), as in DBS (2007.11831).
+func TestDividedWorkEqualisesBlockTimes(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	const rounds = 500
 	for _, factor := range []float64{1, 4, 10} {
@@ -48,12 +47,12 @@ func TestDividedWorkTakesEverybodyTheSameTime(t *testing.T) {
 	}
 }
 
-// Ours: an update counts as much as its batch, so the optimum is that of the pool whoever is slow.
+// An update is weighted by its batch size, so a straggler causes no bias.
 func TestDividedWorkKeepsTheOptimum(t *testing.T) {
-	measured(t)
+	skipUnderRace(t)
 	t.Parallel()
 	for _, recipe := range []string{"dpsgd", "quorum", "pulse", "d2", "sgp", "swift", "choco"} {
-		got, _ := pull(t, Options{Recipe: recipe, Share: BySpeed}, 4, 1_000_000)
+		got, _ := runSkewed(t, Options{Recipe: recipe, Share: BySpeed}, 4, 1_000_000)
 		t.Logf("%s: %.3f", recipe, got)
 		if math.Abs(got-1) > 0.1 {
 			t.Errorf("%s: %.3f, want 1", recipe, got)
@@ -61,21 +60,20 @@ func TestDividedWorkKeepsTheOptimum(t *testing.T) {
 	}
 }
 
-// Everybody computes the same division from what was flooded: shares follow one another and are all of the
-// pool.
-func TestEverybodyComputesTheSameShares(t *testing.T) {
+// All peers derive the same partition of the pool from the flooded speeds.
+func TestPeersAgreeOnShares(t *testing.T) {
 	t.Parallel()
 	w := divided(t, "quorum", 3)
 	w.run(300_000)
-	before, told := 0.0, w.peers["a"].State().Division.Told
+	before, reported := 0.0, w.peers["a"].State().Division.Told
 	for i, s := range sharesOf(w) {
 		m := w.peers[w.names[i]]
 		if math.Abs(s.From-before) > 1e-12 || math.Abs(s.Batch-6*s.Size) > 1e-12 {
 			t.Errorf("peer %s has %+v, and the one before ends at %v", w.names[i], s, before)
 		}
 		before = s.From + s.Size
-		if got := m.State().Division.Told; !slices.Equal(got, told) {
-			t.Errorf("%s has the speeds %v, a has %v", w.names[i], got, told)
+		if got := m.State().Division.Told; !slices.Equal(got, reported) {
+			t.Errorf("%s has the speeds %v, a has %v", w.names[i], got, reported)
 		}
 	}
 	if math.Abs(before-1) > 1e-9 {
@@ -86,14 +84,14 @@ func TestEverybodyComputesTheSameShares(t *testing.T) {
 	}
 }
 
-// A speed that goes up and down a little is not flooded again; one that changes for good is.
+// A lasting change of speed is flooded, and jitter is not.
 func TestSpeedsAreDamped(t *testing.T) {
 	t.Parallel()
 	w := divided(t, "dpsgd", 1)
 	w.step = jitter(7, nil)
 	w.run(1_000_000)
-	if said := w.sent["Speed"]; said > 6*24*3 { // six peers, 24 links
-		t.Errorf("steps vary a little, and %d messages tell of it", said)
+	if sent := w.sent["Speed"]; sent > 6*24*3 { // six peers, 24 links
+		t.Errorf("jitter caused %d Speed messages", sent)
 	}
 	slower := w.step
 	w.step = func(p Peer, block uint64) Duration {

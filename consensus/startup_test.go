@@ -8,16 +8,15 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 )
 
-// TestNewcomerBeginsWithASnapshot takes what a peer hands on, gives it to a newcomer that meets its neighbours
-// soon, late, with a round that nobody has reached, or with parameters that nobody has, and looks whether everybody
-// goes on.
-func TestNewcomerBeginsWithASnapshot(t *testing.T) {
-	for name, o := range every() {
+// All peers keep training after a join, whether links come up early or late, and even if the snapshot has a forged
+// round or exploded parameters.
+func TestJoinFromASnapshot(t *testing.T) {
+	for name, o := range variants() {
 		for _, c := range []struct {
-			title string
-			round uint64   // added to that of the snapshot
-			meets Duration // after which it meets its neighbours
-		}{{"soon", 0, 5}, {"late", 0, 20_000}, {"deceived", 1 << 40, 5}, {"poisoned", 0, 20_000}} {
+			title     string
+			round     uint64   // added to that of the snapshot
+			linkDelay Duration // until its links come up
+		}{{"soon", 0, 5}, {"late", 0, 20_000}, {"forged round", 1 << 40, 5}, {"poisoned", 0, 20_000}} {
 			t.Run(name+"/"+c.title, func(t *testing.T) {
 				t.Parallel()
 				w := newNetwork(t, ring(6, 1), o, nil)
@@ -27,7 +26,7 @@ func TestNewcomerBeginsWithASnapshot(t *testing.T) {
 				w.run(100_000)
 				all := w.peers["e"].Snapshots()
 				if len(all) != 3 || all[0].Origin != "e" || all[0].Round == 0 {
-					t.Fatalf("e hands on %+v", all)
+					t.Fatalf("e offers the snapshots %+v", all)
 				}
 				all[0].Round += c.round
 				if c.title == "poisoned" {
@@ -36,15 +35,15 @@ func TestNewcomerBeginsWithASnapshot(t *testing.T) {
 				w.dead["c"], config.Connected = false, nil
 				m, err := Join(config, all[0])
 				if err != nil || !slices.Equal(m.Params(), all[0].Params) || m.Steps() != all[0].Steps {
-					t.Fatalf("the newcomer begins at step %d with %v, error %v", m.Steps(), m.Params(), err)
+					t.Fatalf("the joining peer begins at step %d with %v, error %v", m.Steps(), m.Params(), err)
 				}
 				w.peers["c"] = m
 				w.at(w.now, "c", Wake{})
 				for _, n := range w.neighbours("c") {
-					w.at(w.now+Time(c.meets), n, Joined{Peer: "c"})
-					w.at(w.now+Time(c.meets)+2, "c", Joined{Peer: n})
+					w.at(w.now+Time(c.linkDelay), n, Joined{Peer: "c"})
+					w.at(w.now+Time(c.linkDelay)+2, "c", Joined{Peer: n})
 				}
-				w.run(w.now + Time(c.meets) + 5000)
+				w.run(w.now + Time(c.linkDelay) + 5000)
 				before := map[Peer]uint64{}
 				for p, m := range w.peers {
 					before[p] = m.Round()
@@ -56,18 +55,18 @@ func TestNewcomerBeginsWithASnapshot(t *testing.T) {
 					}
 				}
 				if x := w.peers["c"].Params(); x[0] < 0 {
-					t.Errorf("the newcomer is at %v, its neighbour at %v", x, w.peers["d"].Params())
+					t.Errorf("the joining peer is at %v, its neighbour at %v", x, w.peers["d"].Params())
 				}
 				if mine, theirs := w.peers["c"].Round(), w.peers["d"].Round(); mine > 4*theirs {
-					t.Errorf("the newcomer is in round %d, its neighbour in %d", mine, theirs)
+					t.Errorf("the joining peer is in round %d, its neighbour in %d", mine, theirs)
 				}
 			})
 		}
 	}
 }
 
-// A newcomer that hears nobody goes on alone from what it has fetched.
-func TestANewcomerIsPatientForAWhile(t *testing.T) {
+// A joining peer that receives no estimate trains from its snapshot after BootstrapTimeout.
+func TestBootstrapTimeout(t *testing.T) {
 	w := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil)
 	m, err := Join(w.configs["a"], Snapshot{Round: 7, Steps: 70, Params: []float32{3, 4}})
 	if err != nil {
@@ -80,10 +79,10 @@ func TestANewcomerIsPatientForAWhile(t *testing.T) {
 	}{{begun, false}, {begun + Time(engine.BootstrapTimeout) - 1, false}, {begun + Time(engine.BootstrapTimeout), true}} {
 		effects := m.Step(c.at, Wake{})
 		if _, trains := effects[0].(Train); trains != c.trains {
-			t.Errorf("at %d it answers %v", c.at, effects)
+			t.Errorf("at %d: effects %v", c.at, effects)
 		}
 		if !c.trains && m.Wake() != begun+Time(engine.BootstrapTimeout) {
-			t.Errorf("at %d it wants to be woken at %d", c.at, m.Wake())
+			t.Errorf("at %d: Wake returns %d", c.at, m.Wake())
 		}
 	}
 }
@@ -91,11 +90,11 @@ func TestANewcomerIsPatientForAWhile(t *testing.T) {
 func TestASnapshotOfAnotherModelIsRefused(t *testing.T) {
 	c := newNetwork(t, ring(3, 1), Options{Recipe: "quorum"}, nil).configs["a"]
 	if _, err := Join(c, Snapshot{Params: make([]float32, len(c.Params)+1)}); err == nil {
-		t.Error("a snapshot of another length is taken")
+		t.Error("a snapshot of the wrong length is accepted")
 	}
 }
 
-// afterCrash returns a network that trained on after peer a had crashed, and what exploded, said by its neighbour b.
+// afterCrash returns a running network in which peer a has crashed, and an exploded estimate from b.
 func afterCrash(t *testing.T, o Options) (*network, Estimate) {
 	t.Helper()
 	w := newNetwork(t, ring(5, 2), o, nil)
@@ -106,11 +105,11 @@ func afterCrash(t *testing.T, o Options) (*network, Estimate) {
 	return w, Estimate{Round: b.Round(), Seq: b.engine.Seq(), Degree: 4, Params: []float32{1e9, 1e9}}
 }
 
-// One of a newcomer's neighbours sends an estimate that exploded before there is anything to compare it with. It is
-// left out of the average that the newcomer begins with, and of every mix after that.
-func TestNewcomersKeepNothingThatExploded(t *testing.T) {
+// An exploded estimate that arrives before a joining peer has a reference enters neither its initial average nor a
+// later mix.
+func TestJoiningPeerDiscardsExplodedEstimates(t *testing.T) {
 	t.Parallel()
-	for name, o := range every() {
+	for name, o := range variants() {
 		w, exploded := afterCrash(t, o)
 		m, err := Join(w.configs["a"], Snapshot{Round: 5, Params: []float32{-1e9, 1e9}})
 		if err != nil {
@@ -130,16 +129,16 @@ func TestNewcomersKeepNothingThatExploded(t *testing.T) {
 		w.at(w.now+6, "a", Received{From: "b", Message: exploded})
 		w.run(60_000)
 		if m.engine.Joining() {
-			t.Errorf("%s: it is a newcomer still", name)
+			t.Errorf("%s: still joining", name)
 		}
 	}
 }
 
-// TestANewcomerLeavesAGuideThatExploded lets the first neighbour of a newcomer say what exploded, and then be silent.
-// The others would shut out whoever says the same: the newcomer begins anew as soon as it hears one of them.
-func TestANewcomerLeavesAGuideThatExploded(t *testing.T) {
+// A joining peer adopts an exploded estimate from its only neighbour. It must restart from the first healthy
+// estimate, or the other peers would expel it.
+func TestJoinRecoversFromADivergedBootstrapPeer(t *testing.T) {
 	t.Parallel()
-	for name, o := range every() {
+	for name, o := range variants() {
 		w, exploded := afterCrash(t, o)
 		config := w.configs["a"]
 		config.Join, config.Connected = true, nil
@@ -153,7 +152,7 @@ func TestANewcomerLeavesAGuideThatExploded(t *testing.T) {
 		w.at(w.now+5, "a", Joined{Peer: "b"})
 		w.at(w.now+6, "a", Received{From: "b", Message: exploded})
 		w.run(w.now + 5000)
-		if m.Params()[0] < 1e8 { // recipes of pairs take nobody's word
+		if m.Params()[0] < 1e8 { // it did not adopt the estimate
 			continue
 		}
 		for _, n := range []Peer{"c", "d", "e"} {
@@ -171,17 +170,17 @@ func TestANewcomerLeavesAGuideThatExploded(t *testing.T) {
 	}
 }
 
-// TestANewcomerOutlivesItsGuide lets the only neighbour of a newcomer, or whoever handed it the state of the run, tell
-// it to begin where nobody can train: it begins with its own parameters then, and does not give up.
-func TestANewcomerOutlivesItsGuide(t *testing.T) {
-	const useless = 1e30
-	for name, o := range every() {
+// If training diverges from a snapshot or from a single neighbour's estimate, a joining peer falls back to its
+// initial parameters.
+func TestJoinFallsBackToInitialParameters(t *testing.T) {
+	const huge = 1e30
+	for name, o := range variants() {
 		for _, fetched := range []bool{true, false} {
 			config := newNetwork(t, ring(5, 2), o, nil).configs["a"]
 			config.Join, config.Connected = true, nil
 			m, err := New(config)
 			if fetched {
-				m, err = Join(config, Snapshot{Round: 5, Params: []float32{useless, useless}})
+				m, err = Join(config, Snapshot{Round: 5, Params: []float32{huge, huge}})
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -190,26 +189,26 @@ func TestANewcomerOutlivesItsGuide(t *testing.T) {
 			m.Step(now, Wake{})
 			if !fetched {
 				m.Step(now, Joined{Peer: "b"})
-				m.Step(now, Received{From: "b", Message: Estimate{Seq: 1, Degree: 4, Params: []float32{useless, useless}}})
+				m.Step(now, Received{From: "b", Message: Estimate{Seq: 1, Degree: 4, Params: []float32{huge, huge}}})
 			}
 			now += Time(engine.BootstrapTimeout)
 			m.Step(now, Wake{})
-			if m.Params()[0] != useless {
-				t.Fatalf("%s: the newcomer begins at %v", name, m.Params())
+			if m.Params()[0] != huge {
+				t.Fatalf("%s: the joining peer begins at %v", name, m.Params())
 			}
 			nan := float32(math.NaN())
 			m.Step(now+1, Trained{Block: m.engine.Block().Number, Steps: 1, Loss: nan, Params: []float32{nan, nan}})
 			if x := m.Params(); !m.engine.Training() || !slices.Equal(x, config.Params) {
-				t.Errorf("%s: fetched %v: the newcomer goes on at %v", name, fetched, x)
+				t.Errorf("%s: fetched %v: the joining peer goes on at %v", name, fetched, x)
 			}
 		}
 	}
 }
 
-// TestNothingStaysOfAUselessState gives a newcomer a state from which nobody can train, and then honest neighbours.
-func TestNothingStaysOfAUselessState(t *testing.T) {
+// The estimates of honest neighbours replace both the parameters and the step count of a forged snapshot.
+func TestNeighboursOverrideAForgedSnapshot(t *testing.T) {
 	t.Parallel()
-	for name, o := range every() {
+	for name, o := range variants() {
 		config := newNetwork(t, ring(5, 2), o, nil).configs["a"]
 		config.Connected = []Peer{"b", "c", "d", "e"}
 		m, err := Join(config, Snapshot{Round: 5, Steps: math.MaxUint64, Params: []float32{1e30, -1e30}})
@@ -217,7 +216,7 @@ func TestNothingStaysOfAUselessState(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m.Step(1, Wake{}); !m.Expects() {
-			t.Errorf("%s: it waits for nobody", name)
+			t.Errorf("%s: does not wait for its neighbours", name)
 		}
 		for i, from := range config.Connected {
 			e := Estimate{Seq: 1, Degree: 4, Steps: uint64(100 + i), Params: []float32{float32(i), 2}}

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// One of eight peers is ten times slower. Who does not wait for it does 7.1 steps in the time of one
-// normal step, who waits 0.8.
-func TestStepsPerUnitWithOneSlowPeer(t *testing.T) {
+// With one of eight peers ten times slower, the mesh does 7.1 steps per normal step time if it does not wait for that
+// peer, and 0.8 if it does.
+func TestThroughputWithOneSlowPeer(t *testing.T) {
 	for name, c := range map[string]struct {
 		o        Options
 		at       float64

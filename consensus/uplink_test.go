@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 )
 
-// sends lists who got the estimate of that seq.
+// sends returns the receivers of estimate seq.
 func sends(effects []Effect, seq uint64) []Peer {
 	var to []Peer
 	for _, e := range effects {
@@ -20,8 +20,8 @@ func sends(effects []Effect, seq uint64) []Peer {
 	return to
 }
 
-// The time of sending is that of the last frame, failed ones and dead neighbours left out.
-func TestTimeOfSendingToEverybody(t *testing.T) {
+// The send time ends with the last successful copy of a publish.
+func TestSendTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		events []Event
 		at     []Time
@@ -60,14 +60,13 @@ func TestTimeOfSendingToEverybody(t *testing.T) {
 	}
 }
 
-// Pulse does not publish while a frame is queued or being sent; a newer Sent settles the older ones.
 func TestPulseSkipsWhileTheUplinkIsBusy(t *testing.T) {
 	m := published(t, Options{Recipe: "pulse"})
 	if !m.engine.Any((*engine.Neighbour).Busy) {
-		t.Fatal("four frames are out and the uplink is not busy")
+		t.Fatal("four sends are pending and the uplink is not busy")
 	}
-	for _, p := range letters(5)[1:] {
-		say(m, 1010, p)
+	for _, p := range peerNames(5)[1:] {
+		deliver(m, 1010, p)
 	}
 	effects := m.Step(2000, Trained{Block: 2, Params: []float32{2}, Steps: 1})
 	if len(sends(effects, 2)) != 0 || m.engine.Seq() != 1 {
@@ -78,35 +77,35 @@ func TestPulseSkipsWhileTheUplinkIsBusy(t *testing.T) {
 	}
 	m.Step(2000, SendFailed{To: "e", Seq: 1})
 	if m.engine.Any((*engine.Neighbour).Busy) {
-		t.Error("all frames are settled and the uplink is busy")
+		t.Error("all sends are resolved and the uplink is busy")
 	}
 	m.Step(2500, Wake{})
 	effects = m.Step(3000, Trained{Block: 3, Params: []float32{3}, Steps: 1})
-	if got := sends(effects, 2); !slices.Equal(got, letters(5)[1:]) {
+	if got := sends(effects, 2); !slices.Equal(got, peerNames(5)[1:]) {
 		t.Errorf("the next publish went to %v", got)
 	}
 }
 
-// quorum publishes whatever the uplink does, and lets newer estimates replace queued ones.
+// Recipe quorum publishes on a busy uplink and lets newer estimates replace queued ones; dpsgd does not replace.
 func TestQuorumReplacesQueuedEstimates(t *testing.T) {
 	m := published(t, Options{Recipe: "quorum"})
-	say(m, 1010, "b")
-	say(m, 1010, "c")
+	deliver(m, 1010, "b")
+	deliver(m, 1010, "c")
 	for _, e := range m.Step(2000, Trained{Block: 2, Params: []float32{2}, Steps: 1}) {
 		if s, ok := e.(Send); ok && !s.Replace {
-			t.Errorf("%s is not to be replaced", s)
+			t.Errorf("%s lacks Replace", s)
 		}
 	}
 	m.Step(2010, SendFailed{To: "b", Seq: 1}) // replaced by the newer one
 	if m.Wake() != Never {
-		t.Error("an estimate that was replaced is to be sent again")
+		t.Error("a replaced estimate is retried")
 	}
 	if !m.engine.Neighbour("b").Busy() {
-		t.Error("the newer one is still out")
+		t.Error("not busy although the newer estimate is pending")
 	}
 	m.Step(2020, Sent{To: "b", Seq: 2})
 	if m.engine.Neighbour("b").Busy() {
-		t.Error("the newer one was sent")
+		t.Error("busy although the newer estimate was sent")
 	}
 	m = newNetwork(t, ring(5, 2), Options{Recipe: "dpsgd"}, nil).peers["a"]
 	m.Step(0, Wake{})
@@ -117,7 +116,7 @@ func TestQuorumReplacesQueuedEstimates(t *testing.T) {
 	}
 }
 
-// A lost estimate is sent again after a pause, and again, until it is sent or a newer one is out.
+// A failed send is retried after a delay until it succeeds or the neighbour leaves.
 func TestLostEstimatesAreRetriedWithPauses(t *testing.T) {
 	m := published(t, Options{Recipe: "dpsgd"})
 	at := Time(1000)
@@ -137,7 +136,7 @@ func TestLostEstimatesAreRetriedWithPauses(t *testing.T) {
 	}
 	m.Step(at, Sent{To: "c", Seq: 1})
 	if m.Wake() != Never {
-		t.Error("sent, and still tried again")
+		t.Error("a successful send is retried")
 	}
 	m.Step(at, SendFailed{To: "b", Seq: 1})
 	m.Step(at, Left{Peer: "b"})
@@ -167,8 +166,8 @@ func TestOrderOfEffects(t *testing.T) {
 		}
 		return 0
 	}
-	all := every()
-	delete(all, "dasgd") // it mixes what came during the block, and tells what the next one starts from
+	all := variants()
+	delete(all, "dasgd") // it publishes after the mix
 	for name, o := range all {
 		w := newNetwork(t, ring(5, 1), o, func(_ int, c *Config) { c.SaveEvery = 1 })
 		w.check = func(p Peer, _ *Machine, ev Event, effects []Effect) {

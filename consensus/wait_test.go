@@ -6,12 +6,12 @@ import (
 	"github.com/starling-ml/starling/consensus/recipe"
 )
 
-// waiting machine: a with neighbours b, c, d, e, published at 1000.
+// published returns peer a of a clique of five after it has published at time 1000.
 func published(t *testing.T, o Options) *Machine {
 	t.Helper()
 	g := ring(5, 2)
 	m, err := New(Config{
-		Self: "a", Members: letters(5), Graph: g, Params: []float32{0}, Options: o, Connected: letters(5)[1:],
+		Self: "a", Members: peerNames(5), Graph: g, Params: []float32{0}, Options: o, Connected: peerNames(5)[1:],
 		Pool: Pool{Samples: 100, Batch: 2},
 	})
 	if err != nil {
@@ -22,65 +22,65 @@ func published(t *testing.T, o Options) *Machine {
 	return m
 }
 
-// say makes a neighbour publish for round 0 with a step time of 1000.
-func say(m *Machine, at Time, from Peer) []Effect {
+// deliver makes a neighbour publish for round 0 with a step time of 1000.
+func deliver(m *Machine, at Time, from Peer) []Effect {
 	e := Estimate{Seq: 1, StepTime: 1000, Degree: 4, Params: []float32{1}}
 	return m.Step(at, Received{From: from, Message: e})
 }
 
-// When a peer mixes: after who has spoken, at what time. 0 in mixed: not yet.
-func TestWhenAPeerMixes(t *testing.T) {
-	type word struct {
+// Each case delivers estimates to a waiting peer and checks when it mixes.
+func TestWaitPolicies(t *testing.T) {
+	type arrival struct {
 		at   Time
 		from Peer
 	}
 	for name, c := range map[string]struct {
-		o     Options
-		words []word
-		wake  Time // wanted after the last word
-		mixed bool // by then
+		o        Options
+		arrivals []arrival
+		wake     Time // after the last arrival; 0: not checked
+		mixed    bool // by then
 	}{
-		"half of four": {Options{Recipe: "quorum"}, []word{{1100, "b"}, {1200, "e"}}, Never, true},
-		"one of four":  {Options{Recipe: "quorum"}, []word{{1100, "b"}}, Never, false},
-		"the same one": {Options{Recipe: "quorum"}, []word{{1100, "b"}, {1200, "b"}}, Never, false},
+		"half of four": {Options{Recipe: "quorum"}, []arrival{{1100, "b"}, {1200, "e"}}, Never, true},
+		"one of four":  {Options{Recipe: "quorum"}, []arrival{{1100, "b"}}, Never, false},
+		"the same one": {Options{Recipe: "quorum"}, []arrival{{1100, "b"}, {1200, "b"}}, Never, false},
 		"grace": {
-			Options{Recipe: "quorum", Grace: 70}, []word{{1100, "b"}, {1200, "e"}}, 1270, false,
+			Options{Recipe: "quorum", Grace: 70}, []arrival{{1100, "b"}, {1200, "e"}}, 1270, false,
 		},
 		"grace counts from the quorum": {
-			Options{Recipe: "quorum", Grace: 70}, []word{{1100, "b"}, {1200, "e"}, {1250, "c"}}, 1270, false,
+			Options{Recipe: "quorum", Grace: 70}, []arrival{{1100, "b"}, {1200, "e"}, {1250, "c"}}, 1270, false,
 		},
 		"grace as a fraction": {
-			Options{Recipe: "quorum", GraceFraction: 0.15}, []word{{1100, "b"}, {1200, "e"}}, 1350, false,
+			Options{Recipe: "quorum", GraceFraction: 0.15}, []arrival{{1100, "b"}, {1200, "e"}}, 1350, false,
 		},
-		"everybody ends the grace": {
+		"all neighbours end the grace": {
 			Options{Recipe: "quorum", Grace: 70},
-			[]word{{1100, "b"}, {1200, "e"}, {1210, "c"}, {1220, "d"}},
+			[]arrival{{1100, "b"}, {1200, "e"}, {1210, "c"}, {1220, "d"}},
 			Never, true,
 		},
-		"three of four":     {Options{Recipe: "quorum", Quorum: 3}, []word{{1, "b"}, {2, "c"}, {3, "d"}}, Never, true},
-		"more than all":     {Options{Recipe: "quorum", Quorum: 9}, []word{{1, "b"}, {2, "c"}, {3, "d"}}, Never, false},
+		"three of four":     {Options{Recipe: "quorum", Quorum: 3}, []arrival{{1, "b"}, {2, "c"}, {3, "d"}}, Never, true},
+		"more than all":     {Options{Recipe: "quorum", Quorum: 9}, []arrival{{1, "b"}, {2, "c"}, {3, "d"}}, Never, false},
 		"timeout":           {Options{Recipe: "quorum", Timeout: 500}, nil, 1500, false},
-		"timeout in blocks": {Options{Recipe: "quorum", TimeoutFactor: 3}, []word{{1100, "b"}}, 4000, false},
+		"timeout in blocks": {Options{Recipe: "quorum", TimeoutFactor: 3}, []arrival{{1100, "b"}}, 4000, false},
 		"the shorter":       {Options{Recipe: "quorum", Timeout: 500, TimeoutFactor: 3}, nil, 1500, false},
 		"three quarters": {
-			Options{Recipe: "backup", Mix: Latest}, []word{{1100, "b"}, {1200, "e"}, {1300, "c"}}, Never, true,
+			Options{Recipe: "backup", Mix: Latest}, []arrival{{1100, "b"}, {1200, "e"}, {1300, "c"}}, Never, true,
 		},
-		"pulse: a quarter beat": {Options{Recipe: "pulse"}, []word{{1100, "b"}}, 1250, false},
-		"pulse: half":           {Options{Recipe: "pulse"}, []word{{1100, "b"}, {1120, "c"}}, 0, true},
-		"auto: all who were heard": {
-			Options{Recipe: "auto"}, []word{{1100, "b"}, {1120, "c"}, {1130, "d"}, {1140, "e"}}, 0, true,
+		"pulse: a quarter beat": {Options{Recipe: "pulse"}, []arrival{{1100, "b"}}, 1250, false},
+		"pulse: half":           {Options{Recipe: "pulse"}, []arrival{{1100, "b"}, {1120, "c"}}, 0, true},
+		"auto: all neighbours": {
+			Options{Recipe: "auto"}, []arrival{{1100, "b"}, {1120, "c"}, {1130, "d"}, {1140, "e"}}, 0, true,
 		},
-		"auto: half a beat": {Options{Recipe: "auto"}, []word{{1100, "b"}}, 1500, false},
+		"auto: half a beat": {Options{Recipe: "auto"}, []arrival{{1100, "b"}}, 1500, false},
 		"dpsgd: all": {
-			Options{Recipe: "dpsgd"}, []word{{1100, "b"}, {1200, "e"}, {1300, "c"}, {1300, "d"}}, Never, true,
+			Options{Recipe: "dpsgd"}, []arrival{{1100, "b"}, {1200, "e"}, {1300, "c"}, {1300, "d"}}, Never, true,
 		},
 		"dpsgd: but one": {
-			Options{Recipe: "dpsgd"}, []word{{1100, "b"}, {1200, "e"}, {1300, "c"}}, Never, false,
+			Options{Recipe: "dpsgd"}, []arrival{{1100, "b"}, {1200, "e"}, {1300, "c"}}, Never, false,
 		},
 	} {
 		m := published(t, c.o)
-		for _, w := range c.words {
-			say(m, max(w.at, m.engine.Now()), w.from)
+		for _, w := range c.arrivals {
+			deliver(m, max(w.at, m.engine.Now()), w.from)
 		}
 		if mixed := m.Round() == 1; mixed != c.mixed {
 			t.Errorf("%s: mixed is %v, want %v", name, mixed, c.mixed)
@@ -99,18 +99,17 @@ func TestWhenAPeerMixes(t *testing.T) {
 	}
 }
 
-// Who dies is not waited for, in any recipe.
-func TestTheDeadAreNotWaitedFor(t *testing.T) {
-	for name, o := range every() {
+func TestLeftEndsTheWait(t *testing.T) {
+	for name, o := range variants() {
 		m := published(t, o)
-		for _, p := range letters(5)[1:] {
-			if m.Round() != 0 && gives(o)&recipe.FreeRunning == 0 {
+		for _, p := range peerNames(5)[1:] {
+			if m.Round() != 0 && traitsOf(o)&recipe.FreeRunning == 0 {
 				t.Errorf("%s: mixed while %s was alive and silent", name, p)
 			}
 			m.Step(1100, Left{Peer: p})
 		}
 		if m.Round() != 1 {
-			t.Errorf("%s: waits for the dead", name)
+			t.Errorf("%s: waits for neighbours that have left", name)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Leases may come in any order and several times: everybody ends up with the same.
-func TestLeasesJoinInAnyOrder(t *testing.T) {
+// Merge does not depend on the order of leases or on duplicates.
+func TestLeasesMergeInAnyOrder(t *testing.T) {
 	t.Parallel()
 	lease := rapid.Custom(func(r *rapid.T) Lease {
 		n := rapid.IntRange(0, 3)
@@ -16,10 +16,10 @@ func TestLeasesJoinInAnyOrder(t *testing.T) {
 		return Lease{Issued: n.Draw(r, "issued"), Holder: holder, Done: n.Draw(r, "done")}
 	})
 	rapid.Check(t, func(r *rapid.T) {
-		heard := rapid.SliceOfN(lease, 1, 6).Draw(r, "leases")
-		again := append(rapid.Permutation(heard).Draw(r, "order"), heard[0])
+		received := rapid.SliceOfN(lease, 1, 6).Draw(r, "leases")
+		again := append(rapid.Permutation(received).Draw(r, "order"), received[0])
 		var one, other Lease
-		for _, l := range heard {
+		for _, l := range received {
 			one = one.Merge(l)
 		}
 		for _, l := range again {

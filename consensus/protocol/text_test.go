@@ -14,7 +14,7 @@ var graphsByEdges = cmp.Comparer(func(a, b *topology.Graph) bool {
 	return a.N() == b.N() && cmp.Equal(a.Edges(), b.Edges())
 })
 
-// drawEvent makes any event; vectors are short, so that lines can be read back.
+// drawEvent draws an event whose vectors are short enough to be parsed.
 func drawEvent(r *rapid.T) Event {
 	peer := rapid.Custom(func(r *rapid.T) Peer {
 		return Peer(rapid.StringMatching(`[a-e]|[ -~]{1,5}|12D3.{3}`).Draw(r, "peer"))
@@ -98,8 +98,7 @@ func drawMessage(
 	}
 }
 
-// Lines read back to what they were made from, and are words in one line.
-func TestLinesReadBack(t *testing.T) {
+func TestEventsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		ev := drawEvent(r)
 		line := ev.String()
@@ -116,7 +115,7 @@ func TestLinesReadBack(t *testing.T) {
 	})
 }
 
-func TestParseEventNamesWhatIsWrong(t *testing.T) {
+func TestParseEventErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                   "no event word",
 		"woke":                               `"woke" is not an event`,
@@ -168,7 +167,7 @@ func FuzzParseEvent(f *testing.F) {
 		}
 		again, err := ParseEvent(ev.String())
 		if err != nil {
-			t.Fatalf("%q reads as %q, which does not read: %v", text, ev, err)
+			t.Fatalf("%q parses as %q, which does not parse: %v", text, ev, err)
 		}
 		if again.String() != ev.String() {
 			t.Fatalf("%q reads as %q and then as %q", text, ev, again)

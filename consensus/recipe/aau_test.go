@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// all returns what a peer sees that reaches every member but some.
+// all returns a reachability mask of n members with the given exceptions.
 func all(n int, but ...int) []bool {
 	reached := make([]bool, n)
 	for i := range reached {
@@ -24,21 +24,20 @@ func all(n int, but ...int) []bool {
 	return reached
 }
 
-// The visited test of the paper stops here: on the path 0-1-2-3 the edges 0-1 and 2-3 visit everybody,
-// and 1-2 visits nobody new. Counting parts, 1-2 joins two.
-func TestPathSearchDoesNotStopWhenEverybodyIsVisited(t *testing.T) {
+// The paper's rule deadlocks on the path 0-1-2-3: edges 0-1 and 2-3 visit all peers, so 1-2 has no unvisited end.
+func TestPathSearchJoinsVisitedComponents(t *testing.T) {
 	j := &forestCover{}
 	j.Init(protocol.Rewired{}, all(4))
 	j.Mark(policy.Edge{0, 1})
 	j.Mark(policy.Edge{2, 3})
 	if j.Complete() || !j.Wants(policy.Edge{1, 2}) {
-		t.Error("two parts of two are taken for the whole")
+		t.Error("two components count as connected")
 	}
 	if j.Wants(policy.Edge{0, 1}) {
-		t.Error("an edge within a part is wanted")
+		t.Error("an edge within a component is wanted")
 	}
 	if !j.Mark(policy.Edge{1, 2}) || !j.Complete() {
-		t.Error("one part is not complete")
+		t.Error("a single component does not complete the cycle")
 	}
 	j.Reset()
 	if j.Complete() || !j.Wants(policy.Edge{0, 1}) {
@@ -46,9 +45,8 @@ func TestPathSearchDoesNotStopWhenEverybodyIsVisited(t *testing.T) {
 	}
 }
 
-// The parts are those of the marked edges, in whatever order they are heard, and a cycle takes as many
-// joining edges as there are others.
-func TestPartsDoNotDependOnTheOrder(t *testing.T) {
+// The components are those of the marked edges in any order, and each new edge joins two of them.
+func TestComponentsDoNotDependOnTheOrder(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		gone := n + 1
@@ -71,10 +69,10 @@ func TestPartsDoNotDependOnTheOrder(t *testing.T) {
 		}
 		j := &forestCover{}
 		j.Init(protocol.Rewired{}, reached)
-		news := 0
+		joins := 0
 		for _, e := range rapid.Permutation(edges).Draw(r, "order") {
 			if j.Mark(policy.Edge{e.U, e.V}) && reached[e.U] && reached[e.V] {
-				news++
+				joins++
 			}
 		}
 		whole := j.vertices > 1
@@ -89,22 +87,22 @@ func TestPartsDoNotDependOnTheOrder(t *testing.T) {
 				whole = whole && joined
 			}
 		}
-		if j.Complete() != whole || news != j.vertices-j.components {
-			r.Fatalf("complete is %v, want %v; %d edges joined %d members to %d parts",
-				j.Complete(), whole, news, j.vertices, j.components)
+		if j.Complete() != whole || joins != j.vertices-j.components {
+			r.Fatalf("complete is %v, want %v; %d edges joined %d members into %d components",
+				j.Complete(), whole, joins, j.vertices, j.components)
 		}
 	})
 }
 
-// An edge to a member that is not reached here is remembered for the time when it is.
-func TestPathSearchRemembersWhatItCannotUse(t *testing.T) {
+// An edge to an unreachable member is kept, because the member may become reachable.
+func TestPathSearchKeepsUnreachableEdges(t *testing.T) {
 	j := &forestCover{}
 	j.Init(protocol.Rewired{}, all(3, 2))
 	if !j.Mark(policy.Edge{1, 2}) || j.Wants(policy.Edge{1, 2}) || j.Complete() {
-		t.Error("an edge to a member that is gone is forgotten, wanted or counted")
+		t.Error("an edge to an unreachable member is forgotten, wanted or counted")
 	}
-	j.Init(protocol.Rewired{}, nil) // this peer is no member any more
+	j.Init(protocol.Rewired{}, nil) // this peer is not a member
 	if j.Wants(policy.Edge{0, 1}) || j.Complete() {
-		t.Error("a peer that is no member wants an edge")
+		t.Error("a non-member wants an edge")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// Partners are drawn alike often, the slow one too, and another seed draws others.
+// Partners are uniformly distributed and depend on the seed.
 func TestPartnersAreUniform(t *testing.T) {
 	seeded := func(seed uint64) *engine.Machine {
 		c := engine.Config{Self: "a", Membership: fixture.Clique(5), Connected: fixture.Names(5), Seed: seed}

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// A block is bounded, and one that outlasts the budget does one step.
+// A block has between 1 and policy.MaxSteps steps.
 func TestStepsWithinABudget(t *testing.T) {
 	for _, c := range []struct {
 		budget, step protocol.Duration

@@ -13,23 +13,22 @@ import (
 func TestGain(t *testing.T) {
 	for _, c := range []struct {
 		squared, variance float64
-		heard             int
+		received          int
 		want              float64
 	}{
 		{0, 0, 3, 1}, {4, 8, 0, 1.0 / 12}, {4, 8, 3, 1.0 / 6}, {0, 8, 7, 1},
 	} {
-		if got := gain(c.squared, c.variance, c.heard); math.Abs(got-c.want) > 1e-12 {
+		if got := gain(c.squared, c.variance, c.received); math.Abs(got-c.want) > 1e-12 {
 			t.Errorf("gain of %+v is %v", c, got)
 		}
 	}
 }
 
-// The paper's behaviour: with a gradient that is large against its noise few are waited for, near the optimum many,
-// and with pure noise the number that gives the highest throughput.
-func TestNoiseDecidesForHowManyToWait(t *testing.T) {
+// As in the paper, the quorum grows with the noise. With pure noise it maximises throughput.
+func TestQuorumGrowsWithNoise(t *testing.T) {
 	times := []protocol.Duration{200, 400, 700, 1100, 2000}
 	choose := func(squared, variance float64) int {
-		return policy.BestQuorum(1000, times, func(heard int) float64 { return gain(squared, variance, heard) })
+		return policy.BestQuorum(1000, times, func(received int) float64 { return gain(squared, variance, received) })
 	}
 	early, late, lost := choose(10, 1), choose(1, 2.5), choose(0, 1)
 	if early != 0 || late != 2 || lost != 4 {

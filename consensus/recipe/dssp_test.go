@@ -45,8 +45,8 @@ func TestWaitBetweenTheBounds(t *testing.T) {
 	}
 }
 
-// A peer that skips is always at the front when it speaks, but no further than max_skip at once and never ahead of
-// another slow neighbour by more than the bound. One that was away joins at once.
+// A peer skips towards the leading neighbour, within max_skip and gap_max. A peer that was disconnected skips all the
+// way.
 func TestSkipTarget(t *testing.T) {
 	for _, c := range []struct {
 		rounds []uint64
@@ -57,7 +57,7 @@ func TestSkipTarget(t *testing.T) {
 		{[]uint64{9, 14}, 13}, // max_skip 3
 		{[]uint64{7, 12}, 12},
 		{[]uint64{6, 12}, 11}, // 7 finished, gap_max 4
-		{[]uint64{3, 12}, 10}, // nor back
+		{[]uint64{3, 12}, 10}, // never backwards
 		{[]uint64{3, 99}, 99},
 	} {
 		o := Options{Recipe: "dssp", GapMin: 1, GapMax: 4}

@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// The beat: the median step, or longer if sending takes more than 0.8 of it; steps fill it.
+// The beat is the median block time, or longer if sending would take more than 0.8 of it. Local steps fill it.
 func TestBeatAndStepsOfPulse(t *testing.T) {
 	for _, c := range []struct {
 		step, send, others protocol.Duration
@@ -36,8 +36,7 @@ func TestBeatAndStepsOfPulse(t *testing.T) {
 	}
 }
 
-// How often an update counts.
-func TestRatioOfPulse(t *testing.T) {
+func TestSlowness(t *testing.T) {
 	for _, c := range []struct {
 		step protocol.Duration
 		most int

@@ -23,8 +23,7 @@ func restore(o Options, s protocol.State, stepTimes ...protocol.Duration) (*engi
 	return m, p.Rule
 }
 
-// The registry is complete: every recipe runs, says everything about itself, and lists only options
-// that exist.
+// Every recipe has a unique name, a full description, and only options that exist.
 func TestRecipesAreDocumented(t *testing.T) {
 	names := []string{}
 	for _, r := range All() {
@@ -34,12 +33,12 @@ func TestRecipesAreDocumented(t *testing.T) {
 			"when": r.When, "when not": r.WhenNot,
 		} {
 			if text == "" {
-				t.Errorf("%s says no %s", r.Name, what)
+				t.Errorf("%s has no %s", r.Name, what)
 			}
 		}
 		for _, option := range r.Options {
 			if !slices.ContainsFunc(optionTable, func(o Option) bool { return o.Name == option.Name }) {
-				t.Errorf("%s lists %q, which is no option", r.Name, option.Name)
+				t.Errorf("%s lists the unknown option %q", r.Name, option.Name)
 			}
 			if option.Default == "" || option.Meaning == "" {
 				t.Errorf("%s: option %s has no default or meaning", r.Name, option.Name)

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// owners names the home of every shard.
+// owners returns the owner of each shard.
 func owners(shards int, members []protocol.Peer, weights map[protocol.Peer]float64) []protocol.Peer {
 	list := make([]float64, len(members))
 	for i, name := range members {
@@ -35,8 +35,8 @@ func drawMembers(r *rapid.T) ([]protocol.Peer, map[protocol.Peer]float64) {
 	return members, weights
 }
 
-// Whoever comes, goes, is renamed or changes its speed: a shard moves from it or to it, never between two others.
-func TestOnlyShardsOfWhoChangesMove(t *testing.T) {
+// When a member leaves, is renamed or changes its speed, no shard moves between two other members.
+func TestRendezvousMovesFewShards(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
 		members, weights := drawMembers(r)
@@ -48,7 +48,7 @@ func TestOnlyShardsOfWhoChangesMove(t *testing.T) {
 		case "leave":
 			gone, members = changed, after[1:]
 		case "rename":
-			gone, now = changed, "somebody new"
+			gone, now = changed, "renamed peer"
 			after[0], weights[now] = now, weights[gone]
 			members = after
 		case "speed":
@@ -65,9 +65,9 @@ func TestOnlyShardsOfWhoChangesMove(t *testing.T) {
 	})
 }
 
-// Homes follow the weights, and a newcomer takes its part from everybody. Of 64 shards a peer of eight has at most
-// three times its part; what that costs is made up for by peers that have nothing left to do.
-func TestHomesFollowTheWeights(t *testing.T) {
+// Ownership is proportional to weight, and a new member takes shards from all others. With only 64 shards, a peer
+// owns at most three times its share; idle peers lease the excess.
+func TestOwnershipFollowsTheWeights(t *testing.T) {
 	t.Parallel()
 	const shards = protocol.MaxShards
 	weights, sum := map[protocol.Peer]float64{}, 0.0
@@ -95,16 +95,16 @@ func TestHomesFollowTheWeights(t *testing.T) {
 			t.Errorf("%s has %v of 64 shards, and its part is %v", name, few[name], 64*part)
 		}
 	}
-	weights["newcomer"] = 2
+	weights["peer 8"] = 2
 	taken := map[protocol.Peer]float64{}
-	for shard, owner := range owners(shards, append(members, "newcomer"), weights) {
+	for shard, owner := range owners(shards, append(members, "peer 8"), weights) {
 		if owner != before[shard] {
 			taken[before[shard]]++
 		}
 	}
 	for _, name := range members {
 		if want := shards * weights[name] / sum * 2 / (sum + 2); math.Abs(taken[name]-want) > 0.4*want {
-			t.Errorf("the newcomer takes %v shards from %s, want about %v", taken[name], name, want)
+			t.Errorf("the new member takes %v shards from %s, want about %v", taken[name], name, want)
 		}
 	}
 }

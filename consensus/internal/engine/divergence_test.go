@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// Long vectors are compared on a sample; on even vectors the sample is exact.
+// The sampled distance is exact for constant vectors.
 func TestDistanceOfLongVectors(t *testing.T) {
 	for _, n := range []int{3, sampleSize, sampleSize + 1, 10 * sampleSize} {
 		a, b := make([]float32, n), make([]float32, n)
@@ -20,31 +20,30 @@ func TestDistanceOfLongVectors(t *testing.T) {
 	}
 }
 
-// A newcomer has nothing to compare with, and goes by the middle of its neighbours.
-func TestNewcomersLeaveOutWhatExploded(t *testing.T) {
+// A joining peer has no reference of its own, so it compares magnitudes with their median.
+func TestJoinAverageOmitsExplodedInputs(t *testing.T) {
 	m := newMachine(1, Settings{})
 	got := m.average(withoutExploded([][]float32{{300}, {1e9}, {500}}))
 	if got[0] != 400 {
-		t.Errorf("a newcomer takes %v", got)
+		t.Errorf("average is %v, want 400", got)
 	}
 }
 
-// Of a large model as much is looked at as distances are measured on.
 func TestLargeEstimatesAreSampled(t *testing.T) {
 	x := make([]float32, 10*sampleSize)
 	for i := range x {
 		x[i] = 1
 	}
 	if !sampleWithin(x, 1) || sampleWithin(x, 0.5) {
-		t.Error("what is within bounds is another")
+		t.Error("want all values within 1 and not within 0.5")
 	}
 	if x[0] = 2; sampleWithin(x, 1) {
-		t.Error("the first parameter is not looked at")
+		t.Error("the first parameter is not sampled")
 	}
 }
 
-// What it costs to check the estimates of four neighbours, beside what it costs to mix them.
-func BenchmarkPoison(b *testing.B) {
+// BenchmarkBoundsCheck compares checking four estimates with mixing them.
+func BenchmarkBoundsCheck(b *testing.B) {
 	const n = 1 << 20
 	m := newMachine(1, Settings{})
 	x, weights, inputs := make([]float32, n), []float32{0.2, 0.2, 0.2, 0.2}, [][]float32{}

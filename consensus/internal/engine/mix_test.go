@@ -8,8 +8,7 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// Weights come from the live degree here and the degree told there, so no row exceeds one, whatever a
-// neighbour tells.
+// A weight is bounded by the local degree, so no reported degree makes a row sum exceed one.
 func TestWeightsFromDegrees(t *testing.T) {
 	for _, c := range []struct {
 		mine, theirs int
@@ -21,7 +20,6 @@ func TestWeightsFromDegrees(t *testing.T) {
 	}
 }
 
-// blend is x + sum w (in - x), and a mix makes a new vector.
 func TestBlendMakesANewVector(t *testing.T) {
 	m := newMachine(5, Settings{})
 	x, in := []float32{1, 2, 3}, []float32{5, 2, -1}
@@ -32,7 +30,7 @@ func TestBlendMakesANewVector(t *testing.T) {
 	}
 }
 
-// Trimming in ranges gives the bits of trimming at once, and the twin that sorts each column agrees.
+// Trimming in ranges gives the same bits as trimming at once, and matches a reference that sorts each column.
 func TestTrimmingInRanges(t *testing.T) {
 	stream := seed.Stream(1, "trim")
 	const n, count, b = 100, 7, 2
@@ -69,8 +67,8 @@ func TestTrimmingInRanges(t *testing.T) {
 	}
 }
 
-// A newcomer believes the middle of its neighbours, because its own estimate says nothing.
-func TestNewcomersBelieveTheMiddle(t *testing.T) {
+// Under a robust rule, the average that a joining peer adopts is a trimmed mean.
+func TestRobustAverageIsTrimmed(t *testing.T) {
 	m := newMachine(1, Settings{Robust: NNA, Attackers: 1})
 	for _, c := range []struct {
 		want   float32
@@ -81,7 +79,7 @@ func TestNewcomersBelieveTheMiddle(t *testing.T) {
 			inputs = append(inputs, []float32{v})
 		}
 		if got := m.average(inputs)[0]; got != c.want {
-			t.Errorf("of %v it takes %v, want %v", c.others, got, c.want)
+			t.Errorf("average of %v is %v, want %v", c.others, got, c.want)
 		}
 	}
 }

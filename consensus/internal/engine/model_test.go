@@ -10,7 +10,7 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// When the estimate moved during the block, what the block learned is added to where it is now.
+// If the estimate moved during a block, the update is added to the moved estimate.
 func TestUpdateIsAddedToAMovedEstimate(t *testing.T) {
 	m := newMachine(5, Settings{})
 	m.block.Start, m.model.params = []float32{1}, []float32{5}
@@ -31,8 +31,8 @@ func TestUpdateIsAddedToAMovedEstimate(t *testing.T) {
 	}
 }
 
-// momentum against its definition in float64.
-func TestMomentumTwin(t *testing.T) {
+// The reference computes the definition in float64.
+func TestMomentumMatchesReference(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		stream := seed.Stream(rapid.Uint64().Draw(r, "seed"), "momentum")
 		beta := rapid.Float64Range(0.1, 0.95).Draw(r, "beta")
@@ -56,8 +56,8 @@ func TestMomentumTwin(t *testing.T) {
 	})
 }
 
-// The usual work is the upper median of those that are there; nothing is made to count for more than eight steps.
-func TestUsualWork(t *testing.T) {
+// An update is scaled to the upper median of the known block lengths, and is not enlarged beyond MaxCorrection steps.
+func TestNormaliser(t *testing.T) {
 	for _, c := range []struct {
 		steps int
 		works []int

@@ -7,9 +7,9 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// screened feeds a peer at {10, 10}, whose updates have length 0.1, one estimate of neighbour b after another. It
+// firstSuspect feeds a peer at {10, 10}, whose updates have length 0.1, one estimate of neighbour b after another. It
 // returns the number of the first one that makes b a suspect, or 0.
-func screened(t *testing.T, estimates ...[]float32) int {
+func firstSuspect(t *testing.T, estimates ...[]float32) int {
 	t.Helper()
 	m := newMachine(3, Settings{})
 	m.guard.updateLength = 0.1
@@ -40,7 +40,7 @@ func TestSuspects(t *testing.T) {
 		"stays near":       {repeated(50, 11, 9), 0},
 		"starts from zero": {slices.Concat(repeated(20, 0, 0), repeated(1, 10, 10), repeated(20, 0, 0)), 0},
 	} {
-		if got := screened(t, c.estimates...); got != c.want {
+		if got := firstSuspect(t, c.estimates...); got != c.want {
 			t.Errorf("%s: suspect at estimate %d, want %d", name, got, c.want)
 		}
 	}

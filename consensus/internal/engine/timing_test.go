@@ -30,9 +30,9 @@ func TestMedianIsTheUpperOne(t *testing.T) {
 			t.Errorf("%d and %v: %d, want %d", c.own, c.others, got, c.want)
 		}
 		if len(c.others) == 4 {
-			m.view.neighbours[1].Live = false // its time counts no more
-			if got := m.MedianStep(); c.own == 3 && got != 30 && got != 3 {
-				t.Errorf("without a dead neighbour: %d", got)
+			m.view.neighbours[1].Live = false
+			if got := m.MedianStep(); c.own == 3 && got != 30 {
+				t.Errorf("with one neighbour down: %d, want 30", got)
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func TestTimesAreAveraged(t *testing.T) {
 	p.recordBlock(9000, 0, 0)
 	p.recordBlock(0, 5, 0)
 	if p.Step != 1200 {
-		t.Errorf("blocks that measure nothing count: %d", p.Step)
+		t.Errorf("an empty or untimed block changed the step time to %d", p.Step)
 	}
 	m := newMachine(1, Settings{})
 	m.Step(0, protocol.MixTook{Duration: 100})

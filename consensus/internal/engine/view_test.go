@@ -29,7 +29,7 @@ func TestInboxKeepsOldestAndNewest(t *testing.T) {
 	}
 }
 
-func TestRewireKeepsWhatStays(t *testing.T) {
+func TestRewireKeepsRemainingNeighbours(t *testing.T) {
 	var v view
 	v.link("b")
 	v.link("c")
@@ -41,22 +41,21 @@ func TestRewireKeepsWhatStays(t *testing.T) {
 	}
 	v.rewire("a", protocol.Rewired{Epoch: 2, Members: fixture.Names(3), Graph: fixture.Ring(3, 1)})
 	if v.find("b") != b || b.Used != 7 || !b.Live {
-		t.Error("b stayed a neighbour and lost what was known of it")
+		t.Error("b remained a neighbour but lost its state")
 	}
 	if c := v.find("c"); !c.Live || c.Replica.Params != nil {
-		t.Error("c's link is up, so it is live, without an estimate")
+		t.Error("want c live and without a replica")
 	}
 	v.rewire("a", protocol.Rewired{Epoch: 3, Members: []protocol.Peer{"c", "x"}, Graph: fixture.Ring(2, 1)})
 	if len(v.neighbours) != 0 || b.Live {
-		t.Error("a is no member any more and still has neighbours")
+		t.Error("a is not a member but has neighbours")
 	}
 	v.rewire("a", protocol.Rewired{Epoch: 4, Members: fixture.Names(3), Graph: fixture.Ring(3, 1)})
 	if v.find("b") == b || v.find("b").Replica.Params != nil || !v.find("b").Live {
-		t.Error("b came back with what was known of it before")
+		t.Error("b returned with its old state")
 	}
 }
 
-// Neighbours are in the order of their names, whatever the order of the list.
 func TestNeighboursAreSorted(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		members := rapid.Permutation(fixture.Names(9)).Draw(r, "members")
@@ -72,21 +71,21 @@ func TestNeighboursAreSorted(t *testing.T) {
 		if !slices.IsSorted(names) || slices.Contains(names, "e") {
 			r.Fatalf("neighbours %v", names)
 		}
-		if v.find("nobody") != nil {
-			r.Fatal("found somebody who is no neighbour")
+		if v.find("unknown") != nil {
+			r.Fatal("found a peer that is not a neighbour")
 		}
 	})
 }
 
-// A list that does not suit the schedule, or a graph that lacks pairs of it, falls back to all neighbours.
-func TestScheduleWithHolesIsNone(t *testing.T) {
+// If the members or the graph do not suit a schedule, all neighbours are partners.
+func TestIncompleteScheduleFallsBack(t *testing.T) {
 	for _, kind := range []string{"one-peer-exponential", "base", "cells", "groups"} {
 		v := view{}
 		v.rewire("a", protocol.Rewired{Members: fixture.Names(7), Graph: fixture.Ring(7, 1)})
 		plan := planFor(topology.ScheduleSpec{Kind: kind}, &v)
 		for round := range uint64(4) {
-			if mates := plan.Mates(0, round); len(mates) != 2 {
-				t.Errorf("%s over a ring of seven: mates %v in round %d", kind, mates, round)
+			if partners := plan.Mates(0, round); len(partners) != 2 {
+				t.Errorf("%s on a ring of seven: partners %v in round %d", kind, partners, round)
 			}
 		}
 	}

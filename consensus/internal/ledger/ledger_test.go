@@ -9,18 +9,18 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// What one end takes is what the other gave, whatever is lost or repeated on the way.
+// The receiver counts exactly what the sender gave, despite lost and duplicated messages.
 func TestLedgersLoseNothing(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		var giver, taker Ledger
+		var sender, receiver Ledger
 		given, taken := 0.0, 0.0
 		for seq := uint64(1); seq <= 60; seq++ {
 			amount := float64(rapid.IntRange(1, 9).Draw(r, "amount"))
-			giver.Give(seq, []float32{float32(amount)}, amount)
+			sender.Give(seq, []float32{float32(amount)}, amount)
 			given += amount
-			e := giver.Attach(protocol.Estimate{Seq: seq})
+			e := sender.Attach(protocol.Estimate{Seq: seq})
 			for range rapid.IntRange(0, 2).Draw(r, "arrives") {
-				if more, reason := taker.Take(e); reason == "" {
+				if more, reason := receiver.Take(e); reason == "" {
 					taken += more.Weight
 					if float64(more.Vector[0]) != more.Weight {
 						r.Fatalf("took %v with the weight %v", more.Vector, more.Weight)
@@ -28,76 +28,74 @@ func TestLedgersLoseNothing(t *testing.T) {
 				}
 			}
 			if rapid.Bool().Draw(r, "answers") {
-				giver.Acknowledge(taker.seen)
+				sender.Acknowledge(receiver.seen)
 			}
 		}
-		if more, reason := taker.Take(giver.Attach(protocol.Estimate{Seq: 61})); reason == "" {
+		if more, reason := receiver.Take(sender.Attach(protocol.Estimate{Seq: 61})); reason == "" {
 			taken += more.Weight
 		}
 		if taken != given {
 			r.Fatalf("%v was given and %v taken", given, taken)
 		}
 	})
-	// One end that opens its ledger anew names where, and the other one counts from there. What is on its way
-	// from before is not counted any more.
-	var giver, taker Ledger
-	giver.Give(1, []float32{2}, 1)
-	early := giver.Attach(protocol.Estimate{Seq: 1})
-	if _, reason := taker.Take(early); reason != "" {
+	// After the sender reopens its ledger, the receiver counts from the new base and rejects older sums.
+	var sender, receiver Ledger
+	sender.Give(1, []float32{2}, 1)
+	early := sender.Attach(protocol.Estimate{Seq: 1})
+	if _, reason := receiver.Take(early); reason != "" {
 		t.Fatal(reason)
 	}
-	giver = Ledger{base: 2}
-	giver.Give(4, []float32{3}, 1)
-	more, reason := taker.Take(giver.Attach(protocol.Estimate{Seq: 4}))
+	sender = Ledger{base: 2}
+	sender.Give(4, []float32{3}, 1)
+	more, reason := receiver.Take(sender.Attach(protocol.Estimate{Seq: 4}))
 	if reason != "" || more.Weight != 1 || more.Vector[0] != 3 {
-		t.Errorf("a ledger opened anew: %v, %q", more, reason)
+		t.Errorf("reopened ledger: %v, %q", more, reason)
 	}
 	early.Seq = 5
-	if _, reason := taker.Take(early); reason != protocol.ReasonNoBase {
-		t.Errorf("a sum from before: %q", reason)
+	if _, reason := receiver.Take(early); reason != protocol.ReasonNoBase {
+		t.Errorf("sum with the old base: %q", reason)
 	}
 }
 
-// However many estimates are on their way, sums are answered in time and stay short.
-func TestLedgersOverLongLinks(t *testing.T) {
-	for _, way := range []int{1, 7, 20, 150} {
-		for _, every := range []uint64{1, 10} { // estimates of the giver for one of the taker
-			var giver, taker Ledger
+// Sums are acknowledged in time and memory stays bounded, however many estimates are in transit.
+func TestLedgersUnderHighLatency(t *testing.T) {
+	for _, transit := range []int{1, 7, 20, 150} {
+		for _, every := range []uint64{1, 10} { // sender's estimates per acknowledgement
+			var sender, receiver Ledger
 			var there, back []protocol.Estimate
 			longest := 0.0
 			for seq := uint64(1); seq <= 4000; seq++ {
-				giver.Give(seq, []float32{1}, 1)
-				there = append(there, giver.Attach(protocol.Estimate{Seq: seq}))
+				sender.Give(seq, []float32{1}, 1)
+				there = append(there, sender.Attach(protocol.Estimate{Seq: seq}))
 				longest = max(longest, there[len(there)-1].Weight)
 				if seq%every == 0 {
-					back = append(back, taker.Attach(protocol.Estimate{Seq: seq}))
+					back = append(back, receiver.Attach(protocol.Estimate{Seq: seq}))
 				}
-				if len(there) > way {
-					taker.Take(there[0])
+				if len(there) > transit {
+					receiver.Take(there[0])
 					there = there[1:]
 				}
-				if len(back) > (way+int(every)-1)/int(every) {
-					giver.Acknowledge(back[0].Answer)
+				if len(back) > (transit+int(every)-1)/int(every) {
+					sender.Acknowledge(back[0].Answer)
 					back = back[1:]
 				}
 			}
-			if bound := 6*float64(way) + 4*float64(every) + 4; longest > bound || len(taker.taken) > 16 {
-				t.Errorf("%d on the way, %d for one: a sum of %v gifts, want at most %v; %d sums kept",
-					way, every, longest, bound, len(taker.taken))
+			if bound := 6*float64(transit) + 4*float64(every) + 4; longest > bound || len(receiver.taken) > 16 {
+				t.Errorf("%d in transit, one acknowledgement in %d: a sum of %v deltas, want at most %v; %d sums kept",
+					transit, every, longest, bound, len(receiver.taken))
 			}
 		}
 	}
 }
 
-// A peer that leaves may have stopped counting long ago: what it has not counted comes back, to the last bit of
-// its weight, and amounts in that proportion.
-func TestLedgersSettleLate(t *testing.T) {
+// Close returns the exact uncounted weight and a proportional vector, even for merged deltas.
+func TestCloseReturnsUncountedDeltas(t *testing.T) {
 	for counted := uint64(0); counted <= 100; counted++ {
-		var giver Ledger
+		var sender Ledger
 		for seq := uint64(1); seq <= 100; seq++ {
-			giver.Give(seq, []float32{3 * float32(seq)}, float64(seq))
+			sender.Give(seq, []float32{3 * float32(seq)}, float64(seq))
 		}
-		back := giver.Close(counted)
+		back := sender.Close(counted)
 		if want := float64(100*101/2 - counted*(counted+1)/2); back.Weight != want {
 			t.Errorf("%d counted: %v came back, want %v", counted, back.Weight, want)
 		} else if want > 0 && math.Abs(float64(back.Vector[0])/want-3) > 1e-5 {

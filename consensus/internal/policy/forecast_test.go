@@ -12,23 +12,23 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// forecastOf returns the expected arrivals of neighbours whose intervals follow a law.
-func forecastOf(neighbours int, stream *rand.Rand, law func(*rand.Rand) float64) []protocol.Duration {
+// forecastOf returns the expected arrivals of neighbours whose intervals follow a distribution.
+func forecastOf(neighbours int, stream *rand.Rand, draw func(*rand.Rand) float64) []protocol.Duration {
 	c := engine.Config{Self: "a", Membership: fixture.Clique(neighbours + 1), Connected: fixture.Names(neighbours + 1)}
 	m := engine.New(c, engine.Policy{})
 	for n := range m.Live() {
 		a := arrivalsOf(n)
 		a.record(0)
 		for range arrivalWindow {
-			a.record(a.last + protocol.Time(1e6*law(stream)))
+			a.record(a.last + protocol.Time(1e6*draw(stream)))
 		}
 		a.last = 0
 	}
 	return expectedArrivals(m)
 }
 
-// The laws of the papers' tables, mean about 1.
-var laws = map[string]func(*rand.Rand) float64{
+// distributions are the step time distributions of the papers.
+var distributions = map[string]func(*rand.Rand) float64{
 	"exponential": (*rand.Rand).ExpFloat64,
 	"shifted":     func(r *rand.Rand) float64 { return 0.8 + 0.2*r.ExpFloat64() },
 	"normal":      func(r *rand.Rand) float64 { return 1 + 0.1*r.NormFloat64() },
@@ -41,18 +41,18 @@ var laws = map[string]func(*rand.Rand) float64{
 	},
 }
 
-// The paper's rule, c = argmax c/E[T_(c)], with 16 workers whose last 20 times were seen: what it gains over
-// waiting for all is nearly what the best fixed cutoff gains in 20,000 draws (our table of the laws).
-func TestCutoffGainsWhatTheBestGains(t *testing.T) {
+// With 16 workers and 20 samples of each, the paper's rule c = argmax c/E[T_(c)] gains nearly as much over waiting
+// for all as the best fixed cutoff, measured on 20,000 draws.
+func TestCutoffMatchesTheBestFixedQuorum(t *testing.T) {
 	const workers = 16
 	for name, want := range map[string]float64{"exponential": 3.36, "shifted": 1.10, "normal": 1.00, "outliers": 5.52} {
-		expected := forecastOf(workers, seed.Stream(3, "law"), laws[name])
-		c := BestQuorum(0, expected, func(heard int) float64 { return float64(heard) })
+		expected := forecastOf(workers, seed.Stream(3, "law"), distributions[name])
+		c := BestQuorum(0, expected, func(received int) float64 { return float64(received) })
 		stream, sums := seed.Stream(9, name), make([]float64, workers)
 		for range 20_000 {
 			times := make([]float64, workers)
 			for i := range times {
-				times[i] = laws[name](stream)
+				times[i] = distributions[name](stream)
 			}
 			slices.Sort(times)
 			for i, x := range times {
@@ -74,7 +74,7 @@ func TestForecastsAreOrderStatistics(t *testing.T) {
 	const trials = 400
 	stream := seed.Stream(3, "trials")
 	for range trials {
-		for i, d := range forecastOf(n, stream, laws["exponential"]) {
+		for i, d := range forecastOf(n, stream, distributions["exponential"]) {
 			sums[i] += float64(d) / 1e6 / trials
 		}
 	}
@@ -87,9 +87,8 @@ func TestForecastsAreOrderStatistics(t *testing.T) {
 	}
 }
 
-// The paper's censoring: a neighbour that is silent takes longer than that, and one that was never silent for so
-// long is expected to be silent as long again.
-func TestSilenceIsEvidence(t *testing.T) {
+// Silence is a censored observation. A silence longer than every interval is expected to last as long again.
+func TestRemainingTimeGivenSilence(t *testing.T) {
 	a := arrivals{seen: true, last: 100, intervals: []protocol.Duration{50, 200, 900}}
 	for _, c := range []struct {
 		now  protocol.Time
@@ -106,8 +105,8 @@ func TestSilenceIsEvidence(t *testing.T) {
 	}
 }
 
-func TestBestCount(t *testing.T) {
-	count := func(heard int) float64 { return float64(heard + 1) }
+func TestBestQuorum(t *testing.T) {
+	count := func(received int) float64 { return float64(received + 1) }
 	for _, c := range []struct {
 		spent protocol.Duration
 		times []protocol.Duration
@@ -115,11 +114,11 @@ func TestBestCount(t *testing.T) {
 		want  int
 	}{
 		{1000, []protocol.Duration{0, 0, 9000}, count, 2},                             // the third is not worth nine blocks
-		{1000, []protocol.Duration{0, 100, 200}, count, 3},                            // all are nearly there
-		{0, []protocol.Duration{0, 0}, count, 2},                                      // no time is no division by zero
-		{1000, []protocol.Duration{0, 0, 9000}, func(int) float64 { return -1 }, 3},   // nothing is gained: all
-		{1000, []protocol.Duration{100, 200, 300}, func(int) float64 { return 1 }, 0}, // more is worth nothing
-		{1000, []protocol.Duration{0, 0, 0}, func(int) float64 { return 1 }, 3},       // and costs nothing
+		{1000, []protocol.Duration{0, 100, 200}, count, 3},                            // all arrive soon
+		{0, []protocol.Duration{0, 0}, count, 2},                                      // no division by zero
+		{1000, []protocol.Duration{0, 0, 9000}, func(int) float64 { return -1 }, 3},   // no positive value
+		{1000, []protocol.Duration{100, 200, 300}, func(int) float64 { return 1 }, 0}, // waiting gains nothing
+		{1000, []protocol.Duration{0, 0, 0}, func(int) float64 { return 1 }, 3},       // waiting costs nothing
 		{1000, []protocol.Duration{0, 0, 9000}, func(h int) float64 { return 1e9 }, 2},
 	} {
 		if got := BestQuorum(c.spent, c.times, c.value); got != c.want {

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// The rate of taking part: rounds per update, averaged; no update counts for more than eight steps by it.
+// The scale is the average number of rounds per update, within engine.MaxCorrection steps.
 func TestParticipationScale(t *testing.T) {
 	for name, c := range map[string]struct {
 		rounds []uint64

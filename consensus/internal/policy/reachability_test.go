@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// component is what repeated squaring of reachability gives.
-func TestComponentTwin(t *testing.T) {
+// The reference computes reachability as a fixed point.
+func TestComponentMatchesReference(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(1, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := topology.New(n)
@@ -50,10 +50,10 @@ func TestHorizonOnlyRises(t *testing.T) {
 	for _, c := range []struct {
 		vertex int
 		round  uint64
-		news   bool
+		isNew  bool
 	}{{0, 0, true}, {0, 0, false}, {1, 5, true}, {1, 4, false}, {1, 6, true}, {0, ^uint64(0), false}} {
-		if got := h.raise(c.vertex, c.round); got != c.news {
-			t.Errorf("%+v: news is %v", c, got)
+		if got := h.raise(c.vertex, c.round); got != c.isNew {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 	if h.newest != 7 {
