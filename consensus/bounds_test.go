@@ -9,8 +9,6 @@ import (
 	"unsafe"
 
 	"pgregory.net/rapid"
-
-	"github.com/starling-ml/starling/topology"
 )
 
 // A flooding neighbour cannot grow its inbox beyond MaxAhead, and the oldest rounds are kept.
@@ -188,22 +186,6 @@ func longTime(digits, size uint64) Duration {
 	return Duration(digits << (size % 8 * 8) & math.MaxInt64)
 }
 
-// disjointUnion returns a graph with the components a and b.
-func disjointUnion(a, b *topology.Graph) *topology.Graph {
-	g := topology.New(a.N() + b.N())
-	for _, e := range a.Edges() {
-		if err := g.Add(e.U, e.V, 1); err != nil {
-			panic(err)
-		}
-	}
-	for _, e := range b.Edges() {
-		if err := g.Add(a.N()+e.U, a.N()+e.V, 1); err != nil {
-			panic(err)
-		}
-	}
-	return g
-}
-
 func TestStepPanicsWhenTimeGoesBack(t *testing.T) {
 	w := newNetwork(t, ring(2, 1), Options{Recipe: "quorum"}, nil)
 	w.peers["a"].Step(5, Wake{})
@@ -213,4 +195,68 @@ func TestStepPanicsWhenTimeGoesBack(t *testing.T) {
 		}
 	}()
 	w.peers["a"].Step(4, Wake{})
+}
+
+// No peer follows a neighbour that reports huge counters. The neighbour is mixed again once its counters are
+// plausible.
+func TestHugeCountersAreIgnored(t *testing.T) {
+	t.Parallel()
+	all := variants()
+	all["shards"] = Options{Recipe: "quorum", Share: ByShards}
+	all["speed"] = Options{Recipe: "dpsgd", Share: BySpeed}
+	for name, o := range all {
+		w := newNetwork(t, ring(4, 1), o, spread)
+		w.step = jitter(1, nil)
+		w.run(20_500)
+		w.at(w.now, "a", Received{From: "b", Message: Estimate{
+			Round: w.peers["b"].Round(), Seq: w.peers["b"].engine.Seq() + 1, Steps: math.MaxUint64, StepTime: math.MaxInt64,
+			Degree: 1 << 20, Work: 1 << 30, Loss: math.MaxFloat32, Params: []float32{1, 2},
+		}})
+		for _, number := range []uint64{math.MaxUint64, math.MaxUint64 - 1, 1 << 41} {
+			for _, message := range messagesWithCounter(number) {
+				w.at(w.now, "a", Received{From: "b", Message: message})
+			}
+		}
+		w.run(30_000)
+		before := map[Peer]uint64{}
+		for peer, m := range w.peers {
+			before[peer] = w.rounds[peer]
+			if m.Round() > 1000 {
+				t.Errorf("%s: peer %s went to round %d", name, peer, m.Round())
+			}
+		}
+		clear(w.weights)
+		w.run(100_000)
+		for peer, m := range w.peers {
+			if w.rounds[peer] < before[peer]+4 || m.Round() > 1000 {
+				t.Errorf("%s: peer %s closed %d rounds after the forged messages and is in round %d",
+					name, peer, w.rounds[peer]-before[peer], m.Round())
+			}
+		}
+		met := false
+		for edge, weight := range w.weights {
+			met = met || edge.from == "a" && edge.to == "b" && weight > 0
+		}
+		if !met && name != "local" {
+			t.Errorf("%s: peer a does not mix with b any more", name)
+		}
+	}
+}
+
+// messagesWithCounter returns messages of every kind with the given round, cycle, version or pass.
+func messagesWithCounter(number uint64) []Message {
+	return []Message{
+		Estimate{Round: number, Seq: 1 << 30, Steps: number, Params: []float32{1, 2}},
+		Intent{Round: number, Include: true},
+		Degree{Round: number, Active: 1 << 20},
+		Established{Cycle: number, Round: number, U: "a", V: "b"},
+		Established{Cycle: number, Round: 1, U: "c", V: "d"},
+		Done{Round: number, Peer: "a"},
+		Done{Round: number, Peer: "c"},
+		Done{Round: number, Peer: "d", Gone: true},
+		Speed{Peer: "a", Version: number, StepTime: 1},
+		Speed{Peer: "d", Version: number, StepTime: 1},
+		Leases{Pass: number},
+		Leases{Pass: 1, List: []Lease{{Issued: math.MaxInt, Holder: "d"}}},
+	}
 }

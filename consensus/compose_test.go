@@ -142,3 +142,19 @@ func TestNewRefusesBrokenConfigs(t *testing.T) {
 		t.Error("a config without a graph was accepted")
 	}
 }
+
+// disjointUnion returns a graph with the components a and b.
+func disjointUnion(a, b *topology.Graph) *topology.Graph {
+	g := topology.New(a.N() + b.N())
+	for _, e := range a.Edges() {
+		if err := g.Add(e.U, e.V, 1); err != nil {
+			panic(err)
+		}
+	}
+	for _, e := range b.Edges() {
+		if err := g.Add(a.N()+e.U, a.N()+e.V, 1); err != nil {
+			panic(err)
+		}
+	}
+	return g
+}

@@ -96,3 +96,89 @@ func progress(r *rapid.T, t *testing.T, o Options) {
 		}
 	}
 }
+
+// With a timeout, a live neighbour that never publishes blocks no peer.
+func TestTimeoutEndsTheWait(t *testing.T) {
+	skipUnderRace(t)
+	for name, o := range variants() {
+		if o.Recipe == "pulse" {
+			continue // has its own timeout
+		}
+		o.TimeoutFactor, o.Timeout = 5, 20_000
+		w := newNetwork(t, ring(5, 1), o, nil)
+		w.step = func(p Peer, _ uint64) Duration {
+			if p == "b" {
+				return 1 << 50
+			}
+			return 1000
+		}
+		w.run(400_000)
+		for _, p := range w.names {
+			if p != "b" && w.peers[p].Round() < 20 {
+				t.Errorf("%s: %s closed %d rounds beside a silent neighbour", name, p, w.peers[p].Round())
+			}
+		}
+	}
+}
+
+// Failed sends on a live link block no recipe.
+func TestLostEstimatesAreSentAgain(t *testing.T) {
+	for name, o := range variants() {
+		w := newNetwork(t, ring(4, 1), o, nil)
+		scale := Second
+		w.step = func(Peer, uint64) Duration { return scale }
+		count := 0
+		w.lose = func(_, _ Peer) bool { count++; return count%7 == 0 }
+		w.run(Time(60 * scale))
+		for p, m := range w.peers {
+			if m.Round() < 10 {
+				t.Errorf("%s: %s closed %d rounds of about 30", name, p, m.Round())
+			}
+		}
+	}
+}
+
+// No peer deadlocks when links flap and their ends notice at different times.
+func TestProgressOverFlappingLinks(t *testing.T) {
+	for name, o := range variants() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			rapid.Check(t, func(r *rapid.T) {
+				n, root := rapid.IntRange(2, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
+				// Under carry a peer that was cut off trains all rounds that its inbox can hold.
+				w := newNetwork(t, randomGraph(root, n), o, func(_ int, c *Config) { c.MaxAhead = 8 })
+				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(0.5, 5).Draw(r, "slow")})
+				w.latency = delays(root, 900)
+				flap(w, root, rapid.IntRange(1, 12).Draw(r, "flaps"))
+				w.run(150_000)
+				before := map[Peer]uint64{}
+				for p, m := range w.peers {
+					before[p] = m.Round()
+				}
+				w.run(300_000)
+				for p, m := range w.peers {
+					if m.Round() < before[p]+5 {
+						r.Fatalf("%s closed %d rounds and then only %d more", p, before[p], m.Round()-before[p])
+					}
+				}
+			})
+		})
+	}
+}
+
+// flap takes links down and up again. Messages on the way when a link goes down are lost.
+func flap(w *network, root uint64, times int) {
+	stream := seed.Stream(root, "flaps")
+	edges := w.graph.Edges()
+	for range times {
+		e := edges[stream.IntN(len(edges))]
+		a, b := w.names[e.U], w.names[e.V]
+		down, up := Time(stream.IntN(50_000)), Time(60_000+stream.IntN(30_000))
+		w.call(down, func() { w.cut[[2]Peer{a, b}], w.cut[[2]Peer{b, a}] = true, true })
+		w.at(down+Time(stream.IntN(3000)), a, Left{Peer: b})
+		w.at(down+Time(stream.IntN(3000)), b, Left{Peer: a})
+		w.call(up, func() { delete(w.cut, [2]Peer{a, b}); delete(w.cut, [2]Peer{b, a}) })
+		w.at(up+Time(stream.IntN(3000)), a, Joined{Peer: b})
+		w.at(up+Time(stream.IntN(3000)), b, Joined{Peer: a})
+	}
+}

@@ -58,3 +58,40 @@ func replay(t *testing.T, m *Machine, log []string, peer Peer) {
 		}
 	}
 }
+
+func BenchmarkStep(b *testing.B) {
+	for _, recipe := range []string{"auto", "pulse", "quorum", "dpsgd", "dybw"} {
+		b.Run(recipe, func(b *testing.B) {
+			w := newNetwork(b, ring(16, 2), Options{Recipe: recipe}, nil)
+			w.step = jitter(1, map[Peer]float64{"d": 10})
+			var all []struct {
+				at Time
+				ev Event
+			}
+			c := w.configs["d"]
+			w.check = func(p Peer, _ *Machine, ev Event, _ []Effect) {
+				if p == "d" {
+					all = append(all, struct {
+						at Time
+						ev Event
+					}{w.now, ev})
+				}
+			}
+			w.run(2_000_000)
+			b.ReportAllocs()
+			events := 0
+			for b.Loop() {
+				m, err := New(c)
+				if err != nil {
+					b.Fatal(err)
+				}
+				for _, e := range all {
+					m.Step(e.at, e.ev)
+				}
+				events += len(all)
+			}
+			b.ReportMetric(float64(events)/b.Elapsed().Seconds(), "events/s")
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(events), "ns/event")
+		})
+	}
+}

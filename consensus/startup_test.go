@@ -230,3 +230,64 @@ func TestNeighboursOverrideAForgedSnapshot(t *testing.T) {
 		}
 	}
 }
+
+// A joining peer starts from its neighbours' average and then closes rounds.
+func TestJoinARunningMesh(t *testing.T) {
+	for name, o := range variants() {
+		w := newNetwork(t, ring(6, 1), o, nil)
+		w.learn = func(_ Peer, x []float32, steps int) { x[0] += float32(steps) }
+		c := w.configs["c"]
+		w.kill("c", 10)
+		w.run(100_000)
+		c.Join, c.Connected = true, nil
+		w.dead["c"] = false
+		w.add(c)
+		for _, n := range w.neighbours("c") {
+			w.at(w.now+5, n, Joined{Peer: "c"})
+			w.at(w.now+7, "c", Joined{Peer: n})
+		}
+		others := w.peers["d"].Params()[0]
+		w.run(w.now + 500)
+		if got := w.peers["c"].Params()[0]; got < others/2 {
+			t.Errorf("%s: joining peer starts from %v, its neighbours have %v", name, got, others)
+		}
+		before := w.rounds["c"]
+		w.run(w.now + 60_000)
+		if w.rounds["c"] < before+5 {
+			t.Errorf("%s: joining peer closed %d rounds in 60 blocks", name, w.rounds["c"]-before)
+		}
+	}
+}
+
+// A joining peer may be past round 5 before it adopts that round from its neighbours: by a fetched snapshot, or by
+// aborting. It must not wait for answers that the neighbours sent in the meantime.
+func TestJoiningPeerKeepsEarlyAnswers(t *testing.T) {
+	for _, late := range []Late{Abort, Carry, Skip, Cut} {
+		for _, snapshot := range []uint64{0, 5, 6} {
+			config := newNetwork(t, ring(3, 1), Options{Recipe: "backup", Late: late}, nil).configs["a"]
+			params := []float32{1, 1}
+			m, err := Join(config, Snapshot{Round: snapshot, Params: params})
+			if err != nil {
+				t.Fatal(err)
+			}
+			now := 1 + Time(engine.BootstrapTimeout)
+			m.Step(1, Wake{})
+			m.Step(now, Wake{}) // starts the first block
+			estimate := Estimate{Round: 5, Seq: 1, Degree: 2, Params: params}
+			for _, message := range []Message{Intent{Round: 5}, estimate, estimate} { // the last is a retransmission
+				m.Step(now, Received{From: "b", Message: message})
+				m.Step(now, Received{From: "c", Message: message})
+			}
+			for _, effect := range m.Step(now+10, Trained{Block: m.engine.Block().Number, Steps: 1, Params: params}) {
+				if send, ok := effect.(Send); ok {
+					if intent, ok := send.Message.(Intent); ok && intent.Include {
+						t.Errorf("late %s, snapshot of round %d: waits for %s, which has declined", late, snapshot, send.To)
+					}
+				}
+			}
+			if m.Round() != 6 {
+				t.Errorf("late %s, snapshot of round %d: in round %d, want 6", late, snapshot, m.Round())
+			}
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"math"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/recipe"
@@ -110,6 +111,62 @@ func TestLeftEndsTheWait(t *testing.T) {
 		}
 		if m.Round() != 1 {
 			t.Errorf("%s: waits for neighbours that have left", name)
+		}
+	}
+}
+
+// A trainer's warm-up can take a hundred times as long as its later steps.
+func TestUntimedBlockKeepsTheStepTime(t *testing.T) {
+	t.Parallel()
+	m, err := New(Config{
+		Self: "a", Members: peerNames(1), Graph: ring(1, 0), Params: []float32{0}, Options: Options{Recipe: "dpsgd"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Step(0, Wake{})
+	for _, c := range []struct {
+		now     Time
+		untimed bool
+		want    Duration
+	}{{10_000, true, 0}, {10_100, false, 100}, {20_100, true, 100}, {20_200, false, 100}} {
+		m.Step(c.now, Trained{Block: m.State().Block, Params: []float32{0}, Steps: 1, Untimed: c.untimed})
+		if got := m.State().Step; got != c.want {
+			t.Errorf("at %d a step takes %d, want %d", c.now, got, c.want)
+		}
+	}
+}
+
+// With one of eight peers ten times slower, the mesh does 7.1 steps per normal step time if it does not wait for that
+// peer, and 0.8 if it does.
+func TestThroughputWithOneSlowPeer(t *testing.T) {
+	for name, c := range map[string]struct {
+		o        Options
+		at       float64
+		relative float64
+	}{
+		"dpsgd":  {Options{Recipe: "dpsgd"}, 0.8, 0.04},
+		"quorum": {Options{Recipe: "quorum", Quorum: 2}, 7.1, 0.04},
+		"fresh":  {Options{Recipe: "quorum", Quorum: 2, Mix: Fresh}, 7.1, 0.04},
+		"pulse":  {Options{Recipe: "pulse", Quorum: 2}, 7.1, 0.04},
+	} {
+		w := newNetwork(t, ring(8, 2), c.o, nil)
+		w.step = jitter(3, map[Peer]float64{"d": 10})
+		w.mixing = func(p Peer) Duration {
+			if p == "d" {
+				return 200
+			}
+			return 20
+		}
+		w.latency = func(Peer, Peer) Duration { return 5 }
+		w.sending = 100
+		w.run(400_000)
+		steps := uint64(0)
+		for _, m := range w.peers {
+			steps += m.Steps()
+		}
+		if got := float64(steps) / 400; math.Abs(got/c.at-1) > c.relative {
+			t.Errorf("%s: %.3f steps a unit, want %.2f", name, got, c.at)
 		}
 	}
 }

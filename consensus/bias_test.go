@@ -8,6 +8,75 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
+// runSkewed trains on skewedData with peer a slower by factor. It returns the mean of the estimates and their largest
+// spread over the second half of the run.
+func runSkewed(t *testing.T, o Options, factor float64, until Time) (mean, apart float64) {
+	w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params = []float32{0} })
+	w.step = jitter(2, map[Peer]float64{"a": factor})
+	w.learn = towards(0.02, skewedData)
+	sum, count := 0.0, 0
+	w.check = func(Peer, *Machine, Event, []Effect) {
+		if w.now < until/2 {
+			return
+		}
+		least, most := math.Inf(1), math.Inf(-1)
+		for _, m := range w.peers {
+			x := float64(m.Params()[0])
+			sum, count = sum+x, count+1
+			least, most = min(least, x), max(most, x)
+		}
+		apart = max(apart, most-least)
+	}
+	w.run(until)
+	return sum / float64(count), apart
+}
+
+// Under late skip, a slow peer's data are underweighted unless participation corrects for it.
+func TestParticipationRestoresTheOptimum(t *testing.T) {
+	skipUnderRace(t)
+	full, _ := runSkewed(t, Options{Recipe: "dpsgd"}, 4, 3_000_000)
+	skip, _ := runSkewed(t, Options{Recipe: "dybw"}, 4, 2_000_000)
+	corrected, _ := runSkewed(t, Options{Recipe: "dybw", Participation: true}, 4, 2_000_000)
+	if math.Abs(full-1) > 0.03 {
+		t.Errorf("dpsgd: %.3f, want 1", full)
+	}
+	if skip > 0.7 {
+		t.Errorf("skip: %.3f, want clearly less than 1", skip)
+	}
+	if math.Abs(corrected-1) > 0.1 {
+		t.Errorf("participation: %.3f, want 1", corrected)
+	}
+}
+
+// Mixing every neighbour's latest estimate keeps a slow peer's data in the model; mix fresh does not.
+func TestLatestKeepsTheOptimum(t *testing.T) {
+	skipUnderRace(t)
+	for _, o := range []Options{{Recipe: "quorum", Weights: Constant}, {Recipe: "pulse"}} {
+		if got, _ := runSkewed(t, o, 4, 2_000_000); math.Abs(got-1) > 0.25 {
+			t.Errorf("%s: %.3f, want 1", o.Recipe, got)
+		}
+	}
+	if got, _ := runSkewed(t, Options{Recipe: "quorum", Mix: Fresh, Weights: Constant}, 4, 2_000_000); got > 0.7 {
+		t.Errorf("fresh: %.3f, want clearly less than 1", got)
+	}
+}
+
+// Quasi-global momentum reaches the same optimum sooner.
+func TestMomentumSpeedsUp(t *testing.T) {
+	skipUnderRace(t)
+	for _, recipe := range []string{"dpsgd", "quorum"} {
+		plain, _ := runSkewed(t, Options{Recipe: recipe}, 1, 60_000)
+		fast, _ := runSkewed(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 60_000)
+		final, _ := runSkewed(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 2_000_000)
+		if fast < plain+0.05 {
+			t.Errorf("%s: after 60 steps %.3f with momentum, %.3f without", recipe, fast, plain)
+		}
+		if math.Abs(final-1) > 0.05 {
+			t.Errorf("%s: ends at %.3f, want 1", recipe, final)
+		}
+	}
+}
+
 // biasOfRefused trains on skewedData with options that Compose refuses. It returns the distance of the mean estimate
 // from the optimum, or infinity after divergence.
 func biasOfRefused(t *testing.T, o Options, factor float64) float64 {
