@@ -120,7 +120,8 @@ func (c *Coder) Resolve(l *Link, seq uint64, arrived bool) {
 // Decode replaces the frame in e by its parameters, or returns the reason why it cannot. If resync is true, one end
 // lacks a base, and the caller should send its last estimate again under a new sequence number.
 func (c *Coder) Decode(l *Link, from protocol.Peer, e *protocol.Estimate) (reason string, resync bool) {
-	if resync = e.Answer > l.lastFull; resync {
+	resync = e.Answer > l.lastFull
+	if resync {
 		l.base, l.inFlight = nil, nil
 	}
 	v, reason := c.decodeVersion(l, from, *e)

@@ -75,7 +75,7 @@ type Published struct {
 	To         int // number of receivers
 	MidBlock   bool
 	Codec      vec.CodecKind // empty: dense
-	Skipped    bool          // the uplink was busy, so nothing was sent; Seq is that of the previous publish
+	Skipped    bool          // the uplink was busy or a request was open; Seq is that of the previous publish
 }
 
 // Source is one neighbour's part in a mix.

@@ -24,7 +24,8 @@ type Estimate struct {
 	Params   []float32
 	Last     bool // the sender is leaving
 
-	// The remaining fields are used only by some recipes and by codecs.
+	// The remaining fields are used only by some recipes and by codecs. Recipes d2 and gt put the round of the
+	// next reset in Base, except that gt with running sums puts its generation in Weight instead.
 
 	Base   uint64    // Seq of the sender's estimate to which Frame, Weight and Extra are relative; 0: none
 	Answer uint64    // Seq of the receiver's estimate that this one answers or acknowledges; 0: none

@@ -170,7 +170,8 @@ func (a *adpsgd) answer(m *engine.Machine, from *engine.Neighbour, e protocol.Es
 		reply.Params = e.Params
 	}
 	m.SendEstimate(from, reply)
-	if from.Used = e.Seq; !m.Joining() {
+	from.Used = e.Seq
+	if !m.Joining() {
 		a.run(m, move{from, e, reply.Params, reply.Weight})
 	}
 }

@@ -23,7 +23,8 @@ var backupRecipe = definition{
 	reads: "local_steps fraction late mix weights static_degrees participation timeout timeout_factor momentum",
 	defaults: func(o *Options) {
 		setDefault(&o.Fraction, 0.75)
-		if setDefault(&o.Mix, Mutual); o.Mix == Mutual {
+		setDefault(&o.Mix, Mutual)
+		if o.Mix == Mutual {
 			setDefault(&o.Late, Skip)
 		} else {
 			setDefault(&o.Weights, Constant)
@@ -68,7 +69,8 @@ func (c quorumCloser) SyncRound(m *engine.Machine) policy.Progress {
 	remaining, latest := 0, m.Round()
 	for n := range m.Live() {
 		round := n.Inbox.CurrentRound()
-		if latest = max(latest, round); round <= m.Round() {
+		latest = max(latest, round)
+		if round <= m.Round() {
 			remaining++
 		}
 	}

@@ -83,7 +83,8 @@ func checkCombinations(o Options) (p problems) {
 
 func checkGraph(o Options, g *topology.Graph) (p problems) {
 	_, err := topology.NewSchedule(o.Schedule, cmp.Or(g, topology.New(1)), nil)
-	if p = append(p, err); g == nil || g.N() == 0 {
+	p = append(p, err)
+	if g == nil || g.N() == 0 {
 		return p
 	}
 	sparsest := 0

@@ -73,7 +73,8 @@ type d2 struct {
 
 func (d *d2) Apply(m *engine.Machine, done protocol.Trained) {
 	before := m.Round()
-	if d.Corrected.Apply(m, done); m.Round() != before {
+	d.Corrected.Apply(m, done)
+	if m.Round() != before {
 		d.c = nil
 	}
 	d.h = vec.Plus(m.Params(), d.c)

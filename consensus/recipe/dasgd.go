@@ -90,7 +90,8 @@ func (d *dasgd) Gather(m *engine.Machine, mix *engine.Mix) {
 
 // Mixed begins the next exchange after a merge.
 func (d *dasgd) Mixed(m *engine.Machine, _ *engine.Mix) {
-	if d.next = m.Params(); d.base == nil {
+	d.next = m.Params()
+	if d.base == nil {
 		m.Publish(m.Block().Done, false)
 	}
 }

@@ -64,7 +64,8 @@ func (g *gt) Encode(m *engine.Machine, n *engine.Neighbour) (protocol.Estimate, 
 func (g *gt) Mixed(m *engine.Machine, mix *engine.Mix) {
 	theirs := make([][]float32, len(mix.Used))
 	for i, source := range mix.Used {
-		if theirs[i] = m.Neighbour(source.Peer).Inbox.EstimateFrom(m.Round()).Estimate.Extra; theirs[i] == nil {
+		theirs[i] = m.Neighbour(source.Peer).Inbox.EstimateFrom(m.Round()).Estimate.Extra
+		if theirs[i] == nil {
 			theirs[i] = g.update
 			g.RequestReset(m)
 		}
@@ -130,7 +131,8 @@ func (t *asyncGT) Encode(m *engine.Machine, n *engine.Neighbour) (protocol.Estim
 // Decode adds the neighbour's delta to z. The estimate is mixed even if the delta cannot be used.
 func (t *asyncGT) Decode(m *engine.Machine, n *engine.Neighbour, e protocol.Estimate) (protocol.Estimate, string) {
 	l, generation := ledgerOf(n), uint64(min(e.Weight, maxGeneration))
-	if e.Weight = 0; generation > t.generation {
+	e.Weight = 0
+	if generation > t.generation {
 		t.beginGeneration(m, generation)
 	}
 	if generation == t.generation && (e.Extra == nil || len(e.Extra) == len(m.Params())) {

@@ -17,7 +17,7 @@ type Options struct {
 	Grace         protocol.Duration // further wait after the quorum
 	GraceFraction float64           // the same in median block times
 	Timeout       protocol.Duration // longest wait
-	TimeoutFactor float64           // the same in median block times
+	TimeoutFactor float64           // the same in median block times; the shorter timeout applies
 	Late          Late              // mutual edges
 	Mix           MixSet
 	Weights       Weighting

@@ -88,7 +88,8 @@ func (p *pacer) addPieces(m *engine.Machine, count int) {
 	if m.Degree() == 0 {
 		p.pieces = 0
 	}
-	if count = min(count, p.pieces); count > 0 {
+	count = min(count, p.pieces)
+	if count > 0 {
 		m.SetParams(vec.AddScaled(m.Params(), float32(count), p.piece))
 		p.pieces -= count
 	}
@@ -102,7 +103,8 @@ func (p *pacer) runPulse(m *engine.Machine) {
 }
 
 func (p *pacer) Save(_ *engine.Machine, s *protocol.State) {
-	if s.Pieces = p.pieces; p.pieces > 0 {
+	s.Pieces = p.pieces
+	if p.pieces > 0 {
 		s.SetVector("piece", p.piece)
 	}
 }
@@ -147,7 +149,8 @@ func (p *pulse) setBeat(m *engine.Machine) {
 	}
 	m.SetMinBlock(uplinkBeat(m))
 	p.beat = m.MedianBlock()
-	if p.suspended = p.mixTooSlow(m); !p.suspended && !p.options.NoMidBlock {
+	p.suspended = p.mixTooSlow(m)
+	if !p.suspended && !p.options.NoMidBlock {
 		p.nextPulse = m.Block().Began.Add(p.beat.Times(firstPulse))
 	}
 }
@@ -166,7 +169,8 @@ func (p *pulse) Tick(m *engine.Machine) {
 		p.nextPulse, p.suspended = protocol.Never, true
 		return
 	}
-	if p.nextPulse = p.nextPulse.Add(p.beat); p.nextPulse <= m.Now() {
+	p.nextPulse = p.nextPulse.Add(p.beat)
+	if p.nextPulse <= m.Now() {
 		p.nextPulse = m.Now().Add(p.beat)
 	}
 	p.runPulse(m)

@@ -35,7 +35,8 @@ func (d *Divider) Load(s *protocol.DivisionState) {
 	t.beginPass(s.Rota.Pass)
 	t.flooded, t.claims = s.Rota.Told, slices.Clone(s.Rota.Mine)
 	for _, l := range s.Rota.Leases {
-		if t.entries[l.Shard] = l; t.finished(l.Shard) {
+		t.entries[l.Shard] = l
+		if t.finished(l.Shard) {
 			t.unfinished--
 		}
 	}

@@ -93,7 +93,8 @@ func (n *Neighbour) save(s *protocol.State) protocol.NeighbourState {
 func (n *Neighbour) load(s protocol.State, saved protocol.NeighbourState) {
 	n.Degree, n.StepTime, n.Slow = saved.Degree, min(saved.StepTime, MaxStepTime), saved.Slow
 	n.queued, n.resolved, n.retry, n.influence = saved.Queued, saved.Resolved, max(0, saved.Retry), saved.Share
-	if n.Replica = loadEstimate(s, "replica/"+string(n.Name), saved.Replica); n.Replica.Params != nil {
+	n.Replica = loadEstimate(s, "replica/"+string(n.Name), saved.Replica)
+	if n.Replica.Params != nil {
 		n.Arrived, n.Used = saved.Arrived, saved.Used
 	}
 	n.oldReplica = saved.Past || !n.Live
@@ -120,7 +121,8 @@ func saveEstimate(s *protocol.State, name string, e protocol.Estimate) protocol.
 
 // loadEstimate is the inverse of saveEstimate. Without the vector it returns the zero Estimate.
 func loadEstimate(s protocol.State, name string, e protocol.Estimate) protocol.Estimate {
-	if e.Params = s.Vectors[name]; e.Params == nil {
+	e.Params = s.Vectors[name]
+	if e.Params == nil {
 		return protocol.Estimate{}
 	}
 	return e

@@ -98,7 +98,8 @@ func (m *Machine) recordHealthyBlock(done protocol.Trained) {
 	m.adopt(m.Params())
 	g := &m.guard
 	g.updateLength = max(updateDecay*g.updateLength, math.Sqrt(squaredDistance(m.block.Start, done.Params)))
-	if g.healthy++; g.healthy >= FailureWindow {
+	g.healthy++
+	if g.healthy >= FailureWindow {
 		g.failures, g.healthy = 0, 0
 	}
 }

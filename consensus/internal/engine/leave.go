@@ -39,7 +39,8 @@ func (m *Machine) FinalAverage(own []float32, finals map[protocol.Peer][]float32
 			inputs = append(inputs, x)
 		}
 	}
-	if neighbours = len(inputs) - 1; neighbours < max(1, m.MinInputs()) {
+	neighbours = len(inputs) - 1
+	if neighbours < max(1, m.MinInputs()) {
 		return own, 0
 	}
 	return m.average(inputs), neighbours

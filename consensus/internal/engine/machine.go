@@ -2,6 +2,9 @@
 // membership view, timing, the uplink and mixing. It knows no recipe: a [Policy] makes the decisions that differ
 // between recipes.
 //
+// Here and in the other consensus packages, a conversion such as float64(a*b) keeps the compiler from fusing a
+// multiplication with an addition, so that all machines compute the same bits.
+//
 // Start with policy.go for the interfaces, then read machine.go and round.go.
 package engine
 

@@ -44,7 +44,8 @@ func (m *Machine) Advance(done protocol.Trained, scale float32) {
 	if m.divider != nil { // every sample counts alike, as in one large batch
 		work *= float32(min(m.block.batch, max(maxBatchScale, MaxCorrection/float64(max(done.Steps, 1)))))
 	}
-	if scale *= work; scale == 1 && !m.block.moved {
+	scale *= work
+	if scale == 1 && !m.block.moved {
 		m.model.params = done.Params
 		return
 	}

@@ -130,7 +130,8 @@ func (m *Machine) finishJoin() {
 			round, steps = max(round, n.Replica.Round), append(steps, n.Replica.Steps)
 		}
 	}
-	if slices.Sort(steps); fromSnapshot && len(steps) > 0 {
+	slices.Sort(steps)
+	if fromSnapshot && len(steps) > 0 {
 		m.model.steps = min(m.model.steps, steps[(len(steps)-1)/2])
 	}
 	m.round.number = 0

@@ -64,7 +64,8 @@ func (m *Machine) MedianStep() protocol.Duration {
 			all = append(all, n.StepTime)
 		}
 	}
-	if m.timing.scratch = all; len(all) == 0 {
+	m.timing.scratch = all
+	if len(all) == 0 {
 		return 0
 	}
 	slices.Sort(all)

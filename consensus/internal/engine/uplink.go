@@ -135,9 +135,12 @@ func (m *Machine) handleSent(to protocol.Peer, seq uint64) {
 	}
 	if seq <= n.resolved { // a newer estimate has already failed
 		m.ignore(to, protocol.ReasonNoPublish)
-	} else if n.resolved = seq; seq == m.uplink.broadcast.seq {
-		m.uplink.broadcast.lastSent = m.now
-		m.resolveCopy()
+	} else {
+		n.resolved = seq
+		if seq == m.uplink.broadcast.seq {
+			m.uplink.broadcast.lastSent = m.now
+			m.resolveCopy()
+		}
 	}
 	if m.policy.Link != nil {
 		m.policy.Link.Resolve(m, n, seq, true)
@@ -154,7 +157,8 @@ func (m *Machine) handleSendFailed(to protocol.Peer, seq uint64) {
 		m.ignore(to, protocol.ReasonNoPublish)
 		return
 	}
-	if n.resolved = seq; seq == m.uplink.broadcast.seq {
+	n.resolved = seq
+	if seq == m.uplink.broadcast.seq {
 		m.resolveCopy()
 	}
 	if m.policy.Link != nil {
@@ -172,7 +176,8 @@ func (m *Machine) resolveCopy() {
 	if b.pending == 0 {
 		return
 	}
-	if b.pending--; b.pending == 0 && b.lastSent > b.began {
+	b.pending--
+	if b.pending == 0 && b.lastSent > b.began {
 		took := b.lastSent.Sub(b.began)
 		m.timing.Send = smooth(m.timing.Send, took)
 		m.timing.denseSend = smooth(m.timing.denseSend, took.Times(float64(b.denseBytes)/float64(b.bytes)))

@@ -58,7 +58,8 @@ func (*Corrected) Steps(m *engine.Machine) int { return m.Settings().LocalSteps 
 // Apply requests a reset if the peer skips a round.
 func (c *Corrected) Apply(m *engine.Machine, done protocol.Trained) {
 	before := m.Round()
-	if c.Lockstep.Apply(m, done); m.Round() != before {
+	c.Lockstep.Apply(m, done)
+	if m.Round() != before {
 		c.RequestReset(m)
 	}
 }

@@ -138,7 +138,8 @@ func (c *EdgeCloser) Receive(m *engine.Machine, from *engine.Neighbour, message 
 	case e.Round == math.MaxUint64 || e.U >= e.V:
 		return protocol.ReasonMalformed
 	case e.Epoch != m.Epoch():
-		if m.Hold(from.Name, e); e.Round < c.open {
+		m.Hold(from.Name, e)
+		if e.Round < c.open {
 			return protocol.ReasonOtherEpoch
 		}
 		c.open = e.Round + 1
@@ -202,7 +203,8 @@ func (c *EdgeCloser) awaitsPartner(m *engine.Machine) bool {
 
 // LinkUp sends the edges of this cycle, whose floods the neighbour has missed.
 func (c *EdgeCloser) LinkUp(m *engine.Machine, n *engine.Neighbour) {
-	if c.sync(m); c.open > 0 {
+	c.sync(m)
+	if c.open > 0 {
 		for _, e := range c.used {
 			m.Send(n, c.message(m, e, c.open-1))
 		}
@@ -223,10 +225,12 @@ func (c *EdgeCloser) Save(m *engine.Machine, s *protocol.State) {
 
 // Load implements engine.Checkpointer.
 func (c *EdgeCloser) Load(m *engine.Machine, s protocol.State) {
-	if c.reach.Load(m, s); s.Tree == nil {
+	c.reach.Load(m, s)
+	if s.Tree == nil {
 		return
 	}
-	if c.open = s.Tree.Open; s.Epoch != m.Epoch() {
+	c.open = s.Tree.Open
+	if s.Epoch != m.Epoch() {
 		return
 	}
 	c.sync(m)

@@ -28,7 +28,7 @@ const (
 	arrivalWindow = 20  // intervals remembered per neighbour (l in 1803.04209)
 	drawStride    = 7   // offsets the draws of successive neighbours; coprime to arrivalWindow
 	lateAfter     = 1.5 // silence, in lengths of the current round, after which a neighbour is late
-	replanDivisor = 4   // a plan holds for at least this fraction of the round so far
+	replanDivisor = 4   // a plan holds for at least the round so far divided by this
 )
 
 // arrivals are the recent intervals between a neighbour's estimates.
@@ -92,7 +92,8 @@ func (f *Forecast) Begin(m *engine.Machine) {
 		return
 	}
 	spent := m.Now().Sub(m.Block().Began)
-	if f.quorum = BestQuorum(spent, times, f.Value); f.quorum > 0 {
+	f.quorum = BestQuorum(spent, times, f.Value)
+	if f.quorum > 0 {
 		f.replan = m.Now().Add(max(times[f.quorum-1], spent/replanDivisor, 1))
 	}
 }

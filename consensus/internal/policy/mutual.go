@@ -144,7 +144,8 @@ func (p *Mutual) Gather(m *engine.Machine, mix *engine.Mix) {
 	for n := range m.Live() {
 		e := n.Inbox.At(m.Round())
 		if !p.isActive(m, n) || (!p.StaticDegrees && e.Active < 0) {
-			if mix.Miss(n); p.EveryRound {
+			mix.Miss(n)
+			if p.EveryRound {
 				*missedRounds(n)++
 			}
 			continue

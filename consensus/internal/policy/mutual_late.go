@@ -86,7 +86,8 @@ func (p *Mutual) PlanRound(m *engine.Machine) (train bool) {
 		if *missedRounds(n) < MaxMissedRounds || float64(m.Timing().Step) < equalFrom*float64(n.StepTime) {
 			continue
 		}
-		if p.idleRounds++; p.idleRounds > MaxMissedRounds {
+		p.idleRounds++
+		if p.idleRounds > MaxMissedRounds {
 			*missedRounds(n) = 0
 			continue
 		}
