@@ -3,6 +3,7 @@ package consensus
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -144,5 +145,43 @@ func TestRestoreNeedsOnlyTheEstimate(t *testing.T) {
 				t.Errorf("%s: %v", name, restored.Params())
 			}
 		}
+	}
+}
+
+// A checkpoint may lack any optional vector, even one of a send that is still unresolved.
+func TestRestoreWithOneVectorMissing(t *testing.T) {
+	for name, o := range variants() {
+		w := newNetwork(t, ring(2, 1), o, func(_ int, c *Config) { c.Params = []float32{1} })
+		w.run(3500)
+		w.lose = func(Peer, Peer) bool { return true }
+		w.run(6500)
+		for missing := range w.peers["a"].State().Vectors {
+			if missing == "estimate" {
+				continue
+			}
+			s := w.peers["a"].State()
+			delete(s.Vectors, missing)
+			m, err := Restore(w.configs["a"], s)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.Step(0, Wake{})
+			if to := sends(m.Step(Time(Second), Wake{}), 0); to != nil {
+				t.Errorf("%s without %s: sent an empty estimate to %v", name, missing, to)
+			}
+			m.Step(Time(Second), Left{Peer: "b"})
+			if x := m.Params()[0]; !(x > 0.999 && x < 1.001) {
+				t.Errorf("%s without %s: the estimate moved from 1 to %v", name, missing, x)
+			}
+		}
+	}
+}
+
+func TestCheckpointUsesTheVerticesOfItsEpoch(t *testing.T) {
+	m := newNetwork(t, ring(3, 1), Options{Recipe: "barrier"}, nil).peers["a"]
+	m.Step(0, Received{From: "b", Message: Done{Round: 4, Peer: "b"}})
+	m.Step(0, Rewired{Epoch: 1, Members: []Peer{"a", "c", "b"}, Graph: ring(3, 1)})
+	if got, want := m.State().Done, []uint64{0, 0, 5}; !slices.Equal(got, want) {
+		t.Errorf("finished rounds by vertex: %v, want %v", got, want)
 	}
 }

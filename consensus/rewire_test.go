@@ -116,3 +116,14 @@ func TestHeldMessages(t *testing.T) {
 		t.Errorf("x's estimate, held until the list came, has seq %d", got)
 	}
 }
+
+func TestEmptyMemberList(t *testing.T) {
+	for name, o := range variants() {
+		w := newNetwork(t, ring(2, 1), o, nil)
+		w.at(2500, "a", Rewired{Epoch: 1, Graph: topology.New(0)})
+		w.run(20_000)
+		if steps := w.peers["a"].Steps(); steps < 15 {
+			t.Errorf("%s: %d steps of about 20", name, steps)
+		}
+	}
+}

@@ -46,9 +46,7 @@ func (m *Machine) handleJoined(name protocol.Peer) {
 
 // linkUp sends the last estimate to a neighbour that became live, so that it has a replica and learns the round.
 func (m *Machine) linkUp(n *Neighbour) {
-	if m.uplink.last.Seq > 0 {
-		m.resend(n)
-	}
+	m.resend(n)
 	if o, ok := m.policy.Rule.(LinkObserver); ok {
 		o.LinkUp(m, n)
 	}

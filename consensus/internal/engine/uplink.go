@@ -94,9 +94,9 @@ func (m *Machine) sendLast(n *Neighbour) bool {
 	return true
 }
 
-// resend sends the last estimate to a neighbour that missed the publish.
+// resend sends the last estimate, if there is one, to a neighbour that missed the publish.
 func (m *Machine) resend(n *Neighbour) {
-	if m.sendLast(n) && m.uplink.broadcast.pending > 0 {
+	if m.uplink.last.Seq > 0 && m.sendLast(n) && m.uplink.broadcast.pending > 0 {
 		m.uplink.broadcast.pending++
 	}
 }

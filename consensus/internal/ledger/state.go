@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 )
@@ -25,7 +26,8 @@ func (l *Ledger) Save(s *protocol.State, peer protocol.Peer) *protocol.LedgerSta
 	}
 }
 
-// Load is the inverse of Save.
+// Load is the inverse of Save. If the checkpoint has a weight without its vector, the ledger is reopened: that weight
+// would pull an estimate towards zero.
 func (l *Ledger) Load(s protocol.State, peer protocol.Peer, saved *protocol.LedgerState) {
 	if saved == nil {
 		return
@@ -39,6 +41,10 @@ func (l *Ledger) Load(s protocol.State, peer protocol.Peer, saved *protocol.Ledg
 	*l = Ledger{
 		base: saved.Base, sent: saved.Sent, from: saved.From, seen: saved.Seen, LastRound: saved.Heard,
 		given: load("given", saved.Given), taken: load("taken", saved.Taken), weights: load("parts", saved.Parts),
+	}
+	incomplete := func(d Delta) bool { return d.Weight != 0 && d.Vector == nil }
+	if slices.ContainsFunc(l.given, incomplete) || slices.ContainsFunc(l.taken, incomplete) {
+		*l = Open(s.Seq, saved.Heard)
 	}
 	if pending := s.Vectors["due/"+string(peer)]; pending != nil {
 		l.Pending = Delta{Vector: pending, Weight: saved.Due}

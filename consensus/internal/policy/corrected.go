@@ -21,7 +21,7 @@ type Corrected struct {
 	live      []protocol.Peer // neighbours in the last round
 }
 
-func resetInterval(m *engine.Machine) uint64 { return 2 * uint64(len(m.Membership().Members)) }
+func resetInterval(m *engine.Machine) uint64 { return 2 * uint64(max(len(m.Membership().Members), 1)) }
 
 // RequestReset proposes a reset.
 func (c *Corrected) RequestReset(m *engine.Machine) {

@@ -143,8 +143,10 @@ func Component(g *topology.Graph, start int, missing []bool) []bool {
 }
 
 // Save implements engine.Checkpointer.
-func (r *Reachability) Save(_ *engine.Machine, s *protocol.State) {
-	s.Done, s.Gone = slices.Clone(r.done.after), slices.Clone(r.gone.after)
+func (r *Reachability) Save(m *engine.Machine, s *protocol.State) {
+	current := *r
+	current.sync(m) // the vertices must be those of s.Epoch
+	s.Done, s.Gone = slices.Clone(current.done.after), slices.Clone(current.gone.after)
 }
 
 // Load implements engine.Checkpointer.
