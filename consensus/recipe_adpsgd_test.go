@@ -131,7 +131,8 @@ func TestOneRequestIsOpenAtATime(t *testing.T) {
 			m.Step(1500, ev)
 		}
 		block := uint64(2)
-		for countRequests(m.Step(Time(1000*block), Trained{Block: block, Params: []float32{4}, Steps: 1})) == 0 && block < 99 {
+		for countRequests(m.Step(Time(1000*block), Trained{Block: block, Params: []float32{4}, Steps: 1})) == 0 &&
+			block < 99 {
 			block++
 		}
 		if block != c.block {

@@ -37,7 +37,9 @@ type pulsePeer struct {
 	limit       float64
 }
 
-func newPulseReference(g *topology.Graph, step func(Peer, uint64) Duration, train func(int, float64) float64) *pulseReference {
+func newPulseReference(
+	g *topology.Graph, step func(Peer, uint64) Duration, train func(int, float64) float64,
+) *pulseReference {
 	w := &pulseReference{g: g, step: step, train: train}
 	for range g.N() {
 		w.peers = append(w.peers, &pulsePeer{used: map[int]int{}, due: math.Inf(1), ends: math.Inf(1)})

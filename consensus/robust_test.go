@@ -129,7 +129,9 @@ func mixedBy(t *testing.T, o Options, x float32, others ...float32) (float32, Mi
 			t.Fatal(err)
 		}
 	}
-	c := Config{Self: "a", Members: peerNames(n), Graph: g, Params: []float32{x, 0}, Options: o, Connected: peerNames(n)[1:]}
+	c := Config{
+		Self: "a", Members: peerNames(n), Graph: g, Params: []float32{x, 0}, Options: o, Connected: peerNames(n)[1:],
+	}
 	m, err := New(c)
 	if err != nil {
 		t.Fatal(err)
