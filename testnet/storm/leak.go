@@ -37,7 +37,7 @@ func (e *largestContainer) walk(v reflect.Value, path string) {
 		e.walk(v.Elem(), path)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "parts" { // a ledger's parts hold about a thousand numbers
+			if name := v.Type().Field(i).Name; name != "weights" { // a ledger keeps about a thousand of them
 				e.walk(v.Field(i), path+"."+name)
 			}
 		}
