@@ -80,11 +80,14 @@ func (w workload) simulate(plan testnet.Plan) (counters, error) {
 	for _, p := range peers {
 		r.traces[p.Name] = &peerTrace{snapshots: []counters{{}}}
 	}
-	r.network, err = sim.New(sim.Config{
+	config := sim.Config{
 		Peers: peers, Graph: plan.Graph, Params: make([]float32, simulatedParams), Options: plan.Options,
 		Seed: plan.Seed, Pool: w.pool, MessageSize: r.size, MixCost: plan.MixCost, Observe: r.observe,
-	})
-	if err != nil {
+	}
+	if 2*len(plan.Graph.Edges())*len(peers) > maxFloodCopies {
+		config.Filter = newFloodFilter(len(peers)).apply
+	}
+	if r.network, err = sim.New(config); err != nil {
 		return counters{}, err
 	}
 	r.network.Run(maxTime)

@@ -322,3 +322,12 @@ func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
 		}
 	}
 }
+
+// Simulating every copy of the barrier's floods would exceed the limit of work.
+func TestBarrierOnALargeCompleteGraph(t *testing.T) {
+	t.Parallel()
+	skipWithRace(t)
+	f := estimateSmall(t, "train.recipe=barrier", "topology.graph=full", "peers.count=128",
+		"peers.defaults.link.up=1000Gbit/s")
+	near(t, "round", f.Round, 0.102, 0.01)
+}

@@ -35,6 +35,8 @@ type Config struct {
 	Silence consensus.Duration
 	// SaveEvery is the minimum interval between a peer's checkpoints. Zero disables them.
 	SaveEvery consensus.Duration
+	// Filter, if set, returns the effects of a Step that are observed and executed. It may reuse the slice.
+	Filter func(consensus.Peer, []consensus.Effect) []consensus.Effect
 	// Observe is optional.
 	Observe Observer
 }
@@ -156,6 +158,9 @@ func (n *Network) step(p *peer, ev consensus.Event) {
 	}
 	n.events++
 	effects := p.machine.Step(n.now, ev)
+	if n.config.Filter != nil {
+		effects = n.config.Filter(p.Name, effects)
+	}
 	if n.config.Observe != nil {
 		n.config.Observe(n.now, p.Name, ev, effects)
 	}
