@@ -1,4 +1,3 @@
-// Package tidy holds the rules of this code base as tests: who may import whom and why, how long things
-// may get, what must be documented and tested, and what the pure packages may not touch. A rule that is
-// not checked is forgotten; a rule that turns out to be wrong is changed here, with its reason.
+// Package tidy tests the conventions of this repository: import order, size limits, doc comments, the ratio of test
+// code to source, and the purity of the core. Each rule states its reason.
 package tidy

@@ -68,7 +68,7 @@ func TestImportsCatches(t *testing.T) {
 	t.Parallel()
 	file := func(path string) string { return "package x\nimport _ " + strconv.Quote(path) }
 	for _, c := range []struct{ at, bad, why, good string }{
-		{"consensus/x.go", module + "/wire", "the core is a function", module + "/vec"},
+		{"consensus/x.go", module + "/wire", "the core is a function", module + "/topology"},
 		{"consensus/x.go", "time", "the core is a function", "math"},
 		{"consensus/x.go", "math/rand", "the core is a function", "math/rand/v2"},
 		{"consensus/x.go", "golang.org/x/exp/maps", "the core is a function", "maps"},

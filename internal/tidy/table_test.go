@@ -2,20 +2,19 @@ package tidy
 
 import "maps"
 
-// importRule is a row of the import table. Every import that is neither of the standard library nor listed is
-// refused with the reason.
+// importRule is a row of the import table. An import that is neither listed nor in the standard library is refused.
 type importRule struct {
-	may    []string // packages of ours
-	others []string // prefixes of import paths of others
+	may    []string // packages of this module
+	others []string // prefixes of third-party import paths
 	why    string
 	pure   bool // no goroutine, clock, environment, file, log or global randomness
 }
 
 const gonum = "gonum.org/v1/gonum/"
 
-// table is the import table. Arrows point left only in
+// table is the import table. A package imports only those to its left in
 // vec, topology | consensus | wire, train | gossip | node | cmd.
-var table = merge(baseRules, gossipRules, nodeRules, testnetRules)
+var table = merge(baseRules, consensusRules, gossipRules, nodeRules, testnetRules)
 
 func merge(parts ...map[string]importRule) map[string]importRule {
 	all := map[string]importRule{}
@@ -28,7 +27,7 @@ func merge(parts ...map[string]importRule) map[string]importRule {
 var baseRules = map[string]importRule{
 	"vec": {
 		others: []string{gonum + "blas", "golang.org/x/sys/cpu"},
-		why:    "vectors are at the bottom: everything that computes stands on them, and they on nothing",
+		why:    "vectors are at the bottom of the import order",
 		pure:   true,
 	},
 	"topology": {
@@ -36,56 +35,6 @@ var baseRules = map[string]importRule{
 		others: []string{gonum},
 		why:    "a graph knows nothing of what is exchanged over it",
 		pure:   true,
-	},
-	"consensus": {
-		may: []string{"consensus/...", "vec", "topology", "internal/seed"},
-		why: "the core is a function of state, time and event; whatever it imported, the simulator and the node " +
-			"would have to agree on",
-		pure: true,
-	},
-	"consensus/protocol": {
-		may:  []string{"vec", "topology"},
-		why:  "every part of the core uses these types, so they depend on none of them",
-		pure: true,
-	},
-	"consensus/internal/ledger": {
-		may:  []string{"consensus/protocol", "vec"},
-		why:  "running sums concern one link and need no machine",
-		pure: true,
-	},
-	"consensus/codec": {
-		may:  []string{"consensus/protocol", "vec", "internal/seed"},
-		why:  "compression concerns one link and needs no machine",
-		pure: true,
-	},
-	"consensus/shard": {
-		may:  []string{"consensus/protocol", "vec", "internal/seed"},
-		why:  "dividing data is independent of how estimates are mixed",
-		pure: true,
-	},
-	"consensus/internal/engine": {
-		may:  []string{"consensus/protocol", "consensus/codec", "consensus/shard", "vec", "topology"},
-		why:  "the engine knows no recipe and no policy",
-		pure: true,
-	},
-	"consensus/internal/policy": {
-		may:  []string{"consensus/protocol", "consensus/internal/engine", "topology"},
-		why:  "shared policies know no recipe",
-		pure: true,
-	},
-	"consensus/recipe": {
-		may: []string{
-			"consensus/protocol", "consensus/codec",
-			"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
-			"vec", "topology", "internal/seed",
-		},
-		why:  "a recipe combines policies and does not construct machines",
-		pure: true,
-	},
-	"consensus/internal/fixture": {
-		may:  []string{"consensus/protocol", "topology", "internal/seed"},
-		why:  "the tests of every package of the core import it",
-		pure: true,
 	},
 	"train": {
 		may:    []string{"vec", "train/draw", "internal/seed"},
@@ -95,7 +44,7 @@ var baseRules = map[string]importRule{
 	},
 	"train/draw": {
 		may:  []string{"vec"},
-		why:  "sampling stands on exact arithmetic alone",
+		why:  "sampling needs only portable arithmetic",
 		pure: true,
 	},
 	"train/data": {
@@ -110,18 +59,18 @@ var baseRules = map[string]importRule{
 	},
 	"train/pace": {
 		may: []string{"vec", "train/draw", "internal/seed"},
-		why: "a law of compute time is used by drivers and knows none of them",
+		why: "step-time distributions are independent of the drivers that use them",
 	},
 	"train/task": {
 		may: []string{"vec", "train", "train/data", "train/data/mnist", "train/draw", "internal/seed"},
-		why: "a task is data, model and optimizer; simulator and node build it from the same words",
+		why: "the simulator and the node build a task from the same specification",
 	},
 	"train/tensor": {
 		why: "checkpoints and trainers of other processes describe tensors alike, and neither needs the other for it",
 	},
 	"train/remote": {
 		may: []string{"vec", "train", "train/tensor"},
-		why: "what is said to a trainer is the same whoever runs the agent, and a client needs nothing but this",
+		why: "a client of the trainer protocol needs no other package",
 	},
 	"wire": {
 		may: []string{"consensus", "vec"},
@@ -130,7 +79,7 @@ var baseRules = map[string]importRule{
 	"observe": {
 		may:    []string{"consensus"},
 		others: []string{"go.uber.org/zap", "github.com/prometheus/"},
-		why:    "what people look at must not be able to change what they look at",
+		why:    "logs and metrics must not be able to change a run",
 	},
 	"cmd/starling": {
 		may: []string{
@@ -141,14 +90,14 @@ var baseRules = map[string]importRule{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
 			"github.com/vbauerster/mpb/v8",
 		},
-		why: "a command parses words and calls packages; libp2p is reached through them",
+		why: "commands parse arguments and reach libp2p only through other packages",
 	},
-	"internal/build":      {why: "what this binary was built from is asked by every package that writes a file"},
+	"internal/build":      {why: "every package that writes a file records the version"},
 	"internal/compat":     {why: "it has only tests, which compare the program with the released version"},
-	"internal/doctest":    {why: "the pages are held to the program that people run, not to its packages"},
+	"internal/doctest":    {why: "the documentation is tested against the binary"},
 	"internal/subprocess": {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/seed": {
-		why:  "every package derives its streams from it, so it stands on the standard library alone",
+		why:  "every package derives its random streams from it",
 		pure: true,
 	},
 	"internal/settings": {
@@ -160,7 +109,7 @@ var baseRules = map[string]importRule{
 		why: "settings are read by agents and testnets, which may not know each other",
 	},
 	"scripts/compare": {
-		may: []string{"testnet"}, others: []string{"gonum.org/v1/plot"}, why: "a page is made of what a run printed",
+		may: []string{"testnet"}, others: []string{"gonum.org/v1/plot"}, why: "tables are built from the output of runs",
 	},
-	"internal/tidy": {others: []string{"golang.org/x/"}, why: "the rules look at the code from outside"},
+	"internal/tidy": {others: []string{"golang.org/x/"}, why: "the rules read the code as text"},
 }

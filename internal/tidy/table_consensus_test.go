@@ -1,0 +1,55 @@
+package tidy
+
+var consensusRules = map[string]importRule{
+	"consensus": {
+		may: []string{
+			"consensus/protocol", "consensus/recipe", "consensus/shard", "consensus/internal/engine", "topology",
+		},
+		why:  "the core is a function of state, time and event, shared by the simulator and the node",
+		pure: true,
+	},
+	"consensus/protocol": {
+		may:  []string{"vec", "topology"},
+		why:  "every part of the core uses these types, so they depend on none of them",
+		pure: true,
+	},
+	"consensus/internal/ledger": {
+		may:  []string{"consensus/protocol", "vec"},
+		why:  "running sums concern one link and need no machine",
+		pure: true,
+	},
+	"consensus/codec": {
+		may:  []string{"consensus/protocol", "vec", "internal/seed"},
+		why:  "compression concerns one link and needs no machine",
+		pure: true,
+	},
+	"consensus/shard": {
+		may:  []string{"consensus/protocol", "vec", "internal/seed"},
+		why:  "dividing data is independent of how estimates are mixed",
+		pure: true,
+	},
+	"consensus/internal/engine": {
+		may:  []string{"consensus/protocol", "consensus/codec", "consensus/shard", "vec", "topology"},
+		why:  "the engine knows no recipe and no policy",
+		pure: true,
+	},
+	"consensus/internal/policy": {
+		may:  []string{"consensus/protocol", "consensus/internal/engine", "topology"},
+		why:  "shared policies know no recipe",
+		pure: true,
+	},
+	"consensus/recipe": {
+		may: []string{
+			"consensus/protocol", "consensus/codec",
+			"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
+			"vec", "topology", "internal/seed",
+		},
+		why:  "a recipe combines policies and does not construct machines",
+		pure: true,
+	},
+	"consensus/internal/fixture": {
+		may:  []string{"consensus/protocol", "topology", "internal/seed"},
+		why:  "the tests of every package of the core import it",
+		pure: true,
+	},
+}
