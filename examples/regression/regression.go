@@ -3,7 +3,10 @@
 // Each peer observes only two of the four features, so no peer can learn all weights alone.
 package regression
 
-import "math/rand/v2"
+import (
+	"fmt"
+	"math/rand/v2"
+)
 
 // Features is the number of weights.
 const Features = 4
@@ -25,6 +28,9 @@ func NewTrainer(peer int) *Trainer {
 
 // Step draws one sample, updates w in place and returns the loss.
 func (t *Trainer) Step(w []float32) (float32, error) {
+	if len(w) != Features {
+		return 0, fmt.Errorf("got %d weights, want %d", len(w), Features)
+	}
 	random := rand.New(t.source)
 	a, b := 2*random.Float32()-1, 2*random.Float32()-1
 	label := a*trueWeights[t.i] + b*trueWeights[t.j]

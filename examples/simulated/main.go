@@ -36,6 +36,9 @@ func main() {
 		log.Fatal(err)
 	}
 	network.Run(consensus.Time(60 * consensus.Second))
+	if err := network.Err(); err != nil {
+		log.Fatal(err)
+	}
 	for i, machine := range network.Live() {
 		fmt.Printf("%s: weights %.1f after %d steps\n", peers[i].Name, machine.Params(), machine.Steps())
 	}

@@ -91,6 +91,9 @@ func (w workload) simulate(plan testnet.Plan) (counters, error) {
 		return counters{}, err
 	}
 	r.network.Run(maxTime)
+	if err := r.network.Err(); err != nil {
+		return counters{}, err
+	}
 	sum := r.steadyState(peers)
 	if r.rounds < len(peers) || sum.rounds == 0 {
 		return counters{}, errTooLarge

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"fmt"
+
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/train"
 )
@@ -12,10 +14,18 @@ type Adversary interface {
 
 // Turn sets a peer's adversary, which stays across restarts. Nil makes the peer honest. Observers see the effects
 // before they are rewritten.
-func (n *Network) Turn(name consensus.Peer, a Adversary) { n.byName[name].adversary = a }
+func (n *Network) Turn(name consensus.Peer, a Adversary) {
+	if p := n.lookup(name); p != nil {
+		p.adversary = a
+	}
+}
 
 // Teach replaces a peer's trainer. The new one also trains the current block.
-func (n *Network) Teach(name consensus.Peer, trainer train.Trainer) { n.byName[name].Trainer = trainer }
+func (n *Network) Teach(name consensus.Peer, trainer train.Trainer) {
+	if p := n.lookup(name); p != nil {
+		p.Trainer = trainer
+	}
+}
 
 // banDuration is how long the link to an expelled neighbour stays down. It matches real links.
 const banDuration = 60 * consensus.Second
@@ -49,6 +59,6 @@ func (n *Network) diverged(p *peer, tries int) {
 		return
 	}
 	if err := p.Trainer.Restore(p.initialTrainer); err != nil {
-		panic("sim: restore the trainer of peer " + string(p.Name) + ": " + err.Error())
+		n.abortFor(p, fmt.Errorf("restore the trainer: %w", err))
 	}
 }

@@ -1,10 +1,21 @@
 package sim
 
-import "github.com/starling-ml/starling/consensus"
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus"
+)
 
 // Slow multiplies a peer's step times by factor, including the rest of its current block. Factor 1 restores them.
 func (n *Network) Slow(name consensus.Peer, factor float64) {
-	p := n.byName[name]
+	p := n.lookup(name)
+	if p == nil {
+		return
+	}
+	if !(factor >= 0) {
+		n.abortFor(p, fmt.Errorf("slowed by a factor of %v: use a positive factor", factor))
+		return
+	}
 	if b := p.block; b != nil {
 		change := factor / p.slow
 		if p.paused {
@@ -18,8 +29,8 @@ func (n *Network) Slow(name consensus.Peer, factor float64) {
 
 // Pause suspends a peer like SIGSTOP until Resume. Its neighbours declare it dead after Config.Silence.
 func (n *Network) Pause(name consensus.Peer) {
-	p := n.byName[name]
-	if p.machine == nil || p.paused {
+	p := n.lookup(name)
+	if p == nil || p.machine == nil || p.paused {
 		return
 	}
 	p.paused = true
@@ -38,8 +49,8 @@ func (n *Network) Pause(name consensus.Peer) {
 
 // Resume continues a paused peer.
 func (n *Network) Resume(name consensus.Peer) {
-	p := n.byName[name]
-	if !p.paused {
+	p := n.lookup(name)
+	if p == nil || !p.paused {
 		return
 	}
 	p.paused = false
@@ -59,13 +70,17 @@ func (n *Network) Resume(name consensus.Peer) {
 
 // Kill terminates a peer like SIGKILL. Its neighbours see the connections close, and it is removed from the member
 // list after Config.Silence.
-func (n *Network) Kill(name consensus.Peer) { n.terminate(n.byName[name], n.config.Silence) }
+func (n *Network) Kill(name consensus.Peer) {
+	if p := n.lookup(name); p != nil {
+		n.terminate(p, n.config.Silence)
+	}
+}
 
 // Leave shuts a peer down gracefully. It stops when its final messages have arrived, or after Config.Silence, and is
 // removed from the member list one latency later.
 func (n *Network) Leave(name consensus.Peer) {
-	p := n.byName[name]
-	if p.machine == nil || p.leaving {
+	p := n.lookup(name)
+	if p == nil || p.machine == nil || p.leaving {
 		return
 	}
 	if p.paused {
@@ -110,7 +125,10 @@ func (n *Network) terminate(p *peer, delay consensus.Duration) {
 
 // Restart starts a stopped peer from its last checkpoint. If it has none, or fresh is set, it joins as a new peer.
 func (n *Network) Restart(name consensus.Peer, fresh bool) error {
-	p := n.byName[name]
+	p := n.lookup(name)
+	if p == nil {
+		return n.err
+	}
 	if p.machine != nil {
 		return nil
 	}

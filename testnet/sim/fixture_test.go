@@ -100,6 +100,13 @@ func (l fixture) build(t testing.TB) *sim.Network {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, benchmark := t.(*testing.B); !benchmark { // a benchmark would retain every network
+		t.Cleanup(func() {
+			if err := network.Err(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 	return network
 }
 

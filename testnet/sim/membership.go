@@ -71,7 +71,8 @@ func (n *Network) save(p *peer) {
 	}
 	state, err := p.Trainer.State()
 	if err != nil {
-		panic(fmt.Sprintf("sim: state of the trainer of peer %s: %v", p.Name, err))
+		n.abortFor(p, fmt.Errorf("state of the trainer: %w", err))
+		return
 	}
 	p.saved.trainer = state
 }

@@ -6,7 +6,10 @@ import "github.com/starling-ml/starling/consensus"
 // detect this, and each side has its own links and member list. All peers start on side 0, and a peer that returns to
 // it reconnects at once.
 func (n *Network) Side(name consensus.Peer, side int) {
-	p := n.byName[name]
+	p := n.lookup(name)
+	if p == nil {
+		return
+	}
 	p.side, p.sideChangedAt = side, n.now
 	at := n.now
 	if side != 0 {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -43,6 +44,8 @@ type peer struct {
 	pendingLinks []*peer                   // neighbours to connect when a partition heals
 
 	block   *block
+	instant int                // blocks started since the clock last advanced
+	began   consensus.Time     // start of the latest block
 	mixDebt consensus.Duration // mixing time to add to the next block
 	slow    float64            // factor on the time of every step
 	paused  bool
@@ -79,8 +82,19 @@ type checkpoint struct {
 	trainer []byte
 }
 
+// maxInstantBlocks limits the blocks that a peer starts at one instant. Without it, Run would never return if steps
+// take no time.
+const maxInstantBlocks = 10_000
+
 // startBlock starts a block, which lasts for its steps plus any outstanding mixing time.
 func (n *Network) startBlock(p *peer, t consensus.Train) {
+	if p.began != n.now {
+		p.began, p.instant = n.now, 0
+	}
+	if p.instant++; p.instant > maxInstantBlocks {
+		n.abortFor(p, errors.New("local steps take no time: return a positive duration from Pace"))
+		return
+	}
 	p.block = &block{train: t, steps: make([]consensus.Duration, t.Steps)}
 	took := p.mixDebt
 	p.mixDebt = 0
@@ -90,6 +104,10 @@ func (n *Network) startBlock(p *peer, t consensus.Train) {
 	}
 	for k := range t.Steps {
 		step := min(stretch(p.Pace(), work), forever-took)
+		if step < 0 {
+			n.abortFor(p, fmt.Errorf("a local step takes %d ns: return a positive duration from Pace", step))
+			return
+		}
 		took += step
 		p.block.steps[k] = step
 	}
@@ -147,7 +165,8 @@ func (n *Network) finishBlock(p *peer) {
 		for range t.Steps {
 			loss, err := p.Trainer.Step(done.Params)
 			if err != nil {
-				panic(fmt.Sprintf("sim: peer %s: %v", p.Name, err))
+				n.abortFor(p, fmt.Errorf("local step: %w", err))
+				return
 			}
 			done.Loss = loss
 			if t.Drift != nil {

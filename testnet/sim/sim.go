@@ -6,6 +6,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Config describes a network. Peers[i] is the peer at vertex i of Graph.
@@ -41,6 +43,18 @@ type Config struct {
 	Observe Observer
 }
 
+func (c Config) check() error {
+	switch {
+	case c.Graph == nil || c.Graph.N() != len(c.Peers):
+		return errors.New("the graph must have one vertex for each peer")
+	case !vec.Finite(c.Params):
+		return errors.New("the initial parameters contain NaN or infinity: check Config.Params")
+	case c.FrameBytes < 0 || !(c.MixCost >= 0) || c.Silence < 0:
+		return fmt.Errorf("FrameBytes %d, MixCost %v and Silence %d must not be negative", c.FrameBytes, c.MixCost, c.Silence)
+	}
+	return nil
+}
+
 // Observer is called with every event and the resulting effects, in order of virtual time. The effects are valid only
 // during the call.
 type Observer func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect)
@@ -61,12 +75,13 @@ type Network struct {
 	sent     uint64         // bytes of estimates and control messages transmitted
 	events   uint64
 	stopped  bool
+	err      error
 }
 
 // New builds a network. All peers that are not late start at time zero.
 func New(c Config) (*Network, error) {
-	if c.Graph == nil || c.Graph.N() != len(c.Peers) {
-		return nil, errors.New("the graph must have one vertex for each peer")
+	if err := c.check(); err != nil {
+		return nil, err
 	}
 	if c.FrameBytes == 0 {
 		c.FrameBytes = 4 * len(c.Params)
@@ -104,7 +119,10 @@ func (n *Network) add(i int) (*peer, error) {
 	p := &peer{Peer: n.config.Peers[i], vertex: i, slow: 1}
 	p.removed, p.disconnected = p.Late, p.Late
 	if p.Pace == nil {
-		return nil, fmt.Errorf("peer %s has no pace", p.Name)
+		return nil, fmt.Errorf("peer %s has no step time: set Peer.Pace", p.Name)
+	}
+	if err := p.Link.check(); err != nil {
+		return nil, fmt.Errorf("peer %s: %w", p.Name, err)
 	}
 	if n.byName[p.Name] != nil {
 		return nil, fmt.Errorf("two peers are called %s", p.Name)
@@ -119,9 +137,9 @@ func (n *Network) add(i int) (*peer, error) {
 	return p, nil
 }
 
-// Run processes all events up to and including time until.
+// Run processes all events up to and including time until. Check [Network.Err] afterwards.
 func (n *Network) Run(until consensus.Time) {
-	for n.queue.next() <= until && !n.stopped {
+	for len(n.queue.heap) > 0 && n.queue.next() <= until && !n.stopped {
 		e := n.queue.pop()
 		n.now = e.at
 		e.do()
@@ -129,6 +147,24 @@ func (n *Network) Run(until consensus.Time) {
 	if !n.stopped {
 		n.now = max(n.now, until)
 	}
+}
+
+// Err returns the first error that stopped the simulation, or nil: an error from a trainer, an invalid step time, or
+// a fault with an unknown peer or an invalid value.
+func (n *Network) Err() error { return n.err }
+
+// abortFor stops the simulation with an error of p.
+func (n *Network) abortFor(p *peer, err error) { n.abort(fmt.Errorf("peer %s: %w", p.Name, err)) }
+
+func (n *Network) abort(err error) { n.stopped, n.err = true, cmp.Or(n.err, err) }
+
+// lookup returns the named peer. If there is none, it stops the simulation with an error and returns nil.
+func (n *Network) lookup(name consensus.Peer) *peer {
+	p := n.byName[name]
+	if p == nil {
+		n.abort(fmt.Errorf("unknown peer %q: use a name from Config.Peers", name))
+	}
+	return p
 }
 
 // Stop ends the run after the current event, without advancing the clock.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
@@ -15,8 +16,25 @@ type Link struct {
 	Loss    float64            // fraction of estimates lost; the sender gets SendFailed
 }
 
+func (l Link) check() error {
+	if l.Rate >= 0 && l.Latency >= 0 && l.Jitter >= 0 && l.Loss >= 0 && l.Loss <= 1 {
+		return nil
+	}
+	return fmt.Errorf("invalid link %+v: use no negative value, and a Loss from 0 to 1", l)
+}
+
 // SetLink changes a peer's link, starting with the next transmission.
-func (n *Network) SetLink(name consensus.Peer, link Link) { n.byName[name].Link = link }
+func (n *Network) SetLink(name consensus.Peer, link Link) {
+	p := n.lookup(name)
+	if p == nil {
+		return
+	}
+	if err := link.check(); err != nil {
+		n.abortFor(p, err)
+		return
+	}
+	p.Link = link
+}
 
 // controlBytes is the nominal size of a control message. Transmitting one takes no time.
 const controlBytes = 64

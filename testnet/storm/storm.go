@@ -105,6 +105,14 @@ func (r *run) perform(a testnet.Action) error {
 // checkInterval is the time between checks of the whole network.
 const checkInterval = consensus.Time(consensus.Second)
 
+// runUntil advances the simulation and records its failure as a finding.
+func (r *run) runUntil(t consensus.Time) {
+	r.network.Run(t)
+	if err := r.network.Err(); err != nil {
+		r.checker.failf("panic", "%v at %s", err, formatTime(r.now()))
+	}
+}
+
 // faultPhase runs until the last fault has ended.
 func (r *run) faultPhase() {
 	end := consensus.Time(r.plan.Stop.Time)
@@ -112,7 +120,7 @@ func (r *run) faultPhase() {
 		end = max(end, consensus.Time(a.At))
 	}
 	for checks := 1; r.network.Now() < end && r.checker.ok(); checks++ {
-		r.network.Run(min(end, r.network.Now()+checkInterval))
+		r.runUntil(min(end, r.network.Now()+checkInterval))
 		r.checker.checkProgress(r.network)
 		if checks%4 == 0 { // the walk is expensive, and a leak stays visible
 			r.checker.checkQueues(r.network)
@@ -158,7 +166,7 @@ const minContraction = 0.95
 
 // advance runs for one checkInterval and checks progress.
 func (r *run) advance() {
-	r.network.Run(r.network.Now() + checkInterval)
+	r.runUntil(r.network.Now() + checkInterval)
 	r.checker.checkProgress(r.network)
 }
 

@@ -143,7 +143,7 @@ func (r *simulation) apply(a plan.Action) {
 	r.fail(r.plan.Perform(r.network, a))
 }
 
-// fail keeps the first error of an action.
+// fail keeps the first error of an action or of the simulator.
 func (r *simulation) fail(err error) {
 	if r.failed == nil {
 		r.failed = err
@@ -159,6 +159,7 @@ func (r *simulation) loop() error {
 	for at := time.Duration(0); at < stop.Time; {
 		at = min(at+stop.EvalEvery(), stop.Time)
 		r.network.Run(consensus.Time(at))
+		r.fail(r.network.Err())
 		if r.needsEvaluation() {
 			if err := r.evaluate(); err != nil {
 				return err
