@@ -105,7 +105,7 @@ func TestLoadReportsErrors(t *testing.T) {
 			"latency: 5ms", "jitter: 2562047h", "peers.defaults.link.jitter: 2562047h is longer than 1h",
 		},
 		"no name":          {"name: small", `name: " "`, "name: empty; name the network"},
-		"degree of a ring": {"ring}", "ring, degree: 3}", "topology.degree: the peers of graph ring have as many"},
+		"degree of a ring": {"ring}", "ring, degree: 3}", "topology.degree: graph ring has no degree parameter"},
 		"rmse of classes": {
 			"eval/accuracy, at_least: 0.3", "eval/rmse, at_most: 1", "classes have no rmse; use metric: eval/accuracy",
 		},
