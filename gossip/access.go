@@ -13,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/wire"
 )
 
 // Access controls which peers may join a run. The zero value admits every peer with the same model and run name.
@@ -53,9 +52,7 @@ func (k RunKey) Fingerprint() string {
 	if !k.isSet() {
 		return ""
 	}
-	code := hmac.New(sha256.New, k.secret[:])
-	code.Write([]byte("starling run key fingerprint 1"))
-	sum := code.Sum(nil)
+	sum := k.mac([]byte("starling run key fingerprint 1"))
 	return fmt.Sprintf("%x-%x", sum[:2], sum[2:4])
 }
 
@@ -96,10 +93,9 @@ func LoadOrCreateRunKey(path string) (key RunKey, created bool, err error) {
 	return key, true, writeNew("run key", path, []byte(hex.EncodeToString(key.secret[:])+"\n"))
 }
 
-// blind derives a name for the run that reveals nothing to peers without the key.
-func (k RunKey) blind(run wire.Hash) wire.Hash {
+// mac returns the HMAC of message, which reveals nothing to peers without the key.
+func (k RunKey) mac(message []byte) []byte {
 	code := hmac.New(sha256.New, k.secret[:])
-	code.Write([]byte("starling run alias 1"))
-	code.Write(run[:])
-	return wire.Hash(code.Sum(nil))
+	code.Write(message)
+	return code.Sum(nil)
 }

@@ -100,7 +100,7 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	t := c.Timing.withDefaults()
 	var errs []error
-	if !c.Key.valid() {
+	if c.Key.private == nil {
 		errs = append(errs, errors.New("no identity key: use LoadOrCreateKey"))
 	}
 	if c.Hello.RunName == "" {

@@ -41,7 +41,10 @@ func TestContactsGatherAddresses(t *testing.T) {
 		"/ip4/1.1.1.1/tcp/1/p2p/" + one, "/ip4/2.2.2.2/tcp/1/p2p/" + two, "/ip4/1.1.1.1/udp/1/quic-v1/p2p/" + one,
 		"/ip4/3.3.3.3/tcp/1/p2p/" + string(c.Key.Peer()), // its own address, as in a shared list
 	}
-	got := c.contacts()
+	got, own := c.contacts()
+	if len(own) != 1 || own[0].String() != "/ip4/3.3.3.3/tcp/1" {
+		t.Errorf("own addresses %v", own)
+	}
 	if len(got) != 2 || len(got[0].Addrs) != 2 || len(got[1].Addrs) != 1 || got[0].ID.String() != one {
 		t.Errorf("contacts %v", got)
 	}
@@ -89,5 +92,23 @@ func TestOccupiedUDPPort(t *testing.T) {
 	}
 	if err == nil || !strings.Contains(err.Error(), c.Listen[0]+": in use") {
 		t.Errorf("error %v", err)
+	}
+}
+
+// Agents of different versions find each other only if they derive the same names.
+func TestDerivedNamesMatchRelease(t *testing.T) {
+	key, err := ParseRunKey(strings.Repeat("ab", runKeySize))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := key.Fingerprint(), "f12b-58f2"; got != want {
+		t.Errorf("fingerprint %s, want %s", got, want)
+	}
+	for want, key := range map[string]RunKey{"_starling-3e7fea68._udp": {}, "_starling-7a9c2a66._udp": key} {
+		c := Config{MDNS: true, Access: Access{Key: key}}
+		c.Hello.RunName = "test"
+		if got := c.mdnsService(); got != want {
+			t.Errorf("mDNS service %s, want %s", got, want)
+		}
 	}
 }

@@ -91,33 +91,23 @@ func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 	return ContactFailed, strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
-// contacts groups the addresses in c.Peers by peer, omitting this peer's own.
-func (c Config) contacts() []peer.AddrInfo {
-	var all []peer.AddrInfo
+// contacts groups the addresses in c.Peers by peer. Those with this peer's ID are returned separately.
+func (c Config) contacts() (others []peer.AddrInfo, own []ma.Multiaddr) {
 	for _, addr := range c.Peers {
 		info, err := peer.AddrInfoFromString(addr)
-		if err != nil || info.ID == c.Key.id { // Validate reports malformed addresses
+		if err != nil { // Validate reports it
 			continue
 		}
-		i := slices.IndexFunc(all, func(other peer.AddrInfo) bool { return other.ID == info.ID })
-		if i < 0 {
-			all = append(all, *info)
-		} else {
-			all[i].Addrs = append(all[i].Addrs, info.Addrs...)
-		}
-	}
-	return all
-}
-
-// selfAddrs returns the addresses in c.Peers that have this peer's ID.
-func (c Config) selfAddrs() []ma.Multiaddr {
-	var own []ma.Multiaddr
-	for _, addr := range c.Peers {
-		if info, err := peer.AddrInfoFromString(addr); err == nil && info.ID == c.Key.id {
+		switch i := slices.IndexFunc(others, func(other peer.AddrInfo) bool { return other.ID == info.ID }); {
+		case info.ID == c.Key.id:
 			own = append(own, info.Addrs...)
+		case i < 0:
+			others = append(others, *info)
+		default:
+			others[i].Addrs = append(others[i].Addrs, info.Addrs...)
 		}
 	}
-	return own
+	return others, own
 }
 
 // mdnsService returns the name under which peers of the run find each other, or "" if mDNS is off.
@@ -127,7 +117,7 @@ func (c Config) mdnsService() string {
 	}
 	run := wire.RunHash(c.Hello.RunName)
 	if c.Access.Key.isSet() {
-		run = c.Access.Key.blind(run)
+		run = wire.Hash(c.Access.Key.mac(append([]byte("starling run alias 1"), run[:]...)))
 	}
 	return fmt.Sprintf("_starling-%s._udp", run.String()[:8])
 }

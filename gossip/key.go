@@ -41,8 +41,6 @@ func keyOf(private crypto.PrivKey) (Key, error) {
 // Peer returns the key's peer ID.
 func (k Key) Peer() consensus.Peer { return consensus.Peer(k.id.String()) }
 
-func (k Key) valid() bool { return k.private != nil }
-
 // LoadOrCreateKey reads an identity key from a file. If the file does not exist, it writes a new key there, with
 // mode 0600. A file that is damaged or accessible to other users is an error and is never replaced.
 func LoadOrCreateKey(path string) (Key, error) {

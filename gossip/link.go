@@ -80,23 +80,17 @@ func (l *link) open() (*transport.Stream, identity.Record, error) {
 // connect ensures that there is a connection. The peer with the higher ID first waits for the other to dial,
 // because simultaneous dials can create two connections.
 func (l *link) connect() error {
-	if l.mesh.host.Connected(l.id) {
-		return nil
-	}
+	host := l.mesh.host
 	if l.mesh.ID() > l.peer {
-		delay := time.NewTimer(l.mesh.host.Timing.DialDelay)
-		defer delay.Stop()
-		for waiting := true; waiting && !l.mesh.host.Connected(l.id); {
-			select {
-			case <-l.ctx.Done():
-				return l.ctx.Err()
-			case <-l.wake:
-			case <-delay.C:
-				waiting = false
-			}
+		deadline := time.Now().Add(host.Timing.DialDelay)
+		for time.Now().Before(deadline) && l.ctx.Err() == nil && !host.Connected(l.id) {
+			transport.Sleep(l.ctx, time.Until(deadline), l.wake)
 		}
 	}
-	return l.mesh.host.Dial(l.ctx, peer.AddrInfo{ID: l.id})
+	if err := l.ctx.Err(); err != nil {
+		return err
+	}
+	return host.Dial(l.ctx, peer.AddrInfo{ID: l.id})
 }
 
 // attach adds a stream to the current session. A second stream in one direction, or a different incarnation, means
@@ -118,7 +112,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	stream.SetActivity(s.activity)
 	stream.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
 	stream.SetWriteTimeout(l.mesh.host.Timing.Stall)
-	stream.SetThrottle(transport.Throttle{Rate: &l.mesh.throttleRate, Done: s.done})
+	stream.AllowThrottle(s.done)
 	if d == outbound { // only the direction that carries estimates is limited
 		stream.LimitUpload()
 	} else {
@@ -133,6 +127,13 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", s.remote.Name))
 	}
 	return s
+}
+
+// current returns the session, or nil.
+func (l *link) current() *session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.session
 }
 
 // isUp reports whether the link has a session with both streams. l.mu must be held.
@@ -185,11 +186,11 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 }
 
 // close ends the link permanently.
-func (l *link) close(reason DownReason) {
+func (l *link) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
-	l.endLocked(l.session, reason, "")
+	l.endLocked(l.session, DownRewired, "")
 	l.stop()
 }
 
@@ -241,23 +242,13 @@ func pathOf(c network.Conn) Path {
 
 // expel sends a banned neighbour the reason and ends the session, waiting at most byeTimeout.
 func (l *link) expel(why wire.Refuse) {
-	l.mu.Lock()
-	s := l.session
-	l.mu.Unlock()
+	s := l.current()
 	if s == nil {
 		return
 	}
-	timeout := time.After(byeTimeout)
-	select {
-	case s.replies <- why:
-		select {
-		case <-s.done:
-		case <-timeout:
-		}
-	case <-s.done:
-	case <-timeout:
-	}
-	l.end(s, DownBanned, "too many bad packets")
+	defer time.AfterFunc(byeTimeout, func() { l.end(s, DownBanned, "too many bad packets") }).Stop()
+	s.reply(why)
+	<-s.done
 }
 
 // refuseDuplicate refuses a peer if a later incarnation of its identity is active on this link, and notifies that

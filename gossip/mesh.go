@@ -3,8 +3,6 @@ package gossip
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,7 +32,6 @@ type Mesh struct {
 
 	// Shared by all links.
 	sendRate                 peakRate
-	throttleRate             atomic.Int64 // set by Dawdle
 	staleSent, staleReceived atomic.Int64
 
 	mu    sync.Mutex
@@ -81,8 +78,9 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	if err != nil {
 		return err
 	}
+	contacts, own := c.contacts()
 	m.members = membership.New(m.host, m.admission, membership.Config{
-		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: c.contacts(), MDNS: c.mdnsService(),
+		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: contacts, MDNS: c.mdnsService(),
 		Linked: m.linked, OnChange: m.membersChanged, OnAlive: m.onAlive, OnSummary: m.onSummary,
 	})
 	m.transfer = transfer.Start(m.host, m.admission, transfer.Config{
@@ -91,7 +89,7 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	m.admission.Serve(framesProtocol, m.filterNeighbour, m.onFrames)
 	m.host.OnConnectionChange(m.wakeLink)
 	m.host.Go(m.dispatch)
-	m.host.Go(func() { m.admission.ProbeSelf(c.selfAddrs()) })
+	m.host.Go(func() { m.admission.ProbeSelf(own) })
 	return m.members.Start()
 }
 
@@ -137,9 +135,7 @@ func (m *Mesh) shutdown(graceful bool) error {
 	if !m.host.Seal() {
 		return nil
 	}
-	m.mu.Lock()
-	links := slices.Collect(maps.Values(m.links))
-	m.mu.Unlock()
+	links := m.allLinks()
 
 	if graceful {
 		close(m.leaving)
@@ -149,7 +145,7 @@ func (m *Mesh) shutdown(graceful bool) error {
 	m.host.Cancel()
 	m.queue.close()
 	for _, l := range links {
-		l.close(DownRewired)
+		l.close()
 	}
 	var errs []error
 	if m.members != nil { // nil if Open failed early
@@ -165,20 +161,10 @@ func (m *Mesh) shutdown(graceful bool) error {
 
 // awaitGoodbyes waits up to byeTimeout for the neighbours to read the goodbye and end their sessions.
 func awaitGoodbyes(links []*link) {
-	var wg sync.WaitGroup
+	deadline := time.Now().Add(byeTimeout)
 	for _, l := range links {
-		l.mu.Lock()
-		s := l.session
-		l.mu.Unlock()
-		if s == nil || !s.wasUp() {
-			continue
+		if s := l.current(); s != nil && s.wasUp() {
+			s.sleep(time.Until(deadline))
 		}
-		wg.Go(func() {
-			select {
-			case <-s.done:
-			case <-time.After(byeTimeout):
-			}
-		})
 	}
-	wg.Wait()
 }

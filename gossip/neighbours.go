@@ -36,7 +36,7 @@ func (m *Mesh) SetNeighbours(epoch uint64, peers []consensus.Peer) error {
 	}
 	for _, old := range m.rewire(epoch, wanted) {
 		m.host.ConnManager().Unprotect(old.id, "neighbour")
-		old.close(DownRewired)
+		old.close()
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
 
 // Dawdle throttles every link stream, including heartbeats, to rate bytes per second. Testnets use it to simulate a
 // slowloris attack. 0 removes the throttle.
-func (m *Mesh) Dawdle(rate int) { m.throttleRate.Store(int64(rate)) }
+func (m *Mesh) Dawdle(rate int) { m.host.ThrottleRate.Store(int64(rate)) }
 
 // filterNeighbour is the admission.Filter of the frames protocol.
 func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
@@ -151,12 +151,15 @@ func (m *Mesh) linked() map[consensus.Peer]bool {
 	return up
 }
 
-func (m *Mesh) neighbours() []Neighbour {
+func (m *Mesh) allLinks() []*link {
 	m.mu.Lock()
-	links := slices.Collect(maps.Values(m.links))
-	m.mu.Unlock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.links))
+}
+
+func (m *Mesh) neighbours() []Neighbour {
 	var up []Neighbour
-	for _, l := range links {
+	for _, l := range m.allLinks() {
 		if n, ok := l.neighbour(); ok {
 			up = append(up, n)
 		}

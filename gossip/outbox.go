@@ -108,7 +108,7 @@ func (q *sendQueue) take() outgoing {
 func (o *outbox) takeMessage() (outgoing, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.messages.items) == 0 || o.closed {
+	if len(o.messages.items) == 0 {
 		return outgoing{}, false
 	}
 	return o.messages.take(), true
@@ -118,7 +118,7 @@ func (o *outbox) takeMessage() (outgoing, bool) {
 func (o *outbox) takeEstimate() (outgoing, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.estimates.items) == 0 || len(o.inFlight) >= maxInFlight || o.closed {
+	if len(o.estimates.items) == 0 || len(o.inFlight) >= maxInFlight {
 		return outgoing{}, false
 	}
 	out := o.estimates.take()

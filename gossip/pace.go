@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // The flood limit lets a neighbour send at most maxRateRatio times as fast as this peer does. Beyond that only its
@@ -84,11 +82,8 @@ func (m *meter) receive(bytes int, now time.Time) time.Duration {
 
 // throttle delays the next read if the neighbour exceeds the flood limit.
 func (s *session) throttle(m *meter, bytes int) {
-	now := time.Now()
-	wait := m.receive(bytes, now)
-	if wait <= 0 {
-		return
+	if wait := m.receive(bytes, time.Now()); wait > 0 {
+		s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: reads are delayed")
+		s.sleep(wait)
 	}
-	s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: reads are delayed")
-	transport.Sleep(s.link.ctx, wait, s.done)
 }

@@ -93,15 +93,13 @@ func (q *eventQueue) free(slot quota) {
 }
 
 // put appends an event without blocking. The reader's own requests and the number of links bound such events.
-func (q *eventQueue) put(event Event) { q.add(&item{event: event}) }
+func (q *eventQueue) put(event Event) { q.putReserved(event, quota{}) }
 
 // putReserved appends an event in a reserved slot.
-func (q *eventQueue) putReserved(event Event, slot quota) { q.add(&item{event: event, quota: slot}) }
-
-func (q *eventQueue) add(it *item) {
+func (q *eventQueue) putReserved(event Event, slot quota) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.items = append(q.items, it)
+	q.items = append(q.items, &item{event: event, quota: slot})
 	q.changed.Broadcast()
 }
 

@@ -96,26 +96,22 @@ type estimateReader struct {
 	started bool
 }
 
-// handle processes one packet; an error ends the session.
+// handle delivers and acknowledges an estimate unless it is a replay. A delta never replaces a queued estimate,
+// because it cannot be decoded without its base.
 func (in *estimateReader) handle(packet wire.Packet, bytes int) error {
-	frame, ok := packet.(wire.Frame)
-	if !ok || !transport.HasParams(packet) {
+	frame, _ := packet.(wire.Frame)
+	e, ok := frame.Message.(consensus.Estimate)
+	if !ok {
 		return transport.Unexpected(packet)
 	}
-	return in.accept(in.session.inbound(frame, bytes), frame.Message.(consensus.Estimate), frame.Replace)
-}
-
-// accept delivers and acknowledges an estimate unless it is a replay. A delta never replaces a queued estimate,
-// because it cannot be decoded without its base.
-func (in *estimateReader) accept(event Inbound, e consensus.Estimate, replace bool) error {
-	seq := e.Seq
+	event, seq := in.session.inbound(frame, bytes), e.Seq
 	if in.started && seq <= in.last {
 		return in.refuse(&wire.Error{
 			Reason: wire.Replay, Seq: seq, Detail: fmt.Sprintf("estimate %d came after %d", seq, in.last),
 		})
 	}
 	in.last, in.started = seq, true
-	if replace && e.Base == 0 {
+	if frame.Replace && e.Base == 0 {
 		in.session.deliverLatest(event)
 	} else {
 		in.session.deliver(event, true)

@@ -135,11 +135,7 @@ func (s *session) awaitEstimates(stream *transport.Stream) {
 
 func (s *session) sendBye(stream *transport.Stream) {
 	stream.SetWriteTimeout(byeTimeout)
-	if stream.Send(wire.Bye{Text: "leaving"}) != nil {
-		return
-	}
-	select { // the neighbour ends the session when it reads the goodbye
-	case <-s.done:
-	case <-time.After(byeTimeout):
+	if stream.Send(wire.Bye{Text: "leaving"}) == nil {
+		s.sleep(byeTimeout) // the neighbour ends the session when it reads the goodbye
 	}
 }

@@ -91,6 +91,9 @@ func (s *session) awaitUp() bool {
 	}
 }
 
+// sleep blocks until d has passed or the session ends.
+func (s *session) sleep(d time.Duration) { transport.Sleep(s.link.ctx, d, s.done) }
+
 func (s *session) wasUp() bool {
 	select {
 	case <-s.up:

@@ -32,14 +32,7 @@ func (c *Controller) authenticateOutbound(s *transport.Stream) error {
 		return err
 	}
 	t.responderNonce = challenge.Nonce
-	proof, err := transport.Expect[wire.Proof](s)
-	if err != nil {
-		return err
-	}
-	if !key.verify(responder, t, proof) {
-		return c.refuse(s, c.keyMismatch(s))
-	}
-	if err := c.refuse(s, c.checkAllowList(id)); err != nil {
+	if err := c.expectProof(s, responder, t); err != nil {
 		return err
 	}
 	return s.Send(wire.Proof{Code: key.proof(initiator, t)})
@@ -71,22 +64,24 @@ func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error
 	if err := s.Send(wire.Proof{Code: key.proof(responder, t)}); err != nil {
 		return hello, fmt.Errorf("prove the run key: %w", err)
 	}
-	proof, err := transport.Expect[wire.Proof](s)
-	if err != nil {
-		return hello, err
-	}
-	if !key.verify(initiator, t, proof) {
-		return hello, c.refuse(s, c.keyMismatch(s))
-	}
-	if err := c.refuse(s, c.checkAllowList(id)); err != nil {
+	if err := c.expectProof(s, initiator, t); err != nil {
 		return hello, err
 	}
 	return transport.Expect[wire.Hello](s)
 }
 
-func (c *Controller) keyMismatch(s *transport.Stream) *wire.Refuse {
-	return wire.NewRefuse(wire.CodeKey,
-		"%s and %s have different run keys: copy the file of access.key_file from one to the other", s.Peer(), c.host.ID())
+// expectProof reads the peer's proof of the run key. It refuses the peer if the proof is wrong or the allow list
+// excludes the peer.
+func (c *Controller) expectProof(s *transport.Stream, by role, t transcript) error {
+	proof, err := transport.Expect[wire.Proof](s)
+	if err != nil {
+		return err
+	}
+	if !c.config.Key.verify(by, t, proof) {
+		return c.refuse(s, wire.NewRefuse(wire.CodeKey,
+			"%s and %s have different run keys: copy the file of access.key_file from one to the other", s.Peer(), c.host.ID()))
+	}
+	return c.refuse(s, c.checkAllowList(s.Peer()))
 }
 
 func keyMissing(id peer.ID) *wire.Refuse {

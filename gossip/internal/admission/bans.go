@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"maps"
 	"math"
 	"sync"
 	"time"
@@ -50,9 +51,7 @@ func newBanList(ban time.Duration) *banList {
 func (b *banList) add(id peer.ID, weight float64, now time.Time) (banned bool, duration time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.scores) >= maxTrackedPeers {
-		b.prune(now)
-	}
+	prune(b.scores, func(s score) bool { return s.decayed(now) < 0.5 && !s.until.After(now) && b.priorBans(s, now) == 0 })
 	s := b.scores[id]
 	if s.until.After(now) {
 		return true, 0
@@ -79,15 +78,13 @@ func (s score) decayed(now time.Time) float64 {
 	return s.value * math.Exp2(-now.Sub(s.at).Seconds()/scoreHalfLife.Seconds())
 }
 
-// prune drops decayed scores. If the map is still full it drops all, to bound memory.
-func (b *banList) prune(now time.Time) {
-	for id, s := range b.scores {
-		if s.decayed(now) < 0.5 && !s.until.After(now) && b.priorBans(s, now) == 0 {
-			delete(b.scores, id)
-		}
+// prune drops the idle entries of a full map. If the map is still full it drops all, to bound memory.
+func prune[V any](peers map[peer.ID]V, idle func(V) bool) {
+	if len(peers) >= maxTrackedPeers {
+		maps.DeleteFunc(peers, func(_ peer.ID, v V) bool { return idle(v) })
 	}
-	if len(b.scores) >= maxTrackedPeers {
-		clear(b.scores)
+	if len(peers) >= maxTrackedPeers {
+		clear(peers)
 	}
 }
 

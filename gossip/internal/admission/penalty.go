@@ -48,32 +48,28 @@ func (c *Controller) Penalise(id peer.ID, bad *wire.Error) bool {
 	if bad.Lost {
 		weight = majorPenalty
 	}
-	banned, duration := c.Gater.bans.add(id, weight, time.Now())
-	if duration == 0 {
-		return banned
-	}
-	c.enforceBan(id, duration, "too many bad packets, the last: "+bad.Error())
-	return true
+	return c.addPenalty(id, weight, "too many bad packets, the last: "+bad.Error())
 }
 
 // Ban bans a peer regardless of its score.
-func (c *Controller) Ban(id peer.ID, detail string) {
-	if _, duration := c.Gater.bans.add(id, BanScore, time.Now()); duration > 0 {
-		c.enforceBan(id, duration, detail)
-	}
-}
+func (c *Controller) Ban(id peer.ID, detail string) { c.addPenalty(id, BanScore, detail) }
 
 // Banned reports whether connections with a peer are currently refused.
 func (c *Controller) Banned(id peer.ID) bool { return c.Gater.bans.banned(id, time.Now()) }
 
-// enforceBan notifies a newly banned peer and disconnects it.
-func (c *Controller) enforceBan(id peer.ID, length time.Duration, detail string) {
+// addPenalty raises a peer's score and reports whether it is banned. It notifies and disconnects a newly banned peer.
+func (c *Controller) addPenalty(id peer.ID, weight float64, detail string) bool {
+	banned, length := c.Gater.bans.add(id, weight, time.Now())
+	if length == 0 {
+		return banned
+	}
 	c.host.Log.Warn("peer banned", zap.Stringer("peer", id), zap.Duration("for", length), zap.String("after", detail))
 	why := wire.NewRefuse(wire.CodeBanned, "banned for %v after %s", length, detail)
 	c.host.Go(func() { // asynchronous: the caller may be serving this connection
 		c.config.OnBan(id, *why)
 		c.host.Disconnect(id)
 	})
+	return true
 }
 
 // Reject counts, logs and reports refused packets or handshakes. It does not penalise the peer.

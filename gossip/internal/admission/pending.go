@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"io"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
@@ -110,11 +111,7 @@ func (p *PendingConns) Admit(id peer.ID) bool {
 	}
 	state.admitted = true
 	close(state.decided)
-	for at, c := range p.conns {
-		if c.id == id {
-			delete(p.conns, at)
-		}
-	}
+	maps.DeleteFunc(p.conns, func(_ string, c *pendingConn) bool { return c.id == id })
 	return true
 }
 

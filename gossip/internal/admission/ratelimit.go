@@ -81,9 +81,7 @@ func NewRateLimit(what string, every time.Duration, burst int) *RateLimit {
 func (r *RateLimit) AllowAt(id peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.peers) >= maxTrackedPeers {
-		r.prune(now)
-	}
+	prune(r.peers, func(l *rate.Limiter) bool { return l.TokensAt(now) >= float64(r.burst) })
 	l := r.peers[id]
 	if l == nil {
 		l = rate.NewLimiter(rate.Every(r.every), r.burst)
@@ -92,23 +90,11 @@ func (r *RateLimit) AllowAt(id peer.ID, now time.Time) bool {
 	return l.AllowN(now, 1)
 }
 
-// prune drops full buckets. If the map is still full it drops all, to bound memory.
-func (r *RateLimit) prune(now time.Time) {
-	for id, l := range r.peers {
-		if l.TokensAt(now) >= float64(r.burst) {
-			delete(r.peers, id)
-		}
-	}
-	if len(r.peers) >= maxTrackedPeers {
-		clear(r.peers)
-	}
-}
-
 // rateViolations aggregates violations, which may occur thousands of times a second. The first of each kind is
 // reported at once, later ones periodically with a count.
 type rateViolations struct {
 	mu    sync.Mutex
-	kinds map[violationKey]*violationCount
+	kinds map[violationKey]violationCount
 }
 
 type violationKey struct {
@@ -125,7 +111,7 @@ type violationCount struct {
 const reportInterval = time.Minute
 
 func newRateViolations() *rateViolations {
-	return &rateViolations{kinds: map[violationKey]*violationCount{}}
+	return &rateViolations{kinds: map[violationKey]violationCount{}}
 }
 
 // add counts a violation. It returns the count since the last report if a report is due, and otherwise 0.
@@ -137,15 +123,11 @@ func (v *rateViolations) add(id peer.ID, what string, now time.Time) int {
 	}
 	kind := violationKey{id, what}
 	t := v.kinds[kind]
-	if t == nil {
-		t = &violationCount{}
-		v.kinds[kind] = t
-	}
 	t.count++
 	if now.Sub(t.reported) < reportInterval {
+		v.kinds[kind] = t
 		return 0
 	}
-	count := t.count
-	t.count, t.reported = 0, now
-	return count
+	v.kinds[kind] = violationCount{reported: now}
+	return t.count
 }

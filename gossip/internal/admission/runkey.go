@@ -42,9 +42,9 @@ func (k *RunKey) proof(by role, t transcript) [wire.NonceSize]byte {
 }
 
 // verify reports whether p is a valid proof.
-func (k *RunKey) verify(by role, t transcript, s wire.Proof) bool {
+func (k *RunKey) verify(by role, t transcript, p wire.Proof) bool {
 	want := k.proof(by, t)
-	return hmac.Equal(want[:], s.Code[:])
+	return hmac.Equal(want[:], p.Code[:])
 }
 
 func nonce() (n [wire.NonceSize]byte) {

@@ -107,7 +107,7 @@ func (s *Service) Learn(r identity.Record, a wire.Announce) {
 	now := time.Now()
 	if r.ID == s.host.ID() {
 		if a.Doubt && s.control != nil {
-			s.control.refute()
+			transport.Signal(s.control.suspected)
 		}
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -22,10 +23,10 @@ type controlTopic struct {
 	topic     *pubsub.Topic
 	sub       *pubsub.Subscription
 	events    *pubsub.TopicEventHandler
-	summaries chan wire.Summary // holds the latest unsent summary
-	requested chan struct{}     // requests an early announcement
-	suspected chan struct{}     // requests an announcement that refutes a suspicion
-	random    *rand.Rand        // used only by publishLoop
+	summary   atomic.Pointer[wire.Summary] // the latest unsent summary
+	requested chan struct{}                // requests an early announcement
+	suspected chan struct{}                // requests an announcement that refutes a suspicion
+	random    *rand.Rand                   // used only by publishLoop
 }
 
 // periodPerMember scales the announcement period with the number of members, which keeps the topic's total message
@@ -55,7 +56,6 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	}
 	c := &controlTopic{
 		service:   s,
-		summaries: make(chan wire.Summary, 1),
 		requested: make(chan struct{}, 1),
 		suspected: make(chan struct{}, 1),
 		random:    seed.Stream(0, "bulletin", string(s.table.self)),
@@ -99,14 +99,11 @@ func (c *controlTopic) publishLoop() {
 	defer due.Stop()
 	progress := time.NewTimer(0)
 	defer progress.Stop()
-	var summary *wire.Summary
 	var announced time.Time
 	for {
 		select {
 		case <-c.service.host.Context().Done():
 			return
-		case r := <-c.summaries:
-			summary = &r
 		case <-c.requested:
 			due.Reset(max(0, max(minAnnounceGap, c.period()/silentPeriods)-time.Since(announced)) + c.upTo(periodPerMember))
 		case <-c.suspected:
@@ -116,9 +113,8 @@ func (c *controlTopic) publishLoop() {
 			announced = time.Now()
 			due.Reset(c.jitter(c.period()))
 		case <-progress.C:
-			if summary != nil {
+			if summary := c.summary.Swap(nil); summary != nil {
 				c.send(*summary)
-				summary = nil
 			}
 			progress.Reset(c.jitter(c.period() / 3))
 		}
@@ -172,20 +168,10 @@ func (c *controlTopic) watchPeers() {
 	}
 }
 
-// refute answers a suspicion of this peer with an announcement.
-func (c *controlTopic) refute() { transport.Signal(c.suspected) }
-
 // Publish queues a summary for the control topic. It replaces one that has not been sent yet.
 func (s *Service) Publish(summary wire.Summary) {
-	if s.control == nil {
-		return
-	}
-	for {
-		select {
-		case s.control.summaries <- summary:
-			return
-		case <-s.control.summaries:
-		}
+	if s.control != nil {
+		s.control.summary.Store(&summary)
 	}
 }
 

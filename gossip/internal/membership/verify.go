@@ -112,9 +112,9 @@ func (s *Service) startVerifier() {
 			}
 			slots <- struct{}{}
 			s.host.Go(func() {
-				if p, _, err := s.connect(member.AddrInfo()); err == nil {
-					p.Reset()
-				} // the handshake verified it
+				if stream, _, err := s.connect(member.AddrInfo()); err == nil {
+					stream.Reset() // the handshake has verified the member
+				}
 				<-slots
 			})
 		}

@@ -173,15 +173,13 @@ func (j *joiner) assemble(donors []*source) error {
 	errs := make([]error, len(donors))
 	for i, src := range donors {
 		wg.Go(func() {
-			got, err := j.download.fetch(src.stream)
-			src.received += got
+			src.received, errs[i] = j.download.fetch(src.stream)
 			if j.download.missing() == 0 {
 				resetAll(donors) // cancel hedged requests
 				return
 			}
 			src.stream.Reset()
-			j.service.admission.ReportError(src.id, err)
-			errs[i] = err
+			j.service.admission.ReportError(src.id, errs[i])
 		})
 	}
 	wg.Wait()

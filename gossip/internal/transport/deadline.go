@@ -1,6 +1,9 @@
 package transport
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Clock returns the monotonic time in nanoseconds. Unlike a time.Time, it can be stored atomically.
 func Clock() int64 { return int64(time.Since(started)) }
@@ -42,10 +45,8 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 type deadlineWriter Stream
 
 func (s *deadlineWriter) Write(b []byte) (int, error) {
-	if s.throttle != nil {
-		if rate := s.throttle.Rate.Load(); rate > 0 {
-			return s.writeThrottled(b, int(rate))
-		}
+	if rate := s.host.ThrottleRate.Load(); rate > 0 && s.throttleDone != nil {
+		return s.writeThrottled(b, int(rate))
 	}
 	written := 0
 	for {
@@ -58,6 +59,20 @@ func (s *deadlineWriter) Write(b []byte) (int, error) {
 			return written, err
 		}
 	}
+}
+
+// writeThrottled writes b at rate bytes per second.
+func (s *deadlineWriter) writeThrottled(b []byte, rate int) (int, error) {
+	const writesPerSecond = 2 // enough to avoid the receiver's idle timeout
+	written := 0
+	for chunk := range slices.Chunk(b, max(1, rate/writesPerSecond)) {
+		n, err := s.writeAll(chunk)
+		if written += n; err != nil {
+			return written, err
+		}
+		Sleep(s.host.ctx, time.Second/writesPerSecond, s.throttleDone)
+	}
+	return written, nil
 }
 
 func (s *deadlineWriter) writeAll(b []byte) (int, error) {

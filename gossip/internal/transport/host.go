@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -58,6 +59,9 @@ type Host struct {
 	Timing         Timing
 	Log            *zap.Logger
 	Sent, Received Traffic
+	// ThrottleRate, unless 0, slows each stream that allows it to this many bytes per second. Testnets use it to
+	// simulate a slowloris attack.
+	ThrottleRate atomic.Int64
 
 	upload, download *bandwidth
 }

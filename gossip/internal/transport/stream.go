@@ -16,12 +16,12 @@ import (
 type Stream struct {
 	Raw network.Stream
 
-	host     *Host
-	reader   *wire.Reader
-	writer   *wire.Writer
-	activity *Activity
-	up, down *bandwidth // nil: unlimited
-	throttle *Throttle  // nil: none
+	host         *Host
+	reader       *wire.Reader
+	writer       *wire.Writer
+	activity     *Activity
+	up, down     *bandwidth      // nil: unlimited
+	throttleDone <-chan struct{} // nil: never throttled
 
 	idleTimeout, writeTimeout time.Duration
 	readUntil, writeUntil     int64 // deadlines set on Raw, as Clock values; 0 forces an update
@@ -53,6 +53,9 @@ func (s *Stream) LimitUpload() { s.up = s.host.upload }
 
 // LimitDownload applies the host's download limit. Call it on every stream that receives parameters.
 func (s *Stream) LimitDownload() { s.down = s.host.download }
+
+// AllowThrottle applies the host's ThrottleRate to all writes. Closing done ends the pauses.
+func (s *Stream) AllowThrottle(done <-chan struct{}) { s.throttleDone = done }
 
 // Restrict limits what Receive accepts during a handshake; see wire.Reader.Restrict. 0 lifts the restriction.
 func (s *Stream) Restrict(maxBody int) { s.reader.Restrict(maxBody) }

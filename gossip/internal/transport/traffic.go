@@ -20,16 +20,11 @@ func (t *Traffic) add(packet wire.Packet, bytes int) {
 }
 
 // HasParams reports whether a packet is an estimate or a range of one.
-func HasParams(s wire.Packet) bool {
-	if _, ok := s.(wire.Range); ok {
-		return true
-	}
-	frame, ok := s.(wire.Frame)
-	if !ok {
-		return false
-	}
-	_, ok = frame.Message.(consensus.Estimate)
-	return ok
+func HasParams(packet wire.Packet) bool {
+	frame, _ := packet.(wire.Frame)
+	_, isEstimate := frame.Message.(consensus.Estimate)
+	_, isRange := packet.(wire.Range)
+	return isEstimate || isRange
 }
 
 // Activity records the bytes of one or more streams, and when the last one arrived.
