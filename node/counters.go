@@ -76,10 +76,10 @@ func (a *counters) addBlock(r worker.Result) {
 	a.Late += r.Late
 }
 
-func (a *counters) addEffect(addEffect consensus.Effect) {
+func (a *counters) addEffect(effect consensus.Effect) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch e := addEffect.(type) {
+	switch e := effect.(type) {
 	case consensus.Lost:
 		a.Lost += uint64(e.Steps)
 	case consensus.Pass:
@@ -104,12 +104,10 @@ func (s Standing) Write(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	line = append(line, '\n')
-	for _, x := range s.Params {
-		line, _ = binary.Append(line, binary.LittleEndian, x) // cannot fail for a float32
+	if _, err := w.Write(append(line, '\n')); err != nil {
+		return err
 	}
-	_, err = w.Write(line)
-	return err
+	return binary.Write(w, binary.LittleEndian, s.Params)
 }
 
 // maxStandingLine bounds the JSON line. It allows for the influence of several thousand members.

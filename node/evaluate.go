@@ -6,16 +6,11 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
-	"github.com/starling-ml/starling/train/task"
 )
 
-// evaluator scores estimates on the held-out samples in the background, one at a time.
+// evaluator tracks the evaluations on the held-out samples, which run in the background, one at a time.
 type evaluator struct {
-	task   *task.Task
-	jobs   chan Estimate
-	scores chan evaluation
-
-	// The event loop owns these fields.
+	scores   chan evaluation
 	busy     bool
 	lastAt   consensus.Time // when the last periodic evaluation was due
 	lastLoss *float64       // last finite loss, if any
@@ -23,29 +18,22 @@ type evaluator struct {
 
 // evaluation is the score of one estimate.
 type evaluation struct {
-	Estimate
+	steps uint64
 	train.Score
 	err error
 }
 
-func newEvaluator(t *task.Task) *evaluator {
-	return &evaluator{task: t, jobs: make(chan Estimate, 1), scores: make(chan evaluation, 1)}
-}
-
-func (v *evaluator) run() {
-	defer close(v.scores)
-	for e := range v.jobs {
-		s, err := v.task.Evaluate(e.Params)
-		v.scores <- evaluation{Estimate: e, Score: s, err: err}
+// startEvaluation scores the current estimate, unless an evaluation is running or the model is not built in.
+func (l *loop) startEvaluation() {
+	if l.evaluator.busy || l.task == nil {
+		return
 	}
-}
-
-// submit starts an evaluation unless one is running.
-func (v *evaluator) submit(e Estimate) {
-	if !v.busy {
-		v.busy = true
-		v.jobs <- e
-	}
+	l.evaluator.busy = true
+	e := l.Estimate()
+	go func() {
+		s, err := l.task.Evaluate(e.Params)
+		l.evaluator.scores <- evaluation{e.Steps, s, err}
+	}()
 }
 
 // onEvaluated records an evaluation and checks train.stop.target.
@@ -56,11 +44,11 @@ func (l *loop) onEvaluated(s evaluation) {
 		return
 	}
 	l.meter.Over("W102")
-	l.meter.Emit(l.now(), observe.Eval{Step: s.Steps, On: "own", Metrics: l.metricsOf(s.Score)})
+	l.meter.Emit(l.now(), observe.Eval{Step: s.steps, On: "own", Metrics: l.metricsOf(s.Score)})
 	if loss := s.Loss; !math.IsNaN(loss) && !math.IsInf(loss, 0) {
 		l.evaluator.lastLoss = &loss
 	}
-	l.report.Evaluation(s.Steps, s.Score)
+	l.report.Evaluation(s.steps, s.Score)
 	if t := l.config.Train.Stop.Target; t != nil && l.config.Testnet == nil {
 		value := l.metricsOf(s.Score)[t.Metric]
 		if (t.AtLeast != nil && value >= *t.AtLeast) || (t.AtMost != nil && value <= *t.AtMost) {

@@ -9,6 +9,13 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
+// setting is an optional value in the handshake.
+type setting struct {
+	name  string
+	value any
+	given bool
+}
+
 // requiredSettings encodes the settings that must match for the handshake to succeed: those that define a round and
 // the graph. The text is part of the wire protocol.
 func (n *Node) requiredSettings() string {
@@ -18,11 +25,7 @@ func (n *Node) requiredSettings() string {
 	if n.task != nil {
 		text += " " + n.task.Terms()
 	}
-	for _, p := range []struct {
-		name  string
-		value any
-		given bool
-	}{
+	for _, p := range []setting{
 		{"codec", o.Codec, o.Codec.Kind != ""},
 		{"schedule", o.Schedule, o.Schedule.Kind != ""},
 		{"sums", o.RunningSums, true},
@@ -70,11 +73,7 @@ func graphID(t Topology) string {
 		return fmt.Sprintf("%s/%08x", t.Graph, h.Sum32())
 	}
 	parts := []string{string(t.Graph)}
-	for _, p := range []struct {
-		name  string
-		value any
-		given bool
-	}{
+	for _, p := range []setting{
 		{"degree", t.Degree, t.Degree != 0},
 		{"clusters", t.Clusters, t.Clusters != 0},
 		{"rewire", t.Rewire, t.Rewire != 0},

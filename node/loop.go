@@ -19,7 +19,7 @@ type loop struct {
 	*Node
 	report    *report.Reporter
 	shutdown  *shutdown.Coordinator
-	evaluator *evaluator
+	evaluator evaluator
 	saver
 
 	timer  *time.Timer
@@ -38,9 +38,9 @@ type loop struct {
 
 func newLoop(n *Node) *loop {
 	l := &loop{
-		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second), evaluator: newEvaluator(n.task),
+		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second),
 		saver: saver{saved: make(chan observe.Checkpoint, 1)}, loggedMembers: n.members.List(),
-		frameBytes: int64(n.wireFormat().EstimateSize()),
+		frameBytes: int64(n.wireFormat().EstimateSize()), evaluator: evaluator{scores: make(chan evaluation, 1)},
 	}
 	l.report = report.New(report.Config{
 		Agent: n.config, Task: n.task, RunKeyID: n.runKeyID, MinMixed: n.recipeOptions().Least(),
@@ -62,7 +62,6 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	defer l.timer.Stop()
 	defer l.tick.Stop()
 	go n.worker.Run()
-	go l.evaluator.run()
 	l.start(ctx)
 	for l.stopReason == "" {
 		l.handleNext(ctx)
@@ -305,8 +304,6 @@ func (l *loop) onTick() {
 	}
 	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evaluator.lastAt+consensus.Time(every) {
 		l.evaluator.lastAt = now
-		if l.task != nil {
-			l.evaluator.submit(l.Estimate())
-		}
+		l.startEvaluation()
 	}
 }

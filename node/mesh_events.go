@@ -114,7 +114,7 @@ func (l *loop) onMembersChanged() {
 	if l.joining {
 		return
 	}
-	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.members.Neighbours(r.Graph)))
+	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.neighbours))
 	l.step(r)
 }
 
@@ -122,9 +122,7 @@ func (l *loop) onMembersChanged() {
 func (l *loop) expel(e consensus.Expel) {
 	detail := observe.Poison(e)
 	l.mesh.Expel(e.Peer, detail)
-	l.report.Rejected(gossip.Rejected{
-		Peer: e.Peer, Reason: wire.Reason(e.Reason), Detail: detail, Count: 1,
-	})
+	l.report.Rejected(gossip.Rejected{Peer: e.Peer, Reason: wire.Reason(e.Reason), Detail: detail})
 }
 
 // announce gossips this peer's progress to all members.

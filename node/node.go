@@ -77,9 +77,7 @@ func Open(c *Config, o Options) (*Node, error) {
 	if o.Say == nil {
 		o.Say = func(string, ...any) {}
 	}
-	if o.Log == nil {
-		o.Log = zap.NewNop()
-	}
+	o.Log = cmp.Or(o.Log, zap.NewNop())
 	n := &Node{config: c, options: o}
 	steps := []func() error{
 		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.openInitial,

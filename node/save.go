@@ -88,7 +88,7 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() obser
 		if err != nil {
 			return checkpoint.Saved{}, err
 		}
-		return l.store.Save(manifest, append(files, retained.Files()...)...)
+		return l.store.Save(manifest, append(files, retained...)...)
 	}
 	return func() observe.Checkpoint {
 		began := time.Now()

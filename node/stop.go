@@ -38,7 +38,7 @@ func (l *loop) hasDiverged() bool { return errors.Is(l.err, ErrDiverged) }
 func (l *loop) checkAlreadyFinished() {
 	stop := l.config.Train.Stop
 	if stop.Target != nil && l.task != nil && l.machine.Steps() > 0 {
-		l.evaluator.submit(l.Estimate())
+		l.startEvaluation()
 		l.onEvaluated(<-l.evaluator.scores)
 	}
 	if l.stopReason == "" {
@@ -151,7 +151,7 @@ func (l *loop) stopWorker() {
 			l.onTrained(r)
 		}
 	}
-	close(l.evaluator.jobs)
-	for range l.evaluator.scores {
+	if l.evaluator.busy {
+		<-l.evaluator.scores
 	}
 }

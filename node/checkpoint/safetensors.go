@@ -80,13 +80,11 @@ func (t Tensor) write(out io.Writer) error {
 		return err
 	}
 	var memory [32 << 10]byte
-	for values := t.Values; len(values) > 0; {
-		n := min(len(values), len(memory)/4)
-		tensor.F32.Write(memory[:4*n], values[:n])
-		if _, err := out.Write(memory[:4*n]); err != nil {
+	for chunk := range slices.Chunk(t.Values, len(memory)/4) {
+		tensor.F32.Write(memory[:4*len(chunk)], chunk)
+		if _, err := out.Write(memory[:4*len(chunk)]); err != nil {
 			return err
 		}
-		values = values[n:]
 	}
 	return nil
 }
@@ -142,14 +140,13 @@ func ReadTensors(in io.Reader, size int64) ([]Tensor, map[string]string, error) 
 	if err != nil {
 		return nil, nil, fmt.Errorf("safetensors: %w", err)
 	}
-	for i := range tensors {
-		t := tensors[i]
+	for _, t := range tensors {
 		_, err := io.ReadFull(buffered, t.Raw)
 		if len(t.Raw) == 0 {
 			err = readValues(buffered, t.Values)
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("safetensors: tensor %q: %w", tensors[i].Name, truncatedError(err))
+			return nil, nil, fmt.Errorf("safetensors: tensor %q: %w", t.Name, truncatedError(err))
 		}
 	}
 	return tensors, metadata, nil
@@ -245,13 +242,11 @@ func elements(shape []int) (int64, error) {
 
 func readValues(in io.Reader, values []float32) error {
 	var memory [32 << 10]byte
-	for len(values) > 0 {
-		n := min(len(values), len(memory)/4)
-		if _, err := io.ReadFull(in, memory[:4*n]); err != nil {
+	for chunk := range slices.Chunk(values, len(memory)/4) {
+		if _, err := io.ReadFull(in, memory[:4*len(chunk)]); err != nil {
 			return err
 		}
-		tensor.F32.Read(values[:n], memory[:4*n])
-		values = values[n:]
+		tensor.F32.Read(chunk, memory[:4*len(chunk)])
 	}
 	return nil
 }

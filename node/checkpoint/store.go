@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -213,10 +214,7 @@ func (s *Store) names() ([]string, error) {
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int {
-		if len(a) != len(b) { // more than 99,999,999 steps
-			return len(b) - len(a)
-		}
-		return strings.Compare(b, a)
+		return cmp.Or(len(b)-len(a), strings.Compare(b, a)) // names grow after 99,999,999 steps
 	})
 	return names, nil
 }

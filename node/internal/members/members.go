@@ -18,7 +18,7 @@ import (
 type View struct {
 	forget time.Duration // how long a silent member stays in the list
 	self   consensus.Peer
-	fixed  []consensus.Peer             // topology.members; nil if membership is dynamic
+	fixed  bool                         // the list is topology.members
 	alive  map[consensus.Peer]bool      // as last reported by the mesh
 	silent map[consensus.Peer]time.Time // when each unresponsive member went missing
 	left   map[consensus.Peer]bool      // announced their departure
@@ -31,13 +31,13 @@ func New(self consensus.Peer, fixed []string, forget time.Duration) *View {
 	m := &View{
 		self: self, alive: map[consensus.Peer]bool{}, silent: map[consensus.Peer]time.Time{},
 		left: map[consensus.Peer]bool{}, names: map[consensus.Peer]string{},
-		list: []consensus.Peer{self}, forget: forget,
+		fixed: len(fixed) > 0, forget: forget,
 	}
 	for _, id := range fixed {
-		m.fixed = append(m.fixed, consensus.Peer(id))
+		m.list = append(m.list, consensus.Peer(id))
 	}
-	if m.fixed != nil {
-		m.list = m.fixed
+	if !m.fixed {
+		m.list = []consensus.Peer{self}
 	}
 	return m
 }
@@ -95,7 +95,7 @@ func (m *View) Changes(before []consensus.Peer) []observe.Member {
 
 // Refresh evicts the members that have been silent for too long and reports whether the list changed.
 func (m *View) Refresh(now time.Time) bool {
-	if m.fixed != nil {
+	if m.fixed {
 		return false
 	}
 	list := []consensus.Peer{m.self}

@@ -18,14 +18,14 @@ const (
 	anchorVector  = "retention/anchor"
 )
 
-// State is the content of retention.json.
-type State struct {
+// savedState is the content of retention.json.
+type savedState struct {
 	history
 	Survival float64 `json:"survival"`
 }
 
-// Save adds the guard's vectors to those of a checkpoint and returns the remaining state, or nil if drift is low.
-func (r *Guard) Save(vectors map[string][]float32) *State {
+// Save adds the guard's vectors to those of a checkpoint and returns its files. It saves nothing if drift is low.
+func (r *Guard) Save(vectors map[string][]float32) []checkpoint.File {
 	if !r.high {
 		return nil
 	}
@@ -33,25 +33,18 @@ func (r *Guard) Save(vectors map[string][]float32) *State {
 	if r.anchor != nil {
 		vectors[anchorVector] = r.anchor
 	}
-	state := State{r.history, r.survival}
+	state := savedState{r.history, r.survival}
 	state.Finished = slices.Clone(state.Finished)
-	return &state
+	write := func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }
+	return []checkpoint.File{{Name: retentionFile, Write: write}}
 }
 
-// Files returns the checkpoint files for r, which may be nil.
-func (r *State) Files() []checkpoint.File {
-	if r == nil {
-		return nil
-	}
-	return []checkpoint.File{{Name: retentionFile, Write: func(w io.Writer) error { return json.NewEncoder(w).Encode(r) }}}
-}
-
-// Load restores the state that Save returned.
+// Load restores the state that Save stored.
 func (r *Guard) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
 	if vectors[meanVector] == nil || vectors[sumVector] == nil || r.options.Share != "" {
 		return nil
 	}
-	var state State
+	var state savedState
 	text, err := loaded.ReadAll(retentionFile)
 	if err == nil {
 		err = json.Unmarshal(text, &state)

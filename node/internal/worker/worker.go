@@ -125,16 +125,10 @@ func (w *Worker) continues(job consensus.Train, done int) bool {
 
 // sleep waits until due or until the block is interrupted.
 func (w *Worker) sleep(due time.Time, block uint64) {
-	for !w.interrupted(block) {
-		rest := time.Until(due)
-		if rest <= 0 {
-			return
-		}
-		timer := time.NewTimer(rest)
+	for !w.interrupted(block) && time.Now().Before(due) {
 		select {
-		case <-timer.C:
+		case <-time.After(time.Until(due)):
 		case <-w.wake: // may be stale; check again
-			timer.Stop()
 		}
 	}
 }
