@@ -3,6 +3,8 @@ package identity
 import (
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -121,4 +123,40 @@ func Open(f wire.Format, data []byte) (Record, error) {
 		return Record{}, &wire.Error{Reason: wire.Token, Detail: "the key of a member is unusable: " + err.Error()}
 	}
 	return Record{Member: opened.member, ID: id, Peer: consensus.Peer(id.String()), Signed: data}, nil
+}
+
+// Signer issues the local peer's records. It is safe for concurrent use.
+type Signer struct {
+	host *transport.Host
+
+	mu   sync.Mutex
+	last Record
+}
+
+// NewSigner starts a new incarnation of the host's identity and signs its first record.
+func NewSigner(h *transport.Host, name string) (*Signer, error) {
+	s := &Signer{host: h}
+	s.last.Member = wire.Member{Run: h.Format.Run, Incarnation: uint64(time.Now().UnixNano()), Name: name}
+	_, err := s.Next(false)
+	return s, err
+}
+
+// Next signs a record with the host's current addresses that supersedes all earlier ones.
+func (s *Signer) Next(leaving bool) (Record, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.last.Member
+	m.Beat, m.Leaving, m.Addrs = m.Beat+1, leaving, s.host.DialableAddrs()
+	r, err := Sign(s.host.Peerstore().PrivKey(s.host.ID()), s.host.Format, m)
+	if err == nil {
+		s.last = r
+	}
+	return r, err
+}
+
+// Latest returns the last record signed.
+func (s *Signer) Latest() Record {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
 }

@@ -3,10 +3,13 @@ package report
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/observe"
@@ -89,4 +92,38 @@ func (r *Reporter) Done(reason string, steps uint64, s *train.Score) {
 		r.Say("next       starling model predict %s ROWS.csv makes predictions; starling up resumes training",
 			r.Agent.Checkpoint.Dir)
 	}
+}
+
+// Fetched reports a completed state transfer.
+func (r *Reporter) Fetched(s gossip.State) {
+	e := observe.StateFetch{
+		Outcome: "fetched", Origin: string(s.Origin), Round: s.Round, Step: s.Steps, Bytes: s.Bytes,
+		Took: observe.Number(s.Took.Seconds()),
+	}
+	var names []string
+	for _, donor := range s.Donors {
+		e.Donors = append(e.Donors, string(donor))
+		names = append(names, r.Members.Name(donor))
+	}
+	r.Say("state      fetched step %s from %s: %s in %.1f s, checksum ok",
+		withCommas(s.Steps), strings.Join(names, ", "), checkpoint.Size(s.Bytes), s.Took.Seconds())
+	r.Meter.Emit(r.Now(), e)
+}
+
+// Served reports a state transfer to a joining peer.
+func (r *Reporter) Served(e gossip.Served) {
+	r.Meter.Emit(r.Now(), observe.StateServe{
+		Peer: string(e.To), Step: e.Snapshot.Steps, Bytes: e.Bytes, Took: observe.Number(e.Took.Seconds()),
+	})
+	r.Say("served     %s with the state of step %s: %s in %.1f s",
+		e.Name, withCommas(e.Snapshot.Steps), checkpoint.Size(e.Bytes), e.Took.Seconds())
+}
+
+// withCommas formats n with thousands separators.
+func withCommas(n uint64) string {
+	digits := strconv.FormatUint(n, 10)
+	for at := len(digits) - 3; at > 0; at -= 3 {
+		digits = digits[:at] + "," + digits[at:]
+	}
+	return digits
 }
