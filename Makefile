@@ -85,9 +85,8 @@ plots: ## redraw the plots of docs/RECIPES.md
 	$(GO) test ./internal/doctest -run TestGenerated -update
 
 .PHONY: generate
-generate: ## update the JSON schemas, the expected outputs that list recipes and the generated sections of the manual
-	$(GO) test ./cmd/starling -run 'TestSchemas|TestScripts/^(recipes|config)$$' -update
-	$(GO) test ./internal/settings -run TestGallery/wrong-words -update
+generate: ## update the JSON schemas, the expected list of recipes and the generated sections of the manual
+	$(GO) test ./cmd/starling -run 'TestSchemas|TestScripts/^recipes$$' -update
 	$(GO) test ./internal/doctest -run TestGenerated -update
 
 .PHONY: pytorch-newest

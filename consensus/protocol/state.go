@@ -40,7 +40,7 @@ type State struct {
 	Vectors map[string][]float32 `json:"-"`
 }
 
-// SetVector stores x under name unless x is nil.
+// SetVector stores x under name unless x is nil. Restoring keeps only vectors of the model's length.
 func (s *State) SetVector(name string, x []float32) {
 	if x != nil {
 		s.Vectors[name] = x

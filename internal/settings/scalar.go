@@ -55,7 +55,7 @@ func oneOf(word string, choices []string) (what, hint string) {
 	}
 	hint = Suggest(word, choices)
 	if hint != "" && len(choices) > maxListed {
-		return fmt.Sprintf("%q is not one of the %d that are known", word, len(choices)), hint
+		return fmt.Sprintf("%q is not one of the known values", word), hint
 	}
 	return fmt.Sprintf("%q is not one of %s", word, strings.Join(choices, ", ")), hint
 }
