@@ -58,6 +58,9 @@ func newLoop(n *Node) *loop {
 // Run trains until ctx is done, train.stop is met or training fails. It then notifies the neighbours, saves a
 // checkpoint and closes the node. It may be called only once.
 func (n *Node) Run(ctx context.Context) (Result, error) {
+	if n.used.Swap(true) {
+		return Result{}, errors.New("run node: it has already run or been closed: open a new one")
+	}
 	l := newLoop(n)
 	defer l.timer.Stop()
 	defer l.tick.Stop()

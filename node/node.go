@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -60,6 +61,7 @@ type Node struct {
 
 	estimate  atomic.Pointer[Estimate]
 	adversary atomic.Pointer[Adversary]
+	used      atomic.Bool // Run or Close was called
 }
 
 // Estimate is a node's current model and progress. Params must not be modified.
@@ -74,6 +76,9 @@ type Estimate struct {
 //
 // With a training script and no checkpoint, Open waits until the script has declared its model.
 func Open(c *Config, o Options) (*Node, error) {
+	if c == nil {
+		return nil, errors.New("open node: no configuration: pass one from config.Load or config.Default")
+	}
 	if o.Say == nil {
 		o.Say = func(string, ...any) {}
 	}
@@ -144,6 +149,7 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 
 // Close releases the resources of a node on which Run was not called.
 func (n *Node) Close() {
+	n.used.Store(true)
 	if n.mesh != nil {
 		if err := n.mesh.Close(); err != nil {
 			n.options.Say("close the network: %v", err)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -96,6 +97,21 @@ func TestOpenErrors(t *testing.T) {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %q does not contain %q", c.name, err, want)
 			}
+		}
+	}
+}
+
+func TestMisuseReturnsErrors(t *testing.T) {
+	if _, err := Open(nil, Options{}); err == nil {
+		t.Error("Open accepts a nil configuration")
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, first := range map[string]func(*Node){"Close": (*Node).Close, "Run": func(n *Node) { n.Run(ctx) }} {
+		n := open(t, soloConfig(t))
+		first(n)
+		if _, err := n.Run(ctx); err == nil || !strings.Contains(err.Error(), "open a new one") {
+			t.Errorf("Run after %s: %v", name, err)
 		}
 	}
 }
