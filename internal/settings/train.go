@@ -127,7 +127,8 @@ func (CodecKind) Choices() []string {
 
 // Codec configures the compression of estimates.
 type Codec struct {
-	// Kind is the codec. The default, dense, sends float32 values; auto chooses dense or int8 to suit the links.
+	// Kind is the codec: dense sends float32 values, and auto chooses dense or int8 to suit the links. The default is
+	// dense. Recipes auto and choco replace dense by auto and top-k, even if it is set explicitly.
 	Kind CodecKind `yaml:"kind,omitempty"`
 	// Block is the number of values that share a scale (int8). The default is 256.
 	Block int `yaml:"block,omitempty" jsonschema:"minimum=0"`
