@@ -67,6 +67,9 @@ func stepsToConverge(graph *topology.Graph) (uint64, error) {
 	}
 	for network.Now() < consensus.Time(60*consensus.Second) {
 		network.Run(network.Now() + consensus.Time(step))
+		if err := network.Err(); err != nil {
+			return 0, err
+		}
 		if first := network.Live()[0]; regression.Converged(first.Params()) {
 			return first.Steps(), nil
 		}
