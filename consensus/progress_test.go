@@ -140,6 +140,13 @@ func TestLostEstimatesAreSentAgain(t *testing.T) {
 
 // No peer deadlocks when links flap and their ends notice at different times.
 func TestProgressOverFlappingLinks(t *testing.T) {
+	checkProgressAfter(t, func(r *rapid.T, w *network, root uint64) {
+		flap(w, root, rapid.IntRange(1, 12).Draw(r, "flaps"))
+	})
+}
+
+// checkProgressAfter checks that every peer of every variant closes rounds again after the scheduled faults.
+func checkProgressAfter(t *testing.T, schedule func(r *rapid.T, w *network, root uint64)) {
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -149,7 +156,7 @@ func TestProgressOverFlappingLinks(t *testing.T) {
 				w := newNetwork(t, randomGraph(root, n), o, func(_ int, c *Config) { c.MaxAhead = 8 })
 				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(0.5, 5).Draw(r, "slow")})
 				w.latency = delays(root, 900)
-				flap(w, root, rapid.IntRange(1, 12).Draw(r, "flaps"))
+				schedule(r, w, root)
 				w.run(150_000)
 				before := map[Peer]uint64{}
 				for p, m := range w.peers {

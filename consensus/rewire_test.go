@@ -12,31 +12,11 @@ import (
 
 // No peer deadlocks when member lists and links change at different times at different peers.
 func TestProgressOverNewMemberLists(t *testing.T) {
-	for name, o := range variants() {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) {
-				n, root := rapid.IntRange(2, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
-				w := newNetwork(t, randomGraph(root, n), o, func(_ int, c *Config) { c.MaxAhead = 8 })
-				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(0.5, 5).Draw(r, "slow")})
-				w.latency = delays(root, 900)
-				for k := range uint64(rapid.IntRange(1, 4).Draw(r, "lists")) {
-					rewireAll(w, root, k+1, Time(15_000*(k+1)))
-				}
-				w.run(150_000)
-				before := map[Peer]uint64{}
-				for p, m := range w.peers {
-					before[p] = m.Round()
-				}
-				w.run(300_000)
-				for p, m := range w.peers {
-					if m.Round() < before[p]+5 {
-						r.Fatalf("%s closed %d rounds and then only %d more", p, before[p], m.Round()-before[p])
-					}
-				}
-			})
-		})
-	}
+	checkProgressAfter(t, func(r *rapid.T, w *network, root uint64) {
+		for k := range uint64(rapid.IntRange(1, 4).Draw(r, "lists")) {
+			rewireAll(w, root, k+1, Time(15_000*(k+1)))
+		}
+	})
 }
 
 // rewireAll gives all peers a shuffled member list and a new graph within a few blocks. Each link changes before or

@@ -113,3 +113,14 @@ func TestAddRefusesWhatIsNoEdge(t *testing.T) {
 		t.Error("a refused edge is in the graph")
 	}
 }
+
+func TestEccentricity(t *testing.T) {
+	g := topology.New(4) // the path 0-1-2 and an isolated vertex
+	g.Add(0, 1, 1)
+	g.Add(1, 2, 1)
+	for v, want := range []int{2, 1, 2, 0} {
+		if got := g.Eccentricity(v); got != want {
+			t.Errorf("vertex %d: got %d, want %d", v, got, want)
+		}
+	}
+}

@@ -62,9 +62,7 @@ func (g *Graph) diameter(connected bool, edges int) int {
 	}
 	longest := 0
 	for start := range g.N() {
-		hops := unreached(g.N())
-		reached := g.walk(start, hops)
-		longest = max(longest, hops[reached[len(reached)-1]])
+		longest = max(longest, g.Eccentricity(start))
 	}
 	return longest
 }

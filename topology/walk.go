@@ -19,6 +19,13 @@ func (g *Graph) Components() [][]int {
 	return components
 }
 
+// Eccentricity returns the largest number of hops from v to a vertex of its component.
+func (g *Graph) Eccentricity(v int) int {
+	hops := unreached(g.N())
+	g.walk(v, hops)
+	return slices.Max(hops)
+}
+
 // walk goes breadth first from start over vertices whose hops are -1, sets the hops, and returns the
 // vertices in the order in which they were reached.
 func (g *Graph) walk(start int, hops []int) []int {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus/codec"
-	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
@@ -93,12 +92,11 @@ func (d *definition) warnings(given, o Options, g *topology.Graph) (w warnings) 
 			"recipe %s does not read %s", d.Name, option.Name)
 	}
 	maxDegree := 0
-	if g != nil && g.N() > 0 {
+	if g != nil {
 		for v := range g.N() {
 			maxDegree = max(maxDegree, g.Degree(v))
 		}
-		w.add(slices.Contains(policy.Component(g, 0, nil), false), "W002 parts",
-			"the graph has parts that are not connected: they never agree")
+		w.add(!g.Connected(), "W002 parts", "the graph has parts that are not connected: they never agree")
 	}
 	w.add(reads("mix") && o.Mix == Fresh, "W003 fresh-drops-slow",
 		"mix fresh omits neighbours without a new estimate: the model forgets data that only slow peers have, and the "+

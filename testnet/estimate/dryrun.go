@@ -2,13 +2,11 @@ package estimate
 
 import (
 	"errors"
-	"slices"
 	"sort"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/sim"
-	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/train"
 )
 
@@ -74,7 +72,7 @@ func (w workload) simulate(plan testnet.Plan) (counters, error) {
 	}
 	r := &dryRun{
 		size: w.messageSize(plan.Options.Codec), traces: map[consensus.Peer]*peerTrace{},
-		steady:    steadyRounds + roundsPerHop*depth(plan.Graph),
+		steady:    steadyRounds + roundsPerHop*plan.Graph.Eccentricity(0), // at least half the diameter
 		softLimit: softLimit * sparseDegree / max(sparseDegree, 2*len(plan.Graph.Edges())/len(peers)),
 	}
 	for _, p := range peers {
@@ -149,18 +147,4 @@ func (r *dryRun) steadyState(peers []sim.Peer) (sum counters) {
 		sum.addInterval(s[first-1], s[len(s)-1])
 	}
 	return sum
-}
-
-// depth returns the largest number of hops from vertex 0, which is at least half the diameter.
-func depth(g *topology.Graph) int {
-	hops := make([]int, g.N())
-	for queue := []int{0}; len(queue) > 0; queue = queue[1:] {
-		for _, v := range g.Neighbours(queue[0]) {
-			if v != 0 && hops[v] == 0 {
-				hops[v] = hops[queue[0]] + 1
-				queue = append(queue, v)
-			}
-		}
-	}
-	return slices.Max(hops)
 }

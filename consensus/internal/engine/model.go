@@ -16,12 +16,15 @@ type model struct {
 }
 
 const (
-	// MaxCorrection bounds the local steps for which an enlarged update may count. Larger steps are unstable.
-	MaxCorrection = 8
+	// maxCorrection bounds the local steps for which an enlarged update may count. Larger steps are unstable.
+	maxCorrection = 8
 	// maxBatchScale bounds the factor on a long block with a large batch. The block may already have reached its
 	// optimum, and a factor of two overshoots that by the distance covered.
 	maxBatchScale = 2
 )
+
+// MaxScale returns the largest stable factor on an update of the given number of local steps.
+func MaxScale(steps int) float64 { return maxCorrection / float64(max(steps, 1)) }
 
 // Params returns the current estimate, which must not be modified.
 func (m *Machine) Params() []float32 { return m.model.params }
@@ -42,7 +45,7 @@ func (m *Machine) Advance(done protocol.Trained, scale float32) {
 		work = m.normaliser(done.Steps)
 	}
 	if m.divider != nil { // every sample counts alike, as in one large batch
-		work *= float32(min(m.block.batch, max(maxBatchScale, MaxCorrection/float64(max(done.Steps, 1)))))
+		work *= float32(min(m.block.batch, max(maxBatchScale, MaxScale(done.Steps))))
 	}
 	scale *= work
 	if scale == 1 && !m.block.moved {
@@ -65,7 +68,7 @@ func (m *Machine) normaliser(steps int) float32 {
 		}
 	}
 	slices.Sort(all)
-	return float32(min(all[len(all)/2], max(steps, MaxCorrection))) / float32(steps)
+	return float32(min(all[len(all)/2], max(steps, maxCorrection))) / float32(steps)
 }
 
 // ApplyMomentum adds quasi-global momentum to the estimate, if it is enabled (Lin et al., 2102.04761). That momentum

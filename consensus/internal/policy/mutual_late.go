@@ -43,14 +43,14 @@ func (p *Mutual) Apply(m *engine.Machine, done protocol.Trained) {
 	m.Advance(done, scale)
 }
 
-// recordParticipation counts an update and returns the rounds per update, within engine.MaxCorrection. Scaling by it
+// recordParticipation counts an update and returns the rounds per update, within engine.MaxScale. Scaling by it
 // removes the bias towards the data of peers that miss no round.
 func recordParticipation(p *protocol.Participation, round uint64, steps int) float32 {
 	gap := float64(round + 1 - p.Next)
 	p.Gap = cmp.Or(p.Gap, gap)
 	p.Gap += float64(engine.Smoothing * (gap - p.Gap))
 	p.Next = round + 1
-	return float32(max(1, min(p.Gap, engine.MaxCorrection/float64(max(steps, 1)))))
+	return float32(max(1, min(p.Gap, engine.MaxScale(steps))))
 }
 
 func (p *Mutual) interruptLateBlock(m *engine.Machine) {
