@@ -146,9 +146,12 @@ func checkAdvice(r *rapid.T, o Options, options int, err error) {
 	}
 }
 
+// recipeList returns the recipes of the engine. Packages exchange and testnet/sim test trickle.
 func recipeList() (names []string) {
 	for _, r := range Recipes() {
-		names = append(names, r.Name)
+		if !(Options{Recipe: r.Name}).Fragmented() {
+			names = append(names, r.Name)
+		}
 	}
 	return names
 }

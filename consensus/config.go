@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
-	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/consensus/internal/exchange"
 	"github.com/starling-ml/starling/consensus/shard"
 	"github.com/starling-ml/starling/topology"
 )
@@ -18,6 +18,9 @@ type Config struct {
 	Graph   *topology.Graph
 	Params  []float32 // initial estimate, the same at every peer
 	Options Options
+	// InPlace is the number of parameters of a model that the driver keeps, instead of Params. It needs recipe
+	// trickle. Train and Trained then carry no parameters, and the driver runs every Access with a fragment.Store.
+	InPlace int
 	// Seed is the seed of the run, the same at every peer. Random partners are derived from it.
 	Seed uint64
 	// Pool is required with ByShards.
@@ -43,20 +46,35 @@ type Config struct {
 // Pool describes pooled data: the number of samples, and how many of them a local step uses.
 type Pool = shard.Pool
 
-// resolve validates c and translates it for the engine.
-func (c Config) resolve() (engine.Config, engine.Policy, error) {
+// resolve validates c and fills in its defaults.
+func (c Config) resolve() (Config, error) {
 	if c.Roster == nil {
 		c.Roster = NewRoster(c.Members, c.Slow)
 	}
 	composition, err := Compose(c.Options, nil) // the graph may change, so only the driver checks it
-	if err = cmp.Or(err, c.validate()); err != nil {
-		return engine.Config{}, engine.Policy{}, err
-	}
+	err = cmp.Or(err, c.validate())
+	c.Options = composition.Options
+	return c, err
+}
+
+func (c Config) membership() Rewired {
+	return Rewired{Epoch: c.Epoch, Members: c.Members, Graph: c.Graph, Slow: c.Slow, Roster: c.Roster}
+}
+
+func (c Config) engine() engine.Config {
 	return engine.Config{
-		Membership: Rewired{Epoch: c.Epoch, Members: c.Members, Graph: c.Graph, Slow: c.Slow, Roster: c.Roster},
-		Self:       c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool, Join: c.Join,
-		SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split,
-	}, recipe.Build(composition.Options), nil
+		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool,
+		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split,
+	}
+}
+
+func (c Config) exchange() exchange.Config {
+	o := c.Options
+	return exchange.Config{
+		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: len(c.Params) + c.InPlace,
+		Seed: c.Seed, Join: c.Join, SaveEvery: c.SaveEvery,
+		LocalSteps: o.LocalSteps, EqualWeights: o.Weights == Constant, RateCap: o.RateCap, Attackers: o.Attackers,
+	}
 }
 
 func (c Config) validate() error {
@@ -64,7 +82,9 @@ func (c Config) validate() error {
 	case c.Graph == nil || c.Graph.N() != len(c.Members):
 		return fmt.Errorf("peer %q: graph and member list differ in length (%d members): give one vertex per member",
 			c.Self, len(c.Members))
-	case len(c.Params) == 0:
+	case c.InPlace < 0 || c.InPlace > 0 && (len(c.Params) > 0 || !c.Options.Fragmented()):
+		return fmt.Errorf("peer %q: InPlace is %d: give the model's size, recipe trickle and no Params", c.Self, c.InPlace)
+	case len(c.Params) == 0 && c.InPlace == 0:
 		return fmt.Errorf("peer %q: no initial parameters: give the model's initial vector", c.Self)
 	case c.Options.Share == ByShards && (c.Pool.Samples < 1 || c.Pool.Batch < 1):
 		return fmt.Errorf("peer %q: cannot make shards of %d samples in batches of %d: set data.samples and data.batch",

@@ -6,6 +6,8 @@
 // imports only those listed after it:
 //
 //	recipe           one file per recipe, the registry, options and their validation
+//	internal/exchange  recipe trickle: which fragment to average, with whom and when
+//	fragment         reads and changes parameters for trickle
 //	internal/policy  update rules, wait policies and mix sets that recipes share
 //	internal/engine  the loop: phases, start-up, membership view, timing, uplink, mixing
 //	internal/ledger  running sums on a lossy link
@@ -19,20 +21,53 @@ import (
 	"maps"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/exchange"
+	"github.com/starling-ml/starling/consensus/recipe"
 )
 
 // Machine is one peer. It is not safe for concurrent use.
 //
 // A vector in an event or an effect must never be modified, because the machine shares it without copying.
-type Machine struct{ engine *engine.Machine }
+type Machine struct {
+	core     core
+	engine   *engine.Machine   // nil under recipe trickle
+	exchange *exchange.Machine // nil under the others
+}
+
+// core is what both state machines do.
+type core interface {
+	Step(Time, Event) []Effect
+	Wake() Time
+	Params() []float32
+	State() State
+	position
+}
+
+type position interface {
+	Round() uint64
+	Steps() uint64
+	AwaitsNeighbours() bool
+}
+
+func ofEngine(e *engine.Machine) *Machine { return &Machine{core: e, engine: e} }
+
+func ofExchange(e *exchange.Machine, params []float32) *Machine {
+	if len(params) == 0 {
+		return &Machine{core: e, exchange: e}
+	}
+	return &Machine{core: exchange.NewVector(e, params), exchange: e}
+}
 
 // New returns a machine that starts at the first Wake.
 func New(c Config) (*Machine, error) {
-	config, policy, err := c.resolve()
+	c, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
-	return &Machine{engine.New(config, policy)}, nil
+	if c.Options.Fragmented() {
+		return ofExchange(exchange.New(c.exchange()), c.Params), nil
+	}
+	return ofEngine(engine.New(c.engine(), recipe.Build(c.Options))), nil
 }
 
 // Join returns a machine that enters a running mesh from a snapshot. It adopts its neighbours' average and round as
@@ -41,11 +76,14 @@ func Join(c Config, s Snapshot) (*Machine, error) {
 	if len(s.Params) != len(c.Params) {
 		return nil, fmt.Errorf("the state has %d parameters, the model has %d", len(s.Params), len(c.Params))
 	}
-	config, policy, err := c.resolve()
+	c, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
-	return &Machine{engine.Join(config, policy, s)}, nil
+	if c.Options.Fragmented() {
+		return ofExchange(exchange.Restore(c.exchange(), State{Round: s.Round, Steps: s.Steps}), s.Params), nil
+	}
+	return ofEngine(engine.Join(c.engine(), recipe.Build(c.Options), s)), nil
 }
 
 // Restore returns a machine that resumes from s at the first Wake, with the block that was in flight. The members and
@@ -55,48 +93,69 @@ func Restore(c Config, s State) (*Machine, error) {
 		return nil, fmt.Errorf("saved estimate has %d parameters, the model has %d: restore with the same model",
 			len(x), len(c.Params))
 	}
-	config, policy, err := c.resolve()
+	c, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
 	s.Vectors = maps.Clone(s.Vectors)
 	maps.DeleteFunc(s.Vectors, func(_ string, x []float32) bool { return len(x) != len(c.Params) })
-	return &Machine{engine.Restore(config, policy, s)}, nil
+	if c.Options.Fragmented() {
+		return ofExchange(exchange.Restore(c.exchange(), s), s.Vectors["estimate"]), nil
+	}
+	return ofEngine(engine.Restore(c.engine(), recipe.Build(c.Options), s)), nil
 }
 
 // Step applies an event and returns the effects in order. The slice is valid until the next Step, and now must not
 // decrease. An event that changes nothing yields Ignored. A broken invariant panics.
-func (m *Machine) Step(now Time, ev Event) []Effect { return m.engine.Step(now, ev) }
+func (m *Machine) Step(now Time, ev Event) []Effect { return m.core.Step(now, ev) }
 
 // Wake returns the time at which the driver must next deliver a Wake event. Only Step changes it.
-func (m *Machine) Wake() Time { return m.engine.Wake() }
+func (m *Machine) Wake() Time { return m.core.Wake() }
 
-// Params returns the current estimate.
-func (m *Machine) Params() []float32 { return m.engine.Params() }
+// Params returns the current estimate, or nil with Config.InPlace.
+func (m *Machine) Params() []float32 { return m.core.Params() }
 
 // Round returns the number of rounds closed or skipped.
-func (m *Machine) Round() uint64 { return m.engine.Round() }
+func (m *Machine) Round() uint64 { return m.core.Round() }
 
 // Steps returns the total number of local steps in the estimate.
-func (m *Machine) Steps() uint64 { return m.engine.Steps() }
+func (m *Machine) Steps() uint64 { return m.core.Steps() }
 
 // State returns what Restore needs.
-func (m *Machine) State() State { return m.engine.State() }
+func (m *Machine) State() State { return m.core.State() }
 
-// Snapshots returns the last published estimates of this peer and its live neighbours, for a joining peer.
-func (m *Machine) Snapshots() []Snapshot { return m.engine.Snapshots() }
+// Snapshots returns the last published estimates of this peer and its live neighbours, for a joining peer. It
+// returns nil under recipe trickle, whose machines serve joining peers themselves.
+func (m *Machine) Snapshots() []Snapshot {
+	if m.engine == nil {
+		return nil
+	}
+	return m.engine.Snapshots()
+}
+
+// Finishing reports whether a machine of recipe trickle is still averaging after Finish. That recipe uses neither
+// FinalEstimate nor FinalAverage.
+func (m *Machine) Finishing() bool { return m.exchange != nil && m.exchange.Finishing() }
 
 // Expects reports whether a machine from Join still waits for its neighbours. Until then, Round and Steps are the
-// unverified values of the snapshot.
-func (m *Machine) Expects() bool { return m.engine.AwaitsNeighbours() }
+// unverified values of the snapshot. Under recipe trickle it reports that the model is being fetched.
+func (m *Machine) Expects() bool { return m.core.AwaitsNeighbours() }
 
 // FinalEstimate returns the message that contributes x to the final average. The driver sends it after Leaving,
 // when the machine publishes nothing more.
-func (m *Machine) FinalEstimate(x []float32) Estimate { return m.engine.FinalEstimate(x) }
+func (m *Machine) FinalEstimate(x []float32) Estimate {
+	if m.engine == nil {
+		return Estimate{Round: m.Round(), Steps: m.Steps(), Params: x, Last: true}
+	}
+	return m.engine.FinalEstimate(x)
+}
 
 // FinalAverage returns the mean of own and the final estimates of neighbours, and the number of neighbours in it.
 // Peers with the same inputs compute the same bits. Estimates that a mix would reject are left out. Under a robust
 // rule the mean is trimmed, and with fewer estimates than the rule needs the result is own.
 func (m *Machine) FinalAverage(own []float32, finals map[Peer][]float32) (x []float32, neighbours int) {
+	if m.engine == nil {
+		return own, 0
+	}
 	return m.engine.FinalAverage(own, finals)
 }

@@ -397,7 +397,7 @@ var (
 // not nil, it edits each peer's policy.
 func (w *network) rebuild(o Options, change func(Peer, *engine.Policy)) {
 	for name := range w.peers {
-		config, _, err := w.configs[name].resolve()
+		config, err := w.configs[name].resolve()
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -405,6 +405,6 @@ func (w *network) rebuild(o Options, change func(Peer, *engine.Policy)) {
 		if change != nil {
 			change(name, &p)
 		}
-		w.peers[name] = &Machine{engine.New(config, p)}
+		w.peers[name] = ofEngine(engine.New(config.engine(), p))
 	}
 }

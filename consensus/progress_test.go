@@ -46,13 +46,13 @@ func variants() map[string]Options {
 		"sgp-share":      {Recipe: "sgp", Share: BySpeed},
 		"dpsgd-block":    {Recipe: "dpsgd", Codec: vec.Codec{Kind: vec.Fragment}},
 	}
-	for _, r := range Recipes() {
-		o := Options{Recipe: r.Name}
+	for _, name := range recipeList() {
+		o := Options{Recipe: name}
 		if recipe.Complete(o).LocalSteps > 1 { // the tests count rounds in a fixed time
 			o.LocalSteps = 1
 		}
-		if all[r.Name].Recipe == "" && all[r.Name+"-skip"].Recipe == "" {
-			all[r.Name] = o
+		if all[name].Recipe == "" && all[name+"-skip"].Recipe == "" {
+			all[name] = o
 		}
 	}
 	return all

@@ -21,6 +21,7 @@ type (
 	Done        = protocol.Done
 	Speed       = protocol.Speed
 	Leases      = protocol.Leases
+	Fragment    = protocol.Fragment
 	Lease       = protocol.Lease
 )
 
@@ -36,6 +37,9 @@ type (
 	Sent       = protocol.Sent
 	SendFailed = protocol.SendFailed
 	MixTook    = protocol.MixTook
+	Accessed   = protocol.Accessed
+	Refetch    = protocol.Refetch
+	Finish     = protocol.Finish
 	Leaving    = protocol.Leaving
 )
 
@@ -46,6 +50,8 @@ type (
 	CancelTrain = protocol.CancelTrain
 	CutTrain    = protocol.CutTrain
 	Send        = protocol.Send
+	Access      = protocol.Access
+	Fetched     = protocol.Fetched
 	Save        = protocol.Save
 	Expel       = protocol.Expel
 	Diverged    = protocol.Diverged
@@ -125,3 +131,6 @@ func NewRoster(members, slow []Peer) *Roster { return protocol.NewRoster(members
 
 // ParseEvent parses the result of an event's String method.
 func ParseEvent(text string) (Event, error) { return protocol.ParseEvent(text) }
+
+// Bulk calls [protocol.Bulk].
+func Bulk(m Message) (seq uint64, bulk bool) { return protocol.Bulk(m) }

@@ -50,6 +50,10 @@ func LookupRecipe(name string) (RecipeInfo, bool) { return recipe.Lookup(name) }
 // Compose fills in the defaults of a recipe and refuses options that are known not to converge. g may be nil.
 func Compose(o Options, g *topology.Graph) (Composition, error) { return recipe.Compose(o, g) }
 
+// Select returns the options with which a model of the given size is trained: recipe auto becomes trickle for a large
+// model. A driver that handles Fragment messages calls it before New.
+func Select(o Options, params int) Options { return recipe.Select(o, params) }
+
 // ScalingAdvice tells a user how to change a learning rate that was tuned for a run of from peers when the run has
 // to peers. Averaging enlarges the batch, not the step, so more peers at the same rate save little time.
 func ScalingAdvice(from, to int) string {

@@ -3,7 +3,8 @@ package protocol
 import "github.com/starling-ml/starling/vec"
 
 // Effect is an output of a machine. The driver must carry out Train, CancelTrain, CutTrain, Send, Save, Expel and
-// Diverged in order. Published, Mixed, Lost, Straggling, Leased, Pass and Ignored are observations.
+// Diverged in order. Published, Mixed, Lost, Straggling, Leased, Pass and Ignored are observations. Recipe trickle
+// adds Access and Fetched.
 type Effect interface {
 	effect()
 	String() string
@@ -76,6 +77,7 @@ type Published struct {
 	MidBlock   bool
 	Codec      vec.CodecKind // empty: dense
 	Skipped    bool          // the uplink was busy or a request was open; Seq is that of the previous publish
+	Bytes      int           // trickle: fragment data sent since the previous publish
 }
 
 // Source is one neighbour's part in a mix.
@@ -100,6 +102,7 @@ type Mixed struct {
 	Distance  float64     // root mean square of the Euclidean distances to the mixed estimates
 	Influence []Influence // sums to 1
 	Suspects  []Peer      // mixed neighbours whose estimates are too far away for training to explain
+	Passes    float64     // trickle: fragments read or changed, as a multiple of the model
 }
 
 // Influence is the weight of one peer in another's mixes, damped by age and averaged over time.

@@ -3,7 +3,7 @@ package protocol
 import "github.com/starling-ml/starling/topology"
 
 // Event is an input of a machine. It is one of Wake, Rewired, Joined, Left, Received, Trained, Sent, SendFailed,
-// MixTook and Leaving.
+// MixTook and Leaving. Recipe trickle adds Accessed, Refetch and Finish.
 type Event interface {
 	event()
 	String() string

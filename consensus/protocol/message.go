@@ -1,9 +1,9 @@
 package protocol
 
-// Message is sent from one peer to another. It is one of Estimate, Established, Intent, Degree, Done, Speed and
-// Leases.
+// Message is sent from one peer to another. It is one of Estimate, Established, Intent, Degree, Done, Speed,
+// Leases and Fragment.
 //
-// Every message carries an Epoch, the fingerprint of its sender's member list. Estimate, Intent and Degree concern
+// All but Fragment carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree concern
 // one edge and are accepted from any epoch. An Established from another epoch closes its round but does not count
 // towards the cycle.
 type Message interface {
@@ -124,3 +124,15 @@ func (Degree) message()      {}
 func (Done) message()        {}
 func (Speed) message()       {}
 func (Leases) message()      {}
+
+// Bulk returns the sequence number of a message that carries parameters, and false for a control message. A driver
+// answers the Send of a bulk message with Sent or SendFailed.
+func Bulk(m Message) (seq uint64, bulk bool) {
+	switch m := m.(type) {
+	case Estimate:
+		return m.Seq, true
+	case Fragment:
+		return m.Seq, m.Kind.HasData()
+	}
+	return 0, false
+}

@@ -82,6 +82,10 @@ func (f *fields) event() Event {
 		return SendFailed{To: f.peer("to"), Seq: f.uint("seq")}
 	case "leaving":
 		return Leaving{}
+	case "refetch":
+		return Refetch{}
+	case "finish":
+		return Finish{}
 	case "mix-took":
 		return MixTook{Duration: Duration(f.int("duration"))}
 	}
@@ -140,6 +144,8 @@ func (f *fields) message(word string) Message {
 		return Speed{
 			Epoch: epoch, Peer: f.peer("peer"), Version: f.uint("version"), StepTime: Duration(f.int("step-time")),
 		}
+	case "fragment":
+		return f.fragment(round)
 	case "leases":
 		return Leases{Epoch: epoch, Pass: f.uint("pass"), List: f.leases("list")}
 	}

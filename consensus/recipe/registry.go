@@ -18,6 +18,7 @@ import (
 // registry lists the recipes in the order in which users should consider them. The first is the default.
 var registry = []*definition{
 	&autoRecipe,
+	&trickleRecipe,
 	&pulseRecipe,
 	&quorumRecipe,
 	&dpsgdRecipe,

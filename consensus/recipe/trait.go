@@ -23,12 +23,13 @@ const (
 	Tracked                        // updates are corrected by gradient tracking
 	Lossy                          // a codec is used
 	Scheduled                      // the mixing matrix changes from round to round
+	Fragments                      // peers exchange fragments and hold no replicas
 )
 
 var traitNames = []string{
 	"coverage of slow peers", "edges agreed on by both ends", "replicas of all neighbours",
 	"updates added once and whole", "rounds in lockstep", "conserved sums", "free-running peers", "mixing in pairs",
-	"tracked updates", "lossy frames", "a schedule",
+	"tracked updates", "lossy frames", "a schedule", "exchange of fragments",
 }
 
 // String lists the traits as error messages name them.
@@ -93,7 +94,11 @@ func conflicts(o Options) (errs problems) {
 	demand(o.Share == BySpeed, "share speed", 0, Tracked,
 		"the correction would be scaled with the batch and bias the result; "+
 			"use recipe dpsgd or quorum, since pooled data need no correction")
-	demand(o.Robust != "", "robust "+string(o.Robust), Covered, Conserved|Pairwise|Agreed,
+	demand(o.Share != "", "share "+string(o.Share), 0, Fragments,
+		"updates cannot be scaled with the batch; use recipe auto, or leave it out")
+	demand(o.Robust != "" && o.Robust != Clip, "robust "+string(o.Robust), 0, Fragments,
+		"the rule needs all neighbours' values at once; use robust clip")
+	demand(o.Robust != "" && traits&Fragments == 0, "robust "+string(o.Robust), Covered, Conserved|Pairwise|Agreed,
 		"attackers answer first, so the rule must see all neighbours at once and be free to omit any; "+
 			"use recipe quorum with mix latest, pulse or dpsgd, or leave it out")
 	demand(traits&Scheduled != 0, "schedule "+o.Schedule.Kind, Lockstep, Pairwise,

@@ -4,6 +4,7 @@ var consensusRules = map[string]importRule{
 	"consensus": {
 		may: []string{
 			"consensus/protocol", "consensus/recipe", "consensus/shard", "consensus/internal/engine", "topology",
+			"consensus/internal/exchange",
 		},
 		why:  "the core is a function of state, time and event, shared by the simulator and the node",
 		pure: true,
@@ -16,6 +17,16 @@ var consensusRules = map[string]importRule{
 	"consensus/internal/ledger": {
 		may:  []string{"consensus/protocol", "vec"},
 		why:  "running sums concern one link and need no machine",
+		pure: true,
+	},
+	"consensus/fragment": {
+		may:  []string{"consensus/protocol", "vec"},
+		why:  "the store knows where parameters are, and nothing of peers or time",
+		pure: true,
+	},
+	"consensus/internal/exchange": {
+		may:  []string{"consensus/protocol", "consensus/fragment", "consensus/internal/engine", "vec", "internal/seed"},
+		why:  "it shares the checks for stragglers and divergence with the engine, and knows no recipe",
 		pure: true,
 	},
 	"consensus/codec": {

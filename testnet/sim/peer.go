@@ -178,8 +178,8 @@ func (n *Network) finishBlock(p *peer) {
 }
 
 // chargeMix adds the time of a mix to the peer's current block, or else to its next.
-func (n *Network) chargeMix(p *peer, replicas int) {
-	cost := stretch(p.Step, n.config.MixCost*float64(replicas)/4*p.slow)
+func (n *Network) chargeMix(p *peer, replicas float64) {
+	cost := stretch(p.Step, n.config.MixCost*replicas/4*p.slow)
 	if cost == 0 {
 		return
 	}

@@ -221,7 +221,7 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 	case consensus.CutTrain:
 		n.cutBlock(p, e.Block)
 	case consensus.Send:
-		if _, bulk := e.Message.(consensus.Estimate); bulk {
+		if _, bulk := consensus.Bulk(e.Message); bulk {
 			p.batch = append(p.batch, e)
 		} else {
 			n.sendControl(p, e)
@@ -233,9 +233,9 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 	case consensus.Diverged:
 		n.diverged(p, e.Tries)
 	case consensus.Mixed:
-		n.chargeMix(p, len(e.Used))
+		n.chargeMix(p, cmp.Or(e.Passes, float64(len(e.Used))))
 	case consensus.Published, consensus.Lost, consensus.Straggling,
-		consensus.Leased, consensus.Pass, consensus.Ignored:
+		consensus.Leased, consensus.Pass, consensus.Fetched, consensus.Ignored:
 		// for observers
 	default:
 		panic(fmt.Sprintf("sim: unknown effect %T", effect))

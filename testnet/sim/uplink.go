@@ -58,6 +58,9 @@ func (n *Network) enqueue(p *peer) {
 		return
 	}
 	first := p.uplink.turn % len(p.batch)
+	if _, ok := p.batch[0].Message.(consensus.Fragment); ok { // several may be for one neighbour
+		first = 0
+	}
 	p.uplink.turn++
 	for i := range p.batch {
 		n.queueFrame(p, p.batch[(first+i)%len(p.batch)])
@@ -82,16 +85,21 @@ func (n *Network) queueFrame(p *peer, s consensus.Send) {
 			return
 		}
 	}
-	if same >= maxQueued {
+	if _, whole := s.Message.(consensus.Estimate); whole && same >= maxQueued {
 		n.fail(p, s)
 		return
 	}
 	p.uplink.waiting = append(p.uplink.waiting, s)
 }
 
+func seqOf(s consensus.Send) uint64 {
+	seq, _ := consensus.Bulk(s.Message)
+	return seq
+}
+
 func (n *Network) fail(p *peer, s consensus.Send) {
 	n.after(p, 0, func() {
-		n.step(p, consensus.SendFailed{To: s.To, Seq: s.Message.(consensus.Estimate).Seq})
+		n.step(p, consensus.SendFailed{To: s.To, Seq: seqOf(s)})
 	})
 }
 
@@ -125,6 +133,9 @@ func (n *Network) transmitTime(p *peer, s consensus.Send) consensus.Duration {
 
 // size returns the wire size of an estimate in bytes. Config.FrameBytes is the size with dense parameters only.
 func (n *Network) size(s consensus.Send) int {
+	if f, ok := s.Message.(consensus.Fragment); ok {
+		return controlBytes + len(f.Data)
+	}
 	e := s.Message.(consensus.Estimate)
 	if n.config.MessageSize != nil {
 		return n.config.MessageSize(e)
@@ -146,7 +157,7 @@ func (n *Network) transmitted(p *peer, s consensus.Send) {
 		return
 	}
 	n.deliver(p, s, false)
-	n.step(p, consensus.Sent{To: s.To, Seq: s.Message.(consensus.Estimate).Seq})
+	n.step(p, consensus.Sent{To: s.To, Seq: seqOf(s)})
 }
 
 // sendControl sends a control message. These use their own stream and overtake queued estimates.

@@ -77,10 +77,11 @@ func withoutExploded(inputs [][]float32) (kept [][]float32) {
 	return kept
 }
 
-// checkBlock returns nil if the result of a block is usable, and otherwise a Diverged with What and At.
-func (m *Machine) checkBlock(loss float32, x []float32) *protocol.Diverged {
+// CheckBlock returns nil if the result of a block is usable, and otherwise a Diverged with What and At. before is the
+// largest magnitude before the block, at least 1.
+func CheckBlock(loss float32, x []float32, before float32) *protocol.Diverged {
 	finite := loss-loss == 0
-	if finite && vec.Within(x, m.paramLimit()) {
+	if finite && vec.Within(x, min(math.MaxFloat32, maxGrowth*before)) {
 		return nil
 	}
 	peak := vec.Peak(x)
@@ -91,7 +92,7 @@ func (m *Machine) checkBlock(loss float32, x []float32) *protocol.Diverged {
 	case !finite:
 		return &protocol.Diverged{What: fmt.Sprintf("loss is %v", loss), At: -1}
 	}
-	return &protocol.Diverged{What: fmt.Sprintf("a parameter grew from %.3g to %.3g", m.guard.peak, peak), At: at}
+	return &protocol.Diverged{What: fmt.Sprintf("a parameter grew from %.3g to %.3g", before, peak), At: at}
 }
 
 func (m *Machine) recordHealthyBlock(done protocol.Trained) {

@@ -88,11 +88,11 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.startup.continueAlone()
 
-	fault := m.checkBlock(done.Loss, done.Params)
+	fault := CheckBlock(done.Loss, done.Params, m.guard.peak)
 	if fault == nil {
 		m.policy.Rule.Apply(m, done)
 		if &m.model.params[0] != &done.Params[0] { // scaling and corrections can diverge too
-			fault = m.checkBlock(0, m.model.params)
+			fault = CheckBlock(0, m.model.params, m.guard.peak)
 		}
 	}
 	if fault != nil {

@@ -123,17 +123,22 @@ func Shorter(a, b protocol.Duration) protocol.Duration {
 func (m *Machine) updateStragglers() {
 	median := m.MedianStep()
 	update := func(name protocol.Peer, step protocol.Duration, slow *bool) {
-		if step == 0 || median == 0 {
-			return
-		}
-		ratio := float64(step) / float64(median)
-		if !*slow && ratio > stragglerEnter || *slow && ratio < stragglerLeave {
-			*slow = !*slow
-			m.Emit(protocol.Straggling{Peer: name, Ratio: ratio, On: *slow})
+		if e, changed := CheckStraggler(name, step, median, slow); changed {
+			m.Emit(e)
 		}
 	}
 	update(m.Self(), m.timing.Step, &m.timing.slow)
 	for n := range m.Live() {
 		update(n.Name, n.StepTime, &n.Slow)
 	}
+}
+
+// CheckStraggler updates whether a peer is a straggler, and returns the effect if that has changed.
+func CheckStraggler(name protocol.Peer, step, median protocol.Duration, slow *bool) (protocol.Straggling, bool) {
+	if step == 0 || median == 0 {
+		return protocol.Straggling{}, false
+	}
+	ratio, was := float64(step)/float64(median), *slow
+	*slow = ratio > stragglerEnter || was && ratio >= stragglerLeave
+	return protocol.Straggling{Peer: name, Ratio: ratio, On: *slow}, *slow != was
 }

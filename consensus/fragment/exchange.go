@@ -1,0 +1,180 @@
+package fragment
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
+)
+
+// An ask has, for each block, its scale and then askBytes unless the scale is zero. An answer has one of these tags
+// for each block, and then the bytes that the tag names.
+const (
+	tagSample = iota // the block did not decode: samples values in float32
+	tagEqual         // all differences are zero: nothing
+	tagDiff          // vec.LatticeBytes of differences
+
+	askBytes = 4 + vec.LatticeBytes // checksum and codes
+	samples  = 8
+)
+
+// record is one block of a message.
+type record struct {
+	tag     byte // in an answer
+	scale   scale
+	body    []byte
+	largest int32   // magnitude of a difference, in steps
+	squares float64 // sum of the squared differences; an estimate with tagSample
+}
+
+// split divides data into one record per block, and reports whether the length is right. size returns the length of
+// the body that follows a first byte, or -1.
+func (s *Store) split(data []byte, blocks int, size func(first byte) int) bool {
+	s.records = s.records[:0]
+	for len(data) > 0 && len(s.records) < blocks {
+		n := size(data[0])
+		if n < 0 || n >= len(data) {
+			return false
+		}
+		s.records, data = append(s.records, record{tag: data[0], body: data[1 : 1+n]}), data[1+n:]
+	}
+	return len(data) == 0 && len(s.records) == blocks
+}
+
+func askSize(first byte) int { return min(int(first), 1) * askBytes }
+
+func answerSize(tag byte) int {
+	return [...]int{tagSample: 4 * samples, tagEqual: 0, tagDiff: vec.LatticeBytes, -1}[min(tag, tagDiff+1)]
+}
+
+func nibbles(b []byte) *[vec.LatticeBytes]byte { return (*[vec.LatticeBytes]byte)(b) }
+
+// sampleAt returns the position in x of sample i of block b. The stride is odd, so that the samples of a matrix come
+// from different columns.
+func sampleAt(x []float32, b, i int) int {
+	lo := b * vec.LatticeValues
+	return lo + (b+37*i)%min(vec.LatticeValues, len(x)-lo)
+}
+
+func (s *Store) encode(index int, x []float32) protocol.Outcome {
+	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAsk, index)), float32(0)
+	scales := s.scalesOf(index)
+	for b := range scales {
+		body := data[len(data)+1 : len(data)+1+askBytes]
+		block, c := s.block(x, b), scales[b]
+		stats := s.lattice.Encode(nibbles(body[4:]), block, 1/c.step())
+		if c != 0 && !c.holds(stats.Peak) {
+			c = scaleFor(2 * stats.Peak / vec.LatticeRange)
+			stats = s.lattice.Encode(nibbles(body[4:]), block, 1/c.step())
+		}
+		if !c.holds(stats.Peak) {
+			c = 0
+		}
+		binary.LittleEndian.PutUint32(body, stats.Sum)
+		scales[b], peak = c, max(peak, stats.Peak)
+		data = append(data, byte(c))[:len(data)+1+askSize(byte(c))]
+	}
+	out := s.check(index, x, peak)
+	if out.Fault == 0 {
+		out.Data = data
+	}
+	return out
+}
+
+// undecodedSquares stands in for the squared differences of a block that did not decode: three steps a value.
+const undecodedSquares = 9 * vec.LatticeValues
+
+func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
+	if !s.split(t.Data, blocksIn(len(x)), askSize) {
+		return protocol.Outcome{Fault: protocol.FaultMalformed}
+	}
+	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAnswer, t.Index)), float32(0)
+	for b := range s.records {
+		r := &s.records[b]
+		peak = max(peak, s.compare(r, x, b, data[len(data)+1:len(data)+1+vec.LatticeBytes]))
+		data = append(data, r.tag)[:len(data)+1+answerSize(r.tag)]
+	}
+	if out := s.check(t.Index, x, peak); out.Fault != 0 {
+		return out
+	}
+	out := s.move(t, x, 1)
+	if out.Fault != 0 {
+		return out
+	}
+	// Only a neighbour of about the same weight is as far away as those that this peer asks.
+	if out.Share == t.Share && t.Share > 0.25 && t.Share < 0.75 {
+		for b, scales := 0, s.scalesOf(t.Index); b < len(scales); b++ {
+			if r := s.records[b]; r.tag != tagSample {
+				scales[b] = r.scale.afterDecoding(r.largest)
+			}
+		}
+	}
+	out.Data = data
+	return out
+}
+
+// compare turns block b of an ask into that of the answer, whose bytes go to body. It returns the block's peak.
+func (s *Store) compare(r *record, x []float32, b int, body []byte) float32 {
+	ask, block := r.body, s.block(x, b)
+	*r = record{tag: tagSample, scale: scale(r.tag), body: body}
+	var stats vec.LatticeStats
+	if r.scale == 0 {
+		stats.Peak = vec.Peak(block[:])
+	} else {
+		stats = s.lattice.Diff(nibbles(body), nibbles(ask[4:]), block, 1/r.scale.step())
+		if r.scale.holds(stats.Peak) && stats.Sum == binary.LittleEndian.Uint32(ask) {
+			r.tag = tagEqual + byte(min(stats.Largest, 1))
+		} else {
+			stats.Squares = undecodedSquares
+		}
+		r.measure(stats)
+	}
+	if r.tag == tagSample {
+		for i := range samples {
+			binary.LittleEndian.PutUint32(body[4*i:], math.Float32bits(x[sampleAt(x, b, i)]))
+		}
+	}
+	return stats.Peak
+}
+
+func (r *record) measure(stats vec.LatticeStats) {
+	step := float64(r.scale.step())
+	r.largest, r.squares = stats.Largest, float64(stats.Squares)*step*step
+}
+
+func (s *Store) apply(t protocol.Task, x []float32) protocol.Outcome {
+	scales := s.scalesOf(t.Index)
+	if !s.split(t.Data, len(scales), answerSize) {
+		return protocol.Outcome{Fault: protocol.FaultMalformed}
+	}
+	for b := range s.records {
+		r := &s.records[b]
+		r.scale = scales[b]
+		switch {
+		case r.tag == tagSample && peakOf(r.body) <= math.MaxFloat32:
+			for i := range samples {
+				d := float64(x[sampleAt(x, b, i)]) - float64(floatAt(r.body, i))
+				r.squares += float64(d * d * (vec.LatticeValues / samples))
+			}
+		case r.tag == tagSample || r.scale == 0:
+			return protocol.Outcome{Fault: protocol.FaultMalformed}
+		case r.tag == tagDiff:
+			r.measure(vec.LatticeMeasure(nibbles(r.body)))
+		}
+	}
+	out := s.move(t, x, -1)
+	// An attacker must not make the steps too coarse for honest differences.
+	if out.Fault != 0 || t.Robust && out.Distance > t.Limit {
+		return out
+	}
+	typical := out.Distance * out.Distance / float64(len(scales))
+	for b, r := range s.records {
+		if r.tag == tagSample {
+			scales[b] = r.scale.afterSample(math.Sqrt(max(r.squares, typical) / vec.LatticeValues))
+		} else {
+			scales[b] = r.scale.afterDecoding(r.largest)
+		}
+	}
+	return out
+}

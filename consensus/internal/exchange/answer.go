@@ -1,0 +1,117 @@
+package exchange
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/seed"
+)
+
+// promise is an offer that this peer has accepted. Until it is answered, the peer does not ask about that fragment.
+//
+// A promise waits for the peer's own ask if that was accepted earlier. Waits therefore form no cycle.
+type promise struct {
+	from     *neighbour
+	id       uint64
+	index    int
+	deadline protocol.Time // for the ask
+	data     []byte        // of the ask; nil until it arrives
+	behind   bool
+}
+
+// maxAnswers is the number of answers after which a fragment's promises must run out, so that the peer can ask those
+// neighbours that never do.
+const maxAnswers = 4
+
+func (m *Machine) receiveOffer(n *neighbour, f protocol.Fragment) string {
+	if f.ID <= n.lastID {
+		return protocol.ReasonKnown
+	}
+	n.lastID = f.ID
+	if !m.accepts(n, f) {
+		m.send(n, protocol.Fragment{Kind: protocol.FragmentDecline, ID: f.ID, Index: f.Index})
+		return ""
+	}
+	own := &m.fragments[f.Index]
+	if own.ask != nil && own.ask.stage <= offered {
+		m.cancelAsk(own.ask)
+	}
+	own.promised++
+	n.promises++
+	// A straggler's asks queue for its uplink for up to one of its blocks.
+	wait := m.timeout(n) + m.blockTime().Times(min(m.slowness(n), 32))
+	m.promises = append(m.promises, &promise{from: n, id: f.ID, index: f.Index, deadline: m.now.Add(wait)})
+	m.send(n, protocol.Fragment{Kind: protocol.FragmentAccept, ID: f.ID, Index: f.Index})
+	return ""
+}
+
+// accepts decides on an offer. It bounds the memory and the time that neighbours can claim.
+func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
+	own, slots := m.fragments[f.Index], max(m.layout.Count, 16)
+	switch {
+	case m.phase == protocol.PhaseJoining || m.stalled() || n.timeouts > 1 && m.now < n.resumeAt:
+		return false
+	case len(m.promises)+m.queued(protocol.FragmentAnswer) >= slots:
+		return false
+	case n.promises+n.queued(protocol.FragmentAnswer) >= m.fairShare(slots):
+		return false
+	case own.promised > 0 && (own.answers >= maxAnswers || m.config.Attackers > 0) || !m.mayRepeat(n, f.Index):
+		return false
+	case own.ask != nil && own.ask.stage == offered && m.slowness(n) <= slowRatio &&
+		seed.Derive(own.ask.id, string(m.config.Self)) > seed.Derive(f.ID, string(n.name)):
+		return false // of two offers that cross, both peers keep the same one
+	}
+	return m.phase != protocol.PhaseTraining || m.budget.takeAnswer(n.phase == protocol.PhaseFinishing)
+}
+
+func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
+	for _, p := range m.promises {
+		if p.from == n && p.id == f.ID && p.index == f.Index && p.data == nil {
+			p.data, p.behind = f.Data, f.Behind
+			return ""
+		}
+	}
+	return protocol.ReasonNoExchange
+}
+
+func (m *Machine) planAnswers() {
+	m.removePromises(func(p *promise) bool {
+		own := &m.fragments[p.index]
+		if p.data == nil || own.ask != nil {
+			return false
+		}
+		share := m.shareFor(p.from, own.behind > 0, p.behind)
+		m.turn.add(m.moveTask(protocol.OpAnswer, p.from, p.index, p.data, share), func(out protocol.Outcome) {
+			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
+			if m.exchanged(p.from, p.index, out) {
+				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, 1-share, out.Data
+			}
+			m.send(p.from, reply)
+		})
+		own.answers++
+		m.anticipate(p.from, p.index)
+		return true
+	})
+}
+
+// dropPromises removes the promises that match and tells their senders.
+func (m *Machine) dropPromises(match func(*promise) bool) {
+	m.removePromises(func(p *promise) bool {
+		drop := match(p)
+		if drop {
+			m.send(p.from, protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index})
+		}
+		return drop
+	})
+}
+
+func (m *Machine) removePromises(match func(*promise) bool) {
+	m.promises = slices.DeleteFunc(m.promises, func(p *promise) bool {
+		remove := match(p)
+		if remove {
+			m.fragments[p.index].promised--
+			p.from.promises--
+		}
+		return remove
+	})
+}

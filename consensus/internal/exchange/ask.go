@@ -1,0 +1,225 @@
+package exchange
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// ask is an exchange that this peer has begun.
+type ask struct {
+	index    int
+	stage    stage
+	to       *neighbour
+	declined []*neighbour
+	id       uint64
+	began    protocol.Time // of the offer
+	deadline protocol.Time
+	data     []byte // of the ask until it is sent, later of the answer
+	share    float32
+}
+
+type stage int
+
+const (
+	encoding stage = iota
+	offered
+	asked
+	answered
+)
+
+const (
+	// slowRatio is the ratio of step times beyond which only the slower of two peers asks.
+	slowRatio = 2
+	// minWindow keeps a link busy while one ask waits for the neighbour's turn.
+	minWindow = 2
+	// maxOffers is the number of neighbours to which one encoding is offered.
+	maxOffers = 3
+)
+
+// slowness returns the step time of n over this peer's, or 1 if either is unknown.
+func (m *Machine) slowness(n *neighbour) float64 {
+	if m.stepTime == 0 || n.stepTime == 0 {
+		return 1
+	}
+	return float64(n.stepTime) / float64(m.stepTime)
+}
+
+// maxAsks bounds the open asks, and so their memory. A straggler has fewer turns and may use more fragments in each.
+func (m *Machine) maxAsks() int {
+	share := 0.25
+	for _, n := range m.neighbours {
+		share = max(share, 0.25/m.slowness(n))
+	}
+	return min(max(8, int(min(share, 1)*float64(m.layout.Count))), m.layout.Count)
+}
+
+// fairShare returns how many of total slots one neighbour may occupy.
+func (m *Machine) fairShare(total int) int { return max(minWindow, 2*total/(len(m.neighbours)+1)) }
+
+// ready reports whether n can take another ask.
+func (m *Machine) ready(n *neighbour) bool {
+	prompt := n.phase == protocol.PhaseFinishing || m.phase == protocol.PhaseFinishing ||
+		m.stepTime > 0 && n.stepTime > 0 && m.slowness(n) <= slowRatio
+	return prompt && n.hasModel() && m.now >= n.resumeAt && max(n.asks, n.queued(protocol.FragmentAsk)) < int(n.window)
+}
+
+// partnerFor returns the ready neighbour that has gone longest without an exchange of a fragment, or nil. Ties are
+// broken at random: with one order for all fragments, a fragment can keep meeting the same neighbour.
+func (m *Machine) partnerFor(index int, except []*neighbour) (best *neighbour) {
+	first := m.random.IntN(max(len(m.neighbours), 1))
+	for i := range m.neighbours {
+		n := m.neighbours[(first+i)%len(m.neighbours)]
+		if (best == nil || n.met[index] < best.met[index]) && !slices.Contains(except, n) && m.ready(n) &&
+			m.mayRepeat(n, index) {
+			best = n
+		}
+	}
+	return best
+}
+
+// planAsks encodes the fragments that are most overdue, as many as the links and the time budget allow.
+func (m *Machine) planAsks() {
+	type candidate struct {
+		index int
+		due   float64
+	}
+	var free []candidate
+	room := m.maxAsks()
+	for i, f := range m.fragments {
+		if f.ask != nil {
+			room--
+		} else if f.promised == 0 && f.finals < finalExchanges {
+			if n := m.partnerFor(i, m.justAnswered(i)); n != nil {
+				age := float64(m.now-f.last) + float64(m.now-n.met[i])/float64(len(m.neighbours))
+				free = append(free, candidate{i, age * (2 + m.random.Float64())}) // jitter keeps peers out of step
+			}
+		}
+	}
+	room = min(room, m.layout.Count-m.queued(protocol.FragmentAsk))
+	slices.SortStableFunc(free, func(a, b candidate) int { return cmp.Compare(b.due, a.due) })
+	for _, c := range free {
+		n := m.partnerFor(c.index, m.justAnswered(c.index))
+		if n == nil {
+			continue
+		}
+		if room--; room < 0 || m.phase == protocol.PhaseTraining && !m.budget.takeAsk() {
+			return
+		}
+		m.beginAsk(&ask{index: c.index, to: n})
+	}
+}
+
+// justAnswered returns the neighbour whose ask about a fragment is answered in this turn, if any.
+func (m *Machine) justAnswered(index int) []*neighbour {
+	if f := m.fragments[index]; f.answers > 0 && f.last == m.now && m.phase == protocol.PhaseTraining {
+		return []*neighbour{m.find(f.partner)}
+	}
+	return nil
+}
+
+func (m *Machine) beginAsk(a *ask) {
+	m.fragments[a.index].ask, m.fragments[a.index].answers = a, 0
+	a.to.asks++
+	m.turn.add(protocol.Task{Op: protocol.OpEncode, Index: a.index}, func(out protocol.Outcome) {
+		if m.fragments[a.index].ask == a {
+			a.data = out.Data
+			m.offer(a)
+		}
+	})
+}
+
+func (m *Machine) offer(a *ask) {
+	m.lastID++
+	a.id, a.stage, a.began, a.deadline = m.lastID, offered, m.now, m.now.Add(m.timeout(a.to))
+	if m.phase == protocol.PhaseFinishing { // it may have asked a straggler
+		a.deadline = a.deadline.Add(m.patience())
+	}
+	m.send(a.to, protocol.Fragment{Kind: protocol.FragmentOffer, ID: a.id, Index: a.index})
+}
+
+// receiveReply handles an accept, a decline or an answer.
+func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
+	a := m.fragments[f.Index].ask
+	switch {
+	case a == nil || a.to != n || a.id != f.ID:
+		return protocol.ReasonNoExchange
+	case f.Kind == protocol.FragmentAccept && a.stage == offered:
+		if rtt := max(m.now.Sub(a.began), 1); n.rtt == 0 || rtt < n.rtt {
+			n.rtt = rtt
+		}
+		behind := m.fragments[a.index].behind > 0
+		m.send(n, protocol.Fragment{Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Behind: behind, Data: a.data})
+		a.stage, a.data = asked, nil
+	case f.Kind == protocol.FragmentAnswer && a.stage == asked:
+		a.stage, a.data, a.share = answered, f.Data, f.Share
+		m.adjustWindow(n, m.now.Sub(a.began), len(f.Data))
+	case f.Kind == protocol.FragmentDecline && (a.stage == offered || a.stage == asked):
+		m.offerElsewhere(a)
+	default:
+		return protocol.ReasonNoExchange
+	}
+	return ""
+}
+
+func (m *Machine) offerElsewhere(a *ask) {
+	if m.phase == protocol.PhaseFinishing { // no block delays its next offer
+		a.to.resumeAt = max(a.to.resumeAt, m.now.Add(idleInterval/2))
+	}
+	a.declined = append(a.declined, a.to)
+	next := m.partnerFor(a.index, a.declined)
+	if a.stage != offered || next == nil || len(a.declined) >= maxOffers {
+		m.closeAsk(a)
+		return
+	}
+	a.to.asks--
+	a.to = next
+	next.asks++
+	m.offer(a)
+}
+
+// adjustWindow widens the window while exchanges take no longer than their round trips and turns, and narrows it when
+// they queue for a link, where they would only grow stale.
+func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) {
+	n.latency += (min(took, maxLatency) - n.latency) / 4
+	if took > 3*n.rtt+m.blockTime().Times(0.75+m.slowness(n)) {
+		n.window -= 0.25
+	} else if n.asks >= int(n.window)/2 {
+		n.window += 0.5 + float64(bytes)/float64(m.layout.Size)
+	}
+	n.window = min(max(n.window, minWindow), float64(m.fairShare(m.maxAsks())))
+}
+
+func (m *Machine) planApplies() {
+	for i := range m.fragments {
+		a := m.fragments[i].ask
+		if a == nil || a.stage != answered {
+			continue
+		}
+		if m.config.Attackers > 0 {
+			a.share = 0.5
+		}
+		m.turn.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) { m.exchanged(a.to, i, out) })
+		if m.fragments[i].distance > 0 { // the asks of this turn are chosen before the outcome is known
+			m.anticipate(a.to, i)
+		}
+		m.closeAsk(a)
+	}
+}
+
+func (m *Machine) anticipate(n *neighbour, index int) {
+	n.met[index], m.fragments[index].last, m.fragments[index].partner = m.now, m.now, n.name
+}
+
+func (m *Machine) cancelAsk(a *ask) {
+	if a.stage != encoding {
+		m.send(a.to, protocol.Fragment{Kind: protocol.FragmentCancel, ID: a.id, Index: a.index})
+	}
+	m.closeAsk(a)
+}
+
+func (m *Machine) closeAsk(a *ask) {
+	m.fragments[a.index].ask = nil
+	a.to.asks--
+}

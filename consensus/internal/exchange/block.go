@@ -1,0 +1,114 @@
+package exchange
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// training is the progress of local training.
+type training struct {
+	block    uint64
+	inFlight bool
+	began    protocol.Time
+	lastSave protocol.Time
+
+	steps    uint64
+	blocks   uint64 // since the machine started
+	loss     float32
+	stepTime protocol.Duration
+	timed    int // blocks averaged in stepTime
+	slow     bool
+
+	failures    int    // recent divergences
+	lastFailure uint64 // blocks at that time
+
+	clock
+}
+
+const (
+	// stepWindow is the number of blocks over which the step time is averaged.
+	stepWindow = 20
+	// maxOutlier bounds a sample relative to the mean step time, so that a pause does not make a peer a straggler.
+	maxOutlier = 8
+	// A peer stops after maxFailures divergences, unless failureWindow healthy blocks lie between two of them.
+	maxFailures, failureWindow = 3, 100
+)
+
+func (m *Machine) blockTime() protocol.Duration {
+	return protocol.Duration(min(float64(m.stepTime)*float64(m.config.LocalSteps), float64(engine.MaxStepTime)))
+}
+
+func (m *Machine) beginBlock() {
+	m.block, m.inFlight, m.began = m.block+1, true, m.now
+	if every := m.config.SaveEvery; every > 0 && m.now >= m.lastSave.Add(every) {
+		m.lastSave = m.now
+		m.emit(protocol.Save{Round: m.round})
+	}
+	m.emit(protocol.Train{Block: m.block, Steps: m.config.LocalSteps})
+}
+
+func (m *Machine) cancelBlock() {
+	if m.inFlight {
+		m.inFlight = false
+		m.emit(protocol.CancelTrain{Block: m.block})
+	}
+}
+
+func (m *Machine) handleTrained(done protocol.Trained) {
+	if !m.inFlight || done.Block != m.block {
+		m.ignore("", protocol.ReasonOldBlock)
+		return
+	}
+	m.inFlight = false
+	if done.Loss-done.Loss != 0 {
+		m.diverge(protocol.Diverged{What: fmt.Sprintf("loss is %v", done.Loss), At: -1}, done.Steps)
+		m.refetch()
+		return
+	}
+	m.steps, m.blocks, m.loss = m.steps+uint64(done.Steps), m.blocks+1, done.Loss
+	m.tick()
+	if !done.Untimed && done.Steps > 0 {
+		m.recordStep(max(1, m.now.Sub(m.began)/protocol.Duration(done.Steps)))
+	}
+	for _, n := range m.neighbours {
+		n.losses.follow(done.Loss, m.slowness(n))
+	}
+	m.updateStragglers()
+	m.budget.refill(m.blockTime(), m.layout.Count)
+	m.expire()
+	m.turn.steps, m.turn.afterBlock = done.Steps, true
+	m.plan()
+}
+
+func (m *Machine) recordStep(took protocol.Duration) {
+	if m.timed > 0 {
+		took = min(took, maxOutlier*m.stepTime)
+	}
+	m.timed = min(m.timed+1, stepWindow)
+	m.stepTime = min(m.stepTime+(took-m.stepTime)/protocol.Duration(m.timed), engine.MaxStepTime)
+	if m.timed == 1 {
+		m.announce()
+	}
+}
+
+// stalled reports whether the block in flight takes far longer than usual, as when a script evaluates its model.
+func (m *Machine) stalled() bool {
+	return m.inFlight && m.now.Sub(m.began) > minTimeout+maxOutlier*m.blockTime()
+}
+
+// diverge reports a divergence, and stops the peer if it was the last try.
+func (m *Machine) diverge(d protocol.Diverged, steps int) {
+	if m.blocks >= m.lastFailure+failureWindow {
+		m.failures = 0
+	}
+	m.failures, m.lastFailure = m.failures+1, m.blocks
+	d.Steps, d.Tries = m.steps+uint64(steps), maxFailures-m.failures
+	if m.phase == protocol.PhaseFinishing {
+		d.Tries = 0
+	}
+	m.stopped = d.Tries == 0
+	m.emit(protocol.Lost{Round: m.round, Steps: steps, Reason: protocol.ReasonDiverged})
+	m.emit(d)
+}

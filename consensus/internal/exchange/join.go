@@ -1,0 +1,261 @@
+package exchange
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// join is the state of a peer that fetches the model. It requests parts from all neighbours that have it, so a donor
+// that leaves costs only its open requests. The parts are a few blocks apart, which the first exchanges even out.
+type join struct {
+	parts    []part // by fragment
+	done     int
+	again    bool          // the peer has trained in this run
+	progress protocol.Time // of the last part, or the start
+	routed   protocol.Time // when a peer with the model was last within reach, or the start
+}
+
+type part struct {
+	from    *neighbour // nil: not received
+	data    []byte     // until it is written
+	doubted *neighbour // sent implausible values, which another donor should confirm
+}
+
+// request is a neighbour's fetch.
+type request struct {
+	from  *neighbour
+	index int
+}
+
+const (
+	// noRoute is the distance of a peer that knows of no peer with the model.
+	noRoute = 16
+	// settleTime is how long a founding peer waits to hear of a model beyond its neighbours.
+	settleTime = protocol.Second
+	// lonelyTimeout is how long a peer waits without a route. All but the first member wait half as long again.
+	lonelyTimeout = 10 * protocol.Second
+	// stallTimeout is how long a peer waits for a part while it has a route.
+	stallTimeout = 600 * protocol.Second
+	// requestTimeout is how long a donor may leave a fetch unanswered before it is sent again.
+	requestTimeout = 60 * protocol.Second
+	// partGrowth is the magnitude of a part, relative to the initial parameters, that needs a second donor.
+	partGrowth = 1e4
+	// minWindowBytes is the least size of the parts that may be in flight.
+	minWindowBytes = 16 << 20
+)
+
+func (m *Machine) beginJoin(again bool) {
+	m.phase = protocol.PhaseJoining
+	m.join = join{parts: make([]part, m.layout.Count), again: again, progress: m.now, routed: m.now}
+}
+
+// refetch abandons all work on the parameters and fetches them.
+func (m *Machine) refetch() {
+	if m.stopped = m.stopped || m.phase == protocol.PhaseFinishing; m.stopped {
+		return
+	}
+	m.cancelBlock()
+	m.beginJoin(m.phase != protocol.PhaseJoining || m.join.again)
+	m.turn = turn{number: m.turn.number}
+	for _, f := range m.fragments {
+		if f.ask != nil {
+			m.cancelAsk(f.ask)
+		}
+	}
+	for _, n := range m.neighbours {
+		m.abandon(n)
+	}
+	m.announce()
+}
+
+// hops returns the distance to the nearest peer that has the model.
+func (m *Machine) hops() int {
+	if m.phase != protocol.PhaseJoining {
+		return 0
+	}
+	hops := noRoute
+	for _, n := range m.neighbours {
+		if n.hasModel() {
+			return 1
+		} else if n.phase == protocol.PhaseJoining {
+			hops = min(hops, max(n.hops, 1)+1)
+		}
+	}
+	return hops
+}
+
+func (m *Machine) continueJoin() {
+	routed := m.hops() < noRoute
+	if routed {
+		m.join.routed = m.now
+		m.requestParts()
+	}
+	j := &m.join
+	over := j.done == len(j.parts) || m.now.Sub(j.progress) >= stallTimeout || !routed && m.mayFound()
+	if over && !m.turn.open() && !slices.ContainsFunc(j.parts, func(p part) bool { return p.data != nil }) {
+		m.endJoin()
+	}
+}
+
+// mayFound reports whether a peer without a route starts from its own parameters. Scripts initialise their models
+// independently, so of the peers that start together only the first member does.
+func (m *Machine) mayFound() bool {
+	waited := m.now.Sub(m.join.routed)
+	switch {
+	case m.join.again || m.adjacent == 0 && m.join.done == 0:
+		return true
+	case slices.ContainsFunc(m.membership.Members, func(p protocol.Peer) bool { return p < m.config.Self }):
+		return waited >= lonelyTimeout*3/2
+	case m.join.done > 0 || len(m.neighbours) < m.adjacent ||
+		slices.ContainsFunc(m.neighbours, func(n *neighbour) bool { return n.phase == 0 }):
+		return waited >= lonelyTimeout
+	}
+	return m.adjacent == len(m.membership.Members)-1 || waited >= settleTime
+}
+
+func (m *Machine) endJoin() {
+	j := &m.join
+	m.emit(protocol.Fetched{Done: j.done, Of: len(j.parts), Last: true})
+	var steps []uint64
+	for _, n := range m.neighbours {
+		clear(n.requested)
+		if n.hasModel() {
+			steps = append(steps, n.steps)
+		}
+	}
+	switch {
+	case j.done == len(j.parts):
+		m.round, m.missed = max(m.round, m.heard), false
+		m.fallBehind(1)
+		if slices.Sort(steps); !j.again && len(steps) > 0 {
+			m.steps = steps[(len(steps)-1)/2]
+		}
+	case j.done > 0 || j.again:
+		m.fallBehind(catchUp)
+	}
+	m.phase, m.join = protocol.PhaseTraining, join{}
+	m.announce()
+}
+
+// partWindow bounds the parts in flight to one peer, and those that wait for the uplink of one donor.
+func (m *Machine) partWindow() int {
+	return max(m.layout.Count/8, minWindowBytes/(4*m.layout.Size), minWindow)
+}
+
+// requestParts fills the window of each donor. Neighbours far behind the others do not count as donors.
+func (m *Machine) requestParts() {
+	var donors []*neighbour
+	latest, room := uint64(0), m.partWindow()
+	for _, n := range m.neighbours {
+		maps.DeleteFunc(n.requested, func(_ int, at protocol.Time) bool { return m.now.Sub(at) >= requestTimeout })
+		if n.hasModel() && m.now >= n.resumeAt {
+			donors, latest = append(donors, n), max(latest, n.round)
+		}
+	}
+	if m.config.Attackers == 0 && m.now.Sub(m.join.progress) < requestTimeout {
+		donors = slices.DeleteFunc(donors, func(n *neighbour) bool { return n.round+minLag < latest/2 })
+	}
+	for _, p := range m.join.parts {
+		if p.from != nil {
+			room--
+		}
+	}
+	if room += m.join.done; room <= 0 { // the parts that have arrived are not written yet
+		return
+	}
+	for _, n := range donors {
+		for index, p := range m.join.parts {
+			if len(n.requested) >= max(min(room, m.layout.Count)/len(donors), 1) {
+				break
+			}
+			if p.from == nil && (p.doubted != n || len(donors) == 1) && !m.expected(n, index) {
+				n.requested[index] = m.now
+				m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, Index: index})
+			}
+		}
+	}
+}
+
+// expected reports whether a part was requested from n, or from another donor that is not late yet.
+func (m *Machine) expected(n *neighbour, index int) bool {
+	return slices.ContainsFunc(m.neighbours, func(other *neighbour) bool {
+		at, ok := other.requested[index]
+		return ok && (other == n || m.now.Sub(max(at, m.join.progress)) < minTimeout+2*min(n.stepTime, maxLatency))
+	})
+}
+
+func (m *Machine) receivePart(n *neighbour, f protocol.Fragment) string {
+	if _, ok := n.requested[f.Index]; !ok {
+		return protocol.ReasonNoExchange
+	}
+	delete(n.requested, f.Index)
+	p := &m.join.parts[f.Index]
+	if p.from != nil {
+		return protocol.ReasonKnown
+	}
+	p.from, p.data = n, f.Data
+	return ""
+}
+
+func (m *Machine) planWrites() {
+	j := &m.join
+	for index := range j.parts {
+		p := &j.parts[index]
+		if p.data == nil {
+			continue
+		}
+		task := protocol.Task{Op: protocol.OpWrite, Index: index, Data: p.data}
+		if p.data = nil; p.doubted == nil {
+			task.Limit = partGrowth
+		}
+		m.turn.add(task, func(out protocol.Outcome) {
+			switch out.Fault {
+			case 0:
+				j.done, j.progress = j.done+1, m.now
+				m.emit(protocol.Fetched{From: p.from.name, Done: j.done, Of: len(j.parts)})
+			case protocol.FaultExploded:
+				p.from, p.doubted = nil, p.from
+			default:
+				m.reject(p.from, out)
+				p.from = nil
+			}
+		})
+	}
+}
+
+func (m *Machine) receiveFetch(n *neighbour, index int) string {
+	r := request{n, index}
+	if m.phase == protocol.PhaseJoining || slices.Contains(m.requests, r) {
+		return protocol.ReasonKnown
+	}
+	m.requests = append(m.requests, r)
+	return ""
+}
+
+// planReads serves the fetches of joining neighbours, which share the window equally.
+func (m *Machine) planReads() {
+	if len(m.requests) == 0 {
+		return
+	}
+	room, queued := m.partWindow()-m.queued(protocol.FragmentPart), map[*neighbour]int{}
+	for _, r := range m.requests {
+		queued[r.from] = r.from.queued(protocol.FragmentPart)
+	}
+	m.requests = slices.DeleteFunc(m.requests, func(r request) bool {
+		if r.from.phase != protocol.PhaseJoining {
+			return true
+		}
+		if own := queued[r.from]; own > 0 && (room <= 0 || own >= m.partWindow()/len(queued)) {
+			return false
+		}
+		room--
+		queued[r.from]++
+		m.turn.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
+			m.finish.progress = m.now
+			m.send(r.from, protocol.Fragment{Kind: protocol.FragmentPart, Index: r.index, Data: out.Data})
+		})
+		return true
+	})
+}

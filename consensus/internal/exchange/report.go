@@ -1,0 +1,87 @@
+package exchange
+
+import (
+	"math"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// influenceWindow is the number of exchanges of the whole model with every neighbour over which influence is averaged.
+const influenceWindow = 10
+
+// report ends a turn of the given number of tasks with Published and Mixed.
+func (m *Machine) report(tasks int) {
+	t, count := &m.turn, float64(m.layout.Count)
+	m.budget.unmeasured = tasks
+	if t.sentBytes > 0 {
+		m.emit(protocol.Published{
+			Round: m.round, Seq: m.lastSeq, Steps: t.steps, Loss: m.loss, To: 1, MidBlock: !t.afterBlock,
+			Codec: "lattice4", Bytes: t.sentBytes,
+		})
+	}
+	mixed := protocol.Mixed{
+		Round: m.round, MidBlock: !t.afterBlock, Suspects: t.suspects, Passes: float64(tasks) / count,
+		Influence: m.updateInfluence(),
+	}
+	for _, n := range m.neighbours {
+		if n.weight > 0 {
+			mixed.Used = append(mixed.Used, protocol.Source{
+				Peer: n.name, Round: n.round, Seq: n.steps, Weight: float32(n.weight / count), Fresh: true,
+				Staleness: int64(m.round) - int64(n.round),
+			})
+		}
+		n.weight = 0
+	}
+	if len(m.neighbours) > 0 {
+		for _, f := range m.fragments {
+			mixed.Distance += float64(f.distance * f.distance)
+		}
+		mixed.Distance = math.Sqrt(mixed.Distance)
+	}
+	m.emit(mixed)
+	*t = turn{number: t.number, ownInfluence: t.ownInfluence}
+}
+
+// updateInfluence returns each neighbour's part in this peer's recent moves. The peer itself counts with what it kept
+// per neighbour, so that equal peers have equal influence.
+func (m *Machine) updateInfluence() []protocol.Influence {
+	t, degree := &m.turn, float64(max(len(m.neighbours), 1))
+	exchanges := t.ownWeight
+	for _, n := range m.neighbours {
+		exchanges += n.weight
+	}
+	keep := 1 / (1 + exchanges/(influenceWindow*degree*float64(m.layout.Count)))
+	t.ownInfluence = max(float64(keep*t.ownInfluence)+t.ownWeight/degree, 1e-9)
+	sum, all := t.ownInfluence, make([]protocol.Influence, 0, len(m.neighbours)+1)
+	for _, n := range m.neighbours {
+		n.influence = float64(keep*n.influence) + n.weight
+		sum += n.influence
+	}
+	for _, n := range m.neighbours {
+		all = append(all, protocol.Influence{Peer: n.name, Value: n.influence / sum})
+	}
+	at, _ := slices.BinarySearchFunc(m.neighbours, m.config.Self, byName)
+	return slices.Insert(all, at, protocol.Influence{Peer: m.config.Self, Value: t.ownInfluence / sum})
+}
+
+// updateStragglers emits Straggling for this peer and for each neighbour whose status has changed.
+func (m *Machine) updateStragglers() {
+	steps := append(make([]protocol.Duration, 0, 16), m.stepTime)
+	for _, n := range m.neighbours {
+		if n.stepTime > 0 {
+			steps = append(steps, n.stepTime)
+		}
+	}
+	slices.Sort(steps)
+	median := steps[len(steps)/2]
+	if e, changed := engine.CheckStraggler(m.config.Self, m.stepTime, median, &m.slow); changed {
+		m.emit(e)
+	}
+	for _, n := range m.neighbours {
+		if e, changed := engine.CheckStraggler(n.name, n.stepTime, median, &n.slow); changed {
+			m.emit(e)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package exchange
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// turn is the work on the parameters between two blocks.
+type turn struct {
+	number     uint64
+	tasks      []protocol.Task
+	then       []func(protocol.Outcome) // by task; not empty while an Access is in flight
+	afterBlock bool
+
+	// These are reported at the end of the turn.
+	steps        int
+	sentBytes    int
+	ownWeight    float64
+	ownInfluence float64
+	suspects     []protocol.Peer
+}
+
+func (t *turn) add(task protocol.Task, then func(protocol.Outcome)) {
+	t.tasks, t.then = append(t.tasks, task), append(t.then, then)
+}
+
+func (t *turn) open() bool { return len(t.then) > 0 }
+
+// proceed runs after every event. A peer that trains never waits: it begins a block as soon as its turn has ended.
+// The other peers take a turn whenever there is work.
+func (m *Machine) proceed() {
+	if !m.started || m.stopped {
+		return
+	}
+	if m.phase == protocol.PhaseJoining {
+		m.continueJoin()
+	}
+	switch {
+	case m.inFlight || m.turn.open():
+	case m.phase == protocol.PhaseTraining:
+		m.beginBlock()
+	default:
+		m.plan()
+		m.stopped = m.finished()
+	}
+}
+
+// plan emits the tasks of a turn. Their order lets one fragment end an exchange, answer others and begin the next.
+func (m *Machine) plan() {
+	if m.phase == protocol.PhaseJoining {
+		m.planWrites()
+	} else {
+		m.planApplies()
+		m.planAnswers()
+		m.planReads()
+		m.planAsks()
+	}
+	if !m.turn.open() && m.turn.afterBlock && m.budget.takeCheck() { // a peer that is alone can diverge too
+		m.turn.add(protocol.Task{Op: protocol.OpCheck, Index: m.random.IntN(m.layout.Count)}, func(protocol.Outcome) {})
+	}
+	switch {
+	case m.turn.open():
+		m.turn.number++
+		m.emit(protocol.Access{Number: m.turn.number, Tasks: m.turn.tasks})
+		m.turn.tasks = nil
+	case m.turn.afterBlock:
+		m.report(0)
+	}
+}
+
+func (m *Machine) handleAccessed(done protocol.Accessed) {
+	then := m.turn.then
+	if done.Number != m.turn.number || len(then) == 0 {
+		m.ignore("", protocol.ReasonOldBlock)
+		return
+	}
+	if len(done.Outcomes) != len(then) {
+		panic(fmt.Sprintf("consensus: store returned %d outcomes for %d tasks", len(done.Outcomes), len(then)))
+	}
+	m.turn.then = nil
+	for _, out := range done.Outcomes {
+		if out.Fault == protocol.FaultDiverged {
+			m.diverge(protocol.Diverged{What: outOfBounds, At: out.At}, 0)
+			m.refetch()
+			return
+		}
+	}
+	for i, out := range done.Outcomes {
+		then[i](out)
+	}
+	if m.phase != protocol.PhaseJoining {
+		m.report(len(then))
+	}
+}
+
+const outOfBounds = "a parameter is not finite or has grown a hundredfold"
+
+// exchanged records the outcome of an answer or of its application, and reports whether the data were usable.
+func (m *Machine) exchanged(n *neighbour, index int, out protocol.Outcome) bool {
+	if out.Fault != 0 {
+		m.reject(n, out)
+		return false
+	}
+	n.timeouts = 0
+	m.recordDistance(n, index, out)
+	n.weight += float64(float64(out.Share) * out.Decoded)
+	m.turn.ownWeight += float64(float64(1-out.Share) * out.Decoded)
+	f := &m.fragments[index]
+	if out.Decoded < 0.5 { // it only found the scales, so the fragment is due again soon
+		n.met[index] += (m.now - n.met[index]) / 4
+		return true
+	}
+	n.met[index], f.last, f.partner, f.behind = m.now, m.now, n.name, max(f.behind-1, 0)
+	m.countFinal(n, f)
+	return true
+}
+
+// reject reports unusable data, and expels a sender whose values have exploded.
+func (m *Machine) reject(n *neighbour, out protocol.Outcome) {
+	if out.Fault == protocol.FaultMalformed {
+		m.ignore(n.name, protocol.ReasonMalformed)
+		m.timedOut(n)
+		return
+	}
+	m.ignore(n.name, protocol.ReasonPoison)
+	if !n.expelled && !n.gone {
+		root := math.Sqrt(float64(m.layout.Size))
+		n.expelled = true
+		m.emit(protocol.Expel{
+			Peer: n.name, Seq: n.lastID, Reason: protocol.Exploded,
+			Value: float32(min(out.Distance/root, math.MaxFloat32)), Usual: float32(out.Norm / root),
+		})
+	}
+}

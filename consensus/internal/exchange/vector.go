@@ -1,0 +1,102 @@
+package exchange
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
+)
+
+// Vector runs a Machine and its store on a vector. To a driver it looks like a whole-model recipe: Train and Trained
+// carry immutable parameters, and there is no Access.
+type Vector struct {
+	*Machine
+	store   *fragment.Store
+	params  []float32
+	draft   fragment.Vector // a private copy with the changes since the last block; nil: there are none
+	peak    float32
+	results []protocol.Effect
+}
+
+// NewVector returns m with the given parameters.
+func NewVector(m *Machine, params []float32) *Vector {
+	return &Vector{Machine: m, store: fragment.NewStore(len(params)), params: params, peak: vec.Peak(params)}
+}
+
+// Params returns the current estimate.
+func (v *Vector) Params() []float32 { return v.params }
+
+// State is Machine.State with the estimate.
+func (v *Vector) State() protocol.State {
+	s := v.Machine.State()
+	s.SetVector("estimate", v.params)
+	return s
+}
+
+// Step is Machine.Step, and also carries out the tasks.
+func (v *Vector) Step(now protocol.Time, ev protocol.Event) []protocol.Effect {
+	clear(v.results)
+	v.results = v.results[:0]
+	for effects := v.first(now, ev); ; {
+		access := v.collect(effects)
+		if access.Tasks == nil {
+			break
+		}
+		if v.draft == nil {
+			v.draft = vec.Clone(v.params)
+		}
+		done, _ := v.store.Run(v.draft, access) // a vector has no errors
+		effects = v.Machine.Step(now, done)
+	}
+	if v.stopped && !v.AwaitsNeighbours() {
+		v.commit()
+	}
+	return v.results
+}
+
+// first passes the driver's event to the machine. A block that has diverged is discarded instead.
+func (v *Vector) first(now protocol.Time, ev protocol.Event) []protocol.Effect {
+	done, ok := ev.(protocol.Trained)
+	if !ok || !v.inFlight || done.Block != v.block {
+		return v.Machine.Step(now, ev)
+	}
+	if len(done.Params) != len(v.params) {
+		panic(fmt.Sprintf("consensus: trainer returned %d parameters for %d", len(done.Params), len(v.params)))
+	}
+	fault := engine.CheckBlock(done.Loss, done.Params, max(v.peak, 1))
+	if fault == nil {
+		v.params = done.Params
+		return v.Machine.Step(now, ev)
+	}
+	v.advance(now)
+	v.inFlight = false
+	v.diverge(*fault, done.Steps)
+	v.proceed()
+	return v.effects
+}
+
+// collect adds effects to the results, except for an Access, which it returns.
+func (v *Vector) collect(effects []protocol.Effect) (access protocol.Access) {
+	for _, effect := range effects {
+		switch e := effect.(type) {
+		case protocol.Access:
+			access = e
+		case protocol.Train:
+			v.commit()
+			e.Params = v.params
+			v.results = append(v.results, e)
+		default:
+			v.results = append(v.results, effect)
+		}
+	}
+	return access
+}
+
+func (v *Vector) commit() {
+	if v.draft != nil {
+		v.params, v.draft = v.draft, nil
+	}
+	v.peak = vec.Peak(v.params)
+}

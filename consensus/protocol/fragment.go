@@ -1,0 +1,168 @@
+package protocol
+
+// Fragment is a message of recipe trickle. An exchange of one fragment is an offer, an accept, an ask and an answer.
+// A joining peer sends a fetch and receives a part.
+//
+// A driver answers the Send of a Fragment that has Data with Sent or SendFailed, as for an Estimate. Messages with
+// Data keep their order, and so do those without.
+type Fragment struct {
+	Kind  FragmentKind
+	Seq   uint64 // increases with every message of the sender that has Data; 0 in the others
+	ID    uint64 // of the exchange, chosen by the peer that offers; in a status, the sender's latest
+	Index int    // of the fragment; in a status, the sender's distance in hops from a peer that has the model
+
+	// These describe the sender.
+	Phase    Phase
+	Round    uint64 // blocks of the run's fastest peer, as far as the sender's model includes them
+	Steps    uint64
+	StepTime Duration
+	Loss     float32
+
+	Behind bool    // ask: the sender's fragment has missed much of the run's progress
+	Share  float32 // answer: the fraction of the difference by which the asking peer moves
+	Data   []byte  // ask, answer and part; see package fragment
+}
+
+// FragmentKind is the type of a Fragment message. Its values are part of the wire format.
+type FragmentKind uint8
+
+// Values of FragmentKind.
+const (
+	FragmentStatus  FragmentKind = iota + 1 // describes the sender only
+	FragmentOffer                           // the sender has encoded a fragment
+	FragmentAccept                          // the sender has room for the ask
+	FragmentDecline                         // the sender will not answer an offer or an ask
+	FragmentCancel                          // the sender withdraws its offer or ask; with ID 0, a part was lost
+	FragmentFetch                           // requests a part
+	FragmentAsk                             // a fragment in 4 bits a value
+	FragmentAnswer                          // the difference in 4 bits a value
+	FragmentPart                            // a fragment in float32
+)
+
+// HasData reports whether messages of this kind carry Data.
+func (k FragmentKind) HasData() bool { return k >= FragmentAsk && k <= FragmentPart }
+
+// Phase says what the sender of a Fragment does. Its values are part of the wire format.
+type Phase uint8
+
+// Values of Phase.
+const (
+	PhaseJoining   Phase = iota + 1 // it does not have the run's model yet
+	PhaseTraining                   // it exchanges between its blocks
+	PhaseFinishing                  // it has stopped training and exchanges at once
+)
+
+// MaxFragments bounds the fragments of a model, and so the messages of each kind that are outstanding on a link.
+const MaxFragments = 256
+
+// Access is an effect that requests work on the parameters. No block is in flight until the driver has run the tasks
+// with a fragment.Store and has answered with Accessed, then MixTook.
+type Access struct {
+	Number uint64
+	Tasks  []Task
+}
+
+// Task is one operation on one fragment.
+type Task struct {
+	Op    Op
+	Index int
+	Data  []byte
+	Share float32 // fraction of the difference by which the fragment moves
+	// Limit is the length beyond which a difference is clipped. For OpWrite, a positive Limit refuses a part whose
+	// magnitude exceeds that multiple of the local one.
+	Limit  float64
+	Robust bool // a difference beyond Limit counts the less the longer it is
+}
+
+// Op is the operation of a Task.
+type Op uint8
+
+// Values of Op.
+const (
+	OpEncode Op = iota + 1 // returns the data of an ask
+	OpAnswer               // takes the data of an ask, moves the fragment, and returns the data of an answer
+	OpApply                // takes the data of an answer and moves the fragment
+	OpRead                 // returns the data of a part
+	OpWrite                // takes the data of a part and overwrites the fragment
+	OpCheck                // only checks the fragment for divergence
+)
+
+// Accessed is the event that answers Access, with one outcome per task.
+type Accessed struct {
+	Number   uint64
+	Outcomes []Outcome
+}
+
+// Outcome is the result of a Task. A task with a Fault has not changed the parameters.
+type Outcome struct {
+	Data     []byte
+	Fault    Fault
+	At       int     // FaultDiverged: index of the worst parameter in the model
+	Share    float32 // the fraction that was applied, after clipping
+	Decoded  float64 // fraction of the blocks that were averaged
+	Distance float64 // Euclidean, between the two peers' fragments before the exchange
+	Norm     float64 // Euclidean length of the local fragment, from a sample
+}
+
+// Fault is the reason why a Task was not carried out.
+type Fault uint8
+
+// Values of Fault.
+const (
+	FaultMalformed Fault = iota + 1 // the data have the wrong length or a value that is not finite
+	FaultExploded                   // the neighbour's values are far larger than the local ones
+	FaultDiverged                   // a local value is not finite or has grown out of bounds
+)
+
+// Refetch is the event that the trainer has lost its parameters. It abandons the Train or Access in flight. The
+// machine fetches the model from its neighbours, or else continues with whatever the trainer now holds.
+type Refetch struct{}
+
+// Finish is the event that training has ended. It abandons the block in flight. The machine exchanges every fragment
+// a last time and then stops; see consensus.Machine.Finishing.
+type Finish struct{}
+
+// Fetched observes the progress of a joining peer, which has Done of Of fragments.
+type Fetched struct {
+	From     Peer // the latest donor, if any
+	Done, Of int
+	Last     bool // training begins, even if fragments are missing
+}
+
+func (Fragment) message() {}
+func (Access) effect()    {}
+func (Fetched) effect()   {}
+func (Accessed) event()   {}
+func (Refetch) event()    {}
+func (Finish) event()     {}
+
+func (f Fragment) String() string {
+	return newLine("fragment").int("kind", int64(f.Kind)).uint("seq", f.Seq).uint("id", f.ID).
+		int("index", int64(f.Index)).int("phase", int64(f.Phase)).uint("round", f.Round).uint("steps", f.Steps).
+		int("step-time", int64(f.StepTime)).float32("loss", f.Loss).flag("behind", f.Behind).
+		float32("share", f.Share).bytes("data", f.Data).String()
+}
+
+func (a Access) String() string {
+	return newLine("access").uint("number", a.Number).int("tasks", int64(len(a.Tasks))).String()
+}
+
+// String returns a line that omits the outcomes and cannot be parsed.
+func (a Accessed) String() string { return newLine("accessed").uint("number", a.Number).String() }
+
+func (f Fetched) String() string {
+	return newLine("fetched").peer("from", f.From).int("done", int64(f.Done)).int("of", int64(f.Of)).
+		flag("last", f.Last).String()
+}
+
+func (Refetch) String() string { return "refetch" }
+
+func (Finish) String() string { return "finish" }
+
+func (f *fields) fragment(round uint64) Fragment {
+	return Fragment{
+		Kind: FragmentKind(f.uint("kind")), Seq: f.uint("seq"), ID: f.uint("id"), Index: int(f.int("index")),
+		Phase: Phase(f.uint("phase")), Round: round, Steps: f.uint("steps"), StepTime: Duration(f.int("step-time")),
+		Loss: f.float32("loss"), Behind: f.flag("behind"), Share: f.float32("share"), Data: f.bytes("data"),
+	}
+}

@@ -1,0 +1,54 @@
+package recipe
+
+import (
+	"errors"
+
+	"github.com/starling-ml/starling/topology"
+)
+
+// trickleRecipe has no policy: package exchange is its state machine.
+var trickleRecipe = definition{
+	RecipeInfo: RecipeInfo{
+		Name: "trickle", Title: "fragments in 4 bits, for large models",
+		Wait: "never",
+		Mix: "one fragment at a time with one neighbour that is ready, as often as the links and 2 % of the " +
+			"step time allow; a slow peer has little weight unless its training loss is higher",
+		Equation: "x += D; for a fragment f: d = Q4(x_j,f - x_i,f); x_i,f += w d; x_j,f -= (1 - w) d",
+		Source:   "this project (docs/RECIPES.md); the code follows Moniqua, 2002.11787",
+		When:     "the model is large or the links are slow; auto selects it for large models",
+		WhenNot:  "a whole model can be sent after every step: auto then gets more out of slow peers",
+		Options: []Option{
+			{Name: "weights", Default: "by speed and loss", Meaning: "constant: both peers move half of the way"},
+			{Name: "rate_cap", Meaning: "largest weight of a slow peer relative to a fast one"},
+			{Name: "robust", Meaning: "clip: bounds every move by the distance to an honest neighbour"},
+		},
+	},
+	reads:    "local_steps weights rate_cap robust attackers",
+	defaults: func(o *Options) { setDefault(&o.RateCap, 8) },
+	traits:   always(Fragments | Covered | Pairwise | FreeRunning),
+	constraint: constraint{
+		"recipe trickle", Lossy, "it has its own 4-bit code; leave out the codec",
+	},
+	check: func(o Options, _ *topology.Graph) error {
+		var p problems
+		p.require(o.Weights != InverseAge, "weights inverse-age: fragments have no age; use constant, or leave it out")
+		return errors.Join(p...)
+	},
+}
+
+// LargeModel is the number of parameters from which Select prefers trickle. docs/BENCHMARKS.md has the measurement.
+const LargeModel = 4_000_000
+
+// Select returns the options with which a model of the given size is trained. Recipe auto becomes trickle for a large
+// model, unless an option needs whole models.
+func Select(o Options, params int) Options {
+	selected := o
+	selected.Recipe = trickleRecipe.Name
+	if _, err := Compose(selected, nil); err != nil || params < LargeModel || !oneOf(o.Recipe, autoRecipe.Name) {
+		return o
+	}
+	return selected
+}
+
+// Fragmented reports whether the recipe exchanges fragments instead of whole models.
+func (o Options) Fragmented() bool { return o.Recipe == trickleRecipe.Name }
