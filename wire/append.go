@@ -17,6 +17,8 @@ type Format struct {
 	Run       Hash
 	Signature Hash
 	Params    int // length of the parameter vector: bounds what a decoder allocates
+	// Fragments allows the data of consensus.Fragment messages, and refuses estimates and state transfers.
+	Fragments bool
 }
 
 // Append encodes p and appends it to dst. It fails when p exceeds what a decoder would take.
@@ -32,6 +34,9 @@ func (f Format) Append(dst []byte, p Packet) ([]byte, error) {
 
 // appendHead appends the header and the body without the payload of an estimate.
 func (f Format) appendHead(dst []byte, p Packet) ([]byte, error) {
+	if f.excludes(p.kind()) {
+		return dst, refused(Schema, "a whole model in a run that exchanges fragments")
+	}
 	at := len(dst)
 	dst = append(dst, "STRL"...)
 	dst = append(dst, version(p), byte(p.kind()), 0, 0)
@@ -111,6 +116,8 @@ func (f Format) limit(k kind) uint64 {
 	switch k {
 	case kindEstimate:
 		return f.maxEstimate()
+	case kindFragment:
+		return f.maxFragment()
 	case kindHello:
 		return MaxHello
 	case kindSummary:

@@ -3,6 +3,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -60,9 +61,24 @@ func compareInitial(mine, theirs Hello) *Refuse {
 		mine.Initial.Short(), theirs.Initial.Short(), theirs.Name)
 }
 
+// RecipeTrickle stands for recipe trickle in Hello.Recipe. An agent that lacks the recipe prints the value verbatim
+// when it refuses the hello, so the value includes the advice.
+const RecipeTrickle = "trickle" + upgradeAdvice
+
+const upgradeAdvice = "[upgrade-starling-on-this-machine-to-use-it]"
+
+func hasRecipe(h Hello, name string) bool {
+	return slices.Contains(strings.Fields(h.Recipe), "recipe="+name)
+}
+
 func compareRecipe(mine, theirs Hello) *Refuse {
 	if mine.Recipe == theirs.Recipe || mine.Recipe == "" || theirs.Recipe == "" {
 		return nil
+	}
+	if hasRecipe(mine, RecipeTrickle) && hasRecipe(theirs, "auto") {
+		return NewRefuse(CodeRecipe, "%s (version %s) exchanges whole models and this agent exchanges fragments "+
+			"(recipe trickle): upgrade %[1]s, or set train.recipe to the same recipe, other than auto, on both",
+			theirs.Name, theirs.Software)
 	}
 	differs := cmp.Or(Differences(mine.Recipe, theirs.Recipe), fmt.Sprintf("recipe %q", theirs.Recipe))
 	return NewRefuse(CodeRecipe, "%s has %s: give both the same", theirs.Name, differs)
@@ -82,7 +98,7 @@ func Differences(mine, theirs string) string {
 			all = append(all, fmt.Sprintf("%s %s (here %s)", key, value, here))
 		}
 	}
-	return strings.Join(all, ", ")
+	return strings.ReplaceAll(strings.Join(all, ", "), upgradeAdvice, "")
 }
 
 // NewRefuse returns a refusal whose text is cut to what may be sent.

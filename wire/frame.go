@@ -47,6 +47,8 @@ func (e *encoder) frame(f Format, frame Frame) {
 		e.u64(m.Epoch)
 		e.u64(m.Pass)
 		e.leases(m.List)
+	case consensus.Fragment:
+		e.fragment(f, m)
 	default:
 		e.fail(Schema, "message of unknown type %T", m)
 	}
@@ -102,6 +104,8 @@ func (d *decoder) frame(f Format, k kind) Frame {
 		}
 	case kindLeases:
 		frame.Message = consensus.Leases{Epoch: d.u64(), Pass: d.u64(), List: d.leases()}
+	case kindFragment:
+		frame.Message = d.fragment()
 	}
 	if run != f.Run {
 		d.fail(Token, "frame of run %s, this is run %s", run.Short(), f.Run.Short())

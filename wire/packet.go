@@ -50,7 +50,7 @@ type Ping struct{ Nonce uint64 }
 // Pong answers a Ping.
 type Pong struct{ Nonce uint64 }
 
-// Ack says that the estimate with this sequence number was read to its end, and with which result:
+// Ack says that the bulk message with this sequence number was read to its end, and with which result:
 // an empty Reason means that it was accepted.
 type Ack struct {
 	Seq    uint64
@@ -141,6 +141,7 @@ const (
 	kindDone        kind = 5
 	kindSpeed       kind = 6
 	kindLeases      kind = 7
+	kindFragment    kind = 8
 	kindHello       kind = 16
 	kindWelcome     kind = 17
 	kindRefuse      kind = 18
@@ -177,6 +178,8 @@ func (f Frame) kind() kind {
 		return kindSpeed
 	case consensus.Leases:
 		return kindLeases
+	case consensus.Fragment:
+		return kindFragment
 	}
 	return 0
 }

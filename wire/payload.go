@@ -18,11 +18,14 @@ type payload struct {
 	extra  []float32
 }
 
-// payloadOf returns the payload of an estimate or a range; that of all other packets is empty.
+// payloadOf returns the payload of an estimate, a fragment or a range; that of all other packets is empty.
 func payloadOf(p Packet) payload {
 	if frame, ok := p.(Frame); ok {
 		if e, ok := frame.Message.(consensus.Estimate); ok {
 			return payload{frame: e.Frame, params: e.Params, extra: e.Extra}
+		}
+		if m, ok := frame.Message.(consensus.Fragment); ok {
+			return payload{frame: m.Data}
 		}
 	}
 	if r, ok := p.(Range); ok {
@@ -104,4 +107,15 @@ func (f Format) EstimateSize() int { return headerSize + estimateMeta + int(f.de
 // SizeOf is the length in bytes of the packet that carries e, whatever the model.
 func (f Format) SizeOf(e consensus.Estimate) int {
 	return headerSize + estimateMeta + payloadOf(Frame{Message: e}).size() + checksumSize
+}
+
+// BulkSize returns the length in bytes of the packet that carries an estimate or a fragment, and 0 for other messages.
+func BulkSize(m consensus.Message) int {
+	switch m := m.(type) {
+	case consensus.Estimate:
+		return Format{}.SizeOf(m)
+	case consensus.Fragment:
+		return headerSize + fragmentMeta + len(m.Data) + checksumSize
+	}
+	return 0
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 )
@@ -37,6 +38,10 @@ func (r *Reader) Next() (Packet, int, error) {
 	size := headerSize + length + checksumSize
 	if k == kindEstimate {
 		p, err := r.estimate(length)
+		return p, size, err
+	}
+	if k == kindFragment {
+		p, err := r.fragment(length)
 		return p, size, err
 	}
 	if k == kindRange {
@@ -77,6 +82,8 @@ func (r *Reader) header() (k kind, version uint8, length int, err error) {
 		return 0, 0, 0, lost(Schema, "packet of protocol version %d, this is %d", version, Version)
 	case h[6] != 0 || h[7] != 0:
 		return 0, 0, 0, lost(Schema, "reserved bytes of the header are %d and %d, not 0", h[6], h[7])
+	case r.format.excludes(k):
+		return 0, 0, 0, lost(Schema, "a whole model in a run that exchanges fragments")
 	case claimed > r.format.limit(k):
 		return 0, 0, 0, lost(Size, "packet of %d bytes, kind %d has at most %d", claimed, k, r.format.limit(k))
 	case k == kindEstimate && claimed < estimateMeta:
@@ -101,7 +108,8 @@ func (r *Reader) grow(n int) ([]byte, error) {
 func (r *Reader) extend(part []byte, n int) ([]byte, error) {
 	for len(part) < n {
 		at := len(part)
-		part = append(part, make([]byte, min(n-at, chunkSize))...)
+		end := min(n, at+chunkSize)
+		part = slices.Grow(part, end-at)[:end]
 		if err := r.fill(part[at:]); err != nil {
 			return part, err
 		}

@@ -73,7 +73,7 @@ var baseRules = map[string]importRule{
 		why: "a client of the trainer protocol needs no other package",
 	},
 	"wire": {
-		may: []string{"consensus", "vec"},
+		may: []string{"consensus", "consensus/fragment", "consensus/protocol", "vec"},
 		why: "bytes are decoded without a network, so that they can be fuzzed",
 	},
 	"observe": {
