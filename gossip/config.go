@@ -23,6 +23,9 @@ type Config struct {
 	Access Access
 	// Hello describes this peer in handshakes. The mesh fills in Version, Epoch and Member.
 	Hello wire.Hello
+	// Fragments is set if the run exchanges consensus.Fragment messages. The mesh then refuses estimates, and neither
+	// serves nor fetches a state. Otherwise it refuses fragments with data.
+	Fragments bool
 	// Listen lists the multiaddrs to listen on. If it is empty, this peer only dials.
 	Listen []string
 	// Announce replaces the advertised addresses, for a peer behind a forwarded port.
@@ -189,7 +192,9 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 	model := c.Hello.Signature
 	return transport.Config{
 		Key: c.Key.private, Software: c.Hello.Software,
-		Format: wire.Format{Run: wire.RunHash(c.Hello.RunName), Signature: model.Hash(), Params: model.Params()},
+		Format: wire.Format{
+			Run: wire.RunHash(c.Hello.RunName), Signature: model.Hash(), Params: model.Params(), Fragments: c.Fragments,
+		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
 		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal,
 		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, Extra: c.extra,

@@ -4,10 +4,11 @@
 // # Guarantees
 //
 //   - Each Up of a peer is followed by exactly one Down before its next Up. The peer's Inbound, Delivered and
-//     Undelivered events lie between the two, except that an estimate sent to a peer that is down is Undelivered
+//     Undelivered events lie between the two, except that a bulk message sent to a peer that is down is Undelivered
 //     at once.
-//   - Each estimate passed to Send gets exactly one Delivered or Undelivered. Other messages arrive unless the link
-//     goes down. They may overtake estimates, but each of the two kinds stays in order.
+//   - Each bulk message (an estimate, or a fragment with data) passed to Send gets exactly one Delivered or
+//     Undelivered. Other messages arrive unless the link goes down. They may overtake bulk messages, but
+//     each of the two kinds stays in order.
 //   - Except for FetchState and Close, no method blocks on the network or on the reader of Events.
 //   - Memory stays bounded if that reader is slow. A neighbour's replaceable estimates replace each other; its other
 //     messages fill a bounded queue and then apply back-pressure to that neighbour.

@@ -47,7 +47,7 @@ func (m *Mesh) onSummary(from consensus.Peer, summary wire.Summary) {
 }
 
 func (m *Mesh) undelivered(to consensus.Peer, out outgoing, reason UndeliveredReason) {
-	if out.isEstimate() {
+	if out.bulk {
 		m.queue.put(Undelivered{To: to, Seq: out.seq, Reason: reason})
 	}
 }

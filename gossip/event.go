@@ -57,7 +57,7 @@ type Inbound struct {
 	Bytes   int
 }
 
-// Delivered reports that a neighbour has acknowledged an estimate.
+// Delivered reports that a neighbour has acknowledged a bulk message; see consensus.Bulk.
 type Delivered struct {
 	To    consensus.Peer
 	Seq   uint64
@@ -65,21 +65,21 @@ type Delivered struct {
 	Took  time.Duration // from Send to the acknowledgement
 }
 
-// Undelivered reports that an estimate will not be acknowledged.
+// Undelivered reports that a bulk message will not be acknowledged.
 type Undelivered struct {
 	To     consensus.Peer
 	Seq    uint64
 	Reason UndeliveredReason
 }
 
-// UndeliveredReason is why an estimate was not delivered. It is one of the constants below.
+// UndeliveredReason is why a bulk message was not delivered. It is one of the constants below.
 type UndeliveredReason string
 
 // Reasons for Undelivered.
 const (
 	Replaced UndeliveredReason = "replaced" // a newer estimate replaced it in the queue
 	LinkDown UndeliveredReason = "down"
-	Overflow UndeliveredReason = "full"     // too many non-replaceable estimates are queued
+	Overflow UndeliveredReason = "full"     // too many non-replaceable messages are queued
 	Refused  UndeliveredReason = "rejected" // the neighbour refused it, or it cannot be encoded
 )
 

@@ -58,7 +58,7 @@ func (l *link) run() {
 			return
 		}
 		readers.Go(func() { s.readControl(stream) })
-		s.writeEstimates(stream)
+		s.writeBulk(stream)
 		<-s.done
 		if s.wasUp() {
 			retry.Reset()
@@ -113,7 +113,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	stream.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
 	stream.SetWriteTimeout(l.mesh.host.Timing.Stall)
 	stream.AllowThrottle(s.done)
-	if d == outbound { // only the direction that carries estimates is limited
+	if d == outbound { // only the direction that carries bulk messages is limited
 		stream.LimitUpload()
 	} else {
 		stream.LimitDownload()

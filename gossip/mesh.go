@@ -169,7 +169,7 @@ func awaitGoodbyes(links []*link) {
 	}
 }
 
-// Stats holds the totals since Open and the current neighbours. Frame bytes are estimates and state transfers;
+// Stats holds the totals since Open and the current neighbours. Frame bytes are bulk messages and state transfers;
 // control bytes are all other packets.
 type Stats struct {
 	SentFrame, SentControl         int64

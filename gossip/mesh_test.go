@@ -163,7 +163,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 			t.Errorf("estimate %d has %d outcomes", seq, outcomes[seq])
 		}
 	}
-	if most := n - outboxEstimates; overflow < most-maxInFlight-maxQueuedEstimates-2 || overflow > most {
+	if most := n - outboxEstimates; overflow < most-maxInFlight-maxQueuedBulk-2 || overflow > most {
 		t.Errorf("%d of %d estimates overflowed", overflow, n)
 	}
 }

@@ -119,7 +119,7 @@ func (m *Mesh) onFrames(stream *transport.Stream, remote identity.Record) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	writer.Go(func() { s.writeControl(stream) })
-	s.readEstimates(stream)
+	s.readBulk(stream)
 }
 
 // wakeLink ends the back-off of the link to a peer, if there is one.

@@ -28,7 +28,7 @@ func TestOutboxKeepsOrder(t *testing.T) {
 	}
 	put(consensus.Intent{Round: 3}, false)
 	var estimates, rounds []uint64
-	for l, ok := o.takeEstimate(); ok; l, ok = o.takeEstimate() {
+	for l, ok := o.takeBulk(); ok; l, ok = o.takeBulk() {
 		estimates = append(estimates, l.seq)
 	}
 	for l, ok := o.takeMessage(); ok; l, ok = o.takeMessage() {
@@ -49,11 +49,11 @@ func TestOutboxWindow(t *testing.T) {
 		t.Errorf("dropped %+v, %s", dropped, reason)
 	}
 	for seq := uint64(1); seq <= maxInFlight; seq++ {
-		if l, ok := o.takeEstimate(); !ok || l.seq != seq {
+		if l, ok := o.takeBulk(); !ok || l.seq != seq {
 			t.Errorf("took %+v, want %d", l, seq)
 		}
 	}
-	if l, ok := o.takeEstimate(); ok {
+	if l, ok := o.takeBulk(); ok {
 		t.Errorf("took %+v beyond the window", l)
 	}
 	if _, ok := o.ack(99); ok {
@@ -62,7 +62,7 @@ func TestOutboxWindow(t *testing.T) {
 	if l, ok := o.ack(1); !ok || l.seq != 1 {
 		t.Errorf("acknowledged %+v", l)
 	}
-	if l, ok := o.takeEstimate(); !ok || l.seq != maxInFlight+1 {
+	if l, ok := o.takeBulk(); !ok || l.seq != maxInFlight+1 {
 		t.Errorf("took %+v", l)
 	}
 	o.put(newOutgoing(consensus.Intent{}, false))

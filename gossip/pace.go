@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // The flood limit lets a neighbour send at most maxRateRatio times as fast as this peer does. Beyond that only its
 // newest estimates are useful, and its outbox keeps those. The limit delays reads; it drops nothing.
+// It does not count the bytes of requested data.
 const (
 	maxRateRatio = 100.0
 	// minAllowedRate, in units per second, applies when this peer sends little, as during evaluation.
@@ -86,4 +90,39 @@ func (s *session) throttle(m *meter, bytes int) {
 		s.link.mesh.admission.ReportRate(s.link.id, "sends more than a hundred times as fast as this peer: reads are delayed")
 		s.sleep(wait)
 	}
+}
+
+// requests counts, by kind, the fragments with data that this peer has requested on a link and not yet received.
+type requests struct {
+	mu   sync.Mutex
+	open [protocol.FragmentPart + 1]int
+}
+
+// requestedBy maps the kind of a request to the kind of its reply.
+var requestedBy = map[protocol.FragmentKind]protocol.FragmentKind{
+	protocol.FragmentAccept: protocol.FragmentAsk,
+	protocol.FragmentAsk:    protocol.FragmentAnswer,
+	protocol.FragmentFetch:  protocol.FragmentPart,
+}
+
+// add records a sent message if it is a request. The count is capped, because some requests get no reply.
+func (r *requests) add(sent consensus.Message) {
+	f, _ := sent.(consensus.Fragment)
+	if reply, ok := requestedBy[f.Kind]; ok {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.open[reply] = min(r.open[reply]+1, protocol.MaxFragments)
+	}
+}
+
+// take closes a request that a received message answers, and reports whether there was one.
+func (r *requests) take(received consensus.Message) bool {
+	f, _ := received.(consensus.Fragment)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open[f.Kind] == 0 {
+		return false
+	}
+	r.open[f.Kind]--
+	return true
 }

@@ -4,37 +4,51 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/starling-ml/starling/consensus"
 )
 
 // Limits on the queued Inbound events of each neighbour.
 const (
-	maxQueuedEstimates = 4   // non-replaceable estimates
-	maxQueuedMessages  = 256 // other messages
+	maxQueuedBulk     = 4   // non-replaceable bulk messages
+	maxQueuedMessages = 256 // other messages
 )
 
+// maxQueuedBytes bounds the non-replaceable bulk messages of all neighbours together. A larger one is queued alone.
+const maxQueuedBytes = 16 << 20
+
 // eventQueue buffers events, in order, for the reader of Mesh.Events. A link reserves a slot before it adds a
-// message, so back-pressure affects only the neighbour that exhausts its quota.
+// message, so one neighbour cannot fill the queue.
 type eventQueue struct {
 	mu      sync.Mutex
 	changed *sync.Cond
 	items   []*item
 	keyed   map[any]*item
 	used    map[quota]int
+	bytes   *semaphore.Weighted // of maxQueuedBytes; granted in FIFO order
 	closed  bool
 }
 
-// quota identifies a neighbour's slots for estimates or for other messages.
+// quota identifies a neighbour's slots for bulk or for control messages.
 type quota struct {
-	peer     consensus.Peer
-	estimate bool
+	peer consensus.Peer
+	bulk bool
 }
 
 func (slot quota) limit() int {
-	if slot.estimate {
-		return maxQueuedEstimates
+	if slot.bulk {
+		return maxQueuedBulk
 	}
 	return maxQueuedMessages
+}
+
+// weight returns the part of maxQueuedBytes that an event in this slot occupies.
+func (slot quota) weight(in Inbound) int64 {
+	if !slot.bulk {
+		return 0
+	}
+	return int64(min(in.Bytes, maxQueuedBytes))
 }
 
 type item struct {
@@ -44,7 +58,7 @@ type item struct {
 }
 
 func newEventQueue() *eventQueue {
-	q := &eventQueue{keyed: map[any]*item{}, used: map[quota]int{}}
+	q := &eventQueue{keyed: map[any]*item{}, used: map[quota]int{}, bytes: semaphore.NewWeighted(maxQueuedBytes)}
 	q.changed = sync.NewCond(&q.mu)
 	return q
 }
@@ -141,6 +155,9 @@ func (q *eventQueue) next() (Event, bool) {
 		delete(q.keyed, it.key)
 	}
 	q.free(it.quota)
+	if in, ok := it.event.(Inbound); ok {
+		q.bytes.Release(it.quota.weight(in))
+	}
 	q.changed.Broadcast()
 	return it.event, true
 }

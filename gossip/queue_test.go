@@ -34,12 +34,12 @@ func TestQueueReplacesAndSeals(t *testing.T) {
 
 func TestQueueQuotaIsPerNeighbour(t *testing.T) {
 	q := newEventQueue()
-	full := quota{peer: "p", estimate: true}
-	for range maxQueuedEstimates {
+	full := quota{peer: "p", bulk: true}
+	for range maxQueuedBulk {
 		q.reserve(full)
 		q.putReserved(Delivered{}, full)
 	}
-	if !q.reserve(quota{peer: "p"}) || !q.reserve(quota{peer: "q", estimate: true}) {
+	if !q.reserve(quota{peer: "p"}) || !q.reserve(quota{peer: "q", bulk: true}) {
 		t.Error("closed")
 	}
 	passed := make(chan bool)

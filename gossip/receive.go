@@ -11,34 +11,42 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// readControl reads everything except estimates, from the stream that this peer opened.
+// readControl reads everything except bulk messages, from the stream that this peer opened.
 func (s *session) readControl(stream *transport.Stream) {
-	s.readLoop(stream, s.handleControl, s.penalise)
+	s.readLoop(stream, func(packet wire.Packet, bytes int) (bool, error) {
+		return false, s.handleControl(packet, bytes)
+	}, s.penalise)
 }
 
-// readEstimates reads the stream that the neighbour opened.
-func (s *session) readEstimates(stream *transport.Stream) {
-	in := estimateReader{session: s}
+// readBulk reads the stream that the neighbour opened.
+func (s *session) readBulk(stream *transport.Stream) {
+	in := bulkReader{session: s}
 	s.readLoop(stream, in.handle, in.refuse)
 }
 
 // readLoop passes each valid packet to handle, and each error that leaves the stream usable to invalid.
 // Any other error, or one that they return, ends the session.
 func (s *session) readLoop(
-	stream *transport.Stream, handle func(wire.Packet, int) error, invalid func(*wire.Error) error,
+	stream *transport.Stream,
+	handle func(wire.Packet, int) (requested bool, err error), invalid func(*wire.Error) error,
 ) {
 	received := newMeter(&s.link.mesh.sendRate)
 	for {
 		packet, n, err := stream.Receive()
-		s.throttle(received, n)
+		requested := false
 		if bad, ok := errors.AsType[*wire.Error](err); ok && !bad.Lost {
 			err = invalid(bad)
 		} else if err == nil {
-			err = handle(packet, n)
+			requested, err = handle(packet, n)
 		}
 		if err != nil {
 			s.fail(err)
 			return
+		}
+		if !requested {
+			s.throttle(received, n)
+		} else if !s.link.mesh.config.Fragments { // only the window bounds estimates, so their number is limited
+			s.throttle(received, 0)
 		}
 	}
 }
@@ -89,39 +97,43 @@ func (s *session) penalise(bad *wire.Error) error {
 	return nil
 }
 
-// estimateReader checks and acknowledges the estimates of one stream.
-type estimateReader struct {
+// bulkReader checks and acknowledges the bulk messages of one stream.
+type bulkReader struct {
 	session *session
-	last    uint64 // sequence number of the last accepted estimate
+	last    uint64 // sequence number of the last accepted message
 	started bool
 }
 
-// handle delivers and acknowledges an estimate unless it is a replay. A delta never replaces a queued estimate,
-// because it cannot be decoded without its base.
-func (in *estimateReader) handle(packet wire.Packet, bytes int) error {
+// handle delivers and acknowledges a bulk message unless it is a replay, and reports whether it was requested. An
+// acknowledgement requests the next estimate, as long as the reader of Events keeps up.
+//
+// A delta never replaces a queued estimate, because it cannot be decoded without its base. Nor does a large estimate:
+// it waits unacknowledged, so that the sender replaces its successors instead of sending them.
+func (in *bulkReader) handle(packet wire.Packet, bytes int) (requested bool, err error) {
 	frame, _ := packet.(wire.Frame)
-	e, ok := frame.Message.(consensus.Estimate)
-	if !ok {
-		return transport.Unexpected(packet)
+	seq, bulk := consensus.Bulk(frame.Message)
+	if !bulk {
+		return false, transport.Unexpected(packet)
 	}
-	event, seq := in.session.inbound(frame, bytes), e.Seq
 	if in.started && seq <= in.last {
-		return in.refuse(&wire.Error{
-			Reason: wire.Replay, Seq: seq, Detail: fmt.Sprintf("estimate %d came after %d", seq, in.last),
+		return false, in.refuse(&wire.Error{
+			Reason: wire.Replay, Seq: seq, Detail: fmt.Sprintf("message %d came after %d", seq, in.last),
 		})
 	}
 	in.last, in.started = seq, true
-	if frame.Replace && e.Base == 0 {
-		in.session.deliverLatest(event)
+	s, event := in.session, in.session.inbound(frame, bytes)
+	if e, estimate := frame.Message.(consensus.Estimate); estimate && frame.Replace && e.Base == 0 && bytes < windowBytes {
+		requested = !s.deliverLatest(event)
 	} else {
-		in.session.deliver(event, true)
+		requested = estimate || s.requests.take(frame.Message)
+		s.deliver(event, true)
 	}
-	in.session.reply(wire.Ack{Seq: seq})
-	return nil
+	s.reply(wire.Ack{Seq: seq})
+	return requested, nil
 }
 
-// refuse penalises an invalid estimate and sends a negative acknowledgement.
-func (in *estimateReader) refuse(bad *wire.Error) error {
+// refuse penalises an invalid message and sends a negative acknowledgement.
+func (in *bulkReader) refuse(bad *wire.Error) error {
 	if err := in.session.penalise(bad); err != nil {
 		return err
 	}
@@ -129,17 +141,22 @@ func (in *estimateReader) refuse(bad *wire.Error) error {
 	return nil
 }
 
-// deliver queues a message for the reader of Events, blocking while the neighbour's quota is exhausted.
-func (s *session) deliver(event Inbound, estimate bool) {
-	slot := quota{peer: event.From, estimate: estimate}
+// deliver queues a message for the reader of Events, blocking while the queue has no room for it.
+func (s *session) deliver(event Inbound, bulk bool) {
+	slot := quota{peer: event.From, bulk: bulk}
 	if !s.awaitUp() || !s.link.mesh.queue.reserve(slot) {
 		return
 	}
-	queue := s.link.mesh.queue
+	queue, weight := s.link.mesh.queue, slot.weight(event)
+	if bulk && queue.bytes.Acquire(s.link.ctx, weight) != nil {
+		queue.release(slot)
+		return
+	}
 	if !s.link.ifUp(s, func() {
 		queue.seal(latestEstimate(event.From))
 		queue.putReserved(event, slot)
 	}) {
+		queue.bytes.Release(weight)
 		queue.release(slot)
 	}
 }
@@ -148,14 +165,15 @@ func (s *session) deliver(event Inbound, estimate bool) {
 type latestEstimate consensus.Peer
 
 // deliverLatest queues an estimate, replacing an older one that is still queued.
-func (s *session) deliverLatest(event Inbound) {
+func (s *session) deliverLatest(event Inbound) (replaced bool) {
 	if !s.awaitUp() {
-		return
+		return false
 	}
 	s.link.ifUp(s, func() {
-		stale := s.link.mesh.queue.replace(latestEstimate(event.From), func(Event) Event { return event })
-		if stale {
+		replaced = s.link.mesh.queue.replace(latestEstimate(event.From), func(Event) Event { return event })
+		if replaced {
 			s.link.mesh.staleReceived.Add(1)
 		}
 	})
+	return replaced
 }

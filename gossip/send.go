@@ -4,21 +4,20 @@ import (
 	"errors"
 	"time"
 
-	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
-// writeEstimates sends the estimates of the outbox until the session ends.
-func (s *session) writeEstimates(stream *transport.Stream) {
+// writeBulk sends the bulk messages of the outbox until the session ends.
+func (s *session) writeBulk(stream *transport.Stream) {
 	sent := newMeter(&s.link.mesh.sendRate)
 	for {
 		select {
 		case <-s.done:
 			return
-		case <-s.outbox.estimates.ready:
+		case <-s.outbox.bulk.ready:
 		}
-		if err := s.flush(stream, s.outbox.takeEstimate, sent); err != nil {
+		if err := s.flush(stream, s.outbox.takeBulk, sent); err != nil {
 			s.fail(err)
 			return
 		}
@@ -37,7 +36,7 @@ func (s *session) writeControl(stream *transport.Stream) {
 			return
 		case <-s.link.mesh.leaving:
 			if s.flush(stream, s.outbox.takeMessage, sent) == nil {
-				s.awaitEstimates(stream)
+				s.awaitAcks(stream)
 				s.sendBye(stream)
 			}
 			return
@@ -69,6 +68,7 @@ func (s *session) flush(stream *transport.Stream, take func() (outgoing, bool), 
 		if !ok {
 			return nil
 		}
+		s.requests.add(out.message)
 		n, err := stream.SendSized(out.frame())
 		sent.send(n, time.Now())
 		if unsendable, ok := errors.AsType[*wire.Error](err); ok {
@@ -84,12 +84,12 @@ func (s *session) flush(stream *transport.Stream, take func() (outgoing, bool), 
 // onEncodeError reports a message that could not be encoded. Nothing was written, so the stream stays usable.
 func (s *session) onEncodeError(out outgoing, err *wire.Error) {
 	s.link.mesh.admission.Reject(s.link.id, err.Reason, "cannot send: "+err.Detail, 1)
-	if out.isEstimate() {
+	if out.bulk {
 		s.onAck(out.seq, err.Reason)
 	}
 }
 
-// onAck emits Delivered for an in-flight estimate, or Undelivered if reason is set.
+// onAck emits Delivered for an in-flight message, or Undelivered if reason is set.
 func (s *session) onAck(seq uint64, reason wire.Reason) {
 	s.link.ifUp(s, func() {
 		out, ok := s.outbox.ack(seq)
@@ -101,8 +101,7 @@ func (s *session) onAck(seq uint64, reason wire.Reason) {
 			queue.put(Undelivered{To: to, Seq: seq, Reason: Refused})
 			return
 		}
-		size := s.link.mesh.host.Format.SizeOf(out.message.(consensus.Estimate))
-		queue.put(Delivered{To: to, Seq: seq, Bytes: size, Took: time.Since(out.queued)})
+		queue.put(Delivered{To: to, Seq: seq, Bytes: out.bytes, Took: time.Since(out.queued)})
 	})
 }
 
@@ -115,8 +114,8 @@ func (s *session) ping(stream *transport.Stream) error {
 // byeTimeout bounds how long a goodbye delays Close.
 const byeTimeout = 500 * time.Millisecond
 
-// awaitEstimates waits briefly for outstanding acknowledgements, because a goodbye would overtake the estimates.
-func (s *session) awaitEstimates(stream *transport.Stream) {
+// awaitAcks waits briefly for outstanding acknowledgements, because a goodbye would overtake bulk messages.
+func (s *session) awaitAcks(stream *transport.Stream) {
 	timeout := time.After(byeTimeout / 2)
 	for !s.outbox.empty() {
 		select {

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// direction identifies one of a session's two streams. Each peer sends estimates on the stream that it opened and
+// direction identifies one of a session's two streams. Each peer sends bulk messages on the stream that it opened and
 // control packets on the other, so control packets never wait behind a model.
 type direction int
 
@@ -24,9 +24,10 @@ const (
 // session is one connected period of a link. It starts with the first stream, is up once both are open, and ends
 // when either fails.
 type session struct {
-	link   *link
-	remote identity.Record // from the neighbour's hello
-	outbox *outbox
+	link     *link
+	remote   identity.Record // from the neighbour's hello
+	outbox   *outbox
+	requests requests
 
 	up, done chan struct{}
 	streams  [2]*transport.Stream // by direction; guarded by link.mu
@@ -38,7 +39,7 @@ type session struct {
 	replies chan wire.Packet // acknowledgements, pongs and refusals, for writeControl
 }
 
-// maxQueuedReplies exceeds what an honest neighbour has outstanding. Beyond it, the reader blocks.
+// maxQueuedReplies bounds the replies that wait for writeControl. Beyond it, the reader blocks.
 const maxQueuedReplies = 16
 
 func newSession(l *link, remote identity.Record) *session {

@@ -2,9 +2,12 @@ package tidy
 
 var gossipRules = map[string]importRule{
 	"gossip": {
-		may:    []string{"consensus", "wire", "gossip/internal/..."},
-		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate"},
-		why:    "the network carries messages and does not know what a model is",
+		may: []string{"consensus", "consensus/protocol", "wire", "gossip/internal/..."},
+		others: []string{
+			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
+			"golang.org/x/sync/semaphore",
+		},
+		why: "the network carries messages and does not know what a model is",
 	},
 	"gossip/internal/transport": {
 		may: []string{"consensus", "wire", "internal/seed"},

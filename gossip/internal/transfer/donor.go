@@ -121,6 +121,9 @@ func (s *Service) busyDelay() time.Duration { return 5 * s.host.Timing.RetryMin 
 
 // snapshots returns the snapshots of rounds later than after, newest first.
 func (s *Service) snapshots(after uint64) []consensus.Snapshot {
+	if s.host.Format.Fragments {
+		return nil
+	}
 	held := s.config.Snapshots()
 	held = slices.DeleteFunc(slices.Clone(held), func(snap consensus.Snapshot) bool { return snap.Round <= after })
 	slices.SortStableFunc(held, func(a, b consensus.Snapshot) int {

@@ -99,6 +99,9 @@ func (src *source) open(ctx context.Context, s *Service, after uint64) error {
 			return err
 		}
 		src.offer, err = transport.Expect[wire.Offer](src.stream)
+		if s.host.Format.Fragments { // no honest peer has a snapshot, now or later
+			src.offer = wire.Offer{}
+		}
 		return err
 	})
 }

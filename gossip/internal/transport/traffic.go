@@ -22,12 +22,12 @@ func (t *Traffic) add(packet wire.Packet, bytes int) {
 	}
 }
 
-// HasParams reports whether a packet is an estimate or a range of one.
+// HasParams reports whether a packet is an estimate, a range of one, or a fragment with data.
 func HasParams(packet wire.Packet) bool {
 	frame, _ := packet.(wire.Frame)
-	_, isEstimate := frame.Message.(consensus.Estimate)
+	_, bulk := consensus.Bulk(frame.Message)
 	_, isRange := packet.(wire.Range)
-	return isEstimate || isRange
+	return bulk || isRange
 }
 
 // Activity records the bytes of one or more streams, and when the last one arrived.
