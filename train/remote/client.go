@@ -2,8 +2,11 @@ package remote
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -20,14 +23,18 @@ type Client struct {
 	// State and Restore carry what the loop needs to continue; nil: nothing.
 	State   func() []byte
 	Restore func(state []byte)
+	// StateReader and RestoreFrom replace State and Restore for a state that is too large to copy.
+	StateReader func() (state io.Reader, size int64)
+	RestoreFrom func(state io.Reader, size int64)
 
-	conn    net.Conn
-	in      *bufio.Reader
-	mode    string
-	layout  tensor.Layout
-	memory  *memory
-	stopped bool
-	own     []byte // the parameters, unless they live in the memory
+	conn     net.Conn
+	in       *bufio.Reader
+	mode     string
+	layout   tensor.Layout
+	memory   *memory
+	stopped  bool
+	finished bool   // the last turn is over
+	own      []byte // the parameters, unless they live in the memory
 }
 
 // Answer is what a turn came to.
@@ -42,14 +49,18 @@ const (
 
 // Attach connects to the agent at a socket. parameters is Shared, Copied or Sent.
 func Attach(socket, parameters string, model []tensor.Spec) (*Client, error) {
+	return dial(socket, Message{
+		Kind: "attach", Version: Version, Parameters: parameters, Tensors: model, InPlace: true,
+		Software: "starling-go", PID: os.Getpid(),
+	})
+}
+
+func dial(socket string, hello Message) (*Client, error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
 		return nil, fmt.Errorf("reach the agent: %w", err)
 	}
-	c := &Client{conn: conn, in: bufio.NewReader(conn), mode: parameters, layout: tensor.NewLayout(model)}
-	hello := Message{
-		Kind: "attach", Version: Version, Parameters: parameters, Tensors: model, Software: "starling-go", PID: os.Getpid(),
-	}
+	c := &Client{conn: conn, in: bufio.NewReader(conn), mode: hello.Parameters, layout: tensor.NewLayout(hello.Tensors)}
 	if err = hello.Write(conn); err == nil {
 		c.Welcome, err = c.read()
 	}
@@ -65,12 +76,15 @@ func Attach(socket, parameters string, model []tensor.Spec) (*Client, error) {
 // settle makes room for the parameters as the agent said.
 func (c *Client) settle() error {
 	w := c.Welcome
-	if w.Kind != "welcome" || len(w.Offsets) != len(c.layout.Specs) {
+	whole := !w.InPlace || c.mode == Shared
+	if w.Kind != "welcome" || whole && len(w.Offsets) != len(c.layout.Specs) {
 		return fmt.Errorf("the agent answered attach with %s", w.Kind)
 	}
-	c.layout.Offsets, c.layout.Bytes = w.Offsets, w.Bytes
+	if whole {
+		c.layout.Offsets, c.layout.Bytes = w.Offsets, w.Bytes
+	}
 	if c.mode != Shared {
-		c.own = make([]byte, w.Bytes)
+		c.own = make([]byte, c.layout.Bytes)
 	}
 	if c.mode == Sent {
 		return nil
@@ -97,7 +111,22 @@ func (c *Client) Turn(steps int, loss float64) (Answer, error) {
 	if steps == 0 {
 		m.Blob = c.give()
 	}
-	if err := m.Write(c.conn); err != nil {
+	return c.turn(m)
+}
+
+// Finish takes the last turn of a client that trains in place, after which its tensors hold the final average. It
+// does nothing for other clients. Bye calls it if training is done.
+func (c *Client) Finish() error {
+	if !c.Welcome.InPlace || c.stopped || c.finished {
+		return nil
+	}
+	c.finished = true
+	_, err := c.turn(Message{Kind: "step", Steps: new(int), Last: true})
+	return err
+}
+
+func (c *Client) turn(step Message) (Answer, error) {
+	if err := step.Write(c.conn); err != nil {
 		return "", err
 	}
 	for {
@@ -112,9 +141,11 @@ func (c *Client) Turn(steps int, loss float64) (Answer, error) {
 		case "give":
 			err = Message{Kind: "given", Blob: c.give()}.Write(c.conn)
 		case "save":
-			err = Message{Kind: "state", Blob: c.state()}.Write(c.conn)
+			err = c.writeWithState(Message{Kind: "state"})
+		case "read", "write":
+			err = c.transfer(m)
 		case "restore":
-			if c.Restore != nil {
+			if c.Restore != nil && c.RestoreFrom == nil {
 				c.Restore(m.Blob)
 			}
 		default:
@@ -126,8 +157,38 @@ func (c *Client) Turn(steps int, loss float64) (Answer, error) {
 	}
 }
 
+// transfer answers a read or write message.
+func (c *Client) transfer(m Message) error {
+	answer, slot := Message{Kind: "taken"}, m.Blob
+	if m.Kind == "read" {
+		answer.Kind = "given"
+	}
+	if c.memory != nil {
+		slot = c.memory.buffer
+	} else if m.Kind == "read" {
+		slot = make([]byte, max(0, min(m.Bytes, c.Welcome.Bytes)))
+		answer.Blob = slot
+	}
+	for _, s := range m.Spans {
+		if min(s.Tensor, s.Start, s.Count) < 0 || s.Tensor >= len(c.layout.Specs) ||
+			s.Count > c.layout.Specs[s.Tensor].Size()-s.Start ||
+			s.At < 0 || max(s.At, c.layout.End(s)) > int64(len(slot)) {
+			return fmt.Errorf("the agent sent %s with the span %+v, which is outside the model or the slot", m.Kind, s)
+		}
+		to, from := slot[s.At:c.layout.End(s)], c.Tensor(s.Tensor)[s.Start*c.layout.Specs[s.Tensor].Type.Size():]
+		if m.Kind == "write" {
+			to, from = from, to
+		}
+		copy(to, from)
+	}
+	return answer.Write(c.conn)
+}
+
 // give brings the parameters to the agent, and returns those that must be sent.
 func (c *Client) give() []byte {
+	if c.Welcome.InPlace {
+		return nil
+	}
 	switch c.mode {
 	case Sent:
 		return c.own
@@ -145,7 +206,7 @@ func (c *Client) answered(m Message) Answer {
 		}
 	}
 	c.stopped = m.Kind == "stop"
-	if m.Kind != "go" {
+	if m.Kind != "go" && !c.Welcome.InPlace {
 		switch c.mode {
 		case Sent:
 			copy(c.own, m.Blob)
@@ -164,21 +225,31 @@ func (c *Client) Log(values map[string]float64) error {
 // Bye ends the connection; done says that the loop has trained all that it wanted. After Stop the agent does not
 // listen any more.
 func (c *Client) Bye(done bool, why string) error {
+	if done {
+		if err := c.Finish(); err != nil {
+			return errors.Join(err, c.Close())
+		}
+	}
 	if c.stopped {
 		return c.Close()
 	}
-	bye := Message{Kind: "bye", Done: done, Why: why, Given: done && c.mode != Shared, Blob: c.state()}
+	bye := Message{Kind: "bye", Done: done, Why: why, Given: done && c.mode != Shared && !c.Welcome.InPlace}
 	if bye.Given {
-		bye.Blob = slices.Concat(c.give(), bye.Blob)
+		bye.Blob = c.give()
 	}
-	return errors.Join(bye.Write(c.conn), c.Close())
+	return errors.Join(c.writeWithState(bye), c.Close())
 }
 
-func (c *Client) state() []byte {
-	if c.State == nil {
-		return nil
+// writeWithState writes a message with the state appended to its blob.
+func (c *Client) writeWithState(m Message) error {
+	if c.StateReader != nil {
+		state, size := c.StateReader()
+		return m.writeFrom(c.conn, io.MultiReader(bytes.NewReader(m.Blob), state), int64(len(m.Blob))+size)
 	}
-	return c.State()
+	if c.State != nil {
+		m.Blob = slices.Concat(m.Blob, c.State())
+	}
+	return m.Write(c.conn)
 }
 
 // Drop breaks the connection from any goroutine, as the end of the process would; Close must follow.
@@ -194,7 +265,14 @@ func (c *Client) Close() error {
 }
 
 func (c *Client) read() (Message, error) {
-	m, err := Read(c.in, max(maxState, c.layout.Bytes))
+	m, size, err := readHead(c.in, math.MaxInt64)
+	if err == nil && m.Kind == "restore" && c.RestoreFrom != nil {
+		state := &io.LimitedReader{R: c.in, N: size}
+		c.RestoreFrom(state, size)
+		err = copyBlob(io.Discard, c.in, state.N)
+	} else if err == nil {
+		err = m.readRest(c.in, size, max(maxState, c.layout.Bytes))
+	}
 	if err == nil && m.Kind == "error" {
 		err = &Error{Code: m.Code, Text: m.Text}
 	}

@@ -3,6 +3,7 @@ package remote
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"net"
 	"os"
@@ -25,6 +26,12 @@ type Config struct {
 	Log func(values map[string]float64)
 	// Say tells people about trainers that were refused.
 	Say func(format string, args ...any)
+	// InPlace reports whether a model with that many parameters is trained in place, through Trainer.Open and Commit.
+	// It is called in another goroutine. Nil means never.
+	InPlace func(params int) bool
+	// Spool is a directory for the state that the trainer of such a model sends with its Bye. If it is empty, that
+	// state is held in memory.
+	Spool string
 }
 
 // Door is a socket at which one trainer at a time attaches.
@@ -198,7 +205,10 @@ func (d *Door) welcome(t *Trainer) error {
 	go t.link.listen()
 	welcome := Message{
 		Kind: "welcome", Run: d.config.Run, Peer: d.config.Peer, Name: d.config.Name, Seed: d.config.Seed,
-		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path,
+		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
+	}
+	if t.slot != nil {
+		welcome.Bytes, welcome.Offsets = slotBytes, nil
 	}
 	if err := t.link.send(welcome); err != nil {
 		return t.link.end(err)
@@ -211,7 +221,7 @@ func (d *Door) welcome(t *Trainer) error {
 
 // begin takes note of what a trainer starts from.
 func (t *Trainer) begin() error {
-	if t.hello.Parameters == Sent && !t.fresh {
+	if t.hello.Parameters == Sent && !t.fresh && !t.inPlace {
 		return t.link.end(refuse(CodeMessage, "the first step has no parameters: %d bytes are wanted", t.layout.Bytes))
 	}
 	t.fresh = true
@@ -238,14 +248,32 @@ func (d *Door) admit(t *Trainer) error {
 	}
 	t.layout = tensor.NewLayout(m.Tensors)
 	t.link.limit = maxState + t.layout.Bytes // a goodbye may have both
-	if m.Parameters == Sent {
-		t.memory = &memory{buffer: make([]byte, t.layout.Bytes)}
+	t.window = tensor.NewWindow(t.layout, d.config.Seed^uint64(crc32.ChecksumIEEE([]byte(d.config.Peer))))
+	if d.config.InPlace != nil && d.config.InPlace(t.layout.Params) {
+		t.inPlace, t.link.spool = m.InPlace, d.config.Spool
+	}
+	return d.allocate(t)
+}
+
+// allocate makes the memory of a trainer: a buffer for the model, or a slot.
+func (d *Door) allocate(t *Trainer) error {
+	size := t.layout.Bytes
+	if t.inPlace && t.hello.Parameters != Shared {
+		size, t.slot = slotBytes, &slot{link: t.link, layout: t.layout}
+	}
+	if t.hello.Parameters == Sent {
+		if t.slot == nil {
+			t.link.sentBytes = size
+		}
+		t.memory = &memory{buffer: make([]byte, t.link.sentBytes)}
 		return nil
 	}
-	folder := folderOf(d.config.Memory)
 	var err error
-	if t.memory, err = newMemory(folder, t.layout.Bytes, d.closed); err != nil {
+	if t.memory, err = newMemory(folderOf(d.config.Memory), size, d.closed); err != nil {
 		return refuse(CodeMemory, "no room to share parameters: %v: free some, or set worker.memory to another folder", err)
+	}
+	if t.slot != nil {
+		t.slot.shared = t.memory.buffer
 	}
 	return nil
 }

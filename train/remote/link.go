@@ -3,6 +3,7 @@ package remote
 import (
 	"bufio"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,22 +21,33 @@ type link struct {
 	once     sync.Once
 	err      error // why it ended; read it after messages was closed
 
-	mu    sync.Mutex
-	turn  bool      // it is the agent's
-	lent  int       // steps that are answered here, without asking the agent
-	ahead Step      // those that were
-	last  Place     // told with them
-	began time.Time // of the trainer's turn
+	sink      atomic.Pointer[sink] // for the blob of the expected answer
+	spool     string               // directory for the state of a bye; empty: it stays in memory
+	sentBytes int64                // of the parameters that may precede that state
+	spooled   *os.File             // that state; it belongs to the goroutine that calls next
+	stopped   atomic.Bool          // the client was sent stop, so its state is not needed
+
+	mu        sync.Mutex
+	streaming bool      // a message is being written without the lock
+	turn      bool      // it is the agent's
+	lent      int       // steps that are answered here, without asking the agent
+	ahead     Step      // those that were
+	last      Place     // told with them
+	began     time.Time // of the trainer's turn
 }
 
 // Step is what a trainer did since the agent's last turn.
 type Step struct {
 	Steps int
 	Loss  *float64 // of the last batch; nil: it did not say, or it was not finite
+	// Last means that the loop has ended normally. The agent may use this turn like any other and ends it with Finish,
+	// or with Go, after which the client says goodbye. Only clients that train in place have a last turn.
+	Last bool
 }
 
 func (s *Step) add(other Step) {
 	s.Steps += other.Steps
+	s.Last = other.Last
 	if other.Loss != nil {
 		s.Loss = other.Loss
 	}
@@ -56,7 +68,7 @@ func (l *link) listen() {
 	defer close(l.messages)
 	go l.remind()
 	for {
-		m, err := Read(l.in, l.limit)
+		m, err := l.read()
 		if err == nil {
 			err = l.take(m)
 		}
@@ -78,6 +90,7 @@ func (l *link) take(m Message) error {
 		select {
 		case l.messages <- m:
 		case <-l.ended:
+			_ = discard(m.spooled)
 		}
 		<-l.ended
 		return l.err
@@ -101,7 +114,7 @@ func (l *link) stepped(m Message) (answered bool, err error) {
 	if l.turn {
 		return false, refuse(CodeMessage, "step in the agent's turn: wait for go, changed or stop")
 	}
-	if l.lent == 0 {
+	if l.lent == 0 || m.Last {
 		l.turn = true
 		return false, nil
 	}
@@ -115,7 +128,7 @@ func (l *link) stepped(m Message) (answered bool, err error) {
 
 // step reads what a step message tells.
 func (m Message) step() Step {
-	s := Step{Steps: 1, Loss: m.Loss}
+	s := Step{Steps: 1, Loss: m.Loss, Last: m.Last}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)
 	}
@@ -164,7 +177,8 @@ func (l *link) next() (Message, Step, error) {
 
 // leave ends the link after a goodbye, and returns that.
 func (l *link) leave(m Message) error {
-	bye := &Bye{Done: m.Done, Why: m.Why, State: m.Blob}
+	bye := &Bye{Done: m.Done, Why: m.Why, State: m.Blob, Spooled: m.spooled != nil}
+	l.spooled = m.spooled
 	_ = l.end(bye)
 	return bye
 }
@@ -190,8 +204,8 @@ func (l *link) over() bool {
 }
 
 // ask sends a request and returns the blob of the answer.
-func (l *link) ask(request, answer string) ([]byte, error) {
-	if err := l.send(Message{Kind: request}); err != nil {
+func (l *link) ask(request Message, answer string) ([]byte, error) {
+	if err := l.send(request); err != nil {
 		return nil, err
 	}
 	m, open := <-l.messages
@@ -202,7 +216,7 @@ func (l *link) ask(request, answer string) ([]byte, error) {
 		return nil, l.leave(m)
 	}
 	if m.Kind != answer {
-		return nil, l.end(refuse(CodeMessage, "%.20q in answer to %s: send %s", m.Kind, request, answer))
+		return nil, l.end(refuse(CodeMessage, "%.20q in answer to %s: send %s", m.Kind, request.Kind, answer))
 	}
 	return m.Blob, nil
 }
@@ -218,7 +232,7 @@ func (l *link) remind() {
 		case <-tick.C:
 		}
 		l.mu.Lock()
-		if l.turn {
+		if l.turn && !l.streaming {
 			_ = Message{Kind: "wait", Why: "mixing with neighbours"}.Write(l.conn) // a broken link is noticed by its reader
 		}
 		l.mu.Unlock()
@@ -244,6 +258,8 @@ type Bye struct {
 	Done  bool // it has trained all that it wanted
 	Why   string
 	State []byte // as State returns it; nil: it has left none
+	// Spooled means that the state is in Config.Spool instead of State. Trainer.SaveState reads it, until Release.
+	Spooled bool
 }
 
 // Error implements error.

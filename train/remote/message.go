@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -47,6 +48,10 @@ type Message struct {
 	Offsets []int64 `json:"offsets,omitempty"`
 	Path    string  `json:"path,omitempty"`
 
+	InPlace bool          `json:"in_place,omitempty"` // attach: the client supports it; welcome: it is in use
+	Last    bool          `json:"last,omitempty"`
+	Spans   []tensor.Span `json:"spans,omitempty"`
+
 	*Place
 
 	Why  string `json:"why,omitempty"`
@@ -54,6 +59,8 @@ type Message struct {
 	Text string `json:"text,omitempty"`
 
 	Blob []byte `json:"-"`
+
+	spooled *os.File // the state of a bye, if it is not in Blob
 }
 
 // Place is where a peer stands in its run, and what it trains on.
@@ -103,44 +110,82 @@ func refuse(code Code, format string, args ...any) *Error {
 
 // Write writes a message.
 func (m Message) Write(out io.Writer) error {
+	err := m.writeHead(out, int64(len(m.Blob)))
+	if err == nil && len(m.Blob) > 0 {
+		_, err = out.Write(m.Blob)
+	}
+	return err
+}
+
+// writeFrom writes a message whose blob is the next size bytes of r.
+func (m Message) writeFrom(out io.Writer, r io.Reader, size int64) error {
+	if size < 0 {
+		return fmt.Errorf("%s with a blob of %d bytes", m.Kind, size)
+	}
+	if err := m.writeHead(out, size); err != nil {
+		return err
+	}
+	return copyBlob(out, r, size)
+}
+
+// writeHead writes all that precedes a blob of the given size.
+func (m Message) writeHead(out io.Writer, size int64) error {
 	body, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
 	frame := make([]byte, header, header+len(body))
 	binary.LittleEndian.PutUint32(frame, uint32(len(body)))
-	binary.LittleEndian.PutUint64(frame[4:], uint64(len(m.Blob)))
-	if _, err = out.Write(append(frame, body...)); err == nil && len(m.Blob) > 0 {
-		_, err = out.Write(m.Blob)
-	}
+	binary.LittleEndian.PutUint64(frame[4:], uint64(size))
+	_, err = out.Write(append(frame, body...))
 	return err
 }
 
 // Read reads a message whose blob is not longer than a limit. Memory grows with the bytes that arrive; a
 // claimed length allocates nothing. The error is io.EOF when there is no other message.
 func Read(in io.Reader, limit int64) (Message, error) {
+	m, size, err := readHead(in, limit)
+	if err == nil {
+		err = m.readRest(in, size, limit)
+	}
+	return m, err
+}
+
+// readHead reads a message up to its blob, and returns the size of that.
+func readHead(in io.Reader, limit int64) (Message, int64, error) {
 	var m Message
 	var lengths [header]byte
 	if _, err := io.ReadFull(in, lengths[:]); err != nil {
-		return m, err
+		return m, 0, err
 	}
 	body, blob := binary.LittleEndian.Uint32(lengths[:]), binary.LittleEndian.Uint64(lengths[4:])
 	if body > maxBody {
-		return m, refuse(CodeMessage, "a message of %d bytes: at most %d", body, maxBody)
+		return m, 0, refuse(CodeMessage, "a message of %d bytes: at most %d", body, maxBody)
 	}
 	text := make([]byte, body)
 	if _, err := io.ReadFull(in, text); err != nil {
-		return m, short(err)
+		return m, 0, short(err)
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
-		return m, refuse(CodeMessage, "a message that does not parse: %v", err)
+		return m, 0, refuse(CodeMessage, "a message that does not parse: %v", err)
 	}
-	if blob > uint64(limit) {
-		return m, refuse(CodeMessage, "%s with a blob of %d bytes: at most %d", m.Kind, blob, limit)
+	return m, int64(blob), m.checkBlob(blob, limit)
+}
+
+func (m Message) checkBlob(size uint64, limit int64) error {
+	if size > uint64(limit) {
+		return refuse(CodeMessage, "%s with a blob of %d bytes: at most %d", m.Kind, size, limit)
 	}
-	var err error
-	m.Blob, err = readBlob(in, int64(blob))
-	return m, err
+	return nil
+}
+
+// readRest reads the blob that follows the head.
+func (m *Message) readRest(in io.Reader, size, limit int64) error {
+	err := m.checkBlob(uint64(size), limit)
+	if err == nil {
+		m.Blob, err = readBlob(in, size)
+	}
+	return err
 }
 
 // readBlob reads some bytes, with room for at most a megabyte more than has arrived twice over.

@@ -33,6 +33,13 @@ type Trainer struct {
 	changed bool      // the buffer was written in this turn
 	left    bool      // it is gone, and the buffer holds what it had
 	told    *Data
+
+	inPlace bool  // both sides use the in-place extension of the protocol
+	slot    *slot // nil if the memory holds the whole model
+	window  *tensor.Window
+	opened  [2]int        // the range of the last Open
+	spans   []tensor.Span // of that range
+	written []tensor.Span // in this turn, if inPlace
 }
 
 // Model returns the tensors that the trainer declared.
@@ -55,13 +62,14 @@ func (t *Trainer) String() string {
 func (t *Trainer) Next() (Step, error) {
 	m, done, err := t.link.next()
 	if m.Kind == "bye" {
-		t.left = m.Done && (t.hello.Parameters == Shared || m.Given && t.unpack(err))
+		t.left = m.Done && (t.hello.Parameters == Shared || m.Given && t.slot == nil && t.unpack(err))
 		t.fresh = t.left
 	}
 	if err != nil {
 		return done, t.explain(err)
 	}
 	t.fresh, t.changed = t.hello.Parameters == Shared, false
+	t.opened, t.written = [2]int{}, t.written[:0]
 	return done, t.receive(m.Blob)
 }
 
@@ -88,6 +96,8 @@ func (t *Trainer) Left() bool { return t.left }
 func (t *Trainer) receive(blob []byte) error {
 	switch {
 	case len(blob) == 0 && t.fresh:
+	case t.slot != nil && len(blob) > 0:
+		return t.link.end(refuse(CodeMessage, "step with a blob of %d bytes: wait for read", len(blob)))
 	case t.hello.Parameters != Sent:
 		if len(blob) > 0 {
 			return t.link.end(refuse(CodeMessage, "parameters of %d bytes in a message: they belong in %s",
@@ -107,7 +117,7 @@ func (t *Trainer) fetch() error {
 	if t.fresh {
 		return nil
 	}
-	blob, err := t.link.ask("give", "given")
+	blob, err := t.link.ask(Message{Kind: "give"}, "given")
 	if err != nil {
 		return t.explain(err)
 	}
@@ -121,6 +131,13 @@ func (t *Trainer) fetch() error {
 
 // Params returns a copy of the parameters.
 func (t *Trainer) Params() ([]float32, error) {
+	if t.inPlace {
+		params := make([]float32, t.layout.Params)
+		return params, t.eachRange(func(lo int, x []float32) bool {
+			copy(params[lo:], x)
+			return false
+		})
+	}
 	if err := t.fetch(); err != nil {
 		return nil, err
 	}
@@ -144,6 +161,9 @@ func (t *Trainer) Initial() ([]float32, error) {
 
 // SetParams replaces the parameters. Nobody may write params afterwards.
 func (t *Trainer) SetParams(params []float32) error {
+	if t.inPlace {
+		return t.eachRange(func(lo int, x []float32) bool { return copy(x, params[lo:]) > 0 })
+	}
 	if !t.fresh { // tensors that are kept, and counters, are written back as they are
 		if err := t.fetch(); err != nil {
 			return err
@@ -156,6 +176,14 @@ func (t *Trainer) SetParams(params []float32) error {
 
 // Move adds the way from one vector to another to the parameters.
 func (t *Trainer) Move(from, to []float32) error {
+	if t.inPlace {
+		return t.eachRange(func(lo int, x []float32) bool {
+			for i := range x {
+				x[i] += to[lo+i] - from[lo+i]
+			}
+			return true
+		})
+	}
 	if err := t.fetch(); err != nil {
 		return err
 	}
@@ -172,27 +200,9 @@ func (t *Trainer) Move(from, to []float32) error {
 	return t.SetParams(params)
 }
 
-// Kept returns the tensors that stay at this peer.
-func (t *Trainer) Kept() ([]byte, error) {
-	if err := t.fetch(); err != nil {
-		return nil, err
-	}
-	return t.layout.Kept(t.memory.buffer), nil
-}
-
-// SetKept writes back what Kept returned.
-func (t *Trainer) SetKept(kept []byte) error {
-	if err := t.fetch(); err != nil {
-		return err
-	}
-	t.layout.SetKept(t.memory.buffer, kept)
-	t.changed = true
-	return nil
-}
-
 // State returns what the trainer needs to continue.
 func (t *Trainer) State() ([]byte, error) {
-	state, err := t.link.ask("save", "state")
+	state, err := t.link.ask(Message{Kind: "save"}, "state")
 	return state, t.explain(err)
 }
 
@@ -214,6 +224,18 @@ func (t *Trainer) Stop(p Place, params []float32, why string) error {
 	if err := t.SetParams(params); err != nil {
 		return err
 	}
+	return t.Finish(p, why)
+}
+
+// Finish tells the trainer that the run is over and that its parameters are final.
+func (t *Trainer) Finish(p Place, why string) error {
+	if !t.inPlace { // such a client loads the whole buffer on stop
+		if err := t.fetch(); err != nil {
+			return err
+		}
+		t.changed = true
+	}
+	t.link.stopped.Store(true)
 	m := t.answer("stop", p)
 	m.Why = why
 	return t.explain(t.link.lend(m, 0))
@@ -221,11 +243,11 @@ func (t *Trainer) Stop(p Place, params []float32, why string) error {
 
 // answer makes the message that ends the agent's turn.
 func (t *Trainer) answer(kind string, p Place) Message {
-	m := Message{Kind: kind, Place: &p}
+	m := Message{Kind: kind, Place: &p, Spans: union(t.written)}
 	if t.changed && kind == "go" {
 		m.Kind = "changed"
 	}
-	if t.changed && t.hello.Parameters == Sent {
+	if t.changed && t.hello.Parameters == Sent && !t.inPlace {
 		m.Blob = t.memory.buffer
 	}
 	if p.Data.equal(t.told) {
@@ -246,6 +268,10 @@ func (t *Trainer) Busy() time.Duration {
 	return time.Since(t.link.began)
 }
 
+// Gone reports whether the connection has ended. It distinguishes a failure of the trainer from one of the reader or
+// writer that a method was given.
+func (t *Trainer) Gone() bool { return t.link.over() }
+
 // Refuse ends the trainer with an error that it is told.
 func (t *Trainer) Refuse(code Code, format string, args ...any) error {
 	return t.link.end(refuse(code, format, args...))
@@ -261,7 +287,9 @@ func (t *Trainer) Release() error {
 	if t.memory == nil {
 		return nil
 	}
-	return t.memory.release()
+	spooled := t.link.spooled
+	t.link.spooled = nil
+	return errors.Join(t.memory.release(), discard(spooled))
 }
 
 // explain words the end of a connection.

@@ -22,8 +22,7 @@ const align = 64
 func NewLayout(specs []Spec) Layout {
 	l := Layout{Specs: specs}
 	for _, s := range specs {
-		asIs := s.Shared() && s.Policy != Variance && s.Type == F32 && littleEndian
-		if asIs && l.plain == l.Params && l.Bytes == int64(4*l.Params) {
+		if s.plain() && l.plain == l.Params && l.Bytes == int64(4*l.Params) {
 			l.plain += s.Size()
 		}
 		l.Offsets = append(l.Offsets, l.Bytes)
@@ -71,22 +70,33 @@ func (l Layout) Read(buffer []byte, base []float32) []float32 {
 			continue
 		}
 		part, memory := vector[at:at+s.Size()], l.Of(i, buffer)
-		s.Type.Read(part, memory)
-		switch {
-		case s.Policy == Maximum:
-			for i := range part {
-				part[i] *= countScale
-			}
-		case s.Policy == Variance:
-			for i, v := range part {
-				part[i] = float32(math.Sqrt(float64(max(v, 0))))
-			}
-		case base != nil && s.Type.Size() < 4:
+		s.read(part, memory)
+		if base != nil && s.Type.Size() < 4 && s.Policy != Variance {
 			s.Type.restore(part, base[at:at+len(part)])
 		}
 		at += len(part)
 	}
 	return vector
+}
+
+// plain reports whether the memory of the tensor holds its parameters without any conversion.
+func (s Spec) plain() bool {
+	return s.Shared() && s.Policy != Variance && s.Type == F32 && littleEndian
+}
+
+// read converts elements of the tensor to parameters.
+func (s Spec) read(x []float32, memory []byte) {
+	s.Type.Read(x, memory)
+	if s.Policy == Maximum {
+		for i := range x {
+			x[i] *= countScale
+		}
+	}
+	if s.Policy == Variance {
+		for i, v := range x {
+			x[i] = float32(math.Sqrt(float64(max(v, 0))))
+		}
+	}
 }
 
 // restore gives numbers that were read from a coarse type the fractions of what had been written:
