@@ -1,10 +1,6 @@
 package vec
 
-import (
-	"encoding/binary"
-	"hash/crc32"
-	"math"
-)
+import "math"
 
 // Sizes and limits of the lattice code.
 const (
@@ -31,17 +27,10 @@ type LatticeStats struct {
 	Squares int32   // sum of the squared differences
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // Encode writes the codes of x for a step of 1/inverse, and returns Sum and Peak.
 func (l *Lattice) Encode(codes *[LatticeBytes]byte, x *[LatticeValues]float32, inverse float32) LatticeStats {
-	clear(codes[:])
-	for i, v := range x {
-		k := roundToEven(float32(v * inverse))
-		putNibble(codes, i, k)
-		binary.LittleEndian.PutUint16(l.high[2*i:], uint16(k>>4))
-	}
-	return LatticeStats{Sum: crc32.Checksum(l.high[:], castagnoli), Peak: Peak(x[:])}
+	sum, peak := l.encode(codes, x, inverse)
+	return LatticeStats{Sum: sum, Peak: math.Float32frombits(peak)}
 }
 
 // Diff writes the sender's values minus y, in steps from -8 to 7. The result is valid if Sum equals the sender's.
@@ -49,45 +38,18 @@ func (l *Lattice) Encode(codes *[LatticeBytes]byte, x *[LatticeValues]float32, i
 // A difference of less than one step becomes 0. Subtracting the others therefore never enlarges a true difference,
 // wherever in its rounding interval the sender's value lies.
 func (l *Lattice) Diff(diff, codes *[LatticeBytes]byte, y *[LatticeValues]float32, inverse float32) LatticeStats {
-	s := LatticeStats{Peak: Peak(y[:])}
-	clear(diff[:])
-	for i, v := range y {
-		q := float32(v * inverse)
-		own := roundToEven(q)
-		d := (nibble(codes, i) - own) << 28 >> 28
-		binary.LittleEndian.PutUint16(l.high[2*i:], uint16((own+d)>>4))
-		if t := float32(own+d) - q; t > -1 && t < 1 {
-			d = 0
-		}
-		putNibble(diff, i, d)
-		s.Largest, s.Squares = max(s.Largest, d, -d), s.Squares+d*d
-	}
-	s.Sum = crc32.Checksum(l.high[:], castagnoli)
-	return s
+	sum, peak := l.diff(diff, codes, y, inverse)
+	largest, squares := measureNibbles(diff)
+	return LatticeStats{Sum: sum, Peak: math.Float32frombits(peak), Largest: largest, Squares: squares}
 }
 
 // LatticeMeasure returns Largest and Squares of the differences that Diff wrote.
 func LatticeMeasure(diff *[LatticeBytes]byte) (s LatticeStats) {
-	for i := range LatticeValues {
-		d := nibble(diff, i)
-		s.Largest, s.Squares = max(s.Largest, d, -d), s.Squares+d*d
-	}
+	s.Largest, s.Squares = measureNibbles(diff)
 	return s
 }
 
 // LatticeAdd adds factor times the differences that Diff wrote to x.
 func LatticeAdd(x *[LatticeValues]float32, diff *[LatticeBytes]byte, factor float32) {
-	for i := range x {
-		x[i] += float32(factor * float32(nibble(diff, i)))
-	}
+	addNibbles(x, diff, factor)
 }
-
-// roundToEven is exact for magnitudes below 2^22: the addition shifts the fraction out of the significand.
-func roundToEven(q float32) int32 {
-	const shift = 3 << 22
-	return int32(math.Float32bits(q+shift) - math.Float32bits(shift))
-}
-
-func nibble(b *[LatticeBytes]byte, i int) int32 { return int32(b[i/2]) << (28 - i%2*4) >> 28 }
-
-func putNibble(b *[LatticeBytes]byte, i int, k int32) { b[i/2] |= byte(k&15) << (i % 2 * 4) }

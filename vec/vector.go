@@ -70,17 +70,13 @@ func Finite(x []float32) bool {
 // Peak returns the largest absolute value in x, and a NaN if there is one: compared as integers, the bits of
 // absolute values are in the order of the values, with infinity and NaN above them.
 func Peak(x []float32) float32 {
-	peak := uint32(0)
-	for _, v := range x {
-		peak = max(peak, math.Float32bits(v)&^sign)
-	}
-	return math.Float32frombits(peak)
+	return math.Float32frombits(peakBits(x))
 }
 
 const sign = 1 << 31
 
-// Within tells whether no absolute value in x is larger than a finite limit, nor a NaN. It takes a fraction of the time
-// of Peak: added to the bits of a value that is larger, what is left above the limit reaches the bit of the sign.
+// Within tells whether no absolute value in x is larger than a finite limit, nor a NaN. It needs no comparison per
+// value: added to the bits of a value that is larger, what is left above the limit reaches the bit of the sign.
 func Within(x []float32, limit float32) bool {
 	rest := sign - 1 - math.Float32bits(limit)&^sign
 	var over0, over1, over2, over3 uint32

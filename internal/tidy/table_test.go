@@ -72,6 +72,10 @@ var baseRules = map[string]importRule{
 		may: []string{"vec", "train", "train/tensor"},
 		why: "a client of the trainer protocol needs no other package",
 	},
+	"vec/_asm": {
+		others: []string{"github.com/mmcloughlin/avo/"},
+		why:    "the generator of the kernels is a separate module",
+	},
 	"wire": {
 		may: []string{"consensus", "consensus/fragment", "consensus/protocol", "vec"},
 		why: "bytes are decoded without a network, so that they can be fuzzed",
