@@ -57,9 +57,10 @@ func sampleAt(x []float32, b, i int) int {
 	return lo + (b+37*i)%min(vec.LatticeValues, len(x)-lo)
 }
 
-func (s *Store) encode(index int, x []float32) protocol.Outcome {
-	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAsk, index)), float32(0)
-	scales := s.scalesOf(index)
+func (s *Store) encode(t protocol.Task, x []float32) protocol.Outcome {
+	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAsk, t.Index)), float32(0)
+	scales := s.scalesOf(t.Class, t.Index)
+	s.classes[t.Index] = t.Class
 	for b := range scales {
 		body := data[len(data)+1 : len(data)+1+askBytes]
 		block, c := s.block(x, b), scales[b]
@@ -75,7 +76,7 @@ func (s *Store) encode(index int, x []float32) protocol.Outcome {
 		scales[b], peak = c, max(peak, stats.Peak)
 		data = append(data, byte(c))[:len(data)+1+askSize(byte(c))]
 	}
-	out := s.check(index, x, peak)
+	out := s.check(t.Index, x, peak)
 	if out.Fault == 0 {
 		out.Data = data
 	}
@@ -90,9 +91,10 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
 	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAnswer, t.Index)), float32(0)
+	s.measureProgress(t, x)
 	for b := range s.records {
 		r := &s.records[b]
-		peak = max(peak, s.compare(r, x, b, data[len(data)+1:len(data)+1+vec.LatticeBytes]))
+		peak = max(peak, s.compare(x, b, max(t.Gain, 1), data[len(data)+1:len(data)+1+vec.LatticeBytes]))
 		data = append(data, r.tag)[:len(data)+1+answerSize(r.tag)]
 	}
 	if out := s.check(t.Index, x, peak); out.Fault != 0 {
@@ -102,9 +104,9 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 	if out.Fault != 0 {
 		return out
 	}
-	// Only a neighbour of about the same weight is as far away as those that this peer asks.
-	if out.Share == t.Share && t.Share > 0.25 && t.Share < 0.75 {
-		for b, scales := 0, s.scalesOf(t.Index); b < len(scales); b++ {
+	// Only a neighbour of the same speed is as far away as those that this peer asks.
+	if out.Share == t.Share && t.Share == 0.5 && t.Gain == 0 {
+		for b, scales := 0, s.scalesOf(0, t.Index); b < len(scales); b++ {
 			if r := s.records[b]; r.tag != tagSample {
 				scales[b] = r.scale.afterDecoding(r.largest)
 			}
@@ -115,8 +117,9 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 }
 
 // compare turns block b of an ask into that of the answer, whose bytes go to body. It returns the block's peak.
-func (s *Store) compare(r *record, x []float32, b int, body []byte) float32 {
-	ask, block := r.body, s.block(x, b)
+func (s *Store) compare(x []float32, b int, gain float32, body []byte) float32 {
+	r := &s.records[b]
+	ask, block := r.body, s.withProgress(x, b, gain)
 	*r = record{tag: tagSample, scale: scale(r.tag), body: body}
 	var stats vec.LatticeStats
 	if r.scale == 0 {
@@ -132,7 +135,7 @@ func (s *Store) compare(r *record, x []float32, b int, body []byte) float32 {
 	}
 	if r.tag == tagSample {
 		for i := range samples {
-			binary.LittleEndian.PutUint32(body[4*i:], math.Float32bits(x[sampleAt(x, b, i)]))
+			binary.LittleEndian.PutUint32(body[4*i:], math.Float32bits(block[sampleAt(x, b, i)%vec.LatticeValues]))
 		}
 	}
 	return stats.Peak
@@ -144,7 +147,7 @@ func (r *record) measure(stats vec.LatticeStats) {
 }
 
 func (s *Store) apply(t protocol.Task, x []float32) protocol.Outcome {
-	scales := s.scalesOf(t.Index)
+	scales := s.scalesOf(s.classes[t.Index], t.Index)
 	if !s.split(t.Data, len(scales), answerSize) {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
@@ -163,6 +166,7 @@ func (s *Store) apply(t protocol.Task, x []float32) protocol.Outcome {
 			r.measure(vec.LatticeMeasure(nibbles(r.body)))
 		}
 	}
+	s.measureProgress(t, x)
 	out := s.move(t, x, -1)
 	// An attacker must not make the steps too coarse for honest differences.
 	if out.Fault != 0 || t.Robust && out.Distance > t.Limit {

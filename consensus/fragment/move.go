@@ -33,20 +33,23 @@ func (s *Store) move(t protocol.Task, x []float32, sign float32) protocol.Outcom
 		out.Fault = protocol.FaultExploded
 		return out
 	}
-	if decoded == 0 {
-		return out
+	factor := float32(clip(t, out.Distance, max(out.Norm, minValue*root)))
+	if decoded > 0 {
+		out.Share = t.Share * factor
 	}
-	out.Share = t.Share * float32(clip(t, out.Distance, max(out.Norm, minValue*root)))
 	for b, r := range s.records {
-		if r.tag != tagDiff || out.Share == 0 {
+		if r.tag == tagSample || out.Share == 0 {
 			continue
 		}
-		block := s.block(x, b)
-		vec.LatticeAdd(block, nibbles(r.body), sign*out.Share*r.scale.step())
-		if block == &s.padded {
+		block := s.withProgress(x, b, 1+float32(factor*max(t.Gain-1, 0)))
+		if r.tag == tagDiff {
+			vec.LatticeAdd(block, nibbles(r.body), sign*out.Share*r.scale.step())
+		}
+		if block == &s.padded || block == &s.scratch {
 			copy(x[b*vec.LatticeValues:], block[:])
 		}
 	}
+	s.renewAnchor(t, x)
 	return out
 }
 

@@ -30,22 +30,32 @@ func (Vector) Commit(int, []float32) error { return nil }
 // Store runs the tasks of one peer. It is not safe for concurrent use.
 type Store struct {
 	layout  Layout
-	scales  []scale   // by block: for the next ask, or of the open one
-	peaks   []float32 // by fragment: the largest magnitude, at least 1; 0: not read yet
-	lattice vec.Lattice
-	padded  [vec.LatticeValues]float32 // the last block of the model, if it is short
-	records []record
+	scales  [protocol.ScaleClasses][]scale // by block: for the next ask, or of the open one
+	classes []int                          // by fragment: of the last ask
+	peaks   []float32                      // by fragment: the largest magnitude, at least 1; 0: not read yet
+	anchors []anchor                       // by fragment
+	access  uint64                         // calls of Run
+
+	// These are reused by every task.
+	lattice  vec.Lattice
+	padded   [vec.LatticeValues]float32 // the last block of the model, if it is short
+	scratch  [vec.LatticeValues]float32
+	records  []record
+	progress []progress
 }
 
 // NewStore returns a store for a model with the given number of parameters.
 func NewStore(params int) *Store {
 	l := NewLayout(params)
-	return &Store{layout: l, scales: make([]scale, blocksIn(params)), peaks: make([]float32, l.Count)}
+	return &Store{
+		layout: l, classes: make([]int, l.Count), peaks: make([]float32, l.Count), anchors: make([]anchor, l.Count),
+	}
 }
 
 // Run carries out the tasks in order. It returns only errors of p: invalid data become a Fault.
 func (s *Store) Run(p Parameters, access protocol.Access) (protocol.Accessed, error) {
 	done := protocol.Accessed{Number: access.Number, Outcomes: make([]protocol.Outcome, len(access.Tasks))}
+	s.access++
 	for i, t := range access.Tasks {
 		lo, hi := s.layout.Range(t.Index)
 		x, err := p.Open(lo, hi)
@@ -66,7 +76,7 @@ func (s *Store) Run(p Parameters, access protocol.Access) (protocol.Accessed, er
 func (s *Store) run(t protocol.Task, x []float32) protocol.Outcome {
 	switch t.Op {
 	case protocol.OpEncode:
-		return s.encode(t.Index, x)
+		return s.encode(t, x)
 	case protocol.OpAnswer:
 		return s.answer(t, x)
 	case protocol.OpApply:
@@ -118,13 +128,19 @@ func (s *Store) write(t protocol.Task, x []float32) protocol.Outcome {
 		x[i] = floatAt(t.Data, i)
 	}
 	s.peaks[t.Index] = max(peak, 1)
-	clear(s.scalesOf(t.Index))
+	s.anchors[t.Index] = anchor{}
+	for class := range s.scales {
+		clear(s.scalesOf(class, t.Index))
+	}
 	return protocol.Outcome{Share: 1}
 }
 
-func (s *Store) scalesOf(index int) []scale {
+func (s *Store) scalesOf(class, index int) []scale {
+	if s.scales[class] == nil {
+		s.scales[class] = make([]scale, blocksIn(s.layout.Params))
+	}
 	lo, hi := s.layout.Range(index)
-	return s.scales[blocksIn(lo):blocksIn(hi)]
+	return s.scales[class][blocksIn(lo):blocksIn(hi)]
 }
 
 // block returns block b of x. A short block is a copy, padded with zeros.

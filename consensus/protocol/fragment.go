@@ -19,7 +19,8 @@ type Fragment struct {
 	Loss     float32
 
 	Behind bool    // ask: the sender's fragment has missed much of the run's progress
-	Share  float32 // answer: the fraction of the difference by which the asking peer moves
+	Share  float32 // fraction of the difference by which the asking peer moves: proposed in an ask, final in an answer
+	Gain   float32 // ask: factor on the receiver's own progress, at least 1; 0: the receiver is not slower
 	Data   []byte  // ask, answer and part; see package fragment
 }
 
@@ -68,11 +69,16 @@ type Task struct {
 	Index int
 	Data  []byte
 	Share float32 // fraction of the difference by which the fragment moves
+	Gain  float32 // OpAnswer: as in Fragment
+	Class int     // OpEncode: below ScaleClasses; neighbours of one class are about equally far away
 	// Limit is the length beyond which a difference is clipped. For OpWrite, a positive Limit refuses a part whose
 	// magnitude exceeds that multiple of the local one.
 	Limit  float64
 	Robust bool // a difference beyond Limit counts the less the longer it is
 }
+
+// ScaleClasses is the number of values of Task.Class.
+const ScaleClasses = 3
 
 // Op is the operation of a Task.
 type Op uint8
@@ -140,7 +146,7 @@ func (f Fragment) String() string {
 	return newLine("fragment").int("kind", int64(f.Kind)).uint("seq", f.Seq).uint("id", f.ID).
 		int("index", int64(f.Index)).int("phase", int64(f.Phase)).uint("round", f.Round).uint("steps", f.Steps).
 		int("step-time", int64(f.StepTime)).float32("loss", f.Loss).flag("behind", f.Behind).
-		float32("share", f.Share).bytes("data", f.Data).String()
+		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).String()
 }
 
 func (a Access) String() string {
@@ -163,6 +169,7 @@ func (f *fields) fragment(round uint64) Fragment {
 	return Fragment{
 		Kind: FragmentKind(f.uint("kind")), Seq: f.uint("seq"), ID: f.uint("id"), Index: int(f.int("index")),
 		Phase: Phase(f.uint("phase")), Round: round, Steps: f.uint("steps"), StepTime: Duration(f.int("step-time")),
-		Loss: f.float32("loss"), Behind: f.flag("behind"), Share: f.float32("share"), Data: f.bytes("data"),
+		Loss: f.float32("loss"), Behind: f.flag("behind"), Share: f.float32("share"), Gain: f.float32("gain"),
+		Data: f.bytes("data"),
 	}
 }

@@ -12,14 +12,13 @@ var trickleRecipe = definition{
 		Name: "trickle", Title: "fragments in 4 bits, for large models",
 		Wait: "never",
 		Mix: "one fragment at a time with one neighbour that is ready, as often as the links and 2 % of the " +
-			"step time allow; a slow peer has little weight unless its training loss is higher",
-		Equation: "x += D; for a fragment f: d = Q4(x_j,f - x_i,f); x_i,f += w d; x_j,f -= (1 - w) d",
+			"step time allow; a peer that is c times slower has the weight 1/c, or more if its training loss is higher",
+		Equation: "for one fragment: x_j += (c - 1) D_j; d = Q4(x_j - x_i); x_i += w d; x_j -= (1 - w) d, w = 1/(1 + c)",
 		Source:   "this project (docs/RECIPES.md); the code follows Moniqua, 2002.11787",
 		When:     "the model is large or the links are slow; auto selects it for large models",
 		WhenNot:  "a whole model can be sent after every step: auto then gets more out of slow peers",
 		Options: []Option{
 			{Name: "weights", Default: "by speed and loss", Meaning: "constant: both peers move half of the way"},
-			{Name: "rate_cap", Meaning: "largest weight of a slow peer relative to a fast one"},
 			{Name: "robust", Meaning: "clip: bounds every move by the distance to an honest neighbour"},
 		},
 	},

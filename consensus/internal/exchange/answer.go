@@ -14,9 +14,8 @@ type promise struct {
 	from     *neighbour
 	id       uint64
 	index    int
-	deadline protocol.Time // for the ask
-	data     []byte        // of the ask; nil until it arrives
-	behind   bool
+	deadline protocol.Time     // for the ask
+	ask      protocol.Fragment // zero until it arrives
 }
 
 // maxAnswers is the number of answers after which a fragment's promises must run out, so that the peer can ask those
@@ -38,16 +37,17 @@ func (m *Machine) receiveOffer(n *neighbour, f protocol.Fragment) string {
 	}
 	own.promised++
 	n.promises++
-	// A straggler's asks queue for its uplink for up to one of its blocks.
-	wait := m.timeout(n) + m.blockTime().Times(min(m.slowness(n), 32))
-	m.promises = append(m.promises, &promise{from: n, id: f.ID, index: f.Index, deadline: m.now.Add(wait)})
+	m.promises = append(m.promises, &promise{from: n, id: f.ID, index: f.Index, deadline: m.now.Add(m.timeout(n))})
 	m.send(n, protocol.Fragment{Kind: protocol.FragmentAccept, ID: f.ID, Index: f.Index})
 	return ""
 }
 
+// slots bounds the asks and answers that a peer holds for its neighbours: in a large model, an eighth of its size.
+func (m *Machine) slots() int { return max(m.layout.Count, 64) }
+
 // accepts decides on an offer. It bounds the memory and the time that neighbours can claim.
 func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
-	own, slots := m.fragments[f.Index], max(m.layout.Count, 16)
+	own, slots := m.fragments[f.Index], m.slots()
 	switch {
 	case m.phase == protocol.PhaseJoining || m.stalled() || n.timeouts > 1 && m.now < n.resumeAt:
 		return false
@@ -55,9 +55,13 @@ func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
 		return false
 	case n.promises+n.queued(protocol.FragmentAnswer) >= m.fairShare(slots):
 		return false
-	case own.promised > 0 && (own.answers >= maxAnswers || m.config.Attackers > 0) || !m.mayRepeat(n, f.Index):
+	case own.promised > 0 && own.answers >= maxAnswers && !m.slowerThan(n):
 		return false
-	case own.ask != nil && own.ask.stage == offered && m.slowness(n) <= slowRatio &&
+	case !m.mayRepeat(n, f.Index):
+		return false
+	case slices.ContainsFunc(m.promises, func(p *promise) bool { return p.from == n && p.index == f.Index }):
+		return false
+	case own.ask != nil && own.ask.stage == offered && !m.slowerThan(n) &&
 		seed.Derive(own.ask.id, string(m.config.Self)) > seed.Derive(f.ID, string(n.name)):
 		return false // of two offers that cross, both peers keep the same one
 	}
@@ -66,8 +70,8 @@ func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
 
 func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 	for _, p := range m.promises {
-		if p.from == n && p.id == f.ID && p.index == f.Index && p.data == nil {
-			p.data, p.behind = f.Data, f.Behind
+		if p.from == n && p.id == f.ID && p.index == f.Index && p.ask.Data == nil {
+			p.ask = f
 			return ""
 		}
 	}
@@ -77,11 +81,13 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) planAnswers() {
 	m.removePromises(func(p *promise) bool {
 		own := &m.fragments[p.index]
-		if p.data == nil || own.ask != nil {
+		if p.ask.Data == nil || own.ask != nil {
 			return false
 		}
-		share := m.shareFor(p.from, own.behind > 0, p.behind)
-		m.turn.add(m.moveTask(protocol.OpAnswer, p.from, p.index, p.data, share), func(out protocol.Outcome) {
+		share, gain := m.settle(p)
+		task := m.moveTask(protocol.OpAnswer, p.from, p.index, p.ask.Data, share)
+		task.Gain = gain
+		m.turn.add(task, func(out protocol.Outcome) {
 			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
 			if m.exchanged(p.from, p.index, out) {
 				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, 1-share, out.Data

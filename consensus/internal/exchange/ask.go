@@ -30,12 +30,12 @@ const (
 )
 
 const (
-	// slowRatio is the ratio of step times beyond which only the slower of two peers asks.
-	slowRatio = 2
 	// minWindow keeps a link busy while one ask waits for the neighbour's turn.
 	minWindow = 2
 	// maxOffers is the number of neighbours to which one encoding is offered.
 	maxOffers = 3
+	// maxHold bounds the blocks for which an ask waits for a straggler, whatever step time that reports.
+	maxHold = 64
 )
 
 // slowness returns the step time of n over this peer's, or 1 if either is unknown.
@@ -46,23 +46,35 @@ func (m *Machine) slowness(n *neighbour) float64 {
 	return float64(n.stepTime) / float64(m.stepTime)
 }
 
-// maxAsks bounds the open asks, and so their memory. A straggler has fewer turns and may use more fragments in each.
-func (m *Machine) maxAsks() int {
-	share := 0.25
-	for _, n := range m.neighbours {
-		share = max(share, 0.25/m.slowness(n))
-	}
-	return min(max(8, int(min(share, 1)*float64(m.layout.Count))), m.layout.Count)
+func (m *Machine) slowerThan(n *neighbour) bool { return slowRatio*m.slowness(n) < 1 }
+
+// classOf groups neighbours by slowness, with which their distance grows.
+func (m *Machine) classOf(n *neighbour) int {
+	return min(int(m.slowness(n)/2.1), protocol.ScaleClasses-1)
+}
+
+// maxAsks bounds the open asks, and so their memory. A straggler has fewer turns and answers more in each.
+func (m *Machine) maxAsks(slowness float64) int {
+	return max(8, int(min(max(slowness, 1)/4, 1)*float64(m.layout.Count)))
 }
 
 // fairShare returns how many of total slots one neighbour may occupy.
-func (m *Machine) fairShare(total int) int { return max(minWindow, 2*total/(len(m.neighbours)+1)) }
+func (m *Machine) fairShare(total int) int { return max(8, 2*total/(len(m.neighbours)+1)) }
 
 // ready reports whether n can take another ask.
 func (m *Machine) ready(n *neighbour) bool {
-	prompt := n.phase == protocol.PhaseFinishing || m.phase == protocol.PhaseFinishing ||
-		m.stepTime > 0 && n.stepTime > 0 && m.slowness(n) <= slowRatio
-	return prompt && n.hasModel() && m.now >= n.resumeAt && max(n.asks, n.queued(protocol.FragmentAsk)) < int(n.window)
+	return n.hasModel() && m.now >= n.resumeAt && max(n.asks, n.queued(protocol.FragmentAsk)) < int(n.window) &&
+		(n.phase == protocol.PhaseFinishing || m.phase == protocol.PhaseFinishing || m.turnIsNear(n))
+}
+
+// turnIsNear reports whether n is not faster than this peer and is about to end its block. An earlier ask would grow
+// stale, and would keep the fragment from other neighbours. That matters less the rarer exchanges are.
+func (m *Machine) turnIsNear(n *neighbour) bool {
+	if m.stepTime == 0 || n.stepTime == 0 || m.slowerThan(n) {
+		return false
+	}
+	lead := max(m.blockTime().Times(1.5)+2*n.rtt, m.period/3)
+	return float64(m.now.Sub(n.blockBegan)+lead) >= 0.9*m.slowness(n)*float64(m.blockTime())
 }
 
 // partnerFor returns the ready neighbour that has gone longest without an exchange of a fragment, or nil. Ties are
@@ -86,7 +98,10 @@ func (m *Machine) planAsks() {
 		due   float64
 	}
 	var free []candidate
-	room := m.maxAsks()
+	room := 0
+	for _, n := range m.neighbours {
+		room = max(room, m.maxAsks(m.slowness(n)))
+	}
 	for i, f := range m.fragments {
 		if f.ask != nil {
 			room--
@@ -122,7 +137,7 @@ func (m *Machine) justAnswered(index int) []*neighbour {
 func (m *Machine) beginAsk(a *ask) {
 	m.fragments[a.index].ask, m.fragments[a.index].answers = a, 0
 	a.to.asks++
-	m.turn.add(protocol.Task{Op: protocol.OpEncode, Index: a.index}, func(out protocol.Outcome) {
+	m.turn.add(protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: m.classOf(a.to)}, func(out protocol.Outcome) {
 		if m.fragments[a.index].ask == a {
 			a.data = out.Data
 			m.offer(a)
@@ -133,9 +148,7 @@ func (m *Machine) beginAsk(a *ask) {
 func (m *Machine) offer(a *ask) {
 	m.lastID++
 	a.id, a.stage, a.began, a.deadline = m.lastID, offered, m.now, m.now.Add(m.timeout(a.to))
-	if m.phase == protocol.PhaseFinishing { // it may have asked a straggler
-		a.deadline = a.deadline.Add(m.patience())
-	}
+	a.deadline = a.deadline.Add(m.blockTime().Times(min(m.slowness(a.to), maxHold)))
 	m.send(a.to, protocol.Fragment{Kind: protocol.FragmentOffer, ID: a.id, Index: a.index})
 }
 
@@ -149,8 +162,11 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		if rtt := max(m.now.Sub(a.began), 1); n.rtt == 0 || rtt < n.rtt {
 			n.rtt = rtt
 		}
-		behind := m.fragments[a.index].behind > 0
-		m.send(n, protocol.Fragment{Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Behind: behind, Data: a.data})
+		share, gain := m.propose(n)
+		m.send(n, protocol.Fragment{
+			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data,
+			Behind: m.fragments[a.index].behind > 0, Share: share, Gain: gain,
+		})
 		a.stage, a.data = asked, nil
 	case f.Kind == protocol.FragmentAnswer && a.stage == asked:
 		a.stage, a.data, a.share = answered, f.Data, f.Share
@@ -169,7 +185,7 @@ func (m *Machine) offerElsewhere(a *ask) {
 	}
 	a.declined = append(a.declined, a.to)
 	next := m.partnerFor(a.index, a.declined)
-	if a.stage != offered || next == nil || len(a.declined) >= maxOffers {
+	if a.stage != offered || next == nil || m.classOf(next) != m.classOf(a.to) || len(a.declined) >= maxOffers {
 		m.closeAsk(a)
 		return
 	}
@@ -188,7 +204,7 @@ func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) 
 	} else if n.asks >= int(n.window)/2 {
 		n.window += 0.5 + float64(bytes)/float64(m.layout.Size)
 	}
-	n.window = min(max(n.window, minWindow), float64(m.fairShare(m.maxAsks())))
+	n.window = min(max(n.window, minWindow), float64(m.fairShare(m.maxAsks(m.slowness(n)))))
 }
 
 func (m *Machine) planApplies() {
@@ -209,6 +225,9 @@ func (m *Machine) planApplies() {
 }
 
 func (m *Machine) anticipate(n *neighbour, index int) {
+	if last := m.fragments[index].last; last > 0 && last < m.now {
+		m.period += (m.now.Sub(last) - m.period) / protocol.Duration(4*m.layout.Count)
+	}
 	n.met[index], m.fragments[index].last, m.fragments[index].partner = m.now, m.now, n.name
 }
 

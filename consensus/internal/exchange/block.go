@@ -74,9 +74,12 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	for _, n := range m.neighbours {
 		n.losses.follow(done.Loss, m.slowness(n))
+		if m.slowerThan(n) || m.timed == 1 { // n times its asks by this
+			m.sendStatus(n)
+		}
 	}
 	m.updateStragglers()
-	m.budget.refill(m.blockTime(), m.layout.Count)
+	m.budget.refill(m.blockTime(), m.layout.Count, m.slots())
 	m.expire()
 	m.turn.steps, m.turn.afterBlock = done.Steps, true
 	m.plan()
@@ -88,9 +91,6 @@ func (m *Machine) recordStep(took protocol.Duration) {
 	}
 	m.timed = min(m.timed+1, stepWindow)
 	m.stepTime = min(m.stepTime+(took-m.stepTime)/protocol.Duration(m.timed), engine.MaxStepTime)
-	if m.timed == 1 {
-		m.announce()
-	}
 }
 
 // stalled reports whether the block in flight takes far longer than usual, as when a script evaluates its model.

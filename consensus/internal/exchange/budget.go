@@ -2,11 +2,11 @@ package exchange
 
 import "github.com/starling-ml/starling/consensus/protocol"
 
-// budget bounds the time for which turns pause the trainer. It is two token buckets, counted in tasks, so that
+// budget bounds the time for which turns pause the trainer. It is two token buckets, counted in exchanges, so that
 // answering cannot keep a peer from asking.
 type budget struct {
 	asks, answers float64
-	burst         float64 // how far answers may be overdrawn, since a straggler sends many asks at once
+	burst         float64 // how far answers may be overdrawn
 
 	unmeasured  int     // tasks since the last MixTook
 	time, tasks float64 // decaying sums
@@ -31,16 +31,15 @@ func (b *budget) measure(took protocol.Duration) {
 }
 
 // refill adds the exchanges that one block pays for.
-func (b *budget) refill(block protocol.Duration, fragments int) {
-	count := float64(max(fragments, 8))
-	rate := count
+func (b *budget) refill(block protocol.Duration, fragments, slots int) {
+	rate := float64(slots)
 	if b.time > 0 {
-		rate = float64(max(block.Times(pauseShare), minPause)) * b.tasks / b.time / tasksPerExchange
-		rate = min(max(rate, count/maxPeriod), count)
+		affordable := float64(max(block.Times(pauseShare), minPause)) * b.tasks / b.time / tasksPerExchange
+		rate = min(max(affordable, float64(fragments)/maxPeriod), rate)
 	}
-	unused := max(b.asks-1, 0)
-	b.asks = min(b.asks, 1) + rate
-	b.answers, b.burst = min(b.answers+float64(1.25*rate)+float64(2*unused), count), count/2
+	unused := max(b.asks-float64(4*rate)-1, 0)
+	b.asks += rate - unused
+	b.answers, b.burst = min(b.answers+float64(1.25*rate)+float64(2*unused), float64(slots)), float64(3*fragments)
 }
 
 func (b *budget) takeAsk() bool {
@@ -51,12 +50,9 @@ func (b *budget) takeAsk() bool {
 	return true
 }
 
-// takeCheck allows a check for divergence in a turn that has nothing else to do.
-func (b *budget) takeCheck() bool { return b.takeAsk() }
-
-// takeAnswer allows an answer. A neighbour that is finishing may overdraw further.
+// takeAnswer allows an answer. For a neighbour's final average, the bucket may be overdrawn.
 func (b *budget) takeAnswer(final bool) bool {
-	if b.answers < -b.burst && (!final || b.answers < -6*b.burst) {
+	if b.answers < 1 && (!final || b.answers < -b.burst) {
 		return false
 	}
 	b.answers--

@@ -12,7 +12,7 @@
 //
 // The two moves keep the weighted mean of the two models, whatever was trained in between. From its encoding to its
 // move, the asking peer uses the fragment in no other exchange, because overlapping exchanges diverge under delay.
-// A peer asks no much slower neighbour, so a straggler never holds a fast peer's fragments.
+// Of two unequal peers the faster one asks, just before the slower one is due to end its block.
 //
 // Read turn.go first, then ask.go and answer.go.
 package exchange
@@ -59,8 +59,9 @@ type Machine struct {
 	training
 	turn      turn
 	fragments []fragmentState
-	promises  []*promise // oldest first
-	requests  []request  // of joining neighbours, oldest first
+	promises  []*promise        // oldest first
+	requests  []request         // of joining neighbours, oldest first
+	period    protocol.Duration // mean time between two exchanges of a fragment
 	budget    budget
 	join      join
 	finish    finish

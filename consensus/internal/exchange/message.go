@@ -47,7 +47,7 @@ func (m *Machine) valid(f protocol.Fragment) bool {
 		f.Phase >= protocol.PhaseJoining && f.Phase <= protocol.PhaseFinishing &&
 		f.Index >= 0 && (f.Index < m.layout.Count || f.Kind == protocol.FragmentStatus) &&
 		f.Kind.HasData() == (len(f.Data) > 0) && len(f.Data) <= m.layout.MaxData(f.Kind, f.Index) &&
-		f.Share >= 0 && f.Share <= 1 && f.StepTime >= 0 &&
+		f.Share >= 0 && f.Share <= 1 && (f.Gain == 0 || f.Gain >= 1) && f.StepTime >= 0 &&
 		!protocol.TooFarAhead(f.Round, m.round) && !protocol.TooFarAhead(f.Steps, m.steps)
 }
 
@@ -60,6 +60,7 @@ func (m *Machine) hear(n *neighbour, f protocol.Fragment) {
 		m.sendStatus(n)
 	}
 	if f.Steps != n.steps {
+		n.blockBegan = m.now
 		n.losses.sample(f.Loss)
 	}
 	n.phase, n.round, n.steps, n.stepTime = f.Phase, f.Round, f.Steps, min(f.StepTime, engine.MaxStepTime)

@@ -24,6 +24,7 @@ type neighbour struct {
 	phase        protocol.Phase
 	round, steps uint64
 	stepTime     protocol.Duration
+	blockBegan   protocol.Time // when steps last changed
 	hops         int
 	lastID       uint64 // of its offers
 	heardAt      uint64 // training.blocks at its last message
@@ -122,11 +123,10 @@ const (
 	maxLatency = 30 * protocol.Second
 )
 
-// timeout returns how long an exchange with n may take. It does not depend on the step time that n reports, beyond
-// what makes n eligible, because a fragment is held for that long.
+// timeout returns how long an exchange with n may take if n is not a straggler.
 func (m *Machine) timeout(n *neighbour) protocol.Duration {
 	transmit := protocol.Second.Times(float64(m.layout.MaxData(protocol.FragmentAsk, 0)) / minRate)
-	return minTimeout + 4*(slowRatio*m.blockTime()+max(n.latency, transmit))
+	return minTimeout + 4*(2*m.blockTime()+max(n.latency, transmit))
 }
 
 // timedOut lengthens the timeout for n, and backs off after repeated timeouts.
@@ -148,7 +148,7 @@ func (m *Machine) expire() {
 		}
 	}
 	m.dropPromises(func(p *promise) bool {
-		late := p.data == nil && m.now >= p.deadline
+		late := p.ask.Data == nil && m.now >= p.deadline
 		if late {
 			m.timedOut(p.from)
 		}

@@ -57,7 +57,7 @@ func (m *Machine) plan() {
 		m.planReads()
 		m.planAsks()
 	}
-	if !m.turn.open() && m.turn.afterBlock && m.budget.takeCheck() { // a peer that is alone can diverge too
+	if !m.turn.open() && m.turn.afterBlock && len(m.neighbours) == 0 && m.budget.takeAsk() { // exchanges check too
 		m.turn.add(protocol.Task{Op: protocol.OpCheck, Index: m.random.IntN(m.layout.Count)}, func(protocol.Outcome) {})
 	}
 	switch {

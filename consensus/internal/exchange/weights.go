@@ -3,47 +3,59 @@ package exchange
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
 
-// Exchanges keep a weighted mean of the models, which advances at the weighted mean of the peers' speeds. A peer that
-// is c times slower has the weight c^-power. With the same data everywhere, the power is high, so that a straggler
-// does not hold the others back. It falls as the straggler's training loss exceeds its neighbour's, which shows that
-// the model lacks its data. At -1, the data of both peers count equally.
+// Exchanges keep a weighted mean of the models. A peer that is c times slower would hold that mean back, so it
+// multiplies its progress by a gain of c and has the weight 1/c. One of its steps is then worth one step of a fast
+// peer. If its training loss is the higher one, the model lacks its data, and that worth rises towards c, where the
+// data of both peers count equally. The constants were chosen by simulation; docs/ARCHITECTURE.md has alternatives.
 const (
-	maxPower, minPower = 4, -1
-	// The power falls between these ratios of the two losses.
+	// slowRatio is the ratio of step times from which a peer counts as slow.
+	slowRatio = 1.2
+	// staleBudget bounds how far one step of all slow neighbours moves the mean, in steps of a peer that is alone.
+	staleBudget = 1.25
+	// The worth rises between these ratios of the two losses.
 	minGap, maxGap = 1.2, 2.5
-	// stepNoise is the ratio of step times up to which two peers count as equally fast.
-	stepNoise = 1.1
 	// lossWindow is the number of a neighbour's reports over which the losses are compared.
 	lossWindow = 8
 )
 
-// shareFor returns the fraction of the difference by which this peer moves towards n, which moves by the rest.
-func (m *Machine) shareFor(n *neighbour, behind, otherBehind bool) float32 {
+// propose returns the Share and the Gain of an ask to n.
+func (m *Machine) propose(n *neighbour) (share, gain float32) {
+	c := m.slowness(n)
 	switch {
-	case m.config.Attackers > 0: // an attacker reports whatever gives it weight
-		return 0.5
-	case behind && !otherBehind:
-		return 1
-	case otherBehind && !behind:
-		return 0
-	case m.config.EqualWeights:
-		return 0.5
+	case m.config.EqualWeights || max(c, 1/c) <= slowRatio:
+		return 0.5, 0
+	case c < 1 || m.phase != protocol.PhaseTraining || n.phase != protocol.PhaseTraining:
+		return float32(1 / (1 + c)), 0
 	}
-	slowness, gap := m.slowness(n), n.losses.ratio()
-	if slowness < 1 {
-		return float32(1 / (1 + m.slowWeight(1/slowness, 1/gap)))
+	slow := 0
+	for _, other := range m.neighbours {
+		if m.slowness(other) > slowRatio {
+			slow++
+		}
 	}
-	return float32(1 - 1/(1+m.slowWeight(slowness, gap)))
+	fastPerSlow, maxGain := float64(len(m.neighbours)+1-slow)/float64(slow), min(c, m.config.RateCap)
+	worth := min(max(fastPerSlow, 1/(c*c)), 1) * maxGain / c
+	skew := min(max(vec.Log(n.losses.ratio()/minGap)/vec.Log(maxGap/minGap), 0), 1)
+	worth *= vec.Exp(skew * vec.Log(maxGain/worth))
+	weight := max(worth/maxGain, worth/staleBudget-fastPerSlow)
+	return float32(weight / (1 + weight)), float32(max(worth/weight, 1))
 }
 
-// slowWeight returns the weight of the slower of two peers relative to the faster.
-func (m *Machine) slowWeight(slowness, gap float64) float64 {
-	skew := min(max(vec.Log(gap/minGap)/vec.Log(maxGap/minGap), 0), 1)
-	power := maxPower + float64(skew*(minPower-maxPower))
-	return min(vec.Exp(-power*vec.Log(max(slowness/stepNoise, 1))), m.config.RateCap)
+// settle returns the fraction of the difference by which this peer moves when it answers p, and its gain.
+func (m *Machine) settle(p *promise) (share, gain float32) {
+	switch behind := m.fragments[p.index].behind > 0; {
+	case m.config.Attackers > 0: // an attacker proposes whatever gives it weight
+		return 0.5, 0
+	case behind && !p.ask.Behind:
+		return 1, 0
+	case p.ask.Behind && !behind:
+		return 0, 0
+	}
+	return 1 - p.ask.Share, min(p.ask.Gain, float32(m.config.RateCap))
 }
 
 // losses compares a neighbour's training loss with this peer's over the same time.
