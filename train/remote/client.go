@@ -49,13 +49,17 @@ const (
 
 // Attach connects to the agent at a socket. parameters is Shared, Copied or Sent.
 func Attach(socket, parameters string, model []tensor.Spec) (*Client, error) {
-	return dial(socket, Message{
-		Kind: "attach", Version: Version, Parameters: parameters, Tensors: model, InPlace: true,
-		Software: "starling-go", PID: os.Getpid(),
-	})
+	return dial(socket, Message{Parameters: parameters, Tensors: model, InPlace: true})
+}
+
+// Resume is Attach for a loop that lost its agent at the given step. The loop writes its current parameters to the
+// tensors before the first turn.
+func Resume(socket, parameters string, model []tensor.Spec, step uint64) (*Client, error) {
+	return dial(socket, Message{Parameters: parameters, Tensors: model, InPlace: true, Resumed: &step})
 }
 
 func dial(socket string, hello Message) (*Client, error) {
+	hello.Kind, hello.Version, hello.Software, hello.PID = "attach", Version, "starling-go", os.Getpid()
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
 		return nil, fmt.Errorf("reach the agent: %w", err)

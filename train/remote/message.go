@@ -49,6 +49,7 @@ type Message struct {
 	Path    string  `json:"path,omitempty"`
 
 	InPlace bool          `json:"in_place,omitempty"` // attach: the client supports it; welcome: it is in use
+	Resumed *uint64       `json:"resumed,omitempty"`  // attach: the last step that an earlier connection told the client
 	Last    bool          `json:"last,omitempty"`
 	Spans   []tensor.Span `json:"spans,omitempty"`
 

@@ -45,6 +45,15 @@ type Trainer struct {
 // Model returns the tensors that the trainer declared.
 func (t *Trainer) Model() tensor.Layout { return t.layout }
 
+// Resumed reports whether the client has trained in the mesh before and lost its agent, and the last step that it was
+// told. Its parameters and state are at least as recent as that step.
+func (t *Trainer) Resumed() (step uint64, ok bool) {
+	if t.hello.Resumed == nil {
+		return 0, false
+	}
+	return *t.hello.Resumed, true
+}
+
 // String names the trainer for people.
 func (t *Trainer) String() string {
 	var words []string
