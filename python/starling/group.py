@@ -6,8 +6,11 @@ from typing import Any
 
 import torch.distributed
 
+from .link import Link
 from .mesh import Mesh
 from .model import Model
+from .spans import Span, pairs, spans_of, views
+from .stream import CHUNK, Stream
 
 distributed: Any = torch.distributed  # which has no types of its own
 
@@ -19,7 +22,8 @@ class Group(Mesh):
         """Make the mesh of this process of the default group of torch.distributed."""
         super().__init__(model, parameters, socket)
         self.rank, self.ranks = distributed.get_rank(), distributed.get_world_size()
-        self._restored = b""
+        self._restored = Stream.of()
+        self._changes: list[Span] | None = None  # since the last broadcast; None: the whole model
 
     def open(self) -> Mesh:
         """Attach the group."""
@@ -34,21 +38,59 @@ class Group(Mesh):
         """Take over what the first process got."""
         return self._share(changed=super().pull())
 
-    def _restore(self, state: bytes) -> None:
-        super()._restore(state)
-        self._restored = state
+    def _listen(self, link: Link) -> bool:
+        try:
+            return super()._listen(link)
+        except BaseException:
+            self._changes = None  # the agent may have written spans that it did not report
+            raise
+
+    def _answered(self, body: dict[str, Any], blob: bytes) -> bool:
+        changed = super()._answered(body, blob)
+        if changed and self._changes is not None:
+            self._changes = self._changes + spans_of(body) if self._in_place else None
+        return changed
+
+    def _restore(self, state: Stream) -> Stream:
+        self._restored = super()._restore(state)
+        return self._restored
 
     def _share(self, changed: bool) -> bool:
         fields = ("steps", "rounds", "seed", "data", "stopped")
-        told: list[Any] = [changed, self._restored, [getattr(self, field) for field in fields]]
-        distributed.broadcast_object_list(told, src=0)
-        changed, restored, values = told
+        told = (changed, self._changes, len(self._restored), [getattr(self, field) for field in fields])
+        changed, spans, restored, values = _broadcast(told)
+        if restored:
+            self._share_state(restored)
+        for field, value in zip(fields, values):
+            setattr(self, field, value)
+        if spans is None:
+            spans = [Span(i, 0, self._model.read(i).numel()) for i in range(len(self._model.tensors))]
+        for span in spans:
+            self._share_span(span)
+        self._changes = []
+        return changed or bool(spans)
+
+    def _share_span(self, span: Span) -> None:
+        tensor = self._model.read(span.tensor)
+        if tensor.is_contiguous():
+            distributed.broadcast(tensor.view(-1)[span.start : span.stop], src=0)
+            return
+        # Strides may differ between processes, so elements travel in row-major order.
+        flat = torch.cat([view.reshape(-1) for view in views(tensor, span.start, span.stop)])
+        distributed.broadcast(flat, src=0)
+        for view, values in pairs(tensor, span, flat):
+            view.copy_(values)
+
+    def _share_state(self, size: int) -> None:
+        source, self._restored = self._restored, Stream.of()
+        state = Stream(size, (_broadcast(source.read(min(CHUNK, len(source)))) for _ in range(0, size, CHUNK)))
         if self.rank > 0:
-            if restored:
-                super()._restore(restored)
-            for field, value in zip(fields, values):
-                setattr(self, field, value)
-        self._restored = b""
-        for i in range(len(self._model.tensors) if changed else 0):
-            distributed.broadcast(self._model.read(i), src=0)
-        return changed
+            super()._restore(state)
+        state.drain()
+
+
+def _broadcast(value: Any) -> Any:
+    """Return the value of the first process."""
+    values = [value]
+    distributed.broadcast_object_list(values, src=0)
+    return values[0]

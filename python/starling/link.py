@@ -5,7 +5,10 @@ from __future__ import annotations
 import json
 import socket
 import struct
+from collections.abc import Callable
 from typing import Any
+
+from .stream import CHUNK, Stream
 
 VERSION = 1
 MAX_BODY = 4 << 20
@@ -43,25 +46,36 @@ class Link:
         return cls(connection)
 
     def send(self, kind: str, blob: Any = b"", **fields: Any) -> None:
-        """Send a message; blob is any buffer of bytes."""
+        """Send a message; blob is any buffer of bytes, or a Stream."""
         body = json.dumps({"kind": kind, **fields}, allow_nan=False).encode()
         self._socket.sendall(_LENGTHS.pack(len(body), len(blob)) + body)
         if len(blob):
-            self._socket.sendall(blob)
+            for chunk in Stream.of(blob):  # the timeout applies to each
+                self._socket.sendall(chunk)
 
-    def read(self, limit: int = MAX_BLOB) -> tuple[dict[str, Any], bytes]:
-        """Return the next message and its blob. An error that the agent tells is raised."""
+    def read(
+        self, limit: int = MAX_BLOB, restore: Callable[[Stream], None] | None = None
+    ) -> tuple[dict[str, Any], bytes]:
+        """Return the next message and its blob. An error that the agent tells is raised.
+
+        If restore is given, it receives the blob of a restore message instead, whatever its size.
+        """
         length, size = _LENGTHS.unpack(self._take(_LENGTHS.size))
         if length > MAX_BODY:
             raise Refused("message", f"a message of {length} bytes: body too long")
-        if size > limit:
-            raise Refused("message", f"a message with {size} bytes after it: blob too long")
         try:
             body = json.loads(self._take(length))
         except ValueError as error:
             raise Refused("message", f"a message that does not parse: {error}") from error
         if not isinstance(body, dict):
             raise Refused("message", f"a message that does not parse: {body!r} is no object")
+        if restore is not None and body.get("kind") == "restore":
+            stream = Stream(size, (self._take(min(CHUNK, size - at)) for at in range(0, size, CHUNK)))
+            restore(stream)
+            stream.drain()
+            return body, b""
+        if size > limit:
+            raise Refused("message", f"a message with {size} bytes after it: blob too long")
         blob = self._take(size)
         if body.get("kind") == "error":
             raise Refused(str(body.get("code")), str(body.get("text")))

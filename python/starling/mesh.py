@@ -8,13 +8,16 @@ import mmap
 import os
 import time
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from types import TracebackType
 from typing import Any, ClassVar, NamedTuple
 
+from . import archive
 from .link import MAX_BLOB, VERSION, Link, Refused
 from .model import Model
+from .spans import spans_of
 from .state import State
+from .stream import Stream
 
 log = logging.getLogger("starling")
 
@@ -68,6 +71,7 @@ class Mesh:
         self._loss: float | None = None
         self._process = os.getpid()
         self._replaced = self._waits = self._trains = False
+        self._in_place = self._closing = self._finished = False
         if Mesh.current is not None:
             Mesh.current._make_room(self)
         Mesh.current = self
@@ -131,25 +135,44 @@ class Mesh:
                 self._link.send("log", values=finite)
 
     def close(self, error: BaseException | None = None) -> None:
-        """Say goodbye; error is what training ended with."""
+        """Say goodbye; error is what training ended with.
+
+        Without an error, a model that is trained in place receives the final average first.
+        """
         link, self._link, self._socket, self.idle = self._link, None, "", False
         if link is None or os.getpid() != self._process:
             return  # the connection of a fork is that of its parent
         if self._waits and not isinstance(error, Refused):
             return link.close()
+        with closing(link), suppress(OSError):  # the agent may be gone already
+            if self._in_place and error is None and not self.stopped and not self._replaced:
+                self._last_turn(link)
+            self._say_bye(link, error)
+
+    def _last_turn(self, link: Link) -> None:
+        """Let the agent take the final average and write a checkpoint."""
+        self._closing = True
+        try:
+            self._model.give()
+            link.send("step", steps=0, last=True)
+            self._listen(link)
+        except (Refused, OSError) as error:
+            log.warning("the model did not receive the final average: %s", error)
+            if isinstance(error, OSError):
+                raise
+
+    def _say_bye(self, link: Link, error: BaseException | None) -> None:
         why = {"why": (str(error) or repr(error))[:200]} if error else {}
         if isinstance(error, Refused):
             why["code"] = error.code  # it would fail like this again
-        blob = self.state.save()
+        blob = Stream.of() if self._in_place and self._finished else self._save()
         given = False
-        if error is None and not self.stopped:
+        if error is None and not self.stopped and not self._in_place:
             with suppress(RuntimeError):  # a model that was converted since is not the one of the mesh
                 self._model.give()
                 given = True  # the steps since the last mix count
-                blob = bytes(self._blob()) + blob
-        with suppress(OSError):  # it may be gone already
-            link.send("bye", blob, done=error is None, given=given, **why)
-        link.close()
+                blob = Stream.of(self._blob(), blob)
+        link.send("bye", blob, done=error is None, given=given, **why)
 
     def __enter__(self) -> Mesh:
         return self
@@ -163,14 +186,17 @@ class Mesh:
             return
         if self._model.tensors != other._model.tensors:
             raise Refused("model", ONE_MODEL)
-        self.close()
         self._replaced = True
+        self.close()
 
     def _attach(self, parameters: str) -> None:
         link = Link.connect(self._socket, SILENCE)
         tensors = [t._asdict() for t in self._model.tensors]
         hello = {"software": f"starling-python {self._model}", "pid": os.getpid()}
-        link.send("attach", version=VERSION, parameters=parameters, tensors=tensors, **hello)
+        if self._trains:
+            hello["resumed"] = self.steps
+        in_place = parameters == "shared" or self._model.supports_spans
+        link.send("attach", version=VERSION, parameters=parameters, tensors=tensors, in_place=in_place, **hello)
         try:
             welcome, _ = link.read()
             self._memory = _memory(welcome)
@@ -183,13 +209,15 @@ class Mesh:
         self.run, self.peer, self.name = (welcome.get(key, "") for key in ("run", "peer", "name"))
         self.seed = welcome.get("seed", 0)
         self._mode = parameters
-        self._model.settle(self._memory, welcome["offsets"], live=parameters == "shared")
+        self._in_place = welcome.get("in_place", False)
+        offsets = welcome.get("offsets", ())  # none if the memory is a slot; give and take then copy nothing
+        self._model.settle(self._memory, offsets, live=parameters == "shared")
         self._say_step(link, 0, None)
         self._listen(link)
         self._link = link
 
     def _say_step(self, link: Link, steps: int, loss: float | None) -> None:
-        if self._mode == "shared":
+        if self._mode == "shared" or self._in_place:
             self._model.give()
         fields = {} if loss is None or not math.isfinite(loss) else {"loss": float(loss)}
         self._waits = True
@@ -198,7 +226,7 @@ class Mesh:
     def _listen(self, link: Link) -> bool:
         """Do what the agent asks for until it gives the turn back."""
         while True:
-            body, blob = link.read(max(MAX_BLOB, len(self._memory)))
+            body, blob = link.read(max(MAX_BLOB, len(self._memory)), self._offer_state)
             kind = body.get("kind")
             if kind in ("go", "changed", "stop"):
                 return self._answered(body, blob)
@@ -206,12 +234,23 @@ class Mesh:
                 self._model.give()
                 link.send("given", self._blob())
             elif kind == "save":
-                link.send("state", self.state.save())
-            elif kind == "restore":
-                if self._link is not None or not self._trains:  # else what is here is newer
-                    self._restore(blob)
-            elif kind != "wait":
+                link.send("state", self._save())
+            elif kind in ("read", "write"):
+                self._transfer(link, body, blob)
+            elif kind not in ("wait", "restore"):
                 raise Refused("message", f"the agent says {kind!r}: upgrade this package")
+
+    def _transfer(self, link: Link, body: dict[str, Any], blob: bytes) -> None:
+        """Answer a read or write message."""
+        if body["kind"] == "read":
+            for span in spans_of(body):
+                self._model.read_span(span, self._memory)
+            link.send("given", memoryview(self._memory)[: body["bytes"]] if self._mode == "sent" else b"")
+        else:
+            self._memory[: len(blob)] = blob
+            for span in spans_of(body):
+                self._model.write_span(span, self._memory)
+            link.send("taken")
 
     def _answered(self, body: dict[str, Any], blob: bytes) -> bool:
         self.steps, self.rounds = body["step"], body["round"]
@@ -223,16 +262,30 @@ class Mesh:
         if blob:
             self._memory[:] = blob
         self._model.take()
-        if body["kind"] == "stop":
+        self._finished = body["kind"] == "stop"
+        if self._finished and not self._closing:  # after close, optimizers and samplers work as without an agent
             self.stopped = body.get("why") or "stopped"
             log.warning("the run is over (%s): the model is final, further steps change nothing", self.stopped)
         return True
 
-    def _restore(self, state: bytes) -> None:
-        self.state.restore(state)
+    def _save(self) -> Stream:
+        # A script may replace state by any object with save and restore.
+        return self.state.stream() if type(self.state) is State else Stream.of(self.state.save())
+
+    def _offer_state(self, state: Stream) -> None:
+        if self._link is not None or self._closing or not self._trains:  # else what is here is newer
+            self._restore(state)
+
+    def _restore(self, state: Stream) -> Stream:
+        """Load a state, and return it again for other processes."""
+        if type(self.state) is State:
+            return archive.encode(self.state.restore_from(state))
+        blob = state.read(len(state))
+        self.state.restore(blob)
+        return Stream.of(blob)
 
     def _blob(self) -> Any:
-        return self._memory if self._mode == "sent" else b""
+        return self._memory if self._mode == "sent" and not self._in_place else b""
 
     def _lose(self, error: OSError) -> None:
         if self._link is not None:

@@ -13,11 +13,13 @@ from numpy.typing import NDArray
 
 from . import plain
 from .link import Refused
+from .spans import Span, pairs
 
 DTYPES = {
     "float32": "F32", "bfloat16": "BF16", "float16": "F16", "float64": "F64",
     "int64": "I64", "int32": "I32", "int16": "I16", "int8": "I8", "uint8": "U8", "bool": "BOOL",
 }  # fmt: skip
+DTYPE_NAMES = {short: name for name, short in DTYPES.items()}
 
 
 class Tensor(NamedTuple):
@@ -61,6 +63,7 @@ class Model(ABC):
 
     tensors: list[Tensor]
     parameters = "copied"  # where they live if nobody says otherwise: shared, copied or sent
+    supports_spans = False  # read_span and write_span work, so a copied or sent model needs no buffer of its size
 
     def settle(self, memory: Any, offsets: Sequence[int], live: bool) -> None:
         """Bring the tensors to their places; live: they are to stay there."""
@@ -73,12 +76,7 @@ class Model(ABC):
         for i, place in enumerate(self._places):
             now = self.read(i)
             if not self.same(now, place):
-                if now.shape != place.shape:
-                    raise Refused(
-                        "model",
-                        f'"{self.tensors[i].name}" has the shape {list(now.shape)} now and had {list(place.shape)} when '
-                        "starling got the model: give it its shape before, not after",
-                    )
+                self._check_shape(i, now)
                 self.copy(place, now)
                 if self._live:
                     self.write(i, place)
@@ -89,6 +87,33 @@ class Model(ABC):
             now = self.read(i)
             if not self.same(now, place):
                 self.copy(now, place)
+
+    def read_span(self, span: Span, slot: Any) -> None:
+        """Copy a span from its tensor to the slot."""
+        for view, place in pairs(self._tensor_of(span), span, self._slot_view(span, slot)):
+            self.copy(place, view)
+
+    def write_span(self, span: Span, slot: Any) -> None:
+        """Copy a span from the slot to its tensor."""
+        for view, place in pairs(self._tensor_of(span), span, self._slot_view(span, slot)):
+            self.copy(view, place)
+
+    def _slot_view(self, span: Span, slot: Any) -> Any:
+        return np.frombuffer(slot, DTYPE_NAMES[self.tensors[span.tensor].dtype], span.stop - span.start, span.at)
+
+    def _tensor_of(self, span: Span) -> Any:
+        now = self.read(span.tensor)
+        self._check_shape(span.tensor, now)
+        return now
+
+    def _check_shape(self, i: int, now: Any) -> None:
+        declared = self.tensors[i]
+        if tuple(now.shape) != tuple(declared.shape):
+            raise Refused(
+                "model",
+                f'"{declared.name}" has the shape {list(now.shape)} now and had {list(declared.shape)} when '
+                "starling got the model: give it its shape before, not after",
+            )
 
     @abstractmethod
     def view(self, memory: Any, offset: int, tensor: Tensor) -> Any:
@@ -122,6 +147,8 @@ class Model(ABC):
 
 class Arrays(Model):
     """NumPy arrays by name. With parameters "shared" they are replaced in their mapping: look them up there."""
+
+    supports_spans = True
 
     def __init__(self, arrays: MutableMapping[str, NDArray[Any]], policies: Mapping[str, str] | None = None) -> None:
         self._arrays, self.tensors = arrays, []

@@ -21,6 +21,7 @@ from torch import distributed, nn
 from .link import Refused
 from .mesh import Mesh
 from .model import DTYPES, Model, Tensor, check_policies, policy_of
+from .spans import Span
 
 log = logging.getLogger("starling")
 Optimizer = TypeVar("Optimizer", bound=torch.optim.Optimizer)
@@ -136,6 +137,8 @@ class Module(Model):
     batches go to the largest; frozen parameters, masks and other buffers stay here.
     """
 
+    supports_spans = True
+
     def __init__(self, module: nn.Module, policies: Mapping[str, str] | None = None) -> None:
         self.tensors = []
         self._module = module
@@ -195,6 +198,9 @@ class Module(Model):
         dtype = getattr(torch, next(name for name, short in DTYPES.items() if short == tensor.dtype))
         size = torch.Size(tensor.shape)
         return torch.frombuffer(memory, dtype=dtype, count=size.numel(), offset=offset).view(size)
+
+    def _slot_view(self, span: Span, slot: Any) -> torch.Tensor:
+        return self.view(slot, span.at, self.tensors[span.tensor]._replace(shape=(span.stop - span.start,)))
 
     def read(self, i: int) -> torch.Tensor:
         owner, key = self._owners[i]

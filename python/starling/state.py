@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import logging
-import pickle
 from typing import Any
 
-from . import plain
+from . import archive
 from .model import Model
+from .stream import Stream
 
 log = logging.getLogger("starling")
 
@@ -18,7 +18,7 @@ class State:
     def __init__(self, model: Model) -> None:
         self._model = model
         self._parts: dict[str, Any] = {}
-        self._saved: dict[str, bytes] = {}  # of parts that are not known yet
+        self._saved: dict[str, archive.Entry] = {}  # of parts that are not known yet
         self._readable: set[str] = set()
 
     def add(self, **parts: Any) -> None:
@@ -31,32 +31,44 @@ class State:
 
     def save(self) -> bytes:
         """Return the state of all parts; nothing if there are none."""
+        return b"".join(self.stream())
+
+    def stream(self) -> Stream:
+        """Return the bytes of save without copying large arrays. Consume them before the next step."""
         state = dict(self._saved)
         for name, part in list(self._parts.items()):
             try:
-                blob = self._model.dump(part.state_dict())
+                entry = archive.Entry.of(part.state_dict(), self._model)
                 if name not in self._readable:
-                    self._model.load(blob)
+                    entry.load(self._model)
                     self._readable.add(name)
-                state[_key(name, part)] = blob
+                state[_key(name, part)] = entry
             except Exception as error:  # each library has its own
                 log.warning("the %s cannot be saved, and will start anew after a restart: %s", name, error)
                 del self._parts[name]
-        return pickle.dumps(state) if state else b""
+        return archive.encode(state)
 
     def restore(self, blob: bytes) -> None:
         """Give every part what save has returned of it."""
+        self.restore_from(Stream.of(blob))
+
+    def restore_from(self, stream: Stream) -> dict[str, archive.Entry]:
+        """Restore from a stream, and return what was read."""
         try:
-            self._saved = plain.loads(blob) if blob else {}
+            self._saved = archive.decode(stream)
+        except OSError:  # the connection failed, not the state
+            raise
         except Exception as error:
             log.warning("what was saved beside the parameters cannot be read, and all of it starts anew: %s", error)
+        entries = dict(self._saved)
         self._hand_out()
+        return entries
 
     def _hand_out(self) -> None:
         for name, part in self._parts.items():
             if _key(name, part) in self._saved:
                 try:
-                    _continue(part, self._model.load(self._saved.pop(_key(name, part))))
+                    _continue(part, self._saved.pop(_key(name, part)).load(self._model))
                 except Exception as error:
                     log.warning("what was saved of the %s does not fit any more, and it starts anew: %s", name, error)
 

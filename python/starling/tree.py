@@ -11,6 +11,13 @@ import jax
 import numpy as np
 
 from .model import Model, Tensor, check_policies, policy_of, type_of
+from .spans import Span
+
+# Compiled, so that flattening a leaf does not copy it.
+_slice = jax.jit(lambda leaf, start, size: jax.lax.dynamic_slice(leaf.ravel(), (start,), (size,)), static_argnums=2)
+_update = jax.jit(
+    lambda leaf, start, x: jax.lax.dynamic_update_slice(leaf.ravel(), x.astype(leaf.dtype), (start,)).reshape(leaf.shape)
+)
 
 
 class Tree(Model):
@@ -24,6 +31,8 @@ class Tree(Model):
 
     What a loop needs to continue, such as the state of an optimizer, may be another: mesh.state.add(optimizer=Tree(state)).
     """
+
+    supports_spans = True
 
     def __init__(self, value: Any, policies: Mapping[str, str] | None = None) -> None:
         """Take a pytree, whose policies are for the paths of its leaves."""
@@ -71,6 +80,13 @@ class Tree(Model):
 
     def write(self, i: int, value: Any) -> None:
         self._leaves[i] = jax.numpy.array(value)
+
+    def read_span(self, span: Span, slot: Any) -> None:
+        self._slot_view(span, slot)[...] = _slice(self._tensor_of(span), span.start, span.stop - span.start)
+
+    def write_span(self, span: Span, slot: Any) -> None:
+        values = self._slot_view(span, slot).copy()  # JAX may read its argument after the slot has been reused
+        self._leaves[span.tensor] = _update(self._tensor_of(span), span.start, values).block_until_ready()
 
     def take(self) -> None:
         for i, place in enumerate(self._places):

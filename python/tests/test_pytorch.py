@@ -454,7 +454,7 @@ def test_a_turn_that_is_interrupted(tmp_path: pathlib.Path, monkeypatch: pytest.
         a.expect("step")  # whose answer nobody would read
 
     def second(a: Agent) -> None:
-        a.welcome()
+        assert a.welcome()["resumed"] == 0
         a.expect("step")
         a.link.send("restore", b"older than what is there", step=0)
         a.go("changed", 1)
