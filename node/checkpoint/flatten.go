@@ -1,7 +1,6 @@
 package checkpoint
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -52,32 +51,46 @@ func Fill(tensors []Tensor, model tensor.Layout) ([]byte, error) {
 	for _, t := range tensors {
 		byName[t.Name] = t
 	}
+	if err := matchModel(specsOf(tensors), model.Specs); err != nil {
+		return nil, err
+	}
 	buffer := make([]byte, model.Bytes)
 	for i, s := range model.Specs {
-		t, ok := byName[s.Name]
-		if !ok {
-			return nil, missingTensorError(s, tensors, model.Specs)
-		}
-		got := tensor.Spec{Name: s.Name, Shape: t.Shape, Type: cmp.Or(t.Type, tensor.F32)}
-		same := got.Type == s.Type
-		if !slices.Equal(got.Shape, s.Shape) || !same && !(got.Type.Float() && s.Type.Float()) {
-			return nil, fmt.Errorf("%s in the file, and %s in the model", got, s)
-		}
-		if same && t.Raw != nil {
+		if t := byName[s.Name]; t.Type == s.Type && t.Raw != nil {
 			copy(model.Of(i, buffer), t.Raw)
 		} else {
 			s.Type.Write(model.Of(i, buffer), t.floats())
 		}
 	}
-	if len(tensors) > len(model.Specs) {
-		return nil, fmt.Errorf("the file has %d tensors, the model %d", len(tensors), len(model.Specs))
-	}
 	return buffer, nil
+}
+
+func matchModel(file, model []tensor.Spec) error {
+	for _, want := range model {
+		at := slices.IndexFunc(file, func(s tensor.Spec) bool { return s.Name == want.Name })
+		if at < 0 {
+			return missingTensorError(want, file, model)
+		}
+		if err := matchTensor(file[at], want); err != nil {
+			return err
+		}
+	}
+	if len(file) > len(model) {
+		return fmt.Errorf("the file has %d tensors, the model %d", len(file), len(model))
+	}
+	return nil
+}
+
+func matchTensor(got, want tensor.Spec) error {
+	if !slices.Equal(got.Shape, want.Shape) || got.Type != want.Type && !(got.Type.Float() && want.Type.Float()) {
+		return fmt.Errorf("%s in the file, and %s in the model", got, want)
+	}
+	return nil
 }
 
 // missingTensorError names a missing tensor and a likely substitute: libraries differ in which of two tied tensors
 // they save.
-func missingTensorError(want tensor.Spec, tensors []Tensor, model []tensor.Spec) error {
+func missingTensorError(want tensor.Spec, tensors, model []tensor.Spec) error {
 	for _, t := range tensors {
 		known := slices.ContainsFunc(model, func(s tensor.Spec) bool { return s.Name == t.Name })
 		if !known && slices.Equal(t.Shape, want.Shape) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -163,6 +164,9 @@ func (l *Loaded) ReadAll(name string) (content []byte, err error) {
 // ModelFile is the file of a checkpoint that holds the model's tensors.
 const ModelFile = "model.safetensors"
 
+// FrozenFile holds the frozen tensors instead, if they are large. The checkpoints of a run share it by hard links.
+const FrozenFile = "frozen.safetensors"
+
 // Find returns the checkpoint in dir, or the newest valid one below it. It takes no lock and writes nothing, so it can
 // be used while the peer runs.
 func Find(dir string) (*Loaded, error) {
@@ -190,28 +194,24 @@ func Find(dir string) (*Loaded, error) {
 
 // ReadModel reads tensors and metadata from a safetensors file, a checkpoint or a directory of checkpoints.
 func ReadModel(path string) (tensors []Tensor, notes map[string]string, err error) {
-	info, err := os.Stat(path)
+	files, err := modelFiles(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	parse := func(r io.Reader, size int64) (err error) {
-		tensors, notes, err = ReadTensors(r, size)
-		return err
-	}
-	if info.IsDir() {
-		found, err := Find(path)
-		if err == nil {
-			err = found.Read(ModelFile, parse)
+	notes = map[string]string{}
+	for _, file := range files {
+		err := file.Read(func(r *io.SectionReader) error {
+			more, metadata, err := ReadTensors(r, r.Size())
+			if err != nil {
+				return fmt.Errorf("%s: %w", file.path, err)
+			}
+			tensors = append(tensors, more...)
+			maps.Copy(notes, metadata)
+			return nil
+		})
+		if err != nil {
+			return nil, nil, err
 		}
-		return tensors, notes, err
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer file.Close()
-	if err := parse(file, info.Size()); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return tensors, notes, nil
 }

@@ -44,6 +44,8 @@ type Manifest struct {
 	Saved  time.Time         `json:"saved"`
 	// Loss is the last held-out loss of a built-in model, or the training loss of any other. It is nil if unknown.
 	Loss *float64 `json:"loss,omitempty"`
+	// Shared marks the model as it was when the peer's last neighbour finished. The newest such checkpoint is kept.
+	Shared bool `json:"shared,omitempty"`
 	// Files describes the other files of the checkpoint. Save sets it.
 	Files map[string]FileInfo `json:"files"`
 }

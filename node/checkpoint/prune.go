@@ -78,7 +78,7 @@ func (s *Store) restoreReplaced() error {
 	return err
 }
 
-// prune keeps latest, its most recent predecessors and the best checkpoint, and deletes the rest. Checkpoints that
+// prune keeps latest, its most recent predecessors and the protected ones, and deletes the rest. Checkpoints that
 // Latest skipped, or that are ahead of latest, are retired instead.
 func (s *Store) prune(latest string) error {
 	if err := s.fault("prune"); err != nil {
@@ -101,9 +101,9 @@ func (s *Store) prune(latest string) error {
 		}
 	}
 	names = kept
-	best := s.best(names)
+	best, shared := s.protected(names)
 	for _, name := range names[min(s.keep, len(names)):] {
-		if name == best {
+		if name == best || name == shared {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
@@ -113,15 +113,21 @@ func (s *Store) prune(latest string) error {
 	return s.pruneRetired()
 }
 
-// best returns the checkpoint with the lowest loss, or "" if none has one. It is always kept, so that a slowly
-// degrading run does not evict its last good model.
-func (s *Store) best(names []string) string {
-	best, least := "", 0.0
+// protected returns the checkpoint with the lowest loss and the newest shared one, or "" for either. They are always
+// kept, so that a slowly degrading run does not evict its last good model.
+func (s *Store) protected(names []string) (best, shared string) {
+	least := 0.0
 	for _, name := range names {
 		m, err := readManifest(filepath.Join(s.dir, name))
-		if err == nil && m.Loss != nil && (best == "" || *m.Loss < least) {
+		if err != nil {
+			continue
+		}
+		if m.Loss != nil && (best == "" || *m.Loss < least) {
 			best, least = name, *m.Loss
 		}
+		if m.Shared && shared == "" {
+			shared = name
+		}
 	}
-	return best
+	return best, shared
 }

@@ -56,22 +56,48 @@ type tensorHeader struct {
 // WriteTensors writes a safetensors file: eight bytes of header length, the header as JSON, and the
 // values, little-endian, in the order given.
 func WriteTensors(out io.Writer, tensors []Tensor, metadata map[string]string) error {
-	header, err := encodeHeader(tensors, metadata)
+	for _, t := range tensors {
+		if _, err := t.bytes(); err != nil {
+			return err
+		}
+	}
+	return StreamTensors(out, specsOf(tensors), metadata, func(i int, w io.Writer) error { return tensors[i].write(w) })
+}
+
+// StreamTensors is WriteTensors for tensors that are not in memory. It calls write for the bytes of each, in order.
+func StreamTensors(
+	out io.Writer, specs []tensor.Spec, metadata map[string]string, write func(i int, w io.Writer) error,
+) error {
+	header, err := encodeHeader(specs, metadata)
 	if err != nil {
 		return err
 	}
-	buffered := bufio.NewWriterSize(out, 1<<20)
+	buffered := bufio.NewWriterSize(out, 64<<10)
 	size := binary.LittleEndian.AppendUint64(nil, uint64(len(header)))
 	if _, err := buffered.Write(append(size, header...)); err != nil {
 		return err
 	}
-	for _, t := range tensors {
-		if err := t.write(buffered); err != nil {
+	for i, s := range specs {
+		var count counter
+		if err := write(i, io.MultiWriter(buffered, &count)); err != nil {
 			return err
+		}
+		if int64(count) != byteSize(s) {
+			return fmt.Errorf("tensor %q: shape %v does not hold %d bytes", s.Name, s.Shape, count)
 		}
 	}
 	return buffered.Flush()
 }
+
+func specsOf(tensors []Tensor) []tensor.Spec {
+	specs := make([]tensor.Spec, len(tensors))
+	for i, t := range tensors {
+		specs[i] = tensor.Spec{Name: t.Name, Shape: t.Shape, Type: cmp.Or(t.Type, tensor.F32)}
+	}
+	return specs
+}
+
+func byteSize(s tensor.Spec) int64 { return int64(s.Size()) * int64(s.Type.Size()) }
 
 // write writes the elements in little-endian order.
 func (t Tensor) write(out io.Writer) error {
@@ -89,23 +115,19 @@ func (t Tensor) write(out io.Writer) error {
 	return nil
 }
 
-func encodeHeader(tensors []Tensor, metadata map[string]string) ([]byte, error) {
+func encodeHeader(tensors []tensor.Spec, metadata map[string]string) ([]byte, error) {
 	entries := make(map[string]any, len(tensors)+1)
 	if len(metadata) > 0 {
 		entries[metadataKey] = metadata
 	}
 	offset := int64(0)
 	for _, t := range tensors {
-		size, err := t.bytes()
-		if err != nil {
-			return nil, err
-		}
 		if _, twice := entries[t.Name]; twice || t.Name == metadataKey {
 			return nil, fmt.Errorf("tensor %q: the name is taken", t.Name)
 		}
-		end := offset + size
+		end := offset + byteSize(t)
 		dims := append([]int{}, t.Shape...) // a scalar has [], not null
-		entries[t.Name] = tensorHeader{cmp.Or(t.Type, tensor.F32), dims, [2]int64{offset, end}}
+		entries[t.Name] = tensorHeader{t.Type, dims, [2]int64{offset, end}}
 		offset = end
 	}
 	header, err := json.Marshal(entries)
@@ -123,33 +145,54 @@ func encodeHeader(tensors []Tensor, metadata map[string]string) ([]byte, error) 
 // the order of their values in the file. It never allocates more than the file's own size.
 func ReadTensors(in io.Reader, size int64) ([]Tensor, map[string]string, error) {
 	buffered := bufio.NewReaderSize(in, 1<<20)
-	var length [8]byte
-	if _, err := io.ReadFull(buffered, length[:]); err != nil {
-		return nil, nil, fmt.Errorf("safetensors: %w", truncatedError(err))
-	}
-	n := binary.LittleEndian.Uint64(length[:])
-	if n > maxHeaderBytes || int64(n) > size-8 {
-		return nil, nil, fmt.Errorf("safetensors: header of %d bytes in a file of %d: it is cut short, or was written by "+
-			"torch.save and not by safetensors.torch.save_model", n, size)
-	}
-	header := make([]byte, n)
-	if _, err := io.ReadFull(buffered, header); err != nil {
-		return nil, nil, fmt.Errorf("safetensors: %w", truncatedError(err))
-	}
-	tensors, metadata, err := decodeHeader(header, size-8-int64(n))
+	h, err := readHeader(buffered, size)
 	if err != nil {
-		return nil, nil, fmt.Errorf("safetensors: %w", err)
+		return nil, nil, err
 	}
-	for _, t := range tensors {
-		_, err := io.ReadFull(buffered, t.Raw)
-		if len(t.Raw) == 0 {
+	tensors := make([]Tensor, len(h.specs))
+	for i, s := range h.specs {
+		t := Tensor{Name: s.Name, Shape: s.Shape}
+		if s.Type == tensor.F32 {
+			t.Values = make([]float32, s.Size())
 			err = readValues(buffered, t.Values)
+		} else {
+			t.Type, t.Raw = s.Type, make([]byte, byteSize(s))
+			_, err = io.ReadFull(buffered, t.Raw)
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("safetensors: tensor %q: %w", t.Name, truncatedError(err))
 		}
+		tensors[i] = t
 	}
-	return tensors, metadata, nil
+	return tensors, h.metadata, nil
+}
+
+// fileHeader is what precedes the values in a safetensors file.
+type fileHeader struct {
+	size     int64
+	specs    []tensor.Spec // in the order of their values
+	metadata map[string]string
+}
+
+func readHeader(in io.Reader, size int64) (h fileHeader, err error) {
+	var length [8]byte
+	if _, err := io.ReadFull(in, length[:]); err != nil {
+		return h, fmt.Errorf("safetensors: %w", truncatedError(err))
+	}
+	n := binary.LittleEndian.Uint64(length[:])
+	if n > maxHeaderBytes || int64(n) > size-8 {
+		return h, fmt.Errorf("safetensors: header of %d bytes in a file of %d: it is cut short, or was written by "+
+			"torch.save and not by safetensors.torch.save_model", n, size)
+	}
+	header := make([]byte, n)
+	if _, err := io.ReadFull(in, header); err != nil {
+		return h, fmt.Errorf("safetensors: %w", truncatedError(err))
+	}
+	h.size = 8 + int64(n)
+	if h.specs, h.metadata, err = decodeHeader(header, size-h.size); err != nil {
+		return h, fmt.Errorf("safetensors: %w", err)
+	}
+	return h, nil
 }
 
 func truncatedError(err error) error {
@@ -159,8 +202,8 @@ func truncatedError(err error) error {
 	return err
 }
 
-// decodeHeader validates the header against the size of the body and allocates the tensors.
-func decodeHeader(header []byte, body int64) ([]Tensor, map[string]string, error) {
+// decodeHeader validates the header against the size of the body.
+func decodeHeader(header []byte, body int64) ([]tensor.Spec, map[string]string, error) {
 	var entries map[string]json.RawMessage
 	if err := json.Unmarshal(header, &entries); err != nil {
 		return nil, nil, err
@@ -175,36 +218,27 @@ func decodeHeader(header []byte, body int64) ([]Tensor, map[string]string, error
 	if metadata == nil { // the file has none, or null
 		metadata = map[string]string{}
 	}
-	tensors, heads := make([]Tensor, 0, len(entries)), make(map[string]tensorHeader, len(entries))
+	tensors, heads := make([]tensor.Spec, 0, len(entries)), make(map[string]tensorHeader, len(entries))
 	for name, raw := range entries {
 		var head tensorHeader
 		if err := json.Unmarshal(raw, &head); err != nil {
 			return nil, nil, fmt.Errorf("tensor %q: %w", name, err)
 		}
 		heads[name] = head
-		tensors = append(tensors, Tensor{Name: name, Shape: head.Shape})
+		tensors = append(tensors, tensor.Spec{Name: name, Shape: head.Shape, Type: head.DType})
 	}
-	slices.SortFunc(tensors, func(a, b Tensor) int {
+	slices.SortFunc(tensors, func(a, b tensor.Spec) int {
 		x, y := heads[a.Name].Offsets, heads[b.Name].Offsets
 		return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[1], y[1]))
 	})
 	if err := checkOffsets(tensors, heads, body); err != nil {
 		return nil, nil, err
 	}
-	for i, t := range tensors {
-		head := heads[t.Name]
-		size := head.Offsets[1] - head.Offsets[0]
-		if head.DType == tensor.F32 {
-			tensors[i].Values = make([]float32, size/4)
-		} else {
-			tensors[i].Type, tensors[i].Raw = head.DType, make([]byte, size)
-		}
-	}
 	return tensors, metadata, nil
 }
 
 // checkOffsets verifies that the tensors are contiguous and fill the body.
-func checkOffsets(tensors []Tensor, heads map[string]tensorHeader, body int64) error {
+func checkOffsets(tensors []tensor.Spec, heads map[string]tensorHeader, body int64) error {
 	at := int64(0)
 	for _, t := range tensors {
 		head := heads[t.Name]

@@ -1,10 +1,7 @@
 package checkpoint
 
 import (
-	"bufio"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -30,6 +28,7 @@ type Store struct {
 	dir  string
 	keep int
 	lock *os.File
+	rate atomic.Int64 // see SetRate
 	// skipped lists the checkpoints that Latest skipped. They do not count towards keep.
 	skipped []string
 	foreign []string // the skipped ones that belong to another run, peer or model
@@ -87,32 +86,39 @@ type Saved struct {
 
 // Save writes a checkpoint, then deletes all but the newest and the best. If writing fails, all earlier checkpoints
 // remain.
-func (s *Store) Save(m Manifest, files ...File) (Saved, error) {
+func (s *Store) Save(m Manifest, files ...File) (Saved, error) { return s.SaveStaged(m, nil, files...) }
+
+// SaveStaged is Save with additional files, by name, from the store's Spool.
+func (s *Store) SaveStaged(m Manifest, staged map[string]*Staged, files ...File) (Saved, error) {
 	m.Version, m.Saved, m.Files = manifestVersion, time.Now().UTC(), map[string]FileInfo{}
 	name := fmt.Sprintf("%s%08d", savedPrefix, m.Steps)
 	temporary, err := os.MkdirTemp(s.dir, savingPrefix)
 	if err != nil {
-		return Saved{}, s.saveError(err, files)
+		return Saved{}, s.saveError(err, staged, files)
 	}
-	total, err := s.writeAll(temporary, &m, files)
+	total, err := s.writeAll(temporary, &m, staged, files)
 	if err == nil {
 		err = s.install(temporary, filepath.Join(s.dir, name))
 	}
 	if err != nil {
-		return Saved{}, s.saveError(errors.Join(err, os.RemoveAll(temporary)), files)
+		return Saved{}, s.saveError(errors.Join(err, os.RemoveAll(temporary)), staged, files)
 	}
 	delete(s.refused, name) // the name now refers to a new checkpoint
 	s.current = name
 	if err := s.prune(name); err != nil {
-		return Saved{}, s.saveError(err, files)
+		return Saved{}, s.saveError(err, staged, files)
 	}
 	return Saved{name, total}, nil
 }
 
 // saveError wraps err, and adds the required space if the disk is full.
-func (s *Store) saveError(err error, files []File) error {
+func (s *Store) saveError(err error, staged map[string]*Staged, files []File) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("checkpoint failed: no space left on %s (needs %s): %w", s.dir, Size(totalSize(files)), err)
+		size := totalSize(files)
+		for _, f := range staged {
+			size += f.Size()
+		}
+		return fmt.Errorf("checkpoint failed: no space left on %s (needs %s): %w", s.dir, Size(size), err)
 	}
 	return fmt.Errorf("checkpoint failed: %w", err)
 }
@@ -143,13 +149,20 @@ func Size(bytes int64) string {
 }
 
 // writeAll writes the files, then the manifest, and returns their total size.
-func (s *Store) writeAll(dir string, m *Manifest, files []File) (int64, error) {
+func (s *Store) writeAll(dir string, m *Manifest, staged map[string]*Staged, files []File) (int64, error) {
 	total := int64(0)
+	for name, file := range staged {
+		info, err := s.linkFile(filepath.Join(dir, name), file)
+		if err != nil {
+			return total, fmt.Errorf("write %s: %w", name, err)
+		}
+		m.Files[name], total = info, total+info.Bytes
+	}
 	for _, file := range files {
 		if err := s.fault("write " + file.Name); err != nil {
 			return total, err
 		}
-		info, err := writeFile(filepath.Join(dir, file.Name), file.Write)
+		info, err := s.writeFile(filepath.Join(dir, file.Name), file.Write)
 		total += info.Bytes
 		if err != nil {
 			return total, fmt.Errorf("write %s: %w", file.Name, err)
@@ -163,7 +176,7 @@ func (s *Store) writeAll(dir string, m *Manifest, files []File) (int64, error) {
 	if err != nil {
 		return total, err
 	}
-	info, err := writeFile(filepath.Join(dir, manifestName), Bytes("", append(text, '\n')).Write)
+	info, err := s.writeFile(filepath.Join(dir, manifestName), Bytes("", append(text, '\n')).Write)
 	return total + info.Bytes, err
 }
 
@@ -217,26 +230,6 @@ func (s *Store) names() ([]string, error) {
 		return cmp.Or(len(b)-len(a), strings.Compare(b, a)) // names grow after 99,999,999 steps
 	})
 	return names, nil
-}
-
-// writeFile writes and syncs one file, and returns its size and hash.
-func writeFile(path string, write func(io.Writer) error) (FileInfo, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
-	if err != nil {
-		return FileInfo{}, err
-	}
-	hash := sha256.New()
-	count := new(counter)
-	buffered := bufio.NewWriterSize(file, 1<<20)
-	err = write(io.MultiWriter(buffered, hash, count))
-	if err == nil {
-		err = buffered.Flush()
-	}
-	if err == nil {
-		err = file.Sync()
-	}
-	err = errors.Join(err, file.Close())
-	return FileInfo{int64(*count), hex.EncodeToString(hash.Sum(nil))}, err
 }
 
 type counter int64
