@@ -25,7 +25,7 @@ type evaluation struct {
 
 // startEvaluation scores the current estimate, unless an evaluation is running or the model is not built in.
 func (l *loop) startEvaluation() {
-	if l.evaluator.busy || l.task == nil {
+	if l.evaluator.busy || l.task == nil || l.stopReason != "" {
 		return
 	}
 	l.evaluator.busy = true

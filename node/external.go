@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -25,10 +27,13 @@ func (n *Node) openExternal() error {
 	if err != nil {
 		return fmt.Errorf("worker.socket: %w", err)
 	}
+	options, inPlace := c.Train.Options(), n.options.InPlace
 	n.external, err = worker.OpenExternal(c.Worker, remote.Config{
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
-	}, n.options.Cancel)
+		Spool:   cmp.Or(string(c.Checkpoint.Dir), os.TempDir()),
+		InPlace: func(params int) bool { return inPlace && consensus.Select(options, params).Fragmented() },
+	}, n.store.Spool(), n.options.Cancel)
 	if err != nil {
 		return socketError(err)
 	}
@@ -41,11 +46,12 @@ func (n *Node) openExternal() error {
 		n.model, err = n.external.AwaitModel()
 		return err
 	}
-	n.external.ExpectModel(saved.Tensors)
 	layout := tensor.NewLayout(saved.Tensors)
 	n.model = &model.Model{
 		Layout: layout, Frozen: saved.Frozen, Resumed: true, Source: "the model of the last checkpoint",
-		Initial: make([]float32, layout.Params), // replaced by resume
+	}
+	if n.external.ExpectModel(n.model); !n.inPlace() {
+		n.model.Initial = make([]float32, layout.Params) // replaced by resume
 	}
 	return nil
 }

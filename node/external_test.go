@@ -292,8 +292,10 @@ func TestScriptExitsMidBlock(t *testing.T) {
 		if r := a.stop(t); r.Params[0] != 7 {
 			t.Errorf("%s: the peer has %v", mode, r.Params)
 		}
-		if saved, err := a.worker.State()(); err != nil || string(saved.Data) != "after 7" || saved.Step != 7 {
-			t.Errorf("%s: the state is %q of step %d", mode, saved.Data, saved.Step)
+		saved, err := a.worker.State()()
+		check(t, err)
+		if data, err := saved.Data.Bytes(); err != nil || string(data) != "after 7" || saved.Step != 7 {
+			t.Errorf("%s: the state is %q of step %d", mode, data, saved.Step)
 		}
 	}
 }

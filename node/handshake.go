@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/wire"
 )
 
 // setting is an optional value in the handshake.
@@ -20,6 +21,9 @@ type setting struct {
 // the graph. The text is part of the wire protocol.
 func (n *Node) requiredSettings() string {
 	o := n.config.Train.Options()
+	if o.Fragmented() {
+		o.Recipe = wire.RecipeTrickle
+	}
 	text := fmt.Sprintf("recipe=%s mix=%s late=%s static=%t graph=%s",
 		o.Recipe, o.Mix, o.Late, o.StaticDegrees, graphID(n.config.Topology))
 	if n.task != nil {
@@ -51,15 +55,6 @@ func (n *Node) advisorySettings() string {
 		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s", t.LR, t.Task.Batch, n.task.Scaling())
 	}
 	return text
-}
-
-// recipeOptions returns the options of the recipe with its defaults filled in.
-func (n *Node) recipeOptions() consensus.Options {
-	o := n.config.Train.Options()
-	if c, err := consensus.Compose(o, nil); err == nil { // consensus.New reports the error
-		o = c.Options
-	}
-	return o
 }
 
 // graphID identifies a topology. With fixed members it hashes the edges, because the path of a graph file may differ

@@ -22,15 +22,20 @@ type loop struct {
 	evaluator evaluator
 	saver
 
-	timer  *time.Timer
-	tick   *time.Ticker
-	joined chan joinResult // nil unless this peer fetches the run's state
+	exchange   exchange
+	fragmented bool // the recipe is trickle
+
+	timer   *time.Timer
+	tick    *time.Ticker
+	joined  chan func()          // delivers the result of exchange.join
+	results <-chan worker.Result // nil once the worker has stopped
 
 	job           consensus.Train  // the current block
 	frameBytes    int64            // encoded size of the last estimate sent
 	unreachable   int              // announced members that could not be reached
 	loggedMembers []consensus.Peer // the member list as of the last logged change
 
+	trainerDone     bool   // in place: the trainer waits for the final average
 	stopReason      string // set to end the run
 	alreadyFinished bool   // the checkpoint met train.stop, so there is nothing new to save
 	err             error
@@ -39,13 +44,17 @@ type loop struct {
 func newLoop(n *Node) *loop {
 	l := &loop{
 		Node: n, timer: time.NewTimer(0), tick: time.NewTicker(time.Second),
-		saver: saver{saved: make(chan observe.Checkpoint, 1)}, loggedMembers: n.members.List(),
+		saver: saver{saved: make(chan saveResult, 1)}, loggedMembers: n.members.List(),
 		frameBytes: int64(n.wireFormat().EstimateSize()), evaluator: evaluator{scores: make(chan evaluation, 1)},
+		fragmented: n.recipeOptions().Fragmented(), joined: make(chan func(), 1), results: n.worker.Results(),
+	}
+	if l.exchange = (wholeModels{l}); l.fragmented {
+		l.exchange = fragments{l}
 	}
 	l.report = report.New(report.Config{
 		Agent: n.config, Task: n.task, RunKeyID: n.runKeyID, MinMixed: n.recipeOptions().Least(),
 		Members: n.members, Retention: n.retention, Contacts: n.mesh.Contacts,
-		Now: n.now, Meter: n.meter, Say: n.options.Say,
+		Now: n.now, Meter: n.meter, Say: n.options.Say, Fragments: l.fragmented, ModelBytes: 4 * int64(n.model.Params),
 	})
 	l.shutdown = shutdown.New(shutdown.Config{
 		Stop: n.config.Train.Stop, Mesh: n.mesh, Retention: n.retention, Snapshots: l.joinSnapshots,
@@ -67,7 +76,11 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	go n.worker.Run()
 	l.start(ctx)
 	for l.stopReason == "" {
-		l.handleNext(ctx)
+		if l.trainerDone {
+			l.dismissTrainer(ctx)
+		} else {
+			l.handleNext(ctx)
+		}
 	}
 	return l.shutDown(ctx)
 }
@@ -82,8 +95,8 @@ func (l *loop) start(ctx context.Context) {
 	})
 	l.report.Start(l.ID(), l.Addrs(), l.HTTP(), l.model)
 	if l.joining {
-		l.ready.Store(&errJoining)
-		l.join(ctx)
+		l.updateReadiness()
+		go func() { l.joined <- l.exchange.join(ctx) }()
 		l.schedule()
 		return
 	}
@@ -92,11 +105,23 @@ func (l *loop) start(ctx context.Context) {
 	}
 }
 
+// onJoined opens the links and starts the machine.
+func (l *loop) onJoined(prepare func()) {
+	l.joining = false
+	prepare()
+	if len(l.members.List()) > 1 {
+		l.onMembersChanged()
+	}
+	l.startTraining()
+}
+
+// trains reports whether the peer may begin another block.
+func (l *loop) trains() bool { return l.stopReason == "" && !l.trainerDone }
+
 // startTraining marks the peer ready and arms the timer.
 func (l *loop) startTraining() {
 	l.report.TrainingStarted(l.status())
-	var none error
-	l.ready.Store(&none)
+	l.updateReadiness()
 	l.schedule()
 }
 
@@ -104,13 +129,12 @@ func (l *loop) startTraining() {
 func (l *loop) handleNext(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-		l.stopReason = reasonStopped
-		if errors.Is(context.Cause(ctx), ErrKilled) {
-			l.stopReason = reasonKilled
-		}
+		l.stopFor(interruption(ctx))
 	case <-l.timer.C:
 		l.onTimer()
-	case r := <-l.worker.Results():
+	case o := <-l.worker.Outcomes():
+		l.onOutcome(o)
+	case r := <-l.results:
 		l.onTrained(r)
 	case ev := <-l.mesh.Events():
 		l.onMeshEvent(ev)
@@ -126,14 +150,17 @@ func (l *loop) handleNext(ctx context.Context) {
 }
 
 // step passes an event to the state machine and applies the resulting effects.
-func (l *loop) step(ev consensus.Event) {
+func (l *loop) step(ev consensus.Event) { l.stepAfter(ev, 0) }
+
+// stepAfter is step for an event whose work on the parameters has already taken some time.
+func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 	now := l.now()
 	if l.options.Tape != nil {
 		l.options.Tape(now, ev)
 	}
 	began := time.Now()
 	effects := l.alter(ev, l.machine.Step(now, ev))
-	took := consensus.Duration(time.Since(began))
+	took += consensus.Duration(time.Since(began))
 	mixed := false
 	for _, effect := range effects {
 		l.apply(effect)
@@ -146,19 +173,22 @@ func (l *loop) step(ev consensus.Event) {
 		l.step(consensus.MixTook{Duration: took})
 		return
 	}
-	if l.stopReason == "" {
-		l.schedule()
-		l.checkStop()
-	}
+	l.schedule()
+	l.checkStop()
+	l.updateReadiness()
 }
 
 // apply executes an effect. During shutdown it starts no block and no checkpoint.
 func (l *loop) apply(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.Train:
-		if l.stopReason == "" {
+		if l.trains() {
 			l.beginBlock(e)
 		}
+	case consensus.Access:
+		l.access(e)
+	case consensus.Fetched:
+		l.onFetched(e)
 	case consensus.CancelTrain:
 		l.worker.Cancel(e.Block)
 	case consensus.CutTrain:
@@ -172,7 +202,7 @@ func (l *loop) apply(effect consensus.Effect) {
 		}
 		l.mesh.Send(e.To, e.Message, e.Replace)
 	case consensus.Save:
-		if l.stopReason == "" {
+		if l.trains() && l.saveAllowed() {
 			l.startSave()
 		}
 	case consensus.Expel:
@@ -201,6 +231,9 @@ func (l *loop) beginBlock(job consensus.Train) {
 	if l.external != nil {
 		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))
 	}
+	if l.sharedDue && !l.saving {
+		l.startSave()
+	}
 	l.worker.Submit(job)
 }
 
@@ -210,7 +243,7 @@ func (l *loop) schedule() {
 	if l.joining {
 		next = consensus.Never
 	}
-	if end := l.config.Train.Stop.Time.Core(); end > 0 {
+	if end := l.config.Train.Stop.Time.Core(); end > 0 && l.stopReason == "" {
 		next = min(next, consensus.Time(end))
 	}
 	if next == consensus.Never {
@@ -237,7 +270,14 @@ func (l *loop) onTrained(r worker.Result) {
 		return
 	}
 	if r.Exit != nil {
-		l.stopReason, l.err = r.Exit.Reason, r.Exit.Err
+		l.onExit(r.Exit)
+		return
+	}
+	if r.Lost {
+		l.onParametersLost()
+		return
+	}
+	if l.trainerDone = r.Last; r.Last && r.Steps == 0 {
 		return
 	}
 	if r.Err != nil {

@@ -17,6 +17,7 @@ type network struct {
 	mesh        *gossip.Mesh
 	members     *members.View
 	joining     bool             // fetching the run's state: no links and no training
+	idle        bool             // in place, after the trainer has ended: no links either
 	neighbours  []consensus.Peer // in the current graph
 	spectralGap float64          // of the current graph
 }
@@ -35,10 +36,10 @@ func (n *Node) openMesh() (err error) {
 	mesh := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
 		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
-		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log,
+		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log, Fragments: n.recipeOptions().Fragmented(),
 		Hello: wire.Hello{
 			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.model.Signature(),
-			Initial: n.model.InitialHash(), Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
+			Initial: n.model.InitialHash, Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
 		},
 	}
 	mesh.Members = len(n.config.Topology.Members)
@@ -105,10 +106,10 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	return rewired, nil
 }
 
-// updateLinks sets the mesh's neighbours. A joining peer has none.
+// updateLinks sets the mesh's neighbours. A joining or idle peer has none.
 func (n *Node) updateLinks() error {
 	neighbours := n.neighbours
-	if n.joining {
+	if n.joining || n.idle {
 		neighbours = nil
 	}
 	if err := n.mesh.SetNeighbours(n.members.Epoch(), neighbours); err != nil {

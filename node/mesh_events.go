@@ -45,7 +45,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 	case gossip.SameKey:
 		l.report.DuplicateIdentity(e)
 	case nil: // closed
-		l.stopReason = reasonStopped
+		l.stopFor(reasonStopped)
 	default:
 		panic(fmt.Sprintf("node: unknown event %T", ev))
 	}
@@ -66,7 +66,15 @@ func (l *loop) onLinkDown(e gossip.Down) {
 	}
 	// A neighbour that was banned, or moved by a change of the graph, has not finished.
 	moved := e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer)
-	l.shutdown.Remove(e.Peer, !moved && e.Reason != gossip.DownBanned && l.shutdown.NearEnd(e.Peer, l.now()))
+	finished := e.Reason != gossip.DownBanned &&
+		(l.shutdown.Finishing(e.Peer) || !moved && l.shutdown.NearEnd(e.Peer, l.now()))
+	partners := l.retention.Partners()
+	l.shutdown.Remove(e.Peer, finished)
+	if partners > 0 && l.retention.Partners() == 0 {
+		if l.sharedPath = ""; finished || e.Reason == gossip.DownLeft {
+			l.keepSharedModel()
+		}
+	}
 	l.step(consensus.Left{Peer: e.Peer})
 	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
 		l.onMembersChanged()
@@ -111,7 +119,7 @@ func (l *loop) onMembersChanged() {
 		return
 	}
 	l.meter.Over("W101")
-	if l.joining {
+	if l.joining || l.idle {
 		return
 	}
 	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.neighbours))
@@ -136,7 +144,7 @@ func (l *loop) announce() {
 	if accuracy, ok := s.Eval["eval/accuracy"]; ok {
 		summary.Accuracy = finite(accuracy)
 	}
-	if l.joining {
+	if l.joining || l.fetching() {
 		summary.State = wire.Joining
 	}
 	l.mesh.Announce(summary)

@@ -42,6 +42,9 @@ type Options struct {
 	Cancel <-chan struct{}
 	// Minimal disables libp2p's connection management, to run many nodes in one process.
 	Minimal bool
+	// InPlace leaves the only copy of the parameters in a training script, if the recipe is trickle. Estimate.Params
+	// and Result.Params are then nil; read the model from a checkpoint.
+	InPlace bool
 }
 
 // Node is an open peer. It listens from Open on, and trains during Run.
@@ -85,7 +88,7 @@ func Open(c *Config, o Options) (*Node, error) {
 	o.Log = cmp.Or(o.Log, zap.NewNop())
 	n := &Node{config: c, options: o}
 	steps := []func() error{
-		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.openInitial,
+		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.selectRecipe, n.openInitial,
 		n.openMesh, n.openMachine, n.openObservers,
 	}
 	for _, open := range steps {
@@ -127,6 +130,7 @@ func (n *Node) openMachine() error {
 	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}
+	n.model.Initial = nil
 	n.storeEstimate()
 	return n.updateLinks()
 }
@@ -140,6 +144,12 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
 		Pool: n.pool(),
 		Join: n.joining,
+	}
+	if n.machine != nil {
+		c.Params = n.machine.Params()
+	}
+	if n.inPlace() {
+		c.InPlace = n.model.Params
 	}
 	if n.store != nil {
 		c.SaveEvery = n.config.Checkpoint.Every.Core()

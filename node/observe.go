@@ -70,6 +70,21 @@ var (
 	errEnding   = errors.New("ending")
 )
 
+// updateReadiness sets the answer of /readyz.
+func (l *loop) updateReadiness() {
+	switch {
+	case !l.trains():
+		l.ready.Store(&errEnding)
+	case l.joining:
+		l.ready.Store(&errJoining)
+	case l.fetching():
+		l.ready.Store(&errJoining)
+		l.report.FetchStarted()
+	case *l.ready.Load() != nil:
+		l.ready.Store(new(error))
+	}
+}
+
 func (n *Node) openServer() (err error) {
 	n.ready.Store(&errStarting)
 	if n.config.Observe.HTTP == "" {
@@ -143,7 +158,7 @@ func (n *Node) addMeshState(s *observe.State) {
 // observe passes an effect to the event log, the counters, the console and Options.Watch.
 func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
 	body := observe.FromEffect(effect, took)
-	if p, ok := body.(observe.Publish); ok {
+	if p, ok := body.(observe.Publish); ok && !l.fragmented {
 		p.Bytes, p.Whole = l.frameBytes, int64(l.wireFormat().EstimateSize())
 		body = p
 	}
@@ -161,6 +176,7 @@ func (l *loop) status() report.Status {
 	s := l.Standing()
 	return report.Status{
 		Steps: l.machine.Steps(), Joining: l.joining, Links: s.Links, Training: l.shutdown.Training(),
-		Unreachable: l.unreachable, Suspects: s.Suspects,
+		Unreachable: l.unreachable, Suspects: s.Suspects, Idle: l.idle || !l.trains(),
+		Shared: l.sharedPath, SavingShared: l.sharedDue || l.saving && l.savingShared,
 	}
 }

@@ -1,22 +1,47 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/snapshot"
+	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 )
 
 // saver tracks the checkpoint that is being written in the background.
 type saver struct {
-	saved      chan observe.Checkpoint
+	saved      chan saveResult
 	saving     bool
-	saveFailed bool // the last attempt failed
+	saveFailed bool      // the last attempt failed
+	nextSave   time.Time // no periodic checkpoint begins before it
+
+	// See keepSharedModel.
+	sharedDue, savingShared bool
+	sharedStep              uint64
+	sharedPath              string
 }
+
+// saveResult is the outcome of writing a checkpoint.
+type saveResult struct {
+	event observe.Checkpoint
+	name  string
+	next  time.Time // for saver.nextSave
+	err   error
+}
+
+const (
+	// saveRate bounds the bytes per second that a periodic checkpoint hashes and writes to the disk.
+	saveRate = 200e6
+	// pauseFactor is the least ratio of the time between two large checkpoints to the pause that one causes.
+	pauseFactor = 100
+)
 
 func (n *Node) openStore() (err error) {
 	if n.config.Checkpoint.Dir == "" {
@@ -31,28 +56,54 @@ func (n *Node) openStore() (err error) {
 
 func (n *Node) snapshotFormat() snapshot.Format {
 	return snapshot.Format{
-		Run: n.config.Run, Model: n.model, Task: n.task,
+		Run: n.config.Run, Model: n.model, Task: n.task, InPlace: n.inPlace(),
 		Shards: n.recipeOptions().Shards, Samples: n.pool().Samples,
 	}
 }
 
-// startSave writes a checkpoint in the background. It does nothing while one is being written; the machine asks again
-// after its interval.
+// saveAllowed reports whether a periodic checkpoint may begin. If not, the machine asks again after its interval.
+func (l *loop) saveAllowed() bool {
+	return !l.saving && !l.fetching() && !time.Now().Before(l.nextSave)
+}
+
+// startSave writes a checkpoint in the background. None may be in progress.
 func (l *loop) startSave() {
-	if l.saving {
-		return
+	if l.savingShared, l.sharedDue = l.sharedDue, false; l.savingShared {
+		l.sharedStep = l.machine.Steps()
 	}
-	write := l.prepareSave(l.machine.State(), l.retention.Model(l.machine.Params()))
+	params := l.machine.Params()
+	if !l.model.Large() { // a large checkpoint holds one vector, and resuming needs the estimate
+		params = l.retention.Model(params)
+	}
+	l.store.SetRate(saveRate)
+	write := l.prepareSave(l.machine.State(), params)
 	l.saving = true
 	go func() { l.saved <- write() }()
 }
 
-func (l *loop) onSaved(done observe.Checkpoint) {
-	l.saving = false
+// awaitSave lifts the rate limit and waits for the checkpoint in progress, if any.
+func (l *loop) awaitSave() {
+	if l.store != nil {
+		l.store.SetRate(0)
+	}
+	if l.saving {
+		l.onSaved(<-l.saved)
+	}
+}
+
+func (l *loop) onSaved(r saveResult) {
+	l.saving, l.nextSave = false, r.next
+	if errors.Is(r.err, worker.ErrLost) {
+		return
+	}
+	if l.savingShared && r.err == nil {
+		l.sharedPath = filepath.Join(string(l.config.Checkpoint.Dir), r.name)
+	}
+	done := r.event
 	l.meter.Emit(l.now(), done)
 	switch failed := done.Outcome != "ok"; {
 	case failed && !l.saveFailed: // report only the first failure in a row
-		l.options.Say("%s; %s", done.Error, diskHint(done.Error))
+		l.options.Say("%s; %s", done.Error, saveHint(r.err))
 	case !failed && l.saveFailed:
 		l.options.Say("checkpoint step %d saved in %s: recovered", done.Step, l.config.Checkpoint.Dir)
 	}
@@ -60,46 +111,61 @@ func (l *loop) onSaved(done observe.Checkpoint) {
 }
 
 func (l *loop) finalSave(params []float32) error {
-	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished {
+	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || l.fetching() {
 		return nil
 	}
 	state := l.machine.State()
-	state.Vectors[snapshot.EstimateVector] = params
-	done := l.prepareSave(state, params)()
-	l.meter.Emit(l.now(), done)
-	if done.Outcome != "ok" {
-		return fmt.Errorf("%w: %s", ErrStorage, done.Error)
+	state.SetVector(snapshot.EstimateVector, params)
+	r := l.prepareSave(state, params)()
+	if errors.Is(r.err, worker.ErrLost) {
+		l.options.Say("checkpoint none at step %d: %v", state.Steps, worker.ErrLost)
+		return nil
 	}
-	l.options.Say("checkpoint step %d saved in %s", done.Step, l.config.Checkpoint.Dir)
+	l.meter.Emit(l.now(), r.event)
+	switch {
+	case errors.Is(r.err, worker.ErrUnusable):
+		l.err = &divergenceError{step: state.Steps, cause: r.err}
+		return l.err
+	case r.err != nil:
+		return fmt.Errorf("%w: %s", ErrStorage, r.event.Error)
+	}
+	l.options.Say("checkpoint step %d saved in %s", state.Steps, l.config.Checkpoint.Dir)
 	return nil
 }
 
 // prepareSave captures the rest of the peer's state and returns a function that writes the checkpoint. That function
 // may wait for the trainer and the disk, and may run on any goroutine.
-func (l *loop) prepareSave(state consensus.State, params []float32) func() observe.Checkpoint {
+func (l *loop) prepareSave(state consensus.State, params []float32) func() saveResult {
 	format, manifest := l.snapshotFormat(), l.manifest(state)
-	retained, trainerState := l.retention.Save(state.Vectors), l.worker.State()
-	write := func() (checkpoint.Saved, error) {
-		trainer, err := trainerState()
-		if err != nil {
-			return checkpoint.Saved{}, err
-		}
-		files, err := format.Encode(snapshot.Snapshot{Machine: state, Model: params, Trainer: trainer})
-		if err != nil {
-			return checkpoint.Saved{}, err
-		}
-		return l.store.Save(manifest, append(files, retained...)...)
+	var retained []checkpoint.File
+	if l.model.Large() {
+		snapshot.Trim(state)
 	}
-	return func() observe.Checkpoint {
+	if !l.model.Large() || l.retention.Anchored() { // otherwise a restarted peer measures the drift again
+		retained = l.retention.Save(state.Vectors)
+	}
+	trainerState := l.worker.State()
+	return func() (r saveResult) {
 		began := time.Now()
-		saved, err := write()
-		done := observe.Checkpoint{
+		trainer, err := trainerState()
+		defer trainer.Release()
+		if format.Model.Large() || trainer.Data.Size()+trainer.Tensors.Size() >= model.LargeBytes {
+			r.next = time.Now().Add(pauseFactor * trainer.Pause)
+		}
+		var saved checkpoint.Saved
+		if err != nil {
+			r.err = fmt.Errorf("checkpoint failed: %w", err)
+		} else {
+			s := snapshot.Snapshot{Machine: state, Model: params, Trainer: trainer}
+			saved, r.err = format.Save(l.store, manifest, s, retained...)
+		}
+		r.name, r.event = saved.Name, observe.Checkpoint{
 			Step: state.Steps, Outcome: "ok", Bytes: saved.Bytes, Took: observe.Number(time.Since(began).Seconds()),
 		}
-		if err != nil {
-			done.Outcome, done.Error = "failed", err.Error()
+		if r.err != nil {
+			r.event.Outcome, r.event.Error = "failed", r.err.Error()
 		}
-		return done
+		return r
 	}
 }
 
@@ -107,6 +173,7 @@ func (l *loop) manifest(s consensus.State) checkpoint.Manifest {
 	m := checkpoint.Manifest{
 		Run: l.config.Run, Peer: string(l.ID()), Signature: l.model.Signature().Hash().String(),
 		Recipe: string(l.config.Train.Recipe), Seed: l.config.Train.Seed, Round: s.Round, Steps: s.Steps,
+		Shared: l.sharedStep > 0 && l.sharedStep == s.Steps,
 	}
 	if l.task != nil {
 		m.Terms, m.Loss = l.task.Terms(), l.evaluator.lastLoss
@@ -165,16 +232,19 @@ func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 	}
 }
 
-// diskHint suggests a remedy for a failed checkpoint.
-func diskHint(text string) string {
-	if strings.Contains(text, "no space left") {
+// saveHint suggests a remedy for a failed checkpoint.
+func saveHint(err error) string {
+	switch {
+	case errors.Is(err, worker.ErrUnusable):
+		return "the previous checkpoint remains"
+	case strings.Contains(err.Error(), "no space left"):
 		return "training continues; free some space or set checkpoint.dir"
 	}
 	return "training continues; look at checkpoint.dir"
 }
 
 func (n *Node) restore(c consensus.Config, loaded *checkpoint.Loaded) (*consensus.Machine, error) {
-	s, err := n.snapshotFormat().Decode(loaded)
+	s, err := n.snapshotFormat().Decode(loaded, n.store.Spool())
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ type Result struct {
 	Round  uint64
 	Steps  uint64
 	Score  *train.Score // on the held-out samples; nil when it could not be measured
-	Params []float32
+	Params []float32    // nil with Options.InPlace
 	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
 	Late float64
 }
@@ -30,6 +30,28 @@ const (
 	reasonTarget   = "target"
 	reasonDiverged = "diverged"
 )
+
+// stopFor ends the run, unless it is already ending for another reason.
+func (l *loop) stopFor(reason string) {
+	if l.stopReason == "" || reason == reasonKilled {
+		l.stopReason = reason
+	}
+}
+
+// interruption returns the reason for a run whose context is done.
+func interruption(ctx context.Context) string {
+	if errors.Is(context.Cause(ctx), ErrKilled) {
+		return reasonKilled
+	}
+	return reasonStopped
+}
+
+// onExit ends the run after the training script has exited for good.
+func (l *loop) onExit(e *script.Exit) {
+	if l.stopReason == "" {
+		l.stopReason, l.err = e.Reason, e.Err
+	}
+}
 
 // hasDiverged reports whether the run ended because training diverged. Any other failure leaves a usable estimate.
 func (l *loop) hasDiverged() bool { return errors.Is(l.err, ErrDiverged) }
@@ -59,9 +81,9 @@ func (l *loop) checkStop() {
 	stop := l.config.Train.Stop
 	switch {
 	case stop.Time > 0 && l.now() >= consensus.Time(stop.Time.Core()):
-		l.stopReason = reasonTime
+		l.stopFor(reasonTime)
 	case stop.Steps > 0 && l.machine.Steps() >= uint64(stop.Steps) && !l.machine.Expects():
-		l.stopReason = reasonSteps
+		l.stopFor(reasonSteps)
 	}
 }
 
@@ -75,16 +97,18 @@ func (l *loop) shutDown(ctx context.Context) (Result, error) {
 	}
 	result.Params = l.finalModel(ctx)
 	errs := []error{l.err, l.leaveMesh()}
-	if l.saving {
-		l.onSaved(<-l.saved)
-	}
+	l.awaitSave()
 	if !l.hasDiverged() && l.stopReason != reasonKilled {
 		result.Score = l.finalScore(result.Params)
 		errs = append(errs, l.finalSave(result.Params))
 	}
 	if e := l.external; e != nil {
 		e.SetPosition(result.Steps, result.Round, nil)
-		errs = append(errs, e.Close(result.Params, l.stopReason))
+		why := l.stopReason
+		if l.inPlace() && (l.fetching() || l.hasDiverged()) {
+			why = "" // the script must not save these parameters as its result
+		}
+		errs = append(errs, e.Close(result.Params, why))
 	}
 	l.report.Flush(&l.scriptMetrics, result.Steps)
 	exit := 0
@@ -110,23 +134,8 @@ func (l *loop) finalModel(ctx context.Context) []float32 {
 	if l.stopReason == reasonKilled || l.alreadyFinished {
 		return l.machine.Params()
 	}
-	if !l.hasDiverged() {
-		l.step(consensus.Leaving{}) // hands over what the recipe conserves, such as push-sum mass
-		if n := l.shutdown.AwaitHandover(); n > 0 {
-			l.options.Say("leaving    %d neighbours did not acknowledge the handover", n)
-		}
-	}
-	x := l.machine.Params()
-	if l.stopReason != reasonTarget { // the target was met by the estimate itself
-		x = l.retention.Model(x)
-	}
 	completed := l.stopReason == reasonSteps || l.stopReason == reasonTime || l.stopReason == script.ReasonDone
-	if completed && l.shutdown.HasPartners() {
-		finals := l.shutdown.ExchangeFinals(ctx, l.machine.FinalEstimate(x), l.stopReason == reasonSteps)
-		var count int
-		x, count = l.machine.FinalAverage(x, finals)
-		l.options.Say("final      average with %d finished neighbours; %d still training", count, l.shutdown.Training())
-	}
+	x := l.exchange.finish(ctx, completed)
 	l.estimate.Store(&Estimate{Round: l.machine.Round(), Steps: l.machine.Steps(), Params: x})
 	return x
 }
@@ -151,6 +160,7 @@ func (l *loop) stopWorker() {
 			l.onTrained(r)
 		}
 	}
+	l.results = nil
 	if l.evaluator.busy {
 		<-l.evaluator.scores
 	}

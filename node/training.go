@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
@@ -135,23 +136,25 @@ func (n *Node) openInitial() error {
 	if path == "" {
 		return nil
 	}
-	tensors, _, err := checkpoint.ReadModel(path)
+	index, err := checkpoint.IndexModel(path)
 	if err != nil {
 		return configError{fmt.Errorf("train.initial: %w", err)}
 	}
-	buffer, err := checkpoint.Fill(tensors, n.model.Layout)
+	read := func(i int, w io.Writer) error { return index.Copy(n.model.Specs[i], w) }
+	if err = index.Check(n.model.Specs); err == nil {
+		n.model.InitialHash, err = n.model.HashVector(read)
+	}
+	switch {
+	case err != nil:
+	case n.external == nil:
+		n.model.Initial, err = n.model.Vector(read)
+	case !n.model.Resumed: // a checkpoint takes precedence
+		err = n.external.SetInitial(index)
+	}
 	if err != nil {
 		return configError{fmt.Errorf("train.initial: %s: %w", path, err)}
 	}
-	n.model.Initial, n.model.Common = n.model.Read(buffer, nil), true
-	if n.external == nil {
-		return nil
-	}
-	kept := n.model.Kept(buffer)
-	if !n.model.Resumed { // a checkpoint takes precedence
-		n.model.HashFrozen(kept)
-	}
-	return n.external.SetKept(kept)
+	return nil
 }
 
 // pool returns the size of the data that train.share divides.

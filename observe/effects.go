@@ -18,6 +18,7 @@ func FromEffect(effect consensus.Effect, took consensus.Duration) Body {
 		}
 		return Publish{
 			Round: e.Round, Seq: e.Seq, Steps: e.Steps, Codec: cmp.Or(string(e.Codec), "float32"), To: e.To, Mid: e.MidBlock,
+			Bytes: int64(e.Bytes),
 		}
 	case consensus.Mixed:
 		return fromMixed(e, took)

@@ -123,6 +123,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: cmd.Context().Done(),
+		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
 	if joins && node.AgentRuns(err) {
 		return coded(node.RunScript(cmd.Context(), config, say))

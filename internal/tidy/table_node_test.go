@@ -16,7 +16,7 @@ var nodeRules = map[string]importRule{
 
 	"node/checkpoint": {
 		may:    []string{"consensus", "vec", "train", "train/tensor", "wire"},
-		others: []string{"golang.org/x/sys/windows"},
+		others: []string{"golang.org/x/sys/windows", "golang.org/x/sys/unix"},
 		why:    "a checkpoint is files; it does not know the network",
 	},
 	"node/config": {
@@ -42,6 +42,7 @@ var nodeRules = map[string]importRule{
 	"node/internal/worker": {
 		may: []string{
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
+			"consensus/fragment", "consensus/protocol", "node/checkpoint",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},
@@ -53,7 +54,7 @@ var nodeRules = map[string]importRule{
 		why: "the contents of a checkpoint are defined in one place",
 	},
 	"node/internal/shutdown": {
-		may: []string{"consensus", "gossip", "internal/settings", "node/internal/retention"},
+		may: []string{"consensus", "consensus/protocol", "gossip", "internal/settings", "node/internal/retention"},
 		why: "the final exchanges need the mesh but neither trainer nor disk",
 	},
 	"node/internal/report": {

@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -37,9 +35,6 @@ type Staged struct {
 // maxInMemory is the size up to which staged content needs no file.
 const maxInMemory = 1 << 20
 
-// ErrSpool is wrapped by an error of the spool's file system.
-var ErrSpool = errors.New("stage a file")
-
 // InMemory stages content, which must not be modified afterwards.
 func InMemory(content []byte) *Staged {
 	return &Staged{size: int64(len(content)), content: bytes.NewReader(content)}
@@ -54,10 +49,7 @@ func (s Spool) Write(write func(io.Writer) error) (*Staged, error) {
 		err = buffered.Flush()
 	}
 	staged := w.close()
-	if w.err != nil {
-		err = fmt.Errorf("%w: %w", ErrSpool, w.err)
-	}
-	if err != nil {
+	if err = cmp.Or(w.err, err); err != nil {
 		staged.Release()
 		return nil, err
 	}

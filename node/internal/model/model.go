@@ -3,8 +3,6 @@
 package model
 
 import (
-	"bytes"
-
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/wire"
@@ -13,24 +11,19 @@ import (
 // Model describes the tensors that a peer trains.
 type Model struct {
 	tensor.Layout
-	Initial []float32
-	Common  bool              // every peer has the same initial parameters
-	Frozen  map[string]string // hashes of the frozen tensors, by name
-	Resumed bool              // the layout was read from a checkpoint
-	Source  string            // for display
-}
-
-// InitialHash returns the hash that peers compare in the handshake, or zero if each initialises its own model.
-func (m *Model) InitialHash() wire.Hash {
-	if !m.Common {
-		return wire.Hash{}
-	}
-	return wire.ParamsHash(m.Initial)
+	Initial []float32 // nil in place, and once the state machine has them
+	// InitialHash is compared in the handshake. It is zero if each peer initialises its own model.
+	InitialHash wire.Hash
+	Frozen      map[string]string // hashes of the frozen tensors, by name
+	Resumed     bool              // the layout was read from a checkpoint
+	Source      string            // for display
 }
 
 // New returns a float32 model that starts from the same parameters on every peer.
 func New(tensors []train.Tensor, initial []float32, source string) *Model {
-	return &Model{Layout: tensor.NewLayout(Specs(tensors)), Initial: initial, Common: true, Source: source}
+	return &Model{
+		Layout: tensor.NewLayout(Specs(tensors)), Initial: initial, InitialHash: wire.ParamsHash(initial), Source: source,
+	}
 }
 
 // Specs describes tensors as float32 tensors that peers average.
@@ -40,55 +33,6 @@ func Specs(tensors []train.Tensor) []tensor.Spec {
 		specs = append(specs, tensor.Spec{Name: t.Name, Shape: t.Shape, Type: tensor.F32})
 	}
 	return specs
-}
-
-// HashFrozen records the hashes of the frozen tensors. kept holds all tensors that are not exchanged.
-func (m *Model) HashFrozen(kept []byte) {
-	if kept == nil {
-		return
-	}
-	m.Frozen = map[string]string{}
-	for _, t := range m.Specs {
-		if t.Shared() {
-			continue
-		}
-		size := t.Size() * t.Type.Size()
-		if t.Policy == tensor.Frozen {
-			m.Frozen[t.Name] = hashTensor(t, kept[:size]).String()
-		}
-		kept = kept[size:]
-	}
-}
-
-// ChangedFrozen returns the name of a frozen tensor that differs between two sets of kept tensors, or "".
-func ChangedFrozen(specs []tensor.Spec, now, before []byte) string {
-	for _, t := range specs {
-		if t.Shared() {
-			continue
-		}
-		size := t.Size() * t.Type.Size()
-		if t.Policy == tensor.Frozen && !bytes.Equal(now[:size], before[:size]) {
-			return t.Name
-		}
-		now, before = now[size:], before[size:]
-	}
-	return ""
-}
-
-// hashTensor rounds floats to BF16 before hashing, because peers may compute in different precisions.
-func hashTensor(t tensor.Spec, memory []byte) wire.Hash {
-	if !t.Type.Float() {
-		values := make([]float32, len(memory))
-		for i, b := range memory {
-			values[i] = float32(b)
-		}
-		return wire.ParamsHash(values)
-	}
-	values, rounded := make([]float32, t.Size()), make([]byte, 2*t.Size())
-	t.Type.Read(values, memory)
-	tensor.BF16.Write(rounded, values)
-	tensor.BF16.Read(values, rounded)
-	return wire.ParamsHash(values)
 }
 
 // Signature describes the tensors for the handshake: first the exchanged ones, then the frozen ones.
@@ -107,3 +51,23 @@ func (m *Model) Signature() wire.Signature {
 	}
 	return append(s, frozen...)
 }
+
+// LargeBytes is the size from which a checkpoint avoids extra copies.
+const LargeBytes = 16_000_000
+
+// Large reports whether the parameter vector has at least LargeBytes.
+func (m *Model) Large() bool { return m.Params >= LargeBytes/4 }
+
+// LargeFrozen reports whether the frozen tensors have at least LargeBytes.
+func (m *Model) LargeFrozen() bool {
+	size := int64(0)
+	for _, t := range m.Specs {
+		if t.Policy == tensor.Frozen {
+			size += int64(t.Size()) * int64(t.Type.Size())
+		}
+	}
+	return size >= LargeBytes
+}
+
+// Metadata returns the metadata of a run's model files.
+func Metadata(run string) map[string]string { return map[string]string{"run": run, "format": "pt"} }

@@ -27,8 +27,14 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 		for i, peer := range suspects {
 			names[i] = r.Members.Name(peer)
 		}
+		remedy := consensus.RobustAdvice(len(names))
+		if r.Fragments {
+			remedy = fmt.Sprintf("check their data and learning rate, or set train.robust: clip and train.attackers: %d "+
+				"(every peer then needs %d neighbours)", len(names),
+				consensus.Options{Robust: consensus.Clip, Attackers: len(names)}.Least())
+		}
 		text := fmt.Sprintf("estimates of %s are too far away for training to explain, and damage the model: %s",
-			strings.Join(names, ", "), consensus.RobustAdvice(len(names)))
+			strings.Join(names, ", "), remedy)
 		r.warn("W115", "suspect", text)
 	}
 	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) {
@@ -38,7 +44,7 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 }
 
 // checkRetention warns when the peer keeps training after neighbours have left.
-func (r *Reporter) checkRetention(training int) {
+func (r *Reporter) checkRetention(s Status) {
 	text := ""
 	switch guard := r.Retention; {
 	case guard.Anchored() && guard.Alone():
@@ -46,8 +52,11 @@ func (r *Reporter) checkRetention(training int) {
 			"start them again for full progress"
 	case guard.Anchored():
 		text = "some neighbours have finished; training is anchored to the shared model so as not to forget their data"
-	case guard.Partners() == 0 && training == 0 && len(r.differences) > 0:
+	case guard.Partners() == 0 && s.Training == 0 && !s.SavingShared && len(r.differences) > 0:
 		text = "training alone, on this peer's data only; start the others again to include theirs"
+		if s.Shared != "" {
+			text += "; the shared model is kept in " + s.Shared
+		}
 	}
 	if text == r.retentionWarning {
 		return
@@ -61,8 +70,11 @@ func (r *Reporter) checkRetention(training int) {
 
 // checkRobustQuorum warns while train.robust has too few estimates to filter. The rule then discards all of them,
 // which is otherwise hard to tell from normal training.
-func (r *Reporter) checkRobustQuorum() {
+func (r *Reporter) checkRobustQuorum(links int) {
 	mixed := len(r.lastMix.Used)
+	if r.Fragments { // a turn involves only some of the neighbours
+		mixed = links
+	}
 	if mixed == 0 || !r.belowQuorum.update(mixed < r.MinMixed, time.Now()) { // checkIsolation covers 0
 		return
 	}

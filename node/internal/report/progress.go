@@ -38,6 +38,7 @@ type interval struct {
 	mixed     consensus.Duration
 	waited    consensus.Duration
 	waitedFor map[consensus.Peer]consensus.Duration
+	partners  []consensus.Peer // trickle: neighbours with which a fragment was exchanged
 }
 
 // Block records a completed block.
@@ -65,12 +66,17 @@ func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 		}
 		r.waitedFor[mix.WaitedFor] += mix.Waited
 	}
+	for _, s := range mix.Used {
+		if r.Fragments && !slices.Contains(r.partners, s.Peer) {
+			r.partners = append(r.partners, s.Peer)
+		}
+	}
 	mix.Used, mix.Missing = slices.Clone(mix.Used), slices.Clone(mix.Missing) // the machine reuses the slices
 	r.lastMix = mix
 }
 
 // printProgress prints a progress line if one is due.
-func (r *Reporter) printProgress(step uint64) {
+func (r *Reporter) printProgress(s Status) {
 	elapsed := time.Since(r.start)
 	if elapsed < printInterval(time.Duration(r.Now())) || r.steps == 0 {
 		return
@@ -79,8 +85,12 @@ func (r *Reporter) printProgress(step uint64) {
 	if r.noLoss {
 		loss = ""
 	}
-	r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", step, loss, r.stepTime(elapsed),
-		len(r.lastMix.Used), len(r.lastMix.Used)+len(r.lastMix.Missing), oldest(r.lastMix), r.slowest()+r.shards())
+	used, all, age := len(r.lastMix.Used), len(r.lastMix.Used)+len(r.lastMix.Missing), oldest(r.lastMix)
+	if r.Fragments {
+		used, all, age = len(r.partners), max(len(r.partners), s.Links), ""
+	}
+	r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", s.Steps, loss, r.stepTime(elapsed), used, all, age,
+		r.slowest()+r.shards())
 	r.interval = interval{start: r.start.Add(elapsed)}
 }
 

@@ -16,10 +16,12 @@ import (
 
 // Config holds the dependencies of a Reporter.
 type Config struct {
-	Agent    *config.Config
-	Task     *task.Task // nil unless the model is built in
-	RunKeyID string     // fingerprint of the run key, if any
-	MinMixed int        // number of estimates that train.robust needs in a mix
+	Agent      *config.Config
+	Task       *task.Task // nil unless the model is built in
+	RunKeyID   string     // fingerprint of the run key, if any
+	MinMixed   int        // number of estimates that train.robust needs in a mix
+	Fragments  bool       // the recipe is trickle
+	ModelBytes int64      // of the parameter vector
 
 	Members   *members.View
 	Retention *retention.Guard
@@ -36,16 +38,20 @@ type Reporter struct {
 	progress
 	connectivity
 	advice
+	fetch *fetch // nil unless the model is being fetched
 }
 
 // Status is the state of the peer at a tick.
 type Status struct {
-	Steps       uint64
-	Joining     bool
-	Links       int              // open links
-	Training    int              // linked neighbours that have not finished
-	Unreachable int              // announced members that could not be reached
-	Suspects    []consensus.Peer // neighbours whose estimates were outliers
+	Steps        uint64
+	Joining      bool
+	Idle         bool             // training has ended
+	Links        int              // open links
+	Training     int              // linked neighbours that have not finished
+	Unreachable  int              // announced members that could not be reached
+	Suspects     []consensus.Peer // neighbours whose estimates were outliers
+	Shared       string           // path of the checkpoint with the shared model, if any
+	SavingShared bool             // that checkpoint is being written
 }
 
 // New returns a reporter.
@@ -63,11 +69,15 @@ func (r *Reporter) TrainingStarted(s Status) {
 
 // Tick prints whatever is due. It is called once a second.
 func (r *Reporter) Tick(s Status) {
+	if s.Idle {
+		return
+	}
 	r.checkIsolation(s)
 	r.checkContacts()
-	r.printProgress(s.Steps)
-	r.checkRetention(s.Training)
-	r.checkRobustQuorum()
+	r.printFetch()
+	r.printProgress(s)
+	r.checkRetention(s)
+	r.checkRobustQuorum(s.Links)
 	r.advise(s.Suspects)
 	r.checkUnreachable(s.Unreachable)
 	r.printRejections()

@@ -63,6 +63,7 @@ func (r *Guard) Partners() int { return len(r.present) }
 func (r *Guard) Alone() bool { return len(r.present) < max(1, r.options.Least()) }
 
 // Mixed records x, the estimate after a mix. Stale sources are ignored because their sender may have failed.
+// For a model that is trained in place x is nil, and the guard only tracks the neighbours.
 func (r *Guard) Mixed(used []consensus.Source, x []float32) {
 	fresh := false
 	for _, s := range used {
@@ -72,7 +73,7 @@ func (r *Guard) Mixed(used []consensus.Source, x []float32) {
 		fresh = fresh || s.Fresh && s.Weight > 0
 	}
 	// With pooled data the remaining peers take over the samples of one that leaves.
-	if r.options.Share == "" && (fresh || r.anchor != nil) {
+	if x != nil && r.options.Share == "" && (fresh || r.anchor != nil) {
 		r.update(x, len(r.present)+1)
 	}
 }

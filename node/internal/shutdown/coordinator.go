@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/internal/retention"
@@ -42,8 +43,9 @@ type Coordinator struct {
 
 // progress is what a neighbour reported with its newest estimate.
 type progress struct {
-	steps    uint64
-	stepTime consensus.Duration
+	steps     uint64
+	stepTime  consensus.Duration
+	finishing bool // trickle: it has begun its final average
 }
 
 // finalEstimate is the contribution of a finished neighbour to the final average.
@@ -87,9 +89,13 @@ func (c *Coordinator) Remove(peer consensus.Peer, finished bool) {
 // Receive records a neighbour's progress and returns the event for the state machine, which sees a final estimate
 // as a departure.
 func (c *Coordinator) Receive(in gossip.Inbound) consensus.Event {
+	_, linked := c.training[in.From]
+	if f, ok := in.Message.(consensus.Fragment); ok && linked && !f.Kind.HasData() { // data may arrive late
+		c.training[in.From] = progress{f.Steps, f.StepTime, f.Phase == protocol.PhaseFinishing}
+	}
 	e, ok := in.Message.(consensus.Estimate)
-	if _, linked := c.training[in.From]; ok && linked {
-		c.training[in.From] = progress{e.Steps, e.StepTime}
+	if ok && linked {
+		c.training[in.From] = progress{steps: e.Steps, stepTime: e.StepTime}
 		if e.Final() {
 			c.keepFinal(in.From, e.Params)
 		}
@@ -132,3 +138,6 @@ func (c *Coordinator) NearEnd(peer consensus.Peer, now consensus.Time) bool {
 	return stop.Steps > 0 && float64(c.training[peer].steps) >= nearEnd*float64(stop.Steps) ||
 		stop.Time > 0 && float64(now) >= nearEnd*float64(stop.Time.Core())
 }
+
+// Finishing reports whether a neighbour has begun the final average of recipe trickle.
+func (c *Coordinator) Finishing(peer consensus.Peer) bool { return c.training[peer].finishing }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -31,7 +32,7 @@ const EstimateVector = "estimate"
 // Snapshot is the state of a peer between two blocks. Its contents are never modified.
 type Snapshot struct {
 	Machine consensus.State
-	Model   []float32 // parameters of the model file: the estimate or its moving average
+	Model   []float32 // parameters of the model file: the estimate or its moving average; nil in place
 	Trainer worker.State
 }
 
@@ -39,20 +40,38 @@ type Snapshot struct {
 type Format struct {
 	Run             string
 	Model           *model.Model
+	InPlace         bool       // the model is in Snapshot.Trainer, and there are no vectors
 	Task            *task.Task // nil unless the model is built in
 	Shards, Samples int        // size of the pooled data, with train.share: shards
 }
 
-// Encode returns the checkpoint files for s.
-func (f Format) Encode(s Snapshot) ([]checkpoint.File, error) {
+// Save writes s and the extra files as a checkpoint.
+func (f Format) Save(
+	store *checkpoint.Store, m checkpoint.Manifest, s Snapshot, extra ...checkpoint.File,
+) (checkpoint.Saved, error) {
+	files, err := f.encode(s)
+	if err != nil {
+		return checkpoint.Saved{}, err
+	}
+	staged := map[string]*checkpoint.Staged{trainerFile: s.Trainer.Data}
+	if s.Trainer.Frozen != nil {
+		staged[checkpoint.FrozenFile] = s.Trainer.Frozen
+	}
+	if f.InPlace {
+		staged[modelFile] = s.Trainer.Tensors
+	} else {
+		files = append(files, checkpoint.File{Name: modelFile, Write: func(w io.Writer) error { return f.writeModel(w, s) }})
+	}
+	return store.SaveStaged(m, staged, append(files, extra...)...)
+}
+
+// encode returns the files for the machine's state.
+func (f Format) encode(s Snapshot) ([]checkpoint.File, error) {
 	machine, err := json.Marshal(s.Machine)
 	if err != nil {
 		return nil, err
 	}
-	files := []checkpoint.File{
-		f.encodeModel(s), f.encodeVectors(s),
-		checkpoint.Bytes(machineFile, machine), checkpoint.Bytes(trainerFile, s.Trainer.Data),
-	}
+	files := []checkpoint.File{f.encodeVectors(s), checkpoint.Bytes(machineFile, machine)}
 	if d := s.Machine.Division; d != nil && d.Rota != nil {
 		text, err := json.MarshalIndent(coverageOf(d.Rota, f.Shards, f.Samples), "", "  ")
 		if err != nil {
@@ -63,36 +82,41 @@ func (f Format) Encode(s Snapshot) ([]checkpoint.File, error) {
 	return files, nil
 }
 
-// encodeModel returns the model file, with each tensor in the type that its framework uses.
-func (f Format) encodeModel(s Snapshot) checkpoint.File {
-	values, kept := s.Model, s.Trainer.Kept
-	var tensors []checkpoint.Tensor
-	for _, t := range f.Model.Specs {
-		content := checkpoint.Tensor{Name: t.Name, Shape: t.Shape, Type: t.Type}
-		switch size := t.Size(); {
-		case !t.Shared():
-			content.Raw, kept = kept[:size*t.Type.Size()], kept[size*t.Type.Size():]
-		case t.Type == tensor.F32:
-			content.Values, values = values[:size], values[size:]
-		default:
-			single := tensor.NewLayout([]tensor.Spec{t})
-			buffer := make([]byte, single.Bytes)
-			single.Write(buffer, values[:size])
-			content.Raw, values = single.Of(0, buffer), values[size:]
+// writeModel writes the model file, with each tensor in the type that its framework uses.
+func (f Format) writeModel(out io.Writer, s Snapshot) error {
+	metadata := model.Metadata(f.Run)
+	if f.Task != nil {
+		about, err := json.Marshal(f.Task.Saved())
+		if err != nil {
+			return err
 		}
-		tensors = append(tensors, content)
+		metadata[checkpoint.TaskNote] = string(about)
 	}
-	return checkpoint.File{Name: modelFile, Write: func(out io.Writer) error {
-		metadata := map[string]string{"run": f.Run, "format": "pt"}
-		if f.Task != nil {
-			about, err := json.Marshal(f.Task.Saved())
-			if err != nil {
-				return err
-			}
-			metadata[checkpoint.TaskNote] = string(about)
+	kept, err := checkpoint.NewIndex(s.Trainer.Tensors)
+	if err != nil {
+		return err
+	}
+	specs := slices.DeleteFunc(slices.Clone(f.Model.Specs), func(t tensor.Spec) bool {
+		return t.Policy == tensor.Frozen && s.Trainer.Frozen != nil
+	})
+	at := 0
+	return checkpoint.StreamTensors(out, specs, metadata, func(i int, w io.Writer) error {
+		t := specs[i]
+		if !t.Shared() {
+			return kept.Copy(t, w)
 		}
-		return checkpoint.WriteTensors(out, tensors, metadata)
-	}}
+		at += t.Size()
+		return model.WriteValues(w, t, s.Model[at-t.Size():at])
+	})
+}
+
+// Trim removes the vectors that a restarted peer receives or publishes again: its links begin with whole estimates.
+// It also removes the estimate, for which the model file stands in.
+func Trim(s consensus.State) {
+	maps.DeleteFunc(s.Vectors, func(name string, _ []float32) bool {
+		kind, _, _ := strings.Cut(name, "/")
+		return slices.Contains([]string{EstimateVector, "last", "replica", "letter", "base", "flying", "heard"}, kind)
+	})
 }
 
 // encodeVectors returns the vectors file. It omits the estimate if the model file holds it exactly.
@@ -108,8 +132,8 @@ func (f Format) encodeVectors(s Snapshot) checkpoint.File {
 	}}
 }
 
-// Decode reads the snapshot in a checkpoint.
-func (f Format) Decode(loaded *checkpoint.Loaded) (s Snapshot, err error) {
+// Decode reads the snapshot in a checkpoint. The caller must release the trainer's state.
+func (f Format) Decode(loaded *checkpoint.Loaded, spool checkpoint.Spool) (s Snapshot, err error) {
 	machine, err := loaded.ReadAll(machineFile)
 	if err != nil {
 		return s, err
@@ -120,30 +144,36 @@ func (f Format) Decode(loaded *checkpoint.Loaded) (s Snapshot, err error) {
 	if s.Machine.Steps != loaded.Manifest.Steps {
 		return s, fmt.Errorf("%s is at step %d instead of %d", machineFile, s.Machine.Steps, loaded.Manifest.Steps)
 	}
-	if err := f.decodeTensors(loaded, &s); err != nil {
-		return s, err
-	}
 	s.Trainer.Step = s.Machine.Steps
-	s.Trainer.Data, err = loaded.ReadAll(trainerFile)
+	if s.Trainer.Tensors, err = spool.Adopt(loaded, modelFile); err == nil {
+		s.Trainer.Data, err = spool.Adopt(loaded, trainerFile)
+	}
+	if _, ok := loaded.Manifest.Files[checkpoint.FrozenFile]; ok && err == nil {
+		s.Trainer.Frozen, err = spool.Adopt(loaded, checkpoint.FrozenFile)
+	}
+	if err == nil {
+		err = f.decodeTensors(loaded, &s)
+	}
+	if err != nil {
+		s.Trainer.Release()
+	}
 	return s, err
 }
 
-// decodeTensors reads the model file and the vectors file into s.
+// decodeTensors validates the model file. Unless the model is trained in place, it reads all vectors into s.
 func (f Format) decodeTensors(loaded *checkpoint.Loaded, s *Snapshot) error {
-	err := loaded.Read(modelFile, func(r io.Reader, size int64) error {
-		tensors, _, err := checkpoint.ReadTensors(r, size)
-		if err != nil {
-			return err
-		}
-		buffer, err := checkpoint.Fill(tensors, f.Model.Layout)
-		if err != nil {
-			return err
-		}
-		s.Model, s.Trainer.Kept = f.Model.Read(buffer, nil), f.Model.Kept(buffer)
-		return nil
-	})
+	index, err := checkpoint.NewIndex(s.Trainer.Tensors, s.Trainer.Frozen)
+	if err == nil {
+		err = index.Check(f.Model.Specs)
+	}
+	if err == nil && !f.InPlace {
+		s.Model, err = f.Model.Vector(func(i int, w io.Writer) error { return index.Copy(f.Model.Specs[i], w) })
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("checkpoint %s: %s: %w", loaded.Name, modelFile, err)
+	}
+	if f.InPlace {
+		return nil
 	}
 	s.Machine.Vectors = map[string][]float32{EstimateVector: s.Model}
 	return loaded.Read(vectorsFile, func(r io.Reader, size int64) error {

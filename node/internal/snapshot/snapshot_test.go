@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"io"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -19,33 +20,41 @@ func TestRoundTrip(t *testing.T) {
 		{Name: "w", Shape: []int{2}, Type: tensor.BF16},
 		{Name: "local", Shape: []int{1}, Type: tensor.F32, Policy: tensor.Keep},
 	})}}
+	local := checkpoint.Tensor{Name: "local", Shape: []int{1}, Values: []float32{9}}
+	kept, err := checkpoint.Spool{}.Write(func(w io.Writer) error {
+		return checkpoint.WriteTensors(w, []checkpoint.Tensor{local}, nil)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	want := Snapshot{
 		Machine: consensus.State{Steps: 7, Vectors: map[string][]float32{EstimateVector: {1.001, 2}, "other": {3, 4}}},
 		Model:   []float32{0.5, 2},
-		Trainer: worker.State{Step: 7, Data: []byte("adam"), Kept: []byte{1, 2, 3, 4}},
-	}
-	files, err := format.Encode(want)
-	if err != nil {
-		t.Fatal(err)
+		Trainer: worker.State{Step: 7, Data: checkpoint.InMemory([]byte("adam")), Tensors: kept},
 	}
 	store, err := checkpoint.Open(t.TempDir(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if _, err := store.Save(checkpoint.Manifest{Steps: 7}, files...); err != nil {
+	if _, err := format.Save(store, checkpoint.Manifest{Steps: 7}, want); err != nil {
 		t.Fatal(err)
 	}
 	loaded, _, err := store.Latest(checkpoint.Wanted{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := format.Decode(loaded)
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+	got, err := format.Decode(loaded, store.Spool())
+	// The optimizer state has four bytes, and the kept tensor is the last four of its file.
+	tail := cmp.Transformer("tail", func(f *checkpoint.Staged) string {
+		content, _ := f.Bytes()
+		return string(content[max(0, len(content)-4):])
+	})
+	if diff := cmp.Diff(want, got, tail); err != nil || diff != "" {
 		t.Error(err, diff)
 	}
 	loaded.Manifest.Steps++
-	if _, err := format.Decode(loaded); err == nil {
+	if _, err := format.Decode(loaded, store.Spool()); err == nil {
 		t.Error("decoded a machine whose step differs from the manifest's")
 	}
 }

@@ -8,20 +8,31 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
-	"github.com/starling-ml/starling/train/tensor"
 )
 
 // External is the Backend for a trainer in another process, which attaches through train/remote. While no trainer is
 // attached the current block waits, so neighbours see a slow peer, not a failed one.
 type External struct {
-	listener *remote.Door
-	script   *script.Supervisor // nil unless the agent starts the trainer
-	overlap  bool
-	say      func(format string, args ...any)
+	listener    *remote.Door
+	script      *script.Supervisor // nil unless the agent starts the trainer
+	overlap     bool
+	run         string
+	spool       checkpoint.Spool
+	fitsInPlace func(params int) bool
+	say         func(format string, args ...any)
+
+	// These are set once the model is known.
+	model *model.Model
+	mode
+	inPlace *inPlace          // the mode, if it is that one
+	initial *checkpoint.Index // of train.initial, or nil
 
 	place       atomic.Pointer[remote.Place]   // position of the next block; set by the event loop
 	attached    atomic.Pointer[remote.Trainer] // copy of trainer, for other goroutines to close
@@ -30,30 +41,44 @@ type External struct {
 
 	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
 	trainer       *remote.Trainer // nil while detached
-	latest        []float32       // the trainer's parameters after the last block; nil if unknown
 	overlapping   bool            // the trainer is stepping without waiting for the mix
-	overlapStart  time.Time
-	loss          float32 // last reported loss
+	loss          float32         // last reported loss
 	hasLoss       bool
 	warmedUp      bool  // the trainer has completed a block
 	saved         State // restored into the next trainer that attaches
-	stateRequests chan chan State
+	stateRequests chan chan stateReply
 
 	cancel <-chan struct{} // closed when the user interrupts the run
 	abort  <-chan struct{} // cancel, unless an interrupt is what ended the run
 	done   chan struct{}   // closed when the worker goroutine has exited
 }
 
+// mode is the part of External that depends on who holds the parameters. See wholeModel and inPlace.
+type mode interface {
+	// begin validates the parameters of the first trainer. It returns them if the agent keeps a copy.
+	begin() ([]float32, error)
+	// resume gives a later trainer the state of its predecessor.
+	resume() error
+	runBlock(w *Worker, job consensus.Train) Result
+	// capture brings the saved state up to date. It may detach the trainer.
+	capture() error
+	// leave saves what remains of a trainer that is gone.
+	leave(cause error)
+}
+
 // OpenExternal listens for trainers and, with worker.kind exec, starts the script. The caller must then call either
 // ExpectModel or AwaitModel. cancel is closed when the user interrupts the run.
-func OpenExternal(c config.Worker, listen remote.Config, cancel <-chan struct{}) (*External, error) {
+func OpenExternal(
+	c config.Worker, listen remote.Config, spool checkpoint.Spool, cancel <-chan struct{},
+) (*External, error) {
 	listener, err := remote.Open(listen)
 	if err != nil {
 		return nil, err
 	}
 	e := &External{
 		listener: listener, overlap: c.Overlap, say: listen.Say, cancel: cancel,
-		stateRequests: make(chan chan State, 1), done: make(chan struct{}),
+		run: listen.Run, spool: spool, fitsInPlace: listen.InPlace,
+		stateRequests: make(chan chan stateReply, 1), done: make(chan struct{}),
 	}
 	e.place.Store(&remote.Place{})
 	if c.Kind == config.KindExec {
@@ -64,13 +89,39 @@ func OpenExternal(c config.Worker, listen remote.Config, cancel <-chan struct{})
 	return e, nil
 }
 
-// ExpectModel admits only trainers with the given tensors, those of the checkpoint that the run resumes from.
-func (e *External) ExpectModel(specs []tensor.Spec) {
+// ExpectModel admits only trainers with the given model, that of the checkpoint that the run resumes from.
+func (e *External) ExpectModel(m *model.Model) {
 	if e.script != nil {
 		e.script.SetResumed(true)
 	}
-	e.listener.Want(specs)
+	e.setModel(m)
 }
+
+func (e *External) setModel(m *model.Model) {
+	e.listener.Want(m.Specs)
+	e.model, e.mode = m, &wholeModel{External: e}
+	if e.fitsInPlace(m.Params) {
+		e.inPlace = &inPlace{External: e, store: fragment.NewStore(m.Params)}
+		e.mode = e.inPlace
+	}
+}
+
+// describe completes the model with the values of the first trainer.
+func (e *External) describe() (err error) {
+	if e.model.Initial, err = e.mode.begin(); err == nil {
+		e.model.Frozen, err = model.HashFrozen(e.model.Specs, e.trainer.ReadTensor)
+	}
+	if err != nil {
+		return fmt.Errorf("initial parameters: %w", err)
+	}
+	return nil
+}
+
+// InPlace reports whether the trainer holds the only copy of the parameters.
+func (e *External) InPlace() bool { return e.inPlace != nil }
+
+// Attached reports whether a trainer is attached.
+func (e *External) Attached() bool { return e.attached.Load() != nil }
 
 // AwaitModel waits for the first trainer and returns its model, which later trainers must match.
 func (e *External) AwaitModel() (*model.Model, error) {
@@ -80,15 +131,9 @@ func (e *External) AwaitModel() (*model.Model, error) {
 	}
 	select {
 	case t := <-e.listener.Trainers():
-		initial, err := t.Initial()
-		if err != nil {
-			return nil, fmt.Errorf("initial parameters: %w", err)
-		}
 		e.attach(t)
-		e.listener.Want(t.Model().Specs)
-		m := &model.Model{Layout: t.Model(), Initial: initial, Source: t.String()}
-		m.HashFrozen(e.saved.Kept)
-		return m, nil
+		e.setModel(&model.Model{Layout: t.Model(), Source: t.String()})
+		return e.model, e.describe()
 	case exit := <-e.script.Exited():
 		if exit.Err == nil {
 			exit.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
@@ -105,9 +150,9 @@ func (e *External) SetPosition(step, round uint64, data *remote.Data) {
 	e.place.Store(&remote.Place{Step: step, Round: round, Data: cmp.Or(data, e.place.Load().Data)})
 }
 
-// attach makes t the current trainer and restores the state of its predecessor.
+// attach makes t the current trainer.
 func (e *External) attach(t *remote.Trainer) {
-	e.trainer, e.latest, e.overlapping, e.warmedUp = t, nil, false, false
+	e.trainer, e.overlapping, e.warmedUp = t, false, false
 	e.attached.Store(t)
 	layout := t.Model()
 	tensors := fmt.Sprintf("%d tensors", len(layout.Specs))
@@ -115,34 +160,70 @@ func (e *External) attach(t *remote.Trainer) {
 		tensors = "1 tensor"
 	}
 	e.say("trainer    %s: %d parameters in %s", t, layout.Params, tensors)
-	var err error
-	if e.saved.Data != nil {
-		err = t.Restore(e.saved.Step, e.saved.Data)
-	} else {
-		e.saved.Data, err = t.State() // rollback point until the first checkpoint
-	}
-	if err != nil {
-		e.detach(err)
-		return
-	}
-	own, err := t.Kept()
-	if e.saved.Kept == nil {
-		e.saved.Kept = own
-	} else if err == nil {
-		if name := model.ChangedFrozen(layout.Specs, own, e.saved.Kept); name != "" {
-			e.say("trainer    %q is frozen but has changed: keeping the saved values; --fresh starts anew", name)
+}
+
+// awaitTrainer blocks until a trainer attaches, the block is interrupted or the script exits for good.
+func (e *External) awaitTrainer(w *Worker, block uint64) *script.Exit {
+	for !w.interrupted(block) {
+		select {
+		case t := <-e.listener.Trainers():
+			e.attach(t)
+			err := e.loadFrozen()
+			if err == nil {
+				err = e.mode.resume()
+			}
+			if err != nil { // it holds nothing worth saving
+				e.say("trainer    %v", err)
+				e.release()
+			}
+			return nil
+		case <-w.wake: // may be stale; check again
+		case end := <-e.script.Exited():
+			return &end
 		}
-		err = t.SetKept(e.saved.Kept)
 	}
+	return nil
+}
+
+// step runs the next step of the block that began at place.
+func (e *External) step(place remote.Place, r *Result) error {
+	place.Step += uint64(r.Steps)
+	began := time.Now()
+	if err := e.trainer.Go(place); err != nil {
+		return err
+	}
+	done, err := e.trainer.Next()
 	if err != nil {
-		e.detach(err)
+		return err
 	}
+	took := time.Since(began)
+	r.Busy, r.Last = r.Busy+took, done.Last && e.InPlace()
+	e.longestStep.Store(max(e.longestStep.Load(), int64(took)))
+	e.count(r, done)
+	return nil
+}
+
+// count adds reported steps to a result.
+func (e *External) count(r *Result, done remote.Step) {
+	r.Steps += done.Steps
+	if e.script != nil {
+		e.script.MarkTrained()
+	}
+	if done.Loss != nil {
+		e.loss, e.hasLoss = float32(*done.Loss), true
+	}
+	r.Loss, r.NoLoss = e.loss, !e.hasLoss
 }
 
 // detach releases the trainer after err.
 func (e *External) detach(err error) {
-	e.saveByeState(err, e.place.Load().Step)
 	e.say("trainer    %v", err)
+	e.attached.Store(nil)
+	e.mode.leave(err)
+	e.release()
+}
+
+func (e *External) release() {
 	e.attached.Store(nil)
 	if err := e.trainer.Release(); err != nil {
 		e.say("trainer    release its memory: %v", err)
@@ -158,9 +239,7 @@ func (e *External) finish() {
 			e.detach(err)
 		}
 	}
-	if err := e.serveStateRequest(); err != nil {
-		e.detach(err)
-	}
+	e.serveStateRequest()
 	close(e.done)
 }
 
@@ -222,15 +301,24 @@ func (e *External) BeginShutdown() {
 	}()
 }
 
-// Close sends the final parameters, if not nil, to the trainer, then stops the script and closes the socket.
-func (e *External) Close(params []float32, why string) error {
-	notified := false
-	if e.trainer != nil && params != nil {
-		err := e.trainer.Stop(*e.place.Load(), params, why)
-		if notified = err == nil; !notified {
-			e.say("trainer    %v", err)
-		}
+// stop tells the trainer that the run is over, with the final parameters unless it trains in place.
+func (e *External) stop(params []float32, why string) (notified bool) {
+	var err error
+	if params == nil {
+		err = e.trainer.Finish(*e.place.Load(), why)
+	} else {
+		err = e.trainer.Stop(*e.place.Load(), params, why)
 	}
+	if err != nil {
+		e.say("trainer    %v", err)
+	}
+	return err == nil
+}
+
+// Close tells the trainer that its model is final, unless why is empty. It then stops the script and closes the socket.
+func (e *External) Close(params []float32, why string) error {
+	defer e.saved.Release()
+	notified := e.trainer != nil && why != "" && e.stop(params, why)
 	var err error
 	if e.script != nil {
 		e.script.Stop(notified, e.abort)

@@ -2,75 +2,203 @@ package worker
 
 import (
 	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
 
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
 )
+
+// stateReply answers a call of State.
+type stateReply struct {
+	state State
+	err   error
+}
 
 // State implements Backend. The worker goroutine captures the state at the next block boundary, so that the event loop
 // never waits for the trainer.
 func (e *External) State() func() (State, error) {
-	reply := make(chan State, 1)
+	reply := make(chan stateReply, 1)
 	e.stateRequests <- reply
 	select {
 	case <-e.done: // the worker goroutine has exited
-		if err := e.serveStateRequest(); err != nil {
-			e.detach(err)
-		}
+		e.serveStateRequest()
 	default:
 	}
-	return func() (State, error) { return <-reply, nil }
+	return func() (State, error) {
+		r := <-reply
+		return r.state, r.err
+	}
 }
 
-// serveStateRequest answers a pending call of State. Without a trainer it returns the last saved state.
-func (e *External) serveStateRequest() (err error) {
+// serveStateRequest answers a pending call of State. It may detach the trainer.
+func (e *External) serveStateRequest() {
 	select {
 	case reply := <-e.stateRequests:
-		if e.trainer != nil {
-			err = e.fetchState()
+		began := time.Now()
+		var r stateReply
+		if r.err = e.mode.capture(); r.err == nil {
+			s := e.saved
+			r.state = State{Step: s.Step, Data: s.Data.Retain(), Tensors: s.Tensors.Retain(), Frozen: s.Frozen.Retain()}
 		}
-		reply <- e.saved
+		r.state.Pause = time.Since(began)
+		reply <- r
 	default:
 	}
-	return err
 }
 
-func (e *External) fetchState() error {
-	state, err := e.trainer.State()
+// beforeSteps takes the rollback point that serves until the first checkpoint, and answers a pending call of State.
+// It reports whether the trainer is still attached.
+func (e *External) beforeSteps() bool {
+	if e.saved.Tensors == nil && !e.warmedUp {
+		if err := e.mode.capture(); err != nil && e.trainer != nil {
+			e.say("trainer    nothing to roll back to before the first checkpoint: %v", err)
+		}
+	}
+	e.serveStateRequest()
+	return e.trainer != nil
+}
+
+// stage replaces the saved state with the trainer's, including the tensors that match. After an error it is unchanged.
+func (e *External) stage(match func(tensor.Spec) bool) error {
+	data, err := e.spool.Write(e.trainer.SaveState)
+	if err == nil {
+		err = e.stageTensors(match)
+	}
 	if err != nil {
+		data.Release()
 		return err
 	}
-	kept, err := e.trainer.Kept()
-	if err != nil {
-		return err
-	}
-	e.saved = State{Step: e.place.Load().Step, Data: state, Kept: kept}
+	e.saved.Data.Release()
+	e.saved.Step, e.saved.Data = e.place.Load().Step, data
 	return nil
 }
 
-// saveByeState keeps the state that a trainer sent when it disconnected at the given step.
-func (e *External) saveByeState(err error, step uint64) {
-	var bye *remote.Bye
-	if errors.As(err, &bye) && bye.State != nil && step >= e.saved.Step {
-		e.saved.Step, e.saved.Data = step, bye.State
+// stageTensors replaces the saved tensors. Large frozen ones are staged only once, in a file of their own.
+func (e *External) stageTensors(match func(tensor.Spec) bool) (err error) {
+	frozen := e.saved.Frozen.Retain()
+	if frozen == nil && e.model.LargeFrozen() {
+		if frozen, err = e.writeTensors(isFrozen); err != nil {
+			return err
+		}
 	}
+	tensors, err := e.writeTensors(func(s tensor.Spec) bool { return match(s) && (frozen == nil || !isFrozen(s)) })
+	if err != nil {
+		frozen.Release()
+		return err
+	}
+	e.saved.Tensors.Release()
+	e.saved.Frozen.Release()
+	e.saved.Tensors, e.saved.Frozen = tensors, frozen
+	return nil
 }
 
-// SetKept sets the tensors that are not exchanged, for the current trainer and later ones.
-func (e *External) SetKept(kept []byte) error {
-	e.saved.Kept = kept
-	if e.trainer == nil {
+func isFrozen(s tensor.Spec) bool  { return s.Policy == tensor.Frozen }
+func notFrozen(s tensor.Spec) bool { return s.Policy != tensor.Frozen }
+func notShared(s tensor.Spec) bool { return !s.Shared() }
+func anyTensor(tensor.Spec) bool   { return true }
+
+// writeTensors stages a safetensors file with the trainer's tensors that match.
+func (e *External) writeTensors(match func(tensor.Spec) bool) (*checkpoint.Staged, error) {
+	var specs []tensor.Spec
+	var indices []int
+	for i, s := range e.trainer.Model().Specs {
+		if match(s) {
+			specs, indices = append(specs, s), append(indices, i)
+		}
+	}
+	return e.spool.Write(func(out io.Writer) error {
+		return checkpoint.StreamTensors(out, specs, model.Metadata(e.run), func(i int, w io.Writer) error {
+			return e.trainer.ReadTensor(indices[i], w)
+		})
+	})
+}
+
+// loadTensors overwrites the trainer's tensors that match with the saved ones, or else with those of train.initial.
+func (e *External) loadTensors(match func(tensor.Spec) bool) (err error) {
+	index := e.initial
+	if e.saved.Tensors != nil {
+		index, err = checkpoint.NewIndex(e.saved.Tensors, e.saved.Frozen)
+	}
+	if index == nil {
+		return err
+	}
+	for i, s := range e.trainer.Model().Specs {
+		if !match(s) {
+			continue
+		}
+		if err := index.Read(s, func(r io.Reader) error { return e.trainer.WriteTensor(i, r) }); err != nil {
+			return fmt.Errorf("restore tensor %q: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+// loadFrozen restores the frozen tensors of a new trainer that differ from those of the run.
+func (e *External) loadFrozen() error {
+	specs := e.trainer.Model().Specs
+	hashes, err := model.HashFrozen(specs, e.trainer.ReadTensor)
+	changed := func(s tensor.Spec) bool { return hashes[s.Name] != e.model.Frozen[s.Name] }
+	at := slices.IndexFunc(specs, changed)
+	switch {
+	case err != nil || at < 0:
+		return err
+	case e.saved.Tensors == nil && e.initial == nil:
+		return e.trainer.Refuse(remote.CodeValues,
+			"%q is frozen but has changed, and no copy was saved yet: restart the agent", specs[at].Name)
+	}
+	e.say("trainer    %q is frozen but has changed: keeping the saved values; --fresh starts anew", specs[at].Name)
+	return e.loadTensors(isFrozen)
+}
+
+// loadOptimizer restores the saved optimizer state, if any.
+func (e *External) loadOptimizer() error {
+	if e.saved.Data.Size() == 0 {
 		return nil
 	}
-	return e.trainer.SetKept(kept)
+	return e.saved.Data.Read(func(r *io.SectionReader) error { return e.trainer.RestoreState(e.saved.Step, r, r.Size()) })
+}
+
+// saveByeState keeps the state that a trainer sent when it disconnected at the given step.
+func (e *External) saveByeState(cause error, step uint64) {
+	var bye *remote.Bye
+	if !errors.As(cause, &bye) || bye.State == nil && !bye.Spooled || step < e.saved.Step {
+		return
+	}
+	write := checkpoint.Bytes("", bye.State).Write
+	if bye.Spooled {
+		write = e.trainer.SaveState
+	}
+	data, err := e.spool.Write(write)
+	if err != nil {
+		e.say("trainer    keeping the optimizer state of step %d: %v", e.saved.Step, err)
+		return
+	}
+	e.saved.Data.Release()
+	e.saved.Step, e.saved.Data = step, data
+}
+
+// SetInitial gives the tensors of train.initial to the current trainer, and to later ones until a state is saved.
+func (e *External) SetInitial(tensors *checkpoint.Index) error {
+	e.initial = tensors
+	if err := e.loadTensors(anyTensor); err != nil {
+		return err
+	}
+	return e.describe()
 }
 
 // Restore implements Backend. The next trainer to attach receives the state.
 func (e *External) Restore(s State) error {
+	e.saved.Release()
 	e.saved = s
 	return nil
 }
 
-// Reset implements Backend. The trainer is rolled back before the next block.
+// Reset implements Backend. The trainer is rolled back before the next job.
 func (e *External) Reset() error {
 	e.diverged.Store(true)
 	return nil

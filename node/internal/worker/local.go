@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/pace"
 	"github.com/starling-ml/starling/vec"
@@ -90,17 +91,22 @@ func (l *Local) State() func() (State, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	data, err := l.trainer.State()
-	return func() (State, error) { return State{Data: data}, err }
+	return func() (State, error) { return State{Data: checkpoint.InMemory(data)}, err }
 }
 
 // Restore implements Backend.
 func (l *Local) Restore(s State) error {
+	defer s.Release()
+	data, err := s.Data.Bytes()
+	if err != nil {
+		return err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.trainer.Restore(s.Data)
+	return l.trainer.Restore(data)
 }
 
 // Reset implements Backend. It restores the trainer's initial state.
-func (l *Local) Reset() error { return l.Restore(State{Data: l.initial}) }
+func (l *Local) Reset() error { return l.Restore(State{Data: checkpoint.InMemory(l.initial)}) }
 
 func (*Local) finish() {}

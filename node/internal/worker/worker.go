@@ -3,10 +3,12 @@
 package worker
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/script"
 )
 
@@ -14,9 +16,12 @@ import (
 type Worker struct {
 	Backend
 
-	jobs    chan consensus.Train
-	results chan Result
-	wake    chan struct{} // signals a change of cancelled or halted
+	jobs     chan consensus.Train
+	results  chan Result
+	tasks    chan func() Outcome // work between two blocks
+	outcomes chan Outcome
+	done     chan struct{} // closed when Run returns
+	wake     chan struct{} // signals a change of cancelled or halted
 
 	cancelled atomic.Uint64 // blocks up to this one are abandoned
 	cut       atomic.Uint64 // blocks up to this one end after the current step
@@ -25,9 +30,9 @@ type Worker struct {
 
 // Backend executes the local steps of a Worker.
 type Backend interface {
-	// State requests the trainer's state. The returned function waits for it.
+	// State requests the trainer's state. The returned function waits for it. The caller must release it.
 	State() func() (State, error)
-	// Restore loads the state of a checkpoint. It must be called before Worker.Run.
+	// Restore loads the state of a checkpoint and takes ownership of it. It must be called before Worker.Run.
 	Restore(State) error
 	// Reset discards the optimizer state of a diverged block, which would make the next one diverge too.
 	Reset() error
@@ -38,9 +43,19 @@ type Backend interface {
 
 // State is the part of a trainer that a checkpoint stores.
 type State struct {
-	Step uint64 // local step at which Data was captured
-	Data []byte
-	Kept []byte // tensors that are not exchanged
+	Step uint64             // local step at which Data was captured
+	Data *checkpoint.Staged // optimizer state
+	// Tensors is a safetensors file with a script's tensors: all of them in place, and otherwise at least those that
+	// are not exchanged. It leaves out those in Frozen, which may be nil.
+	Tensors, Frozen *checkpoint.Staged
+	Pause           time.Duration // for which the capture held up training
+}
+
+// Release releases the files of s.
+func (s State) Release() {
+	s.Data.Release()
+	s.Tensors.Release()
+	s.Frozen.Release()
 }
 
 // Result is the outcome of one block.
@@ -52,6 +67,8 @@ type Result struct {
 	NoLoss    bool          // the trainer reports no loss
 	Err       error         // a step failed
 	Exit      *script.Exit  // set if the training script has exited for good
+	Last      bool          // in place: the trainer has ended normally
+	Lost      bool          // in place: the block did not run, because the parameters are gone
 }
 
 // Took returns the duration of the block, including pacing.
@@ -61,19 +78,48 @@ func (r Result) Took() time.Duration { return max(r.Busy, r.Scheduled+r.Late) }
 func New(b Backend) *Worker {
 	return &Worker{
 		Backend: b, jobs: make(chan consensus.Train, 1), results: make(chan Result, 1), wake: make(chan struct{}, 1),
+		tasks: make(chan func() Outcome, 1), outcomes: make(chan Outcome, 1), done: make(chan struct{}),
 	}
 }
 
 // Run trains the submitted blocks until Halt is called.
 func (w *Worker) Run() {
 	defer close(w.results)
-	for job := range w.jobs {
-		if r := w.runBlock(w, job); !w.Cancelled(job.Block) {
-			w.results <- r
+	defer close(w.done)
+	defer w.finish()
+	for {
+		select {
+		case task := <-w.tasks:
+			w.outcomes <- task()
+		case job, ok := <-w.jobs:
+			if !ok {
+				if len(w.tasks) > 0 {
+					w.outcomes <- (<-w.tasks)()
+				}
+				return
+			}
+			if r := w.runBlock(w, job); !w.Cancelled(job.Block) {
+				w.results <- r
+			}
 		}
 	}
-	w.finish()
 }
+
+// noBlock is the block number of a task. Only Halt interrupts it.
+const noBlock = math.MaxUint64
+
+// do queues a task. At most one may be outstanding. After Halt, it runs the task itself.
+func (w *Worker) do(task func() Outcome) {
+	if !w.halted.Load() {
+		w.tasks <- task
+		return
+	}
+	<-w.done
+	w.outcomes <- task()
+}
+
+// Outcomes delivers the results of External.Access and External.Dismiss.
+func (w *Worker) Outcomes() <-chan Outcome { return w.outcomes }
 
 // Results delivers the result of each block.
 func (w *Worker) Results() <-chan Result { return w.results }

@@ -4,13 +4,45 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
 )
 
+// wholeModel is the mode in which every block takes and returns a parameter vector.
+type wholeModel struct {
+	*External
+	latest       []float32 // the trainer's parameters after the last block; nil if unknown
+	overlapStart time.Time
+}
+
+func (e *wholeModel) begin() ([]float32, error) { return e.trainer.Initial() }
+
+func (e *wholeModel) resume() error {
+	e.latest = nil
+	if err := e.loadOptimizer(); err != nil {
+		return err
+	}
+	return e.loadTensors(func(s tensor.Spec) bool { return s.Policy == tensor.Keep })
+}
+
+// capture leaves the last saved state if the trainer is gone.
+func (e *wholeModel) capture() error {
+	if e.trainer == nil {
+		return nil
+	}
+	err := e.stage(notShared)
+	if err != nil && e.trainer.Gone() {
+		e.detach(err)
+		return nil
+	}
+	return err
+}
+
+func (e *wholeModel) leave(cause error) { e.saveByeState(cause, e.place.Load().Step) }
+
 // runBlock trains one block, starting over whenever the trainer disconnects.
-func (e *External) runBlock(w *Worker, job consensus.Train) Result {
+func (e *wholeModel) runBlock(w *Worker, job consensus.Train) Result {
 	r := Result{Trained: consensus.Trained{Block: job.Block}}
 	for !w.interrupted(job.Block) {
 		if e.trainer == nil {
@@ -19,60 +51,32 @@ func (e *External) runBlock(w *Worker, job consensus.Train) Result {
 			}
 			continue
 		}
-		err := e.runSteps(w, job, &r)
-		if err == nil {
-			return r
+		err := e.loadParams(job, &r)
+		if err == nil && e.beforeSteps() {
+			if err = e.runSteps(w, job, &r); err == nil {
+				return r
+			}
 		}
-		r.Steps, r.Busy = 0, 0
-		e.detach(err)
+		if r.Steps, r.Busy = 0, 0; err != nil {
+			e.detach(err)
+		}
 	}
 	return r
 }
 
-// awaitTrainer blocks until a trainer attaches, the block is interrupted or the script exits for good.
-func (e *External) awaitTrainer(w *Worker, block uint64) *script.Exit {
-	for !w.interrupted(block) {
-		select {
-		case t := <-e.listener.Trainers():
-			e.attach(t)
-			return nil
-		case <-w.wake: // may be stale; check again
-		case end := <-e.script.Exited():
-			return &end
-		}
-	}
-	return nil
-}
-
 // runSteps runs the steps of a block on the attached trainer. The trainer is paused afterwards, unless overlap is on.
-func (e *External) runSteps(w *Worker, job consensus.Train, r *Result) error {
+func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	t, place := e.trainer, *e.place.Load()
-	if err := e.loadParams(job, r); err != nil {
-		return err
-	}
-	if err := e.serveStateRequest(); err != nil {
-		return err
-	}
 	e.latest = nil // until the block is done
 	for w.continues(job, r.Steps) {
-		at := place
-		at.Step += uint64(r.Steps)
-		began := time.Now()
-		if err := t.Go(at); err != nil {
-			return err
-		}
-		done, err := t.Next()
+		err := e.step(place, r)
 		if r.Steps > 0 && t.Left() { // keep the steps done so far
-			e.saveByeState(err, at.Step)
+			e.saveByeState(err, place.Step+uint64(r.Steps))
 			break
 		}
 		if err != nil {
 			return err
 		}
-		took := time.Since(began)
-		r.Busy += took
-		e.longestStep.Store(max(e.longestStep.Load(), int64(took)))
-		e.count(r, done)
 		if job.Drift != nil {
 			if err := addDrift(t, job.Drift); err != nil {
 				return err
@@ -98,7 +102,7 @@ func (e *External) runSteps(w *Worker, job consensus.Train, r *Result) error {
 
 // loadParams sends the block's parameters to the trainer. With overlap, the steps taken since the last block count
 // towards this one, and the mix is applied as a delta.
-func (e *External) loadParams(job consensus.Train, r *Result) error {
+func (e *wholeModel) loadParams(job consensus.Train, r *Result) error {
 	if e.diverged.Swap(false) {
 		return e.rollBack(job)
 	}
@@ -121,17 +125,15 @@ func (e *External) loadParams(job consensus.Train, r *Result) error {
 }
 
 // rollBack restores the trainer's last saved state, if any, and sends it the block's parameters.
-func (e *External) rollBack(job consensus.Train) error {
+func (e *wholeModel) rollBack(job consensus.Train) error {
 	if e.overlapping {
 		e.overlapping = false
 		if _, err := e.trainer.Next(); err != nil {
 			return err
 		}
 	}
-	if e.saved.Data != nil {
-		if err := e.trainer.Restore(e.saved.Step, e.saved.Data); err != nil {
-			return err
-		}
+	if err := e.loadOptimizer(); err != nil {
+		return err
 	}
 	return e.trainer.SetParams(job.Params)
 }
@@ -144,16 +146,4 @@ func addDrift(t *remote.Trainer, by []float32) error {
 	}
 	vec.Axpy(params, 1, by)
 	return t.SetParams(params)
-}
-
-// count adds reported steps to a result.
-func (e *External) count(r *Result, done remote.Step) {
-	r.Steps += done.Steps
-	if e.script != nil {
-		e.script.MarkTrained()
-	}
-	if done.Loss != nil {
-		e.loss, e.hasLoss = float32(*done.Loss), true
-	}
-	r.Loss, r.NoLoss = e.loss, !e.hasLoss
 }

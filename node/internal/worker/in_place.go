@@ -1,0 +1,219 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/train/remote"
+)
+
+// inPlace is the mode in which the trainer's parameters are the only copy in memory. Blocks carry no vectors, and the
+// saved state includes the model.
+type inPlace struct {
+	*External
+	store *fragment.Store
+	stale bool // the peer's parameters have changed since they were saved
+	lost  bool // the trainer has received stale parameters, and the event loop does not know yet
+}
+
+// Errors of State for a model that is trained in place.
+var (
+	// ErrLost means that the trainer has gone with the only copy of the current parameters.
+	ErrLost = errors.New("the trainer left without its parameters")
+	// ErrUnusable means that training has diverged.
+	ErrUnusable = errors.New("a parameter is not finite or has grown a hundredfold")
+)
+
+// Outcome is the result of Access or Dismiss.
+type Outcome struct {
+	consensus.Accessed
+	Took     time.Duration
+	Lost     bool         // the tasks did not run, because the parameters are gone
+	Attached bool         // a trainer has attached after Dismiss
+	Exit     *script.Exit // set if the training script has exited for good
+}
+
+func (p *inPlace) begin() ([]float32, error) {
+	p.store, p.stale = fragment.NewStore(p.model.Params), true
+	name, err := p.unusable()
+	if name != "" {
+		err = p.trainer.Refuse(remote.CodeValues, "tensor %q holds a value that is not finite: a run cannot begin with it",
+			name)
+	}
+	return nil, err
+}
+
+// unusable returns the name of a tensor that has diverged, or "".
+func (p *inPlace) unusable() (string, error) {
+	tasks := make([]protocol.Task, fragment.NewLayout(p.model.Params).Count)
+	for i := range tasks {
+		tasks[i] = protocol.Task{Op: protocol.OpCheck, Index: i}
+	}
+	done, err := p.store.Run(p.trainer, consensus.Access{Tasks: tasks})
+	for _, out := range done.Outcomes {
+		if out.Fault != 0 {
+			return p.model.Name(out.At), err
+		}
+	}
+	return "", err
+}
+
+// check keeps diverged parameters out of the saved state.
+func (p *inPlace) check() error {
+	if p.diverged.Load() {
+		return ErrUnusable
+	}
+	name, err := p.unusable()
+	if name != "" {
+		return fmt.Errorf("%w, in tensor %q", ErrUnusable, name)
+	}
+	return err
+}
+
+func (p *inPlace) resume() error {
+	if step, ok := p.trainer.Resumed(); ok && step >= p.saved.Step && p.check() == nil {
+		p.say("trainer    keeps its own parameters and optimizer state, which are newer than the saved ones")
+		p.stale = true
+		return nil
+	}
+	p.lost = p.lost || p.stale
+	return p.load()
+}
+
+// load gives the trainer the saved parameters and optimizer state.
+func (p *inPlace) load() error {
+	if p.stale && p.saved.Tensors != nil {
+		p.say("trainer    restored to step %d; neighbours, if any, supply newer parameters", p.saved.Step)
+	}
+	if err := p.loadTensors(notFrozen); err != nil {
+		return err
+	}
+	if err := p.loadOptimizer(); err != nil {
+		return err
+	}
+	p.diverged.Store(false)
+	p.store, p.stale = fragment.NewStore(p.model.Params), p.saved.Tensors == nil
+	return nil
+}
+
+func (p *inPlace) capture() error {
+	if p.stale && p.trainer != nil {
+		err := p.check()
+		if err == nil {
+			err = p.stage(anyTensor)
+		}
+		if p.stale = err != nil; err == nil || !p.trainer.Gone() {
+			return err
+		}
+		p.detach(err)
+	}
+	if p.stale || p.lost {
+		return ErrLost
+	}
+	return nil
+}
+
+// leave saves parameters that outlast their trainer. It only reads them, because the script may still use them.
+func (p *inPlace) leave(cause error) {
+	if !p.stale || !p.trainer.Retained() {
+		return
+	}
+	err := p.check()
+	if err == nil {
+		err = p.stageTensors(anyTensor)
+	}
+	if err != nil {
+		p.say("trainer    its last parameters are not kept: %v", err)
+		return
+	}
+	p.stale = false
+	p.saveByeState(cause, p.place.Load().Step)
+}
+
+// prepare waits until a trainer holds usable parameters. It reports false if the job cannot run.
+func (p *inPlace) prepare(w *Worker, block uint64) (o Outcome, ok bool) {
+	for {
+		switch {
+		case p.trainer == nil:
+			if o.Exit = p.awaitTrainer(w, block); o.Exit != nil || p.trainer == nil && w.interrupted(block) {
+				return o, false
+			}
+		case p.diverged.Load():
+			if err := p.load(); err != nil {
+				p.detach(err)
+			}
+		case p.lost:
+			p.serveStateRequest()
+			p.lost = false
+			return Outcome{Lost: true}, false
+		default:
+			return o, true
+		}
+	}
+}
+
+func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
+	r, place := Result{Trained: consensus.Trained{Block: job.Block}}, *p.place.Load()
+	for began := time.Now(); w.continues(job, r.Steps) && !r.Last; {
+		if o, ok := p.prepare(w, job.Block); !ok {
+			return Result{Trained: consensus.Trained{Block: job.Block}, Lost: o.Lost, Exit: o.Exit}
+		}
+		if r.Steps == 0 && !p.beforeSteps() {
+			continue
+		}
+		p.stale = true
+		if err := p.step(place, &r); err != nil {
+			r.Last = p.trainer.Left()
+			if p.detach(err); p.stale {
+				r.Steps, r.Busy = 0, 0
+			} else if r.Steps > 0 {
+				break
+			}
+		}
+		r.Untimed = !p.warmedUp || time.Since(began)-r.Busy > r.Busy/10+time.Millisecond // a checkpoint is no step time
+	}
+	p.warmedUp = p.warmedUp || r.Steps > 0
+	return r
+}
+
+// Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.
+func (e *External) Access(w *Worker, a consensus.Access) {
+	w.do(func() Outcome { return e.inPlace.access(w, a) })
+}
+
+func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
+	o, ok := p.prepare(w, noBlock)
+	if !ok {
+		o.Lost = true
+		return o
+	}
+	began := time.Now()
+	p.stale = true
+	done, err := p.store.Run(p.trainer, a)
+	if err != nil {
+		p.detach(err)
+	}
+	return Outcome{Accessed: done, Took: time.Since(began), Lost: err != nil}
+}
+
+// Dismiss saves the state of a trainer that has reported Result.Last, and releases it. An Outcome follows when the
+// script exits or another trainer attaches.
+func (e *External) Dismiss(w *Worker) {
+	w.do(func() Outcome {
+		e.serveStateRequest()
+		if err := e.mode.capture(); err != nil {
+			e.say("trainer    its last state is not kept: %v", err)
+		}
+		if e.trainer != nil {
+			e.stop(nil, script.ReasonDone)
+			e.release()
+		}
+		exit := e.awaitTrainer(w, noBlock)
+		return Outcome{Exit: exit, Attached: exit == nil}
+	})
+}

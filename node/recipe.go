@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// selectRecipe resolves recipe auto once the model's size is known. All that follows reads the selected recipe from
+// the configuration, so the caller's is copied.
+func (n *Node) selectRecipe() error {
+	given := n.config.Train.Options()
+	selected := consensus.Select(given, n.model.Params)
+	if selected.Recipe != given.Recipe {
+		c := *n.config
+		c.Train.Recipe, n.config = settings.Recipe(selected.Recipe), &c
+		n.options.Say("recipe     auto selects %s: with %d parameters (%s), exchanging fragments is faster than "+
+			"exchanging whole models", selected.Recipe, n.model.Params, checkpoint.Size(4*int64(n.model.Params)))
+	}
+	return nil
+}
+
+// recipeOptions returns the options of the recipe with its defaults filled in.
+func (n *Node) recipeOptions() consensus.Options {
+	o := n.config.Train.Options()
+	if c, err := consensus.Compose(o, nil); err == nil { // consensus.New reports the error
+		o = c.Options
+	}
+	return o
+}
+
+// exchange is what the event loop does differently for recipes that send whole models (exchange_whole.go) and for
+// recipe trickle (exchange_fragments.go).
+type exchange interface {
+	// join runs in the background, before the peer opens its links. The event loop calls the function that it returns.
+	join(ctx context.Context) func()
+	// finish runs the last exchanges and returns the resulting model. completed is set at the normal end of a run.
+	finish(ctx context.Context, completed bool) []float32
+}
