@@ -4,7 +4,7 @@ package vec
 
 import "golang.org/x/sys/cpu"
 
-//go:generate go run -C _asm . -out ../kernel_amd64.s -pkg vec
+//go:generate go run -C asm . -out ../kernel_amd64.s -pkg vec
 
 var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42
 

@@ -72,7 +72,7 @@ var baseRules = map[string]importRule{
 		may: []string{"vec", "train", "train/tensor"},
 		why: "a client of the trainer protocol needs no other package",
 	},
-	"vec/_asm": {
+	"vec/asm": {
 		others: []string{"github.com/mmcloughlin/avo/"},
 		why:    "the generator of the kernels is a separate module",
 	},

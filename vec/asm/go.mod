@@ -1,4 +1,4 @@
-module github.com/starling-ml/starling/vec/_asm
+module github.com/starling-ml/starling/vec/asm
 
 go 1.26.6
 
