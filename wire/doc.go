@@ -24,7 +24,7 @@ const (
 	MaxAges      = 16      // neighbours in a summary
 	MaxSummary   = 300     // bytes of an encoded summary
 	MaxSealed    = 6 << 10 // bytes of a sealed member: one of the longest name and addresses fits
-	MaxControl   = 8 << 10 // bytes of any packet that is neither an estimate nor a hello
+	MaxControl   = 8 << 10 // bytes of any packet without parameters, except a hello
 	MaxHello     = 512 << 10
 )
 

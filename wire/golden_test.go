@@ -86,6 +86,7 @@ func TestWriterAgreesWithAppend(t *testing.T) {
 	for _, params := range []int{
 		1, 100, chunkSize/4 - 40, chunkSize/4 - 28, chunkSize/4 - 27, chunkSize/4 - 26,
 		chunkSize/4 - 25, chunkSize / 4, chunkSize/4 + 1, chunkSize, chunkSize + 3,
+		writeSize / 4, writeSize/4 + 1, writeSize / 2,
 	} {
 		f := Format{Params: params}
 		packet := Frame{Message: ramp(params)}

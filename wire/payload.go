@@ -42,10 +42,10 @@ func (p payload) appendTo(dst []byte) []byte {
 }
 
 // next takes the encoding of the next chunk off the front, empty at the end. It is the memory of the
-// payload where that is possible, and scratch otherwise.
-func (p *payload) next(scratch []byte) []byte {
+// payload where that is possible, and a copy otherwise.
+func (p *payload) next() []byte {
 	if len(p.frame) > 0 {
-		n := min(len(p.frame), chunkSize)
+		n := min(len(p.frame), writeSize)
 		chunk := p.frame[:n]
 		p.frame = p.frame[n:]
 		return chunk
@@ -54,8 +54,8 @@ func (p *payload) next(scratch []byte) []byte {
 	if len(*floats) == 0 {
 		floats = &p.extra
 	}
-	n := min(len(*floats), chunkSize/4)
-	chunk := encodeFloats(scratch, (*floats)[:n])
+	n := min(len(*floats), writeSize/4)
+	chunk := encodeFloats(nil, (*floats)[:n])
 	*floats = (*floats)[n:]
 	return chunk
 }

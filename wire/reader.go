@@ -12,8 +12,7 @@ import (
 )
 
 // Reader reads packets from a stream. It never holds more than one chunk beside the packet it
-// returns, and allocates no more than two of the run's own parameter vectors whatever a peer claims; a
-// frame grows as its bytes arrive.
+// returns, and allocates no more than the largest valid packet of the run's model, whatever a peer claims.
 type Reader struct {
 	in     io.Reader
 	format Format
@@ -180,7 +179,7 @@ func (r *Reader) estimate(length int) (Packet, error) {
 func (r *Reader) payload(e *consensus.Estimate, s shape) (refusal *Error, err error) {
 	finite, extraFinite := true, true
 	if s.codec == codecFrame {
-		e.Frame, err = r.extend(nil, int(s.params))
+		e.Frame, err = r.compressed(int(s.params))
 	} else {
 		e.Params = make([]float32, s.params/4)
 		finite, err = r.floats(e.Params)
@@ -195,6 +194,15 @@ func (r *Reader) payload(e *consensus.Estimate, s shape) (refusal *Error, err er
 		refusal = refused(NaN, "the extra vector has values that are not finite")
 	}
 	return refusal, err
+}
+
+// compressed reads a payload of n bytes. It allocates them at once, but only after a 256th of them has arrived.
+func (r *Reader) compressed(n int) ([]byte, error) {
+	first, err := r.extend(nil, min(n, max(chunkSize, n/256)))
+	if err != nil || len(first) == n {
+		return first, err
+	}
+	return r.extend(append(make([]byte, 0, n), first...), n)
 }
 
 // floats fills values and tells whether all are finite.

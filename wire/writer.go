@@ -26,27 +26,27 @@ func (w *Writer) Write(p Packet) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	rest := payloadOf(p)
-	if len(w.buffer)+rest.size()+checksumSize <= chunkSize { // one write for a small packet
-		w.buffer = rest.appendTo(w.buffer)
-		w.buffer = binary.LittleEndian.AppendUint32(w.buffer, crc32.Checksum(w.buffer, castagnoli))
-		return w.out.Write(w.buffer)
-	}
-	return w.writeChunks(rest)
-}
-
-// writeChunks writes the head in the buffer, the payload and the checksum.
-func (w *Writer) writeChunks(rest payload) (int, error) {
-	sum, written := uint32(0), 0
-	for chunk := w.buffer; len(chunk) > 0; {
-		sum = crc32.Update(sum, castagnoli, chunk)
+	// The head is written with the first chunk and the checksum with the last. Other chunks are not copied.
+	rest, sum, written := payloadOf(p), uint32(0), 0
+	for {
+		chunk := rest.next()
+		last := rest.size() == 0
+		if len(w.buffer) > 0 || last {
+			w.buffer = append(w.buffer, chunk...)
+			chunk = w.buffer
+		}
+		if sum = crc32.Update(sum, castagnoli, chunk); last {
+			w.buffer = binary.LittleEndian.AppendUint32(w.buffer, sum)
+			chunk = w.buffer
+		}
 		n, err := w.out.Write(chunk)
-		written += n
-		if err != nil {
+		if written += n; err != nil || last {
 			return written, err
 		}
-		chunk = rest.next(w.buffer)
+		w.buffer = w.buffer[:0]
 	}
-	n, err := w.out.Write(binary.LittleEndian.AppendUint32(w.buffer[:0], sum))
-	return written + n, err
 }
+
+// writeSize leaves room for the head and for the headers of yamux, TLS and TCP, so that a write fits a pooled buffer
+// of 64 KiB and one offloaded TCP segment.
+const writeSize = chunkSize - 512
