@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	crand "crypto/rand"
@@ -11,41 +12,72 @@ import (
 	"math/big"
 	"net"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/wire"
 )
 
-// BenchmarkFrames sends estimates over loopback, one at a time, and then the same bytes over plain TLS 1.3 with a
-// one-byte acknowledgement. tls-ratio is the mesh's throughput relative to TLS.
+// BenchmarkFrames alternates between sending 100 MB of acknowledged messages over loopback and sending the same bytes
+// over plain TLS 1.3 into a reused buffer, with one-byte acknowledgements. Both have the same number of messages
+// outstanding. tls-ratio is the mesh's throughput relative to TLS.
 func BenchmarkFrames(b *testing.B) {
-	for _, params := range []int{1e6, 1e7} {
-		b.Run(fmt.Sprintf("params=%.0e", float64(params)), func(b *testing.B) {
-			size := int64(wire.Format{Params: params}.EstimateSize())
-			b.SetBytes(size)
-			mesh := timeFrames(b, params)
-			raw := timeTLS(b, int(size))
-			bytes := float64(size) * float64(b.N)
-			b.ReportMetric(raw.wall.Seconds()/mesh.wall.Seconds(), "tls-ratio")
-			b.ReportMetric(bytes/mesh.wall.Seconds()/1e6, "mesh-MB/s")
-			b.ReportMetric(bytes/raw.wall.Seconds()/1e6, "tls-MB/s")
-			b.ReportMetric(mesh.cpu.Seconds()*1e9/bytes, "mesh-cpu-ns/B")
-			b.ReportMetric(raw.cpu.Seconds()*1e9/bytes, "tls-cpu-ns/B")
+	for _, megabytes := range []int{1, 10, 100} {
+		b.Run(fmt.Sprintf("estimate=%dMB", megabytes), func(b *testing.B) {
+			params := slices.Repeat([]float32{1}, megabytes*1e6/4)
+			compareWithTLS(b, withModel(len(params), false), 1, func(seq uint64) consensus.Message {
+				return consensus.Estimate{Seq: seq, Params: params}
+			})
 		})
+	}
+	for name, kind := range map[string]protocol.FragmentKind{"ask": protocol.FragmentAsk, "part": protocol.FragmentPart} {
+		b.Run("fragment="+name, func(b *testing.B) {
+			const params = 100e6
+			data := bytes.Repeat([]byte{1}, fragment.NewLayout(params).MaxData(kind, 0))
+			compareWithTLS(b, withModel(params, true), 8, func(seq uint64) consensus.Message {
+				return testFragment(kind, seq, data)
+			})
+		})
+	}
+}
+
+func compareWithTLS(b *testing.B, model func(*Config), burst int, message func(seq uint64) consensus.Message) {
+	size := wire.BulkSize(message(0))
+	bursts := max(1, 100e6/(burst*size))
+	senders := []func(){meshSender(b, model, burst, message), tlsSender(b, burst, size)}
+	var took [2]elapsed
+	round := func() {
+		for i, send := range senders {
+			start, before := time.Now(), cpuTime()
+			for range bursts {
+				send()
+			}
+			took[i].wall += time.Since(start)
+			took[i].cpu += cpuTime() - before
+		}
+	}
+	for range 3 { // let the flow-control windows and the heap grow
+		round()
+	}
+	clear(took[:])
+	for b.Loop() {
+		round()
+	}
+	total := float64(b.N) * float64(bursts*burst*size)
+	b.ReportMetric(took[1].wall.Seconds()/took[0].wall.Seconds(), "tls-ratio")
+	for i, name := range []string{"mesh", "tls"} {
+		b.ReportMetric(total/took[i].wall.Seconds()/1e6, name+"-MB/s")
+		b.ReportMetric(float64(took[i].cpu)/total, name+"-cpu-ns/B")
 	}
 }
 
 // elapsed is wall time and CPU time. The latter is less sensitive to machine load.
 type elapsed struct{ wall, cpu time.Duration }
-
-func measure(f func()) elapsed {
-	start, before := time.Now(), cpuTime()
-	f()
-	return elapsed{wall: time.Since(start), cpu: cpuTime() - before}
-}
 
 func cpuTime() time.Duration {
 	var usage syscall.Rusage
@@ -55,38 +87,31 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func timeFrames(b *testing.B, params int) elapsed {
-	wide := func(c *Config) {
-		c.Timing.DeadAfter = time.Minute
-		c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
-	}
-	from, to := newPeer(b, "from", wide), newPeer(b, "to", wide)
+// meshSender returns a function that sends a burst of messages and waits for their acknowledgements.
+func meshSender(b *testing.B, model func(*Config), burst int, message func(seq uint64) consensus.Message) func() {
+	from, to := newPeer(b, "from", model), newPeer(b, "to", model)
 	from.discard, to.discard = true, true
 	connect(b, from, to)
-	defer from.mesh.Close()
-	defer to.mesh.Close()
-	estimate := consensus.Estimate{Params: make([]float32, params)}
-	send := func() {
-		estimate.Seq++
-		from.mesh.Send(to.id(), estimate, false)
-		await(b, from, func(d Delivered) bool { return d.Seq == estimate.Seq })
-	}
-	for range 3 { // let the flow-control windows grow
-		send()
-	}
-	b.ResetTimer()
-	defer b.StopTimer()
-	return measure(func() {
-		for range b.N {
-			send()
+	var seq uint64
+	return func() {
+		for range burst {
+			seq++
+			if f, ok := message(seq).(consensus.Fragment); ok {
+				to.mesh.Send(from.id(), requestFor(f.Kind), false)
+			}
+			from.mesh.Send(to.id(), message(seq), false)
 		}
-	})
+		await(b, from, func(d Delivered) bool { return d.Seq == seq })
+	}
 }
 
-func timeTLS(b *testing.B, size int) elapsed {
+// tlsSender is like meshSender for plain TLS.
+func tlsSender(b *testing.B, burst, size int) func() {
 	client, server := tlsPair(b)
-	defer client.Close()
-	defer server.Close()
+	b.Cleanup(func() {
+		client.Close()
+		server.Close()
+	})
 	go func() {
 		buffer := make([]byte, size)
 		for {
@@ -96,17 +121,17 @@ func timeTLS(b *testing.B, size int) elapsed {
 			server.Write(buffer[:1])
 		}
 	}()
-	payload, ack := make([]byte, size), make([]byte, 1)
-	return measure(func() {
-		for range b.N {
+	payload, acks := bytes.Repeat([]byte{1}, size), make([]byte, burst)
+	return func() {
+		for range burst {
 			if _, err := client.Write(payload); err != nil {
 				b.Fatal(err)
 			}
-			if _, err := io.ReadFull(client, ack); err != nil {
-				b.Fatal(err)
-			}
 		}
-	})
+		if _, err := io.ReadFull(client, acks); err != nil {
+			b.Fatal(err)
+		}
+	}
 }
 
 // tlsPair connects two ends of TLS 1.3 with AES-GCM through a loopback socket.

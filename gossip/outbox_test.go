@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 func TestOutboxKeepsOrder(t *testing.T) {
@@ -72,5 +73,25 @@ func TestOutboxWindow(t *testing.T) {
 	}
 	if dropped, reason, _ := o.put(newOutgoing(estimate(100), true)); dropped == nil || reason != LinkDown {
 		t.Errorf("a closed outbox took an estimate: %+v, %s", dropped, reason)
+	}
+}
+
+func TestOutboxWindowInBytes(t *testing.T) {
+	for want, message := range map[int]consensus.Message{
+		1:  consensus.Estimate{Params: make([]float32, windowBytes/4)},
+		16: testFragment(protocol.FragmentPart, 0, make([]byte, windowBytes/16)),
+	} {
+		o := newOutbox()
+		for range want + 1 {
+			o.put(newOutgoing(message, false))
+			o.takeBulk()
+		}
+		if len(o.inFlight) != want || o.inFlight[0].message != nil {
+			t.Errorf("%T: %d in flight, want %d without their data", message, len(o.inFlight), want)
+		}
+		o.ack(0)
+		if _, ok := o.takeBulk(); !ok {
+			t.Errorf("%T: an acknowledgement did not open the window", message)
+		}
 	}
 }

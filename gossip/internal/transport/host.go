@@ -93,7 +93,7 @@ func hostOptions(c Config) ([]libp2p.Option, error) {
 		libp2p.NoListenAddrs,
 		// With port reuse, a second agent on the same port would silently take half of the connections.
 		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
-		libp2p.Security(libp2ptls.ID, libp2ptls.New),
+		libp2p.Security(libp2ptls.ID, newTLS),
 		libp2p.Muxer(yamux.ID, newMuxer(c.Timing)),
 		libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
 		libp2p.ConnectionGater(c.Gater),

@@ -21,7 +21,7 @@ type Stream struct {
 	reader       *wire.Reader
 	writer       *wire.Writer
 	activity     *Activity
-	up, down     *bandwidth      // nil: unlimited
+	up, down     share
 	throttleDone <-chan struct{} // nil: never throttled
 
 	idleTimeout, writeTimeout time.Duration
@@ -50,10 +50,10 @@ func (s *Stream) SetActivity(a *Activity) { s.activity = a }
 func (s *Stream) Touch() { s.activity.lastRead.Store(Clock()) }
 
 // LimitUpload applies the host's upload limit. Call it on every stream that sends parameters.
-func (s *Stream) LimitUpload() { s.up = s.host.upload }
+func (s *Stream) LimitUpload() { s.up.bandwidth = s.host.upload }
 
 // LimitDownload applies the host's download limit. Call it on every stream that receives parameters.
-func (s *Stream) LimitDownload() { s.down = s.host.download }
+func (s *Stream) LimitDownload() { s.down.bandwidth = s.host.download }
 
 // AllowThrottle applies the host's ThrottleRate to all writes. Closing done ends the pauses.
 func (s *Stream) AllowThrottle(done <-chan struct{}) { s.throttleDone = done }

@@ -46,8 +46,8 @@ func NewActivity() *Activity {
 // Idle returns the time since the last byte arrived.
 func (a *Activity) Idle() time.Duration { return time.Duration(Clock() - a.lastRead.Load()) }
 
-// bandwidth is a rate limit shared by several streams. Each waits for one chunk at a time, in FIFO order, so they
-// get equal shares. A nil *bandwidth is unlimited.
+// bandwidth is a rate limit shared by several streams. Each reserves one whole chunk at a time, in FIFO order, so
+// busy streams get equal shares whatever the size of their packets.
 type bandwidth struct {
 	limiter *rate.Limiter
 	chunk   int
@@ -57,6 +57,8 @@ const (
 	// chunkTime is the transmission time of one chunk. It is short so that streams alternate quickly.
 	chunkTime          = 50 * time.Millisecond
 	minChunk, maxChunk = 1 << 10, 64 << 10
+	// burstTime is how late a timer may fire without a loss of bandwidth.
+	burstTime = 10 * time.Millisecond
 )
 
 // newBandwidth returns a limit of perSecond bytes per second, or nil for 0.
@@ -65,21 +67,32 @@ func newBandwidth(perSecond float64) *bandwidth {
 		return nil
 	}
 	chunk := min(max(int(perSecond*chunkTime.Seconds()), minChunk), maxChunk)
-	return &bandwidth{limiter: rate.NewLimiter(rate.Limit(perSecond), chunk), chunk: chunk}
+	burst := max(chunk, int(min(perSecond*burstTime.Seconds(), 1<<30)))
+	return &bandwidth{limiter: rate.NewLimiter(rate.Limit(perSecond), burst), chunk: chunk}
+}
+
+// share is one stream's use of a bandwidth. The zero value is unlimited.
+type share struct {
+	*bandwidth
+	credit int // bytes reserved and not yet used
 }
 
 // next returns how many of n bytes fit in one chunk.
-func (b *bandwidth) next(n int) int {
-	if b == nil {
+func (s *share) next(n int) int {
+	if s.bandwidth == nil {
 		return n
 	}
-	return min(n, b.chunk)
+	return min(n, s.chunk)
 }
 
 // wait blocks until the limit allows n bytes, which must not exceed one chunk.
-func (b *bandwidth) wait(ctx context.Context, n int) error {
-	if b == nil {
+func (s *share) wait(ctx context.Context, n int) error {
+	if s.bandwidth == nil {
 		return nil
 	}
-	return b.limiter.WaitN(ctx, n)
+	if s.credit -= n; s.credit >= 0 {
+		return nil
+	}
+	s.credit += s.chunk
+	return s.limiter.WaitN(ctx, s.chunk)
 }
