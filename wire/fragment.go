@@ -7,8 +7,8 @@ import (
 )
 
 // fragmentMeta is the length of a fragment message's body without its data: the fields of every frame; kind, phase
-// and behind; seq, id, round, steps and step time; index, loss and share. The data fill the rest of the body.
-const fragmentMeta = 2*16 + 9 + 3 + 5*8 + 3*4
+// and behind; seq, id, round, steps and step time; index, loss, gain and share. The data follow.
+const fragmentMeta = 2*16 + 9 + 3 + 5*8 + 4*4
 
 func (e *encoder) fragment(f Format, m consensus.Fragment) {
 	if refusal := f.checkFragment(m, len(m.Data)); refusal != nil {
@@ -23,6 +23,7 @@ func (e *encoder) fragment(f Format, m consensus.Fragment) {
 	e.u64(m.Steps)
 	e.u64(uint64(m.StepTime))
 	e.f32(m.Loss)
+	e.f32(m.Gain)
 	e.bool(m.Behind)
 	e.f32(m.Share)
 }
@@ -31,7 +32,7 @@ func (d *decoder) fragment() consensus.Fragment {
 	return consensus.Fragment{
 		Seq: d.u64(), Kind: protocol.FragmentKind(d.u8()), ID: d.u64(), Index: d.number(maxDegree, "index"),
 		Phase: protocol.Phase(d.u8()), Round: d.u64(), Steps: d.u64(), StepTime: d.duration("step time"),
-		Loss: d.f32(), Behind: d.bool(), Share: d.f32(),
+		Loss: d.f32(), Gain: d.f32(), Behind: d.bool(), Share: d.f32(),
 	}
 }
 
@@ -42,6 +43,8 @@ func (f Format) checkFragment(m consensus.Fragment, length int) *Error {
 		return refused(Schema, "fragment message of unknown kind %d", m.Kind)
 	case m.Phase < protocol.PhaseJoining || m.Phase > protocol.PhaseFinishing:
 		return refused(Schema, "fragment message with unknown phase %d", m.Phase)
+	case m.Gain != 0 && m.Gain < 1:
+		return refused(Schema, "gain %v is neither 0 nor at least 1", m.Gain)
 	case m.Kind.HasData() && length == 0:
 		return refused(Size, "fragment message of kind %d without data", m.Kind)
 	case length > limit:

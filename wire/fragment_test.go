@@ -83,6 +83,7 @@ func TestBadFragmentsAreSkipped(t *testing.T) {
 		"kind too long": {kindAt, byte(protocol.FragmentAsk), Size},
 		"index":         {kindAt + 9, 200, Size},
 		"phase":         {kindAt + 13, 4, Schema},
+		"gain":          {kindAt + 45, 0x3f, Schema},
 		"share":         {headerSize + fragmentMeta - 2, 0xff, NaN},
 	} {
 		b := mustAppend(t, f, m)

@@ -40,7 +40,8 @@ func testPackets() map[string]Packet {
 			Epoch: 1, Pass: 2, List: []consensus.Lease{{Shard: 3, Issued: 4, Holder: "12D3KooW", Done: 5}, {Shard: 6}},
 		}},
 		"fragment": Frame{Age: 7, Message: consensus.Fragment{
-			Seq: 1, Kind: 2, ID: 4, Index: 5, Phase: 3, Round: 6, Steps: 7, StepTime: 8, Loss: 0.5, Behind: true, Share: 0.25,
+			Seq: 1, Kind: 2, ID: 4, Index: 5, Phase: 3, Round: 6, Steps: 7, StepTime: 8, Loss: 0.5, Gain: 2,
+			Behind: true, Share: 0.25,
 		}},
 		"hello": Hello{
 			Version: Version, Software: "0.1.0", Name: "lab-pc", RunName: "digits-lab", Signature: testSignature,
