@@ -42,7 +42,9 @@ var testnetRules = map[string]importRule{
 		why: "a simulation must run without sockets",
 	},
 	"testnet/attack": {
-		may: []string{"consensus", "vec", "train/draw", "train/data", "internal/seed"},
+		may: []string{
+			"consensus", "consensus/fragment", "consensus/protocol", "vec", "train/draw", "train/data", "internal/seed",
+		},
 		why: "an adversary only transforms events and effects, so it behaves the same in every runtime",
 	},
 	"testnet/eventlog": {
@@ -54,7 +56,10 @@ var testnetRules = map[string]importRule{
 		why:    "a report reads the run folders of any version and runs nothing",
 	},
 	"testnet/sim": {
-		may: []string{"consensus", "topology", "train", "wire", "vec", "observe", "internal/seed"},
+		may: []string{
+			"consensus", "consensus/fragment", "consensus/protocol", "topology", "train", "wire", "vec", "observe",
+			"internal/seed",
+		},
 		why: "a simulation must run without sockets, on the same state machine as a real peer",
 	},
 	"testnet/storm": {

@@ -26,6 +26,9 @@ func (s *alie) Alter(ev consensus.Event, effects []consensus.Effect) []consensus
 		if e, ok := ev.Message.(consensus.Estimate); ok && e.Params != nil {
 			s.received[ev.From] = e.Params
 		}
+		if _, ok := ev.Message.(consensus.Fragment); ok && s.own != nil {
+			s.received[ev.From] = s.own // fragments reveal no estimates, but its own earlier ones spread alike
+		}
 	case consensus.Left:
 		delete(s.received, ev.Peer)
 	}

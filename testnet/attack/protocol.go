@@ -71,6 +71,10 @@ func (b *boast) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 			e.Round, e.Steps, e.StepTime, e.Degree = maxCounter, maxCounter, math.MaxInt64, 1<<20
 			send.Message = e
 		}
+		if f, ok := send.Message.(consensus.Fragment); ok {
+			f.Round, f.Steps, f.StepTime = maxCounter, maxCounter, math.MaxInt64
+			send.Message = f
+		}
 		altered = append(altered, send)
 		for _, message := range b.claims(send.To) {
 			altered = append(altered, consensus.Send{To: send.To, Message: message})

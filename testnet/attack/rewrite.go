@@ -5,6 +5,7 @@ import "github.com/starling-ml/starling/consensus"
 // rewriter replaces the estimates that a peer sends. It turns codec frames into dense estimates, which receivers
 // accept under every codec.
 type rewriter struct {
+	forger
 	own    []float32 // parameters after the last block
 	input  []float32 // input and output of the last change, reused for all neighbours
 	output []float32
@@ -34,9 +35,14 @@ func (s *rewriter) rewritePerPeer(
 	if t, ok := ev.(consensus.Trained); ok {
 		s.own = t.Params
 	}
+	s.observe(ev)
 	altered := make([]consensus.Effect, 0, len(effects))
 	for _, effect := range effects {
 		if send, ok := effect.(consensus.Send); ok {
+			if f, ok := send.Message.(consensus.Fragment); ok && f.Kind.HasData() && s.own != nil {
+				send.Message = s.forge(f, send.To, s.own, change(consensus.Estimate{Params: s.own}, send.To).Params)
+				effect = send
+			}
 			if e, ok := send.Message.(consensus.Estimate); ok {
 				if e.Frame != nil && s.own != nil {
 					e.Params, e.Frame, e.Base = s.own, nil, 0

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/wire"
 )
 
 // A dry run is limited by work, the number of events and effects, and not by wall time, so that its result is the
@@ -82,6 +83,9 @@ func (w workload) simulate(plan testnet.Plan) (counters, error) {
 		Peers: peers, Graph: plan.Graph, Params: make([]float32, simulatedParams), Options: plan.Options,
 		Seed: plan.Seed, Pool: w.pool, MessageSize: r.size, MixCost: plan.MixCost, Observe: r.observe,
 	}
+	if selected := consensus.Select(plan.Options, w.params); selected.Fragmented() {
+		config.Options, config.Params, config.DryParams = selected, nil, w.params
+	}
 	if 2*len(plan.Graph.Edges())*len(peers) > maxFloodCopies {
 		config.Filter = newFloodFilter(len(peers)).apply
 	}
@@ -116,6 +120,9 @@ func (r *dryRun) observe(at consensus.Time, self consensus.Peer, ev consensus.Ev
 			if estimate, ok := e.Message.(consensus.Estimate); ok {
 				p.messages++
 				p.bytes += float64(r.size(estimate))
+			} else if _, bulk := consensus.Bulk(e.Message); bulk {
+				p.messages++
+				p.bytes += float64(wire.BulkSize(e.Message))
 			}
 		case consensus.Mixed:
 			if !e.MidBlock {

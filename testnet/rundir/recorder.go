@@ -55,6 +55,9 @@ func (r *Recorder) Observe(at consensus.Time, self consensus.Peer, ev consensus.
 		if _, ok := effect.(consensus.Train); ok {
 			l.began = at
 		}
+		if p, ok := effect.(consensus.Published); ok && p.Bytes > 0 {
+			l.sent, l.fragments = l.sent+uint64(p.Bytes), true
+		}
 		l.meter.Effect(at, effect, 0)
 	}
 }
@@ -76,14 +79,15 @@ func (r *Recorder) Close(at consensus.Time, cause error) error {
 
 // eventLog is one event log file and the meter that feeds it.
 type eventLog struct {
-	file     *os.File
-	out      *bufio.Writer
-	stream   *observe.Stream
-	meter    *observe.Meter
-	began    consensus.Time // start of the current block
-	steps    uint64
-	sent     uint64 // bytes
-	received uint64
+	file      *os.File
+	out       *bufio.Writer
+	stream    *observe.Stream
+	meter     *observe.Meter
+	began     consensus.Time // start of the current block
+	steps     uint64
+	sent      uint64 // bytes
+	received  uint64
+	fragments bool // publishes report their own size
 }
 
 // openLog creates events.jsonl in folder and writes the run.start event.
@@ -113,10 +117,15 @@ func (l *eventLog) event(at consensus.Time, ev consensus.Event, frame int) {
 		took := observe.Seconds(consensus.Duration(at - l.began))
 		l.meter.Emit(at, observe.Step{Step: l.steps, Steps: e.Steps, Loss: observe.Number(e.Loss), Compute: took})
 	case consensus.Sent:
-		l.sent += uint64(frame)
+		if !l.fragments {
+			l.sent += uint64(frame)
+		}
 		l.meter.Traffic(l.sent, l.received)
 	case consensus.Received:
-		if _, bulk := e.Message.(consensus.Estimate); bulk {
+		if f, ok := e.Message.(consensus.Fragment); ok {
+			frame = len(f.Data)
+		}
+		if _, bulk := consensus.Bulk(e.Message); bulk {
 			l.received += uint64(frame)
 			l.meter.Traffic(l.sent, l.received)
 		}

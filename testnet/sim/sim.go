@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
@@ -31,6 +32,9 @@ type Config struct {
 	// MessageSize, if set, overrides FrameBytes and returns the wire size of an estimate in bytes. It lets short
 	// vectors stand in for a large model.
 	MessageSize func(consensus.Estimate) int
+	// DryParams, instead of Params, is the size of a model whose fragments are timed but not computed. It needs recipe
+	// trickle and peers without trainers.
+	DryParams int
 	// MixCost is the time to mix four replicas, as a multiple of Peer.Step.
 	MixCost float64
 	// Silence is the failure detection timeout. The default is 3 s.
@@ -47,6 +51,8 @@ func (c Config) check() error {
 	switch {
 	case c.Graph == nil || c.Graph.N() != len(c.Peers):
 		return errors.New("the graph must have one vertex for each peer")
+	case c.DryParams != 0 && slices.ContainsFunc(c.Peers, func(p Peer) bool { return p.Trainer != nil }):
+		return errors.New("a trainer needs parameters: set Config.Params instead of DryParams")
 	case !vec.Finite(c.Params):
 		return errors.New("the initial parameters contain NaN or infinity: check Config.Params")
 	case c.FrameBytes < 0 || !(c.MixCost >= 0) || c.Silence < 0:
@@ -73,6 +79,7 @@ type Network struct {
 	losses   *rand.Rand
 	detectAt consensus.Time // time of the last scheduled detectPartitions
 	sent     uint64         // bytes of estimates and control messages transmitted
+	zeros    []byte         // the data of every fragment, with Config.DryParams
 	events   uint64
 	stopped  bool
 	err      error
@@ -226,6 +233,8 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 		} else {
 			n.sendControl(p, e)
 		}
+	case consensus.Access:
+		n.access(p, e)
 	case consensus.Save:
 		n.save(p)
 	case consensus.Expel:

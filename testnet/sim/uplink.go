@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/wire"
 )
 
 // Link describes a peer's connection. The uplink transmits one estimate at a time, which then arrives after the
@@ -134,7 +135,7 @@ func (n *Network) transmitTime(p *peer, s consensus.Send) consensus.Duration {
 // size returns the wire size of an estimate in bytes. Config.FrameBytes is the size with dense parameters only.
 func (n *Network) size(s consensus.Send) int {
 	if f, ok := s.Message.(consensus.Fragment); ok {
-		return controlBytes + len(f.Data)
+		return wire.BulkSize(f)
 	}
 	e := s.Message.(consensus.Estimate)
 	if n.config.MessageSize != nil {

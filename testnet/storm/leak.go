@@ -2,6 +2,7 @@ package storm
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/topology"
@@ -22,6 +23,10 @@ func findLargest(m *consensus.Machine) largestContainer {
 	return e
 }
 
+// sized lists fields whose size is bounded otherwise: a ledger keeps about a thousand weights, and the others depend
+// on the model.
+var sized = []string{"weights", "store", "data", "Data"}
+
 // shared lists the types that all peers share.
 var shared = []reflect.Type{reflect.TypeFor[*topology.Graph](), reflect.TypeFor[*consensus.Roster]()}
 
@@ -37,7 +42,7 @@ func (e *largestContainer) walk(v reflect.Value, path string) {
 		e.walk(v.Elem(), path)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "weights" { // a ledger keeps about a thousand of them
+			if name := v.Type().Field(i).Name; !slices.Contains(sized, name) {
 				e.walk(v.Field(i), path+"."+name)
 			}
 		}

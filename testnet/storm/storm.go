@@ -76,7 +76,7 @@ func (r *run) build() error {
 		return err
 	}
 	r.network, err = sim.New(sim.Config{
-		Peers: peers, Graph: r.plan.Graph, Params: make([]float32, numParams), Options: r.plan.Options, Seed: r.plan.Seed,
+		Peers: peers, Graph: r.plan.Graph, Params: initialModel(r.plan), Options: r.plan.Options, Seed: r.plan.Seed,
 		FrameBytes: frameBytes, MixCost: r.plan.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval,
 		Observe: r.checker.observe,
 	})

@@ -7,10 +7,19 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/vec"
 )
 
 // numParams is the size of the synthetic model.
 const numParams = 6
+
+// initialModel returns the synthetic model. For recipe trickle it is repeated to fill one to three fragments.
+func initialModel(plan *testnet.Plan) []float32 {
+	if plan.Options.Fragmented() {
+		return make([]float32, numParams+plan.Seed%3*vec.LatticeValues)
+	}
+	return make([]float32, numParams)
+}
 
 // workload holds the synthetic trainers. During faults, each descends to its own optimum. During recovery, each takes
 // one large step and then stops learning, so that only mixing changes the estimates.
@@ -52,7 +61,7 @@ func (t *trainer) Step(params []float32) (float32, error) {
 		if !t.frozen {
 			t.frozen = true
 			for i := range params {
-				params[i] += t.centre[i]
+				params[i] += t.centre[i%numParams]
 			}
 		}
 		return 0, nil
@@ -63,7 +72,7 @@ func (t *trainer) Step(params []float32) (float32, error) {
 		side = -1
 	}
 	for i, w := range params {
-		gap := w - side*t.centre[i] + noise*(2*t.noise.Float32()-1)
+		gap := w - side*t.centre[i%numParams] + noise*(2*t.noise.Float32()-1)
 		loss += gap * gap / 2
 		params[i] = w - rate*gap
 	}

@@ -75,7 +75,8 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 		r.attackers[consensus.Peer(p.Members[i].Name)] = attacks
 	}
 	config := sim.Config{
-		Graph: p.Graph, Params: loaded.Initial(p.Seed), Options: p.Options, Seed: p.Seed,
+		Graph: p.Graph, Params: loaded.Initial(p.Seed), Seed: p.Seed,
+		Options:    consensus.Select(p.Options, loaded.Size()),
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
 		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
