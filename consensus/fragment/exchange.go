@@ -104,11 +104,12 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 	if out.Fault != 0 {
 		return out
 	}
-	// Only a neighbour of the same speed is as far away as those that this peer asks.
+	// Only a neighbour of the same speed is as far away as those that this peer asks. Steps only grow here:
+	// a near neighbour must not undo what an ask has learned about a distant one.
 	if out.Share == t.Share && t.Share == 0.5 && t.Gain == 0 {
 		for b, scales := 0, s.scalesOf(0, t.Index); b < len(scales); b++ {
 			if r := s.records[b]; r.tag != tagSample {
-				scales[b] = r.scale.afterDecoding(r.largest)
+				scales[b] = max(scales[b], r.scale.afterDecoding(r.largest))
 			}
 		}
 	}

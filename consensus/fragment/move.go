@@ -63,7 +63,7 @@ func clip(t protocol.Task, distance, magnitude float64) float64 {
 		return 1
 	}
 	if ratio := t.Limit / distance; t.Robust && ratio < 1 {
-		return limit / distance * ratio * ratio
+		return limit / distance * ratio
 	}
 	return limit / distance
 }

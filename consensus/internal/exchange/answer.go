@@ -55,7 +55,7 @@ func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
 		return false
 	case n.promises+n.queued(protocol.FragmentAnswer) >= m.fairShare(slots):
 		return false
-	case own.promised > 0 && own.answers >= maxAnswers && !m.slowerThan(n):
+	case own.answers >= maxAnswers && (own.promised > 0 && !m.slowerThan(n) || m.yields(f.Index)):
 		return false
 	case !m.mayRepeat(n, f.Index):
 		return false
@@ -89,13 +89,13 @@ func (m *Machine) planAnswers() {
 		task.Gain = gain
 		m.turn.add(task, func(out protocol.Outcome) {
 			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
-			if m.exchanged(p.from, p.index, out) {
+			if m.exchanged(p.from, p.index, nil, out) {
 				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, 1-share, out.Data
 			}
 			m.send(p.from, reply)
 		})
 		own.answers++
-		m.anticipate(p.from, p.index)
+		m.markMet(p.from, p.index)
 		return true
 	})
 }

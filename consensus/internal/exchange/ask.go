@@ -9,15 +9,15 @@ import (
 
 // ask is an exchange that this peer has begun.
 type ask struct {
-	index    int
-	stage    stage
-	to       *neighbour
-	declined []*neighbour
-	id       uint64
-	began    protocol.Time // of the offer
-	deadline protocol.Time
-	data     []byte // of the ask until it is sent, later of the answer
-	share    float32
+	index       int
+	stage       stage
+	to          *neighbour
+	declined    []*neighbour
+	id          uint64
+	began       protocol.Time // of the offer
+	deadline    protocol.Time
+	data        []byte // of the ask until it is sent, later of the answer
+	share, gain float32
 }
 
 type stage int
@@ -105,7 +105,7 @@ func (m *Machine) planAsks() {
 	for i, f := range m.fragments {
 		if f.ask != nil {
 			room--
-		} else if f.promised == 0 && f.finals < finalExchanges {
+		} else if f.promised == 0 && f.finals < finalExchanges && !m.yields(i) {
 			if n := m.partnerFor(i, m.justAnswered(i)); n != nil {
 				age := float64(m.now-f.last) + float64(m.now-n.met[i])/float64(len(m.neighbours))
 				free = append(free, candidate{i, age * (2 + m.random.Float64())}) // jitter keeps peers out of step
@@ -124,6 +124,15 @@ func (m *Machine) planAsks() {
 		}
 		m.beginAsk(&ask{index: c.index, to: n})
 	}
+}
+
+// yields reports, at random, that a fragment is left free for now because a neighbour has long gone without it.
+// With regular step times, the fragment could otherwise be busy whenever that neighbour is ready.
+func (m *Machine) yields(index int) bool {
+	return len(m.neighbours) > 1 && m.random.IntN(8) == 0 && slices.ContainsFunc(m.neighbours, func(n *neighbour) bool {
+		usual := max(m.blockTime().Times(min(m.slowness(n), maxHold)), m.period.Times(float64(len(m.neighbours))))
+		return m.now.Sub(n.met[index])/4 > usual
+	})
 }
 
 // justAnswered returns the neighbour whose ask about a fragment is answered in this turn, if any.
@@ -167,7 +176,7 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data,
 			Behind: m.fragments[a.index].behind > 0, Share: share, Gain: gain,
 		})
-		a.stage, a.data = asked, nil
+		a.stage, a.data, a.gain = asked, nil, gain
 	case f.Kind == protocol.FragmentAnswer && a.stage == asked:
 		a.stage, a.data, a.share = answered, f.Data, f.Share
 		m.adjustWindow(n, m.now.Sub(a.began), len(f.Data))
@@ -216,15 +225,16 @@ func (m *Machine) planApplies() {
 		if m.config.Attackers > 0 {
 			a.share = 0.5
 		}
-		m.turn.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) { m.exchanged(a.to, i, out) })
-		if m.fragments[i].distance > 0 { // the asks of this turn are chosen before the outcome is known
-			m.anticipate(a.to, i)
-		}
+		m.turn.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) {
+			m.exchanged(a.to, i, a, out)
+		})
+		m.markMet(a.to, i)
 		m.closeAsk(a)
 	}
 }
 
-func (m *Machine) anticipate(n *neighbour, index int) {
+// markMet records an exchange when its task is planned, because the asks of the same turn depend on it.
+func (m *Machine) markMet(n *neighbour, index int) {
 	if last := m.fragments[index].last; last > 0 && last < m.now {
 		m.period += (m.now.Sub(last) - m.period) / protocol.Duration(4*m.layout.Count)
 	}

@@ -14,7 +14,7 @@ const (
 	// usualGrowth and usualDecay bound the change of that reference in one exchange.
 	usualGrowth, usualDecay = 2, 0.95
 	// robustLimit clips a difference at this multiple of the distance to an honest neighbour.
-	robustLimit = 1.5
+	robustLimit = 1.15
 	// outlierNorm is the distance, in lengths of the fragment, that training does not explain.
 	outlierNorm = 1.2
 	// outlierLimit is the excess of such exchanges over others that makes a neighbour a suspect.
@@ -32,8 +32,8 @@ func (m *Machine) moveTask(op protocol.Op, n *neighbour, index int, data []byte,
 	return t
 }
 
-// honestDistance returns the b-th largest of the last distances to the neighbours other than n, or 0 if too few are
-// known. If n is one of b attackers, an honest neighbour is at least that far away.
+// honestDistance returns the median of the last distances to the neighbours other than n, at most the b-th largest,
+// or 0 if too few are known. If n is one of b attackers, an honest neighbour is at least that far away.
 func (m *Machine) honestDistance(n *neighbour, index int) float64 {
 	var all []float64
 	for _, other := range m.neighbours {
@@ -45,7 +45,7 @@ func (m *Machine) honestDistance(n *neighbour, index int) float64 {
 		return 0
 	}
 	slices.Sort(all)
-	return all[len(all)-m.config.Attackers]
+	return all[min(len(all)/2, len(all)-m.config.Attackers)]
 }
 
 // mayRepeat reports whether n may exchange a fragment again. Under a robust rule, b other neighbours must have done

@@ -30,6 +30,7 @@ type neighbour struct {
 	heardAt      uint64 // training.blocks at its last message
 
 	met       []protocol.Time // by fragment: the last exchange
+	retried   []bool          // by fragment: the last ask did not decode
 	distances []float64       // by fragment, under a robust rule; 0: unknown
 	asks      int             // open, by this peer
 	promises  int
@@ -80,8 +81,10 @@ func (m *Machine) neighbourFor(name protocol.Peer) *neighbour {
 	if n := m.find(name); n != nil {
 		return n
 	}
-	n := &neighbour{name: name, window: minWindow, met: make([]protocol.Time, m.layout.Count), requested: map[int]protocol.Time{}}
-	n.heardAt = m.lastHeard[name]
+	n := &neighbour{
+		name: name, window: minWindow, heardAt: m.lastHeard[name], requested: map[int]protocol.Time{},
+		met: make([]protocol.Time, m.layout.Count), retried: make([]bool, m.layout.Count),
+	}
 	if m.config.Attackers > 0 {
 		n.distances = make([]float64, m.layout.Count)
 	}

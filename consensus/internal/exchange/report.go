@@ -53,10 +53,10 @@ func (m *Machine) updateInfluence() []protocol.Influence {
 		exchanges += n.weight
 	}
 	keep := 1 / (1 + exchanges/(influenceWindow*degree*float64(m.layout.Count)))
-	t.ownInfluence = max(float64(keep*t.ownInfluence)+t.ownWeight/degree, 1e-9)
+	t.ownInfluence = max(keep*(t.ownInfluence+t.ownWeight/degree), 1e-9)
 	sum, all := t.ownInfluence, make([]protocol.Influence, 0, len(m.neighbours)+1)
 	for _, n := range m.neighbours {
-		n.influence = float64(keep*n.influence) + n.weight
+		n.influence = float64(keep * n.influence)
 		sum += n.influence
 	}
 	for _, n := range m.neighbours {

@@ -97,23 +97,31 @@ func (m *Machine) handleAccessed(done protocol.Accessed) {
 
 const outOfBounds = "a parameter is not finite or has grown a hundredfold"
 
-// exchanged records the outcome of an answer or of its application, and reports whether the data were usable.
-func (m *Machine) exchanged(n *neighbour, index int, out protocol.Outcome) bool {
+// exchanged records the outcome of an answer or, if a is not nil, of this peer's ask. It reports whether the data
+// were usable.
+func (m *Machine) exchanged(n *neighbour, index int, a *ask, out protocol.Outcome) bool {
 	if out.Fault != 0 {
 		m.reject(n, out)
 		return false
 	}
-	n.timeouts = 0
-	m.recordDistance(n, index, out)
-	n.weight += float64(float64(out.Share) * out.Decoded)
-	m.turn.ownWeight += float64(float64(1-out.Share) * out.Decoded)
-	f := &m.fragments[index]
-	if out.Decoded < 0.5 { // it only found the scales, so the fragment is due again soon
-		n.met[index] += (m.now - n.met[index]) / 4
-		return true
+	moved, gain, decoded := float64(float64(out.Share)*out.Decoded), 1.0, out.Decoded >= 0.5
+	if a != nil {
+		gain = float64(max(a.gain, 1))
 	}
-	n.met[index], f.last, f.partner, f.behind = m.now, m.now, n.name, max(f.behind-1, 0)
-	m.countFinal(n, f)
+	n.timeouts, n.weight, n.influence = 0, n.weight+moved, n.influence+float64(gain*moved)
+	m.turn.ownWeight += out.Decoded - moved
+	if decoded || a != nil { // only the asking peer gets samples of the other blocks
+		m.recordDistance(n, index, out)
+	}
+	switch f := &m.fragments[index]; {
+	case decoded:
+		f.behind, n.retried[index] = max(f.behind-1, 0), false
+		m.countFinal(n, f)
+	case a != nil: // it has only found the scales, so the same pair is due once more
+		if n.retried[index] = !n.retried[index]; n.retried[index] {
+			n.met[index] = -1
+		}
+	}
 	return true
 }
 
