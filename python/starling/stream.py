@@ -19,7 +19,7 @@ class Stream:
     @classmethod
     def of(cls, *parts: Any) -> Stream:
         """Concatenate byte buffers and streams without copying them."""
-        chunks: Iterable[Iterable[Any]] = (part if isinstance(part, Stream) else [part] for part in parts)
+        chunks = (iter(part) if isinstance(part, Stream) else iter([part]) for part in parts)
         return cls(sum(map(len, parts)), itertools.chain.from_iterable(chunks))
 
     def __len__(self) -> int:

@@ -1,0 +1,82 @@
+"""Fine-tune distilgpt2 on Go source, alone and as two peers with default settings.
+
+make build && python3 benchmarks/distilgpt2.py [--slow 4]
+
+Runs python/examples/pretrained.py with one thread per peer. Needs Linux, Go, PyTorch, transformers and 6 GB of memory.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import subprocess
+import sys
+import tempfile
+from datetime import datetime
+from pathlib import Path
+
+import agents
+from agents import Agent, megabytes
+
+EXAMPLE = agents.ROOT / "python/examples/pretrained.py"
+SLOWED = agents.ROOT / "benchmarks/slowed.py"
+
+
+def source_text() -> bytes:
+    """Return the first 400 kB of Go's package net/http."""
+    root = subprocess.check_output(["go", "env", "GOROOT"], text=True).strip()
+    files = sorted(Path(root, "src/net/http").glob("*.go"))
+    return b"".join(file.read_bytes() for file in files if "_test" not in file.name)[:400_000]
+
+
+def loss_in(output: str) -> str:
+    return str(re.findall(r"held-out loss (\S+)", output)[-1])
+
+
+def step_times(peer: Agent) -> list[datetime]:
+    return [datetime.fromisoformat(event["ts"][:19]) for event in peer.events("step")]
+
+
+def column(peer: Agent, began: datetime) -> dict[str, str]:
+    """Return the results of a peer. One that starts late builds on more steps than its own, so the times are shown."""
+    parameters, times = int(re.findall(r"(\d+) parameters in", peer.log())[0]), step_times(peer)
+    return {
+        "steps": str(peer.events("run.end")[-1]["steps"]),
+        "held-out loss": loss_in(peer.log()),
+        "first and last step": f"{(times[0] - began).seconds} s, {(times[-1] - began).seconds} s",
+        "agent's peak memory": megabytes(peer.peak),
+        "target: half a model + 100 MB": megabytes(agents.memory_target(parameters)),
+        "checkpoint": megabytes(peer.checkpoint_bytes()),
+        "model + AdamW state": megabytes(12 * parameters),
+    }
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--steps", type=int, default=96)
+    parser.add_argument("--lr", type=float, default=5e-5)
+    parser.add_argument("--slow", type=int, default=1, help="divides the second peer's speed and steps")
+    agents.add_options(parser)
+    options = parser.parse_args()
+    if not 1 <= options.slow <= options.steps:
+        parser.error("--slow must be between 1 and --steps")
+
+    with tempfile.NamedTemporaryFile() as text:
+        Path(text.name).write_bytes(source_text())
+        script = [str(EXAMPLE), text.name, f"--lr={options.lr}"]
+        first = [sys.executable, *script, f"--steps={options.steps}"]
+        second = [sys.executable, str(SLOWED), str(options.slow), *script, f"--steps={options.steps // options.slow}"]
+        output = subprocess.check_output(first, env=agents.ENVIRONMENT, text=True)
+        columns = {"alone": {"steps": str(options.steps), "held-out loss": loss_in(output)}}
+        with agents.start(options, [first, second if options.slow > 1 else first]) as peers:
+            agents.watch(peers)
+            began = min(step_times(peer)[0] for peer in peers)
+            columns.update({f"peer {i}": column(peer, began) for i, peer in enumerate(peers, 1)})
+    agents.print_table(columns)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except (agents.Failed, subprocess.CalledProcessError) as error:
+        sys.exit(str(error))

@@ -1,0 +1,132 @@
+"""Measure memory, step time, link speed and checkpoints of real peers with a model of any size.
+
+make build && python3 benchmarks/large.py --parameters 25M 100M 250M --peers 2
+
+Needs Linux, NumPy and Go. Checkpoints go to $TMPDIR, which should be on a disk with room for three per peer.
+Each cell shows the worst peer.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import math
+import re
+import subprocess
+import sys
+from statistics import mean
+
+import agents
+import paced
+from agents import Agent, megabytes
+
+WARM_UP = 6  # steps of the last peer to start, before the measurement begins
+
+
+def count(text: str) -> int:
+    """Parse a positive number such as 25M."""
+    value = float(text.upper().replace("K", "e3").replace("M", "e6").replace("B", "e9"))
+    if not 1 <= value < 2**31:
+        raise ValueError(text)
+    return int(value)
+
+
+def steps_of(peer: Agent) -> list[paced.Step]:
+    return [paced.Step(*line) for line in agents.json_lines(peer.folder / "steps")]
+
+
+def advance(peers: list[Agent], steps: int) -> list[int]:
+    """Wait until every peer has taken some more steps, and return their step counts."""
+    goals = [len(steps_of(peer)) + steps for peer in peers]
+    agents.watch(peers, lambda: all(len(steps_of(peer)) >= goal for peer, goal in zip(peers, goals)))
+    return [len(steps_of(peer)) for peer in peers]
+
+
+def exchange_period(peer: Agent, window: range) -> float:
+    """Return the steps in which a peer averages as many values with its neighbours as the model has."""
+    fragments = any(event["codec"] == "lattice4" for event in peer.events("publish"))
+    step, models = 0, 0.0
+    for event in peer.events("step", "mix"):
+        if event["ev"] == "step":
+            step = event["step"]
+        elif step - 1 in window:
+            # Between equally fast peers, the weights of all fragments add up to 1/2.
+            models += sum(2 * used["w"] if fragments else used["fresh"] for used in event["used"])
+    return len(window) / models if models else math.inf
+
+
+def measure(options: argparse.Namespace, parameters: int) -> dict[str, str]:
+    """Run one model size alone and in a mesh, and return its column of the table."""
+    loop = paced.train(paced.Optimizer(paced.new_model(parameters), 0), options.step_time)
+    alone = mean(step.seconds for step in itertools.islice(loop, 1, 1 + WARM_UP))
+    del loop
+    arguments = [parameters, options.moments, options.step_time, "copied" if options.copied else "shared"]
+    with agents.start(options, [[sys.executable, paced.__file__, *map(str, arguments)]] * options.peers) as peers:
+        windows = list(map(range, advance(peers, WARM_UP), advance(peers, options.steps)))
+        for peer in peers:
+            (peer.folder / "stop").touch()
+        agents.watch(peers)
+        steps = [steps_of(peer) for peer in peers]
+        period = max(map(exchange_period, peers, windows))
+        checkpoint = max(peer.checkpoint_bytes() for peer in peers)
+    timed = [own[window.start : window.stop] for own, window in zip(steps, windows)]
+    between = max(mean([s.seconds for s in own if not s.saved] or [math.nan]) for own in timed)
+    pauses = [s.turn for own in steps for s in own if s.saved]
+    state = 4 * parameters * options.moments
+    return {
+        "agent's peak memory": megabytes(max(peer.peak for peer in peers)),
+        "target: half a model + 100 MB": megabytes(agents.memory_target(parameters)),
+        "trainer's private memory beyond optimizer state": megabytes(max(own[-1].private for own in steps) - state),
+        "step time alone": f"{alone:.3f} s",
+        "step time between checkpoints / alone": f"{between / alone:.3f}",
+        "step time with checkpoints / alone": f"{max(mean(s.seconds for s in own) for own in timed) / alone:.3f}",
+        "checkpoints in the timed steps": str(max(sum(s.saved for s in own) for own in timed)),
+        "steps per exchange of the whole model": f"{period:.1f}",
+        "checkpoint": megabytes(checkpoint),
+        "checkpoint / (model + optimizer state)": f"{checkpoint / (4 * parameters + state):.3f}",
+        "longest pause for a checkpoint": f"{max(pauses):.2f} s" if pauses else "-",
+    }
+
+
+def measure_links() -> dict[str, str]:
+    """Return the throughput of each kind of frame relative to raw TLS, for this source tree."""
+    command = ["go", "test", "-run=^$", "-bench=^BenchmarkFrames$", "-benchtime=10x", "./gossip"]
+    try:
+        output = subprocess.check_output(command, cwd=agents.ROOT, text=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"measure the links: {error}; --no-links skips that")
+    return dict(re.findall(r"BenchmarkFrames/([\w=]+).*\s(\S+) tls-ratio", output))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--parameters", type=count, nargs="+", default=[25_000_000], help="model sizes (default 25M)")
+    parser.add_argument("--peers", type=count, default=3)
+    parser.add_argument("--recipe", default="auto")
+    parser.add_argument("--copied", action="store_true", help="hand parameters over as a loop on a GPU does")
+    parser.add_argument("--steps", type=count, default=120, help="timed steps")
+    parser.add_argument("--step-time", type=float, default=0.5, help="seconds")
+    parser.add_argument("--moments", type=int, default=2, help="optimizer state in models (default 2, as in AdamW)")
+    parser.add_argument("--no-links", action="store_true", help="skip the link benchmark, which ignores --binary")
+    agents.add_options(parser)
+    options = parser.parse_args()
+    options.set = [f"train.recipe={options.recipe}", "checkpoint.keep=1", *options.set]
+
+    columns: dict[str, dict[str, str]] = {}
+    for parameters in options.parameters:
+        heading = f"{parameters / 1e6:g} M"
+        print(f"{heading} parameters, {options.peers} peers, recipe {options.recipe}", file=sys.stderr)
+        try:
+            columns[heading] = measure(options, parameters)
+        except agents.Failed as error:
+            print(error, file=sys.stderr)
+            columns[heading] = {}
+    agents.print_table(columns)
+    if not options.no_links:
+        print()
+        agents.print_table({"throughput over loopback / raw TLS": measure_links()})
+    sys.exit(0 if all(columns.values()) else 1)
+
+
+if __name__ == "__main__":
+    main()
