@@ -110,7 +110,8 @@ func (c *Coder) Resolve(l *Link, seq uint64, arrived bool) {
 	if !arrived {
 		l.forget(seq)
 	} else if i := index(l.inFlight, seq); i >= 0 {
-		l.base, l.inFlight = l.inFlight[i], l.inFlight[i+1:]
+		l.base = l.inFlight[i]
+		l.inFlight = slices.Delete(l.inFlight, 0, i+1) // reslicing would keep their vectors alive
 		if c.replace {
 			l.fragment = l.base.fragment + 1
 		}

@@ -99,6 +99,7 @@ func (m *Machine) Step(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	if now < m.now {
 		panic(fmt.Sprintf("consensus: time went back from %d to %d", m.now, now))
 	}
+	m.releaseVectors()
 	m.now, m.effects, m.sender = now, m.effects[:0], ""
 	if m.phase == restored {
 		m.shiftClock(now - m.startup.checkpointTime)
@@ -202,4 +203,14 @@ func (m *Machine) Emit(e protocol.Effect) { m.effects = append(m.effects, e) }
 
 func (m *Machine) ignore(from protocol.Peer, reason string) {
 	m.Emit(protocol.Ignored{From: from, Reason: reason})
+}
+
+// releaseVectors drops the references that would keep obsolete vectors from being collected.
+func (m *Machine) releaseVectors() {
+	clear(m.effects)
+	clear(m.mix.Inputs)
+	m.mix.Base = nil
+	if m.startup.stage == synced { // only an unverified peer falls back on the initial parameters
+		m.config.Params = nil
+	}
 }
