@@ -17,8 +17,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"starling": main, "loop": loop})
+	testscript.Main(m, commands)
 }
+
+// commands are the programs that tests can run.
+var commands = map[string]func(){"starling": main, "loop": loop}
 
 // TestScripts runs testdata/*.txtar: what people type, and what is printed.
 func TestScripts(t *testing.T) {

@@ -118,6 +118,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	paceGC()
 	info := build.Read()
 	say := func(format string, args ...any) { fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
 	n, err := node.Open(config, node.Options{

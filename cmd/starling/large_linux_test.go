@@ -1,0 +1,197 @@
+//go:build !race
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
+	"github.com/starling-ml/starling/vec"
+)
+
+func init() { commands["large"] = largeScript }
+
+// largeScript is a training script, `large PARAMS N STEP`, whose initial model and optimum both depend on N. To save
+// time it trains one parameter in 64. It ends when the file "end" exists.
+func largeScript() {
+	params, _ := strconv.Atoi(os.Args[1])
+	n, _ := strconv.Atoi(os.Args[2])
+	step, _ := time.ParseDuration(os.Args[3])
+	if err := trainLarge(params, float32(n), step); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func trainLarge(params int, n float32, step time.Duration) error {
+	specs := []tensor.Spec{{Name: "w", Shape: []int{params}, Type: tensor.F32}}
+	c, err := remote.Attach(os.Getenv("STARLING_SOCKET"), remote.Shared, specs)
+	if err != nil {
+		return err
+	}
+	c.StateReader = func() (io.Reader, int64) { return bytes.NewReader(c.Tensor(0)), int64(4 * params) }
+	c.RestoreFrom = func(io.Reader, int64) {}
+	x := tensor.NewLayout(specs).Plain(c.Tensor(0))
+	for i := range x {
+		x[i] = 1 + n
+	}
+	for steps := 0; ; steps++ {
+		if answer, err := c.Turn(min(steps, 1), 1); err != nil || answer == remote.Stop {
+			return err
+		}
+		if steps == 0 {
+			fmt.Fprintf(os.Stderr, "script %d starts from at most %g\n", os.Getpid(), vec.Peak(x))
+		}
+		if _, err := os.Stat("end"); err == nil {
+			return c.Bye(true, "")
+		}
+		for i := 0; i < len(x); i += 64 {
+			x[i] += (1 + n/10 - x[i]) / 10
+		}
+		time.Sleep(step)
+	}
+}
+
+// largePeer is an agent that runs largeScript.
+type largePeer struct {
+	*agentProcess
+	peak atomic.Int64 // of RssAnon, in bytes
+}
+
+func newLargePeer(tb testing.TB, params, n int, step string) *largePeer {
+	return &largePeer{agentProcess: newAgentProcess(tb, "name: p%d\ntopology: {graph: full}\ncheckpoint: {every: 1s}\n"+
+		"worker: {kind: exec, command: [large, '%d', '%d', %s]}\n", n, params, n, step)}
+}
+
+// up starts the agent and samples its memory.
+func (p *largePeer) up(args ...string) string {
+	address := p.agentProcess.up(args...)
+	status, rss := fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid), regexp.MustCompile(`RssAnon:\s+(\d+)`)
+	go func() {
+		for ; ; time.Sleep(20 * time.Millisecond) {
+			text, _ := os.ReadFile(status)
+			match := rss.FindSubmatch(text)
+			if match == nil {
+				return
+			}
+			kb, _ := strconv.ParseInt(string(match[1]), 10, 64)
+			p.peak.Store(max(p.peak.Load(), kb<<10))
+		}
+	}()
+	return address
+}
+
+// script waits for the nth start of the script, checks that it has the first peer's model, and returns its process ID.
+func (p *largePeer) script(nth int) (pid int) {
+	p.tb.Helper()
+	var peak float64
+	line := p.find(fmt.Sprintf(`(?s)(?:.*?(script \d+ starts from at most \S+)\n){%d}`, nth))
+	if _, err := fmt.Sscanf(line, "script %d starts from at most %g", &pid, &peak); err != nil || peak > 1.5 {
+		p.tb.Fatalf("%s, %v:\n%s", line, err, p.log())
+	}
+	return pid
+}
+
+func (p *largePeer) awaitCheckpoint() {
+	p.until("a checkpoint", func() bool {
+		saved, _ := filepath.Glob(filepath.Join(p.dir, "checkpoints", "ckpt-*"))
+		return saved != nil
+	})
+}
+
+func TestLargeModelSurvivesKills(t *testing.T) {
+	t.Parallel()
+	params := 25_000_000
+	if testing.Short() {
+		params = 4_000_000
+	}
+	var peers [4]*largePeer
+	for n := range peers {
+		peers[n] = newLargePeer(t, params, n, "50ms")
+	}
+	a, b, c, d := peers[0], peers[1], peers[2], peers[3]
+	first := a.up()
+	a.find(`(auto selects trickle)`)
+	second := b.up("--peer", first)
+	b.script(1)
+	a.awaitCheckpoint()
+
+	// The limit makes the fetch take three seconds, in which one of two donors dies.
+	c.up("--peer", first, "--peer", second, "--set", fmt.Sprintf("network.download_limit=%dkbit", 32*params/3000))
+	c.find(`(fetching +\d+ % of .* MB/s from .*p0)`)
+	a.kill()
+	c.script(1)
+	a.up("--peer", second)
+	a.find(`(resumed +ckpt-)`)
+	a.script(1)
+
+	if err := syscall.Kill(b.script(1), syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	d.up("--peer", second)
+	b.script(2)
+	d.script(1)
+	for _, p := range peers {
+		p.find(`(members +4)`)
+	}
+	for _, p := range peers {
+		if err := os.WriteFile(filepath.Join(p.dir, "end"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var reference []float32
+	for n, p := range peers {
+		<-p.done
+		tensors, _, err := checkpoint.ReadModel(filepath.Join(p.dir, "checkpoints"))
+		if err != nil || !p.cmd.ProcessState.Success() {
+			t.Fatalf("p%d: %v, %v:\n%s", n, p.cmd.ProcessState, err, p.log())
+		}
+		if n == 0 {
+			reference = tensors[0].Values
+		}
+		sum := 0.0
+		for i, v := range tensors[0].Values {
+			sum += float64(v-reference[i]) * float64(v-reference[i])
+		}
+		distance := math.Sqrt(64 * sum / float64(params)) // per trained parameter; alone it would be n/10
+		t.Logf("p%d: distance %.4f, RssAnon %d MB", n, distance, p.peak.Load()/1e6)
+		if !(distance < 0.04) || p.peak.Load() > int64(2*params)+100e6 {
+			t.Errorf("p%d is too far from p0 or used too much memory:\n%s", n, p.log())
+		}
+	}
+}
+
+// BenchmarkAgentMemory reports the largest RssAnon among three agents with 25 M parameters, in models.
+func BenchmarkAgentMemory(b *testing.B) {
+	const params = 25_000_000
+	for _, recipe := range []string{"trickle", "pulse", "quorum"} {
+		b.Run(recipe, func(b *testing.B) {
+			var peers []*largePeer
+			args := []string{"--recipe", recipe}
+			for n := range 3 {
+				peers = append(peers, newLargePeer(b, params, n, "500ms"))
+				args = append(args, "--peer", peers[n].up(args...))
+				peers[n].awaitCheckpoint()
+			}
+			time.Sleep(25 * time.Second)
+			peak := int64(0)
+			for _, p := range peers {
+				peak = max(peak, p.peak.Load())
+			}
+			b.ReportMetric(float64(peak)/(4*params), "models")
+		})
+	}
+}
