@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/internal/capacity"
 	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
 )
 
 // smallDisk is set in the environment of a test binary that may mount file systems.
@@ -59,6 +61,33 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 	r.stop(t)
 	if tries := countEvents(t, c)["checkpoint"]; tries < 5 {
 		t.Errorf("%d tries are in the log", tries)
+	}
+}
+
+// The disk fills up while the model is staged. The trainer stays attached and the last checkpoint intact.
+func TestFullDiskInPlace(t *testing.T) {
+	t.Parallel()
+	if os.Getenv(smallDisk) == "" {
+		runInMountNamespace(t)
+		return
+	}
+	c := trickleConfig(t, "a")
+	dir, filler := fullDisk(t, "16m", 0)
+	c.Checkpoint.Dir, c.Checkpoint.Keep = settings.Path(dir), 1
+	body := tensor.Spec{Name: "body", Shape: []int{1 << 20}, Type: tensor.F32}
+	startScripted(t, c, remote.Copied, 1, body).end(t)
+	want := savedCounter(t, dir)
+	check(t, os.WriteFile(filler, make([]byte, capacity.Space(dir)-2<<20), 0o600))
+
+	a := startScripted(t, c, remote.Copied, 0, body)
+	a.script.stepUntil("a failure", a.says("no space left on device; training continues; free some space"))
+	if got := savedCounter(t, dir); got != want || capacity.Space(dir) < 1<<20 {
+		t.Errorf("the checkpoint has %v, want %v; %d bytes are free", got, want, capacity.Space(dir))
+	}
+	check(t, os.Remove(filler))
+	a.script.stepUntil("recovery", a.says(": recovered"))
+	if a.end(t); savedCounter(t, dir) <= want {
+		t.Error("no progress was saved")
 	}
 }
 
@@ -117,7 +146,9 @@ func TestFullSharedMemory(t *testing.T) {
 		}
 		over <- trainLoop(t, c, 1)
 	}()
-	a := start(open(t, c))
+	var s console
+	a := startWithConsole(t, c, &s)
+	s.eventually(t, dir+" has 0 bytes free; enlarge it or set worker.memory; recipe trickle")
 	eventually(t, "it trains", func() bool { return a.Estimate().Steps > 10 })
 	a.stop(t)
 	if l := <-<-over; l.err != nil {

@@ -2,7 +2,8 @@
 // mesh, a trainer, a checkpoint store and the clock. Call [Open], then [Node.Run]; docs/LIBRARY.md has examples.
 //
 // One goroutine, the event loop, owns the state machine. The mesh, the worker, the evaluator and the checkpoint
-// writer run beside it and report through channels. Read loop.go first, then mesh_events.go and stop.go.
+// writer run beside it and report through channels. Read loop.go first, then mesh_events.go and stop.go. recipe.go
+// separates whole-model recipes from trickle, and in_place.go serves scripts that hold the only copy of the model.
 //
 // The parts are:
 //
@@ -15,5 +16,6 @@
 //	internal/snapshot   the contents of a checkpoint
 //	internal/retention  keeps a peer from forgetting the data of neighbours that have left
 //	internal/shutdown   the handover and the final average at the end of a run
+//	internal/capacity   free memory and file space
 //	internal/report     console output and warnings
 package node

@@ -27,12 +27,11 @@ func (n *Node) openExternal() error {
 	if err != nil {
 		return fmt.Errorf("worker.socket: %w", err)
 	}
-	options, inPlace := c.Train.Options(), n.options.InPlace
 	n.external, err = worker.OpenExternal(c.Worker, remote.Config{
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
 		Spool:   cmp.Or(string(c.Checkpoint.Dir), os.TempDir()),
-		InPlace: func(params int) bool { return inPlace && consensus.Select(options, params).Fragmented() },
+		InPlace: n.decideInPlace(),
 	}, n.store.Spool(), n.options.Cancel)
 	if err != nil {
 		return socketError(err)

@@ -78,12 +78,3 @@ func (l *loop) restart() {
 	}
 	l.schedule()
 }
-
-// keepSharedModel requests a checkpoint that is not pruned. It stands in for the retention guard, which has no vectors
-// to anchor a model that is trained in place.
-func (l *loop) keepSharedModel() {
-	if l.inPlace() && l.store != nil && l.trains() && !l.idle {
-		l.sharedDue = true
-		l.store.SetRate(0) // an earlier checkpoint must not delay it
-	}
-}

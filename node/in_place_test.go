@@ -43,13 +43,18 @@ func attachCounter(t *testing.T, c *Config, mode string, value float32, more ...
 	specs := slices.Concat(counterModel, more)
 	client, err := remote.Attach(awaitSocket(t, c), mode, specs)
 	check(t, err)
+	return newCounter(t, client, value, specs)
+}
+
+func newCounter(t *testing.T, client *remote.Client, value float32, specs []tensor.Spec) *counter {
+	t.Helper()
 	s := &counter{trainingLoop: trainingLoop{Client: client}, t: t}
 	s.State = func() []byte { return fmt.Append(nil, s.params()[0]) }
 	s.Restore = func(state []byte) { s.restored = string(state) }
 	for i, spec := range specs {
 		spec.Type.Write(s.Tensor(i), slices.Repeat([]float32{value}, spec.Size()))
 	}
-	_, err = s.Turn(0, 1)
+	_, err := s.Turn(0, 1)
 	check(t, err)
 	return s
 }
@@ -259,7 +264,8 @@ func TestResumeAcrossRecipes(t *testing.T) {
 		a, kept := startScripted(t, c, remote.Shared, float32(1+i), more...), make([]float32, 2)
 		tensor.F64.Read(kept[:1], a.script.Tensor(1)[:8])
 		tensor.F32.Read(kept[1:], a.script.Tensor(2))
-		if x := a.script.params()[0]; x != want || kept[0] != 1 || kept[1] != 1 || i > 0 && a.script.restored != fmt.Sprint(x) {
+		x := a.script.params()[0]
+		if x != want || kept[0] != 1 || kept[1] != 1 || i > 0 && a.script.restored != fmt.Sprint(x) {
 			t.Errorf("%s starts from %v, %v and the state %q, want %v", recipe, x, kept, a.script.restored, want)
 		}
 		a.script.runOn()()
@@ -317,4 +323,65 @@ func TestTrickleWithBuiltinModel(t *testing.T) {
 			t.Errorf("no %q in:\n%s", want, said)
 		}
 	}
+}
+
+func TestScriptOutlivesItsAgent(t *testing.T) {
+	inEveryMode(t, func(t *testing.T, mode string) {
+		c := trickleConfig(t, "a")
+		r := startScripted(t, c, mode, 1).end(t)
+		n, err := Open(c, Options{Minimal: true, InPlace: true})
+		check(t, err)
+		a := &scriptedPeer{running: start(n)}
+		client, err := remote.Resume(awaitSocket(t, c), mode, counterModel, r.Steps+5)
+		check(t, err)
+		if a.script = newCounter(t, client, 2, counterModel); a.script.params()[0] != 2 || a.script.restored != "" {
+			t.Errorf("it got %v and the state %q", a.script.params()[0], a.script.restored)
+		}
+		if a.end(t); savedCounter(t, string(c.Checkpoint.Dir)) < 2 {
+			t.Error("its parameters were not saved")
+		}
+	})
+}
+
+func TestLostParametersAreFetchedAgain(t *testing.T) {
+	t.Parallel()
+	a := startScripted(t, trickleConfig(t, "a"), remote.Shared, 1)
+	wait := a.script.runOn()
+	c := trickleConfig(t, "b", a.Addrs()...)
+	c.Checkpoint.Dir = ""
+	b := startScripted(t, c, remote.Copied, 0)
+	joined, step := slices.Max(b.script.params()), a.Estimate().Steps
+	check(t, b.script.Close())
+	eventually(t, "progress", func() bool { return a.Estimate().Steps > step+10 })
+	if b.script = attachCounter(t, c, remote.Copied, 0); slices.Min(b.script.params()) <= joined {
+		t.Errorf("it restarts from %v, and had joined with %v", slices.Min(b.script.params()), joined)
+	}
+	b.end(t)
+	a.stop(t)
+	wait()
+}
+
+// The donor stays in a step, so it serves no fragment.
+func TestFetchingPeerIsNotReadyAndSavesNothing(t *testing.T) {
+	t.Parallel()
+	a := startScripted(t, trickleConfig(t, "a"), remote.Shared, 1)
+	c, answer := trickleConfig(t, "b", a.Addrs()...), make(chan error, 1)
+	go func() {
+		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, counterModel)
+		if err == nil {
+			_, err = client.Turn(0, 0)
+		}
+		answer <- err
+	}()
+	n, err := Open(c, Options{Minimal: true, InPlace: true})
+	check(t, err)
+	b := start(n)
+	eventually(t, "a link", func() bool { return b.Standing().Links == 1 })
+	if _, text := fetch(t, n, "/readyz"); !strings.Contains(text, "joining") {
+		t.Errorf("/readyz: %s", text)
+	}
+	if b.stop(t); <-answer == nil || checkpointDirs(t, c) != nil {
+		t.Error("an incomplete model was declared final or saved")
+	}
+	a.end(t)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,7 +36,8 @@ func (n *Node) openMesh() (err error) {
 	n.runKeyID = access.Key.Fingerprint()
 	mesh := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
-		MDNS: c.Network.Discovery.MDNS, Upload: float64(c.Network.UploadLimit), Download: float64(c.Network.DownloadLimit),
+		MDNS:   c.Network.Discovery.MDNS,
+		Upload: float64(cmp.Or(c.Network.Upload, c.Network.UploadLimit)), Download: float64(c.Network.DownloadLimit),
 		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log, Fragments: n.recipeOptions().Fragmented(),
 		Hello: wire.Hello{
 			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.model.Signature(),
@@ -96,6 +98,7 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	}
 	n.spectralGap = topology.Inspect(g).SpectralGap
 	n.neighbours = n.members.Neighbours(g)
+	n.checkMemory()
 	if err := n.updateLinks(); err != nil {
 		return consensus.Rewired{}, err
 	}

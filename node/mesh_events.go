@@ -20,7 +20,10 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		l.onLinkDown(e)
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
-		l.step(l.shutdown.Receive(e))
+		partners := l.retention.Partners()
+		received := l.shutdown.Receive(e) // a final estimate removes its sender
+		l.checkLastPartner(partners, true)
+		l.step(received)
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")
 		l.step(consensus.Sent{To: e.To, Seq: e.Seq})
@@ -61,7 +64,9 @@ func (l *loop) onLinkUp(e gossip.Up) {
 
 func (l *loop) onLinkDown(e gossip.Down) {
 	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
-	if e.Reason != gossip.DownRewired {
+	if l.shutdown.Finishing(e.Peer) && e.Reason != gossip.DownBanned {
+		l.options.Say("left       %s: finished", l.members.Name(e.Peer))
+	} else if e.Reason != gossip.DownRewired {
 		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
 	}
 	// A neighbour that was banned, or moved by a change of the graph, has not finished.
@@ -70,14 +75,19 @@ func (l *loop) onLinkDown(e gossip.Down) {
 		(l.shutdown.Finishing(e.Peer) || !moved && l.shutdown.NearEnd(e.Peer, l.now()))
 	partners := l.retention.Partners()
 	l.shutdown.Remove(e.Peer, finished)
-	if partners > 0 && l.retention.Partners() == 0 {
-		if l.sharedPath = ""; finished || e.Reason == gossip.DownLeft {
-			l.keepSharedModel()
-		}
-	}
+	l.checkLastPartner(partners, finished || e.Reason == gossip.DownLeft)
 	l.step(consensus.Left{Peer: e.Peer})
 	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
 		l.onMembersChanged()
+	}
+}
+
+// checkLastPartner keeps the shared model if the last of the earlier partners has just finished.
+func (l *loop) checkLastPartner(before int, finished bool) {
+	if before > 0 && l.retention.Partners() == 0 {
+		if l.sharedPath = ""; finished {
+			l.keepSharedModel()
+		}
 	}
 }
 

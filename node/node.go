@@ -61,6 +61,7 @@ type Node struct {
 	machine   *consensus.Machine
 	retention *retention.Guard
 	store     *checkpoint.Store // nil if checkpoints are disabled
+	memory    memoryBudget
 
 	estimate  atomic.Pointer[Estimate]
 	adversary atomic.Pointer[Adversary]
@@ -127,6 +128,7 @@ func (n *Node) openMachine() error {
 		return err
 	}
 	n.retention = retention.New(n.model.Layout, n.recipeOptions())
+	n.retention.Passive = n.inPlace() || n.model.Large()
 	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}

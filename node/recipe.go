@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"os"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/capacity"
 )
 
 // selectRecipe resolves recipe auto once the model's size is known. All that follows reads the selected recipe from
@@ -19,6 +21,7 @@ func (n *Node) selectRecipe() error {
 		n.options.Say("recipe     auto selects %s: with %d parameters (%s), exchanging fragments is faster than "+
 			"exchanging whole models", selected.Recipe, n.model.Params, checkpoint.Size(4*int64(n.model.Params)))
 	}
+	n.memory.bytes, n.memory.limit = capacity.Memory(os.DirFS("/"))
 	return nil
 }
 

@@ -21,6 +21,7 @@ type saver struct {
 	saving     bool
 	saveFailed bool      // the last attempt failed
 	nextSave   time.Time // no periodic checkpoint begins before it
+	stretched  bool      // the user was told that it exceeds checkpoint.every
 
 	// See keepSharedModel.
 	sharedDue, savingShared bool
@@ -71,14 +72,19 @@ func (l *loop) startSave() {
 	if l.savingShared, l.sharedDue = l.sharedDue, false; l.savingShared {
 		l.sharedStep = l.machine.Steps()
 	}
-	params := l.machine.Params()
-	if !l.model.Large() { // a large checkpoint holds one vector, and resuming needs the estimate
-		params = l.retention.Model(params)
-	}
 	l.store.SetRate(saveRate)
-	write := l.prepareSave(l.machine.State(), params)
+	write := l.prepareSave(l.machine.State(), l.retention.Model(l.machine.Params()))
 	l.saving = true
 	go func() { l.saved <- write() }()
+}
+
+// keepSharedModel requests a checkpoint that is not pruned, once the last neighbour has finished. It stands in for a
+// retention guard that cannot anchor training.
+func (l *loop) keepSharedModel() {
+	if !l.retention.Measures() && l.store != nil && l.trains() && !l.idle {
+		l.sharedDue = true
+		l.store.SetRate(0) // an earlier checkpoint must not delay it
+	}
 }
 
 // awaitSave lifts the rate limit and waits for the checkpoint in progress, if any.
@@ -98,6 +104,12 @@ func (l *loop) onSaved(r saveResult) {
 	}
 	if l.savingShared && r.err == nil {
 		l.sharedPath = filepath.Join(string(l.config.Checkpoint.Dir), r.name)
+	}
+	wait := time.Until(r.next)
+	if wait > 2*l.config.Checkpoint.Every.Std()+time.Second && !l.stretched && l.trains() && !l.idle {
+		l.stretched = true
+		l.options.Say("checkpoint the next one is in %s, so that checkpoints pause training for at most 1 %% of the time",
+			wait.Round(time.Second))
 	}
 	done := r.event
 	l.meter.Emit(l.now(), done)
@@ -137,14 +149,10 @@ func (l *loop) finalSave(params []float32) error {
 // may wait for the trainer and the disk, and may run on any goroutine.
 func (l *loop) prepareSave(state consensus.State, params []float32) func() saveResult {
 	format, manifest := l.snapshotFormat(), l.manifest(state)
-	var retained []checkpoint.File
 	if l.model.Large() {
 		snapshot.Trim(state)
 	}
-	if !l.model.Large() || l.retention.Anchored() { // otherwise a restarted peer measures the drift again
-		retained = l.retention.Save(state.Vectors)
-	}
-	trainerState := l.worker.State()
+	retained, trainerState := l.retention.Save(state.Vectors), l.worker.State()
 	return func() (r saveResult) {
 		began := time.Now()
 		trainer, err := trainerState()

@@ -37,11 +37,25 @@ func saver(dir string) error {
 	if loaded != nil {
 		steps = loaded.Manifest.Steps
 	}
+	write := Bytes("", make([]byte, maxInMemory+1)).Write
+	staged := map[string]*Staged{}
+	if loaded == nil {
+		staged[FrozenFile], err = s.Spool().Write(write)
+	} else {
+		staged[FrozenFile], err = s.Spool().Adopt(loaded, FrozenFile)
+	}
+	if err != nil {
+		return err
+	}
 	for {
 		steps++
-		if _, err := s.Save(manifest(steps), content(steps)...); err != nil {
+		if staged["optimizer"], err = s.Spool().Write(write); err != nil {
 			return err
 		}
+		if _, err := s.SaveStaged(manifest(steps), staged, content(steps)...); err != nil {
+			return err
+		}
+		staged["optimizer"].Release()
 		fmt.Println(steps)
 	}
 }
@@ -59,7 +73,7 @@ func TestKillDuringSave(t *testing.T) {
 			t.Parallel()
 			dir, random := t.TempDir(), rand.New(rand.NewPCG(1, uint64(folder)))
 			for range kills {
-				said := killOnce(t, dir, time.Duration(random.Int64N(int64(5*time.Millisecond))))
+				said := killOnce(t, dir, time.Duration(random.Int64N(int64(15*time.Millisecond))))
 				s, err := Open(dir, 2)
 				if err != nil {
 					t.Fatal(err)

@@ -72,6 +72,8 @@ type Network struct {
 	UploadLimit settings.Rate `yaml:"upload_limit,omitempty"`
 	// DownloadLimit caps the rate at which models are received, in the same way as upload_limit.
 	DownloadLimit settings.Rate `yaml:"download_limit,omitempty"`
+	// Upload is another name for upload_limit. If both are set, upload applies.
+	Upload settings.Rate `yaml:"upload,omitempty"`
 }
 
 // Discovery configures how peers are found without a bootstrap address.
@@ -141,7 +143,7 @@ type Worker struct {
 	// exec, restarted. 0 means no limit.
 	Timeout settings.Duration `yaml:"timeout,omitempty"`
 	// Overlap lets a script keep training while the agent waits and mixes. The result of the mix is applied to its
-	// parameters a few steps later.
+	// parameters a few steps later. It has no effect on a script that trains in place under recipe trickle.
 	Overlap bool `yaml:"overlap,omitempty"`
 	// Compute stretches local steps to a given duration, for experiments. By default they run at full speed.
 	Compute settings.Compute `yaml:"compute,omitempty"`
@@ -158,7 +160,8 @@ const (
 type Checkpoint struct {
 	// Dir is the directory for checkpoints. An empty value disables them.
 	Dir settings.Path `yaml:"dir,omitempty"`
-	// Every is the minimum interval between checkpoints.
+	// Every is the minimum interval between checkpoints. A large model is saved less often if checkpoints would
+	// pause training for more than 1 % of the time.
 	Every settings.Duration `yaml:"every,omitempty"`
 	// Keep is the number of recent checkpoints to keep, in addition to the one with the lowest loss. With 1, a damaged
 	// checkpoint may leave nothing to resume from.

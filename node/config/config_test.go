@@ -135,13 +135,14 @@ func TestAccessIsChecked(t *testing.T) {
 	_, _, err := Load(settings.Sources{Set: []string{
 		"version=1", "run=lab",
 		"access.allow=[lab-pc," + a + "]", "topology.members=[" + a + "," + b + "]", "network.upload_limit=50kB/s",
+		"network.upload=25kB/s",
 	}})
 	if err == nil {
 		t.Fatal("no error")
 	}
 	for _, want := range []string{
 		`"lab-pc" is no peer id`, "topology.members.1: is not in access.allow",
-		"network.upload_limit: 400kbit is less than 800kbit",
+		"network.upload_limit: 400kbit is less than 800kbit", "network.upload: 200kbit is less than 800kbit",
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%v\nmisses %q", err, want)

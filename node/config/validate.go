@@ -108,6 +108,7 @@ func (c *Config) checkNetwork(d *settings.Document) {
 			"busy peers would be considered failed")
 	}
 	checkBandwidth(d, "network.upload_limit", c.Network.UploadLimit)
+	checkBandwidth(d, "network.upload", c.Network.Upload)
 	checkBandwidth(d, "network.download_limit", c.Network.DownloadLimit)
 	if len(c.Network.Listen) == 0 && len(c.Network.Peers) == 0 && !c.Network.Discovery.MDNS {
 		d.Problem("network", "no listen address, bootstrap peer or discovery", "set listen or peers")

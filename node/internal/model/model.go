@@ -52,7 +52,7 @@ func (m *Model) Signature() wire.Signature {
 	return append(s, frozen...)
 }
 
-// LargeBytes is the size from which a checkpoint avoids extra copies.
+// LargeBytes is the size from which an agent avoids extra copies, in memory and in checkpoints.
 const LargeBytes = 16_000_000
 
 // Large reports whether the parameter vector has at least LargeBytes.

@@ -22,6 +22,8 @@ type Guard struct {
 	history
 	options consensus.Options // with the recipe's defaults
 	present []consensus.Peer  // linked neighbours whose estimates were mixed
+	// Passive keeps the guard from allocating its vectors. It then only tracks the neighbours.
+	Passive bool
 }
 
 // history is the part of a Guard that a checkpoint stores as JSON.
@@ -53,6 +55,9 @@ func New(layout tensor.Layout, options consensus.Options) *Guard {
 // Joined records that the peer starts from a model that others have trained for the given number of steps.
 func (r *Guard) Joined(steps uint64) { r.Together = steps }
 
+// Measures reports whether the guard can anchor training. A passive one does only with vectors from a checkpoint.
+func (r *Guard) Measures() bool { return !r.Passive || r.mean != nil }
+
 // Anchored reports whether training is constrained.
 func (r *Guard) Anchored() bool { return r.anchor != nil }
 
@@ -63,7 +68,6 @@ func (r *Guard) Partners() int { return len(r.present) }
 func (r *Guard) Alone() bool { return len(r.present) < max(1, r.options.Least()) }
 
 // Mixed records x, the estimate after a mix. Stale sources are ignored because their sender may have failed.
-// For a model that is trained in place x is nil, and the guard only tracks the neighbours.
 func (r *Guard) Mixed(used []consensus.Source, x []float32) {
 	fresh := false
 	for _, s := range used {
@@ -73,7 +77,7 @@ func (r *Guard) Mixed(used []consensus.Source, x []float32) {
 		fresh = fresh || s.Fresh && s.Weight > 0
 	}
 	// With pooled data the remaining peers take over the samples of one that leaves.
-	if x != nil && r.options.Share == "" && (fresh || r.anchor != nil) {
+	if r.Measures() && r.options.Share == "" && (fresh || r.anchor != nil) {
 		r.update(x, len(r.present)+1)
 	}
 }

@@ -275,6 +275,9 @@ func (e *External) CheckStall(timeout time.Duration) string {
 // stepGrace is how long a trainer may take to finish its step at shutdown.
 const stepGrace = 10 * time.Second
 
+// turnGrace is the additional time for a turn of the agent, which may be streaming a large state.
+const turnGrace = 5 * time.Minute
+
 // BeginShutdown disconnects the trainer unless it finishes its step within stepGrace.
 func (e *External) BeginShutdown() {
 	how := "a second Ctrl-C exits at once, without a checkpoint"
@@ -289,11 +292,16 @@ func (e *External) BeginShutdown() {
 				e.say("trainer    %s has up to %s to end its step; %s", t, stepGrace, how)
 			}
 		}).Stop()
-		select {
-		case <-e.done:
-			return
-		case <-e.abort:
-		case <-time.After(stepGrace):
+		for _, grace := range []time.Duration{stepGrace, turnGrace} {
+			select {
+			case <-e.done:
+				return
+			case <-e.abort:
+			case <-time.After(grace):
+			}
+			if t := e.attached.Load(); t != nil && t.Busy() > 0 {
+				break
+			}
 		}
 		if t := e.attached.Load(); t != nil {
 			t.Close()

@@ -163,7 +163,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		if o, ok := p.prepare(w, job.Block); !ok {
 			return Result{Trained: consensus.Trained{Block: job.Block}, Lost: o.Lost, Exit: o.Exit}
 		}
-		if r.Steps == 0 && !p.beforeSteps() {
+		if r.Steps == 0 && !p.beforeSteps() || w.interrupted(job.Block) {
 			continue
 		}
 		p.stale = true
