@@ -147,6 +147,9 @@ func (r *record) measure(stats vec.LatticeStats) {
 	r.largest, r.squares = stats.Largest, float64(stats.Squares)*step*step
 }
 
+// trustedLimits is the distance, in multiples of a robust limit, up to which an answer sets the next scales.
+const trustedLimits = 4
+
 func (s *Store) apply(t protocol.Task, x []float32) protocol.Outcome {
 	scales := s.scalesOf(s.classes[t.Index], t.Index)
 	if !s.split(t.Data, len(scales), answerSize) {
@@ -170,7 +173,7 @@ func (s *Store) apply(t protocol.Task, x []float32) protocol.Outcome {
 	s.measureProgress(t, x)
 	out := s.move(t, x, -1)
 	// An attacker must not make the steps too coarse for honest differences.
-	if out.Fault != 0 || t.Robust && out.Distance > t.Limit {
+	if out.Fault != 0 || t.Robust && out.Distance > trustedLimits*t.Limit {
 		return out
 	}
 	typical := out.Distance * out.Distance / float64(len(scales))

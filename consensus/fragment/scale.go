@@ -17,7 +17,7 @@ const (
 	// maxDifference is the largest difference, in steps, that decodes in both directions.
 	maxDifference = 7
 	// margin is the factor by which the largest difference may grow before the next exchange.
-	margin = 1.75
+	margin = 1.4
 	// sampleMargin is the same relative to the root mean square of a sample.
 	sampleMargin = 5
 	// shrink bounds how fast a step decreases from one exchange to the next.

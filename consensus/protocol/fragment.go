@@ -142,6 +142,7 @@ func (Accessed) event()   {}
 func (Refetch) event()    {}
 func (Finish) event()     {}
 
+// String returns the canonical line.
 func (f Fragment) String() string {
 	return newLine("fragment").int("kind", int64(f.Kind)).uint("seq", f.Seq).uint("id", f.ID).
 		int("index", int64(f.Index)).int("phase", int64(f.Phase)).uint("round", f.Round).uint("steps", f.Steps).
@@ -149,6 +150,7 @@ func (f Fragment) String() string {
 		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).String()
 }
 
+// String returns the canonical line.
 func (a Access) String() string {
 	return newLine("access").uint("number", a.Number).int("tasks", int64(len(a.Tasks))).String()
 }

@@ -12,8 +12,9 @@ var trickleRecipe = definition{
 		Name: "trickle", Title: "fragments in 4 bits, for large models",
 		Wait: "never",
 		Mix: "one fragment at a time with one neighbour that is ready, as often as the links and 2 % of the " +
-			"step time allow; a peer that is c times slower has the weight 1/c, or more if its training loss is higher",
-		Equation: "for one fragment: x_j += (c - 1) D_j; d = Q4(x_j - x_i); x_i += w d; x_j -= (1 - w) d, w = 1/(1 + c)",
+			"step time allow; a peer that is c times slower has a weight of up to 1/c, " +
+			"or more if its training loss is higher",
+		Equation: "for one fragment: x_j += (c - 1) D_j; d = Q4(x_j - x_i); x_i += w d; x_j -= (1 - w) d",
 		Source:   "this project (docs/RECIPES.md); the code follows Moniqua, 2002.11787",
 		When:     "the model is large or the links are slow; auto selects it for large models",
 		WhenNot:  "a whole model can be sent after every step: auto then gets more out of slow peers",

@@ -8,16 +8,20 @@ import (
 )
 
 // Exchanges keep a weighted mean of the models. A peer that is c times slower would hold that mean back, so it
-// multiplies its progress by a gain of c and has the weight 1/c. One of its steps is then worth one step of a fast
-// peer. If its training loss is the higher one, the model lacks its data, and that worth rises towards c, where the
-// data of both peers count equally. The constants were chosen by simulation; docs/ARCHITECTURE.md has alternatives.
+// multiplies its progress by a gain of c and has a weight of up to 1/c. One of its steps is then worth up to one step
+// of a fast peer. If its training loss is the higher one, the model lacks its data, and that worth rises towards c,
+// where the data of both peers count equally. The constants were chosen by simulation; docs/ARCHITECTURE.md has
+// alternatives.
 const (
 	// slowRatio is the ratio of step times from which a peer counts as slow.
 	slowRatio = 1.2
 	// staleBudget bounds how far one step of all slow neighbours moves the mean, in steps of a peer that is alone.
 	staleBudget = 1.25
-	// The worth rises between these ratios of the two losses.
-	minGap, maxGap = 1.2, 2.5
+	// budgetPerPeer lowers it in a small neighbourhood, which averages out less noise.
+	budgetPerPeer = 0.4
+	// The worth rises between these ratios of the two losses. Only beyond midGap does that slow the fast peers,
+	// because a smaller gap also arises when a fast peer overfits its share of the same data.
+	minGap, midGap, maxGap = 1.2, 2, 4
 	// lossWindow is the number of a neighbour's reports over which the losses are compared.
 	lossWindow = 8
 )
@@ -38,11 +42,19 @@ func (m *Machine) propose(n *neighbour) (share, gain float32) {
 		}
 	}
 	fastPerSlow, maxGain := float64(len(m.neighbours)+1-slow)/float64(slow), min(c, m.config.RateCap)
-	worth := min(max(fastPerSlow, 1/(c*c)), 1) * maxGain / c
-	skew := min(max(vec.Log(n.losses.ratio()/minGap)/vec.Log(maxGap/minGap), 0), 1)
-	worth *= vec.Exp(skew * vec.Log(maxGain/worth))
-	weight := max(worth/maxGain, worth/staleBudget-fastPerSlow)
+	size := float64(len(m.neighbours) + 1)
+	budget := min(budgetPerPeer*size, staleBudget)
+	worth := max(min(fastPerSlow, size/4, 1), 1/(c*c)) * maxGain / c
+	free := min(fastPerSlow/max(1/budget-1/maxGain, 1e-9), maxGain) // the gain alone provides this much
+	gap := n.losses.ratio()
+	worth = ramp(gap, midGap, maxGap, ramp(gap, minGap, midGap, worth, max(worth, free)), maxGain)
+	weight := max(worth/maxGain, worth/budget-fastPerSlow)
 	return float32(weight / (1 + weight)), float32(max(worth/weight, 1))
+}
+
+// ramp interpolates from low to high as x goes from lo to hi, on logarithmic scales.
+func ramp(x, lo, hi, low, high float64) float64 {
+	return low * vec.Exp(min(max(vec.Log(x/lo)/vec.Log(hi/lo), 0), 1)*vec.Log(high/low))
 }
 
 // settle returns the fraction of the difference by which this peer moves when it answers p, and its gain.
@@ -80,8 +92,8 @@ func (l *losses) sample(loss float32) {
 	if l.own == 0 {
 		l.own, l.theirs = l.delayed, l.delayed
 	}
-	l.own += (l.delayed - l.own) / lossWindow
-	l.theirs += (float64(loss) - l.theirs) / lossWindow
+	l.own += float64((l.delayed - l.own) / lossWindow)
+	l.theirs += float64((float64(loss) - l.theirs) / lossWindow)
 }
 
 func (l *losses) ratio() float64 {
