@@ -75,13 +75,16 @@ func (s *Store) withProgress(x []float32, b int, gain float32) *[vec.LatticeValu
 
 // renewAnchor anchors a fragment that has moved. Progress that no faster neighbour has taken stays measurable.
 func (s *Store) renewAnchor(t protocol.Task, x []float32) {
-	keep := min(t.Gain, 1)
 	for b := range s.progress {
 		a := &s.anchors[t.Index].blocks[b]
 		if a.scale = cmp.Or(s.progress[b].next, s.records[b].scale); a.scale == 0 {
 			continue
 		}
-		stats := s.lattice.Encode(&a.codes, s.withProgress(x, b, keep), 1/a.scale.step())
+		taken := min(t.Gain, 1)
+		if s.records[b].tag == tagSample {
+			taken = 0
+		}
+		stats := s.lattice.Encode(&a.codes, s.withProgress(x, b, taken), 1/a.scale.step())
 		if a.sum = stats.Sum; !a.scale.holds(stats.Peak) {
 			a.scale = 0
 		}

@@ -17,11 +17,11 @@ const (
 	// maxDifference is the largest difference, in steps, that decodes in both directions.
 	maxDifference = 7
 	// margin is the factor by which the largest difference may grow before the next exchange.
-	margin = 1.4
+	margin = 1.5
 	// sampleMargin is the same relative to the root mean square of a sample.
 	sampleMargin = 5
 	// shrink bounds how fast a step decreases from one exchange to the next.
-	shrink = 0.7
+	shrink = 0.5
 	// grow is the least factor on the step of a block that did not decode, whose sample may miss the cause.
 	grow = 2
 )

@@ -21,7 +21,7 @@ const (
 	budgetPerPeer = 0.4
 	// The worth rises between these ratios of the two losses. Only beyond midGap does that slow the fast peers,
 	// because a smaller gap also arises when a fast peer overfits its share of the same data.
-	minGap, midGap, maxGap = 1.2, 2, 4
+	minGap, midGap, maxGap = 1.2, 1.7, 3
 	// lossWindow is the number of a neighbour's reports over which the losses are compared.
 	lossWindow = 8
 )
