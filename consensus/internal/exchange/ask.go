@@ -108,6 +108,9 @@ func (m *Machine) planAsks() {
 		} else if f.promised == 0 && f.finals < finalExchanges && !m.yields(i) {
 			if n := m.partnerFor(i, m.justAnswered(i)); n != nil {
 				age := float64(m.now-f.last) + float64(m.now-n.met[i])/float64(len(m.neighbours))
+				if n.retried[i] { // before its sample is stale
+					age += float64(4 * float64(m.now))
+				}
 				free = append(free, candidate{i, age * (2 + float64(m.random.Float64()))}) // jitter keeps peers out of step
 			}
 		}

@@ -141,7 +141,7 @@ func (m *Machine) endJoin() {
 
 // partWindow bounds the parts in flight to one peer, and those that wait for the uplink of one donor.
 func (m *Machine) partWindow() int {
-	return max(m.layout.Count/8, minWindowBytes/(4*m.layout.Size), minWindow)
+	return max(m.layout.Count/6, minWindowBytes/(4*m.layout.Size), minWindow)
 }
 
 // requestParts fills the window of each donor. Neighbours far behind the others do not count as donors.
@@ -252,6 +252,7 @@ func (m *Machine) planReads() {
 		}
 		room--
 		queued[r.from]++
+		m.turn.served = true
 		m.turn.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
 			m.finish.progress = m.now
 			m.send(r.from, protocol.Fragment{Kind: protocol.FragmentPart, Index: r.index, Data: out.Data})

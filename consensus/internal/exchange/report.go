@@ -14,7 +14,9 @@ const influenceWindow = 10
 // report ends a turn of the given number of tasks with Published and Mixed.
 func (m *Machine) report(tasks int) {
 	t, count := &m.turn, float64(m.layout.Count)
-	m.budget.unmeasured = tasks
+	if m.budget.unmeasured = tasks; t.served { // parts cost far more than exchanges
+		m.budget.unmeasured = 0
+	}
 	if t.sentBytes > 0 {
 		m.emit(protocol.Published{
 			Round: m.round, Seq: m.lastSeq, Steps: t.steps, Loss: m.loss, To: 1, MidBlock: !t.afterBlock,

@@ -13,6 +13,7 @@ type turn struct {
 	tasks      []protocol.Task
 	then       []func(protocol.Outcome) // by task; not empty while an Access is in flight
 	afterBlock bool
+	served     bool // a joining peer
 
 	// These are reported at the end of the turn.
 	steps        int
