@@ -112,16 +112,20 @@ func (m randomMesh) timeLimits(t *testing.T) map[string]float64 {
 }
 
 func TestTheDefaultIsNeverTheSlowChoice(t *testing.T) {
-	t.Parallel()
-	if raceEnabled {
-		t.Skip("takes minutes with -race; run it without")
-	}
+	parallelWithoutRace(t)
 	for i := range *meshes {
 		m := drawMesh(*firstMesh + i)
 		t.Run(fmt.Sprintf("seed=%d", m.seed), func(t *testing.T) {
 			t.Parallel()
 			got := m.mean(t, "time_to_target_s")
+			fragments, slack := m.mean(t, "time_to_target_s", "train.recipe=trickle"), 1.0
+			if m.graph == "star" { // its centre is the slowest peer, which relays only between its steps
+				slack = 1.5
+			}
 			for name, limit := range m.timeLimits(t) {
+				if fragments > slack*limit {
+					t.Errorf("%+v: trickle takes %.2f s to the target, and %s is %.2f s", m, fragments, name, limit)
+				}
 				if got > limit || math.IsInf(got, 1) {
 					t.Errorf("%+v: %.2f s to the target, and %s is %.2f s", m, got, name, limit)
 				}
