@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -384,4 +385,32 @@ func TestFetchingPeerIsNotReadyAndSavesNothing(t *testing.T) {
 		t.Error("an incomplete model was declared final or saved")
 	}
 	a.end(t)
+}
+
+// The neighbour stays in a step, so the final average makes no progress.
+func TestInterruptSkipsFinalAverage(t *testing.T) {
+	t.Parallel()
+	c := trickleConfig(t, "a")
+	c.Train.Stop.Steps = 2
+	other := trickleConfig(t, "b")
+	startScripted(t, other, remote.Shared, 1).end(t) // with a checkpoint it fetches nothing
+	a := startScripted(t, c, remote.Copied, 1)
+	other.Network.Peers = a.Addrs()
+	b := startScripted(t, other, remote.Shared, 1)
+	a.said.eventually(t, "joined     b")
+	eventually(t, "b's status", func() bool { return a.Standing().Links == 1 && heard(t, a.Node) })
+	wait := a.script.runOn()
+	a.said.eventually(t, "Ctrl-C skips it")
+	r := a.stop(t)
+	wait()
+	if x := savedCounter(t, string(c.Checkpoint.Dir)); r.Reason != reasonSteps || x != a.script.params()[0] {
+		t.Errorf("it ended for %q and saved %v; the script has %v", r.Reason, x, a.script.params()[0])
+	}
+	b.end(t)
+}
+
+// heard reports whether a node has received a message from a neighbour.
+func heard(t *testing.T, n *Node) bool {
+	_, metrics := fetch(t, n, "/metrics")
+	return regexp.MustCompile(`"ok",role="received"\} [1-9]`).MatchString(metrics)
 }

@@ -50,7 +50,7 @@ func TestPrintedDefaultsAreThoseThatRun(t *testing.T) {
 		// Some defaults apply only together with another setting.
 		shards := runs(consensus.Options{Share: consensus.ByShards})
 		want.Shards, want.Lease = shards.Shards, shards.Lease
-		want.Attackers = runs(consensus.Options{Robust: consensus.NNA}).Attackers
+		want.Attackers = runs(consensus.Options{Robust: consensus.Clip}).Attackers
 		want.Weights = cmp.Or(want.Weights, runs(consensus.Options{Mix: consensus.Latest}).Weights)
 		// auto and choco inherit settings that they do not list.
 		printed.Pulse, printed.Mix = cmp.Or(printed.Pulse, want.Pulse), cmp.Or(printed.Mix, want.Mix)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// saver resumes from the newest checkpoint and prints the step after every save.
+// saver resumes from the newest checkpoint and prints the step after every save. The name of dir is the size of
+// its staged files.
 func saver(dir string) error {
 	s, err := Open(dir, 2)
 	if err != nil {
@@ -37,7 +39,8 @@ func saver(dir string) error {
 	if loaded != nil {
 		steps = loaded.Manifest.Steps
 	}
-	write := Bytes("", make([]byte, maxInMemory+1)).Write
+	size, _ := strconv.Atoi(filepath.Base(dir))
+	write := Bytes("", make([]byte, size)).Write
 	staged := map[string]*Staged{}
 	if loaded == nil {
 		staged[FrozenFile], err = s.Spool().Write(write)
@@ -67,13 +70,12 @@ var kills = 50
 // checkpoint may remain.
 func TestKillDuringSave(t *testing.T) {
 	t.Parallel()
-	const folders = 4
-	for folder := range folders {
+	for folder, size := range []int{0, 1, 100, maxInMemory + 1} {
 		t.Run(fmt.Sprint(folder), func(t *testing.T) {
 			t.Parallel()
-			dir, random := t.TempDir(), rand.New(rand.NewPCG(1, uint64(folder)))
+			dir, random := filepath.Join(t.TempDir(), fmt.Sprint(size)), rand.New(rand.NewPCG(1, uint64(folder)))
 			for range kills {
-				said := killOnce(t, dir, time.Duration(random.Int64N(int64(15*time.Millisecond))))
+				said := killOnce(t, dir, time.Duration(random.Int64N(int64(10*time.Millisecond))))
 				s, err := Open(dir, 2)
 				if err != nil {
 					t.Fatal(err)
