@@ -8,6 +8,7 @@ import os
 import re
 import resource
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -96,6 +97,10 @@ class Agent:
         if code is None:
             self.peak = max(self.peak, memory(f"{self._process.pid}/status", "RssAnon"))
         return code is None
+
+    def interrupt(self) -> None:
+        """End the run as Ctrl-C does."""
+        self._process.send_signal(signal.SIGINT)
 
     def close(self) -> None:
         """Kill the agent, which also ends its script, and keep its logs if that was requested."""

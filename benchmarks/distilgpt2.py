@@ -38,12 +38,12 @@ def step_times(peer: Agent) -> list[datetime]:
 
 
 def column(peer: Agent, began: datetime) -> dict[str, str]:
-    """Return the results of a peer. One that starts late builds on more steps than its own, so the times are shown."""
+    """Return the results of a peer. A joining peer continues from the step of the model that it fetched."""
     parameters, times = int(re.findall(r"(\d+) parameters in", peer.log())[0]), step_times(peer)
     return {
-        "steps": str(peer.events("run.end")[-1]["steps"]),
+        "final step": str(peer.events("run.end")[-1]["steps"]),
         "held-out loss": loss_in(peer.log()),
-        "first and last step": f"{(times[0] - began).seconds} s, {(times[-1] - began).seconds} s",
+        "first and last step": f"{(times[0] - began).seconds} s, {(times[-1] - began).seconds} s" if times else "-",
         "agent's peak memory": megabytes(peer.peak),
         "target: half a model + 100 MB": megabytes(agents.memory_target(parameters)),
         "checkpoint": megabytes(peer.checkpoint_bytes()),
@@ -55,22 +55,25 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--steps", type=int, default=96)
     parser.add_argument("--lr", type=float, default=5e-5)
-    parser.add_argument("--slow", type=int, default=1, help="divides the second peer's speed and steps")
+    parser.add_argument("--slow", type=int, default=1, help="slows the second peer, which stops with the first")
     agents.add_options(parser)
     options = parser.parse_args()
-    if not 1 <= options.slow <= options.steps:
-        parser.error("--slow must be between 1 and --steps")
+    if min(options.slow, options.steps) < 1:
+        parser.error("--slow and --steps must be at least 1")
 
     with tempfile.NamedTemporaryFile() as text:
         Path(text.name).write_bytes(source_text())
         script = [str(EXAMPLE), text.name, f"--lr={options.lr}"]
         first = [sys.executable, *script, f"--steps={options.steps}"]
-        second = [sys.executable, str(SLOWED), str(options.slow), *script, f"--steps={options.steps // options.slow}"]
+        second = [sys.executable, str(SLOWED), str(options.slow), *first[1:]]
         output = subprocess.check_output(first, env=agents.ENVIRONMENT, text=True)
-        columns = {"alone": {"steps": str(options.steps), "held-out loss": loss_in(output)}}
+        columns = {"alone": {"final step": str(options.steps), "held-out loss": loss_in(output)}}
         with agents.start(options, [first, second if options.slow > 1 else first]) as peers:
+            if options.slow > 1:
+                agents.watch(peers, lambda: any("held-out loss" in peer.log() for peer in peers))
+                peers[1].interrupt()
             agents.watch(peers)
-            began = min(step_times(peer)[0] for peer in peers)
+            began = min(time for peer in peers for time in step_times(peer))
             columns.update({f"peer {i}": column(peer, began) for i, peer in enumerate(peers, 1)})
     agents.print_table(columns)
 

@@ -37,9 +37,14 @@ def steps_of(peer: Agent) -> list[paced.Step]:
 
 def advance(peers: list[Agent], steps: int) -> list[int]:
     """Wait until every peer has taken some more steps, and return their step counts."""
-    goals = [len(steps_of(peer)) + steps for peer in peers]
-    agents.watch(peers, lambda: all(len(steps_of(peer)) >= goal for peer, goal in zip(peers, goals)))
-    return [len(steps_of(peer)) for peer in peers]
+    files = [peer.folder / "steps" for peer in peers]
+
+    def counts() -> list[int]:
+        return [file.read_bytes().count(b"\n") if file.exists() else 0 for file in files]
+
+    before = counts()
+    agents.watch(peers, lambda: all(now >= then + steps for now, then in zip(counts(), before)))
+    return counts()
 
 
 def exchange_period(peer: Agent, window: range) -> float:
