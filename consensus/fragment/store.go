@@ -96,13 +96,13 @@ const MaxGrowth = 100
 
 // check records the peak of a fragment, or reports that training has diverged. No values leave a peer without it.
 func (s *Store) check(index int, x []float32, peak float32) protocol.Outcome {
-	if peak <= math.MaxFloat32 && (s.peaks[index] == 0 || peak <= MaxGrowth*slices.Max(s.peaks)) {
+	if peak <= MaxGrowth || peak <= math.MaxFloat32 && (s.peaks[index] == 0 || peak <= MaxGrowth*slices.Max(s.peaks)) {
 		s.peaks[index] = max(peak, 1)
 		return protocol.Outcome{}
 	}
 	lo, _ := s.layout.Range(index)
 	at := slices.IndexFunc(x, func(v float32) bool { return v != v || max(v, -v) == peak })
-	return protocol.Outcome{Fault: protocol.FaultDiverged, At: lo + at}
+	return protocol.Outcome{Fault: protocol.FaultDiverged, At: lo + max(at, 0)} // with a gain, peak is not in x
 }
 
 func (s *Store) read(index int, x []float32) protocol.Outcome {
