@@ -177,7 +177,7 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		share, gain := m.propose(n)
 		m.send(n, protocol.Fragment{
 			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data,
-			Behind: m.fragments[a.index].behind > 0, Share: share, Gain: gain,
+			Behind: m.behind(n, a.index), Share: share, Gain: gain,
 		})
 		a.stage, a.data, a.gain = asked, nil, gain
 	case f.Kind == protocol.FragmentAnswer && a.stage == asked:

@@ -16,6 +16,7 @@ type training struct {
 
 	steps    uint64
 	blocks   uint64 // since the machine started
+	lastBusy uint64 // blocks at the last turn with a task other than a check
 	loss     float32
 	stepTime protocol.Duration
 	timed    int // blocks averaged in stepTime

@@ -25,6 +25,9 @@ const (
 
 func (b *budget) measure(took protocol.Duration) {
 	if b.unmeasured > 0 {
+		if b.time > 0 { // a turn in which the process was suspended says nothing about the next
+			took = min(took, max(minPause, protocol.Duration(maxOutlier*b.time/b.tasks*float64(b.unmeasured))))
+		}
 		b.time, b.tasks = float64(0.9*b.time)+float64(took), float64(0.9*b.tasks)+float64(b.unmeasured)
 		b.unmeasured = 0
 	}

@@ -18,6 +18,9 @@ const (
 	minLag, lagFactor = 16, 4
 	// catchUp is the number of exchanges in which a fragment catches up. Each leaves about a third of the distance.
 	catchUp = 3
+	// maxAdopted bounds a round or a step count taken from a neighbour. The other neighbours would reject every message
+	// of a peer that had adopted one near protocol.MaxLead.
+	maxAdopted = protocol.MaxLead / 2
 	// maxRemembered bounds clock.lastHeard.
 	maxRemembered = 1024
 )
@@ -26,23 +29,50 @@ func (m *Machine) hearRound(n *neighbour) {
 	if m.config.Attackers > 0 {
 		return
 	}
+	round := min(n.round, maxAdopted)
 	explained := float64(m.blocks-n.heardAt+1) * max(1, 1/m.slowness(n))
-	m.missed = m.missed || float64(n.round) > float64(m.round+minLag)+float64(lagFactor*explained)
-	m.heard, n.heardAt = max(m.heard, n.round), m.blocks
+	m.missed = m.missed || float64(round) > float64(m.round+minLag)+float64(lagFactor*explained)
+	m.heard, n.heardAt = max(m.heard, round), m.blocks
 }
 
 // tick advances the clock after a block.
 func (m *Machine) tick() {
-	if m.missed {
-		m.fallBehind(catchUp)
-	}
-	m.round, m.missed = max(m.round+1, m.heard), false
+	m.recordMissed()
+	m.round = max(m.round+1, m.heard)
 }
 
-func (m *Machine) fallBehind(exchanges int) {
-	for i := range m.fragments {
-		m.fragments[i].behind = exchanges
+func (m *Machine) recordMissed() {
+	if m.missed {
+		m.fallBehind(m.heard - min(m.round, m.heard))
 	}
+	m.missed = false
+}
+
+// lag is the progress that a fragment has missed.
+type lag struct {
+	exchanges int           // in which this peer may still take its neighbour's values
+	rounds    uint64        // missed
+	at        protocol.Time // when the peer found out
+	since     uint64        // training.blocks at that time
+}
+
+// fallBehind records that every fragment has missed that many more rounds.
+func (m *Machine) fallBehind(rounds uint64) {
+	for i := range m.fragments {
+		l := &m.fragments[i].lag
+		if l.exchanges == 0 {
+			l.rounds = 0
+		}
+		*l = lag{exchanges: catchUp, rounds: l.rounds + rounds, at: m.now, since: m.blocks}
+	}
+}
+
+// behind reports whether this peer takes a fragment from n instead of averaging it. That discards its own training,
+// so it ends when the peer has gained as many blocks on n as it had missed.
+func (m *Machine) behind(n *neighbour, index int) bool {
+	l := m.fragments[index].lag
+	gained := float64(m.blocks-l.since) * (1 - 1/max(m.slowness(n), slowRatio))
+	return m.missed && m.phase == protocol.PhaseTraining || l.exchanges > 0 && gained < float64(l.rounds)
 }
 
 func (c *clock) remember(n *neighbour) {

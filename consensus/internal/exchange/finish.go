@@ -27,6 +27,7 @@ func (m *Machine) beginFinish() {
 		return
 	}
 	m.cancelBlock()
+	m.recordMissed()
 	m.phase, m.finish = protocol.PhaseFinishing, finish{m.now, m.now}
 	m.announce()
 }
@@ -36,7 +37,7 @@ func (m *Machine) countFinal(n *neighbour, f *fragmentState) {
 		return
 	}
 	f.finals, m.finish.progress = f.finals+1, m.now
-	if n.phase == protocol.PhaseTraining {
+	if n.phase == protocol.PhaseTraining && f.lag.exchanges == 0 {
 		f.finals = finalExchanges
 	} else if len(m.neighbours) == 1 { // a pair needs only to remove the rounding error
 		f.finals++

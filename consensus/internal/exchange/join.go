@@ -20,6 +20,7 @@ type join struct {
 type part struct {
 	from    *neighbour // nil: not received
 	data    []byte     // until it is written
+	round   uint64     // of the donor
 	doubted *neighbour // sent implausible values, which another donor should confirm
 }
 
@@ -31,10 +32,11 @@ type request struct {
 
 const (
 	// noRoute is the distance of a peer that knows of no peer with the model.
-	noRoute = 16
+	noRoute = 64
 	// settleTime is how long a founding peer waits to hear of a model beyond its neighbours.
 	settleTime = protocol.Second
-	// lonelyTimeout is how long a peer waits without a route. All but the first member wait half as long again.
+	// lonelyTimeout is how long a peer waits without a route. All but the first member wait half as long again,
+	// and one settleTime for each further member before them, in case the first has failed.
 	lonelyTimeout = 10 * protocol.Second
 	// stallTimeout is how long a peer waits for a part while it has a route.
 	stallTimeout = 600 * protocol.Second
@@ -103,11 +105,17 @@ func (m *Machine) continueJoin() {
 // independently, so of the peers that start together only the first member does.
 func (m *Machine) mayFound() bool {
 	waited := m.now.Sub(m.join.routed)
+	rank := 0
+	for _, name := range m.membership.Members {
+		if name < m.config.Self {
+			rank++
+		}
+	}
 	switch {
 	case m.join.again || m.adjacent == 0 && m.join.done == 0:
 		return true
-	case slices.ContainsFunc(m.membership.Members, func(p protocol.Peer) bool { return p < m.config.Self }):
-		return waited >= lonelyTimeout*3/2
+	case rank > 0:
+		return waited >= lonelyTimeout*3/2+min(settleTime*protocol.Duration(rank-1), lonelyTimeout)
 	case m.join.done > 0 || len(m.neighbours) < m.adjacent ||
 		slices.ContainsFunc(m.neighbours, func(n *neighbour) bool { return n.phase == 0 }):
 		return waited >= lonelyTimeout
@@ -128,12 +136,14 @@ func (m *Machine) endJoin() {
 	switch {
 	case j.done == len(j.parts):
 		m.round, m.missed = max(m.round, m.heard), false
-		m.fallBehind(1)
+		for i, p := range j.parts {
+			m.fragments[i].lag = lag{exchanges: 1, rounds: m.heard - min(p.round, m.heard), since: m.blocks}
+		}
 		if slices.Sort(steps); !j.again && len(steps) > 0 {
-			m.steps = steps[(len(steps)-1)/2]
+			m.steps = min(steps[(len(steps)-1)/2], maxAdopted)
 		}
 	case j.done > 0 || j.again:
-		m.fallBehind(catchUp)
+		m.fallBehind(max(m.round, m.heard, minLag))
 	}
 	m.phase, m.join = protocol.PhaseTraining, join{}
 	m.announce()
@@ -150,10 +160,11 @@ func (m *Machine) requestParts() {
 	latest, room := uint64(0), m.partWindow()
 	for _, n := range m.neighbours {
 		maps.DeleteFunc(n.requested, func(_ int, at protocol.Time) bool { return m.now.Sub(at) >= requestTimeout })
-		if n.hasModel() && m.now >= n.resumeAt {
+		if n.hasModel() {
 			donors, latest = append(donors, n), max(latest, n.round)
 		}
 	}
+	donors = slices.DeleteFunc(donors, func(n *neighbour) bool { return m.now < n.resumeAt })
 	if m.config.Attackers == 0 && m.now.Sub(m.join.progress) < requestTimeout {
 		donors = slices.DeleteFunc(donors, func(n *neighbour) bool { return n.round+minLag < latest/2 })
 	}
@@ -195,7 +206,7 @@ func (m *Machine) receivePart(n *neighbour, f protocol.Fragment) string {
 	if p.from != nil {
 		return protocol.ReasonKnown
 	}
-	p.from, p.data = n, f.Data
+	p.from, p.data, p.round = n, f.Data, f.Round
 	return ""
 }
 
@@ -234,7 +245,8 @@ func (m *Machine) receiveFetch(n *neighbour, index int) string {
 	return ""
 }
 
-// planReads serves the fetches of joining neighbours, which share the window equally.
+// planReads serves the fetches of joining neighbours, which share the window equally. Another half of a window is
+// reserved for neighbours with no part in flight, so that one that never reads cannot block them.
 func (m *Machine) planReads() {
 	if len(m.requests) == 0 {
 		return
@@ -247,7 +259,8 @@ func (m *Machine) planReads() {
 		if r.from.phase != protocol.PhaseJoining {
 			return true
 		}
-		if own := queued[r.from]; own > 0 && (room <= 0 || own >= m.partWindow()/len(queued)) {
+		if own := queued[r.from]; room <= -m.partWindow()/2 ||
+			own > 0 && (room <= 0 || own >= m.partWindow()/len(queued)) {
 			return false
 		}
 		room--

@@ -26,7 +26,7 @@ func (m *Machine) moveTask(op protocol.Op, n *neighbour, index int, data []byte,
 	t := protocol.Task{Op: op, Index: index, Data: data, Share: share, Limit: math.MaxFloat32}
 	if f := m.fragments[index]; m.config.Attackers > 0 {
 		t.Limit, t.Robust = robustLimit*m.honestDistance(n, index), true
-	} else if f.usual > 0 && f.behind == 0 {
+	} else if f.usual > 0 && f.lag.exchanges == 0 {
 		t.Limit = usualLimit * f.usual
 	}
 	return t
@@ -73,7 +73,7 @@ func (m *Machine) recordDistance(n *neighbour, index int, out protocol.Outcome) 
 	switch {
 	case m.config.Attackers > 0:
 		n.distances[index] = out.Distance
-	case out.Distance <= outlierNorm*out.Norm || f.behind > 0:
+	case out.Distance <= outlierNorm*out.Norm || f.lag.exchanges > 0:
 		n.outliers = max(n.outliers-1, 0)
 	case n.outliers < max(outlierLimit, m.layout.Count):
 		n.outliers++

@@ -74,8 +74,8 @@ type fragmentState struct {
 	answers  int           // since the last ask
 	last     protocol.Time // of the last exchange
 	partner  protocol.Peer // in the last exchange
-	behind   int           // exchanges in which this peer still takes its neighbour's values
 	finals   int           // progress of the final average
+	lag      lag
 
 	distance float64 // in the last exchange
 	usual    float64 // the largest recent distance

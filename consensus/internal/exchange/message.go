@@ -28,8 +28,9 @@ func (m *Machine) receive(from protocol.Peer, message protocol.Message) string {
 	case protocol.FragmentAsk:
 		return m.receiveAsk(n, f)
 	case protocol.FragmentCancel:
-		if f.ID == 0 {
+		if _, waiting := n.requested[f.Index]; waiting && f.ID == 0 {
 			delete(n.requested, f.Index)
+			n.resumeAt = max(n.resumeAt, m.now.Add(idleInterval)) // another donor gets the request
 		}
 		m.removePromises(func(p *promise) bool { return p.from == n && p.id == f.ID })
 	case protocol.FragmentAccept, protocol.FragmentDecline, protocol.FragmentAnswer:

@@ -58,9 +58,7 @@ func (m *Machine) plan() {
 		m.planReads()
 		m.planAsks()
 	}
-	if !m.turn.open() && m.turn.afterBlock && len(m.neighbours) == 0 && m.budget.takeAsk() { // exchanges check too
-		m.turn.add(protocol.Task{Op: protocol.OpCheck, Index: m.random.IntN(m.layout.Count)}, func(protocol.Outcome) {})
-	}
+	m.planCheck()
 	switch {
 	case m.turn.open():
 		m.turn.number++
@@ -68,6 +66,19 @@ func (m *Machine) plan() {
 		m.turn.tasks = nil
 	case m.turn.afterBlock:
 		m.report(0)
+	}
+}
+
+// maxUnchecked is the number of blocks for which a peer with neighbours relies on exchanges to find a divergence.
+const maxUnchecked = 64
+
+// planCheck checks the fragments in rotation while no other task reads them.
+func (m *Machine) planCheck() {
+	if m.turn.open() {
+		m.lastBusy = m.blocks
+	} else if m.turn.afterBlock && (len(m.neighbours) == 0 || m.blocks > m.lastBusy+maxUnchecked) && m.budget.takeAsk() {
+		index := int(m.turn.number % uint64(m.layout.Count))
+		m.turn.add(protocol.Task{Op: protocol.OpCheck, Index: index}, func(protocol.Outcome) {})
 	}
 }
 
@@ -115,8 +126,9 @@ func (m *Machine) exchanged(n *neighbour, index int, a *ask, out protocol.Outcom
 		m.recordDistance(n, index, out)
 	}
 	switch f := &m.fragments[index]; {
+	case decoded && a != nil && a.began < f.lag.at: // the answer predates the missed progress
 	case decoded:
-		f.behind, n.retried[index] = max(f.behind-1, 0), false
+		f.lag.exchanges, n.retried[index] = max(f.lag.exchanges-1, 0), false
 		m.countFinal(n, f)
 	case a != nil: // it has only found the scales, so the same pair is due once more
 		if n.retried[index] = !n.retried[index]; n.retried[index] {

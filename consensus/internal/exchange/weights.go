@@ -59,7 +59,7 @@ func ramp(x, lo, hi, low, high float64) float64 {
 
 // settle returns the fraction of the difference by which this peer moves when it answers p, and its gain.
 func (m *Machine) settle(p *promise) (share, gain float32) {
-	switch behind := m.fragments[p.index].behind > 0; {
+	switch behind := m.behind(p.from, p.index); {
 	case m.config.Attackers > 0: // an attacker proposes whatever gives it weight
 		return 0.5, 0
 	case behind && !p.ask.Behind:

@@ -1,0 +1,42 @@
+package exchange
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+func TestFinishingPeersEndNearlyEqual(t *testing.T) {
+	for _, peers := range []int{2, 3, 8} {
+		w := newNetwork(t, "full", peers)
+		for _, p := range w.peers {
+			p.after(150*ms, protocol.Finish{})
+		}
+		w.run(10 * second)
+		if slices.ContainsFunc(w.peers, func(p *peer) bool { return !p.stopped }) {
+			t.Errorf("%d peers: the final average has not ended", peers)
+		}
+		within(t, fmt.Sprint("variance of ", peers), w.variance(), 0, 0.08)
+	}
+}
+
+func TestFinishAlwaysEnds(t *testing.T) {
+	for name, fault := range map[string]func(*peer){
+		"trains on":   func(*peer) {},
+		"is silent":   func(p *peer) { p.net.lose = func(from, _ *peer, _ *protocol.Fragment) bool { return from == p } },
+		"never reads": func(p *peer) { p.deaf = true },
+		"is slow":     func(p *peer) { p.step = 1000 * second },
+		"leaves":      func(p *peer) { p.after(second+ms, protocol.Leaving{}) },
+		"refetches":   func(p *peer) { p.after(second, protocol.Refetch{}) },
+	} {
+		w := newNetwork(t, "full", 2)
+		w.run(second)
+		fault(w.peers[1])
+		w.peers[0].after(second, protocol.Finish{})
+		if w.run(2*second + maxPatience); !w.peers[0].stopped {
+			t.Errorf("the neighbour %s, and the final average has not ended", name)
+		}
+	}
+}
