@@ -109,9 +109,9 @@ func TestTurnsKeepTheirBudgetAfterOneSlowTurn(t *testing.T) {
 		return float64(p.paused) / float64(10*second)
 	}
 	within(t, "share of turns", share(), 0.015, 0.025)
-	p.taskTime = second
+	p.taskTime = 100 * second
 	w.until(second, "slow turn", func() bool { return p.paused >= second })
 	p.taskTime = ms / 2
-	w.until(60*second, "block", func() bool { return p.inFlight })
+	w.run(p.paused)
 	within(t, "share after a slow turn", share(), 0.015, 0.025)
 }

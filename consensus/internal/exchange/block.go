@@ -94,9 +94,9 @@ func (m *Machine) recordStep(took protocol.Duration) {
 	m.stepTime = min(m.stepTime+(took-m.stepTime)/protocol.Duration(m.timed), engine.MaxStepTime)
 }
 
-// stalled reports whether the block in flight takes far longer than usual, as when a script evaluates its model.
+// stalled reports whether a block and its turn take far longer than usual, as when a script evaluates its model.
 func (m *Machine) stalled() bool {
-	return m.inFlight && m.now.Sub(m.began) > minTimeout+maxOutlier*m.blockTime()
+	return m.phase == protocol.PhaseTraining && m.now.Sub(m.began) > minTimeout+maxOutlier*m.blockTime()
 }
 
 // diverge reports a divergence, and stops the peer if it was the last try.
