@@ -49,6 +49,7 @@ sweep:
     - gt
     - quorum
     - auto
+    - trickle
     - pulse
     - swift
     - adpsgd

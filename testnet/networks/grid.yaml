@@ -149,6 +149,7 @@ sweep:
     - gt
     - quorum
     - auto
+    - trickle
     - pulse
     - swift
     - adpsgd

@@ -1,6 +1,6 @@
 # Fragments against whole models on three uplinks, with and without a peer that is ten times slower. The model has
 # 50,890 parameters and a step takes 1 ms, so sending it takes as many steps as sending 25 M parameters at 0.5 s a
-# step: 81 at 20 Mbit/s. The latency is scaled alike, from 25 ms. scripts/links-plot.sh draws the result.
+# step: 81 at 20 Mbit/s. The latency is scaled alike, from 25 ms. `starling report` draws the plots.
 #
 #   starling testnet run testnet/networks/links.yaml
 version: 1
@@ -22,7 +22,7 @@ topology: {graph: full}
 train:
   task: {dataset: mnist, model: mlp-64, batch: 8}
   lr: 0.2
-  stop: {time: 1500ms, target: {metric: eval/loss, at_most: 0.25}}
+  stop: {time: 1200ms, target: {metric: eval/loss, at_most: 0.25}}
 
 cases:
   - {name: 20Mbit}
@@ -34,6 +34,10 @@ cases:
 
 sweep:
   train.recipe: [trickle, auto, dpsgd, local, noloco]
-seeds: 3
 
-output: {events: none}
+quick:
+  cases: [20Mbit-straggler]
+  sweep: {train.recipe: [trickle]}
+
+expect:
+  - {metric: time_to_target_s, recipe: trickle, at_most: 0.65}
