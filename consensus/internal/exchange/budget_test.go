@@ -1,0 +1,49 @@
+package exchange
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+func TestAsksPerBlockFollowTheCostOfATask(t *testing.T) {
+	const milli, fragments, blocks = protocol.Second / 1000, 128, 300
+	for _, c := range []struct {
+		name        string
+		block, task protocol.Duration
+		want        float64
+	}{
+		{"not measured", 600 * milli, 0, fragments},
+		{"share of the block", 600 * milli, milli, 4},
+		{"short blocks", milli, milli / 30, 10},
+		{"expensive tasks", 600 * milli, 100 * milli, fragments / maxPeriod},
+		{"cheap tasks", 600 * milli, 1, fragments},
+	} {
+		b, asks := budget{unmeasured: 1}, 0.0
+		b.measure(c.task)
+		for range blocks {
+			b.refill(c.block, fragments, fragments)
+			for b.takeAsk() {
+				asks++
+			}
+		}
+		within(t, c.name, asks/blocks, 0.99*c.want, 1.01*c.want)
+	}
+}
+
+func TestAnIdlePeerSavesUpABoundedBudget(t *testing.T) {
+	b := budget{unmeasured: 1}
+	b.measure(protocol.Second)
+	for range 1000 {
+		b.refill(protocol.Second, 64, 64) // one exchange per block
+	}
+	drain := func(take func() bool) (count float64) {
+		for count < 1e4 && take() {
+			count++
+		}
+		return count
+	}
+	within(t, "answers", drain(func() bool { return b.takeAnswer(false) }), 64, 64)
+	within(t, "final answers", drain(func() bool { return b.takeAnswer(true) }), 3*64, 3*64+1)
+	within(t, "asks", drain(b.takeAsk), 1, 6)
+}
