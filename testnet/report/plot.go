@@ -160,7 +160,7 @@ func (even) Ticks(low, high float64) []plot.Tick {
 		return []plot.Tick{{Value: low, Label: figure(low)}}
 	}
 	step := math.Pow(10, math.Ceil(math.Log10(high-low)))
-	for _, share := range []float64{0.5, 0.2, 0.1, 0.05} {
+	for _, share := range []float64{0.5, 0.2, 0.1, 0.05, 0.02} {
 		if finer := step * share; (high-low)/finer >= least {
 			step = finer
 			break
