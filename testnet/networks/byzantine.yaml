@@ -58,7 +58,6 @@ sweep:
     - {name: clip, recipe: auto, robust: clip, attackers: 2}
     - {name: trim, recipe: auto, robust: trim, attackers: 2}
     - {name: nna, recipe: auto, robust: nna, attackers: 2}
-    - {name: trickle-clip, recipe: trickle, robust: clip, attackers: 2}
 
 seeds: 3
 

@@ -49,7 +49,6 @@ sweep:
     - gt
     - quorum
     - auto
-    - trickle
     - pulse
     - swift
     - adpsgd

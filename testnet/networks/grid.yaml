@@ -149,7 +149,6 @@ sweep:
     - gt
     - quorum
     - auto
-    - trickle
     - pulse
     - swift
     - adpsgd
