@@ -80,6 +80,9 @@ func (s *batchSocket) Write(b []byte) (int, error) {
 			return s.Conn.Write(b)
 		}
 		s.batch = batches.Get().(*[]byte)
+		if size := len(b) + s.left; cap(*s.batch) < size {
+			*s.batch = make([]byte, 0, size+size/32) // with room for the headers of the records
+		}
 	}
 	*s.batch = append(*s.batch, b...)
 	if s.left > 0 {
