@@ -54,7 +54,8 @@ type batchSocket struct {
 	batch *[]byte    // nil if empty
 }
 
-var batches = sync.Pool{New: func() any { return new([]byte) }}
+// batches holds free buffers. Unlike a sync.Pool, it keeps them across the frequent collections of a large run.
+var batches = make(chan *[]byte, 16)
 
 func (s *batchSocket) wrap(c sec.SecureConn, err error) (sec.SecureConn, error) {
 	if err != nil {
@@ -79,7 +80,11 @@ func (s *batchSocket) Write(b []byte) (int, error) {
 		if s.left == 0 {
 			return s.Conn.Write(b)
 		}
-		s.batch = batches.Get().(*[]byte)
+		select {
+		case s.batch = <-batches:
+		default:
+			s.batch = new([]byte)
+		}
 		if size := len(b) + s.left; cap(*s.batch) < size {
 			*s.batch = make([]byte, 0, size+size/32) // with room for the headers of the records
 		}
@@ -90,7 +95,10 @@ func (s *batchSocket) Write(b []byte) (int, error) {
 	}
 	_, err := s.Conn.Write(*s.batch)
 	*s.batch = (*s.batch)[:0]
-	batches.Put(s.batch)
+	select {
+	case batches <- s.batch:
+	default:
+	}
 	s.batch = nil
 	if err != nil {
 		return 0, err
