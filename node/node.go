@@ -128,7 +128,7 @@ func (n *Node) openMachine() error {
 		return err
 	}
 	n.retention = retention.New(n.model.Layout, n.recipeOptions())
-	n.retention.Passive = n.inPlace() || n.model.Large()
+	n.retention.Passive = n.inPlace()
 	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}

@@ -3,8 +3,10 @@ package node
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
@@ -50,6 +52,30 @@ func TestLargeWholeModelCheckpoint(t *testing.T) {
 	}
 	a.stop(t)
 	wait()
+}
+
+func TestLargeWholeModelIsAnchored(t *testing.T) {
+	t.Parallel()
+	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, largeTensor)
+	wait := a.script.runOn()
+	c := attachConfig(t, "b", a.Addrs()...)
+	c.Checkpoint.Every = settings.Duration(time.Hour)
+	b := startScripted(t, c, remote.Shared, 1, largeTensor)
+	b.script.stepUntil("mixes", func() bool { return len(b.Standing().Influence) > 1 })
+	a.stop(t)
+	wait()
+	b.script.stepUntil("a step that is held back", func() bool {
+		before := b.script.params()[0]
+		alone := b.Standing().Links == 0
+		b.script.step()
+		return alone && b.script.params()[0] < before+0.95/1024
+	})
+	b.end(t)
+
+	b = startScripted(t, c, remote.Shared, 1, largeTensor)
+	if b.end(t); !b.retention.Anchored() {
+		t.Error("the anchor did not survive a restart")
+	}
 }
 
 func TestMemoryWarning(t *testing.T) {

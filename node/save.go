@@ -73,10 +73,18 @@ func (l *loop) startSave() {
 		l.sharedStep = l.machine.Steps()
 	}
 	l.store.SetRate(saveRate)
-	write := l.prepareSave(l.machine.State(), l.retention.Model(l.machine.Params()))
+	params := l.machine.Params()
+	if l.savesRetention() {
+		params = l.retention.Model(params)
+	}
+	write := l.prepareSave(l.machine.State(), params)
 	l.saving = true
 	go func() { l.saved <- write() }()
 }
+
+// savesRetention reports whether a checkpoint includes the guard's vectors. For a large model it does so only while
+// training is anchored; otherwise a restarted peer measures the drift again.
+func (l *loop) savesRetention() bool { return !l.model.Large() || l.retention.Anchored() }
 
 // keepSharedModel requests a checkpoint that is not pruned, once the last neighbour has finished. It stands in for a
 // retention guard that cannot anchor training.
@@ -152,7 +160,11 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 	if l.model.Large() {
 		snapshot.Trim(state)
 	}
-	retained, trainerState := l.retention.Save(state.Vectors), l.worker.State()
+	var retained []checkpoint.File
+	if l.savesRetention() {
+		retained = l.retention.Save(state.Vectors)
+	}
+	trainerState := l.worker.State()
 	return func() (r saveResult) {
 		began := time.Now()
 		trainer, err := trainerState()
