@@ -29,8 +29,8 @@ type Config struct {
 	// InPlace reports whether a model with that many parameters is trained in place, through Trainer.Open and Commit.
 	// It is called in another goroutine. Nil means never.
 	InPlace func(params int) bool
-	// Spool is a directory for the state that the trainer of such a model sends with its Bye. If it is empty, that
-	// state is held in memory.
+	// Spool is a directory for a large state that a trainer sends with its Bye. If it is empty, that state is held in
+	// memory.
 	Spool string
 }
 
@@ -248,9 +248,10 @@ func (d *Door) admit(t *Trainer) error {
 	}
 	t.layout = tensor.NewLayout(m.Tensors)
 	t.link.limit = maxState + t.layout.Bytes // a goodbye may have both
+	t.link.spool = d.config.Spool
 	t.window = tensor.NewWindow(t.layout, d.config.Seed^uint64(crc32.ChecksumIEEE([]byte(d.config.Peer))))
 	if d.config.InPlace != nil && d.config.InPlace(t.layout.Params) {
-		t.inPlace, t.link.spool = m.InPlace, d.config.Spool
+		t.inPlace = m.InPlace
 	}
 	return d.allocate(t)
 }

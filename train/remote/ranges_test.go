@@ -179,7 +179,7 @@ func TestFinishKeepsTheLastStep(t *testing.T) {
 func TestNormalEnd(t *testing.T) {
 	t.Parallel()
 	everyClient(t, vector(2), func(t *testing.T, p pair) {
-		p.client.State = func() []byte { return []byte("moments") }
+		p.client.State = func() []byte { return []byte(largeState) }
 		set(p.client, 1, 2)
 		go func() { p.done <- p.client.Bye(true, "") }()
 		step, err := p.Next()
@@ -190,8 +190,8 @@ func TestNormalEnd(t *testing.T) {
 		}
 		var state strings.Builder
 		check(t, p.SaveState(&state))
-		if x, err := p.Open(0, 2); !slices.Equal(x, []float32{1, 2}) || state.String() != "moments" {
-			t.Errorf("parameters %v, state %q, %v", x, state.String(), err)
+		if x, err := p.Open(0, 2); !slices.Equal(x, []float32{1, 2}) || state.String() != largeState {
+			t.Errorf("parameters %v, state %.20q, %v", x, state.String(), err)
 		}
 		if step.Last {
 			check(t, p.Finish(Place{}, "done"))
@@ -204,7 +204,7 @@ func TestOnlySharedParametersOutliveAFailure(t *testing.T) {
 	t.Parallel()
 	everyClient(t, vector(2), func(t *testing.T, p pair) {
 		check(t, os.Remove(p.link.spool))
-		p.client.State = func() []byte { return []byte("moments") }
+		p.client.State = func() []byte { return []byte(largeState) }
 		check(t, p.client.Bye(false, "failed"))
 		if _, err := p.Next(); !strings.Contains(fmt.Sprint(err), "failed (its state was not saved") {
 			t.Errorf("error %v", err)
@@ -214,6 +214,36 @@ func TestOnlySharedParametersOutliveAFailure(t *testing.T) {
 			t.Errorf("retained %t, error %v", p.Retained(), err)
 		}
 	})
+}
+
+var largeState = strings.Repeat("moments ", minSpooled/8)
+
+func TestOnlyLargeStatesAreSpooledWithWholeModels(t *testing.T) {
+	t.Parallel()
+	for _, want := range []string{"moments", largeState} {
+		d := open(t, Config{Spool: t.TempDir()})
+		c, err := Attach(d.config.Socket, Sent, vector(2))
+		check(t, err)
+		c.State = func() []byte { return []byte(want) }
+		p := pair{client: c, done: make(chan error, 1)}
+		go p.turn(0)
+		p.Trainer = <-d.Trainers()
+		p.endTurn(t)
+		set(c, 1, 2)
+		check(t, c.Bye(true, ""))
+		var bye *Bye
+		if _, err := p.Next(); !errors.As(err, &bye) || bye.Spooled != (want == largeState) {
+			t.Fatalf("a state of %d bytes is in the wrong place: %v", len(want), err)
+		}
+		state := bytes.NewBuffer(bye.State)
+		if bye.Spooled {
+			check(t, p.SaveState(state))
+		}
+		if x, err := p.Params(); !slices.Equal(x, []float32{1, 2}) || state.String() != want {
+			t.Errorf("parameters %v, state %.20q, %v", x, state, err)
+		}
+		check(t, p.Release())
+	}
 }
 
 func TestRestoreState(t *testing.T) {

@@ -78,6 +78,9 @@ func (l *link) askInto(request Message, to *sink) error {
 	return err
 }
 
+// minSpooled is the size from which the state of a bye goes to the spool. A smaller one survives a full disk.
+const minSpooled = 1 << 20
+
 // read reads the client's next message. Its blob goes to the sink, to a spool file or into the message.
 func (l *link) read() (Message, error) {
 	m, size, err := readHead(l.in, math.MaxInt64)
@@ -95,6 +98,9 @@ func (l *link) read() (Message, error) {
 		if state = size; m.Given {
 			state = max(0, size-l.sentBytes)
 		}
+	}
+	if state < minSpooled {
+		state = 0
 	}
 	if err := m.readRest(l.in, size-state, l.limit); err != nil || state == 0 {
 		return m, err
