@@ -163,8 +163,9 @@ func (e *External) loadOptimizer() error {
 	return e.saved.Data.Read(func(r *io.SectionReader) error { return e.trainer.RestoreState(e.saved.Step, r, r.Size()) })
 }
 
-// saveByeState keeps the state that a trainer sent when it disconnected at the given step.
-func (e *External) saveByeState(cause error, step uint64) {
+// saveByeState keeps the state that a trainer sent when it disconnected.
+func (e *External) saveByeState(cause error) {
+	step := e.place.Load().Step
 	var bye *remote.Bye
 	if !errors.As(cause, &bye) || bye.State == nil && !bye.Spooled || step < e.saved.Step {
 		return

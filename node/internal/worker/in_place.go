@@ -132,7 +132,7 @@ func (p *inPlace) leave(cause error) {
 		return
 	}
 	p.stale = false
-	p.saveByeState(cause, p.place.Load().Step)
+	p.saveByeState(cause)
 }
 
 // prepare waits until a trainer holds usable parameters. It reports false if the job cannot run.

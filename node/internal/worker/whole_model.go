@@ -39,7 +39,15 @@ func (e *wholeModel) capture() error {
 	return err
 }
 
-func (e *wholeModel) leave(cause error) { e.saveByeState(cause, e.place.Load().Step) }
+func (e *wholeModel) leave(cause error) {
+	if e.trainer.Left() {
+		if err := e.stageTensors(notShared); err != nil {
+			e.say("trainer    keeping the saved state of step %d: %v", e.saved.Step, err)
+			return
+		}
+	}
+	e.saveByeState(cause)
+}
 
 // runBlock trains one block, starting over whenever the trainer disconnects.
 func (e *wholeModel) runBlock(w *Worker, job consensus.Train) Result {
@@ -71,7 +79,6 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	for w.continues(job, r.Steps) {
 		err := e.step(place, r)
 		if r.Steps > 0 && t.Left() { // keep the steps done so far
-			e.saveByeState(err, place.Step+uint64(r.Steps))
 			break
 		}
 		if err != nil {
@@ -132,7 +139,7 @@ func (e *wholeModel) rollBack(job consensus.Train) error {
 			return err
 		}
 	}
-	if err := e.loadOptimizer(); err != nil {
+	if err := e.resume(); err != nil {
 		return err
 	}
 	return e.trainer.SetParams(job.Params)

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
+)
+
+var localHead = tensor.Spec{Name: "head", Type: tensor.F32, Policy: tensor.Keep}
+
+func TestKeptTensorsAreSavedAfterBye(t *testing.T) {
+	inEveryMode(t, func(t *testing.T, mode string) {
+		c := attachConfig(t, "a")
+		c.Checkpoint.Every = settings.Duration(time.Hour)
+		a := startScripted(t, c, mode, 1, localHead)
+		tensor.F32.Write(a.script.Tensor(1), []float32{7})
+		a.script.step()
+		check(t, a.script.Bye(true, ""))
+		a.stop(t)
+		tensors, _, err := checkpoint.ReadModel(string(c.Checkpoint.Dir))
+		check(t, err)
+		if x := savedCounter(t, string(c.Checkpoint.Dir)); x != 1+1.0/1024 || tensors[1].Values[0] != 7 {
+			t.Errorf("saved the parameter %v and the head %v", x, tensors[1].Values)
+		}
+	})
+}
+
+func TestRollbackRestoresKeptTensors(t *testing.T) {
+	t.Parallel()
+	c := attachConfig(t, "a")
+	c.Checkpoint.Every = settings.Duration(time.Hour)
+	a, head := startScripted(t, c, remote.Copied, 1, localHead), []float32{float32(math.NaN())}
+	tensor.F32.Write(a.script.Tensor(0)[:4], head)
+	tensor.F32.Write(a.script.Tensor(1), head)
+	a.script.stepUntil("the rollback", func() bool { return a.script.restored != "" })
+	if tensor.F32.Read(head, a.script.Tensor(1)); head[0] != 1 {
+		t.Errorf("the head is %v after the rollback, want 1", head[0])
+	}
+	a.end(t)
+}
