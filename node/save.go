@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/node/internal/snapshot"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
@@ -138,6 +139,10 @@ func (l *loop) finalSave(params []float32) error {
 	state.SetVector(snapshot.EstimateVector, params)
 	r := l.prepareSave(state, params)()
 	if errors.Is(r.err, worker.ErrLost) {
+		if l.stopReason == script.ReasonDone {
+			return fmt.Errorf("%w: no checkpoint at step %d: %w; close the mesh before the script exits",
+				ErrStorage, state.Steps, worker.ErrLost)
+		}
 		l.options.Say("checkpoint none at step %d: %v", state.Steps, worker.ErrLost)
 		return nil
 	}

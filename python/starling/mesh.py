@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import atexit
 import logging
 import math
 import mmap
 import os
+import sys
 import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
@@ -89,6 +91,7 @@ class Mesh:
                 f"no agent at STARLING_SOCKET={self._socket} ({error}): start it with starling up, "
                 "or unset STARLING_SOCKET to train alone"
             ) from error
+        atexit.register(self._close_at_exit)
         return self
 
     def step(self, loss: float | None = None) -> bool:
@@ -140,14 +143,30 @@ class Mesh:
         Without an error, a model that is trained in place receives the final average first.
         """
         link, self._link, self._socket, self.idle = self._link, None, "", False
+        atexit.unregister(self._close_at_exit)
         if link is None or os.getpid() != self._process:
             return  # the connection of a fork is that of its parent
         if self._waits and not isinstance(error, Refused):
             return link.close()
         with closing(link), suppress(OSError):  # the agent may be gone already
-            if self._in_place and error is None and not self.stopped and not self._replaced:
-                self._last_turn(link)
+            if self._in_place and not self.stopped and not isinstance(error, Refused):
+                if error is None and not self._replaced:
+                    self._last_turn(link)
+                elif self._mode != "shared":
+                    return self._abort(link)
             self._say_bye(link, error)
+
+    def _close_at_exit(self) -> None:
+        self.close(getattr(sys, "last_value", None))
+
+    def _abort(self, link: Link) -> None:
+        """Let the agent save parameters that would end with this process."""
+        self._closing = True
+        try:
+            link.send("step", steps=0, last=True, abort=True)
+            self._listen(link)
+        except Exception as error:  # a failed device raises again, which must not hide the first error
+            log.warning("the steps since the last checkpoint were not saved: %s", error)
 
     def _last_turn(self, link: Link) -> None:
         """Let the agent take the final average and write a checkpoint."""

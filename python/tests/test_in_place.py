@@ -144,15 +144,29 @@ def test_a_failure_sends_its_state_without_a_last_turn(tmp_path: pathlib.Path) -
     saved = []
 
     def talk(a: Agent) -> None:
-        Slot(a, tmp_path)
+        a.welcome(in_place=True)
         a.turn()
         saved.append(a.expect("bye")[1])
 
     with agent(tmp_path, talk) as at:
-        mesh = starling.session(torch.nn.Linear(2, 2), parameters="sent", socket=at)
+        mesh = starling.session(torch.nn.Linear(2, 2), parameters="shared", socket=at)
         mesh.state.add(average=torch.nn.Linear(64, 64))
         mesh.close(MemoryError())
     assert saved == [mesh.state.save()]
+
+
+def test_a_failed_device_does_not_hide_the_error(tmp_path: pathlib.Path) -> None:
+    def talk(a: Agent) -> None:
+        slot = Slot(a, tmp_path)
+        a.turn()
+        assert a.expect("step")[0] == {"kind": "step", "steps": 0, "last": True, "abort": True}
+        with pytest.raises(ConnectionError):
+            slot.read(0, 1)
+
+    model = {"w": np.zeros(2, np.float32)}
+    with agent(tmp_path, talk) as at, pytest.raises(MemoryError), starling.session(model, socket=at):
+        model.clear()
+        raise MemoryError
 
 
 RANK = """

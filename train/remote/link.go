@@ -40,14 +40,16 @@ type link struct {
 type Step struct {
 	Steps int
 	Loss  *float64 // of the last batch; nil: it did not say, or it was not finite
-	// Last means that the loop has ended normally. The agent may use this turn like any other and ends it with Finish,
+	// Last means that the loop has ended. The agent may use this turn like any other and ends it with Finish,
 	// or with Go, after which the client says goodbye. Only clients that train in place have a last turn.
 	Last bool
+	// Abort, with Last, means that the loop has ended early. It wants its state saved, but no final average.
+	Abort bool
 }
 
 func (s *Step) add(other Step) {
 	s.Steps += other.Steps
-	s.Last = other.Last
+	s.Last, s.Abort = other.Last, other.Abort
 	if other.Loss != nil {
 		s.Loss = other.Loss
 	}
@@ -128,7 +130,7 @@ func (l *link) stepped(m Message) (answered bool, err error) {
 
 // step reads what a step message tells.
 func (m Message) step() Step {
-	s := Step{Steps: 1, Loss: m.Loss, Last: m.Last}
+	s := Step{Steps: 1, Loss: m.Loss, Last: m.Last, Abort: m.Last && m.Abort}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)
 	}

@@ -51,6 +51,7 @@ type Message struct {
 	InPlace bool          `json:"in_place,omitempty"` // attach: the client supports it; welcome: it is in use
 	Resumed *uint64       `json:"resumed,omitempty"`  // attach: the last step that an earlier connection told the client
 	Last    bool          `json:"last,omitempty"`
+	Abort   bool          `json:"abort,omitempty"`
 	Spans   []tensor.Span `json:"spans,omitempty"`
 
 	*Place

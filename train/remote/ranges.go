@@ -80,15 +80,15 @@ func (t *Trainer) eachPiece(i int, do func([]tensor.Span) error) error {
 }
 
 // Retained reports whether Open and ReadTensor work after the client has gone, until Release. A client that failed
-// may have been in the middle of a step.
-func (t *Trainer) Retained() bool { return t.hello.Parameters == Shared || t.left }
+// may have been in the middle of a step. Unless its parameters are shared, they are those that it gave last.
+func (t *Trainer) Retained() bool { return t.slot == nil }
 
 // locate returns the buffer for spans and sets their positions in it.
 func (t *Trainer) locate(spans []tensor.Span) ([]byte, error) {
 	switch {
 	case t.slot != nil:
 		return t.slot.pack(spans), nil
-	case t.Retained():
+	case t.hello.Parameters == Shared || t.Gone():
 		return t.memory.buffer, nil
 	}
 	return t.memory.buffer, t.fetch()

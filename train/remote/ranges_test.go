@@ -200,7 +200,7 @@ func TestNormalEnd(t *testing.T) {
 	})
 }
 
-func TestOnlySharedParametersOutliveAFailure(t *testing.T) {
+func TestOnlyWholeBuffersOutliveAFailure(t *testing.T) {
 	t.Parallel()
 	everyClient(t, vector(2), func(t *testing.T, p pair) {
 		check(t, os.Remove(p.link.spool))
@@ -210,7 +210,7 @@ func TestOnlySharedParametersOutliveAFailure(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		_, err := p.Open(0, 2)
-		if shared := p.client.mode == Shared; p.Retained() != shared || (err == nil) != shared {
+		if whole := p.client.mode == Shared || !p.inPlace; p.Retained() != whole || (err == nil) != whole {
 			t.Errorf("retained %t, error %v", p.Retained(), err)
 		}
 	})

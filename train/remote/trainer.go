@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/starling-ml/starling/train/tensor"
@@ -308,7 +309,7 @@ func (t *Trainer) explain(err error) error {
 	switch {
 	case err == nil || errors.As(err, &own) || errors.As(err, &bye):
 		return err
-	case errors.Is(err, io.EOF):
+	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE):
 		return fmt.Errorf("%s is gone", t)
 	}
 	return fmt.Errorf("%s: %w", t, err)

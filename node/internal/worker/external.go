@@ -185,6 +185,9 @@ func (e *External) awaitTrainer(w *Worker, block uint64) *script.Exit {
 	return nil
 }
 
+// errAborted means that the trainer has taken a last turn with remote.Step.Abort.
+var errAborted = errors.New("the training loop ended early")
+
 // step runs the next step of the block that began at place.
 func (e *External) step(place remote.Place, r *Result) error {
 	place.Step += uint64(r.Steps)
@@ -195,6 +198,9 @@ func (e *External) step(place remote.Place, r *Result) error {
 	done, err := e.trainer.Next()
 	if err != nil {
 		return err
+	}
+	if done.Abort {
+		return errAborted
 	}
 	took := time.Since(began)
 	r.Busy, r.Last = r.Busy+took, done.Last && e.InPlace()

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -19,6 +20,8 @@ type inPlace struct {
 	store *fragment.Store
 	stale bool // the peer's parameters have changed since they were saved
 	lost  bool // the trainer has received stale parameters, and the event loop does not know yet
+
+	unsaved error // why the last parameters of a trainer that has gone were not saved
 }
 
 // Errors of State for a model that is trained in place.
@@ -76,6 +79,7 @@ func (p *inPlace) check() error {
 }
 
 func (p *inPlace) resume() error {
+	p.unsaved = nil
 	if step, ok := p.trainer.Resumed(); ok && step >= p.saved.Step && p.check() == nil {
 		p.say("trainer    keeps its own parameters and optimizer state, which are newer than the saved ones")
 		p.stale = true
@@ -113,7 +117,7 @@ func (p *inPlace) capture() error {
 		p.detach(err)
 	}
 	if p.stale || p.lost {
-		return ErrLost
+		return cmp.Or(p.unsaved, ErrLost)
 	}
 	return nil
 }
@@ -127,12 +131,14 @@ func (p *inPlace) leave(cause error) {
 	if err == nil {
 		err = p.stageTensors(anyTensor)
 	}
-	if err != nil {
+	if p.unsaved = err; err != nil {
 		p.say("trainer    its last parameters are not kept: %v", err)
 		return
 	}
 	p.stale = false
-	p.saveByeState(cause)
+	if p.saveByeState(cause); p.saved.Step < p.place.Load().Step && p.saved.Data.Size() > 0 {
+		p.say("trainer    its last parameters are kept, with the optimizer state of step %d", p.saved.Step)
+	}
 }
 
 // prepare waits until a trainer holds usable parameters. It reports false if the job cannot run.
@@ -169,7 +175,12 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		p.stale = true
 		if err := p.step(place, &r); err != nil {
 			r.Last = p.trainer.Left()
-			if p.detach(err); p.stale {
+			if errors.Is(err, errAborted) {
+				p.dismiss(err.Error())
+			} else {
+				p.detach(err)
+			}
+			if p.stale {
 				r.Steps, r.Busy = 0, 0
 			} else if r.Steps > 0 {
 				break
@@ -201,18 +212,23 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 	return Outcome{Accessed: done, Took: time.Since(began), Lost: err != nil}
 }
 
+// dismiss saves the state of a trainer in its last turn, and releases it.
+func (p *inPlace) dismiss(why string) {
+	if p.unsaved = p.capture(); p.unsaved != nil {
+		p.say("trainer    its last state is not kept: %v", p.unsaved)
+	}
+	if p.trainer != nil {
+		p.stop(nil, why)
+		p.release()
+	}
+}
+
 // Dismiss saves the state of a trainer that has reported Result.Last, and releases it. An Outcome follows when the
 // script exits or another trainer attaches.
 func (e *External) Dismiss(w *Worker) {
 	w.do(func() Outcome {
 		e.serveStateRequest()
-		if err := e.mode.capture(); err != nil {
-			e.say("trainer    its last state is not kept: %v", err)
-		}
-		if e.trainer != nil {
-			e.stop(nil, script.ReasonDone)
-			e.release()
-		}
+		e.inPlace.dismiss(script.ReasonDone)
 		exit := e.awaitTrainer(w, noBlock)
 		return Outcome{Exit: exit, Attached: exit == nil}
 	})
