@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -20,9 +21,10 @@ import (
 type saver struct {
 	saved      chan saveResult
 	saving     bool
-	saveFailed bool      // the last attempt failed
-	nextSave   time.Time // no periodic checkpoint begins before it
-	stretched  bool      // the user was told that it exceeds checkpoint.every
+	saveFailed bool          // the last attempt failed
+	nextSave   time.Time     // no periodic checkpoint begins before it
+	lastPause  time.Duration // of the last large checkpoint
+	stretched  bool          // the user was told that it exceeds checkpoint.every
 
 	// See keepSharedModel.
 	sharedDue, savingShared bool
@@ -34,7 +36,7 @@ type saver struct {
 type saveResult struct {
 	event observe.Checkpoint
 	name  string
-	next  time.Time // for saver.nextSave
+	pause time.Duration // of training; 0 unless the checkpoint is large
 	err   error
 }
 
@@ -43,7 +45,17 @@ const (
 	saveRate = 200e6
 	// pauseFactor is the least ratio of the time between two large checkpoints to the pause that one causes.
 	pauseFactor = 100
+	// maxFirstInterval bounds the interval that follows from a single pause.
+	maxFirstInterval = 15 * time.Minute
 )
+
+// intervalAfter returns the least time until the next checkpoint. It goes by the shorter of the last two pauses, so
+// that a process that was suspended during one does not go without checkpoints for days.
+func (s *saver) intervalAfter(pause time.Duration) time.Duration {
+	last := cmp.Or(s.lastPause, maxFirstInterval/pauseFactor)
+	s.lastPause = pause
+	return pauseFactor * min(pause, last)
+}
 
 func (n *Node) openStore() (err error) {
 	if n.config.Checkpoint.Dir == "" {
@@ -107,14 +119,14 @@ func (l *loop) awaitSave() {
 }
 
 func (l *loop) onSaved(r saveResult) {
-	l.saving, l.nextSave = false, r.next
+	wait := l.intervalAfter(r.pause)
+	l.saving, l.nextSave = false, time.Now().Add(wait)
 	if errors.Is(r.err, worker.ErrLost) {
 		return
 	}
 	if l.savingShared && r.err == nil {
 		l.sharedPath = filepath.Join(string(l.config.Checkpoint.Dir), r.name)
 	}
-	wait := time.Until(r.next)
 	if wait > 2*l.config.Checkpoint.Every.Std()+time.Second && !l.stretched && l.trains() && !l.idle {
 		l.stretched = true
 		l.options.Say("checkpoint the next one is in %s, so that checkpoints pause training for at most 1 %% of the time",
@@ -175,7 +187,7 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 		trainer, err := trainerState()
 		defer trainer.Release()
 		if format.Model.Large() || trainer.Data.Size()+trainer.Tensors.Size() >= model.LargeBytes {
-			r.next = time.Now().Add(pauseFactor * trainer.Pause)
+			r.pause = trainer.Pause
 		}
 		var saved checkpoint.Saved
 		if err != nil {

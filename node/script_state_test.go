@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -42,4 +43,40 @@ func TestRollbackRestoresKeptTensors(t *testing.T) {
 		t.Errorf("the head is %v after the rollback, want 1", head[0])
 	}
 	a.end(t)
+}
+
+func TestOneLongPauseDoesNotStopCheckpoints(t *testing.T) {
+	t.Parallel()
+	var s saver
+	for i, c := range []struct{ pause, want time.Duration }{
+		{time.Hour, 15 * time.Minute},
+		{3 * time.Second, 5 * time.Minute},
+		{time.Hour, 5 * time.Minute},
+		{36 * time.Second, time.Hour},
+		{0, 0},
+	} {
+		if got := s.intervalAfter(c.pause); got != c.want {
+			t.Errorf("pause %d of %s: the interval is %s, want %s", i, c.pause, got, c.want)
+		}
+	}
+}
+
+// checkpoint.every asks for a checkpoint after every step.
+func TestLargeStateStretchesTheInterval(t *testing.T) {
+	t.Parallel()
+	c := trickleConfig(t, "a")
+	c.Checkpoint.Every = 1
+	a, saves := startScripted(t, c, remote.Shared, 1), 0
+	a.script.State = func() []byte {
+		saves++
+		time.Sleep(300 * time.Millisecond)
+		return make([]byte, model.LargeBytes)
+	}
+	a.script.stepUntil("the notice", a.says("checkpoint the next one is in "))
+	for range 20 {
+		a.script.step()
+	}
+	if a.end(t); saves != 2 {
+		t.Errorf("%d checkpoints, want the first and the final one", saves)
+	}
 }
