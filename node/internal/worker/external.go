@@ -278,14 +278,22 @@ func (e *External) CheckStall(timeout time.Duration) string {
 	return ""
 }
 
-// stepGrace is how long a trainer may take to finish its step at shutdown.
-const stepGrace = 10 * time.Second
+// stepGrace returns how long a trainer may take to finish its step at shutdown. In place it follows the step time,
+// because a trainer that is disconnected may take all steps since the last checkpoint with it.
+func (e *External) stepGrace() time.Duration {
+	const least = 10 * time.Second
+	if !e.InPlace() {
+		return least
+	}
+	return min(max(least, 2*time.Duration(e.longestStep.Load())), turnGrace).Round(time.Second)
+}
 
 // turnGrace is the additional time for a turn of the agent, which may be streaming a large state.
 const turnGrace = 5 * time.Minute
 
 // BeginShutdown disconnects the trainer unless it finishes its step within stepGrace.
 func (e *External) BeginShutdown() {
+	stepGrace := e.stepGrace()
 	how := "a second Ctrl-C exits at once, without a checkpoint"
 	select {
 	case <-e.cancel:

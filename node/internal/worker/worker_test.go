@@ -203,3 +203,15 @@ func newWorker(t *testing.T, trainer train.Trainer, clock *pace.Clock) *Worker {
 	}
 	return New(local)
 }
+
+func TestShutdownWaitsForLongStepsInPlace(t *testing.T) {
+	t.Parallel()
+	for step, want := range map[time.Duration]time.Duration{
+		0: 10 * time.Second, 13 * time.Second: 26 * time.Second, time.Hour: 5 * time.Minute,
+	} {
+		e := External{inPlace: &inPlace{}}
+		if e.longestStep.Store(int64(step)); e.stepGrace() != want {
+			t.Errorf("after a step of %s it waits for %s, want %s", step, e.stepGrace(), want)
+		}
+	}
+}
