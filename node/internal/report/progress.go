@@ -33,7 +33,7 @@ type interval struct {
 	start     time.Time
 	steps     int
 	loss      float64 // sum over steps
-	noLoss    bool    // the trainer reports none
+	lossSteps int     // steps for which the trainer reported one
 	trained   time.Duration
 	mixed     consensus.Duration
 	waited    consensus.Duration
@@ -45,8 +45,10 @@ type interval struct {
 func (r *Reporter) Block(done worker.Result) {
 	r.trained += done.Took()
 	r.steps += done.Steps
-	r.noLoss = done.NoLoss
-	r.loss += float64(done.Loss) * float64(done.Steps)
+	if !done.NoLoss {
+		r.loss += float64(done.Loss) * float64(done.Steps)
+		r.lossSteps += done.Steps
+	}
 }
 
 // Effect records an effect of the state machine and the time it took to compute.
@@ -81,8 +83,8 @@ func (r *Reporter) printProgress(s Status) {
 	if elapsed < printInterval(time.Duration(r.Now())) || r.steps == 0 {
 		return
 	}
-	loss := fmt.Sprintf("loss %.4f  ", r.loss/float64(r.steps))
-	if r.noLoss {
+	loss := fmt.Sprintf("loss %.4f  ", r.loss/float64(r.lossSteps))
+	if r.lossSteps == 0 {
 		loss = ""
 	}
 	used, all, age := len(r.lastMix.Used), len(r.lastMix.Used)+len(r.lastMix.Missing), oldest(r.lastMix)
