@@ -147,6 +147,9 @@ func (s *State) addMix(now consensus.Time, b Mix) {
 		row := s.Row(used.Peer)
 		row.Age, row.Staleness, row.Weight, row.mixed = used.Age, used.Staleness, used.Weight, now
 	}
+	for i := range s.Peers {
+		s.Peers[i].Influence = 0
+	}
 	for peer, share := range b.Influence {
 		s.Row(peer).Influence = share
 	}
