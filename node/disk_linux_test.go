@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -88,6 +89,24 @@ func TestFullDiskInPlace(t *testing.T) {
 	a.script.stepUntil("recovery", a.says(": recovered"))
 	if a.end(t); savedCounter(t, dir) <= want {
 		t.Error("no progress was saved")
+	}
+}
+
+func TestFullDiskFailsTheFinalCheckpointInPlace(t *testing.T) {
+	t.Parallel()
+	if os.Getenv(smallDisk) == "" {
+		runInMountNamespace(t)
+		return
+	}
+	c := trickleConfig(t, "a")
+	dir, _ := fullDisk(t, "1m", 0)
+	c.Checkpoint.Dir = settings.Path(dir)
+	a := startScripted(t, c, remote.Copied, 1, tensor.Spec{Name: "body", Shape: []int{1 << 19}, Type: tensor.F32})
+	a.script.step()
+	check(t, a.script.Bye(true, ""))
+	a.kill(nil)
+	if <-a.done; !errors.Is(a.err, ErrStorage) || !strings.Contains(a.err.Error(), "no space left") {
+		t.Errorf("the run ended with %v", a.err)
 	}
 }
 
