@@ -23,6 +23,11 @@ type anchorBlock struct {
 	scale scale // 0: no codes
 }
 
+// set reports whether any block has codes.
+func (a *anchor) set() bool {
+	return slices.ContainsFunc(a.blocks, func(b anchorBlock) bool { return b.scale != 0 })
+}
+
 // progress is the way back from a block's values to its anchor.
 type progress struct {
 	diff [vec.LatticeBytes]byte

@@ -92,6 +92,9 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 	}
 	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAnswer, t.Index)), float32(0)
 	s.measureProgress(t, x)
+	if t.Gain > 1 && !s.anchors[t.Index].set() { // progress that is not enlarged holds the faster peer back
+		t.Share = 1 - (1-t.Share)/t.Gain
+	}
 	for b := range s.records {
 		r := &s.records[b]
 		peak = max(peak, s.compare(x, b, max(t.Gain, 1), data[len(data)+1:len(data)+1+vec.LatticeBytes]))
@@ -113,7 +116,7 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 			}
 		}
 	}
-	out.Data = data
+	out.Data, out.Rest = data, 1-t.Share
 	return out
 }
 

@@ -67,7 +67,8 @@ func (p *peer) exchange(q *peer, share, gain float32) {
 	for i := range NewLayout(len(p.x)).Count {
 		task := moveTask(protocol.OpAnswer, i, p.ask(i), 1-share)
 		task.Gain = gain
-		if out := p.run(moveTask(protocol.OpApply, i, q.run(task).Data, share)); out.Fault != 0 {
+		answer := q.run(task)
+		if out := p.run(moveTask(protocol.OpApply, i, answer.Data, answer.Rest)); out.Fault != 0 {
 			p.t.Fatalf("fragment %d: fault %d between honest peers", i, out.Fault)
 		}
 	}

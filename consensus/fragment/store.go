@@ -87,6 +87,8 @@ func (s *Store) run(t protocol.Task, x []float32) protocol.Outcome {
 		return s.write(t, x)
 	case protocol.OpCheck:
 		return s.check(t.Index, x, vec.Peak(x))
+	case protocol.OpHash:
+		return protocol.Outcome{Hash: hash(x)}
 	}
 	panic(fmt.Sprintf("fragment: unknown operation %d", t.Op))
 }
@@ -151,6 +153,15 @@ func (s *Store) block(x []float32, b int) *[vec.LatticeValues]float32 {
 	}
 	clear(s.padded[copy(s.padded[:], x):])
 	return &s.padded
+}
+
+// hash is FNV-1a over 32-bit words. It tells models apart, and does not resist an attacker.
+func hash(x []float32) uint64 {
+	sum := uint64(14695981039346656037)
+	for _, v := range x {
+		sum = (sum ^ uint64(math.Float32bits(v))) * 1099511628211
+	}
+	return sum
 }
 
 func floatAt(data []byte, i int) float32 {

@@ -8,7 +8,7 @@ package protocol
 type Fragment struct {
 	Kind  FragmentKind
 	Seq   uint64 // increases with every message of the sender that has Data; 0 in the others
-	ID    uint64 // of the exchange, chosen by the peer that offers; in a status, the sender's latest
+	ID    uint64 // of the exchange, chosen by the peer that offers; in a status, the sender's latest; see FragmentFetch
 	Index int    // of the fragment; in a status, the sender's distance in hops from a peer that has the model
 
 	// These describe the sender.
@@ -31,10 +31,10 @@ type FragmentKind uint8
 const (
 	FragmentStatus  FragmentKind = iota + 1 // describes the sender only
 	FragmentOffer                           // the sender has encoded a fragment
-	FragmentAccept                          // the sender has room for the ask
+	FragmentAccept                          // the sender has room for the ask, or began with the hash of a fetch
 	FragmentDecline                         // the sender will not answer an offer or an ask
 	FragmentCancel                          // the sender withdraws its offer or ask; with ID 0, a part was lost
-	FragmentFetch                           // requests a part
+	FragmentFetch                           // requests a part; ID hashes the sender's initial parameters
 	FragmentAsk                             // a fragment in 4 bits a value
 	FragmentAnswer                          // the difference in 4 bits a value
 	FragmentPart                            // a fragment in float32
@@ -91,6 +91,7 @@ const (
 	OpRead                 // returns the data of a part
 	OpWrite                // takes the data of a part and overwrites the fragment
 	OpCheck                // only checks the fragment for divergence
+	OpHash                 // returns a checksum of the fragment
 )
 
 // Accessed is the event that answers Access, with one outcome per task.
@@ -105,6 +106,8 @@ type Outcome struct {
 	Fault    Fault
 	At       int     // FaultDiverged: index of the worst parameter in the model
 	Share    float32 // the fraction that was applied, after clipping
+	Rest     float32 // OpAnswer: the fraction by which the asking peer must move
+	Hash     uint64  // OpHash
 	Decoded  float64 // fraction of the blocks that were averaged
 	Distance float64 // Euclidean, between the two peers' fragments before the exchange
 	Norm     float64 // Euclidean length of the local fragment, from a sample

@@ -90,7 +90,7 @@ func (m *Machine) planAnswers() {
 		m.turn.add(task, func(out protocol.Outcome) {
 			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
 			if m.exchanged(p.from, p.index, nil, out) {
-				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, 1-share, out.Data
+				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, out.Rest, out.Data
 			}
 			m.send(p.from, reply)
 		})

@@ -73,8 +73,8 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	if !done.Untimed && done.Steps > 0 {
 		m.recordStep(max(1, m.now.Sub(m.began)/protocol.Duration(done.Steps)))
 	}
+	m.followLoss()
 	for _, n := range m.neighbours {
-		n.losses.follow(done.Loss, m.slowness(n))
 		if m.slowerThan(n) || m.timed == 1 { // n times its asks by this
 			m.sendStatus(n)
 		}

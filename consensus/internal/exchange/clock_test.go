@@ -12,9 +12,9 @@ func TestAFastJoinerKeepsItsTraining(t *testing.T) {
 	w.peers[0].step, w.lose = 400*ms, losing(protocol.FragmentOffer)
 	w.run(10 * second)
 	w.lose, w.peers[0].drift, w.peers[1].drift = nil, 0, 0
-	want := 0.2*w.peers[0].progress() + 0.8*w.peers[1].progress()
+	want := w.peers[1].progress()
 	w.run(60 * second)
-	within(t, "progress", w.peers[1].progress(), 0.75*want, 1.1*want)
+	within(t, "progress", w.peers[1].progress(), 0.95*want, want)
 }
 
 func TestAPausedPeerDoesNotUndoProgress(t *testing.T) {

@@ -40,3 +40,19 @@ func TestFinishAlwaysEnds(t *testing.T) {
 		}
 	}
 }
+
+// Whichever peer ends first, and however early, the faster one keeps its progress.
+func TestTheFinalAverageDoesNotHoldAFastPeerBack(t *testing.T) {
+	for _, steps := range []protocol.Duration{30, 60, 150} {
+		for first := range 2 {
+			w := newNetwork(t, "full", 2, learning, pretrained, func(i int, p *peer) {
+				p.step, p.taskTime = (100+300*protocol.Duration(i))*ms, 5*ms
+			})
+			fast := w.peers[0]
+			w.peers[first].after(steps*100*ms, protocol.Finish{})
+			w.until(60*second, "end", func() bool { return w.peers[first].stopped })
+			within(t, fmt.Sprintf("progress per step when peer %d ends after %d", first, steps),
+				fast.progress()/float64(fast.steps), 0.95, 1.05)
+		}
+	}
+}

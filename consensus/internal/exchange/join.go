@@ -13,6 +13,8 @@ type join struct {
 	parts    []part // by fragment
 	done     int
 	again    bool          // the peer has trained in this run
+	hashed   bool          // Machine.origin is known
+	matched  bool          // a donor began with the same parameters
 	progress protocol.Time // of the last part, or the start
 	routed   protocol.Time // when a peer with the model was last within reach, or the start
 }
@@ -49,8 +51,8 @@ const (
 )
 
 func (m *Machine) beginJoin(again bool) {
-	m.phase = protocol.PhaseJoining
-	m.join = join{parts: make([]part, m.layout.Count), again: again, progress: m.now, routed: m.now}
+	m.phase, m.origin = protocol.PhaseJoining, 0
+	m.join = join{parts: make([]part, m.layout.Count), again: again, hashed: again, progress: m.now, routed: m.now}
 }
 
 // refetch abandons all work on the parameters and fetches them.
@@ -89,13 +91,16 @@ func (m *Machine) hops() int {
 }
 
 func (m *Machine) continueJoin() {
+	if !m.join.hashed {
+		return
+	}
 	routed := m.hops() < noRoute
-	if routed {
+	if routed && !m.join.matched {
 		m.join.routed = m.now
 		m.requestParts()
 	}
 	j := &m.join
-	over := j.done == len(j.parts) || m.now.Sub(j.progress) >= stallTimeout || !routed && m.mayFound()
+	over := j.done == len(j.parts) || j.matched || m.now.Sub(j.progress) >= stallTimeout || !routed && m.mayFound()
 	if over && !m.turn.open() && !slices.ContainsFunc(j.parts, func(p part) bool { return p.data != nil }) {
 		m.endJoin()
 	}
@@ -142,6 +147,10 @@ func (m *Machine) endJoin() {
 		if slices.Sort(steps); !j.again && len(steps) > 0 {
 			m.steps = min(steps[(len(steps)-1)/2], maxAdopted)
 		}
+	case j.matched:
+		for i := range m.fragments {
+			m.fragments[i].lag = lag{exchanges: 1, rounds: m.heard, since: m.blocks}
+		}
 	case j.done > 0 || j.again:
 		m.fallBehind(max(m.round, m.heard, minLag))
 	}
@@ -183,7 +192,7 @@ func (m *Machine) requestParts() {
 			}
 			if p.from == nil && (p.doubted != n || len(donors) == 1) && !m.expected(n, index) {
 				n.requested[index] = m.now
-				m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, Index: index})
+				m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, ID: m.origin, Index: index})
 			}
 		}
 	}
@@ -206,7 +215,7 @@ func (m *Machine) receivePart(n *neighbour, f protocol.Fragment) string {
 	if p.from != nil {
 		return protocol.ReasonKnown
 	}
-	p.from, p.data, p.round = n, f.Data, f.Round
+	p.from, p.data, p.round, m.origin = n, f.Data, f.Round, 0
 	return ""
 }
 
@@ -236,12 +245,16 @@ func (m *Machine) planWrites() {
 	}
 }
 
-func (m *Machine) receiveFetch(n *neighbour, index int) string {
-	r := request{n, index}
+func (m *Machine) receiveFetch(n *neighbour, f protocol.Fragment) string {
+	r := request{n, f.Index}
 	if m.phase == protocol.PhaseJoining || slices.Contains(m.requests, r) {
 		return protocol.ReasonKnown
 	}
-	m.requests = append(m.requests, r)
+	if m.beganWith(f.ID) {
+		m.send(n, protocol.Fragment{Kind: protocol.FragmentAccept, ID: f.ID, Index: f.Index})
+	} else {
+		m.requests = append(m.requests, r)
+	}
 	return ""
 }
 

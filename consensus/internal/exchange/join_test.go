@@ -78,6 +78,7 @@ func TestJoinersThatNeverReadHoldLittleMemory(t *testing.T) {
 	for _, p := range w.peers {
 		p.setup.Params = params
 		p.Machine = New(p.setup)
+		p.join.hashed = true // only the donor has parameters of that size
 	}
 	donor := w.peers[0]
 	donor.x, donor.store = make([]float32, params), fragment.NewStore(params)

@@ -64,6 +64,7 @@ type Machine struct {
 	period    protocol.Duration // mean time between two exchanges of a fragment
 	budget    budget
 	join      join
+	origin    uint64 // hash of the parameters with which training began; 0: they were fetched or restored
 	finish    finish
 }
 

@@ -34,9 +34,12 @@ func (m *Machine) receive(from protocol.Peer, message protocol.Message) string {
 		}
 		m.removePromises(func(p *promise) bool { return p.from == n && p.id == f.ID })
 	case protocol.FragmentAccept, protocol.FragmentDecline, protocol.FragmentAnswer:
+		if f.Kind == protocol.FragmentAccept && m.phase == protocol.PhaseJoining {
+			return m.receiveMatch(n, f)
+		}
 		return m.receiveReply(n, f)
 	case protocol.FragmentFetch:
-		return m.receiveFetch(n, f.Index)
+		return m.receiveFetch(n, f)
 	case protocol.FragmentPart:
 		return m.receivePart(n, f)
 	}

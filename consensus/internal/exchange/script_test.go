@@ -53,7 +53,7 @@ func (s *script) do(ev protocol.Event) {
 	for _, access := range only[protocol.Access](s.log) {
 		done := protocol.Accessed{Number: access.Number}
 		for _, task := range access.Tasks {
-			s.outcome.Share = task.Share
+			s.outcome.Share, s.outcome.Rest = task.Share, 1-task.Share
 			done.Outcomes = append(done.Outcomes, s.outcome)
 		}
 		s.log = append(s.log, s.Step(s.at, done)...)

@@ -51,6 +51,7 @@ func (m *Machine) proceed() {
 // plan emits the tasks of a turn. Their order lets one fragment end an exchange, answer others and begin the next.
 func (m *Machine) plan() {
 	if m.phase == protocol.PhaseJoining {
+		m.planHashes()
 		m.planWrites()
 	} else {
 		m.planApplies()

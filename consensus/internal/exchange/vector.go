@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/internal/engine"
@@ -44,16 +45,24 @@ func (v *Vector) Step(now protocol.Time, ev protocol.Event) []protocol.Effect {
 		if access.Tasks == nil {
 			break
 		}
-		if v.draft == nil {
-			v.draft = vec.Clone(v.params)
-		}
-		done, _ := v.store.Run(v.draft, access) // a vector has no errors
+		done, _ := v.store.Run(v.target(access), access) // a vector has no errors
 		effects = v.Machine.Step(now, done)
 	}
 	if v.stopped && !v.AwaitsNeighbours() {
 		v.commit()
 	}
 	return v.results
+}
+
+// target returns the vector on which tasks run. It copies the parameters before the first task that may change them.
+func (v *Vector) target(access protocol.Access) fragment.Vector {
+	if v.draft == nil {
+		if !slices.ContainsFunc(access.Tasks, func(t protocol.Task) bool { return t.Data != nil }) {
+			return v.params
+		}
+		v.draft = vec.Clone(v.params)
+	}
+	return v.draft
 }
 
 // first passes the driver's event to the machine. A block that has diverged is discarded instead.

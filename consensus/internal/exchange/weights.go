@@ -3,7 +3,6 @@ package exchange
 import (
 	"math"
 
-	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -32,7 +31,7 @@ func (m *Machine) propose(n *neighbour) (share, gain float32) {
 	switch {
 	case m.config.EqualWeights || max(c, 1/c) <= slowRatio:
 		return 0.5, 0
-	case c < 1 || m.phase != protocol.PhaseTraining || n.phase != protocol.PhaseTraining:
+	case c < 1:
 		return float32(1 / (1 + c)), 0
 	}
 	slow := 0
@@ -66,6 +65,9 @@ func (m *Machine) settle(p *promise) (share, gain float32) {
 		return 1, 0
 	case p.ask.Behind && !behind:
 		return 0, 0
+	case m.slowness(p.from) > slowRatio: // a slower peer asks when it finishes, and does not enlarge its progress
+		share, gain = m.propose(p.from)
+		return share / max(gain, 1), 0
 	}
 	return 1 - p.ask.Share, min(p.ask.Gain, float32(m.config.RateCap))
 }
@@ -76,12 +78,25 @@ type losses struct {
 	own, theirs float64 // moving averages
 }
 
-// follow records the loss of one of this peer's blocks.
-func (l *losses) follow(loss float32, slowness float64) {
+// followLoss records the loss of a block. A slow neighbour's loss is older by its own step, and by the time since its
+// model last received this peer's progress.
+func (m *Machine) followLoss() {
+	age := 0.0
+	for _, f := range m.fragments {
+		age += float64(m.now.Sub(f.last))
+	}
+	age = min(age/float64(len(m.fragments))/float64(max(m.blockTime(), 1)), maxPeriod)
+	for _, n := range m.neighbours {
+		n.losses.follow(m.loss, max(2*m.slowness(n), m.slowness(n)+age))
+	}
+}
+
+// follow records one of this peer's losses, to be compared after a delay in blocks.
+func (l *losses) follow(loss float32, delay float64) {
 	if l.delayed <= 0 {
 		l.delayed = float64(loss)
 	}
-	l.delayed += (float64(loss) - l.delayed) / max(2*slowness, 1)
+	l.delayed += (float64(loss) - l.delayed) / max(delay, 1)
 }
 
 // sample records a loss that the neighbour reports. Losses that are not positive have no meaningful ratio.

@@ -90,7 +90,7 @@ func TestAStaleLossOnTheSameDataIsNoGap(t *testing.T) {
 	lossAt := func(step int) float32 { return float32(math.Exp(-float64(max(step, 0)) / 50)) }
 	var l losses
 	for step := range 300 {
-		l.follow(lossAt(step), slowness)
+		l.follow(lossAt(step), 2*slowness)
 		if step%slowness == 0 {
 			l.sample(lossAt(step - 2*slowness))
 			within(t, "ratio", l.ratio(), 0.8, minGap)
