@@ -56,6 +56,7 @@ def main() -> None:
     parser.add_argument("--steps", type=int, default=96)
     parser.add_argument("--lr", type=float, default=5e-5)
     parser.add_argument("--slow", type=int, default=1, help="slows the second peer, which stops with the first")
+    parser.add_argument("--seed", type=int, default=1, help="of the batches; the first peer gets the same as alone")
     agents.add_options(parser)
     options = parser.parse_args()
     if min(options.slow, options.steps) < 1:
@@ -63,12 +64,12 @@ def main() -> None:
 
     with tempfile.NamedTemporaryFile() as text:
         Path(text.name).write_bytes(source_text())
-        script = [str(EXAMPLE), text.name, f"--lr={options.lr}"]
-        first = [sys.executable, *script, f"--steps={options.steps}"]
-        second = [sys.executable, str(SLOWED), str(options.slow), *first[1:]]
+        script = [str(EXAMPLE), text.name, f"--lr={options.lr}", f"--steps={options.steps}"]
+        first = [sys.executable, str(SLOWED), "1", str(2 * options.seed), *script]
+        second = [sys.executable, str(SLOWED), str(options.slow), str(2 * options.seed + 1), *script]
         output = subprocess.check_output(first, env=agents.ENVIRONMENT, text=True)
         columns = {"alone": {"final step": str(options.steps), "held-out loss": loss_in(output)}}
-        with agents.start(options, [first, second if options.slow > 1 else first]) as peers:
+        with agents.start(options, [first, second]) as peers:
             if options.slow > 1:
                 agents.watch(peers, lambda: any("held-out loss" in peer.log() for peer in peers))
                 peers[1].interrupt()

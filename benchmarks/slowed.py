@@ -1,4 +1,4 @@
-"""Run a PyTorch script as on a slower machine: slowed.py FACTOR SCRIPT [ARGUMENT...]"""
+"""Run a PyTorch script as on a slower machine, with repeatable batches: slowed.py FACTOR SEED SCRIPT [ARGUMENT...]"""
 
 from __future__ import annotations
 
@@ -9,9 +9,17 @@ from typing import Any
 from unittest.mock import patch
 
 import starling
+import torch
 
-factor, sys.argv = float(sys.argv[1]), sys.argv[2:]
-step, began = starling.Mesh.step, 0.0
+factor, seed, sys.argv = float(sys.argv[1]), int(sys.argv[2]), sys.argv[3:]
+wrap, step, began = starling.wrap, starling.Mesh.step, 0.0
+
+
+def seeded_wrap(*arguments: Any, **options: Any) -> Any:
+    """Replace the seed that starling.wrap derives from the peer's random key."""
+    optimizer = wrap(*arguments, **options)
+    torch.manual_seed(seed)
+    return optimizer
 
 
 def slow_step(mesh: starling.Mesh, loss: Any = None) -> bool:
@@ -24,5 +32,5 @@ def slow_step(mesh: starling.Mesh, loss: Any = None) -> bool:
     return changed
 
 
-with patch.object(starling.Mesh, "step", slow_step):
+with patch.object(starling.Mesh, "step", slow_step), patch.object(starling, "wrap", seeded_wrap):
     runpy.run_path(sys.argv[0], run_name="__main__")
