@@ -62,8 +62,13 @@ func ScalingAdvice(from, to int) string {
 		"for %d, multiply it by %.2g, or by up to %.3g with small batches", to, ratio, from, from, math.Sqrt(ratio), ratio)
 }
 
-// RobustAdvice tells a user what to do about the given number of peers in Mixed.Suspects.
-func RobustAdvice(suspects int) string {
-	return fmt.Sprintf("check their data and learning rate, or set train.robust: nna and train.attackers: %d "+
-		"(every peer then needs %d neighbours)", suspects, Options{Robust: NNA, Attackers: suspects}.Least())
+// RobustAdvice tells a user what to do about the given number of peers in Mixed.Suspects. The rule that it
+// names depends on whether the recipe exchanges fragments.
+func RobustAdvice(suspects int, fragments bool) string {
+	advised := Options{Robust: NNA, Attackers: suspects}
+	if fragments {
+		advised.Robust = Clip
+	}
+	return fmt.Sprintf("check their data and learning rate, or set train.robust: %s and train.attackers: %d "+
+		"(every peer then needs %d neighbours)", advised.Robust, suspects, advised.Least())
 }

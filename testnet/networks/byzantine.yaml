@@ -5,6 +5,7 @@
 #   clip    clips the estimates that are farthest from the peer's own
 #   trim    leaves out the largest and the smallest values of every parameter
 #   nna     leaves out the estimates that are farthest from the peer's own
+#   fragments  recipe trickle with clip, its only rule
 #
 # Each peer has eight neighbours, and some have both attackers among them. Tolerating two takes at least
 # five neighbours.
@@ -58,6 +59,7 @@ sweep:
     - {name: clip, recipe: auto, robust: clip, attackers: 2}
     - {name: trim, recipe: auto, robust: trim, attackers: 2}
     - {name: nna, recipe: auto, robust: nna, attackers: 2}
+    - {name: fragments, recipe: trickle, robust: clip, attackers: 2}
 
 seeds: 3
 

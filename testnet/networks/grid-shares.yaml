@@ -57,6 +57,7 @@ sweep:
     - local
     - choco
     - noloco
+    - trickle
 seeds: 5
 
 quick:

@@ -157,6 +157,7 @@ sweep:
     - local
     - choco
     - noloco
+    - trickle
 
 tune:
   keys: {train.lr: [0.2, 0.4, 0.57, 0.8, 1.13, 1.6, 2.26, 3.2]}

@@ -109,7 +109,8 @@ func (p *Plan) Slow() []bool {
 // Result returns a result that names the run and has no measurements yet.
 func (p *Plan) Result() results.Result {
 	return results.Result{
-		Recipe: p.Recipe, Seed: p.Seed, Sweep: p.Sweep, Tuned: p.Tuned,
+		Fragments: p.Options.Fragmented(),
+		Recipe:    p.Recipe, Seed: p.Seed, Sweep: p.Sweep, Tuned: p.Tuned,
 		Runtime: string(p.Runtime), Peers: len(p.Members),
 	}
 }

@@ -18,10 +18,10 @@ func (s *Summary) writeAdvice(w io.Writer) error {
 // suspectAdvice reports the runs in which peers suspected their neighbours.
 func (s *Summary) suspectAdvice() string {
 	var labels []string
-	most := 0
+	most, fragments := 0, false
 	for i := range s.Runs {
 		r := &s.Runs[i]
-		most = max(most, r.Suspects)
+		most, fragments = max(most, r.Suspects), fragments || r.Suspects > 0 && r.Fragments
 		if r.Suspects > 0 && !slices.Contains(labels, r.label()) {
 			labels = append(labels, r.label())
 		}
@@ -30,7 +30,7 @@ func (s *Summary) suspectAdvice() string {
 		return ""
 	}
 	return fmt.Sprintf("\nsuspect  some peers sent estimates too far away for training to explain, in\n           %s\n"+
-		"         %s\n", strings.Join(labels, "\n           "), consensus.RobustAdvice(most))
+		"         %s\n", strings.Join(labels, "\n           "), consensus.RobustAdvice(most, fragments))
 }
 
 // scalingAdvice applies when the number of peers is swept and the learning rate is neither swept nor tuned.

@@ -52,6 +52,8 @@ type Result struct {
 	ModelHash string `json:"model_hash"`
 	// Suspects is the largest number of neighbours that one honest peer reported in consensus.Mixed.Suspects.
 	Suspects int `json:"suspects,omitempty"`
+	// Fragments means that the recipe exchanged fragments instead of whole models.
+	Fragments bool `json:"fragments,omitempty"`
 	// Usage is the resource usage of the peer processes, or nil if it was not measured.
 	Usage *Usage `json:"usage,omitempty"`
 	// Overloaded means that the machine could not sustain the configured step times, so timings are unreliable.

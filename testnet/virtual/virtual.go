@@ -69,6 +69,8 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 	if err != nil {
 		return nil, err
 	}
+	p = new(*p)
+	p.Options = consensus.Select(p.Options, loaded.Size())
 	r := &simulation{plan: p, task: loaded, tally: results.NewTally(len(p.Members))}
 	r.attackers = map[consensus.Peer]bool{}
 	for i, attacks := range p.Attackers() {
@@ -76,7 +78,7 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 	}
 	config := sim.Config{
 		Graph: p.Graph, Params: loaded.Initial(p.Seed), Seed: p.Seed,
-		Options:    consensus.Select(p.Options, loaded.Size()),
+		Options:    p.Options,
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
 		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,

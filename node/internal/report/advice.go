@@ -27,14 +27,8 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 		for i, peer := range suspects {
 			names[i] = r.Members.Name(peer)
 		}
-		remedy := consensus.RobustAdvice(len(names))
-		if r.Fragments {
-			remedy = fmt.Sprintf("check their data and learning rate, or set train.robust: clip and train.attackers: %d "+
-				"(every peer then needs %d neighbours)", len(names),
-				consensus.Options{Robust: consensus.Clip, Attackers: len(names)}.Least())
-		}
 		text := fmt.Sprintf("estimates of %s are too far away for training to explain, and damage the model: %s",
-			strings.Join(names, ", "), remedy)
+			strings.Join(names, ", "), consensus.RobustAdvice(len(names), r.Fragments))
 		r.warn("W115", "suspect", text)
 	}
 	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) {
@@ -47,16 +41,17 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 func (r *Reporter) checkRetention(s Status) {
 	text := ""
 	switch guard := r.Retention; {
+	case s.SavingShared:
 	case guard.Anchored() && guard.Alone():
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " +
 			"start them again for full progress"
 	case guard.Anchored():
 		text = "some neighbours have finished; training is anchored to the shared model so as not to forget their data"
-	case guard.Partners() == 0 && s.Training == 0 && !s.SavingShared && len(r.differences) > 0:
+	case guard.Partners() == 0 && s.Training == 0 && len(r.differences) > 0:
 		text = "training alone, on this peer's data only; start the others again to include theirs"
-		if s.Shared != "" {
-			text += "; the shared model is kept in " + s.Shared
-		}
+	}
+	if text != "" && s.Shared != "" && r.Retention.Partners() == 0 {
+		text += "; the shared model is kept in " + s.Shared
 	}
 	if text == r.retentionWarning {
 		return
