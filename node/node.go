@@ -128,7 +128,9 @@ func (n *Node) openMachine() error {
 		return err
 	}
 	n.retention = retention.New(n.model.Layout, n.recipeOptions())
-	n.retention.Passive = n.inPlace()
+	if n.inPlace() {
+		n.external.SetRetention(n.retention.UseInPlace(n.model.Params, n.store.Spool()))
+	}
 	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}

@@ -97,12 +97,14 @@ func (l *loop) startSave() {
 
 // savesRetention reports whether a checkpoint includes the guard's vectors. For a large model it does so only while
 // training is anchored; otherwise a restarted peer measures the drift again.
-func (l *loop) savesRetention() bool { return !l.model.Large() || l.retention.Anchored() }
+func (l *loop) savesRetention() bool {
+	return !l.model.Large() || l.inPlace() || l.retention.Anchored()
+}
 
-// keepSharedModel requests a checkpoint that is not pruned, once the last neighbour has finished. It stands in for a
-// retention guard that cannot anchor training.
+// keepSharedModel requests a checkpoint that is not pruned, once the last neighbour has finished. Only a model that
+// is trained in place needs it: its drift may be unknown, and its anchor is in no checkpoint.
 func (l *loop) keepSharedModel() {
-	if !l.retention.Measures() && l.store != nil && l.trains() && !l.idle {
+	if l.inPlace() && l.store != nil && l.trains() && !l.idle {
 		l.sharedDue = true
 		l.store.SetRate(0) // an earlier checkpoint must not delay it
 	}

@@ -33,7 +33,7 @@ var nodeRules = map[string]importRule{
 		why: "built-in models, Go trainers and scripts share one description",
 	},
 	"node/internal/retention": {
-		may: []string{"consensus", "vec", "train/tensor", "node/checkpoint"},
+		may: []string{"consensus", "consensus/fragment", "vec", "train/tensor", "node/checkpoint"},
 		why: "anchoring is arithmetic on estimates and needs no network",
 	},
 	"node/internal/script": {
@@ -43,7 +43,7 @@ var nodeRules = map[string]importRule{
 	"node/internal/worker": {
 		may: []string{
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
-			"consensus/fragment", "consensus/protocol", "node/checkpoint",
+			"consensus/fragment", "consensus/protocol", "node/checkpoint", "node/internal/retention",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},

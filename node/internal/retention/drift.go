@@ -135,7 +135,7 @@ func (d *drift) constrain(from []float32, done consensus.Trained, horizon, leak 
 // Model returns the best approximation of the shared model. Under high drift the estimate x oscillates between the
 // peers' optima, so Model returns its moving average.
 func (d *drift) Model(x []float32) []float32 {
-	if !d.high {
+	if !d.high || d.mean == nil {
 		return x
 	}
 	x = vec.Clone(x)

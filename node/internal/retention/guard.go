@@ -1,5 +1,6 @@
 // Package retention keeps a peer that outlasts its neighbours from forgetting their data. guard.go decides when to
-// constrain training; drift.go measures client drift and applies the constraint. See docs/RUNNING.md.
+// constrain training; drift.go measures client drift and applies the constraint, and in_place.go does both
+// without a copy of the model. See docs/RUNNING.md.
 package retention
 
 import (
@@ -22,8 +23,7 @@ type Guard struct {
 	history
 	options consensus.Options // with the recipe's defaults
 	present []consensus.Peer  // linked neighbours whose estimates were mixed
-	// Passive keeps the guard from allocating its vectors. It then only tracks the neighbours.
-	Passive bool
+	inPlace *InPlace          // nil: the guard has vectors
 }
 
 // history is the part of a Guard that a checkpoint stores as JSON.
@@ -55,9 +55,6 @@ func New(layout tensor.Layout, options consensus.Options) *Guard {
 // Joined records that the peer starts from a model that others have trained for the given number of steps.
 func (r *Guard) Joined(steps uint64) { r.Together = steps }
 
-// Measures reports whether the guard can anchor training. A passive one does only with vectors from a checkpoint.
-func (r *Guard) Measures() bool { return !r.Passive || r.mean != nil }
-
 // Anchored reports whether training is constrained.
 func (r *Guard) Anchored() bool { return r.anchor != nil }
 
@@ -77,7 +74,7 @@ func (r *Guard) Mixed(used []consensus.Source, x []float32) {
 		fresh = fresh || s.Fresh && s.Weight > 0
 	}
 	// With pooled data the remaining peers take over the samples of one that leaves.
-	if r.Measures() && r.options.Share == "" && (fresh || r.anchor != nil) {
+	if r.inPlace == nil && r.options.Share == "" && (fresh || r.anchor != nil) {
 		r.update(x, len(r.present)+1)
 	}
 }
@@ -95,6 +92,10 @@ func (r *Guard) Left(peer consensus.Peer, lead float64, finished bool) {
 
 // Trained records a block and returns its parameters, constrained if training is anchored.
 func (r *Guard) Trained(job consensus.Train, done consensus.Trained) []float32 {
+	if r.inPlace != nil {
+		r.trainedInPlace(uint64(done.Steps))
+		return nil
+	}
 	r.updateAnchor()
 	if r.anchor != nil {
 		r.AnchorAge += uint64(done.Steps)
@@ -123,7 +124,7 @@ func (r *Guard) updateAnchor() {
 			r.reset()
 		}
 	case r.anchor == nil:
-		r.anchor = vec.Clone(r.mean)
+		r.anchor = append([]float32{}, r.mean...) // empty in place
 	}
 }
 
@@ -152,8 +153,11 @@ func (r *Guard) similarity() float64 {
 // that remain.
 func (r *Guard) horizon() float64 {
 	age := float64(r.AnchorAge)
-	growth := 1.0/maxAnchorAge + r.similarity()
-	steps := minHorizon + growth*age*age/r.sharedSteps()
+	least, growth := float64(minHorizon), 1.0/maxAnchorAge
+	if r.inPlace != nil { // updates keep their component along the drift
+		least, growth = 1, growth/50
+	}
+	steps := least + (growth+r.similarity())*age*age/r.sharedSteps()
 	if r.Alone() {
 		return steps
 	}
@@ -191,8 +195,10 @@ func (r *Guard) Save(vectors map[string][]float32) []checkpoint.File {
 	if !r.high {
 		return nil
 	}
-	vectors[meanVector], vectors[sumVector] = vec.Clone(r.mean), vec.Clone(r.sum)
-	if r.anchor != nil {
+	if r.inPlace == nil {
+		vectors[meanVector], vectors[sumVector] = vec.Clone(r.mean), vec.Clone(r.sum)
+	}
+	if len(r.anchor) > 0 {
 		vectors[anchorVector] = r.anchor
 	}
 	state := savedState{r.history, r.survival}
@@ -203,7 +209,8 @@ func (r *Guard) Save(vectors map[string][]float32) []checkpoint.File {
 
 // Load restores the state that Save stored.
 func (r *Guard) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
-	if vectors[meanVector] == nil || vectors[sumVector] == nil || r.options.Share != "" {
+	_, saved := loaded.Manifest.Files[retentionFile]
+	if !saved || r.inPlace == nil && (vectors[meanVector] == nil || vectors[sumVector] == nil) || r.options.Share != "" {
 		return nil
 	}
 	var state savedState
@@ -214,7 +221,9 @@ func (r *Guard) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", retentionFile, err)
 	}
-	r.mean, r.sum, r.anchor = vectors[meanVector], vectors[sumVector], vectors[anchorVector]
+	if r.inPlace == nil { // in place, the restored parameters become the anchor
+		r.mean, r.sum, r.anchor = vectors[meanVector], vectors[sumVector], vectors[anchorVector]
+	}
 	r.history, r.survival = state.history, state.Survival
 	r.measured, r.high = int(min(state.Together, 1<<30)), true
 	return nil

@@ -13,27 +13,31 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
+var halvesByClass = []data.Partition{
+	{OnlyClasses: []string{"0", "1", "2", "3", "4"}}, {OnlyClasses: []string{"5", "6", "7", "8", "9"}},
+}
+
+func twoTrainers(t *testing.T, parts []data.Partition) (digits *task.Task, a, b train.Trainer) {
+	digits, err := task.Load(t.Context(), settings.DefaultTrain().Spec())
+	check(t, err)
+	shards, err := digits.Split(parts, 1)
+	check(t, err)
+	a, err = digits.Trainer(shards[0], 1, "a")
+	check(t, err)
+	b, err = digits.Trainer(shards[1], 1, "b")
+	check(t, err)
+	return digits, a, b
+}
+
 // outlast trains the digits on two peers in lockstep, then on one of them up to step 3000. It returns the scores of
 // the shared model and of the final one.
 func outlast(t *testing.T, parts []data.Partition, together int) (shared, final train.Score) {
-	check := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	digits, err := task.Load(t.Context(), settings.DefaultTrain().Spec())
-	check(err)
-	shards, err := digits.Split(parts, 1)
-	check(err)
-	a, err := digits.Trainer(shards[0], 1, "a")
-	check(err)
-	b, err := digits.Trainer(shards[1], 1, "b")
-	check(err)
+	digits, a, b := twoTrainers(t, parts)
 	r, x := New(tensor.NewLayout(model.Specs(digits.Tensors())), consensus.Options{}), digits.Initial(1)
 	step := func(trainer train.Trainer) []float32 {
 		next := vec.Clone(x)
 		_, err := trainer.Step(next)
-		check(err)
+		check(t, err)
 		return next
 	}
 	own := func() []float32 {
@@ -43,15 +47,15 @@ func outlast(t *testing.T, parts []data.Partition, together int) (shared, final 
 		x = vec.Mix(make([]float32, len(x)), own(), []float32{0.5}, [][]float32{step(b)})
 		r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
 	}
-	shared, err = digits.Evaluate(x)
-	check(err)
+	shared, err := digits.Evaluate(x)
+	check(t, err)
 	r.Left("b", 1, false)
 	for range 3000 - together {
 		x = own()
 		r.Mixed(nil, x)
 	}
 	final, err = digits.Evaluate(r.Model(x))
-	check(err)
+	check(t, err)
 	t.Logf("left at step %d: accuracy %.3f to %.3f, loss %.3f to %.3f",
 		together, shared.Accuracy, final.Accuracy, shared.Loss, final.Loss)
 	return shared, final
@@ -59,11 +63,8 @@ func outlast(t *testing.T, parts []data.Partition, together int) (shared, final 
 
 func TestSurvivorRetainsOtherClasses(t *testing.T) {
 	t.Parallel()
-	halves := []data.Partition{
-		{OnlyClasses: []string{"0", "1", "2", "3", "4"}}, {OnlyClasses: []string{"5", "6", "7", "8", "9"}},
-	}
 	for _, together := range []int{600, 1000, 2500} {
-		if _, final := outlast(t, halves, together); final.Accuracy <= 0.95 {
+		if _, final := outlast(t, halvesByClass, together); final.Accuracy <= 0.95 {
 			t.Error("want an accuracy above 0.95")
 		}
 	}

@@ -340,6 +340,9 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 // Close tells the trainer that its model is final, unless why is empty. It then stops the script and closes the socket.
 func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
+	if e.InPlace() && e.inPlace.retention != nil {
+		defer e.inPlace.retention.Reset()
+	}
 	notified := e.trainer != nil && why != "" && e.stop(params, why)
 	var err error
 	if e.script != nil {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 )
@@ -21,7 +23,8 @@ type inPlace struct {
 	stale bool // the peer's parameters have changed since they were saved
 	lost  bool // the trainer has received stale parameters, and the event loop does not know yet
 
-	unsaved error // why the last parameters of a trainer that has gone were not saved
+	unsaved   error // why the last parameters of a trainer that has gone were not saved
+	retention *retention.InPlace
 }
 
 // Errors of State for a model that is trained in place.
@@ -101,6 +104,7 @@ func (p *inPlace) load() error {
 		return err
 	}
 	p.diverged.Store(false)
+	p.retention.Reset()
 	p.store, p.stale = fragment.NewStore(p.model.Params), p.saved.Tensors == nil
 	return nil
 }
@@ -189,8 +193,16 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		r.Untimed = !p.warmedUp || time.Since(began)-r.Busy > r.Busy/10+time.Millisecond // a checkpoint is no step time
 	}
 	p.warmedUp = p.warmedUp || r.Steps > 0
+	if p.trainer != nil && r.Steps > 0 && !r.Last {
+		if err := p.retention.Trained(p.trainer, r.Steps); err != nil && !p.trainer.Gone() {
+			p.say("warning    cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
+		}
+	}
 	return r
 }
+
+// SetRetention must be called before Restore and Worker.Run if the model is trained in place.
+func (e *External) SetRetention(r *retention.InPlace) { e.inPlace.retention = r }
 
 // Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.
 func (e *External) Access(w *Worker, a consensus.Access) {
@@ -205,7 +217,10 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 	}
 	began := time.Now()
 	p.stale = true
-	done, err := p.store.Run(p.trainer, a)
+	done, err := p.store.Run(p.retention.Watch(p.trainer), a)
+	if slices.ContainsFunc(a.Tasks, func(t protocol.Task) bool { return t.Op == protocol.OpWrite }) {
+		p.retention.Reset()
+	}
 	if err != nil {
 		p.detach(err)
 	}
