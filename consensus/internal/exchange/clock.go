@@ -13,9 +13,9 @@ type clock struct {
 }
 
 const (
-	// A peer is behind if it has missed more than minLag rounds, plus lagFactor times those that its own blocks
+	// A peer is behind if it has missed more than minLag rounds, plus those that its own blocks and spareBlocks more
 	// explain. A peer that trained on during a partition is not behind.
-	minLag, lagFactor = 16, 4
+	minLag, spareBlocks = 16, 7
 	// catchUp is the number of exchanges in which a fragment catches up. Each leaves about a third of the distance.
 	catchUp = 3
 	// maxAdopted bounds a round or a step count taken from a neighbour. The other neighbours would reject every message
@@ -30,8 +30,8 @@ func (m *Machine) hearRound(n *neighbour) {
 		return
 	}
 	round := min(n.round, maxAdopted)
-	explained := float64(m.blocks-n.heardAt+1) * max(1, 1/m.slowness(n))
-	m.missed = m.missed || float64(round) > float64(m.round+minLag)+float64(lagFactor*explained)
+	explained := float64(m.blocks-n.heardAt+spareBlocks) * max(1, 1/m.slowness(n))
+	m.missed = m.missed || float64(round) > float64(m.round+minLag)+float64(explained)
 	m.heard, n.heardAt = max(m.heard, round), m.blocks
 }
 

@@ -56,3 +56,15 @@ func TestBothSidesOfAPartitionKeepTheirWork(t *testing.T) {
 	w.run(10 * second)
 	within(t, "progress", w.peers[0].progress(), 40, 60)
 }
+
+// A restored peer trains for a while before its links come up.
+func TestAPeerThatTrainsBeforeItsLinksReturnIsStillBehind(t *testing.T) {
+	w := newNetwork(t, "full", 2, learning)
+	w.run(5 * second)
+	w.peers[1].link(false)
+	w.peers[1].pause(23 * second)
+	w.run(30 * second)
+	w.peers[1].link(true)
+	w.run(5 * second)
+	within(t, "progress per step", w.peers[0].progress()/float64(w.peers[0].steps), 0.95, 1.05)
+}

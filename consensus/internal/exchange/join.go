@@ -142,7 +142,8 @@ func (m *Machine) endJoin() {
 	case j.done == len(j.parts):
 		m.round, m.missed = max(m.round, m.heard), false
 		for i, p := range j.parts {
-			m.fragments[i].lag = lag{exchanges: 1, rounds: m.heard - min(p.round, m.heard), since: m.blocks}
+			age := m.heard - min(p.round, m.heard)
+			m.fragments[i].lag = lag{exchanges: int(min(1+age/minLag, catchUp)), rounds: age, since: m.blocks}
 		}
 		if slices.Sort(steps); !j.again && len(steps) > 0 {
 			m.steps = min(steps[(len(steps)-1)/2], maxAdopted)
