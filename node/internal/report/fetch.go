@@ -59,16 +59,24 @@ func (f *fetch) donors() []consensus.Peer {
 	})
 }
 
+// awaited describes what a fetch without progress needs.
+func (f *fetch) awaited() string {
+	if f.last.Done == 0 {
+		return "the first fragment of the model"
+	}
+	return fmt.Sprintf("another donor after %d of %d fragments", f.last.Done, f.last.Of)
+}
+
 // printFetch prints the progress of a fetch, less often as it goes on.
-func (r *Reporter) printFetch() {
+func (r *Reporter) printFetch(links int) {
 	f := r.fetch
 	if f == nil || time.Since(f.printed) < max(time.Second/2, time.Since(f.began)/10) {
 		return
 	}
-	if f.last.Done == 0 {
+	if f.last.Done == 0 || links == 0 {
 		if time.Since(f.printed) >= minInterval {
 			f.printed = time.Now()
-			r.Say("fetching   waiting for the first fragment of the model")
+			r.Say("fetching   waiting for %s", f.awaited())
 		}
 		return
 	}

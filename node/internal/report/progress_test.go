@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/node/internal/worker"
 )
 
@@ -20,5 +23,19 @@ func TestMeanLossSkipsStepsWithoutOne(t *testing.T) {
 	r.Block(worker.Result{Trained: consensus.Trained{Steps: 2, Loss: 4}})
 	if r.printProgress(Status{}); !strings.Contains(line, "loss 4.0000") {
 		t.Errorf("printed %q", line)
+	}
+}
+
+func TestFetchWithoutDonorIsNotReportedAsTraining(t *testing.T) {
+	t.Parallel()
+	var said string
+	r := New(Config{
+		Agent: &config.Config{}, Members: members.New("a", nil, time.Minute), Now: func() consensus.Time { return 0 },
+		Say: func(format string, args ...any) { said += fmt.Sprintf(format, args...) },
+	})
+	r.Fetching(consensus.Fetched{From: "b", Done: 9, Of: 32}, 0, 0)
+	r.fetch.printed = time.Time{}
+	if r.Tick(Status{}); said != "fetching   waiting for another donor after 9 of 32 fragments" {
+		t.Errorf("printed %q", said)
 	}
 }

@@ -72,11 +72,14 @@ func (r *Reporter) Tick(s Status) {
 	if s.Idle {
 		return
 	}
-	r.checkIsolation(s)
 	r.checkContacts()
-	r.printFetch()
-	r.printProgress(s)
-	r.checkRetention(s)
+	if r.fetch != nil {
+		r.printFetch(s.Links)
+	} else {
+		r.checkIsolation(s)
+		r.printProgress(s)
+		r.checkRetention(s)
+	}
 	r.checkRobustQuorum(s.Links)
 	r.advise(s.Suspects)
 	r.checkUnreachable(s.Unreachable)
