@@ -13,6 +13,7 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,7 +26,8 @@ import (
 
 // BenchmarkFrames alternates between sending 100 MB of acknowledged messages over loopback and sending the same bytes
 // over plain TLS 1.3 into a reused buffer, with one-byte acknowledgements. Both have the same number of messages
-// outstanding. tls-ratio is the mesh's throughput relative to TLS.
+// outstanding. tls-ratio is the mesh's throughput relative to TLS, and cpu-ratio its bytes per CPU second. With
+// ways=2 both peers send at once, and TLS has a connection for each direction.
 func BenchmarkFrames(b *testing.B) {
 	for _, megabytes := range []int{1, 10, 100} {
 		b.Run(fmt.Sprintf("estimate=%dMB", megabytes), func(b *testing.B) {
@@ -48,15 +50,37 @@ func BenchmarkFrames(b *testing.B) {
 
 func compareWithTLS(b *testing.B, model func(*Config), burst int, message func(seq uint64) consensus.Message) {
 	size := wire.BulkSize(message(0))
-	bursts := max(1, 100e6/(burst*size))
-	senders := []func(){meshSender(b, model, burst, message), tlsSender(b, burst, size)}
+	for ways := 1; ways <= 2; ways++ {
+		b.Run(fmt.Sprint("ways=", ways), func(b *testing.B) {
+			peers := []*testPeer{newPeer(b, "a", model), newPeer(b, "b", model)}
+			peers[0].discard, peers[1].discard = true, true
+			connect(b, peers...)
+			var mesh, plain []func()
+			for i := range ways {
+				mesh = append(mesh, meshSender(b, peers[i], peers[1-i], burst, message))
+				plain = append(plain, tlsSender(b, burst, size))
+			}
+			alternate(b, burst*size, mesh, plain)
+		})
+	}
+}
+
+// alternate times two groups of concurrent senders. Each call of a sender transfers size bytes.
+func alternate(b *testing.B, size int, mesh, plain []func()) {
+	bursts := max(1, 100e6/size)
 	var took [2]elapsed
 	round := func() {
-		for i, send := range senders {
+		for i, senders := range [][]func(){mesh, plain} {
 			start, before := time.Now(), cpuTime()
-			for range bursts {
-				send()
+			var running sync.WaitGroup
+			for _, send := range senders {
+				running.Go(func() {
+					for range bursts {
+						send()
+					}
+				})
 			}
+			running.Wait()
 			took[i].wall += time.Since(start)
 			took[i].cpu += cpuTime() - before
 		}
@@ -68,8 +92,9 @@ func compareWithTLS(b *testing.B, model func(*Config), burst int, message func(s
 	for b.Loop() {
 		round()
 	}
-	total := float64(b.N) * float64(bursts*burst*size)
+	total := float64(b.N) * float64(len(mesh)*bursts*size)
 	b.ReportMetric(took[1].wall.Seconds()/took[0].wall.Seconds(), "tls-ratio")
+	b.ReportMetric(took[1].cpu.Seconds()/took[0].cpu.Seconds(), "cpu-ratio")
 	for i, name := range []string{"mesh", "tls"} {
 		b.ReportMetric(total/took[i].wall.Seconds()/1e6, name+"-MB/s")
 		b.ReportMetric(float64(took[i].cpu)/total, name+"-cpu-ns/B")
@@ -88,10 +113,7 @@ func cpuTime() time.Duration {
 }
 
 // meshSender returns a function that sends a burst of messages and waits for their acknowledgements.
-func meshSender(b *testing.B, model func(*Config), burst int, message func(seq uint64) consensus.Message) func() {
-	from, to := newPeer(b, "from", model), newPeer(b, "to", model)
-	from.discard, to.discard = true, true
-	connect(b, from, to)
+func meshSender(b *testing.B, from, to *testPeer, burst int, message func(seq uint64) consensus.Message) func() {
 	var seq uint64
 	return func() {
 		for range burst {
