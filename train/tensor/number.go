@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"sync"
 	"unsafe"
 )
 
@@ -56,13 +57,9 @@ func (n Number) Read(dst []float32, memory []byte) {
 			dst[i] = math.Float32frombits(order.Uint32(memory[4*i:]))
 		}
 	case BF16:
-		for i := range dst {
-			dst[i] = fromBF16(order.Uint16(memory[2*i:]))
-		}
+		readBF16(dst, memory)
 	case F16:
-		for i := range dst {
-			dst[i] = fromF16(order.Uint16(memory[2*i:]))
-		}
+		readF16(dst, memory)
 	case F64:
 		for i := range dst {
 			dst[i] = float32(math.Float64frombits(order.Uint64(memory[8*i:])))
@@ -107,6 +104,41 @@ func (n Number) Write(memory []byte, x []float32) {
 		}
 	default:
 		panic(fmt.Sprintf("tensor: numbers of type %s are not written", n))
+	}
+}
+
+func readBF16(dst []float32, memory []byte) {
+	i := 0
+	for ; i+8 <= len(dst); i += 8 {
+		x, m := (*[8]float32)(dst[i:i+8]), (*[16]byte)(memory[2*i:2*i+16])
+		at := func(j int) float32 { return fromBF16(binary.LittleEndian.Uint16(m[2*j:])) }
+		x[0], x[1], x[2], x[3] = at(0), at(1), at(2), at(3)
+		x[4], x[5], x[6], x[7] = at(4), at(5), at(6), at(7)
+	}
+	for ; i < len(dst); i++ {
+		dst[i] = fromBF16(binary.LittleEndian.Uint16(memory[2*i:]))
+	}
+}
+
+// f16Table returns fromF16 of every value.
+var f16Table = sync.OnceValue(func() *[1 << 16]float32 {
+	table := new([1 << 16]float32)
+	for half := range table {
+		table[half] = fromF16(uint16(half))
+	}
+	return table
+})
+
+func readF16(dst []float32, memory []byte) {
+	i, table := 0, f16Table()
+	for ; i+8 <= len(dst); i += 8 {
+		x, m := (*[8]float32)(dst[i:i+8]), (*[16]byte)(memory[2*i:2*i+16])
+		at := func(j int) float32 { return table[binary.LittleEndian.Uint16(m[2*j:])] }
+		x[0], x[1], x[2], x[3] = at(0), at(1), at(2), at(3)
+		x[4], x[5], x[6], x[7] = at(4), at(5), at(6), at(7)
+	}
+	for ; i < len(dst); i++ {
+		dst[i] = table[binary.LittleEndian.Uint16(memory[2*i:])]
 	}
 }
 

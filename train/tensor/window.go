@@ -102,31 +102,63 @@ func (w *Window) Write(buffer []byte, spans []Span, x []float32) {
 	}
 }
 
+// partValues is the number of values that writeChanged compares at a time.
+const partValues = 1024
+
 func (w *Window) writeChanged(s Spec, memory []byte, x []float32) {
-	var old [1024]float32
-	size, variance, counter := s.Type.Size(), s.Policy == Variance, s.Policy == Maximum
-	bf16, f16 := s.Type == BF16, s.Type == F16
-	for part := range slices.Chunk(x, len(old)) {
+	var old, squares [partValues]float32
+	var indices [partValues]uint16
+	size := s.Type.Size()
+	for part := range slices.Chunk(x, partValues) {
 		s.read(old[:len(part)], memory[:len(part)*size])
-		for i, v := range part {
-			if math.Float32bits(v) == math.Float32bits(old[i]) {
-				continue
+		changed := differing(&indices, part, old[:])
+		if s.Policy == Variance {
+			for _, i := range changed {
+				squares[i] = part[i] * part[i]
 			}
-			if variance {
-				v *= v
-			}
-			switch element := memory[i*size:][:size]; {
-			case bf16:
-				binary.LittleEndian.PutUint16(element, ditherBF16(v, uint16(w.random.Uint64())))
-			case f16:
-				binary.LittleEndian.PutUint16(element, ditherF16(v, uint16(w.random.Uint64())))
-			case !counter:
-				s.Type.Write(element, []float32{v})
-			case v > old[i] && v/countScale < math.MaxInt64:
-				I64.Write(element, []float32{v / countScale})
+			part = squares[:len(part)]
+		}
+		if size == 2 {
+			w.writeHalves(s.Type, memory, part, changed)
+		} else {
+			for _, i := range changed {
+				switch v, element := part[i], memory[int(i)*size:][:size]; {
+				case s.Policy != Maximum:
+					s.Type.Write(element, []float32{v})
+				case v > old[i] && v/countScale < math.MaxInt64:
+					I64.Write(element, []float32{v / countScale})
+				}
 			}
 		}
 		memory = memory[len(part)*size:]
+	}
+}
+
+// differing returns the indices at which the bits of x and y differ. It does not branch on them, because an exchange
+// changes an unpredictable half of the values.
+func differing(indices *[partValues]uint16, x, y []float32) []uint16 {
+	var n uint64
+	for i, v := range y[:len(x)] {
+		indices[n%partValues] = uint16(i)
+		n += -uint64(math.Float32bits(v)^math.Float32bits(x[i])) >> 63
+	}
+	return indices[:n]
+}
+
+// writeHalves rounds the values of x at the given indices to BF16 or F16.
+func (w *Window) writeHalves(n Number, memory []byte, x []float32, indices []uint16) {
+	var noise [partValues]uint16
+	for k := range indices {
+		noise[k] = uint16(w.random.Uint64())
+	}
+	if n == BF16 {
+		for k, i := range indices {
+			binary.LittleEndian.PutUint16(memory[2*int(i):2*int(i)+2], ditherBF16(x[i], noise[k]))
+		}
+		return
+	}
+	for k, i := range indices {
+		binary.LittleEndian.PutUint16(memory[2*int(i):2*int(i)+2], ditherF16(x[i], noise[k]))
 	}
 }
 

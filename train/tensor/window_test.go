@@ -2,6 +2,7 @@ package tensor
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -92,14 +93,53 @@ func TestWindowPreservesSmallMoves(t *testing.T) {
 	}
 }
 
+// Write draws one random number for each changed half, in order.
+func TestWindowMatchesScalarRounding(t *testing.T) {
+	t.Parallel()
+	const seed, count = 1, 1<<16 + 7
+	for n, dither := range map[Number]func(float32, uint16) uint16{BF16: ditherBF16, F16: ditherF16} {
+		l := NewLayout([]Spec{{Shape: []int{count}, Type: n}})
+		w, got := NewWindow(l, seed), make([]byte, l.Bytes)
+		for i := range count {
+			binary.LittleEndian.PutUint16(got[2*i:], uint16(i))
+		}
+		want, spans := bytes.Clone(got), w.AppendSpans(nil, 0, count)
+		x, noise, random := w.Read(got, spans), rand.NewPCG(seed, 0), rand.New(rand.NewPCG(seed, 1))
+		for i, v := range x {
+			if math.Float32bits(v) != math.Float32bits(halves[n].wide(uint16(i))) {
+				t.Fatalf("%s %#04x was read as %v", n, i, v)
+			}
+			if random.IntN(4) < i/1024%5 { // from none to all of a part
+				x[i] = math.Float32frombits(math.Float32bits(v) ^ (random.Uint32()>>random.IntN(32) | 1))
+				binary.LittleEndian.PutUint16(want[2*i:], dither(x[i], uint16(noise.Uint64())))
+			}
+		}
+		if w.Write(got, spans, x); !bytes.Equal(got, want) {
+			t.Errorf("seed %d: Write of %s differs", seed, n)
+		}
+	}
+}
+
+// BenchmarkWindow reads a fragment, and writes it with a random half of its values changed, as an exchange does.
 func BenchmarkWindow(b *testing.B) {
 	for _, n := range []Number{F32, BF16, F16} {
-		b.Run(string(n), func(b *testing.B) {
-			l := NewLayout([]Spec{{Shape: []int{1 << 18}, Type: n}})
-			w, buffer, x := NewWindow(l, 1), make([]byte, l.Bytes), slices.Repeat([]float32{0.1}, l.Params)
-			spans := w.AppendSpans(nil, 0, l.Params)
+		l, random := NewLayout([]Spec{{Shape: []int{1 << 18}, Type: n}}), rand.New(rand.NewPCG(1, 0))
+		w, buffer, x := NewWindow(l, 1), make([]byte, l.Bytes), make([]float32, l.Params)
+		for i := range x {
+			x[i] = float32(0.02 * random.NormFloat64())
+		}
+		n.Write(buffer, x)
+		for i, v := range l.Read(buffer, nil) {
+			x[i] = v + float32(random.IntN(2))/1e4
+		}
+		spans := w.AppendSpans(nil, 0, l.Params)
+		b.Run(string(n)+"/read", func(b *testing.B) {
 			for b.Loop() {
 				w.Read(buffer, spans)
+			}
+		})
+		b.Run(string(n)+"/write", func(b *testing.B) {
+			for b.Loop() {
 				w.Write(buffer, spans, x)
 			}
 		})
