@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"math/bits"
 )
 
 // The portable kernels define the results; those in assembly give the same bits.
@@ -16,8 +17,8 @@ type (
 
 const latticeWords = LatticeBytes / 4
 
-// valueAt returns the index of the value in nibble j of word w.
-func valueAt(w, j uint) uint8 { return uint8(w/8*64 + 8*j + w%8) }
+// lane returns the values of word w, which are at multiples of 8. The kernels unroll their loops over these.
+func lane(x *values, w uint) *[57]float32 { return (*[57]float32)(x[w/8*64+w%8:]) }
 
 // roundShift rounds to even when it is added to a magnitude below 2^22: the fraction is shifted out, and the low 22
 // bits of the sum hold the integer in two's complement.
@@ -25,65 +26,84 @@ const roundShift = 3 << 22
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// putHigh stores the checksummed bits of value i. Each 16 values are in the order 0, 8, 1, 9, ..., 7, 15.
-func (l *Lattice) putHigh(i uint8, k uint32) {
-	binary.LittleEndian.PutUint16(l.high[2*uint(i&^15|i&7<<1|i>>3&1):], uint16(k>>4))
+// highLane returns the checksummed bits of word w, which are 4 bytes at each multiple of 32. Each 16 values are in the
+// order 0, 8, 1, 9, ..., 7, 15.
+func (l *Lattice) highLane(w uint) *[100]byte { return (*[100]byte)(l.high[w/8*128+w%8*4:]) }
+
+// putHigh stores the checksummed bits of nibble j in a highLane.
+func putHigh(high *[100]byte, j, k uint32) {
+	binary.LittleEndian.PutUint16(high[j/2*32+j%2*2:], uint16(k>>4))
 }
 
 func (l *Lattice) encodeGeneric(codes *nibbles, x *values, inverse float32) (sum, peak uint32) {
 	for w := range uint(latticeWords) {
-		var word uint32
-		for j := range uint(8) {
-			i := valueAt(w, j)
-			k := math.Float32bits(float32(x[i]*inverse) + roundShift)
-			l.putHigh(i, k)
-			word = word>>4 | k<<28
+		v, high := lane(x, w), l.highLane(w)
+		code := func(j uint32) uint32 {
+			k := math.Float32bits(float32(v[8*j]*inverse) + roundShift)
+			putHigh(high, j, k)
+			return k & 15 << (4 * j)
 		}
-		binary.LittleEndian.PutUint32(codes[4*w:], word)
+		binary.LittleEndian.PutUint32(codes[4*w:], code(0)|code(1)|code(2)|code(3)|code(4)|code(5)|code(6)|code(7))
 	}
 	return crc32.Checksum(l.high[:], castagnoli), peakGeneric(x[:])
 }
 
 func (l *Lattice) diffGeneric(diff, codes *nibbles, y *values, inverse float32) (sum, peak uint32) {
 	for w := range uint(latticeWords) {
-		word := binary.LittleEndian.Uint32(codes[4*w:]) // codes leave at the bottom, differences enter at the top
-		for j := range uint(8) {
-			i := valueAt(w, j)
-			q := float32(y[i] * inverse)
+		v, high, word := lane(y, w), l.highLane(w), binary.LittleEndian.Uint32(codes[4*w:])
+		code := func(j uint32) uint32 {
+			q := float32(v[8*j] * inverse)
 			own := math.Float32bits(q + roundShift)
-			d := uint32(lowNibble(word - own))
-			l.putHigh(i, own+d)
+			d := uint32(lowNibble(word>>(4*j) - own))
+			putHigh(high, j, own+d)
 			if math.Float32bits(float32(math.Float32frombits(own+d)-roundShift)-q)&^sign < math.Float32bits(1) {
 				d = 0
 			}
-			word = word>>4 | d<<28
+			return d & 15 << (4 * j)
 		}
-		binary.LittleEndian.PutUint32(diff[4*w:], word)
+		binary.LittleEndian.PutUint32(diff[4*w:], code(0)|code(1)|code(2)|code(3)|code(4)|code(5)|code(6)|code(7))
 	}
 	return crc32.Checksum(l.high[:], castagnoli), peakGeneric(y[:])
 }
 
-func measureGeneric(diff *nibbles) (largest, squares int32) {
-	for _, b := range diff {
+// byteMeasures holds, for each pair of nibbles, the sum of their squares, and bit 16+m for each magnitude m. The
+// squares of a block add up to at most 2^14.
+var byteMeasures = func() (table [256]uint32) {
+	for b := range table {
 		lo, hi := lowNibble(uint32(b)), lowNibble(uint32(b>>4))
-		largest, squares = max(largest, max(lo, -lo, hi, -hi)), squares+lo*lo+hi*hi
+		table[b] = uint32(lo*lo+hi*hi) | 1<<(16+max(lo, -lo)) | 1<<(16+max(hi, -hi))
 	}
-	return largest, squares
+	return table
+}()
+
+func measureGeneric(diff *nibbles) (largest, squares int32) {
+	var seen, sum uint32
+	for _, b := range diff {
+		seen, sum = seen|byteMeasures[b], sum+byteMeasures[b]
+	}
+	return int32(bits.Len32(seen >> 17)), int32(uint16(sum))
 }
 
 func addGeneric(x *values, diff *nibbles, factor float32) {
+	var moves [16]float32
+	for d := range moves {
+		moves[d] = float32(factor * float32(lowNibble(uint32(d))))
+	}
 	for w := range uint(latticeWords) {
-		word := binary.LittleEndian.Uint32(diff[4*w:])
-		for j := range uint(8) {
-			x[valueAt(w, j)] += float32(factor * float32(lowNibble(word)))
-			word >>= 4
-		}
+		v, word := lane(x, w), binary.LittleEndian.Uint32(diff[4*w:])
+		moved := func(j uint) float32 { return v[8*j] + moves[word>>(4*j)&15] }
+		v[0], v[8], v[16], v[24] = moved(0), moved(1), moved(2), moved(3)
+		v[32], v[40], v[48], v[56] = moved(4), moved(5), moved(6), moved(7)
 	}
 }
 
 func peakGeneric(x []float32) (peak uint32) {
+	abs := func(v float32) uint32 { return math.Float32bits(v) &^ sign }
+	for ; len(x) > 8; x = x[8:] {
+		peak = max(peak, max(abs(x[0]), abs(x[1]), abs(x[2]), abs(x[3])), max(abs(x[4]), abs(x[5]), abs(x[6]), abs(x[7])))
+	}
 	for _, v := range x {
-		peak = max(peak, math.Float32bits(v)&^sign)
+		peak = max(peak, abs(v))
 	}
 	return peak
 }

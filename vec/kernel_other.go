@@ -2,6 +2,8 @@
 
 package vec
 
+const hasAVX2 = false
+
 func (l *Lattice) encode(codes *nibbles, x *values, inverse float32) (sum, peak uint32) {
 	return l.encodeGeneric(codes, x, inverse)
 }

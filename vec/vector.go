@@ -53,6 +53,9 @@ func square(x, y float32) float64 {
 
 // Finite tells whether x holds neither a NaN nor an infinity.
 func Finite(x []float32) bool {
+	if hasAVX2 {
+		return Peak(x) <= math.MaxFloat32
+	}
 	// The assembly of gonum is several times faster than a loop. What is not finite spoils every sum.
 	v := blas32.Vector{N: len(x), Data: x, Inc: 1}
 	if sum := blas32.Dot(v, v); sum-sum == 0 {
