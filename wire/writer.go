@@ -35,14 +35,15 @@ func (w *Writer) Write(p Packet) (int, error) {
 			w.buffer = append(w.buffer, chunk...)
 			chunk = w.buffer
 		}
-		if sum = crc32.Update(sum, castagnoli, chunk); last {
-			w.buffer = binary.LittleEndian.AppendUint32(w.buffer, sum)
+		if last {
+			w.buffer = binary.LittleEndian.AppendUint32(w.buffer, crc32.Update(sum, castagnoli, chunk))
 			chunk = w.buffer
 		}
 		n, err := w.out.Write(chunk)
 		if written += n; err != nil || last {
 			return written, err
 		}
+		sum = crc32.Update(sum, castagnoli, chunk) // after the write, which has loaded the chunk into the cache
 		w.buffer = w.buffer[:0]
 	}
 }
