@@ -82,6 +82,10 @@ func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) 
 	m.undelivered(to, newOutgoing(message, replace), LinkDown)
 }
 
+// Recycle lets the mesh overwrite the Data of a received fragment with a later one, which saves an allocation. It is
+// optional. Call it at most once per message, after the last use of the data.
+func (m *Mesh) Recycle(data []byte) { m.host.Buffers.Put(data) }
+
 // Expel bans a neighbour and ends its link. Use it for messages that are well-formed but harmful, which the mesh
 // cannot detect itself.
 func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {

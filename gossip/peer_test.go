@@ -78,7 +78,10 @@ func openPeer(t testing.TB, c Config) *testPeer {
 func (p *testPeer) record() {
 	defer close(p.ended)
 	for event := range p.mesh.Events() {
-		if _, ok := event.(Inbound); ok && p.discard {
+		if in, ok := event.(Inbound); ok && p.discard {
+			if f, ok := in.Message.(consensus.Fragment); ok {
+				p.mesh.Recycle(f.Data) // as an agent does
+			}
 			continue
 		}
 		if wanted, ok := event.(Wanted); ok {

@@ -28,6 +28,9 @@ func (l *loop) onOutcome(o worker.Outcome) {
 	case o.Lost:
 		l.onParametersLost()
 	default:
+		for _, t := range o.Tasks {
+			l.mesh.Recycle(t.Data)
+		}
 		l.stepAfter(o.Accessed, consensus.Duration(o.Took))
 	}
 }

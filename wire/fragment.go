@@ -85,7 +85,7 @@ func (r *Reader) fragment(length int) (Packet, error) {
 	if d.err != nil {
 		err = r.skip(rest)
 	} else if rest > 0 {
-		m.Data, err = r.extend(make([]byte, 0, rest), rest)
+		m.Data, err = r.extend(r.free.get(rest), rest)
 	}
 	if err == nil {
 		err = r.checksum()

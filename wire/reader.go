@@ -16,6 +16,7 @@ import (
 type Reader struct {
 	in     io.Reader
 	format Format
+	free   Buffers
 	buffer []byte
 	values []float32 // of the last range
 	sum    uint32    // of the packet so far

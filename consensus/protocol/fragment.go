@@ -67,7 +67,7 @@ type Access struct {
 type Task struct {
 	Op    Op
 	Index int
-	Data  []byte
+	Data  []byte  // of a received message; the driver may reuse it once the task has run
 	Share float32 // fraction of the difference by which the fragment moves
 	Gain  float32 // OpAnswer: as in Fragment
 	Class int     // OpEncode: below ScaleClasses; neighbours of one class are about equally far away

@@ -56,6 +56,7 @@ type Host struct {
 	host.Host
 	*Group
 	Format         wire.Format
+	Buffers        wire.Buffers
 	Timing         Timing
 	Log            *zap.Logger
 	Sent, Received Traffic
@@ -81,7 +82,7 @@ func NewHost(c Config) (*Host, error) {
 		return nil, errors.Join(err, h.Close())
 	}
 	return &Host{
-		Host: h, Group: newGroup(), Format: c.Format, Timing: c.Timing, Log: c.Log,
+		Host: h, Group: newGroup(), Format: c.Format, Buffers: wire.NewBuffers(), Timing: c.Timing, Log: c.Log,
 		upload: newBandwidth(c.Upload), download: newBandwidth(c.Download),
 	}, nil
 }

@@ -33,6 +33,7 @@ func (h *Host) Wrap(raw network.Stream) *Stream {
 	s := &Stream{Raw: raw, host: h, activity: NewActivity()}
 	s.idleTimeout, s.writeTimeout = h.Timing.Handshake, h.Timing.Handshake
 	s.reader = wire.NewReader((*deadlineReader)(s), h.Format)
+	s.reader.Reuse(h.Buffers)
 	s.writer = wire.NewWriter((*deadlineWriter)(s), h.Format)
 	return s
 }

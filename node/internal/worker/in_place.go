@@ -38,6 +38,7 @@ var (
 // Outcome is the result of Access or Dismiss.
 type Outcome struct {
 	consensus.Accessed
+	Tasks    []protocol.Task // of the Access; nothing uses their data any more
 	Took     time.Duration
 	Lost     bool         // the tasks did not run, because the parameters are gone
 	Attached bool         // a trainer has attached after Dismiss
@@ -224,7 +225,7 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 	if err != nil {
 		p.detach(err)
 	}
-	return Outcome{Accessed: done, Took: time.Since(began), Lost: err != nil}
+	return Outcome{Accessed: done, Tasks: a.Tasks, Took: time.Since(began), Lost: err != nil}
 }
 
 // dismiss saves the state of a trainer in its last turn, and releases it.
