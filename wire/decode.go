@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"math"
 	"time"
 
@@ -13,7 +14,14 @@ import (
 // Decode decodes exactly one packet, as published on the control topic.
 func (f Format) Decode(b []byte) (Packet, error) {
 	r := NewReader(bytes.NewReader(b), f)
-	p, n, err := r.Next()
+	k, version, length, err := r.header()
+	if err != nil {
+		return nil, err
+	}
+	if length > len(b) { // a few bytes must not allocate a model
+		return nil, fmt.Errorf("read packet: %w", io.ErrUnexpectedEOF)
+	}
+	p, n, err := r.packet(k, version, length)
 	if err == nil && n != len(b) {
 		return nil, refused(Size, "%d bytes follow the packet", len(b)-n)
 	}

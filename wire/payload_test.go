@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // estimates are the four shapes of a payload in a model of n parameters; the frame is as long as it may
@@ -75,6 +76,25 @@ func TestPayloadsInChunks(t *testing.T) {
 	}
 }
 
+// Member records and topic messages are decoded before their kind is checked.
+func TestDecodeAllocatesNoMissingPayload(t *testing.T) {
+	const params = 1 << 20
+	for f, m := range map[Format]consensus.Message{
+		{Params: params}: ramp(params),
+		{Params: 1e9, Fragments: true}: consensus.Fragment{
+			Kind: protocol.FragmentPart, Phase: protocol.PhaseTraining, Data: make([]byte, params),
+		},
+	} {
+		head, err := f.appendHead(nil, Frame{Message: m})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n, err := decodeCounting(f, head); !errors.Is(err, io.ErrUnexpectedEOF) || n > chunkSize {
+			t.Errorf("%d bytes of a %T allocated %d, error %v", len(head), m, n, err)
+		}
+	}
+}
+
 // TestClaimsOfAnEstimateAllocateNothing sends the fields of an estimate with the largest frame and an
 // extra vector, and the start of the frame: the reader holds what arrived, not what was claimed.
 func TestClaimsOfAnEstimateAllocateNothing(t *testing.T) {
@@ -90,7 +110,7 @@ func TestClaimsOfAnEstimateAllocateNothing(t *testing.T) {
 	encoded = append(encoded, make([]byte, 3*chunkSize)...)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err = f.Decode(encoded)
+	_, _, err = NewReader(bytes.NewReader(encoded), f).Next()
 	runtime.ReadMemStats(&after)
 	if !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("error %v", err)

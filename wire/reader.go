@@ -35,6 +35,11 @@ func (r *Reader) Next() (Packet, int, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	return r.packet(k, version, length)
+}
+
+// packet reads what follows a valid header.
+func (r *Reader) packet(k kind, version uint8, length int) (Packet, int, error) {
 	size := headerSize + length + checksumSize
 	if k == kindEstimate {
 		p, err := r.estimate(length)

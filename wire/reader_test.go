@@ -73,7 +73,7 @@ func TestEveryTruncationFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		for n := range encoded {
-			_, err := f.Decode(encoded[:n])
+			_, _, err := NewReader(bytes.NewReader(encoded[:n]), f).Next()
 			want := io.ErrUnexpectedEOF
 			if n == 0 {
 				want = io.EOF
@@ -238,7 +238,7 @@ func TestClaimsAllocateNothing(t *testing.T) {
 		header = binary.LittleEndian.AppendUint64(header, f.limit(k))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := f.Decode(header)
+		_, _, err := NewReader(bytes.NewReader(header), f).Next()
 		runtime.ReadMemStats(&after)
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("kind %d: error %v", k, err)
