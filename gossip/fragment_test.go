@@ -2,12 +2,15 @@ package gossip
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"reflect"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -220,6 +223,56 @@ func TestOnlyUnrequestedFragmentsAreLimited(t *testing.T) {
 	})
 }
 
+// blockEvents stops a peer's reader of Events until resume is called.
+func blockEvents(t *testing.T, p *testPeer) (resume func()) {
+	ctx, resume := context.WithCancel(t.Context())
+	p.mesh.queue.put(Wanted{Answer: func([]consensus.Snapshot) { <-ctx.Done() }})
+	p.mesh.queue.put(Heard{}) // occupies dispatch
+	return resume
+}
+
+// A neighbour is not silent while its heartbeats wait behind messages that this peer has no room for.
+func TestBackPressureKeepsTheLink(t *testing.T) {
+	inStar(t, 2, 0, func(t *testing.T, a *testPeer, others []*testPeer) {
+		b, deadAfter := others[0], DefaultTiming().DeadAfter
+		resume := blockEvents(t, b)
+		for range maxQueuedMessages + 1 {
+			a.mesh.Send(b.id(), requestFor(protocol.FragmentPart), false)
+		}
+		time.Sleep(3 * deadAfter)
+		resume()
+		if time.Sleep(deadAfter + DefaultTiming().Heartbeat/2); saw[Down](b) {
+			t.Fatalf("%+v", next[Down](t, b))
+		}
+		if b.mesh.link(a.key.id).current().activity.Idle() == 0 {
+			t.Error("the idle time is still paused")
+		}
+	})
+}
+
+// An ended session drops the message that waits for room. Otherwise each reconnection would hold one more.
+func TestEndedSessionStopsWaiting(t *testing.T) {
+	for size, room := range map[int]int{1: maxQueuedBulk, maxQueuedBytes: 1} {
+		inStar(t, 2, 0, func(t *testing.T, a *testPeer, others []*testPeer) {
+			defer blockEvents(t, a)()
+			s := a.mesh.link(others[0].key.id).current()
+			var returned atomic.Int64
+			for range room + 1 {
+				go func() {
+					s.deliver(Inbound{From: s.link.peer, Bytes: size}, true)
+					returned.Add(1)
+				}()
+			}
+			synctest.Wait()
+			queued := returned.Load()
+			s.link.end(s, DownLost, "")
+			if synctest.Wait(); queued != int64(room) || returned.Load() != queued+1 {
+				t.Errorf("%d bytes: %d of %d calls returned before the end, %d after", size, queued, room+1, returned.Load())
+			}
+		})
+	}
+}
+
 // While nobody reads the events, all neighbours together get only maxQueuedBytes acknowledged.
 func TestQueuedBytesAreBounded(t *testing.T) {
 	t.Parallel()
@@ -230,14 +283,7 @@ func TestQueuedBytesAreBounded(t *testing.T) {
 		peers = append(peers, newPeer(t, fmt.Sprint("peer", i), fragmented))
 	}
 	connect(t, peers...)
-	resume := make(chan struct{})
-	hub.mesh.queue.put(Wanted{Answer: func([]consensus.Snapshot) {
-		select {
-		case <-resume:
-		case <-t.Context().Done():
-		}
-	}})
-	hub.mesh.queue.put(Heard{}) // occupies dispatch
+	resume := blockEvents(t, hub)
 	for _, p := range peers[1:] {
 		for seq := range uint64(each) {
 			p.mesh.Send(hub.id(), testFragment(protocol.FragmentPart, seq+1, data), false)
@@ -249,7 +295,7 @@ func TestQueuedBytesAreBounded(t *testing.T) {
 	if n := read(); n != senders+1 {
 		t.Errorf("%d messages are in memory", n)
 	}
-	close(resume)
+	resume()
 	for range senders * each {
 		next[Inbound](t, hub)
 	}

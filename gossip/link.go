@@ -162,7 +162,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 		return
 	}
 	l.session = nil
-	close(s.done)
+	s.cancel()
 	for _, stream := range s.streams {
 		if stream != nil {
 			go stream.Reset()

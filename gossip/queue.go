@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"slices"
 	"sync"
 
@@ -63,12 +64,17 @@ func newEventQueue() *eventQueue {
 	return q
 }
 
-// reserve blocks until it can take a slot. It returns false if the queue is closed.
-func (q *eventQueue) reserve(slot quota) bool {
+// reserve blocks until it can take a slot. It returns false if the queue is closed or ctx ends first.
+func (q *eventQueue) reserve(ctx context.Context, slot quota) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.used[slot] >= slot.limit() && !q.closed {
+		if ctx.Err() != nil {
+			return false
+		}
+		stop := context.AfterFunc(ctx, func() { q.release(quota{}) }) // only wakes the waiters
 		q.changed.Wait()
+		stop()
 	}
 	q.used[slot]++
 	return !q.closed

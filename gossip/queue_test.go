@@ -36,14 +36,14 @@ func TestQueueQuotaIsPerNeighbour(t *testing.T) {
 	q := newEventQueue()
 	full := quota{peer: "p", bulk: true}
 	for range maxQueuedBulk {
-		q.reserve(full)
+		q.reserve(t.Context(), full)
 		q.putReserved(Delivered{}, full)
 	}
-	if !q.reserve(quota{peer: "p"}) || !q.reserve(quota{peer: "q", bulk: true}) {
+	if !q.reserve(t.Context(), quota{peer: "p"}) || !q.reserve(t.Context(), quota{peer: "q", bulk: true}) {
 		t.Error("closed")
 	}
 	passed := make(chan bool)
-	go func() { passed <- q.reserve(full) }()
+	go func() { passed <- q.reserve(t.Context(), full) }()
 	select {
 	case <-passed:
 		t.Fatal("reserve exceeded the quota")
@@ -53,7 +53,7 @@ func TestQueueQuotaIsPerNeighbour(t *testing.T) {
 	if !<-passed {
 		t.Error("closed")
 	}
-	go func() { passed <- q.reserve(full) }()
+	go func() { passed <- q.reserve(t.Context(), full) }()
 	q.close()
 	if <-passed {
 		t.Error("a closed queue granted a slot")

@@ -144,11 +144,18 @@ func (in *bulkReader) refuse(bad *wire.Error) error {
 // deliver queues a message for the reader of Events, blocking while the queue has no room for it.
 func (s *session) deliver(event Inbound, bulk bool) {
 	slot := quota{peer: event.From, bulk: bulk}
-	if !s.awaitUp() || !s.link.mesh.queue.reserve(slot) {
+	if !s.awaitUp() {
+		return
+	}
+	if !bulk { // the neighbour's heartbeats are behind this message
+		s.activity.Pause()
+		defer s.activity.Resume()
+	}
+	if !s.link.mesh.queue.reserve(s.ctx, slot) {
 		return
 	}
 	queue, weight := s.link.mesh.queue, slot.weight(event)
-	if bulk && queue.bytes.Acquire(s.link.ctx, weight) != nil {
+	if bulk && queue.bytes.Acquire(s.ctx, weight) != nil {
 		queue.release(slot)
 		return
 	}

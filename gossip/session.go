@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -29,8 +30,11 @@ type session struct {
 	outbox   *outbox
 	requests requests
 
-	up, done chan struct{}
-	streams  [2]*transport.Stream // by direction; guarded by link.mu
+	ctx     context.Context // cancelled when the session ends
+	cancel  context.CancelFunc
+	done    <-chan struct{} // of ctx
+	up      chan struct{}
+	streams [2]*transport.Stream // by direction; guarded by link.mu
 
 	activity *transport.Activity // of both streams
 	rtt      atomic.Int64
@@ -43,8 +47,9 @@ type session struct {
 const maxQueuedReplies = 16
 
 func newSession(l *link, remote identity.Record) *session {
+	ctx, cancel := context.WithCancel(context.Background())
 	return &session{
-		link: l, remote: remote, outbox: newOutbox(), up: make(chan struct{}), done: make(chan struct{}),
+		link: l, remote: remote, outbox: newOutbox(), up: make(chan struct{}), ctx: ctx, cancel: cancel, done: ctx.Done(),
 		replies: make(chan wire.Packet, maxQueuedReplies), activity: transport.NewActivity(),
 	}
 }

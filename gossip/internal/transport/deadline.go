@@ -19,7 +19,7 @@ type deadlineReader Stream
 func (s *deadlineReader) Read(b []byte) (int, error) {
 	b = b[:s.down.next(len(b))]
 	for {
-		lastRead := s.activity.lastRead.Load()
+		lastRead := s.activity.last()
 		// Setting a deadline resets a timer, so do it only once per quarter of the timeout.
 		if until := lastRead + int64(s.idleTimeout); until > s.readUntil+int64(s.idleTimeout)/4 || s.readUntil == 0 {
 			s.readUntil = until
@@ -34,7 +34,7 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 		}
 		// A connection that has timed out also returns a timeout error, before the deadline. Retrying would spin.
 		now, slack := Clock(), int64(timerSlack)
-		if !IsTimeout(err) || now < s.readUntil-slack || now-s.activity.lastRead.Load() >= int64(s.idleTimeout)-slack {
+		if !IsTimeout(err) || now < s.readUntil-slack || now-s.activity.last() >= int64(s.idleTimeout)-slack {
 			return n, err
 		}
 		s.readUntil = 0 // data arrived since the deadline was set, possibly on another stream

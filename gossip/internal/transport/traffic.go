@@ -34,6 +34,7 @@ func HasParams(packet wire.Packet) bool {
 type Activity struct {
 	Sent, Received atomic.Int64
 	lastRead       atomic.Int64 // a Clock value
+	paused         atomic.Bool
 }
 
 // NewActivity returns an Activity whose idle time starts now.
@@ -44,7 +45,24 @@ func NewActivity() *Activity {
 }
 
 // Idle returns the time since the last byte arrived.
-func (a *Activity) Idle() time.Duration { return time.Duration(Clock() - a.lastRead.Load()) }
+func (a *Activity) Idle() time.Duration { return time.Duration(Clock() - a.last()) }
+
+// Pause holds the idle time at 0 until Resume. Use it while heartbeats may be waiting unread.
+func (a *Activity) Pause() { a.paused.Store(true) }
+
+// Resume restarts the idle time.
+func (a *Activity) Resume() {
+	a.lastRead.Store(Clock())
+	a.paused.Store(false)
+}
+
+// last returns the Clock value at which the idle time started.
+func (a *Activity) last() int64 {
+	if a.paused.Load() {
+		return Clock()
+	}
+	return a.lastRead.Load()
+}
 
 // bandwidth is a rate limit shared by several streams. Each reserves one whole chunk at a time, in FIFO order, so
 // busy streams get equal shares whatever the size of their packets.
