@@ -41,6 +41,9 @@ type Config struct {
 	// Split calls run on ranges that cover [0, n), possibly in parallel, and waits for them. It does not affect the
 	// result of a mix and may be nil.
 	Split func(n int, run func(lo, hi int))
+	// SerialCodec saves memory under a codec: a link has one frame in flight, and keeps no older bases. It suits models
+	// that take longer to send than a round trip. Neighbours need not agree on it.
+	SerialCodec bool
 }
 
 // Pool describes pooled data: the number of samples, and how many of them a local step uses.
@@ -64,7 +67,7 @@ func (c Config) membership() Rewired {
 func (c Config) engine() engine.Config {
 	return engine.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool,
-		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split,
+		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split, SerialCodec: c.SerialCodec,
 	}
 }
 

@@ -147,7 +147,7 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 		Slow: rewired.Slow, Params: n.model.Initial,
 		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
 		Pool: n.pool(),
-		Join: n.joining,
+		Join: n.joining, SerialCodec: n.model.Large(),
 	}
 	if n.machine != nil {
 		c.Params = n.machine.Params()

@@ -19,11 +19,14 @@ type Coder struct {
 	self    protocol.Peer
 	size    int  // parameters in an estimate
 	replace bool // a newer estimate may replace a queued one
+	serial  bool // see Serialise
+	lastID  uint64
 
 	// The frame encoded last is reused for links with the same base.
 	cached struct {
-		base, result *version
-		frame        []byte
+		base   uint64 // an ID, so that the base can be freed
+		result *version
+		frame  []byte
 	}
 }
 
@@ -37,11 +40,13 @@ type Link struct {
 
 	received  []*version // the neighbour's versions that a frame may use as its base
 	undecoded uint64     // sequence number of the neighbour's last estimate, if decoding it failed
+	pipelined bool       // the neighbour has used a base older than its last estimate
 }
 
 // version is an estimate as the receiver decodes it.
 type version struct {
 	seq      uint64
+	id       uint64 // see Coder.identify
 	decoded  []float32
 	exact    []float32 // at the sender, the estimate before encoding; nil if it was sent in full
 	core     []uint32  // codec slim: indices that both ends know
@@ -61,8 +66,16 @@ func New(c vec.Codec, self protocol.Peer, size int, replace bool) *Coder {
 	return &Coder{codec: c, self: self, size: size, replace: replace}
 }
 
+// Serialise makes each link hold one version per direction. The sender encodes an estimate only once the previous
+// one has arrived, so neither end needs an older base. This costs a round trip per frame, and a full estimate after a
+// loss. It has no effect without replace, because then no estimate may be skipped.
+func (c *Coder) Serialise() { c.serial = c.replace }
+
 // Congested reports whether the link must resolve a version in flight before it takes another.
 func (c *Coder) Congested(l *Link) bool {
+	if c.serial {
+		return len(l.inFlight) > 0
+	}
 	// A second full estimate could replace the first in the queue while a frame already uses the first as its base.
 	awaitsBase := c.replace && l.base == nil && len(l.inFlight) > 0 && c.needsBase()
 	return awaitsBase || len(l.inFlight) >= maxInFlight
@@ -85,24 +98,53 @@ func (c *Coder) Encode(l *Link, e protocol.Estimate, full bool) protocol.Estimat
 	if full {
 		base = nil
 	}
-	if v := c.cached.result; v == nil || c.cached.base != base || v.fragment != l.fragment || v.seq != e.Seq {
-		c.cached.frame, c.cached.result = c.encodeFrame(e, base, l.fragment)
-		c.cached.base, c.cached.result.fragment = base, l.fragment
+	if c.serial {
+		l.base = nil
 	}
+	frame, v := c.frameFor(e, base, l.fragment)
 	if !c.replace { // otherwise Resolve advances, so that replacement cannot drop the same fragment every time
 		l.fragment++
 	}
 	l.forget(e.Seq)
-	l.inFlight = append(l.inFlight, c.cached.result)
-	if c.cached.frame == nil {
-		l.lastFull = e.Seq
+	l.inFlight = append(l.inFlight, v)
+	if frame == nil {
+		l.lastFull, e.Params = e.Seq, v.decoded
 		return e
 	}
-	e.Params, e.Frame = nil, c.cached.frame
+	e.Params, e.Frame = nil, frame
 	if c.needsBase() {
 		e.Base = base.seq
 	}
 	return e
+}
+
+// frameFor is encodeFrame with a cache. A serial int8 link without a base starts from what another link has decoded.
+// The two then share their frames and bases for as long as they carry the same estimates.
+func (c *Coder) frameFor(e protocol.Estimate, base *version, fragment int) ([]byte, *version) {
+	id := c.identify(base)
+	if v := c.cached.result; v != nil && v.seq == e.Seq && v.fragment == fragment {
+		if c.cached.base == id {
+			return c.cached.frame, v
+		}
+		if c.serial && base == nil && (c.codec.Kind == vec.Int8 || c.codec.Kind == vec.Auto) {
+			return nil, v
+		}
+	}
+	c.cached.frame, c.cached.result = c.encodeFrame(e, base, fragment)
+	c.cached.base, c.cached.result.fragment = id, fragment
+	return c.cached.frame, c.cached.result
+}
+
+// identify returns a number that is unique to a base, or 0 if frames do not depend on one.
+func (c *Coder) identify(base *version) uint64 {
+	if base == nil || !c.needsBase() {
+		return 0
+	}
+	if base.id == 0 {
+		c.lastID++
+		base.id = c.lastID
+	}
+	return base.id
 }
 
 // Resolve records that estimate seq has arrived, which makes it the base, or that it never will.
@@ -131,6 +173,9 @@ func (c *Coder) Decode(l *Link, from protocol.Peer, e *protocol.Estimate) (reaso
 		return reason, resync || reason == protocol.ReasonNoBase
 	}
 	l.undecoded = 0
+	if c.serial && !l.pipelined {
+		l.received = nil
+	}
 	l.remember(v, e.Base)
 	e.Params, e.Frame, e.Base, e.Answer = v.decoded, nil, 0, 0
 	return "", resync
@@ -148,6 +193,7 @@ func (c *Coder) decodeVersion(l *Link, from protocol.Peer, e protocol.Estimate) 
 	if c.needsBase() {
 		i := index(l.received, e.Base)
 		if i < 0 {
+			l.pipelined = l.pipelined || len(l.received) > 0 && e.Base < l.received[0].seq
 			return nil, protocol.ReasonNoBase
 		}
 		base = l.received[i]
@@ -162,14 +208,39 @@ func (c *Coder) decodeVersion(l *Link, from protocol.Peer, e protocol.Estimate) 
 // Compensate returns the neighbour's parameters shifted by the encoding error of the last frame sent to it. A mix
 // then compares the decoded estimates of both ends, so compression does not move their mean.
 func (l *Link) Compensate(params []float32) []float32 {
+	r := l.Residual()
+	if r.exact == nil {
+		return params
+	}
+	return r.Add(make([]float32, len(params)), params, vec.Range{Hi: len(params)})
+}
+
+// Residual is the encoding error of a frame. The zero value is no error.
+type Residual struct{ decoded, exact []float32 }
+
+// Residual returns the error that Compensate adds.
+func (l *Link) Residual() Residual {
 	v := l.base
 	if len(l.inFlight) > 0 {
 		v = l.inFlight[len(l.inFlight)-1]
 	}
-	if v == nil || v.exact == nil {
+	if v == nil {
+		return Residual{}
+	}
+	return Residual{v.decoded, v.exact}
+}
+
+// Add returns a range of params plus the error. The result is in scratch, or in params if there is no error.
+func (r Residual) Add(scratch, params []float32, part vec.Range) []float32 {
+	params = params[part.Lo:part.Hi]
+	if r.exact == nil {
 		return params
 	}
-	return vec.MoveBy(params, 1, v.decoded, v.exact)
+	sum, exact, decoded := scratch[:len(params)], r.exact[part.Lo:part.Hi], r.decoded[part.Lo:part.Hi]
+	for i, v := range params {
+		sum[i] = v + (exact[i] - decoded[i])
+	}
+	return sum
 }
 
 // remember adds a received version and drops those that no later frame can use as its base.

@@ -34,7 +34,7 @@ func (c *Coder) encodeFrame(e protocol.Estimate, base *version, fragment int) ([
 	var frame []byte
 	switch c.codec.Kind {
 	case vec.BF16:
-		frame = vec.AppendBF16(nil, x)
+		frame = vec.AppendBF16(make([]byte, 0, 2*len(x)), x)
 	case vec.TopK:
 		chosen := vec.Largest(x, base.decoded, c.count(c.codec.Keep))
 		frame = vec.AppendAt(vec.AppendIndices(nil, chosen), x, base.decoded, chosen)
@@ -43,7 +43,8 @@ func (c *Coder) encodeFrame(e protocol.Estimate, base *version, fragment int) ([
 	case vec.Fragment:
 		frame = vec.AppendPart(binary.AppendUvarint(nil, uint64(fragment)), x, c.fragmentRange(fragment, len(x)))
 	default:
-		frame = vec.AppendInt8(nil, x, base.decoded, c.codec.Block)
+		frame = make([]byte, 0, len(x)+4*(len(x)/c.codec.Block+1))
+		frame = vec.AppendInt8(frame, x, base.decoded, c.codec.Block)
 	}
 	v, err := c.decodeFrame(c.self, e.Seq, frame, base)
 	if err != nil { // the values overflow the encoding

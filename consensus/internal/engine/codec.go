@@ -18,6 +18,9 @@ const maxDenseShare = 0.25
 func (c *codecLink) coder(m *Machine) *codec.Coder {
 	if c.lazy == nil {
 		c.lazy = codec.New(m.policy.Codec, m.Self(), len(m.Params()), m.policy.Replace)
+		if m.config.SerialCodec {
+			c.lazy.Serialise()
+		}
 	}
 	return c.lazy
 }

@@ -67,6 +67,8 @@ type Config struct {
 	SaveEvery  protocol.Duration
 	MaxAhead   int
 	Split      func(n int, run func(lo, hi int))
+
+	SerialCodec bool
 }
 
 func build(c Config, p Policy) *Machine {
@@ -209,6 +211,7 @@ func (m *Machine) ignore(from protocol.Peer, reason string) {
 func (m *Machine) releaseVectors() {
 	clear(m.effects)
 	clear(m.mix.Inputs)
+	clear(m.mix.residuals)
 	m.mix.Base = nil
 	if m.startup.stage == synced { // only an unverified peer falls back on the initial parameters
 		m.config.Params = nil

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/codec"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
@@ -19,7 +20,8 @@ type Mix struct {
 	Missing []protocol.Peer
 
 	machine   *Machine
-	distances []float64 // from the base to each input
+	distances []float64        // from the base to each input
+	residuals []codec.Residual // yet to be added to Inputs, if any; see residual.go
 }
 
 // Metropolis returns the weight of an edge from the degrees of its ends. Both ends compute the same bits.
@@ -33,7 +35,8 @@ func (x *Mix) Add(n *Neighbour, e *protocol.Estimate, arrived protocol.Time, wei
 		Peer: n.Name, Round: e.Round, Seq: e.Seq, Weight: w,
 		Age: m.now.Sub(arrived), Staleness: int64(m.Round()) - int64(e.Round), Fresh: e.Seq > n.Used,
 	})
-	x.Weights, x.Inputs = append(x.Weights, w), append(x.Inputs, n.Compensate(e.Params))
+	x.Weights = append(x.Weights, w)
+	x.addInput(n, e.Params)
 	n.Used = max(n.Used, e.Seq)
 }
 
@@ -78,6 +81,7 @@ func (m *Machine) MixMidBlock() { m.runMix(true) }
 func (m *Machine) runMix(midBlock bool) {
 	x := &m.mix
 	x.Base, x.Weights, x.Inputs, x.Used, x.Missing = nil, x.Weights[:0], x.Inputs[:0], x.Used[:0], x.Missing[:0]
+	x.residuals = x.residuals[:0]
 	m.policy.Mix.Gather(m, x)
 	if m.policy.Robust != "" {
 		m.policy.Robust.reweigh(x, m.policy.Attackers)
@@ -95,7 +99,7 @@ func (m *Machine) runMix(midBlock bool) {
 		if m.policy.Robust == Trim {
 			result = m.trim(x.base(), x.Weights, x.Inputs, m.policy.Attackers)
 		} else {
-			result = m.Blend(x.base(), x.Weights, x.Inputs)
+			result = x.blend()
 		}
 		if x.Base != nil {
 			result = vec.MoveBy(m.Params(), 1, x.Base, result)
@@ -109,8 +113,8 @@ func (m *Machine) runMix(midBlock bool) {
 func (x *Mix) measureDistances() float64 {
 	sum := 0.0
 	x.distances = x.distances[:0]
-	for _, input := range x.Inputs {
-		squared := squaredDistance(x.base(), input)
+	for i := range x.Inputs {
+		squared := x.squaredDistance(i)
 		sum += squared
 		x.distances = append(x.distances, math.Sqrt(squared))
 	}

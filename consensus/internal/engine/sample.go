@@ -37,9 +37,14 @@ func sampleWithin(x []float32, limit float32) bool {
 }
 
 func squaredDistance(a, b []float32) float64 {
+	return squaredDistanceTo(a, func(lo, hi int) []float32 { return b[lo:hi] })
+}
+
+// squaredDistanceTo is squaredDistance for a vector whose ranges are computed on demand.
+func squaredDistanceTo(a []float32, b func(lo, hi int) []float32) float64 {
 	sum := 0.0
 	for lo, hi := range sample(len(a)) {
-		d := vec.Distance(a[lo:hi], b[lo:hi])
+		d := vec.Distance(a[lo:hi], b(lo, hi))
 		sum += float64(d * d)
 	}
 	return float64(sum * max(1, float64(len(a))/sampleSize))

@@ -40,7 +40,7 @@ func (m *Machine) updateSuspects() (suspects []protocol.Peer) {
 			n.outliers = 0
 		default:
 			n.outliers++
-			if n.outliers >= outlierLimit || distance > opposed*max(own, norm(m.mix.Inputs[i])) {
+			if n.outliers >= outlierLimit || distance > opposed*max(own, norm(m.mix.input(i))) {
 				suspects = append(suspects, n.Name)
 			}
 		}
