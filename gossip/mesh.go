@@ -32,6 +32,7 @@ type Mesh struct {
 
 	// Shared by all links.
 	sendRate                 peakRate
+	intakeSlots              chan struct{}
 	staleSent, staleReceived atomic.Int64
 
 	mu    sync.Mutex
@@ -50,7 +51,7 @@ func Open(c Config) (*Mesh, error) {
 	}
 	m := &Mesh{
 		config: c, queue: newEventQueue(), events: make(chan Event), leaving: make(chan struct{}),
-		links: map[peer.ID]*link{},
+		links: map[peer.ID]*link{}, intakeSlots: make(chan struct{}, maxIntake),
 	}
 	gater := admission.NewGater(c.Key.id, c.Members, transport.Timing(c.Timing), m.onDuplicate)
 	var err error

@@ -20,7 +20,10 @@ func (s *session) readControl(stream *transport.Stream) {
 
 // readBulk reads the stream that the neighbour opened.
 func (s *session) readBulk(stream *transport.Stream) {
-	in := bulkReader{session: s}
+	mesh := s.link.mesh
+	in := bulkReader{session: s, intake: intake{slots: mesh.intakeSlots, done: s.done, stall: mesh.host.Timing.Stall}}
+	defer in.intake.release()
+	stream.BeforeEstimate(in.intake.acquire)
 	s.readLoop(stream, in.handle, in.refuse)
 }
 
@@ -100,6 +103,7 @@ func (s *session) penalise(bad *wire.Error) error {
 // bulkReader checks and acknowledges the bulk messages of one stream.
 type bulkReader struct {
 	session *session
+	intake  intake
 	last    uint64 // sequence number of the last accepted message
 	started bool
 }
@@ -110,6 +114,8 @@ type bulkReader struct {
 // A delta never replaces a queued estimate, because it cannot be decoded without its base. Nor does a large estimate:
 // it waits unacknowledged, so that the sender replaces its successors instead of sending them.
 func (in *bulkReader) handle(packet wire.Packet, bytes int) (requested bool, err error) {
+	in.intake.received()
+	defer in.intake.release()
 	frame, _ := packet.(wire.Frame)
 	seq, bulk := consensus.Bulk(frame.Message)
 	if !bulk {
@@ -134,6 +140,7 @@ func (in *bulkReader) handle(packet wire.Packet, bytes int) (requested bool, err
 
 // refuse penalises an invalid message and sends a negative acknowledgement.
 func (in *bulkReader) refuse(bad *wire.Error) error {
+	in.intake.release()
 	if err := in.session.penalise(bad); err != nil {
 		return err
 	}

@@ -21,12 +21,17 @@ type Reader struct {
 	values []float32 // of the last range
 	sum    uint32    // of the packet so far
 	most   int       // bytes of a body in a handshake; 0: the handshake is over
+	admit  func(bytes int)
 }
 
 // NewReader returns a reader of packets of one format.
 func NewReader(in io.Reader, f Format) *Reader {
 	return &Reader{in: in, format: f, buffer: make([]byte, 0, 512)}
 }
+
+// BeforeEstimate sets a function that Next calls with the length of an estimate's payload, before it allocates that
+// payload. The function may block.
+func (r *Reader) BeforeEstimate(admit func(bytes int)) { r.admit = admit }
 
 // Next returns the next packet and its length in bytes. A refused packet is an *Error, and io.EOF
 // means that the stream ended between two packets; any other error is the stream's.
@@ -165,6 +170,9 @@ func (r *Reader) estimate(length int) (Packet, error) {
 	if refusal != nil {
 		err = r.skip(rest)
 	} else {
+		if r.admit != nil {
+			r.admit(rest)
+		}
 		refusal, err = r.payload(&estimate, d.shape)
 	}
 	if err != nil {

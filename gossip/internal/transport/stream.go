@@ -62,6 +62,9 @@ func (s *Stream) AllowThrottle(done <-chan struct{}) { s.throttleDone = done }
 // Restrict limits what Receive accepts during a handshake; see wire.Reader.Restrict. 0 lifts the restriction.
 func (s *Stream) Restrict(maxBody int) { s.reader.Restrict(maxBody) }
 
+// BeforeEstimate sets a function that may delay Receive; see wire.Reader.BeforeEstimate.
+func (s *Stream) BeforeEstimate(admit func(bytes int)) { s.reader.BeforeEstimate(admit) }
+
 // Peer returns the remote peer.
 func (s *Stream) Peer() peer.ID { return s.Raw.Conn().RemotePeer() }
 
