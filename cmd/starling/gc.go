@@ -26,8 +26,8 @@ func adjustGC(current int) {
 	runtime.AddCleanup(new(*byte), adjustGC, percent)
 }
 
-// gcPercent allows a tenth of the live heap as garbage, and at least enough to pay for scanning it.
+// gcPercent allows enough garbage to pay for scanning the heap. Vectors are not scanned, so they add no headroom.
 func gcPercent(live, scanned uint64) int {
 	const minGarbage = 24 << 20
-	return int(min(max(100*max(minGarbage, scanned)/max(live, 1), 10), 100))
+	return int(min(max(100*max(minGarbage, scanned)/max(live, 1), 1), 100))
 }

@@ -173,25 +173,3 @@ func TestLargeModelSurvivesKills(t *testing.T) {
 		}
 	}
 }
-
-// BenchmarkAgentMemory reports the largest RssAnon among three agents with 25 M parameters, in models.
-func BenchmarkAgentMemory(b *testing.B) {
-	const params = 25_000_000
-	for _, recipe := range []string{"trickle", "pulse", "quorum"} {
-		b.Run(recipe, func(b *testing.B) {
-			var peers []*largePeer
-			args := []string{"--recipe", recipe}
-			for n := range 3 {
-				peers = append(peers, newLargePeer(b, params, n, "500ms"))
-				args = append(args, "--peer", peers[n].up(args...))
-				peers[n].awaitCheckpoint()
-			}
-			time.Sleep(25 * time.Second)
-			peak := int64(0)
-			for _, p := range peers {
-				peak = max(peak, p.peak.Load())
-			}
-			b.ReportMetric(float64(peak)/(4*params), "models")
-		})
-	}
-}
