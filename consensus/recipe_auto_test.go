@@ -140,3 +140,17 @@ func TestARelayedStepTimeExpires(t *testing.T) {
 		t.Errorf("no peer is fast any more and the beat is %v, want 5000", beat())
 	}
 }
+
+// On a slow link, a slow peer's block is long enough to reach the optimum. Eight times its update would overshoot.
+func TestAutoDoesNotOvershootOnSlowLinks(t *testing.T) {
+	w := newNetwork(t, ring(3, 1), Options{Recipe: "auto"}, nil)
+	w.step, w.sending = jitter(1, map[Peer]float64{"c": 10}), 200_000
+	w.latency = func(Peer, Peer) Duration { return w.sending }
+	w.run(1_000_000) // measures the link
+	w.learn = towards(0.2, map[Peer][]float32{"a": {0}, "b": {0}, "c": {0}})
+	lowest := float32(1)
+	w.check = func(_ Peer, m *Machine, _ Event, _ []Effect) { lowest = min(lowest, m.engine.Last().Params[0]) }
+	if w.run(5_000_000); lowest < -1.5 || lowest > 0.01 {
+		t.Errorf("on the way from 1 to 0, the lowest published value was %v", lowest)
+	}
+}

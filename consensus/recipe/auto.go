@@ -128,6 +128,7 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 		beats := float64(m.Timing().Step) * float64(done.Steps) / float64(a.beat)
 		pieces = int(min(beats+0.5, maxGain))
 	}
+	gain = min(gain, a.stableGain(done.Steps, pieces))
 	if pieces <= 1 || m.Degree() == 0 {
 		m.Advance(done, float32(gain))
 		return

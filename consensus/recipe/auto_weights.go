@@ -119,6 +119,13 @@ func (b *balance) gain(m *engine.Machine, beat protocol.Duration) float64 {
 	return ratio * (1 + b.Lag)
 }
 
+// stableGain bounds the gain on a block that is added in the given number of pieces. On a slow link the beat is long,
+// and a slow peer adds many steps in one piece. They may have come near their optimum, which more than twice the
+// update would overshoot by more than the distance covered.
+func (b *balance) stableGain(steps, pieces int) float64 {
+	return float64(max(pieces, 1)) * max(2, engine.MaxScale(steps)) * (1 + b.Lag)
+}
+
 // term is one peer in a mix.
 type term struct {
 	weight   float64
