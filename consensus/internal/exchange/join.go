@@ -100,7 +100,10 @@ func (m *Machine) continueJoin() {
 		m.requestParts()
 	}
 	j := &m.join
-	over := j.done == len(j.parts) || j.matched || m.now.Sub(j.progress) >= stallTimeout || !routed && m.mayFound()
+	// Part of a trained model is useless beside initial values, and would damage a donor that returns.
+	mustComplete := !j.again && j.done > 0 && slices.ContainsFunc(j.parts, func(p part) bool { return p.round > minLag })
+	timedOut := m.now.Sub(j.progress) >= stallTimeout || !routed && m.mayFound()
+	over := j.done == len(j.parts) || j.matched || timedOut && !mustComplete
 	if over && !m.turn.open() && !slices.ContainsFunc(j.parts, func(p part) bool { return p.data != nil }) {
 		m.endJoin()
 	}
@@ -154,6 +157,9 @@ func (m *Machine) endJoin() {
 		}
 	case j.done > 0 || j.again:
 		m.fallBehind(max(m.round, m.heard, minLag))
+	default: // it must not claim the round of a model that it never received
+		m.recordMissed()
+		m.heard = 0
 	}
 	m.phase, m.join = protocol.PhaseTraining, join{}
 	m.announce()

@@ -134,3 +134,27 @@ func TestALonePeerStopsAfterRepeatedDivergence(t *testing.T) {
 		t.Errorf("got %v, next wake at %v", got, p.Wake())
 	}
 }
+
+// The only donor fails during a join, and returns from an older checkpoint.
+func TestAnIncompleteJoinDoesNotDamageTheDonor(t *testing.T) {
+	for _, parts := range []int{0, 3} {
+		w := newNetwork(t, "full", 2, learning, func(i int, p *peer) { p.setup.Join = i == 1 })
+		donor, joiner := w.peers[0], w.peers[1]
+		donor.round = 1000
+		shift(donor.x, 1)
+		w.lose = func(_, _ *peer, f *protocol.Fragment) bool { return f.Kind == protocol.FragmentPart && f.Index >= parts }
+		w.run(second)
+		donor.link(false)
+		donor.pause(30 * second)
+		w.run(30 * second)
+		if joiner.AwaitsNeighbours() != (parts > 0) {
+			t.Errorf("with %d parts, waiting is %v", parts, joiner.AwaitsNeighbours())
+		}
+		w.lose, donor.round = nil, 900
+		donor.link(true)
+		w.run(10 * second)
+		for _, p := range w.peers {
+			within(t, "progress", p.progress(), 1050, 1200)
+		}
+	}
+}
