@@ -95,7 +95,7 @@ func hostOptions(c Config) ([]libp2p.Option, error) {
 		// With port reuse, a second agent on the same port would silently take half of the connections.
 		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
 		libp2p.Security(libp2ptls.ID, newTLS),
-		libp2p.Muxer(yamux.ID, newMuxer(c.Timing)),
+		libp2p.Muxer(yamux.ID, backlogMuxer{newMuxer(c.Timing)}),
 		libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
 		libp2p.ConnectionGater(c.Gater),
 		libp2p.DisableMetrics(),
