@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxBacklog is the number of queued bytes from which large writes wait.
-	maxBacklog = 128 << 10
+	// maxBacklog is the number of queued bytes from which large writes wait. A quarter of it slows fast links.
+	maxBacklog = 480 << 10
 	// largeWrite exceeds the size of a link's control packets.
 	largeWrite = 16 << 10
 	// backlogTimeout bounds the wait, which does not observe the stream's deadline or its reset.
