@@ -100,7 +100,7 @@ func (l *Ledger) Unsent() Delta { return l.since(l.sent) }
 // Acknowledge drops the deltas up to seq.
 func (l *Ledger) Acknowledge(seq uint64) {
 	if i := index(l.given, seq); i >= 0 {
-		l.base, l.given = seq, l.given[i+1:]
+		l.base, l.given = seq, slices.Delete(l.given, 0, i+1) // reslicing would keep their vectors alive
 		l.weights = slices.DeleteFunc(l.weights, func(d Delta) bool { return d.seq <= seq })
 	}
 }

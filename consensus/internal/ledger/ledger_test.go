@@ -2,7 +2,9 @@ package ledger
 
 import (
 	"math"
+	"runtime"
 	"testing"
+	"weak"
 
 	"pgregory.net/rapid"
 
@@ -101,5 +103,16 @@ func TestCloseReturnsUncountedDeltas(t *testing.T) {
 		} else if want > 0 && math.Abs(float64(back.Vector[0])/want-3) > 1e-5 {
 			t.Errorf("%d counted: the amount %v with the weight %v, want three times that", counted, back.Vector, want)
 		}
+	}
+}
+
+func TestAcknowledgedVectorsAreFreed(t *testing.T) {
+	var l Ledger
+	l.Give(1, make([]float32, 100), 1)
+	l.Give(2, make([]float32, 100), 1)
+	first := weak.Make(&l.given[0].Vector[0])
+	l.Acknowledge(1)
+	if runtime.GC(); first.Value() != nil || l.Unsent().Weight != 1 {
+		t.Error("want only the second delta to remain")
 	}
 }
