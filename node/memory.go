@@ -11,14 +11,21 @@ import (
 	"github.com/starling-ml/starling/node/internal/capacity"
 )
 
-// wholeModelCopies estimates the peak memory of a whole-model recipe, in parameter vectors. Each neighbour accounts for
-// its replica and for the estimates in transit in both directions, and with a codec also for their bases.
-// BenchmarkAgentMemory in cmd/starling measures it.
+// wholeModelCopies estimates the peak memory of a whole-model recipe, in parameter vectors. It assumes slow links, on
+// which each neighbour has an estimate in transit beside its replica. The constants are fitted to
+// BenchmarkAgentMemory in cmd/starling.
 func wholeModelCopies(o consensus.Options, neighbours int) int {
-	if o.Codec.Kind != "" {
-		return 6 + 8*neighbours
+	switch {
+	case o.Recipe == "sgp" || o.RunningSums: // a ledger per link
+		return 19 + 8*neighbours
+	case o.Recipe == "gt":
+		return 9 + 8*neighbours
+	case o.Codec.Kind != "" && o.Robust != "": // a mix copies each replica
+		return 12 + 3*neighbours
+	case o.Codec.Kind != "":
+		return 12 + 2*neighbours
 	}
-	return 6 + 3*neighbours
+	return 9 + 2*neighbours
 }
 
 // memoryBudget is the memory that was available at start-up.

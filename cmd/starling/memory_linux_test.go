@@ -14,8 +14,15 @@ var memoryParams = flag.Int("params", 10_000_000, "parameters of the model in Be
 // BenchmarkAgentMemory reports the peak RssAnon of the centre of a star with n neighbours, in models.
 func BenchmarkAgentMemory(b *testing.B) {
 	for _, c := range []struct{ recipe, codec string }{
-		{"trickle", ""}, {"pulse", ""}, {"quorum", ""}, {"dpsgd", ""}, {"gt", ""}, {"sgp", ""},
-		{"pulse", "int8"}, {"quorum", "int8"}, {"dpsgd", "int8"},
+		{"trickle", ""},
+		{"pulse", ""},
+		{"quorum", ""},
+		{"dpsgd", ""},
+		{"gt", ""},
+		{"sgp", ""},
+		{"pulse", "int8"},
+		{"quorum", "int8"},
+		{"dpsgd", "int8"},
 	} {
 		name, args := c.recipe, []string{"--recipe", c.recipe, "--set", "topology.graph=star"}
 		if c.codec != "" {
