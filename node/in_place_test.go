@@ -34,6 +34,7 @@ type counter struct {
 	t        *testing.T
 	restored string
 	steps    int
+	down     bool // a step subtracts
 }
 
 var counterModel = []tensor.Spec{{Name: "w", Shape: []int{3000}, Type: tensor.F32}}
@@ -61,9 +62,12 @@ func newCounter(t *testing.T, client *remote.Client, value float32, specs []tens
 }
 
 func (s *counter) step() remote.Answer {
-	x := s.params()
+	x, by := s.params(), float32(1.0/1024)
+	if s.down {
+		by = -by
+	}
 	for i := range x {
-		x[i] += 1.0 / 1024
+		x[i] += by
 	}
 	tensor.F32.Write(s.Tensor(0), x)
 	answer, err := s.Turn(1, 1)
