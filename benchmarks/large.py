@@ -100,7 +100,7 @@ def measure_links() -> dict[str, str]:
         output = subprocess.check_output(command, cwd=agents.ROOT, text=True)
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"measure the links: {error}; --no-links skips that")
-    return dict(re.findall(r"BenchmarkFrames/([\w=]+).*\s(\S+) tls-ratio", output))
+    return dict(re.findall(r"BenchmarkFrames/([\w=/]+).*\s(\S+) tls-ratio", output))
 
 
 def main() -> None:

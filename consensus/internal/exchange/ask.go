@@ -32,6 +32,9 @@ const (
 const (
 	// minWindow keeps a link busy while one ask waits for the neighbour's turn.
 	minWindow = 2
+	// slowStart is the growth of the window with each of the first answers, in a model of more than
+	// smallCount fragments. A round trip lasts a whole step of the neighbour.
+	slowStart, smallCount = 4, 32
 	// maxOffers is the number of neighbours to which one encoding is offered.
 	maxOffers = 3
 	// maxHold bounds the blocks for which an ask waits for a straggler, whatever step time that reports.
@@ -211,9 +214,12 @@ func (m *Machine) offerElsewhere(a *ask) {
 // they queue for a link, where they would only grow stale.
 func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) {
 	n.latency += (min(took, maxLatency) - n.latency) / 4
-	if took > 3*n.rtt+m.blockTime().Times(0.75+m.slowness(n)) {
+	switch {
+	case took > 3*n.rtt+m.blockTime().Times(0.75+m.slowness(n)):
 		n.window -= 0.25
-	} else if n.asks >= int(n.window)/2 {
+	case n.widened < m.layout.Count/4 && m.layout.Count > smallCount:
+		n.window, n.widened = n.window+slowStart, n.widened+1
+	case n.asks >= int(n.window)/2:
 		n.window += 0.5 + float64(bytes)/float64(m.layout.Size)
 	}
 	n.window = min(max(n.window, minWindow), float64(m.fairShare(m.maxAsks(m.slowness(n)))))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -114,4 +115,22 @@ func TestTurnsKeepTheirBudgetAfterOneSlowTurn(t *testing.T) {
 	p.taskTime = ms / 2
 	w.run(p.paused)
 	within(t, "share after a slow turn", share(), 0.015, 0.025)
+}
+
+func TestTheWindowOfALargeModelOpensWithinThreeRoundTrips(t *testing.T) {
+	s := newScript(t, 4)
+	s.layout = fragment.NewLayout(82_000_000)
+	n := s.neighbours[0]
+	roundTrip := func(took protocol.Duration) {
+		n.asks = int(n.window)
+		for range n.asks {
+			s.adjustWindow(n, took, 0)
+		}
+	}
+	roundTrip(100 * scriptStep)
+	near(t, "window after late answers", n.window, minWindow)
+	for range 3 {
+		roundTrip(scriptStep)
+	}
+	within(t, "window", n.window, 200, 256)
 }

@@ -142,7 +142,9 @@ func TestAnIncompleteJoinDoesNotDamageTheDonor(t *testing.T) {
 		donor, joiner := w.peers[0], w.peers[1]
 		donor.round = 1000
 		shift(donor.x, 1)
-		w.lose = func(_, _ *peer, f *protocol.Fragment) bool { return f.Kind == protocol.FragmentPart && f.Index >= parts }
+		w.lose = func(_, _ *peer, f *protocol.Fragment) bool {
+			return f.Kind == protocol.FragmentPart && f.Index >= parts
+		}
 		w.run(second)
 		donor.link(false)
 		donor.pause(30 * second)

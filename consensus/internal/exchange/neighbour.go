@@ -38,6 +38,7 @@ type neighbour struct {
 	requested map[int]protocol.Time // parts that this peer waits for
 
 	window   float64           // bounds asks
+	widened  int               // answers that have widened the window by slowStart
 	rtt      protocol.Duration // shortest time from an offer to its accept
 	latency  protocol.Duration // usual time from an offer to its answer
 	timeouts int               // in a row
