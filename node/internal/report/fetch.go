@@ -64,7 +64,7 @@ func (f *fetch) awaited() string {
 	if f.last.Done == 0 {
 		return "the first fragment of the model"
 	}
-	return fmt.Sprintf("another donor after %d of %d fragments", f.last.Done, f.last.Of)
+	return fmt.Sprintf("another donor after %d of %d fragments; start a peer that has the model", f.last.Done, f.last.Of)
 }
 
 // printFetch prints the progress of a fetch, less often as it goes on.

@@ -35,7 +35,8 @@ func TestFetchWithoutDonorIsNotReportedAsTraining(t *testing.T) {
 	})
 	r.Fetching(consensus.Fetched{From: "b", Done: 9, Of: 32}, 0, 0)
 	r.fetch.printed = time.Time{}
-	if r.Tick(Status{}); said != "fetching   waiting for another donor after 9 of 32 fragments" {
+	r.Tick(Status{})
+	if said != "fetching   waiting for another donor after 9 of 32 fragments; start a peer that has the model" {
 		t.Errorf("printed %q", said)
 	}
 }
