@@ -68,6 +68,9 @@ func outlastInPlace(t *testing.T, parts []data.Partition, together int) train.Sc
 			for index := range s.inPlace.layout.Count { // the final average
 				s.average(index, other)
 			}
+			shared, err := digits.Evaluate(s.x)
+			check(t, err)
+			t.Logf("shared at step %d: accuracy %.3f, loss %.3f", step, shared.Accuracy, shared.Loss)
 			s.Left("b", 1, true)
 		}
 	}
