@@ -23,6 +23,9 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		partners := l.retention.Partners()
 		received := l.shutdown.Receive(e) // a final estimate removes its sender
 		l.checkLastPartner(partners, true)
+		if l.shutdown.Finishing(e.From) {
+			l.retention.Finishing(e.From)
+		}
 		l.step(received)
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")

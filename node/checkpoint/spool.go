@@ -56,6 +56,15 @@ func (s Spool) Write(write func(io.Writer) error) (*Staged, error) {
 	return staged, nil
 }
 
+// Scratch creates a temporary file that belongs to no checkpoint, and is deleted when it is closed.
+func (s Spool) Scratch() (*os.File, error) {
+	file, err := os.CreateTemp(s.dir, savingPrefix)
+	if err == nil {
+		_ = os.Remove(file.Name()) // Windows refuses; Open removes it later
+	}
+	return file, err
+}
+
 // Adopt stages a file of a checkpoint, by a hard link if possible.
 func (s Spool) Adopt(l *Loaded, name string) (staged *Staged, err error) {
 	if info := l.Manifest.Files[name]; s.dir != "" && info.Bytes > maxInMemory {

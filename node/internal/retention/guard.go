@@ -21,9 +21,10 @@ import (
 type Guard struct {
 	drift
 	history
-	options consensus.Options // with the recipe's defaults
-	present []consensus.Peer  // linked neighbours whose estimates were mixed
-	inPlace *InPlace          // nil: the guard has vectors
+	options   consensus.Options // with the recipe's defaults
+	present   []consensus.Peer  // linked neighbours whose estimates were mixed
+	inPlace   *InPlace          // nil: the guard has vectors
+	finishing consensus.Peer    // the latest neighbour to begin its final average
 }
 
 // history is the part of a Guard that a checkpoint stores as JSON.
@@ -40,6 +41,8 @@ const (
 	maxAnchorAge = 100
 	// iidSurvival is the survival typical of identically distributed data.
 	iidSurvival = 0.3
+	// similarityNoise is the similarity that samples can show for disjoint data.
+	similarityNoise = 0.01
 	// Bounds of the factor that recipes are assumed to put on an update.
 	maxScale    = 2
 	minScale    = 1.0 / 3
@@ -153,11 +156,11 @@ func (r *Guard) similarity() float64 {
 // that remain.
 func (r *Guard) horizon() float64 {
 	age := float64(r.AnchorAge)
-	least, growth := float64(minHorizon), 1.0/maxAnchorAge
-	if r.inPlace != nil { // updates keep their component along the drift
-		least, growth = 1, growth/50
+	least, growth := float64(minHorizon), 1.0/maxAnchorAge+r.similarity()
+	if r.inPlace != nil { // updates keep their component along the drift, so even two of them lose accuracy
+		least, growth = 1, max(r.similarity()-similarityNoise, 1.0/(maxAnchorAge*maxAnchorAge))
 	}
-	steps := least + (growth+r.similarity())*age*age/r.sharedSteps()
+	steps := least + growth*age*age/r.sharedSteps()
 	if r.Alone() {
 		return steps
 	}

@@ -60,6 +60,9 @@ func outlastInPlace(t *testing.T, parts []data.Partition, together int) train.Sc
 	for step := range 3000 {
 		_, err := a.Step(s.x)
 		check(t, err)
+		if step == together {
+			s.Finishing("b")
+		}
 		if s.stepped(); step < together {
 			_, err = b.Step(other)
 			check(t, err)
@@ -71,6 +74,7 @@ func outlastInPlace(t *testing.T, parts []data.Partition, together int) train.Sc
 			shared, err := digits.Evaluate(s.x)
 			check(t, err)
 			t.Logf("shared at step %d: accuracy %.3f, loss %.3f", step, shared.Accuracy, shared.Loss)
+		} else if step == together+5 { // its link closes a little later
 			s.Left("b", 1, true)
 		}
 	}
@@ -103,7 +107,7 @@ func TestEarlySurvivorInPlaceKeepsLearning(t *testing.T) {
 // opposed returns a survivor whose neighbour cancelled all its updates and has left. A step adds 1 to every value.
 func opposed(t *testing.T) (s survivor, step func()) {
 	layout := tensor.NewLayout([]tensor.Spec{
-		{Name: "w", Shape: []int{300_000}, Type: tensor.F32}, // its anchor needs a file
+		{Name: "w", Shape: []int{300_000}, Type: tensor.F32},
 		{Name: "count", Shape: []int{1}, Type: tensor.F32, Policy: tensor.Maximum},
 	})
 	s = newSurvivor(t, layout, make([]float32, layout.Params))
@@ -126,7 +130,7 @@ func TestAnAnchorInAFileHoldsWeightsButNotCounters(t *testing.T) {
 	}
 	s.Mixed([]consensus.Source{{Peer: "b", Weight: 0.1, Fresh: true}}, nil)
 	step()
-	if step(); s.Anchored() || s.inPlace.anchor != nil {
+	if step(); s.Anchored() || s.inPlace.anchor.file != nil {
 		t.Error("the anchor remains although a neighbour has returned")
 	}
 }
