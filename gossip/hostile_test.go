@@ -289,8 +289,7 @@ func queued(p *testPeer, to consensus.Peer) int {
 
 // The link to a neighbour that never reads goes down, because the send queue is bounded and may not drop messages.
 func TestSendQueueOverflow(t *testing.T) {
-	t.Parallel()
-	a := newPeer(t, "a", func(c *Config) { c.Timing.DeadAfter = testTimeout })
+	a := newPeer(t, "a", func(c *Config) { c.Timing.DeadAfter = 4 * testTimeout }) // it must first fill the window
 	s := newRawPeer(t, a)
 	s.link() // never reads afterwards
 	wide := consensus.Peer(strings.Repeat("p", wire.MaxName))
