@@ -22,6 +22,8 @@ type State struct {
 	Topology string   `json:"topology"`
 	Version  string   `json:"version"`
 	Listen   []string `json:"listen"`
+	Entry    []string `json:"entry,omitempty"` // addresses of members through which a peer can join, best first
+	Degree   int      `json:"degree"`          // neighbours in the current graph, linked or not
 
 	Status     string            `json:"status"` // starting | joining | training | stopped
 	Round      uint64            `json:"round"`
