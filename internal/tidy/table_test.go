@@ -100,6 +100,11 @@ var baseRules = map[string]importRule{
 	"internal/compat":     {why: "it has only tests, which compare the program with the released version"},
 	"internal/doctest":    {why: "the documentation is tested against the binary"},
 	"internal/subprocess": {why: "testnets start peers and agents start training scripts by the same few system calls"},
+	"internal/netlab": {
+		may:    []string{"internal/subprocess"},
+		others: []string{"golang.org/x/sys/unix"},
+		why:    "the lab knows agents only as a user does: by the binary, its state and its event log",
+	},
 	"internal/seed": {
 		why:  "every package derives its random streams from it",
 		pure: true,
