@@ -4,6 +4,7 @@ version: "2"
 
 run:
   timeout: 15m
+  build-tags: [netns]
 
 linters:
   default: none

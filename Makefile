@@ -35,9 +35,18 @@ test: ## run all tests
 race: ## run the tests in random order with the race detector
 	.ci/run race
 
+# The agents of these tests are mostly idle, so all tests run at once.
+.PHONY: networks
+networks: ## test agents behind routers, in network namespaces (needs Linux and root)
+	$(GO) test -tags netns -count 1 -parallel 64 -timeout 5m ./internal/netlab
+
+.PHONY: nat-bench
+nat-bench: ## measure paths, throughput and recovery times behind routers (needs Linux and root)
+	$(GO) test -tags netns -run '^$$' -bench NAT -benchtime 1x ./internal/netlab
+
 .PHONY: lint
 lint: $(GOLANGCI_LINT) ## run vet, golangci-lint and internal/tidy
-	$(GO) vet ./...
+	$(GO) vet -tags netns ./...
 	$(GOLANGCI_LINT) run
 	$(GO) test ./internal/tidy
 
