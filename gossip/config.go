@@ -8,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
-	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	"go.uber.org/zap"
 
@@ -30,9 +29,15 @@ type Config struct {
 	Listen []string
 	// Announce replaces the advertised addresses, for a peer behind a forwarded port.
 	Announce []string
-	// Peers lists the contacts, as multiaddrs ending in /p2p/<id>. The mesh dials them at start and whenever the
-	// connection is lost, and never gives up.
+	// Peers lists the contacts, as host, host:port or multiaddrs, which may end in /p2p/<id>. The mesh dials them at
+	// start and whenever the connection is lost, and never gives up.
 	Peers []string
+	// AddressBook, if set, is a file in which the mesh remembers the members, to dial them after a restart.
+	AddressBook string
+	// NoRelay stops this peer from relaying connections between other members.
+	NoRelay bool
+	// RelayLimit limits the total rate of relayed traffic, in bytes per second. 0 means the value of Upload.
+	RelayLimit float64
 	// MDNS finds peers of the run in the local network.
 	MDNS bool
 	// Upload and Download limit the total rate of parameter traffic, in bytes per second. 0 means no limit.
@@ -40,12 +45,12 @@ type Config struct {
 	// Degree and Members are the expected maximum numbers of neighbours and members. They size the connection and
 	// stream limits: low values refuse honest peers, high values let a flood use more memory. Defaults: 16 and 256.
 	Degree, Members int
-	// Fixed disables the control topic, for callers that know all members and their addresses. Mesh.Members then
-	// lists only directly connected peers. Use it for many hosts in one process, where each announcement costs
-	// every host 0.4 ms of CPU time.
+	// Fixed disables the control topic and NAT traversal, for callers that know all members and their addresses.
+	// Mesh.Members then lists only directly connected peers. Use it for many hosts in one process, where each
+	// announcement costs every host 0.4 ms of CPU time.
 	Fixed bool
-	// Minimal disables connection and resource management, and QUIC unless Listen uses it. Use it for many hosts in
-	// one process.
+	// Minimal disables connection and resource management, NAT traversal, and QUIC unless Listen uses it. Use it for
+	// many hosts in one process.
 	Minimal bool
 	// Timing holds the timeouts and intervals. Zero fields take their defaults.
 	Timing Timing
@@ -121,7 +126,7 @@ func (c Config) Validate() error {
 	if c.Degree < 0 || c.Members < 0 {
 		errs = append(errs, fmt.Errorf("degree %d and members %d must not be negative", c.Degree, c.Members))
 	}
-	for _, limit := range []float64{c.Upload, c.Download} {
+	for _, limit := range []float64{c.Upload, c.Download, c.RelayLimit} {
 		if limit != 0 && limit < LeastBandwidth {
 			errs = append(errs, fmt.Errorf("a limit of %g bytes per second is below %g", limit, LeastBandwidth))
 		}
@@ -146,8 +151,9 @@ func (c Config) CheckAddresses() error {
 		}
 	}
 	for _, addr := range c.Peers {
-		if _, err := peer.AddrInfoFromString(addr); err != nil {
-			errs = append(errs, fmt.Errorf("peer address %q: %w; write /ip4/1.2.3.4/tcp/4001/p2p/12D3Koo…", addr, err))
+		if _, _, err := parseContact(addr); err != nil {
+			errs = append(errs, fmt.Errorf("peer address %q: %w; write host:port or /ip4/1.2.3.4/tcp/4001/p2p/12D3Koo…",
+				addr, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -187,6 +193,9 @@ func (t Timing) withDefaults() Timing {
 // each still complete a write before it times out.
 const LeastBandwidth = 100e3
 
+// traverses reports whether the mesh uses relays and hole punching.
+func (c Config) traverses() bool { return !c.Fixed && !c.Minimal }
+
 // transport returns the settings of the host.
 func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 	model := c.Hello.Signature
@@ -196,7 +205,7 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 			Run: wire.RunHash(c.Hello.RunName), Signature: model.Hash(), Params: model.Params(), Fragments: c.Fragments,
 		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
-		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal,
+		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal, Relay: c.traverses(),
 		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, Extra: c.extra,
 	}
 }

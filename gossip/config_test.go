@@ -41,7 +41,7 @@ func TestContactsGatherAddresses(t *testing.T) {
 		"/ip4/1.1.1.1/tcp/1/p2p/" + one, "/ip4/2.2.2.2/tcp/1/p2p/" + two, "/ip4/1.1.1.1/udp/1/quic-v1/p2p/" + one,
 		"/ip4/3.3.3.3/tcp/1/p2p/" + string(c.Key.Peer()), // its own address, as in a shared list
 	}
-	got, own := c.contacts()
+	got, _, own := c.contacts()
 	if len(own) != 1 || own[0].String() != "/ip4/3.3.3.3/tcp/1" {
 		t.Errorf("own addresses %v", own)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,14 +15,15 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
 
 // Contact is the state of one configured or discovered address.
 type Contact struct {
-	Addr   string // multiaddr ending in /p2p/<id>
-	Peer   consensus.Peer
+	Addr   string         // a multiaddr ending in /p2p/<id>, or an address without an ID as configured
+	Peer   consensus.Peer // empty until a peer answers at an address without an ID
 	State  ContactState
 	Detail string // human-readable; may be empty
 }
@@ -44,24 +46,43 @@ const (
 func (m *Mesh) Contacts() []Contact {
 	var all []Contact
 	for _, status := range m.members.Contacts() {
-		id := status.ID.String()
-		for _, addr := range status.Addrs {
-			c := Contact{Addr: addr.String() + "/p2p/" + id, Peer: consensus.Peer(id), State: ContactTrying}
-			if status.Tried {
-				c.State, c.Detail = classify(status.Err, addr)
-			}
-			all = append(all, c)
-		}
+		all = append(all, describeContact(status)...)
 	}
 	slices.SortFunc(all, func(a, b Contact) int { return cmp.Compare(a.Addr, b.Addr) })
 	return all
 }
 
+// describeContact returns one Contact for each address of a peer, or one for an IP address of a seed.
+func describeContact(status membership.ContactStatus) []Contact {
+	id := status.ID.String()
+	describe := func(text string, addr ma.Multiaddr) Contact {
+		c := Contact{Addr: text, Peer: consensus.Peer(id), State: ContactTrying}
+		if status.Tried {
+			c.State, c.Detail = classify(status.Err, addr)
+		}
+		return c
+	}
+	if status.Seed != "" {
+		if len(status.Addrs) > 0 && !strings.Contains(status.Seed, transport.Location(status.Addrs[0])) {
+			status.Seed += " (" + transport.Location(status.Addrs[0]) + ")"
+		}
+		return []Contact{describe(status.Seed, nil)}
+	}
+	var all []Contact
+	for _, addr := range status.Addrs {
+		all = append(all, describe(addr.String()+"/p2p/"+id, addr))
+	}
+	return all
+}
+
+// clockDetail explains the one TLS error that depends on clocks.
+const clockDetail = "its clock is over an hour ahead of this machine's"
+
 // classify maps the error of a connection attempt to the state of one of the peer's addresses.
 func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 	var refuse *transport.Refusal
 	var bad *wire.Error
-	var dial *swarm.DialError
+	var name *net.DNSError
 	var wrong sec.ErrPeerIDMismatch
 	switch {
 	case err == nil:
@@ -73,29 +94,49 @@ func classify(err error, addr ma.Multiaddr) (ContactState, string) {
 	case errors.As(err, &bad):
 		return ContactRejected, bad.Error()
 	}
-	if errors.As(err, &dial) {
-		for _, one := range dial.DialErrors {
-			if one.Address.Equal(addr) {
-				err = one.Cause
-			}
+	for _, one := range transport.Causes(err) {
+		if one.Address.Equal(addr) {
+			err = one.Cause
 		}
 	}
 	switch {
 	case errors.As(err, &wrong):
 		return ContactWrongPeer, fmt.Sprintf("%s answers there", wrong.Actual)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.As(err, &name):
+		return ContactFailed, fmt.Sprintf("the name %s does not resolve: %s", name.Name, name.Err)
+	case errors.Is(err, syscall.ECONNREFUSED), strings.Contains(err.Error(), "actively refused"): // the latter on Windows
 		return ContactRefused, ""
+	case strings.Contains(err.Error(), "certificate has expired or is not yet valid"):
+		return ContactFailed, clockDetail
+	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+		return ContactFailed, "no route"
+	case errors.Is(err, swarm.ErrNoAddresses), errors.Is(err, swarm.ErrNoGoodAddresses):
+		return ContactFailed, "no address to dial"
 	case transport.IsTimeout(err):
 		return ContactTimeout, ""
 	}
 	return ContactFailed, strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
-// contacts groups the addresses in c.Peers by peer. Those with this peer's ID are returned separately.
-func (c Config) contacts() (others []peer.AddrInfo, own []ma.Multiaddr) {
+// parseContact parses an entry of Config.Peers, which is either a peer with its address or a seed.
+func parseContact(text string) (*peer.AddrInfo, membership.Seed, error) {
+	if strings.Contains(text, "/p2p/") || strings.Contains(text, "/ipfs/") {
+		info, err := peer.AddrInfoFromString(text)
+		return info, membership.Seed{}, err
+	}
+	seed, err := membership.ParseSeed(text)
+	return nil, seed, err
+}
+
+// contacts groups the addresses in c.Peers by peer. Those without an ID or with this peer's are returned separately.
+func (c Config) contacts() (others []peer.AddrInfo, seeds []membership.Seed, own []ma.Multiaddr) {
 	for _, addr := range c.Peers {
-		info, err := peer.AddrInfoFromString(addr)
+		info, seed, err := parseContact(addr)
 		if err != nil { // Validate reports it
+			continue
+		}
+		if info == nil {
+			seeds = append(seeds, seed)
 			continue
 		}
 		switch i := slices.IndexFunc(others, func(other peer.AddrInfo) bool { return other.ID == info.ID }); {
@@ -107,7 +148,7 @@ func (c Config) contacts() (others []peer.AddrInfo, own []ma.Multiaddr) {
 			others[i].Addrs = append(others[i].Addrs, info.Addrs...)
 		}
 	}
-	return others, own
+	return others, seeds, own
 }
 
 // mdnsService returns the name under which peers of the run find each other, or "" if mDNS is off.

@@ -40,12 +40,13 @@ const (
 	DownFull    DownReason = "full"    // the send queue overflowed
 )
 
-// Path is how a neighbour is reached.
+// Path is how a neighbour is reached. A relayed link can become direct without an event; Mesh.Stats has its path.
 type Path string
 
 // Paths.
 const (
 	Direct  Path = "direct"
+	Punched Path = "punched" // direct, through holes in both routers
 	Relayed Path = "relayed"
 )
 
@@ -97,6 +98,8 @@ type Member struct {
 	Peer  consensus.Peer
 	Name  string
 	Addrs []string // multiaddrs without the peer id; none when it cannot be dialled
+	// Unlinked lists the live members to which it has tried to connect in vain.
+	Unlinked []consensus.Peer
 }
 
 // Rejected counts packets or handshakes that either side refused. Repeats are merged while the event is queued.

@@ -27,6 +27,7 @@ type link struct {
 	mu      sync.Mutex
 	session *session // nil between sessions
 	closed  bool
+	relayed bool // the last session ended while it was relayed
 }
 
 func (m *Mesh) newLink(id peer.ID) *link {
@@ -39,7 +40,7 @@ func (m *Mesh) newLink(id peer.ID) *link {
 func (l *link) run() {
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	retry := l.mesh.host.NewBackoff(l.id)
+	retry := l.mesh.host.NewEagerBackoff(l.id)
 	for l.ctx.Err() == nil {
 		stream, remote, err := l.open()
 		if err != nil {
@@ -58,6 +59,9 @@ func (l *link) run() {
 			return
 		}
 		readers.Go(func() { s.readControl(stream) })
+		if stream.Relayed() {
+			readers.Go(func() { s.leaveRelay(stream) })
+		}
 		s.writeBulk(stream)
 		<-s.done
 		if s.wasUp() {
@@ -113,6 +117,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	stream.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
 	stream.SetWriteTimeout(l.mesh.host.Timing.Stall)
 	stream.AllowThrottle(s.done)
+	stream.AllowMove()
 	if d == outbound { // only the direction that carries bulk messages is limited
 		stream.LimitUpload()
 	} else {
@@ -120,7 +125,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	}
 	if s.streams[outbound] != nil && s.streams[inbound] != nil {
 		close(s.up)
-		path := pathOf(s.streams[outbound].Raw.Conn())
+		path := l.mesh.pathOf(s.streams[outbound].Raw.Conn())
 		l.mesh.members.LearnDirect(remote) // a neighbour must be a member before its Up event
 		differs := wire.Differences(l.mesh.config.Hello.Habits, remote.Habits)
 		l.mesh.queue.put(Up{Peer: l.peer, Name: s.remote.Name, Path: path, Differs: differs})
@@ -164,8 +169,12 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 	l.session = nil
 	s.cancel()
 	for _, stream := range s.streams {
-		if stream != nil {
-			go stream.Reset()
+		if stream == nil {
+			continue
+		}
+		go stream.Reset()
+		if l.relayed = stream.Relayed(); reason == DownSilent { // or the next session would use the dead connection
+			l.mesh.host.Drop(stream.Raw.Conn())
 		}
 	}
 	for _, out := range s.outbox.close() {
@@ -226,16 +235,19 @@ func (l *link) neighbour() (Neighbour, bool) {
 	return Neighbour{
 		Peer:     l.peer,
 		Name:     s.remote.Name,
-		Path:     pathOf(s.streams[outbound].Raw.Conn()),
+		Path:     l.mesh.pathOf(s.streams[outbound].Raw.Conn()),
 		RTT:      time.Duration(s.rtt.Load()),
 		Sent:     s.activity.Sent.Load(),
 		Received: s.activity.Received.Load(),
 	}, true
 }
 
-func pathOf(c network.Conn) Path {
-	if c.Stat().Limited {
+func (m *Mesh) pathOf(c network.Conn) Path {
+	switch {
+	case transport.IsRelayed(c.RemoteMultiaddr()):
 		return Relayed
+	case m.reach != nil && m.reach.Punched(c):
+		return Punched
 	}
 	return Direct
 }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/membership"
+	"github.com/starling-ml/starling/gossip/internal/reach"
 	"github.com/starling-ml/starling/gossip/internal/transfer"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
@@ -25,6 +27,7 @@ type Mesh struct {
 	admission *admission.Controller
 	members   *membership.Service
 	transfer  *transfer.Service
+	reach     *reach.Service // nil without NAT traversal
 
 	queue   *eventQueue
 	events  chan Event
@@ -54,8 +57,10 @@ func Open(c Config) (*Mesh, error) {
 		links: map[peer.ID]*link{}, intakeSlots: make(chan struct{}, maxIntake),
 	}
 	gater := admission.NewGater(c.Key.id, c.Members, transport.Timing(c.Timing), m.onDuplicate)
+	host := c.transport(gater)
+	host.Pending = transport.PendingLimit{Bytes: admission.PendingBytes(c.Hello), Admitted: gater.Pending.Admitted}
 	var err error
-	if m.host, err = transport.NewHost(c.transport(gater)); err != nil {
+	if m.host, err = transport.NewHost(host); err != nil {
 		return nil, err
 	}
 	if err := m.start(gater); err != nil {
@@ -74,16 +79,18 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	m.admission, err = admission.New(m.host, gater, admission.Config{
 		Hello: c.Hello, Key: (*admission.RunKey)(c.Access.Key.secret), Allow: c.Access.Allow,
 		Signer: signer, Leaving: m.leaving,
-		OnAdmit: func(id peer.ID) { m.members.MarkVerified(id) }, OnReject: m.onReject, OnBan: m.onBan,
+		OnAdmit: m.onAdmit, OnReject: m.onReject, OnBan: m.onBan,
 	})
 	if err != nil {
 		return err
 	}
-	contacts, own := c.contacts()
+	contacts, seeds, own := c.contacts()
 	m.members = membership.New(m.host, m.admission, membership.Config{
-		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: contacts, MDNS: c.mdnsService(),
+		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: contacts, Seeds: seeds,
+		Book: c.AddressBook, MDNS: c.mdnsService(),
 		Linked: m.linked, OnChange: m.membersChanged, OnAlive: m.onAlive, OnSummary: m.onSummary,
 	})
+	m.prepareTraversal()
 	m.transfer = transfer.Start(m.host, m.admission, transfer.Config{
 		Snapshots: m.askSnapshots, OnServed: func(s transfer.Served) { m.queue.put(Served(s)) },
 	})
@@ -91,20 +98,39 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	m.host.OnConnectionChange(m.wakeLink)
 	m.host.Go(m.dispatch)
 	m.host.Go(func() { m.admission.ProbeSelf(own) })
+	if m.reach != nil { // first, so that libp2p's identify lists the relay protocol to every contact
+		if err := m.reach.Start(); err != nil {
+			return err
+		}
+	}
 	return m.members.Start()
+}
+
+// prepareTraversal sets up relaying, hole punching and the detection of dead connections.
+func (m *Mesh) prepareTraversal() {
+	c := m.config
+	reach.ServeAbout(m.host, c.Access.Key.isSet())
+	if !c.traverses() {
+		return
+	}
+	m.reach = reach.New(m.host, m.admission, reach.Config{
+		Relay: !c.NoRelay, RelayLimit: cmp.Or(c.RelayLimit, c.Upload), MaxMembers: c.Members,
+		Members: m.members.Members, Greet: m.members.Greet, OnChange: m.members.Refresh,
+	})
+	m.host.Greet.Store(new(m.members.Greet))
+	m.host.StartMonitor()
+	m.admission.Serve(moveProtocol, nil, m.onMove)
+}
+
+func (m *Mesh) onAdmit(id peer.ID) {
+	m.members.MarkVerified(id)
+	if m.reach != nil {
+		m.reach.Wake()
+	}
 }
 
 // ID returns this peer's ID.
 func (m *Mesh) ID() consensus.Peer { return m.config.Key.Peer() }
-
-// Addrs returns the addresses at which others can dial this peer, ending in /p2p/<id>.
-func (m *Mesh) Addrs() []string {
-	var addrs []string
-	for _, addr := range m.host.Addrs() {
-		addrs = append(addrs, addr.String()+"/p2p/"+string(m.ID()))
-	}
-	return addrs
-}
 
 // Events returns the channel of events, which Close closes.
 func (m *Mesh) Events() <-chan Event { return m.events }
@@ -118,9 +144,20 @@ func (m *Mesh) Announce(summary wire.Summary) {
 
 // Members returns the live members sorted by peer, including this one.
 func (m *Mesh) Members() []Member {
+	records := m.members.Members()
+	byShortID := make(map[uint32]consensus.Peer, len(records))
+	for _, r := range records {
+		byShortID[wire.ShortID(r.Peer)] = r.Peer
+	}
 	var members []Member
-	for _, r := range m.members.Members() {
-		members = append(members, Member{Peer: r.Peer, Name: r.Name, Addrs: r.Addrs})
+	for _, r := range records {
+		member := Member{Peer: r.Peer, Name: r.Name, Addrs: r.Addrs}
+		for _, id := range r.Unlinked {
+			if p, known := byShortID[id]; known && p != r.Peer {
+				member.Unlinked = append(member.Unlinked, p)
+			}
+		}
+		members = append(members, member)
 	}
 	return members
 }
@@ -148,16 +185,29 @@ func (m *Mesh) shutdown(graceful bool) error {
 	for _, l := range links {
 		l.close()
 	}
-	var errs []error
-	if m.members != nil { // nil if Open failed early
-		errs = append(errs, m.members.Close())
+	stopped := make(chan error, 1)
+	go func() { stopped <- m.stop() }()
+	select {
+	case err := <-stopped:
+		if err != nil {
+			return fmt.Errorf("close mesh: %w", err)
+		}
+		return nil
+	case <-time.After(closeTimeout):
+		return fmt.Errorf("close mesh: the network has not stopped after %v", closeTimeout)
 	}
-	errs = append(errs, m.host.Close())
+}
+
+// closeTimeout bounds Close if a library or the file system of the address book hangs.
+const closeTimeout = 10 * time.Second
+
+func (m *Mesh) stop() error {
+	err := m.host.Close()
+	if m.reach != nil {
+		err = errors.Join(err, m.reach.Close())
+	}
 	m.host.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("close mesh: %w", err)
-	}
-	return nil
+	return err
 }
 
 // awaitGoodbyes waits up to byeTimeout for the neighbours to read the goodbye and end their sessions.
@@ -178,6 +228,8 @@ type Stats struct {
 	// StaleSent and StaleReceived count estimates that a newer one replaced in a queue.
 	StaleSent, StaleReceived int64
 	Rejected                 map[wire.Reason]int64
+	// Relayed is the number of bytes forwarded between other members.
+	Relayed int64
 	// Neighbours are the links that are up, sorted by peer.
 	Neighbours []Neighbour
 }
@@ -194,7 +246,12 @@ type Neighbour struct {
 
 // Stats returns the traffic totals and the links that are up.
 func (m *Mesh) Stats() Stats {
+	var relayed int64
+	if m.reach != nil {
+		_, relayed = m.reach.Forwarded()
+	}
 	return Stats{
+		Relayed:         relayed,
 		SentFrame:       m.host.Sent.Frame.Load(),
 		SentControl:     m.host.Sent.Control.Load(),
 		ReceivedFrame:   m.host.Received.Frame.Load(),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
@@ -20,6 +21,7 @@ type network struct {
 	joining     bool             // fetching the run's state: no links and no training
 	idle        bool             // after the trainer has ended: no links either
 	neighbours  []consensus.Peer // in the current graph
+	degree      atomic.Int64     // the number of neighbours, for other goroutines
 	spectralGap float64          // of the current graph
 }
 
@@ -36,7 +38,7 @@ func (n *Node) openMesh() (err error) {
 	n.runKeyID = access.Key.Fingerprint()
 	mesh := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
-		MDNS:   c.Network.Discovery.MDNS,
+		MDNS: c.Network.Discovery.MDNS, NoRelay: !c.Network.Relay, RelayLimit: float64(c.Network.RelayLimit),
 		Upload: float64(cmp.Or(c.Network.Upload, c.Network.UploadLimit)), Download: float64(c.Network.DownloadLimit),
 		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log, Fragments: n.recipeOptions().Fragmented(),
 		Hello: wire.Hello{
@@ -48,6 +50,9 @@ func (n *Node) openMesh() (err error) {
 	mesh.Degree = n.maxDegree()
 	// A testnet configures every neighbour's address, so it needs no membership gossip.
 	mesh.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
+	if c.Testnet == nil {
+		mesh.AddressBook = c.AddressBookPath()
+	}
 	if n.mesh, err = gossip.Open(mesh); errors.Is(err, gossip.ErrInUse) {
 		return fmt.Errorf("%w, as in --listen /ip4/0.0.0.0/tcp/0; does another agent run here?", err)
 	}
@@ -96,8 +101,10 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	} else if g, err = n.config.Topology.Build(count, n.config.Train.Schedule); err != nil {
 		return consensus.Rewired{}, fmt.Errorf("topology of %d members: %w", count, err)
 	}
+	g = n.members.Reroute(g)
 	n.spectralGap = topology.Inspect(g).SpectralGap
 	n.neighbours = n.members.Neighbours(g)
+	n.degree.Store(int64(len(n.neighbours)))
 	n.checkMemory()
 	if err := n.updateLinks(); err != nil {
 		return consensus.Rewired{}, err

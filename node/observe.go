@@ -131,6 +131,7 @@ func (n *Node) closeObservers() {
 func (n *Node) addMeshState(s *observe.State) {
 	s.Recipe, s.Topology = string(n.config.Train.Recipe), string(n.config.Topology.Graph)
 	s.Version, s.Listen, s.RunKey = n.options.Version, n.Addrs(), n.runKeyID
+	s.Entry, s.Degree = n.mesh.EntryAddrs(), int(n.degree.Load())
 	if errors.Is(*n.ready.Load(), errJoining) {
 		s.Status = "joining"
 	}

@@ -27,7 +27,7 @@ var dedicated = []struct {
 	{"name", "name", word("name of this peer, for people")},
 	{"listen", "network.listen", words("addresses to listen on")},
 	{"announce", "network.announce", words("addresses to tell others")},
-	{"peer", "network.peers", words("addresses of peers, ending in /p2p/ID")},
+	{"peer", "network.peers", words("addresses of peers: host:port or multiaddrs")},
 	{"recipe", "train.recipe", word("how peers wait and mix")},
 	{"http", "observe.http", word("host:port of metrics and health")},
 }

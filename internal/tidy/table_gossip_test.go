@@ -13,6 +13,7 @@ var gossipRules = map[string]importRule{
 		may: []string{"consensus", "wire", "internal/seed"},
 		others: []string{
 			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
+			"github.com/quic-go/quic-go",
 		},
 		why: "the transport moves packets and does not know who belongs to the run",
 	},
@@ -35,6 +36,13 @@ var gossipRules = map[string]importRule{
 		},
 		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap"},
 		why:    "the member list is independent of the neighbour graph and of the model",
+	},
+	"gossip/internal/reach": {
+		may: []string{
+			"consensus", "wire", "gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
+		},
+		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate"},
+		why:    "NAT traversal is told who the members are",
 	},
 	"gossip/internal/transfer": {
 		may: []string{

@@ -56,13 +56,21 @@ type Access struct {
 
 // Network configures addresses, discovery, failure detection and bandwidth.
 type Network struct {
-	// Listen lists the multiaddrs to listen on.
+	// Listen lists the multiaddrs to listen on. A machine without IPv6 skips /ip6/::.
 	Listen []string `yaml:"listen,omitempty"`
 	// Announce lists the multiaddrs to advertise in place of the listen addresses, for a peer behind a forwarded port.
 	Announce []string `yaml:"announce,omitempty"`
-	// Peers lists the bootstrap peers as multiaddrs ending in /p2p/ID. One reachable peer is enough.
+	// Peers lists the bootstrap peers as host, host:port or multiaddrs. One reachable peer is enough. With /p2p/ID at
+	// the end of a multiaddr, only that peer is accepted there.
 	Peers     []string  `yaml:"peers,omitempty"`
 	Discovery Discovery `yaml:"discovery,omitempty"`
+	// AddressBook is the file in which the agent remembers members, to rejoin through any of them. The default is
+	// identity.key_file with the extension .peers.
+	AddressBook settings.Path `yaml:"address_book,omitempty"`
+	// Relay lets members that cannot connect to each other do so through this peer. Their traffic stays encrypted.
+	Relay bool `yaml:"relay,omitempty"`
+	// RelayLimit caps the total rate of relayed traffic. The minimum is 800kbit; 0 means the value of upload_limit.
+	RelayLimit settings.Rate `yaml:"relay_limit,omitempty"`
 	// DeadAfter is how long a neighbour may be silent before it is considered failed; at least 100ms. Heartbeats do
 	// not wait for training, so slow peers are not affected. Too low a value drops neighbours on busy machines; too
 	// high a value lets a failed peer stall recipes that wait for all neighbours.
@@ -207,8 +215,10 @@ func Default() *Config {
 	return &Config{
 		Identity: Identity{KeyFile: "identity.key"},
 		Network: Network{
-			Listen:    []string{"/ip4/0.0.0.0/tcp/4001", "/ip4/0.0.0.0/udp/4001/quic-v1"},
-			Discovery: Discovery{MDNS: true}, DeadAfter: settings.Duration(5 * time.Second),
+			Listen: []string{
+				"/ip4/0.0.0.0/tcp/4001", "/ip4/0.0.0.0/udp/4001/quic-v1", "/ip6/::/tcp/4001", "/ip6/::/udp/4001/quic-v1",
+			},
+			Discovery: Discovery{MDNS: true}, Relay: true, DeadAfter: settings.Duration(5 * time.Second),
 		},
 		Topology: Topology{
 			Topology:    settings.Topology{Graph: "exponential"},
@@ -242,6 +252,22 @@ func (c *Config) SocketPath() string {
 	if c.Worker.Socket != "" {
 		return string(c.Worker.Socket)
 	}
+	return c.besideKey(".sock")
+}
+
+// AddressBookPath returns the path of the address book.
+func (c *Config) AddressBookPath() string {
+	if c.Network.AddressBook != "" {
+		return string(c.Network.AddressBook)
+	}
+	return c.besideKey(".peers")
+}
+
+// besideKey returns the path of the identity key with another extension.
+func (c *Config) besideKey(extension string) string {
 	key := string(c.Identity.KeyFile)
-	return strings.TrimSuffix(key, filepath.Ext(key)) + ".sock"
+	if filepath.Ext(key) == extension {
+		return key + extension
+	}
+	return strings.TrimSuffix(key, filepath.Ext(key)) + extension
 }

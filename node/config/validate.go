@@ -110,6 +110,7 @@ func (c *Config) checkNetwork(d *settings.Document) {
 	checkBandwidth(d, "network.upload_limit", c.Network.UploadLimit)
 	checkBandwidth(d, "network.upload", c.Network.Upload)
 	checkBandwidth(d, "network.download_limit", c.Network.DownloadLimit)
+	checkBandwidth(d, "network.relay_limit", c.Network.RelayLimit)
 	if len(c.Network.Listen) == 0 && len(c.Network.Peers) == 0 && !c.Network.Discovery.MDNS {
 		d.Problem("network", "no listen address, bootstrap peer or discovery", "set listen or peers")
 	}

@@ -12,9 +12,10 @@ identity:
 #   allow: []                    # ids of the only peers that may take part
 
 network:
-  listen: [/ip4/0.0.0.0/tcp/PORT, /ip4/0.0.0.0/udp/PORT/quic-v1]
+  listen: [/ip4/0.0.0.0/tcp/PORT, /ip4/0.0.0.0/udp/PORT/quic-v1, "/ip6/::/tcp/PORT", "/ip6/::/udp/PORT/quic-v1"]
   # announce: []                 # addresses to tell others, behind a forwarded port
-  # peers: []                    # /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW...; one that answers is enough
+  # peers: []                    # lab.example.org:4001, or a line that an agent prints; one that answers is enough
+  # relay: true                  # for members that cannot connect to each other; also relay_limit
   # discovery: {mdns: true}      # find peers of the run in the local network
   # dead_after: 5s               # a silent neighbour is gone
   # upload_limit: 50MB/s         # of models, shared by all neighbours; 0: none; also download_limit

@@ -27,19 +27,25 @@ func (c *Controller) authenticateOutbound(s *transport.Stream) error {
 	if key == nil {
 		return c.refuse(s, c.checkAllowList(id))
 	}
-	t := transcript{initiator: c.host.ID(), responder: id, initiatorNonce: nonce()}
-	if err := s.Send(wire.Challenge{Nonce: t.initiatorNonce}); err != nil {
-		return fmt.Errorf("send challenge: %w", err)
-	}
-	challenge, err := transport.Expect[wire.Challenge](s)
+	t, err := challenge(s, c.host.ID())
 	if err != nil {
 		return err
 	}
-	t.responderNonce = challenge.Nonce
 	if err := c.expectProof(s, responder, t); err != nil {
 		return err
 	}
 	return s.Send(wire.Proof{Code: key.proof(initiator, t)})
+}
+
+// challenge exchanges the nonces as the initiator.
+func challenge(s *transport.Stream, self peer.ID) (transcript, error) {
+	t := transcript{initiator: self, responder: s.Peer(), initiatorNonce: nonce()}
+	if err := s.Send(wire.Challenge{Nonce: t.initiatorNonce}); err != nil {
+		return t, fmt.Errorf("send challenge: %w", err)
+	}
+	reply, err := transport.Expect[wire.Challenge](s)
+	t.responderNonce = reply.Nonce
+	return t, err
 }
 
 // authenticateInbound checks the run key and the allow list as the responder, and returns the initiator's hello.
@@ -50,7 +56,7 @@ func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error
 		return wire.Hello{}, err
 	}
 	hello, open := first.(wire.Hello)
-	challenge, private := first.(wire.Challenge)
+	opening, private := first.(wire.Challenge)
 	switch {
 	case !open && !private:
 		return hello, transport.Unexpected(first)
@@ -61,7 +67,7 @@ func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error
 	case open:
 		return hello, c.refuse(s, c.checkAllowList(id))
 	}
-	t := transcript{initiator: id, responder: c.host.ID(), initiatorNonce: challenge.Nonce, responderNonce: nonce()}
+	t := transcript{initiator: id, responder: c.host.ID(), initiatorNonce: opening.Nonce, responderNonce: nonce()}
 	if err := s.Send(wire.Challenge{Nonce: t.responderNonce}); err != nil {
 		return hello, fmt.Errorf("send challenge: %w", err)
 	}
@@ -155,4 +161,20 @@ func (k *RunKey) verify(by role, t transcript, p wire.Proof) bool {
 func nonce() (n [wire.NonceSize]byte) {
 	rand.Read(n[:])
 	return n
+}
+
+// CheckRunKey reports whether the peer on a new stream has the key, as a *transport.Refusal if it has another. It ends
+// the handshake after the peer's proof, so the peer neither admits nor reports the caller.
+func CheckRunKey(s *transport.Stream, self peer.ID, key *RunKey) error {
+	defer s.Reset()
+	s.Restrict(minHelloLimit)
+	t, err := challenge(s, self)
+	if err != nil {
+		return err
+	}
+	proof, err := transport.Expect[wire.Proof](s)
+	if err == nil && !key.verify(responder, t, proof) {
+		return &transport.Refusal{Refuse: *wire.NewRefuse(wire.CodeKey, "%s has a different run key", s.Peer())}
+	}
+	return err
 }

@@ -52,13 +52,13 @@ type Controller struct {
 
 // New starts admission control on a host that was created with the gater g.
 func New(h *transport.Host, g *Gater, config Config) (*Controller, error) {
-	hello, err := h.Format.Append(nil, config.Hello)
+	maxHello, err := helloLimit(h.Format, config.Hello)
 	if err != nil {
-		return nil, fmt.Errorf("encode hello: %w", err)
+		return nil, err
 	}
 	c := &Controller{
 		Gater: g, Limits: NewLimits(h.Timing), host: h, config: config,
-		maxHello:   max(minHelloLimit, 2*len(hello)),
+		maxHello:   maxHello,
 		violations: newRateViolations(),
 		rejected:   map[wire.Reason]int64{},
 	}
@@ -70,6 +70,20 @@ func New(h *transport.Host, g *Gater, config Config) (*Controller, error) {
 	}
 	g.watch(h)
 	return c, nil
+}
+
+func helloLimit(f wire.Format, local wire.Hello) (int, error) {
+	hello, err := f.Append(nil, local)
+	if err != nil {
+		return 0, fmt.Errorf("encode hello: %w", err)
+	}
+	return max(minHelloLimit, 2*len(hello)), nil
+}
+
+// PendingBytes returns how much a connection may send before its handshake: one hello on each of four streams.
+func PendingBytes(local wire.Hello) int {
+	limit, _ := helloLimit(wire.Format{}, local) // New reports the error
+	return 4 * limit
 }
 
 // A Filter may refuse a stream of a peer that belongs to the run. With wire.CodeSameKey it also returns evidence:
@@ -139,4 +153,7 @@ func (c *Controller) admit(id peer.ID) {
 }
 
 // Admitted reports whether a peer is connected and has passed a handshake.
-func (c *Controller) Admitted(id peer.ID) bool { return c.Gater.Pending.admitted(id) }
+func (c *Controller) Admitted(id peer.ID) bool { return c.Gater.Pending.Admitted(id) }
+
+// Private reports whether a key or an allow list restricts the run.
+func (c *Controller) Private() bool { return c.config.Key != nil || len(c.config.Allow) > 0 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,6 +62,7 @@ type selfProbe struct {
 	id          peer.ID
 	onDuplicate func(Duplicate)
 
+	turn        sync.Mutex  // held during a probe
 	dialling    atomic.Bool // a probe is in progress
 	answered    atomic.Bool // the listener proved that it has the key
 	reachedSelf atomic.Bool // the listener was this peer
@@ -82,8 +84,7 @@ func (p *selfProbe) secured(direction network.Direction, at ma.Multiaddr) bool {
 
 var errNoAnswer = errors.New("nobody answers")
 
-// ProbeSelf dials addresses that have this peer's ID until each has answered, and reports duplicate agents. Calls
-// must not overlap.
+// ProbeSelf dials addresses that have this peer's ID until each has answered, and reports duplicate agents.
 func (c *Controller) ProbeSelf(addrs []ma.Multiaddr) {
 	retry := c.host.NewBackoff(c.host.ID())
 	for {
@@ -107,9 +108,11 @@ func (c *Controller) probeAddr(addr ma.Multiaddr) bool {
 	if dialer == nil {
 		return true // not directly dialable, such as a DNS name
 	}
+	p := &c.Gater.probe
+	p.turn.Lock()
+	defer p.turn.Unlock()
 	ctx, cancel := context.WithTimeout(c.host.Context(), c.host.Timing.Handshake)
 	defer cancel()
-	p := &c.Gater.probe
 	p.answered.Store(false)
 	p.reachedSelf.Store(false)
 	p.dialling.Store(true)

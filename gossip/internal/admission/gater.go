@@ -54,8 +54,12 @@ func (g *Gater) InterceptPeerDial(id peer.ID) bool { return !g.bans.banned(id, t
 func (*Gater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool { return true }
 
 // InterceptAccept records a connection as pending before its peer is known. libp2p closes it if TLS takes more than
-// 15 s.
+// 15 s. It allows a relayed connection only if the relay is a member, which has checked the other end.
 func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
+	if transport.IsRelayed(conn.RemoteMultiaddr()) {
+		relay, _ := transport.RelayOf(conn.RemoteMultiaddr())
+		return g.Pending.Admitted(relay.ID)
+	}
 	closer, _ := conn.(io.Closer) // for TCP, conn is the socket
 	closeAsync(g.Pending.Add(conn.RemoteMultiaddr(), "", closer, time.Now()))
 	return true

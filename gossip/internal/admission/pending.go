@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // PendingConns tracks connections whose peer has not passed a handshake. They use resources without being
@@ -22,7 +24,7 @@ type PendingConns struct {
 	timeout  time.Duration // maximum age of a connection
 
 	mu    sync.Mutex
-	conns map[string]*pendingConn // by remote address
+	conns map[string]*pendingConn // by connKey
 	peers map[peer.ID]*peerState
 }
 
@@ -54,19 +56,28 @@ func newPendingConns(capacity int, timeout time.Duration) *PendingConns {
 func (p *PendingConns) Add(at ma.Multiaddr, id peer.ID, conn io.Closer, now time.Time) (out io.Closer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	key := connKey(at, id)
 	if state := p.peers[id]; id != "" && state != nil && state.admitted {
-		delete(p.conns, at.String())
+		delete(p.conns, key)
 		return nil
 	}
-	if c := p.conns[at.String()]; c != nil {
+	if c := p.conns[key]; c != nil {
 		c.id, c.conn = id, conn
 		return nil
 	}
 	if len(p.conns) >= p.capacity {
 		out = p.evict()
 	}
-	p.conns[at.String()] = &pendingConn{id: id, subnet: subnetOf(at), since: now, conn: conn}
+	p.conns[key] = &pendingConn{id: id, subnet: subnetOf(at), since: now, conn: conn}
 	return out
+}
+
+// connKey identifies a connection. All connections through one relay have the same remote address.
+func connKey(at ma.Multiaddr, id peer.ID) string {
+	if transport.IsRelayed(at) {
+		return at.String() + "/p2p/" + id.String()
+	}
+	return at.String()
 }
 
 // evict removes the oldest connection of the subnet that has the most.
@@ -92,7 +103,7 @@ func (p *PendingConns) evict() io.Closer {
 func (p *PendingConns) remove(at ma.Multiaddr, id peer.ID, connected func(peer.ID) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.conns, at.String())
+	delete(p.conns, connKey(at, id))
 	if state := p.peers[id]; state != nil && !connected(id) {
 		if !state.admitted {
 			close(state.decided)
@@ -115,8 +126,8 @@ func (p *PendingConns) Admit(id peer.ID) bool {
 	return true
 }
 
-// admitted reports whether a peer is connected and admitted.
-func (p *PendingConns) admitted(id peer.ID) bool {
+// Admitted reports whether a peer is connected and admitted.
+func (p *PendingConns) Admitted(id peer.ID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	state := p.peers[id]

@@ -3,6 +3,7 @@ package identity
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,6 +26,7 @@ type Record struct {
 	Habits   string         // settings from the member's hello; empty if forwarded
 	Via      ma.Multiaddr   // remote address of the handshake; nil if forwarded
 	Verified bool           // the member has completed a handshake with this peer
+	Unlinked []uint32       // wire.ShortID of the members to which it cannot connect
 }
 
 // Newer reports whether r supersedes another record of the same member.
@@ -100,7 +102,13 @@ func Sign(key crypto.PrivKey, f wire.Format, m wire.Member) (Record, error) {
 	if err != nil {
 		return Record{}, fmt.Errorf("encode the announcement: %w", err)
 	}
-	return Record{Member: m, ID: id, Peer: consensus.Peer(id.String()), Signed: data}, nil
+	return newRecord(m, id, data), nil
+}
+
+func newRecord(m wire.Member, id peer.ID, signed []byte) Record {
+	r := Record{Member: m, ID: id, Peer: consensus.Peer(id.String()), Signed: signed}
+	r.Addrs, r.Unlinked = splitUnlinked(m.Addrs)
+	return r
 }
 
 // Open decodes a signed record and verifies its signature and run. Its errors are of type *wire.Error.
@@ -122,15 +130,16 @@ func Open(f wire.Format, data []byte) (Record, error) {
 	if err != nil {
 		return Record{}, &wire.Error{Reason: wire.Token, Detail: "the key of a member is unusable: " + err.Error()}
 	}
-	return Record{Member: opened.member, ID: id, Peer: consensus.Peer(id.String()), Signed: data}, nil
+	return newRecord(opened.member, id, data), nil
 }
 
 // Signer issues the local peer's records. It is safe for concurrent use.
 type Signer struct {
 	host *transport.Host
 
-	mu   sync.Mutex
-	last Record
+	mu       sync.Mutex
+	last     Record
+	unlinked []uint32
 }
 
 // NewSigner starts a new incarnation of the host's identity and signs its first record.
@@ -146,12 +155,34 @@ func (s *Signer) Next(leaving bool) (Record, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := s.last.Member
-	m.Beat, m.Leaving, m.Addrs = m.Beat+1, leaving, s.host.DialableAddrs()
+	m.Beat, m.Leaving, m.Addrs = m.Beat+1, m.Leaving || leaving, s.addrs()
 	r, err := Sign(s.host.Peerstore().PrivKey(s.host.ID()), s.host.Format, m)
 	if err == nil {
 		s.last = r
 	}
 	return r, err
+}
+
+// addrs returns the address list of the next record.
+func (s *Signer) addrs() []string {
+	unlinked := joinUnlinked(s.unlinked)
+	addrs := transport.Strings(append(s.host.DirectAddrs(), s.host.RelayAddrs()...))
+	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > wire.MaxAddress })
+	return append(addrs[:min(len(addrs), wire.MaxAddresses-len(unlinked))], unlinked...)
+}
+
+// SetUnlinked sets the members that later records list as unlinked, at most MaxUnlinked.
+func (s *Signer) SetUnlinked(ids []uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unlinked = ids
+}
+
+// Outdated reports whether the addresses or the unlinked members have changed since the last record.
+func (s *Signer) Outdated() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.last.Leaving && !slices.Equal(s.addrs(), slices.Concat(s.last.Addrs, joinUnlinked(s.last.Unlinked)))
 }
 
 // Latest returns the last record signed.

@@ -1,11 +1,12 @@
 package membership
 
 import (
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/admission"
@@ -20,6 +21,8 @@ type Config struct {
 	Members  int             // expected maximum
 	Fixed    bool            // no control topic: members are learned from contacts and links only
 	Contacts []peer.AddrInfo // peers through which to join
+	Seeds    []Seed          // addresses through which to join
+	Book     string          // path of the address book; empty: in memory only
 	MDNS     string          // service name for local discovery; empty: off
 
 	// Linked returns the peers whose links are up. They never expire.
@@ -39,13 +42,16 @@ type Service struct {
 	config    Config
 	table     *table
 	control   *controlTopic // nil if Config.Fixed
-	mdns      mdns.Service  // nil if off
+	book      *book
+	requested chan struct{} // requests an early announcement
+
+	discovering atomic.Bool // mDNS is running
 
 	joined      chan struct{} // closed when the first contact has sent its member list
 	closeJoined func()
 
 	mu       sync.Mutex
-	contacts map[peer.ID]*contact
+	contacts map[string]*contact
 }
 
 // New returns a service whose only member is the local peer.
@@ -54,16 +60,19 @@ func New(h *transport.Host, a *admission.Controller, c Config) *Service {
 	self.Verified = true
 	s := &Service{
 		host: h, admission: a, config: c,
-		table:    newTable(self.Peer, max(4*c.Members, maxListed)),
-		joined:   make(chan struct{}),
-		contacts: map[peer.ID]*contact{},
+		table:     newTable(self.Peer, max(4*c.Members, maxListed)),
+		requested: make(chan struct{}, 1),
+		joined:    make(chan struct{}),
+		contacts:  map[string]*contact{},
 	}
+	s.book, s.table.trusting = newBook(s), a.Private()
 	s.closeJoined = sync.OnceFunc(func() { close(s.joined) })
 	s.table.mergeDirect(self, time.Now())
 	return s
 }
 
-// Start serves Protocol, joins the control topic and starts connecting to contacts.
+// Start serves Protocol, joins the control topic and starts connecting to contacts. It all stops with the host's
+// Group.
 func (s *Service) Start() (err error) {
 	s.host.OnConnectionChange(s.wakeContact)
 	s.admission.Serve(Protocol, nil, s.serve)
@@ -74,22 +83,24 @@ func (s *Service) Start() (err error) {
 		s.host.Go(s.control.receiveLoop)
 		s.host.Go(s.control.publishLoop)
 		s.host.Go(s.control.watchPeers)
-		s.startDetector()
+		s.host.Every(s.host.Timing.Heartbeat, s.detect)
 		s.startVerifier()
+		s.startProber()
+		s.book.start()
+	} else {
+		s.book.consult()
 	}
 	for _, info := range s.config.Contacts {
-		s.AddContact(info)
+		s.addContact(info, true)
 	}
-	s.startMDNS()
+	for _, seed := range s.config.Seeds {
+		s.addSeed(seed)
+	}
+	if s.config.MDNS != "" {
+		s.discovering.Store(true)
+		s.host.Go(s.discover)
+	}
 	return nil
-}
-
-// Close stops local discovery. Everything else stops with the host's Group.
-func (s *Service) Close() error {
-	if s.mdns == nil {
-		return nil
-	}
-	return s.mdns.Close()
 }
 
 // Members returns the live members sorted by peer, including the local one.
@@ -115,10 +126,9 @@ func (s *Service) Learn(r identity.Record, a wire.Announce) {
 		return
 	}
 	r.Verified = s.admission.Admitted(r.ID)
+	before := s.table.record(r.Peer)
 	changed := s.table.merge(r, now.Add(-a.Age))
-	if s.table.has(r.Peer) {
-		s.storeAddrs(r)
-	}
+	s.storeAddrs(before, r.Peer)
 	if changed {
 		s.config.OnChange()
 	}
@@ -126,6 +136,7 @@ func (s *Service) Learn(r identity.Record, a wire.Announce) {
 		s.table.suspect(r, now)
 		return
 	}
+	s.host.Nudge(r.ID)
 	s.config.OnAlive(r.ID)
 }
 
@@ -134,8 +145,9 @@ func (s *Service) LearnDirect(r identity.Record) {
 	if !s.allowJoin(r) {
 		return
 	}
+	before := s.table.record(r.Peer)
 	changed := s.table.mergeDirect(r, time.Now())
-	s.storeAddrs(r)
+	s.storeAddrs(before, r.Peer)
 	if changed {
 		s.config.OnChange()
 	}
@@ -150,12 +162,17 @@ func (s *Service) allowJoin(r identity.Record) bool {
 // unverifiedAddrTTL is how long the addresses of an unverified member are kept.
 const unverifiedAddrTTL = 5 * time.Minute
 
-// storeAddrs stores a member's addresses for dialling.
-func (s *Service) storeAddrs(r identity.Record) {
-	ttl := unverifiedAddrTTL
-	if s.table.isVerified(r.Peer) {
+// storeAddrs stores a live member's addresses for dialling, in place of those in its earlier record.
+func (s *Service) storeAddrs(before identity.Record, member consensus.Peer) {
+	if !s.table.has(member) {
+		return
+	}
+	r, ttl := s.table.record(member), unverifiedAddrTTL
+	if r.Verified {
 		ttl = verifiedAddrTTL
 	}
+	before.Addrs = slices.DeleteFunc(slices.Clone(before.Addrs), func(a string) bool { return slices.Contains(r.Addrs, a) })
+	s.host.Peerstore().SetAddrs(r.ID, before.AddrInfo().Addrs, 0)
 	s.host.Peerstore().AddAddrs(r.ID, r.AddrInfo().Addrs, ttl)
 }
 

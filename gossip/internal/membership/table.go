@@ -16,6 +16,8 @@ import (
 type table struct {
 	self  consensus.Peer
 	limit int // maximum number of entries
+	// trusting is set if outsiders cannot announce members, so that unverified ones count without limit.
+	trusting bool
 
 	mu      sync.Mutex
 	entries map[consensus.Peer]*entry
@@ -24,6 +26,7 @@ type table struct {
 // entry is a member, or the tombstone of a recently removed one.
 type entry struct {
 	identity.Record
+	since       time.Time // when this incarnation last became a member
 	lastSeen    time.Time // when the record was issued, by the local clock
 	suspected   time.Time // when a peer first suspected the member; zero if none does
 	unpublished bool      // the suspicion is local and not yet published
@@ -65,16 +68,24 @@ func (t *table) store(next *entry) bool {
 	if old == nil && len(t.entries) >= t.limit && !(next.Verified && t.evict()) {
 		return false
 	}
+	next.since = next.lastSeen
 	if old != nil {
 		next.Verified = next.Verified || old.Verified
 		next.probes, next.probeAt, next.seqno = old.probes, old.probeAt, old.seqno
+		if old.removed.IsZero() && old.Incarnation == next.Incarnation {
+			next.since = old.since
+		}
+		if next.probes < maxProbeDoublings && !slices.Equal(old.Addrs, next.Addrs) {
+			next.probeAt = time.Time{} // it may be reachable now
+		}
 	}
 	t.entries[next.Peer] = next
 	if next.Leaving {
 		next.removed = next.lastSeen
 		return old != nil && old.removed.IsZero()
 	}
-	return old == nil || !old.removed.IsZero() || old.Name != next.Name || !slices.Equal(old.Addrs, next.Addrs)
+	return old == nil || !old.removed.IsZero() || old.Name != next.Name || !slices.Equal(old.Addrs, next.Addrs) ||
+		!slices.Equal(old.Unlinked, next.Unlinked)
 }
 
 // leave removes a member for the rest of its incarnation and reports whether it was live.
@@ -157,6 +168,16 @@ func (t *table) isStale(r identity.Record) bool {
 	defer t.mu.Unlock()
 	e := t.entries[r.Peer]
 	return e != nil && !r.Newer(e.Record)
+}
+
+// record returns the latest record of a peer, or the zero value.
+func (t *table) record(p consensus.Peer) identity.Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.entries[p]; e != nil {
+		return e.Record
+	}
+	return identity.Record{}
 }
 
 // has reports whether a peer has a live entry.

@@ -24,7 +24,6 @@ type controlTopic struct {
 	sub       *pubsub.Subscription
 	events    *pubsub.TopicEventHandler
 	summary   atomic.Pointer[wire.Summary] // the latest unsent summary
-	requested chan struct{}                // requests an early announcement
 	suspected chan struct{}                // requests an announcement that refutes a suspicion
 	random    *rand.Rand                   // used only by publishLoop
 }
@@ -56,7 +55,6 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	}
 	c := &controlTopic{
 		service:   s,
-		requested: make(chan struct{}, 1),
 		suspected: make(chan struct{}, 1),
 		random:    seed.Stream(0, "bulletin", string(s.table.self)),
 	}
@@ -104,7 +102,7 @@ func (c *controlTopic) publishLoop() {
 		select {
 		case <-c.service.host.Context().Done():
 			return
-		case <-c.requested:
+		case <-c.service.requested:
 			due.Reset(max(0, max(minAnnounceGap, c.period()/silentPeriods)-time.Since(announced)) + c.upTo(periodPerMember))
 		case <-c.suspected:
 			due.Reset(max(0, c.service.host.Timing.Heartbeat-time.Since(announced)))
@@ -139,6 +137,7 @@ func (c *controlTopic) announce(leaving bool) {
 		c.service.host.Log.Warn("cannot announce this peer", zap.Error(err))
 		return
 	}
+	c.service.learnSelf(rec)
 	c.send(wire.Announce{Member: rec.Signed})
 }
 
@@ -163,7 +162,7 @@ func (c *controlTopic) watchPeers() {
 			return
 		}
 		if neighbour.Type == pubsub.PeerJoin {
-			transport.Signal(c.requested)
+			transport.Signal(c.service.requested)
 		}
 	}
 }

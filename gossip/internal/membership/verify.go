@@ -13,7 +13,7 @@ import (
 // An attacker can sign records for any number of fake members (a Sybil attack), which would displace real
 // neighbours in the graph. Each peer therefore probes the members that it knows only second-hand; a handshake
 // verifies them. Some real members are unreachable, so a few unverified ones are tolerated. Above that limit all of
-// them are excluded, so that peers still agree on the list.
+// them are excluded, so that peers still agree on the list. A private run has no such limit.
 
 // unverifiedAllowance is the number of unverified members tolerated in addition to half the number of verified
 // ones.
@@ -21,6 +21,9 @@ const unverifiedAllowance = 4
 
 // tooManyUnverified reports whether the unverified members must be excluded.
 func (t *table) tooManyUnverified() bool {
+	if t.trusting {
+		return false
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	verified, unverified := 0, 0
@@ -112,9 +115,7 @@ func (s *Service) startVerifier() {
 			}
 			slots <- struct{}{}
 			s.host.Go(func() {
-				if stream, _, err := s.connect(member.AddrInfo()); err == nil {
-					stream.Reset() // the handshake has verified the member
-				}
+				s.Greet(member.AddrInfo()) //nolint:errcheck // the member stays unverified
 				<-slots
 			})
 		}

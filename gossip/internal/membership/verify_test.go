@@ -32,9 +32,10 @@ func TestSybilMembers(t *testing.T) {
 	}
 	eventually(t, "the mesh", agreed)
 	attacker, format := peers[4], first.host.Format
+	addrs := attacker.config.Signer.Latest().Addrs
 	for i := range fakes {
 		key := newKey(t, fmt.Sprint("fake", i))
-		fake := wire.Member{Run: format.Run, Incarnation: 1, Beat: 1, Name: "fake", Addrs: attacker.host.DialableAddrs()}
+		fake := wire.Member{Run: format.Run, Incarnation: 1, Beat: 1, Name: "fake", Addrs: addrs}
 		message, err := format.Append(nil, wire.Announce{Member: signRecord(t, key, format, fake).Signed})
 		if err == nil {
 			err = attacker.control.topic.Publish(t.Context(), message, pubsub.WithSecretKeyAndPeerId(key.private, key.id))

@@ -2,11 +2,13 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 const (
@@ -21,11 +23,26 @@ const (
 
 // backlogMuxer is yamux with a short send queue. yamux itself copies up to 64 writes, or 4 MiB, into one queue per
 // connection. There they leave the processor's cache, and delay the small packets of other streams.
-type backlogMuxer struct{ network.Multiplexer }
+type backlogMuxer struct {
+	network.Multiplexer
+	pending PendingLimit
+}
+
+// PendingLimit bounds what a peer can send over TCP before it has passed a handshake. The receive window of a stream
+// cannot do that, because yamux fixes it before the peer is known. The zero value sets no limit.
+type PendingLimit struct {
+	Bytes    int
+	Admitted func(peer.ID) bool
+}
+
+var errPendingLimit = errors.New("the peer sent too much before its handshake")
 
 // NewConn implements network.Multiplexer.
 func (m backlogMuxer) NewConn(c net.Conn, server bool, scope network.PeerScope) (network.MuxedConn, error) {
-	b := &backlog{Conn: c, drained: make(chan struct{}, 1)}
+	b := &backlog{Conn: c, drained: make(chan struct{}, 1), socket: &batchSocket{}}
+	if secure, ok := c.(*secureConn); ok {
+		b.socket, b.remote, b.pending = secure.socket, secure.remote, m.pending
+	}
 	muxed, err := m.Multiplexer.NewConn(b, server, scope)
 	if err != nil {
 		return nil, err
@@ -39,6 +56,29 @@ type backlog struct {
 	bytes   atomic.Int64 // written to streams and not yet to Conn
 	closed  atomic.Bool
 	drained chan struct{}
+
+	socket  *batchSocket
+	remote  peer.ID
+	pending PendingLimit // what is left of it; only Read uses it
+}
+
+// bulkFrame is the size from which a frame is taken for part of a model.
+const bulkFrame = 4 << 10
+
+// Read applies the pending limit. yamux reads the header and the body of each frame separately.
+func (b *backlog) Read(frame []byte) (int, error) {
+	b.socket.inBulk.Store(len(frame) >= bulkFrame)
+	n, err := b.Conn.Read(frame)
+	if b.pending.Admitted == nil {
+		return n, err
+	}
+	if b.pending.Bytes -= n; b.pending.Bytes < 0 {
+		if !b.pending.Admitted(b.remote) {
+			return 0, errPendingLimit
+		}
+		b.pending = PendingLimit{}
+	}
+	return n, err
 }
 
 func (b *backlog) Write(frame []byte) (int, error) {
@@ -72,6 +112,15 @@ func (b *backlog) wait() {
 type backlogConn struct {
 	network.MuxedConn
 	backlog *backlog
+}
+
+// As implements network.MuxedConn. It also gives access to the socket.
+func (c backlogConn) As(target any) bool {
+	if socket, ok := target.(**batchSocket); ok {
+		*socket = c.backlog.socket
+		return true
+	}
+	return c.MuxedConn.As(target)
 }
 
 // OpenStream implements network.MuxedConn.

@@ -23,7 +23,7 @@ func TestBacklogStaysShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, writes = 64_000, 100
 		near, far := net.Pipe()
-		muxer := backlogMuxer{newMuxer(Timing{})}
+		muxer := backlogMuxer{Multiplexer: newMuxer(Timing{})}
 		client, _ := muxer.NewConn(slowConn{near}, false, nil)
 		server, _ := muxer.NewConn(far, true, nil)
 		defer client.Close()

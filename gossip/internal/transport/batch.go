@@ -1,67 +1,43 @@
 package transport
 
 import (
-	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 
-	"github.com/libp2p/go-libp2p/core/crypto"
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/core/sec"
-	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
-	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
+	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// batchedTLS is libp2p's TLS with one system call per write instead of one per record of 16 KiB. The bytes on the
-// wire are the same.
-type batchedTLS struct{ sec.SecureTransport }
-
-func newTLS(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (*batchedTLS, error) {
-	t, err := libp2ptls.New(id, key, muxers)
-	return &batchedTLS{t}, err
-}
-
-// SecureInbound implements sec.SecureTransport.
-func (t *batchedTLS) SecureInbound(ctx context.Context, raw net.Conn, p peer.ID) (sec.SecureConn, error) {
-	socket := &batchSocket{Conn: raw}
-	return socket.wrap(t.SecureTransport.SecureInbound(ctx, socket, p))
-}
-
-// SecureOutbound implements sec.SecureTransport.
-func (t *batchedTLS) SecureOutbound(ctx context.Context, raw net.Conn, p peer.ID) (sec.SecureConn, error) {
-	socket := &batchSocket{Conn: raw}
-	return socket.wrap(t.SecureTransport.SecureOutbound(ctx, socket, p))
-}
-
-// batchConn is the connection above TLS.
-type batchConn struct {
-	sec.SecureConn
-	socket *batchSocket
-}
-
-func (c batchConn) Write(b []byte) (int, error) {
-	c.socket.expect(len(b))
-	return c.SecureConn.Write(b)
-}
-
-// batchSocket is the connection below TLS.
+// batchSocket is the connection below TLS. It makes one system call per write instead of one per record of 16 KiB,
+// and records what arrives.
 type batchSocket struct {
 	net.Conn
+	relayed bool // writes are not batched: a relay forwards one only when all of it has arrived
+
+	received atomic.Int64 // bytes
+	inBulk   atomic.Bool  // the muxer is reading a large frame
+	lastBulk atomic.Int64 // the Clock value at which bytes of such a frame last arrived
 
 	mu    sync.Mutex // TLS also writes while it reads and when it closes
 	left  int        // bytes to collect before the batch is sent
 	batch *[]byte    // nil if empty
 }
 
+func newSocket(raw net.Conn) *batchSocket {
+	c, ok := raw.(manet.Conn)
+	return &batchSocket{Conn: raw, relayed: ok && IsRelayed(c.RemoteMultiaddr())}
+}
+
 // batches holds free buffers. Unlike a sync.Pool, it keeps them across the frequent collections of a large run.
 var batches = make(chan *[]byte, 16)
 
-func (s *batchSocket) wrap(c sec.SecureConn, err error) (sec.SecureConn, error) {
-	if err != nil {
-		return nil, err
+func (s *batchSocket) Read(b []byte) (int, error) {
+	n, err := s.Conn.Read(b)
+	s.received.Add(int64(n))
+	if n > 0 && s.inBulk.Load() {
+		s.lastBulk.Store(Clock())
 	}
-	return batchConn{c, s}, nil
+	return n, err
 }
 
 // expect delays writes until n more bytes have been written. Ciphertext is longer than plaintext, so the batch is
@@ -69,7 +45,9 @@ func (s *batchSocket) wrap(c sec.SecureConn, err error) (sec.SecureConn, error) 
 func (s *batchSocket) expect(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.left = n
+	if !s.relayed {
+		s.left = n
+	}
 }
 
 func (s *batchSocket) Write(b []byte) (int, error) {

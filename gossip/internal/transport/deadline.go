@@ -19,7 +19,7 @@ type deadlineReader Stream
 func (s *deadlineReader) Read(b []byte) (int, error) {
 	b = b[:s.down.next(len(b))]
 	for {
-		lastRead := s.activity.last()
+		lastRead := s.lastSign()
 		// Setting a deadline resets a timer, so do it only once per quarter of the timeout.
 		if until := lastRead + int64(s.idleTimeout); until > s.readUntil+int64(s.idleTimeout)/4 || s.readUntil == 0 {
 			s.readUntil = until
@@ -34,11 +34,21 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 		}
 		// A connection that has timed out also returns a timeout error, before the deadline. Retrying would spin.
 		now, slack := Clock(), int64(timerSlack)
-		if !IsTimeout(err) || now < s.readUntil-slack || now-s.activity.last() >= int64(s.idleTimeout)-slack {
+		if !IsTimeout(err) || now < s.readUntil-slack || now-s.lastSign() >= int64(s.idleTimeout)-slack {
 			return n, err
 		}
 		s.readUntil = 0 // data arrived since the deadline was set, possibly on another stream
 	}
+}
+
+// lastSign returns the Clock value from which the idle timeout counts. yamux delivers whole frames of 64 KiB in
+// order, so on a slow path the stream can be silent while its connection is busy. That counts for up to Timing.Stall.
+func (s *deadlineReader) lastSign() int64 {
+	last := s.activity.last()
+	if s.socket == nil {
+		return last
+	}
+	return max(last, min(s.socket.lastBulk.Load(), last+int64(s.host.Timing.Stall)))
 }
 
 // deadlineWriter applies the write timeout and the upload limit.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -18,12 +19,15 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/gologshim"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	basicconnmgr "github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
+	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	"go.uber.org/zap"
@@ -45,6 +49,8 @@ type Config struct {
 	Upload, Download float64
 	Degree, Members  int
 	Minimal          bool
+	Relay            bool // dial and accept relayed connections
+	Pending          PendingLimit
 	Timing           Timing
 	Log              *zap.Logger
 	Gater            connmgr.ConnectionGater // nil allows every connection
@@ -55,6 +61,7 @@ type Config struct {
 type Host struct {
 	host.Host
 	*Group
+	*addresses
 	Format         wire.Format
 	Buffers        wire.Buffers
 	Timing         Timing
@@ -64,30 +71,48 @@ type Host struct {
 	// simulate a slowloris attack.
 	ThrottleRate atomic.Int64
 
+	// Greet, if set, dials a peer and completes a handshake.
+	Greet atomic.Pointer[func(peer.AddrInfo) error]
+	// Sockets holds the UDP sockets of QUIC; nil without it.
+	Sockets *quicreuse.ConnManager
+
 	upload, download *bandwidth
+	dialer           dialer
+	changes          changes
 }
 
 // NewHost starts a host that listens on c.Listen.
 func NewHost(c Config) (*Host, error) {
 	silenceLibp2p()
-	options, err := hostOptions(c)
+	announce, err := parseAddrs(c.Announce)
 	if err != nil {
 		return nil, err
 	}
-	h, err := libp2p.New(options...)
+	h := &Host{
+		addresses: &addresses{configured: announce}, Format: c.Format, Buffers: wire.NewBuffers(), Timing: c.Timing,
+		Log: c.Log, upload: newBandwidth(c.Upload), download: newBandwidth(c.Download),
+		dialer: dialer{attempts: map[peer.ID]*attempt{}, failures: map[peer.ID]Failure{}},
+	}
+	h.changes.broadcast()
+	options, err := h.options(c)
 	if err != nil {
+		return nil, err
+	}
+	if h.Host, err = libp2p.New(options...); err != nil {
 		return nil, fmt.Errorf("start libp2p: %w", err)
 	}
-	if err := listen(h, c.Listen); err != nil {
+	h.addresses.mu.Lock()
+	h.network = h.Network()
+	h.addresses.mu.Unlock()
+	h.Network().Notify(&network.NotifyBundle{ConnectedF: h.onConnected})
+	if err := listen(h.Host, c.Listen); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	return &Host{
-		Host: h, Group: newGroup(), Format: c.Format, Buffers: wire.NewBuffers(), Timing: c.Timing, Log: c.Log,
-		upload: newBandwidth(c.Upload), download: newBandwidth(c.Download),
-	}, nil
+	h.Group = newGroup()
+	return h, nil
 }
 
-func hostOptions(c Config) ([]libp2p.Option, error) {
+func (h *Host) options(c Config) ([]libp2p.Option, error) {
 	options := []libp2p.Option{
 		libp2p.Identity(c.Key),
 		libp2p.UserAgent("starling/" + c.Software),
@@ -95,26 +120,38 @@ func hostOptions(c Config) ([]libp2p.Option, error) {
 		// With port reuse, a second agent on the same port would silently take half of the connections.
 		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
 		libp2p.Security(libp2ptls.ID, newTLS),
-		libp2p.Muxer(yamux.ID, backlogMuxer{newMuxer(c.Timing)}),
+		libp2p.Muxer(yamux.ID, backlogMuxer{newMuxer(c.Timing), c.Pending}),
 		libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
+		// The detectors would block UDP and IPv6 after the many dials that routers drop.
+		libp2p.UDPBlackHoleSuccessCounter(nil),
+		libp2p.IPv6BlackHoleSuccessCounter(nil),
 		libp2p.ConnectionGater(c.Gater),
+		libp2p.AddrsFactory(func([]ma.Multiaddr) []ma.Multiaddr { return h.DirectAddrs() }),
 		libp2p.DisableMetrics(),
 		libp2p.DisableIdentifyAddressDiscovery(),
 		libp2p.Ping(false),
 		libp2p.WithDialTimeout(c.Timing.Handshake),
 	}
 	if !c.Minimal || strings.Contains(strings.Join(c.Listen, " "), "/quic-v1") {
-		options = append(options, libp2p.Transport(libp2pquic.NewTransport))
+		options = append(options, libp2p.Transport(func(
+			sockets *quicreuse.ConnManager, limits network.ResourceManager,
+		) (transport.Transport, error) {
+			h.Sockets = sockets
+			return NewQUIC(c.Key, sockets, c.Gater, limits)
+		}))
 	}
-	if len(c.Announce) > 0 {
-		announced, err := parseAddrs(c.Announce)
-		if err != nil {
-			return nil, err
-		}
-		options = append(options, libp2p.AddrsFactory(func([]ma.Multiaddr) []ma.Multiaddr { return announced }))
+	if c.Relay {
+		options = append(options, libp2p.EnableRelay()) // NoListenAddrs has disabled it
 	}
 	resources, err := resourceOptions(c)
 	return slices.Concat(options, resources, c.Extra), err
+}
+
+// NewQUIC returns a QUIC transport with a timeless certificate. gater and limits may be nil.
+func NewQUIC(
+	key crypto.PrivKey, sockets *quicreuse.ConnManager, gater connmgr.ConnectionGater, limits network.ResourceManager,
+) (transport.Transport, error) {
+	return libp2pquic.NewTransport(key, sockets, nil, gater, limits, libp2pquic.WithTLSIdentityOption(timeless()))
 }
 
 func resourceOptions(c Config) ([]libp2p.Option, error) {
@@ -148,19 +185,26 @@ func newMuxer(t Timing) *yamux.Transport {
 	return (*yamux.Transport)(&config)
 }
 
-// listen opens the addresses one by one, so that an error names the one that cannot be used.
+// listen opens the addresses one by one, so that an error names the one that cannot be used. On a machine without
+// IPv6, it skips the IPv6 wildcard if there are other addresses.
 func listen(h host.Host, addrs []string) error {
 	parsed, err := parseAddrs(addrs)
 	if err != nil {
 		return err
 	}
+	others := slices.ContainsFunc(parsed, func(a ma.Multiaddr) bool { return !anyIPv6(a) })
 	for i, addr := range parsed {
 		if err := h.Network().Listen(addr); err != nil {
+			if others && anyIPv6(addr) && !errors.Is(explainListen(err), ErrInUse) {
+				continue
+			}
 			return fmt.Errorf("cannot listen on %s: %w", addrs[i], explainListen(err))
 		}
 	}
 	return nil
 }
+
+func anyIPv6(addr ma.Multiaddr) bool { return ipOf(addr) == netip.IPv6Unspecified() }
 
 // explainListen adds advice to common listen errors.
 func explainListen(err error) error {
@@ -202,3 +246,12 @@ var silenceLibp2p = sync.OnceFunc(func() {
 
 // quicBufferWarning is the variable that disables quic-go's warning about UDP buffer sizes.
 const quicBufferWarning = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
+
+// NewDialer returns a host with a throwaway identity that only dials TCP.
+func NewDialer(t Timing) (host.Host, error) {
+	return libp2p.New(libp2p.NoListenAddrs, libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
+		libp2p.Security(libp2ptls.ID, newTLS), libp2p.Muxer(yamux.ID, yamux.DefaultTransport),
+		libp2p.ResourceManager(&network.NullResourceManager{}), libp2p.ConnectionManager(connmgr.NullConnMgr{}),
+		libp2p.IPv6BlackHoleSuccessCounter(nil), libp2p.WithDialTimeout(t.Handshake/2),
+		libp2p.DisableMetrics(), libp2p.DisableIdentifyAddressDiscovery(), libp2p.Ping(false))
+}

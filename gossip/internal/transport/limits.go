@@ -6,7 +6,11 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
+	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
@@ -31,6 +35,20 @@ func NewLimits(degree, members int) (network.ResourceManager, error) {
 	limits.ServiceDefault = streamLimit(streams)
 	limits.ProtocolPeerDefault = streamLimit(MaxPeerStreams)
 	limits.ServicePeerDefault = streamLimit(MaxPeerStreams)
+	// A relay serves all members, and a peer may punch to all its neighbours at once.
+	limits.Service = map[string]rcmgr.ResourceLimits{}
+	limits.Protocol = map[protocol.ID]rcmgr.ResourceLimits{}
+	wide := streamLimit(streams)
+	wide.Memory = rcmgr.Unlimited64 // the system limit applies
+	for _, service := range []string{relay.ServiceName, holepunch.ServiceName} {
+		limits.Service[service] = wide
+	}
+	for _, id := range []protocol.ID{proto.ProtoIDv2Hop, proto.ProtoIDv2Stop, holepunch.Protocol} {
+		limits.Protocol[id] = wide
+	}
+	perPeer := streamLimit(MaxPeerStreams)
+	perPeer.Memory = rcmgr.Unlimited64
+	limits.ServicePeer = map[string]rcmgr.ResourceLimits{relay.ServiceName: perPeer}
 	manager, err := rcmgr.NewResourceManager(
 		rcmgr.NewFixedLimiter(limits.Build(scaling.AutoScale())),
 		rcmgr.WithLimitPerSubnet(

@@ -18,6 +18,7 @@ type Stream struct {
 	Raw network.Stream
 
 	host         *Host
+	socket       *batchSocket // of the connection on which the stream began; nil for QUIC
 	reader       *wire.Reader
 	writer       *wire.Writer
 	activity     *Activity
@@ -31,6 +32,10 @@ type Stream struct {
 // Wrap returns a packet stream whose timeouts are both Timing.Handshake.
 func (h *Host) Wrap(raw network.Stream) *Stream {
 	s := &Stream{Raw: raw, host: h, activity: NewActivity()}
+	raw.Conn().As(&s.socket)
+	if s.Relayed() {
+		s.Raw = newMovable(raw, h.Timing.Handshake)
+	}
 	s.idleTimeout, s.writeTimeout = h.Timing.Handshake, h.Timing.Handshake
 	s.reader = wire.NewReader((*deadlineReader)(s), h.Format)
 	s.reader.Reuse(h.Buffers)

@@ -1,8 +1,9 @@
 // Package members maintains the member list of a run from the reports of the mesh. The graph is computed from the list
-// alone, so peers with equal lists have equal graphs.
+// and from the pairs that cannot connect, so peers with equal reports have equal graphs.
 package members
 
 import (
+	"fmt"
 	"hash/fnv"
 	"maps"
 	"slices"
@@ -24,7 +25,15 @@ type View struct {
 	left   map[consensus.Peer]bool      // announced their departure
 	names  map[consensus.Peer]string
 	list   []consensus.Peer // current members, by vertex
+
+	unlinked map[pair]bool // members that cannot connect, according to either
+	detours  uint64        // hash of the graph if Reroute changed it, or 0
 }
+
+// pair is two members in ascending order.
+type pair [2]consensus.Peer
+
+func pairOf(a, b consensus.Peer) pair { return pair{min(a, b), max(a, b)} }
 
 // New returns the view of self. If fixed is not empty, it is the member list and never changes.
 func New(self consensus.Peer, fixed []string, forget time.Duration) *View {
@@ -42,9 +51,10 @@ func New(self consensus.Peer, fixed []string, forget time.Duration) *View {
 	return m
 }
 
-// Update applies a report of the mesh and reports whether the list changed.
+// Update applies a report of the mesh and reports whether the list or the unlinked pairs changed.
 func (m *View) Update(report gossip.MembersChanged, now time.Time) bool {
-	before := m.alive
+	before, unlinked := m.alive, m.unlinked
+	m.unlinked = map[pair]bool{}
 	m.alive, m.left = map[consensus.Peer]bool{}, map[consensus.Peer]bool{}
 	for _, peer := range report.Left {
 		m.left[peer] = true
@@ -54,6 +64,9 @@ func (m *View) Update(report gossip.MembersChanged, now time.Time) bool {
 		m.names[member.Peer] = member.Name
 		delete(m.silent, member.Peer)
 		delete(m.left, member.Peer)
+		for _, other := range member.Unlinked {
+			m.unlinked[pairOf(member.Peer, other)] = true
+		}
 	}
 	for peer := range before {
 		if !m.alive[peer] {
@@ -64,7 +77,7 @@ func (m *View) Update(report gossip.MembersChanged, now time.Time) bool {
 	maps.DeleteFunc(m.names, func(peer consensus.Peer, _ string) bool {
 		return !m.left[peer] && !slices.Contains(m.list, peer)
 	})
-	return changed
+	return changed || !maps.Equal(unlinked, m.unlinked)
 }
 
 // Leave removes a member that announced its departure and reports whether the list changed.
@@ -131,14 +144,29 @@ func (m *View) Name(peer consensus.Peer) string {
 	return name
 }
 
-// Epoch returns a hash of the list, by which peers detect that their views differ.
+// Reroute routes g, a graph over the list, around the pairs that cannot connect.
+func (m *View) Reroute(g *topology.Graph) *topology.Graph {
+	m.detours = 0
+	if len(m.unlinked) == 0 {
+		return g
+	}
+	rerouted := topology.Reroute(g, func(u, v int) bool { return m.unlinked[pairOf(m.list[u], m.list[v])] })
+	if rerouted != g {
+		h := fnv.New64a()
+		fmt.Fprint(h, rerouted.Edges())
+		m.detours = h.Sum64()
+	}
+	return rerouted
+}
+
+// Epoch returns a hash of the list and of any detours in its graph, by which peers detect that their views differ.
 func (m *View) Epoch() uint64 {
 	h := fnv.New64a()
 	for _, peer := range m.list {
 		h.Write([]byte(peer))
 		h.Write([]byte{0})
 	}
-	return h.Sum64()
+	return h.Sum64() ^ m.detours
 }
 
 // Neighbours returns the members adjacent to this peer in g, a graph over the list.

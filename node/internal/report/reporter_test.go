@@ -47,15 +47,6 @@ func TestOldestIsAnAge(t *testing.T) {
 	}
 }
 
-func TestLoopbackLast(t *testing.T) {
-	t.Parallel()
-	got := loopbackLast([]string{"/ip4/127.0.0.1/tcp/1", "/ip4/192.0.2.7/tcp/1", "/ip6/::1/tcp/1", "/ip4/192.0.2.7/udp/1"})
-	want := []string{"/ip4/192.0.2.7/tcp/1", "/ip4/192.0.2.7/udp/1", "/ip4/127.0.0.1/tcp/1", "/ip6/::1/tcp/1"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
-	}
-}
-
 func TestLongRunsPrintLessOften(t *testing.T) {
 	t.Parallel()
 	digits, err := task.Load(t.Context(), task.Spec{})

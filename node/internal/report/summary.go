@@ -2,7 +2,6 @@ package report
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -20,7 +19,7 @@ import (
 func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *model.Model) {
 	c := r.Agent
 	r.Say("run        %s   peer %s   name %s", c.Run, id, c.Name)
-	for _, address := range loopbackLast(addrs) {
+	for _, address := range addrs {
 		r.Say("listening  %s", address)
 	}
 	r.Say("task       %s, %d parameters (model id %s)",
@@ -50,17 +49,6 @@ func describeAccess(a config.Access, fingerprint string) string {
 		rules = append(rules, fmt.Sprintf("only the %d peers of access.allow may take part", n))
 	}
 	return strings.Join(rules, "; ")
-}
-
-// loopbackLast sorts the addresses that other machines can dial first.
-func loopbackLast(addresses []string) []string {
-	local := func(address string) int {
-		if strings.HasPrefix(address, "/ip4/127.") || strings.HasPrefix(address, "/ip6/::1/") {
-			return 1
-		}
-		return 0
-	}
-	return slices.SortedStableFunc(slices.Values(addresses), func(a, b string) int { return local(a) - local(b) })
 }
 
 // Diverged prints how to recover from a run that diverged.
