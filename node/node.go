@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
@@ -66,6 +67,10 @@ type Node struct {
 	estimate  atomic.Pointer[Estimate]
 	adversary atomic.Pointer[Adversary]
 	used      atomic.Bool // Run or Close was called
+
+	// Tests replace these.
+	closeMesh    func(*gossip.Mesh) error
+	closeTimeout time.Duration
 }
 
 // Estimate is a node's current model and progress. Params must not be modified.
@@ -87,7 +92,7 @@ func Open(c *Config, o Options) (*Node, error) {
 		o.Say = func(string, ...any) {}
 	}
 	o.Log = cmp.Or(o.Log, zap.NewNop())
-	n := &Node{config: c, options: o}
+	n := &Node{config: c, options: o, closeMesh: (*gossip.Mesh).Close, closeTimeout: closeTimeout}
 	steps := []func() error{
 		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.selectRecipe, n.openInitial,
 		n.openMesh, n.openMachine, n.openObservers,
@@ -165,11 +170,11 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 func (n *Node) Close() {
 	n.used.Store(true)
 	if n.mesh != nil {
-		if err := n.mesh.Close(); err != nil {
+		if err := n.inBackground("the network", n.mesh.Close)(); err != nil {
 			n.options.Say("close the network: %v", err)
 		}
 	}
-	n.closeObservers()
+	n.closeObserversInTime()
 	if n.external != nil {
 		if err := n.external.Close(nil, ""); err != nil {
 			n.options.Say("close the trainer: %v", err)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/internal/script"
@@ -87,7 +88,8 @@ func (l *loop) checkStop() {
 	}
 }
 
-// shutDown stops training, leaves the mesh, saves the final checkpoint and releases all resources.
+// shutDown stops training, runs the final exchanges, saves the final checkpoint and releases all resources. The mesh
+// closes in the background: the checkpoint never waits for the network, and the neighbours do not wait for the disk.
 func (l *loop) shutDown(ctx context.Context) (Result, error) {
 	l.ready.Store(&errEnding)
 	l.stopWorker()
@@ -96,7 +98,8 @@ func (l *loop) shutDown(ctx context.Context) (Result, error) {
 		result.Late = float64(a.Late) / float64(a.Asked)
 	}
 	result.Params = l.finalModel(ctx)
-	errs := []error{l.err, l.leaveMesh()}
+	awaitMesh := l.leaveMesh()
+	errs := []error{l.err}
 	l.awaitSave()
 	if !l.hasDiverged() && l.stopReason != reasonKilled {
 		result.Score = l.finalScore(result.Params)
@@ -110,6 +113,7 @@ func (l *loop) shutDown(ctx context.Context) (Result, error) {
 		}
 		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult())
 	}
+	errs = append(errs, awaitMesh())
 	l.report.Flush(&l.scriptMetrics, result.Steps)
 	exit := 0
 	if l.err != nil {
@@ -121,12 +125,39 @@ func (l *loop) shutDown(ctx context.Context) (Result, error) {
 	} else {
 		l.report.Done(result.Reason, result.Steps, result.Score)
 	}
-	l.closeObservers()
+	l.closeObserversInTime()
 	if l.store != nil {
 		errs = append(errs, l.store.Close())
 	}
 	l.closeIdentity()
 	return result, errors.Join(errs...)
+}
+
+// closeTimeout bounds the wait for the mesh, and that for the event log, at shutdown.
+const closeTimeout = 10 * time.Second
+
+// inBackground starts closing a resource. The returned function waits for that until Node.closeTimeout has passed,
+// and then abandons it.
+func (n *Node) inBackground(what string, closeIt func() error) (wait func() error) {
+	done := make(chan error, 1)
+	go func() { done <- closeIt() }()
+	return func() error {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(n.closeTimeout):
+			n.options.Say("leaving    %s did not close within %s; the agent ends without it", what, n.closeTimeout)
+			return nil
+		}
+	}
+}
+
+// closeObserversInTime is closeObservers with a bound, since the event log may be on a disk that does not answer.
+func (n *Node) closeObserversInTime() {
+	_ = n.inBackground("the event log", func() error {
+		n.closeObservers() // it prints its errors
+		return nil
+	})()
 }
 
 // finalModel runs the last exchanges with the neighbours and returns the resulting model.
@@ -143,12 +174,12 @@ func (l *loop) finalModel(ctx context.Context) []float32 {
 	return x
 }
 
-// leaveMesh closes the mesh, and notifies the neighbours unless the node was killed.
-func (l *loop) leaveMesh() error {
+// leaveMesh starts closing the mesh, and notifies the neighbours unless the node was killed.
+func (l *loop) leaveMesh() (wait func() error) {
 	if l.stopReason == reasonKilled {
-		return l.mesh.Kill()
+		return l.inBackground("the network", l.mesh.Kill)
 	}
-	return l.mesh.Close()
+	return l.inBackground("the network", func() error { return l.closeMesh(l.mesh) })
 }
 
 // stopWorker stops the worker and the evaluator. The completed steps of the current block are applied, so that the

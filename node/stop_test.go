@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 )
 
@@ -59,6 +60,37 @@ func newestManifest(t *testing.T, c *Config) string {
 		t.Fatal(err)
 	}
 	return string(manifest)
+}
+
+func TestTheLastCheckpointDoesNotWaitForTheNetwork(t *testing.T) {
+	for name, timeout := range map[string]time.Duration{"closes late": time.Hour, "never closes": time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			c := soloConfig(t)
+			c.Train.Stop.Steps, c.Checkpoint.Every = 5, settings.Duration(time.Hour)
+			var s console
+			n, err := Open(c, Options{Minimal: true, Say: s.say})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer n.mesh.Close()
+			unblock := make(chan struct{})
+			n.closeTimeout, n.closeMesh = timeout, func(*gossip.Mesh) error { <-unblock; return nil }
+			r := start(n)
+			s.eventually(t, "checkpoint step 5 saved")
+			if timeout < time.Hour {
+				<-r.done
+				s.eventually(t, "the network did not close within 1ms")
+			}
+			close(unblock)
+			if <-r.done; r.err != nil {
+				t.Error(r.err)
+			}
+			eventually(t, "the end of the event log", func() bool {
+				text, _ := os.ReadFile(string(c.Observe.Events.File))
+				return strings.Contains(string(text), "run.end")
+			})
+		})
+	}
 }
 
 func TestStopAtTarget(t *testing.T) {
