@@ -7,12 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"runtime"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // Key is a peer's Ed25519 identity key, with which it authenticates its connections.
@@ -74,7 +74,7 @@ func createKey(path string) (Key, error) {
 	return key, writeNew("identity", path, content)
 }
 
-// readSecret reads a file that must be accessible only to its owner.
+// readSecret reads a file that must be accessible only to its owner, if its file system can enforce that.
 func readSecret(what, path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -83,8 +83,8 @@ func readSecret(what, path string) ([]byte, error) {
 	if info.IsDir() {
 		return nil, fmt.Errorf("%s %s is a folder: name a file", what, path)
 	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 && runtime.GOOS != "windows" { // Windows has no mode bits
-		return nil, fmt.Errorf("%s %s can be read by others (mode %04o): chmod 600 %s", what, path, mode, path)
+	if disk.Exposed(info) && !disk.CannotProtect(path) {
+		return nil, fmt.Errorf("%s %s can be read by others (mode %04o): chmod 600 %s", what, path, info.Mode().Perm(), path)
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -100,7 +100,7 @@ func writeNew(what, path string, content []byte) error {
 		return fmt.Errorf("create %s: %w", what, err)
 	}
 	_, err = file.Write(content)
-	err = errors.Join(err, file.Sync(), file.Close())
+	err = errors.Join(err, disk.Sync(file), file.Close())
 	if err != nil {
 		return errors.Join(fmt.Errorf("write %s %s: %w", what, path, err), os.Remove(path))
 	}

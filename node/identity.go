@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -29,6 +32,7 @@ func (n *Node) openIdentity() (err error) {
 		}
 		return configError{err} // the file exists but holds no key
 	}
+	n.warnOfExposedKeys(path, string(n.config.Access.KeyFile))
 	if n.keyLock, err = os.Open(path); err != nil {
 		return fmt.Errorf("lock identity: %w", err)
 	}
@@ -36,6 +40,14 @@ func (n *Node) openIdentity() (err error) {
 		return fmt.Errorf("identity %s: %w: give this one its own identity.key_file", path, err)
 	}
 	return nil // tolerate file systems without locks
+}
+
+// warnOfExposedKeys names the key files that are accepted although their mode gives other users access.
+func (n *Node) warnOfExposedKeys(paths ...string) {
+	if paths = slices.DeleteFunc(paths, func(path string) bool { return !disk.CannotProtect(path) }); len(paths) > 0 {
+		n.options.Say("storage    the file system has no permissions: other users of this machine can read %s; "+
+			"keep keys on another disk to prevent that", strings.Join(paths, " and "))
+	}
 }
 
 // closeIdentity unlocks the key file.

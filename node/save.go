@@ -65,7 +65,15 @@ func (n *Node) openStore() (err error) {
 	if err != nil {
 		return fmt.Errorf("checkpoint.dir: %w", err)
 	}
+	n.sayStoreWarnings()
 	return nil
+}
+
+// sayStoreWarnings prints what the store has newly found out about its file system.
+func (n *Node) sayStoreWarnings() {
+	for _, text := range n.store.Warnings() {
+		n.options.Say("storage    %s", text)
+	}
 }
 
 func (n *Node) snapshotFormat() snapshot.Format {
@@ -197,6 +205,7 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 		} else {
 			s := snapshot.Snapshot{Machine: state, Model: params, Trainer: trainer}
 			saved, r.err = format.Save(l.store, manifest, s, retained...)
+			l.sayStoreWarnings()
 		}
 		r.name, r.event = saved.Name, observe.Checkpoint{
 			Step: state.Steps, Outcome: "ok", Bytes: saved.Bytes, Took: observe.Number(time.Since(began).Seconds()),

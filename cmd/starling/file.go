@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // writeFile writes a file that appears only when it is complete.
@@ -20,9 +22,9 @@ func replaceFile(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(write(file), file.Sync(), file.Close())
+	err = errors.Join(write(file), disk.Sync(file), file.Close())
 	if err == nil {
-		err = os.Rename(file.Name(), name)
+		err = disk.Rename(file.Name(), name)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(file.Name()))

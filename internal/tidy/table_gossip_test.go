@@ -2,7 +2,7 @@ package tidy
 
 var gossipRules = map[string]importRule{
 	"gossip": {
-		may: []string{"consensus", "consensus/protocol", "wire", "gossip/internal/..."},
+		may: []string{"consensus", "consensus/protocol", "wire", "gossip/internal/...", "internal/disk"},
 		others: []string{
 			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
 			"golang.org/x/sync/semaphore",

@@ -15,7 +15,7 @@ var nodeRules = map[string]importRule{
 	"examples/topology":   exampleRule,
 
 	"node/checkpoint": {
-		may:    []string{"consensus", "vec", "train", "train/tensor", "wire"},
+		may:    []string{"consensus", "vec", "train", "train/tensor", "wire", "internal/disk"},
 		others: []string{"golang.org/x/sys/windows", "golang.org/x/sys/unix"},
 		why:    "a checkpoint is files; it does not know the network",
 	},
@@ -73,7 +73,7 @@ var nodeRules = map[string]importRule{
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
-			"internal/seed", "internal/settings",
+			"internal/disk", "internal/seed", "internal/settings",
 		},
 		others: []string{"go.uber.org/zap"},
 		why:    "a node is run by a testnet and a command, and knows neither",

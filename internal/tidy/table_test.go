@@ -81,14 +81,14 @@ var baseRules = map[string]importRule{
 		why: "bytes are decoded without a network, so that they can be fuzzed",
 	},
 	"observe": {
-		may:    []string{"consensus"},
+		may:    []string{"consensus", "internal/disk"},
 		others: []string{"go.uber.org/zap", "github.com/prometheus/"},
 		why:    "logs and metrics must not be able to change a run",
 	},
 	"cmd/starling": {
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
-			"observe", "gossip", "internal/build", "internal/seed", "internal/settings",
+			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -98,6 +98,7 @@ var baseRules = map[string]importRule{
 	},
 	"internal/build":      {why: "every package that writes a file records the version"},
 	"internal/compat":     {why: "it has only tests, which compare the program with the released version"},
+	"internal/disk":       {why: "checkpoints, keys and logs meet the same limits of file systems"},
 	"internal/doctest":    {why: "the documentation is tested against the binary"},
 	"internal/subprocess": {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/netlab": {

@@ -63,7 +63,7 @@ func (s *Store) flush(path string) (FileInfo, error) {
 			return FileInfo{}, err
 		}
 		if n < flushChunk {
-			return FileInfo{at + n, hex.EncodeToString(hash.Sum(nil))}, file.Sync()
+			return FileInfo{at + n, hex.EncodeToString(hash.Sum(nil))}, s.checkSync(file.Sync())
 		}
 		startWriteback(file, at, n)
 		if rate := s.rate.Load(); rate > 0 {

@@ -1,13 +1,17 @@
 package checkpoint
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 const (
@@ -40,39 +44,54 @@ func (s *Store) retire(name string) error {
 	return s.archive(name, oldSuffix)
 }
 
+// archive renames a checkpoint. The new name has the time, or a later one if the clock was set back, so that the names
+// sort in the order of archiving.
 func (s *Store) archive(name, suffix string) error {
-	path := filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, time.Now().UnixNano(), suffix))
-	return os.Rename(filepath.Join(s.dir, name), path)
+	archived, err := s.list(asidePrefix)
+	if err != nil {
+		return err
+	}
+	stamp := time.Now().UnixNano()
+	for _, other := range archived {
+		stamp = max(stamp, archivedAt(other)+1)
+	}
+	path := filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, stamp, suffix))
+	return disk.Rename(filepath.Join(s.dir, name), path)
+}
+
+// archivedAt returns the time in the name of an archived checkpoint, or 0.
+func archivedAt(name string) int64 {
+	name = strings.TrimSuffix(name, oldSuffix)
+	stamp, err := strconv.ParseInt(name[strings.LastIndex(name, "-")+1:], 10, 64)
+	if err != nil {
+		return 0
+	}
+	return stamp
 }
 
 // pruneRetired deletes all but the newest s.keep retired checkpoints.
 func (s *Store) pruneRetired() error {
-	old, err := filepath.Glob(filepath.Join(s.dir, asidePrefix+savedPrefix+"*"+oldSuffix))
+	old, err := s.list(asidePrefix + savedPrefix)
 	if err != nil {
 		return err
 	}
-	when := func(path string) string {
-		path = strings.TrimSuffix(path, oldSuffix)
-		return path[strings.LastIndex(path, "-"):]
-	}
-	slices.SortFunc(old, func(a, b string) int { return strings.Compare(when(b), when(a)) })
-	for _, path := range old[min(s.keep, len(old)):] {
-		if err := os.RemoveAll(path); err != nil {
-			return err
-		}
+	old = slices.DeleteFunc(old, func(name string) bool { return !strings.HasSuffix(name, oldSuffix) })
+	slices.SortFunc(old, func(a, b string) int { return cmp.Compare(archivedAt(b), archivedAt(a)) })
+	for _, name := range old[min(s.keep, len(old)):] {
+		s.discard(name)
 	}
 	return nil
 }
 
 // restoreReplaced completes or rolls back an interrupted replacement.
 func (s *Store) restoreReplaced() error {
-	replaced, err := filepath.Glob(filepath.Join(s.dir, replacedPrefix+"*"))
-	for _, path := range replaced {
-		name := filepath.Join(s.dir, strings.TrimPrefix(filepath.Base(path), replacedPrefix))
-		if _, missing := os.Lstat(name); missing != nil {
-			err = errors.Join(err, os.Rename(path, name))
+	replaced, err := s.list(replacedPrefix)
+	for _, name := range replaced {
+		original := filepath.Join(s.dir, strings.TrimPrefix(name, replacedPrefix))
+		if _, missing := os.Lstat(original); missing != nil {
+			err = errors.Join(err, disk.Rename(filepath.Join(s.dir, name), original))
 		} else {
-			err = errors.Join(err, os.RemoveAll(path))
+			s.discard(name)
 		}
 	}
 	return err
@@ -103,11 +122,8 @@ func (s *Store) prune(latest string) error {
 	names = kept
 	best, shared := s.protected(names)
 	for _, name := range names[min(s.keep, len(names)):] {
-		if name == best || name == shared {
-			continue
-		}
-		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
-			return err
+		if name != best && name != shared {
+			s.discard(name)
 		}
 	}
 	return s.pruneRetired()

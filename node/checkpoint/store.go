@@ -9,13 +9,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 const (
@@ -25,10 +26,11 @@ const (
 
 // Store is a directory of checkpoints, locked for one process.
 type Store struct {
-	dir  string
-	keep int
-	lock *os.File
-	rate atomic.Int64 // see SetRate
+	dir    string
+	keep   int
+	fs     fileSystem
+	unlock func() error
+	rate   atomic.Int64 // see SetRate
 	// skipped lists the checkpoints that Latest skipped. They do not count towards keep.
 	skipped []string
 	foreign []string // the skipped ones that belong to another run, peer or model
@@ -36,24 +38,27 @@ type Store struct {
 	current string
 	// refused holds the arguments of Refuse.
 	refused map[string]error
+	// warned holds the formats of all warnings, and warnings those that Warnings has not yet returned.
+	warned, warnings []string
 	// fault is called before each stage of a save, for fault injection in tests.
 	fault func(stage string) error
 }
 
 // Open creates and locks the directory and cleans up after an interrupted save. The store keeps the newest keep
 // checkpoints, and at least one.
-func Open(dir string, keep int) (*Store, error) {
+func Open(dir string, keep int) (*Store, error) { return openOn(realFileSystem, dir, keep) }
+
+func openOn(system fileSystem, dir string, keep int) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("open checkpoints: %w", err)
 	}
-	lock, err := lockDir(dir)
-	if err != nil {
+	s := &Store{dir: dir, keep: max(1, keep), fs: system, fault: func(string) error { return nil }}
+	if err := s.lockDir(); err != nil {
 		return nil, fmt.Errorf("open checkpoints in %s: %w", dir, err)
 	}
-	s := &Store{dir: dir, keep: max(1, keep), lock: lock, fault: func(string) error { return nil }}
-	leftovers, err := filepath.Glob(filepath.Join(dir, savingPrefix+"*"))
-	for _, path := range leftovers {
-		err = errors.Join(err, os.RemoveAll(path))
+	leftovers, err := s.list(savingPrefix)
+	for _, name := range leftovers {
+		s.discard(name)
 	}
 	if err = errors.Join(err, s.restoreReplaced()); err != nil {
 		return nil, errors.Join(fmt.Errorf("open checkpoints: %w", err), s.Close())
@@ -62,7 +67,7 @@ func Open(dir string, keep int) (*Store, error) {
 }
 
 // Close releases the lock.
-func (s *Store) Close() error { return Unlock(s.lock) }
+func (s *Store) Close() error { return s.unlock() }
 
 // File is one file of a checkpoint to be written.
 type File struct {
@@ -186,14 +191,15 @@ func (s *Store) install(temporary, final string) error {
 	if err := s.fault("rename"); err != nil {
 		return err
 	}
-	if err := syncDir(temporary); err != nil {
+	if err := s.syncDir(temporary); err != nil {
 		return err
 	}
 	before, name := "", filepath.Base(final)
 	if _, err := os.Lstat(final); err == nil {
 		if name == s.current {
-			before = filepath.Join(s.dir, replacedPrefix+name)
-			err = os.Rename(final, before)
+			before = replacedPrefix + name
+			s.discard(before) // an earlier replacement may have left it
+			err = disk.Rename(final, filepath.Join(s.dir, before))
 		} else {
 			err = s.retire(name)
 		}
@@ -204,13 +210,14 @@ func (s *Store) install(temporary, final string) error {
 			return errors.Join(err, s.restoreReplaced())
 		}
 	}
-	if err := os.Rename(temporary, final); err != nil {
+	if err := disk.Rename(temporary, final); err != nil {
 		return errors.Join(err, s.restoreReplaced())
 	}
-	if err := syncDir(s.dir); err != nil || before == "" {
+	if err := s.syncDir(s.dir); err != nil || before == "" {
 		return err
 	}
-	return os.RemoveAll(before)
+	s.discard(before)
+	return nil
 }
 
 // names lists the checkpoints, newest first.
@@ -237,34 +244,4 @@ type counter int64
 func (c *counter) Write(p []byte) (int, error) {
 	*c += counter(len(p))
 	return len(p), nil
-}
-
-func syncDir(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync a directory
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// ErrLocked is returned when a file is already locked.
-var ErrLocked = errors.New("it is in use by another agent")
-
-// lockDir locks a directory until the returned file is closed or the process exits.
-func lockDir(dir string) (*os.File, error) {
-	file, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	if err := Lock(file); err != nil {
-		_ = file.Close() // nothing was written
-		if errors.Is(err, ErrLocked) {
-			err = fmt.Errorf("%w: give this one its own checkpoint.dir", err)
-		}
-		return nil, err
-	}
-	return file, nil
 }

@@ -20,7 +20,7 @@ func openStore(t *testing.T, dir string, keep int) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.lock.Close() })
+	t.Cleanup(func() { s.Close() })
 	return s
 }
 

@@ -74,11 +74,12 @@ func Open(c Config) (*Door, error) {
 	made := filepath.Join(private, "s")
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
 	if err != nil {
-		return nil, fmt.Errorf("socket %s: %w", c.Socket, err)
+		return nil, fmt.Errorf("socket %s: %w: its file system may not support sockets: set worker.socket", c.Socket, err)
 	}
 	listener.SetUnlinkOnClose(false)
 	if err := errors.Join(os.Chmod(made, 0o600), os.Rename(made, c.Socket)); err != nil {
-		return nil, errors.Join(fmt.Errorf("socket %s: %w", c.Socket, err), listener.Close())
+		return nil, errors.Join(fmt.Errorf("socket %s: %w: set worker.socket to a path on a local disk", c.Socket, err),
+			listener.Close(), os.RemoveAll(private))
 	}
 	d := &Door{config: c, listener: listener, trainers: make(chan *Trainer), closed: make(chan struct{})}
 	sweep(folderOf(c.Memory))

@@ -1,0 +1,80 @@
+// Package disk adapts file operations to file systems that lack a feature: syncing, locks or permission bits.
+package disk
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// Error numbers for which package syscall has no portable name.
+const (
+	linuxNotSupported       = syscall.Errno(524) // ENOTSUPP, which some network file systems pass on
+	windowsInvalidFunction  = syscall.Errno(1)
+	windowsSharingViolation = syscall.Errno(32)
+)
+
+// Unsupported reports whether an error of a sync or lock operation means that the file system lacks that operation.
+func Unsupported(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOLCK) ||
+		runtime.GOOS == "linux" && errors.Is(err, linuxNotSupported) ||
+		runtime.GOOS == "windows" && errors.Is(err, windowsInvalidFunction)
+}
+
+// Sync is file.Sync, except that it succeeds if the file cannot be synced at all, such as a pipe.
+func Sync(file *os.File) error {
+	if err := file.Sync(); !Unsupported(err) {
+		return err
+	}
+	return nil
+}
+
+// Rename is os.Rename. On Windows it retries for about two seconds, because a virus scanner or an indexer opens new
+// files, and an open file blocks the renaming of itself and of its directory.
+func Rename(from, to string) error {
+	return retry(func() error { return os.Rename(from, to) }, inUse, time.Sleep)
+}
+
+func inUse(err error) bool {
+	return runtime.GOOS == "windows" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, windowsSharingViolation))
+}
+
+func retry(do func() error, temporary func(error) bool, sleep func(time.Duration)) error {
+	err := do()
+	for pause := 2 * time.Millisecond; temporary(err) && pause < 2*time.Second; pause *= 2 {
+		sleep(pause)
+		err = do()
+	}
+	return err
+}
+
+// Exposed reports whether a file's mode gives other users access. Windows has no such modes.
+func Exposed(info fs.FileInfo) bool {
+	return info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows"
+}
+
+// CannotProtect reports whether a file is Exposed because its file system gives all files the same mode, as FAT and
+// many SMB mounts do. It finds out by creating an empty file in the same directory.
+func CannotProtect(path string) bool { return cannotProtect(path, os.CreateTemp) }
+
+func cannotProtect(path string, createPrivate func(dir, pattern string) (*os.File, error)) bool {
+	if info, err := os.Stat(path); err != nil || !Exposed(info) {
+		return false
+	}
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return false
+	}
+	probe, err := createPrivate(filepath.Dir(path), ".mode-")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(probe.Name())
+	defer probe.Close()
+	info, err := probe.Stat()
+	return err == nil && Exposed(info)
+}
