@@ -2,12 +2,15 @@ package observe
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // rotated is a file that is closed and numbered when it grows beyond a size. Not safe for concurrent
@@ -19,11 +22,19 @@ type rotated struct {
 	header []byte // first line of every file: a copy of run.start
 	file   *os.File
 	size   int64
-	torn   bool // the last write may have ended inside a line
+	torn   bool   // the last write may have ended inside a line
+	held   []byte // lines that wait while the file cannot be opened
+
+	// Tests replace these.
+	openFile func(path string, flag int, mode os.FileMode) (*os.File, error)
+	rename   func(from, to string) error
 }
 
+// maxHeld bounds rotated.held.
+const maxHeld = 4 << 20
+
 func openRotated(path string, limit int64, keep int) (*rotated, error) {
-	r := &rotated{path: path, limit: limit, keep: keep}
+	r := &rotated{path: path, limit: limit, keep: keep, openFile: os.OpenFile, rename: os.Rename}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, fmt.Errorf("open event log: %w", err)
 	}
@@ -34,37 +45,38 @@ func openRotated(path string, limit int64, keep int) (*rotated, error) {
 }
 
 func (r *rotated) open() error {
-	file, err := os.OpenFile(r.path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
+	file, err := r.openFile(r.path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("open event log: %w", err)
 	}
 	info, err := file.Stat()
+	last := []byte{'\n'}
+	if err == nil && info.Size() > 0 {
+		_, err = file.ReadAt(last, info.Size()-1)
+	}
 	if err != nil {
-		return fmt.Errorf("open event log: %w", err)
+		return errors.Join(fmt.Errorf("open event log: %w", err), file.Close())
 	}
 	r.file, r.size = file, info.Size()
-	last := []byte{'\n'}
-	if r.size > 0 {
-		if _, err := file.ReadAt(last, r.size-1); err != nil {
-			return fmt.Errorf("open event log: %w", err)
-		}
-	}
 	r.torn = last[0] != '\n' // the process that wrote it was killed
 	return nil
 }
 
 // write appends whole lines.
 func (r *rotated) write(lines []byte) error {
-	if r.file == nil { // an earlier rotation could not open the next file
-		if err := r.open(); err != nil {
-			return err
-		}
+	if r.file != nil && r.limit > 0 && r.size > 0 && r.size+int64(len(lines)) > r.limit {
+		r.rotate()
 	}
-	if r.limit > 0 && r.size > 0 && r.size+int64(len(lines)) > r.limit {
-		if err := r.rotate(); err != nil {
-			return err
+	if r.file == nil {
+		if err := r.open(); err != nil {
+			if len(r.held)+len(lines) > maxHeld {
+				return err
+			}
+			r.held = append(r.held, lines...)
+			return nil
 		}
-		if !bytes.HasPrefix(lines, r.header) {
+		lines, r.held = append(r.held, lines...), nil
+		if r.size == 0 && !bytes.HasPrefix(lines, r.header) {
 			lines = append(slices.Clone(r.header), lines...)
 		}
 	}
@@ -77,29 +89,25 @@ func (r *rotated) write(lines []byte) error {
 	return err
 }
 
-// rotate numbers the current file, opens the next one and forgets old ones.
-func (r *rotated) rotate() error {
+// rotate closes the current file, numbers it and deletes old ones. Windows neither renames nor deletes a file that any
+// process has open. The file then grows beyond the limit, or the old one stays, until a later call succeeds.
+func (r *rotated) rotate() {
 	closed, err := r.closedFiles()
 	if err != nil {
-		return err
+		return
 	}
 	next := 1
 	if len(closed) > 0 {
 		next = r.number(closed[len(closed)-1]) + 1
 	}
-	if err := os.Rename(r.path, r.numbered(next)); err != nil {
-		return fmt.Errorf("rotate event log: %w", err)
-	}
-	_ = r.file.Close() // every line in it was written by Write; a new file follows either way
+	_ = r.file.Close() // every line in it was written by Write
 	r.file = nil
-	closed = append(closed, r.numbered(next))
-	for r.keep > 0 && len(closed) > r.keep {
-		if err := os.Remove(closed[0]); err != nil {
-			return fmt.Errorf("rotate event log: %w", err)
-		}
-		closed = closed[1:]
+	if r.rename(r.path, r.numbered(next)) != nil {
+		return
 	}
-	return r.open()
+	for ; r.keep > 0 && len(closed) >= r.keep; closed = closed[1:] {
+		_ = os.Remove(closed[0])
+	}
 }
 
 func (r *rotated) numbered(n int) string {
@@ -122,7 +130,7 @@ func (r *rotated) number(path string) int {
 func (r *rotated) closedFiles() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Dir(r.path))
 	if err != nil {
-		return nil, fmt.Errorf("rotate event log: %w", err)
+		return nil, err
 	}
 	var closed []string
 	for _, entry := range entries {
@@ -136,9 +144,11 @@ func (r *rotated) closedFiles() ([]string, error) {
 
 func (r *rotated) close() error {
 	if r.file == nil {
-		return nil
+		if err := r.write(nil); err != nil || r.file == nil {
+			return errors.Join(err, fmt.Errorf("event log %s cannot be opened: its last events are lost", r.path))
+		}
 	}
-	err := r.file.Sync()
+	err := disk.Sync(r.file)
 	if closeErr := r.file.Close(); err == nil {
 		err = closeErr
 	}

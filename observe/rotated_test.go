@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -112,5 +113,52 @@ func TestALineThatAKilledProcessLeftIsEnded(t *testing.T) {
 	}
 	if got := strings.Join(kinds, " "); got != "warn torn run.end" {
 		t.Errorf("lines are %s", got)
+	}
+}
+
+// As on Windows, no open file can be renamed, and another process may keep the log from being opened.
+func TestAFailedRotationLosesNothing(t *testing.T) {
+	t.Parallel()
+	path := logConfig(t).Path
+	r, err := openRotated(path, 5, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.header = []byte("h\n")
+	var reader, exclusive bool
+	own := r.file
+	r.rename = func(from, to string) error {
+		if _, err := own.Stat(); reader || !errors.Is(err, os.ErrClosed) {
+			return os.ErrPermission
+		}
+		return os.Rename(from, to)
+	}
+	r.openFile = func(path string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		if exclusive {
+			return nil, os.ErrPermission
+		}
+		own, err = os.OpenFile(path, flag, mode)
+		return own, err
+	}
+	for _, line := range []string{"aaa", "bbb", "reader", "reader", "ccc", "exclusive", "exclusive", "ddd", "exclusive"} {
+		reader, exclusive = line == "reader", line == "exclusive"
+		if err := r.write([]byte(line + "\n")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.write(make([]byte, maxHeld)); !errors.Is(err, os.ErrPermission) {
+		t.Errorf("more than maxHeld: got %v", err)
+	}
+	exclusive = false
+	if err := r.close(); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]string{
+		numbered(path, 1): "aaa", numbered(path, 2): "h bbb reader reader", numbered(path, 3): "h ccc",
+		numbered(path, 4): "h exclusive exclusive ddd", path: "h exclusive",
+	} {
+		if text, err := os.ReadFile(path); strings.Join(strings.Fields(string(text)), " ") != want {
+			t.Errorf("%s holds %q (%v), want %q", path, text, err, want)
+		}
 	}
 }
