@@ -3,6 +3,7 @@ package eventlog
 import (
 	"bytes"
 	"slices"
+	"time"
 )
 
 // Selected are the events of one run that a filter wants, in the order of time.
@@ -21,7 +22,13 @@ func Collect(logs []Log, filter *Filter, told func(file string, torn Torn)) ([]S
 			all = append(all, Selected{Run: l.Run})
 		}
 		run := &all[len(all)-1]
+		latest := map[string]time.Time{} // by peer
 		err := l.Read(func(line Line) error {
+			// A peer's events keep their order even if its clock was set back between two starts.
+			if line.Stamp.After(latest[line.Peer]) {
+				latest[line.Peer] = line.Stamp
+			}
+			line.order = latest[line.Peer]
 			if filter.Wants(&line) {
 				line.Raw = bytes.Clone(line.Raw)
 				run.Lines = append(run.Lines, line)
@@ -33,7 +40,7 @@ func Collect(logs []Log, filter *Filter, told func(file string, torn Torn)) ([]S
 		}
 	}
 	for i := range all {
-		slices.SortStableFunc(all[i].Lines, func(a, b Line) int { return a.Stamp.Compare(b.Stamp) })
+		slices.SortStableFunc(all[i].Lines, func(a, b Line) int { return a.order.Compare(b.order) })
 	}
 	return all, nil
 }

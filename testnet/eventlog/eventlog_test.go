@@ -305,3 +305,24 @@ func FuzzScan(f *testing.F) {
 		}
 	})
 }
+
+func TestAClockThatIsSetBackKeepsAPeersOrder(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "events.jsonl")
+	text := event(30, "a", "run.start", "") + event(40, "a", "run.end", "") + event(10, "a", "run.start", "") +
+		event(35, "b", "mix", "") + event(50, "a", "run.end", "")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	runs, err := Collect([]Log{{Files: []string{path}}}, &Filter{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []float64
+	for _, line := range runs[0].Lines {
+		got = append(got, line.At)
+	}
+	if want := []float64{30, 35, 40, 10, 50}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

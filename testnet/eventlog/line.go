@@ -28,6 +28,8 @@ type Line struct {
 	Round   *uint64   `json:"round"`   // nil: the kind has none
 	Targets []string  `json:"targets"` // of a perturbation
 	Raw     []byte    `json:"-"`       // the line as it was written, without its end; valid until the next
+
+	order time.Time // by which Collect sorts
 }
 
 // longest is the length of a line beyond which a file is no event log.
