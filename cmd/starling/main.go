@@ -92,7 +92,8 @@ func (a *attended) Err() error {
 
 // interruptible returns a context that the first interrupt ends, so that a command can leave in good
 // order; a second one ends the process at once, as does the first if the command does not look at the context. So does
-// the end of the terminal, unless it is ignored as under nohup.
+// the end of the terminal, unless it is ignored as under nohup. Only SIGINT counts as a second interrupt: a scheduler
+// and the batch script that it runs may each send SIGTERM, and neither means to skip the checkpoint.
 func interruptible() (context.Context, func()) {
 	inner, cancel := context.WithCancel(context.Background())
 	ctx := &attended{Context: inner}
@@ -117,8 +118,8 @@ func interruptible() (context.Context, func()) {
 		}
 		for {
 			select {
-			case <-signals:
-				if time.Since(first) > echo {
+			case next := <-signals:
+				if next == os.Interrupt && time.Since(first) > echo {
 					os.Exit(exitInterrupted)
 				}
 			case <-done:

@@ -31,6 +31,9 @@ func Guard(*exec.Cmd, time.Duration) (release func(), err error) { return func()
 // Messages gives nothing here: there are no such signals.
 func Messages() (messages <-chan os.Signal, stop func()) { return nil, func() {} }
 
+// Terminated reports false: this system has no SIGTERM.
+func Terminated(error) bool { return false }
+
 // Signal ends a child; this system can neither ask nor pause it.
 func Signal(child *exec.Cmd, d Deed) error {
 	if d == Halt || d == Proceed {

@@ -30,6 +30,17 @@ func Messages() (messages <-chan os.Signal, stop func()) {
 	return c, func() { signal.Stop(c) }
 }
 
+// Terminated reports whether an error of exec.Cmd.Wait means that SIGTERM ended the child, or the program that it ran
+// as a shell.
+func Terminated(err error) bool {
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) {
+		return false
+	}
+	status, ok := exit.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == Leave || exit.ExitCode() == 128+int(Leave)
+}
+
 // Signal sends a signal to the process group of a child. One that has ended needs none.
 func Signal(child *exec.Cmd, d Deed) error {
 	err := syscall.Kill(-child.Process.Pid, d)

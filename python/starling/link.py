@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import select
 import socket
 import struct
 from collections.abc import Callable
@@ -80,6 +81,14 @@ class Link:
         if body.get("kind") == "error":
             raise Refused(str(body.get("code")), str(body.get("text")))
         return body, blob
+
+    def hung_up(self) -> bool:
+        """Report whether either side has closed the connection."""
+        if self._socket.fileno() < 0:
+            return True
+        poll = select.poll()
+        poll.register(self._socket, select.POLLHUP)
+        return bool(poll.poll(0))
 
     def close(self) -> None:
         """End the connection."""

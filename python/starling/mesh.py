@@ -24,6 +24,7 @@ from .state import State
 from .stopping import Reason, Stopped, caller_checks
 from .stream import Stream
 from .succession import Succession, explaining, interactive
+from .termination import Termination
 from .watch import ModuleWatch, watch_of
 
 log = logging.getLogger("starling")
@@ -87,6 +88,7 @@ class Mesh:
         self._deadline = math.inf
         self._watch, self._result, self._generators = watch_of(model), Result(model), Generators(self)
         self._succession = Succession(None, self)
+        self._termination = Termination(self._agent_can_stop)
         self._copies: Any = None
         self._fingerprints: Any = None
         if self._socket and isinstance(self._watch, ModuleWatch):
@@ -127,6 +129,7 @@ class Mesh:
             previous._result.path = ""
             atexit.unregister(previous._close_at_exit)
         atexit.register(self._close_at_exit)
+        self._termination.install()
         return self
 
     def step(self, loss: float | None = None) -> bool:
@@ -198,6 +201,7 @@ class Mesh:
                     self._leave(link, error)
         if not self._result.path:
             atexit.unregister(self._close_at_exit)
+        self._termination.release(stopped=bool(self._stopped))
 
     def _leave(self, link: Link, error: BaseException | None) -> None:
         if not self._stopped and not isinstance(error, Refused):
@@ -227,6 +231,12 @@ class Mesh:
         """The agent has stopped the run and accepts no other trainer."""
         return bool(self._stopped and self._result.path)
 
+    def _agent_can_stop(self) -> bool:
+        """Report whether an agent can still save this script's state and end its loop."""
+        if self._stopped or not self._active:
+            return False
+        return self.rank > 0 or (self._link is not None and not self._link.hung_up())
+
     def _edited(self) -> bool:
         return self._watch.changed()
 
@@ -247,6 +257,8 @@ class Mesh:
         if changed and self._copies is not None:
             self._copies.follow()
         self._watch.mark()
+        if not self._stopped and not self._closed:
+            self._termination.after_turn()
         return changed
 
     def _step_after_stop(self) -> None:
@@ -452,6 +464,7 @@ class Mesh:
         if self._link is not None:
             self._link.close()
         self._link, self._looked = None, time.monotonic()
+        self._termination.deliver()
         log.warning("the agent is gone (%s): this trains alone until it is back", error)
 
     def _look(self) -> None:

@@ -29,6 +29,8 @@ type Supervisor struct {
 	resumeKnown chan struct{}    // closed by SetResumed
 	signals     <-chan os.Signal // forwarded to the script
 	restart     chan struct{}    // requests a restart
+	ending      chan struct{}    // closed by NoRestarts
+	endOnce     sync.Once
 	stopping    chan struct{}
 	notified    bool            // the script knows that the run is over; set before stopping is closed
 	abort       <-chan struct{} // cuts the wait for the script short; set with notified
@@ -60,11 +62,18 @@ const (
 // torchrun earlier would orphan those that hang.
 const killGrace = 40 * time.Second
 
+// reapTimeout bounds the wait after SIGKILL, which does not end a process that hangs in a device driver.
+const reapTimeout = 10 * time.Second
+
+// signalSpread is the time within which a signal to all processes of a service is assumed to reach the agent.
+const signalSpread = 2 * time.Second
+
 // Start runs c.Command in the background. The caller must call SetResumed.
 func Start(c config.Worker, socket string, door *remote.Door, say func(string, ...any)) *Supervisor {
 	s := &Supervisor{
 		config: c, socket: socket, door: door, say: say, exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
 		restart: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
+		ending: make(chan struct{}),
 	}
 	signals, stopSignals := subprocess.Messages()
 	s.signals = signals
@@ -93,13 +102,11 @@ func (s *Supervisor) run() {
 		var last stderrTail
 		began := time.Now()
 		err := s.runOnce(&last)
-		select {
-		case <-s.stopping:
-			return
-		default:
-		}
 		if err == nil {
 			s.exited <- Exit{Reason: ReasonDone}
+			return
+		}
+		if s.endsWithTheRun(err) {
 			return
 		}
 		if time.Since(began) > maxBackoff {
@@ -110,7 +117,7 @@ func (s *Supervisor) run() {
 		}
 		select {
 		case <-s.resumeKnown:
-		case <-s.stopping:
+		case <-s.ending:
 			return
 		}
 		permanent := errors.As(err, new(permanentError)) || s.door != nil && s.door.Unfit() || !s.trained.Load()
@@ -121,10 +128,29 @@ func (s *Supervisor) run() {
 		s.say("trainer    %s: %v; it starts again in %s", s, err, backoff)
 		select {
 		case <-time.After(backoff):
-		case <-s.stopping:
+		case <-s.ending:
 			return
 		}
 		backoff = min(2*backoff, maxBackoff)
+	}
+}
+
+// endsWithTheRun reports whether a script has failed during shutdown. systemd and Slurm send SIGTERM to all processes
+// in no fixed order, so after that signal it waits briefly for the shutdown to begin.
+func (s *Supervisor) endsWithTheRun(err error) bool {
+	select {
+	case <-s.ending:
+		return true
+	default:
+	}
+	if !subprocess.Terminated(err) {
+		return false
+	}
+	select {
+	case <-s.ending:
+		return true
+	case <-time.After(signalSpread):
+		return false
 	}
 }
 
@@ -183,7 +209,10 @@ func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
 		return s.awaitExit(command, exited)
 	case <-time.After(killGrace):
 		err = errors.Join(err, subprocess.Signal(command, subprocess.Die))
-		<-exited //nolint:errcheck // as above
+		select {
+		case <-exited: //nolint:errcheck // as above
+		case <-s.stopping:
+		}
 	}
 	return err
 }
@@ -212,7 +241,14 @@ func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
 			return err
 		}
 	}
-	return <-exited
+	select {
+	case err := <-exited:
+		return err
+	case <-time.After(reapTimeout):
+		s.say("trainer    %s (pid %d) has not ended %s after SIGKILL; the agent ends without it",
+			s, command.Process.Pid, reapTimeout)
+		return os.ErrDeadlineExceeded
+	}
 }
 
 // Exited delivers the final exit of the script. On a nil Supervisor it never delivers.
@@ -234,10 +270,14 @@ func (s *Supervisor) Restart() {
 	}
 }
 
+// NoRestarts announces the shutdown: a script that fails from now on is neither restarted nor reported.
+func (s *Supervisor) NoRestarts() { s.endOnce.Do(func() { close(s.ending) }) }
+
 // Stop terminates the script and waits for it. A script that was notified of the end of the run first gets time to
 // exit by itself, until abort is closed.
 func (s *Supervisor) Stop(notified bool, abort <-chan struct{}) {
 	s.notified, s.abort = notified, abort
+	s.NoRestarts()
 	close(s.stopping)
 	<-s.done
 }

@@ -28,6 +28,7 @@ type External struct {
 	spool       checkpoint.Spool
 	result      string // see ResultPath
 	fitsInPlace func(params int) bool
+	turnGrace   time.Duration // tests shorten it
 	say         func(format string, args ...any)
 
 	// These are set once the model is known.
@@ -82,7 +83,7 @@ func OpenExternal(
 	}
 	e := &External{
 		listener: listener, overlap: c.Overlap, say: listen.Say, cancel: cancel,
-		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace,
+		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace, turnGrace: turnGrace,
 		stateRequests: make(chan chan stateReply, 1), done: make(chan struct{}),
 	}
 	e.place.Store(&remote.Place{})
@@ -322,6 +323,9 @@ const turnGrace = 5 * time.Minute
 
 // BeginShutdown disconnects the trainer unless it finishes its step within stepGrace.
 func (e *External) BeginShutdown() {
+	if e.script != nil {
+		e.script.NoRestarts()
+	}
 	stepGrace := e.stepGrace()
 	how := "a second Ctrl-C exits at once, without a checkpoint"
 	select {
@@ -352,8 +356,22 @@ func (e *External) BeginShutdown() {
 	}()
 }
 
+// limitTurn disconnects the trainer unless the returned function is called in time. It bounds the requests that follow
+// the last block. The limit allows for a state that is streamed to a slow disk.
+func (e *External) limitTurn() (done func() bool) {
+	const paramsPerSecond = 1e6
+	limit := e.turnGrace + time.Duration(e.model.Params/paramsPerSecond)*time.Second
+	return time.AfterFunc(limit, func() {
+		if t := e.attached.Load(); t != nil {
+			e.say("trainer    %s has not answered for %s", t, limit)
+			t.Close()
+		}
+	}).Stop
+}
+
 // stop tells the trainer that the run is over, with the final parameters unless it trains in place.
 func (e *External) stop(params []float32, why string) (notified bool) {
+	defer e.limitTurn()()
 	var err error
 	if params == nil {
 		err = e.trainer.Finish(*e.place.Load(), why)
@@ -373,6 +391,9 @@ func (e *External) Close(params []float32, why string) error {
 		defer e.inPlace.retention.Reset()
 	}
 	notified := e.trainer != nil && why != "" && e.stop(params, why)
+	if e.trainer != nil && !notified {
+		e.trainer.Close() // a client defers SIGTERM while it is connected
+	}
 	var err error
 	if e.script != nil {
 		e.script.Stop(notified, e.abort)

@@ -25,6 +25,7 @@ func (e *External) State() func() (State, error) {
 	e.stateRequests <- reply
 	select {
 	case <-e.done: // the worker goroutine has exited
+		defer e.limitTurn()()
 		e.serveStateRequest()
 	default:
 	}

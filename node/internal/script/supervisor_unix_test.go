@@ -1,0 +1,35 @@
+//go:build unix
+
+package script
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/starling-ml/starling/internal/subprocess"
+	"github.com/starling-ml/starling/node/config"
+)
+
+func TestAScriptThatFailsDuringShutdownIsNotRestarted(t *testing.T) {
+	s := Start(config.Worker{Command: []string{"sh", "-c", "kill -TERM $$"}, Restarts: 5}, "", nil,
+		func(format string, args ...any) { t.Errorf(format, args...) })
+	s.NoRestarts()
+	s.SetResumed(true)
+	<-s.done
+	select {
+	case exit := <-s.Exited():
+		t.Errorf("reported %+v", exit)
+	default:
+	}
+}
+
+func TestOnlySIGTERMAwaitsTheShutdown(t *testing.T) {
+	for script, want := range map[string]bool{
+		"kill -TERM $$": true, "exit 143": true, "kill -KILL $$": false, "exit 1": false,
+	} {
+		err := exec.Command("sh", "-c", script).Run()
+		if got := subprocess.Terminated(err); got != want {
+			t.Errorf("%s: Terminated(%v) = %t", script, err, got)
+		}
+	}
+}
