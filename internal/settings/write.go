@@ -24,6 +24,44 @@ func Write(w io.Writer, config, defaults any) error {
 	return err
 }
 
+// Get returns the value at a dotted key of config as a scalar, a []any or a map[string]any, and reports whether Write
+// would write it. It reports false for an unknown key.
+func Get(config, defaults any, key string) (any, bool) {
+	v, base := reflect.Indirect(reflect.ValueOf(config)), reflect.Indirect(reflect.ValueOf(defaults))
+	for name := range strings.SplitSeq(key, ".") {
+		if v.Kind() != reflect.Struct {
+			return nil, false
+		}
+		fields := fieldsOf(v.Type())
+		i := slices.IndexFunc(fields, func(f field) bool { return f.name == name })
+		if i < 0 {
+			return nil, false
+		}
+		v, base = v.FieldByIndex(fields[i].index), base.FieldByIndex(fields[i].index)
+	}
+	value, needed := plain(v, base)
+	return literal(value), needed
+}
+
+// literal removes what is specific to YAML from a result of plain.
+func literal(value any) any {
+	switch v := value.(type) {
+	case string:
+		return strings.ReplaceAll(v, "$$", "$") // reverses escape
+	case []any:
+		for i := range v {
+			v[i] = literal(v[i])
+		}
+	case yaml.MapSlice:
+		fields := map[string]any{}
+		for _, item := range v {
+			fields[item.Key.(string)] = literal(item.Value)
+		}
+		return fields
+	}
+	return value
+}
+
 // plain converts v to maps, lists and scalars, and reports whether it must be written: whether v or base is non-zero.
 func plain(v, base reflect.Value) (any, bool) {
 	needed := !v.IsZero() || !reflect.DeepEqual(v.Interface(), base.Interface())

@@ -89,6 +89,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
+			"internal/invitation",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -105,6 +106,10 @@ var baseRules = map[string]importRule{
 		may:    []string{"internal/subprocess"},
 		others: []string{"golang.org/x/sys/unix"},
 		why:    "the lab knows agents only as a user does: by the binary, its state and its event log",
+	},
+	"internal/invitation": {
+		may: []string{"internal/settings", "node/config"},
+		why: "an invitation is decoded without a network or a file, so that it can be fuzzed",
 	},
 	"internal/seed": {
 		why:  "every package derives its random streams from it",
