@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -90,7 +91,23 @@ func LoadOrCreateRunKey(path string) (key RunKey, created bool, err error) {
 	}
 	key.secret = new([runKeySize]byte)
 	rand.Read(key.secret[:])
-	return key, true, writeNew("run key", path, []byte(hex.EncodeToString(key.secret[:])+"\n"))
+	return key, true, key.Save(path)
+}
+
+// Secret returns a copy of the key's bytes, or nil for the zero key.
+func (k RunKey) Secret() []byte {
+	if !k.isSet() {
+		return nil
+	}
+	return bytes.Clone(k.secret[:])
+}
+
+// Save writes the key to a new file with mode 0600. It fails if the file exists.
+func (k RunKey) Save(path string) error {
+	if !k.isSet() {
+		return fmt.Errorf("write run key %s: the key is not set", path)
+	}
+	return writeNew("run key", path, []byte(hex.EncodeToString(k.secret[:])+"\n"))
 }
 
 // mac returns the HMAC of message, which reveals nothing to peers without the key.

@@ -61,6 +61,12 @@ func (n *Node) closeIdentity() {
 // that it is never printed with the configuration.
 const RunKeyVariable = "STARLING_RUN_KEY"
 
+// LoadRunKey returns the run key that an agent with these settings uses. It is the zero key for an open run.
+func LoadRunKey(a Access) (gossip.RunKey, error) {
+	access, err := loadAccess(a)
+	return access.Key, err
+}
+
 // loadAccess reads the run key from access.key_file or the environment.
 func loadAccess(a Access) (gossip.Access, error) {
 	access := gossip.Access{}

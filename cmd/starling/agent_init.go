@@ -27,6 +27,13 @@ type agentInit struct {
 	key  string
 }
 
+// newInit returns `starling init`, which is the same as `starling agent init`.
+func newInit() *cobra.Command {
+	cmd := newAgentInit()
+	cmd.Example = strings.ReplaceAll(cmd.Example, "agent init", "init")
+	return cmd
+}
+
 // newAgentInit returns `starling agent init`.
 func newAgentInit() *cobra.Command {
 	var in agentInit
@@ -36,8 +43,8 @@ func newAgentInit() *cobra.Command {
 			"Asks nothing, and never writes over a file. Several peers on one machine need\n" +
 			"files and ports of their own: --port 0 takes free ones.\n" +
 			"With --key the run is private: whoever has not got that file learns nothing\n" +
-			"about it. The first peer makes it; copy it to the others by a way you trust,\n" +
-			"before you type this there: a second key makes a second run.",
+			"about it. Only the first peer needs this command: starling invite passes the\n" +
+			"settings and the key to the others. A second key makes a second run.",
 		Example: "  starling agent init digits-lab\n  starling agent init digits-lab -f b.yaml --port 0\n" +
 			"  starling agent init digits-lab --key run.key",
 	}
@@ -74,7 +81,8 @@ func (in *agentInit) write(cmd *cobra.Command, run string) error {
 	if err != nil {
 		return exit{exitStorage, err}
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s and %s\npeer   %s\nnext   starling up -f %s\n",
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s and %s\npeer   %s\nnext   starling up -f %s\n"+
+		"then   starling invite -f %[4]s prints the line with which another machine joins\n",
 		in.file, keyFile, key.Peer(), in.file)
 	return err
 }

@@ -1,0 +1,258 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/invitation"
+	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/observe"
+)
+
+// invite holds the flags of `starling invite`, and what it has loaded.
+type invite struct {
+	inputs
+	valid     string
+	addresses []string
+
+	config *node.Config
+	key    gossip.RunKey
+	notes  []string // for standard error
+}
+
+// newInvite returns `starling invite`.
+func newInvite() *cobra.Command {
+	in := &invite{}
+	cmd := &cobra.Command{
+		Use: "invite [HOST:PORT]", Short: "print a line with which another machine joins this run", Args: arguments(0, 1),
+		Long: "Prints a starling join command that holds the run's name, its key, addresses of\n" +
+			"members and the settings that all peers share. With a key it is a secret.\n\n" +
+			"The settings come from agent.yaml, or -f and --set. The addresses come from the\n" +
+			"running agent, which is asked as by starling status, or else from\n" +
+			"network.announce and network.peers.",
+		Example: "  starling invite\n  starling invite --valid 2h --address /dns/lab.example.org/tcp/4001",
+		RunE:    in.run,
+	}
+	in.add(cmd)
+	cmd.Flags().StringVar(&in.valid, "valid", "7d", "time until it expires, as in 12h or 30d")
+	cmd.Flags().StringArrayVar(&in.addresses, "address", nil, "another address of this agent or of a member")
+	return cmd
+}
+
+func (in *invite) run(cmd *cobra.Command, args []string) error {
+	valid, err := parseValidity(in.valid)
+	if err != nil {
+		return err
+	}
+	if err := in.load(); err != nil {
+		return err
+	}
+	inv, err := invitation.New(in.config, usesScript(in.config))
+	if err != nil {
+		return err
+	}
+	if inv.Peers, err = in.entry(cmd, args); err != nil {
+		return err
+	}
+	inv.Key, inv.Expires = in.key.Secret(), time.Now().Add(valid).Unix()
+	token, err := inv.Encode()
+	if err != nil {
+		return usage("%w", err)
+	}
+	if _, err := fmt.Fprintln(cmd.OutOrStdout(), "starling join", token); err != nil {
+		return err
+	}
+	in.explain(inv)
+	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "\n%s\n", strings.Join(in.notes, "\n"))
+	return err
+}
+
+// parseValidity reads a positive duration, which may be a number of days.
+func parseValidity(text string) (time.Duration, error) {
+	valid, err := time.ParseDuration(text)
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		var days uint64
+		days, err = strconv.ParseUint(number, 10, 16)
+		valid = time.Duration(days) * 24 * time.Hour
+	}
+	if err != nil || valid <= 0 {
+		return 0, usage("--valid %q: give a positive time, as in 12h or 30d", text)
+	}
+	return valid, nil
+}
+
+// load reads the configuration and the run key.
+func (in *invite) load() error {
+	if len(in.files) == 0 {
+		in.files = defaultConfig()
+	}
+	if len(in.files) == 0 {
+		return usage("no agent.yaml here: starling init writes one, or name the agent's configuration with -f")
+	}
+	files, err := in.read()
+	if err != nil {
+		return err
+	}
+	if in.config, _, err = node.Load(in.sources(kindAgent, files)); err != nil {
+		return err
+	}
+	if in.key, err = node.LoadRunKey(in.config.Access); err != nil {
+		return usage("%w", err)
+	}
+	return nil
+}
+
+// usesScript reports whether a training script trains the run. With starling exec the configuration does not say so,
+// but the agent's socket or its newest checkpoint does.
+func usesScript(c *node.Config) bool {
+	if info, err := os.Stat(c.SocketPath()); c.Worker.Kind != config.KindBuiltin ||
+		err == nil && info.Mode()&fs.ModeSocket != 0 {
+		return true
+	}
+	dir := os.DirFS(filepath.Clean(string(c.Checkpoint.Dir)))
+	saved, _ := fs.Glob(dir, "ckpt-*/manifest.json") // the pattern is valid
+	if len(saved) == 0 {
+		return false
+	}
+	var m checkpoint.Manifest
+	text, err := fs.ReadFile(dir, saved[len(saved)-1])
+	return err == nil && json.Unmarshal(text, &m) == nil && m.Tensors != nil
+}
+
+// entry returns the addresses for the invitation, best first.
+func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
+	state, silence := in.ask(cmd, args)
+	addresses := slices.Clone(in.addresses)
+	switch {
+	case silence == nil:
+		if err := in.checkAgent(state); err != nil {
+			return nil, err
+		}
+		addresses = append(addresses, state.Entry...)
+	case len(args) > 0 || cmd.Context().Err() != nil:
+		return nil, silence
+	default:
+		addresses = append(addresses, in.config.Network.Announce...)
+		in.note("addresses", "are not from a running agent: %v", silence)
+	}
+	own := len(addresses)
+	var entry []string
+	for i, addr := range append(addresses, in.config.Network.Peers...) {
+		if i < own && strings.HasPrefix(addr, "/") && !strings.Contains(addr, "/p2p/") {
+			key, err := gossip.LoadOrCreateKey(string(in.config.Identity.KeyFile))
+			if err != nil {
+				return nil, err
+			}
+			addr += "/p2p/" + string(key.Peer())
+		}
+		if err := (gossip.Config{Peers: []string{addr}}).CheckAddresses(); err != nil {
+			return nil, usage("%w", err)
+		}
+		if !slices.Contains(entry, addr) && len(entry) < invitation.MaxPeers {
+			entry = append(entry, addr)
+		}
+	}
+	switch {
+	case len(entry) > 0:
+		return entry, nil
+	case silence != nil:
+		return nil, fmt.Errorf("no address to invite to: start the agent first with starling up, or give one with "+
+			"--address\n%w", silence)
+	}
+	return nil, errors.New("the agent has no address that another machine can dial: set network.listen, or give one " +
+		"with --address")
+}
+
+// ask fetches the state of the running agent.
+func (in *invite) ask(cmd *cobra.Command, args []string) (observe.State, error) {
+	addr := in.config.Observe.HTTP
+	if len(args) > 0 {
+		addr, _, _ = strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // as it is printed
+	}
+	if addr == "" || strings.HasSuffix(addr, ":0") {
+		return observe.State{}, errors.New("observe.http has no fixed port: pass the address in the agent's status " +
+			"line, as in starling invite 127.0.0.1:39231")
+	}
+	return observe.Ask(cmd.Context(), addr, string(in.config.Observe.PasswordFile))
+}
+
+// checkAgent refuses to combine an agent's addresses with settings that this agent would reject.
+func (in *invite) checkAgent(s observe.State) error {
+	c := in.config
+	if c.Train.Recipe == "auto" && s.Recipe == "trickle" { // selected for a large model
+		s.Recipe = "auto"
+	}
+	for _, p := range [][3]string{
+		{"run", s.Run, c.Run},
+		{"run key", s.RunKey, in.key.Fingerprint()},
+		{"train.recipe", s.Recipe, string(c.Train.Recipe)},
+		{"topology.graph", s.Topology, string(c.Topology.Graph)},
+	} {
+		if p[1] != p[2] {
+			return usage("the running agent has %s %q, and the configuration %q: pass the files and settings that it "+
+				"was started with, by -f and --set", p[0], p[1], p[2])
+		}
+	}
+	return nil
+}
+
+func (in *invite) note(label, format string, args ...any) {
+	in.notes = append(in.notes, fmt.Sprintf("%-10s ", label)+fmt.Sprintf(format, args...))
+}
+
+// explain notes who can use the invitation, and what else they need.
+func (in *invite) explain(inv *invitation.Invitation) {
+	in.note("run", "%s: paste the line above on the other machine, until %s",
+		inv.Run, invitation.FormatTime(time.Unix(inv.Expires, 0)))
+	switch {
+	case len(inv.Key) > 0:
+		in.note("secret", "it holds the run key (%s): send it by a private channel", in.key.Fingerprint())
+	case len(in.config.Access.Allow) == 0:
+		in.note("open", "the run has no key: anyone who reaches a member can join. To make it private, create a key "+
+			"with\n%11s(umask 077; openssl rand -hex 32 > run.key), set access.key_file: run.key, restart and invite again",
+			"")
+	}
+	if !slices.ContainsFunc(inv.Peers, isPublic) {
+		in.note("network", "no address is public: only machines in the same network can use this invitation. For "+
+			"others,\n%11sinvite from a member with a public address, or forward a port and name it with --address", "")
+	}
+	if len(in.config.Access.Allow)+len(in.config.Topology.Members) > 0 {
+		in.note("members", "the run lists its peers: add the ID that starling join --no-start prints to access.allow "+
+			"or topology.members on every peer")
+	}
+	for _, need := range inv.Needs {
+		in.note("needs", "%s", invitation.Describe(need))
+	}
+}
+
+// sharedSpace is the range of carrier-grade NAT, which private overlay networks also use.
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// isPublic reports whether the host of a multiaddr or host:port may be reachable from the internet.
+func isPublic(addr string) bool {
+	host := addr
+	if parts := strings.Split(addr, "/"); len(parts) > 2 {
+		host = parts[2]
+	} else if name, _, err := net.SplitHostPort(addr); err == nil {
+		host = name
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedSpace.Contains(ip)
+	}
+	return !slices.Contains([]string{"", ".local", ".lan", ".internal", ".arpa"}, filepath.Ext(host))
+}

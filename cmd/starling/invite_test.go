@@ -1,0 +1,198 @@
+package main
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/invitation"
+)
+
+const somePeer = "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
+
+// expect runs the program in this process, checks its exit code and messages, and returns its standard output.
+func expect(t *testing.T, code int, message, stdin string, args ...string) string {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	got := run(args, strings.NewReader(stdin), &stdout, &stderr)
+	if got != code || !strings.Contains(stderr.String(), message) {
+		t.Fatalf("starling %s: exit code %d, want %d and %q in\n%s", args[0], got, code, message, &stderr)
+	}
+	return stdout.String()
+}
+
+func content(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// inviter creates a run without a running agent, and returns its folder and the arguments of starling invite.
+func inviter(t *testing.T, flags ...string) (dir string, args []string) {
+	t.Helper()
+	dir = t.TempDir()
+	file := filepath.Join(dir, "agent.yaml")
+	expect(t, exitOK, "", "", "init", "lab", "-f", file, "--port", "0", "--key", filepath.Join(dir, "run.key"))
+	return dir, append([]string{"invite", "-f", file, "--address", somePeer}, flags...)
+}
+
+// joiner returns a new folder and the arguments with which starling join writes there, from standard input.
+func joiner(t *testing.T) (dir string, args []string) {
+	t.Helper()
+	dir = t.TempDir()
+	return dir, []string{"join", "-", "-f", filepath.Join(dir, "agent.yaml"), "--port", "0", "--no-start"}
+}
+
+func TestAnInvitedPeerTrainsWithItsInviter(t *testing.T) {
+	t.Parallel()
+	local := []string{
+		"--listen", "/ip4/127.0.0.1/tcp/0", "--set", "network.discovery.mdns=false", "--set", "worker.compute.step=5ms",
+	}
+	dir, _ := inviter(t)
+	file := filepath.Join(dir, "agent.yaml")
+	_, _, lines := launch(t, append([]string{"up", "-f", file, "--recipe", "quorum"}, local...)...)
+	await(t, lines, "listening")
+	addr := strings.Fields(lines.Text())[1]
+	await(t, lines, "status")
+	args := []string{"invite", strings.Fields(lines.Text())[1], "-f", file, "--address", addr}
+	expect(t, exitUsage, `the running agent has train.recipe "quorum", and the configuration "auto"`, "", args...)
+	line := expect(t, exitOK, "only machines in the same network", "", append(args, "--set", "train.recipe=quorum")...)
+
+	_, _, joined := launch(t, append(strings.Fields(line)[1:], append(local, "--port", "0")...)...)
+	await(t, joined, "private, run key")
+	await(t, joined, "members    2")
+}
+
+func TestInviteTakesAddressesFromTheAgent(t *testing.T) {
+	t.Parallel()
+	public := strings.Replace(somePeer, "127.0.0.1", "192.0.2.7", 1)
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"v":1,"run":"lab","recipe":"trickle","topology":"exponential","entry":["` + public + `"]}`))
+	}))
+	defer agent.Close()
+	file := filepath.Join(t.TempDir(), "agent.yaml")
+	made := expect(t, exitOK, "", "", "init", "lab", "-f", file, "--port", "0")
+	expect(t, exitFailed, "start the agent first", "", "invite", "-f", file)
+	expect(t, exitUsage, `the running agent has run "lab"`, "", "invite", agent.URL, "-f", file, "--set", "run=other")
+	inv, err := invitation.Decode(expect(t, exitOK, "anyone who reaches a member can join", "",
+		"invite", agent.URL, "-f", file, "--address", "/dns/lab.example.org/tcp/4001", "--valid", "2d"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, id, _ := strings.Cut(made, "peer   ")
+	want := []string{"/dns/lab.example.org/tcp/4001/p2p/" + strings.Fields(id)[0], public}
+	if !slices.Equal(inv.Peers, want) {
+		t.Errorf("addresses %q, want %q", inv.Peers, want)
+	}
+	if inv.CheckExpiry(time.Now().Add(47*time.Hour)) != nil || inv.CheckExpiry(time.Now().Add(50*time.Hour)) == nil {
+		t.Errorf("it expires at %v", time.Unix(inv.Expires, 0))
+	}
+}
+
+func TestJoinResumesAndNeverOverwrites(t *testing.T) {
+	t.Parallel()
+	from, invite := inviter(t)
+	line := expect(t, exitOK, "it holds the run key", "", invite...)
+	dir, join := joiner(t)
+	expect(t, exitUsage, "truncated", line[:100], join...)
+	expect(t, exitOK, "wrote", "Hello,\n\n> "+line[:70]+"\n> "+line[70:]+"\nRegards\n", join...)
+	key, file := filepath.Join(dir, "agent.run.key"), filepath.Join(dir, "agent.yaml")
+	if info, err := os.Stat(key); err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
+		t.Errorf("the key file: %v, %v", info, err)
+	}
+	written := content(t, file)
+	expect(t, exitOK, "keeps", line, join...)
+	changed := func(set string) string { return expect(t, exitOK, "", "", append(invite, "--set", set)...) }
+	expect(t, exitOK, "differs from the invitation in train.lr;", changed("train.lr=0.5"), join...)
+	expect(t, exitUsage, "is for run lab, not other", changed("run=other"), join...)
+	expect(t, exitUsage, "the invitation has none", changed("access.key_file="), join...)
+
+	rotated, invite := inviter(t)
+	line = expect(t, exitOK, "", "", invite...)
+	expect(t, exitUsage, "holds another run key", line, join...)
+	if content(t, file) != written || content(t, key) != content(t, filepath.Join(from, "run.key")) {
+		t.Error("join changed a file")
+	}
+	if err := os.Remove(key); err != nil {
+		t.Fatal(err)
+	}
+	if expect(t, exitOK, "the run key", line, join...); content(t, key) != content(t, filepath.Join(rotated, "run.key")) {
+		t.Error("join did not write the new key")
+	}
+}
+
+func TestAnExpiredInvitationOnlyResumes(t *testing.T) {
+	t.Parallel()
+	token := func(inv invitation.Invitation) string {
+		inv.Run, inv.Peers = "lab", []string{somePeer}
+		token, err := inv.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return token
+	}
+	dir, join := joiner(t)
+	later := time.Now().Add(time.Hour).Unix()
+	expect(t, exitUsage, "expired on 1970-01-01", token(invitation.Invitation{}), join...)
+	expect(t, exitUsage, "nothing was written", token(invitation.Invitation{
+		Expires: later, Key: make([]byte, 32), Settings: map[string]any{"train.recipe": "unknown"},
+	}), join...)
+	if entries, err := os.ReadDir(dir); len(entries) > 0 || err != nil {
+		t.Errorf("join left %v (%v)", entries, err)
+	}
+	expect(t, exitOK, "wrote", token(invitation.Invitation{Expires: later}), join...)
+	expect(t, exitOK, "keeps", token(invitation.Invitation{}), join...)
+	expect(t, exitOK, "for a built-in model", token(invitation.Invitation{}), append(join, "--", "python3")...)
+}
+
+func TestJoinAsksForDataAndScripts(t *testing.T) {
+	t.Parallel()
+	_, invite := inviter(t, "--set", "train.task={dataset: csv, path: invite.go, label: y}")
+	line := expect(t, exitOK, "--set train.task.path=PATH", "", invite...)
+	dir, join := joiner(t)
+	expect(t, exitUsage, "Repeat the command with:\n  --set train.task.path=PATH", line, join...)
+	expect(t, exitUsage, "there is no", line, append(join, "--set", "train.task.path=missing.csv")...)
+	expect(t, exitOK, "wrote", line, append(join, "--set", "train.task.path=join.go")...)
+	expect(t, exitOK, "", "", "config", "check", filepath.Join(dir, "agent.yaml"))
+
+	// Only its checkpoint shows that this run was started by starling exec.
+	from, exec := scripted(t)
+	if agent, _ := start(t, "recipe", append(exec, "3")...); agent.Wait() != nil {
+		t.Fatal(agent.ProcessState)
+	}
+	line = expect(t, exitOK, "-- COMMAND", "", "invite", "-f", filepath.Join(from, "a.yaml"), "--address", somePeer)
+	dir, join = joiner(t)
+	join = append(join[:len(join)-1], "--listen", "/ip4/127.0.0.1/tcp/0", "--set", "network.discovery.mdns=false")
+	expect(t, exitUsage, "Repeat the command with:\n  -- COMMAND", line, join...)
+	join[1] = strings.Fields(line)[2]
+	agent, out := start(t, "recipe", append(join, "--", "loop", "3")...)
+	if err := agent.Wait(); err != nil || !strings.HasPrefix(out.String(), "begins at step 0") {
+		t.Errorf("the script said %s, %v", out, err)
+	}
+	if text := content(t, filepath.Join(dir, "agent.yaml")); !strings.Contains(text, `command: ["loop", "3"]`) {
+		t.Errorf("starling up would not run the script:\n%s", text)
+	}
+}
+
+func TestIsPublic(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{
+		"/ip4/192.0.2.7/tcp/1": true, "/ip6/2001:db8::1/tcp/1": true, "/dns/example.org/tcp/1": true, "example.org:1": true,
+		"/ip4/192.168.1.2/tcp/1": false, "/ip4/100.64.0.1/tcp/1": false, "/ip6/fd00::1/tcp/1": false, "[::1]:1": false,
+		"node7:4001": false, "/dns/pc.local/tcp/1": false,
+	} {
+		if isPublic(addr) != want {
+			t.Errorf("isPublic(%s) = %t", addr, !want)
+		}
+	}
+}
