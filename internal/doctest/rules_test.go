@@ -52,6 +52,10 @@ var rules = []rule{
 		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 	{
+		regexp.MustCompile(`^starling (invite|join)\b`), "needs a running agent: flags must exist",
+		func(r *reader, c command) error { return r.checkUsage(c.text) },
+	},
+	{
 		regexp.MustCompile(`^python3 -m venv `), "installing pip is slow: run without it",
 		func(r *reader, c command) error {
 			if _, err := exec.LookPath("python3"); errors.Is(err, exec.ErrNotFound) {
