@@ -140,8 +140,8 @@ func TestAFailedRotationLosesNothing(t *testing.T) {
 		own, err = os.OpenFile(path, flag, mode)
 		return own, err
 	}
-	for _, line := range []string{"aaa", "bbb", "reader", "reader", "ccc", "exclusive", "exclusive", "ddd", "exclusive"} {
-		reader, exclusive = line == "reader", line == "exclusive"
+	for _, line := range []string{"aaa", "bbb", "read1", "read2", "ccc", "lock1", "lock2", "ddd", "lock3"} {
+		reader, exclusive = strings.HasPrefix(line, "read"), strings.HasPrefix(line, "lock")
 		if err := r.write([]byte(line + "\n")); err != nil {
 			t.Fatal(err)
 		}
@@ -154,8 +154,8 @@ func TestAFailedRotationLosesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		numbered(path, 1): "aaa", numbered(path, 2): "h bbb reader reader", numbered(path, 3): "h ccc",
-		numbered(path, 4): "h exclusive exclusive ddd", path: "h exclusive",
+		numbered(path, 1): "aaa", numbered(path, 2): "h bbb read1 read2", numbered(path, 3): "h ccc",
+		numbered(path, 4): "h lock1 lock2 ddd", path: "h lock3",
 	} {
 		if text, err := os.ReadFile(path); strings.Join(strings.Fields(string(text)), " ") != want {
 			t.Errorf("%s holds %q (%v), want %q", path, text, err, want)

@@ -136,7 +136,7 @@ func (j *join) create() (*node.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := "# Written by starling join. Start this peer again with starling up. All keys: starling config schema agent\n" +
+	text := "# Written by starling join. Resume with starling up. All keys: starling config schema agent\n" +
 		inv.Config(local)
 	c, _, err := node.Load(settings.Sources{Files: []settings.File{{Name: file, Text: []byte(text)}}})
 	if err != nil {

@@ -62,7 +62,7 @@ var (
 	ErrTruncated = errors.New("the invitation is truncated")
 )
 
-var errAltered = errors.New("the invitation was altered on its way (wrong checksum): copy it again, or ask for a new one")
+var errAltered = errors.New("the invitation was altered (wrong checksum): copy it again, or ask for a new one")
 
 // Encode returns the token.
 func (inv *Invitation) Encode() (string, error) {
