@@ -103,9 +103,15 @@ func (s *Service) found(texts []string) {
 	}
 	peers, _ := peer.AddrInfosFromP2pAddrs(addrs...) // none if an address has no peer ID
 	for _, info := range peers {
-		if info.ID != s.host.ID() && len(info.Addrs) > 0 && s.admission.Permits(info.ID) {
-			s.host.Log.Info("found in the local network", zap.Stringer("peer", info.ID))
-			s.AddContact(peer.AddrInfo{ID: info.ID, Addrs: ma.Unique(info.Addrs)})
-		}
+		s.HandlePeerFound(info)
 	}
+}
+
+// HandlePeerFound adds a discovered peer as a contact.
+func (s *Service) HandlePeerFound(info peer.AddrInfo) {
+	if info.ID == s.host.ID() || !s.admission.Permits(info.ID) {
+		return
+	}
+	s.host.Log.Info("found in the local network", zap.Stringer("peer", info.ID))
+	s.AddContact(peer.AddrInfo{ID: info.ID, Addrs: ma.Unique(info.Addrs)})
 }
