@@ -15,7 +15,7 @@ func TestConfigReportsEverything(t *testing.T) {
 		Hello:    wire.Hello{Name: "tab\there", Signature: wire.Signature{{Name: "w", Shape: []int{0}}}},
 		Listen:   []string{"0.0.0.0:4001"},
 		Announce: []string{"/ip4/1.2.3.4/tcp/0"},
-		Peers:    []string{"/ip4/1.2.3.4/tcp/4001"},
+		Peers:    []string{"/ip4/1.2.3.4/udp/4001"},
 		Degree:   -1,
 		Timing:   Timing{Heartbeat: 4 * time.Second, RetryMin: time.Minute},
 	}
@@ -26,7 +26,7 @@ func TestConfigReportsEverything(t *testing.T) {
 	for _, want := range []string{
 		"no identity key", "run has no name", "no parameters", "less than 2 heartbeats of 4s",
 		"less than the minimum 1m0s", "degree -1", "cannot be printed",
-		`listen address "0.0.0.0:4001"`, "port 0 cannot be dialled", `peer address "/ip4/1.2.3.4/tcp/4001"`,
+		`listen address "0.0.0.0:4001"`, "port 0 cannot be dialled", `peer address "/ip4/1.2.3.4/udp/4001"`,
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in: %v", want, err)

@@ -196,9 +196,6 @@ func (b *book) onRedialled(m *remembered, err error) {
 	}
 }
 
-// Remembered returns the addresses of the present and past members, those seen last first.
-func (s *Service) Remembered() []peer.AddrInfo { return s.book.list() }
-
 // Reachable returns one address for each live member that accepts connections, as far as this peer knows: the one that
 // it has dialled, or else a public IPv4 address that the member announces.
 func (s *Service) Reachable() []peer.AddrInfo {

@@ -171,7 +171,8 @@ func (s *Service) storeAddrs(before identity.Record, member consensus.Peer) {
 	if r.Verified {
 		ttl = verifiedAddrTTL
 	}
-	before.Addrs = slices.DeleteFunc(slices.Clone(before.Addrs), func(a string) bool { return slices.Contains(r.Addrs, a) })
+	kept := func(addr string) bool { return slices.Contains(r.Addrs, addr) }
+	before.Addrs = slices.DeleteFunc(slices.Clone(before.Addrs), kept)
 	s.host.Peerstore().SetAddrs(r.ID, before.AddrInfo().Addrs, 0)
 	s.host.Peerstore().AddAddrs(r.ID, r.AddrInfo().Addrs, ttl)
 }

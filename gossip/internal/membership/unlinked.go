@@ -44,7 +44,8 @@ func (p *prober) tick(now time.Time) {
 			since = failure.Since
 		}
 		// The member must have announced itself well after the dials began to fail, or it may be dead.
-		if p.unlinked[e.ID] || failed && now.Sub(since) >= h.Timing.Handshake && e.lastSeen.Sub(since) >= h.Timing.Handshake/2 {
+		alive := e.lastSeen.Sub(since) >= h.Timing.Handshake/2
+		if p.unlinked[e.ID] || failed && alive && now.Sub(since) >= h.Timing.Handshake {
 			unlinked[e.ID], ids = true, append(ids, wire.ShortID(e.Peer))
 		}
 		tried[e.ID] = p.tried[e.ID]

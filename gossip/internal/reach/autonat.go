@@ -111,8 +111,10 @@ func (t *tester) candidate() ma.Multiaddr {
 	own, _ := h.InterfaceAddrs()
 	ip4 := func(a ma.Multiaddr) bool { return a[0].Code() == ma.P_IP4 }
 	addrs = slices.Concat(h.Configured(), ma.FilterAddrs(own, ip4), addrs, own)
-	if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return transport.IsPublic(a) && !transport.IsQUIC(a) }); i >= 0 {
-		return addrs[i]
+	for _, addr := range addrs {
+		if transport.IsPublic(addr) && !transport.IsQUIC(addr) {
+			return addr
+		}
 	}
 	return nil
 }
@@ -140,7 +142,8 @@ func (t *tester) tick(now time.Time) {
 	if addr == nil || now.Sub(t.tested) < verdictTTL {
 		return
 	}
-	result, err := t.autonat.GetReachability(t.service.host.Context(), []autonatv2.Request{{Addr: addr, SendDialData: true}})
+	request := []autonatv2.Request{{Addr: addr, SendDialData: true}}
+	result, err := t.autonat.GetReachability(t.service.host.Context(), request)
 	if err == nil && result.Reachability != network.ReachabilityUnknown {
 		t.record(Verdict{addr, result.Reachability}, now)
 	}

@@ -92,7 +92,8 @@ func (m *mappings) ask(circuit ma.Multiaddr) (ma.Multiaddr, error) {
 		return nil, err
 	}
 	var answer pb.Identify
-	if err := pbio.NewDelimitedReader(multistream.NewMSSelect(stream, identify.ID), maxIdentify).ReadMsg(&answer); err != nil {
+	reader := pbio.NewDelimitedReader(multistream.NewMSSelect(stream, identify.ID), maxIdentify)
+	if err := reader.ReadMsg(&answer); err != nil {
 		return nil, err
 	}
 	return ma.NewMultiaddrBytes(answer.GetObservedAddr())

@@ -43,7 +43,8 @@ type Service struct {
 // New returns a service for a host that has transport.Config.Relay set.
 func New(h *transport.Host, a *admission.Controller, c Config) *Service {
 	s := &Service{host: h, admission: a, config: c, forwarder: newForwarder(h, a, c.RelayLimit)}
-	s.reservations, s.mappings, s.puncher, s.tester = newReservations(s), &mappings{service: s}, newPuncher(s), newTester(s)
+	s.reservations, s.mappings = newReservations(s), &mappings{service: s}
+	s.puncher, s.tester = newPuncher(s), newTester(s)
 	return s
 }
 
