@@ -44,6 +44,10 @@ networks: ## test agents behind routers, in network namespaces (needs Linux and 
 nat-bench: ## measure paths, throughput and recovery times behind routers (needs Linux and root)
 	$(GO) test -tags netns -run '^$$' -bench NAT -benchtime 1x ./internal/netlab
 
+.PHONY: slurm-test
+slurm-test: build ## test the Slurm batch script on a local cluster (needs Linux, root and Slurm)
+	deploy/slurm/try.sh bin/starling
+
 .PHONY: lint
 lint: $(GOLANGCI_LINT) ## run vet, golangci-lint and internal/tidy
 	$(GO) vet -tags netns ./...

@@ -21,11 +21,13 @@
 //	internal/identity     signed member records
 //	internal/admission    handshake, run key, pending connections, rate limits, bans
 //	internal/membership   contacts, member table, control topic, failure detection
+//	internal/reach        relays, hole punching, tests of the public address
 //	internal/transfer     state transfer to joining peers
 //
 // This package holds the API and the links between neighbours. A link (link.go) has one session at a time
-// (session.go), which writes from an outbox (send.go) and reads into the event queue (receive.go).
+// (session.go), which writes from an outbox (send.go) and reads into the event queue (receive.go). A relayed session
+// continues on a direct connection when there is one (move.go).
 //
-// A new way to reach peers belongs in transport. A new protocol is a package like transfer, which gets its streams
-// from admission. docs/PROTOCOL.md specifies the wire protocol.
+// A new transport belongs in transport, and NAT traversal in reach. A new protocol is a package like transfer, which
+// gets its streams from admission. docs/PROTOCOL.md specifies the wire protocol.
 package gossip
