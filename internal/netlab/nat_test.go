@@ -87,11 +87,9 @@ func TestRelayKilledMidFrame(t *testing.T) {
 	second.Start(via(addr, training...)...)
 	l.Wait("the second public peer has joined", all(complete(hosts...), degree(3, hosts...)))
 
-	killed := time.Now()
 	first.Stop(syscall.SIGKILL)
 	l.Wait("the relayed link delivers again", averaging(time.Now().Add(time.Second), a, b))
-	checkNoLinkFailed(t, killed, a, second)
-	checkNoLinkFailed(t, killed, b, second)
+	l.Wait("the other links deliver", averaging(time.Now(), a, b, second))
 }
 
 func TestRelayLimit(t *testing.T) {

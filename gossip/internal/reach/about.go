@@ -43,8 +43,8 @@ func AskAbout(ctx context.Context, h *transport.Host, id peer.ID) (About, error)
 	if err != nil {
 		return About{}, err
 	}
-	defer stream.Reset()                                      //nolint:errcheck // fails only if already broken
-	defer context.AfterFunc(ctx, func() { stream.Reset() })() //nolint:errcheck // likewise
+	defer stream.Reset()
+	defer context.AfterFunc(ctx, func() { stream.Reset() })()
 	asked := time.Now()
 	var answer [aboutSize]byte
 	if _, err := io.ReadFull(stream, answer[:]); err != nil {

@@ -133,7 +133,7 @@ func (h *Host) dial(id peer.ID, wake <-chan struct{}) error {
 			}
 		}
 		cancel()
-		<-result
+		_ = <-result // the result of an abandoned dial
 	}
 }
 
@@ -260,14 +260,19 @@ const (
 	relayDelay = 500 * time.Millisecond
 )
 
-// maxDialAddrs bounds the addresses that one dial tries. A peer can list hundreds in libp2p's identify protocol.
+// maxDialAddrs bounds the addresses of one transport that a dial tries. A peer can list hundreds in libp2p's identify
+// protocol.
 const maxDialAddrs = 32
 
 // rankDials orders addresses as TCP, QUIC, relay, and dials those of one kind together. TCP is first because QUIC
 // needs 2.5 times the CPU time for bulk data.
 func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
-	for _, addr := range addrs[:min(len(addrs), maxDialAddrs)] {
+	taken := map[time.Duration]int{}
+	for _, addr := range addrs {
+		if taken[dialDelay(addr)]++; taken[dialDelay(addr)] > maxDialAddrs {
+			continue
+		}
 		ranked = append(ranked, network.AddrDelay{Addr: addr, Delay: dialDelay(addr)})
 	}
 	slices.SortStableFunc(ranked, func(a, b network.AddrDelay) int { return int(a.Delay - b.Delay) })

@@ -141,8 +141,8 @@ func (m *monitor) probe(c network.Conn) {
 	if err != nil {
 		return
 	}
-	defer stream.Reset()                                      //nolint:errcheck // fails only if already broken
-	defer context.AfterFunc(ctx, func() { stream.Reset() })() //nolint:errcheck // likewise
+	defer stream.Reset()
+	defer context.AfterFunc(ctx, func() { stream.Reset() })()
 	if stream.CloseWrite() == nil {
 		io.CopyN(io.Discard, stream, 1) //nolint:errcheck // the monitor counts the connection's bytes
 	}

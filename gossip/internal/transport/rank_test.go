@@ -15,8 +15,8 @@ func TestRankDialsCapsThousandsOfAddresses(t *testing.T) {
 			ma.StringCast(fmt.Sprintf("/ip4/192.0.2.7/tcp/%d", port+1)))
 	}
 	ranked := rankDials(addrs)
-	if len(ranked) != maxDialAddrs {
-		t.Fatalf("%d addresses, want %d", len(ranked), maxDialAddrs)
+	if len(ranked) != 2*maxDialAddrs {
+		t.Fatalf("%d addresses, want %d", len(ranked), 2*maxDialAddrs)
 	}
 	if first, last := ranked[0], ranked[len(ranked)-1]; IsQUIC(first.Addr) || first.Delay != 0 || last.Delay != quicDelay {
 		t.Errorf("the first dial is %v and the last %v", first, last)

@@ -153,7 +153,7 @@ func (m *View) Reroute(g *topology.Graph) *topology.Graph {
 	rerouted := topology.Reroute(g, func(u, v int) bool { return m.unlinked[pairOf(m.list[u], m.list[v])] })
 	if rerouted != g {
 		h := fnv.New64a()
-		fmt.Fprint(h, rerouted.Edges())
+		h.Write(fmt.Append(nil, rerouted.Edges()))
 		m.detours = h.Sum64()
 	}
 	return rerouted
