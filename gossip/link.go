@@ -27,7 +27,8 @@ type link struct {
 	mu      sync.Mutex
 	session *session // nil between sessions
 	closed  bool
-	relayed bool // the last session ended while it was relayed
+	relayed bool      // the last session ended while it was relayed
+	ended   time.Time // when the last session that was up ended
 }
 
 func (m *Mesh) newLink(id peer.ID) *link {
@@ -181,6 +182,7 @@ func (l *link) endLocked(s *session, reason DownReason, detail string) {
 		l.mesh.queue.put(Undelivered{To: l.peer, Seq: out.seq, Reason: LinkDown})
 	}
 	if s.wasUp() {
+		l.ended = time.Now()
 		l.mesh.queue.seal(latestEstimate(l.peer))
 		l.mesh.queue.put(Down{Peer: l.peer, Reason: reason, Detail: detail})
 		l.mesh.host.Log.Info("neighbour down", zap.String("peer", string(l.peer)),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -105,6 +106,7 @@ func (n *Node) openServer() (err error) {
 	if t := n.config.Testnet; t != nil && t.Control {
 		n.handleControl()
 	}
+	n.server.Handle("GET "+DoctorPath, http.HandlerFunc(n.serveDoctor))
 	n.server.Start()
 	return nil
 }

@@ -19,43 +19,55 @@ const (
 	maxState     = 64 << 20 // of a mesh of many thousands
 )
 
+// ErrNoAgent is wrapped in the error of Ask and AskFor if nothing accepts the connection.
+var ErrNoAgent = errors.New("no agent answers")
+
 // Ask fetches the state of the agent that serves at an address, observe.http of its configuration.
 func Ask(ctx context.Context, addr, passwordFile string) (State, error) {
 	var s State
+	err := AskFor(ctx, addr, passwordFile, statePath, &s)
+	return s, err
+}
+
+// AskFor is like Ask, but decodes the JSON object at another path into answer. The object must have "v":1.
+func AskFor(ctx context.Context, addr, passwordFile, path string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+reachable(addr)+statePath, http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+reachable(addr)+path, http.NoBody)
 	if err != nil {
-		return s, fmt.Errorf("%q: want host:port, such as 127.0.0.1:7777", addr)
+		return fmt.Errorf("%q: want host:port, such as 127.0.0.1:7777", addr)
 	}
 	if passwordFile != "" {
 		password, err := readPassword(passwordFile)
 		if err != nil {
-			return s, err
+			return err
 		}
 		request.SetBasicAuth("starling", password)
 	}
 	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" {
-		return s, fmt.Errorf("no agent answers at %s: starling up prints its address in the line status", addr)
+		return fmt.Errorf("%w at %s: starling up prints its address in the line status", ErrNoAgent, addr)
 	}
 	if err != nil {
-		return s, err
+		return err
 	}
 	defer response.Body.Close()
 	body := io.LimitReader(response.Body, maxState)
 	if response.StatusCode == http.StatusUnauthorized {
-		return s, fmt.Errorf("the agent at %s wants a password: name its configuration with -f", addr)
+		return fmt.Errorf("the agent at %s wants a password: name its configuration with -f", addr)
 	}
 	if response.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(body, 200)) // what came says enough
-		return s, fmt.Errorf("%s: %s: %s", addr, response.Status, strings.TrimSpace(string(text)))
+		return fmt.Errorf("%s: %s: %s", addr, response.Status, strings.TrimSpace(string(text)))
 	}
-	if err := json.NewDecoder(body).Decode(&s); err != nil || s.V != 1 {
-		return s, fmt.Errorf("what serves at %s is no agent of this version", addr)
+	var raw json.RawMessage
+	var version struct{ V int }
+	if json.NewDecoder(body).Decode(&raw) != nil || json.Unmarshal(raw, &version) != nil || version.V != 1 ||
+		json.Unmarshal(raw, answer) != nil {
+		return fmt.Errorf("what serves at %s is no agent of this version", addr)
 	}
-	return s, nil
+	return nil
 }
 
 // reachable is where a server that listens on all addresses can be asked.

@@ -13,6 +13,10 @@ averages with all of them: slow peers hold nobody up, and their data count.
   starling demo             eight peers on this machine, one of them slow
   starling testnet init     a network in a file, to be edited and run
   starling agent init       a peer of your own
+  starling init             start a run that other machines can join
+  starling invite           print the line with which they join it
+  starling join             join a run with such a line
+  starling doctor           explain which peers can be reached, and why not
 
 Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 4 an expectation failed, 5 storage, 6 worker failed, 130 interrupted.`
@@ -21,7 +25,7 @@ Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 func newRoot() *cobra.Command {
 	root := group("starling", "decentralised training that does not wait for stragglers",
 		newDemo(), newTestnet(), newReport(), newEvents(), newEstimate(), newAgent(), newUp(), newStatus(), newExec(),
-		newInit(), newInvite(), newJoin(),
+		newInit(), newInvite(), newJoin(), newDoctor(),
 		newModel(), newRecipes(), newTopology(), newConfig(), newVersion())
 	root.Long, root.Version = rootLong, version()
 	root.SetVersionTemplate("{{.Version}}\n")

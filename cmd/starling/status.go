@@ -42,21 +42,35 @@ func newStatus() *cobra.Command {
 
 // agent returns where an agent can be asked, and the file with its password.
 func (in *inputs) agent(args []string) (addr, password string, err error) {
-	if len(in.files) == 0 && len(args) == 0 {
+	config, err := in.agentConfig(args)
+	if err != nil {
+		return "", "", err
+	}
+	return agentAddress(config, args)
+}
+
+// agentConfig loads the agent's configuration. It returns nil if only an address was given.
+func (in *inputs) agentConfig(args []string) (*node.Config, error) {
+	if len(in.files) == 0 && len(args) > 0 {
+		return nil, nil
+	}
+	if len(in.files) == 0 {
 		in.files = defaultConfig()
 	}
-	if len(in.files) == 0 && len(args) == 0 {
-		return "", "", usage("no agent.yaml here: name the agent's configuration with -f, or its address")
+	if len(in.files) == 0 {
+		return nil, usage("no agent.yaml here: name the agent's configuration with -f, or its address")
 	}
-	if len(in.files) > 0 {
-		files, err := in.read()
-		if err != nil {
-			return "", "", err
-		}
-		config, _, err := node.Load(in.sources(kindAgent, files))
-		if err != nil {
-			return "", "", err
-		}
+	files, err := in.read()
+	if err != nil {
+		return nil, err
+	}
+	config, _, err := node.Load(in.sources(kindAgent, files))
+	return config, err
+}
+
+// agentAddress returns the address in args, or else in config, which may be nil.
+func agentAddress(config *node.Config, args []string) (addr, password string, err error) {
+	if config != nil {
 		addr, password = config.Observe.HTTP, string(config.Observe.PasswordFile)
 	}
 	if len(args) > 0 {

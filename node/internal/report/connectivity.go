@@ -16,6 +16,7 @@ type connectivity struct {
 	contactsSettled bool   // a peer has answered, or the lack of answers was reported
 	duplicate       string // the last agent reported to use this identity
 	unreachable     debouncer
+	unlinked        map[consensus.Peer]bool // members reported as impossible to link to
 
 	differences map[consensus.Peer]string // the differing settings of every peer that was ever linked
 	rejections  map[string]time.Time      // when each message was printed; zero if it is queued
@@ -155,6 +156,20 @@ func (r *Reporter) printRejections() {
 			delete(r.rejections, text)
 		}
 	}
+}
+
+// checkUnlinked warns of each member to which this peer cannot link, once until that changes.
+func (r *Reporter) checkUnlinked() {
+	unlinked := map[consensus.Peer]bool{}
+	for _, f := range r.Unlinked() {
+		if unlinked[f.Peer] = true; !r.unlinked[f.Peer] {
+			r.warn("W124", "unlinked", fmt.Sprintf("cannot link to %s: %s; %s (starling doctor)", f.Name, f.Cause, f.Next))
+		}
+	}
+	if len(unlinked) == 0 && len(r.unlinked) > 0 {
+		r.Meter.Over("W124")
+	}
+	r.unlinked = unlinked
 }
 
 // checkUnreachable warns while announced members are ignored because they cannot be reached.

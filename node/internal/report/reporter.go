@@ -26,6 +26,7 @@ type Config struct {
 	Members   *members.View
 	Retention *retention.Guard
 	Contacts  func() []gossip.Contact
+	Unlinked  func() []gossip.Finding
 
 	Now   func() consensus.Time // the run's clock
 	Meter *observe.Meter
@@ -86,6 +87,7 @@ func (r *Reporter) Tick(s Status) {
 	r.checkRobustQuorum(s.Links)
 	r.advise(s.Suspects)
 	r.checkUnreachable(s.Unreachable)
+	r.checkUnlinked()
 	r.printRejections()
 }
 

@@ -156,6 +156,7 @@ func newReporter(elapsed time.Duration) (*Reporter, *strings.Builder) {
 	return New(Config{
 		Agent: config.Default(), Members: members.New("a", nil, 0), Meter: observe.NewMeter(observe.MeterConfig{}),
 		Contacts: func() []gossip.Contact { return nil },
+		Unlinked: func() []gossip.Finding { return nil },
 		Now:      func() consensus.Time { return consensus.Time(elapsed) },
 		Say:      func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) },
 	}), out
@@ -175,6 +176,24 @@ func TestUnreachableMembersWarning(t *testing.T) {
 	r.unreachable.since = time.Now().Add(-minInterval)
 	if r.checkUnreachable(0); r.Meter.State(0).Warning != "" {
 		t.Error("the warning was not cleared")
+	}
+}
+
+func TestUnlinkedWarning(t *testing.T) {
+	t.Parallel()
+	r, out := newReporter(0)
+	b := []gossip.Finding{{Peer: "b", Name: "bob", Cause: "no relay", Next: "start one"}}
+	const line = "unlinked   cannot link to bob: no relay; start one (starling doctor)\n"
+	for i, step := range []struct {
+		unlinked []gossip.Finding
+		lines    int
+	}{{b, 1}, {b, 1}, {nil, 1}, {b, 2}} {
+		r.Unlinked = func() []gossip.Finding { return step.unlinked }
+		r.checkUnlinked()
+		warning := r.Meter.State(0).Warning
+		if out.String() != strings.Repeat(line, step.lines) || (warning != "") != (step.unlinked != nil) {
+			t.Errorf("step %d: printed %q, warning %q", i, out, warning)
+		}
 	}
 }
 
