@@ -228,11 +228,14 @@ func CheckPeers(ctx context.Context, c Config) (Diagnosis, error) {
 		host.Close() //nolint:errcheck // the result does not depend on it
 		host.Wait()
 	}()
+	targets := c.addRemembered(c.resolveContacts(ctx))
+	public := func(t target) bool { return slices.ContainsFunc(t.Addrs, transport.IsPublic) }
 	e := examiner{
+		internet: slices.ContainsFunc(targets, public), outsider: true,
 		host: host, path: func(network.Conn) Path { return Direct },
 		greet: func(ctx context.Context, info peer.AddrInfo) error { return checkKey(ctx, host, info, c.Access.Key) },
 	}
-	return Diagnosis{V: 1, Peers: e.examineAll(ctx, c.addRemembered(c.resolveContacts(ctx)))}, ctx.Err()
+	return Diagnosis{V: 1, Peers: e.examineAll(ctx, targets)}, ctx.Err()
 }
 
 // resolveContacts returns the entries of c.Peers, with one target for each IP address of a seed.

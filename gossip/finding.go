@@ -89,7 +89,7 @@ func (t target) finding() Finding {
 // private addresses probably belong to another network, where they fail or lead to an unrelated machine.
 func (t target) usable(internet bool) []ma.Multiaddr {
 	addrs := slices.Clone(t.Addrs)
-	if internet && t.source == sourceMember {
+	if internet && t.source != sourceContact {
 		addrs = ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return transport.IsPublic(a) || transport.IsRelayed(a) })
 	}
 	rank := func(a ma.Multiaddr) int {
@@ -113,6 +113,7 @@ type examiner struct {
 	greet    func(context.Context, peer.AddrInfo) error // dials a peer and checks that it belongs to the run
 	path     func(network.Conn) Path
 	internet bool // the run extends beyond private networks
+	outsider bool // the host is no member, so relays refuse it
 }
 
 // examineAll examines the targets concurrently and returns the findings sorted by name.
@@ -155,6 +156,10 @@ func (e examiner) examine(ctx context.Context, t target) Finding {
 		}
 	}
 	f.explain(err, usable)
+	if e.outsider && f.State == ContactNoPath && len(usable) > 0 {
+		f.Cause = "it has no public address, and only a running agent can use its relay"
+		f.Next = "start the agent and run starling doctor again"
+	}
 	conns := e.host.Network().ConnsToPeer(t.ID)
 	if len(conns) == 0 {
 		return f

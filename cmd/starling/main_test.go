@@ -195,6 +195,11 @@ func TestStatusOfAnAgentThatRuns(t *testing.T) {
 	if out, _, _ := status(url, "-f", name, "--json"); !strings.HasPrefix(out, `{"v":1,"run":"lab"`) {
 		t.Errorf("as JSON: %s", out)
 	}
+	var report bytes.Buffer
+	code = run([]string{"doctor", url, "-f", name}, nil, &report, &report)
+	if text := report.String(); code != exitOK || !strings.Contains(text, "\nreachable  at its own addresses") {
+		t.Errorf("doctor: exit code %d, %s", code, text)
+	}
 	if _, errs, code := status(url); !strings.Contains(errs, "wants a password") || code != exitFailed {
 		t.Errorf("without the password: exit code %d, %s", code, errs)
 	}
