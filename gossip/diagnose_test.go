@@ -32,7 +32,7 @@ func TestDiagnose(t *testing.T) {
 	early.mesh.host.SetStreamHandler("/starling/1/about", func(s network.Stream) {
 		defer s.Close()
 		now := uint64(time.Now().Add(2 * time.Hour).UnixMilli())
-		s.Write(append(binary.LittleEndian.AppendUint64(nil, now), 1)) //nolint:errcheck // the test notices
+		s.Write(append(binary.LittleEndian.AppendUint64(nil, now), 1))
 	})
 	for _, test := range []struct {
 		name, addr string

@@ -19,7 +19,7 @@ func (n *Node) serveDoctor(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(diagnosis) //nolint:errcheck // the client has gone
+	json.NewEncoder(w).Encode(diagnosis) //nolint:errcheck,errchkjson // fails only if the client has gone
 }
 
 // CheckPeers tries to reach the configured and remembered peers of an agent that is not running. It writes no file.
