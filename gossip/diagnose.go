@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/gossip/internal/admission"
+	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/reach"
 	"github.com/starling-ml/starling/gossip/internal/transport"
@@ -300,6 +301,11 @@ func (m *Mesh) Unlinked() []Finding {
 		}
 	}
 	noRelay := m.reach != nil && len(m.reach.Relays()) == 0
+	for _, l := range m.allLinks() { // without a relay, a neighbour's announcements stop too
+		if noRelay && !slices.ContainsFunc(records, func(r identity.Record) bool { return r.ID == l.id }) {
+			records = append(records, identity.Record{ID: l.id, Peer: l.peer})
+		}
+	}
 	internet := sync.OnceValue(m.spansInternet)
 	var all []Finding
 	for _, r := range records {

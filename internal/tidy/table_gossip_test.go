@@ -13,7 +13,7 @@ var gossipRules = map[string]importRule{
 		may: []string{"consensus", "wire", "internal/seed"},
 		others: []string{
 			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
-			"github.com/quic-go/quic-go",
+			"github.com/quic-go/quic-go", "golang.org/x/sys/unix",
 		},
 		why: "the transport moves packets and does not know who belongs to the run",
 	},

@@ -16,7 +16,7 @@ type batchSocket struct {
 
 	received atomic.Int64 // bytes
 	inBulk   atomic.Bool  // the muxer is reading a large frame
-	lastBulk atomic.Int64 // the Clock value at which bytes of such a frame last arrived
+	lastBulk atomic.Int64 // the Clock value of the last progress of such a frame, in either direction
 
 	mu    sync.Mutex // TLS also writes while it reads and when it closes
 	left  int        // bytes to collect before the batch is sent
@@ -31,10 +31,13 @@ func newSocket(raw net.Conn) *batchSocket {
 // batches holds free buffers. Unlike a sync.Pool, it keeps them across the frequent collections of a large run.
 var batches = make(chan *[]byte, 16)
 
+// fullSegment is a little less than the payload of a full TCP segment.
+const fullSegment = 1 << 10
+
 func (s *batchSocket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	s.received.Add(int64(n))
-	if n > 0 && s.inBulk.Load() {
+	if n >= fullSegment || n > 0 && s.inBulk.Load() {
 		s.lastBulk.Store(Clock())
 	}
 	return n, err

@@ -32,6 +32,9 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 			s.activity.lastRead.Store(Clock())
 			return n, s.down.wait(s.host.ctx, n)
 		}
+		if s.socket != nil && IsTimeout(err) {
+			s.socket.lastBulk.Store(max(s.socket.lastBulk.Load(), s.socket.lastAck()))
+		}
 		// A connection that has timed out also returns a timeout error, before the deadline. Retrying would spin.
 		now, slack := Clock(), int64(timerSlack)
 		if !IsTimeout(err) || now < s.readUntil-slack || now-s.lastSign() >= int64(s.idleTimeout)-slack {

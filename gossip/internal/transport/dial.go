@@ -49,9 +49,12 @@ func (h *Host) Dial(ctx context.Context, info peer.AddrInfo) error {
 		return nil
 	}
 	h.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.TempAddrTTL)
-	a := h.startAttempt(info.ID)
+	a, started := h.startAttempt(info.ID)
 	if a == nil {
 		return context.Canceled
+	}
+	if !started && len(info.Addrs) > 0 { // the attempt may lack these addresses
+		Signal(a.wake)
 	}
 	select {
 	case <-a.done:
@@ -61,13 +64,13 @@ func (h *Host) Dial(ctx context.Context, info peer.AddrInfo) error {
 	}
 }
 
-// startAttempt returns the attempt to reach a peer, or nil during shutdown.
-func (h *Host) startAttempt(id peer.ID) *attempt {
+// startAttempt returns the attempt to reach a peer, or nil during shutdown, and whether it is new.
+func (h *Host) startAttempt(id peer.ID) (*attempt, bool) {
 	d := &h.dialer
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a := d.attempts[id]; a != nil {
-		return a
+		return a, false
 	}
 	a := &attempt{wake: make(chan struct{}, 1), done: make(chan struct{})}
 	if !h.Go(func() {
@@ -76,10 +79,10 @@ func (h *Host) startAttempt(id peer.ID) *attempt {
 		h.endAttempt(id, start, a.err)
 		close(a.done)
 	}) {
-		return nil
+		return nil, false
 	}
 	d.attempts[id] = a
-	return a
+	return a, true
 }
 
 func (h *Host) endAttempt(id peer.ID, start time.Time, err error) {
@@ -133,7 +136,7 @@ func (h *Host) dial(id peer.ID, wake <-chan struct{}) error {
 			}
 		}
 		cancel()
-		_ = <-result // the result of an abandoned dial
+		<-result //nolint:errcheck // the dial was abandoned
 	}
 }
 

@@ -124,7 +124,15 @@ func (m *monitor) dead(c network.Conn, state *connState) bool {
 		state.probed = 1
 		m.host.Go(func() { m.probe(c) })
 	}
-	return state.probed > deadTicks-probeTicks
+	if state.probed <= deadTicks-probeTicks {
+		return false
+	}
+	var socket *batchSocket // the probe may be queued behind a model
+	if c.As(&socket) {
+		at := socket.lastAck()
+		return at == 0 || Clock()-at >= int64(m.host.Timing.DeadAfter/2)
+	}
+	return true
 }
 
 func (m *monitor) watched(id peer.ID) bool {

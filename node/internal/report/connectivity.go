@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -163,7 +164,8 @@ func (r *Reporter) checkUnlinked() {
 	unlinked := map[consensus.Peer]bool{}
 	for _, f := range r.Unlinked() {
 		if unlinked[f.Peer] = true; !r.unlinked[f.Peer] {
-			r.warn("W124", "unlinked", fmt.Sprintf("cannot link to %s: %s; %s (starling doctor)", f.Name, f.Cause, f.Next))
+			name := cmp.Or(f.Name, r.Members.Name(f.Peer)) // the mesh has no name for a member that has expired
+			r.warn("W124", "unlinked", fmt.Sprintf("cannot link to %s: %s; %s (starling doctor)", name, f.Cause, f.Next))
 		}
 	}
 	if len(unlinked) == 0 && len(r.unlinked) > 0 {
