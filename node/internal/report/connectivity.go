@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -164,7 +163,10 @@ func (r *Reporter) checkUnlinked() {
 	unlinked := map[consensus.Peer]bool{}
 	for _, f := range r.Unlinked() {
 		if unlinked[f.Peer] = true; !r.unlinked[f.Peer] {
-			name := cmp.Or(f.Name, r.Members.Name(f.Peer)) // the mesh has no name for a member that has expired
+			name := f.Name
+			if name == string(f.Peer) { // the mesh has no name for a member that has expired
+				name = r.Members.Name(f.Peer)
+			}
 			r.warn("W124", "unlinked", fmt.Sprintf("cannot link to %s: %s; %s (starling doctor)", name, f.Cause, f.Next))
 		}
 	}
