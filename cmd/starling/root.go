@@ -15,7 +15,7 @@ averages with all of them: slow peers hold nobody up, and their data count.
   starling agent init       a peer of your own
   starling init             start a run that other machines can join
   starling invite           print the line with which they join it
-  starling join             join a run with such a line
+  starling join             take part in a run, with such a line
   starling doctor           explain which peers can be reached, and why not
 
 Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,

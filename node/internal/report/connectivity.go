@@ -19,6 +19,7 @@ type connectivity struct {
 	unlinked        map[consensus.Peer]bool // members reported as impossible to link to
 
 	differences map[consensus.Peer]string // the differing settings of every peer that was ever linked
+	relayed     map[consensus.Peer]bool   // neighbours whose link was last reported as relayed
 	rejections  map[string]time.Time      // when each message was printed; zero if it is queued
 }
 
@@ -31,6 +32,9 @@ func (r *Reporter) LinkUp(e gossip.Up) {
 	}
 	r.differences[e.Peer], r.contactsSettled = e.Differs, true
 	r.Say("joined     %s%s (%s)", name, again, e.Path)
+	if delete(r.relayed, e.Peer); e.Path == gossip.Relayed {
+		r.relayed[e.Peer] = true
+	}
 	if e.Differs == "" || e.Differs == before {
 		return
 	}
@@ -39,6 +43,22 @@ func (r *Reporter) LinkUp(e gossip.Up) {
 		text += ": set the same train.task.scale_by on both, or each file is scaled by itself"
 	}
 	r.warn("W105", "differs", text)
+}
+
+// checkPaths reports the links that have left their relay.
+func (r *Reporter) checkPaths() {
+	if len(r.relayed) == 0 {
+		return
+	}
+	relayed := map[consensus.Peer]bool{}
+	for _, link := range r.Stats().Neighbours {
+		if link.Path == gossip.Relayed {
+			relayed[link.Peer] = true
+		} else if r.relayed[link.Peer] {
+			r.Say("path       %s: now %s", r.Members.Name(link.Peer), link.Path)
+		}
+	}
+	r.relayed = relayed
 }
 
 // isolationDelay is how long a peer that knows other members may lack links before it warns.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/node/internal/worker"
@@ -31,7 +32,8 @@ func TestFetchWithoutDonorIsNotReportedAsTraining(t *testing.T) {
 	var said string
 	r := New(Config{
 		Agent: &config.Config{}, Members: members.New("a", nil, time.Minute), Now: func() consensus.Time { return 0 },
-		Say: func(format string, args ...any) { said += fmt.Sprintf(format, args...) },
+		Say:      func(format string, args ...any) { said += fmt.Sprintf(format, args...) },
+		Unlinked: func() []gossip.Finding { return nil },
 	})
 	r.Fetching(consensus.Fetched{From: "b", Done: 9, Of: 32}, 0, 0)
 	r.fetch.printed = time.Time{}

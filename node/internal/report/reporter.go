@@ -27,6 +27,7 @@ type Config struct {
 	Retention *retention.Guard
 	Contacts  func() []gossip.Contact
 	Unlinked  func() []gossip.Finding
+	Stats     func() gossip.Stats
 
 	Now   func() consensus.Time // the run's clock
 	Meter *observe.Meter
@@ -62,6 +63,7 @@ type Status struct {
 func New(c Config) *Reporter {
 	return &Reporter{Config: c, connectivity: connectivity{
 		differences: map[consensus.Peer]string{}, rejections: map[string]time.Time{},
+		relayed: map[consensus.Peer]bool{},
 	}}
 }
 
@@ -88,6 +90,7 @@ func (r *Reporter) Tick(s Status) {
 	r.advise(s.Suspects)
 	r.checkUnreachable(s.Unreachable)
 	r.checkUnlinked()
+	r.checkPaths()
 	r.printRejections()
 }
 

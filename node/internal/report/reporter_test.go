@@ -179,6 +179,19 @@ func TestUnreachableMembersWarning(t *testing.T) {
 	}
 }
 
+func TestPathChangeIsPrintedOnce(t *testing.T) {
+	t.Parallel()
+	r, out := newReporter(0)
+	r.LinkUp(gossip.Up{Peer: "b", Path: gossip.Relayed})
+	for _, path := range []gossip.Path{gossip.Relayed, gossip.Punched, gossip.Punched} {
+		r.Stats = func() gossip.Stats { return gossip.Stats{Neighbours: []gossip.Neighbour{{Peer: "b", Path: path}}} }
+		r.checkPaths()
+	}
+	if want := "joined     b (relayed)\npath       b: now punched\n"; out.String() != want {
+		t.Errorf("printed %q, want %q", out, want)
+	}
+}
+
 func TestUnlinkedWarning(t *testing.T) {
 	t.Parallel()
 	r, out := newReporter(0)
