@@ -111,6 +111,7 @@ func TestRelayedProof(t *testing.T) {
 	addr := listenAddr(t, toB)
 	got := make(chan []wire.Packet, 1)
 	toB.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
+		toB.host.RemoveStreamHandler(membership.Protocol) // a retry could arrive after the test has ended
 		fromA, atB := toB.wrap(stream), toB.open(membership.Protocol)
 		var seen []wire.Packet
 		for _, way := range [][2]*transport.Stream{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
