@@ -45,6 +45,7 @@ type Controller struct {
 	maxHello   int // largest packet body accepted during a handshake
 	pubsub     *pubsubHost
 	violations *rateViolations
+	withdrawn  atomic.Bool
 
 	mu       sync.Mutex
 	rejected map[wire.Reason]int64

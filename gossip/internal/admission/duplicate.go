@@ -47,6 +47,7 @@ type Duplicate struct {
 // withdraw reports a later agent with this peer's identity and suspends all connections in its favour.
 func (c *Controller) withdraw(refusal *transport.Refusal) {
 	c.Gater.probe.onDuplicate(Duplicate{Other: refusal.Text, By: refusal.By, Earlier: true})
+	c.withdrawn.Store(true)
 	c.Gater.bans.suspend(time.Now().Add(suspension))
 	c.host.Go(func() { // asynchronous: the caller may be serving one of these connections
 		for _, id := range c.host.Network().Peers() {
@@ -54,6 +55,9 @@ func (c *Controller) withdraw(refusal *transport.Refusal) {
 		}
 	})
 }
+
+// Withdrawn reports whether this peer has ever given way to a later agent with its identity.
+func (c *Controller) Withdrawn() bool { return c.withdrawn.Load() }
 
 // selfProbe finds out which agent listens at a configured address with this peer's own ID. Usually it is this peer,
 // because all peers share one contact list. libp2p refuses to dial its own ID, so the probe uses the transport

@@ -159,7 +159,8 @@ func (b *book) list() []peer.AddrInfo {
 // per announcement period, of those that went silent in the last hour.
 func (b *book) redial(now time.Time) {
 	s := b.service
-	alone := len(s.Members()) == 1
+	// A duplicate that dialled all members at once would disturb every connection of the agent that replaced it.
+	alone := len(s.Members()) == 1 && !s.admission.Withdrawn()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	due := b.sorted()
