@@ -31,7 +31,7 @@ var baseRules = map[string]importRule{
 		pure:   true,
 	},
 	"topology": {
-		may:    []string{"internal/seed"},
+		may:    []string{"internal/charset", "internal/seed"},
 		others: []string{gonum},
 		why:    "a graph knows nothing of what is exchanged over it",
 		pure:   true,
@@ -81,7 +81,7 @@ var baseRules = map[string]importRule{
 		why: "bytes are decoded without a network, so that they can be fuzzed",
 	},
 	"observe": {
-		may:    []string{"consensus", "internal/disk"},
+		may:    []string{"consensus", "internal/charset", "internal/disk"},
 		others: []string{"go.uber.org/zap", "github.com/prometheus/"},
 		why:    "logs and metrics must not be able to change a run",
 	},
@@ -111,12 +111,17 @@ var baseRules = map[string]importRule{
 		may: []string{"internal/settings", "node/config"},
 		why: "an invitation is decoded without a network or a file, so that it can be fuzzed",
 	},
+	"internal/charset": {
+		others: []string{"golang.org/x/text/"},
+		why:    "every reader of users' text files accepts the same encodings",
+		pure:   true,
+	},
 	"internal/seed": {
 		why:  "every package derives its random streams from it",
 		pure: true,
 	},
 	"internal/settings": {
-		may: []string{"consensus", "topology", "train", "train/...", "vec", "internal/seed"},
+		may: []string{"consensus", "topology", "train", "train/...", "vec", "internal/charset", "internal/seed"},
 		others: []string{
 			"github.com/goccy/go-yaml", "github.com/knadh/koanf/", "github.com/invopop/jsonschema",
 			"github.com/santhosh-tekuri/jsonschema/", "github.com/agnivade/levenshtein",
