@@ -30,6 +30,8 @@ type Job struct {
 	Manifest *Loaded
 	Runtimes map[RuntimeName]Runtime
 	Progress Progress // optional
+	// Warn, if set, is called once with each warning about the data. Calls are not concurrent with those of Progress.
+	Warn func(text string)
 }
 
 // Run executes the runs and checks the expectations. It returns the output folder, or "" if none is kept. Virtual runs

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/rundir"
+	"github.com/starling-ml/starling/train/task"
 )
 
 // scheduler executes the trials of a job. When the last tuning trial of an experiment ends, its reported trials go to
@@ -27,6 +28,7 @@ type scheduler struct {
 	running   int
 	exclusive bool // a real-time trial is running and needs the whole machine
 	done      int
+	warned    []string
 }
 
 // batch collects the results of an experiment's current trials: first the tuning trials, then the reported ones.
@@ -146,7 +148,7 @@ func (s *scheduler) execute(ctx context.Context, t manifest.Trial) (*Plan, Resul
 	if runtime == nil {
 		return nil, Result{}, fmt.Errorf("%s: runtime %s is not available here", p.Label, p.Runtime)
 	}
-	result, err := runtime.Run(ctx, p)
+	result, err := s.runOn(ctx, runtime, p)
 	if err != nil {
 		return nil, Result{}, fmt.Errorf("%s: %w", p.Label, err)
 	}
@@ -193,4 +195,25 @@ func (s *scheduler) finished() []Result {
 		}
 	}
 	return all
+}
+
+// runOn runs a plan after reporting the warnings about its table.
+func (s *scheduler) runOn(ctx context.Context, on Runtime, p *Plan) (Result, error) {
+	if s.job.Warn == nil || p.Task.Label == "" {
+		return on.Run(ctx, p)
+	}
+	loaded, err := task.Load(ctx, p.Task)
+	if err != nil {
+		return Result{}, err
+	}
+	defer runtime.KeepAlive(loaded) // so that the run shares the data instead of reading them again
+	s.mu.Lock()
+	for _, text := range loaded.Warnings() {
+		if !slices.Contains(s.warned, text) {
+			s.warned = append(s.warned, text)
+			s.job.Warn(text)
+		}
+	}
+	s.mu.Unlock()
+	return on.Run(ctx, p)
 }

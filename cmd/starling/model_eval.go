@@ -27,6 +27,9 @@ func newModelEval() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		for _, text := range t.Warnings() {
+			warnOfData(cmd.ErrOrStderr(), text)
+		}
 		score, err := t.Evaluate(params)
 		if err != nil {
 			return err

@@ -1,45 +1,90 @@
 package main
 
 import (
-	"encoding/csv"
+	"bufio"
+	"fmt"
 	"io"
+	"iter"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/spreadsheet"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/task"
 )
 
 // newModelPredict returns `starling model predict`.
 func newModelPredict() *cobra.Command {
 	var m model
+	var excel bool
+	format := data.Format{Flags: true}
 	cmd := &cobra.Command{
 		Use: "predict MODEL CSV", Short: "say what a model makes of the rows of a CSV file", Args: arguments(2, 2),
-		Long:    modelLong + "\nThe CSV file has a header with the columns that the model was trained on, in\nany order.",
+		Long: modelLong + "\nThe CSV file has a header with the columns that the model was trained on, in\nany order. " +
+			"The output has one row for each of its rows.",
 		Example: "  starling model predict agent.checkpoints new.csv > answers.csv",
 	}
 	m.add(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&format.Decimal, "decimal", "", "decimal mark if the file leaves it open: point or comma")
+	flags.StringVar(&format.Encoding, "encoding", "", "code page if the file is not Unicode, as windows-1250")
+	flags.StringVar(&format.Quote, "quote", "", "quoting of cells: double, backslash, single or none")
+	flags.BoolVar(&excel, "spreadsheet", false, "write classes so that a spreadsheet keeps 007 and 1-2 as text")
 	asJSON := addJSON(cmd)
+	cmd.MarkFlagsMutuallyExclusive("json", "spreadsheet")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		t, params, err := m.ask(args[0])
 		if err != nil {
 			return err
 		}
-		rows, err := t.Rows(args[1])
+		in, err := t.Inputs(cmd.Context(), args[1], format)
 		if err != nil {
 			return exit{exitUsage, err}
 		}
-		predictions, err := t.Predict(params, rows)
+		for _, text := range in.Warnings {
+			warnOfData(cmd.ErrOrStderr(), text)
+		}
+		predictions, err := t.Predict(params, in.Rows)
 		if err != nil {
 			return err
 		}
+		rows := outputRows(in, predictions)
 		if *asJSON {
-			return printJSON(cmd.OutOrStdout(), answers(t, predictions))
+			return printJSON(cmd.OutOrStdout(), answers(t, rows))
 		}
-		return writeAnswers(cmd.OutOrStdout(), t, predictions)
+		return writeAnswers(cmd.OutOrStdout(), t, rows, excel)
 	}
 	return cmd
+}
+
+// warnOfData prints a warning about a table.
+func warnOfData(w io.Writer, text string) { fmt.Fprintln(w, "warning:", text) }
+
+// outputRow is the answer to a row of the input.
+type outputRow struct {
+	*task.Prediction // nil for an empty row
+
+	line  int32
+	blank bool
+}
+
+// outputRows returns the predictions and the empty rows in the order of the file.
+func outputRows(in *data.Inputs, predictions []task.Prediction) iter.Seq[outputRow] {
+	return func(yield func(outputRow) bool) {
+		empty := in.Empty
+		for i, line := range in.Lines {
+			for ; len(empty) > 0 && empty[0].Line < line; empty = empty[1:] {
+				if !yield(outputRow{line: empty[0].Line, blank: empty[0].Blank}) {
+					return
+				}
+			}
+			if !yield(outputRow{Prediction: &predictions[i], line: line}) {
+				return
+			}
+		}
+	}
 }
 
 // answer is what --json prints for a row.
@@ -47,42 +92,57 @@ type answer struct {
 	Class       string   `json:"class,omitempty"`
 	Probability *float64 `json:"probability,omitempty"`
 	Value       *float64 `json:"value,omitempty"`
+	Line        int32    `json:"line"`
 }
 
-func answers(t *task.Task, all []task.Prediction) any {
+func answers(t *task.Task, rows iter.Seq[outputRow]) any {
 	out := struct {
 		V           int      `json:"v"`
 		Predictions []answer `json:"predictions"`
 	}{V: 1, Predictions: []answer{}}
-	for _, p := range all {
-		if t.Classes() == nil {
-			out.Predictions = append(out.Predictions, answer{Value: finite(p.Value)})
-		} else {
-			out.Predictions = append(out.Predictions, answer{Class: p.Class, Probability: finite(p.Probability)})
+	for row := range rows {
+		a := answer{Line: row.line}
+		switch {
+		case row.blank:
+			continue // as CSV libraries do
+		case row.Prediction == nil:
+		case t.Classes() == nil:
+			a.Value = finite(row.Value)
+		default:
+			a.Class, a.Probability = row.Class, finite(row.Probability)
 		}
+		out.Predictions = append(out.Predictions, a)
 	}
 	return out
 }
 
-// writeAnswers writes one line of CSV a row, in the order of the rows.
-func writeAnswers(w io.Writer, t *task.Task, all []task.Prediction) error {
-	out := csv.NewWriter(w)
+// writeAnswers writes CSV. It answers a blank line with a blank line and empty cells with empty cells, so that input
+// and output line up both in spreadsheets, which show blank lines, and in CSV libraries, which skip them.
+func writeAnswers(w io.Writer, t *task.Task, rows iter.Seq[outputRow], excel bool) error {
+	out := bufio.NewWriter(w) // Flush returns the first error
 	header := []string{"class", "probability"}
 	if t.Classes() == nil {
 		header = []string{t.Spec.Label}
 	}
-	if err := out.Write(header); err != nil {
-		return err
+	if excel {
+		fmt.Fprint(out, "\ufeff") // without it, Excel does not read UTF-8
 	}
-	for _, p := range all {
-		row := []string{p.Class, strconv.FormatFloat(p.Probability, 'f', 4, 64)}
-		if t.Classes() == nil {
-			row = []string{observe.Figure(p.Value, 7)}
+	fmt.Fprint(out, spreadsheet.Line(header...))
+	for row := range rows {
+		var cells []string
+		switch {
+		case row.blank:
+		case row.Prediction == nil:
+			cells = make([]string, len(header))
+		case t.Classes() == nil:
+			cells = []string{observe.Figure(row.Value, 7)}
+		case excel:
+			fmt.Fprintf(out, "%s,%.4f\n", spreadsheet.Literal(row.Class), row.Probability)
+			continue
+		default:
+			cells = []string{row.Class, strconv.FormatFloat(row.Probability, 'f', 4, 64)}
 		}
-		if err := out.Write(row); err != nil {
-			return err
-		}
+		fmt.Fprint(out, spreadsheet.Line(cells...))
 	}
-	out.Flush()
-	return out.Error()
+	return out.Flush()
 }

@@ -78,6 +78,15 @@ func (p *progress) update(done, all int, plan *testnet.Plan, result testnet.Resu
 	fmt.Fprintln(p.out, line+"   "+last)
 }
 
+// warn prints a warning about the data, above the bar if there is one.
+func (p *progress) warn(text string) {
+	out := p.out
+	if p.pool != nil {
+		out = p.pool
+	}
+	warnOfData(out, text)
+}
+
 // lastRun summarises a run.
 func lastRun(plan *testnet.Plan, result testnet.Result) string {
 	text := "last: " + plan.Label

@@ -53,7 +53,8 @@ func newTestnetRun() *cobra.Command {
 func runManifest(cmd *cobra.Command, l *testnet.Loaded, asJSON bool) error {
 	fmt.Fprintln(cmd.ErrOrStderr(), l.Headline())
 	p := newProgress(cmd.ErrOrStderr(), l.Name, l.Count())
-	summary, dir, err := testnet.Job{Manifest: l, Runtimes: runtimes(), Progress: p.update}.Run(cmd.Context())
+	job := testnet.Job{Manifest: l, Runtimes: runtimes(), Progress: p.update, Warn: p.warn}
+	summary, dir, err := job.Run(cmd.Context())
 	p.clear()
 	if summary != nil {
 		// Print the results even if they are partial or could not be saved.

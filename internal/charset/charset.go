@@ -33,17 +33,16 @@ var (
 )
 
 // NewReader returns the text of r in UTF-8 and without a byte order mark. It converts UTF-16, with or without a mark,
-// and UTF-32, and reports whether it recognised a Unicode encoding. Other bytes pass unchanged, so the text may be in a
-// code page such as Windows-1252.
-func NewReader(r io.Reader) (text io.Reader, recognised bool) {
+// and UTF-32. Other bytes pass unchanged, so the text may be in a code page such as Windows-1252.
+func NewReader(r io.Reader) io.Reader {
 	b := bufio.NewReader(r)
 	head, _ := b.Peek(headSize) // the next Read repeats the error
 	e, skip := sniff(head)
 	_, _ = b.Discard(skip) // these bytes are buffered
 	if e == nil || e == encoding.Nop {
-		return b, e != nil
+		return b
 	}
-	return e.NewDecoder().Reader(b), true
+	return e.NewDecoder().Reader(b)
 }
 
 // sniff returns the Unicode encoding of a text that starts with head, or nil, and the length of its byte order mark.
@@ -75,8 +74,7 @@ func Decode(file []byte) ([]byte, error) {
 	if format := Format(file); format != "" {
 		return nil, fmt.Errorf("the file is %s, not plain text: save it as plain text in UTF-8", format)
 	}
-	r, _ := NewReader(bytes.NewReader(file))
-	text, err := io.ReadAll(r)
+	text, err := io.ReadAll(NewReader(bytes.NewReader(file)))
 	if err != nil {
 		return nil, fmt.Errorf("convert to UTF-8: %w", err)
 	}

@@ -99,6 +99,7 @@ func TestFilesAndCommandsBecomeNeeds(t *testing.T) {
 // A new key in a shared section must be allowed, needed or listed here, and no allowed key may hold a path.
 func TestEveryKeyIsClassified(t *testing.T) {
 	own := []string{"topology.forget_after", "train.eval_every"}
+	own = append(own, "train.task.decimal", "train.task.encoding", "train.task.quote") // of the peer's own file
 	var seen []string
 	var walk func(key string, typ reflect.Type, carried bool)
 	walk = func(key string, typ reflect.Type, carried bool) {

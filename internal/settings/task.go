@@ -28,11 +28,20 @@ type Task struct {
 	ScaleBy Path `yaml:"scale_by,omitempty"`
 	// Classes lists the classes of a CSV file in order. The default is the sorted values of the label column.
 	Classes []Word `yaml:"classes,omitempty"`
-	// Columns lists the CSV columns to use as features, in order. The default is every column except the label.
+	// Columns lists the CSV columns to use as features, in order. The default is every column that has a name and a
+	// value, except the label.
 	Columns []Word `yaml:"columns,omitempty"`
-	// Missing selects how empty feature cells are handled: refuse (the default) rejects the file, and mean substitutes
-	// the mean of the column.
+	// Missing selects how missing values, such as NA, are handled: refuse (the default) rejects the file, and mean
+	// substitutes the mean of the column for a feature and leaves out rows without a label.
 	Missing string `yaml:"missing,omitempty" jsonschema:"enum=refuse,enum=mean"`
+	// Decimal is the decimal mark, point or comma, of a CSV file whose cells do not show whether 2.155 is about two or
+	// about two thousand.
+	Decimal string `yaml:"decimal,omitempty" jsonschema:"enum=point,enum=comma"`
+	// Encoding is the code page of a CSV file that is not Unicode, such as windows-1250, shift_jis or macintosh.
+	Encoding string `yaml:"encoding,omitempty"`
+	// Quote says how a CSV file quotes cells, if the file does not show it: double, backslash (double quotes that a
+	// backslash escapes), single or none.
+	Quote string `yaml:"quote,omitempty" jsonschema:"enum=double,enum=backslash,enum=single,enum=none"`
 	// TestFraction is the fraction of digits or of a CSV file that is held out. The other data sets have their own
 	// test split.
 	TestFraction float64 `yaml:"test_fraction,omitempty" jsonschema:"exclusiveMinimum=0,exclusiveMaximum=1"`
@@ -54,6 +63,7 @@ func (t Task) spec() task.Spec {
 	return task.Spec{
 		Dataset: string(t.Dataset), Path: string(t.Path), Label: string(t.Label), Kind: t.Kind,
 		Scale: t.Scale, ScaleBy: string(t.ScaleBy), Classes: Words(t.Classes), Columns: Words(t.Columns), Missing: t.Missing,
+		Decimal: t.Decimal, Encoding: t.Encoding, Quote: t.Quote,
 		TestFraction: t.TestFraction, Model: t.Model, Batch: t.Batch,
 	}
 }
@@ -62,7 +72,7 @@ func (t Task) spec() task.Spec {
 var taskKeys = map[string]string{
 	"model": "task.model", "kind": "task.kind", "scale": "task.scale", "missing": "task.missing", "batch": "task.batch",
 	"learning": "lr", "schedule": "lr_schedule", "momentum": "momentum", "weight": "weight_decay",
-	"estimator": "estimator",
+	"estimator": "estimator", "encoding": "task.encoding",
 }
 
 // validate reports an invalid spec at the key that the error names.

@@ -48,9 +48,14 @@ var baseRules = map[string]importRule{
 		pure: true,
 	},
 	"train/data": {
-		may:    []string{"vec", "train", "train/draw", "internal/seed"},
+		may:    []string{"vec", "train", "train/draw", "train/data/internal/table", "internal/charset", "internal/seed"},
 		others: []string{gonum},
 		why:    "data sets are read from files, never from the network, and know no peers",
+	},
+	"train/data/internal/table": {
+		may:    []string{"internal/charset"},
+		others: []string{"golang.org/x/text/"},
+		why:    "training and prediction share one reader, which knows no model",
 	},
 	"train/data/mnist": {
 		may:    []string{"train/data"},
@@ -89,7 +94,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
-			"internal/invitation",
+			"internal/invitation", "internal/spreadsheet",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -97,11 +102,12 @@ var baseRules = map[string]importRule{
 		},
 		why: "commands parse arguments and reach libp2p only through other packages",
 	},
-	"internal/build":      {why: "every package that writes a file records the version"},
-	"internal/compat":     {why: "it has only tests, which compare the program with the released version"},
-	"internal/disk":       {why: "checkpoints, keys and logs meet the same limits of file systems"},
-	"internal/doctest":    {why: "the documentation is tested against the binary"},
-	"internal/subprocess": {why: "testnets start peers and agents start training scripts by the same few system calls"},
+	"internal/build":       {why: "every package that writes a file records the version"},
+	"internal/compat":      {why: "it has only tests, which compare the program with the released version"},
+	"internal/disk":        {why: "checkpoints, keys and logs meet the same limits of file systems"},
+	"internal/doctest":     {why: "the documentation is tested against the binary"},
+	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
+	"internal/subprocess":  {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/netlab": {
 		may:    []string{"internal/subprocess"},
 		others: []string{"golang.org/x/sys/unix"},

@@ -10,7 +10,10 @@ var testnetRules = map[string]importRule{
 	},
 	"testnet/internal/naming": {why: "manifests, results and run folders share these string conventions"},
 	"testnet/results": {
-		may: []string{"testnet/internal/naming", "testnet/sim", "consensus", "observe", "train", "train/task", "vec"},
+		may: []string{
+			"testnet/internal/naming", "testnet/sim", "consensus", "observe", "train", "train/task", "vec",
+			"internal/spreadsheet",
+		},
 		why: "results are measured and printed the same way for every manifest and runtime",
 	},
 	"testnet/plan": {
@@ -51,7 +54,7 @@ var testnetRules = map[string]importRule{
 		why: "logs of any version are read by their format alone",
 	},
 	"testnet/report": {
-		may:    []string{"testnet", "testnet/eventlog", "topology", "observe", "internal/seed"},
+		may:    []string{"testnet", "testnet/eventlog", "topology", "observe", "internal/seed", "internal/spreadsheet"},
 		others: []string{"gonum.org/v1/plot"},
 		why:    "a report reads the run folders of any version and runs nothing",
 	},

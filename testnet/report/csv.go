@@ -1,36 +1,28 @@
 package report
 
 import (
-	"bytes"
-	"encoding/csv"
 	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/starling-ml/starling/internal/spreadsheet"
 	"github.com/starling-ml/starling/testnet"
 )
 
 // csv is the table of all runs. Its columns are the same for every report: swept values, tuned values and
 // recalls are KEY=VALUE, with ; between them.
-func (r *Report) csv() ([]byte, error) {
-	var text bytes.Buffer
-	out := csv.NewWriter(&text)
+func (r *Report) csv() []byte {
 	header := []string{
 		"folder", "name", "version", "commit", "config_hash", "recipe", "seed", "runtime", "sweep", "tuned", "peers",
 	}
 	header = append(header, testnet.Metrics()...)
-	if err := out.Write(append(header, "recall", "model_hash", "overloaded")); err != nil {
-		return nil, err
-	}
+	text := []byte(spreadsheet.Line(append(header, "recall", "model_hash", "overloaded")...))
 	for _, one := range r.runs() {
-		if err := out.Write(one.row()); err != nil {
-			return nil, err
-		}
+		text = append(text, spreadsheet.Line(one.row()...)...)
 	}
-	out.Flush()
-	return text.Bytes(), out.Error()
+	return text
 }
 
 // runs are those of the report in its order.

@@ -74,10 +74,7 @@ type File struct {
 
 // Files makes the page, the plots and the table of all runs. Equal folders make equal bytes.
 func (r *Report) Files() ([]File, error) {
-	table, err := r.csv()
-	if err != nil {
-		return nil, err
-	}
+	table := r.csv()
 	page, plots, err := r.page()
 	if err != nil {
 		return nil, err

@@ -1,12 +1,13 @@
 package results
 
 import (
-	"encoding/csv"
 	"encoding/json"
 	"io"
 	"maps"
 	"slices"
 	"strconv"
+
+	"github.com/starling-ml/starling/internal/spreadsheet"
 )
 
 // Summary holds the results of a job. It is the content of summary.json and the output of --json.
@@ -43,17 +44,12 @@ func (s *Summary) WriteCSV(w io.Writer) error {
 	for _, class := range classes {
 		header = append(header, "recall_"+class)
 	}
-	out := csv.NewWriter(w)
-	if err := out.Write(append(header, "model_hash", "overloaded")); err != nil {
-		return err
-	}
+	text := []byte(spreadsheet.Line(append(header, "model_hash", "overloaded")...))
 	for i := range s.Runs {
-		if err := out.Write(s.Runs[i].row(classes, keys, tuned)); err != nil {
-			return err
-		}
+		text = append(text, spreadsheet.Line(s.Runs[i].row(classes, keys, tuned)...)...)
 	}
-	out.Flush()
-	return out.Error()
+	_, err := w.Write(text)
+	return err
 }
 
 // columns returns the classes and the swept keys of all runs, sorted.

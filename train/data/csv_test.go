@@ -222,8 +222,8 @@ func TestGapsAreTheMean(t *testing.T) {
 		t.Errorf("asked about %v, %v", rows, err)
 	}
 	table.Label = "rooms"
-	if _, err := data.CSV(t.Context(), path, table); err == nil || !strings.Contains(err.Error(), `"NA" is no value`) {
-		t.Errorf("a gap in what is to be learned: %v", err)
+	if split, err := data.CSV(t.Context(), path, table); err != nil || split.Train.Set.Len() != 4 {
+		t.Errorf("the row without a label is not left out: %v", err)
 	}
 	table.Gaps = false
 	_, err = data.CSV(t.Context(), path, table)
@@ -275,7 +275,6 @@ func TestTableErrorsSayWhere(t *testing.T) {
 		{"", "t.csv: empty: the first line must name the columns", number},
 		{"a,b\n1,2\n", `t.csv:1: no column "price" to be learned: the columns are "a", "b"`, number},
 		{"price\n1\n", "t.csv:1: only the column to be learned", number},
-		{"a,,price\n", "t.csv:1: column 2 has no name", number},
 		{"a,a,price\n", `t.csv:1: two columns are named "a"`, number},
 		{"a,price\n", "t.csv: a header and no rows", number},
 		{"a,price\n1,2\n3\n", "t.csv:3: 1 cells, but the header names 2 columns", number},
@@ -284,10 +283,8 @@ func TestTableErrorsSayWhere(t *testing.T) {
 		{"a,price\n1,2\n,3\n", `t.csv:3: column "a": empty cell`, number},
 		{"a,price\n1,2\nNaN,3\n", `t.csv:3: column "a": "NaN" is no value`, number},
 		{"city,price\nBern,3\n", `t.csv:2: column "city": "Bern" is not a number: turn text into numbers, or name`, number},
-		{"a\tprice\n1,234\t3\n", `t.csv:2: column "a": "1,234" may have a decimal comma or thousands`, number},
+		{"a\tprice\n1,234\t3\n", `t.csv:2: column "a": "1,234" is 1234 with a decimal point and 1.234`, number},
 		{"a;price\n1.5,2;3\n", `t.csv:2: column "a": "1.5,2" is not a number`, number},
-		{"\xff\xfea\x00,\x00b\x00", "t.csv:1: the name of column 1 is no UTF-8 text: save the file as CSV in UTF-8", number},
-		{"a,price\n1,d\xfcr\n", `t.csv:2: column "price": "d\xfcr" is no UTF-8 text`, class},
 		{"a,price\n1,2\n1,-inf\n", `t.csv:3: column "price": "-inf" is not a finite`, number},
 		{"a,price\n1,2\n1,1e39\n", `t.csv:3: column "price": "1e39" is not a finite`, number},
 		{"a,price\n1,2\n1,1e999\n", `t.csv:3: column "price": "1e999" is not a finite`, number},
@@ -300,7 +297,6 @@ func TestTableErrorsSayWhere(t *testing.T) {
 		{"a,price\n1,low\n2,\x1b[31m\n", `t.csv:3: column "price": "\x1b[31m" has control characters`, class},
 		{"a,price\n1,low\n2,mid\n", `t.csv:3: column "price": "mid" is not one of the classes "low", "high"`, two},
 		{"a,price\n1,\"x\n", "t.csv:2:", class},
-		{"a,price\n1,x\"y\n", "t.csv:2:4:", class},
 		{"a,price\n1,2\n", "data set t.csv has 1 rows: too few", number},
 		{"\x1f\x8b broken", "t.csv: decompress:", number},
 	} {

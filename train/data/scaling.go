@@ -48,28 +48,37 @@ func same(n int, l Line) Scaling {
 	return s
 }
 
-// fit returns the line that scales some values to mean 0 and deviation 1. Values that are all the same,
-// but for rounding, are only shifted to 0. Gaps do not count.
-func fit(n int, value func(i int) float64) Line {
-	sum, squares, count := 0.0, 0.0, 0
+// fit returns the lines that scale the first columns of n rows to mean 0 and deviation 1. Values that are all the
+// same, but for rounding, are only shifted to 0. Gaps do not count.
+func fit(columns, n int, row func(i int) []float64) Scaling {
+	means, squares, counts := make([]float64, columns), make([]float64, columns), make([]float64, columns)
 	for i := range n {
-		if v := value(i); !math.IsNaN(v) {
-			sum += v
-			count++
+		for k, v := range row(i)[:columns] {
+			if !math.IsNaN(v) {
+				means[k] += v
+				counts[k]++
+			}
 		}
 	}
-	if count == 0 {
-		return identity
+	for k := range means {
+		means[k] /= counts[k]
 	}
-	mean := sum / float64(count)
 	for i := range n {
-		if d := value(i) - mean; !math.IsNaN(d) {
-			squares += float64(d * d)
+		for k, v := range row(i)[:columns] {
+			if d := v - means[k]; !math.IsNaN(d) {
+				squares[k] += float64(d * d)
+			}
 		}
 	}
-	deviation := math.Sqrt(squares / float64(count))
-	if !(deviation > 1e-9*math.Abs(mean)) {
-		deviation = 1
+	lines := same(columns, identity)
+	for k, mean := range means {
+		if counts[k] == 0 {
+			continue
+		}
+		lines[k].Mean = mean
+		if deviation := math.Sqrt(squares[k] / counts[k]); deviation > 1e-9*math.Abs(mean) {
+			lines[k].Deviation = deviation
+		}
 	}
-	return Line{Mean: mean, Deviation: deviation}
+	return lines
 }

@@ -4,7 +4,10 @@ package data
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+
+	"github.com/starling-ml/starling/train/data/internal/table"
 )
 
 // Set is a table of samples: some inputs and one class or target each. Nobody writes to a set once it
@@ -15,6 +18,10 @@ type Set struct {
 	Classes []string // names of the classes, in order of their index; nil for a regression
 	Scaling Scaling  // how inputs were scaled
 	Target  Line     // how regression targets were scaled
+	Ranges  []Range  // of the inputs before scaling; nil: unknown
+
+	Dialect  string   // how a table's file differs from plain CSV, for people
+	Warnings []string // about a table's file
 
 	x      []float32    // row-major and scaled; nil if pixels holds the inputs
 	pixels []byte       // row-major; a fourth of the memory of x
@@ -51,7 +58,7 @@ func (s *Set) Class(name string) (int, error) {
 	if s.Classes == nil {
 		return 0, fmt.Errorf("data set %s has no classes: it is a regression", s.Name)
 	}
-	return 0, fmt.Errorf("data set %s has no class %q: it has %s", s.Name, name, quoteSome(s.Classes))
+	return 0, fmt.Errorf("data set %s has no class %q: it has %s", s.Name, name, table.QuoteSome(s.Classes))
 }
 
 // newImages returns a set of images whose grey levels go from 0 to white.
@@ -65,7 +72,7 @@ func newImages(name string, classes []string, pixels, labels []byte, white float
 		s.Columns = append(s.Columns, "x"+strconv.Itoa(i))
 	}
 	grey := Line{Deviation: white}
-	s.Scaling = same(width, grey)
+	s.Scaling, s.Ranges = same(width, grey), slices.Repeat([]Range{{0, white}}, width)
 	for p := range s.level {
 		s.level[p] = grey.Apply(float64(p))
 	}

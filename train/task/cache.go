@@ -57,9 +57,9 @@ func read(ctx context.Context, s Spec) (*data.Split, error) {
 
 // cacheKey tells apart what would be read differently, a file that has changed included.
 func cacheKey(s Spec) string {
-	key := fmt.Sprintf("%q %q %q %q %q %q %q %q %q %g",
+	key := fmt.Sprintf("%q %q %q %q %q %q %q %q %q %g %v",
 		s.Dataset, s.Path, s.Label, s.Kind, s.Scale, s.ScaleBy, s.Classes, s.Columns, s.Missing,
-		s.TestFraction)
+		s.TestFraction, s.format())
 	if s.Scales != nil {
 		key += fmt.Sprint(*s.Scales)
 	}

@@ -18,7 +18,16 @@ type Prediction struct {
 // Rows reads rows to predict from a CSV file with a header. It must have the columns that the model
 // was trained on, in any order: for images x0, x1, ..., in grey levels.
 func (t *Task) Rows(path string) ([][]float64, error) {
-	return data.ReadRows(context.Background(), path, t.split.Train.Columns, t.Spec.Missing == missingMean)
+	in, err := t.Inputs(context.Background(), path, t.Spec.format())
+	if err != nil {
+		return nil, err
+	}
+	return in.Rows, nil
+}
+
+// Inputs is like Rows, and also returns where the rows are in the file, and warnings about them.
+func (t *Task) Inputs(ctx context.Context, path string, format data.Format) (*data.Inputs, error) {
+	return data.ReadInputs(ctx, path, t.split.Train.Set, t.Spec.Missing == missingMean, format)
 }
 
 // Predict returns what a model with these parameters says about rows as they stand in a data file.

@@ -18,14 +18,15 @@ type Saved struct {
 	Classes []string     `json:"classes,omitempty"`
 	Scales  *data.Scales `json:"scales,omitempty"`
 	Missing string       `json:"missing,omitempty"`
+	Ranges  []data.Range `json:"ranges,omitempty"` // absent in the files of older versions
 }
 
 // Saved describes the model of the task.
 func (t *Task) Saved() Saved {
 	s := Saved{Dataset: t.Spec.Dataset, Model: t.Spec.Model, Kind: t.Spec.Kind}
 	if sources[s.Dataset].table {
-		s.Missing = t.Spec.Missing
 		set := t.split.Train
+		s.Missing, s.Ranges = t.Spec.Missing, set.Ranges
 		s.Label, s.Columns, s.Classes = t.Spec.Label, set.Columns, set.Classes
 		s.Scales = &data.Scales{Inputs: set.Scaling, Target: set.Target}
 	}
@@ -54,6 +55,10 @@ func (s Saved) Asked() (*Task, error) {
 	}
 	set := &data.Set{
 		Name: s.Dataset, Columns: s.Columns, Classes: s.Classes, Scaling: s.Scales.Inputs, Target: s.Scales.Target,
+		Ranges: s.Ranges,
+	}
+	if set.Ranges == nil {
+		set.Ranges = set.Scaling.Ranges()
 	}
 	return newTask(spec, &data.Split{Train: data.All(set), Test: data.All(set)})
 }

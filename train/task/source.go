@@ -64,6 +64,6 @@ func readCSV(ctx context.Context, s Spec) (data.Split, error) {
 	return data.CSV(ctx, s.Path, data.Table{
 		Label: s.Label, Regression: s.Kind == Regression, Classes: s.Classes, Columns: s.Columns,
 		Raw: s.Scale == scaleNone, ScaleBy: s.ScaleBy, Scales: s.Scales, Gaps: s.Missing == missingMean,
-		Fraction: s.TestFraction,
+		Fraction: s.TestFraction, Format: s.format(),
 	})
 }

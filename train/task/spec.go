@@ -33,9 +33,13 @@ type Spec struct {
 	Classes []string `json:"classes,omitempty" yaml:"classes,omitempty"`
 	// Columns are those of a csv file to learn from, in order; empty: all but the one to be learned.
 	Columns []string `json:"columns,omitempty" yaml:"columns,omitempty"`
-	// Missing is what becomes of empty cells in the columns of a csv file to learn from: refuse (the file), or mean (they
-	// are taken for the mean of their column).
+	// Missing is what becomes of missing values in a csv file: refuse (the file), or mean (an input is taken for the mean
+	// of its column, and a row without a label is left out).
 	Missing string `json:"missing,omitempty" yaml:"missing,omitempty"`
+	// Decimal, Encoding and Quote decide what a csv file leaves ambiguous; see data.Format.
+	Decimal  string `json:"decimal,omitempty"  yaml:"decimal,omitempty"`
+	Encoding string `json:"encoding,omitempty" yaml:"encoding,omitempty"`
+	Quote    string `json:"quote,omitempty"    yaml:"quote,omitempty"`
 	// TestFraction is held out of digits and csv; the others come with a test part.
 	TestFraction float64 `json:"test_fraction,omitempty" yaml:"test_fraction,omitempty"`
 
@@ -120,10 +124,17 @@ func (s Spec) Validate() error {
 	case s.Dataset == "digits" && s.Path != "":
 		return fmt.Errorf("data set digits is built in: drop path %s, or use dataset: csv or idx", s.Path)
 	}
+	if err := s.format().Validate(); err != nil {
+		return err
+	}
 	if _, err := s.hidden(); err != nil {
 		return err
 	}
 	return s.descent().Validate()
+}
+
+func (s Spec) format() data.Format {
+	return data.Format{Decimal: s.Decimal, Encoding: s.Encoding, Quote: s.Quote}
 }
 
 // descent returns how the task is trained.

@@ -26,7 +26,7 @@ func (t *Task) Table() string {
 	if !sources[t.Spec.Dataset].table {
 		return ""
 	}
-	learned := t.Spec.Label
+	learned := some([]string{t.Spec.Label}, "")
 	if classes := t.Classes(); classes != nil {
 		learned += " (" + some(classes, "classes") + ")"
 	}
@@ -34,13 +34,24 @@ func (t *Task) Table() string {
 		some(t.Train().Columns, "columns"), t.Train().Len(), t.Test().Len())
 }
 
-// some lists a few names, or says how many there are.
+// Dialect says for people how the file of a table differs from plain CSV; empty: in nothing.
+func (t *Task) Dialect() string { return t.Train().Dialect }
+
+// Warnings are about what the file of a table may not mean as it was read. Each names the file and the next step.
+func (t *Task) Warnings() []string { return t.Train().Warnings }
+
+// some lists a few names on one line, or says how many there are.
 func some(names []string, what string) string {
 	const few = 8
 	if len(names) > few {
 		return fmt.Sprintf("%d %s", len(names), what)
 	}
-	return strings.Join(names, ", ")
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, strings.Join(names, ", "))
 }
 
 // Scaling tells scalings of a table apart: those of two files differ unless nothing is scaled.

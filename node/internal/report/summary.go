@@ -26,6 +26,12 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 		m.Source, m.Params, m.Signature().Hash().Short())
 	if r.Task != nil && r.Task.Table() != "" {
 		r.Say("data       %s", r.Task.Table())
+		if dialect := r.Task.Dialect(); dialect != "" {
+			r.Say("format     %s", dialect)
+		}
+		for _, text := range r.Task.Warnings() {
+			r.warn("W125", "warning", text)
+		}
 	}
 	r.Say("recipe     %s   topology %s", c.Train.Recipe, c.Topology.Graph)
 	if c.Train.Stop == (settings.Stop{}) && r.Task != nil {

@@ -1,0 +1,148 @@
+package table
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// column is a column that is read.
+type column struct {
+	index    int    // in the file's records
+	name     string // as requested, or else as in the file
+	currency place  // the first cell with a currency sign
+	sign     rune   // that sign
+	gap      place  // the first missing value
+	values   int    // cells that are not missing
+}
+
+// locate finds the requested columns in the header.
+func (b *body) locate(f *file) error {
+	for _, cell := range b.header.cells {
+		b.names = append(b.names, strings.TrimPrefix(decode(cell), "\ufeff"))
+	}
+	wanted := b.request.names()
+	at, absentName, err := b.match(wanted)
+	if err != nil {
+		return err
+	}
+	if absentName >= 0 {
+		return b.notFound(f, wanted, absentName)
+	}
+	read := make([]bool, len(b.names))
+	for i, index := range at {
+		read[index] = true
+		b.columns = append(b.columns, column{index: index, name: wanted[i]})
+	}
+	if b.request.Label != nil && b.request.Columns == nil {
+		if err := b.addRest(read); err != nil {
+			return err
+		}
+	}
+	for index, name := range b.names {
+		if !read[index] {
+			b.unread = append(b.unread, index)
+		}
+		if name != "" {
+			b.named = index + 1
+		}
+	}
+	if b.request.Label != nil && len(b.columns) == 1 {
+		return b.inHeader("only the column to be learned: add columns to learn it from")
+	}
+	return nil
+}
+
+// match returns the place of each name in the header, or the index of the first name that has none. A column that is
+// not itself requested also matches a name in another spelling.
+func (b *body) match(wanted []string) (at []int, absentName int, err error) {
+	requested := map[string]bool{}
+	for _, name := range wanted {
+		if requested[name] {
+			return nil, 0, b.inHeader("column %s is named twice: as one to be learned or to learn from", quote(name))
+		}
+		requested[name] = true
+	}
+	exact, similar := map[string][]int{}, map[string][]int{}
+	for index, name := range b.names {
+		if name != "" && requested[name] {
+			exact[name] = append(exact[name], index)
+		} else if name != "" {
+			similar[fold(name)] = append(similar[fold(name)], index)
+		}
+	}
+	warned := false
+	for i, name := range wanted {
+		found := exact[name]
+		if found == nil {
+			found = similar[fold(name)]
+			delete(similar, fold(name))
+		}
+		switch {
+		case len(found) == 0:
+			return nil, i, nil
+		case len(found) > 1:
+			return nil, 0, b.twice(name)
+		case !warned && !slices.Equal(strings.Fields(b.names[found[0]]), strings.Fields(name)):
+			b.warn(b.header.line, "there is no column %s, so %s is read for it", quote(name), quote(b.names[found[0]]))
+			warned = true
+		}
+		at = append(at, found[0])
+	}
+	return at, -1, nil
+}
+
+// addRest makes an input of every column that has a name and is not the label.
+func (b *body) addRest(read []bool) error {
+	var inputs []column
+	seen := map[string]bool{}
+	for index, name := range b.names {
+		if read[index] || name == "" {
+			continue
+		}
+		if seen[name] {
+			return b.twice(name)
+		}
+		if err := b.guessName(b.header.line, b.header.cells[index]); err != nil {
+			return err
+		}
+		seen[name], read[index] = true, true
+		inputs = append(inputs, column{index: index, name: name})
+	}
+	b.columns = append(inputs, b.columns...)
+	return nil
+}
+
+func (b *body) twice(name string) error {
+	return b.inHeader("two columns are named %s: rename or delete one", quote(name))
+}
+
+// notFound explains why the header lacks wanted[i].
+func (b *body) notFound(f *file, wanted []string, i int) error {
+	if err := foreign(f.head); err != nil && b.header.matched == 0 {
+		return fmt.Errorf("%s: %w", b.Name, err)
+	}
+	purpose := ", which the model was trained on"
+	if b.request.Label != nil {
+		purpose = " to learn from"
+		if i == len(wanted)-1 {
+			purpose = " to be learned"
+		}
+	}
+	err := b.inHeader("no column %s%s: the columns are %s", quote(wanted[i]), purpose, QuoteSome(b.names))
+	switch first := b.header.cells[0]; {
+	case len(b.names) == 1 && bytes.ContainsAny(first, ",;\t") && bytes.Contains(first, []byte(wanted[i])):
+		return fmt.Errorf("%w; each row is one quoted cell: split it into columns in the spreadsheet", err)
+	case b.header.matched == 0 && 2*b.header.words <= len(b.names):
+		err = fmt.Errorf("%w; if these are values, add a first line that names the columns", err)
+	case !f.unicode && f.encoding == nil:
+		err = fmt.Errorf("%w; the text is not UTF-8: set %s if names look wrong", err, b.request.Format.setting("encoding"))
+	}
+	return &misfit{error: err}
+}
+
+func (b *body) inHeader(format string, args ...any) error {
+	return errors.New(b.at(b.header.line, format, args...))
+}
