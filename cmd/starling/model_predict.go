@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -31,7 +33,7 @@ func newModelPredict() *cobra.Command {
 	flags.StringVar(&format.Decimal, "decimal", "", "decimal mark if the file leaves it open: point or comma")
 	flags.StringVar(&format.Encoding, "encoding", "", "code page if the file is not Unicode, as windows-1250")
 	flags.StringVar(&format.Quote, "quote", "", "quoting of cells: double, backslash, single or none")
-	flags.BoolVar(&excel, "spreadsheet", false, "write classes so that a spreadsheet keeps 007 and 1-2 as text")
+	flags.BoolVar(&excel, "spreadsheet", false, "write for a spreadsheet, where 007 and 1-2 must stay text")
 	asJSON := addJSON(cmd)
 	cmd.MarkFlagsMutuallyExclusive("json", "spreadsheet")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -50,6 +52,12 @@ func newModelPredict() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		isBlank := func(row data.EmptyRow) bool { return row.Blank }
+		if i := slices.IndexFunc(in.Empty, isBlank); i >= 0 && !excel {
+			warnOfData(cmd.ErrOrStderr(), fmt.Sprintf("%s:%d: a blank line is not a row and gets no output row; "+
+				"--spreadsheet gives it one", filepath.Base(args[1]), in.Empty[i].Line))
+			in.Empty = slices.DeleteFunc(in.Empty, isBlank)
+		}
 		rows := outputRows(in, predictions)
 		if *asJSON {
 			return printJSON(cmd.OutOrStdout(), answers(t, rows))
@@ -66,8 +74,7 @@ func warnOfData(w io.Writer, text string) { fmt.Fprintln(w, "warning:", text) }
 type outputRow struct {
 	*task.Prediction // nil for an empty row
 
-	line  int32
-	blank bool
+	line int32
 }
 
 // outputRows returns the predictions and the empty rows in the order of the file.
@@ -76,7 +83,7 @@ func outputRows(in *data.Inputs, predictions []task.Prediction) iter.Seq[outputR
 		empty := in.Empty
 		for i, line := range in.Lines {
 			for ; len(empty) > 0 && empty[0].Line < line; empty = empty[1:] {
-				if !yield(outputRow{line: empty[0].Line, blank: empty[0].Blank}) {
+				if !yield(outputRow{line: empty[0].Line}) {
 					return
 				}
 			}
@@ -103,8 +110,6 @@ func answers(t *task.Task, rows iter.Seq[outputRow]) any {
 	for row := range rows {
 		a := answer{Line: row.line}
 		switch {
-		case row.blank:
-			continue // as CSV libraries do
 		case row.Prediction == nil:
 		case t.Classes() == nil:
 			a.Value = finite(row.Value)
@@ -116,8 +121,7 @@ func answers(t *task.Task, rows iter.Seq[outputRow]) any {
 	return out
 }
 
-// writeAnswers writes CSV. It answers a blank line with a blank line and empty cells with empty cells, so that input
-// and output line up both in spreadsheets, which show blank lines, and in CSV libraries, which skip them.
+// writeAnswers writes CSV, with empty cells for an empty row. With excel, the file is for a spreadsheet only.
 func writeAnswers(w io.Writer, t *task.Task, rows iter.Seq[outputRow], excel bool) error {
 	out := bufio.NewWriter(w) // Flush returns the first error
 	header := []string{"class", "probability"}
@@ -131,7 +135,6 @@ func writeAnswers(w io.Writer, t *task.Task, rows iter.Seq[outputRow], excel boo
 	for row := range rows {
 		var cells []string
 		switch {
-		case row.blank:
 		case row.Prediction == nil:
 			cells = make([]string, len(header))
 		case t.Classes() == nil:

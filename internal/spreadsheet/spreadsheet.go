@@ -32,8 +32,8 @@ func Line(cells ...string) string {
 	return line.String()
 }
 
-// Literal returns a cell, ready for a line of CSV, that a spreadsheet shows as the text even if that looks like a number
-// or a date. The cell is a formula that consists of one string.
+// Literal returns a cell, ready for a line of CSV, that a spreadsheet shows as the text even if that looks like a
+// number or a date. The cell is a formula that consists of one string.
 func Literal(text string) string { return quote("=" + quote(text)) }
 
 func quote(cell string) string { return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"` }

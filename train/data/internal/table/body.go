@@ -28,9 +28,10 @@ type body struct {
 	columns []column // the inputs, then the label
 	unread  []int    // the other columns
 
-	firstRow int  // its line
-	rowNames bool // each row starts with a cell that the header lacks
-	excess   int  // empty cells by which each row is longer than the header
+	firstRow    int  // its line
+	firstIsText bool // it has no number
+	rowNames    bool // each row starts with a cell that the header lacks
+	excess      int  // empty cells by which each row is longer than the header
 
 	unlabelled      int // rows that are left out for lack of a label
 	firstUnlabelled place
@@ -95,7 +96,8 @@ func (b *body) readRows() error {
 		}
 		// pandas writes a missing value as "" if the table has one column.
 		if r.filled() == 0 && (r.quoted == 0 || !b.emptyIsGap()) {
-			b.Empty = append(b.Empty, EmptyRow{Line: int32(r.line), Blank: len(r.cells) == 1 && r.quoted == 0})
+			blank := len(r.cells) == 1 && len(b.names) > 1
+			b.Empty = append(b.Empty, EmptyRow{Line: int32(r.line), Blank: blank})
 			continue
 		}
 		if b.joined == 0 && r.in.number > r.line {
@@ -118,7 +120,7 @@ func (b *body) emptyIsGap() bool { return len(b.names) == 1 && b.Width == 1 && b
 func (b *body) checkWidth() error {
 	r := b.records
 	if b.firstRow == 0 {
-		b.firstRow = r.line
+		b.firstRow, b.firstIsText = r.line, !r.hasNumber()
 		// R's write.table quotes the row names and gives them no header cell.
 		b.rowNames = len(r.cells) == len(b.names)+1 && r.firstQuoted && len(r.cells[len(b.names)]) > 0 &&
 			r.quoted < len(r.cells)
@@ -244,8 +246,8 @@ func (b *body) whyNoNumber(column int, label bool) string {
 		return "is a date or a time, not a number: format the column as numbers" + b.orLeaveOut(label)
 	case withUnit.MatchString(text):
 		return "is not a number: remove the unit"
-	case !slices.ContainsFunc(b.records.cells, func(other []byte) bool { return parseNumber(other).ok() }):
-		return "is not a number, nor is any other cell of the row: delete the row if it holds units, names or a note"
+	case b.records.line > b.firstRow && !b.records.hasNumber():
+		return "is not a number, nor is any other cell of the row: delete the row if it holds names or a note"
 	case totalWord.MatchString(text):
 		return "is not a number: delete the row if it holds totals"
 	}
@@ -269,7 +271,11 @@ func (b *body) at(line int, format string, args ...any) string {
 }
 
 func (b *body) wrongAt(p place, format string, args ...any) error {
-	return errors.New(b.at(p.line, "column %s: %s", quote(p.column), fmt.Sprintf(format, args...)))
+	text := b.at(p.line, "column %s: %s", quote(p.column), fmt.Sprintf(format, args...))
+	if p.line == b.firstRow && b.firstIsText && len(b.names) > 1 {
+		text += "; the row has no number at all: delete it if it holds units or a second header"
+	}
+	return errors.New(text)
 }
 
 func (b *body) warn(line int, format string, args ...any) {

@@ -123,7 +123,8 @@ func (b *body) dropEmptyColumns() {
 }
 
 // totalWord matches the cell that starts a row of totals.
-var totalWord = regexp.MustCompile(`(?i)^((grand |sub)?total[es]?|sum|summe|somme|suma|gesamt\w*|totaal|итого|合计|合計):?$`)
+var totalWord = regexp.MustCompile(
+	`(?i)^((grand |sub)?total[es]?|sum|summe|somme|suma|gesamt\w*|totaal|итого|合计|合計):?$`)
 
 // noteOthers examines the cells of the current record that are not read, for the checks of a training table.
 func (b *body) noteOthers() {

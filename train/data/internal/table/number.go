@@ -52,6 +52,9 @@ func (n number) ambiguous() bool {
 
 // parseNumber reads a cell as a spreadsheet displays it.
 func parseNumber(cell []byte) number {
+	if n := parseShort(cell); n.ok() {
+		return n
+	}
 	if n := parseDigits(cell); n.ok() || len(cell) == 0 {
 		return n
 	}
@@ -67,6 +70,42 @@ func parseNumber(cell []byte) number {
 		}
 	}
 	n.currency = currency
+	return n
+}
+
+// parseShort is a faster parseDigits for most cells: up to 15 digits with at most one mark, which cannot be one that
+// groups thousands. Both the digits and the power of ten are exact, so their quotient is correctly rounded.
+func parseShort(cell []byte) (n number) {
+	sign := 1.0
+	if len(cell) > 0 && cell[0] == '-' {
+		sign, cell = -1, cell[1:]
+	}
+	if len(cell) == 0 || len(cell) > 15 {
+		return n
+	}
+	var whole int64
+	at := -1
+	for i, c := range cell {
+		switch {
+		case c >= '0' && c <= '9':
+			whole = 10*whole + int64(c-'0')
+		case (c == '.' || c == ',') && at < 0 && i > 0:
+			at = i
+		default:
+			return n
+		}
+	}
+	v, decimals := sign*float64(whole), len(cell)-at-1
+	switch {
+	case at < 0:
+		n.valid = [2]bool{true, true}
+	case decimals == 3 && at <= 3 && cell[0] != '0':
+		return n
+	default:
+		v /= math.Pow10(decimals)
+		n.valid = [2]bool{point: cell[at] == '.', comma: cell[at] == ','}
+	}
+	n.value = [2]float64{v, v}
 	return n
 }
 

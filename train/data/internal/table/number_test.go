@@ -1,6 +1,11 @@
 package table
 
-import "testing"
+import (
+	"math"
+	"testing"
+
+	"pgregory.net/rapid"
+)
 
 func TestNumbers(t *testing.T) {
 	cases := map[string]string{}
@@ -53,4 +58,18 @@ func TestDecimalMark(t *testing.T) {
 	check(t, Request{Columns: ask.Columns, Format: Format{Decimal: "point"}}, map[string]string{
 		"a;b\n2.155;1,240\n": "[2.155 1240]",
 	})
+}
+
+func TestShortNumbersEqualTheGeneralReading(t *testing.T) {
+	cells := rapid.StringMatching(`-?[0-9]{1,8}([.,][0-9]{0,8})?`)
+	for seed := range 5000 {
+		cell := []byte(cells.Example(seed))
+		short, general := parseShort(cell), parseDigits(cell)
+		for mark, valid := range general.valid {
+			same := math.Float64bits(short.value[mark]) == math.Float64bits(general.value[mark])
+			if short.ok() && (short.valid[mark] != valid || valid && !same) {
+				t.Fatalf("seed %d: %s is %v, and in general %v", seed, cell, short, general)
+			}
+		}
+	}
 }

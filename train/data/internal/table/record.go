@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // quoting is a convention for cells that contain separators or line breaks.
@@ -148,6 +149,10 @@ func (r *records) filled() int {
 		}
 	}
 	return n
+}
+
+func (r *records) hasNumber() bool {
+	return slices.ContainsFunc(r.cells, func(cell []byte) bool { return parseNumber(cell).ok() })
 }
 
 // malformed reports whether an error of next is about quotes.

@@ -47,8 +47,9 @@ type Table struct {
 
 // EmptyRow is a row without any text.
 type EmptyRow struct {
-	Line  int32
-	Blank bool // it has no separator or quote either, so that most CSV libraries skip it
+	Line int32
+	// Blank means that the line lacks the table's separators too. CSV libraries skip it, and spreadsheets show it.
+	Blank bool
 }
 
 // Len returns the number of rows.

@@ -101,9 +101,11 @@ func TestMalformedRows(t *testing.T) {
 		"a,b\n1,\"2\n3,4\n":          "error t.csv:2: a quote opens a cell and is never closed...",
 		"a,b\n\"1\"0,2\n":            "error t.csv:2: text follows the quote that closes a cell...",
 		"a,b\n1,2\n\ufeffa,b\n3,4\n": `error t.csv:3: column "a": "\ufeffa" repeats the header...`,
-		"a,b\nm,kg\n1,2\n":           `error t.csv:2: column "a": "m" is not a number, nor is any other cell of the row...`,
-		"a,b\n1,2\nTotal,2\n":        `error t.csv:3: column "a": "Total" is not a number: delete the row if it holds totals`,
-		"a,b,a\n1,2,3\n":             `error t.csv:1: two columns are named "a"...`,
+		"a,b\n1,2\nm,kg\n":           `error t.csv:3: column "a": "m" is not a number, nor is any other cell of the row...`,
+		"a,b\n-,kg\n1,2\n": `error t.csv:2: column "b": "kg" is not a number: turn text into numbers; the row has no ` +
+			"number at all: delete it if it holds units or a second header",
+		"a,b\n1,2\nTotal,2\n": `error t.csv:3: column "a": "Total" is not a number: delete the row if it holds totals`,
+		"a,b,a\n1,2,3\n":      `error t.csv:1: two columns are named "a"...`,
 		"1,2\n3,4\n": `error t.csv:1: no column "a", which the model was trained on: the columns are "1", "2"; ` +
 			"if these are values, add a first line that names the columns",
 		"\"a,b\"\n\"1,2\"\n": `error t.csv:1: no column "a", which the model was trained on: the columns are "a,b"; ` +
