@@ -5,15 +5,6 @@ import (
 	"strconv"
 )
 
-// place is a cell that a message may cite.
-type place struct {
-	line   int // 0: none
-	column string
-	text   string
-}
-
-func (p place) String() string { return fmt.Sprintf("%s in line %d", quote(p.text), p.line) }
-
 // decimals collects what the cells of a file show about its decimal mark.
 type decimals struct {
 	proof     [2]place     // the first cell that is a number only with this mark

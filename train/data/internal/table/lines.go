@@ -46,7 +46,7 @@ func (l *lines) next() ([]byte, error) {
 	return line, nil
 }
 
-// lineFeeds turns CR, CR LF and CR CR LF into LF. Python's csv module writes the last of these on Windows.
+// lineFeeds turns "\r", "\r\n" and "\r\r\n" into "\n". Python's csv module writes the last of these on Windows.
 type lineFeeds struct {
 	r       io.Reader
 	buffer  []byte
@@ -74,18 +74,22 @@ func (f *lineFeeds) Read(p []byte) (int, error) {
 
 func (f *lineFeeds) convert(text []byte) {
 	out := f.buffer[:0]
-	for _, c := range text {
-		switch {
-		case c == '\r' && f.returns < 2:
-			f.returns++
+	for len(text) > 0 {
+		if text[0] == '\r' {
+			if f.returns++; f.returns > 2 {
+				out, f.returns = append(out, '\n'), 2
+			}
+			text = text[1:]
 			continue
-		case c == '\r':
-			out = append(out, '\n')
-			continue
-		case c != '\n' && f.returns > 0:
+		}
+		if text[0] != '\n' {
 			out = append(out, "\n\n"[:f.returns]...)
 		}
-		out, f.returns = append(out, c), 0
+		end := bytes.IndexByte(text, '\r')
+		if end < 0 {
+			end = len(text)
+		}
+		out, text, f.returns = append(out, text[:end]...), text[end:], 0
 	}
 	f.buffer, f.ready = out, out
 }

@@ -54,7 +54,7 @@ func open(ctx context.Context, name string) (content *io.SectionReader, done fun
 		return nil, nil, err
 	}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-		return io.NewSectionReader(f, 0, info.Size()), func() { f.Close() }, nil
+		return io.NewSectionReader(f, 0, info.Size()), func() { _ = f.Close() }, nil
 	}
 	defer f.Close()
 	all, err := io.ReadAll(Limit(ctx, f))

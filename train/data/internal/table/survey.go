@@ -54,8 +54,25 @@ func survey(ctx context.Context, name string, content *io.SectionReader, r Reque
 		case in.number > MaxRows+1:
 			return nil, fmt.Errorf("more rows than the limit of %d: use a part of it", MaxRows)
 		}
-		f.note(line)
+		before := f.size
+		if f.note(line); before < large && f.size >= large {
+			if err := f.measure(); err != nil {
+				return nil, err
+			}
+		}
 	}
+}
+
+// large is the size at which the first pass stops to measure the whole file.
+const large = MaxBytes / 16
+
+// measure checks the size after decompression, which is several times faster than decoding the text.
+func (f *file) measure() error {
+	plain, err := f.unpack()
+	if err == nil {
+		_, err = io.Copy(io.Discard, plain)
+	}
+	return err
 }
 
 func (f *file) note(line []byte) {

@@ -13,8 +13,6 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 )
 
 // Request says which columns to read.
@@ -118,29 +116,6 @@ func (f *file) unlessLiteral(r Request, quoted *body) (*Table, error) {
 type misfit struct {
 	error
 	line int // 0: before the first row
-}
-
-// QuoteSome returns the first names, quoted, for a message.
-func QuoteSome(names []string) string {
-	const most = 12
-	quoted := make([]string, 0, most)
-	for _, name := range names[:min(len(names), most)] {
-		quoted = append(quoted, quote(name))
-	}
-	if len(names) > most {
-		quoted = append(quoted, fmt.Sprintf("and %d more", len(names)-most))
-	}
-	return strings.Join(quoted, ", ")
-}
-
-// quote returns the start of a text, quoted, for a message.
-func quote[T string | []byte](text T) string {
-	const most = 60
-	short := fmt.Sprintf("%.*s", most, text)
-	if len(short) < len(text) {
-		short += "..."
-	}
-	return strconv.Quote(short)
 }
 
 // names returns the columns that the header must have.
