@@ -62,7 +62,10 @@ func newModelPredict() *cobra.Command {
 		if *asJSON {
 			return printJSON(cmd.OutOrStdout(), answers(t, rows))
 		}
-		return writeAnswers(cmd.OutOrStdout(), t, rows, excel)
+		if excel {
+			return writeAnswers(cmd.OutOrStdout(), t, rows, forSpreadsheet(in))
+		}
+		return writeAnswers(cmd.OutOrStdout(), t, rows, spreadsheet.Style{})
 	}
 	return cmd
 }
@@ -121,31 +124,32 @@ func answers(t *task.Task, rows iter.Seq[outputRow]) any {
 	return out
 }
 
-// writeAnswers writes CSV, with empty cells for an empty row. With excel, the file is for a spreadsheet only.
-func writeAnswers(w io.Writer, t *task.Task, rows iter.Seq[outputRow], excel bool) error {
+// forSpreadsheet returns the style that the spreadsheet which saved the input can open.
+func forSpreadsheet(in *data.Inputs) spreadsheet.Style {
+	return spreadsheet.Style{
+		Literal: true, DecimalComma: in.DecimalComma,
+		Semicolons: in.Separator == ';' || in.DecimalComma && in.Separator != ',',
+	}
+}
+
+// writeAnswers writes CSV, with empty cells for an empty row.
+func writeAnswers(w io.Writer, t *task.Task, rows iter.Seq[outputRow], style spreadsheet.Style) error {
 	out := bufio.NewWriter(w) // Flush returns the first error
 	header := []string{"class", "probability"}
 	if t.Classes() == nil {
-		header = []string{t.Spec.Label}
+		header = []string{style.Text(t.Spec.Label)}
 	}
-	if excel {
-		fmt.Fprint(out, "\ufeff") // without it, Excel does not read UTF-8
-	}
-	fmt.Fprint(out, spreadsheet.Line(header...))
+	fmt.Fprint(out, style.Start(), style.Join(header...))
 	for row := range rows {
-		var cells []string
+		cells := make([]string, len(header))
 		switch {
 		case row.Prediction == nil:
-			cells = make([]string, len(header))
 		case t.Classes() == nil:
-			cells = []string{observe.Figure(row.Value, 7)}
-		case excel:
-			fmt.Fprintf(out, "%s,%.4f\n", spreadsheet.Literal(row.Class), row.Probability)
-			continue
+			cells[0] = style.Number(observe.Figure(row.Value, 7))
 		default:
-			cells = []string{row.Class, strconv.FormatFloat(row.Probability, 'f', 4, 64)}
+			cells[0], cells[1] = style.Text(row.Class), style.Number(strconv.FormatFloat(row.Probability, 'f', 4, 64))
 		}
-		fmt.Fprint(out, spreadsheet.Line(cells...))
+		fmt.Fprint(out, style.Join(cells...))
 	}
 	return out.Flush()
 }

@@ -2,6 +2,7 @@ package spreadsheet
 
 import (
 	"encoding/csv"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -21,9 +22,11 @@ func TestLine(t *testing.T) {
 	}
 }
 
-func TestLiteral(t *testing.T) {
-	record, err := csv.NewReader(strings.NewReader(Literal(`0"&A1,7`))).Read()
-	if want := `="0""&A1,7"`; err != nil || len(record) != 1 || record[0] != want {
-		t.Errorf("got %q, %v; want %s", record, err, want)
+func TestStyle(t *testing.T) {
+	s := Style{Literal: true, DecimalComma: true, Semicolons: true}
+	r := csv.NewReader(strings.NewReader(s.Join(s.Text(`0"&A1;7`), s.Number("251.636"))))
+	r.Comma = ';'
+	if record, err := r.Read(); err != nil || !slices.Equal(record, []string{`="0""&A1;7"`, "251,636"}) {
+		t.Errorf("got %q, %v", record, err)
 	}
 }

@@ -15,6 +15,9 @@ type Inputs struct {
 	Lines    []int32     // the line of each row in the file
 	Empty    []EmptyRow  // not among Rows
 	Warnings []string
+
+	Separator    byte // between the cells of the file
+	DecimalComma bool // the file's cells or its separator show it
 }
 
 // ReadInputs reads the columns of a set from a table, with the reader of [CSV], and warns of values that are unlike
@@ -24,11 +27,14 @@ func ReadInputs(ctx context.Context, path string, s *Set, gaps bool, format Form
 	if err != nil {
 		return nil, err
 	}
-	in := &Inputs{Rows: make([][]float64, read.Len()), Lines: read.Lines, Empty: read.Empty, Warnings: read.Warnings}
+	in := &Inputs{
+		Rows: make([][]float64, read.Len()), Lines: read.Lines, Empty: read.Empty, Warnings: read.Warnings,
+		Separator: read.Separator, DecimalComma: read.DecimalComma,
+	}
 	for i := range in.Rows {
 		in.Rows[i] = read.Row(i)
 	}
-	if warning := unlike(read, s.Ranges); warning != "" {
+	if warning := unlike(read, s); warning != "" {
 		in.Warnings = append(in.Warnings, warning)
 	}
 	return in, nil

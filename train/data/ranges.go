@@ -67,12 +67,13 @@ func (r Range) far(v float64) bool {
 	return v < r[0]-width || v > r[1]+width || r[0] > width/10 && v < r[0]/10
 }
 
-// unlike returns a warning if the values of a table are unlike those of the ranges, and otherwise "".
-func unlike(t *table.Table, ranges []Range) string {
-	if len(ranges) != t.Width {
+// unlike returns a warning if the values of a table are unlike those of a set, and otherwise "".
+func unlike(t *table.Table, s *Set) string {
+	ranges := s.Ranges
+	if len(ranges) != t.Width || len(s.Scaling) != t.Width {
 		return ""
 	}
-	if warning := rescaled(t, ranges); warning != "" {
+	if warning := rescaled(t, s); warning != "" {
 		return warning
 	}
 	first, rows := "", 0
@@ -96,33 +97,47 @@ func unlike(t *table.Table, ranges []Range) string {
 }
 
 // rescaled returns a warning if a table seems to have been scaled to the range 0 to 1, or to mean 0 and deviation 1.
-// Such values are often inside the ranges.
-func rescaled(t *table.Table, ranges []Range) string {
-	const (
-		large       = 8 // a bound that scaled values do not reach
-		enoughCells = 8 // of value 1, to rule out a few flags
-	)
-	trained, seen := Range{math.Inf(1), math.Inf(-1)}, Range{math.Inf(1), math.Inf(-1)}
-	for _, r := range ranges {
-		trained = Range{min(trained[0], r[0]), max(trained[1], r[1])}
-	}
-	fractions, ones := 0, 0
-	for _, v := range t.Values {
-		switch {
-		case math.IsNaN(v):
-			continue
-		case v != math.Trunc(v):
-			fractions++
-		case v == 1:
-			ones++
+// Such values are often inside the ranges. Only columns of large values show it.
+func rescaled(t *table.Table, s *Set) string {
+	const large, smallMean, enoughOnes = 8, 2, 8
+	var columns []int
+	trained := Range{math.Inf(1), math.Inf(-1)}
+	for k, r := range s.Ranges {
+		if mean := math.Abs(s.Scaling[k].Mean); max(-r[0], r[1]) >= large && (mean == 0 || mean >= smallMean) {
+			columns, trained = append(columns, k), Range{min(trained[0], r[0]), max(trained[1], r[1])}
 		}
-		seen = Range{min(seen[0], v), max(seen[1], v)}
 	}
-	unit := seen[0] >= -1 && seen[1] <= 1 && (fractions > 0 || ones >= enoughCells)
-	standard := seen[0] < 0 && trained[0] >= 0 && seen[1] < trained[1]/2 && 2*fractions > len(t.Values)
-	if max(-trained[0], trained[1]) < large || len(t.Values) < 2 || !unit && !standard {
+	var values, small, fractions, negative int // zeros do not count
+	for i := range t.Len() {
+		for _, k := range columns {
+			v := t.At(i, k)
+			if v == 0 || math.IsNaN(v) {
+				continue
+			}
+			values++
+			small += count(math.Abs(v) <= 1.5) // new rows exceed the range that a scaler was fitted to
+			fractions += count(v != math.Trunc(v))
+			negative += count(v < 0 && s.Ranges[k][0] >= 0)
+		}
+	}
+	var finding string
+	switch {
+	case values < 2:
+		return ""
+	case 10*small >= 9*values && (fractions > 0 || small >= enoughOnes):
+		finding = fmt.Sprintf("%d of %d values are between -1.5 and 1.5", small, values)
+	case 4*negative >= values && 2*fractions > values:
+		finding = fmt.Sprintf("%d of %d values are negative", negative, values)
+	default:
 		return ""
 	}
-	return fmt.Sprintf("%s: all values are between %.4g and %.4g, but the training range is about %.7g to %.7g; "+
-		"give the values unscaled, because the model scales them itself", t.Name, seen[0], seen[1], trained[0], trained[1])
+	return fmt.Sprintf("%s: %s, but the training range is about %.7g to %.7g; give the values unscaled, because the "+
+		"model scales them itself", t.Name, finding, trained[0], trained[1])
+}
+
+func count(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
 }

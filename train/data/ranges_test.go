@@ -35,8 +35,8 @@ func TestValuesUnlikeTheTrainingData(t *testing.T) {
 			"50,1\n1240,5\n70,900\n": `t.csv:3: column "size": 1240 is far outside the training range, about 41 to 220 ` +
 				"(such values are in 2 of 3 rows)",
 			"1.24,45\n":           `t.csv:2: column "size": 1.24 is far outside`,
-			"0.5,0.25\n":          "t.csv: all values are between 0.25 and 0.5, but the training range is about 0 to 220",
-			"-1.2,0.3\n2.5,0.1\n": "t.csv: all values are between -1.2 and 2.5",
+			"0.5,0.25\n":          "t.csv: 2 of 2 values are between -1.5 and 1.5, but the training range is about 0 to 220",
+			"-1.2,0.3\n2.5,0.1\n": "t.csv: 1 of 4 values are negative",
 		} {
 			got := warningsAbout(t, split.Train.Set, "size,age\n"+rows)
 			if !strings.HasPrefix(got, want) || want == "" && got != "" {
@@ -54,7 +54,7 @@ func TestDigitsInAnotherScale(t *testing.T) {
 	}
 	x := make([]float32, 64)
 	split.Test.Read(0, x)
-	for white, want := range map[float32]string{16: "", 1: "give the values unscaled", 255: "far outside"} {
+	for white, want := range map[float32]string{16: "", 1: "unscaled", 1.05: "unscaled", 255: "far outside"} {
 		var cells []string
 		for _, v := range x {
 			cells = append(cells, fmt.Sprint(v*white))

@@ -34,13 +34,13 @@ type body struct {
 	unlabelled      int // rows that are left out for lack of a label
 	firstUnlabelled place
 
-	decimals     decimals
-	classes      *classes // nil unless the label holds classes
-	unnamed      place    // the first value in a column without a name, other than the first
-	joined       int      // the line of the first row that has several lines
-	lastText     []byte   // the first text of the last row in a column that is not read
-	guessed      bool     // the reader has warned of a code page
-	decimalComma bool
+	decimals decimals
+	classes  *classes // nil unless the label holds classes
+	numbered int      // rows of a one-column table that start with their number
+	unnamed  place    // the first value in a column without a name, other than the first
+	joined   int      // the line of the first row that has several lines
+	lastText []byte   // the first text of the last row in a column that is not read
+	guessed  bool     // the reader has warned of a code page
 }
 
 // readAs makes a second pass.
@@ -53,7 +53,7 @@ func (f *file) readAs(r Request, q quoting) (*body, error) {
 	if err := b.locate(f); err != nil {
 		return nil, err
 	}
-	b.Width = len(b.columns)
+	b.Width, b.Separator = len(b.columns), h.separator
 	if (f.rows-1)*b.Width > MaxCells {
 		return nil, fmt.Errorf("%s: %d rows of %d columns are more cells than the limit of %d: use a part of it",
 			f.name, f.rows-1, b.Width, MaxCells)
@@ -119,9 +119,12 @@ func (b *body) checkWidth() error {
 	r := b.records
 	if b.firstRow == 0 {
 		b.firstRow, b.firstIsText = r.line, !r.hasNumber()
-		// R's write.table quotes the row names and gives them no header cell.
-		b.rowNames = len(r.cells) == len(b.names)+1 && r.firstQuoted && len(r.cells[len(b.names)]) > 0 &&
-			r.quoted < len(r.cells)
+		// R's write.table quotes the row names, which are numbers by default, and gives them no header cell.
+		b.rowNames = b.header.quoted && len(r.cells) == len(b.names)+1 && r.firstQuoted && r.quoted < r.filled()
+		if b.rowNames && len(r.cells[len(b.names)]) == 0 && !parseNumber(r.cells[0]).ok() {
+			return errors.New(b.at(r.line, "the row has one cell more than the header, either a row name at the start or "+
+				"an empty cell at the end: add a separator at that side of the header"))
+		}
 	}
 	if b.rowNames {
 		r.cells = slices.Delete(r.cells, 0, 1)
@@ -130,7 +133,8 @@ func (b *body) checkWidth() error {
 	if b.firstRow == r.line {
 		b.excess = len(beyond)
 	}
-	hint := fmt.Sprintf("put quotes around a cell that contains %q, or add the name of a column", r.separator)
+	hint := fmt.Sprintf("put quotes around a cell that contains %q, or give every column a name, row names too",
+		r.separator)
 	switch {
 	case len(r.cells) < b.named:
 		hint = "complete the row, or delete it if it is a note"
@@ -171,6 +175,7 @@ func (b *body) readRow() error {
 	b.Lines = append(b.Lines, int32(b.records.line))
 	b.consultOthers()
 	b.noteOthers()
+	b.noteNumbering()
 	return nil
 }
 
@@ -201,6 +206,9 @@ func (b *body) value(c *column, label bool) (float64, error) {
 		if c.gap.line == 0 {
 			c.gap = b.place(c.index)
 		}
+		if c.dash.line == 0 && string(cell) == "-" {
+			c.dash = b.place(c.index)
+		}
 		return math.NaN(), nil
 	}
 	n := parseNumber(cell)
@@ -212,7 +220,7 @@ func (b *body) value(c *column, label bool) (float64, error) {
 	} else if n.currency != 0 && n.currency != c.sign {
 		return 0, b.wrongAt(b.place(c.index), "%s has another currency than %s: convert it", quote(decode(cell)), c.currency)
 	}
-	v := b.resolve(n, c.index)
+	v := b.resolve(n, c)
 	if math.Abs(v) > math.MaxFloat32 {
 		return 0, b.wrongAt(b.place(c.index), "%s is not a finite 32-bit number: fill it in or drop the row", quote(cell))
 	}

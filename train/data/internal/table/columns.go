@@ -10,12 +10,14 @@ import (
 
 // column is a column that is read.
 type column struct {
-	index    int    // in the file's records
-	name     string // as requested, or else as in the file
-	currency place  // the first cell with a currency sign
-	sign     rune   // that sign
-	gap      place  // the first missing value
-	values   int    // cells that are not missing
+	index            int    // in the file's records
+	name             string // as requested, or else as in the file
+	currency         place  // the first cell with a currency sign
+	sign             rune   // that sign
+	gap              place  // the first missing value
+	whole, ambiguous int    // cells without a mark, and those whose value depends on the decimal mark
+	dash             place  // the first "-"
+	values           int    // cells that are not missing
 }
 
 // locate finds the requested columns in the header.
@@ -113,6 +115,12 @@ func (b *body) addRest(read []bool) error {
 	}
 	b.columns = append(inputs, b.columns...)
 	return nil
+}
+
+// unreadCells returns the columns that are not read and that the current record has.
+func (b *body) unreadCells() []int {
+	end, _ := slices.BinarySearch(b.unread, len(b.records.cells))
+	return b.unread[:end]
 }
 
 func (b *body) twice(name string) error {

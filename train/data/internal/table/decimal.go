@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -26,10 +27,11 @@ type otherCells struct {
 }
 
 // resolve returns the value of the number in a column of the current record, which becomes the next of b.Values.
-func (b *body) resolve(n number, column int) float64 {
-	d := &b.decimals
+func (b *body) resolve(n number, c *column) float64 {
+	d, column := &b.decimals, c.index
 	switch {
 	case n.ambiguous():
+		c.ambiguous++
 		mark := point
 		if n.value[point]/n.value[comma] > 1 {
 			mark = comma
@@ -48,7 +50,9 @@ func (b *body) resolve(n number, column int) float64 {
 			d.proof[comma] = b.place(column)
 		}
 		return n.value[comma]
-	case !n.valid[comma] && d.proof[point].line == 0:
+	case n.valid[comma]:
+		c.whole++
+	case d.proof[point].line == 0:
 		d.proof[point] = b.place(column)
 	}
 	return n.value[point]
@@ -60,16 +64,16 @@ func (b *body) consultOthers() {
 	if d.proof[point].line > 0 || d.proof[comma].line > 0 {
 		return
 	}
-	for _, column := range b.unread {
+	for _, column := range b.unreadCells() {
 		other := &d.others[column]
-		if column >= len(b.records.cells) || other.refuted == [2]bool{true, true} {
-			continue
-		}
 		cell := b.records.cells[column]
-		if missing(cell) || placeholder(cell) {
+		if other.refuted == [2]bool{true, true} || missing(cell) || placeholder(cell) {
 			continue
 		}
-		n := parseNumber(cell)
+		var n number
+		if code := cell[0] == '0' && leadingDigits(cell) > 1; !code { // such as the month 03.2024
+			n = parseNumber(cell)
+		}
 		for mark, valid := range n.valid {
 			other.refuted[mark] = other.refuted[mark] || !valid
 			if valid && !n.valid[1-mark] && other.proof[mark].line == 0 {
@@ -95,11 +99,11 @@ func (b *body) settleDecimals() error {
 		return nil
 	}
 	if first.line == 0 {
-		b.decimalComma = d.proof[comma].line > 0
+		b.DecimalComma = d.proof[comma].line > 0 || b.records.separator == ';' && d.proof[point].line == 0
 		return nil
 	}
 	mark, err := b.decimalMark(first)
-	if b.decimalComma = mark == comma; b.decimalComma {
+	if b.DecimalComma = mark == comma; b.DecimalComma {
 		for _, p := range d.pending {
 			b.Values[p.index] = p.value
 		}
@@ -119,27 +123,55 @@ func (b *body) decimalMark(first place) (int, error) {
 			return mark, nil
 		}
 	}
-	var shown [2]bool
-	for mark := range shown {
-		if asked == markNames[mark] {
-			return mark, nil
-		}
-		for _, other := range d.others {
-			shown[mark] = shown[mark] || other.proof[mark].line > 0 && !other.refuted[mark]
+	if asked != "" {
+		return slices.Index(markNames[:], asked), nil
+	}
+	mark, reason, ok := b.guessMark()
+	if !ok {
+		return 0, b.twoReadings(first, ", and no other cell decides: set "+setting+" to point or comma")
+	}
+	if reason != "" {
+		b.warn(first.line, "%s is read with a decimal %s, %s; if that is wrong, set %s to %s",
+			quote(first.text), markNames[mark], reason, setting, markNames[1-mark])
+	}
+	return mark, nil
+}
+
+// guessMark decides by the columns that are not read, or by the separator. It gives its reason if there is doubt.
+func (b *body) guessMark() (mark int, reason string, ok bool) {
+	var shown [2]place
+	for _, other := range b.decimals.others {
+		for mark, proof := range other.proof {
+			if shown[mark].line == 0 && !other.refuted[mark] {
+				shown[mark] = proof
+			}
 		}
 	}
-	switch separator := b.records.separator; {
-	case shown[comma] && !shown[point]:
-		return comma, nil
-	case shown[point] && !shown[comma], separator == ',' && !shown[comma]:
-		return point, nil
-	case separator == ';' && !shown[point] && d.ambiguous[point].line == 0:
-		// Spreadsheets write semicolons because the comma is their decimal mark.
-		b.warn(first.line, "%s is read with a decimal comma; if the comma groups thousands, set %s to point",
-			quote(first.text), setting)
-		return comma, nil
+	separator, points := b.records.separator, b.decimals.ambiguous[point].line > 0
+	switch {
+	case shown[point].line > 0 && shown[comma].line > 0:
+		return 0, "", false
+	case shown[comma].line > 0:
+		return comma, "like " + shown[comma].String(), true
+	case shown[point].line > 0 && separator == ',':
+		return point, "", true
+	case shown[point].line > 0:
+		return point, "like " + shown[point].String(), true
+	case separator == ';': // spreadsheets write semicolons because the comma is their decimal mark
+		return comma, "as is usual between semicolons", !points
 	}
-	return 0, b.twoReadings(first, ", and no other cell decides: set "+setting+" to point or comma")
+	// A column such as 980, 2.155, 1.200 has thousands, even between commas. One or two such cells may be chance.
+	const few = 2
+	mixed := 0
+	for _, c := range b.columns {
+		if points && c.whole > 0 {
+			mixed = max(mixed, c.ambiguous)
+		}
+	}
+	if mixed > 0 {
+		reason = "as is usual between commas"
+	}
+	return point, reason, separator == ',' && mixed <= few
 }
 
 func (b *body) twoReadings(p place, rest string) error {

@@ -23,6 +23,7 @@ func (b *body) finish(f *file) error {
 	} else if err := b.refuseGaps(); err != nil {
 		return err
 	}
+	b.warnOfCells()
 	for _, c := range b.inputs() {
 		b.Columns = append(b.Columns, c.name)
 	}
@@ -133,7 +134,7 @@ func (b *body) dialect(f *file) string {
 	name, common := separatorNames[separator]
 	add(common, "%s", name)
 	add(!common && separator != ',' && separator != absent, "separator %q", separator)
-	add(b.decimalComma, "decimal comma")
+	add(b.DecimalComma && (b.decimals.proof[comma].line > 0 || b.decimals.pending != nil), "decimal comma")
 	add(b.records.quoting != quotings[0], "quote %s", b.records.quoting.name)
 	add(f.encoding != nil, "%s", f.codePage)
 	add(b.header.line > 1, "header in line %d", b.header.line)

@@ -21,7 +21,8 @@ type header struct {
 	line      int
 	separator byte
 	cells     [][]byte
-	above     int // earlier records with several numbers
+	quoted    bool // every cell is
+	above     int  // earlier records with several numbers
 
 	// The record with the highest values, in this order, is the header.
 	matched  int // requested names
@@ -79,22 +80,24 @@ func (f *file) findHeader(names []string, q quoting) (*header, error) {
 func bestRecord(r *records, wanted map[string]bool) (best *header, err error) {
 	var previous *header
 	fullest := map[int]int{} // the most cells with text in an earlier record, by its width
-	above := 0
-	for count := 0; count <= maxTitleRows+1; count++ {
+	above, rows := 0, 0      // records with several numbers, and those with any below the best
+	for count := 0; count <= maxTitleRows+1 && !complete(best, wanted, rows); {
 		if err = r.next(); errors.Is(err, errAfterQuote) || err == nil && r.filled() == 0 {
 			continue
 		} else if err != nil {
 			break
 		}
+		count++
 		h, numbers := describe(r, wanted)
 		if previous != nil {
 			if numbers > 0 && len(r.cells) >= previous.words && len(r.cells) <= len(previous.cells)+1 {
 				previous.followed = 1
 			}
 			if previous.better(best) {
-				best = previous
+				best, rows = previous, 0
 			}
 		}
+		rows += min(numbers, 1)
 		// Names may be numbers, but a record with numbers below a similar record is a row.
 		h.above, previous = above, h
 		if numbers > 0 && fullest[len(r.cells)] >= max(2, r.filled()-1) {
@@ -105,7 +108,7 @@ func bestRecord(r *records, wanted map[string]bool) (best *header, err error) {
 			above++
 		}
 	}
-	if previous != nil && previous.better(best) {
+	if previous != nil && !complete(best, wanted, rows) && previous.better(best) {
 		best = previous
 	}
 	if malformed(err) || errors.Is(err, errColumns) {
@@ -114,9 +117,15 @@ func bestRecord(r *records, wanted map[string]bool) (best *header, err error) {
 	return best, nil
 }
 
+// complete reports whether h is the header for certain, so that a second table cannot replace it. A single name also
+// occurs in notes such as "target,price", and so needs two rows.
+func complete(h *header, wanted map[string]bool, rows int) bool {
+	return h != nil && h.matched == len(wanted) && h.followed > 0 && rows+len(wanted) > 2
+}
+
 // describe returns the current record as a header, and how many of its cells are numbers.
 func describe(r *records, wanted map[string]bool) (h *header, numbers int) {
-	h = &header{line: r.line, separator: r.separator}
+	h = &header{line: r.line, separator: r.separator, quoted: r.quoted == len(r.cells)}
 	found := map[string]bool{}
 	for _, cell := range r.cells {
 		h.cells = append(h.cells, slices.Clone(cell))

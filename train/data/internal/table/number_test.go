@@ -34,12 +34,18 @@ func TestDecimalMark(t *testing.T) {
 	const both = `error t.csv:2: column "a": "2.155" is 2.155 with a decimal point and 2155 with a decimal comma`
 	const open = both + ", and no other cell decides: set train.task.decimal to point or comma"
 	check(t, ask, map[string]string{
-		"a;b\n2.155;3\n167,5;1.000\n":    "[2155 3 167.5 1000]",
-		"a;b\n2.155;3\n0.155;4\n":        "[2.155 3 0.155 4]",
-		"a;b\n-2,155;3\n167.5;4\n":       "[-2155 3 167.5 4]",
-		"a,b\n2.155,\"7,95\"\n":          "[2155 7.95]",
-		"a,b\n2.155,\"1,240\"\n":         "[2.155 1240]",
-		"a;b;x\n2.155;3;NA\n1;4;7,95\n":  "[2155 3 1 4]",
+		"a;b\n2.155;3\n167,5;1.000\n":   "[2155 3 167.5 1000]",
+		"a;b\n2.155;3\n0.155;4\n":       "[2.155 3 0.155 4]",
+		"a;b\n-2,155;3\n167.5;4\n":      "[-2155 3 167.5 4]",
+		"a,b\n2.155,\"7,95\"\n":         "[2155 7.95]",
+		"a,b\n2.155,\"1,240\"\n":        "[2.155 1240]",
+		"a;b;x\n2.155;3;NA\n1;4;7,95\n": `[2155 3 1 4] warning t.csv:2: "2.155" is read with a decimal comma...`,
+		"a;b;x\n2.155;3;03.2024\n":      open,
+
+		"a,b\n2.155,3\n980,1\n1.200,2\n3.100,4\n": open,
+		"a,b\n2.155,3\n1.200,2\n3.100,4\n":        "[2.155 3 1.2 2 3.1 4]",
+
+		"a,b\n2.155,3\n980,1\n":          `[2.155 3 980 1] warning t.csv:2: "2.155" is read with a decimal point...`,
 		"a;b\n2.155;3\n":                 open,
 		"a\tb\n2.155\t3\n":               open,
 		"a;b\n2.155;1,240\n":             open,
@@ -49,7 +55,10 @@ func TestDecimalMark(t *testing.T) {
 		"a;b\n2,155;3\n":                 `[2.155 3] warning t.csv:2: "2,155" is read with a decimal comma...`,
 		"a;b\n1.5;3,5\n":                 `[1.5 3.5] warning t.csv:2: "1.5" in line 2 has a decimal point and "3,5"...`,
 	})
-	check(t, Request{Columns: []string{"a"}}, map[string]string{"a\n2.155\n": open, "a\n2.155\n1,5\n": "[2155 1.5]"})
+	check(t, Request{Columns: []string{"a"}}, map[string]string{
+		"a\n2.155\n": open, "a\n2.155\n7,5\n": "[2155 7.5]",
+		"a\n1 120\n2 130\n": "[1120 2130] warning t.csv:2: the row is read as the one number 1120...",
+	})
 	check(t, Request{Columns: ask.Columns, Format: Format{Decimal: "comma", Flags: true}}, map[string]string{
 		"a;b\n2.155;3\n":   "[2155 3]",
 		"a,b\n2.5,3\n":     "[2.5 3]",

@@ -5,6 +5,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strconv"
 )
 
 // totalWord matches the cell that starts a row of totals.
@@ -14,8 +15,8 @@ var totalWord = regexp.MustCompile(
 // noteOthers examines the cells of the current record that are not read, for the checks of a training table.
 func (b *body) noteOthers() {
 	b.lastText = b.lastText[:0]
-	for _, column := range b.unread {
-		if column >= len(b.records.cells) || len(b.records.cells[column]) == 0 {
+	for _, column := range b.unreadCells() {
+		if len(b.records.cells[column]) == 0 {
 			continue
 		}
 		if len(b.lastText) == 0 {
@@ -64,8 +65,12 @@ func (b *body) checkTotals() error {
 	return nil
 }
 
-// identifier matches the usual names of a column that numbers the rows, after fold.
-var identifier = regexp.MustCompile(`(^| )(id|index|idx|nr|no|row|#)$|^unnamed: \d+$`)
+var (
+	// identifier matches the usual names of a column that numbers the rows.
+	identifier = regexp.MustCompile(`(?i:(^|[ _.])(id|index|idx|nr|no|row|#))$|[a-z]I[dD]$|^X$`)
+	// savedIndex matches what pandas and readr call an unnamed index after they have read it.
+	savedIndex = regexp.MustCompile(`^(Unnamed: 0(\.\d+)?|\.\.\.1)$`)
+)
 
 // warnOfRowNumbers reports inputs of different whole numbers that are consecutive, nearly so, or named like an ID. A
 // model learns the order of the file from such a column.
@@ -74,6 +79,10 @@ func (b *body) warnOfRowNumbers() {
 	var found []string
 	values := make([]float64, 0, b.Len())
 	for i, c := range b.inputs() {
+		if savedIndex.MatchString(c.name) {
+			found = append(found, c.name)
+			continue
+		}
 		values = values[:0]
 		for row := 0; row < b.Len() && b.At(row, i) == math.Trunc(b.At(row, i)); row++ {
 			values = append(values, b.At(row, i))
@@ -83,7 +92,7 @@ func (b *body) warnOfRowNumbers() {
 		}
 		count, span := float64(len(values)), slices.Max(values)-slices.Min(values)+1
 		if span < count || span > count && !(span < 2*count && slices.IsSorted(values)) &&
-			!identifier.MatchString(fold(c.name)) {
+			!identifier.MatchString(c.name) {
 			continue
 		}
 		slices.Sort(values)
@@ -94,5 +103,31 @@ func (b *body) warnOfRowNumbers() {
 	if found != nil {
 		b.warn(b.header.line, "column %s only numbers the rows, and the model learns from it; name the columns to learn "+
 			"from in train.task.columns", QuoteSome(found))
+	}
+}
+
+// noteNumbering counts the rows of a table with one column that start with their number, from 0 or from 1, and a space
+// or a comma. The number may be a row name for which the header has no cell.
+func (b *body) noteNumbering() {
+	if b.Separator != absent {
+		return
+	}
+	cell := b.records.cells[0]
+	end := leadingDigits(cell)
+	n, err := strconv.Atoi(string(cell[:end]))
+	if err == nil && end < len(cell) && (cell[end] == ' ' || cell[end] == ',') && (n == b.Len() || n == b.Len()-1) {
+		b.numbered++
+	}
+}
+
+// warnOfCells reports cells that have a second meaning.
+func (b *body) warnOfCells() {
+	if b.numbered > 1 && b.numbered == b.Len() {
+		b.warn(b.firstRow, "the row is read as the one number %v; if rows start with a row number, name that column "+
+			"in the header", b.Values[0])
+	}
+	if i := slices.IndexFunc(b.columns, func(c column) bool { return c.dash.line > 0 }); i >= 0 {
+		b.warn(b.columns[i].dash.line, `column %s: "-" is read as no value; if it is the zero of an accounting format, `+
+			"format the column as numbers", quote(b.columns[i].name))
 	}
 }

@@ -41,6 +41,9 @@ type Table struct {
 	Empty    []EmptyRow // between the header and the last row
 	Dialect  string     // how the file differs from plain CSV, for people
 	Warnings []string
+
+	Separator    byte
+	DecimalComma bool // the cells or the separator show it
 }
 
 // EmptyRow is a row without any text.

@@ -84,6 +84,7 @@ func TestLayouts(t *testing.T) {
 		"\"x,\ny,z\";a;b\n0;1;2\n0;3;4\n", "x, y, z;a;b\n0;1;2\n0;3;4\n", "a,x,b\n1,\"one\r\n\"\"two\"\",\",2\n3,,4\n",
 		"a\tx\tb\n1\t\"Best\" one\t2\n3\t5\" disk\t4\n", "a\tx\tb\n1\t\"open\t2\n3\t\t4\n",
 		`"a","x","b"` + "\n" + `1,"say \"hi\", \\",2` + "\n3,,4\n", "a,x,b\n" + `1,"C:\",2` + "\n3,,4\n",
+		strings.Repeat("\n", 200) + plain, "\"a\";\"b\";\"x\"\n\"1\";1;2;\n\"2\";3;4;\n",
 		"a,x,b\n1,'u,v',2\n3,w,4\n", gzipped(plain), gzipped("a,b\n1,2\n") + gzipped("3,4\n"),
 		zipped("d/", "", "d/t.csv", plain, "__MACOSX/d/._t.csv", "x", ".DS_Store", "x"),
 	} {
@@ -97,6 +98,9 @@ func TestMalformedRows(t *testing.T) {
 		"a,b\n1,2\nSource: us\n":     `error t.csv:3: 1 cells, but the header names 2 columns, in "Source: us": complete...`,
 		"a,b,x\n1,2,\n1,5,2,\n":      `error t.csv:3: 4 cells, but the header names 3 columns, in "1,5,2,": put quotes...`,
 		"a,b,x\n1,5,2,\n1,2,\n":      `error t.csv:3: 3 cells, but the header names 3 columns, in "1,2,": line 2 has 4...`,
+		"a,b\n\"1\",2,3\n":           "error t.csv:2: 3 cells, but the header names 2 columns...",
+		"\"a\",\"b\"\n\"r\",2,\n":    "error t.csv:2: the row has one cell more than the header, either a row name...",
+		"a,b\n1,2\n\na,b,x\n3,4,u\n": "error t.csv:4: 3 cells, but the header names 2 columns...",
 		"a;b\n0;1;2\n":               "error t.csv:2: 3 cells, but the header names 2 columns...",
 		"a,b\n1,\"2\n3,4\n":          "error t.csv:2: a quote opens a cell and is never closed...",
 		"a,b\n\"1\"0,2\n":            "error t.csv:2: text follows the quote that closes a cell...",
@@ -174,7 +178,8 @@ func TestMissingValues(t *testing.T) {
 				"are left out: 1 of 3", word),
 		})
 	}
-	check(t, listed, map[string]string{"a,y\n1,NA\n-,1.0\n": `[1 0 NaN 1] ["NA" "1"]`})
+	check(t, listed, map[string]string{"a,y\n1,NA\n-,1.0\n": `[1 0 NaN 1] ["NA" "1"] ` +
+		`warning t.csv:3: column "a": "-" is read as no value...`})
 	check(t, gaps, map[string]string{"a,y\n1,\n": `error t.csv:2: column "y": no row has a value...`})
 }
 
@@ -226,12 +231,15 @@ func TestDefaultColumns(t *testing.T) {
 		"a,,y\n1,7,2\n":             `[1 2] warning t.csv:2: the column of "7" has no name and is left out...`,
 		"y\nprice;y;a\n1;2;3\n":     "[1 3 2]",
 
-		rows("n,y", 1, 2, 3, 4, 5):        "[1 1 2 1 3 1 4 1 5 1] " + numbered,
-		rows("n,y", 9, 7, 8, 5, 6):        "[9 1 7 1 8 1 5 1 6 1] " + numbered,
-		rows("n,y", 1, 2, 4, 5, 7):        "[1 1 2 1 4 1 5 1 7 1] " + numbered,
-		rows("n,y", 20, 27, 34, 41, 48):   "[20 1 27 1 34 1 41 1 48 1]",
-		rows("n,y", 1, 2, 2, 4, 5):        "[1 1 2 1 2 1 4 1 5 1]",
-		rows("user_id,y", 70, 3, 9, 1, 5): `[70 1 3 1 9 1 1 1 5 1] warning t.csv:1: column "user_id" only numbers...`,
+		rows("n,y", 1, 2, 3, 4, 5):              "[1 1 2 1 3 1 4 1 5 1] " + numbered,
+		rows("n,y", 9, 7, 8, 5, 6):              "[9 1 7 1 8 1 5 1 6 1] " + numbered,
+		rows("n,y", 1, 2, 4, 5, 7):              "[1 1 2 1 4 1 5 1 7 1] " + numbered,
+		rows("n,y", 20, 27, 34, 41, 48):         "[20 1 27 1 34 1 41 1 48 1]",
+		rows("n,y", 1, 2, 2, 4, 5):              "[1 1 2 1 2 1 4 1 5 1]",
+		rows("UserId,y", 70, 3, 9, 1, 5):        `[70 1 3 1 9 1 1 1 5 1] warning t.csv:1: column "UserId" only numbers...`,
+		rows("Unnamed: 0,y", 0, 1, 0):           `[0 1 1 1 0 1] warning t.csv:1: column "Unnamed: 0" only numbers...`,
+		"target;y;\nyear;2020;\nb;a;y\n1;2;3\n": "[1 2 3]",
+		rows("user_id,y", 70, 3, 9, 1, 5):       `[70 1 3 1 9 1 1 1 5 1] warning t.csv:1: column "user_id" only numbers...`,
 
 		",a,y\nu,1,2\nv,3,4\nw,5,6\nTotal,9,12\n": "error t.csv:5: the row holds the sums of the rows above it...",
 		"a,y\n1,2\n3,4\n5,6\n9,12\n":              "[1 2 3 4 5 6 9 12] warning t.csv:5: the row holds the sums...",
