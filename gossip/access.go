@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/charset"
 )
 
 // Access controls which peers may join a run. The zero value admits every peer with the same model and run name.
@@ -75,6 +76,9 @@ func LoadRunKey(path string) (RunKey, error) {
 	content, err := readSecret("run key", path)
 	if err != nil {
 		return RunKey{}, err
+	}
+	if content, err = charset.Decode(content); err != nil {
+		return RunKey{}, fmt.Errorf("run key %s: %w", path, err)
 	}
 	key, err := ParseRunKey(string(content))
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/charset"
 	"github.com/starling-ml/starling/internal/disk"
 )
 
@@ -52,6 +53,10 @@ func LoadOrCreateKey(path string) (Key, error) {
 		return Key{}, err
 	}
 	private, err := crypto.UnmarshalPrivateKey(content)
+	if err != nil && charset.Recognised(content) {
+		return Key{}, fmt.Errorf("identity %s is damaged: an editor or PowerShell's > has saved this binary file as text; "+
+			"copy the original again, or move it away to get a new one", path)
+	}
 	if err != nil {
 		return Key{}, fmt.Errorf("identity %s is damaged: restore it from a backup, or move it away to get a new one: %w",
 			path, err)
@@ -78,7 +83,7 @@ func createKey(path string) (Key, error) {
 func readSecret(what, path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", what, err)
+		return nil, fmt.Errorf("read %s: %w", what, disk.HintExtension(path, err))
 	}
 	if info.IsDir() {
 		return nil, fmt.Errorf("%s %s is a folder: name a file", what, path)

@@ -1,16 +1,21 @@
 package observe
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/starling-ml/starling/internal/charset"
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // Orchestrators probe these two without a password.
@@ -60,18 +65,33 @@ func loopback(host string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
+// maxPasswordFile is the number of bytes of a password file that are read.
+const maxPasswordFile = 64 << 10
+
+// readPassword returns the first line of a file.
 func readPassword(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return "", fmt.Errorf("observe.password_file: %w", err)
+		return "", fmt.Errorf("observe.password_file: %w", disk.HintExtension(path, err))
 	}
 	defer file.Close()
-	lines := bufio.NewScanner(file)
-	lines.Scan()
-	if err := lines.Err(); err != nil {
+	content, err := io.ReadAll(io.LimitReader(file, maxPasswordFile))
+	if err != nil {
 		return "", fmt.Errorf("observe.password_file: %w", err)
 	}
-	password := strings.TrimSpace(lines.Text())
+	text, err := charset.Decode(content)
+	if err != nil {
+		return "", fmt.Errorf("observe.password_file %s: %w", path, err)
+	}
+	line, _, ended := strings.Cut(string(text), "\n")
+	if !ended && len(content) == maxPasswordFile {
+		return "", fmt.Errorf("observe.password_file %s: the first line is too long; write a password there", path)
+	}
+	if strings.ContainsRune(line, utf8.RuneError) { // also matches invalid bytes, whose code page is unknown
+		return "", fmt.Errorf("observe.password_file %s: the password is not UTF-8, but in a code page such as "+
+			"Windows-1252; save the file as UTF-8", path)
+	}
+	password := strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
 	if password == "" {
 		return "", fmt.Errorf("observe.password_file %s: the first line is empty; write a password there", path)
 	}

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/charset"
 	"github.com/starling-ml/starling/internal/invitation"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
@@ -109,6 +110,12 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 func (j *join) readInvitation(in io.Reader) (*invitation.Invitation, error) {
 	if file, ok := in.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		j.say("paste the invitation and press Enter; Ctrl-D gives up")
+	}
+	// Recognising an encoding waits for more input than a pasted invitation has, so ASCII skips it.
+	buffered := bufio.NewReader(in)
+	in = buffered
+	if head, _ := buffered.Peek(2); slices.Contains(head, 0) || slices.Contains(head, 0xff) {
+		in = charset.NewReader(in)
 	}
 	lines, text := bufio.NewReader(io.LimitReader(in, invitation.MaxText+1)), ""
 	for {

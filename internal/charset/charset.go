@@ -45,6 +45,12 @@ func NewReader(r io.Reader) io.Reader {
 	return e.NewDecoder().Reader(b)
 }
 
+// Recognised reports whether a file has a byte order mark or is UTF-16.
+func Recognised(file []byte) bool {
+	e, _ := sniff(file[:min(len(file), headSize)])
+	return e != nil
+}
+
 // sniff returns the Unicode encoding of a text that starts with head, or nil, and the length of its byte order mark.
 func sniff(head []byte) (encoding.Encoding, int) {
 	for _, m := range marks {

@@ -100,8 +100,11 @@ func Decode(text string) (*Invitation, error) {
 		return nil, fmt.Errorf("the text has more than %d characters: paste only the invitation", MaxText)
 	}
 	text = strings.Map(func(r rune) rune {
-		if unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune(">\"'`\\", r) {
-			return -1
+		if unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune(">\"'`\\“”„‘’\ufffd", r) {
+			return -1 // U+FFFD stands for a quote or a space in a code page
+		}
+		if unicode.Is(unicode.Pd, r) {
+			return '-'
 		}
 		return unicode.ToLower(r)
 	}, text)

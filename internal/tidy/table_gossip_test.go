@@ -2,7 +2,7 @@ package tidy
 
 var gossipRules = map[string]importRule{
 	"gossip": {
-		may: []string{"consensus", "consensus/protocol", "wire", "gossip/internal/...", "internal/disk"},
+		may: []string{"consensus", "consensus/protocol", "wire", "gossip/internal/...", "internal/charset", "internal/disk"},
 		others: []string{
 			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
 			"golang.org/x/sync/semaphore",
@@ -31,7 +31,7 @@ var gossipRules = map[string]importRule{
 	},
 	"gossip/internal/membership": {
 		may: []string{
-			"consensus", "wire", "internal/seed",
+			"consensus", "wire", "internal/charset", "internal/seed",
 			"gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
 		},
 		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap"},

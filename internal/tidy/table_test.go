@@ -94,7 +94,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
-			"internal/invitation", "internal/spreadsheet",
+			"internal/invitation", "internal/charset", "internal/spreadsheet",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -127,7 +127,9 @@ var baseRules = map[string]importRule{
 		pure: true,
 	},
 	"internal/settings": {
-		may: []string{"consensus", "topology", "train", "train/...", "vec", "internal/charset", "internal/seed"},
+		may: []string{
+			"consensus", "topology", "train", "train/...", "vec", "internal/charset", "internal/disk", "internal/seed",
+		},
 		others: []string{
 			"github.com/goccy/go-yaml", "github.com/knadh/koanf/", "github.com/invopop/jsonschema",
 			"github.com/santhosh-tekuri/jsonschema/", "github.com/agnivade/levenshtein",

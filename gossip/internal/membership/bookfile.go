@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/starling-ml/starling/internal/charset"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -31,7 +32,7 @@ func ReadBook(path string, run wire.Hash) ([]peer.AddrInfo, error) {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxBookBytes))
+	text, err := io.ReadAll(io.LimitReader(charset.NewReader(file), maxBookBytes))
 	return parseBook(string(text), run), err
 }
 
