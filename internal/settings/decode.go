@@ -14,8 +14,12 @@ type Choices interface{ Choices() []string }
 
 // decoder fills structs from the tree and reports mismatches.
 type decoder struct {
-	root   reflect.Type // the top-level type, to suggest where a misplaced key belongs
+	root   reflect.Type // the top-level type, to suggest where a misplaced key belongs; nil ignores unknown keys
 	report func(path string, at position, what, hint string)
+	keys   *keyIndex // of root; built for the first unknown key
+
+	// reuse has lists that are known to decode without a problem. If record is not nil, the decoder adds its lists there.
+	reuse, record map[*node]reflect.Value
 }
 
 // value fills v from n.
@@ -63,11 +67,21 @@ func (d *decoder) expect(path string, n *node, k kind) bool {
 	if n.kind == null && k != scalar {
 		return false
 	}
-	got := n.kind.String()
-	if n.kind == scalar {
-		got = quoted(n)
+	what, hint := fmt.Sprintf("expected %s, got %s", k, n.kind), ""
+	switch {
+	case n.kind == null && n.text == "":
+		what, hint = "has no value", "give one, or remove the key"
+	case n.kind == null:
+		what, hint = "YAML reads "+n.text+" as no value", fmt.Sprintf("write %q for that text, or remove it", n.text)
+	case n.kind == scalar && k == sequence:
+		what, hint = "expected a list, got "+quoted(n), "write [a, b], or one line with - and a space for each item"
+	case n.kind == scalar:
+		what, hint = "expected a map, got "+quoted(n), "write key: value pairs below it"
+		if cause, fix := diagnosePair(n.text); cause != "" {
+			what, hint = cause, fix
+		}
 	}
-	d.report(path, n.at, fmt.Sprintf("expected %s, got %s", k, got), "")
+	d.report(path, n.at, what, hint)
 	return false
 }
 
@@ -91,6 +105,12 @@ func (d *decoder) text(path string, n *node, u encoding.TextUnmarshaler) {
 
 func (d *decoder) structure(path string, n *node, v reflect.Value) {
 	fields := fieldsOf(v.Type())
+	main, short := lookup(fields, mainKey(path))
+	if cause, _ := diagnosePair(n.text); short && n.kind == scalar && cause == "" { // longForm has declined it
+		d.report(path, n.at, quoted(n)+" does not say which key it sets",
+			fmt.Sprintf("name the key, as in {%s: ...}; known here: %s", main.name, strings.Join(namesOf(fields), ", ")))
+		return
+	}
 	if !d.expect(path, n, mapping) {
 		if n.kind == null {
 			d.missing(path, n, fields)
@@ -126,18 +146,23 @@ func (d *decoder) missing(path string, n *node, fields []field) {
 	}
 }
 
-// unknown reports a key that matches no field.
-func (d *decoder) unknown(path, name string, at position, fields []field) {
+func namesOf(fields []field) []string {
 	names := make([]string, len(fields))
 	for i, f := range fields {
 		names[i] = f.name
 	}
-	hint := ""
-	if _, ok := lookup(fields, name+"_file"); ok {
-		hint = fmt.Sprintf("secrets are read from files: use %q", name+"_file")
+	return names
+}
+
+// unknown reports a key that matches no field.
+func (d *decoder) unknown(path, name string, at position, fields []field) {
+	if d.root == nil {
+		return
 	}
-	hint = cmp.Or(hint, suggestVariable(d.root, name, at), Suggest(name, names), suggestSection(d.root, name),
-		"known here: "+strings.Join(names, ", "))
+	if d.keys == nil {
+		d.keys = newKeyIndex(d.root)
+	}
+	hint := cmp.Or(d.keys.variable(name, at), d.keys.hint(path, name, namesOf(fields)))
 	what := fmt.Sprintf("unknown key %q", name)
 	if at.line == 0 {
 		what = fmt.Sprintf("unknown key %q", join(path, name))
@@ -155,17 +180,21 @@ func (d *decoder) dictionary(path string, n *node, v reflect.Value) {
 	}
 	for _, name := range n.keys {
 		item := reflect.New(v.Type().Elem()).Elem()
-		d.value(join(path, name), n.field[name].value, item, rules{})
+		d.value(join(path, name), n.field[name].value, item, rules{item: true})
 		all.SetMapIndex(reflect.ValueOf(name).Convert(v.Type().Key()), item)
 	}
 	v.Set(all)
 }
 
-// list fills a slice. Flags and environment variables may give it as comma-separated text.
 func (d *decoder) list(path string, n *node, v reflect.Value, r rules) {
-	if n.kind == scalar && n.plain == untyped {
-		n = separate(n)
+	if known, ok := d.reuse[n]; ok && known.Type() == v.Type() {
+		v.Set(known)
+		return
 	}
+	if n.spaced && n.at.text != "" && v.Type() == reflect.TypeFor[[]Tree]() {
+		d.report(path, n.at, "only some commas are followed by a space", "put a space after each comma between values")
+	}
+	r.item = true
 	if !d.expect(path, n, sequence) {
 		if n.kind == null {
 			v.SetZero()
@@ -177,15 +206,7 @@ func (d *decoder) list(path string, n *node, v reflect.Value, r rules) {
 		d.value(join(path, n.label(i)), item, all.Index(i), r)
 	}
 	v.Set(all)
-}
-
-func separate(n *node) *node {
-	list := &node{kind: sequence, at: n.at}
-	if n.text == "" {
-		return list
+	if d.record != nil {
+		d.record[n] = all
 	}
-	for part := range strings.SplitSeq(n.text, ",") {
-		list.items = append(list.items, &node{at: n.at, text: strings.TrimSpace(part), plain: untyped})
-	}
-	return list
 }

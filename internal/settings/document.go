@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"reflect"
-	"strconv"
+	"slices"
 	"strings"
 )
 
@@ -17,14 +17,16 @@ type Document struct {
 	warnings   Problems
 	deny       bool
 	unreadable bool // invalid YAML or another version; further problems would mislead
+	version    int
+	troubled   map[string]bool         // true for the paths of problems, false for their ancestors
+	lists      map[*node]reflect.Value // the decoded lists, which With reuses
 }
 
 // Problem reports an error at path. It is dropped if that path, an ancestor or a descendant already has one, which is
 // probably its cause.
 func (d *Document) Problem(path, what, hint string) {
-	at := d.locate(path)
 	if !d.unreadable && !d.hasRelatedProblem(path) {
-		d.report(path, at, what, hint)
+		d.report(path, d.locate(path), what, hint)
 	}
 }
 
@@ -36,8 +38,18 @@ func (d *Document) Check(path string, err error) {
 	}
 }
 
+// maxDetailed is the number of problems after which OneOf no longer lists the choices, of which there may be many.
+const maxDetailed = 100
+
 // OneOf reports a word that is not among the choices.
 func (d *Document) OneOf(path, word string, choices []string) {
+	if d.hasRelatedProblem(path) {
+		return
+	}
+	if len(d.problems) >= maxDetailed && len(choices) > maxListed && !slices.Contains(choices, word) {
+		d.Problem(path, fmt.Sprintf("%q is not one of the known values", word), "")
+		return
+	}
 	if what, hint := oneOf(word, choices); what != "" {
 		d.Problem(path, what, hint)
 	}
@@ -100,34 +112,51 @@ func (d *Document) Overlay(path string, target any) {
 		return
 	}
 	v := reflect.ValueOf(target).Elem()
-	silent := decoder{root: v.Type(), report: func(string, position, string, string) {}}
+	silent := decoder{report: func(string, position, string, string) {}}
 	silent.value(path, e.value, v, rules{})
 }
 
 // locate returns the position of the value at path, or of its nearest ancestor's key.
 func (d *Document) locate(path string) position {
 	e, ok := d.root.find(path)
-	if !ok || e.value.kind != scalar {
-		return e.key
+	if ok && e.value.kind == scalar {
+		return e.value.at
 	}
-	return e.value.at
+	if ok && e.value.kind == sequence {
+		e.key.text = e.value.at.text
+	}
+	return e.key
 }
 
 func (d *Document) report(path string, at position, what, hint string) {
 	if path == "version" && d.hasRelatedProblem(path) {
 		return // checkVersion has reported it
 	}
-	d.problems = append(d.problems, Problem{Path: path, What: what, Hint: hint, at: at})
+	d.problems = append(d.problems, Problem{Path: path, What: what, Hint: explain(at.text, hint), at: at})
+	if path == "" {
+		return
+	}
+	if d.troubled == nil {
+		d.troubled = map[string]bool{}
+	}
+	d.troubled[path] = true
+	for path != "" {
+		path = parent(path)
+		if _, ok := d.troubled[path]; !ok {
+			d.troubled[path] = false
+		}
+	}
 }
 
 func (d *Document) hasRelatedProblem(path string) bool {
-	for _, p := range d.problems {
-		if p.Path != "" && (within(path, p.Path) || within(p.Path, path)) {
-			return true
-		}
+	_, related := d.troubled[path]
+	for ; path != "" && !related; path = parent(path) {
+		related = d.troubled[path]
 	}
-	return false
+	return related
 }
+
+func parent(path string) string { return path[:max(0, strings.LastIndex(path, "."))] }
 
 // within reports whether path equals above or is a descendant of it.
 func within(path, above string) bool {
@@ -135,7 +164,8 @@ func within(path, above string) bool {
 }
 
 // checkVersion rejects files of another format version.
-func (d *Document) checkVersion(version int) {
+func (d *Document) checkVersion() {
+	version := d.version
 	if version == 0 {
 		return
 	}
@@ -144,8 +174,8 @@ func (d *Document) checkVersion(version int) {
 		d.report("version", d.root.at, "missing", fmt.Sprintf("begin the file with version: %d", version))
 		return
 	}
-	given, err := strconv.Atoi(e.value.text)
-	if err != nil || given == version {
+	var given int
+	if err := setNumber(reflect.ValueOf(&given).Elem(), e.value); err != nil || given == version {
 		return // the decoder reports a non-numeric version
 	}
 	what := fmt.Sprintf("this file is version %d; this binary reads version %d", given, version)

@@ -106,10 +106,10 @@ func TestKeysOfFiles(t *testing.T) {
 
 func TestLongLinesAreShownAroundTheProblem(t *testing.T) {
 	t.Parallel()
-	text := "version: 1\nrun: d\nenv: {A: " + strings.Repeat("a", 300) + ", B: 7, C: " + strings.Repeat("c", 300) + "}\n"
+	text := "version: 1\nrun: d\nenv: {A: " + strings.Repeat("a", 300) + ", B: ~, C: " + strings.Repeat("c", 300) + "}\n"
 	_, d := load(settings.Sources{Files: file("a.yaml", text)})
-	want := `a.yaml:3:315: env.B: expected text, got 7; put it in quotes: "7"
-   3 | ` + strings.Repeat("a", 55) + ", B: 7, C: " + strings.Repeat("c", 54) + `
+	want := `a.yaml:3:315: env.B: YAML reads ~ as no value; write "~" for that text, or remove it
+   3 | ` + strings.Repeat("a", 55) + ", B: ~, C: " + strings.Repeat("c", 54) + `
      | ` + strings.Repeat(" ", 60) + `^
 1 problem; schema: starling config schema`
 	if got := d.Err().Error(); got != want {

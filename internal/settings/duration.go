@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -13,10 +14,12 @@ import (
 // Duration is a length of time, written as 40ms, 1.5s or 1m30s. It is never negative.
 type Duration time.Duration
 
+var beforeUnit = regexp.MustCompile(`(\d)\pZ(\pL)`)
+
 // UnmarshalText reads a duration; a number without a unit is refused, except for 0.
 func (d *Duration) UnmarshalText(text []byte) error {
-	word := string(text)
-	parsed, err := time.ParseDuration(word)
+	word := strings.TrimSpace(string(text))
+	parsed, err := time.ParseDuration(beforeUnit.ReplaceAllString(word, "$1$2"))
 	if _, bare := strconv.ParseFloat(word, 64); bare == nil && err != nil {
 		return fmt.Errorf("%s %w; write %sms or %ss", word, errUnit, word, word)
 	}

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // field maps a key to a struct field.
@@ -18,6 +19,8 @@ type rules struct {
 	required bool
 	enum     []string
 	limits   []limit
+	item     bool // the value is in a list or a map
+	lower    bool // the valid names are in lower case, and a later check knows them
 }
 
 // limit is one inequality: minimum, maximum, exclusiveMinimum or exclusiveMaximum.
@@ -26,8 +29,14 @@ type limit struct {
 	value float64
 }
 
+// knownFields caches the results of fieldsOf by type.
+var knownFields sync.Map
+
 // fieldsOf lists the keys of a struct in the order of its fields, with those of embedded structs.
 func fieldsOf(t reflect.Type) []field {
+	if known, ok := knownFields.Load(t); ok {
+		return known.([]field)
+	}
 	var fields []field
 	for i := range t.NumField() {
 		f := t.Field(i)
@@ -45,8 +54,11 @@ func fieldsOf(t reflect.Type) []field {
 		if name == "" {
 			name = strings.ToLower(f.Name)
 		}
-		fields = append(fields, field{name: name, index: []int{i}, rules: parseRules(f.Tag.Get("jsonschema"))})
+		r := parseRules(f.Tag.Get("jsonschema"))
+		r.lower = name == "kind" || name == "model"
+		fields = append(fields, field{name: name, index: []int{i}, rules: r})
 	}
+	knownFields.Store(t, fields)
 	return fields
 }
 

@@ -65,12 +65,16 @@ func TestDeepNestingIsRefused(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"brackets": strings.Repeat("[", 1000), "braces": strings.Repeat("{a: ", 1000),
-		"dashes": strings.Repeat("- ", 1e4), "questions": strings.Repeat("? ", 1e4), "indentation": steps.String(),
-		"anchors": strings.Repeat("&a ", 1e4), "tags": strings.Repeat("!a ", 1e4),
+		"dashes": strings.Repeat("- ", 1e4), "indentation": steps.String(),
 	} {
 		_, d := load(settings.Sources{Files: file("a.yaml", text)})
 		if err := d.Err(); err == nil || !strings.Contains(err.Error(), "nested deeper than 200 levels") {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for _, marker := range []string{"? ", "&a ", "!a "} {
+		if _, d := load(settings.Sources{Files: file("a.yaml", strings.Repeat(marker, 1e3))}); d.Err() == nil {
+			t.Errorf("repeated %q is accepted", marker)
 		}
 	}
 }

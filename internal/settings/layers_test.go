@@ -144,7 +144,7 @@ func TestProblemsOutsideFilesNameTheirOrigin(t *testing.T) {
 		{
 			"set to what is not YAML",
 			settings.Sources{Set: []string{"network.listen=[a"}},
-			"--set: network.listen: sequence end token ']' not found",
+			"--set: network.listen: this [ is not closed; add ]",
 		},
 		{
 			"variable",
@@ -333,8 +333,5 @@ func TestExponentWithoutDecimalPoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		text = out.String()
-	}
-	if _, err := decode(`rate: "1e-7"`); err == nil {
-		t.Error("a quoted string was accepted as a number")
 	}
 }

@@ -16,7 +16,7 @@ const prefix = "STARLING_"
 // Keys come from yaml tags, and ",inline" flattens an embedded struct. The jsonschema tag may hold required, enum=,
 // minimum=, maximum=, exclusiveMinimum= and exclusiveMaximum=.
 func Load(target any, s Sources) *Document {
-	d := &Document{target: target, deny: s.DenyWarnings}
+	d := &Document{target: target, deny: s.DenyWarnings, version: s.Version, lists: map[*node]reflect.Value{}}
 	d.readFiles(s)
 	d.readEnviron(s)
 	for _, pair := range s.Set {
@@ -26,9 +26,23 @@ func Load(target any, s Sources) *Document {
 			d.report("", at, "has no value", "write --set key=value")
 			continue
 		}
-		d.override("--set", path, value)
+		d.override("--set", strings.TrimSpace(path), value)
 	}
-	for _, o := range s.Overrides {
+	d.fill(s.Overrides, decoder{record: d.lists})
+	return d
+}
+
+// With is like Load with d's sources and further overrides, for a target of the same type. It neither parses the files
+// nor decodes unchanged lists again, so the two targets share those lists. d must have no problems.
+func (d *Document) With(target any, overrides []Override) *Document {
+	other := &Document{target: target, root: d.root, deny: d.deny, version: d.version}
+	other.fill(overrides, decoder{reuse: d.lists})
+	return other
+}
+
+// fill applies the last layer and decodes the tree into the target.
+func (d *Document) fill(overrides []Override, dec decoder) {
+	for _, o := range overrides {
 		if o.Tree != (Tree{}) {
 			d.put(o.Path, o.Tree.node)
 			continue
@@ -36,19 +50,13 @@ func Load(target any, s Sources) *Document {
 		d.override(o.Origin, o.Path, o.Value)
 	}
 	if d.unreadable {
-		return d
+		return
 	}
-	if d.checkVersion(s.Version); d.unreadable {
-		return d
+	if d.checkVersion(); d.unreadable {
+		return
 	}
-	d.fill()
-	return d
-}
-
-// fill decodes the tree into the target.
-func (d *Document) fill() {
 	v := reflect.ValueOf(d.target).Elem()
-	dec := &decoder{root: v.Type(), report: d.report}
+	dec.root, dec.report = v.Type(), d.report
 	dec.value("", d.root, v, rules{})
 }
 
@@ -60,19 +68,21 @@ func (d *Document) readFiles(s Sources) {
 		}
 	}()
 	for i, f := range s.Files {
-		p := sourceParser{source: newFile(f, i), lookup: environment(s.Environ)}
-		tree := p.document(f.Text)
+		p := sourceParser{lookup: environment(s.Environ)}
+		tree := p.file(f, i)
 		d.problems = append(d.problems, p.problems...)
 		if tree == nil {
 			d.unreadable = d.unreadable || len(p.problems) > 0
-			tree = newMapping(position{p.source, 1, 1})
+			tree = newMapping(p.source.start())
 		}
 		if tree.kind != mapping {
-			d.report("", tree.at, fmt.Sprintf("expected a map of settings, got %s", tree.kind), "")
+			p.problems = nil
+			p.syntax(tree.at, fmt.Sprintf("expected a map of settings, got %s", tree.kind), "")
+			d.problems = append(d.problems, p.problems...)
 			d.unreadable = true
 			continue
 		}
-		d.root = merge(d.root, tree)
+		d.root = d.merge(d.root, d.normal("", tree, reflect.TypeOf(d.target)))
 	}
 }
 
@@ -115,10 +125,10 @@ func (d *Document) override(origin, path, value string) {
 		d.report("", at, "names no setting", "name one, as in train.lr")
 		return
 	}
-	n := &node{at: at, text: value, plain: untyped}
+	n := &node{at: position{source: from, text: value}, text: value, plain: untyped}
 	if trimmed := strings.TrimSpace(value); strings.HasPrefix(trimmed, "[") || strings.HasPrefix(trimmed, "{") {
 		p := sourceParser{source: from}
-		n = p.document([]byte(value))
+		n = p.document(value)
 		for _, problem := range p.problems {
 			d.report(path, at, problem.What, problem.Hint)
 		}
@@ -132,8 +142,8 @@ func (d *Document) override(origin, path, value string) {
 
 // put merges n into the tree at path.
 func (d *Document) put(path string, n *node) {
-	root, ok := set(d.root, split(path), n)
-	if !ok {
+	root := d.set("", d.root, reflect.TypeOf(d.target), split(path), n)
+	if root == nil {
 		d.report(path, n.at, "there is no such item in the list", "use its name, or its number from 0")
 		return
 	}
@@ -142,7 +152,7 @@ func (d *Document) put(path string, n *node) {
 
 // setPosition sets the position of n and all its descendants.
 func (n *node) setPosition(at position) {
-	n.at = at
+	n.at = position{source: at.source, text: n.at.text}
 	for name, e := range n.field {
 		e.key = at
 		n.field[name] = e
@@ -157,9 +167,11 @@ func (n *node) setPosition(at position) {
 func Keys(files []File) []string {
 	var keys []string
 	for i, f := range files {
-		p := sourceParser{source: newFile(f, i)}
-		if tree := p.document(f.Text); tree != nil {
-			keys = append(keys, tree.keys...)
+		if tree := new(sourceParser).file(f, i); tree != nil {
+			for _, key := range tree.keys {
+				first, _, _ := strings.Cut(key, ".")
+				keys = append(keys, first)
+			}
 		}
 	}
 	slices.Sort(keys)

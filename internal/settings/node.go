@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,13 +24,16 @@ func (k kind) String() string {
 
 // node is a value in the tree into which all sources are merged before decoding.
 type node struct {
-	kind  kind
-	at    position
-	text  string // of a scalar, as it was written
-	plain scalarType
-	keys  []string // of a mapping, in the order in which they were first seen
-	field map[string]entry
-	items []*node // of a sequence
+	kind   kind
+	at     position
+	text   string // of a scalar, as it was written
+	plain  scalarType
+	keys   []string // of a mapping, in the order in which they were first seen
+	field  map[string]entry
+	items  []*node        // of a sequence
+	names  map[string]int // of a sequence: the first item with each name
+	spaced bool           // of a sequence in brackets: a space follows some comma
+	owner  *Document      // the document that may modify the node while it loads
 }
 
 // entry is one key of a mapping and its value.
@@ -46,7 +50,6 @@ const (
 	text
 	number
 	boolean
-	exponent // such as 1e-3: text in YAML 1.1 and a number in YAML 1.2, so it is accepted as both
 )
 
 func newMapping(at position) *node {
@@ -84,12 +87,20 @@ func (n *node) name() string {
 	return e.value.text
 }
 
+// indexNames records the names of the items of a list.
+func (n *node) indexNames() {
+	n.names = map[string]int{}
+	for i, item := range slices.Backward(n.items) {
+		if name := item.name(); name != "" {
+			n.names[name] = i
+		}
+	}
+}
+
 // index finds an item by its name or its number; -1 if there is none.
 func (n *node) index(label string) int {
-	for i := range n.items {
-		if n.items[i].name() == label {
-			return i
-		}
+	if i, ok := n.names[label]; ok {
+		return i
 	}
 	if i, err := strconv.Atoi(label); err == nil && i >= 0 && i < len(n.items) {
 		return i

@@ -1,214 +1,349 @@
 package settings
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"regexp"
+	"slices"
+	"strings"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/token"
 )
 
-// sourceParser turns the text of one source into a tree.
+const (
+	maxDepth = 200  // bounds the recursion of the parser
+	maxKey   = 1024 // bytes; YAML has a similar limit
+)
+
+// sourceParser turns the text of one source into a tree. It reads the tokens of the YAML library itself, because the
+// library's parser takes quadratic time in the number of keys.
 type sourceParser struct {
 	source   *source
 	lookup   func(name string) (string, bool) // looks up variables; nil disables substitution
 	problems Problems
+
+	tokens token.Tokens // the unread tokens, without comments
+	depth  int
+	failed bool // by a syntax error, which is then the only problem
 }
 
 // document returns the tree, or nil if the text is empty or is not YAML.
-func (p *sourceParser) document(text []byte) *node {
-	start := position{p.source, 1, 1}
-	if len(text) > maxFile {
-		p.report(start, fmt.Sprintf("larger than %d KiB", maxFile>>10), "is this the right file? edges fit a topology file")
-		return nil
-	}
-	if line, ok := tooDeep(text); ok {
-		p.report(position{p.source, line, 1}, fmt.Sprintf("nested deeper than %d levels", maxDepth), "")
-		return nil
-	}
-	file, err := parse(text)
-	if err != nil {
-		p.syntax(err)
-		return nil
-	}
-	var bodies []ast.Node
-	for _, doc := range file.Docs {
-		if doc.Body != nil && doc.Body.Type() != ast.CommentType {
-			bodies = append(bodies, doc.Body)
+func (p *sourceParser) document(text string) *node {
+	p.tokenize(text)
+	var root *node
+	for len(p.tokens) > 0 {
+		switch t := p.peek(); {
+		case t.Type == token.DirectiveType:
+			for p.next(); len(p.tokens) > 0 && p.peek().Position.Line == t.Position.Line; {
+				p.next()
+			}
+		case isEnd(t):
+			p.next()
+		case root != nil:
+			p.report(p.at(t), "a second document in one file", "give every document its own file")
+			return root
+		default:
+			if root = p.block(); !isEnd(p.peek()) {
+				p.unexpected(p.peek())
+			}
 		}
 	}
-	if len(bodies) == 0 {
+	if p.failed {
 		return nil
 	}
-	if len(bodies) > 1 {
-		p.report(p.at(bodies[1]), "a second document in one file", "give every document its own file")
-	}
-	return p.value(bodies[0])
+	return root
 }
 
-// parse calls the YAML parser, which panics on some invalid input.
-func parse(text []byte) (file *ast.File, err error) {
+func (p *sourceParser) tokenize(text string) {
 	defer func() {
-		if r := recover(); r != nil {
-			err = errors.New("this is not YAML")
+		if recover() != nil { // the lexer panics on some invalid input
+			p.fail(position{source: p.source, line: 1, column: 1}, "this is not YAML", "")
 		}
 	}()
-	return parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
+	p.tokens = slices.DeleteFunc(lexer.Tokenize(text), func(t *token.Token) bool { return t.Type == token.CommentType })
+	if t := p.tokens.InvalidToken(); t != nil {
+		p.syntax(p.at(t), t.Error, "")
+	}
 }
 
-// syntax reports an error of the parser.
-func (p *sourceParser) syntax(err error) {
-	at, what := position{p.source, 1, 1}, err.Error()
-	var located yaml.Error
-	if errors.As(err, &located) {
-		what = located.GetMessage()
-		if t := located.GetToken(); t != nil && t.Position != nil {
-			at.line, at.column = t.Position.Line, t.Position.Column
-		}
+// endOfText follows the last token.
+var endOfText = &token.Token{Type: token.DocumentEndType, Position: &token.Position{}}
+
+func isEnd(t *token.Token) bool {
+	return t.Type == token.DocumentHeaderType || t.Type == token.DocumentEndType
+}
+
+func (p *sourceParser) ahead(i int) *token.Token {
+	if i >= len(p.tokens) {
+		return endOfText
 	}
-	p.report(at, what, "")
+	return p.tokens[i]
+}
+
+func (p *sourceParser) peek() *token.Token { return p.ahead(0) }
+
+func (p *sourceParser) next() *token.Token {
+	t := p.peek()
+	p.tokens = p.tokens[min(1, len(p.tokens)):]
+	return t
+}
+
+// accept reads the next token if it has the given type.
+func (p *sourceParser) accept(kind token.Type) bool {
+	return p.peek().Type == kind && p.next() != nil
+}
+
+func (p *sourceParser) at(t *token.Token) position {
+	return position{source: p.source, line: max(1, t.Position.Line), column: max(1, t.Position.Column)}
 }
 
 func (p *sourceParser) report(at position, what, hint string) {
-	p.problems = append(p.problems, Problem{at: at, What: what, Hint: hint})
+	if !p.failed {
+		p.problems = append(p.problems, Problem{at: at, What: what, Hint: hint})
+	}
+}
+
+// fail reports a problem that ends parsing.
+func (p *sourceParser) fail(at position, what, hint string) *node {
+	if !p.failed {
+		p.problems, p.tokens, p.failed = Problems{{at: at, What: what, Hint: hint}}, nil, true
+	}
+	return &node{kind: unusable, at: at}
+}
+
+// syntax fails with the cause that the line shows, or else with what and hint.
+func (p *sourceParser) syntax(at position, what, hint string) *node {
+	if at.line <= len(p.source.lines) {
+		if cause, fix := diagnoseLine(string(p.source.lines[at.line-1])); cause != "" {
+			what, hint = cause, fix
+		}
+	}
+	return p.fail(at, what, hint)
+}
+
+func (p *sourceParser) unexpected(t *token.Token) *node {
+	if t == endOfText {
+		return p.fail(p.source.start(), "the text ends where a value must follow", "complete its last line")
+	}
+	return p.syntax(p.at(t), fmt.Sprintf("did not expect %q here", t.Value),
+		"write key: value, and indent the keys of one section equally")
+}
+
+// atKey reports whether the next tokens are a key and its colon.
+func (p *sourceParser) atKey() bool {
+	t := p.peek()
+	return t.Type == token.MappingKeyType ||
+		p.ahead(1).Type == token.MappingValueType && (isScalar(t) || t.Type == token.MergeKeyType)
+}
+
+// nest counts a level of nesting and returns the function that ends it.
+func (p *sourceParser) nest() func() {
+	if p.depth++; p.depth > maxDepth {
+		p.fail(p.at(p.peek()), fmt.Sprintf("nested deeper than %d levels", maxDepth), "")
+	}
+	return func() { p.depth-- }
+}
+
+// block reads a value outside brackets.
+func (p *sourceParser) block() *node {
+	first := p.peek()
+	column := first.Position.Column
+	aligned := func() bool { return p.peek().Position.Column == column }
+	switch {
+	case first.Type == token.SequenceEntryType:
+		defer p.nest()()
+		list := &node{kind: sequence, at: p.at(first)}
+		for aligned() && p.peek().Type == token.SequenceEntryType {
+			list.items = append(list.items, p.after(p.next(), column))
+		}
+		return list
+	case p.atKey():
+		defer p.nest()()
+		m := newMapping(p.at(first))
+		for aligned() && p.atKey() {
+			key, colon := p.key()
+			p.add(m, key, p.after(colon, column))
+		}
+		return m
+	default:
+		return p.inline()
+	}
+}
+
+// key reads a key and its colon.
+func (p *sourceParser) key() (key, colon *token.Token) {
+	explicit := p.accept(token.MappingKeyType)
+	key, colon = p.next(), p.next()
+	switch {
+	case colon.Type != token.MappingValueType:
+		p.fail(p.at(key), "a key must be a word", "")
+	case !explicit && !isQuoted(key) && key.Position.Line != colon.Position.Line:
+		p.overrun(key, colon)
+	}
+	return key, colon
+}
+
+// overrun fails at a text that the lexer has continued up to the colon of a later line.
+func (p *sourceParser) overrun(text, colon *token.Token) {
+	at := p.at(colon)
+	if first := p.at(text); first.line <= len(p.source.lines) {
+		if cause, _ := diagnoseLine(string(p.source.lines[first.line-1])); cause != "" {
+			at = first
+		}
+	}
+	p.syntax(at, fmt.Sprintf("this key continues the text of line %d", text.Position.Line),
+		"indent the keys of one section equally, end each with a colon, and put no keys below a value")
+}
+
+// after reads the value that follows the colon of a key, or the dash of an item, that starts in column.
+func (p *sourceParser) after(mark *token.Token, column int) *node {
+	p.skipProperties()
+	t := p.peek()
+	sameLine, isItem := t.Position.Line == mark.Position.Line, t.Type == token.SequenceEntryType
+	ofKey := mark.Type == token.MappingValueType
+	sibling := t.Position.Column == column && (p.atKey() || isItem && !ofKey)
+	switch {
+	case isEnd(t), !sameLine && (t.Position.Column < column || sibling):
+		at := p.at(mark)
+		at.column++
+		return &node{kind: null, at: at}
+	case sameLine && ofKey && p.atKey():
+		p.key()
+		return p.syntax(p.at(t), "a value with a colon and a space is read as another key", "put the value in quotes")
+	case sameLine && ofKey && isItem:
+		return p.fail(p.at(t), "a list starts on the line of its key", "start it on the next line, or write [a, b]")
+	}
+	return p.block()
 }
 
 const noAnchors = "anchors and aliases are not read"
 
-// at returns the position of a node. A block mapping starts at its first key.
-func (p *sourceParser) at(n ast.Node) position {
-	switch m := n.(type) {
-	case *ast.MappingNode:
-		if !m.IsFlowStyle && len(m.Values) > 0 {
-			return p.at(m.Values[0].Key)
+// skipProperties reports and skips the anchors and tags before a value.
+func (p *sourceParser) skipProperties() {
+	for {
+		switch at := p.at(p.peek()); {
+		case p.accept(token.AnchorType):
+			p.next()
+			p.report(at, noAnchors, "write the value out")
+		case p.accept(token.TagType):
+			p.report(at, "tags are not read", "leave the ! out, or quote the value")
+		default:
+			return
 		}
-	case *ast.MappingValueNode:
-		return p.at(m.Key)
 	}
-	return p.place(n.GetToken())
 }
 
-func (p *sourceParser) place(t *token.Token) position {
-	if t == nil || t.Position == nil {
-		return position{p.source, 1, 1}
-	}
-	return position{p.source, max(1, t.Position.Line), max(1, t.Position.Column)}
-}
-
-// value converts an AST node and reports unsupported YAML features.
-func (p *sourceParser) value(n ast.Node) *node {
-	switch n := n.(type) {
-	case *ast.MappingNode:
-		return p.mapping(n, n.Values)
-	case *ast.MappingValueNode:
-		return p.mapping(n, []*ast.MappingValueNode{n})
-	case *ast.SequenceNode:
-		list := &node{kind: sequence, at: p.place(n.Start)}
-		for _, item := range n.Values {
-			list.items = append(list.items, p.value(item))
-		}
+// inline reads a scalar or a value in brackets.
+func (p *sourceParser) inline() *node {
+	p.skipProperties()
+	switch t := p.next(); {
+	case t.Type == token.SequenceStartType:
+		list := &node{kind: sequence, at: p.at(t)}
+		p.entries(t, token.SequenceEndType, "]", func() { p.flowItem(list) })
 		return list
-	case *ast.AnchorNode, *ast.AliasNode:
-		p.report(p.at(n), noAnchors, "write the value out")
-	case *ast.TagNode:
-		p.report(p.at(n), "tags are not read", "leave the ! out, or quote the value")
+	case t.Type == token.MappingStartType:
+		m := newMapping(p.at(t))
+		p.entries(t, token.MappingEndType, "}", func() { p.flowPair(m) })
+		return m
+	case t.Type == token.AliasType:
+		p.next()
+		p.report(p.at(t), noAnchors, "write the value out")
+		return &node{kind: unusable, at: p.at(t)}
+	case t.Type == token.LiteralType, t.Type == token.FoldedType:
+		return p.checked(&node{at: p.at(t), plain: text, text: p.next().Value})
+	case isScalar(t):
+		return p.scalar(t)
 	default:
-		return p.scalar(n)
+		return p.unexpected(t)
 	}
-	return &node{kind: unusable, at: p.at(n)}
 }
 
-func (p *sourceParser) mapping(first ast.Node, values []*ast.MappingValueNode) *node {
-	m := newMapping(p.at(first))
-	for _, v := range values {
-		key := p.at(v.Key)
-		name, ok := keyText(v.Key)
-		if _, merge := v.Key.(*ast.MergeKeyNode); merge {
-			p.report(key, noAnchors, "write the keys out")
-			continue
+// entries reads comma-separated entries up to the closing bracket.
+func (p *sourceParser) entries(open *token.Token, end token.Type, bracket string, entry func()) {
+	defer p.nest()()
+	for !p.accept(end) {
+		if isEnd(p.peek()) {
+			p.syntax(p.at(open), "this "+open.Value+" is not closed", "add "+bracket)
+			return
 		}
-		if !ok {
-			p.report(key, "a key must be a word", "")
-			continue
+		entry()
+		if t := p.peek(); t.Type != end && !isEnd(t) && !p.accept(token.CollectEntryType) {
+			p.syntax(p.at(t), fmt.Sprintf("expected a comma or the %s for line %d", bracket, open.Position.Line),
+				"add it, or put the value in quotes")
+			return
 		}
-		if before, twice := m.field[name]; twice {
-			p.report(key, fmt.Sprintf("key %q is there twice, first in line %d", name, before.key.line), "remove one")
-			continue
-		}
-		m.put(name, entry{key: key, value: p.value(v.Value)})
 	}
-	return m
 }
 
-func keyText(key ast.MapKeyNode) (string, bool) {
-	switch k := key.(type) {
-	case *ast.StringNode:
-		return k.Value, true
-	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
-		return k.GetToken().Value, true
+func (p *sourceParser) flowItem(list *node) {
+	if p.atKey() {
+		pair := newMapping(p.at(p.peek()))
+		p.flowPair(pair)
+		list.items = append(list.items, pair)
+		return
+	}
+	list.spaced = list.spaced || len(list.items) > 0 && !strings.HasPrefix(p.peek().Origin, p.peek().Value)
+	if joined := p.splitNumber(); misleadingComma.MatchString(joined) {
+		list.at.text = joined // valid YAML, so it only explains a problem with the list or its items
+	}
+	item := p.inline()
+	if item.kind == scalar && list.at.text != "" {
+		item.at.text = list.at.text
+	}
+	list.items = append(list.items, item)
+}
+
+func (p *sourceParser) flowPair(m *node) {
+	if !p.atKey() {
+		if key := p.next(); isScalar(key) {
+			p.add(m, key, &node{kind: null, at: p.at(key)})
+		} else {
+			p.unexpected(key)
+		}
+		return
+	}
+	key, colon := p.key()
+	switch t := p.peek(); {
+	case t.Type == token.CollectEntryType, t.Type == token.MappingEndType, t.Type == token.SequenceEndType:
+		p.add(m, key, &node{kind: null, at: p.at(colon)})
+	case p.splitNumber() != "" && p.ahead(3).Type != token.MappingValueType:
+		p.fail(p.at(t), "the comma in "+p.splitNumber()+" ends the value", commaHint+", and other values in quotes")
+	case p.atKey() && t.Position.Line == colon.Position.Line:
+		p.syntax(p.at(t), "a value with a colon is read as another key", "add a comma, or put the value in quotes")
 	default:
-		return "", false
+		p.add(m, key, p.inline())
 	}
 }
 
-var exponentForm = regexp.MustCompile(`^[-+]?[0-9]+[eE][-+]?[0-9]+$`)
-
-func (p *sourceParser) scalar(n ast.Node) *node {
-	s := &node{at: p.at(n)}
-	switch n := n.(type) {
-	case *ast.StringNode:
-		s.plain, s.text = text, n.Value
-		if n.Token.Type == token.StringType && exponentForm.MatchString(n.Value) {
-			s.plain = exponent
-		}
-	case *ast.LiteralNode:
-		s.plain, s.text = text, n.Value.Value
-	case *ast.IntegerNode, *ast.FloatNode, *ast.InfinityNode, *ast.NanNode:
-		s.plain, s.text = number, n.GetToken().Value
-	case *ast.BoolNode:
-		s.plain, s.text = boolean, n.GetToken().Value
-	default: // null, or nothing but a comment
-		return &node{kind: null, at: s.at}
+// splitNumber returns the next three tokens as one text if they are a comma between two digits, as in 0,001.
+func (p *sourceParser) splitNumber() string {
+	left, comma, right := p.ahead(0), p.ahead(1), p.ahead(2)
+	if comma.Type != token.CollectEntryType || isQuoted(left) || isQuoted(right) ||
+		!strings.HasPrefix(right.Origin, right.Value) {
+		return ""
 	}
-	p.expand(s)
-	return s
+	if joined := left.Value + "," + right.Value; commaNumber.MatchString(joined) {
+		return joined
+	}
+	return ""
 }
 
-// maxDepth bounds nesting, because the parser is recursive and a stack overflow is fatal.
-const maxDepth = 200
-
-// tooDeep reports whether text may nest too deeply, and on which line. It conservatively counts brackets, indentation
-// levels and inline markers, even inside quotes.
-func tooDeep(text []byte) (line int, deep bool) {
-	brackets, levels := 0, []int{}
-	for i, l := range bytes.Split(text, []byte("\n")) {
-		content := bytes.TrimLeft(l, " ")
-		if len(content) == 0 {
-			continue
-		}
-		indent := len(l) - len(content)
-		for len(levels) > 0 && levels[len(levels)-1] >= indent {
-			levels = levels[:len(levels)-1]
-		}
-		levels = append(levels, indent)
-		inLine := 0
-		for _, c := range content {
-			switch c {
-			case '[', '{':
-				brackets++
-			case ']', '}':
-				brackets = max(0, brackets-1)
-			case '-', '?', ':', '&', '!':
-				inLine++
-			}
-		}
-		if brackets > maxDepth || len(levels) > maxDepth || inLine > 10*maxDepth {
-			return i + 1, true
-		}
+// add adds a key to a map, or reports why it cannot.
+func (p *sourceParser) add(m *node, key *token.Token, value *node) {
+	at, name := p.at(key), key.Value
+	at.text = name
+	before, twice := m.field[name]
+	switch {
+	case key.Type == token.MergeKeyType:
+		p.report(at, noAnchors, "write the keys out")
+	case !isScalar(key) || key.Type == token.NullType || len(name) > maxKey:
+		p.report(at, "a key must be a word", "")
+	case p.source.miscoded(name):
+		p.fail(at, notUTF8, saveAsUTF8)
+	case !isQuoted(key) && strings.TrimFunc(name, isInvisible) != name:
+		p.fail(at, fmt.Sprintf("%q is not a key", name), lookalike(name))
+	case twice:
+		p.report(at, fmt.Sprintf("key %q is there twice, first in line %d", name, before.key.line), "remove one")
+	default:
+		m.put(name, entry{key: at, value: value})
 	}
-	return 0, false
 }

@@ -53,7 +53,7 @@ func (p Problem) snippet() string {
 	if p.at.line == 0 || p.at.line > len(p.at.source.lines) {
 		return ""
 	}
-	line := []rune(strings.TrimRight(p.at.source.lines[p.at.line-1], " \r"))
+	line := p.at.source.lines[p.at.line-1]
 	column := min(max(p.at.column-1, 0), len(line))
 	from := max(0, column-snippetWidth/2)
 	if len(line) <= snippetWidth {

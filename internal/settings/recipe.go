@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/topology"
@@ -11,13 +13,15 @@ import (
 type Recipe string
 
 // Choices lists the recipes, the default first.
-func (Recipe) Choices() []string {
-	var names []string
+func (Recipe) Choices() []string { return slices.Clone(recipeNames()) }
+
+// recipeNames lists the recipes once, because every combination of a sweep needs them.
+var recipeNames = sync.OnceValue(func() (names []string) {
 	for _, r := range consensus.Recipes() {
 		names = append(names, r.Name)
 	}
 	return names
-}
+})
 
 // optionKeys says where the section train keeps the options of the core.
 var optionKeys = map[string]string{

@@ -1,21 +1,15 @@
 package settings
 
 import (
-	"errors"
 	"fmt"
-	"math"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
+	"unicode"
 )
 
 // scalar decodes a string, boolean or number.
 func (d *decoder) scalar(path string, n *node, v reflect.Value, r rules) {
-	if n.kind == null {
-		d.report(path, n.at, "has no value", `give one, or remove the key`)
-		return
-	}
 	if !d.expect(path, n, scalar) {
 		return
 	}
@@ -29,23 +23,53 @@ func (d *decoder) scalar(path string, n *node, v reflect.Value, r rules) {
 	}
 }
 
+// word decodes a string. One that looks like a number keeps its spelling.
 func (d *decoder) word(path string, n *node, v reflect.Value, r rules) {
-	if n.plain == number || n.plain == boolean {
-		d.report(path, n.at, "expected text, got "+n.text, fmt.Sprintf("put it in quotes: %q", n.text))
-		return
-	}
 	choices := r.enum
 	if c, ok := v.Interface().(Choices); ok {
 		choices = c.Choices()
 	}
-	if what, hint := oneOf(n.text, choices); what != "" {
+	word := canonical(n.text, choices)
+	if r.lower {
+		word = strings.ToLower(word)
+	}
+	if what, hint := oneOf(word, choices); what != "" {
 		d.report(path, n.at, what, hint)
 		return
 	}
-	v.SetString(n.text)
+	if n.plain == boolean && !r.item { // dir: false is meant to disable something
+		d.report(path, n.at, "expected text, got "+word, fmt.Sprintf(`write "" for no value, or %q for that text`, word))
+		return
+	}
+	v.SetString(word)
 	if p, ok := v.Addr().Interface().(*Path); ok {
+		if strings.ContainsFunc(word, unicode.IsControl) {
+			d.report(path, n.at, fmt.Sprintf("the path %q has a control character: %s", word, backslashCause), backslashHint)
+		}
 		*p = p.resolve(n.at)
 	}
+}
+
+// fold removes what varies between spellings of one name: letter case and separators.
+func fold(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '_' || r == '-' || unicode.IsSpace(r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, name)
+}
+
+// canonical returns the choice that word spells, or else word.
+func canonical(word string, choices []string) string {
+	if len(choices) == 0 || slices.Contains(choices, word) {
+		return word
+	}
+	folded := fold(word)
+	if i := slices.IndexFunc(choices, func(c string) bool { return fold(c) == folded }); i >= 0 {
+		return choices[i]
+	}
+	return word
 }
 
 // oneOf describes a word that is not among choices. With no choices, any word is valid.
@@ -63,78 +87,34 @@ func oneOf(word string, choices []string) (what, hint string) {
 // maxListed is the number of choices above which a suggestion replaces the full list.
 const maxListed = 10
 
+// truths has the spellings of booleans, in lower case.
+var truths = map[string]bool{
+	"true": true, "yes": true, "y": true, "on": true, "1": true,
+	"false": false, "no": false, "n": false, "off": false, "0": false,
+}
+
 func (d *decoder) boolean(path string, n *node, v reflect.Value) {
-	switch {
-	case n.plain != text && n.text == "true":
-		v.SetBool(true)
-	case n.plain != text && n.text == "false":
-		v.SetBool(false)
-	default:
+	truth, ok := truths[strings.ToLower(strings.TrimSpace(n.text))]
+	if !ok {
 		d.report(path, n.at, "expected true or false, got "+quoted(n), "")
+		return
 	}
+	v.SetBool(truth)
 }
 
 func (d *decoder) number(path string, n *node, v reflect.Value, r rules) {
-	x, what := parseNumber(n, v.Type())
-	if what == "" {
-		for _, l := range r.limits {
-			if broken := l.violation(x); broken != "" {
-				what = n.text + " " + broken
-			}
+	parsed := reflect.New(v.Type()).Elem()
+	if err := setNumber(parsed, n); err != nil {
+		what, hint, _ := strings.Cut(err.Error(), "; ")
+		d.report(path, n.at, what, hint)
+		return
+	}
+	x := parsed.Convert(reflect.TypeFor[float64]()).Float()
+	for _, l := range r.limits {
+		if broken := l.violation(x); broken != "" {
+			d.report(path, n.at, n.text+" "+broken, "")
+			return
 		}
 	}
-	if what != "" {
-		d.report(path, n.at, what, "")
-		return
-	}
-	setNumber(v, n.text)
-}
-
-// parseNumber parses n as type t. On failure, what describes the problem.
-func parseNumber(n *node, t reflect.Type) (x float64, what string) {
-	digits := strings.TrimLeft(n.text, "+-")
-	octal := len(digits) > 1 && digits[0] == '0' && '0' <= digits[1] && digits[1] <= '9'
-	whole := "a whole number"
-	var err error
-	switch t.Kind() {
-	case reflect.Float64, reflect.Float32:
-		whole = "a number"
-		if x, err = strconv.ParseFloat(n.text, t.Bits()); err == nil && (math.IsInf(x, 0) || math.IsNaN(x)) {
-			return 0, n.text + " is not a finite number"
-		}
-	case reflect.Uint, reflect.Uint64, reflect.Uint32, reflect.Uint16, reflect.Uint8:
-		var u uint64
-		u, err = strconv.ParseUint(n.text, 10, t.Bits())
-		whole, x = "a whole number of at least 0", float64(u)
-	default:
-		var i int64
-		i, err = strconv.ParseInt(n.text, 10, t.Bits())
-		x = float64(i)
-	}
-	if errors.Is(err, strconv.ErrRange) {
-		return 0, n.text + " is out of range"
-	}
-	if err != nil || n.plain == text {
-		return 0, fmt.Sprintf("expected %s, got %s", whole, quoted(n))
-	}
-	if octal {
-		return 0, n.text + " begins with a 0, which YAML reads as octal: leave the 0 out"
-	}
-	return x, ""
-}
-
-// setNumber sets v from a text that parseNumber accepted.
-func setNumber(v reflect.Value, text string) {
-	if v.CanFloat() {
-		x, _ := strconv.ParseFloat(text, v.Type().Bits())
-		v.SetFloat(x)
-		return
-	}
-	if v.CanUint() {
-		u, _ := strconv.ParseUint(text, 10, 64)
-		v.SetUint(u)
-		return
-	}
-	i, _ := strconv.ParseInt(text, 10, 64)
-	v.SetInt(i)
+	v.Set(parsed)
 }

@@ -8,7 +8,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/starling-ml/starling/internal/charset"
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // Sources lists the layers of a configuration. From lowest to highest precedence they are the defaults, Files in
@@ -43,10 +48,14 @@ type Override struct {
 	Tree Tree
 }
 
-// maxFile bounds the size of a file, because parsing can take quadratic time.
-const maxFile = 256 << 10
+const (
+	// maxFile bounds the size of a file in UTF-8.
+	maxFile = 256 << 10
+	// maxEncoded is more than maxFile in any encoding: a line end has eight bytes in UTF-32.
+	maxEncoded = 8 * (maxFile + 2)
+)
 
-// Open reads files; "-" is standard input.
+// Open reads files and converts them to UTF-8; "-" is standard input.
 func Open(names ...string) ([]File, error) {
 	var files []File
 	for _, name := range names {
@@ -64,33 +73,35 @@ func read(name string) ([]byte, error) {
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
-			return nil, errors.Unwrap(err) // the caller adds the name
+			return nil, disk.HintExtension(name, errors.Unwrap(err)) // the caller adds the name
 		}
 		defer file.Close()
 		in = file
 	}
-	text, err := io.ReadAll(io.LimitReader(in, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(in, maxEncoded))
 	var failed *fs.PathError
 	if errors.As(err, &failed) {
 		err = failed.Err // as above
 	}
-	return bytes.TrimPrefix(text, byteOrderMark), err
+	if err != nil {
+		return nil, err
+	}
+	return charset.Decode(text)
 }
-
-// byteOrderMark is written at the start of a file by some editors.
-var byteOrderMark = []byte("\ufeff")
 
 // source is a file, flag or environment variable.
 type source struct {
-	name  string
-	lines []string // of a file
-	order int      // of the layer
+	name     string
+	lines    [][]rune // of a file
+	codePage bool     // the file is not valid UTF-8
+	order    int      // of the layer
 }
 
 // position is a place in a source; line and column count from 1 and are 0 outside files.
 type position struct {
 	source       *source
 	line, column int
+	text         string // the key or scalar there, for hints
 }
 
 // String returns "file:line", or the name of a source that is not a file.
@@ -109,7 +120,33 @@ func (p position) folder() string {
 	return filepath.Dir(p.source.name)
 }
 
-func newFile(f File, order int) *source {
-	lines := strings.Split(string(f.Text), "\n")
-	return &source{name: f.Name, lines: lines, order: order}
+func (s *source) start() position { return position{source: s, line: 1, column: 1} }
+
+// miscoded reports whether the lexer has replaced bytes of text that were not UTF-8.
+func (s *source) miscoded(text string) bool {
+	return s.codePage && strings.ContainsRune(text, utf8.RuneError)
+}
+
+// blankIndent matches the tabs and no-break spaces of a line that is otherwise empty or a comment. The lexer refuses
+// them.
+var blankIndent = regexp.MustCompile(`(?m)^[\t\x{a0}][\t \x{a0}]*(#|$)`)
+
+// file parses the file of a layer.
+func (p *sourceParser) file(f File, order int) *node {
+	p.source = &source{name: f.Name, order: order}
+	text, err := charset.Decode(f.Text)
+	if err != nil {
+		p.fail(p.source.start(), err.Error(), "")
+		return nil
+	}
+	if len(text) > maxFile {
+		p.fail(p.source.start(), fmt.Sprintf("larger than %d KiB", maxFile>>10),
+			"is this the right file? edges fit a topology file")
+		return nil
+	}
+	p.source.codePage = !utf8.Valid(text)
+	for line := range bytes.SplitSeq(text, []byte("\n")) {
+		p.source.lines = append(p.source.lines, bytes.Runes(bytes.TrimRight(line, " ")))
+	}
+	return p.document(string(blankIndent.ReplaceAll(text, []byte("$1"))))
 }

@@ -13,15 +13,23 @@ type Path string
 // resolve makes the path usable from the working directory.
 func (p Path) resolve(at position) Path {
 	text := string(p)
-	if rest, ok := strings.CutPrefix(text, "~/"); ok {
-		if home, err := os.UserHomeDir(); err == nil {
-			return Path(filepath.Join(home, rest))
-		}
+	if home := ExpandHome(text); home != text {
+		return Path(home)
 	}
 	if text == "" || filepath.IsAbs(text) {
 		return p
 	}
 	return Path(filepath.Join(at.folder(), text))
+}
+
+// ExpandHome replaces a leading ~ in a path by the user's home directory.
+func ExpandHome(path string) string {
+	if path == "~" || strings.HasPrefix(path, "~/") || strings.HasPrefix(path, `~\`) {
+		if home, err := os.UserHomeDir(); err == nil {
+			return filepath.Join(home, path[min(2, len(path)):])
+		}
+	}
+	return path
 }
 
 // Word is a name that may look like a number, such as a class or a peer, and needs no quotes.

@@ -205,7 +205,7 @@ func DefaultTrain() Train {
 			Dataset: Dataset(spec.Dataset), Scale: spec.Scale, TestFraction: spec.TestFraction, Batch: spec.Batch,
 		},
 		LR:     spec.LR,
-		Recipe: Recipe(consensus.Recipes()[0].Name),
+		Recipe: Recipe(recipeNames()[0]),
 	}
 }
 

@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,15 +103,17 @@ func (n *node) raw() any {
 
 // rawScalar returns a number or boolean if the scalar can be one, and text otherwise.
 func (n *node) rawScalar() any {
-	if n.plain == text || n.plain == exponent {
+	if n.plain == text || leadingZero.MatchString(n.text) {
 		return escape(n.text)
 	}
-	for _, t := range []reflect.Type{reflect.TypeFor[int64](), reflect.TypeFor[uint64](), reflect.TypeFor[float64]()} {
-		if _, what := parseNumber(n, t); what == "" {
-			v := reflect.New(t).Elem()
-			setNumber(v, n.text)
-			return v.Interface()
-		}
+	if i, err := strconv.ParseInt(n.text, 10, 64); err == nil {
+		return i
+	}
+	if u, err := strconv.ParseUint(n.text, 10, 64); err == nil {
+		return u
+	}
+	if x, err := strconv.ParseFloat(n.text, 64); err == nil && decimalForm.MatchString(n.text) {
+		return x
 	}
 	if truth := n.text == "true"; truth || n.text == "false" {
 		return truth

@@ -7,6 +7,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml"
@@ -46,6 +47,8 @@ func Get(config, defaults any, key string) (any, bool) {
 // literal removes what is specific to YAML from a result of plain.
 func literal(value any) any {
 	switch v := value.(type) {
+	case verbatim:
+		return literal(string(v))
 	case string:
 		return strings.ReplaceAll(v, "$$", "$") // reverses escape
 	case []any:
@@ -103,12 +106,24 @@ func plain(v, base reflect.Value) (any, bool) {
 	}
 }
 
-// escape doubles the dollar signs that Load would treat as variable references.
-func escape(text string) string {
+// escape protects text from what Load does to a value: it doubles the dollar signs of variable references, and quotes
+// what would be taken for a pasting mistake.
+func escape(text string) any {
 	if reference.MatchString(text) {
-		return strings.ReplaceAll(text, "$", "$$")
+		text = strings.ReplaceAll(text, "$", "$$")
+	}
+	if unquote(text) != text || unclosed.MatchString(text) || hiddenComment.MatchString(text) {
+		return verbatim(text)
 	}
 	return text
+}
+
+// verbatim is a string that is written in quotes.
+type verbatim string
+
+// MarshalYAML implements yaml.BytesMarshaler.
+func (v verbatim) MarshalYAML() ([]byte, error) {
+	return []byte(strconv.QuoteToGraphic(string(v))), nil
 }
 
 func plainMap(v reflect.Value) any {
