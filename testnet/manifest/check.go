@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/testnet/plan"
@@ -16,10 +17,16 @@ func (l *Loaded) check() *topology.Graph {
 	if l.Document.Has("name") && strings.TrimSpace(l.Name) == "" {
 		l.Document.Problem("name", "empty", "name the network; folders and reports use the name")
 	}
+	if strings.ContainsFunc(l.Output.Dir, unicode.IsControl) {
+		l.Document.Problem("output.dir", "has a control character: a backslash in double quotes starts an escape sequence",
+			"put the path in single quotes, or write / instead")
+	}
 	if l.Peers.Count < 1 {
 		return nil // reported already, and everything depends on it
 	}
-	l.checkPeers()
+	if !l.samePeers {
+		l.checkPeers()
+	}
 	graph := l.Topology.Check(l.Document, "topology", l.Peers.Count, l.Train.Schedule)
 	if graph != nil {
 		l.Train.Check(l.Document, "train", graph)
@@ -30,9 +37,11 @@ func (l *Loaded) check() *topology.Graph {
 	if l.UntilTarget && l.Train.Stop.Target == nil {
 		l.Document.Problem("until_target", "there is no target", "set train.stop.target, or remove until_target")
 	}
-	l.checkBounds()
-	l.checkRuntime()
-	l.checkSchedule()
+	if !l.samePeers {
+		l.checkBounds()
+		l.checkRuntime()
+		l.checkSchedule()
+	}
 	return graph
 }
 
@@ -43,8 +52,9 @@ func (l *Loaded) checkChoices() {
 	l.checkTune()
 	l.checkRuns()
 	l.checkQuick()
+	axes, recipes := l.axes(), l.recipes()
 	for i := range l.Expect {
-		l.checkExpectation(i)
+		l.checkExpectation(i, axes, recipes)
 	}
 }
 

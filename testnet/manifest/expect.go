@@ -41,7 +41,7 @@ func applies(e results.Expectation, axes []axis) bool {
 	return met
 }
 
-func (l *Loaded) checkExpectation(i int) {
+func (l *Loaded) checkExpectation(i int, axes []axis, recipes []string) {
 	e, path := l.Expect[i], "expect."+strconv.Itoa(i)
 	if !strings.HasPrefix(e.MetricName(), "recall/") {
 		l.Document.OneOf(path+".metric", e.MetricName(), append(results.Metrics(), "recall/CLASS"))
@@ -50,15 +50,15 @@ func (l *Loaded) checkExpectation(i int) {
 		l.Document.Problem(path, "expects nothing", "add at_least, at_most or less_than")
 	}
 	if e.Recipe != "" {
-		l.Document.OneOf(path+".recipe", e.Recipe, l.recipes())
+		l.Document.OneOf(path+".recipe", e.Recipe, recipes)
 	}
 	for _, name := range e.Baselines() {
-		l.Document.OneOf(path+".of", name, l.recipes())
+		l.Document.OneOf(path+".of", name, recipes)
 	}
 	switch {
 	case e.When != "" && !strings.Contains(e.When, "="):
 		l.Document.Problem(path+".when", fmt.Sprintf("%q is not a condition", e.When), `write it as in "slow = 10x"`)
-	case !applies(e, l.axes()):
+	case !applies(e, axes):
 		l.Document.Problem(path+".when", fmt.Sprintf("no run has %q", e.When), "name a swept key and one of its values")
 	}
 }

@@ -20,13 +20,18 @@ type Loaded struct {
 	sources   settings.Sources
 	selection selection
 	resume    string // the folder being resumed; empty for a new job
+	// samePeers is true for a combination that changes nothing on which the groups and the schedule depend, so that
+	// they need no second check.
+	samePeers bool
 }
 
 // Load reads a manifest and validates every combination of its cases and sweep. The error lists all problems with
 // their positions. Warnings are in Document.
 func Load(sources settings.Sources) (*Loaded, error) {
 	sources.Version = Version
-	l := load(sources)
+	m := Default()
+	l := &Loaded{Manifest: m, Document: settings.Load(m, sources), sources: sources}
+	l.complete()
 	l.checkChoices()
 	if err := l.Document.Err(); err != nil {
 		return l, err
@@ -39,16 +44,14 @@ func Load(sources settings.Sources) (*Loaded, error) {
 	return l, nil
 }
 
-// load reads one combination and records its problems in the document.
-func load(sources settings.Sources) *Loaded {
-	m := Default()
-	l := &Loaded{Manifest: m, sources: sources}
-	l.Document = settings.Load(m, sources)
+// complete finishes the decoding of one combination and records its problems in the document.
+func (l *Loaded) complete() {
+	m := l.Manifest
+	m.Output.Dir = settings.ExpandHome(m.Output.Dir)
 	if !l.Document.Has("topology.seed") {
 		m.Topology.Seed = m.Seed
 	}
 	l.graph = l.check()
-	return l
 }
 
 // combinationsToCheck returns every combination with the first tuning candidate, and the first combination with every
@@ -73,7 +76,12 @@ func (l *Loaded) combinationsToCheck() []combination {
 func (l *Loaded) with(c combination) *Loaded {
 	sources := l.sources
 	sources.Overrides = append(slices.Clip(sources.Overrides), c.overrides()...)
-	return load(sources)
+	m := Default()
+	other := &Loaded{Manifest: m, Document: l.Document.With(m, c.overrides()), sources: sources}
+	other.samePeers = m.Train.Share == l.Train.Share && m.Train.Stop.Time == l.Train.Stop.Time &&
+		!slices.ContainsFunc(c.overrides(), func(o settings.Override) bool { return !strings.HasPrefix(o.Path, "train") })
+	other.complete()
+	return other
 }
 
 // WithPeers returns the manifest with another number of peers and the same selection of runs. It fails if a group

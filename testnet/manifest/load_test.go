@@ -278,3 +278,32 @@ func TestQuickRespectsOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestShortFormsInSweeps(t *testing.T) {
+	t.Parallel()
+	const text = "version: 1\nname: t\npeers: 4\ntopology: {degree: 2}\ntrain: {lr: 1e-3, stop: 1s, codec: {block: 8}}\n" +
+		"sweep: {peers: [6], train.codec: [int8], topology: [circulant]}\n"
+	p := plansOf(t, text, "topology=small-world")[0]
+	if len(p.Members) != 6 || p.Kind != "circulant" || p.Graph.Degree(0) != 2 || p.Task.LR != 0.001 ||
+		p.Train.Codec != (settings.Codec{Kind: "int8", Block: 8}) {
+		t.Errorf("got %+v", p)
+	}
+}
+
+func TestCombinationsCheckTheScheduleAgain(t *testing.T) {
+	t.Parallel()
+	for _, sweep := range []string{"train.stop: [1s]", "peers: [7]", "train.share: [speed]"} {
+		if _, err := load(t, small+"schedule: [{at: 2s, do: kill, peers: 7}]\nsweep: {"+sweep+"}\n"); err == nil {
+			t.Errorf("%s is accepted", sweep)
+		}
+	}
+}
+
+func TestAmbiguousCommasInASweep(t *testing.T) {
+	t.Parallel()
+	mustLoad(t, small+"sweep: {train.local_steps: [1,500,2,250]}")
+	_, err := load(t, small+"sweep: {train.local_steps: [1,500, 2,250]}")
+	if err == nil || !strings.Contains(err.Error(), "2,250 has a comma") {
+		t.Errorf("got %v", err)
+	}
+}

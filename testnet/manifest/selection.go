@@ -106,7 +106,7 @@ func (l *Loaded) selectedAxes() []axis {
 		if !narrowed {
 			continue
 		}
-		axes[i].values = slices.DeleteFunc(a.values, func(c choice) bool { return !slices.Contains(kept, c.label) })
+		axes[i] = newAxis(a.key, slices.DeleteFunc(a.values, func(c choice) bool { return !slices.Contains(kept, c.label) }))
 	}
 	return axes
 }
@@ -145,8 +145,8 @@ func (l *Loaded) checkQuick() {
 		if a.key == naming.CaseKey {
 			path, names = "quick.cases", settings.Words(q.Cases)
 		}
-		for _, name := range names {
-			l.Document.OneOf(path, name, a.labels())
+		if i := slices.IndexFunc(names, func(name string) bool { return !a.has(name) }); i >= 0 {
+			l.Document.OneOf(path, names[i], a.labels())
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.Sweep)) {

@@ -17,6 +17,7 @@ const recipeKey = "train.recipe"
 type axis struct {
 	key    string
 	values []choice
+	known  map[string]bool // the labels of values
 }
 
 // choice is one value of an axis.
@@ -33,22 +34,22 @@ type combination []choice
 func (m *Manifest) axes() []axis {
 	var all []axis
 	if len(m.Cases) > 0 {
-		cases := axis{key: naming.CaseKey}
+		var cases []choice
 		for _, c := range m.Cases {
-			cases.values = append(cases.values, choice{naming.CaseKey, c.Name, c.overrides()})
+			cases = append(cases, choice{naming.CaseKey, c.Name, c.overrides()})
 		}
-		all = append(all, cases)
+		all = append(all, newAxis(naming.CaseKey, cases))
 	}
 	keys := slices.Sorted(maps.Keys(m.Sweep))
 	if at := slices.Index(keys, recipeKey); at > 0 {
 		keys = slices.Insert(slices.Delete(keys, at, at+1), 0, recipeKey)
 	}
 	for _, key := range keys {
-		swept := axis{key: key}
+		var swept []choice
 		for _, value := range m.Sweep[key] {
-			swept.values = append(swept.values, sweptChoice(key, value))
+			swept = append(swept, sweptChoice(key, value))
 		}
-		all = append(all, swept)
+		all = append(all, newAxis(key, swept))
 	}
 	return all
 }
@@ -75,7 +76,16 @@ func (a axis) labels() []string {
 }
 
 // has reports whether the axis has a choice with this label.
-func (a axis) has(label string) bool { return slices.Contains(a.labels(), label) }
+func (a axis) has(label string) bool { return a.known[label] }
+
+// newAxis returns the axis with these choices.
+func newAxis(key string, values []choice) axis {
+	a := axis{key: key, values: values, known: map[string]bool{}}
+	for _, v := range values {
+		a.known[v.label] = true
+	}
+	return a
+}
 
 // product returns the combinations of some axes; the last axis changes fastest. Without axes there is
 // one empty combination.
@@ -85,7 +95,8 @@ func product(axes []axis) []combination {
 		var longer []combination
 		for _, c := range all {
 			for _, value := range a.values {
-				longer = append(longer, append(c[:len(c):len(c)], value))
+				longer = append(longer, append(c, value))
+				c = slices.Clip(c) // only the first choice may use the spare capacity
 			}
 		}
 		all = longer

@@ -47,12 +47,12 @@ func (t *Tune) candidates() []combination { return product(t.axes()) }
 func (t *Tune) axes() []axis {
 	var axes []axis
 	for _, key := range slices.Sorted(maps.Keys(t.Keys)) {
-		a := axis{key: key}
+		var values []choice
 		for _, value := range t.Keys[key] {
 			over := settings.Override{Origin: "tune", Path: key, Tree: value}
-			a.values = append(a.values, choice{key, value.String(), []settings.Override{over}})
+			values = append(values, choice{key, value.String(), []settings.Override{over}})
 		}
-		axes = append(axes, a)
+		axes = append(axes, newAxis(key, values))
 	}
 	return axes
 }
