@@ -240,6 +240,13 @@ func Load(sources settings.Sources) (*Config, *settings.Document, error) {
 	sources.Version = Version
 	c := Default()
 	d := settings.Load(c, sources)
+	switch { // the default graph must not hide a file or edges
+	case d.Has("topology.graph"):
+	case c.Topology.File != "":
+		c.Topology.Graph = "file"
+	case c.Topology.Edges != nil:
+		c.Topology.Graph = "edges"
+	}
 	c.check(d)
 	if c.Name == "" {
 		c.Name, _ = os.Hostname()

@@ -89,8 +89,9 @@ func (c *Config) checkAccess(d *settings.Document) {
 	if len(c.Access.Allow) == 0 {
 		return
 	}
+	allowed := slices.Sorted(slices.Values(c.Access.Allow))
 	for i, id := range c.Topology.Members {
-		if !slices.Contains(c.Access.Allow, id) {
+		if _, ok := slices.BinarySearch(allowed, id); !ok {
 			d.Problem(fmt.Sprintf("topology.members.%d", i), "is not in access.allow",
 				"add it there: members must be allowed to connect")
 		}
