@@ -71,13 +71,19 @@ const (
 	kindTestnet = "testnet"
 )
 
-// kindOf tells what some files are by what only one kind has.
+// kindOf tells what some files are by the keys that only one kind has. A misplaced key is outvoted.
 func kindOf(files []settings.File) string {
-	keys := settings.Keys(files)
-	for _, key := range []string{"peers", "sweep", "schedule", "expect", "runtime", "seeds"} {
-		if slices.Contains(keys, key) {
-			return kindTestnet
+	votes := 0
+	for _, key := range settings.Keys(files) {
+		switch key {
+		case "peers", "sweep", "schedule", "expect", "runtime", "seeds", "description", "cases", "tune", "output":
+			votes++
+		case "run", "identity", "access", "network", "worker", "checkpoint", "observe":
+			votes--
 		}
+	}
+	if votes > 0 {
+		return kindTestnet
 	}
 	return kindAgent
 }

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/starling-ml/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/settings"
+)
+
+func TestMisplacedKeyKeepsTheKind(t *testing.T) {
+	for text, want := range map[string]string{
+		"run: a\npeers: [b]": kindAgent, "peers.count: 4": kindTestnet, "peers: 4\nsweep: {}\nrun: a": kindTestnet,
+	} {
+		if got := kindOf([]settings.File{{Text: []byte(text)}}); got != want {
+			t.Errorf("%q: got %s", text, got)
+		}
+	}
+}
+
+func TestInvitationSavedByWindows(t *testing.T) {
+	token, err := (&invitation.Invitation{Run: "lab", Peers: []string{"/ip4/127.0.0.1/tcp/4001"}, Expires: 1}).Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{
+		"\xff\xfe" + strings.Join(strings.Split(token+"\r\n", ""), "\x00") + "\x00",
+		"\ufeff“" + strings.Replace(token, "-", "–", 1) + "”", "\x93" + token + "\x94\r\n",
+	} {
+		if inv, err := new(join).readInvitation(strings.NewReader(text)); err != nil || inv.Run != "lab" {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
