@@ -64,11 +64,34 @@ func schemaOf(t *testing.T, title string, of any) []byte {
 	r.LookupComment = func(of reflect.Type, field string) string { return described(r.CommentMap, of, field) }
 	s := r.Reflect(of)
 	s.Title = title
+	allowShortForms("", s)
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return append(text, '\n')
+}
+
+// allowShortForms lets the sections at and below s, the schema of key, be the value of their main key.
+func allowShortForms(key string, s *jsonschema.Schema) {
+	if s.Items != nil {
+		allowShortForms(key+"[]", s.Items)
+	}
+	if s.Properties == nil {
+		return
+	}
+	for p := s.Properties.Oldest(); p != nil; p = p.Next() {
+		allowShortForms(p.Key, p.Value)
+	}
+	main, file := settings.ShortForm(key)
+	if value, ok := s.Properties.Get(main); ok {
+		short := *value
+		short.Title, short.Description = main, "" // the reference names the key by this title
+		s.Type, s.AnyOf = "", []*jsonschema.Schema{{Type: "object"}, &short}
+		if file != "" {
+			s.AnyOf = append(s.AnyOf, &jsonschema.Schema{Title: file, Type: "string", Pattern: settings.FileName})
+		}
+	}
 }
 
 // described returns the comment of a field, or else that of its type, with the YAML key in place of the leading
@@ -128,9 +151,12 @@ func TestShippedFilesFitTheSchema(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for _, bad := range []string{"version: 1\nname: x\npeers: {count: 0}\n", "version: 1\nname: x\npeers: {cuont: 8}\n"} {
-		if err := fits(schema, []byte(bad)); err == nil {
-			t.Errorf("the schema takes %q", bad)
+	for text, valid := range map[string]bool{
+		"peers: {count: 0}": false, "peers: {cuont: 8}": false, "peers: 0": false, "peers: 4\ntopology: rings": false,
+		"peers: 4\ntopology: lab.edges": true, "peers: 4\ntopology: ring\ntrain: {codec: int8, stop: 1s}": true,
+	} {
+		if err := fits(schema, []byte("version: 1\nname: x\n"+text)); (err == nil) != valid {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

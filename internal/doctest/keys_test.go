@@ -105,6 +105,8 @@ func children(s *jsonschema.Schema) (list []key) {
 func values(s *jsonschema.Schema) string {
 	var words []string
 	switch {
+	case s.Title != "": // a short form
+		return "its `" + s.Title + "`"
 	case s.Items != nil:
 		return "list of " + values(s.Items)
 	case len(s.Examples) > 0 && regexp.MustCompile(s.Pattern).MatchString("1s") && s.Examples[0] == "10x":
