@@ -16,7 +16,8 @@ type Choices interface{ Choices() []string }
 type decoder struct {
 	root   reflect.Type // the top-level type, to suggest where a misplaced key belongs; nil ignores unknown keys
 	report func(path string, at position, what, hint string)
-	keys   *keyIndex // of root; built for the first unknown key
+	warn   func(path, id, what, hint string) // optional
+	keys   *keyIndex                         // of root; built for the first unknown key
 
 	// reuse has lists that are known to decode without a problem. If record is not nil, the decoder adds its lists there.
 	reuse, record map[*node]reflect.Value
@@ -191,8 +192,9 @@ func (d *decoder) list(path string, n *node, v reflect.Value, r rules) {
 		v.Set(known)
 		return
 	}
-	if n.spaced && n.at.text != "" && v.Type() == reflect.TypeFor[[]Tree]() {
-		d.report(path, n.at, "only some commas are followed by a space", "put a space after each comma between values")
+	if n.spaced && n.at.text != "" && v.Type() == reflect.TypeFor[[]Tree]() && d.warn != nil {
+		d.warn(path, "W011", n.at.text+" is read as two values, although a space follows other commas",
+			"put a space after each comma between values, and write numbers without commas")
 	}
 	r.item = true
 	if !d.expect(path, n, sequence) {

@@ -28,7 +28,7 @@ func Load(target any, s Sources) *Document {
 		}
 		d.override("--set", strings.TrimSpace(path), value)
 	}
-	d.fill(s.Overrides, decoder{record: d.lists})
+	d.fill(s.Overrides, decoder{record: d.lists, warn: d.Warn})
 	return d
 }
 

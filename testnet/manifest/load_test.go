@@ -302,8 +302,8 @@ func TestCombinationsCheckTheScheduleAgain(t *testing.T) {
 func TestAmbiguousCommasInASweep(t *testing.T) {
 	t.Parallel()
 	mustLoad(t, small+"sweep: {train.local_steps: [1,500,2,250]}")
-	_, err := load(t, small+"sweep: {train.local_steps: [1,500, 2,250]}")
-	if err == nil || !strings.Contains(err.Error(), "2,250 has a comma") {
-		t.Errorf("got %v", err)
+	l := mustLoad(t, small+"sweep: {train.local_steps: [1,500, 2,250]}")
+	if got := l.Document.Warnings().String(); !strings.Contains(got, "2,250 is read as two values") {
+		t.Errorf("got %q", got)
 	}
 }
