@@ -54,7 +54,8 @@ type tensorHeader struct {
 }
 
 // WriteTensors writes a safetensors file: eight bytes of header length, the header as JSON, and the
-// values, little-endian, in the order given.
+// values, little-endian. Tensors with larger elements come first, which aligns each to its element size; the others keep
+// their order.
 func WriteTensors(out io.Writer, tensors []Tensor, metadata map[string]string) error {
 	for _, t := range tensors {
 		if _, err := t.bytes(); err != nil {
@@ -64,11 +65,13 @@ func WriteTensors(out io.Writer, tensors []Tensor, metadata map[string]string) e
 	return StreamTensors(out, specsOf(tensors), metadata, func(i int, w io.Writer) error { return tensors[i].write(w) })
 }
 
-// StreamTensors is WriteTensors for tensors that are not in memory. It calls write for the bytes of each, in order.
+// StreamTensors is WriteTensors for tensors that are not in memory. It calls write once with the index of each, in
+// the order of the file, which may differ from that of specs.
 func StreamTensors(
 	out io.Writer, specs []tensor.Spec, metadata map[string]string, write func(i int, w io.Writer) error,
 ) error {
-	header, err := encodeHeader(specs, metadata)
+	order := alignedOrder(specs)
+	header, err := encodeHeader(specs, order, metadata)
 	if err != nil {
 		return err
 	}
@@ -77,7 +80,8 @@ func StreamTensors(
 	if _, err := buffered.Write(append(size, header...)); err != nil {
 		return err
 	}
-	for i, s := range specs {
+	for _, i := range order {
+		s := specs[i]
 		var count counter
 		if err := write(i, io.MultiWriter(buffered, &count)); err != nil {
 			return err
@@ -87,6 +91,17 @@ func StreamTensors(
 		}
 	}
 	return buffered.Flush()
+}
+
+// alignedOrder returns the indexes of specs by decreasing element size. The format allows no gaps between tensors, so
+// only their order can align them.
+func alignedOrder(specs []tensor.Spec) []int {
+	order := make([]int, len(specs))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(specs[b].Type.Size(), specs[a].Type.Size()) })
+	return order
 }
 
 func specsOf(tensors []Tensor) []tensor.Spec {
@@ -115,13 +130,14 @@ func (t Tensor) write(out io.Writer) error {
 	return nil
 }
 
-func encodeHeader(tensors []tensor.Spec, metadata map[string]string) ([]byte, error) {
+func encodeHeader(tensors []tensor.Spec, order []int, metadata map[string]string) ([]byte, error) {
 	entries := make(map[string]any, len(tensors)+1)
 	if len(metadata) > 0 {
 		entries[metadataKey] = metadata
 	}
 	offset := int64(0)
-	for _, t := range tensors {
+	for _, i := range order {
+		t := tensors[i]
 		if _, twice := entries[t.Name]; twice || t.Name == metadataKey {
 			return nil, fmt.Errorf("tensor %q: the name is taken", t.Name)
 		}

@@ -176,3 +176,39 @@ func TestFlattenFollowsTheModel(t *testing.T) {
 		}
 	}
 }
+
+func TestTensorsAreAligned(t *testing.T) {
+	t.Parallel()
+	given := []Tensor{
+		{Name: "mask", Shape: []int{3}, Type: "BOOL", Raw: []byte{1, 0, 1}},
+		{Name: "half", Shape: []int{1}, Type: "F16", Raw: []byte{2, 3}},
+		{Name: "weight", Shape: []int{1}, Values: []float32{4}},
+		{Name: "count", Shape: []int{}, Type: "I64", Raw: []byte{5, 0, 0, 0, 0, 0, 0, 0}},
+		{Name: "bias", Shape: []int{2}, Values: []float32{6, 7}},
+	}
+	content := encode(t, given, map[string]string{"run": "odd"})
+	got, _, err := decode(content)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]Tensor{given[3], given[2], given[4], given[1], given[0]}, got); diff != "" {
+		t.Error(diff)
+	}
+	at := 8 + int64(binary.LittleEndian.Uint64(content))
+	for _, s := range specsOf(got) {
+		if at%int64(s.Type.Size()) != 0 {
+			t.Errorf("%s of type %s starts at byte %d", s.Name, s.Type, at)
+		}
+		at += byteSize(s)
+	}
+}
+
+// The first release wrote tensors in the model's order.
+func TestUnalignedTensorsAreRead(t *testing.T) {
+	t.Parallel()
+	got, _, err := decode(append(file(`{"a":{"dtype":"U8","shape":[1],"data_offsets":[0,1]},`+
+		`"b":{"dtype":"F32","shape":[1],"data_offsets":[1,5]}}`, 3), 0x80, 0x3f))
+	if err != nil || len(got) != 2 || got[1].Values[0] != 1 {
+		t.Errorf("%v, %v", got, err)
+	}
+}

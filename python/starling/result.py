@@ -59,12 +59,15 @@ class Result:
         return any(now != DTYPE_NAMES[t.dtype] for now, t in zip(types, self._model.tensors))
 
     def _write(self, indexes: list[int]) -> None:
+        # Larger elements first and a padded header align every tensor to its element size.
+        indexes = sorted(indexes, key=lambda i: -_width(self._model.tensors[i].dtype))
         entries, end = {}, 0
         for i in indexes:
             t = self._model.tensors[i]
             start, end = end, end + math.prod(t.shape) * _width(t.dtype)
             entries[t.name] = {"dtype": t.dtype, "shape": t.shape, "data_offsets": [start, end]}
         header = json.dumps(entries).encode()
+        header += b" " * (-len(header) % 8)
         with open(self.path + ".part", "wb") as file:
             file.write(struct.pack("<Q", len(header)) + header)
             for i in indexes:

@@ -102,14 +102,18 @@ func (f Format) writeModel(out io.Writer, s Snapshot) error {
 	specs := slices.DeleteFunc(slices.Clone(f.Model.Specs), func(t tensor.Spec) bool {
 		return t.Policy == tensor.Frozen && s.Trainer.Frozen != nil
 	})
-	at := 0
+	values, rest := make([][]float32, len(specs)), s.Model
+	for i, t := range specs {
+		if t.Shared() {
+			values[i], rest = rest[:t.Size()], rest[t.Size():]
+		}
+	}
 	return checkpoint.StreamTensors(out, specs, metadata, func(i int, w io.Writer) error {
 		t := specs[i]
 		if !t.Shared() {
 			return kept.Copy(t, w)
 		}
-		at += t.Size()
-		return model.WriteValues(w, t, s.Model[at-t.Size():at])
+		return model.WriteValues(w, t, values[i])
 	})
 }
 

@@ -17,10 +17,11 @@ import (
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	format := Format{Model: &model.Model{Layout: tensor.NewLayout([]tensor.Spec{
-		{Name: "w", Shape: []int{2}, Type: tensor.BF16},
-		{Name: "local", Shape: []int{1}, Type: tensor.F32, Policy: tensor.Keep},
+		{Name: "w", Shape: []int{1}, Type: tensor.BF16},
+		{Name: "b", Shape: []int{1}, Type: tensor.F32}, // the file has it before w
+		{Name: "local", Shape: []int{2}, Type: tensor.F16, Policy: tensor.Keep},
 	})}}
-	local := checkpoint.Tensor{Name: "local", Shape: []int{1}, Values: []float32{9}}
+	local := checkpoint.Tensor{Name: "local", Shape: []int{2}, Type: tensor.F16, Raw: []byte{1, 2, 3, 4}}
 	kept, err := checkpoint.Spool{}.Write(func(w io.Writer) error {
 		return checkpoint.WriteTensors(w, []checkpoint.Tensor{local}, nil)
 	})
