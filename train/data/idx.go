@@ -1,14 +1,19 @@
 package data
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/internal/charset"
 )
 
 // idxWhite is the grey level that is scaled to 1.
@@ -17,7 +22,13 @@ const idxWhite = 255
 // IDX reads the four files of a folder in the format of MNIST, compressed or not: train-images,
 // train-labels, t10k-images and t10k-labels, each with the ending -idx3-ubyte or -idx1-ubyte. The t10k
 // files are the held-out part. classes names the labels 0, 1, ...; nil: by their numbers.
+//
+// Each file may be inside a folder of its own name, and all four may be in a subfolder such as MNIST/raw.
 func IDX(ctx context.Context, name, folder string, classes []string) (Split, error) {
+	folder, err := idxFolder(name, folder)
+	if err != nil {
+		return Split{}, err
+	}
 	train, err := readPair(ctx, folder, "train")
 	if err != nil {
 		return Split{}, err
@@ -68,28 +79,89 @@ func readPair(ctx context.Context, folder, part string) (pair, error) {
 	return pair{images.values, labels.values}, nil
 }
 
-// openIDX reads one file, under any of the names it is handed around by.
-func openIDX(ctx context.Context, folder, stem, format string) (idx, error) {
+// idxFolder returns the folder that holds the files of the data set name: root, or one of root/X and root/X/raw.
+func idxFolder(name, root string) (string, error) {
+	holds := func(folder string) bool { return findIDX(folder, "train-images", "idx3-ubyte", true) != "" }
+	if info, err := os.Stat(root); err == nil && !info.IsDir() {
+		return "", fmt.Errorf("%s is a file: set path to a folder with MNIST's four files, unpacked from any archive", root)
+	}
+	if holds(root) {
+		return root, nil
+	}
+	letters := strings.NewReplacer("-", "", "_", "").Replace
+	entries, _ := os.ReadDir(root) // openIDX reports that the files are missing
+	var found []string
+	for _, e := range entries {
+		// MNIST and Fashion-MNIST have the same file names, so only the folder tells them apart.
+		if name != "idx" && e.Name() != "raw" && !strings.EqualFold(letters(e.Name()), letters(name)) {
+			continue
+		}
+		for _, folder := range []string{filepath.Join(root, e.Name()), filepath.Join(root, e.Name(), "raw")} {
+			if holds(folder) {
+				found = append(found, folder)
+				break
+			}
+		}
+	}
+	if len(found) > 1 {
+		return "", fmt.Errorf("%s holds several data sets: set path to one of %s", root, strings.Join(found, ", "))
+	}
+	return append(found, root)[0], nil
+}
+
+// findIDX returns the path of a file under any of its usual names and in any letter case, or "". If nested is set, it
+// also looks in folders that have such a name, which some archivers create.
+func findIDX(folder, stem, format string, nested bool) string {
+	entries, _ := os.ReadDir(folder) // an unreadable folder holds nothing
+	var folders []string
 	for _, name := range []string{
 		stem + "-" + format + ".gz", stem + "-" + format, stem + "." + format, stem + "." + format + ".gz",
 	} {
-		path := filepath.Join(folder, name)
-		f, err := open(ctx, path)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
+		for _, e := range entries {
+			if !strings.EqualFold(e.Name(), name) {
+				continue
+			}
+			path := filepath.Join(folder, e.Name())
+			switch info, err := os.Stat(path); { // follows symbolic links
+			case errors.Is(err, fs.ErrNotExist):
+			case err != nil || !info.IsDir():
+				return path
+			case nested:
+				folders = append(folders, path)
+			}
 		}
-		if err != nil {
+	}
+	for _, inner := range folders {
+		if path := findIDX(inner, stem, format, false); path != "" {
+			return path
+		}
+	}
+	return ""
+}
+
+// openIDX reads one file of a folder.
+func openIDX(ctx context.Context, folder, stem, format string) (idx, error) {
+	path := findIDX(folder, stem, format, true)
+	if path == "" {
+		if _, err := os.ReadDir(folder); errors.Is(err, fs.ErrPermission) {
 			return idx{}, fmt.Errorf("read images: %w", err)
 		}
-		defer f.Close()
-		file, err := readIDX(f)
-		if err != nil {
-			return idx{}, fmt.Errorf("%s: %w", path, err)
-		}
-		return file, nil
+		return idx{}, fmt.Errorf("%s: no file %s-%s, with or without .gz (%w): "+
+			"set path to a folder with MNIST's four files", folder, stem, format, fs.ErrNotExist)
 	}
-	return idx{}, fmt.Errorf("%s: no file %s-%s, with or without .gz (%w): "+
-		"set path to a folder with MNIST's four files", folder, stem, format, fs.ErrNotExist)
+	f, err := open(ctx, path)
+	if err != nil {
+		return idx{}, fmt.Errorf("read images: %w", err)
+	}
+	defer f.Close()
+	file, err := readIDX(f)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return idx{}, fmt.Errorf("%s: %w: the file is truncated; download or copy it again", path, err)
+	}
+	if err != nil {
+		return idx{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return file, nil
 }
 
 // idx is the content of one file: an array of bytes.
@@ -105,12 +177,19 @@ func readIDX(r io.Reader) (idx, error) {
 	if err != nil {
 		return idx{}, err
 	}
+	buffered := bufio.NewReader(r)
+	head, _ := buffered.Peek(64) // the next read repeats the error
+	if format := charset.Format(head); format != "" {
+		return idx{}, fmt.Errorf("the file is %s: replace it with the IDX file itself", format)
+	}
+	r = buffered
 	var magic [4]byte
 	if _, err := io.ReadFull(r, magic[:]); err != nil {
 		return idx{}, fmt.Errorf("too short for an IDX file: %w", err)
 	}
 	if magic[0] != 0 || magic[1] != 0 || magic[2] != 8 || magic[3] < 1 || magic[3] > 4 {
-		return idx{}, fmt.Errorf("starts with %x: not an IDX file of bytes with 1 to 4 dimensions", magic)
+		return idx{}, fmt.Errorf("starts with %x: not an IDX file of bytes with 1 to 4 dimensions; "+
+			"a failed download may have saved a web page", magic)
 	}
 	file := idx{dims: make([]int, magic[3])}
 	total := int64(1)
@@ -141,7 +220,7 @@ func readExactly(r io.Reader, total int64) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("after %d of %d values: %w", len(values), total, err)
 	case int64(len(values)) < total:
-		return nil, fmt.Errorf("truncated: %d of %d values", len(values), total)
+		return nil, fmt.Errorf("truncated: %d of %d values; download or copy the file again", len(values), total)
 	case int64(len(values)) > total:
 		return nil, fmt.Errorf("more than the %d values of its dimensions", total)
 	}

@@ -37,7 +37,8 @@ func folder(t testing.TB, files map[string][]byte) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -97,7 +98,8 @@ func TestBadIDX(t *testing.T) {
 		{"wide", images, array(nil, 1, 1<<11, 1<<11), "at most 1048576 values a sample"},
 		{"truncated", images, array([]byte{1, 2, 3}, 3, 1, 2), "truncated: 3 of 6 values"},
 		{"too long", images, array(make([]byte, 7), 3, 1, 2), "more than the 6 values"},
-		{"broken gzip", images, zipped(t, array(make([]byte, 6), 3, 1, 2))[:20], "unexpected EOF"},
+		{"broken gzip", images, zipped(t, array(make([]byte, 6), 3, 1, 2))[:20], "the file is truncated"},
+		{"zip", images, []byte("PK\x03\x04"), "the file is a zip archive"},
 		{"not gzip", images, []byte{0x1f, 0x8b, 0, 0}, "decompress"},
 		{"fewer labels", trainLabels, array([]byte{1, 2}, 2), "3 train images, but 2 labels"},
 		{"flat labels", trainLabels, array([]byte{1, 2, 0}, 3, 1), "labels with 2 dimensions"},
@@ -122,5 +124,54 @@ func TestMissingIDX(t *testing.T) {
 	const want = "no file t10k-labels-idx1-ubyte"
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), want) {
 		t.Errorf("error %v, want the file's name and that it does not exist", err)
+	}
+}
+
+// laidOut returns the files of small under each pattern, in which NAME is a file's name and DOTTED its other spelling.
+func laidOut(patterns ...string) map[string][]byte {
+	files := map[string][]byte{}
+	for name, content := range small() {
+		spell := strings.NewReplacer("NAME", name, "DOTTED", strings.Replace(name, "-idx", ".idx", 1),
+			"UPPER", strings.ToUpper(name))
+		for _, pattern := range patterns {
+			files[spell.Replace(pattern)] = content
+			if strings.Contains(pattern, "._") {
+				files[spell.Replace(pattern)] = []byte("resource fork")
+			}
+		}
+	}
+	return files
+}
+
+func TestIDXLayouts(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, patterns, problem string }{
+		{"idx", "NAME/NAME", ""},
+		{"idx", "NAME/DOTTED", ""},
+		{"idx", "NAME.gz/NAME", ""},
+		{"idx", "NAME/NAME DOTTED", ""},
+		{"idx", "NAME/other DOTTED", ""},
+		{"idx", "UPPER.GZ", ""},
+		{"idx", "archive/NAME/NAME archive/._NAME __MACOSX/archive/._NAME", ""},
+		{"idx", "KMNIST/raw/NAME", ""},
+		{"mnist", "raw/NAME raw/NAME.gz", ""},
+		{"mnist", "MNIST/raw/NAME FashionMNIST/raw/NAME", ""},
+		{"fashion-mnist", "MNIST/raw/NAME FashionMNIST/raw/NAME", ""},
+		{"mnist", "FashionMNIST/raw/NAME", "no file train-images-idx3-ubyte"},
+		{"idx", "MNIST/raw/NAME FashionMNIST/raw/NAME", "holds several data sets"},
+		{"idx", "NAME/other", "no file train-images-idx3-ubyte"},
+	} {
+		split, err := data.IDX(t.Context(), c.name, folder(t, laidOut(strings.Fields(c.patterns)...)), nil)
+		if c.problem != "" {
+			if err == nil || !strings.Contains(err.Error(), c.problem) {
+				t.Errorf("%s in %s: error %v, want %s", c.name, c.patterns, err, c.problem)
+			}
+		} else if err != nil || split.Train.Len() != 3 || split.Test.Len() != 2 {
+			t.Errorf("%s in %s: %v", c.name, c.patterns, err)
+		}
+	}
+	file := filepath.Join(folder(t, small()), "train-images-idx3-ubyte")
+	if _, err := data.IDX(t.Context(), "idx", file, nil); err == nil || !strings.Contains(err.Error(), "is a file") {
+		t.Errorf("a file as the folder: %v", err)
 	}
 }
