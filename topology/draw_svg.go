@@ -3,7 +3,12 @@ package topology
 import (
 	"bufio"
 	"fmt"
+	"html"
 	"io"
+	"slices"
+	"unicode/utf8"
+
+	"gonum.org/v1/gonum/spatial/r2"
 )
 
 // Sizes of a drawing, in the units of SVG.
@@ -35,12 +40,33 @@ func DrawSVG(g *Graph, w io.Writer) error {
 	}
 	out.WriteString("</g>\n" + `<g fill="#0072b2" font-family="sans-serif" font-size="11" text-anchor="middle">` + "\n")
 	radius := min(largest, canvas/float64(g.N()))
+	inside := !slices.ContainsFunc(g.Names(), func(name string) bool { return utf8.RuneCountInString(name) > 2 })
 	for i, p := range at {
-		fmt.Fprintf(out, `<circle cx="%.1f" cy="%.1f" r="%.1f"><title>peer %d</title></circle>`+"\n", p.X, p.Y, radius, i)
-		if radius >= readable {
-			fmt.Fprintf(out, `<text x="%.1f" y="%.1f" fill="#fff">%d</text>`+"\n", p.X, p.Y+4, i)
+		name := html.EscapeString(g.Name(i))
+		fmt.Fprintf(out, `<circle cx="%.1f" cy="%.1f" r="%.1f"><title>peer %s</title></circle>`+"\n", p.X, p.Y, radius, name)
+		if radius >= readable && inside {
+			fmt.Fprintf(out, `<text x="%.1f" y="%.1f" fill="#fff">%s</text>`+"\n", p.X, p.Y+4, name)
 		}
+	}
+	for i := 0; i < g.N() && radius >= readable && !inside; i++ {
+		drawLabel(out, g.Name(i), at[i], radius)
 	}
 	out.WriteString("</g>\n</svg>\n")
 	return out.Flush()
+}
+
+// drawLabel writes a name above or below its peer, away from the centre and within the canvas.
+func drawLabel(out io.Writer, name string, peer r2.Vec, radius float64) {
+	const longest, letterWidth = 24, 6.5
+	if letters := []rune(name); len(letters) > longest {
+		name = string(letters[:longest-1]) + "…"
+	}
+	half := letterWidth*float64(utf8.RuneCountInString(name))/2 + 3
+	x, y := min(max(peer.X, half), canvas-half), peer.Y+radius+13
+	if peer.Y < canvas/2 {
+		y = peer.Y - radius - 5
+	}
+	fmt.Fprintf(out, `<rect x="%.1f" y="%.1f" width="%.1f" height="14" rx="3" fill="#fff" opacity="0.85"/>`+"\n",
+		x-half, y-11, 2*half)
+	fmt.Fprintf(out, `<text x="%.1f" y="%.1f" fill="#1b1f24">%s</text>`+"\n", x, y, html.EscapeString(name))
 }

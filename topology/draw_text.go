@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 )
 
 // matrixLimit is the number of peers whose adjacency matrix fits a terminal.
@@ -14,16 +15,23 @@ const matrixLimit = 36
 // it fits a terminal.
 func DrawText(g *Graph, w io.Writer) error {
 	out := bufio.NewWriter(w)
-	width := len(fmt.Sprint(g.N() - 1))
+	width := 0
+	for v := range g.N() {
+		width = max(width, utf8.RuneCountInString(g.names.shown(v)))
+	}
 	for u := range g.N() {
-		fmt.Fprintf(out, "%*d  ", width, u)
+		fmt.Fprintf(out, "%*s  ", width, g.names.shown(u))
 		if g.N() <= matrixLimit {
 			for v := range g.N() {
 				out.WriteString(cell(g, u, v))
 			}
 			out.WriteString("  ")
 		}
-		fmt.Fprintf(out, "%s\n", strings.Trim(fmt.Sprint(g.Neighbours(u)), "[]"))
+		var neighbours []string
+		for _, v := range g.Neighbours(u) {
+			neighbours = append(neighbours, g.names.shown(v))
+		}
+		fmt.Fprintln(out, strings.Join(neighbours, " "))
 	}
 	return out.Flush()
 }

@@ -53,7 +53,7 @@ func TestFromEdgesDoesNotDependOnTheOrder(t *testing.T) {
 				shuffled[i].U, shuffled[i].V = e.V, e.U
 			}
 		}
-		again, err := fromEdges(g.N(), append(shuffled, shuffled[0]))
+		again, err := fromEdges(g.N(), append(shuffled, shuffled[0]), names{})
 		if err != nil || !slices.Equal(g.Edges(), again.Edges()) {
 			t.Fatalf("%v\n%v, %v", g.Edges(), again.Edges(), err)
 		}
@@ -75,7 +75,7 @@ func TestFromEdgesRefuses(t *testing.T) {
 		{2, []Edge{{1, 0, math.NaN()}}, "edge 0-1: weight NaN is not a positive number"},
 		{2, []Edge{{1, 0, 1}, {0, 1, 2}}, "edge 0-1 has weights 1 and 2: give one"},
 	} {
-		if _, err := fromEdges(c.n, c.edges); err == nil || !strings.HasPrefix(err.Error(), c.want) {
+		if _, err := fromEdges(c.n, c.edges, names{}); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%d peers, %v: error %v, want %s", c.n, c.edges, err, c.want)
 		}
 	}
@@ -172,32 +172,5 @@ func TestDraftCountsItsPeers(t *testing.T) {
 	d.n = MaxPeers
 	if _, err := d.peer("z"); err == nil || !strings.Contains(err.Error(), `peer "z" is one too many`) {
 		t.Errorf("error %v", err)
-	}
-}
-
-// TestNumbersAreTakenOnlyIfTheyCoverThePeers: 0 to n-1 in any order are numbers, anything else is names.
-func TestNumbersAreTakenOnlyIfTheyCoverThePeers(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		names []string
-		want  Edge // of the edge between the first and the last peer named
-	}{
-		{[]string{"2", "0", "1"}, Edge{2, 1, 1}},
-		{[]string{"1", "2", "3"}, Edge{0, 2, 1}},
-		{[]string{"0", "1", "x"}, Edge{0, 2, 1}},
-		{[]string{"0", "01", "1"}, Edge{0, 2, 1}},
-		{[]string{"-0", "1"}, Edge{0, 1, 1}},
-	} {
-		d := &draft{}
-		for _, name := range c.names {
-			if _, err := d.peer(name); err != nil {
-				t.Fatal(err)
-			}
-		}
-		d.edges = []Edge{{0, len(c.names) - 1, 1}}
-		d.takeNumbers()
-		if d.edges[0] != c.want {
-			t.Errorf("%v: edge %v, want %v", c.names, d.edges[0], c.want)
-		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // fromEdges returns the graph of n vertices with the edges, each given in any direction and any number
 // of times. It sorts first: a graph built in increasing order appends, and one built in the order of a
 // hostile file would move its rows again and again. It reorders edges.
-func fromEdges(n int, edges []Edge) (*Graph, error) {
+func fromEdges(n int, edges []Edge, called names) (*Graph, error) {
 	if n < 1 || n > MaxPeers {
 		return nil, fmt.Errorf("graph of %d peers: give 1 to %d peers", n, MaxPeers)
 	}
@@ -21,12 +21,14 @@ func fromEdges(n int, edges []Edge) (*Graph, error) {
 		return cmp.Or(cmp.Compare(a.U, b.U), cmp.Compare(a.V, b.V))
 	})
 	g := New(n)
+	g.names = called
 	for i, e := range edges {
 		if err := checkWeight(e.Weight); err != nil {
-			return nil, fmt.Errorf("edge %d-%d: %w", e.U, e.V, err)
+			return nil, fmt.Errorf("edge %s: %w", called.edge(e.U, e.V), err)
 		}
 		if i > 0 && edges[i-1].U == e.U && edges[i-1].V == e.V && edges[i-1].Weight != e.Weight {
-			return nil, fmt.Errorf("edge %d-%d has weights %v and %v: give one", e.U, e.V, edges[i-1].Weight, e.Weight)
+			return nil, fmt.Errorf("edge %s has weights %v and %v: give one, or ignore them (--ignore-weights)",
+				called.edge(e.U, e.V), edges[i-1].Weight, e.Weight)
 		}
 		if err := g.Add(e.U, e.V, e.Weight); err != nil {
 			return nil, err

@@ -32,14 +32,15 @@ func fuzzRead(f *testing.F, format string, seeds ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(g.Edges(), again.Edges()); diff != "" || g.N() != again.N() {
+		if diff := cmp.Diff(g.Edges(), again.Edges()); diff != "" || describe(g) != describe(again) {
 			t.Fatalf("%d peers of %d: %s", again.N(), g.N(), diff)
 		}
 	})
 }
 
 func FuzzReadEdges(f *testing.F) {
-	fuzzRead(f, "edges", "3\n0 1\n1 2 0.5\n", "# c\n2\n1 0 1e-9", "999999\n999998 0\n", "2\n0 1 2\n1 0 3\n")
+	fuzzRead(f, "edges", "3\n0 1\n1 2 0.5\n", "# c\n2\n1 0 1e-9", "999999\n999998 0\n", "2\n0 1 2\n1 0 3\n",
+		"sep=;\nsource;target;w\n\"a;\";b;0,5\n", "(0, 1) b {'weight': 2}\n", "#:vertex \"a b\"\n\"a b\"\tc\n")
 }
 
 func FuzzReadDOT(f *testing.F) {
@@ -49,5 +50,7 @@ func FuzzReadDOT(f *testing.F) {
 
 func FuzzReadNodeLink(f *testing.F) {
 	fuzzRead(f, "json", networkx, `{"directed":true,"nodes":[{"id":0},{"id":1}],"edges":[{"source":0,"target":1}]}`,
-		`{"nodes":[{"id":"é"},{"id":-1}],"links":null}`)
+		`{"nodes":[{"id":"é"},{"id":-1}],"links":null}`, `{"a":{"b":{"weight":2}},"b":[]}`, `[[[0,"a"],1,2]]`,
+		`{"id":1,"children":[{"id":2}]}`, `{"nodes":[0,1],"adjacency":[[{"id":1}],[]]}`,
+		`{"elements":[{"data":{"id":"1","SUID":1,"name":"a"}},{"data":{"id":2}},{"data":{"source":1,"target":2}}]}`)
 }

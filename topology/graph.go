@@ -14,10 +14,11 @@ import (
 type Graph struct {
 	adjacent [][]int
 	weight   map[[2]int]float64 // only edges whose weight differs from 1; key is (low, high)
+	names    names
 }
 
 // Edge joins U and V with U < V. Weight is what a topology file gave, 1 otherwise; mixing weights
-// are computed from degrees and do not use it.
+// are computed from degrees and do not use it. See Graph.CheckUnweighted.
 type Edge struct {
 	U, V   int
 	Weight float64
@@ -50,7 +51,7 @@ func (g *Graph) Add(u, v int, weight float64) error {
 		return fmt.Errorf("edge %d-%d: vertices are 0 to %d", u, v, g.N()-1)
 	}
 	if u == v {
-		return fmt.Errorf("edge %d-%d: a peer is not its own neighbour", u, v)
+		return fmt.Errorf("edge %s: a peer is not its own neighbour", g.names.edge(u, v))
 	}
 	g.insert(u, v)
 	g.insert(v, u)
@@ -73,6 +74,17 @@ func (g *Graph) Edges() []Edge {
 		}
 	}
 	return edges
+}
+
+// CheckUnweighted returns an error if an edge has a weight other than 1, which no recipe would use.
+func (g *Graph) CheckUnweighted() error {
+	if len(g.weight) == 0 {
+		return nil
+	}
+	edges := g.Edges()
+	e := edges[slices.IndexFunc(edges, func(e Edge) bool { return e.Weight != 1 })]
+	return fmt.Errorf("edge %s has weight %v, but recipes compute mixing weights from degrees", g.names.edge(e.U, e.V),
+		e.Weight)
 }
 
 func (g *Graph) edgeWeight(u, v int) float64 {

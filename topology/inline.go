@@ -25,7 +25,7 @@ func inline(s Spec) (*Graph, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("graph edges needs a list of edges, as in edges: [[0, 1], [1, 2]]")
 	}
-	return fromEdges(n, edges)
+	return fromEdges(n, edges, names{})
 }
 
 func inlineEdge(numbers []float64) (Edge, error) {

@@ -26,6 +26,10 @@ type Report struct {
 	SmallestEigenvalue float64 `json:"smallest_eigenvalue"`
 
 	Warnings []string `json:"warnings"` // most serious first
+
+	// Names holds the name of each vertex, and BridgeNames the ends of Bridges, if the graph has names.
+	Names       []string    `json:"names,omitempty"`
+	BridgeNames [][2]string `json:"bridge_names,omitempty"`
 }
 
 // maxDiameterWork bounds the edges that are walked to find a diameter: about a second.
@@ -40,11 +44,15 @@ func Inspect(g *Graph) Report {
 		r.DegreeMax = max(r.DegreeMax, g.Degree(v))
 	}
 	r.Edges /= 2
+	r.Names = g.Names()
 	r.DegreeMean = 2 * float64(r.Edges) / float64(max(1, r.Peers))
 	r.Connected = r.Components <= 1
 	r.Diameter = g.diameter(r.Connected, r.Edges)
 	for _, b := range g.Bridges() {
 		r.Bridges = append(r.Bridges, [2]int{b.U, b.V})
+		if g.Names() != nil {
+			r.BridgeNames = append(r.BridgeNames, [2]string{g.Name(b.U), g.Name(b.V)})
+		}
 	}
 	if s, ok := spectrum(Metropolis(g)); ok {
 		r.SpectrumKnown = true
@@ -87,6 +95,9 @@ func (r Report) String() string {
 	if r.SpectrumKnown {
 		lines[1] = fmt.Sprintf("mixing  spectral gap %s (ring-%d %s, full 1.00)   smallest eigenvalue %.2f",
 			gap(r.SpectralGap), r.Peers, gap(ringGap(r.Peers)), r.SmallestEigenvalue)
+	}
+	if r.Names != nil {
+		lines = append(lines, "names   "+names{list: r.Names}.summary())
 	}
 	for _, w := range r.Warnings {
 		lines = append(lines, "warning "+w)

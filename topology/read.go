@@ -2,11 +2,18 @@ package topology
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"github.com/starling-ml/starling/internal/charset"
 )
 
 // ReadOptions say how a topology file is understood.
@@ -14,23 +21,27 @@ type ReadOptions struct {
 	// Undirected takes a directed edge for both directions; without it a directed file must hold the
 	// reverse of every edge.
 	Undirected bool
+	// IgnoreWeights gives every edge the weight 1.
+	IgnoreWeights bool
 }
 
-// formats are the topology files that can be read and written, by extension. A limit on the bytes keeps
-// what a parser builds of a hostile file within about a gigabyte.
-var formats = []struct {
-	name  string
-	limit int64
-	read  func([]byte) (*draft, error)
-	write func(*Graph, io.Writer) error
-}{
-	{"edges", 256 << 20, readEdges, writeEdges},
-	{"dot", 4 << 20, readDOT, writeDOT},
-	{"json", 16 << 20, readNodeLink, writeNodeLink},
+// fileFormat is a kind of topology file.
+type fileFormat struct {
+	name       string
+	extensions []string
+	limit      int64 // bytes; it keeps what a parser builds of a hostile file within about a gigabyte
+	read       func(d *draft, text []byte, extension string) error
+	write      func(*Graph, io.Writer) error
 }
 
-// Formats returns the formats that Read and Write know, which are the extensions of their files: an
-// edge list, Graphviz DOT, and the node-link JSON of networkx.
+var formats = []fileFormat{
+	{"edges", []string{"edges", "edgelist", "txt", "csv", "tsv"}, 256 << 20, readEdges, writeEdges},
+	{"dot", []string{"dot", "gv"}, 4 << 20, readDOT, writeDOT},
+	{"json", []string{"json", "cyjs"}, 16 << 20, readJSON, writeNodeLink},
+}
+
+// Formats returns the formats that Read and Write know, which are the usual extensions of their files: an
+// edge list, Graphviz DOT, and JSON.
 func Formats() []string {
 	names := make([]string, len(formats))
 	for i, f := range formats {
@@ -39,33 +50,131 @@ func Formats() []string {
 	return names
 }
 
-// Read reads a topology file; the extension of name tells its format. Peers that are not called 0 to
-// N-1 are numbered in the order in which they appear. Errors begin with the name and, where there is
-// one, the line.
+// Read reads a topology file; the extension of name tells its format. The graph keeps the names of the vertices. If all
+// are whole numbers, the vertices are in increasing order, and otherwise in the order in which they first appear.
+// Errors begin with the name and, where there is one, the line.
 func Read(name string, r io.Reader, o ReadOptions) (*Graph, error) {
-	extension := strings.TrimPrefix(filepath.Ext(name), ".")
-	for _, f := range formats {
-		if f.name != extension {
-			continue
-		}
-		text, err := io.ReadAll(io.LimitReader(r, f.limit+1))
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		}
-		if int64(len(text)) > f.limit {
-			return nil, fmt.Errorf("%s: larger than %d MiB: use the format edges", name, f.limit>>20)
-		}
-		d, err := f.read(bytes.TrimPrefix(text, []byte("\ufeff"))) // some editors begin files with it
-		if err != nil {
-			return nil, located(name, err)
-		}
-		g, err := d.graph(o)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		return g, nil
+	f, extension, err := formatOf(name)
+	if err != nil {
+		return nil, located(name, err)
 	}
-	return nil, fmt.Errorf("%s: extension %q is not one of %s", name, extension, strings.Join(Formats(), ", "))
+	file, err := io.ReadAll(io.LimitReader(r, f.limit+1))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	g, err := f.parse(file, extension, o)
+	if err != nil {
+		return nil, located(name, err)
+	}
+	return g, nil
+}
+
+func (f fileFormat) parse(file []byte, extension string, o ReadOptions) (*Graph, error) {
+	if int64(len(file)) > f.limit {
+		if f.name == "edges" {
+			return nil, fmt.Errorf("larger than %d MiB: use a sparser graph", f.limit>>20)
+		}
+		return nil, fmt.Errorf("larger than %d MiB: use the format edges", f.limit>>20)
+	}
+	text, err := charset.Decode(file)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.checkContent(text[:min(len(text), 4096)]); err != nil {
+		return nil, err
+	}
+	d := &draft{ReadOptions: o}
+	if err := f.read(d, fromWindows1252(text), extension); err != nil {
+		return nil, err
+	}
+	return d.graph()
+}
+
+// formatOf returns the format and the lower-case extension of a file.
+func formatOf(name string) (fileFormat, string, error) {
+	name = strings.ToLower(name)
+	extension := strings.TrimPrefix(filepath.Ext(name), ".")
+	if extension == "txt" { // Notepad appends it, and Explorer hides it
+		if f, inner, err := formatOf(strings.TrimSuffix(name, ".txt")); err == nil {
+			return f, inner, nil
+		}
+	}
+	var known []string
+	for _, f := range formats {
+		if slices.Contains(f.extensions, extension) {
+			return f, extension, nil
+		}
+		known = append(known, f.extensions...)
+	}
+	switch extension {
+	case "graphml", "gexf", "gml", "adjlist", "graph6", "sparse6":
+		return fileFormat{}, "", convertWith("read_" + extension)
+	case "net":
+		return fileFormat{}, "", convertWith("read_pajek")
+	case "xlsx", "xls", "ods", "numbers":
+		return fileFormat{}, "", errors.New("workbooks are not read: save the sheet as CSV, with the columns source, target")
+	case "gz", "bz2", "xz", "zip":
+		return fileFormat{}, "", errors.New("compressed files are not read: unpack it")
+	}
+	return fileFormat{}, "", fmt.Errorf("extension %q is not one of %s: rename the file, or export it as an edge list",
+		extension, strings.Join(known, ", "))
+}
+
+// convertWith explains how to convert a file that a function of networkx reads.
+func convertWith(function string) error {
+	return fmt.Errorf(`this format is not read: convert it with networkx, as in `+
+		`json.dump(nx.node_link_data(nx.%s(FILE)), open("graph.json", "w"))`, function)
+}
+
+// contents recognise a format by the start of a file, whatever its extension.
+var contents = []struct {
+	start  *regexp.Regexp
+	what   string
+	format string // empty if it is not read
+	reader string // of networkx
+}{
+	{regexp.MustCompile(`^\s*<(?s:.*)<graphml|^\s*<graphml`), "GraphML", "", "read_graphml"},
+	{regexp.MustCompile(`^\s*<(?s:.*)<gexf|^\s*<gexf`), "GEXF", "", "read_gexf"},
+	{regexp.MustCompile(`^\s*((Creator|Version) .*\s*)*graph\s*\[`), "GML", "", "read_gml"},
+	{regexp.MustCompile(`^\s*\*(?i:vertices|network)\s`), "Pajek", "", "read_pajek"},
+	{regexp.MustCompile(`^\s*%%MatrixMarket`), "Matrix Market", "", ""},
+	{regexp.MustCompile(`^\s*<(\?xml|(?i:!doctype|html))`), "XML or a web page", "", ""},
+	{regexp.MustCompile(`^\s*(?i:(strict\s+)?(di)?graph)(\s+\w+|\s+"[^"]*")?\s*\{(\s|\w|$)`), "DOT", "dot", ""},
+	{regexp.MustCompile(`^\s*(\{\s*"|\[\s*[\[{])`), "JSON", "json", ""},
+}
+
+// checkContent refuses a file that starts like another format.
+func (f fileFormat) checkContent(head []byte) error {
+	for _, c := range contents {
+		switch {
+		case c.format == f.name || !c.start.Match(head):
+		case c.format != "":
+			return fmt.Errorf("the file is %s: end its name with .%s", c.what, c.format)
+		case c.reader != "":
+			return fmt.Errorf("the file is %s; %w", c.what, convertWith(c.reader))
+		default:
+			return fmt.Errorf("the file is %s: export the graph as an edge list, DOT or JSON", c.what)
+		}
+	}
+	return nil
+}
+
+// fromWindows1252 converts the bytes that are not UTF-8. It leaves the others, so that the encoding of a comment does
+// not change a name.
+func fromWindows1252(text []byte) []byte {
+	if utf8.Valid(text) {
+		return text
+	}
+	var out bytes.Buffer
+	for len(text) > 0 {
+		r, size := utf8.DecodeRune(text)
+		if r == utf8.RuneError && size == 1 {
+			r = charmap.Windows1252.DecodeByte(text[0])
+		}
+		out.WriteRune(r)
+		text = text[size:]
+	}
+	return out.Bytes()
 }
 
 // located puts the name before an error, and before the line with which a parser's error may begin.
@@ -76,7 +185,7 @@ func located(name string, err error) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// Write writes g in one of Formats().
+// Write writes g in one of Formats(), with its names and weights.
 func Write(g *Graph, format string, w io.Writer) error {
 	for _, f := range formats {
 		if f.name == format {
@@ -84,97 +193,4 @@ func Write(g *Graph, format string, w io.Writer) error {
 		}
 	}
 	return fmt.Errorf("format %q is not one of %s", format, strings.Join(Formats(), ", "))
-}
-
-// draft is what a reader collects before it is known to be a graph.
-type draft struct {
-	n        int
-	edges    []Edge // U to V if directed
-	directed bool
-	names    []string // names[v] as the file calls v; nil if it numbers its peers
-	index    map[string]int
-}
-
-// peer returns the number of the peer that the file calls name.
-func (d *draft) peer(name string) (int, error) {
-	if v, ok := d.index[name]; ok {
-		return v, nil
-	}
-	if d.n == MaxPeers {
-		return 0, fmt.Errorf("peer %q is one too many: at most %d are allowed", name, MaxPeers)
-	}
-	if d.index == nil {
-		d.index = map[string]int{}
-	}
-	d.index[name] = d.n
-	d.names = append(d.names, name)
-	d.n++
-	return d.index[name], nil
-}
-
-var errEdges = fmt.Errorf("more than %d edges", MaxEdges)
-
-func (d *draft) add(e Edge) error {
-	if len(d.edges) == MaxEdges {
-		return errEdges
-	}
-	d.edges = append(d.edges, e)
-	return nil
-}
-
-// graph checks the draft and numbers its peers.
-func (d *draft) graph(o ReadOptions) (*Graph, error) {
-	d.takeNumbers()
-	if d.directed && !o.Undirected {
-		if err := d.checkReverse(); err != nil {
-			return nil, err
-		}
-	}
-	return fromEdges(d.n, d.edges)
-}
-
-// takeNumbers gives peers the numbers they are called by if these are 0 to n-1.
-func (d *draft) takeNumbers() {
-	if d.names == nil {
-		return
-	}
-	number := make([]int, len(d.names))
-	for v := range number {
-		number[v] = -1
-	}
-	for want := range number {
-		v, ok := d.index[fmt.Sprint(want)]
-		if !ok {
-			return
-		}
-		number[v] = want
-	}
-	for i, e := range d.edges {
-		d.edges[i].U, d.edges[i].V = number[e.U], number[e.V]
-	}
-	d.names = nil
-}
-
-// checkReverse finds the first edge without its reverse.
-func (d *draft) checkReverse() error {
-	arcs := make(map[[2]int]struct{}, len(d.edges))
-	for _, e := range d.edges {
-		arcs[[2]int{e.U, e.V}] = struct{}{}
-	}
-	missing := slices.IndexFunc(d.edges, func(e Edge) bool {
-		_, ok := arcs[[2]int{e.V, e.U}]
-		return !ok
-	})
-	if missing < 0 {
-		return nil
-	}
-	u, v := d.name(d.edges[missing].U), d.name(d.edges[missing].V)
-	return fmt.Errorf("edge %s->%s has no %s->%s; recipes need an undirected graph (symmetrise: --undirected)", u, v, v, u)
-}
-
-func (d *draft) name(v int) string {
-	if d.names == nil {
-		return fmt.Sprint(v)
-	}
-	return d.names[v]
 }

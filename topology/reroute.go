@@ -8,6 +8,7 @@ package topology
 func Reroute(g *Graph, blocked func(u, v int) bool) *Graph {
 	allowed := func(u, v int) bool { return u != v && !blocked(min(u, v), max(u, v)) }
 	next := New(g.N())
+	next.names = g.names
 	var removed []Edge
 	for _, e := range g.Edges() {
 		if allowed(e.U, e.V) {

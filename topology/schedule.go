@@ -85,7 +85,11 @@ func ScheduleGraph(s ScheduleSpec, base *Graph) (*Graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan.links(base)
+	g, err := plan.links(base)
+	if err == nil && g != base {
+		g.names = base.names
+	}
+	return g, err
 }
 
 // Mates returns the peers that v mixes with in a round, in increasing order. What v keeps for itself is

@@ -1,10 +1,7 @@
 package topology
 
 import (
-	"strconv"
-
 	"gonum.org/v1/gonum/graph"
-	"gonum.org/v1/gonum/graph/encoding"
 	"gonum.org/v1/gonum/graph/iterator"
 )
 
@@ -31,14 +28,6 @@ func (l link) To() graph.Node { return vertex(l.v) }
 
 // ReversedEdge implements graph.Edge.
 func (l link) ReversedEdge() graph.Edge { return link{l.v, l.u, l.weight} }
-
-// Attributes implements encoding.Attributer: a weight of 1 goes without saying.
-func (l link) Attributes() []encoding.Attribute {
-	if l.weight == 1 {
-		return nil
-	}
-	return []encoding.Attribute{{Key: "weight", Value: strconv.FormatFloat(l.weight, 'g', -1, 64)}}
-}
 
 func (v view) has(id int64) bool { return 0 <= id && id < int64(v.g.N()) }
 

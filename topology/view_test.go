@@ -13,7 +13,7 @@ import (
 // sample is a graph with a triangle, a tail and a lone peer.
 func sample(t *testing.T) *Graph {
 	t.Helper()
-	g, err := fromEdges(6, []Edge{{0, 1, 1}, {1, 2, 2}, {2, 0, 1}, {4, 2, 0.5}})
+	g, err := fromEdges(6, []Edge{{0, 1, 1}, {1, 2, 2}, {2, 0, 1}, {4, 2, 0.5}}, names{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,12 +61,6 @@ func TestViewShowsEdgesFromBothEnds(t *testing.T) {
 	}
 	if r := e.ReversedEdge(); r.From().ID() != 1 || r.To().ID() != 2 {
 		t.Errorf("its reverse is %+v", r)
-	}
-	if got := e.Attributes(); len(got) != 1 || got[0].Key != "weight" || got[0].Value != "2" {
-		t.Errorf("attributes %v", got)
-	}
-	if got := (link{0, 1, 1}).Attributes(); got != nil {
-		t.Errorf("a weight of one is written: %v", got)
 	}
 }
 

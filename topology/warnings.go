@@ -13,12 +13,15 @@ const tinyGap = 0.01
 func (r Report) warn(g *Graph) []string {
 	warnings := []string{}
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	if u, v, found := g.names.alike(); found {
+		add("%q and %q are different peers; if one is meant, spell it the same way", g.Name(u), g.Name(v))
+	}
 	if !r.Connected {
 		add("disconnected: its %d components never agree; join them with add_edges", r.Components)
 	}
 	if hub, ok := r.hub(g); ok {
-		add("peer %d is a hub with %d of %d edges: the run is as fast as it, and ends with it; use exponential",
-			hub, r.DegreeMax, r.Edges)
+		add("peer %s is a hub with %d of %d edges: the run is as fast as it, and ends with it; use exponential",
+			g.names.shown(hub), r.DegreeMax, r.Edges)
 	} else if len(r.Bridges) > 0 && r.Peers > 2 {
 		add("losing one of the edges %s splits the network; add_edges can close a cycle", r.firstBridges())
 	}
@@ -50,7 +53,7 @@ func (r Report) firstBridges() string {
 	const most = 5
 	var list []string
 	for _, b := range r.Bridges[:min(most, len(r.Bridges))] {
-		list = append(list, fmt.Sprintf("%d-%d", b[0], b[1]))
+		list = append(list, names{list: r.Names}.edge(b[0], b[1]))
 	}
 	if more := len(r.Bridges) - most; more > 0 {
 		list = append(list, fmt.Sprintf("and %d more", more))

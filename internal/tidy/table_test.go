@@ -32,7 +32,7 @@ var baseRules = map[string]importRule{
 	},
 	"topology": {
 		may:    []string{"internal/charset", "internal/seed"},
-		others: []string{gonum},
+		others: []string{gonum, "golang.org/x/text/"},
 		why:    "a graph knows nothing of what is exchanged over it",
 		pure:   true,
 	},
