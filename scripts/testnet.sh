@@ -3,7 +3,7 @@
 #
 #   scripts/testnet.sh [MANIFEST or TOPOLOGY-FILE] [PEERS] [more arguments of `starling testnet run`]
 #
-# A topology file (.edges, .dot, .json) replaces the graph of testnet/networks/ring-8.yaml. PEERS overrides the
+# A topology file (edge list, DOT or JSON) replaces the graph of testnet/networks/ring-8.yaml. PEERS overrides the
 # number of peers. RUNTIME=inproc or RUNTIME=process runs over libp2p instead of in virtual time.
 set -eu
 

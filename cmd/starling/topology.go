@@ -21,8 +21,8 @@ func newTopology() *cobra.Command {
 
 // source is where the topology of a command comes from: a file, or a generator with its flags.
 type source struct {
-	spec       topology.Spec
-	undirected bool
+	spec    topology.Spec
+	options topology.ReadOptions
 }
 
 // add adds the flags of generators.
@@ -37,7 +37,8 @@ func (s *source) add(cmd *cobra.Command) {
 
 // addFile adds the flags of files.
 func (s *source) addFile(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.undirected, "undirected", false, "take a directed edge for both directions")
+	cmd.Flags().BoolVar(&s.options.Undirected, "undirected", false, "take a directed edge for both directions")
+	cmd.Flags().BoolVar(&s.options.IgnoreWeights, "ignore-weights", false, "discard the weights of edges")
 }
 
 // graph returns the topology that an argument names: a kind of graph, a file, or "-" for an edge list on
@@ -49,7 +50,7 @@ func (s *source) graph(cmd *cobra.Command, name string) (*topology.Graph, error)
 	case slices.Contains(topology.Kinds(), name):
 		g, err = s.generate(cmd, name)
 	case name == "-":
-		g, err = topology.Read("standard input.edges", cmd.InOrStdin(), s.options())
+		g, err = topology.Read("standard input.edges", cmd.InOrStdin(), s.options)
 	default:
 		g, err = s.read(name)
 	}
@@ -59,8 +60,16 @@ func (s *source) graph(cmd *cobra.Command, name string) (*topology.Graph, error)
 	return g, nil
 }
 
-func (s *source) options() topology.ReadOptions {
-	return topology.ReadOptions{Undirected: s.undirected}
+// unweighted is graph for the commands that have no use for weights.
+func (s *source) unweighted(cmd *cobra.Command, name string) (*topology.Graph, error) {
+	g, err := s.graph(cmd, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.CheckUnweighted(); err != nil {
+		return nil, usage("%s: %w: remove the weights, or pass --ignore-weights", name, err)
+	}
+	return g, nil
 }
 
 func (s *source) generate(cmd *cobra.Command, kind string) (*topology.Graph, error) {
@@ -80,7 +89,7 @@ func (s *source) read(name string) (*topology.Graph, error) {
 		return nil, err
 	}
 	defer file.Close()
-	return topology.Read(name, file, s.options())
+	return topology.Read(name, file, s.options)
 }
 
 func completeKinds(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {

@@ -14,7 +14,7 @@ func newTopologyCheck() *cobra.Command {
 	var s source
 	cmd := &cobra.Command{
 		Use: "check FILE|KIND", Short: "tell how well a topology mixes, and what is wrong with it",
-		Long: "Reads a topology (.edges, .dot, node-link .json; - is an edge list on standard\n" +
+		Long: "Reads a topology (an edge list, DOT or JSON; - is an edge list on standard\n" +
 			"input), or makes one of a kind, and tells its size, its diameter and how fast it\n" +
 			"mixes. A graph in parts fails the check.",
 		Example:           "  starling topology check mesh.edges\n  starling topology check ring -n 16 --json",
@@ -25,7 +25,7 @@ func newTopologyCheck() *cobra.Command {
 	s.addFile(cmd)
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		g, err := s.graph(cmd, args[0])
+		g, err := s.unweighted(cmd, args[0])
 		if err != nil {
 			return err
 		}

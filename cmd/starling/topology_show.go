@@ -2,6 +2,8 @@ package main
 
 import (
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,22 +15,26 @@ func newTopologyShow() *cobra.Command {
 	var s source
 	var format, output string
 	cmd := &cobra.Command{
-		Use: "show FILE|KIND", Short: "draw a topology as text, SVG or DOT", Args: arguments(1, 1),
+		Use: "show FILE|KIND", Short: "draw a topology as text or SVG, or convert it", Args: arguments(1, 1),
 		Example: "  starling topology show ring -n 8\n" +
 			"  starling topology show mesh.edges --format svg -o mesh.svg",
 		ValidArgsFunction: completeKinds,
 	}
 	s.add(cmd)
 	s.addFile(cmd)
-	cmd.Flags().StringVar(&format, "format", "text", "text, svg or dot")
-	completes(cmd, "format", []string{"text", "svg", "dot"})
+	formats := append([]string{"text", "svg"}, topology.Formats()...)
+	cmd.Flags().StringVar(&format, "format", "text", "one of "+strings.Join(formats, ", "))
+	completes(cmd, "format", formats)
 	cmd.Flags().StringVarP(&output, "output", "o", "", "file to write instead of standard output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		draw, ok := drawings[format]
-		if !ok {
-			return notOneOf(format, []string{"text", "svg", "dot"})
+		if !slices.Contains(formats, format) {
+			return notOneOf(format, formats)
 		}
-		g, err := s.graph(cmd, args[0])
+		read, draw := s.unweighted, drawings[format]
+		if draw == nil { // files keep the weights
+			read, draw = s.graph, func(g *topology.Graph, w io.Writer) error { return topology.Write(g, format, w) }
+		}
+		g, err := read(cmd, args[0])
 		if err != nil {
 			return err
 		}
@@ -40,5 +46,4 @@ func newTopologyShow() *cobra.Command {
 var drawings = map[string]func(*topology.Graph, io.Writer) error{
 	"text": topology.DrawText,
 	"svg":  topology.DrawSVG,
-	"dot":  func(g *topology.Graph, w io.Writer) error { return topology.Write(g, "dot", w) },
 }

@@ -1,9 +1,12 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strconv"
 
 	"github.com/starling-ml/starling/topology"
 )
@@ -20,14 +23,24 @@ type Topology struct {
 	Rewire float64 `yaml:"rewire,omitempty" jsonschema:"minimum=0,maximum=1"`
 	// Seed is the seed of the random graph generators.
 	Seed uint64 `yaml:"seed,omitempty"`
-	// File is the path of the graph file: .edges, .dot or node-link .json.
+	// File is the path of the graph file: an edge list (.edges, .csv, .tsv, .txt), DOT (.dot, .gv) or JSON (.json,
+	// .cyjs).
 	File Path `yaml:"file,omitempty"`
 	// Undirected treats each directed edge of the file as undirected.
 	Undirected bool `yaml:"undirected,omitempty"`
-	// Edges lists pairs of vertices, each with an optional weight, as in [[0, 1], [1, 2, 0.5]].
+	// IgnoreWeights accepts a graph whose edges have weights, and discards them. Without it such a graph is refused,
+	// because recipes compute mixing weights from degrees.
+	IgnoreWeights bool `yaml:"ignore_weights,omitempty"`
+	// Vertices lists the names in the file in the order of the peers, which for agents is that of members. The default
+	// is increasing order for numbers, and otherwise the order of first appearance.
+	Vertices []Word `yaml:"vertices,omitempty"`
+	// Edges lists pairs of vertices, as in [[0, 1], [1, 2]].
 	Edges [][]float64 `yaml:"edges,omitempty"`
-	// AddEdges lists pairs of vertices to connect in addition to the edges of the graph.
+	// AddEdges lists pairs of vertices to connect in addition to the edges of the graph. If a file names its vertices,
+	// it takes those names.
 	AddEdges [][]int `yaml:"add_edges,omitempty"`
+	// AddNamedEdges is the key under which add_edges is stored if it has names other than numbers.
+	AddNamedEdges [][]Word `yaml:"add_named_edges,omitempty"`
 }
 
 // GraphKind is the name of a graph.
@@ -58,7 +71,7 @@ func (t Topology) Build(n int, s Schedule) (*topology.Graph, error) {
 		return nil, err
 	}
 	if n > 0 && g.N() != n {
-		return nil, fmt.Errorf("the graph has %d peers, the run has %d; make them equal", g.N(), n)
+		return nil, fmt.Errorf("the graph has %d peers%s, the run has %d; make them equal", g.N(), listNames(g), n)
 	}
 	if s.Kind == "" {
 		return g, nil
@@ -67,38 +80,102 @@ func (t Topology) Build(n int, s Schedule) (*topology.Graph, error) {
 }
 
 func (t Topology) build(n int) (*topology.Graph, error) {
-	spec := topology.Spec{
-		Graph: t.kind(), N: n, Degree: t.Degree, Clusters: t.Clusters, Rewire: t.Rewire, Seed: t.Seed,
-		Edges: t.Edges, AddEdges: t.AddEdges,
-	}
-	if spec.Graph != "file" {
-		return topology.Generate(spec)
-	}
-	if t.File == "" {
-		return nil, errors.New("graph file has no file; name it in topology.file")
-	}
-	g, err := t.read()
+	g, err := t.base(n)
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range t.AddEdges {
-		if len(e) != 2 {
-			return nil, fmt.Errorf("add_edges: %v; give two peers, as in [0, 4]", e)
+	if err := g.CheckUnweighted(); err != nil {
+		return nil, fmt.Errorf("%w; remove the weights, or set topology.ignore_weights: true", err)
+	}
+	if t.Vertices != nil {
+		if g, err = g.Reorder(Words(t.Vertices)); err != nil {
+			return nil, fmt.Errorf("vertices: %w", err)
 		}
-		if err := g.Add(e[0], e[1], 1); err != nil {
-			return nil, fmt.Errorf("add_edges: %w", err)
+	}
+	var added [][]string
+	for _, e := range t.AddEdges {
+		var ends []string
+		for _, v := range e {
+			ends = append(ends, strconv.Itoa(v))
+		}
+		added = append(added, ends)
+	}
+	for _, e := range t.AddNamedEdges {
+		added = append(added, Words(e))
+	}
+	for i, ends := range added {
+		if err := addEdge(g, ends); err != nil {
+			return nil, fmt.Errorf("add_edges[%d]: %w", i, err)
 		}
 	}
 	return g, nil
 }
 
+// base returns the graph before add_edges.
+func (t Topology) base(n int) (*topology.Graph, error) {
+	if t.kind() == "file" {
+		return t.read()
+	}
+	edges := slices.Clone(t.Edges)
+	for i, e := range edges {
+		if t.IgnoreWeights && len(e) == 3 && e[2] != 0 {
+			edges[i] = e[:2]
+		}
+	}
+	return topology.Generate(topology.Spec{
+		Graph: t.kind(), N: n, Degree: t.Degree, Clusters: t.Clusters, Rewire: t.Rewire, Seed: t.Seed, Edges: edges,
+	})
+}
+
+func addEdge(g *topology.Graph, ends []string) error {
+	if len(ends) != 2 {
+		return fmt.Errorf("%q; give two peers, as in [0, 4]", ends)
+	}
+	u, errU := g.Vertex(ends[0])
+	v, errV := g.Vertex(ends[1])
+	if err := cmp.Or(errU, errV); err != nil {
+		return err
+	}
+	return g.Add(u, v, 1)
+}
+
+// keyOfNamedEdges returns the key whose field receives the value of a key in section. That is the key itself, except
+// for add_edges with names: the field AddEdges holds only numbers.
+func keyOfNamedEdges(key string, section *node) string {
+	const named = "add_named_edges"
+	if _, taken := section.field[named]; key != "add_edges" || taken {
+		return key
+	}
+	for _, edge := range section.field[key].value.items {
+		for _, end := range edge.items {
+			if v, err := strconv.Atoi(end.text); err != nil || strconv.Itoa(v) != end.text || end.plain == text {
+				return named
+			}
+		}
+	}
+	return key
+}
+
+// listNames returns the names of g's vertices in parentheses, or "" if it has none.
+func listNames(g *topology.Graph) string {
+	if g.Names() == nil {
+		return ""
+	}
+	return " (" + g.ListNames() + ")"
+}
+
 func (t Topology) read() (*topology.Graph, error) {
+	if t.File == "" {
+		return nil, errors.New("graph file has no file; name it in topology.file")
+	}
 	file, err := os.Open(string(t.File))
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	return topology.Read(string(t.File), file, topology.ReadOptions{Undirected: t.Undirected})
+	return topology.Read(string(t.File), file, topology.ReadOptions{
+		Undirected: t.Undirected, IgnoreWeights: t.IgnoreWeights,
+	})
 }
 
 // Check returns the graph, or reports why it cannot be built and returns nil. Train.Check reports a schedule that does
@@ -122,4 +199,19 @@ func (t Topology) Check(d *Document, path string, n int, s Schedule) *topology.G
 		return pairs
 	}
 	return g
+}
+
+// CheckAgent reports an agent's graph that would be ignored, and warns if the order of its members is not evident. The
+// graph g is the result of Check, or nil.
+func (t Topology) CheckAgent(d *Document, path string, g *topology.Graph) {
+	for _, key := range []string{"file", "edges"} {
+		given := key == "file" && t.File != "" || key == "edges" && t.Edges != nil
+		if given && t.kind() != key && !d.Has(join(path, "graph")) {
+			d.Problem(join(path, key), "has no effect with graph "+t.kind(), "set topology.graph: "+key)
+		}
+	}
+	if g != nil && g.Names() != nil && t.Vertices == nil {
+		d.Warn(join(path, "members"), "W125", "members take the vertices in this order: "+g.ListNames(),
+			"list the names in topology.vertices to confirm or change the order")
+	}
 }

@@ -55,7 +55,9 @@ func (f *Filter) Wants(l *Line) bool {
 
 func (f *Filter) wantsPeer(l *Line) bool {
 	return f.Peers == nil || slices.ContainsFunc(f.Peers, func(want string) bool {
-		return want == l.Name || want == l.Peer || len(want) >= shortest && strings.HasPrefix(l.Peer, want)
+		// The ID of a simulated peer is its index, which a topology file may have given to another peer as a name.
+		numbered := l.Name != "" && strings.Trim(l.Name, "0123456789") == "" && len(l.Peer) < shortest
+		return want == l.Name || want == l.Peer && !numbered || len(want) >= shortest && strings.HasPrefix(l.Peer, want)
 	})
 }
 

@@ -19,7 +19,7 @@ const saveEvery = time.Second
 func (d *deployment) agentConfig(vertex int) *node.Config {
 	plan, member := d.plan, &d.plan.Members[vertex]
 	c := node.DefaultConfig()
-	c.Version, c.Run, c.Name = node.ConfigVersion, plan.Name, member.Name
+	c.Version, c.Run, c.Name = node.ConfigVersion, plan.Name, plan.PeerName(vertex)
 	c.Identity.KeyFile = d.path(vertex, keyFile)
 	c.Network.Listen = []string{d.address(vertex)}
 	c.Network.Discovery.MDNS = false

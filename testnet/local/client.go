@@ -68,7 +68,7 @@ func (c *client) post(ctx context.Context, vertex int, o control) error {
 	if err != nil {
 		return err
 	}
-	name := c.deployment.plan.Members[vertex].Name
+	name := c.deployment.plan.PeerName(vertex)
 	response, err := c.http.Do(request)
 	if err != nil {
 		return fmt.Errorf("tell peer %s %s %s: %w", name, o.key, o.value, err)

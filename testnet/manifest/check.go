@@ -24,10 +24,11 @@ func (l *Loaded) check() *topology.Graph {
 	if l.Peers.Count < 1 {
 		return nil // reported already, and everything depends on it
 	}
+	graph := l.Topology.Check(l.Document, "topology", l.Peers.Count, l.Train.Schedule)
+	l.graph = graph // selectors use its names
 	if !l.samePeers {
 		l.checkPeers()
 	}
-	graph := l.Topology.Check(l.Document, "topology", l.Peers.Count, l.Train.Schedule)
 	if graph != nil {
 		l.Train.Check(l.Document, "train", graph)
 	}
@@ -92,7 +93,9 @@ func (l *Loaded) checkPeers() {
 
 // newResolver returns a selector resolver with no groups.
 func (l *Loaded) newResolver(root uint64) *resolver {
-	return &resolver{count: l.Peers.Count, groups: map[string][]int{}, random: seed.Stream(root, "choose")}
+	return &resolver{
+		count: l.Peers.Count, groups: map[string][]int{}, random: seed.Stream(root, "choose"), named: l.vertices(),
+	}
 }
 
 // groupPath is the path of a group in the document.

@@ -75,7 +75,8 @@ type Peer struct {
 type Group struct {
 	// Name identifies the group in selectors and in keys such as peers.groups.NAME.compute.step.
 	Name string `yaml:"name" jsonschema:"required"`
-	// Select names the members: "3", "4-7", "0, 2", an earlier group, all, "random: k" or "random: k of 4-7".
+	// Select names the members: "3", "4-7", "0, 2", a vertex of the topology file, an earlier group, all, "random: k"
+	// or "random: k of 4-7".
 	Select Selector `yaml:"select" jsonschema:"required"`
 	// Attack makes these peers attack from the start. Attackers are excluded from the model metrics.
 	Attack attack.Kind `yaml:"attack,omitempty"`

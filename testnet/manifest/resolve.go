@@ -197,7 +197,7 @@ func (p *Perturbation) partition(at time.Duration, selectors *resolver) ([]plan.
 		}
 		for _, peer := range peers {
 			if before := side[peer]; before > 0 {
-				return nil, fmt.Errorf("peer %d is in two groups; leave it out of one", peer)
+				return nil, fmt.Errorf("peer %s is in two groups; leave it out of one", selectors.named.name(peer))
 			}
 			side[peer] = i + 1
 			actions = append(actions, plan.Action{At: at, Do: plan.Partition, Peer: peer, Side: i + 1})

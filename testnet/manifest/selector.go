@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Selector names peers: "3", "4-7", "0, 2", the name of a group, all, "random: k", or "random: k of 4-7".
+// Selector names peers: "3", "4-7", "0, 2", the name of a group, all, "random: k", or "random: k of 4-7". If a
+// topology file names its vertices, a selector uses those names.
 type Selector string
 
 // UnmarshalText implements encoding.TextUnmarshaler. It also accepts a bare number.
@@ -28,12 +29,13 @@ type resolver struct {
 	count  int
 	groups map[string][]int // of the groups resolved so far
 	random *rand.Rand
+	named  vertices
 }
 
 // resolve returns the sorted, distinct peers that a selector names.
 func (c *resolver) resolve(selector Selector) ([]int, error) {
 	var chosen []int
-	for part := range strings.SplitSeq(string(selector), ",") {
+	for _, part := range c.named.split(selector) {
 		peers, err := c.part(strings.TrimSpace(part))
 		if err != nil {
 			return nil, err
@@ -46,13 +48,16 @@ func (c *resolver) resolve(selector Selector) ([]int, error) {
 
 func (c *resolver) part(text string) ([]int, error) {
 	if members, ok := c.groups[text]; ok {
-		return members, nil
+		return members, c.named.checkGroup(text, members)
 	}
 	if k, ok := strings.CutPrefix(text, "random:"); ok {
 		return c.sample(strings.TrimSpace(k))
 	}
 	if text == "all" {
 		return span(0, c.count-1), nil
+	}
+	if c.named != (vertices{}) {
+		return c.named.resolve(text)
 	}
 	low, high, isRange := strings.Cut(text, "-")
 	if !isRange {

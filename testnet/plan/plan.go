@@ -56,6 +56,16 @@ type Member struct {
 	Data    data.Partition
 }
 
+// PeerName returns the name of a vertex in logs and reports: the one in the topology file if it has one that fits the
+// handshake, or else the member's. It is the user's text, and is not safe as a file name.
+func (p *Plan) PeerName(vertex int) string {
+	const longest = 64 // wire.MaxName
+	if p.Graph == nil || p.Graph.Names() == nil || len(p.Graph.Name(vertex)) > longest {
+		return p.Members[vertex].Name
+	}
+	return p.Graph.Name(vertex)
+}
+
 // Stop holds the limits and the target of a run.
 type Stop struct {
 	Time  time.Duration

@@ -217,6 +217,11 @@ func (f *figures) topology(g *group, name string) (*Figure, error) {
 			return nil, err
 		}
 	}
+	var names []string
+	for _, p := range n.Peers {
+		names = append(names, p.Name)
+	}
+	_ = graph.SetNames(names) // the drawing shows indexes if the names are invalid
 	var text bytes.Buffer
 	if err := topology.DrawSVG(graph, &text); err != nil {
 		return &Figure{Missing: "The topology is not drawn: " + err.Error() + "."}, nil //nolint:nilerr // the page says why

@@ -39,6 +39,8 @@ type NetworkPeer struct {
 	Step float64 `json:"step_s"` // typical time of a local step
 	Slow bool    `json:"slow,omitempty"`
 	Late bool    `json:"late,omitempty"` // it joins during the run
+	// Folder is the peer's folder in peers/, if it differs from Name.
+	Folder string `json:"folder,omitempty"`
 }
 
 func networkOf(p *plan.Plan) Network {
@@ -49,7 +51,11 @@ func networkOf(p *plan.Plan) Network {
 	slow, late := p.Slow(), p.Late()
 	for i := range p.Members {
 		m := &p.Members[i]
-		n.Peers = append(n.Peers, NetworkPeer{Name: m.Name, Step: m.Step().Seconds(), Slow: slow[i], Late: late[i]})
+		peer := NetworkPeer{Name: p.PeerName(i), Step: m.Step().Seconds(), Slow: slow[i], Late: late[i]}
+		if peer.Name != m.Name {
+			peer.Folder = m.Name
+		}
+		n.Peers = append(n.Peers, peer)
 	}
 	for _, e := range p.Graph.Edges() {
 		n.Edges = append(n.Edges, [2]int{e.U, e.V})

@@ -33,8 +33,8 @@ func NewRecorder(p *plan.Plan, frame int) (*Recorder, error) {
 	if r.Journal, err = OpenJournal(p, virtualStart); err != nil || p.Dir == "" {
 		return r, err
 	}
-	for _, m := range p.Members {
-		source := observe.Source{Run: p.Name, Peer: m.Name, Name: m.Name, Start: virtualStart, Virtual: true}
+	for v, m := range p.Members {
+		source := observe.Source{Run: p.Name, Peer: m.Name, Name: p.PeerName(v), Start: virtualStart, Virtual: true}
 		l, err := openLog(p, filepath.Join(p.Dir, "peers", m.Name), source)
 		if err != nil {
 			return nil, errors.Join(err, r.Close(0, err))

@@ -4,7 +4,7 @@
 //	summary.json, summary.csv                the results
 //	results/KEY.json                         each finished run, for --resume
 //	RUN/network.json, RUN/events.jsonl       a run's network and its Journal
-//	RUN/peers/NAME/events.jsonl              a peer's event log
+//	RUN/peers/INDEX/events.jsonl             a peer's event log
 //
 // A job with a single run has no RUN level.
 package rundir

@@ -138,7 +138,7 @@ func (r *simulation) observe(
 // apply logs and applies a scheduled action.
 func (r *simulation) apply(a plan.Action) {
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
-	r.recorder.Journal.Perturb(r.network.Now(), a, name)
+	r.recorder.Journal.Perturb(r.network.Now(), a, consensus.Peer(r.plan.PeerName(a.Peer)))
 	if a.Do == plan.Attack {
 		r.fail(r.setAttack(a, name))
 		return
