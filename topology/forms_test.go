@@ -6,6 +6,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"pgregory.net/rapid"
+
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -40,7 +42,7 @@ func checkForms(t *testing.T, o topology.ReadOptions, forms []form) {
 	}
 }
 
-func checkRefused(t *testing.T, o topology.ReadOptions, forms []form) {
+func checkRefused(t rapid.TB, o topology.ReadOptions, forms []form) {
 	t.Helper()
 	for _, c := range forms {
 		if _, err := read(c.name, c.text, o); err == nil || !strings.Contains(err.Error(), c.want) {

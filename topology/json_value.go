@@ -17,8 +17,14 @@ type value struct {
 	items []value
 }
 
+// maxValues keeps the values of a file within about a gigabyte.
+const maxValues = 3_000_000
+
 // parseJSON parses a file. An error begins with the line.
 func parseJSON(text []byte) (value, error) {
+	if bytes.Count(text, []byte(",")) > maxValues {
+		return value{}, fmt.Errorf("more than %d values: use the format edges", maxValues)
+	}
 	var syntax *json.SyntaxError
 	if err := json.Unmarshal(text, new(json.RawMessage)); errors.As(err, &syntax) { // this also limits the depth
 		return value{}, syntaxError(text, syntax)

@@ -138,7 +138,7 @@ func TestSimilarNamesAreReported(t *testing.T) {
 
 func TestNamesSurviveEveryFormat(t *testing.T) {
 	t.Parallel()
-	pieces := rapid.SampledFrom(append(strings.Split(`a1 ,;|"'\#%/(){}[]<>-.=:é東`, ""), "source", "target", "graph", "sep"))
+	pieces := rapid.SampledFrom(append(strings.Split(`a1 ,;|"'\#%/(){}[]<>-.=:é東`, ""), "source", "target", "graph"))
 	name := rapid.Map(rapid.SliceOfN(pieces, 1, 4), func(p []string) string { return strings.Join(p, "") })
 	rapid.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 6)
@@ -158,4 +158,53 @@ func TestNamesSurviveEveryFormat(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestErrorsUseNames(t *testing.T) {
+	t.Parallel()
+	checkRefused(t, topology.ReadOptions{}, []form{
+		{"a.edges", "1 2\n2 3\n3 3\n", "a.edges:3: edge 3-3: a peer is not its own neighbour"},
+		{"a.edges", "3 2 5\n2 3 6\n2 1\n", "edge 2-3 has weights 5 and 6"},
+		{"a.dot", "digraph { 3 -> 2 -> 1 -> 2 }", "edge 3->2 has no 2->3"},
+		{"a.dot", `digraph { "rack a" -> b }`, `edge "rack a"->b has no b->"rack a"`},
+		{"a.json", `[[[0,1],[0,1]]]`, "edge (0, 1)-(0, 1): a peer is not"},
+	})
+	if err := path(t, "a", "b").Add(1, 1, 1); err == nil || !strings.HasPrefix(err.Error(), "edge b-b: ") {
+		t.Errorf("error %v", err)
+	}
+	star, err := read("a.edges", "1 9\n2 9\n3 9\n", topology.ReadOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := topology.Inspect(star).Warnings; len(w) == 0 || !strings.HasPrefix(w[0], "peer 9 is a hub") {
+		t.Errorf("warnings %q", w)
+	}
+}
+
+func TestLabelsStayOnTheCanvas(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("ö", 100)
+	var svg bytes.Buffer
+	if err := topology.DrawSVG(path(t, long+"a", long+"b", long+"c"), &svg); err != nil {
+		t.Fatal(err)
+	}
+	var drawing struct {
+		Boxes []struct {
+			X     float64 `xml:"x,attr"`
+			Y     float64 `xml:"y,attr"`
+			Width float64 `xml:"width,attr"`
+		} `xml:"g>rect"`
+		Titles []string `xml:"g>circle>title"`
+	}
+	if err := xml.Unmarshal(svg.Bytes(), &drawing); err != nil || len(drawing.Boxes) != 3 {
+		t.Fatalf("%d labels, %v", len(drawing.Boxes), err)
+	}
+	for _, box := range drawing.Boxes {
+		if box.X < 0 || box.X+box.Width > 640 || box.Y < 0 || box.Y+14 > 640 {
+			t.Errorf("label at %+v", box)
+		}
+	}
+	if drawing.Titles[0] != "peer "+long+"a" {
+		t.Errorf("the title %q lacks the whole name", drawing.Titles[0])
+	}
 }

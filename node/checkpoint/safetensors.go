@@ -54,8 +54,8 @@ type tensorHeader struct {
 }
 
 // WriteTensors writes a safetensors file: eight bytes of header length, the header as JSON, and the
-// values, little-endian. Tensors with larger elements come first, which aligns each to its element size; the others keep
-// their order.
+// values, little-endian. Tensors with larger elements come first, which aligns each to its element size; the others
+// keep their order.
 func WriteTensors(out io.Writer, tensors []Tensor, metadata map[string]string) error {
 	for _, t := range tensors {
 		if _, err := t.bytes(); err != nil {
