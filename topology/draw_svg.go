@@ -56,7 +56,7 @@ func DrawSVG(g *Graph, w io.Writer) error {
 }
 
 // drawLabel writes a name above or below its peer, away from the centre and within the canvas.
-func drawLabel(out io.Writer, name string, peer r2.Vec, radius float64) {
+func drawLabel(out *bufio.Writer, name string, peer r2.Vec, radius float64) {
 	const longest, letterWidth = 24, 7.5
 	if letters := []rune(name); len(letters) > longest {
 		name = string(letters[:longest-1]) + "…"

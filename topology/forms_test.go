@@ -71,18 +71,18 @@ func TestEdgeListForms(t *testing.T) {
 		{"from-one.edges", "3\n3 2\n2 1\n", fromOne},
 		{"from-one.txt", "% a comment\n// another\n3 2\n2 1\n", fromOne},
 		{"gaps.edges", "100 20\n20 3\n", "3|20|100: 3~20 20~100"},
-		{"words.edges", "3\na b\nb c\n", abc},
+		{"words.edges", "3\na b\nc b\n", abc},
 		{"one.edges", "a b", "a|b: a~b"},
-		{"spaces.edges", "a\u00a0b\nb\u3000c\n", abc},
+		{"spaces.edges", "a\u00a0b\nc\u3000b\n", abc},
 		{"quoted.edges", `"rack 1" "rack 2"` + "\n" + `"rack 2" "rack 3"`, racks},
 		{"networkx.edgelist", "a b {}\nb c {'color': 'red', 'width': 3}\n", abc},
 		{"tuples.edgelist", "(0, 0) (0, 1) {}\n(0, 1) ('r', 1) {}\n", tuples},
 		{"tuples.csv", "(0, 0),(0, 1),{}\n\"(0, 1)\",\"('r', 1)\",{}\n", tuples},
 		{"commas.edges", "0, 1\n1, 2\n", fromZero},
-		{"blanks.csv", "a b\nb c\n", abc},
+		{"blanks.csv", "a b\nc b\n", abc},
 		{"count.csv", "\"# a lab, small\",\n3,\n0,1 # first\n1,2\n,\n,\n", fromZero},
 		{"header.csv", "Source,Target\na,b\nb,c\n", abc},
-		{"header.txt", "from to\na b\nb c\n", abc},
+		{"header.txt", "from to\na b\nc b\n", abc},
 		{"german.csv", "Quelle;Ziel;\r\na;b;\r\nb;c;\r\n;;\r\n", abc},
 		{"sep.csv", "sep=:\na:b\nb:c\n", abc},
 		{"quoted.csv", "\"source\",\"target\"\n\"a\",\"b\"\n\"b\", \"c\" \n", abc},
@@ -104,7 +104,7 @@ func TestBadEdgeLists(t *testing.T) {
 		{"a.csv", "left,right\na,b\nb,c\n", "a.csv:1: left right may be a header"},
 		{"a.csv", "left,right,km\na,b,1\nb,c,1\n", `a.csv:1: "left,right,km" is not an edge`},
 		{"a.txt", "3 2\n1 2\n1 3\n", "a.txt:1: 3 2 may be the numbers of peers and edges"},
-		{"a.txt", "Lab\na b\nb c\n", `a.txt:1: "Lab" is not an edge or a number of peers`},
+		{"a.txt", "Lab\na b\nc b\n", `a.txt:1: "Lab" is not an edge or a number of peers`},
 		{"a.csv", "a,paris\nPARIS.,c\n", `a.csv:2: "PARIS." is almost "paris" of line 1`},
 		{"a.txt", "Lab\n", `a.txt:1: "Lab" is not an edge`},
 		{"a.txt", "a b\nc\n", `a.txt:2: "c" is not an edge`},
@@ -115,7 +115,7 @@ func TestBadEdgeLists(t *testing.T) {
 		{"a.csv", "source,target,weight\na,b,high\n", `a.csv:2: weight "high" is not a number`},
 		{"a.txt", "0 1 1\n1 0 1\n1 1 0\n", "adjacency matrices"},
 		{"a.csv", ",a,b\na,0,1\nb,1,0\n", "adjacency matrices"},
-		{"a.edges", "4\na b\nb c\n", `a.edges:2: "a" is not a peer: peers are 0 to 3; to use the 3 names`},
+		{"a.edges", "4\na b\nc b\n", `a.edges:2: "a" is not a peer: peers are 0 to 3; to use the 3 names`},
 		{"a.edges", "a b\x1b[2J\n", `a.edges:1: vertex name "b\x1b[2J" has a control or invisible character`},
 		{"a.edges", "a b\u202e\n", "control or invisible character"},
 		{"a.edges", "a b\x81\n", "is neither UTF-8 nor Windows-1252"},
@@ -231,7 +231,7 @@ var weightedForms = []form{
 func TestEveryWeightIsSeen(t *testing.T) {
 	t.Parallel()
 	checkForms(t, topology.ReadOptions{}, weightedForms)
-	g, err := read("a.edges", "a b\nb c 2\n", topology.ReadOptions{})
+	g, err := read("a.edges", "a b\nc b 2\n", topology.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +268,7 @@ func TestEncodings(t *testing.T) {
 	t.Parallel()
 	const want = "Köln|b|c: Köln~b b~c"
 	for name, text := range map[string]string{
-		"a.edges": "Köln b\nb c\n",
+		"a.edges": "Köln b\nc b\n",
 		"a.csv":   "source;target\nKöln;b\nb;c\n",
 		"a.dot":   "graph {\n// lab\nKöln -- b -- c\n}\n",
 		"a.json":  "{\"Köln\": [\"b\"],\n\"b\": [\"c\"], \"c\": []}\n",
@@ -283,7 +283,7 @@ func TestEncodings(t *testing.T) {
 		}
 	}
 	checkForms(t, topology.ReadOptions{}, []form{
-		{"a.edges", "# gr\xfcn \x81\nKöln b\nb c\n", want},
+		{"a.edges", "# gr\xfcn \x81\nKöln b\nc b\n", want},
 		{"a.dot", "graph { /* gr\xfcn \x81 */ Köln -- b -- c }", want},
 	})
 }

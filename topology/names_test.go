@@ -164,7 +164,7 @@ func TestErrorsUseNames(t *testing.T) {
 	t.Parallel()
 	checkRefused(t, topology.ReadOptions{}, []form{
 		{"a.edges", "1 2\n2 3\n3 3\n", "a.edges:3: edge 3-3: a peer is not its own neighbour"},
-		{"a.edges", "3 2 5\n2 3 6\n2 1\n", "edge 2-3 has weights 5 and 6"},
+		{"a.edges", "2 1\n3 2 5\n2 3 6\n", "edge 2-3 has weights 5 and 6"},
 		{"a.dot", "digraph { 3 -> 2 -> 1 -> 2 }", "edge 3->2 has no 2->3"},
 		{"a.dot", `digraph { "rack a" -> b }`, `edge "rack a"->b has no b->"rack a"`},
 		{"a.json", `[[[0,1],[0,1]]]`, "edge (0, 1)-(0, 1): a peer is not"},

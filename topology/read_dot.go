@@ -44,7 +44,7 @@ func dotError(text []byte, err error) error {
 		if strings.Contains(err.Error(), "undirected graph") {
 			return errors.New("undirected graph with a directed edge: write -- for ->")
 		}
-		return fmt.Errorf("not valid DOT: %.200q", err)
+		return fmt.Errorf("not valid DOT: %.200q", err.Error())
 	}
 	number := 0
 	for line := range bytes.Lines(text) {

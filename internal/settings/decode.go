@@ -120,7 +120,7 @@ func (d *decoder) structure(path string, n *node, v reflect.Value) {
 	}
 	for _, name := range n.keys {
 		e := n.field[name]
-		f, ok := lookup(fields, keyOfNamedEdges(name, n))
+		f, ok := lookup(fields, name)
 		if !ok {
 			d.unknown(path, name, e.key, fields)
 			continue

@@ -13,6 +13,7 @@ import (
 type Document struct {
 	target     any
 	root       *node
+	merged     *node // root as the sources give it, to which With adds overrides
 	problems   Problems
 	warnings   Problems
 	deny       bool

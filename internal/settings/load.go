@@ -35,7 +35,7 @@ func Load(target any, s Sources) *Document {
 // With is like Load with d's sources and further overrides, for a target of the same type. It neither parses the files
 // nor decodes unchanged lists again, so the two targets share those lists. d must have no problems.
 func (d *Document) With(target any, overrides []Override) *Document {
-	other := &Document{target: target, root: d.root, deny: d.deny, version: d.version}
+	other := &Document{target: target, root: d.merged, deny: d.deny, version: d.version}
 	other.fill(overrides, decoder{reuse: d.lists})
 	return other
 }
@@ -57,6 +57,7 @@ func (d *Document) fill(overrides []Override, dec decoder) {
 	}
 	v := reflect.ValueOf(d.target).Elem()
 	dec.root, dec.report = v.Type(), d.report
+	d.merged, d.root = d.root, withNamedEdges(d.root)
 	dec.value("", d.root, v, rules{})
 }
 

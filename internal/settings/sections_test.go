@@ -195,7 +195,7 @@ func TestTopologyBuilds(t *testing.T) {
 		{"topology: {graph: clusters, clusters: 2}", 14},
 		{"train: {recipe: dpsgd, schedule: {kind: one-peer-exponential}}", 12}, // a cube
 		{"train: {recipe: dpsgd, schedule: {kind: matching}}", 20},
-		{"topology: {edges: [[0, 1], [6, 7, 0.5]]}", 2},
+		{"topology: {edges: [[0, 1], [6, 7, 0.5]], ignore_weights: true}", 2},
 		{"topology: {file: " + name + "}", 2},
 		{"topology: {graph: file, file: " + name + ", add_edges: [[0, 7]]}", 3},
 	} {

@@ -139,21 +139,36 @@ func addEdge(g *topology.Graph, ends []string) error {
 	return g.Add(u, v, 1)
 }
 
-// keyOfNamedEdges returns the key whose field receives the value of a key in section. That is the key itself, except
-// for add_edges with names: the field AddEdges holds only numbers.
-func keyOfNamedEdges(key string, section *node) string {
-	const named = "add_named_edges"
-	if _, taken := section.field[named]; key != "add_edges" || taken {
-		return key
+// withNamedEdges returns a tree in which topology.add_edges is called add_named_edges if it has names, because the
+// field AddEdges holds only numbers. It does not change root, which the runs of a sweep share.
+func withNamedEdges(root *node) *node {
+	const from, to = "add_edges", "add_named_edges"
+	isName := func(end *node) bool {
+		v, err := strconv.Atoi(end.text)
+		return err != nil || strconv.Itoa(v) != end.text || end.plain == text
 	}
-	for _, edge := range section.field[key].value.items {
-		for _, end := range edge.items {
-			if v, err := strconv.Atoi(end.text); err != nil || strconv.Itoa(v) != end.text || end.plain == text {
-				return named
-			}
+	hasName := func(edge *node) bool { return slices.ContainsFunc(edge.items, isName) }
+	section := root.field["topology"]
+	if section.value == nil || section.value.field[to].value != nil {
+		return root
+	}
+	if edges := section.value.field[from].value; edges == nil || !slices.ContainsFunc(edges.items, hasName) {
+		return root
+	}
+	moved := newMapping(section.value.at)
+	for _, key := range section.value.keys {
+		e := section.value.field[key]
+		if key == from {
+			key = to
 		}
+		moved.put(key, e)
 	}
-	return key
+	copied := newMapping(root.at)
+	for _, key := range root.keys {
+		copied.put(key, root.field[key])
+	}
+	copied.put("topology", entry{section.key, moved})
+	return copied
 }
 
 // listNames returns the names of g's vertices in parentheses, or "" if it has none.
@@ -201,17 +216,11 @@ func (t Topology) Check(d *Document, path string, n int, s Schedule) *topology.G
 	return g
 }
 
-// CheckAgent reports an agent's graph that would be ignored, and warns if the order of its members is not evident. The
-// graph g is the result of Check, or nil.
-func (t Topology) CheckAgent(d *Document, path string, g *topology.Graph) {
-	for _, key := range []string{"file", "edges"} {
-		given := key == "file" && t.File != "" || key == "edges" && t.Edges != nil
-		if given && t.kind() != key && !d.Has(join(path, "graph")) {
-			d.Problem(join(path, key), "has no effect with graph "+t.kind(), "set topology.graph: "+key)
-		}
-	}
+// CheckOrder warns if the order in which an agent's members take the vertices is not evident. The graph g is the result
+// of Check.
+func (t Topology) CheckOrder(d *Document, path string, g *topology.Graph) {
 	if g != nil && g.Names() != nil && t.Vertices == nil {
-		d.Warn(join(path, "members"), "W125", "members take the vertices in this order: "+g.ListNames(),
+		d.Warn(join(path, "members"), "W012", "members take the vertices in this order: "+g.ListNames(),
 			"list the names in topology.vertices to confirm or change the order")
 	}
 }

@@ -145,11 +145,10 @@ func checkName(name string) error {
 func (c *Config) checkTopology(d *settings.Document) {
 	if n := len(c.Topology.Members); n > 0 {
 		g := c.Topology.Check(d, "topology", n, c.Train.Schedule)
-		c.Topology.CheckAgent(d, "topology", g)
+		c.Topology.CheckOrder(d, "topology", g)
 		c.Train.Check(d, "train", g)
 		return
 	}
-	c.Topology.CheckAgent(d, "topology", nil)
 	switch c.Topology.Graph {
 	case "file", "edges":
 		d.Problem("topology.members", "missing", fmt.Sprintf(
