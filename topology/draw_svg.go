@@ -61,7 +61,7 @@ func drawLabel(out *bufio.Writer, name string, peer r2.Vec, radius float64) {
 	if letters := []rune(name); len(letters) > longest {
 		name = string(letters[:longest-1]) + "…"
 	}
-	half := letterWidth*float64(utf8.RuneCountInString(name))/2 + 3
+	half := float64(letterWidth/2*float64(utf8.RuneCountInString(name))) + 3
 	x, y := min(max(peer.X, half), canvas-half), peer.Y+radius+13
 	if peer.Y < canvas/2 {
 		y = peer.Y - radius - 5

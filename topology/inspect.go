@@ -54,8 +54,12 @@ func Inspect(g *Graph) Report {
 			r.BridgeNames = append(r.BridgeNames, [2]string{g.Name(b.U), g.Name(b.V)})
 		}
 	}
-	if s, ok := spectrum(Metropolis(g)); ok {
-		r.SpectrumKnown = true
+	var s eigenvalues
+	// Lanczos needs about as many steps as the diameter, so it is not tried where it would give up.
+	if g.N() <= denseLimit || r.Diameter <= 2*maxLanczosSteps {
+		s, r.SpectrumKnown = spectrum(Metropolis(g))
+	}
+	if r.SpectrumKnown {
 		r.SecondEigenvalue, r.SmallestEigenvalue = snap(s.second), snap(s.smallest)
 		r.SpectralGap = snap(1 - max(r.SecondEigenvalue, -r.SmallestEigenvalue))
 	}
@@ -68,9 +72,11 @@ func (g *Graph) diameter(connected bool, edges int) int {
 	if !connected || g.N()*(g.N()+2*edges) > maxDiameterWork {
 		return -1
 	}
-	longest := 0
+	longest, hops, buffer := 0, unreached(g.N()), make([]int, g.N())
 	for start := range g.N() {
-		longest = max(longest, g.Eccentricity(start))
+		for _, v := range g.walk(start, hops, buffer) {
+			longest, hops[v] = max(longest, hops[v]), -1
+		}
 	}
 	return longest
 }

@@ -23,6 +23,8 @@ func SmallestEigenvalue(g *Graph) (float64, bool) {
 // third power: about a second here.
 const denseLimit = 800
 
+const maxLanczosSteps = 300
+
 // snap takes a number that is zero but for rounding to zero.
 func snap(v float64) float64 {
 	if math.Abs(v) < 1e-12 {
@@ -67,14 +69,13 @@ func dense(w *Weights) (eigenvalues, bool) {
 // It gives up when the residual of one of them stays above the tolerance within the memory it may use.
 func lanczos(w *Weights) (eigenvalues, bool) {
 	const (
-		most      = 300
 		room      = 4 << 20 // numbers in the basis of a large graph
 		every     = 50
 		tolerance = 1e-7
 	)
 	k := krylov{w: w}
 	k.start()
-	for steps := min(most, room/w.N(), w.N()-1); len(k.alpha) < steps; {
+	for steps := min(maxLanczosSteps, room/w.N(), w.N()-1); len(k.alpha) < steps; {
 		beta := k.extend()
 		exhausted := beta < tolerance || len(k.alpha) == w.N()-1
 		if !exhausted && len(k.alpha)%every != 0 {

@@ -11,7 +11,7 @@ func (g *Graph) Components() [][]int {
 	hops := unreached(g.N())
 	for start := range hops {
 		if hops[start] < 0 {
-			members := g.walk(start, hops)
+			members := g.walk(start, hops, nil)
 			slices.Sort(members)
 			components = append(components, members)
 		}
@@ -22,15 +22,15 @@ func (g *Graph) Components() [][]int {
 // Eccentricity returns the largest number of hops from v to a vertex of its component.
 func (g *Graph) Eccentricity(v int) int {
 	hops := unreached(g.N())
-	g.walk(v, hops)
+	g.walk(v, hops, nil)
 	return slices.Max(hops)
 }
 
 // walk goes breadth first from start over vertices whose hops are -1, sets the hops, and returns the
-// vertices in the order in which they were reached.
-func (g *Graph) walk(start int, hops []int) []int {
+// vertices in the order in which they were reached. It reuses the memory of buffer.
+func (g *Graph) walk(start int, hops, buffer []int) []int {
 	hops[start] = 0
-	reached := []int{start}
+	reached := append(buffer[:0], start)
 	for i := 0; i < len(reached); i++ {
 		u := reached[i]
 		for _, v := range g.Neighbours(u) {
