@@ -84,7 +84,7 @@ func cutCell(line string, separator byte) (cell, rest string, more bool) {
 	}
 	for ; at < len(line); at++ {
 		switch c := line[at]; {
-		case c == '#' && (separator == blanks || startsComment(line, at)):
+		case c == '#' && (separator == blanks && endsCell(line, at) || startsComment(line, at)):
 			return quoted + line[:at], "", false
 		case separator != blanks:
 			if c == separator {
@@ -102,6 +102,12 @@ func cutCell(line string, separator byte) (cell, rest string, more bool) {
 // startsComment reports whether the # at an offset stands alone, unlike that in "rack #2".
 func startsComment(line string, at int) bool {
 	return strings.TrimSpace(line[max(at-1, 0):min(at+2, len(line))]) == "#"
+}
+
+// endsCell reports whether the # at an offset starts a cell, follows a number or ends a word, unlike that in gpu#2.
+func endsCell(line string, at int) bool {
+	return at == 0 || isNumber(line[:min(at, maxName)]) || line[at-1] == '}' ||
+		strings.TrimSpace(line[at:min(at+2, len(line))]) == "#"
 }
 
 // closing returns the offset of the quote or bracket that closes the one at the start of text, 0 if there is none at

@@ -23,7 +23,7 @@ func TestCellsOf(t *testing.T) {
 		{`"# a, b",`, ',', nil},
 		{`"# a" b`, blanks, []string{"# a", "b"}},
 		{" a \t b\n", blanks, []string{"a", "b"}},
-		{"a b#c", blanks, []string{"a", "b"}},
+		{"a b# c", blanks, []string{"a", "b"}},
 		{"a,b#c", ',', []string{"a", "b#c"}},
 		{"a,b # c,d", ',', []string{"a", "b"}},
 		{"a,,b,,", ',', []string{"a", "", "b"}},

@@ -106,6 +106,11 @@ func TestBadEdgeLists(t *testing.T) {
 		{"a.txt", "3 2\n1 2\n1 3\n", "a.txt:1: 3 2 may be the numbers of peers and edges"},
 		{"a.txt", "Lab\na b\nc b\n", `a.txt:1: "Lab" is not an edge or a number of peers`},
 		{"a.csv", "a,paris\nPARIS.,c\n", `a.csv:2: "PARIS." is almost "paris" of line 1`},
+		{"a.csv", "source,target\n0,1.0\n1,2.0\n", `a.csv:3: "1" is almost "1.0" of line 2`},
+		{"a.csv", "source,target\n#1,#2\na,#1\n", `a.csv:3: "#1" starts with #, but line 2 is read as a comment`},
+		{"a.csv", "source,target\na,b\nsource,target\n", `a.csv:3: "source" repeats the header`},
+		{"a.csv", "1,2\n2,NA\n", `a.csv:2: "NA" is a missing value`},
+		{"a.edges", "0 -- 1\n2 -- 1\n", `a.edges:1: "--" is DOT's sign for an edge`},
 		{"a.txt", "Lab\n", `a.txt:1: "Lab" is not an edge`},
 		{"a.txt", "a b\nc\n", `a.txt:2: "c" is not an edge`},
 		{"a.txt", "a b c\nb c\n", `a.txt:1: "a b c" is not an edge`},
@@ -137,6 +142,7 @@ func TestDOTForms(t *testing.T) {
 		{"a.dot", "", "a.dot:1: the DOT ends early"},
 		{"a.dot", "graph {\n a -- b\n", "a.dot:2: the DOT ends early"},
 		{"a.dot", "graph {\n a -- b = ]\n}", `a.dot:2: not valid DOT in "a -- b = ]"`},
+		{"a.dot", "graph { 4090a -- x; 3090 -- x }", `DOT reads "4090a" as several vertices`},
 		{"a.dot", "graph { gpu-1 -- cpu-2 }", "put the name in double quotes"},
 		{"a.dot", "graph { 10.0.0.1 -- 10.1.0.2 }", "put the name in double quotes"},
 	})
@@ -302,5 +308,27 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 		{"a.txt", "graph lab {\n a -- b }", "the file is DOT: end its name with .dot"},
 		{"a.edges", `{"nodes": []}`, "the file is JSON: end its name with .json"},
 		{"a.csv", "PK\x03\x04", "the file is a zip archive"},
+	})
+}
+
+func TestHashInsideAName(t *testing.T) {
+	t.Parallel()
+	checkForms(t, topology.ReadOptions{}, []form{
+		{"a.edges", "a gpu#1 # first\na gpu#2# second\n", "a|gpu#1|gpu#2: a~gpu#1 a~gpu#2"},
+		{"a.edges", "1 2#first\n2 3 #second\n", fromOne},
+	})
+}
+
+// These names resemble those that are refused.
+func TestUnusualNamesAreKept(t *testing.T) {
+	t.Parallel()
+	checkForms(t, topology.ReadOptions{}, []form{
+		{"regions.csv", "EU,NA\nNA,SA\n", "EU|NA|SA: EU~NA NA~SA"},
+		{"versions.csv", "source,target\n1.1,1.10\n", "1.1|1.10: 1.1~1.10"},
+		{"quoted.csv", "source,target\n\"#1\",\"#2\"\n# a note\n", "#1|#2: #1~#2"},
+		{"flow.csv", "source,target\nsource,a\na,target\n", "source|a|target: source~a a~target"},
+		{"declared.edges", "#:vertex 1\n#:vertex 1.0\n#:vertex NaN\n1 1.0\n1.0 NaN\n", "1|1.0|NaN: 1~1.0 1.0~NaN"},
+		{"label.dot", `graph { 7 -- a [label="7a"] }`, "7|a: 7~a"},
+		{"quoted.dot", `graph { "7a" -- 7 -- a }`, "7a|7|a: 7a~7 7~a"},
 	})
 }

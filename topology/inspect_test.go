@@ -116,3 +116,35 @@ func floydDiameter(g *topology.Graph) int {
 	}
 	return int(longest)
 }
+
+func TestDiameterIsTheLargestEccentricity(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		g, err := topology.Generate(topology.Spec{Graph: "small-world", N: 40, Degree: 4, Seed: seed})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := 0
+		for v := range g.N() {
+			want = max(want, g.Eccentricity(v))
+		}
+		if got := topology.Inspect(g).Diameter; got != want {
+			t.Errorf("seed %d: diameter %d, want %d", seed, got, want)
+		}
+	}
+}
+
+// Inspect does not compute the spectrum of a graph with a large diameter, because it would not converge.
+func TestSkippedSpectrumIsUnknownAnyway(t *testing.T) {
+	t.Parallel()
+	ring, err := topology.Generate(topology.Spec{Graph: "ring", N: 1202})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := topology.Inspect(ring); r.Diameter != 601 || r.SpectrumKnown {
+		t.Errorf("diameter %d, spectrum known: %t", r.Diameter, r.SpectrumKnown)
+	}
+	if _, known := topology.SmallestEigenvalue(ring); known {
+		t.Error("the spectrum converges, so Inspect should compute it")
+	}
+}

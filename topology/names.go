@@ -134,11 +134,15 @@ func checkName(name string) error {
 	return nil
 }
 
-// alike returns the first two vertices whose names differ only in letter case, width or final punctuation.
+// alike returns the first two vertices whose names differ only in letter case, width, final punctuation or the zeros
+// of a whole number.
 func (n names) alike() (u, v int, found bool) {
 	seen := make(map[string]int, len(n.list))
 	for v, name := range n.list {
 		key := strings.TrimRight(strings.ToLower(norm.NFKC.String(name)), ".,;")
+		if whole, fraction, _ := strings.Cut(key, "."); isNumber(key) && strings.Trim(fraction, "0") == "" {
+			key = cmp.Or(strings.TrimLeft(whole, "0"), "0") // 1, 01 and pandas' 1.0
+		}
 		if u, ok := seen[key]; ok {
 			return u, v, true
 		}

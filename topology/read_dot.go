@@ -31,8 +31,23 @@ func readDOT(d *draft, text []byte, _ string) error {
 	}
 	d.directed = file.Graphs[0].Directed
 	r := dotReader{draft: d, text: text, standard: 1}
-	_, err = r.statements(file.Graphs[0].Stmts)
-	return err
+	if _, err = r.statements(file.Graphs[0].Stmts); err != nil {
+		return err
+	}
+	has := func(name []byte) bool { _, ok := d.index[string(name)]; return ok }
+	for _, m := range numeralAndWord.FindAllSubmatch(text, -1) {
+		if has(m[1]) && has(m[2]) && !has(m[0]) {
+			return divided(m[0])
+		}
+	}
+	return nil
+}
+
+// numeralAndWord matches a name such as 4090a, which DOT divides into two vertices, and skips quoted text.
+var numeralAndWord = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\b(\d+)([\pL_][\pL\d_]*)`)
+
+func divided(name []byte) error {
+	return fmt.Errorf("DOT reads %.60q as several vertices: put the name in double quotes", name)
 }
 
 var dotPosition = regexp.MustCompile(`^(\d+):\d+: `)
@@ -152,10 +167,10 @@ func (r *dotReader) checkNumeral(id string) error {
 	if r.text == nil || len(id) > maxName || !strings.HasPrefix(id, "-") && !strings.HasPrefix(id, ".") {
 		return nil
 	}
-	divided := regexp.MustCompile(`(?:^|[\s;{])([\pL\d_.]*[\pL\d_]` + regexp.QuoteMeta(id) + `[\d.]*)`)
-	m := divided.FindSubmatch(r.text)
+	whole := regexp.MustCompile(`(?:^|[\s;{])([\pL\d_.]*[\pL\d_]` + regexp.QuoteMeta(id) + `[\d.]*)`)
+	m := whole.FindSubmatch(r.text)
 	if r.text = nil; m != nil {
-		return fmt.Errorf("DOT reads %.60q as several vertices: put the name in double quotes", m[1])
+		return divided(m[1])
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ type edgeReader struct {
 	declared  bool  // the file declares its vertices
 	firstLine []int // on which each vertex appears
 	title     error // of the first line with one cell, which is valid only above a header
+	hashed    int   // the first comment that starts like a name such as #1, or 0
 	header    []string
 	ends      [2]int // the columns of the two vertices
 }
@@ -56,6 +57,8 @@ func readEdges(d *draft, file []byte, extension string) error {
 			_, err = r.vertex(name)
 		} else if cells = cellsOf(cells[:0], line, r.separator); len(cells) > 0 {
 			err = r.row(cells)
+		} else if r.hashed == 0 && len(line) > 1 && line[0] == '#' && !startsComment(line, 0) {
+			r.hashed = r.line
 		}
 		if err != nil {
 			return r.explain(err, text)
@@ -200,6 +203,9 @@ func (r *edgeReader) finish() error {
 		return fmt.Errorf("%d: %q is almost %q of line %d: spell one peer the same way, or give two peers distinct names",
 			r.firstLine[v], r.list[v], r.list[u], r.firstLine[u])
 	}
+	if err := r.checkNames(); err != nil {
+		return err
+	}
 	switch {
 	case r.title != nil:
 		return r.title
@@ -220,6 +226,42 @@ func (r *edgeReader) finish() error {
 		return fmt.Errorf("%s may be a header, because no other edge has these peers: %s", first, decide)
 	}
 	return nil
+}
+
+// checkNames refuses the names that show a line to be something else than it was read as.
+func (r *edgeReader) checkNames() error {
+	if r.declared {
+		return nil
+	}
+	numbers := 0
+	for _, name := range r.list {
+		if isNumber(name) {
+			numbers++
+		}
+	}
+	for v, name := range r.list {
+		var cause string
+		switch {
+		case name == "--" || name == "->":
+			cause = "is DOT's sign for an edge: remove it, or put graph { } around the edges in a .dot file"
+		case name == "#N/A" || name == "NaN" || name == "NA" && numbers == r.n-1:
+			cause = "is a missing value: name the peer, or delete the line"
+		case r.header != nil && name == r.header[r.ends[0]] && r.sameLine(v, r.header[r.ends[1]]):
+			cause = "repeats the header: delete the line"
+		case name[0] == '#' && r.hashed > 0:
+			cause = fmt.Sprintf("starts with #, but line %d is read as a comment: put such names in quotes", r.hashed)
+		default:
+			continue
+		}
+		return fmt.Errorf("%d: %q %s", r.firstLine[v], name, cause)
+	}
+	return nil
+}
+
+// sameLine reports whether vertex v and the vertex with a name first appear on the same line.
+func (r *edgeReader) sameLine(v int, name string) bool {
+	u, ok := r.index[name]
+	return ok && r.firstLine[u] == r.firstLine[v]
 }
 
 // firstRowCounts reports whether the first row fits as the number of vertices and the number of edges that follow.

@@ -52,6 +52,9 @@ func TestAcceptedForms(t *testing.T) {
 		"# caf\xe9\nenv: {A: b} # \x93":             "env.A=b",
 		"train: {lr_schedule: Cosine}":              "train.lr_schedule.kind=cosine",
 		"env:\n\t\n\t# c\n  A: x":                   "env.A=x",
+		"network: {listen: [a.b:1, /ip6/::/tcp/1]}": "network.listen=[a.b:1 /ip6/::/tcp/1]",
+		`train.task.label: "Results:\nreport.html"`: "report.html",
+		`train.task.label: "\u65e5\u672c\n1"`:       "日本\n1",
 		"topology: ring":                            "topology.graph=ring",
 		"topology: Lab.EDGES":                       "topology.graph=file\ntopology.file=Lab.EDGES",
 		"train: {task: a/b.csv}":                    "train.task.dataset=csv\ntrain.task.path=a/b.csv",
@@ -68,6 +71,7 @@ func TestAcceptedForms(t *testing.T) {
 func TestRefusedFormsNameTheCause(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
+		"train:\n  task:\n  lr:4":               "no space after the colon",
 		"train:\n  lr: 0,001":                   "0,001 has a comma: write numbers with a decimal point",
 		"train: {lr: 0,001, momentum: 0.5}":     "the comma in 0,001 ends the value",
 		"train: {stop: {time: 1,5s}}":           "the comma in 1,5s ends the value",
@@ -150,7 +154,9 @@ func TestWithLeavesItsDocumentUnchanged(t *testing.T) {
 
 func TestWriteProtectsUnusualText(t *testing.T) {
 	t.Parallel()
-	for _, value := range []string{"“a”", "„a", "a\u00a0", "a\u00a0#b", `C:\new`, "1e3", "01"} {
+	for _, value := range []string{
+		"“a”", "„a", "a\u00a0", "a\u00a0#b", `C:\new`, "1e3", "01", "? x", "Results:\nreport.html",
+	} {
 		c, again := defaults(), defaults()
 		c.Run = value
 		var out bytes.Buffer

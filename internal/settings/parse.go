@@ -200,7 +200,7 @@ func (p *sourceParser) after(mark *token.Token, column int) *node {
 	t := p.peek()
 	sameLine, isItem := t.Position.Line == mark.Position.Line, t.Type == token.SequenceEntryType
 	ofKey := mark.Type == token.MappingValueType
-	sibling := t.Position.Column == column && (p.atKey() || isItem && !ofKey)
+	sibling := t.Position.Column == column && (p.atKey() || isItem && !ofKey || isScalar(t) && !isQuoted(t))
 	switch {
 	case isEnd(t), !sameLine && (t.Position.Column < column || sibling):
 		at := p.at(mark)
@@ -274,7 +274,26 @@ func (p *sourceParser) entries(open *token.Token, end token.Type, bracket string
 	}
 }
 
+// joinColons makes one token of a text such as host:4001, which the lexer splits inside braces.
+func (p *sourceParser) joinColons() {
+	touches := func(t *token.Token) bool { return strings.HasPrefix(t.Origin, t.Value) && !isQuoted(t) }
+	first, n := p.peek(), 1
+	if !isScalar(first) || isQuoted(first) {
+		return
+	}
+	parts := []string{first.Value}
+	for ; p.ahead(n).Type == token.MappingValueType && isScalar(p.ahead(n+1)) && touches(p.ahead(n+1)); n += 2 {
+		parts = append(parts, p.ahead(n+1).Value)
+	}
+	if n > 1 {
+		joined := strings.Join(parts, ":")
+		p.tokens = p.tokens[n-1:]
+		p.tokens[0] = token.String(joined, joined, first.Position)
+	}
+}
+
 func (p *sourceParser) flowItem(list *node) {
+	p.joinColons()
 	if p.atKey() {
 		pair := newMapping(p.at(p.peek()))
 		p.flowPair(pair)

@@ -37,7 +37,8 @@ const FileName = `[/\\]|\.[A-Za-z]\w*$`
 var (
 	fileName = regexp.MustCompile(FileName)
 	// notName matches what is more likely a switch, a number or a time than the name of a file.
-	notName   = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off|none|(en|dis)abled?|[0-9][0-9.,]* ?[a-z]*)$`)
+	notName = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off|none|(en|dis)abled?|never|always|auto|default|all|` +
+		`debug|info|([0-9][0-9.,]* ?[a-z]*)+)$`)
 	firstWord = regexp.MustCompile(`^(\w+)[\s:=]`)
 )
 

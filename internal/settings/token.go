@@ -24,7 +24,7 @@ func isQuoted(t *token.Token) bool {
 var (
 	// windowsPath matches the source text of a path with backslashes in double quotes. The path has a root, or ends in
 	// an extension.
-	windowsPath = regexp.MustCompile(`^"(([A-Za-z]:|\.\.?|~|\\)\\.*|[^\s\\]+(\\[\pL\pN_.-]+)+\.\w+)"$`)
+	windowsPath = regexp.MustCompile(`^"(([A-Za-z]:|\.\.?|~)\\.*|[\pL\pN_.-]+(\\[\pL\pN_.-]+)+\.\w+)"$`)
 	// typographic matches a text in typographic quotes, and its content.
 	typographic = regexp.MustCompile(`^(?:[“”„«]([^“”„«»]*)[“”»]|[‘’‚]([^‘’‚]*)[‘’])$`)
 	// unclosed matches a text whose typographic quotes did not protect a comma or a comment sign.

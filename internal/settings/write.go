@@ -112,7 +112,8 @@ func escape(text string) any {
 	if reference.MatchString(text) {
 		text = strings.ReplaceAll(text, "$", "$$")
 	}
-	if unquote(text) != text || unclosed.MatchString(text) || hiddenComment.MatchString(text) {
+	if unquote(text) != text || unclosed.MatchString(text) || hiddenComment.MatchString(text) ||
+		strings.HasPrefix(text, "?") { // the library leaves this unquoted
 		return verbatim(text)
 	}
 	return text

@@ -2,6 +2,8 @@ package manifest_test
 
 import (
 	_ "embed"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -305,5 +307,30 @@ func TestAmbiguousCommasInASweep(t *testing.T) {
 	l := mustLoad(t, small+"sweep: {train.local_steps: [1,500, 2,250]}")
 	if got := l.Document.Warnings().String(); !strings.Contains(got, "2,250 is read as two values") {
 		t.Errorf("got %q", got)
+	}
+}
+
+// A stored result must not be reused if the vertices are numbered otherwise, as the first release did.
+func TestResultKeyFollowsTheVertices(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "lab.dot")
+	key := func(graph string, set ...string) string {
+		if err := os.WriteFile(path, []byte(graph), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		text := "version: 1\nname: lab\npeers: 3\ntrain: {stop: 1s}\n"
+		l := mustLoad(t, text, append(set, "topology.file="+path)...)
+		_, key, err := l.Experiments()[0].ReportedTrials(nil)[0].Resolve()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return key
+	}
+	first := key("graph { a -- b -- c }")
+	if key("graph { b -- a; b -- c }") == first {
+		t.Error("another order has the same key")
+	}
+	if key("graph { a -- b -- c [weight=2] }", "topology.ignore_weights=true") != first {
+		t.Error("ignored weights change the key")
 	}
 }

@@ -21,7 +21,9 @@ import (
 const resultsVersion = 2
 
 // resumableKeys may change when a job is resumed. They select, check or store runs, and do not affect any one result.
-var resumableKeys = []string{"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description"}
+var resumableKeys = []string{
+	"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description", "topology.ignore_weights",
+}
 
 // key returns a hash of everything that determines a run's result. The run's combination must be applied to l.
 func (l *Loaded) key(p *plan.Plan) (string, error) {
@@ -29,11 +31,15 @@ func (l *Loaded) key(p *plan.Plan) (string, error) {
 	m.Name, m.Description, m.Output = "", "", defaults.Output
 	m.Cases, m.Sweep, m.Tune, m.Quick, m.Expect = nil, nil, nil, nil, nil
 	m.Seed, m.Seeds = p.Seed, 1
+	m.Topology.IgnoreWeights = false // older versions ignored weights without it
 	var text strings.Builder
 	if err := settings.Write(&text, &m, defaults); err != nil {
 		return "", err
 	}
 	fmt.Fprintf(&text, "\nbehaviour %d, until target %t", resultsVersion, p.Stop.AtTarget)
+	if names := p.Graph.Names(); names != nil { // older versions numbered such vertices otherwise
+		fmt.Fprintf(&text, ", vertices %q", names)
+	}
 	sum := sha256.Sum256([]byte(text.String()))
 	return hex.EncodeToString(sum[:12]), nil
 }
