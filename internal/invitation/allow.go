@@ -21,6 +21,7 @@ var allowed = strings.Fields(`
 	access.allow
 	topology.graph topology.degree topology.clusters topology.rewire topology.seed topology.undirected
 	topology.edges topology.add_edges topology.members topology.slow
+	topology.ignore_weights topology.vertices topology.add_named_edges
 	train.task.dataset train.task.label train.task.kind train.task.scale train.task.classes train.task.columns
 	train.task.missing train.task.test_fraction train.task.model train.task.batch
 	train.recipe train.local_steps train.lr train.lr_schedule train.momentum train.weight_decay train.estimator

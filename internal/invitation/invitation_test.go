@@ -60,7 +60,7 @@ func TestTheJoinerGetsTheSharedSettings(t *testing.T) {
 			"stop: {time: 90m, target: {metric: eval/loss, at_most: 0}}}\ntopology: {graph: circulant, degree: 2}",
 		"train: {recipe: pulse, pulse: {jump: true}, seed: 0}\naccess: {allow: [" + peerID + "]}\n" +
 			"data: {partitions: [{only_classes: [0, 1]}, {}]}",
-		"topology: {graph: edges, edges: [[0, 1, 0.5]], members: [a, b]}",
+		"topology: {graph: edges, edges: [[0, 1, 0.5]], ignore_weights: true, members: [a, b]}",
 	} {
 		want, token := invite(t, sections)
 		if !regexp.MustCompile(`^starling1-[a-z2-7]+$`).MatchString(token) {
