@@ -65,6 +65,24 @@ func (in *inputs) sources(kind string, files []settings.File) settings.Sources {
 	}
 }
 
+// loadAgent loads an agent's configuration from the files, or else from agent.yaml. If there is none, the error ends
+// with next.
+func (in *inputs) loadAgent(next string, overrides ...settings.Override) (*node.Config, *settings.Document, error) {
+	if len(in.files) == 0 {
+		in.files = defaultConfig()
+	}
+	if len(in.files) == 0 {
+		return nil, nil, usage("no agent.yaml here: %s", next)
+	}
+	files, err := in.read()
+	if err != nil {
+		return nil, nil, err
+	}
+	sources := in.sources(kindAgent, files)
+	sources.Overrides = overrides
+	return node.Load(sources)
+}
+
 // Kinds of configuration files.
 const (
 	kindAgent   = "agent"

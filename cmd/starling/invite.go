@@ -97,18 +97,9 @@ func parseValidity(text string) (time.Duration, error) {
 }
 
 // load reads the configuration and the run key.
-func (in *invite) load() error {
-	if len(in.files) == 0 {
-		in.files = defaultConfig()
-	}
-	if len(in.files) == 0 {
-		return usage("no agent.yaml here: starling init writes one, or name the agent's configuration with -f")
-	}
-	files, err := in.read()
+func (in *invite) load() (err error) {
+	in.config, _, err = in.loadAgent("starling init writes one, or name the agent's configuration with -f")
 	if err != nil {
-		return err
-	}
-	if in.config, _, err = node.Load(in.sources(kindAgent, files)); err != nil {
 		return err
 	}
 	if in.key, err = node.LoadRunKey(in.config.Access); err != nil {

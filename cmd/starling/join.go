@@ -263,11 +263,7 @@ func (j *join) installKey(c *node.Config) error {
 // this start. The invitation may have expired.
 func (j *join) resume() (*node.Config, error) {
 	inv, file := j.invitation, j.files[0]
-	files, err := j.read()
-	if err != nil {
-		return nil, err
-	}
-	c, _, err := node.Load(j.sources(kindAgent, files))
+	c, _, err := j.loadAgent("") // join has set the file
 	if err != nil {
 		return nil, err
 	}

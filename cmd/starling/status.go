@@ -54,17 +54,7 @@ func (in *inputs) agentConfig(args []string) (*node.Config, error) {
 	if len(in.files) == 0 && len(args) > 0 {
 		return nil, nil
 	}
-	if len(in.files) == 0 {
-		in.files = defaultConfig()
-	}
-	if len(in.files) == 0 {
-		return nil, usage("no agent.yaml here: name the agent's configuration with -f, or its address")
-	}
-	files, err := in.read()
-	if err != nil {
-		return nil, err
-	}
-	config, _, err := node.Load(in.sources(kindAgent, files))
+	config, _, err := in.loadAgent("name the agent's configuration with -f, or its address")
 	return config, err
 }
 

@@ -93,19 +93,8 @@ func overrides(flags *pflag.FlagSet) []settings.Override {
 }
 
 func (u *up) run(cmd *cobra.Command) error {
-	if len(u.files) == 0 {
-		u.files = defaultConfig()
-	}
-	if len(u.files) == 0 {
-		return usage("no agent.yaml here: starling agent init writes one, or name a file with -f")
-	}
-	files, err := u.read()
-	if err != nil {
-		return err
-	}
-	sources := u.sources(kindAgent, files)
-	sources.Overrides = overrides(cmd.Flags())
-	config, document, err := node.Load(sources)
+	config, document, err := u.loadAgent("starling agent init writes one, or name a file with -f",
+		overrides(cmd.Flags())...)
 	if err != nil {
 		return err
 	}
