@@ -230,8 +230,6 @@ type Stats struct {
 	// StaleSent and StaleReceived count estimates that a newer one replaced in a queue.
 	StaleSent, StaleReceived int64
 	Rejected                 map[wire.Reason]int64
-	// Relayed is the number of bytes forwarded between other members.
-	Relayed int64
 	// Neighbours are the links that are up, sorted by peer.
 	Neighbours []Neighbour
 }
@@ -248,12 +246,7 @@ type Neighbour struct {
 
 // Stats returns the traffic totals and the links that are up.
 func (m *Mesh) Stats() Stats {
-	var relayed int64
-	if m.reach != nil {
-		_, relayed = m.reach.Forwarded()
-	}
 	return Stats{
-		Relayed:         relayed,
 		SentFrame:       m.host.Sent.Frame.Load(),
 		SentControl:     m.host.Sent.Control.Load(),
 		ReceivedFrame:   m.host.Received.Frame.Load(),

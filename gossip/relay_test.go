@@ -60,7 +60,7 @@ func TestLinkLeavesRelayWithoutLoss(t *testing.T) {
 		}
 	}
 	exchange()
-	if relay.mesh.Stats().Relayed == 0 {
+	if _, forwarded := relay.mesh.reach.Forwarded(); forwarded == 0 {
 		t.Error("the relay counted no bytes")
 	}
 	if err := b.mesh.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
