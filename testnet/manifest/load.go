@@ -74,12 +74,10 @@ func (l *Loaded) combinationsToCheck() []combination {
 
 // with returns the manifest with a combination applied.
 func (l *Loaded) with(c combination) *Loaded {
-	sources := l.sources
-	sources.Overrides = append(slices.Clip(sources.Overrides), c.overrides()...)
-	m := Default()
-	other := &Loaded{Manifest: m, Document: l.Document.With(m, c.overrides()), sources: sources}
+	m, overrides := Default(), c.overrides()
+	other := &Loaded{Manifest: m, Document: l.Document.With(m, overrides), sources: l.sources}
 	other.samePeers = m.Train.Share == l.Train.Share && m.Train.Stop.Time == l.Train.Stop.Time &&
-		!slices.ContainsFunc(c.overrides(), func(o settings.Override) bool { return !strings.HasPrefix(o.Path, "train") })
+		!slices.ContainsFunc(overrides, func(o settings.Override) bool { return !strings.HasPrefix(o.Path, "train") })
 	other.complete()
 	return other
 }
