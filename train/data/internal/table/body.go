@@ -133,15 +133,16 @@ func (b *body) checkWidth() error {
 	if b.firstRow == r.line {
 		b.excess = len(beyond)
 	}
+	hasText := func(cell []byte) bool { return len(cell) > 0 }
+	if len(r.cells) >= b.named && len(beyond) == b.excess && !slices.ContainsFunc(beyond, hasText) {
+		return nil
+	}
 	hint := fmt.Sprintf("put quotes around a cell that contains %q, or give every column a name, row names too",
 		r.separator)
-	switch {
-	case len(r.cells) < b.named:
+	if len(r.cells) < b.named {
 		hint = "complete the row, or delete it if it is a note"
-	case len(beyond) < b.excess:
+	} else if len(beyond) < b.excess {
 		hint = fmt.Sprintf("line %d has %d: %s", b.firstRow, len(b.names)+b.excess, hint)
-	case len(beyond) == b.excess && !slices.ContainsFunc(beyond, func(cell []byte) bool { return len(cell) > 0 }):
-		return nil
 	}
 	text := bytes.Join(r.cells, []byte{r.separator})
 	if bytes.IndexByte(text, 0) >= 0 {

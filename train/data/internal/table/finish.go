@@ -72,9 +72,12 @@ const orAllowGaps = ", or set train.task.missing to mean"
 
 // refuseGaps returns an error about the first missing value that the request does not allow.
 func (b *body) refuseGaps() error {
+	if b.request.Gaps {
+		return nil
+	}
 	var first place
 	for _, c := range b.columns {
-		if c.gap.line > 0 && !b.request.Gaps && (first.line == 0 || c.gap.line < first.line) {
+		if c.gap.line > 0 && (first.line == 0 || c.gap.line < first.line) {
 			first = c.gap
 		}
 	}
