@@ -99,10 +99,15 @@ var notWestern = regexp.MustCompile(
 // guessName checks a name that is taken from the file. If the name is not UTF-8, its code page is a guess: the reader
 // warns of a plausible guess and refuses any other.
 func (b *body) guessName(line int, cell []byte) error {
+	text, setting := decode(cell), b.request.Format.setting("encoding")
+	// A decoder replaces the bytes that it does not know, so that different names may become equal.
+	if given := b.request.Format.Encoding; given != "" && strings.ContainsRune(text, utf8.RuneError) {
+		return fmt.Errorf("%s:%d: %s is not text in %s: correct %s, or %s", b.Name, line, quote(text), given, setting,
+			saveAsCSV)
+	}
 	if utf8.Valid(cell) {
 		return nil
 	}
-	text, setting := decode(cell), b.request.Format.setting("encoding")
 	if !notWestern.MatchString(text) {
 		if !b.guessed {
 			b.warn(line, "the text is not UTF-8 and is read as %s, which gives %s; if that is wrong, set %s",

@@ -209,6 +209,9 @@ func TestCodePages(t *testing.T) {
 	check(t, Request{Label: classify.Label, Format: Format{Encoding: "cp1251"}}, map[string]string{
 		russian: `[1 0 2 1] ["да" "нет"]`, "a,y\n1,да\n2,нет\n": `[1 0 2 1] ["да" "нет"]`,
 	})
+	check(t, Request{Label: classify.Label, Format: Format{Encoding: "utf-8"}}, map[string]string{
+		russian: "error t.csv:2: \"\ufffd\ufffd\" is not text in utf-8: correct train.task.encoding...",
+	})
 	check(t, Request{Label: &Label{Name: "性别"}}, map[string]string{
 		"a,\xd0\xd4\xb1\xf0\n1,\xc4\xd0\n2,\xc5\xae\n": `[1 1 2 0] ["女" "男"]`,
 	})
