@@ -144,6 +144,12 @@ func (m *Mesh) Announce(summary wire.Summary) {
 	m.members.Publish(summary)
 }
 
+// PublishDetails sends this peer's details to all members, once per announcement period.
+func (m *Mesh) PublishDetails(details wire.Details) { m.members.PublishDetails(details) }
+
+// Details returns the latest details of another member. An agent of the first release publishes none.
+func (m *Mesh) Details(p consensus.Peer) (wire.Details, bool) { return m.members.Details(p) }
+
 // Members returns the live members sorted by peer, including this one.
 func (m *Mesh) Members() []Member {
 	records := m.members.Members()

@@ -78,6 +78,8 @@ func (f Format) appendBody(dst []byte, p Packet) ([]byte, error) {
 		e.nonce(p.Code)
 	case Summary:
 		e.summary(p)
+	case Details:
+		e.details(p)
 	case Announce:
 		e.sealed(p.Member)
 		e.u32(milliseconds(p.Age))
@@ -128,7 +130,7 @@ func (f Format) limit(k kind) uint64 {
 		return f.maxRange()
 	case kindEstablished, kindIntent, kindDegree, kindDone, kindSpeed, kindLeases, kindWelcome, kindRefuse,
 		kindPing, kindPong, kindAck, kindBye, kindChallenge, kindProof, kindAnnounce, kindMember,
-		kindAsk, kindOffer, kindTake, kindFetch:
+		kindDetails, kindAsk, kindOffer, kindTake, kindFetch:
 		return MaxControl
 	}
 	return 0

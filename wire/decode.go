@@ -60,6 +60,8 @@ func (d *decoder) packet(f Format, k kind, version uint8) Packet {
 		return Proof{Code: d.nonce()}
 	case kindSummary:
 		return d.summary()
+	case kindDetails:
+		return d.details()
 	case kindAnnounce:
 		return Announce{Member: d.sealed(), Age: d.milliseconds(), Doubt: d.bool()}
 	case kindMember:

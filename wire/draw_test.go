@@ -42,7 +42,7 @@ func drawNumber(t *rapid.T) uint64 { return rapid.Uint64().Draw(t, "number") }
 func drawPeer(t *rapid.T) consensus.Peer { return consensus.Peer(drawText(t, MaxName)) }
 
 func drawPacket(t *rapid.T, f Format) Packet {
-	switch rapid.IntRange(0, 22).Draw(t, "kind") {
+	switch rapid.IntRange(0, 23).Draw(t, "kind") {
 	case 0:
 		return drawHello(t)
 	case 1:
@@ -78,6 +78,8 @@ func drawPacket(t *rapid.T, f Format) Packet {
 		return drawOffer(t)
 	case 14:
 		return Take{Origin: drawPeer(t), Seq: drawNumber(t)}
+	case 18:
+		return drawDetails(t)
 	case 15, 16, 17:
 		return drawRange(t, f)
 	}

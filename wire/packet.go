@@ -9,7 +9,8 @@ import (
 
 // Packet is what crosses a connection in one piece. The set is closed: Frame, Hello, Welcome,
 // Refuse, Challenge, Proof, Ping, Pong, Ack, Bye, Ask, Offer, Take, Contents, Fetch, Range on streams, Summary on
-// the control topic, Announce on both; Member is sealed in a Hello or an Announce.
+// the control topic, Announce on both, Details on a topic of its own;
+// Member is sealed in a Hello or an Announce.
 type Packet interface{ kind() kind }
 
 // Frame carries one message of the core.
@@ -154,6 +155,7 @@ const (
 	kindSummary     kind = 32
 	kindAnnounce    kind = 33
 	kindMember      kind = 34
+	kindDetails     kind = 35
 	kindAsk         kind = 40
 	kindOffer       kind = 41
 	kindTake        kind = 42
@@ -196,6 +198,7 @@ func (Proof) kind() kind     { return kindProof }
 func (Summary) kind() kind   { return kindSummary }
 func (Announce) kind() kind  { return kindAnnounce }
 func (Member) kind() kind    { return kindMember }
+func (Details) kind() kind   { return kindDetails }
 func (Ask) kind() kind       { return kindAsk }
 func (Offer) kind() kind     { return kindOffer }
 func (Take) kind() kind      { return kindTake }

@@ -89,6 +89,8 @@ func brokenPackets() map[string]Packet {
 		"address too long":     Member{Addrs: []string{long}},
 		"sealed too long":      Announce{Member: make([]byte, MaxSealed+1)},
 		"too many ages":        Summary{Ages: make([]Age, MaxAges+1)},
+		"too many figures":     Details{Figures: make([]Figure, MaxFigures+1)},
+		"figure not finite":    Details{Figures: []Figure{{Name: "a", Value: nan}}},
 		"loss not finite":      Summary{Loss: nan},
 		"too many tensors":     Hello{Signature: make(Signature, MaxTensors+1)},
 		"too many dimensions":  Hello{Signature: Signature{{Name: "w", Shape: make([]int, MaxDims+1)}}},

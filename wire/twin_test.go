@@ -83,6 +83,8 @@ func twin(f Format, p Packet) []byte {
 		for _, age := range p.Ages {
 			fields = append(fields, age.Peer, uint32(age.Age/time.Millisecond))
 		}
+	case Details:
+		number, fields = 35, twinDetails(p)
 	case Announce:
 		number, fields = 33, []any{uint16(len(p.Member)), p.Member, uint32(p.Age / time.Millisecond), p.Doubt}
 	case Member:

@@ -25,6 +25,9 @@ type Limits struct {
 	// Forwarded limits the messages of unverified members that one peer forwards. It allows the total rate of a
 	// mesh of any size: one announcement and three summaries per 100 ms.
 	Forwarded *RateLimit
+	// Details and ForwardedDetails are Messages and Forwarded for the details topic, on which a peer sends one
+	// message per announcement.
+	Details, ForwardedDetails *RateLimit
 }
 
 const (
@@ -41,6 +44,9 @@ func NewLimits(t transport.Timing) Limits {
 		Joins:      NewRateLimit("joins", 3*t.AnnounceEvery, restartBurst),
 		Messages:   NewRateLimit("announcements", period/10, messageBurst),
 		Forwarded:  NewRateLimit("messages from unverified members", period/40, 4*messageBurst),
+		Details:    NewRateLimit("details", t.AnnounceEvery/2, restartBurst),
+
+		ForwardedDetails: NewRateLimit("details of unverified members", period/20, messageBurst),
 	}
 }
 

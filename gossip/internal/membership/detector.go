@@ -11,7 +11,7 @@ import (
 // another peer and refutes it with a newer record.
 func (s *Service) detect(now time.Time) {
 	for _, suspect := range s.table.takeSuspicions() {
-		s.control.send(wire.Announce{Member: suspect.Signed, Age: now.Sub(suspect.lastSeen), Doubt: true})
+		s.publish(s.control.topic, wire.Announce{Member: suspect.Signed, Age: now.Sub(suspect.lastSeen), Doubt: true})
 	}
 	after := timeouts{silent: silentPeriods * s.control.period(), suspected: s.host.Timing.DeadAfter}
 	if len(s.table.expire(now, after, s.config.Linked())) > 0 {

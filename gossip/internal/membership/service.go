@@ -83,6 +83,7 @@ func (s *Service) Start() (err error) {
 		s.host.Go(s.control.receiveLoop)
 		s.host.Go(s.control.publishLoop)
 		s.host.Go(s.control.watchPeers)
+		s.host.Go(s.control.details.publishLoop)
 		s.host.Every(s.host.Timing.Heartbeat, s.detect)
 		s.startVerifier()
 		s.startProber()

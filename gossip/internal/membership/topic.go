@@ -23,6 +23,7 @@ type controlTopic struct {
 	topic     *pubsub.Topic
 	sub       *pubsub.Subscription
 	events    *pubsub.TopicEventHandler
+	details   *detailsTopic
 	summary   atomic.Pointer[wire.Summary] // the latest unsent summary
 	suspected chan struct{}                // requests an announcement that refutes a suspicion
 	random    *rand.Rand                   // used only by publishLoop
@@ -67,7 +68,8 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	if c.events, err = c.topic.EventHandler(); err != nil {
 		return nil, fmt.Errorf("follow the control topic: %w", err)
 	}
-	return c, nil
+	c.details, err = s.joinDetails(router, name+"/details")
+	return c, err
 }
 
 // receiveLoop handles the messages of other members.
@@ -112,7 +114,7 @@ func (c *controlTopic) publishLoop() {
 			due.Reset(c.jitter(c.period()))
 		case <-progress.C:
 			if summary := c.summary.Swap(nil); summary != nil {
-				c.send(*summary)
+				c.service.publish(c.topic, *summary)
 			}
 			progress.Reset(c.jitter(c.period() / 3))
 		}
@@ -138,19 +140,7 @@ func (c *controlTopic) announce(leaving bool) {
 		return
 	}
 	c.service.learnSelf(rec)
-	c.send(wire.Announce{Member: rec.Signed})
-}
-
-func (c *controlTopic) send(packet wire.Packet) {
-	message, err := c.service.host.Format.Append(nil, packet)
-	if err == nil {
-		err = c.topic.Publish(c.service.host.Context(), message)
-	}
-	if err != nil && c.service.host.Context().Err() == nil {
-		c.service.host.Log.Warn("cannot publish on the control topic", zap.Error(err))
-		return
-	}
-	c.service.host.Sent.Control.Add(int64(len(message)))
+	c.service.publish(c.topic, wire.Announce{Member: rec.Signed})
 }
 
 // watchPeers requests an announcement whenever a connected peer subscribes, because that peer missed the earlier
