@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -19,6 +21,8 @@ const (
 	AttackPath = "/api/v1/testnet/attack"
 	// StandingPath answers GET with the output of Standing.Write.
 	StandingPath = "/api/v1/testnet/standing"
+	// RowPath answers GET with Node.Row as JSON.
+	RowPath = "/api/v1/testnet/row"
 )
 
 // handleControl registers the testnet's routes.
@@ -36,6 +40,10 @@ func (n *Node) handleControl() {
 	n.server.Handle("GET "+StandingPath, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/octet-stream")
 		n.Standing().Write(w) //nolint:errcheck // the client is gone
+	}))
+	n.server.Handle("GET "+RowPath, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(n.Row()) // the client is gone
 	}))
 }
 
@@ -57,6 +65,25 @@ func (n *Node) Slow(factor float64) error {
 	}
 	n.clock.Slow(factor)
 	return nil
+}
+
+// Pause suspends training and mixing until Resume. Unlike those of a stopped process, the node's links stay up.
+func (n *Node) Pause() { n.paused.CompareAndSwap(nil, new(make(chan struct{}))) }
+
+// Resume ends a pause, if there is one.
+func (n *Node) Resume() {
+	if resumed := n.paused.Swap(nil); resumed != nil {
+		close(*resumed)
+	}
+}
+
+func (n *Node) waitWhilePaused(ctx context.Context) {
+	if resumed := n.paused.Load(); resumed != nil {
+		select {
+		case <-*resumed:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Adversary makes a testnet peer Byzantine by rewriting the effects of its state machine. It may also have a method

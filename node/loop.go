@@ -34,6 +34,7 @@ type loop struct {
 	frameBytes    int64            // encoded size of the last estimate sent
 	unreachable   int              // announced members that could not be reached
 	outlasted     bool             // a neighbour has finished, and none has joined since
+	stalled       bool             // the training script was stuck in a step at the last tick
 	loggedMembers []consensus.Peer // the member list as of the last logged change
 
 	trainerDone     bool      // the trainer waits for the final average
@@ -130,6 +131,7 @@ func (l *loop) startTraining() {
 
 // handleNext waits for one input and handles it.
 func (l *loop) handleNext(ctx context.Context) {
+	l.waitWhilePaused(ctx)
 	select {
 	case <-ctx.Done():
 		l.stopFor(interruption(ctx))
@@ -354,9 +356,13 @@ func (l *loop) onTick() {
 	l.report.Tick(l.status())
 	l.report.Flush(&l.scriptMetrics, l.machine.Steps())
 	if l.external != nil {
-		if text := l.external.CheckStall(l.config.Worker.Timeout.Std()); text != "" {
+		text := l.external.CheckStall(l.config.Worker.Timeout.Std())
+		if text != "" {
 			l.report.WarnLimited("W104", "trainer", text)
+		} else if l.stalled {
+			l.meter.Over("W104")
 		}
+		l.stalled = text != ""
 	}
 	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evaluator.lastAt+consensus.Time(every) {
 		l.evaluator.lastAt = now

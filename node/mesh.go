@@ -21,8 +21,9 @@ type network struct {
 	joining     bool             // fetching the run's state: no links and no training
 	idle        bool             // after the trainer has ended: no links either
 	neighbours  []consensus.Peer // in the current graph
-	degree      atomic.Int64     // the number of neighbours, for other goroutines
 	spectralGap float64          // of the current graph
+
+	sharedNeighbours atomic.Pointer[[]consensus.Peer] // neighbours, for other goroutines
 }
 
 func (n *Node) openMesh() (err error) {
@@ -104,7 +105,7 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	g = n.members.Reroute(g)
 	n.spectralGap = topology.Inspect(g).SpectralGap
 	n.neighbours = n.members.Neighbours(g)
-	n.degree.Store(int64(len(n.neighbours)))
+	n.sharedNeighbours.Store(new(n.neighbours))
 	n.checkMemory()
 	if err := n.updateLinks(); err != nil {
 		return consensus.Rewired{}, err

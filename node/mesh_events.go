@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -96,22 +95,6 @@ func (l *loop) checkLastPartner(before int, finished bool) {
 	}
 }
 
-// onSummary records a member's progress for the status page.
-func (l *loop) onSummary(e gossip.Heard) {
-	if !l.members.Alive(e.From) {
-		return
-	}
-	l.report.CompareFingerprints(e.From, e.Summary.Ages)
-	l.meter.Note(string(e.From), func(row *observe.PeerState) {
-		row.Step, row.StepTime = e.Summary.Steps, observe.Seconds(e.Summary.StepTime)
-		if e.Summary.State == wire.Joining {
-			row.Status = "joining"
-		} else if row.Status != "straggling" {
-			row.Status = "training"
-		}
-	})
-}
-
 func (l *loop) onUndelivered(e gossip.Undelivered) {
 	outcome := "late"
 	if e.Reason == gossip.Refused {
@@ -147,29 +130,4 @@ func (l *loop) expel(e consensus.Expel) {
 	detail := observe.Poison(e)
 	l.mesh.Expel(e.Peer, detail)
 	l.report.Rejected(gossip.Rejected{Peer: e.Peer, Reason: wire.Reason(e.Reason), Detail: detail})
-}
-
-// announce gossips this peer's progress to all members.
-func (l *loop) announce() {
-	s := l.meter.State(l.now())
-	summary := wire.Summary{
-		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
-		StepTime: consensus.Duration(float64(s.StepTime) * 1e9), Loss: finite(s.Loss), Accuracy: -1,
-		Waiting: finite(s.Waiting), Distance: finite(s.Distance), Ages: l.report.Fingerprints(),
-	}
-	if accuracy, ok := s.Eval["eval/accuracy"]; ok {
-		summary.Accuracy = finite(accuracy)
-	}
-	if l.joining || l.fetching() {
-		summary.State = wire.Joining
-	}
-	l.mesh.Announce(summary)
-}
-
-// finite converts n for the wire format, which allows no NaN or infinity.
-func finite(n observe.Number) float32 {
-	if f := float64(n); !math.IsNaN(f) && !math.IsInf(f, 0) {
-		return float32(f)
-	}
-	return 0
 }

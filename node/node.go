@@ -66,7 +66,8 @@ type Node struct {
 
 	estimate  atomic.Pointer[Estimate]
 	adversary atomic.Pointer[Adversary]
-	used      atomic.Bool // Run or Close was called
+	paused    atomic.Pointer[chan struct{}] // closed by Resume; nil unless paused
+	used      atomic.Bool                   // Run or Close was called
 
 	// Tests replace these.
 	closeMesh    func(*gossip.Mesh) error

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/observe/dashboard"
 )
 
 // observers holds the outputs through which a node is monitored.
@@ -20,6 +21,7 @@ type observers struct {
 	metrics       *observe.Metrics
 	log           *observe.Log          // nil if disabled
 	server        *observe.Server       // nil if disabled
+	board         *dashboard.Board      // nil without a server
 	ready         atomic.Pointer[error] // the answer of /readyz
 	counters      counters
 	scriptMetrics report.ScriptMetrics
@@ -94,7 +96,7 @@ func (n *Node) openServer() (err error) {
 	n.server, err = observe.Listen(observe.ServerConfig{
 		Addr: n.config.Observe.HTTP, PasswordFile: string(n.config.Observe.PasswordFile),
 		Hosts: n.config.Observe.Hosts, Gatherer: n.metrics.Registry(), State: n.State,
-		Ready: func() error { return *n.ready.Load() }, Log: n.options.Log,
+		Ready: func() error { return *n.ready.Load() }, Log: n.options.Log, Page: dashboard.Page(),
 	})
 	var taken *net.OpError
 	if errors.As(err, &taken) {
@@ -107,6 +109,7 @@ func (n *Node) openServer() (err error) {
 		n.handleControl()
 	}
 	n.server.Handle("GET "+DoctorPath, http.HandlerFunc(n.serveDoctor))
+	n.openDashboard()
 	n.server.Start()
 	return nil
 }
@@ -118,6 +121,8 @@ func (n *Node) closeObservers() {
 	ctx, cancel := context.WithTimeout(context.Background(), httpCloseTimeout)
 	defer cancel()
 	if n.server != nil {
+		n.board.End()
+		n.board.Close()
 		if err := n.server.Close(ctx); err != nil {
 			n.options.Say("close the http server: %v", err)
 		}
@@ -126,35 +131,6 @@ func (n *Node) closeObservers() {
 		if err := n.log.Close(); err != nil {
 			n.options.Say("%v", err)
 		}
-	}
-}
-
-// addMeshState adds members and links to the meter's state. It is safe for concurrent use.
-func (n *Node) addMeshState(s *observe.State) {
-	s.Recipe, s.Topology = string(n.config.Train.Recipe), string(n.config.Topology.Graph)
-	s.Version, s.Listen, s.RunKey = n.options.Version, n.Addrs(), n.runKeyID
-	s.Entry, s.Degree = n.mesh.EntryAddrs(), int(n.degree.Load())
-	if errors.Is(*n.ready.Load(), errJoining) {
-		s.Status = "joining"
-	}
-	alive := map[string]bool{}
-	for _, member := range n.mesh.Members() {
-		alive[string(member.Peer)] = true
-		row := s.Row(string(member.Peer))
-		row.Name, row.Addrs = member.Name, member.Addrs
-		if member.Peer == n.ID() {
-			row.Self, row.Status, row.Step, row.StepTime = true, s.Status, s.Step, s.StepTime
-		}
-	}
-	for i := range s.Peers {
-		if row := &s.Peers[i]; !alive[row.Peer] {
-			row.Status = "silent"
-		}
-	}
-	for _, link := range n.mesh.Stats().Neighbours {
-		row := s.Row(string(link.Peer))
-		row.Neighbour, row.Path = true, string(link.Path)
-		row.RTT, row.SentBytes = observe.Number(link.RTT.Seconds()), uint64(link.Sent)
 	}
 }
 

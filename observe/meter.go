@@ -26,6 +26,7 @@ type Meter struct {
 	mu       sync.Mutex
 	window   tally
 	state    State
+	activity activity
 	warnings map[string]*warning
 	sent     uint64 // totals
 	received uint64
@@ -94,6 +95,7 @@ func (m *Meter) tick(now consensus.Time) {
 func (m *Meter) emit(now consensus.Time, body Body) {
 	m.window.add(body)
 	m.state.add(now, body)
+	m.activity.add(now, body)
 	if m.config.Metrics != nil {
 		m.config.Metrics.add(body)
 	}
@@ -114,4 +116,15 @@ func (m *Meter) State(now consensus.Time) State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.at(now)
+}
+
+// Own returns the row of the meter's own peer.
+func (m *Meter) Own(now consensus.Time) PeerState {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &m.state
+	return PeerState{
+		Peer: s.Peer, Name: s.Name, Status: s.Status, Self: true, Step: s.Step, StepTime: s.StepTime,
+		Details: m.activity.details(now, s),
+	}
 }

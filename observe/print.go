@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -23,10 +24,10 @@ func (s *State) Print(w io.Writer) error {
 	if s.Warning != "" {
 		fmt.Fprintf(&text, "warning    %s\n", s.Warning)
 	}
-	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "\nPEER\tSTATE\tSTEP\tTIME/STEP\tAGE\tINFLUENCE\tSENT\tROUND TRIP")
-	for i := range s.Peers {
-		p := &s.Peers[i]
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\nPEER\tSTATE\tSTEP\tTIME/STEP\tWAITING\tINFLUENCE\tLINK\tAGE\tSENT\tROUND TRIP")
+	links := s.ownLinks()
+	for _, p := range MeshRows(s.Peers) {
 		name, age, sent, trip := p.Name+"/"+ShortID(p.Peer), "-", "-", "-"
 		if p.Self {
 			name += " (this agent)"
@@ -34,18 +35,32 @@ func (s *State) Print(w io.Writer) error {
 		if p.Neighbour {
 			age, sent, trip = seconds(p.Age), Figure(float64(p.SentBytes)/1e6, 3)+" MB", seconds(p.RTT)
 		}
-		influence := "-"
-		if p.Influence > 0 {
-			influence = fmt.Sprintf("%.0f %%", 100*p.Influence)
-		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n", name, p.Status, p.Step, seconds(p.StepTime), age, influence,
-			sent, trip)
+		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%.0f %%\t%s\t%s\t%s\t%s\t%s\n", name, p.State, p.Step, seconds(p.StepTime),
+			100*p.Waiting, percent(p.Share), cmp.Or(links[p.Peer], "-"), age, sent, trip)
 	}
 	if err := table.Flush(); err != nil {
 		return err
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// ownLinks describes this agent's link to each neighbour.
+func (s *State) ownLinks() map[string]string {
+	links := map[string]string{}
+	if at, found := s.find(s.Peer); found {
+		for _, link := range s.Peers[at].Links {
+			links[link.Peer] = strings.TrimSuffix(link.Role()+", "+link.Path, ", ")
+		}
+	}
+	return links
+}
+
+func percent(share Number) string {
+	if share == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
 // scores are the loss of the last block, and what the held-out samples or the training script say.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,6 +31,8 @@ type ServerConfig struct {
 	// neighbours: an orchestrator would kill the halves of a partition.
 	Ready func() error
 	Log   *zap.Logger
+	// Page answers browsers at /. Other clients get the state as text.
+	Page http.Handler
 }
 
 // Server serves the state for people at /, and /metrics, /healthz, /readyz and /api/v1/state.
@@ -110,16 +113,25 @@ func (s *Server) routes(config ServerConfig) {
 		}
 		_, _ = w.Write([]byte("ready\n")) // as above
 	})
+	if config.State != nil || config.Page != nil {
+		s.mux.HandleFunc("GET /{$}", config.serveRoot)
+	}
 	if config.State != nil {
-		s.mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			w.Header().Set("Refresh", "2") // browsers ask again, in seconds
-			state := config.State()
-			_ = state.Print(w) // as above
-		})
 		s.mux.HandleFunc("GET "+statePath, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			_ = json.NewEncoder(w).Encode(config.State()) // as above
 		})
 	}
+}
+
+func (c ServerConfig) serveRoot(w http.ResponseWriter, r *http.Request) {
+	w.Header().Add("Vary", "Accept")
+	if c.Page != nil && (c.State == nil || strings.Contains(r.Header.Get("Accept"), "text/html")) {
+		c.Page.ServeHTTP(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Refresh", "2") // browsers ask again, in seconds
+	state := c.State()
+	_ = state.Print(w) // the client may have gone
 }

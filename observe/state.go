@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/starling-ml/starling/consensus"
 )
@@ -67,6 +68,7 @@ type PeerState struct {
 	Weight    Number   `json:"w"`
 	Influence Number   `json:"influence"`
 	Addrs     []string `json:"addrs,omitempty"`
+	Details
 
 	mixed consensus.Time // when its estimate was last used
 }
@@ -128,8 +130,8 @@ func (s *State) add(now consensus.Time, body Body) {
 	}
 }
 
-// unsaved stands in the place of an id for checkpoints that fail: they have events of their own.
-const unsaved = "checkpoint"
+// unsaved is the warning about checkpoints that fail. It is not logged, because they have events of their own.
+const unsaved = "W110"
 
 func (s *State) warn(w Warn) {
 	s.over(w.ID)
@@ -162,13 +164,15 @@ func (s *State) addMix(now consensus.Time, b Mix) {
 
 // Row returns the row of a peer, new if need be.
 func (s *State) Row(peer string) *PeerState {
-	at, found := slices.BinarySearchFunc(s.Peers, peer, func(p PeerState, id string) int {
-		return cmp.Compare(p.Peer, id)
-	})
+	at, found := s.find(peer)
 	if !found {
 		s.Peers = slices.Insert(s.Peers, at, PeerState{Peer: peer, Name: peer, Status: "member"})
 	}
 	return &s.Peers[at]
+}
+
+func (s *State) find(peer string) (at int, found bool) {
+	return sort.Find(len(s.Peers), func(i int) int { return cmp.Compare(peer, s.Peers[i].Peer) })
 }
 
 // at returns a copy that the meter does not touch any more, with ages as of now.

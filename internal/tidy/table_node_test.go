@@ -74,6 +74,7 @@ var nodeRules = map[string]importRule{
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
+			"observe/dashboard",
 			"internal/disk", "internal/seed", "internal/settings",
 		},
 		others: []string{"go.uber.org/zap"},

@@ -90,6 +90,14 @@ var baseRules = map[string]importRule{
 		others: []string{"go.uber.org/zap", "github.com/prometheus/"},
 		why:    "logs and metrics must not be able to change a run",
 	},
+	"observe/dashboard": {
+		may: []string{"observe"},
+		why: "agents and testnets show the same page, which knows neither",
+	},
+	"internal/browser": {
+		may: []string{"node", "observe"},
+		why: "the page is tested as users run it",
+	},
 	"cmd/starling": {
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",

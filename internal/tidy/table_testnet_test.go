@@ -37,10 +37,14 @@ var testnetRules = map[string]importRule{
 		},
 		why: "every runtime writes the same folder layout",
 	},
+	"testnet/live": {
+		may: []string{"testnet", "testnet/plan", "observe", "observe/dashboard", "consensus", "train/task"},
+		why: "the dashboard follows any runtime through its plan",
+	},
 	"testnet/virtual": {
 		may: []string{
 			"testnet/plan", "testnet/results", "testnet/rundir", "testnet/sim", "testnet/attack", "consensus", "wire",
-			"train", "train/...",
+			"observe", "train", "train/...",
 		},
 		why: "a simulation must run without sockets",
 	},

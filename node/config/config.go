@@ -178,14 +178,17 @@ type Checkpoint struct {
 
 // Observe configures the HTTP endpoints and the event log.
 type Observe struct {
-	// HTTP is the host:port that serves /metrics, /healthz, /readyz and /api/v1/state. An empty value disables the
-	// server.
+	// HTTP is the host:port that serves the dashboard, /metrics, /healthz, /readyz and /api/v1/state. An empty value
+	// disables the server.
 	HTTP string `yaml:"http,omitempty"`
 	// PasswordFile is the path of a file with the HTTP password. It is required unless the server listens on loopback.
 	PasswordFile settings.Path `yaml:"password_file,omitempty"`
 	// Hosts lists the accepted values of the Host header, in addition to localhost and IP addresses.
-	Hosts  []string `yaml:"hosts,omitempty"`
-	Events Events   `yaml:"events,omitempty"`
+	Hosts []string `yaml:"hosts,omitempty"`
+	// PrivateFigures keeps the figures of mesh.log and the evaluations, except the accuracy, off the dashboards of other
+	// members.
+	PrivateFigures bool   `yaml:"private_figures,omitempty"`
+	Events         Events `yaml:"events,omitempty"`
 }
 
 // Events configures the event log.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -57,9 +58,9 @@ func (f *ScriptMetrics) drain() (fresh map[string]observe.Number, refused string
 // Flush emits the buffered metrics. Those named eval/... are also emitted as an evaluation.
 func (r *Reporter) Flush(f *ScriptMetrics, step uint64) {
 	fresh, refused := f.drain()
-	if refused != "" && r.Meter.Warn(r.Now(), "W108", refused) {
-		r.Say("trainer    metric %.80q dropped: the limit is %d names of up to %d printable bytes",
-			refused, maxMetrics, maxNameBytes)
+	if refused != "" {
+		r.WarnLimited("W108", "trainer", fmt.Sprintf(
+			"metric %.80q dropped: the limit is %d names of up to %d printable bytes", refused, maxMetrics, maxNameBytes))
 	}
 	if len(fresh) == 0 {
 		return

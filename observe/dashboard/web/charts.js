@@ -1,0 +1,202 @@
+// One chart for each metric, drawn by uPlot.
+
+import { arrange, colour, find, html, setList, setRows, setText, svg } from "./dom.js";
+import { WAITING, byRank, clock, figure, formatOf, titleOf } from "./format.js";
+import { selectedPeers, state } from "./state.js";
+
+/** @typedef {import("./state.js").Mesh} Mesh */
+/** @typedef {{key: string, label: string, colour: string, width: number, dash?: number[]}} Line */
+
+const uPlot = /** @type {any} */ (globalThis).uPlot;
+const HEIGHT = 150;
+const DATA_ROWS = 20;
+const EARLIER_DASHES = [[1, 3], [4, 3], [8, 3], [8, 3, 2, 3]];
+/** Distances between time labels, in seconds. */
+const TIME_STEPS = [
+  0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200,
+  ...[1, 2, 6, 12, 24, 48, 120, 240, 480, 1200, 2400, 4800].map((hours) => 3600 * hours),
+];
+
+/** Returns the lines that a chart can have. The first two are the edges of the band. @param {Mesh} mesh */
+function linesOf(mesh) {
+  /** @type {Line[]} */
+  const lines = [
+    { key: "low", label: "lowest", colour: "band", width: 0 },
+    { key: "high", label: "highest", colour: "band", width: 0 },
+    { key: "mean", label: "mean of the peers", colour: "mean", width: 2 },
+    { key: "model", label: "average model", colour: "model", width: 2 },
+  ];
+  state.earlier.forEach(({ label }, i) =>
+    lines.push({ key: `earlier${i}`, label, colour: "earlier", width: 1.5, dash: EARLIER_DASHES[i] }));
+  for (const p of selectedPeers(mesh)) {
+    lines.push({ key: p.id, label: p.name, colour: state.selected.get(p.id) ?? "", width: 1.5 });
+  }
+  return lines;
+}
+
+/** Returns a chart's lines and their points on one time axis. @param {string} name @param {Line[]} possible */
+function dataOf(name, possible) {
+  const curves = state.charts.get(name) ?? new Map();
+  const lines = [], tables = [];
+  for (const line of possible) {
+    const run = line.colour === "earlier" ? state.earlier[Number(line.key.slice(-1))] : null;
+    const points = run ? (Object.hasOwn(run.curves, name) ? run.curves[name] : null) : curves.get(line.key);
+    if (!points) continue;
+    const times = run?.t ?? state.times;
+    lines.push(line);
+    tables.push([times, times.map((_, i) => points[i] ?? null)]);
+  }
+  return { lines, data: tables.length > 0 ? uPlot.join(tables) : [[]] };
+}
+
+/** @param {number[]} ticks @param {number} step */
+function timeLabels(ticks, step) {
+  const [unit, size] = step >= 86400 ? ["d", 86400] : step >= 3600 ? ["h", 3600] : step >= 60 ? ["min", 60] : ["s", 1];
+  return ticks.map((t) => `${figure(t / size, 7)} ${unit}`);
+}
+
+/** Reports whether a line has points only where the average model was evaluated. @param {Line} line */
+const sparse = (line) => line.key === "model" || line.colour === "earlier";
+
+class Chart {
+  /** @param {string} name */
+  constructor(name) {
+    this.name = name;
+    this.format = formatOf(name);
+    this.readout = html("p", { class: "quiet readout" });
+    this.area = html("div", { class: "plot", "aria-hidden": "true" });
+    this.table = html("table", {}, html("thead", {}, html("tr")), html("tbody"));
+    const scroll = { class: "scroll tall", tabindex: 0, role: "group", "aria-label": `Data of ${titleOf(name)}` };
+    this.details = html("details", { class: "quiet" }, html("summary", {}, "Data"), html("div", scroll, this.table));
+    this.details.ontoggle = state.changed;
+    this.element = html("div", { class: "card" }, html("h3", {}, titleOf(name)), this.readout, this.area, this.details);
+    this.plot = /** @type {any} */ (null);
+    this.lines = /** @type {Line[]} */ ([]);
+    this.look = "";
+    this.zoomed = false;
+    this.observer = new ResizeObserver(() => this.plot?.setSize({ width: this.area.clientWidth, height: HEIGHT }));
+    this.observer.observe(this.area);
+  }
+
+  /** @param {Line[]} possible @param {boolean} logarithmic */
+  draw(possible, logarithmic) {
+    const { lines, data } = dataOf(this.name, possible);
+    const positive = (/** @type {number[]} */ points) => points.every((y) => y == null || y > 0);
+    logarithmic &&= /loss/.test(this.name) && data.slice(1).every(positive);
+    const look = JSON.stringify([lines, logarithmic, colour("text"), state.mesh?.run_id]);
+    this.lines = lines;
+    if (look !== this.look) {
+      [this.look, this.zoomed] = [look, false];
+      this.plot?.destroy();
+      this.plot = new uPlot(this.options(logarithmic), data, this.area);
+    } else {
+      this.plot.setData(data, !this.zoomed);
+    }
+    this.describe(this.plot);
+    if (this.details.open) this.tabulate(data);
+  }
+
+  /** @param {boolean} logarithmic */
+  options(logarithmic) {
+    const axis = {
+      stroke: colour("quiet"), font: "11px system-ui, sans-serif", ticks: { show: false },
+      grid: { stroke: colour("line"), width: 1 },
+    };
+    const label = (/** @type {number?} */ y) => (y == null ? "" : this.format(y));
+    const series = this.lines.map((l) => ({
+      stroke: colour(l.colour), width: l.width, dash: l.dash, points: { show: false },
+      spanGaps: sparse(l),
+    }));
+    return {
+      width: this.area.clientWidth, height: HEIGHT, padding: [8, 18, 0, 0], legend: { show: false },
+      cursor: { y: false, points: { show: false } },
+      scales: {
+        x: { time: false },
+        y: logarithmic ? { distr: 3 } : this.name === WAITING ? { range: [0, 1] } : {},
+      },
+      axes: [
+        {
+          ...axis, size: 22, space: 64, incrs: TIME_STEPS,
+          values: (/** @type {any[]} */ ...args) => timeLabels(args[1], args[4]),
+        },
+        { ...axis, size: 52, space: 24, values: (/** @type {any[]} */ ...args) => args[1].map(label) },
+      ],
+      series: [{}, ...series],
+      bands: this.lines[0]?.key === "low" ? [{ series: [2, 1], fill: colour("band") }] : [],
+      hooks: {
+        setCursor: [(/** @type {any} */ plot) => this.describe(plot)],
+        setScale: [(/** @type {any} */ plot) => {
+          const [times, { min, max }] = [plot.data[0], plot.scales.x];
+          this.zoomed = times.length > 1 && (min > times[0] || max < times[times.length - 1]);
+        }],
+      },
+    };
+  }
+
+  /** Writes the values under the cursor, or else the latest ones. @param {any} plot */
+  describe(plot) {
+    const [times, ...curves] = plot.data;
+    const pointed = plot.cursor.idx != null && plot.cursor.idx < times.length;
+    const at = pointed ? plot.cursor.idx : times.lastIndexOf(state.times.at(-1));
+    const parts = pointed ? [`at ${clock(times[at])}`] : [];
+    const valueOf = (/** @type {number} */ line) => { // undefined marks a time of another run
+      let i = at;
+      while (i > 0 && (sparse(this.lines[line]) ? curves[line][i] == null : curves[line][i] === undefined)) i--;
+      return curves[line][i];
+    };
+    this.lines.forEach((line, i) => {
+      const y = valueOf(i);
+      if (y == null || line.width === 0 || (line.colour === "earlier" && !pointed)) return;
+      const range = () => `(${this.format(valueOf(0))} to ${this.format(valueOf(1))})`;
+      parts.push(line.key === "mean" ? `mean ${this.format(y)} ${range()}` : `${line.label} ${this.format(y)}`);
+    });
+    setText(this.readout, parts.join(" · "));
+  }
+
+  /** Lists evenly spaced points, the newest first. @param {any[]} data */
+  tabulate([times, ...curves]) {
+    const own = this.lines.flatMap((line, i) => (line.colour === "earlier" ? [] : [i]));
+    setList(this.table.rows[0], ["time", ...own.map((i) => this.lines[i].label)],
+      (text) => html("th", { class: "number" }, text));
+    const rows = [];
+    for (let i = state.times.length - 1; i >= 0; i -= Math.ceil(state.times.length / DATA_ROWS)) {
+      const at = times.indexOf(state.times[i]);
+      rows.push([clock(state.times[i]), ...own.map((line) => this.format(curves[line][at]))]);
+    }
+    setRows(this.table, rows);
+  }
+
+  destroy() {
+    this.observer.disconnect();
+    this.plot?.destroy();
+  }
+}
+
+/** @type {Map<string, Chart>} */
+const charts = new Map();
+
+/** @param {Mesh} mesh */
+export function drawCharts(mesh) {
+  for (const [name, chart] of charts) {
+    if (state.charts.has(name)) continue;
+    chart.destroy();
+    charts.delete(name);
+  }
+  for (const name of state.charts.keys()) if (!charts.has(name)) charts.set(name, new Chart(name));
+  const sorted = [...charts.values()].sort((a, b) => byRank(a.name, b.name));
+  arrange(find("#charts"), sorted.map((chart) => chart.element));
+  const lines = linesOf(mesh);
+  for (const chart of sorted) chart.draw(lines, find("#logarithmic").checked);
+  drawLegend(lines.filter((line) => sorted.some((chart) => chart.lines.includes(line))));
+}
+
+/** @param {Line[]} lines */
+function drawLegend(lines) {
+  const entries = lines.filter((line) => line.key !== "high").map((line) =>
+    line.key === "low" ? { ...line, label: "range of the peers", width: 12 } : line);
+  setList(find("#chart-legend"), entries, (line) => {
+    const path = svg("path", { d: "M0 6h24", "stroke-width": line.width, "stroke-dasharray": line.dash?.join(" ") ?? "" });
+    path.style.stroke = `var(--${line.colour})`;
+    return html("li", {}, svg("svg", { viewBox: "0 0 24 12", "aria-hidden": "true" }, path), line.label);
+  });
+}

@@ -1,0 +1,88 @@
+// Starts the page, and draws its header, totals, warnings and events.
+
+import { drawCharts } from "./charts.js";
+import { find, html, setList, setRows, setText } from "./dom.js";
+import { ACCURACY, LOSS, RATE, RMSE, WAITING, clock, count, figure, percent } from "./format.js";
+import { drawGraph } from "./graph.js";
+import { drawPeers } from "./peers.js";
+import { connect, state } from "./state.js";
+
+/** @typedef {import("./state.js").Mesh} Mesh */
+
+const MAX_NAMES = 8; // of the peers that have a warning
+
+function drawConnection() {
+  const { connection, mesh } = state, ended = mesh?.ended;
+  const texts = { connecting: "connecting", live: "live", lost: "connection lost, reconnecting", suspended: "connecting" };
+  setText(find("#connection"), ended ? "the run has ended" : texts[connection]);
+  find("#connection").className = ended ? "" : connection;
+}
+
+/** @param {Mesh} mesh */
+function drawHeader({ run, t }) {
+  document.title = `${run.name} · Starling`;
+  setText(find("#run"), run.name);
+  const time = run.virtual ? `${clock(t)} of simulated time` : clock(t);
+  const parts = [run.label, `recipe ${run.recipe}`, `topology ${run.topology}`, time];
+  setText(find("#about"), parts.filter(Boolean).join(" · "));
+}
+
+/** @param {Mesh} mesh */
+function drawTotals({ peers, model }) {
+  const all = (/** @type {string} */ name) => peers.flatMap((p) => p.values[name] ?? []);
+  const sum = (/** @type {string} */ name) => all(name).reduce((a, b) => a + b, 0);
+  const mean = (/** @type {string} */ name) => (all(name).length > 0 ? sum(name) / all(name).length : null);
+  const training = peers.filter((p) => p.state === "training" || p.state === "straggling");
+  const totals = [
+    ["Peers training", `${training.length} of ${peers.length}`],
+    ["Steps, all peers", count(peers.reduce((steps, p) => steps + p.step, 0))],
+    ["Steps/s, all peers", figure(sum(RATE), 3)],
+    ["Waiting, mean", percent(mean(WAITING))],
+    ["Training loss, mean", figure(mean(LOSS), 3)],
+  ];
+  for (const [name, title] of [[ACCURACY, "Accuracy"], [RMSE, "RMSE"]]) {
+    if (model[name] != null) totals.push([`${title}, average model`, figure(model[name], 3)]);
+    else if (mean(name) != null) totals.push([`${title}, mean`, figure(mean(name), 3)]);
+  }
+  setList(find("#totals"), totals, ([title, value]) =>
+    html("div", { class: "card" }, html("dt", { class: "quiet" }, title), html("dd", {}, value)));
+}
+
+/** @param {Mesh} mesh */
+function drawWarnings({ warnings }) {
+  find("#warnings").hidden = warnings.length === 0;
+  setList(find("#warnings ul"), warnings, ({ id, what, next, text, peers }) => {
+    const more = peers.length > MAX_NAMES ? ` and ${peers.length - MAX_NAMES} more` : "";
+    const who = `${peers.length > 1 ? "Peers" : "Peer"} ${peers.slice(0, MAX_NAMES).join(", ")}${more}`;
+    return html("li", {},
+      html("p", {}, html("strong", {}, `${who}: ${what}`), ` (${id})`),
+      html("p", {}, text ?? ""),
+      html("p", {}, `Next step: ${next}`));
+  });
+}
+
+function drawEvents() {
+  const wanted = find("#filter").value.toLowerCase();
+  const rows = state.events.map((e) => [clock(e.t), e.peer, e.text, e.kind]).reverse();
+  setRows(find("#events"), rows.filter((row) => row.slice(1).join(" ").toLowerCase().includes(wanted)));
+}
+
+let scheduled = false;
+
+function draw() {
+  scheduled = false;
+  drawConnection();
+  const { mesh } = state;
+  if (!mesh?.peers.length) return; // between two runs, the last one stays on the page
+  find("#waiting").hidden = true;
+  find("#content").hidden = false;
+  for (const part of [drawHeader, drawTotals, drawWarnings, drawCharts, drawGraph, drawPeers, drawEvents]) part(mesh);
+}
+
+state.changed = () => {
+  if (!scheduled) requestAnimationFrame(draw); // which a hidden tab postpones
+  scheduled = true;
+};
+find("#filter").oninput = find("#logarithmic").onchange = state.changed;
+matchMedia("(prefers-color-scheme: dark)").onchange = state.changed;
+connect();

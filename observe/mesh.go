@@ -1,0 +1,55 @@
+package observe
+
+// States of a peer that the terminal and the dashboard show, beside those of PeerState.Status.
+const (
+	Gone   = "gone"   // it has left, has been killed, or is silent
+	Paused = "paused" // by a testnet
+)
+
+// MeshRow is a peer as the whole mesh sees it. The terminal and the dashboard both show these rows.
+type MeshRow struct {
+	*PeerState
+	// State is joining, training, straggling, paused, stopped or gone.
+	State string
+	// Share is the peer's influence: its share in the mixes of the others. The shares of all peers sum to 1.
+	Share Number
+}
+
+// MeshRows combines what the peers report about each other.
+func MeshRows(peers []PeerState) []MeshRow {
+	rows := make([]MeshRow, len(peers))
+	index := make(map[string]int, len(peers))
+	for i := range peers {
+		rows[i], index[peers[i].Peer] = MeshRow{PeerState: &peers[i], State: peers[i].Status}, i
+		switch peers[i].Status {
+		case "silent":
+			rows[i].State = Gone
+		case "member", "starting":
+			rows[i].State = "joining"
+		case "straggling":
+			rows[i].State = "training" // all neighbours decide below
+		}
+	}
+	var total Number
+	votes := make([]int, len(peers)) // neighbours that call the peer a straggler, minus those that do not
+	for _, row := range rows {
+		for _, link := range row.Links {
+			if i, known := index[link.Peer]; known && link.Up && row.State != Gone && rows[i].State != Gone {
+				rows[i].Share += link.Influence
+				total += link.Influence
+				if votes[i]--; link.Straggler {
+					votes[i] += 3 // a third of the neighbours suffice: slow ones do not notice
+				}
+			}
+		}
+	}
+	for i := range rows {
+		if total > 0 {
+			rows[i].Share /= total
+		}
+		if votes[i] > 0 && rows[i].State == "training" {
+			rows[i].State = "straggling"
+		}
+	}
+	return rows
+}
