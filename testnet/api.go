@@ -61,6 +61,8 @@ type (
 	Action = plan.Action
 	// Deed is the kind of an action.
 	Deed = plan.Deed
+	// PeerSample is the state of a peer, for a plan's monitor.
+	PeerSample = plan.PeerSample
 	// RuntimeName selects a runtime.
 	RuntimeName = plan.RuntimeName
 )

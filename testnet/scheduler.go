@@ -152,6 +152,9 @@ func (s *scheduler) execute(ctx context.Context, t manifest.Trial) (*Plan, Resul
 	if err != nil {
 		return nil, Result{}, fmt.Errorf("%s: %w", p.Label, err)
 	}
+	if result.Orders > 0 { // a resumed job repeats the run as the manifest describes it
+		return p, result, nil
+	}
 	return p, result, s.dir.StoreResult(key, p.Label, result)
 }
 

@@ -26,6 +26,7 @@ type demoFlags struct {
 	kills   []string
 	keep    string
 	seed    uint64
+	page    dashboardFlags
 }
 
 // newDemo returns `starling demo`.
@@ -51,6 +52,7 @@ func newDemo() *cobra.Command {
 	flags.StringVar(&f.keep, "keep", "", "folder for the event logs of the peers")
 	flags.Uint64Var(&f.seed, "seed", d.Seed, "where every random choice comes from")
 	completes(cmd, "recipe", settings.Recipe("").Choices())
+	f.page.add(cmd)
 	f.asJSON = addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return f.run(cmd) }
 	return cmd
@@ -122,10 +124,14 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	began, asked := time.Now(), c.Pace
-	runtime := runtimes()[c.Runtime]
+	shown, stop, err := f.page.serve(cmd)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	if !f.virtual {
 		fmt.Fprintln(cmd.ErrOrStderr(), "starting; looking for a pace that this machine can keep")
-		if c.Pace, err = c.Probe(cmd.Context(), runtime); err != nil {
+		if c.Pace, err = c.Probe(cmd.Context(), runtimes()[c.Runtime]); err != nil {
 			return err
 		}
 	}
@@ -145,7 +151,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	for i, plan := range plans {
 		plan.Watch = func(m testnet.Moment) { b.moment(i, m) }
 	}
-	outcomes, err := c.Run(ctx, runtime, plans)
+	outcomes, err := c.Run(ctx, shown[c.Runtime], plans)
 	release()
 	switch {
 	case errors.Is(context.Cause(ctx), errQuit):

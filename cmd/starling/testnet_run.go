@@ -14,6 +14,7 @@ func newTestnetRun() *cobra.Command {
 	var m manifest
 	var quick bool
 	var resume string
+	var page dashboardFlags
 	cmd := &cobra.Command{
 		Use: "run FILE", Short: "run the networks of a manifest and compare them", Args: arguments(1, 1),
 		Long: "Runs every combination of the manifest's cases and sweep with every seed,\n" +
@@ -27,6 +28,7 @@ func newTestnetRun() *cobra.Command {
 	m.add(cmd)
 	cmd.Flags().BoolVar(&quick, "quick", false, "run only the manifest's quick section")
 	cmd.Flags().StringVar(&resume, "resume", "", "continue the runs of a folder, or of the latest one")
+	page.add(cmd)
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		loaded, err := m.load(cmd, args[0])
@@ -44,16 +46,21 @@ func newTestnetRun() *cobra.Command {
 				return usage("--resume: %v", err)
 			}
 		}
-		return runManifest(cmd, loaded, *asJSON)
+		return runManifest(cmd, loaded, &page, *asJSON)
 	}
 	return cmd
 }
 
 // runManifest executes the selected runs and prints the summary and the output folder.
-func runManifest(cmd *cobra.Command, l *testnet.Loaded, asJSON bool) error {
+func runManifest(cmd *cobra.Command, l *testnet.Loaded, page *dashboardFlags, asJSON bool) error {
 	fmt.Fprintln(cmd.ErrOrStderr(), l.Headline())
+	shown, stop, err := page.serve(cmd)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	p := newProgress(cmd.ErrOrStderr(), l.Name, l.Count())
-	job := testnet.Job{Manifest: l, Runtimes: runtimes(), Progress: p.update, Warn: p.warn}
+	job := testnet.Job{Manifest: l, Runtimes: shown, Progress: p.update, Warn: p.warn}
 	summary, dir, err := job.Run(cmd.Context())
 	p.clear()
 	if summary != nil {

@@ -98,6 +98,7 @@ func (c Config) Plans() ([]*testnet.Plan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("lane %s: %w", lane, err)
 		}
+		all[0].Label = lane.Title()
 		if c.Dir != "" {
 			all[0].Dir = filepath.Join(c.Dir, lane.folder())
 		}

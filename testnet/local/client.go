@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/observe"
 )
 
 // client calls the control endpoints of peer processes.
@@ -31,25 +33,40 @@ func (c *client) url(vertex int, path string) string {
 	return fmt.Sprintf("http://127.0.0.1:%d%s", c.deployment.httpPorts[vertex], path)
 }
 
-// status returns a peer's estimate and counters, or nil if it does not answer.
-func (c *client) status(ctx context.Context, vertex int) *node.Standing {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url(vertex, node.StandingPath), http.NoBody)
+// get passes the body of a peer's answer to read, and reports whether both succeeded.
+func (c *client) get(ctx context.Context, vertex int, path string, read func(io.Reader) error) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url(vertex, path), http.NoBody)
 	if err != nil {
-		return nil
+		return false
 	}
 	response, err := c.http.Do(request)
 	if err != nil {
-		return nil
+		return false
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil
+	return response.StatusCode == http.StatusOK && read(response.Body) == nil
+}
+
+// status returns a peer's estimate and counters, or nil if it does not answer.
+func (c *client) status(ctx context.Context, vertex int) *node.Standing {
+	var status node.Standing
+	read := func(body io.Reader) (err error) {
+		status, err = node.ReadStanding(body, c.params)
+		return err
 	}
-	status, err := node.ReadStanding(response.Body, c.params)
-	if err != nil {
+	if !c.get(ctx, vertex, node.StandingPath, read) {
 		return nil
 	}
 	return &status
+}
+
+// row returns a peer's own row, or nil if it does not answer.
+func (c *client) row(ctx context.Context, vertex int) *observe.PeerState {
+	var row observe.PeerState
+	if !c.get(ctx, vertex, node.RowPath, func(body io.Reader) error { return json.NewDecoder(body).Decode(&row) }) {
+		return nil
+	}
+	return &row
 }
 
 // send posts control requests to a peer, in order.

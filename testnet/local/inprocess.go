@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/attack"
 )
@@ -129,6 +130,16 @@ func (h *hosts) statuses(context.Context) []*node.Standing {
 	return all
 }
 
+func (h *hosts) rows(context.Context) []*observe.PeerState {
+	all := make([]*observe.PeerState, len(h.peers))
+	for v, p := range h.peers {
+		if p != nil && !p.diverged.Load() {
+			all[v] = new(p.Row())
+		}
+	}
+	return all
+}
+
 func (h *hosts) act(_ context.Context, a testnet.Action) error {
 	p := h.peers[a.Peer]
 	switch a.Do {
@@ -155,19 +166,17 @@ func (h *hosts) act(_ context.Context, a testnet.Action) error {
 		if p == nil {
 			return h.open(a.Peer, a.Fresh || a.Do == testnet.Join)
 		}
-	case testnet.Pause, testnet.Resume, testnet.Partition, testnet.Relink:
+	case testnet.Pause, testnet.Resume: // as orders only: a schedule asks for a process that falls silent
+		if p != nil && a.Do == testnet.Pause {
+			p.Pause()
+		} else if p != nil {
+			p.Resume()
+		}
+	case testnet.Partition, testnet.Relink:
 		return fmt.Errorf("%s peer %d: runtime %s cannot; use runtime: %s",
-			a.Do, a.Peer, testnet.InProcess, runtimeFor(a.Do))
+			a.Do, a.Peer, testnet.InProcess, testnet.VirtualTime)
 	}
 	return nil // already in the requested state
-}
-
-// runtimeFor returns a runtime that supports an action which InProcess does not.
-func runtimeFor(do testnet.Deed) testnet.RuntimeName {
-	if do == testnet.Pause || do == testnet.Resume {
-		return testnet.Processes
-	}
-	return testnet.VirtualTime
 }
 
 func (h *hosts) failed() <-chan error { return h.errors }

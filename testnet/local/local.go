@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/attack"
 )
@@ -19,6 +20,8 @@ import (
 type network interface {
 	// statuses returns each peer's estimate and counters by vertex, with nil for a peer that is not running.
 	statuses(ctx context.Context) []*node.Standing
+	// rows returns each peer's own row by vertex, with nil for a peer that does not answer.
+	rows(ctx context.Context) []*observe.PeerState
 	act(ctx context.Context, a testnet.Action) error
 	// failed delivers the errors of peers that exit unexpectedly.
 	failed() <-chan error

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -120,6 +121,18 @@ func (p *processes) statuses(ctx context.Context) []*node.Standing {
 		}
 	}
 	return slices.Clone(p.known)
+}
+
+func (p *processes) rows(ctx context.Context) []*observe.PeerState {
+	var asked sync.WaitGroup
+	all := make([]*observe.PeerState, len(p.peers))
+	for v, running := range p.peers {
+		if running != nil && !p.paused[v] {
+			asked.Go(func() { all[v] = p.client.row(ctx, v) })
+		}
+	}
+	asked.Wait()
+	return all
 }
 
 // usages implements meter.

@@ -25,6 +25,7 @@ type supervisor struct {
 	attackers  []bool           // by vertex
 	readings   []testnet.Reading
 	usage      *usageLog
+	orders     int // taken so far
 
 	evaluations chan evaluation
 	evaluating  bool
@@ -69,6 +70,12 @@ func (s *supervisor) loop(ctx context.Context) error {
 	defer tick.Stop()
 	schedule := newSchedule(plan.Actions, s.deployment.start)
 	defer schedule.timer.Stop()
+	var polls <-chan time.Time // nil without a monitor
+	if plan.Monitor != nil {
+		ticker := time.NewTicker(plan.Monitor.Interval())
+		defer ticker.Stop()
+		polls = ticker.C
+	}
 	s.startEvaluation(ctx)
 	for !s.shouldStop() {
 		var err error
@@ -77,7 +84,10 @@ func (s *supervisor) loop(ctx context.Context) error {
 			return ctx.Err()
 		case err = <-s.network.failed():
 		case a := <-plan.Orders:
+			s.orders++
 			err = s.act(ctx, a)
+		case <-polls:
+			s.pollMonitor(ctx)
 		case <-schedule.timer.C:
 			for _, a := range schedule.due() {
 				if err == nil {
@@ -96,6 +106,22 @@ func (s *supervisor) loop(ctx context.Context) error {
 		}
 	}
 	return s.finish(ctx)
+}
+
+// pollMonitor offers the monitor the peers' rows, with the estimates of the last evaluation.
+func (s *supervisor) pollMonitor(ctx context.Context) {
+	s.deployment.plan.Monitor.Poll(ctx, s.now(), func() []testnet.PeerSample {
+		samples := make([]testnet.PeerSample, len(s.last))
+		for v, row := range s.network.rows(ctx) {
+			if samples[v].Row.Peer = string(s.deployment.ids[v]); row != nil {
+				samples[v].Row = *row
+			}
+			if s.last[v] != nil {
+				samples[v].Params = s.last[v].Params
+			}
+		}
+		return samples
+	})
 }
 
 // shouldStop reports whether the step limit, or a target that ends the run, has been reached.
@@ -180,6 +206,9 @@ func (s *supervisor) finish(ctx context.Context) error {
 func (s *supervisor) act(ctx context.Context, a testnet.Action) error {
 	v := a.Peer
 	s.journal.Perturb(s.now(), a, s.deployment.ids[v])
+	if m := s.deployment.plan.Monitor; m != nil {
+		m.Applied(s.now(), a)
+	}
 	if a.Do == testnet.Kill || a.Do == testnet.Leave {
 		s.poll(ctx)
 		s.past[v], s.last[v] = s.total(v), nil
@@ -243,7 +272,7 @@ func (s *supervisor) result() (testnet.Result, error) {
 		result.Overloaded = result.Overloaded || total.Overloaded()
 	}
 	s.counters().Fill(&result, consensus.Duration(s.polledAt), live)
-	result.Usage = s.usage.result()
+	result.Usage, result.Orders = s.usage.result(), s.orders
 	result.TimeToTarget = s.deployment.plan.Stop.Reached(s.readings)
 	return result, results.Evaluate(&result, s.task, s.estimates())
 }

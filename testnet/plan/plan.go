@@ -43,9 +43,11 @@ type Plan struct {
 	Hash    string // of the effective manifest
 	// Watch, if not nil, is called after each evaluation. Calls are not concurrent.
 	Watch func(results.Moment)
-	// Orders delivers interactive actions during the run; their At is ignored. Only the real-time runtimes read it.
-	// Peers take periodic checkpoints only if the schedule contains a restart.
+	// Orders delivers interactive actions during the run; their At is ignored. A simulation reads it only if it has
+	// a Monitor. Real peers take periodic checkpoints only if the schedule contains a restart.
 	Orders <-chan Action
+	// Monitor, if not nil, follows the run for a live display.
+	Monitor Monitor
 }
 
 // Member is one peer of a plan.

@@ -58,6 +58,8 @@ type Result struct {
 	Usage *Usage `json:"usage,omitempty"`
 	// Overloaded means that the machine could not sustain the configured step times, so timings are unreliable.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// Orders is the number of actions from the dashboard or the keyboard. The manifest does not reproduce such a run.
+	Orders int `json:"orders,omitempty"`
 }
 
 // Usage is the mean resource usage of a peer process. Growth is the ratio of the last quarter of the run to the

@@ -96,6 +96,9 @@ func (s *Summary) line(group []int, width int) string {
 	if s.overloaded(group) {
 		cells[len(cells)-1] += " (overloaded)"
 	}
+	if slices.ContainsFunc(group, func(i int) bool { return s.Runs[i].Orders > 0 }) {
+		cells[len(cells)-1] += " (changed from the dashboard)"
+	}
 	return strings.Join(cells, "\t") + "\t"
 }
 

@@ -41,7 +41,7 @@ func (Virtual) Run(ctx context.Context, p *plan.Plan) (result results.Result, er
 		}
 	}()
 	r.cancelled = ctx.Err
-	if err := r.loop(); err != nil {
+	if err := r.loop(ctx); err != nil {
 		return results.Result{}, err
 	}
 	return r.result()
@@ -62,6 +62,10 @@ type simulation struct {
 	failed    error    // the first error of an action
 	// cancelled is checked at every event, because evaluations can be minutes apart.
 	cancelled func() error
+
+	probes   map[consensus.Peer]*probe // nil until the monitor reads the peers
+	nextPoll consensus.Time
+	orders   int // taken so far
 }
 
 func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
@@ -129,6 +133,9 @@ func (r *simulation) observe(
 ) {
 	r.tally.Observe(at, self, ev, effects)
 	r.recorder.Observe(at, self, ev, effects)
+	if r.probes != nil {
+		r.probe(self).observe(at, ev, effects)
+	}
 	most := r.plan.Stop.Steps
 	if most > 0 && r.tally.MostSteps() >= most || r.cancelled() != nil {
 		r.network.Stop()
@@ -139,6 +146,12 @@ func (r *simulation) observe(
 func (r *simulation) apply(a plan.Action) {
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
 	r.recorder.Journal.Perturb(r.network.Now(), a, consensus.Peer(r.plan.PeerName(a.Peer)))
+	if m := r.plan.Monitor; m != nil {
+		m.Applied(r.network.Now(), a)
+	}
+	if a.Do == plan.Kill {
+		delete(r.probes, name)
+	}
 	if a.Do == plan.Attack {
 		r.fail(r.setAttack(a, name))
 		return
@@ -154,14 +167,14 @@ func (r *simulation) fail(err error) {
 }
 
 // loop runs the network and evaluates the average model at fixed times.
-func (r *simulation) loop() error {
+func (r *simulation) loop(ctx context.Context) error {
 	stop := r.plan.Stop
 	if err := r.evaluate(); err != nil {
 		return err
 	}
 	for at := time.Duration(0); at < stop.Time; {
 		at = min(at+stop.EvalEvery(), stop.Time)
-		r.network.Run(consensus.Time(at))
+		r.advance(ctx, consensus.Time(at))
 		r.fail(r.network.Err())
 		if r.needsEvaluation() {
 			if err := r.evaluate(); err != nil {
@@ -230,7 +243,7 @@ func (r *simulation) result() (results.Result, error) {
 	result := r.plan.Result()
 	r.tally.Fill(&result, consensus.Duration(r.network.Now()), r.honest())
 	result.SentBytes = r.network.SentBytes()
-	result.TimeToTarget = r.reached
+	result.TimeToTarget, result.Orders = r.reached, r.orders
 	return result, results.Evaluate(&result, r.task, r.estimates())
 }
 

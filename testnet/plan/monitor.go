@@ -1,0 +1,27 @@
+package plan
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/observe"
+)
+
+// Monitor follows a run for a live display. A runtime calls its methods from one goroutine.
+type Monitor interface {
+	// Interval returns the time between two calls of Poll, on the run's clock.
+	Interval() time.Duration
+	// Poll may call read, which returns the peers by vertex. It may also block, to slow a simulation down.
+	Poll(ctx context.Context, now consensus.Time, read func() []PeerSample)
+	// Applied is called for each scheduled action and each order.
+	Applied(now consensus.Time, a Action)
+}
+
+// PeerSample is the state of one peer at a poll.
+type PeerSample struct {
+	// Row has only the peer's ID and an empty status if the peer is not running or does not answer.
+	Row observe.PeerState
+	// Params is a recent estimate, or nil. It is valid only during the poll.
+	Params []float32
+}
