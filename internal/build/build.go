@@ -2,12 +2,54 @@
 package build
 
 import (
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 )
 
-// Version is the version of the program. Releases set it when they link.
-var Version = "0.1.0-dev"
+const (
+	module      = "github.com/starling-ml/starling"
+	development = "0.1.0-dev"
+	maxVersion  = 64 // bytes that a handshake allows
+)
+
+// Version is the version of the program, without a leading v. It is the value that the linker set, or else the version
+// of the module that the go command recorded, or else a development version.
+var Version = development
+
+func init() {
+	if noted, ok := debug.ReadBuildInfo(); ok && Version == development {
+		Version = moduleVersion(noted)
+	}
+}
+
+// moduleVersion returns the version of this module, which is a dependency in a program that uses it as a library.
+func moduleVersion(noted *debug.BuildInfo) string {
+	for _, m := range append([]*debug.Module{&noted.Main}, noted.Deps...) {
+		if m.Path != module {
+			continue
+		}
+		if m.Replace != nil {
+			m = m.Replace
+		}
+		if version, ok := strings.CutPrefix(m.Version, "v"); ok { // go run and -buildvcs=false record "(devel)"
+			return version[:min(len(version), maxVersion)]
+		}
+	}
+	return development
+}
+
+// pseudoVersion matches the time and the revision that end the version of an untagged commit.
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+|$)`)
+
+// revisionOf returns the revision in a version. A build from the module cache has no other record of it.
+func revisionOf(version string) string {
+	if m := pseudoVersion.FindStringSubmatch(version); m != nil {
+		return m[1]
+	}
+	return "unknown"
+}
 
 // Info is what a bug report needs.
 type Info struct {
@@ -22,7 +64,7 @@ type Info struct {
 // Read returns what the linker noted.
 func Read() Info {
 	info := Info{
-		Version: Version, Revision: "unknown", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,
+		Version: Version, Revision: revisionOf(Version), Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,
 	}
 	noted, ok := debug.ReadBuildInfo()
 	if !ok {
