@@ -158,7 +158,7 @@ func (e examiner) examine(ctx context.Context, t target) Finding {
 	f.explain(err, usable)
 	if e.outsider && f.State == ContactNoPath && len(usable) > 0 {
 		f.Cause = "it has no public address, and only a running agent can use its relay"
-		f.Next = "start the agent and run starling doctor again"
+		f.Next = "start the agent and repeat this check"
 	}
 	conns := e.host.Network().ConnsToPeer(t.ID)
 	if len(conns) == 0 {
@@ -224,7 +224,7 @@ func (f *Finding) explain(err error, usable []ma.Multiaddr) {
 	case refused && state == ContactFailed:
 		f.Next = "try again in a minute"
 	case state == ContactRejected:
-		f.Next = "compare the configurations with starling config show"
+		f.Next = "compare the configurations of both peers"
 	case detail == clockDetail:
 		f.State, f.Next = ContactClockSkew, nextClock
 	case unresolved:

@@ -57,8 +57,8 @@ func newLoop(n *Node) *loop {
 	l.report = report.New(report.Config{
 		Agent: n.config, Task: n.task, RunKeyID: n.runKeyID, MinMixed: n.recipeOptions().Least(),
 		Members: n.members, Retention: n.retention, Contacts: n.mesh.Contacts, Unlinked: n.mesh.Unlinked,
-		Stats: n.mesh.Stats,
-		Now:   n.now, Meter: n.meter, Say: n.options.Say, Fragments: l.fragmented, ModelBytes: 4 * int64(n.model.Params),
+		Stats: n.mesh.Stats, Command: n.options.Command,
+		Now: n.now, Meter: n.meter, Say: n.options.Say, Fragments: l.fragmented, ModelBytes: 4 * int64(n.model.Params),
 	})
 	l.shutdown = shutdown.New(shutdown.Config{
 		Stop: n.config.Train.Stop, Mesh: n.mesh, Retention: n.retention, Snapshots: l.joinSnapshots,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
@@ -31,6 +32,9 @@ type Options struct {
 	ConfigHash string
 	// Say prints one line of console output. It may be called concurrently. If nil, nothing is printed.
 	Say func(format string, args ...any)
+	// Command returns the command line that runs a subcommand, such as status, with this agent's configuration. Messages
+	// suggest such commands. If nil, they have no flags.
+	Command func(subcommand ...string) string
 	// Log receives diagnostics. If nil, they are discarded.
 	Log *zap.Logger
 	// Tape is called, if set, with every event before the state machine handles it, which allows a replay.
@@ -88,6 +92,9 @@ type Estimate struct {
 func Open(c *Config, o Options) (*Node, error) {
 	if c == nil {
 		return nil, errors.New("open node: no configuration: pass one from config.Load or config.Default")
+	}
+	if o.Command == nil {
+		o.Command = hint.Command
 	}
 	if o.Say == nil {
 		o.Say = func(string, ...any) {}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 )
@@ -81,9 +82,9 @@ func (in *agentInit) write(cmd *cobra.Command, run string) error {
 	if err != nil {
 		return exit{exitStorage, err}
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s and %s\npeer   %s\nnext   starling up -f %s\n"+
-		"then   starling invite -f %[4]s prints the line with which another machine joins\n",
-		in.file, keyFile, key.Peer(), in.file)
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s and %s\npeer   %s\nnext   %s\n"+
+		"then   %s\n       prints the line with which another machine joins\n",
+		in.file, keyFile, key.Peer(), hint.Command("up", "-f", in.file), hint.Command("invite", "-f", in.file))
 	return err
 }
 
@@ -127,7 +128,7 @@ func (in *agentInit) text(run, base string) string {
 	if _, err := strconv.ParseFloat(run, 64); err == nil {
 		run = strconv.Quote(run)
 	}
-	return aligned(strings.NewReplacer("RUN", run, "FILE", in.file, "KEY", base+".key", "PORT", port,
+	return aligned(strings.NewReplacer("RUN", run, "FILE", hint.Quote(in.file), "KEY", base+".key", "PORT", port,
 		"CHECKPOINTS", base+".checkpoints", "HTTP", http).Replace(in.private(agentTemplate)))
 }
 

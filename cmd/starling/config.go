@@ -35,7 +35,7 @@ var kinds = []string{kindAgent, kindTestnet}
 func (in *configInputs) load(cmd *cobra.Command, args []string) (*settings.Document, error) {
 	in.files = append(in.files, args...)
 	if len(in.files) == 0 {
-		return nil, usage("which file? %s agent.yaml", cmd.CommandPath())
+		return nil, usage("which file? %s agent.yaml", commandLine(cmd))
 	}
 	if in.kind != "" && !slices.Contains(kinds, in.kind) {
 		return nil, notOneOf(in.kind, kinds)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/demo"
 	"github.com/starling-ml/starling/train/task"
@@ -212,14 +213,14 @@ func (b *board) end(outcomes []demo.Outcome, took time.Duration) error {
 			fmt.Fprintf(b.out, "%s\n  %s\n", lane.Title(), b.config.Verdict(outcomes, i))
 		}
 	}
-	_, err := fmt.Fprint(b.out, demoNext)
+	_, err := fmt.Fprintf(b.out, demoNext, hint.Program())
 	return err
 }
 
 const demoNext = `
-next   starling demo --slow 1x          no straggler
-       starling demo --kill 5@4s        kill a peer while it trains
-       starling recipes                 the other ways to wait and mix
-       starling testnet init            write a network as a file you can edit
-       starling agent init              run a peer of your own
+next   without a straggler         %[1]s demo --slow 1x
+       kill a peer mid-run         %[1]s demo --kill 5@4s
+       other ways to wait and mix  %[1]s recipes
+       write a network to edit     %[1]s testnet init
+       run a peer of your own      %[1]s agent init
 `

@@ -35,7 +35,7 @@ func newDoctor() *cobra.Command {
 		if *asJSON {
 			err = printJSON(cmd.OutOrStdout(), diagnosis)
 		} else {
-			err = printDiagnosis(cmd.OutOrStdout(), diagnosis)
+			err = in.printDiagnosis(cmd.OutOrStdout(), diagnosis, args)
 		}
 		if err == nil && diagnosis.Isolated() {
 			return exit{code: exitNoPeer}
@@ -69,7 +69,8 @@ func (in *inputs) diagnose(cmd *cobra.Command, args []string) (gossip.Diagnosis,
 	return node.CheckPeers(cmd.Context(), config)
 }
 
-func printDiagnosis(w io.Writer, d gossip.Diagnosis) error {
+// printDiagnosis prints d. args holds the address of the agent, if the user gave one.
+func (in *inputs) printDiagnosis(w io.Writer, d gossip.Diagnosis, args []string) error {
 	var out strings.Builder
 	line := func(label, text string) {
 		if text != "" {
@@ -107,11 +108,14 @@ func printDiagnosis(w io.Writer, d gossip.Diagnosis) error {
 		checked++
 		line("", f.Cause)
 		line("  try", f.Next)
+		if f.State == gossip.ContactRejected && len(in.files) > 0 {
+			line("", "to print this one: "+in.commandWithFiles("config", "show"))
+		}
 	}
 	switch {
 	case len(d.Peers) == 0:
 		line("peers", "none known")
-		line("  try", "starling invite here and starling join on another machine, or set network.peers")
+		line("  try", "set network.peers, or invite another machine: "+in.command(append([]string{"invite"}, args...)...))
 	case checked < len(d.Peers):
 		line("peers", fmt.Sprintf("%d of %d reached; %d more were not checked", reached, checked, len(d.Peers)-checked))
 	default:

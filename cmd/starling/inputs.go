@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 )
@@ -63,6 +64,26 @@ func (in *inputs) sources(kind string, files []settings.File) settings.Sources {
 	return settings.Sources{
 		Files: files, Environ: environ, Reserved: reserved, Set: in.set, DenyWarnings: in.deny,
 	}
+}
+
+// command returns the command line that runs a subcommand with the same files and settings.
+func (in *inputs) command(subcommand ...string) string {
+	if len(in.set) == 0 && slices.Equal(in.files, []string{"agent.yaml"}) {
+		return hint.Command(subcommand...)
+	}
+	return in.commandWithFiles(subcommand...)
+}
+
+// commandWithFiles is like command, for subcommands that do not read agent.yaml by default.
+func (in *inputs) commandWithFiles(subcommand ...string) string {
+	args := slices.Clone(subcommand)
+	for _, file := range in.files {
+		args = append(args, "-f", file)
+	}
+	for _, pair := range in.set {
+		args = append(args, "--set", pair)
+	}
+	return hint.Command(args...)
 }
 
 // loadAgent loads an agent's configuration from the files, or else from agent.yaml. If there is none, the error ends

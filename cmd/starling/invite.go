@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/invitation"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -98,7 +99,7 @@ func parseValidity(text string) (time.Duration, error) {
 
 // load reads the configuration and the run key.
 func (in *invite) load() (err error) {
-	in.config, _, err = in.loadAgent("starling init writes one, or name the agent's configuration with -f")
+	in.config, _, err = in.loadAgent(hint.Command("init") + " writes one, or name the agent's configuration with -f")
 	if err != nil {
 		return err
 	}
@@ -162,8 +163,7 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 	case len(entry) > 0:
 		return entry, nil
 	case silence != nil:
-		return nil, fmt.Errorf("no address to invite to: start the agent first with starling up, or give one with "+
-			"--address\n%w", silence)
+		return nil, fmt.Errorf("no address to invite to: give one with --address, or start the agent first\n%w", silence)
 	}
 	return nil, errors.New("the agent has no address that another machine can dial: set network.listen, or give one " +
 		"with --address")
@@ -210,6 +210,9 @@ func (in *invite) note(label, format string, args ...any) {
 func (in *invite) explain(inv *invitation.Invitation) {
 	in.note("run", "%s: paste the line above on the other machine, until %s",
 		inv.Run, invitation.FormatTime(time.Unix(inv.Expires, 0)))
+	if hint.Program() != hint.Name { // this machine's path means nothing on the other one
+		in.note("program", "if starling is not on the PATH there, replace the first word, as with %s here", hint.Program())
+	}
 	switch {
 	case len(inv.Key) > 0:
 		in.note("secret", "it holds the run key (%s): send it by a private channel", in.key.Fingerprint())

@@ -23,6 +23,7 @@ import (
 
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/charset"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/invitation"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
@@ -98,9 +99,9 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return exit{exitStorage, err}
 	}
-	next := "starling up -f " + j.files[0]
+	next := hint.Command("up", "-f", j.files[0])
 	if c.Worker.Kind == config.KindAttach {
-		next = "starling exec -f " + j.files[0] + " -- COMMAND"
+		next = hint.Command("exec", "-f", j.files[0]) + " -- COMMAND"
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "peer       %s\nnext       %s\n", key.Peer(), next)
 	return err
@@ -143,8 +144,8 @@ func (j *join) create() (*node.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := "# Written by starling join. Resume with starling up. All keys: starling config schema agent\n" +
-		inv.Config(local)
+	text := "# Written by starling join. Resume with: starling up -f " + hint.Quote(file) +
+		"\n# All keys: starling config schema agent\n" + inv.Config(local)
 	c, _, err := node.Load(settings.Sources{Files: []settings.File{{Name: file, Text: []byte(text)}}})
 	if err != nil {
 		return nil, usage("nothing was written, because %s would be invalid. Correct your arguments, or upgrade "+

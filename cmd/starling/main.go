@@ -15,10 +15,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+func main() {
+	hint.Detect()
+	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+}
 
 // run is the whole program. Results go to stdout, progress and errors to stderr; it returns the exit code.
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -60,7 +61,8 @@ func (m *model) open(path string, of func(*task.Saved) (*task.Task, error)) (*ta
 	params, err := checkpoint.Flatten(tensors, t.Tensors())
 	if err != nil {
 		return nil, nil, exit{exitUsage, fmt.Errorf("%s: %w: it is not of the built-in task %s, %s; name its own with -f or "+
-			"--set, or see starling model export if a script trained it", path, err, t.Spec.Dataset, t.Spec.Model)}
+			"--set, or if a script trained it, export it: %s", path, err, t.Spec.Dataset, t.Spec.Model,
+			hint.Command("model", "export", path, "model.npz"))}
 	}
 	return t, params, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 )
 
@@ -53,7 +54,7 @@ func listRecipes(w io.Writer, all []consensus.RecipeInfo) error {
 	for _, r := range all {
 		text += fmt.Sprintf("%-8s  %s\n          %s\n", r.Name, r.Title, wrap(r.When, 10))
 	}
-	_, err := fmt.Fprintf(w, "%s\n%s is the default; starling recipes NAME explains one\n", text, all[0].Name)
+	_, err := fmt.Fprintf(w, "%s\n%s is the default; %s NAME explains one\n", text, all[0].Name, hint.Command("recipes"))
 	return err
 }
 

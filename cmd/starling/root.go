@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/hint"
 )
 
 const rootLong = `Starling trains one model on many machines without a server. Each peer trains
@@ -32,7 +34,7 @@ func newRoot() *cobra.Command {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.PersistentFlags().Bool("no-color", false, "no colours, as with NO_COLOR=1")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usage("%w\nsee %s --help", err, cmd.CommandPath())
+		return usage("%w\nsee %s --help", err, commandLine(cmd))
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 80"))
 	addCompletion(root)
@@ -61,6 +63,11 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// commandLine returns the words with which the user can run cmd.
+func commandLine(cmd *cobra.Command) string {
+	return hint.Command(strings.Fields(cmd.CommandPath())[1:]...)
+}
+
 func help(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 
 // knownCommand refuses words that reach a command which only holds others.
@@ -69,9 +76,9 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		return usage("unknown command %q; did you mean %q?", args[0], cmd.CommandPath()+" "+near[0])
+		return usage("unknown command %q; did you mean %q?", args[0], commandLine(cmd)+" "+near[0])
 	}
-	return usage("unknown command %q; see %s --help", args[0], cmd.CommandPath())
+	return usage("unknown command %q; see %s --help", args[0], commandLine(cmd))
 }
 
 // arguments demands from low to high arguments, which the use line names.
@@ -80,9 +87,9 @@ func arguments(low, high int) cobra.PositionalArgs {
 		switch {
 		case len(args) < low:
 			_, names, _ := strings.Cut(cmd.Use, " ")
-			return usage("an argument is missing: %s %s", cmd.CommandPath(), names)
+			return usage("an argument is missing: %s %s", commandLine(cmd), names)
 		case len(args) > high:
-			return usage("unexpected argument %q; see %s --help", args[high], cmd.CommandPath())
+			return usage("unexpected argument %q; see %s --help", args[high], commandLine(cmd))
 		default:
 			return nil
 		}

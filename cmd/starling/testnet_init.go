@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/hint"
 )
 
 //go:embed templates/testnet.yaml
@@ -30,7 +32,7 @@ func newTestnetInit() *cobra.Command {
 			if err := writeNew(name, strings.ReplaceAll(testnetTemplate, "NAME", title)); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\nnext   starling testnet run %s\n", name, name)
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\nnext   %s\n", name, hint.Command("testnet", "run", name))
 			return err
 		},
 	}

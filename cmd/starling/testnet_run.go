@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -74,7 +75,7 @@ func runManifest(cmd *cobra.Command, l *testnet.Loaded, page *dashboardFlags, as
 		return err
 	}
 	if dir != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "files  %s\nnext   starling report %s\n", dir, dir)
+		fmt.Fprintf(cmd.ErrOrStderr(), "files  %s\nnext   %s\n", dir, hint.Command("report", dir))
 	}
 	if !summary.OK() {
 		return exit{code: exitExpectation} // the table says which

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet/storm"
 )
 
@@ -33,8 +34,8 @@ func newTestnetStorm() *cobra.Command {
 		}
 		if err := storm.Campaign(cmd.Context(), first, count, s.update); err != nil {
 			fmt.Fprintf(cmd.ErrOrStderr(),
-				"storm  stopped after %d seeds, %d broken\n  go on: starling testnet storm --first %d --seeds %d\n",
-				s.done, s.broken, s.next, first+count-s.next)
+				"storm  stopped after %d seeds, %d broken\n  go on: %s testnet storm --first %d --seeds %d\n",
+				s.done, s.broken, hint.Program(), s.next, first+count-s.next)
 			return err
 		}
 		return s.end()
@@ -65,8 +66,8 @@ func (s *stormLog) update(o storm.Outcome) {
 	if len(o.Findings) > 0 {
 		s.broken++
 		fmt.Fprintf(s.cmd.ErrOrStderr(),
-			"seed %d, %s with %d peers: %s\n  repeat: starling testnet storm --first %d --seeds 1\n",
-			o.Seed, o.Manifest.Train.Recipe, o.Manifest.Peers.Count, o.Findings[0], o.Seed)
+			"seed %d, %s with %d peers: %s\n  repeat: %s testnet storm --first %d --seeds 1\n",
+			o.Seed, o.Manifest.Train.Recipe, o.Manifest.Peers.Count, o.Findings[0], hint.Program(), o.Seed)
 		s.found = append(s.found, o)
 	}
 	if now := time.Now(); now.Sub(s.printed) > quiet {

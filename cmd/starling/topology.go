@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -74,7 +75,7 @@ func (s *source) unweighted(cmd *cobra.Command, name string) (*topology.Graph, e
 
 func (s *source) generate(cmd *cobra.Command, kind string) (*topology.Graph, error) {
 	if s.spec.N == 0 {
-		return nil, fmt.Errorf("how many peers? %s %s -n 16", cmd.CommandPath(), kind)
+		return nil, fmt.Errorf("how many peers? %s %s -n 16", commandLine(cmd), hint.Quote(kind))
 	}
 	s.spec.Graph = kind
 	return topology.Generate(s.spec)

@@ -65,7 +65,7 @@ func newTopologySuggest() *cobra.Command {
 // ask reads the flags and ranks the graphs.
 func (q *question) ask(cmd *cobra.Command) (*estimate.Ranking, error) {
 	if q.Peers == 0 {
-		return nil, usage("how many peers? %s -n 16", cmd.CommandPath())
+		return nil, usage("how many peers? %s -n 16", commandLine(cmd))
 	}
 	if q.Params < 1 {
 		return nil, usage("--params %d: a model has one parameter or more", q.Params)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -93,7 +95,7 @@ func overrides(flags *pflag.FlagSet) []settings.Override {
 }
 
 func (u *up) run(cmd *cobra.Command) error {
-	config, document, err := u.loadAgent("starling agent init writes one, or name a file with -f",
+	config, document, err := u.loadAgent(hint.Command("agent", "init")+" writes one, or name a file with -f",
 		overrides(cmd.Flags())...)
 	if err != nil {
 		return err
@@ -113,6 +115,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: cmd.Context().Done(),
+		Command: u.commands(cmd.Flags()),
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
 	if joins && node.AgentRuns(err) {
@@ -122,6 +125,21 @@ func (u *up) run(cmd *cobra.Command) error {
 		return coded(err)
 	}
 	return u.train(cmd, n)
+}
+
+// commands returns the function that formats commands for this agent. Only those that start it again repeat the
+// dedicated flags: the others ask the running agent or read its checkpoints.
+func (u *up) commands(flags *pflag.FlagSet) func(...string) string {
+	again := inputs{files: u.files, set: slices.Clone(u.set)}
+	for _, o := range overrides(flags) {
+		again.set = append(again.set, o.Path+"="+o.Value)
+	}
+	return func(subcommand ...string) string {
+		if subcommand[0] == "up" || subcommand[0] == "exec" {
+			return again.command(subcommand...)
+		}
+		return u.command(subcommand...)
+	}
 }
 
 // adversaries lets a peer of a testnet lie when it is told to.

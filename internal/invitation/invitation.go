@@ -136,7 +136,7 @@ func Decode(text string) (*Invitation, error) {
 // unseal checks the length and the checksum of what follows the prefix, and returns the payload.
 func unseal(text string) ([]byte, error) {
 	const headChars = 8 // the least that decode to whole bytes
-	const advice = "copy the whole line; if it has line breaks, run starling join - and paste it there"
+	const advice = "copy the whole line; if it has line breaks, repeat the command with - in its place and paste it there"
 	if len(text) < headChars {
 		return nil, fmt.Errorf("%w: %s", ErrTruncated, advice)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/starling-ml/starling/internal/hint"
 )
 
 // Problem is an error or a warning about a configuration.
@@ -89,7 +91,7 @@ func (ps Problems) Error() string {
 	if len(ps) == 1 {
 		count = "1 problem"
 	}
-	return ps.String() + count + "; schema: starling config schema"
+	return ps.String() + count + "; schema: " + hint.Command("config", "schema")
 }
 
 // String formats every problem with its source line.

@@ -16,7 +16,7 @@ var nodeRules = map[string]importRule{
 	"examples/topology":   exampleRule,
 
 	"node/checkpoint": {
-		may:    []string{"consensus", "vec", "train", "train/tensor", "wire", "internal/disk"},
+		may:    []string{"consensus", "vec", "train", "train/tensor", "wire", "internal/disk", "internal/hint"},
 		others: []string{"golang.org/x/sys/windows", "golang.org/x/sys/unix"},
 		why:    "a checkpoint is files; it does not know the network",
 	},
@@ -63,7 +63,7 @@ var nodeRules = map[string]importRule{
 		may: []string{
 			"consensus", "gossip", "observe", "train", "train/task", "internal/settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "node/internal/retention",
-			"node/internal/worker", "wire",
+			"node/internal/worker", "wire", "internal/hint",
 		},
 		why: "console output observes a run and cannot change it",
 	},
@@ -75,7 +75,7 @@ var nodeRules = map[string]importRule{
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard",
-			"internal/disk", "internal/seed", "internal/settings",
+			"internal/disk", "internal/hint", "internal/seed", "internal/settings",
 		},
 		others: []string{"go.uber.org/zap"},
 		why:    "a node is run by a testnet and a command, and knows neither",

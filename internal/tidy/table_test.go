@@ -102,7 +102,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
-			"internal/invitation", "internal/charset", "internal/spreadsheet",
+			"internal/invitation", "internal/charset", "internal/spreadsheet", "internal/hint",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -114,6 +114,7 @@ var baseRules = map[string]importRule{
 	"internal/compat":      {why: "it has only tests, which compare the program with the released version"},
 	"internal/disk":        {why: "checkpoints, keys and logs meet the same limits of file systems"},
 	"internal/doctest":     {why: "the documentation is tested against the binary"},
+	"internal/hint":        {why: "every package that suggests a command formats it the same way"},
 	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
 	"internal/subprocess":  {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/netlab": {
@@ -137,6 +138,7 @@ var baseRules = map[string]importRule{
 	"internal/settings": {
 		may: []string{
 			"consensus", "topology", "train", "train/...", "vec", "internal/charset", "internal/disk", "internal/seed",
+			"internal/hint",
 		},
 		others: []string{
 			"github.com/goccy/go-yaml", "github.com/knadh/koanf/", "github.com/invopop/jsonschema",

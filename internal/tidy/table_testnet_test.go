@@ -26,14 +26,14 @@ var testnetRules = map[string]importRule{
 	"testnet/manifest": {
 		may: []string{
 			"testnet/plan", "testnet/results", "testnet/attack", "testnet/internal/naming", "consensus", "topology",
-			"observe", "internal/seed", "internal/settings",
+			"observe", "internal/hint", "internal/seed", "internal/settings",
 		},
 		why: "loading a manifest runs nothing and writes nothing",
 	},
 	"testnet/rundir": {
 		may: []string{
 			"testnet/manifest", "testnet/plan", "testnet/results", "testnet/internal/naming", "consensus", "topology",
-			"observe", "internal/build", "internal/settings",
+			"observe", "internal/build", "internal/hint", "internal/settings",
 		},
 		why: "every runtime writes the same folder layout",
 	},
@@ -88,7 +88,7 @@ var testnetRules = map[string]importRule{
 	"testnet/estimate": {
 		may: []string{
 			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
-			"internal/settings",
+			"internal/hint", "internal/settings",
 		},
 		why: "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},

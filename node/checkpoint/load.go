@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -11,10 +12,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/starling-ml/starling/internal/hint"
 )
 
 // Wanted identifies the checkpoints that a peer may resume from. An empty Signature or Terms matches any.
-type Wanted struct{ Run, Peer, Signature, Terms string }
+type Wanted struct {
+	Run, Peer, Signature, Terms string
+	// Exec is the starling exec command that an error suggests for a training script's checkpoint. It may be empty.
+	Exec string
+}
 
 // Loaded is a checkpoint whose files were verified against its manifest.
 type Loaded struct {
@@ -85,7 +92,7 @@ func (w Wanted) check(m Manifest) error {
 			m.Peer, w.Peer, next, ErrForeign)
 	case w.Signature != "" && m.Signature != w.Signature && m.Tensors != nil:
 		return fmt.Errorf("holds a training script's model, and this run has no script: resume with "+
-			"starling exec -- COMMAND; or %s: %w", next, ErrForeign)
+			"%s -- COMMAND; or %s: %w", cmp.Or(w.Exec, hint.Command("exec")), next, ErrForeign)
 	case w.Signature != "" && m.Signature != w.Signature:
 		return fmt.Errorf("holds model %s and this run trains model %s: %s: %w",
 			m.Signature, w.Signature, next, ErrForeign)

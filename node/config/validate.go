@@ -83,7 +83,7 @@ func (c *Config) checkWorker(d *settings.Document) {
 func (c *Config) checkAccess(d *settings.Document) {
 	for i, id := range c.Access.Allow {
 		if err := gossip.CheckPeer(id); err != nil {
-			d.Problem(fmt.Sprintf("access.allow.%d", i), err.Error(), "starling up prints the id of a peer in its first line")
+			d.Problem(fmt.Sprintf("access.allow.%d", i), err.Error(), "an agent prints its id in its first line")
 		}
 	}
 	if len(c.Access.Allow) == 0 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -70,7 +71,8 @@ func (g *Growth) remedies(plan *testnet.Plan) []string {
 	}
 	if worst.Degree > 2 && worst.Copies > 2 {
 		all = append(all, fmt.Sprintf("%sa sparser graph: each neighbour costs %s for every block; "+
-			"starling topology suggest compares some", what, Seconds((worst.Sending-worst.Latency)/worst.Copies)))
+			"compare some: %s", what, Seconds((worst.Sending-worst.Latency)/worst.Copies),
+			hint.Command("topology", "suggest", "-n", fmt.Sprint(worst.Peers))))
 	}
 	return all
 }

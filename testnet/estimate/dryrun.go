@@ -28,7 +28,7 @@ const (
 )
 
 var errTooLarge = errors.New("a round has too many messages or takes too long for an estimate; " +
-	"use fewer peers or a sparser graph, or simulate it in full with starling testnet run")
+	"use fewer peers or a sparser graph, or simulate it in full with testnet run in place of estimate")
 
 // counters are cumulative figures of one peer, or their sums over peers. Times are in seconds.
 type counters struct {

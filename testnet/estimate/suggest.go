@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/topology"
@@ -167,7 +168,7 @@ func (q Question) score(spec topology.Spec, g *topology.Graph) (Candidate, error
 	report := topology.Inspect(g)
 	c := Candidate{
 		Graph: spec.Graph, Degree: g.Degree(0), Gap: report.SpectralGap, edges: report.Edges,
-		Command: fmt.Sprintf("starling topology gen %s -n %d", spec.Graph, spec.N),
+		Command: hint.Command("topology", "gen", spec.Graph, "-n", fmt.Sprint(spec.N)),
 	}
 	if spec.Degree > 0 {
 		c.Command += fmt.Sprintf(" --degree %d", spec.Degree)

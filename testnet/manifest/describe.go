@@ -2,8 +2,10 @@ package manifest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet/internal/naming"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/results"
@@ -55,35 +57,48 @@ func (l *Loaded) Choices() []string {
 	return lines
 }
 
-// command returns the command line that runs the manifest.
-func (l *Loaded) command() string {
-	args := "starling testnet run"
+// command returns the command line that runs the manifest with further flags.
+func (l *Loaded) command(flags ...string) string {
+	args := []string{"testnet", "run"}
 	for _, f := range l.sources.Files {
-		args += " " + f.Name
+		args = append(args, f.Name)
 	}
 	for _, pair := range l.sources.Set {
-		args += " --set '" + pair + "'"
+		args = append(args, "--set", pair)
 	}
-	return args
+	for _, o := range l.sources.Overrides {
+		args = append(args, "--set", o.Path+"="+o.Value)
+	}
+	return hint.Command(append(args, flags...)...)
+}
+
+// onlyFlag returns the arguments that select a term. The flag's value is a line of CSV.
+func onlyFlag(term string) []string {
+	if strings.ContainsAny(term, `,"`) {
+		term = `"` + strings.ReplaceAll(term, `"`, `""`) + `"`
+	}
+	return []string{"--only", term}
 }
 
 // ResumeCommand returns the command that continues the runs of a folder.
 func (l *Loaded) ResumeCommand(folder string) string {
-	words := append([]string{l.command()}, l.selection.args...)
-	return strings.Join(append(words, "--resume", naming.ShellQuote(folder)), " ")
+	return l.command(slices.Concat(l.selection.args, []string{"--resume", folder})...)
 }
 
 // Repeat returns the command that repeats one run of a manifest.
 func (l *Loaded) Repeat(r results.Result) string {
-	args := l.command()
+	var flags []string
 	for _, a := range l.axes() {
 		term := a.key + "=" + r.Sweep[a.key]
 		if a.key == recipeKey {
 			term = r.Recipe
 		}
-		args += " --only " + naming.ShellQuote(term)
+		flags = append(flags, onlyFlag(term)...)
 	}
-	return fmt.Sprintf("%s --seed %d", args, r.Seed)
+	if slices.Contains(l.selection.args, "--quick") { // it may change the tuning
+		flags = append(flags, "--quick")
+	}
+	return l.command(append(flags, "--seed", fmt.Sprint(r.Seed))...)
 }
 
 // plural returns word in the number that suits count.

@@ -258,7 +258,7 @@ func TestHeadlineAndRepeat(t *testing.T) {
 		t.Errorf("headline %q", got)
 	}
 	r := results.Result{Recipe: "pulse", Seed: 44}
-	want := "starling testnet run small.yaml --set 'seeds=3' --set 'train.lr=0.4' --only pulse --seed 44"
+	want := "starling testnet run small.yaml --set seeds=3 --set train.lr=0.4 --only pulse --seed 44"
 	if got := l.Repeat(r); got != want {
 		t.Errorf("repeat %q", got)
 	}

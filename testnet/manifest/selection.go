@@ -49,7 +49,7 @@ func (l *Loaded) Only(terms ...string) error {
 		}
 		key := l.selectedAxes()[at].key
 		kept[key] = append(kept[key], value)
-		l.selection.args = append(l.selection.args, "--only "+naming.ShellQuote(term))
+		l.selection.args = append(l.selection.args, onlyFlag(term)...)
 	}
 	l.restrict(kept)
 	return nil
@@ -58,7 +58,7 @@ func (l *Loaded) Only(terms ...string) error {
 // OnlySeed restricts the runs to one seed.
 func (l *Loaded) OnlySeed(seed uint64) {
 	l.selection.seed = &seed
-	l.selection.args = append(l.selection.args, fmt.Sprintf("--seed %d", seed))
+	l.selection.args = append(l.selection.args, "--seed", fmt.Sprint(seed))
 }
 
 // Quickly restricts the runs to the quick section. Keys already restricted by Only are left as they are.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/testnet/internal/naming"
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/results"
 )
@@ -49,8 +49,10 @@ func OpenFolder(path string) (*Folder, error) {
 	}
 	err := f.read("summary.json", &f.Summary, &f.Summary.V)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s has no summary.json: its runs were cut short (%s); continue them with "+
-			"starling testnet run MANIFEST --resume %s", path, f.Meta.Verdict, naming.ShellQuote(path))
+		// The paths in config.yaml begin at the working directory, as they do in a manifest on standard input.
+		return nil, fmt.Errorf("%s has no summary.json: its runs were cut short (%s); finish all runs of its manifest "+
+			"with %s < %s", path, f.Meta.Verdict, hint.Command("testnet", "run", "-", "--resume", path),
+			hint.Quote(filepath.Join(path, "config.yaml")))
 	}
 	if err != nil {
 		return nil, err

@@ -187,7 +187,8 @@ func (r *Reporter) checkUnlinked() {
 			if name == string(f.Peer) { // the mesh has no name for a member that has expired
 				name = r.Members.Name(f.Peer)
 			}
-			r.warn("W124", "unlinked", fmt.Sprintf("cannot link to %s: %s; %s (starling doctor)", name, f.Cause, f.Next))
+			r.warn("W124", "unlinked", fmt.Sprintf("cannot link to %s: %s; %s (%s)", name, f.Cause, f.Next,
+				r.Command("doctor")))
 		}
 	}
 	if len(unlinked) == 0 && len(r.unlinked) > 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/node/internal/retention"
@@ -32,6 +33,8 @@ type Config struct {
 	Now   func() consensus.Time // the run's clock
 	Meter *observe.Meter
 	Say   func(format string, args ...any)
+
+	Command func(subcommand ...string) string // formats a command for this agent; nil: without flags
 }
 
 // Reporter summarises a run and suppresses repeated messages. It is not safe for concurrent use.
@@ -61,6 +64,9 @@ type Status struct {
 
 // New returns a reporter.
 func New(c Config) *Reporter {
+	if c.Command == nil {
+		c.Command = hint.Command
+	}
 	return &Reporter{Config: c, connectivity: connectivity{
 		differences: map[consensus.Peer]string{}, rejections: map[string]time.Time{},
 		relayed: map[consensus.Peer]bool{},

@@ -41,7 +41,7 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 		r.Say("access     %s", text)
 	}
 	if httpAddr != "" {
-		r.Say("status     http://%s   or starling status; /metrics for Prometheus", httpAddr)
+		r.Say("status     http://%s   /metrics for Prometheus; in a terminal: %s", httpAddr, r.Command("status"))
 	}
 }
 
@@ -83,8 +83,8 @@ func (r *Reporter) Done(reason string, steps uint64, s *train.Score) {
 	}
 	r.Say("done       %s at step %d%s", reason, steps, score)
 	if r.Task != nil && r.Agent.Checkpoint.Dir != "" && r.Agent.Testnet == nil && steps > 0 {
-		r.Say("next       starling model predict %s ROWS.csv makes predictions; starling up resumes training",
-			r.Agent.Checkpoint.Dir)
+		r.Say("predict    %s ROWS.csv", r.Command("model", "predict", string(r.Agent.Checkpoint.Dir)))
+		r.Say("resume     %s", r.Command("up"))
 	}
 }
 

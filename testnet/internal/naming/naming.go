@@ -26,11 +26,3 @@ func FileName(text string) string {
 		return r
 	}, text)
 }
-
-// ShellQuote quotes word for a command line that is shown to the user.
-func ShellQuote(word string) string {
-	if strings.ContainsAny(word, " ,[]{}'\"$*?") {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
-}

@@ -17,7 +17,4 @@ func TestEscaping(t *testing.T) {
 	if got, want := FileName("../up=8 Mbit/s"), ".._up=8_Mbit_s"; got != want {
 		t.Errorf("FileName = %q, want %q", got, want)
 	}
-	if got, want := ShellQuote("it's"), `'it'\''s'`; got != want {
-		t.Errorf("ShellQuote = %q, want %q", got, want)
-	}
 }
