@@ -40,7 +40,11 @@ func (in *configInputs) load(cmd *cobra.Command, args []string) (*settings.Docum
 	if in.kind != "" && !slices.Contains(kinds, in.kind) {
 		return nil, notOneOf(in.kind, kinds)
 	}
-	files, err := in.read()
+	read := in.readManifests
+	if in.kind == kindAgent {
+		read = in.read
+	}
+	files, err := read()
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ func newEstimate() *cobra.Command {
 	var m manifest
 	var most int
 	cmd := &cobra.Command{
-		Use: "estimate FILE", Short: "predict round time and throughput of a manifest, without training",
+		Use: "estimate FILE|NAME", Short: "predict round time and throughput of a manifest, without training",
 		Long: "Simulates the network without training to show how round time and throughput\n" +
 			"change with the number of peers, and where sending takes longer than training.\n" +
 			"docs/TESTNETS.md describes the method and its accuracy.",

@@ -92,7 +92,7 @@ func (m *model) judged(saved *task.Saved) (*task.Task, error) {
 
 // spec returns the task that the files and flags say.
 func (m *model) spec() (task.Spec, error) {
-	files, err := m.read()
+	files, err := m.readManifests()
 	if err != nil {
 		return task.Spec{}, err
 	}

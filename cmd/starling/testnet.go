@@ -9,8 +9,8 @@ import (
 
 // newTestnet returns `starling testnet`.
 func newTestnet() *cobra.Command {
-	return group("testnet", "run whole networks from a manifest", newTestnetInit(), newTestnetCheck(), newTestnetRun(),
-		newTestnetStorm())
+	return group("testnet", "run whole networks from a manifest", newTestnetInit(), newTestnetList(), newTestnetCheck(),
+		newTestnetRun(), newTestnetStorm())
 }
 
 // manifest holds the flags for loading a manifest.
@@ -28,16 +28,17 @@ func (m *manifest) add(cmd *cobra.Command) {
 	flags.StringVarP(&m.output, "output", "o", "", "folder for the results (default output.dir of the manifest)")
 }
 
-// addChoice adds the flags that select runs, for commands that run nothing.
+// addChoice adds the completion of manifests and the flags that select runs, for commands that run nothing.
 func (m *manifest) addChoice(cmd *cobra.Command) {
 	m.addSet(cmd)
+	cmd.ValidArgsFunction = completeManifest
 	cmd.Flags().StringSliceVar(&m.only, "only", nil, "run only some of the sweep, as in --only pulse,step=10x")
 }
 
 // load reads the named manifest and applies the flags.
 func (m *manifest) load(cmd *cobra.Command, name string) (*testnet.Loaded, error) {
 	m.files = []string{name}
-	files, err := m.read()
+	files, err := m.readManifests()
 	if err != nil {
 		return nil, err
 	}

@@ -14,8 +14,9 @@ import (
 func newTestnetCheck() *cobra.Command {
 	var m manifest
 	cmd := &cobra.Command{
-		Use: "check FILE", Short: "report every mistake in a manifest, and what it would run", Args: arguments(1, 1),
-		Example: "  starling testnet check stragglers.yaml",
+		Use: "check FILE|NAME", Short: "report every mistake in a manifest, and what it would run",
+		Args:    arguments(1, 1),
+		Example: "  starling testnet check my.yaml\n  starling testnet check ring-8",
 	}
 	m.add(cmd)
 	asJSON := addJSON(cmd)

@@ -17,11 +17,12 @@ func newTestnetRun() *cobra.Command {
 	var resume string
 	var page dashboardFlags
 	cmd := &cobra.Command{
-		Use: "run FILE", Short: "run the networks of a manifest and compare them", Args: arguments(1, 1),
+		Use: "run FILE|NAME", Short: "run the networks of a manifest and compare them", Args: arguments(1, 1),
 		Long: "Runs every combination of the manifest's cases and sweep with every seed,\n" +
 			"prints a table (or the summary as JSON) and leaves the results in a folder.\n" +
 			"Exits with 4 if an expectation fails. --resume continues interrupted runs:\n" +
-			"results already in their folder are reused.",
+			"results already in their folder are reused.\n" +
+			"NAME is a network that starling testnet list shows.",
 		Example: "  starling testnet run stragglers.yaml\n" +
 			"  starling testnet run stragglers.yaml --set runtime=process --only auto --json\n" +
 			"  starling testnet run stragglers.yaml --resume latest",

@@ -9,6 +9,7 @@ var testnetRules = map[string]importRule{
 		why: "a simulation must run without sockets: code that needs a node or libp2p belongs in testnet/local",
 	},
 	"testnet/internal/naming": {why: "manifests, results and run folders share these string conventions"},
+	"testnet/networks":        {why: "it only embeds the shipped manifests"},
 	"testnet/results": {
 		may: []string{
 			"testnet/internal/naming", "testnet/sim", "consensus", "observe", "train", "train/task", "vec",
