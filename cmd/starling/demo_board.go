@@ -65,6 +65,8 @@ func (b *board) head(ctx context.Context, plan *testnet.Plan, asked time.Duratio
 	fmt.Fprintf(b.out, "starling %s   %d peers on this machine, %s\n", build.Version, c.Peers, where)
 	fmt.Fprintf(b.out, "task      handwritten digits (%s images in the binary), MLP, %s parameters\n",
 		thousands(t.Train().Len()+t.Test().Len()), thousands(t.Size()))
+	fmt.Fprintf(b.out, "accuracy  of the average of all running peers' estimates, on %s held-out images\n",
+		thousands(t.Test().Len()))
 	pace := fmt.Sprintf("pace      %s per step", spell(c.Pace))
 	if c.Slow > 1 {
 		fmt.Fprintf(b.out, "straggler peer %d is %gx slower and is the only one with images of the digit %s\n",
