@@ -47,7 +47,7 @@ func AskFor(ctx context.Context, addr, passwordFile, path string, answer any) er
 	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" {
-		return fmt.Errorf("%w at %s: starling up prints its address in the line status", ErrNoAgent, addr)
+		return fmt.Errorf("%w at %s", ErrNoAgent, addr)
 	}
 	if err != nil {
 		return err

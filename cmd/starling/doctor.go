@@ -52,12 +52,13 @@ func (in *inputs) diagnose(cmd *cobra.Command, args []string) (gossip.Diagnosis,
 	if err != nil {
 		return d, err
 	}
-	addr, password, silence := agentAddress(config, args)
+	_, addr, silence := in.askAgent(cmd.Context(), config, args)
 	if silence == nil {
-		silence = observe.AskFor(cmd.Context(), addr, password, node.DoctorPath, &d)
-		if !errors.Is(silence, observe.ErrNoAgent) || config == nil {
-			return d, silence
-		}
+		err := observe.AskFor(cmd.Context(), addr, passwordFile(config), node.DoctorPath, &d)
+		return d, err
+	}
+	if config == nil || !errors.Is(silence, observe.ErrNoAgent) && !errors.Is(silence, errNoServer) {
+		return d, silence
 	}
 	const note = "%v\nchecking from the configuration, without relays\n\n"
 	if _, err := fmt.Fprintf(cmd.ErrOrStderr(), note, silence); err != nil {

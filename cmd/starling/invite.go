@@ -128,7 +128,7 @@ func usesScript(c *node.Config) bool {
 
 // entry returns the addresses for the invitation, best first.
 func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
-	state, silence := in.ask(cmd, args)
+	state, _, silence := in.askAgent(cmd.Context(), in.config, args)
 	addresses := slices.Clone(in.addresses)
 	switch {
 	case silence == nil:
@@ -140,7 +140,7 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 		return nil, silence
 	default:
 		addresses = append(addresses, in.config.Network.Announce...)
-		in.note("addresses", "are not from a running agent: %v", silence)
+		in.note("addresses", "are not from a running agent: %s", strings.ReplaceAll(silence.Error(), "\n", "; "))
 	}
 	own := len(addresses)
 	var entry []string
@@ -167,19 +167,6 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 	}
 	return nil, errors.New("the agent has no address that another machine can dial: set network.listen, or give one " +
 		"with --address")
-}
-
-// ask fetches the state of the running agent.
-func (in *invite) ask(cmd *cobra.Command, args []string) (observe.State, error) {
-	addr := in.config.Observe.HTTP
-	if len(args) > 0 {
-		addr, _, _ = strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // as it is printed
-	}
-	if addr == "" || strings.HasSuffix(addr, ":0") {
-		return observe.State{}, errors.New("observe.http has no fixed port: pass the address in the agent's status " +
-			"line, as in starling invite 127.0.0.1:39231")
-	}
-	return observe.Ask(cmd.Context(), addr, string(in.config.Observe.PasswordFile))
 }
 
 // checkAgent refuses to combine an agent's addresses with settings that this agent would reject.

@@ -21,7 +21,15 @@ func TestMain(m *testing.M) {
 }
 
 // commands are the programs that tests can run.
-var commands = map[string]func(){"starling": main, "loop": loop}
+var commands = map[string]func(){"starling": mainAsTyped, "loop": loop}
+
+// firstWord is os.Args[0] before testscript removes its folder.
+var firstWord = os.Args[0]
+
+func mainAsTyped() {
+	os.Args[0] = firstWord
+	main()
+}
 
 // TestScripts runs testdata/*.txtar: what people type, and what is printed.
 func TestScripts(t *testing.T) {
@@ -203,7 +211,7 @@ func TestStatusOfAnAgentThatRuns(t *testing.T) {
 	if _, errs, code := status(url); !strings.Contains(errs, "wants a password") || code != exitFailed {
 		t.Errorf("without the password: exit code %d, %s", code, errs)
 	}
-	if _, errs, code := status("-f", name); !strings.Contains(errs, "no agent answers at") || code != exitFailed {
+	if out, errs, code := status("-f", name); !strings.Contains(out, "(this agent)") || code != exitOK {
 		t.Errorf("at port 0: exit code %d, %s", code, errs)
 	}
 }

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/node"
-	"github.com/starling-ml/starling/observe"
 )
 
 // newStatus returns `starling status`.
@@ -14,9 +11,9 @@ func newStatus() *cobra.Command {
 	var in inputs
 	cmd := &cobra.Command{
 		Use: "status [HOST:PORT]", Short: "show how an agent and its peers are doing", Args: arguments(0, 1),
-		Long: "Asks an agent that runs, at observe.http of its configuration: agent.yaml, or\n" +
-			"the one given with -f. An agent with port 0 there prints its address at its\n" +
-			"start, in the line status. A browser shows the same there.\n\n" +
+		Long: "Asks the running agent of agent.yaml, or of the configuration given with -f.\n" +
+			"The agent records its HTTP address beside its identity key, so any port works.\n" +
+			"For an agent on another machine, give its address.\n\n" +
 			"AGE is that of the estimate that was mixed last, INFLUENCE the share of a peer\n" +
 			"in this one's mixes. Peers without them are no neighbours of this one.",
 		Example: "  starling status\n  starling status 127.0.0.1:39231",
@@ -24,11 +21,11 @@ func newStatus() *cobra.Command {
 	in.add(cmd)
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		addr, password, err := in.agent(args)
+		config, err := in.agentConfig(args)
 		if err != nil {
 			return err
 		}
-		state, err := observe.Ask(cmd.Context(), addr, password)
+		state, _, err := in.askAgent(cmd.Context(), config, args)
 		if err != nil {
 			return err
 		}
@@ -40,15 +37,6 @@ func newStatus() *cobra.Command {
 	return cmd
 }
 
-// agent returns where an agent can be asked, and the file with its password.
-func (in *inputs) agent(args []string) (addr, password string, err error) {
-	config, err := in.agentConfig(args)
-	if err != nil {
-		return "", "", err
-	}
-	return agentAddress(config, args)
-}
-
 // agentConfig loads the agent's configuration. It returns nil if only an address was given.
 func (in *inputs) agentConfig(args []string) (*node.Config, error) {
 	if len(in.files) == 0 && len(args) > 0 {
@@ -56,19 +44,4 @@ func (in *inputs) agentConfig(args []string) (*node.Config, error) {
 	}
 	config, _, err := in.loadAgent("name the agent's configuration with -f, or its address")
 	return config, err
-}
-
-// agentAddress returns the address in args, or else in config, which may be nil.
-func agentAddress(config *node.Config, args []string) (addr, password string, err error) {
-	if config != nil {
-		addr, password = config.Observe.HTTP, string(config.Observe.PasswordFile)
-	}
-	if len(args) > 0 {
-		addr, _, _ = strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // as it is printed
-		return addr, password, nil
-	}
-	if addr == "" {
-		return "", "", usage("observe.http is empty there: the agent cannot be asked")
-	}
-	return addr, password, nil
 }

@@ -124,6 +124,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	if err != nil {
 		return coded(err)
 	}
+	defer recordAddress(config, n, say)()
 	return u.train(cmd, n)
 }
 

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/observe"
+)
+
+// addressRecord is the content of the file in which a running agent records its HTTP address. A killed agent leaves
+// the file behind, so readers compare Peer with the agent that answers.
+type addressRecord struct {
+	HTTP string `json:"http"`
+	Peer string `json:"peer"`
+}
+
+// addressPath returns the path of the record. It is named after the identity key, which one agent at a time can use.
+func addressPath(c *node.Config) string { return string(c.Identity.KeyFile) + ".address" }
+
+// readAddress returns the record of an agent, and whether there is a valid one.
+func readAddress(c *node.Config) (r addressRecord, ok bool) {
+	text, err := os.ReadFile(addressPath(c))
+	if err != nil || json.Unmarshal(text, &r) != nil || r.HTTP == "" {
+		return addressRecord{}, false
+	}
+	return r, true
+}
+
+// recordAddress writes the record of an open node and returns the function that removes it. The agent also runs if
+// the key's folder is read-only.
+func recordAddress(c *node.Config, n *node.Node, say func(string, ...any)) (remove func()) {
+	path, own := addressPath(c), addressRecord{HTTP: n.HTTP(), Peer: string(n.ID())}
+	if own.HTTP == "" || c.Testnet != nil {
+		_ = os.Remove(path) // of an earlier agent, if any
+		return func() {}
+	}
+	err := replaceFile(path, func(w io.Writer) error { return printJSON(w, own) })
+	if err != nil && !hasFixedPort(c.Observe.HTTP) {
+		say("warning    cannot record the HTTP address: %v; pass %s to status, doctor and invite", err, own.HTTP)
+	}
+	return func() {
+		if r, _ := readAddress(c); r == own { // the next agent may have started
+			_ = os.Remove(path) // readers detect a stale record
+		}
+	}
+}
+
+func hasFixedPort(addr string) bool {
+	_, port, err := net.SplitHostPort(addr)
+	return err == nil && strings.Trim(port, "0") != ""
+}
+
+// askAgent returns the state and the address of a running agent: the one at the address in args, or else the one
+// that uses c. If it finds none, the error wraps observe.ErrNoAgent. c may be nil if there is an address.
+func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (observe.State, string, error) {
+	if len(args) > 0 {
+		addr, _, _ := strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // as it is printed
+		state, err := observe.Ask(ctx, addr, passwordFile(c))
+		if errors.Is(err, observe.ErrNoAgent) {
+			err = fmt.Errorf("%w: a running agent prints its address in the line status", err)
+		}
+		return state, addr, err
+	}
+	state, addr, err := in.findAgent(ctx, c)
+	if errors.Is(err, observe.ErrNoAgent) {
+		start := in.command("up")
+		if len(c.Worker.Command) == 0 && c.Worker.Kind != config.KindAttach && usesScript(c) {
+			start = in.command("exec") + " -- COMMAND"
+		}
+		err = fmt.Errorf("%w\nif it is not running, start it: %s", err, start)
+	}
+	return state, addr, err
+}
+
+// findAgent asks at the recorded address and at observe.http. An address given with --set replaces the record.
+func (in *inputs) findAgent(ctx context.Context, c *node.Config) (observe.State, string, error) {
+	configured, fixed := c.Observe.HTTP, hasFixedPort(c.Observe.HTTP)
+	typed := fixed && slices.Contains(in.set, "observe.http="+configured)
+	record, recorded := readAddress(c)
+	switch {
+	case recorded && !typed:
+		state, err := record.ask(ctx, record.HTTP, c)
+		if err == nil || ctx.Err() != nil {
+			return state, record.HTTP, err
+		}
+		if fixed && configured != record.HTTP { // an agent that writes no record may have started since
+			if state, err := record.ask(ctx, configured, c); err == nil {
+				return state, configured, nil
+			}
+		}
+		return observe.State{}, "", staleAddress(addressPath(c), record.HTTP, err)
+	case fixed:
+		state, err := observe.Ask(ctx, configured, passwordFile(c))
+		return state, configured, err
+	case configured == "":
+		return observe.State{}, "", usage("%w: observe.http is empty; start the agent with --http 127.0.0.1:0",
+			errNoServer)
+	default:
+		return observe.State{}, "", fmt.Errorf("%w: none has recorded its address in %s", observe.ErrNoAgent,
+			addressPath(c))
+	}
+}
+
+// errNoServer means that the agent is configured without an HTTP server.
+var errNoServer = errors.New("the agent cannot be asked")
+
+// ask fetches the state at addr, which must be that of the recorded peer.
+func (r addressRecord) ask(ctx context.Context, addr string, c *node.Config) (observe.State, error) {
+	state, err := observe.Ask(ctx, addr, passwordFile(c))
+	if err == nil && state.Peer != r.Peer {
+		return observe.State{}, fmt.Errorf("another agent now serves at %s", addr)
+	}
+	return state, err
+}
+
+// staleAddress explains why the agent of a record did not answer.
+func staleAddress(path, addr string, cause error) error {
+	switch {
+	case errors.As(cause, new(*fs.PathError)): // of the password file
+		return cause
+	case errors.Is(cause, observe.ErrNoAgent):
+		return fmt.Errorf("%w: the agent that wrote %s was killed, or runs on another machine", cause, path)
+	default:
+		return fmt.Errorf("%w for %s, which holds %s: %w", observe.ErrNoAgent, path, addr, cause)
+	}
+}
+
+func passwordFile(c *node.Config) string {
+	if c == nil {
+		return ""
+	}
+	return string(c.Observe.PasswordFile)
+}
