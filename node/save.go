@@ -247,7 +247,7 @@ func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
 		}
 	}
 	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String()}
-	want.Exec = n.options.Command("exec")
+	n.store.Exec = n.options.Command("exec")
 	if n.task != nil {
 		want.Terms = n.task.Terms()
 	}

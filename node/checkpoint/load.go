@@ -17,11 +17,7 @@ import (
 )
 
 // Wanted identifies the checkpoints that a peer may resume from. An empty Signature or Terms matches any.
-type Wanted struct {
-	Run, Peer, Signature, Terms string
-	// Exec is the starling exec command that an error suggests for a training script's checkpoint. It may be empty.
-	Exec string
-}
+type Wanted struct{ Run, Peer, Signature, Terms string }
 
 // Loaded is a checkpoint whose files were verified against its manifest.
 type Loaded struct {
@@ -60,7 +56,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 			skipped, s.skipped = append(skipped, Skipped{name, err.Error()}), append(s.skipped, name)
 			continue
 		}
-		if err := want.check(loaded.Manifest); err != nil {
+		if err := want.check(loaded.Manifest, s.Exec); err != nil {
 			skipped, s.skipped = append(skipped, Skipped{name, "it " + err.Error()}), append(s.skipped, name)
 			s.foreign = append(s.foreign, name)
 			if foreign == nil {
@@ -82,7 +78,7 @@ func (s *Store) Refuse(name string, why error) {
 	s.refused[name] = why
 }
 
-func (w Wanted) check(m Manifest) error {
+func (w Wanted) check(m Manifest, exec string) error {
 	const next = "set another checkpoint.dir, or start anew with --fresh"
 	switch {
 	case m.Run != w.Run:
@@ -92,7 +88,7 @@ func (w Wanted) check(m Manifest) error {
 			m.Peer, w.Peer, next, ErrForeign)
 	case w.Signature != "" && m.Signature != w.Signature && m.Tensors != nil:
 		return fmt.Errorf("holds a training script's model, and this run has no script: resume with "+
-			"%s -- COMMAND; or %s: %w", cmp.Or(w.Exec, hint.Command("exec")), next, ErrForeign)
+			"%s -- COMMAND; or %s: %w", cmp.Or(exec, hint.Command("exec")), next, ErrForeign)
 	case w.Signature != "" && m.Signature != w.Signature:
 		return fmt.Errorf("holds model %s and this run trains model %s: %s: %w",
 			m.Signature, w.Signature, next, ErrForeign)

@@ -26,6 +26,9 @@ const (
 
 // Store is a directory of checkpoints, locked for one process.
 type Store struct {
+	// Exec is the starling exec command that Latest suggests for a training script's checkpoint. It may be empty.
+	Exec string
+
 	dir    string
 	keep   int
 	fs     fileSystem
