@@ -83,8 +83,6 @@ func twin(f Format, p Packet) []byte {
 		for _, age := range p.Ages {
 			fields = append(fields, age.Peer, uint32(age.Age/time.Millisecond))
 		}
-	case Details:
-		number, fields = 35, twinDetails(p)
 	case Announce:
 		number, fields = 33, []any{uint16(len(p.Member)), p.Member, uint32(p.Age / time.Millisecond), p.Doubt}
 	case Member:
@@ -106,6 +104,8 @@ func twinLeases(m consensus.Leases) []any {
 // twinState is twin for the packets of a state stream.
 func twinState(p Packet) (number byte, fields []any) {
 	switch p := p.(type) {
+	case Details:
+		number, fields = 35, twinDetails(p)
 	case Ask:
 		number, fields = 40, []any{p.Round}
 	case Offer:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,9 +33,8 @@ type board struct {
 	moments []*testnet.Moment // the last one of each lane; nil: it has not begun
 	reached []*float64        // when each lane met the target; nil: not yet
 	told    []time.Time
-	drawn   int  // lines of the table on the terminal
-	touched bool // somebody pressed a key
-	current int  // lane
+	drawn   int // lines of the table on the terminal
+	current int // lane
 }
 
 // leastWidth is the width of a terminal on which the table says enough. A narrower one gets the lines that a
@@ -203,14 +203,15 @@ func (b *board) end(outcomes []demo.Outcome, took time.Duration) error {
 	b.width = whole // nothing is drawn over this table
 	b.draw(b.rows(outcomes))
 	same := "all lanes had the same seed, data split and step times."
-	if b.touched {
-		same = "keys were pressed: the lanes are not comparable."
+	touched := slices.ContainsFunc(outcomes, func(o demo.Outcome) bool { return o.Orders > 0 })
+	if touched {
+		same = "peers were disturbed from the keyboard or the dashboard: the lanes are not comparable."
 	}
 	if b.config.Runtime != testnet.VirtualTime {
 		same = fmt.Sprintf("%.1f s elapsed; %s", took.Seconds(), same)
 	}
 	fmt.Fprintf(b.out, "\n%s\n", same)
-	if !b.touched {
+	if !touched {
 		for i, lane := range b.config.Lanes {
 			fmt.Fprintf(b.out, "%s\n  %s\n", lane.Title(), b.config.Verdict(outcomes, i))
 		}

@@ -93,7 +93,6 @@ func (h *hand) press(key byte) {
 	default:
 		return
 	}
-	h.board.touched = true
 	select {
 	case h.orders <- action:
 	default: // too many at once

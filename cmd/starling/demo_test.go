@@ -78,9 +78,6 @@ func TestKeys(t *testing.T) {
 	if want := []int{7, 6, 5, 4, 2, 1, 0, 7}; !slices.Equal(killed, want) {
 		t.Errorf("killed %v, want %v", killed, want)
 	}
-	if !b.touched {
-		t.Error("nobody will know that keys were pressed")
-	}
 }
 
 func TestTerminalsGetCarriageReturns(t *testing.T) {

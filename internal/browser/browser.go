@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNotInstalled is returned by Start if there is no browser.
-var ErrNotInstalled = errors.New("no browser: install chromium, or name one in STARLING_BROWSER")
+var ErrNotInstalled = errors.New("no browser: install chromium, or name one in CHROMIUM")
 
 // Browser is a running Chromium. It is safe for concurrent use.
 type Browser struct {
@@ -41,7 +41,7 @@ type message struct {
 }
 
 func find() (string, error) {
-	for _, name := range []string{os.Getenv("STARLING_BROWSER"), "chromium", "google-chrome"} {
+	for _, name := range []string{os.Getenv("CHROMIUM"), "chromium", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
 		}

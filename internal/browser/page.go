@@ -96,7 +96,7 @@ func (p *Page) Eval(expression string, result any) error {
 	if answer.ExceptionDetails != nil {
 		return fmt.Errorf("evaluate %.200s: %.1000s", expression, answer.ExceptionDetails)
 	}
-	if answer.Result.Value == nil {
+	if result == nil || answer.Result.Value == nil {
 		return nil
 	}
 	return json.Unmarshal(answer.Result.Value, result)

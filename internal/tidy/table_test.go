@@ -95,7 +95,7 @@ var baseRules = map[string]importRule{
 		why: "agents and testnets show the same page, which knows neither",
 	},
 	"internal/browser": {
-		may: []string{"node", "observe"},
+		may: []string{"observe", "observe/dashboard"},
 		why: "the page is tested as users run it",
 	},
 	"cmd/starling": {

@@ -41,7 +41,8 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 		r.Say("access     %s", text)
 	}
 	if httpAddr != "" {
-		r.Say("status     http://%s   /metrics for Prometheus; in a terminal: %s", httpAddr, r.Command("status"))
+		r.Say("status     http://%s   the dashboard; /metrics for Prometheus; in a terminal: %s",
+			httpAddr, r.Command("status"))
 	}
 }
 

@@ -1,0 +1,277 @@
+//go:build unix
+
+package browser
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// hostileName would open a dialog and request /x if the page treated it as markup.
+const hostileName = "<img src=x onerror=alert(1)>"
+
+var (
+	shared   string // folder of the program and of the browser's profile
+	chromium *Browser
+)
+
+// prepare starts the browser and builds the program, for all tests.
+var prepare = sync.OnceValue(func() (err error) {
+	if chromium, err = Start(filepath.Join(shared, "profile")); err != nil {
+		return err
+	}
+	if out, err := exec.Command("go", "build", "-o", shared, "../../cmd/starling").CombinedOutput(); err != nil {
+		return fmt.Errorf("build: %w: %s", err, out)
+	}
+	return nil
+})
+
+func TestMain(m *testing.M) {
+	var err error
+	if shared, err = os.MkdirTemp("", "starling-browser-"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(shared)
+	m.Run()
+	if chromium != nil {
+		_ = chromium.Close() // the tests are over
+	}
+}
+
+// missing skips a test that lacks a tool, except in CI.
+func missing(t testing.TB, err error) {
+	t.Helper()
+	if os.Getenv("STARLING_TEST_TOOLS") != "" {
+		t.Fatal(err)
+	}
+	t.Skip(err)
+}
+
+func needBrowser(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+	if err := prepare(); errors.Is(err, ErrNotInstalled) {
+		missing(t, err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// eventually polls a condition, which also says what it has seen.
+func eventually(t testing.TB, what string, met func() (bool, any)) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		ok, seen := met()
+		if ok {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for %s; last seen:\n%v", what, seen)
+		}
+	}
+}
+
+// program is a running starling command.
+type program struct {
+	*exec.Cmd
+	t   testing.TB
+	log string
+}
+
+func start(t testing.TB, dir string, args ...string) *program {
+	t.Helper()
+	log, err := os.CreateTemp(dir, "output")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	p := &program{Cmd: exec.Command(filepath.Join(shared, "starling"), args...), t: t, log: log.Name()}
+	p.Dir, p.Stdout, p.Stderr, p.Env = dir, log, log, append(os.Environ(), "TMPDIR="+dir)
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.signal(os.Interrupt) })
+	return p
+}
+
+// signal sends a signal and waits until the program has exited.
+func (p *program) signal(s os.Signal) {
+	_, _ = p.Process.Signal(s), p.Wait() // it may have exited already
+}
+
+// printed waits for a pattern in the output and returns its first match.
+func (p *program) printed(pattern string) (match string) {
+	p.t.Helper()
+	eventually(p.t, pattern, func() (bool, any) {
+		text, _ := os.ReadFile(p.log) // it was created above
+		match = regexp.MustCompile(pattern).FindString(string(text))
+		return match != "", string(text)
+	})
+	return match
+}
+
+func (p *program) url() string { return p.printed(`http://127\.0\.0\.1:\d+\b`) }
+
+// agent starts an agent in a folder. The settings are lines of YAML.
+func agent(t testing.TB, dir, name string, settings ...string) *program {
+	t.Helper()
+	text := fmt.Sprintf("version: 1\nrun: lab\nname: %q\n%s\n", name, strings.Join(settings, "\n"))
+	if err := os.WriteFile(filepath.Join(dir, "agent.yaml"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return start(t, dir, "up")
+}
+
+// network returns the settings of an agent on loopback that joins through some addresses.
+func network(deadAfter string, peers ...string) string {
+	return fmt.Sprintf("network: {listen: [/ip4/127.0.0.1/tcp/0], peers: [%s], dead_after: %s, discovery: {mdns: false}}",
+		strings.Join(peers, ", "), deadAfter)
+}
+
+func (p *program) address() string { return p.printed(`/ip4/127\.0\.0\.1/tcp/\d+/p2p/\w{52}`) }
+
+// window is a page that fails its test on any error.
+type window struct {
+	*Page
+	t testing.TB
+}
+
+// open loads a dashboard. At the end of the test it checks that the page had no error and asked no other host.
+func open(t testing.TB, url string) window {
+	t.Helper()
+	page, err := chromium.Open(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := window{page, t}
+	t.Cleanup(func() {
+		for _, request := range page.Requests() {
+			if host := url[strings.LastIndex(url, "127.0.0.1"):]; !strings.Contains(request+"/", host+"/") {
+				t.Errorf("the page requested %s", request)
+			}
+		}
+		for _, problem := range page.Problems() {
+			t.Errorf("the page had a problem: %s", problem)
+		}
+		_ = page.Close() // the test may have closed it
+	})
+	w.must(w.Emulate(1280, 900, "light"))
+	w.shows("#connection", "^live$")
+	return w
+}
+
+func (w window) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func quoted(text string) string {
+	encoded, _ := json.Marshal(text) // a string always encodes
+	return string(encoded)
+}
+
+// text returns the visible text of the elements that match a selector, one element on each line.
+func (w window) text(selector string) (text string) {
+	w.t.Helper()
+	script := `[...document.querySelectorAll(%s)].filter((e) => e.checkVisibility())
+		.map((e) => (e.innerText ?? e.textContent).replace(/\s+/g, " ").trim()).join("\n")`
+	if err := w.Eval(fmt.Sprintf(script, quoted(selector)), &text); err != nil {
+		return err.Error() // the page may be loading
+	}
+	return text
+}
+
+// shows waits until a line of text matches a pattern.
+func (w window) shows(selector, pattern string) {
+	w.t.Helper()
+	eventually(w.t, selector+" to show "+pattern, func() (bool, any) {
+		text := w.text(selector)
+		return regexp.MustCompile("(?m)" + pattern).MatchString(text), text + fmt.Sprint(w.Problems())
+	})
+}
+
+// changes waits until a text differs from what it is now.
+func (w window) changes(selector string) {
+	w.t.Helper()
+	before := w.text(selector)
+	eventually(w.t, selector+" to change", func() (bool, any) { return w.text(selector) != before, before })
+}
+
+// expect checks that a JavaScript expression is true.
+func (w window) expect(expression string) {
+	w.t.Helper()
+	var met bool
+	if w.must(w.Eval(expression, &met)); !met {
+		w.t.Errorf("false: %s", expression)
+	}
+}
+
+// activate moves the focus with Tab to the control with a label, and presses a key on it.
+func (w window) activate(label, key string) {
+	w.t.Helper()
+	eventually(w.t, "the focus to reach "+label, func() (bool, any) {
+		var focused string
+		for range 20 {
+			w.must(w.Eval(`((e) => e.ariaLabel ?? (e.labels?.[0] ?? e).innerText.trim())(document.activeElement)`, &focused))
+			if focused == label {
+				return true, nil
+			}
+			w.must(w.Press("Tab"))
+		}
+		return false, w.text("#peers tr")
+	})
+	w.must(w.Press(key))
+}
+
+// checkLooks checks the page at three widths, and for accessibility in both colour schemes. If SCREENSHOTS
+// names a folder, it saves pictures there.
+func (w window) checkLooks(t *testing.T) {
+	for _, look := range []struct {
+		width  int
+		scheme string
+	}{{360, "dark"}, {768, "light"}, {1280, "light"}} {
+		w.must(w.Emulate(look.width, 900, look.scheme))
+		w.must(w.Eval("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))", nil))
+		w.expect("document.documentElement.scrollWidth <= document.documentElement.clientWidth")
+		if look.width != 768 {
+			t.Run("axe/"+look.scheme, w.checkAccessibility)
+		}
+		if dir := os.Getenv("SCREENSHOTS"); dir != "" {
+			var height int
+			w.must(w.Eval("document.documentElement.scrollHeight", &height))
+			w.must(w.Emulate(look.width, height, look.scheme))
+			image, err := w.Screenshot()
+			w.must(err)
+			name := fmt.Sprintf("%s-%d.png", strings.ReplaceAll(t.Name(), "/", "-"), look.width)
+			w.must(os.WriteFile(filepath.Join(dir, name), image, 0o644))
+		}
+	}
+}
+
+// checkAccessibility runs all default rules of axe-core.
+func (w window) checkAccessibility(t *testing.T) {
+	script, err := os.ReadFile("../../bin/axe.min.js")
+	if err != nil {
+		missing(t, fmt.Errorf("axe-core is not installed: run .ci/run axe: %w", err))
+	}
+	var violations []string
+	err = w.Eval(string(script)+`
+		;axe.run({preload: false}).then((r) => r.violations.map((v) =>
+			v.id + ": " + v.nodes.map((n) => n.html + " " + n.failureSummary).join("\n")))`, &violations)
+	if err != nil || len(violations) > 0 {
+		t.Errorf("%v\n%s", err, strings.Join(violations, "\n"))
+	}
+}
