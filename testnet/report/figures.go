@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"html"
-	"math"
 	"slices"
 	"strings"
 
@@ -47,7 +46,6 @@ func (f *figures) curves(g *group, name string, l *lines, of func(point) float64
 	if len(l.curves) == 0 {
 		return nil, nil
 	}
-	l.logarithmic = l.logarithmic && positive(l.curves)
 	l.events = g.events()
 	p, err := l.plot()
 	if err != nil {
@@ -60,6 +58,9 @@ func (f *figures) curves(g *group, name string, l *lines, of func(point) float64
 func (l *lines) add(c line) {
 	if len(c.x) > 1 {
 		l.curves = append(l.curves, c)
+		l.xs.add(c.x...)
+		l.ys.add(c.low...)
+		l.ys.add(c.high...)
 	}
 }
 
@@ -94,7 +95,6 @@ func (f *figures) staleness(g *group, name string) (*Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Y.Min, p.Y.Max = 0, 1
 	return f.add(name, p, wide)
 }
 
@@ -133,6 +133,7 @@ func (s *series) staleness(exact bool) []float64 {
 			all = append(all, p.high...)
 		}
 	}
+	all = slices.DeleteFunc(all, func(v float64) bool { return !drawable(v) })
 	slices.Sort(all) // peers come in any order
 	return all
 }
@@ -230,16 +231,4 @@ func (f *figures) topology(g *group, name string) (*Figure, error) {
 		`fill="#555">`+html.EscapeString(g.clock())+"</text>\n</svg>", 1)
 	f.files = append(f.files, File{"plots/" + name + ".svg", []byte(marked)})
 	return &Figure{SVG: inline([]byte(marked), g.title+": topology"), Link: "plots/" + name + ".svg"}, nil
-}
-
-// positive tells whether all values of some curves are above 0.
-func positive(curves []line) bool {
-	for _, c := range curves {
-		for _, v := range c.low {
-			if v <= 0 || math.IsInf(v, 0) {
-				return false
-			}
-		}
-	}
-	return true
 }

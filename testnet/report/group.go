@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -226,7 +225,7 @@ func (s *series) curves(of func(point) float64) [][]sample {
 	for _, r := range s.traced() {
 		var curve []sample
 		for _, p := range r.trace.curve {
-			if y := of(p); !math.IsNaN(y) && (len(curve) == 0 || curve[len(curve)-1].x < p.at) {
+			if y := of(p); drawable(y) && drawable(p.at) && (len(curve) == 0 || curve[len(curve)-1].x < p.at) {
 				curve = append(curve, sample{p.at, y})
 			}
 		}

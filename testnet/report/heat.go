@@ -126,7 +126,7 @@ func (m *matrix) highest() float64 {
 	top := m.least
 	for _, row := range m.cells {
 		for _, v := range row {
-			if v > top {
+			if v > top && drawable(v) {
 				top = v
 			}
 		}

@@ -36,9 +36,10 @@ var grey = color.RGBA{0x77, 0x77, 0x77, 0xff}
 // lines is a plot of curves with their range.
 type lines struct {
 	title, x, y string
-	logarithmic bool // of y; all values are above 0
+	logarithmic bool // of y, if all values are positive
 	top         bool // the legend is where the curves are not
 	curves      []line
+	xs, ys      extent // what the axes must show
 	events      []happening
 	reference   float64 // a value of y to be reached; 0: none
 }
@@ -74,16 +75,14 @@ func (l *lines) plot() (*plot.Plot, error) {
 	grid := plotter.NewGrid()
 	grid.Horizontal.Color, grid.Vertical.Color = color.Gray{0xe4}, color.Gray{0xf2}
 	p.Add(grid)
-	p.X.Tick.Marker, p.Y.Tick.Marker = even{}, even{}
 	for _, c := range l.curves {
 		if err := c.add(p); err != nil {
 			return nil, fmt.Errorf("plot %s: %w", l.title, err)
 		}
 	}
 	p.Legend.Top = l.top
-	if l.logarithmic {
-		p.Y.Scale, p.Y.Tick.Marker = plot.LogScale{}, decades{}
-	}
+	l.xs.apply(&p.X, false)
+	l.ys.apply(&p.Y, l.logarithmic)
 	if l.reference != 0 && l.reference > p.Y.Min && l.reference < p.Y.Max {
 		p.Add(&rule{at: l.reference, text: "target " + figure(l.reference), level: true})
 	}
@@ -148,45 +147,6 @@ func (r *rule) Plot(c draw.Canvas, p *plot.Plot) {
 	c.StrokeLine2(style, x(r.at), c.Min.Y, x(r.at), c.Max.Y)
 	text.Rotation, text.YAlign = math.Pi/2, draw.YTop
 	c.FillText(text, vg.Point{X: x(r.at) + 2, Y: c.Min.Y + 4}, r.text)
-}
-
-// even are ticks at 1, 2 or 5 times a power of ten, at least four of them.
-type even struct{}
-
-// Ticks implements plot.Ticker.
-func (even) Ticks(low, high float64) []plot.Tick {
-	const least = 4
-	if !(high > low) {
-		return []plot.Tick{{Value: low, Label: figure(low)}}
-	}
-	step := math.Pow(10, math.Ceil(math.Log10(high-low)))
-	for _, share := range []float64{0.5, 0.2, 0.1, 0.05, 0.02} {
-		if finer := step * share; (high-low)/finer >= least {
-			step = finer
-			break
-		}
-	}
-	var ticks []plot.Tick
-	for i := math.Ceil(low / step); i*step <= high*(1+1e-9); i++ {
-		ticks = append(ticks, plot.Tick{Value: i * step, Label: strconv.FormatFloat(i*step, 'g', 4, 64)})
-	}
-	return ticks
-}
-
-// decades are ticks at 1, 2 and 5 times the powers of ten.
-type decades struct{}
-
-// Ticks implements plot.Ticker.
-func (decades) Ticks(low, high float64) []plot.Tick {
-	var ticks []plot.Tick
-	for e := math.Floor(math.Log10(low)); e <= math.Ceil(math.Log10(high)); e++ {
-		for _, digit := range []float64{1, 2, 5} {
-			if v := digit * math.Pow(10, e); v >= low && v <= high {
-				ticks = append(ticks, plot.Tick{Value: v, Label: strconv.FormatFloat(v, 'g', 3, 64)})
-			}
-		}
-	}
-	return ticks
 }
 
 // size is that of a plot on paper.

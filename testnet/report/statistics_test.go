@@ -156,31 +156,3 @@ func TestCumulative(t *testing.T) {
 		}
 	}
 }
-
-func TestTicks(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		low, high float64
-		want      []string
-	}{
-		{0, 20, []string{"0", "5", "10", "15", "20"}},
-		{0.2, 0.98, []string{"0.2", "0.3", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9"}},
-		{-430, 450, []string{"-400", "-200", "0", "200", "400"}},
-		{3, 3, []string{"3"}},
-	} {
-		var got []string
-		for _, tick := range (even{}).Ticks(c.low, c.high) {
-			got = append(got, tick.Label)
-		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%v to %v: %q, want %q", c.low, c.high, got, c.want)
-		}
-	}
-	var got []string
-	for _, tick := range (decades{}).Ticks(0.07, 2.5) {
-		got = append(got, tick.Label)
-	}
-	if want := []string{"0.1", "0.2", "0.5", "1", "2"}; !slices.Equal(got, want) {
-		t.Errorf("decades: %q, want %q", got, want)
-	}
-}
