@@ -35,6 +35,9 @@ func Find(path string) ([]Log, error) {
 	var logs []*Log
 	// With the separator a link to the folder is followed.
 	err = filepath.WalkDir(path+string(filepath.Separator), func(name string, d fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // a running peer has removed the folder, such as an old checkpoint
+		}
 		if err != nil || !isLog(d) {
 			return err
 		}

@@ -11,7 +11,8 @@ import (
 )
 
 // Journal is the network-wide event log, events.jsonl in the folder of a run. It records scheduled actions and
-// evaluations of the average model. If the plan has no folder, it does nothing.
+// evaluations of the average model. It writes each event at once, for reports of runs in progress. If the plan has no
+// folder, it does nothing.
 type Journal struct{ log *eventLog }
 
 // OpenJournal creates the journal and network.json of a plan. The run's clock is 0 at start.
@@ -26,6 +27,7 @@ func OpenJournal(p *plan.Plan, start time.Time) (*Journal, error) {
 	if err != nil {
 		return &Journal{}, err
 	}
+	l.flush()
 	return &Journal{log: l}, writeNetwork(p)
 }
 
@@ -42,6 +44,7 @@ func (j *Journal) Perturb(at consensus.Time, a plan.Action, target consensus.Pee
 		ID: fmt.Sprintf("%s-%s", a.Do, target), Do: string(a.Do), Targets: []string{string(target)},
 		Args: args, Line: a.Line,
 	})
+	j.log.flush()
 }
 
 // Eval logs an evaluation of the average model.
@@ -60,6 +63,7 @@ func (j *Journal) Eval(m results.Moment) {
 	}
 	at := consensus.Time(m.At * float64(consensus.Second))
 	j.log.meter.Emit(at, observe.Eval{On: "mean", Metrics: metrics})
+	j.log.flush()
 }
 
 // Close writes the last line. A non-nil cause says why the run ended early.

@@ -68,7 +68,7 @@ func writeNetwork(p *plan.Plan) error {
 	if err != nil {
 		return fmt.Errorf("describe the network: %w", err)
 	}
-	if err := os.WriteFile(filepath.Join(p.Dir, NetworkFile), append(text, '\n'), 0o644); err != nil {
+	if err := replace(filepath.Join(p.Dir, NetworkFile), plain(string(text)+"\n")); err != nil {
 		return fmt.Errorf("describe the network: %w", err)
 	}
 	return nil

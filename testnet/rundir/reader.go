@@ -8,16 +8,15 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/results"
 )
 
-// Folder is the content of a finished job's folder.
+// Folder is the content of a job's folder. If the job is running or ended early, Summary is partial and holds the
+// runs that are done.
 type Folder struct {
 	Path    string
 	Meta    Meta
@@ -27,6 +26,8 @@ type Folder struct {
 	Runs map[string]Network
 	// Broken holds an error for each run that could not be read.
 	Broken []error
+	// Done is the number of runs of a partial job that are done, including tuning runs.
+	Done int
 }
 
 // ErrNoFolder means that a path is not the folder of a job.
@@ -47,22 +48,85 @@ func OpenFolder(path string) (*Folder, error) {
 	if err := f.read("meta.json", &f.Meta, &f.Meta.V); err != nil {
 		return nil, err
 	}
-	err := f.read("summary.json", &f.Summary, &f.Summary.V)
-	if errors.Is(err, fs.ErrNotExist) {
-		// The paths in config.yaml begin at the working directory, as they do in a manifest on standard input.
-		return nil, fmt.Errorf("%s has no summary.json: its runs were cut short (%s); finish all runs of its manifest "+
-			"with %s < %s", path, f.Meta.Verdict, hint.Command("testnet", "run", "-", "--resume", path),
-			hint.Quote(filepath.Join(path, "config.yaml")))
-	}
-	if err != nil {
-		return nil, err
-	}
 	config, err := os.ReadFile(filepath.Join(path, "config.yaml"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	f.Config = string(config)
+	if err := f.readSummary(); err != nil {
+		return nil, err
+	}
 	return f, f.readNetworks()
+}
+
+// Running reports whether the job has recorded no end: it is still running, or it was killed.
+func (f *Folder) Running() bool { return f.Meta.Verdict == running }
+
+// readSummary fills in Summary and Done. A resumed job keeps the summary.json of its previous start until it ends,
+// so the file counts only if it agrees with the verdict.
+func (f *Folder) readSummary() error {
+	stored := false
+	if !f.Running() {
+		err := f.read("summary.json", &f.Summary, &f.Summary.V)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		stored = err == nil
+		if stored && !f.Summary.Partial && !strings.HasPrefix(f.Meta.Verdict, "error") {
+			return nil
+		}
+	}
+	keys, err := f.doneKeys()
+	if err != nil {
+		return err
+	}
+	var runs []results.Result
+	tunes := strings.Contains(f.Config, "\ntune:")
+	for _, key := range keys {
+		if o, ok := readResult(f.Path, key); ok {
+			f.Done++
+			if !tunes || o.Result.Tuned != nil { // a tuning run has no tuned values
+				runs = append(runs, o.Result)
+			}
+		}
+	}
+	if !stored || !f.Summary.Partial {
+		f.Summary = results.Summary{V: FolderVersion, Runs: runs, Partial: true}
+	}
+	f.Done = max(f.Done, len(f.Summary.Runs))
+	return nil
+}
+
+// doneKeys returns the keys in progressFile or, in a folder without one, those of all stored results.
+func (f *Folder) doneKeys() ([]string, error) {
+	text, err := os.ReadFile(filepath.Join(f.Path, progressFile))
+	if !errors.Is(err, fs.ErrNotExist) {
+		return strings.Fields(string(text)), err
+	}
+	entries, err := os.ReadDir(filepath.Join(f.Path, resultsDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var keys []string
+	for _, e := range entries {
+		if key, ok := strings.CutSuffix(e.Name(), ".json"); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
+// OpenLogs reads a folder that has logs but no meta.json: that of one run, or one that holds the folders of runs, as
+// starling demo --keep writes it. Meta and Summary are empty.
+func OpenLogs(path string) (*Folder, error) {
+	f := &Folder{Path: path, Runs: map[string]Network{}}
+	if err := f.readNetworks(); err != nil {
+		return nil, err
+	}
+	if len(f.Runs)+len(f.Broken) == 0 {
+		return nil, fmt.Errorf("%s: %w: it has no %s", path, ErrNoFolder, NetworkFile)
+	}
+	return f, nil
 }
 
 // read decodes one JSON file of the folder and checks its version.
@@ -126,11 +190,11 @@ func (f *Folder) readNetworks() error {
 
 // RunOf returns the folder and network of a run. The folder is "" if the run wrote no files.
 func (f *Folder) RunOf(r *results.Result) (string, Network) {
-	for _, folder := range slices.Sorted(maps.Keys(f.Runs)) {
-		n := f.Runs[folder]
-		if n.Seed == r.Seed && n.Recipe == r.Recipe && maps.Equal(n.Sweep, r.Sweep) {
-			return folder, n
+	first := ""
+	for folder, n := range f.Runs {
+		if n.Seed == r.Seed && n.Recipe == r.Recipe && maps.Equal(n.Sweep, r.Sweep) && (first == "" || folder < first) {
+			first = folder
 		}
 	}
-	return "", Network{}
+	return first, f.Runs[first]
 }

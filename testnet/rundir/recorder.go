@@ -21,7 +21,11 @@ type Recorder struct {
 	frame   int // bytes of an estimate
 	Journal *Journal
 	byPeer  map[consensus.Peer]*eventLog
+	flushed time.Time // when the peers' logs were last flushed
 }
+
+// flushInterval is the wall time after which the peers' buffered events are written, for reports of runs in progress.
+const flushInterval = time.Second
 
 // virtualStart is the wall time of virtual time zero, so that equal runs write equal bytes.
 var virtualStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -59,6 +63,12 @@ func (r *Recorder) Observe(at consensus.Time, self consensus.Peer, ev consensus.
 			l.sent, l.fragments = l.sent+uint64(p.Bytes), true
 		}
 		l.meter.Effect(at, effect, 0)
+	}
+	if time.Since(r.flushed) >= flushInterval {
+		for _, l := range r.byPeer {
+			l.flush()
+		}
+		r.flushed = time.Now()
 	}
 }
 
@@ -135,6 +145,9 @@ func (l *eventLog) event(at consensus.Time, ev consensus.Event, frame int) {
 		l.meter.Emit(at, observe.Link{Peer: string(e.Peer)})
 	}
 }
+
+// flush writes the buffered events. The buffer keeps an error, and close returns it.
+func (l *eventLog) flush() { _ = l.out.Flush() }
 
 // close writes the last line.
 func (l *eventLog) close(at consensus.Time, cause error) error {

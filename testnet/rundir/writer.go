@@ -3,10 +3,12 @@
 //	meta.json, config.yaml, topology.edges   what was run
 //	summary.json, summary.csv                the results
 //	results/KEY.json                         each finished run, for --resume
+//	progress.txt                             the keys of the runs done since the last start, until the job completes
 //	RUN/network.json, RUN/events.jsonl       a run's network and its Journal
 //	RUN/peers/INDEX/events.jsonl             a peer's event log
 //
-// A job with a single run has no RUN level.
+// A job with a single run has no RUN level. The folder can be read while the job runs: logs and progress.txt only
+// grow, and all other files are replaced atomically.
 package rundir
 
 import (
@@ -14,12 +16,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"time"
 
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/testnet/internal/naming"
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/results"
@@ -34,6 +38,9 @@ type Writer struct {
 
 // FolderVersion is the format version of meta.json and summary.json.
 const FolderVersion = 1
+
+// running is the verdict of a job that has not ended, or was killed.
+const running = "running"
 
 // Meta is the content of meta.json: the program, the host and the outcome of a job.
 type Meta struct {
@@ -51,6 +58,8 @@ type Meta struct {
 	Started    time.Time `json:"started"`
 	Ended      time.Time `json:"ended,omitzero"`
 	Verdict    string    `json:"verdict"` // running, ok, failed (an expectation) or error: ...
+	// Planned is the number of runs, including tuning runs. It is 0 in folders of older versions.
+	Planned int `json:"planned,omitempty"`
 }
 
 // Create creates a folder named after the time and the manifest, or opens the one being resumed, and writes
@@ -67,10 +76,8 @@ func Create(l *manifest.Loaded) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d, errors.Join(d.writeMeta(), d.write("config.yaml", func(w io.Writer) error {
-		_, err := io.WriteString(w, config)
-		return err
-	}))
+	// meta.json comes last, because it makes the folder visible to readers.
+	return d, errors.Join(d.write("config.yaml", plain(config)), d.write(progressFile, plain("")), d.writeMeta())
 }
 
 // Path returns the folder, or "" if nothing is written.
@@ -107,7 +114,7 @@ func newMeta(l *manifest.Loaded) Meta {
 		V: FolderVersion, Name: l.Name, Version: program.Version, Commit: program.Revision, Go: program.Go,
 		Seed: l.Seed, Seeds: l.Seeds,
 		Runtime: string(l.Runtime), ConfigHash: l.Hash(), Host: host, Cores: runtime.NumCPU(),
-		Started: time.Now().UTC().Round(time.Millisecond), Verdict: "running",
+		Started: time.Now().UTC().Round(time.Millisecond), Verdict: running, Planned: l.Count(),
 	}
 }
 
@@ -124,9 +131,10 @@ func (d *Writer) Finish(l *manifest.Loaded, s *results.Summary) (string, error) 
 		d.meta.Verdict = "failed"
 	}
 	return d.path, errors.Join(
-		d.end(),
 		d.write("topology.edges", func(w io.Writer) error { return topology.Write(l.Graph(), "edges", w) }),
 		d.writeSummary(s),
+		d.end(), // after the summary, which readers expect once there is a verdict
+		os.RemoveAll(filepath.Join(d.path, progressFile)),
 	)
 }
 
@@ -165,14 +173,30 @@ func (d *Writer) writeMeta() error {
 }
 
 func (d *Writer) write(name string, content func(io.Writer) error) error {
-	file, err := os.Create(filepath.Join(d.path, name))
+	return replace(filepath.Join(d.path, name), content)
+}
+
+// replace writes a file atomically, so that a concurrent reader sees the old or the new content.
+func replace(path string, content func(io.Writer) error) error {
+	file, err := os.Create(path + ".part")
 	if err != nil {
 		return fmt.Errorf("write the files of a run: %w", err)
 	}
-	if err := errors.Join(content(file), file.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", file.Name(), err)
+	if err = errors.Join(content(file), file.Close()); err == nil {
+		err = disk.Rename(file.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(file.Name()) // err is the cause
+		return &fs.PathError{Op: "write", Path: path, Err: err}
 	}
 	return nil
+}
+
+func plain(text string) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	}
 }
 
 // storedResult is the content of results/KEY.json.
@@ -185,16 +209,20 @@ type storedResult struct {
 // resultsDir is the subfolder that holds one file per finished run.
 const resultsDir = "results"
 
-// LoadResult returns the stored result with the given key, if there is a valid one.
+// progressFile lists the keys of the runs that the job has stored or reused, one on each line. After --resume,
+// resultsDir may also hold results that the job no longer includes.
+const progressFile = "progress.txt"
+
+// LoadResult returns the stored result with the given key, if there is a valid one, and counts its run as done.
 func (d *Writer) LoadResult(key string) (results.Result, bool) {
 	if d.path == "" {
 		return results.Result{}, false
 	}
-	text, err := os.ReadFile(d.resultPath(key))
-	var o storedResult
-	if err != nil || json.Unmarshal(text, &o) != nil || o.Key != key {
+	o, ok := readResult(d.path, key)
+	if !ok {
 		return results.Result{}, false // the caller repeats the run
 	}
+	_ = d.markDone(key) // only a report of the unfinished job would lack the run
 	return o.Result, true
 }
 
@@ -204,16 +232,31 @@ func (d *Writer) StoreResult(key, label string, r results.Result) error {
 		return nil
 	}
 	o := storedResult{Key: key, Label: label, Result: r}
-	name := filepath.Join(resultsDir, o.Key+".part")
-	if err := d.write(name, func(w io.Writer) error { return json.NewEncoder(w).Encode(o) }); err != nil {
+	err := replace(resultPath(d.path, key), func(w io.Writer) error { return json.NewEncoder(w).Encode(o) })
+	if err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(d.path, name), d.resultPath(o.Key)); err != nil {
-		return fmt.Errorf("store a result: %w", err)
+	return d.markDone(key)
+}
+
+// markDone appends a key to progressFile. It is safe for concurrent use.
+func (d *Writer) markDone(key string) error {
+	file, err := os.OpenFile(filepath.Join(d.path, progressFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err == nil {
+		_, err = file.WriteString(key + "\n")
+		err = errors.Join(err, file.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("record the progress of a job: %w", err)
 	}
 	return nil
 }
 
-func (d *Writer) resultPath(key string) string {
-	return filepath.Join(d.path, resultsDir, key+".json")
+func readResult(folder, key string) (storedResult, bool) {
+	var o storedResult
+	text, err := os.ReadFile(resultPath(folder, key))
+	ok := err == nil && json.Unmarshal(text, &o) == nil && o.Key == key
+	return o, ok
 }
+
+func resultPath(folder, key string) string { return filepath.Join(folder, resultsDir, key+".json") }
