@@ -15,6 +15,7 @@ import (
 // newReport returns `starling report`.
 func newReport() *cobra.Command {
 	var output string
+	var allPlots bool
 	cmd := &cobra.Command{
 		Use: "report DIR...", Short: "a page with plots from the folders of runs", Args: cobra.ArbitraryArgs,
 		Long: "Reads the folders that starling testnet run left, or folders of such folders,\n" +
@@ -22,12 +23,15 @@ func newReport() *cobra.Command {
 			"  report.html   one page that opens offline, with every plot in it\n" +
 			"  report.csv    one row for each run\n" +
 			"  plots/        the plots as SVG and PNG\n" +
+			"A job that is still running, or was killed, gives a partial report. The folder\n" +
+			"of starling demo --keep gives plots but no results.\n" +
 			"Runs of other versions of the program stay apart. A run that cannot be read is\n" +
 			"named on the page and left out. The same runs give the same bytes.",
 		Example: "  starling report runs/2026-11-30T22-31-09-stragglers\n" +
 			"  starling report runs/monday runs/tuesday -o compared",
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "folder for the report (default the first DIR)")
+	cmd.Flags().BoolVar(&allPlots, "all-plots", false, "draw every plot, even for many networks and recipes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return usage("an argument is missing: starling report DIR...")
@@ -35,13 +39,13 @@ func newReport() *cobra.Command {
 		if output == "" {
 			output = args[0]
 		}
-		return writeReport(cmd, args, output)
+		return writeReport(cmd, args, output, allPlots)
 	}
 	return cmd
 }
 
 // writeReport writes the files of a report, tells what could not be read, and says where the page is.
-func writeReport(cmd *cobra.Command, paths []string, folder string) error {
+func writeReport(cmd *cobra.Command, paths []string, folder string, allPlots bool) error {
 	r, err := reports.Read(paths...)
 	if errors.Is(err, reports.ErrNothing) {
 		return usage("%w", err)
@@ -54,6 +58,12 @@ func writeReport(cmd *cobra.Command, paths []string, folder string) error {
 	}
 	for _, note := range r.Notes() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note  %s\n", note)
+	}
+	if r.AllPlots = allPlots; r.Omitted() != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note  %s\n", r.Omitted())
+	}
+	for _, line := range r.Progress() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "partial  %s\n", line)
 	}
 	files, err := r.Files()
 	if err != nil {
@@ -69,8 +79,12 @@ func writeReport(cmd *cobra.Command, paths []string, folder string) error {
 			plots++
 		}
 	}
+	runs := counted(r.Runs(), "run")
+	if pending := r.Pending(); pending > 0 {
+		runs = fmt.Sprintf("%s with results, %d without", runs, pending)
+	}
 	fmt.Fprintf(cmd.OutOrStdout(), "report  %s   (%s, %s, and report.csv)\n",
-		filepath.Join(folder, "report.html"), counted(r.Runs(), "run"), counted(plots, "plot"))
+		filepath.Join(folder, "report.html"), runs, counted(plots, "plot"))
 	return nil
 }
 

@@ -34,7 +34,7 @@ var testnetRules = map[string]importRule{
 	"testnet/rundir": {
 		may: []string{
 			"testnet/manifest", "testnet/plan", "testnet/results", "testnet/internal/naming", "consensus", "topology",
-			"observe", "internal/build", "internal/hint", "internal/settings",
+			"observe", "internal/build", "internal/disk", "internal/hint", "internal/settings",
 		},
 		why: "every runtime writes the same folder layout",
 	},
@@ -59,7 +59,10 @@ var testnetRules = map[string]importRule{
 		why: "logs of any version are read by their format alone",
 	},
 	"testnet/report": {
-		may:    []string{"testnet", "testnet/eventlog", "topology", "observe", "internal/seed", "internal/spreadsheet"},
+		may: []string{
+			"testnet", "testnet/eventlog", "testnet/rundir", "testnet/internal/naming", "topology", "observe",
+			"internal/seed", "internal/spreadsheet",
+		},
 		others: []string{"gonum.org/v1/plot"},
 		why:    "a report reads the run folders of any version and runs nothing",
 	},

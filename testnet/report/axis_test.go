@@ -67,7 +67,7 @@ func checkAxis(values []float64, logarithmic bool) error {
 
 func TestEveryRangeHasTicks(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	const seed = 1
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	cases := [][]float64{
@@ -108,7 +108,15 @@ func lossPlot(t *testing.T, length float64, losses ...string) string {
 		journal.WriteString(event("network", at, "eval", `"on":"mean","eval/loss":`+loss))
 	}
 	putText(t, filepath.Join(dir, "pulse-1", "events.jsonl"), journal.String())
-	return texts(files(t, dir)["plots/01-net-loss.svg"])
+	r, err := Read(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &figures{recipes: r.recipes, brief: true}
+	if err := f.evaluations(&GroupView{}, r.builds[0].groups[0], "net"); err != nil || len(f.files) != 1 {
+		t.Fatalf("%d plots, %v", len(f.files), err)
+	}
+	return texts(string(f.files[0].Content))
 }
 
 // texts returns the texts of an SVG image, each followed by a bar.
@@ -128,9 +136,9 @@ func TestRenderedAxes(t *testing.T) {
 	}{
 		{15, "2 1 0.2", "seconds, virtual clock|0|5|10|15|"},
 		{150, "2 1 0.2", "seconds, virtual clock|0|50|100|150|"},
-		{15, "2.6 2.3 2.1", "model|2.1|2.2|2.3|2.4|2.5|2.6|"},
-		{15, "0.5 0.5", "model|0.46|0.48|0.5|0.52|0.54|"},
-		{15, "2 null 1e308 -1", "model|-1|0|1|2|"},
+		{15, "2.6 2.3 2.1", "|15|2.1|2.2|2.3|2.4|2.5|2.6|"},
+		{15, "0.5 0.5", "|15|0.46|0.48|0.5|0.52|0.54|"},
+		{15, "2 null 1e308 -1", "|15|-1|0|1|2|"},
 	} {
 		if got := lossPlot(t, c.length, strings.Fields(c.losses)...); !strings.Contains(got, c.want) {
 			t.Errorf("losses %s in %g s: the plot has %s, want %s", c.losses, c.length, got, c.want)

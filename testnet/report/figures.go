@@ -7,51 +7,120 @@ import (
 	"slices"
 	"strings"
 
-	"gonum.org/v1/plot"
-
 	"github.com/starling-ml/starling/topology"
+)
+
+// Limits above which a report omits plots, unless Report.AllPlots is set.
+const (
+	mostGroups   = 12 // above it, a network has only its loss plot, without a PNG
+	mostHeatMaps = 24 // networks × recipes
 )
 
 // figures makes the plots of a report and keeps their files.
 type figures struct {
-	recipes []string
-	files   []File
+	recipes  []string
+	brief    bool // there are more than mostGroups networks
+	heatMaps bool
+	files    []File
 }
 
-// order is the place of a recipe among those of the report.
-func (f *figures) order(recipe string) int { return slices.Index(f.recipes, recipe) }
-
-// add keeps a plot and returns it for the page.
-func (f *figures) add(name string, p *plot.Plot, s size) (*Figure, error) {
-	svg, err := s.svg(p)
-	if err != nil {
-		return nil, fmt.Errorf("plot %s: %w", name, err)
-	}
-	png, err := s.png(p)
-	if err != nil {
-		return nil, fmt.Errorf("plot %s: %w", name, err)
-	}
-	f.files = append(f.files, File{"plots/" + name + ".svg", svg}, File{"plots/" + name + ".png", png})
-	return &Figure{SVG: inline(svg, p.Title.Text), Link: "plots/" + name + ".png"}, nil
-}
-
-// curves plots a figure of the average model for every recipe that has it; nil: none has.
-func (f *figures) curves(g *group, name string, l *lines, of func(point) float64) (*Figure, error) {
-	l.x = "seconds, " + g.clock()
-	for _, s := range g.series {
-		if all := s.curves(of); len(all) > 0 {
-			l.add(line{name: s.recipe, order: f.order(s.recipe), band: bandOf(all)})
+func (r *Report) figures() *figures {
+	groups, series := 0, 0
+	for _, b := range r.builds {
+		groups += len(b.groups)
+		for _, g := range b.groups {
+			series += len(g.series)
 		}
 	}
-	if len(l.curves) == 0 {
-		return nil, nil
+	f := &figures{recipes: r.recipes, brief: !r.AllPlots && groups > mostGroups}
+	f.heatMaps = r.AllPlots || !f.brief && series <= mostHeatMaps
+	return f
+}
+
+// Omitted says which plots Files leaves out because there are many networks or recipes. It is empty if there are none.
+func (r *Report) Omitted() string {
+	switch f := r.figures(); {
+	case f.brief:
+		return fmt.Sprintf("with more than %d networks, each has only its loss plot; --all-plots draws the rest", mostGroups)
+	case !f.heatMaps:
+		return fmt.Sprintf("with more than %d pairs of network and recipe, there are no heat maps; --all-plots draws them",
+			mostHeatMaps)
+	default:
+		return ""
 	}
-	l.events = g.events()
-	p, err := l.plot()
+}
+
+// add keeps a plot and returns it for the page.
+func (f *figures) add(name string, p *chart, s size) (Figure, error) {
+	svg, err := s.svg(p)
 	if err != nil {
-		return nil, err
+		return Figure{}, fmt.Errorf("plot %s: %w", name, err)
 	}
-	return f.add(name, p, wide)
+	f.files = append(f.files, File{"plots/" + name + ".svg", svg})
+	if !f.brief {
+		png, err := s.png(p)
+		if err != nil {
+			return Figure{}, fmt.Errorf("plot %s: %w", name, err)
+		}
+		f.files = append(f.files, File{"plots/" + name + ".png", png})
+	}
+	return Figure{SVG: inline(svg, p.Title.Text), Link: f.files[len(f.files)-1].Name}, nil
+}
+
+// panels plots the curves of each series of a group. If there are more series than colours, it divides them among
+// several plots with the same axes.
+func (f *figures) panels(g *group, name string, l lines, curves func(*series) []line) ([]Figure, error) {
+	count := (len(g.series) + len(colours) - 1) / len(colours)
+	var panels [][]line
+	for chunk := range slices.Chunk(g.series, (len(g.series)+count-1)/count) {
+		l.curves = nil
+		for order, s := range chunk {
+			if len(f.recipes) <= len(colours) { // a recipe keeps its colour in all networks
+				order = slices.Index(f.recipes, s.recipe)
+			}
+			for _, c := range curves(s) {
+				c.order = order
+				l.add(c)
+			}
+		}
+		if len(l.curves) > 0 {
+			panels = append(panels, l.curves)
+		}
+	}
+	var all []Figure
+	for i := range panels {
+		l.curves = panels[i]
+		p, err := l.plot()
+		if err != nil {
+			return nil, err
+		}
+		file := name
+		if i > 0 {
+			file = fmt.Sprintf("%s-%d", name, i+1)
+		}
+		one, err := f.add(file, p, wide)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
+
+// curves returns one band for the finished runs, and a curve for each pending run, which would shorten the band.
+func (s *series) curves(of func(point) float64) []line {
+	var all []line
+	if finished := curvesOf(s.logged(), of); len(finished) > 0 {
+		all = append(all, line{name: s.recipe, band: bandOf(finished)})
+	}
+	name := s.recipe
+	if slices.ContainsFunc(s.pending, func(r *run) bool { return !r.trace.done }) {
+		name += " (unfinished)"
+	}
+	for _, curve := range curvesOf(s.pending, of) {
+		all = append(all, line{name: name, thin: len(s.runs) > 0, band: bandOf([][]sample{curve})})
+	}
+	return all
 }
 
 // add keeps a curve unless its runs have no time in common.
@@ -75,27 +144,21 @@ func (g *group) events() []happening {
 }
 
 // staleness plots how stale estimates were when they were mixed.
-func (f *figures) staleness(g *group, name string) (*Figure, error) {
-	l := &lines{
+func (f *figures) staleness(g *group, name string) ([]Figure, error) {
+	exact := g.exact()
+	l := lines{
 		title: g.title + ": staleness (" + g.clock() + ")", x: "rounds behind the peer that mixes",
 		y: "share of estimates",
 	}
-	if !g.exact() {
-		l.x, l.y = "95th percentile of a window, in rounds behind the peer that mixes", "share of windows"
+	if !exact {
+		l.x, l.y = "rounds behind, 95th percentile of a window", "share of windows"
 	}
-	for _, s := range g.series {
-		if values := s.staleness(g.exact()); len(values) > 0 {
-			l.add(line{name: s.recipe, order: f.order(s.recipe), band: cumulative(values)})
+	return f.panels(g, name, l, func(s *series) []line {
+		if values := s.staleness(exact); len(values) > 0 {
+			return []line{{name: s.recipe, band: cumulative(values)}}
 		}
-	}
-	if len(l.curves) == 0 {
-		return nil, nil
-	}
-	p, err := l.plot()
-	if err != nil {
-		return nil, err
-	}
-	return f.add(name, p, wide)
+		return nil
+	})
 }
 
 // exact tells whether every run with logs has logged its mixes.
@@ -207,15 +270,15 @@ func (s *series) mean(of func(*peerTrace) map[string]float64, others bool) *matr
 }
 
 // topology draws the network of a group.
-func (f *figures) topology(g *group, name string) (*Figure, error) {
+func (f *figures) topology(g *group, name string) (Figure, error) {
 	n := g.network()
 	if n == nil {
-		return nil, nil
+		return Figure{Missing: "The topology is not drawn: no run left a network.json."}, nil
 	}
 	graph := topology.New(len(n.Peers))
 	for _, e := range n.Edges {
 		if err := graph.Add(e[0], e[1], 1); err != nil {
-			return nil, err
+			return Figure{}, err
 		}
 	}
 	var names []string
@@ -225,10 +288,10 @@ func (f *figures) topology(g *group, name string) (*Figure, error) {
 	_ = graph.SetNames(names) // the drawing shows indexes if the names are invalid
 	var text bytes.Buffer
 	if err := topology.DrawSVG(graph, &text); err != nil {
-		return &Figure{Missing: "The topology is not drawn: " + err.Error() + "."}, nil //nolint:nilerr // the page says why
+		return Figure{Missing: "The topology is not drawn: " + err.Error() + "."}, nil //nolint:nilerr // the page says why
 	}
 	marked := strings.Replace(text.String(), "</svg>", `<text x="8" y="630" font-family="sans-serif" font-size="13" `+
 		`fill="#555">`+html.EscapeString(g.clock())+"</text>\n</svg>", 1)
 	f.files = append(f.files, File{"plots/" + name + ".svg", []byte(marked)})
-	return &Figure{SVG: inline([]byte(marked), g.title+": topology"), Link: "plots/" + name + ".svg"}, nil
+	return Figure{SVG: inline([]byte(marked), g.title+": topology"), Link: "plots/" + name + ".svg"}, nil
 }

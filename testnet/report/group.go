@@ -24,36 +24,51 @@ type group struct {
 	hash    string // of the manifest: not shown unless two of the same name differ
 	job     *job   // the first that has it
 	title   string // unique within the build
+	number  int    // in the report, from 1
 	series  []*series
 }
 
 // series is one recipe in a group, with every seed.
 type series struct {
-	group  *group
-	recipe string
-	runs   []*run
+	group   *group
+	recipe  string
+	runs    []*run // finished
+	pending []*run
 }
 
 // gather puts the runs in order: by version, by network and case, by recipe.
 func (r *Report) gather() {
 	for _, j := range r.jobs {
-		b := r.build(j)
 		for _, one := range j.runs {
-			s := b.group(j, &one.result).of(one.result.Recipe)
+			s := r.series(one)
 			if s.has(one) {
 				r.notes = append(r.notes, fmt.Sprintf("%s: %s with seed %d is there already and counts once",
 					j.Path, label(&one.result), one.result.Seed))
 				continue
 			}
 			s.runs = append(s.runs, one)
-			if !slices.Contains(r.recipes, one.result.Recipe) {
-				r.recipes = append(r.recipes, one.result.Recipe)
-			}
+		}
+		for _, one := range j.pending {
+			s := r.series(one)
+			s.pending = append(s.pending, one)
 		}
 	}
+	number := 0
 	for _, b := range r.builds {
 		b.entitle()
+		for _, g := range b.groups {
+			number++
+			g.number = number
+		}
 	}
+}
+
+// series returns the series of a run, and adds it if it is new.
+func (r *Report) series(one *run) *series {
+	if !slices.Contains(r.recipes, one.result.Recipe) {
+		r.recipes = append(r.recipes, one.result.Recipe)
+	}
+	return r.build(one.job).group(one.job, &one.result).of(one.result.Recipe)
 }
 
 func (r *Report) build(j *job) *build {
@@ -177,7 +192,7 @@ func (s *series) values(metric string) []float64 {
 // network is that of the first run that left its files; nil: none did.
 func (g *group) network() *testnet.Network {
 	for _, s := range g.series {
-		for _, r := range s.runs {
+		for _, r := range s.all() {
 			if r.network != nil {
 				return r.network
 			}
@@ -189,7 +204,7 @@ func (g *group) network() *testnet.Network {
 // virtual tells whether a run of the group was on the virtual clock.
 func (g *group) virtual() bool {
 	return slices.ContainsFunc(g.series, func(s *series) bool {
-		return slices.ContainsFunc(s.runs, func(r *run) bool { return r.result.Runtime == string(testnet.VirtualTime) })
+		return slices.ContainsFunc(s.all(), func(r *run) bool { return r.result.Runtime == string(testnet.VirtualTime) })
 	})
 }
 
@@ -214,15 +229,31 @@ func (g *group) classes() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// traced are the runs of a series with event logs.
-func (s *series) traced() []*run {
+// all returns the finished runs, then the pending ones.
+func (s *series) all() []*run { return slices.Concat(s.runs, s.pending) }
+
+// finished returns the series that have a finished run.
+func (g *group) finished() []*series {
+	return slices.DeleteFunc(slices.Clone(g.series), func(s *series) bool { return len(s.runs) == 0 })
+}
+
+// logged returns the finished runs that have event logs.
+func (s *series) logged() []*run {
 	return slices.DeleteFunc(slices.Clone(s.runs), func(r *run) bool { return r.trace == nil })
 }
 
-// curves are a figure of the average model against time, one for each run that has it.
-func (s *series) curves(of func(point) float64) [][]sample {
+// traced returns the runs to aggregate: the logged ones or, until there is one, the pending ones.
+func (s *series) traced() []*run {
+	if logged := s.logged(); len(logged) > 0 {
+		return logged
+	}
+	return s.pending
+}
+
+// curvesOf returns a metric of the average model against time, for each run that has it.
+func curvesOf(runs []*run, of func(point) float64) [][]sample {
 	var all [][]sample
-	for _, r := range s.traced() {
+	for _, r := range runs {
 		var curve []sample
 		for _, p := range r.trace.curve {
 			if y := of(p); drawable(y) && drawable(p.at) && (len(curve) == 0 || curve[len(curve)-1].x < p.at) {

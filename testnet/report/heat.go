@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"image/color"
 	"math"
+	"slices"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
@@ -22,6 +23,7 @@ const (
 	mostPeers    = 256 // more are not drawn
 	mostNumbers  = 12  // more have no numbers in their cells
 	mostShapes   = 24  // more are drawn as an image
+	mostNames    = 12  // on an axis
 	longestName  = 10
 	heatShades   = 101
 	darkFrom     = 0.68 // share of the highest value from which text is white
@@ -102,7 +104,7 @@ func (shades) Colors() []color.Color {
 }
 
 // draw makes a heat map.
-func (m *matrix) draw(title, x, y string) (*plot.Plot, error) {
+func (m *matrix) draw(title, x, y string) (*chart, error) {
 	if len(m.names) > mostPeers {
 		return nil, fmt.Errorf("%d peers: at most %d can be seen in a heat map", len(m.names), mostPeers)
 	}
@@ -116,6 +118,13 @@ func (m *matrix) draw(title, x, y string) (*plot.Plot, error) {
 	p.X.Tick.Length, p.Y.Tick.Length = 0, 0
 	if len(m.names) <= mostNumbers {
 		p.Add(&numbers{m, top})
+	} else {
+		p.scale = top
+	}
+	if slices.ContainsFunc(m.names, func(name string) bool { return len(name) > 2 }) {
+		p.X.Tick.Length, p.Y.Tick.Length = margin, margin
+		style := &p.X.Tick.Label
+		style.Rotation, style.XAlign, style.YAlign = math.Pi/2, draw.XRight, draw.YCenter
 	}
 	return p, nil
 }
@@ -140,7 +149,7 @@ func (m *matrix) highest() float64 {
 // ticks are the names of peers, of some where there are many.
 func (m *matrix) ticks(upwards bool) plot.ConstantTicks {
 	var ticks plot.ConstantTicks
-	every := (len(m.names) + mostShapes - 1) / mostShapes
+	every := (len(m.names) + mostNames - 1) / mostNames
 	for i := 0; i < len(m.names); i += max(every, 1) {
 		place := i
 		if upwards {
@@ -153,11 +162,11 @@ func (m *matrix) ticks(upwards bool) plot.ConstantTicks {
 
 // short is a name that fits beside a row.
 func short(name string) string {
-	letters := []rune(name)
+	letters := printable(name)
 	if len(letters) <= longestName {
-		return name
+		return string(letters)
 	}
-	return string(letters[:longestName-1]) + "…"
+	return elide(letters, longestName-1)
 }
 
 // numbers writes the values into the cells.
@@ -169,7 +178,7 @@ type numbers struct {
 // Plot implements plot.Plotter.
 func (n *numbers) Plot(c draw.Canvas, p *plot.Plot) {
 	x, y := p.Transforms(&c)
-	style := p.X.Tick.Label
+	style := p.Y.Tick.Label
 	style.XAlign, style.YAlign = draw.XCenter, draw.YCenter
 	style.Font.Size = numberSize
 	if len(n.names) > mostNumbers*2/3 {

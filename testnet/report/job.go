@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/testnet/rundir"
 )
 
 // job is the folder of one call of a manifest.
@@ -16,6 +17,8 @@ type job struct {
 	*testnet.Folder
 	name     string // the last part of its path, by which the report calls it
 	runs     []*run
+	pending  []*run // with logs but no result
+	logsOnly bool   // the folder has no meta.json and will never have results
 	problems []error
 	notes    []string
 	settings map[string]string // by path
@@ -24,7 +27,7 @@ type job struct {
 // run is one network of a job.
 type run struct {
 	job     *job
-	result  testnet.Result
+	result  testnet.Result   // of a pending run, only the fields that identify it
 	folder  string           // of its files; empty: it left none
 	network *testnet.Network // nil: it left no files
 	trace   *trace           // what its event logs say; nil: it left none
@@ -51,6 +54,10 @@ func jobsIn(path string) ([]string, error) {
 	if testnet.IsFolder(path) {
 		return []string{path}, nil
 	}
+	if info, err := os.Stat(path); err == nil && !info.IsDir() {
+		return nil, fmt.Errorf("%s is a file; name a folder that starling testnet run left, or read an event log "+
+			"with starling events", path)
+	}
 	entries, err := os.ReadDir(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: no such folder; name one that starling testnet run left", path)
@@ -64,6 +71,9 @@ func jobsIn(path string) ([]string, error) {
 			below = append(below, folder)
 		}
 	}
+	if _, err := rundir.OpenLogs(path); err == nil && len(below) == 0 {
+		return []string{path}, nil
+	}
 	if len(below) == 0 {
 		return nil, fmt.Errorf("%s: %w: no meta.json is in it, nor in a folder in it; name one that "+
 			"starling testnet run left", path, testnet.ErrNoFolder)
@@ -73,25 +83,30 @@ func jobsIn(path string) ([]string, error) {
 
 // openJob reads one folder. A run whose files are damaged is left out and becomes a problem.
 func openJob(path string) (*job, error) {
-	folder, err := testnet.OpenFolder(path)
+	open, logsOnly := testnet.OpenFolder, !testnet.IsFolder(path)
+	if logsOnly {
+		open = rundir.OpenLogs
+	}
+	folder, err := open(path)
 	if err != nil {
 		return nil, err
 	}
-	j := &job{Folder: folder, name: filepath.Base(path), problems: folder.Broken, settings: folder.Settings()}
+	j := &job{
+		Folder: folder, name: filepath.Base(path), problems: folder.Broken, settings: folder.Settings(), logsOnly: logsOnly,
+	}
 	if absolute, err := filepath.Abs(path); err == nil {
 		j.name = filepath.Base(absolute) // of "." as well
 	}
-	if len(folder.Summary.Runs) == 0 {
+	if len(folder.Summary.Runs) == 0 && !folder.Summary.Partial && !logsOnly {
 		return nil, fmt.Errorf("%s: its summary.json tells of no run: run the manifest again", path)
-	}
-	if folder.Summary.Partial {
-		j.notes = append(j.notes, fmt.Sprintf("%s: the job ended before all its runs were done (%s)",
-			path, folder.Meta.Verdict))
 	}
 	for i := range folder.Summary.Runs {
 		if one := j.open(&folder.Summary.Runs[i]); one != nil {
 			j.runs = append(j.runs, one)
 		}
+	}
+	if folder.Summary.Partial || logsOnly {
+		j.openPending()
 	}
 	return j, nil
 }
@@ -108,7 +123,7 @@ func (j *job) open(result *testnet.Result) *run {
 	}
 	r.folder, r.network = folder, &network
 	var err error
-	if r.trace, err = readTrace(folder, &network); err != nil {
+	if r.trace, err = readTrace(folder, false); err != nil {
 		j.problems = append(j.problems, err)
 		return nil
 	}

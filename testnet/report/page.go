@@ -7,14 +7,16 @@ import (
 	"html"
 	"html/template"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 //go:embed page.html
 var pageText embed.FS
 
 var pageTemplate = template.Must(
-	template.New("page.html").Funcs(template.FuncMap{"parts": parts}).ParseFS(pageText, "page.html"))
+	template.New("page.html").Funcs(template.FuncMap{"parts": parts, "long": long}).ParseFS(pageText, "page.html"))
 
 // parts are a figure and its range, between which a line may break.
 func parts(cell string) []string {
@@ -23,6 +25,9 @@ func parts(cell string) []string {
 	}
 	return []string{cell}
 }
+
+// long reports whether a text is too long to keep on one line of a table.
+func long(text string) bool { return utf8.RuneCountInString(text) > 24 }
 
 // Page is what the template shows.
 type Page struct {
@@ -34,6 +39,9 @@ type Page struct {
 	Versions *Table // nil: there is but one
 	Builds   []BuildView
 	Runs     Table
+	Progress []string // one line for each folder with missing results
+	Pending  *Table   // the runs without a result; nil if there are none
+	Omitted  string
 }
 
 // JobView is one folder.
@@ -41,6 +49,7 @@ type JobView struct {
 	Folder, Name, Version, Commit, Config, Runtime, Seeds, Host, Started, Verdict string
 	Runs                                                                          int
 	Expectations                                                                  []ExpectationView
+	Failed                                                                        int // expectations
 }
 
 // ExpectationView is what a manifest expected.
@@ -53,6 +62,7 @@ type ExpectationView struct {
 type BuildView struct {
 	Title    string
 	Overview *Table
+	Curves   []Figure // of all networks together
 	Groups   []GroupView
 }
 
@@ -64,6 +74,9 @@ type GroupView struct {
 	Curves                   []Figure
 	Waits, Influence, Others []Figure
 	Missing                  []string
+	Seeds                    bool // a recipe has several finished runs
+	Closed                   bool // the page shows only the title until it is clicked
+	ManyRecipes              bool // the same holds for the heat maps
 }
 
 // Table is a table with a row a recipe, or a run.
@@ -72,6 +85,13 @@ type Table struct {
 	Note    string
 	Header  []string
 	Rows    [][]string
+	Links   []string // by row: the ID of its section; may be nil
+	Best    [][]int  // by row: the columns to emphasise; may be nil
+}
+
+// Bold reports whether a cell is emphasised.
+func (t Table) Bold(row, column int) bool {
+	return row < len(t.Best) && slices.Contains(t.Best[row], column)
 }
 
 // Figure is a plot on the page.
@@ -83,20 +103,22 @@ type Figure struct {
 
 // page makes the page and the files of its plots.
 func (r *Report) page() ([]byte, []File, error) {
-	f := &figures{recipes: r.recipes}
+	f := r.figures()
 	p := Page{
 		Title: r.title(), Summary: r.summary(), Problems: r.Problems(), Notes: r.notes, Runs: r.runTable(),
-		Versions: r.versions(),
+		Versions: r.versions(), Progress: r.Progress(), Pending: r.pendingTable(), Omitted: r.Omitted(),
 	}
 	for _, j := range r.jobs {
 		p.Jobs = append(p.Jobs, j.view())
 	}
-	number := 0
-	for _, b := range r.builds {
-		view := BuildView{Title: b.title(), Overview: b.overview(r.recipes)}
+	for i, b := range r.builds {
+		curves, err := f.overview(b, i+1)
+		if err != nil {
+			return nil, nil, err
+		}
+		view := BuildView{Title: b.title(), Overview: b.overview(), Curves: curves}
 		for _, g := range b.groups {
-			number++
-			group, err := f.group(g, number)
+			group, err := f.group(g)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -128,8 +150,11 @@ func (r *Report) summary() string {
 	for _, b := range r.builds {
 		groups += len(b.groups)
 	}
-	return fmt.Sprintf("%s of %s with %s", counted(r.Runs(), "run"), counted(groups, "network"),
-		counted(len(r.recipes), "recipe"))
+	runs := counted(r.Runs(), "run")
+	if pending := r.Pending(); pending > 0 {
+		runs = fmt.Sprintf("%s with results and %d without", runs, pending)
+	}
+	return fmt.Sprintf("%s, %s, %s", runs, counted(groups, "network"), counted(len(r.recipes), "recipe"))
 }
 
 func counted(n int, what string) string {
@@ -140,6 +165,9 @@ func counted(n int, what string) string {
 }
 
 func (b *build) title() string {
+	if b.commit == "" {
+		return "starling " + b.version
+	}
 	return fmt.Sprintf("starling %s, commit %s", b.version, abbreviated(b.commit))
 }
 
@@ -157,7 +185,16 @@ func (j *job) view() JobView {
 	if m.Seeds > 1 {
 		v.Seeds = fmt.Sprintf("%d from %d", m.Seeds, m.Seed)
 	}
+	switch {
+	case j.logsOnly:
+		v.Seeds, v.Config, v.Host, v.Started, v.Verdict = "-", "-", "-", "-", "none"
+	case j.Running():
+		v.Verdict = "none yet"
+	}
 	for _, e := range j.Summary.Expectations {
+		if !e.OK {
+			v.Failed++
+		}
 		v.Expectations = append(v.Expectations, ExpectationView{e.OK, e.Text})
 	}
 	return v

@@ -1,23 +1,21 @@
 package report
 
 import (
-	"bytes"
 	"fmt"
 	"image/color"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/font"
 	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
-	"gonum.org/v1/plot/vg/vgimg"
-	"gonum.org/v1/plot/vg/vgsvg"
 )
 
-// How recipes are told apart: with 7 colours (Okabe and Ito) and 4 patterns, 28 recipes differ, and
-// those of the first seven do so in print as well.
+// The curves of one plot have different colours (Okabe and Ito). Patterns help to tell them apart in print.
 var (
 	colours = []color.RGBA{
 		{0x00, 0x72, 0xb2, 0xff},
@@ -31,13 +29,15 @@ var (
 	dashes = [][]vg.Length{nil, {6, 3}, {2, 2}, {8, 2, 2, 2}}
 )
 
-var grey = color.RGBA{0x77, 0x77, 0x77, 0xff}
+var (
+	grey = color.RGBA{0x77, 0x77, 0x77, 0xff}
+	pale = color.RGBA{0xcc, 0xcc, 0xcc, 0xff}
+)
 
 // lines is a plot of curves with their range.
 type lines struct {
 	title, x, y string
 	logarithmic bool // of y, if all values are positive
-	top         bool // the legend is where the curves are not
 	curves      []line
 	xs, ys      extent // what the axes must show
 	events      []happening
@@ -46,55 +46,66 @@ type lines struct {
 
 // line is one curve of a plot.
 type line struct {
-	name  string
-	order int // of the recipe among all, for its colour
+	name  string // curves with the same name share an entry of the legend
+	order int    // selects the colour and pattern; negative for a pale curve in the background
+	thin  bool
 	band
 }
 
 // newPlot returns an empty plot in the style of the report.
-func newPlot(title, x, y string) *plot.Plot {
+func newPlot(title, x, y string) *chart {
 	p := plot.New()
 	p.Title.Text, p.X.Label.Text, p.Y.Label.Text = title, x, y
 	face := func(size vg.Length) font.Font {
 		return font.From(font.Font{Typeface: "Liberation", Variant: "Sans"}, size)
 	}
-	p.Title.TextStyle.Font = face(12)
+	p.Title.TextStyle.Font = face(11)
 	p.Title.Padding = 6
 	p.Legend.TextStyle.Font = face(10)
-	p.Legend.ThumbnailWidth, p.Legend.Padding = 26, 3
 	for _, axis := range []*plot.Axis{&p.X, &p.Y} {
-		axis.Label.TextStyle.Font = face(11)
+		axis.Label.TextStyle.Font = face(10)
 		axis.Tick.Label.Font = face(10)
 	}
-	return p
+	return &chart{Plot: p}
 }
 
 // plot makes the plot.
-func (l *lines) plot() (*plot.Plot, error) {
+func (l *lines) plot() (*chart, error) {
 	p := newPlot(l.title, l.x, l.y)
 	grid := plotter.NewGrid()
 	grid.Horizontal.Color, grid.Vertical.Color = color.Gray{0xe4}, color.Gray{0xf2}
 	p.Add(grid)
+	var above []plot.Plotter
 	for _, c := range l.curves {
-		if err := c.add(p); err != nil {
+		curve, err := c.add(p)
+		if err != nil {
 			return nil, fmt.Errorf("plot %s: %w", l.title, err)
 		}
+		if c.order < 0 {
+			p.Add(curve)
+		} else {
+			above = append(above, curve)
+		}
 	}
-	p.Legend.Top = l.top
+	p.Add(above...)
 	l.xs.apply(&p.X, false)
 	l.ys.apply(&p.Y, l.logarithmic)
 	if l.reference != 0 && l.reference > p.Y.Min && l.reference < p.Y.Max {
-		p.Add(&rule{at: l.reference, text: "target " + figure(l.reference), level: true})
+		p.Add(target(l.reference))
 	}
-	for _, e := range l.events {
-		p.Add(&rule{at: e.at, text: e.text})
-	}
+	p.Add(faults(l.events))
 	return p, nil
 }
 
-// add draws the range of a curve and its middle.
-func (l *line) add(p *plot.Plot) error {
-	stroke := colours[l.order%len(colours)]
+// add adds the range and the legend entry of a curve to p. It returns the curve, which belongs above all ranges.
+func (l *line) add(p *chart) (*plotter.Line, error) {
+	stroke, style := pale, draw.LineStyle{Width: vg.Points(1.6)}
+	if l.order >= 0 {
+		stroke, style.Dashes = colours[l.order%len(colours)], dashes[l.order%len(dashes)]
+	}
+	if style.Color = stroke; l.thin {
+		style.Width, style.Dashes = vg.Points(0.6), nil
+	}
 	points := make(plotter.XYs, len(l.x))
 	around := make(plotter.XYs, 2*len(l.x))
 	ranged := false
@@ -107,7 +118,7 @@ func (l *line) add(p *plot.Plot) error {
 	if ranged {
 		area, err := plotter.NewPolygon(around)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		area.Color = color.NRGBA{stroke.R, stroke.G, stroke.B, 0x30}
 		area.LineStyle.Width = 0
@@ -115,85 +126,68 @@ func (l *line) add(p *plot.Plot) error {
 	}
 	curve, err := plotter.NewLine(points)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	curve.Color, curve.Width, curve.Dashes = stroke, vg.Points(1.6), dashes[l.order%len(dashes)]
-	p.Add(curve)
-	p.Legend.Add(l.name, curve)
-	return nil
+	curve.LineStyle = style
+	if !slices.ContainsFunc(p.legend, func(e entry) bool { return e.name == l.name }) {
+		p.legend = append(p.legend, entry{name: l.name, style: style})
+	}
+	return curve, nil
 }
 
-// rule is a straight line with a word: a target to be reached, or when something happened.
-type rule struct {
-	at    float64
-	text  string
-	level bool
-}
+var ruleStyle = draw.LineStyle{Color: grey, Width: vg.Points(0.8), Dashes: []vg.Length{3, 3}}
+
+// target is a horizontal line at the value that a run should reach.
+type target float64
 
 // Plot implements plot.Plotter.
-func (r *rule) Plot(c draw.Canvas, p *plot.Plot) {
-	x, y := p.Transforms(&c)
-	style := draw.LineStyle{Color: grey, Width: vg.Points(0.8), Dashes: []vg.Length{3, 3}}
-	text := p.X.Tick.Label
-	text.Color, text.XAlign, text.YAlign = grey, draw.XLeft, draw.YBottom
-	if r.level {
-		c.StrokeLine2(style, c.Min.X, y(r.at), c.Max.X, y(r.at))
-		c.FillText(text, vg.Point{X: c.Min.X + 4, Y: y(r.at) + 2}, r.text)
-		return
+func (t target) Plot(c draw.Canvas, p *plot.Plot) {
+	_, y := p.Transforms(&c)
+	style, at := p.X.Tick.Label, y(float64(t))
+	style.Color, style.XAlign, style.YAlign = grey, draw.XLeft, draw.YBottom
+	c.StrokeLine2(ruleStyle, c.Min.X, at, c.Max.X, at)
+	c.FillText(style, vg.Point{X: c.Min.X + 4, Y: at + 2}, "target "+figure(float64(t)))
+}
+
+// faults are vertical lines at the scheduled actions, in the order of time.
+type faults []happening
+
+// Plot implements plot.Plotter. It omits a label that would overlap the previous one.
+func (f faults) Plot(c draw.Canvas, p *plot.Plot) {
+	x, _ := p.Transforms(&c)
+	style := p.X.Tick.Label
+	style.Color, style.Rotation, style.XAlign, style.YAlign = grey, math.Pi/2, draw.XLeft, draw.YTop
+	free := c.Min.X
+	for _, e := range f.merged((p.X.Max - p.X.Min) / 200) {
+		if e.at < p.X.Min || e.at > p.X.Max {
+			continue
+		}
+		c.StrokeLine2(ruleStyle, x(e.at), c.Min.Y, x(e.at), c.Max.Y)
+		if x(e.at) >= free {
+			text := strings.TrimSpace(e.do + " " + strings.Join(e.targets, ", ") + " " + e.args)
+			c.FillText(style, vg.Point{X: x(e.at) + 2, Y: c.Min.Y + 4}, fit(style, text, c.Size().Y-8))
+			free = x(e.at) + style.Font.Size + 4
+		}
 	}
-	if r.at < p.X.Min || r.at > p.X.Max {
-		return
+}
+
+// merged joins equal actions that follow each other within some seconds.
+func (f faults) merged(within float64) faults {
+	var all faults
+	for _, e := range f {
+		if n := len(all) - 1; n >= 0 && all[n].do == e.do && all[n].args == e.args && e.at-all[n].at <= within {
+			all[n].targets = slices.Concat(all[n].targets, e.targets)
+			continue
+		}
+		all = append(all, e)
 	}
-	c.StrokeLine2(style, x(r.at), c.Min.Y, x(r.at), c.Max.Y)
-	text.Rotation, text.YAlign = math.Pi/2, draw.YTop
-	c.FillText(text, vg.Point{X: x(r.at) + 2, Y: c.Min.Y + 4}, r.text)
+	return all
 }
 
-// size is that of a plot on paper.
-type size struct{ width, height vg.Length }
-
-const (
-	margin     = 6   // points
-	resolution = 192 // dots per inch
-)
-
-var (
-	wide   = size{6.4 * vg.Inch, 3.8 * vg.Inch}
-	square = size{4.2 * vg.Inch, 4.2 * vg.Inch}
-)
-
-// draw puts a plot onto a canvas, with a margin that its last label needs.
-func (s size) draw(p *plot.Plot, to vg.CanvasSizer) {
-	c := draw.New(to)
-	c.FillPolygon(color.White, c.ClipPolygonXY([]vg.Point{
-		c.Min, {X: c.Min.X, Y: c.Max.Y}, c.Max, {X: c.Max.X, Y: c.Min.Y},
-	}))
-	p.Draw(draw.Crop(c, margin, -2*margin, margin, -margin))
+// figure formats a number with at most four significant digits, or as a whole number if it is below ten million.
+func figure(v float64) string {
+	if math.Abs(v) >= 1000 && math.Abs(v) < 1e7 {
+		return strconv.FormatFloat(v, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(v, 'g', 4, 64)
 }
-
-// svg returns a plot as SVG.
-func (s size) svg(p *plot.Plot) ([]byte, error) {
-	to := vgsvg.New(s.width, s.height)
-	s.draw(p, to)
-	var text bytes.Buffer
-	_, err := to.WriteTo(&text)
-	return plainFonts(text.Bytes()), err
-}
-
-// png returns a plot as PNG.
-func (s size) png(p *plot.Plot) ([]byte, error) {
-	to := vgimg.NewWith(vgimg.UseWH(s.width, s.height), vgimg.UseDPI(resolution))
-	s.draw(p, to)
-	var image bytes.Buffer
-	_, err := vgimg.PngCanvas{Canvas: to}.WriteTo(&image)
-	return image.Bytes(), err
-}
-
-// plainFonts lets fonts of the same widths step in where Liberation is not installed.
-func plainFonts(svg []byte) []byte {
-	return bytes.ReplaceAll(svg, []byte("font-family:Liberation Sans;"),
-		[]byte("font-family:Liberation Sans,Arimo,Arial,Helvetica,sans-serif;"))
-}
-
-// figure writes at most four digits.
-func figure(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }

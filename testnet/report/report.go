@@ -10,6 +10,9 @@ import (
 
 // Report is what some folders hold, read and put in order.
 type Report struct {
+	// AllPlots makes Files draw every plot, however many networks and recipes there are.
+	AllPlots bool
+
 	jobs     []*job
 	builds   []*build
 	recipes  []string // in the order of their appearance; it decides on their colours
@@ -21,7 +24,7 @@ type Report struct {
 var ErrNothing = errors.New("no run to report on")
 
 // Read reads the folders of jobs, and the folders of jobs in them. What cannot be read is kept for the
-// report; that nothing can is an error.
+// report; that nothing can is an error. A job may still be running: Read changes nothing in its folder.
 func Read(paths ...string) (*Report, error) {
 	r := &Report{}
 	for _, path := range r.find(paths) {
@@ -35,13 +38,13 @@ func Read(paths ...string) (*Report, error) {
 		r.notes = append(r.notes, j.notes...)
 	}
 	r.gather()
-	if r.Runs() == 0 {
+	if len(r.builds) == 0 && len(r.Progress()) == 0 {
 		return nil, fmt.Errorf("%w:\n%w", ErrNothing, errors.Join(r.problems...))
 	}
 	return r, nil
 }
 
-// Runs is the number of runs that the report is about.
+// Runs is the number of finished runs in the report.
 func (r *Report) Runs() int {
 	count := 0
 	for _, b := range r.builds {

@@ -76,7 +76,7 @@ func TestPageHasEveryPlotAndTable(t *testing.T) {
 		t.Errorf("%d tables", got["table"])
 	}
 	for _, want := range []string{
-		"1.2.3", "0123456789ab", "virtual clock", "2 of 3", "Slow: 1 (40 ms a step)", "cat: 70.0", "1.5 MB",
+		"1.2.3", "0123456789ab", "virtual clock", "2 of 3", "Slow: 1 (40 ms a step)", "0.700\u00a0(cat)", "1.5 MB",
 		"FAILED</span>: loss of x is 3", "at least 0.5", "not reached",
 	} {
 		if !strings.Contains(page, want) {
@@ -355,10 +355,6 @@ func TestDamage(t *testing.T) {
 			"summary.json", func(t *testing.T, p string) { putText(t, p, `{"v":1,"runs":[{"rec`) },
 			"summary.json is damaged", 0,
 		},
-		"no summary": {
-			"summary.json", func(t *testing.T, p string) { remove(t, p) },
-			"has no summary.json: its runs were cut short", 0,
-		},
 		"empty summary": {
 			"summary.json", func(t *testing.T, p string) { putText(t, p, `{"v":1}`) }, "tells of no run", 0,
 		},
@@ -412,13 +408,6 @@ func TestPageSaysWhatIsLeftOut(t *testing.T) {
 	got := html.UnescapeString(files(t, bad, good.write(t))["report.html"])
 	if !strings.Contains(got, "Unreadable, and left out") || !strings.Contains(got, "summary.json is damaged") {
 		t.Error("the page does not say what is damaged")
-	}
-}
-
-func remove(t *testing.T, path string) {
-	t.Helper()
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
 	}
 }
 

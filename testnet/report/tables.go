@@ -8,35 +8,50 @@ import (
 	"strings"
 )
 
-// tables are the figures of a group.
+// tables returns the tables of a group. Pending runs are in none of them.
 func (g *group) tables() []Table {
-	all := []Table{g.targets(), g.results()}
+	if len(g.finished()) == 0 {
+		return nil
+	}
+	all := []Table{g.results()}
+	if g.repeated() && g.targeted() {
+		all = append(all, g.targets())
+	}
 	if classes := g.classes(); len(classes) > 0 {
 		all = append(all, g.recall(classes))
 	}
 	return all
 }
 
-// targets is when the average model was first as good as wanted.
+// repeated reports whether a recipe of the group has several finished runs.
+func (g *group) repeated() bool {
+	return slices.ContainsFunc(g.series, func(s *series) bool { return len(s.runs) > 1 })
+}
+
+// targeted reports whether the group has a target. Without a network.json this is unknown, and assumed.
+func (g *group) targeted() bool {
+	n := g.network()
+	return n == nil || n.Metric != ""
+}
+
+// goal describes the target.
+func (g *group) goal() string {
+	if n := g.network(); n != nil {
+		return fmt.Sprintf("%s of the average model %s %s", n.Metric, comparison(n.Metric), figure(n.Target))
+	}
+	return "as config.yaml sets it, if at all"
+}
+
+// targets is the distribution of the time to target over seeds.
 func (g *group) targets() Table {
 	t := Table{
 		Caption: "Time to target",
-		Header:  []string{"recipe", "runs", "reached", "median", "95 % interval", "least", "most"},
-		Note: "Median over seeds; the interval is that of the median, by bootstrap. A run that did not reach the target " +
-			"counts as infinitely late. With fewer than six seeds the interval is no more than the range.",
+		Header:  []string{"recipe", "reached", "median", "95 % interval", "least", "most"},
+		Note: "The interval is that of the median, by bootstrap. A run that did not reach the target counts as " +
+			"infinitely late. With fewer than six seeds the interval is no more than the range.",
 	}
-	n := g.network()
-	switch {
-	case n != nil && n.Metric != "":
-		t.Caption += fmt.Sprintf(": %s of the average model %s %s", n.Metric, comparison(n.Metric), figure(n.Target))
-	case n != nil:
-		t.Note = "The manifest sets no target."
-		return t
-	default:
-		t.Note += " The target is in config.yaml; if none was set, no run reached it."
-	}
-	for _, s := range g.series {
-		times := s.values("time_to_target_s")
+	for _, s := range g.finished() {
+		times := s.values(toTarget.metric)
 		reached := 0
 		for _, v := range times {
 			if !math.IsInf(v, 1) {
@@ -44,7 +59,7 @@ func (g *group) targets() Table {
 			}
 		}
 		t.Rows = append(t.Rows, []string{
-			s.recipe, strconv.Itoa(len(times)), fmt.Sprintf("%d of %d", reached, len(times)), seconds(median(times)),
+			s.recipe, fmt.Sprintf("%d of %d", reached, len(times)), seconds(median(times)),
 			s.interval(times), seconds(slices.Min(times)), seconds(slices.Max(times)),
 		})
 	}
@@ -76,51 +91,81 @@ type column struct {
 	text           func(float64) string
 }
 
-// results are the other figures.
+// Columns that the terminal also prints have its headers and units.
+var (
+	toTarget  = column{"time_to_target_s", "to target", seconds}
+	accuracy  = column{"accuracy", "accuracy", share}
+	worstPeer = column{"accuracy_min", "worst peer", share}
+	loss      = column{"loss", "loss", figure}
+	stepRate  = column{"steps_per_s", "steps/s", rough}
+	waits     = column{"waiting_ratio", "waits", percent}
+	influence = column{"influence_min_ratio", "influence", func(v float64) string { return fmt.Sprintf("%.2f", v) }}
+)
+
+// columns returns the main metrics of the group's task.
+func (g *group) columns() []column {
+	var all []column
+	if g.targeted() {
+		all = append(all, toTarget)
+	}
+	if len(g.classes()) > 0 {
+		all = append(all, accuracy, worstPeer)
+	}
+	all = append(all, loss)
+	// A diverged classifier has no classes either, so look for a value.
+	if slices.ContainsFunc(g.finished(), func(s *series) bool {
+		return slices.ContainsFunc(s.runs, func(r *run) bool { return r.result.RMSE > 0 })
+	}) {
+		all = append(all, column{"rmse", "rmse", figure})
+	}
+	return append(all, stepRate, waits, influence)
+}
+
+// results is the table of final metrics.
 func (g *group) results() Table {
 	t := Table{
-		Caption: "At the end",
+		Caption: "Results",
 		Header:  []string{"recipe"},
-		Note: "Median over seeds, and the range where there are several. Accuracy and loss are means over the peers' own " +
-			"models. Influence is the smallest share of a peer in the others' estimates, where 1 is an equal share. " +
+		Note: "Accuracy and loss are means over the peers' own models. Waits is the share of time between the end of a " +
+			"block and its mix. Influence is the smallest share of any peer in the others' mixes; 1.00 is an equal share. " +
 			"Gradients lost are local steps that entered no average.",
 	}
-	columns := []column{
-		{"accuracy", "accuracy", percent},
-		{"accuracy_min", "worst peer", percent},
-		{"loss", "loss", figure},
-		{"consensus_distance", "distance", figure},
-		{"steps_per_s", "steps/s", figure},
-		{"round_s", "round", seconds},
-		{"waiting_ratio", "waiting", percent},
-		{"influence_min_ratio", "influence", func(v float64) string { return fmt.Sprintf("%.2f", v) }},
-		{"sent_bytes", "sent", bytesText},
-		{"gradients_lost", "gradients lost", figure},
+	if g.targeted() {
+		t.Note = "Target: " + g.goal() + ". " + t.Note
 	}
-	if len(g.classes()) == 0 {
-		columns = columns[2:]
+	if g.repeated() {
+		t.Caption += ": median and range over seeds"
 	}
-	if slices.ContainsFunc(g.series, func(s *series) bool { return slices.Max(s.values("passes")) > 0 }) {
+	columns := append(g.columns(),
+		column{"consensus_distance", "consensus distance", rough}, column{"round_s", "round", seconds},
+		column{"sent_bytes", "sent", bytesText}, column{"gradients_lost", "gradients lost", figure})
+	finished := g.finished()
+	if slices.ContainsFunc(finished, func(s *series) bool { return slices.Max(s.values("passes")) > 0 }) {
 		columns = append(columns, column{"passes", "passes over the data", figure})
 	}
 	for _, c := range columns {
 		t.Header = append(t.Header, c.header)
 	}
-	tuned := slices.ContainsFunc(g.series, func(s *series) bool { return s.tuned() != "" })
+	tuned := slices.ContainsFunc(finished, func(s *series) bool { return s.tuned() != "" })
 	if tuned {
 		t.Header = append(t.Header, "tuned")
 	}
-	for _, s := range g.series {
-		row := []string{s.recipe}
-		for _, c := range columns {
-			row = append(row, ranged(s.values(c.metric), c.text))
-		}
+	for _, s := range finished {
+		row := append([]string{s.recipe}, s.cells(columns)...)
 		if tuned {
 			row = append(row, s.tuned())
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	return t
+}
+
+func (s *series) cells(columns []column) []string {
+	var row []string
+	for _, c := range columns {
+		row = append(row, ranged(s.values(c.metric), c.text))
+	}
+	return row
 }
 
 // tuned are the settings that were chosen for a recipe on other seeds.
@@ -131,14 +176,18 @@ func ranged(values []float64, text func(float64) string) string {
 	if len(values) == 0 {
 		return "not recorded"
 	}
-	low, high := slices.Min(values), slices.Max(values)
-	switch {
-	case math.IsNaN(low):
+	numbers := slices.DeleteFunc(slices.Clone(values), math.IsNaN)
+	if len(numbers) == 0 {
 		return "not a number"
-	case text(low) == text(high):
-		return text(median(values))
+	}
+	middle, low, high := text(median(numbers)), text(slices.Min(numbers)), text(slices.Max(numbers))
+	switch missing := len(values) - len(numbers); {
+	case missing > 0:
+		return fmt.Sprintf("%s (%s; %d NaN)", middle, span(low, high), missing)
+	case low == high:
+		return middle
 	default:
-		return fmt.Sprintf("%s (%s)", text(median(values)), span(text(low), text(high)))
+		return fmt.Sprintf("%s (%s)", middle, span(low, high))
 	}
 }
 
@@ -153,11 +202,14 @@ func span(low, high string) string {
 // recall is the share of each class that is recognised.
 func (g *group) recall(classes []string) Table {
 	t := Table{
-		Caption: "Recall of each class at the end",
-		Header:  append([]string{"recipe", "worst"}, classes...),
-		Note:    "Median over seeds of the mean over the peers' own models, in per cent.",
+		Caption: "Recall of each class",
+		Header:  append([]string{"recipe", "worst class"}, classes...),
+		Note:    "Mean over the peers' own models.",
 	}
-	for _, s := range g.series {
+	if g.repeated() {
+		t.Caption += ": median over seeds"
+	}
+	for _, s := range g.finished() {
 		row := []string{s.recipe, ""}
 		lowest := math.Inf(1)
 		for _, class := range classes {
@@ -167,37 +219,11 @@ func (g *group) recall(classes []string) Table {
 				continue
 			}
 			m := median(values)
-			row = append(row, fmt.Sprintf("%.1f", 100*m))
+			row = append(row, share(m))
 			if m < lowest {
 				lowest = m
-				row[1] = fmt.Sprintf("%s: %.1f", class, 100*m)
+				row[1] = fmt.Sprintf("%s\u00a0(%s)", share(m), class)
 			}
-		}
-		t.Rows = append(t.Rows, row)
-	}
-	return t
-}
-
-// overview is the time to the target of all groups and recipes; nil: there is but one group.
-func (b *build) overview(recipes []string) *Table {
-	if len(b.groups) < 2 {
-		return nil
-	}
-	t := &Table{
-		Caption: "Time to target in all networks",
-		Header:  append([]string{"network"}, recipes...),
-		Note:    "Median over seeds [95 % interval by bootstrap].",
-	}
-	for _, g := range b.groups {
-		row := []string{g.title}
-		for _, recipe := range recipes {
-			text := "not run"
-			for _, s := range g.series {
-				if s.recipe == recipe {
-					text = s.target()
-				}
-			}
-			row = append(row, text)
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -219,7 +245,7 @@ func (r *Report) versions() *Table {
 	for i, b := range r.builds {
 		t.Header = append(t.Header, b.title())
 		for _, g := range b.groups {
-			for _, s := range g.series {
+			for _, s := range g.finished() {
 				key := [2]string{g.title, s.recipe}
 				if _, known := row[key]; !known {
 					row[key] = len(t.Rows)
@@ -234,7 +260,7 @@ func (r *Report) versions() *Table {
 
 // target is the median time to the target and its interval.
 func (s *series) target() string {
-	if n := s.group.network(); n != nil && n.Metric == "" {
+	if !s.group.targeted() {
 		return "no target"
 	}
 	times := s.values("time_to_target_s")
@@ -244,13 +270,11 @@ func (s *series) target() string {
 	return seconds(median(times)) + " [" + strings.ReplaceAll(s.interval(times), " to ", ", ") + "]"
 }
 
-// runTable has a row for every run.
+// runTable has a row for every finished run.
 func (r *Report) runTable() Table {
 	t := Table{
-		Caption: "All runs", Note: "The same as report.csv, which has more columns.",
-		Header: []string{
-			"folder", "network", "recipe", "seed", "version", "clock", "time to target", "accuracy", "loss", "sent", "logs",
-		},
+		Caption: "All runs", Note: "report.csv has these runs with more columns.",
+		Header: []string{"folder", "version", "clock", "network", "recipe", "seed", "to target", "accuracy", "loss", "sent"},
 	}
 	for _, b := range r.builds {
 		for _, g := range b.groups {
@@ -261,32 +285,52 @@ func (r *Report) runTable() Table {
 			}
 		}
 	}
+	t.dropConstant(slices.Index(t.Header, "seed"))
 	return t
 }
 
-func (r *run) cells(g *group) []string {
-	result := &r.result
-	time, _ := result.Metric("time_to_target_s")
-	logs := "none"
-	if r.trace != nil {
-		logs = counted(len(r.trace.peers), "peer")
-	}
-	accuracy := "-"
-	if len(result.Recall) > 0 {
-		accuracy = percent(result.Accuracy)
-	}
-	return []string{
-		r.job.name, g.title, result.Recipe, strconv.FormatUint(result.Seed, 10), r.job.Meta.Version, g.clock(),
-		seconds(time), accuracy, figure(float64(result.Loss)), bytesText(float64(result.SentBytes)), logs,
+// dropConstant removes those of the first n columns that have the same text in all of several rows.
+func (t *Table) dropConstant(n int) {
+	for i := n - 1; i >= 0 && len(t.Rows) > 1; i-- {
+		if slices.ContainsFunc(t.Rows, func(row []string) bool { return row[i] != t.Rows[0][i] }) {
+			continue
+		}
+		t.Header = slices.Delete(t.Header, i, i+1)
+		for k, row := range t.Rows {
+			t.Rows[k] = slices.Delete(row, i, i+1)
+		}
 	}
 }
 
-func percent(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) }
+func (r *run) cells(g *group) []string {
+	result, time, right := &r.result, "-", "-"
+	if v, _ := result.Metric(toTarget.metric); g.targeted() {
+		time = seconds(v)
+	}
+	if v, ok := result.Metric(accuracy.metric); ok {
+		right = share(v)
+	}
+	return []string{
+		r.job.name, r.job.Meta.Version, g.clock(), g.title, result.Recipe, strconv.FormatUint(result.Seed, 10),
+		time, right, figure(float64(result.Loss)), bytesText(float64(result.SentBytes)),
+	}
+}
+
+// rough formats a number with three significant digits, or as a whole number.
+func rough(v float64) string {
+	if v >= 100 && v < 1e7 {
+		return fmt.Sprintf("%.0f", v)
+	}
+	return fmt.Sprintf("%.3g", v)
+}
+
+func share(v float64) string   { return fmt.Sprintf("%.3f", v) }
+func percent(v float64) string { return fmt.Sprintf("%.0f %%", 100*v) }
 
 // bytesText is a number of bytes for people.
 func bytesText(v float64) string {
 	for _, unit := range []string{"B", "kB", "MB", "GB"} {
-		if v < 1000 {
+		if v < 999.5 { // larger values round to 1000
 			return fmt.Sprintf("%.3g %s", v, unit)
 		}
 		v /= 1000

@@ -1,14 +1,15 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path/filepath"
 
 	"github.com/starling-ml/starling/observe"
-	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/eventlog"
 )
 
@@ -16,12 +17,14 @@ import (
 type trace struct {
 	folder  string
 	curve   []point
-	virtual bool
+	version string                // of the program
 	peers   map[string]*peerTrace // by name
 	events  []happening
 	notes   []string
 	names   map[string]string // of peers by their identities
-	ended   bool
+	ended   bool              // the journal has its last line
+	done    bool              // and the run did not end early
+	reached float64           // time of the journal's last event
 }
 
 // point is one evaluation of the average model. What was not measured is NaN.
@@ -29,8 +32,9 @@ type point struct{ at, loss, accuracy float64 }
 
 // happening is a disturbance of the schedule.
 type happening struct {
-	at   float64
-	text string
+	at       float64
+	do, args string
+	targets  []string
 }
 
 // peerTrace is what the log of one peer adds up to.
@@ -45,7 +49,7 @@ type peerTrace struct {
 
 // body holds the fields of the kinds of events that a report reads.
 type body struct {
-	Clock     string                    `json:"clock"`
+	Version   string                    `json:"version"`
 	Loss      *observe.Number           `json:"eval/loss"`
 	Accuracy  *observe.Number           `json:"eval/accuracy"`
 	On        string                    `json:"on"`
@@ -62,14 +66,12 @@ type body struct {
 	Reason string `json:"reason"`
 }
 
-// readTrace reads the logs in the folder of a run.
-func readTrace(folder string, n *testnet.Network) (*trace, error) {
-	t := &trace{
-		folder: folder, peers: map[string]*peerTrace{}, names: map[string]string{},
-		virtual: n.Runtime == string(testnet.VirtualTime),
-	}
+// readTrace reads the logs in the folder of a run. The logs of a pending run may still be written, so they may be
+// missing or hold only part of a line.
+func readTrace(folder string, pending bool) (*trace, error) {
+	t := &trace{folder: folder, peers: map[string]*peerTrace{}, names: map[string]string{}}
 	logs, err := eventlog.Find(folder)
-	if err != nil {
+	if err != nil && !pending {
 		return nil, fmt.Errorf("%w: its logs were removed; leave it out, or run it again", err)
 	}
 	for i := range logs {
@@ -82,6 +84,9 @@ func readTrace(folder string, n *testnet.Network) (*trace, error) {
 		}, func(file string, torn eventlog.Torn) {
 			t.note("%s:%d: %d lines left out that are no events: the log was cut off or damaged", file, torn.First, torn.Count)
 		})
+		if pending && (errors.Is(err, eventlog.ErrNoLog) || errors.Is(err, fs.ErrNotExist)) {
+			continue
+		}
 		if err != nil {
 			return nil, damaged(file, err)
 		}
@@ -138,23 +143,17 @@ func (t *trace) take(line *eventlog.Line, whole bool) error {
 }
 
 func (t *trace) takeWhole(line *eventlog.Line, b *body) {
+	t.reached = max(t.reached, line.At)
 	switch {
 	case line.Kind == "run.start":
-		t.virtual = b.Clock == "virtual"
+		t.version = b.Version
 	case line.Kind == "eval" && b.On == "mean":
 		t.curve = append(t.curve, point{line.At, number(b.Loss), number(b.Accuracy)})
 	case line.Kind == "perturb.begin":
-		text := b.Do
-		for _, target := range line.Targets {
-			text += " " + target
-		}
-		if b.Args != "" {
-			text += " " + b.Args
-		}
-		t.events = append(t.events, happening{line.At, text})
+		t.events = append(t.events, happening{line.At, b.Do, b.Args, line.Targets})
 	case line.Kind == "run.end":
-		t.ended = true
-		if b.Reason != "done" {
+		t.ended, t.done = true, b.Reason == "done"
+		if !t.done {
 			t.note("%s: the run ended early: %s", t.folder, b.Reason)
 		}
 	}
@@ -189,6 +188,11 @@ func (t *trace) takePeer(line *eventlog.Line, b *body) {
 
 // rename calls the peers by their names where a log has identities.
 func (t *trace) rename() {
+	for _, e := range t.events {
+		for i, who := range e.targets {
+			e.targets[i] = cmp.Or(t.names[who], who)
+		}
+	}
 	for _, p := range t.peers {
 		p.waited, p.influence = t.renamed(p.waited), t.renamed(p.influence)
 	}

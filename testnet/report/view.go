@@ -8,106 +8,114 @@ import (
 )
 
 // group makes what the page shows of a group.
-func (f *figures) group(g *group, number int) (*GroupView, error) {
-	name := fmt.Sprintf("%02d-%s", number, slug(g.title))
+func (f *figures) group(g *group) (*GroupView, error) {
+	name := fmt.Sprintf("%02d-%s", g.number, slug(g.title))
 	v := &GroupView{
-		ID: fmt.Sprintf("network-%d", number), Title: g.title, Description: g.description(), Virtual: g.virtual(),
-		Figures: g.tables(),
+		ID: g.anchor(), Title: g.title, Description: g.description(), Virtual: g.virtual(),
+		Figures: g.tables(), Seeds: g.repeated(), Closed: f.brief, ManyRecipes: len(g.series) > len(colours),
 	}
-	if err := f.evaluations(v, g, name); err != nil {
-		return nil, err
+	v.Missing = g.missing()
+	err := f.evaluations(v, g, name)
+	if err == nil && f.heatMaps {
+		err = f.pairs(v, g, name)
 	}
-	if err := f.pairs(v, g, name); err != nil {
-		return nil, err
+	if err == nil && !f.brief {
+		err = f.others(v, g, name)
 	}
-	stale, err := f.staleness(g, name+"-staleness")
-	if err != nil {
-		return nil, err
+	return v, err
+}
+
+func (g *group) anchor() string { return fmt.Sprintf("network-%d", g.number) }
+
+// others plots the staleness and the topology.
+func (f *figures) others(v *GroupView, g *group, name string) (err error) {
+	if v.Others, err = f.staleness(g, name+"-staleness"); err != nil {
+		return err
 	}
-	v.keep(&v.Others, stale, "Staleness is not shown: no run logged windows or mixes (output.events: window or step).")
-	if stale != nil && !g.exact() {
-		v.Missing = append(v.Missing, "Staleness is known by windows of about a second alone; output.events: step logs "+
-			"that of every estimate.")
+	if len(v.Others) == 0 {
+		v.Missing = append(v.Missing,
+			"Staleness is not shown: no run logged windows or mixes (output.events: window or step).")
 	}
 	drawn, err := f.topology(g, name+"-topology")
-	if err != nil {
-		return nil, err
+	if drawn.Missing != "" {
+		v.Missing = append(v.Missing, drawn.Missing)
+	} else {
+		v.Others = append(v.Others, drawn)
 	}
-	v.keep(&v.Others, drawn, "The topology is not drawn: no run left a network.json.")
-	v.Missing = append(v.Missing, g.missing()...)
-	return v, nil
+	return err
 }
 
-// keep puts a figure into its place, or the reason why there is none.
-func (v *GroupView) keep(place *[]Figure, one *Figure, missing string) {
-	switch {
-	case one == nil:
-		v.Missing = append(v.Missing, missing)
-	case one.Missing != "":
-		v.Missing = append(v.Missing, one.Missing)
-	default:
-		*place = append(*place, *one)
+func lossOf(p point) float64     { return p.loss }
+func accuracyOf(p point) float64 { return p.accuracy }
+
+// overTime returns an empty plot of a metric of the average model.
+func (g *group) overTime(title, metric string) lines {
+	l := lines{
+		title: fmt.Sprintf("%s: %s (%s)", title, metric, g.clock()), logarithmic: metric == "loss",
+		x: "seconds, " + g.clock(), y: metric + " of the average model",
 	}
+	if n := g.network(); n != nil && n.Metric == metric {
+		l.reference = n.Target
+	}
+	return l
 }
 
-// evaluations plots how good the average model was.
+// evaluations plots the loss and, for a classifier, the accuracy of the average model.
 func (f *figures) evaluations(v *GroupView, g *group, name string) error {
-	n := g.network()
-	loss := &lines{
-		title: g.title + ": loss (" + g.clock() + ")", y: "loss of the average model", top: true, logarithmic: true,
-	}
-	accuracy := &lines{title: g.title + ": accuracy (" + g.clock() + ")", y: "accuracy of the average model"}
-	if n != nil && n.Metric == "loss" {
-		loss.reference = n.Target
-	}
-	if n != nil && n.Metric == "accuracy" {
-		accuracy.reference = n.Target
-	}
-	one, err := f.curves(g, name+"-loss", loss, func(p point) float64 { return p.loss })
-	if err != nil {
+	draw := func(metric string, of func(point) float64) error {
+		l := g.overTime(g.title, metric)
+		l.events = g.events()
+		drawn, err := f.panels(g, name+"-"+metric, l, func(s *series) []line { return s.curves(of) })
+		v.Curves = append(v.Curves, drawn...)
 		return err
 	}
-	v.keep(&v.Curves, one, "Loss against time is not shown: no run left an event log with evaluations "+
-		"(output.events is none, or its files were removed).")
-	if len(g.classes()) == 0 {
-		return nil // a number is learned
-	}
-	if one, err = f.curves(g, name+"-accuracy", accuracy, func(p point) float64 { return p.accuracy }); err != nil {
+	if err := draw("loss", lossOf); err != nil {
 		return err
 	}
-	v.keep(&v.Curves, one, "Accuracy against time is not shown, for the same reason.")
-	return nil
+	if len(v.Curves) == 0 {
+		v.Missing = append(v.Missing, "Loss against time is not shown: no run has logged two finite evaluations.")
+	}
+	if f.brief {
+		return nil
+	}
+	return draw("accuracy", accuracyOf)
 }
 
-// pairs draws what peers did to each other.
+// pairs draws the heat maps of influence and waiting.
 func (f *figures) pairs(v *GroupView, g *group, name string) error {
-	for _, s := range g.series {
-		for _, one := range []struct {
-			matrix *matrix
-			kind   string
-			title  string
-			row    string
-			column string
-			place  *[]Figure
-		}{
-			{s.influence(), "influence", "influence", "in the estimate of", "share of", &v.Influence},
-			{s.waits(), "waits", "waiting, s", "who waited", "for whom", &v.Waits},
-		} {
-			if one.matrix == nil {
-				v.Missing = append(v.Missing, fmt.Sprintf("%s: %s between peers is not shown: no window with a mix was "+
-					"logged.", s.recipe, strings.TrimSuffix(one.title, ", s")))
+	for _, one := range []struct {
+		matrix                         func(*series) *matrix
+		kind, title, unit, row, column string
+		place                          *[]Figure
+	}{
+		{(*series).influence, "influence", "influence", "", "in the estimate of", "share of", &v.Influence},
+		{(*series).waits, "waits", "waiting", ", s", "who waited", "for whom", &v.Waits},
+	} {
+		var without []string
+		for i, s := range g.series {
+			m := one.matrix(s)
+			if m == nil {
+				without = append(without, s.recipe)
 				continue
 			}
-			p, err := one.matrix.draw(fmt.Sprintf("%s: %s (%s)", s.recipe, one.title, g.clock()), one.column, one.row)
+			p, err := m.draw(fmt.Sprintf("%s: %s%s (%s)", s.recipe, one.title, one.unit, g.clock()), one.column, one.row)
 			if err != nil {
-				v.Missing = append(v.Missing, fmt.Sprintf("%s: %s is not drawn: %v.", s.recipe, one.title, err))
-				continue
+				v.Missing = append(v.Missing, fmt.Sprintf("The %s between peers is not drawn: %v.", one.title, err))
+				break
 			}
-			drawn, err := f.add(fmt.Sprintf("%s-%s-%s", name, one.kind, slug(s.recipe)), p, square)
+			file := fmt.Sprintf("%s-%s-%s", name, one.kind, slug(s.recipe))
+			if slices.ContainsFunc(g.series[:i], func(o *series) bool { return slug(o.recipe) == slug(s.recipe) }) {
+				file += fmt.Sprintf("-%d", i+1)
+			}
+			drawn, err := f.add(file, p, square)
 			if err != nil {
 				return err
 			}
-			*one.place = append(*one.place, *drawn)
+			*one.place = append(*one.place, drawn)
+		}
+		if len(without) > 0 {
+			v.Missing = append(v.Missing, fmt.Sprintf("%s: %s between peers is not shown: no window with a mix was logged.",
+				some(without), one.title))
 		}
 	}
 	return nil
@@ -156,7 +164,7 @@ func some(names []string) string {
 func (g *group) missing() []string {
 	var without, overloaded []string
 	for _, s := range g.series {
-		bare := len(s.runs) - len(s.traced())
+		bare := len(s.runs) - len(s.logged())
 		if bare > 0 && bare < len(s.runs) {
 			without = append(without, fmt.Sprintf("%s: %d of %d runs have no event log; curves are those of the others.",
 				s.recipe, bare, len(s.runs)))
@@ -165,8 +173,7 @@ func (g *group) missing() []string {
 		}
 		for _, r := range s.runs {
 			if r.result.Overloaded {
-				overloaded = append(overloaded, fmt.Sprintf("%s, seed %d: overloaded. The machine could not keep the pace "+
-					"that was asked for; its times are not to be trusted.", s.recipe, r.result.Seed))
+				overloaded = append(overloaded, fmt.Sprintf("%s with seed %d", s.recipe, r.result.Seed))
 			}
 		}
 	}
@@ -174,7 +181,11 @@ func (g *group) missing() []string {
 		without = []string{"No run has an event log (output.events was none, or the files were removed): what follows " +
 			"from events is not shown."}
 	}
-	return slices.Concat(without, overloaded)
+	if len(overloaded) > 0 {
+		without = append(without, "The machine could not keep the step times, so these overloaded runs have unreliable "+
+			"times: "+some(overloaded)+".")
+	}
+	return without
 }
 
 // seconds is a time for people.
@@ -182,7 +193,7 @@ func seconds(v float64) string {
 	switch {
 	case math.IsInf(v, 1):
 		return "not reached"
-	case v != 0 && v < 1:
+	case v != 0 && v < 0.9995: // larger values round to 1 s
 		return fmt.Sprintf("%.3g ms", 1000*v)
 	case v < 100:
 		return fmt.Sprintf("%.3g s", v)
