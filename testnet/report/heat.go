@@ -122,7 +122,9 @@ func (m *matrix) draw(title, x, y string) (*chart, error) {
 		p.scale = top
 	}
 	if slices.ContainsFunc(m.names, func(name string) bool { return len(name) > 2 }) {
-		p.X.Tick.Length, p.Y.Tick.Length = margin, margin
+		for _, axis := range []*plot.Axis{&p.X, &p.Y} { // invisible ticks leave room for a wider font
+			axis.Tick.Length, axis.Tick.Color, axis.Color = margin, color.Transparent, color.Transparent
+		}
 		style := &p.X.Tick.Label
 		style.Rotation, style.XAlign, style.YAlign = math.Pi/2, draw.XRight, draw.YCenter
 	}
