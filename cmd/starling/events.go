@@ -19,20 +19,31 @@ type eventFlags struct {
 	peers, kinds []string
 	from, to     time.Duration
 	round        string
+	tensorboard  string
+	follow       bool
 }
 
 // newEvents returns `starling events`.
 func newEvents() *cobra.Command {
 	var f eventFlags
 	cmd := &cobra.Command{
-		Use: "events FILE|DIR", Short: "filter the event logs of a file or a folder", Args: arguments(1, 1),
+		Use: "events FILE|DIR", Short: "filter event logs, or export them to TensorBoard",
 		Long: "Prints the events of a log, or of all logs below a folder in the order of time,\n" +
 			"a line each: the time of the run's clock, who wrote it, its kind, and its\n" +
 			"fields. --json prints the lines as they are in the logs. What is kept is said\n" +
-			"by output.events of a manifest and observe.events.level of an agent.",
+			"by output.events of a manifest and observe.events.level of an agent.\n\n" +
+			"--tensorboard writes the curves of one or more files or folders as TensorBoard\n" +
+			"event files. A second export adds only what is new.",
 		Example: "  starling events runs/2026-11-30T22-31-09-stragglers --kind eval --from 10s\n" +
 			"  starling events events.jsonl --peer 3 --kind mix,lost --round 40-60\n" +
-			"  starling events runs --kind window --json > windows.jsonl",
+			"  starling events runs --kind window --json > windows.jsonl\n" +
+			"  starling events events.jsonl --tensorboard tb --follow",
+	}
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("tensorboard") && len(args) > 0 {
+			return nil
+		}
+		return arguments(1, 1)(cmd, args)
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.peers, "peer", nil, "only what these peers wrote: names, or identities from 8 letters on")
@@ -40,9 +51,17 @@ func newEvents() *cobra.Command {
 	flags.DurationVar(&f.from, "from", 0, "only from this time of the run on, as in 10s")
 	flags.DurationVar(&f.to, "to", 0, "only up to this time of the run")
 	flags.StringVar(&f.round, "round", "", "only events of a round or a range of them: 7, 3-9, 3-")
+	flags.StringVar(&f.tensorboard, "tensorboard", "", "write TensorBoard event files into this `folder`")
+	flags.BoolVar(&f.follow, "follow", false, "with --tensorboard: keep exporting until Ctrl-C")
 	completes(cmd, "kind", eventlog.Kinds())
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if flags.Changed("tensorboard") {
+			return exportEvents(cmd, args, &f)
+		}
+		if f.follow {
+			return usage("--follow applies only to an export: add --tensorboard DIR")
+		}
 		filter, err := f.filter(cmd)
 		if err != nil {
 			return err

@@ -102,7 +102,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
-			"internal/invitation", "internal/charset", "internal/spreadsheet", "internal/hint",
+			"internal/invitation", "internal/charset", "internal/spreadsheet", "internal/hint", "internal/tensorboard",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -125,6 +125,11 @@ var baseRules = map[string]importRule{
 	"internal/invitation": {
 		may: []string{"internal/settings", "node/config"},
 		why: "an invitation is decoded without a network or a file, so that it can be fuzzed",
+	},
+	"internal/tensorboard": {
+		may:    []string{"observe", "testnet/eventlog"},
+		others: []string{"google.golang.org/protobuf/encoding/protowire"},
+		why:    "an export reads only event logs, and encodes its few messages without generated code",
 	},
 	"internal/charset": {
 		others: []string{"golang.org/x/text/"},
