@@ -92,6 +92,10 @@ func NewMetrics(build BuildInfo) *Metrics {
 		perPeer:     newNeighbourGauges(f),
 	}
 	m.influence.Set(1)
+	// Prometheus sees the first increase of a counter only if it has scraped the 0 before it.
+	m.changes.WithLabelValues("evict")
+	m.checkpoints.WithLabelValues("ok")
+	m.checkpoints.WithLabelValues("failed")
 	return m
 }
 
