@@ -56,6 +56,20 @@ var rules = []rule{
 		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 	{
+		regexp.MustCompile(`^starling events .* --follow$`), "never ends: export once",
+		func(r *reader, c command) error { return r.run(strings.TrimSuffix(c.text, " --follow")) },
+	},
+	{
+		regexp.MustCompile(`^pip install tensorboard$`), "needs the network: python/tests/current uses the package",
+		func(*reader, command) error { return nil },
+	},
+	{
+		regexp.MustCompile(`^tensorboard --logdir \S+$`), "never ends: the folder must hold event files",
+		func(r *reader, c command) error {
+			return r.run("find " + strings.Fields(c.text)[2] + " -name '*tfevents*' | grep -q .")
+		},
+	},
+	{
 		regexp.MustCompile(`^python3 -m venv `), "installing pip is slow: run without it",
 		func(r *reader, c command) error {
 			if _, err := exec.LookPath("python3"); errors.Is(err, exec.ErrNotFound) {

@@ -8,7 +8,7 @@ var exampleRule = importRule{
 }
 
 var nodeRules = map[string]importRule{
-	"deploy":              {why: "it only tests the files for schedulers"},
+	"deploy":              {why: "it only tests the files for schedulers and monitoring"},
 	"examples":            {why: "it only builds and runs the examples"},
 	"examples/regression": {why: "a trainer needs no package of Starling"},
 	"examples/mesh":       exampleRule,
