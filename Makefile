@@ -106,7 +106,7 @@ generate: ## update the JSON schemas, the expected list of recipes and the gener
 pytorch-newest: build ## test python/ with the newest PyTorch, JAX, Lightning and transformers (downloads gigabytes)
 	python3 -m venv bin/newest
 	bin/newest/bin/pip install --quiet --upgrade numpy pytest torch jax lightning transformers accelerate \
-	  peft trl datasets bitsandbytes
+	  peft trl datasets bitsandbytes tensorboard
 	cd python && PATH="$(CURDIR)/bin:$$PATH" OMP_NUM_THREADS=1 ../bin/newest/bin/python -m pytest -rs
 
 .PHONY: ci
