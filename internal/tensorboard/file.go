@@ -148,7 +148,7 @@ func (f *eventFile) flush() (added int, err error) {
 	var records []byte
 	if f.size == 0 {
 		// TensorBoard takes the start of a run from its first event.
-		first := event(slices.Clone(f.pending[0][:len(wallTime{})]))
+		first := slices.Clone(f.pending[0][:len(wallTime{})])
 		records = appendRecord(nil, appendBytes(first, eventFileVersion, []byte(fileVersion)))
 	}
 	for _, e := range f.pending {

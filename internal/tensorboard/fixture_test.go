@@ -34,9 +34,9 @@ type process struct {
 }
 
 // begin returns a process that starts some seconds after epoch.
-func begin(peer, name string, seconds time.Duration) *process {
+func begin(peer, name string, seconds int64) *process {
 	p := &process{}
-	source := observe.Source{Run: "lab", Peer: peer, Name: name, Start: epoch.Add(seconds * time.Second)}
+	source := observe.Source{Run: "lab", Peer: peer, Name: name, Start: time.Unix(epoch.Unix()+seconds, 0)}
 	p.stream = observe.NewStream(&p.out, source, observe.Steps)
 	return p
 }
