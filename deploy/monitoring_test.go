@@ -28,8 +28,8 @@ import (
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
 	if _, err := exec.LookPath("promtool"); err != nil {
-		if os.Getenv("STARLING_TEST_TOOLS") != "" {
-			t.Fatalf("STARLING_TEST_TOOLS is set: %v; install Prometheus", err)
+		if os.Getenv("REQUIRE_TOOLS") != "" {
+			t.Fatalf("REQUIRE_TOOLS is set: %v; install Prometheus", err)
 		}
 		t.Skip("needs promtool, which is part of Prometheus")
 	}

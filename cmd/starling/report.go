@@ -15,7 +15,7 @@ import (
 // newReport returns `starling report`.
 func newReport() *cobra.Command {
 	var output string
-	var allPlots bool
+	var brief bool
 	cmd := &cobra.Command{
 		Use: "report DIR...", Short: "a page with plots from the folders of runs", Args: cobra.ArbitraryArgs,
 		Long: "Reads the folders that starling testnet run left, or folders of such folders,\n" +
@@ -31,21 +31,21 @@ func newReport() *cobra.Command {
 			"  starling report runs/monday runs/tuesday -o compared",
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "folder for the report (default the first DIR)")
-	cmd.Flags().BoolVar(&allPlots, "all-plots", false, "draw every plot, even for many networks and recipes")
+	cmd.Flags().BoolVar(&brief, "brief", false, "draw only the loss of each network, and no PNG")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return usage("an argument is missing: starling report DIR...")
+			return usage("an argument is missing: %s DIR...", commandLine(cmd))
 		}
 		if output == "" {
 			output = args[0]
 		}
-		return writeReport(cmd, args, output, allPlots)
+		return writeReport(cmd, args, output, brief)
 	}
 	return cmd
 }
 
 // writeReport writes the files of a report, tells what could not be read, and says where the page is.
-func writeReport(cmd *cobra.Command, paths []string, folder string, allPlots bool) error {
+func writeReport(cmd *cobra.Command, paths []string, folder string, brief bool) error {
 	r, err := reports.Read(paths...)
 	if errors.Is(err, reports.ErrNothing) {
 		return usage("%w", err)
@@ -59,8 +59,8 @@ func writeReport(cmd *cobra.Command, paths []string, folder string, allPlots boo
 	for _, note := range r.Notes() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note  %s\n", note)
 	}
-	if r.AllPlots = allPlots; r.Omitted() != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note  %s\n", r.Omitted())
+	if r.Brief = brief; r.Large() && !brief {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note  drawing every plot of many networks; --brief is faster")
 	}
 	for _, line := range r.Progress() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "partial  %s\n", line)

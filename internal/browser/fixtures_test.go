@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 // missing skips a test that lacks a tool, except in CI.
 func missing(t testing.TB, err error) {
 	t.Helper()
-	if os.Getenv("STARLING_TEST_TOOLS") != "" {
+	if os.Getenv("REQUIRE_TOOLS") != "" {
 		t.Fatal(err)
 	}
 	t.Skip(err)

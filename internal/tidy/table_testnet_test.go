@@ -60,8 +60,8 @@ var testnetRules = map[string]importRule{
 	},
 	"testnet/report": {
 		may: []string{
-			"testnet", "testnet/eventlog", "testnet/rundir", "testnet/internal/naming", "topology", "observe",
-			"internal/seed", "internal/spreadsheet",
+			"testnet", "testnet/eventlog", "testnet/rundir", "topology", "observe",
+			"internal/hint", "internal/seed", "internal/spreadsheet",
 		},
 		others: []string{"gonum.org/v1/plot"},
 		why:    "a report reads the run folders of any version and runs nothing",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -154,3 +155,5 @@ func (l disconnected) statuses(context.Context) []*node.Standing {
 func (disconnected) act(context.Context, testnet.Action) error { return nil }
 func (disconnected) failed() <-chan error                      { return nil }
 func (disconnected) stop() error                               { return nil }
+
+func (disconnected) rows(context.Context) []*observe.PeerState { return nil }

@@ -10,44 +10,28 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// Limits above which a report omits plots, unless Report.AllPlots is set.
-const (
-	mostGroups   = 12 // above it, a network has only its loss plot, without a PNG
-	mostHeatMaps = 24 // networks × recipes
-)
+// mostGroups is the number of networks above which their sections are collapsed.
+const mostGroups = 12
 
 // figures makes the plots of a report and keeps their files.
 type figures struct {
-	recipes  []string
-	brief    bool // there are more than mostGroups networks
-	heatMaps bool
-	files    []File
+	recipes   []string
+	brief     bool // Report.Brief
+	collapsed bool
+	files     []File
 }
 
 func (r *Report) figures() *figures {
-	groups, series := 0, 0
-	for _, b := range r.builds {
-		groups += len(b.groups)
-		for _, g := range b.groups {
-			series += len(g.series)
-		}
-	}
-	f := &figures{recipes: r.recipes, brief: !r.AllPlots && groups > mostGroups}
-	f.heatMaps = r.AllPlots || !f.brief && series <= mostHeatMaps
-	return f
+	return &figures{recipes: r.recipes, brief: r.Brief, collapsed: r.Large()}
 }
 
-// Omitted says which plots Files leaves out because there are many networks or recipes. It is empty if there are none.
-func (r *Report) Omitted() string {
-	switch f := r.figures(); {
-	case f.brief:
-		return fmt.Sprintf("with more than %d networks, each has only its loss plot; --all-plots draws the rest", mostGroups)
-	case !f.heatMaps:
-		return fmt.Sprintf("with more than %d pairs of network and recipe, there are no heat maps; --all-plots draws them",
-			mostHeatMaps)
-	default:
-		return ""
+// Large reports whether there are so many networks that drawing all their plots takes several seconds.
+func (r *Report) Large() bool {
+	groups := 0
+	for _, b := range r.builds {
+		groups += len(b.groups)
 	}
+	return groups > mostGroups
 }
 
 // add keeps a plot and returns it for the page.

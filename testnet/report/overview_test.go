@@ -25,7 +25,12 @@ func TestLargeSweep(t *testing.T) {
 		sweep := map[string]string{"train.lr": fmt.Sprintf("<i>%d", i)}
 		dirs = append(dirs, written{recipes: []string{"auto"}, seeds: 1, sweep: sweep, reached: i == 9}.write(t))
 	}
-	all := files(t, dirs...)
+	r, err := Read(dirs...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Brief = true
+	all := filesOf(t, r)
 	if got := elements(t, all["report.html"]); got["svg"] != len(dirs)+2 || got["i"] != 0 {
 		t.Errorf("elements %v", got)
 	}
@@ -37,18 +42,11 @@ func TestLargeSweep(t *testing.T) {
 	if got := texts(all["plots/overview-1-loss.svg"]); !strings.HasSuffix(got, "|lr=&lt;i&gt;5|6 others|") {
 		t.Errorf("the overview has %s", got)
 	}
-	r, err := Read(dirs...)
-	if err != nil {
-		t.Fatal(err)
-	}
 	if table := r.builds[0].overview(); table.Rows[0][0] != "lr=<i>9" || table.Links[0] != "network-10" {
 		t.Errorf("the first row is %q and links to %s", table.Rows[0], table.Links[0])
 	}
-	if !strings.Contains(r.Omitted(), "--all-plots") {
-		t.Errorf("Omitted() = %q", r.Omitted())
-	}
-	if r.AllPlots = true; r.Omitted() != "" {
-		t.Errorf("with AllPlots, Omitted() = %q", r.Omitted())
+	if !r.Large() {
+		t.Error("the sections are not collapsed")
 	}
 }
 

@@ -41,7 +41,6 @@ type Page struct {
 	Runs     Table
 	Progress []string // one line for each folder with missing results
 	Pending  *Table   // the runs without a result; nil if there are none
-	Omitted  string
 }
 
 // JobView is one folder.
@@ -106,7 +105,7 @@ func (r *Report) page() ([]byte, []File, error) {
 	f := r.figures()
 	p := Page{
 		Title: r.title(), Summary: r.summary(), Problems: r.Problems(), Notes: r.notes, Runs: r.runTable(),
-		Versions: r.versions(), Progress: r.Progress(), Pending: r.pendingTable(), Omitted: r.Omitted(),
+		Versions: r.versions(), Progress: r.Progress(), Pending: r.pendingTable(),
 	}
 	for _, j := range r.jobs {
 		p.Jobs = append(p.Jobs, j.view())

@@ -10,8 +10,8 @@ import (
 
 // Report is what some folders hold, read and put in order.
 type Report struct {
-	// AllPlots makes Files draw every plot, however many networks and recipes there are.
-	AllPlots bool
+	// Brief makes Files draw only the loss of each network, and no PNG.
+	Brief bool
 
 	jobs     []*job
 	builds   []*build

@@ -26,6 +26,11 @@ func files(t *testing.T, paths ...string) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return filesOf(t, r)
+}
+
+func filesOf(t *testing.T, r *Report) map[string]string {
+	t.Helper()
 	list, err := r.Files()
 	if err != nil {
 		t.Fatal(err)

@@ -12,11 +12,11 @@ func (f *figures) group(g *group) (*GroupView, error) {
 	name := fmt.Sprintf("%02d-%s", g.number, slug(g.title))
 	v := &GroupView{
 		ID: g.anchor(), Title: g.title, Description: g.description(), Virtual: g.virtual(),
-		Figures: g.tables(), Seeds: g.repeated(), Closed: f.brief, ManyRecipes: len(g.series) > len(colours),
+		Figures: g.tables(), Seeds: g.repeated(), Closed: f.collapsed, ManyRecipes: len(g.series) > len(colours),
 	}
 	v.Missing = g.missing()
 	err := f.evaluations(v, g, name)
-	if err == nil && f.heatMaps {
+	if err == nil && !f.brief {
 		err = f.pairs(v, g, name)
 	}
 	if err == nil && !f.brief {

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from mesh import PATIENCE, Peer
 
-if not os.environ.get("STARLING_TEST_TOOLS"):
+if not os.environ.get("REQUIRE_TOOLS"):
     pytest.importorskip("tensorboard")
 
 from tensorboard.backend.event_processing.event_multiplexer import EventMultiplexer
