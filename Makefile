@@ -6,6 +6,7 @@ BENCHTIME ?= 1s
 SEEDS     ?= 1000
 FIRST     ?= 1
 SOAK      ?= 1h
+UPLOT     ?= 1.6.32
 
 GOLANGCI_LINT := bin/golangci-lint-v2.15.0
 GOFUMPT       := bin/gofumpt-v0.12.0
@@ -101,6 +102,12 @@ plots: ## redraw the plots of docs/RECIPES.md
 generate: ## update the JSON schemas, the expected list of recipes and the generated sections of the manual
 	$(GO) test ./cmd/starling -run 'TestSchemas|TestScripts/^recipes$$' -update
 	$(GO) test ./internal/doctest -run TestGenerated -update
+
+.PHONY: uplot
+uplot: ## replace the dashboard's copy of uPlot with version UPLOT from npm
+	mkdir -p bin && cd bin && npm pack --silent uplot@$(UPLOT)
+	tar xzf bin/uplot-$(UPLOT).tgz -C observe/dashboard/web/uplot --transform 's|.*/||' \
+	  package/LICENSE package/dist/uPlot.iife.min.js package/dist/uPlot.min.css
 
 .PHONY: pytorch-newest
 pytorch-newest: build ## test python/ with the newest PyTorch, JAX, Lightning and transformers (downloads gigabytes)

@@ -12,7 +12,7 @@ import (
 // Names of the built-in entries of Details.Values. Evaluations and a script's figures keep their own names.
 const (
 	LossValue     = "loss"
-	DistanceValue = "dist"
+	DistanceValue = "mesh/consensus_distance"
 	AccuracyValue = "eval/accuracy"
 )
 

@@ -61,6 +61,10 @@ func testPackets() map[string]Packet {
 			Run: f.Run, Name: "lab-pc", State: Straggling, Epoch: 1, Round: 2, Steps: 3, StepTime: 4, Loss: 0.25,
 			Accuracy: -1, Waiting: 0.125, Distance: 2, Ages: []Age{{Peer: ShortID("a"), Age: 90 * time.Millisecond}},
 		},
+		"details": Details{
+			StepRate: 8, Figures: []Figure{{Name: "eval/loss", Value: 0.5}}, Warnings: []uint16{103},
+			Links: []Link{{Peer: ShortID("a"), Path: 3, Straggler: true, Averaged: 1, Fresh: 0.5, Influence: 0.25}},
+		},
 		"announce": Announce{Member: []byte{1, 2, 3}, Age: 90 * time.Millisecond, Doubt: true},
 		"member": Member{
 			Run: f.Run, Incarnation: 5, Beat: 6, Leaving: true, Name: "lab-pc", Addrs: []string{"/ip4/1.2.3.4/tcp/1"},

@@ -124,6 +124,9 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	began, asked := time.Now(), c.Pace
+	if f.virtual && !f.page.RealTime && !cmd.Flags().Changed("http") {
+		f.page.Addr = "" // the demo ends before a page could be opened
+	}
 	shown, stop, err := f.page.serve(cmd)
 	if err != nil {
 		return err

@@ -130,7 +130,7 @@ func (b *board) moment(lane int, m testnet.Moment) {
 		b.draw(b.rows(nil))
 	case !b.live && now.Sub(b.told[lane]) >= lineEvery:
 		b.told[lane] = now
-		fmt.Fprintf(b.progress, "%s  %.1f s  accuracy %.3f  recall(%s) %.3f  %.0f steps/s  waits %.0f %%\n",
+		fmt.Fprintf(b.progress, "%s  %.1f s  accuracy %.3f  recall(%s) %.3f  %.0f steps/s  waiting %.0f %%\n",
 			b.config.Lanes[lane].String(), m.At, m.Accuracy, demo.Class, m.Recall[demo.Class], m.StepRate, 100*m.Waiting)
 	}
 }

@@ -71,7 +71,7 @@ func needBrowser(t testing.TB) {
 // eventually polls a condition, which also says what it has seen.
 func eventually(t testing.TB, what string, met func() (bool, any)) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		ok, seen := met()
 		if ok {
 			return

@@ -36,7 +36,7 @@ func TestTestnet(t *testing.T) {
 			run := start(t, dir, "testnet", "run", "lab.yaml", "--set", "runtime="+runtime, "--http", "127.0.0.1:0",
 				"--real-time")
 			page := open(t, run.url())
-			page.shows("#charts .card", `^Held-out accuracy mean 0\.\d+ .* average model 0\.\d+`)
+			page.shows("#charts .card", `^Held-out accuracy mean 0\.\d+ .*average model 0\.\d+`)
 			row := "^" + regexp.QuoteMeta(hostileName)
 
 			page.activate("Slow "+hostileName, "Enter")

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -67,7 +68,8 @@ func newMonitor(board *dashboard.Board, p *testnet.Plan, t *task.Task, realTime 
 		actions = actions[:3]
 	}
 	board.Begin(dashboard.Run{
-		Name: p.Name, Label: p.Label, Recipe: p.Recipe, Topology: p.Kind, Virtual: virtual, Actions: actions,
+		Name: p.Name, Label: p.Label, Recipe: p.Recipe, Topology: cmp.Or(p.Kind, "file"), Virtual: virtual,
+		Actions: actions,
 	})
 	return m
 }

@@ -98,7 +98,7 @@ var (
 	worstPeer = column{"accuracy_min", "worst peer", share}
 	loss      = column{"loss", "loss", figure}
 	stepRate  = column{"steps_per_s", "steps/s", rough}
-	waits     = column{"waiting_ratio", "waits", percent}
+	waits     = column{"waiting_ratio", "waiting", percent}
 	influence = column{"influence_min_ratio", "influence", func(v float64) string { return fmt.Sprintf("%.2f", v) }}
 )
 

@@ -44,7 +44,7 @@ func (s *Summary) writeLines(w io.Writer) error {
 		quality = []string{"loss", "rmse"}
 	}
 	header := slices.Concat([]string{strings.Repeat(" ", width)}, quality,
-		[]string{"steps/s", "waits", "influence", "to target", ""})
+		[]string{"steps/s", "waiting", "influence", "to target", ""})
 	fmt.Fprintln(table, strings.Join(header, "\t"))
 	for _, group := range groups(s.Runs) {
 		fmt.Fprintln(table, s.line(group, width))

@@ -41,8 +41,8 @@ func TestTableOfRegression(t *testing.T) {
 	if err := s.WriteTable(&text, Style{}); err != nil {
 		t.Fatal(err)
 	}
-	want := "         loss  rmse  steps/s  waits  influence  to target\n" +
-		"pulse  0.0125   2.5       30    0 %       1.00          -\n"
+	want := "         loss  rmse  steps/s  waiting  influence  to target\n" +
+		"pulse  0.0125   2.5       30      0 %       1.00          -\n"
 	if text.String() != want {
 		t.Errorf("got\n%s", text.String())
 	}

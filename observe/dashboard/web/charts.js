@@ -1,7 +1,7 @@
 // One chart for each metric, drawn by uPlot.
 
 import { arrange, colour, find, html, setList, setRows, setText, svg } from "./dom.js";
-import { WAITING, byRank, clock, figure, formatOf, titleOf } from "./format.js";
+import { RATE, WAITING, byRank, clock, figure, formatOf, titleOf } from "./format.js";
 import { selectedPeers, state } from "./state.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
@@ -16,6 +16,10 @@ const TIME_STEPS = [
   0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200,
   ...[1, 2, 6, 12, 24, 48, 120, 240, 480, 1200, 2400, 4800].map((hours) => 3600 * hours),
 ];
+
+/** The charts whose axis starts at zero. @type {Map<string, any>} */
+const ranges = new Map();
+ranges.set(WAITING, [0, 1]).set(RATE, (/** @type {any[]} */ ...args) => [0, 1.1 * args[2] || 1]);
 
 /** Returns the lines that a chart can have. The first two are the edges of the band. @param {Mesh} mesh */
 function linesOf(mesh) {
@@ -53,6 +57,15 @@ function dataOf(name, possible) {
 function timeLabels(ticks, step) {
   const [unit, size] = step >= 86400 ? ["d", 86400] : step >= 3600 ? ["h", 3600] : step >= 60 ? ["min", 60] : ["s", 1];
   return ticks.map((t) => `${figure(t / size, 7)} ${unit}`);
+}
+
+/** Returns at most about six round values for a logarithmic axis. @param {number} low @param {number} high */
+function logarithmicTicks(low, high) {
+  const decades = Math.log10(high / low), ticks = [];
+  for (let power = Math.floor(Math.log10(low)); 10 ** power <= high; power += Math.ceil(decades / 5) || 1) {
+    ticks.push(...(decades > 2 ? [1] : [1, 2, 5]).map((digit) => digit * 10 ** power));
+  }
+  return ticks.filter((y) => y >= 0.999 * low && y <= 1.001 * high);
 }
 
 /** Reports whether a line has points only where the average model was evaluated. @param {Line} line */
@@ -112,14 +125,20 @@ class Chart {
       cursor: { y: false, points: { show: false } },
       scales: {
         x: { time: false },
-        y: logarithmic ? { distr: 3 } : this.name === WAITING ? { range: [0, 1] } : {},
+        y: logarithmic ? { distr: 3 } : ranges.has(this.name) ? { range: ranges.get(this.name) } : {},
       },
       axes: [
         {
           ...axis, size: 22, space: 64, incrs: TIME_STEPS,
           values: (/** @type {any[]} */ ...args) => timeLabels(args[1], args[4]),
         },
-        { ...axis, size: 52, space: 24, values: (/** @type {any[]} */ ...args) => args[1].map(label) },
+        {
+          ...axis, size: 52, space: 24, values: (/** @type {any[]} */ ...args) => args[1].map(label),
+          ...(logarithmic && {
+            splits: (/** @type {any[]} */ ...args) => logarithmicTicks(args[2], args[3]),
+            filter: (/** @type {any[]} */ ...args) => args[1],
+          }),
+        },
       ],
       series: [{}, ...series],
       bands: this.lines[0]?.key === "low" ? [{ series: [2, 1], fill: colour("band") }] : [],
@@ -147,16 +166,20 @@ class Chart {
     this.lines.forEach((line, i) => {
       const y = valueOf(i);
       if (y == null || line.width === 0 || (line.colour === "earlier" && !pointed)) return;
-      const range = () => `(${this.format(valueOf(0))} to ${this.format(valueOf(1))})`;
-      parts.push(line.key === "mean" ? `mean ${this.format(y)} ${range()}` : `${line.label} ${this.format(y)}`);
+      if (line.key !== "mean") {
+        parts.push(`${line.label} ${this.format(y)}`);
+        return;
+      }
+      const [low, high] = [0, 1].map((edge) => this.format(valueOf(edge)));
+      parts.push(`mean ${this.format(y)}${low === high ? "" : ` (${low} to ${high})`}`);
     });
-    setText(this.readout, parts.join(" · "));
+    setText(this.readout, parts.join(" · ") || "no peer reports a finite value");
   }
 
   /** Lists evenly spaced points, the newest first. @param {any[]} data */
   tabulate([times, ...curves]) {
     const own = this.lines.flatMap((line, i) => (line.colour === "earlier" ? [] : [i]));
-    setList(this.table.rows[0], ["time", ...own.map((i) => this.lines[i].label)],
+    setList(this.table.rows[0], ["time", ...own.map((i) => (this.lines[i].key === "mean" ? "mean" : this.lines[i].label))],
       (text) => html("th", { class: "number" }, text));
     const rows = [];
     for (let i = state.times.length - 1; i >= 0; i -= Math.ceil(state.times.length / DATA_ROWS)) {

@@ -40,7 +40,8 @@ export const WAITING = "\twaiting";
 /** The built-in charts and their titles, in order. A script's figures take the place of the empty name. */
 const titles = new Map([
   [LOSS, "Training loss"], [ACCURACY, "Held-out accuracy"], [RMSE, "Held-out RMSE"], ["eval/loss", "Held-out loss"],
-  ["", ""], [RATE, "Steps/s of a peer"], [WAITING, "Waiting"], ["dist", "Consensus distance"],
+  ["", ""], [RATE, "Steps/s of a peer"], [WAITING, "Waiting"],
+  ["mesh/consensus_distance", "Consensus distance"],
 ]);
 const order = [...titles.keys()];
 

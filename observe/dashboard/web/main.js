@@ -75,7 +75,7 @@ function draw() {
   const { mesh } = state;
   if (!mesh?.peers.length) return; // between two runs, the last one stays on the page
   find("#waiting").hidden = true;
-  find("#content").hidden = false;
+  find("#content").hidden = find("#sections").hidden = false;
   for (const part of [drawHeader, drawTotals, drawWarnings, drawCharts, drawGraph, drawPeers, drawEvents]) part(mesh);
 }
 

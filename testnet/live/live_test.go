@@ -1,0 +1,128 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/observe/dashboard"
+	"github.com/starling-ml/starling/testnet"
+)
+
+const manifest = `
+version: 1
+name: lab
+peers: {count: 3, defaults: {compute: {step: 100ms}}}
+topology: {graph: full}
+train: {stop: {time: 2s}}
+schedule:
+  - {at: 500ms, do: kill, peers: 1}
+  - {at: 1s, do: restart, peers: 1}
+`
+
+func load(t *testing.T, set ...string) *testnet.Loaded {
+	t.Helper()
+	files := []settings.File{{Name: "lab.yaml", Text: []byte(manifest)}}
+	l, err := testnet.Load(settings.Sources{Files: files, Set: append(set, "output.dir="+t.TempDir())})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// watch returns a server with an open page.
+func watch(t *testing.T, realTime bool) *Server {
+	t.Helper()
+	s, err := Listen(Config{Addr: "127.0.0.1:0", RealTime: realTime})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL()+"/dashboard/stream", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { response.Body.Close() })
+	return s
+}
+
+func TestWatchingDoesNotChangeASimulation(t *testing.T) {
+	t.Parallel()
+	for _, set := range []string{"train.recipe=auto", "train.recipe=trickle", "train.stop.steps=7"} {
+		plans, err := load(t, set).Plans()
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, err := testnet.Virtual{}.Run(t.Context(), plans[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := watch(t, false).Wrap(testnet.Virtual{}).Run(t.Context(), plans[0])
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %v\n%+v, want\n%+v", set, err, got, want)
+		}
+	}
+}
+
+func TestOrders(t *testing.T) {
+	t.Parallel()
+	s, l := watch(t, true), load(t, "schedule=[]", "train.stop.time=1h", "train.stop.steps=30")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() {
+		for s.order(dashboard.Order{Do: "kill", Peer: "0"}) != nil && ctx.Err() == nil { // until the run has begun
+			time.Sleep(10 * time.Millisecond)
+		}
+	}()
+	job := testnet.Job{Manifest: l, Runtimes: map[testnet.RuntimeName]testnet.Runtime{"virtual": s.Wrap(testnet.Virtual{})}}
+	summary, dir, err := job.Run(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table strings.Builder
+	if err := summary.WriteTable(&table, testnet.Style{}); err != nil || summary.Runs[0].Orders != 1 ||
+		!strings.Contains(table.String(), "changed from the dashboard") {
+		t.Errorf("%v\n%s", err, &table)
+	}
+	if err := s.order(dashboard.Order{Do: "kill", Peer: "1"}); !errors.Is(err, errEnded) {
+		t.Errorf("an order after the end: %v", err)
+	}
+
+	if err := l.Resume(dir); err != nil {
+		t.Fatal(err)
+	}
+	job.Runtimes["virtual"] = testnet.Virtual{}
+	if summary, _, err = job.Run(ctx); err != nil || summary.Runs[0].Orders != 0 {
+		t.Errorf("a resumed job reuses the disturbed run: %v", err)
+	}
+}
+
+func TestRefusedOrders(t *testing.T) {
+	t.Parallel()
+	plans, err := load(t).Plans()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := newMonitor(watch(t, false).board, plans[0], nil, false)
+	for v, member := range plans[0].Members {
+		m.peers[v].last.Peer, m.peers[v].stopped = member.Name, v > 0
+	}
+	for want, o := range map[string]dashboard.Order{
+		"restart another first": {Do: "kill", Peer: "0"},
+		"not in this run":       {Do: "kill", Peer: "3"},
+		"use 1 to 1000":         {Do: "slow", Peer: "0"},
+	} {
+		if err := m.order(o); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v", o, err)
+		}
+	}
+}
