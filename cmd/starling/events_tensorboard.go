@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/tensorboard"
 	"github.com/starling-ml/starling/testnet/eventlog"
 )
@@ -56,10 +57,10 @@ func exportEvents(cmd *cobra.Command, paths []string, f *eventFlags) error {
 
 // viewCommand returns the shell command that shows a folder in TensorBoard.
 func viewCommand(dir string) string {
-	if strings.ContainsAny(dir, " \t'\"$&;|<>()*?[]#`") {
-		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+	if strings.HasPrefix(dir, "-") || strings.HasPrefix(dir, "~") { // TensorBoard would read a flag or a home folder
+		dir = "./" + dir
 	}
-	return "tensorboard --logdir " + dir
+	return "tensorboard --logdir " + hint.Quote(dir)
 }
 
 // findLogs adds the logs of a path to an exporter.
