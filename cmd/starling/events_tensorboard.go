@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 
@@ -65,6 +66,9 @@ func viewCommand(dir string) string {
 
 // findLogs adds the logs of a path to an exporter.
 func findLogs(exporter *tensorboard.Exporter, path string) error {
+	if info, err := os.Stat(path); err == nil && !info.IsDir() && !info.Mode().IsRegular() {
+		return usage("%s is a pipe or a device, which --tensorboard cannot read: save the log in a file", path)
+	}
 	err := exporter.Find(path)
 	var file *fs.PathError
 	switch {
