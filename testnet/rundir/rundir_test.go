@@ -126,3 +126,17 @@ func TestEventsAreWrittenBeforeTheRunEnds(t *testing.T) {
 	}
 	check(t, r.Close(0, nil))
 }
+
+func TestResumedJobDoesNotCreateTheOutputFolder(t *testing.T) {
+	t.Parallel()
+	w, err := Create(load(t))
+	check(t, err)
+	l := load(t)
+	check(t, os.Remove(l.Output.Dir))
+	check(t, l.Resume(w.Path()))
+	_, err = Create(l)
+	check(t, err)
+	if _, err := os.Stat(l.Output.Dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("Stat(%s) = %v, want no such folder", l.Output.Dir, err)
+	}
+}

@@ -85,8 +85,10 @@ func (d *Writer) Path() string { return d.path }
 
 // mkdir creates the folder, unless it is being resumed, and its results subfolder.
 func (d *Writer) mkdir(l *manifest.Loaded) error {
-	if err := os.MkdirAll(l.Output.Dir, 0o755); err != nil {
-		return err
+	if d.path == "" {
+		if err := os.MkdirAll(l.Output.Dir, 0o755); err != nil {
+			return err
+		}
 	}
 	stamp := filepath.Join(l.Output.Dir, d.meta.Started.Format("2006-01-02T15-04-05")+"-"+naming.FileName(l.Name))
 	for i := 1; d.path == ""; i++ {
