@@ -84,23 +84,24 @@ func orNotGiven(value string) string {
 
 // latest returns the newest folder of a manifest with this name.
 func (l *Loaded) latest() (string, error) {
-	folders, err := filepath.Glob(filepath.Join(l.Output.Dir, "*", "meta.json"))
-	if err != nil {
+	entries, err := os.ReadDir(filepath.Clean(l.Output.Dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
 	var newest string
 	var started time.Time
-	for _, path := range folders {
+	for _, entry := range entries {
+		folder := filepath.Join(l.Output.Dir, entry.Name())
 		var m struct {
 			Name    string    `json:"name"`
 			Started time.Time `json:"started"`
 		}
-		text, err := os.ReadFile(path)
+		text, err := os.ReadFile(filepath.Join(folder, "meta.json"))
 		if err != nil || json.Unmarshal(text, &m) != nil || m.Name != l.Name {
 			continue
 		}
 		if newest == "" || !m.Started.Before(started) {
-			newest, started = filepath.Dir(path), m.Started
+			newest, started = folder, m.Started
 		}
 	}
 	if newest == "" {

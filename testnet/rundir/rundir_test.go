@@ -140,3 +140,15 @@ func TestResumedJobDoesNotCreateTheOutputFolder(t *testing.T) {
 		t.Errorf("Stat(%s) = %v, want no such folder", l.Output.Dir, err)
 	}
 }
+
+func TestLatestJobInAFolderWithBrackets(t *testing.T) {
+	t.Parallel()
+	l := load(t)
+	l.Output.Dir += "/runs [1]"
+	w, err := Create(l)
+	check(t, err)
+	check(t, l.Resume("latest"))
+	if l.ResumeDir() != w.Path() {
+		t.Errorf("resumes %s, want %s", l.ResumeDir(), w.Path())
+	}
+}
