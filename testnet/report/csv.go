@@ -18,7 +18,7 @@ func (r *Report) csv() []byte {
 		"folder", "name", "version", "commit", "config_hash", "recipe", "seed", "runtime", "sweep", "tuned", "peers",
 	}
 	header = append(header, testnet.Metrics()...)
-	text := []byte(spreadsheet.Line(append(header, "recall", "model_hash", "overloaded")...))
+	text := []byte(spreadsheet.Line(append(header, "recall", "model_hash", "overloaded", "orders")...))
 	for _, one := range r.runs() {
 		text = append(text, spreadsheet.Line(one.row()...)...)
 	}
@@ -57,7 +57,7 @@ func (r *run) row() []string {
 	for class, value := range result.Recall {
 		recall[class] = strconv.FormatFloat(value, 'g', -1, 64)
 	}
-	return append(row, pairs(recall), result.ModelHash, strconv.FormatBool(result.Overloaded))
+	return append(row, pairs(recall), result.ModelHash, strconv.FormatBool(result.Overloaded), strconv.Itoa(result.Orders))
 }
 
 func pairs(of map[string]string) string {

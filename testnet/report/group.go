@@ -48,6 +48,7 @@ func (r *Report) gather() {
 			}
 			s.runs = append(s.runs, one)
 		}
+		r.noteChanged(j)
 		for _, one := range j.pending {
 			s := r.series(one)
 			s.pending = append(s.pending, one)
@@ -60,6 +61,20 @@ func (r *Report) gather() {
 			number++
 			g.number = number
 		}
+	}
+}
+
+// noteChanged adds a note if a user intervened in runs of a job.
+func (r *Report) noteChanged(j *job) {
+	var changed []string
+	for _, one := range j.runs {
+		if one.result.Orders > 0 {
+			changed = append(changed, fmt.Sprintf("%s with seed %d", label(&one.result), one.result.Seed))
+		}
+	}
+	if len(changed) > 0 {
+		r.notes = append(r.notes, fmt.Sprintf("%s: the manifest does not reproduce these runs, which were changed "+
+			"from the dashboard: %s", j.Path, some(changed)))
 	}
 }
 
@@ -158,12 +173,16 @@ func (g *group) of(recipe string) *series {
 	return s
 }
 
-// has tells whether a run in virtual time is there: another with the same seed is the same. Runs in real
-// time are never the same.
+// has reports whether the series already holds a run that must equal r.
 func (s *series) has(r *run) bool {
-	return r.result.Runtime == string(testnet.VirtualTime) && slices.ContainsFunc(s.runs, func(o *run) bool {
-		return o.result.Seed == r.result.Seed && o.result.Runtime == r.result.Runtime
+	return r.reproducible() && slices.ContainsFunc(s.runs, func(o *run) bool {
+		return o.reproducible() && o.result.Seed == r.result.Seed
 	})
+}
+
+// reproducible reports whether the manifest and the seed determine the run.
+func (r *run) reproducible() bool {
+	return r.result.Runtime == string(testnet.VirtualTime) && r.result.Orders == 0
 }
 
 // variant is what is swept, other than the recipe.

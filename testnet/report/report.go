@@ -17,7 +17,7 @@ type Report struct {
 	builds   []*build
 	recipes  []string // in the order of their appearance; it decides on their colours
 	problems []error  // what could not be read
-	notes    []string // what was read, but is not whole or not used
+	notes    []string // see Notes
 }
 
 // ErrNothing tells that not one run could be read.
@@ -66,7 +66,7 @@ func (r *Report) Problems() []string {
 	return all
 }
 
-// Notes are what was read, but is not whole or not used.
+// Notes describe what was read, but is incomplete, unused or not reproducible.
 func (r *Report) Notes() []string { return r.notes }
 
 // File is one file of a report. Its name has slashes and is relative to the folder of the report.

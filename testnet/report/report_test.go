@@ -475,3 +475,19 @@ func TestMatrixOfManyPeers(t *testing.T) {
 		}
 	}
 }
+
+func TestRunChangedFromTheDashboard(t *testing.T) {
+	t.Parallel()
+	one := written{recipes: []string{"pulse"}, seeds: 1, bare: true}
+	changed, unchanged := one.write(t), one.write(t)
+	change(t, filepath.Join(changed, "summary.json"), `"recipe":`, `"orders":2,"recipe":`)
+	for _, paths := range [][]string{{changed, unchanged}, {unchanged, changed}} {
+		all := files(t, paths...)
+		if !strings.Contains(all["report.html"], "changed from the dashboard: pulse with seed 1<") {
+			t.Error("the page does not name the changed run")
+		}
+		if table := all["report.csv"]; !strings.Contains(table, ",false,2\n") || !strings.Contains(table, ",false,0\n") {
+			t.Errorf("report.csv lacks one of the two runs:\n%s", table)
+		}
+	}
+}
