@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"gonum.org/v1/gonum/spatial/r2"
+
+	"github.com/starling-ml/starling/internal/elide"
 )
 
 // Sizes of a drawing, in the units of SVG.
@@ -18,6 +20,9 @@ const (
 	largest  = 12.0 // radius of a peer
 	readable = 8.0  // radius that holds its number
 )
+
+// longestLabel is the number of letters beside a peer.
+const longestLabel = 24
 
 // drawLimit is the number of edges beyond which a drawing is a black spot, and a heavy one.
 const drawLimit = 20_000
@@ -48,8 +53,10 @@ func DrawSVG(g *Graph, w io.Writer) error {
 			fmt.Fprintf(out, `<text x="%.1f" y="%.1f" fill="#fff">%s</text>`+"\n", p.X, p.Y+4, name)
 		}
 	}
-	for i := 0; i < g.N() && radius >= readable && !inside; i++ {
-		drawLabel(out, g.Name(i), at[i], radius)
+	if radius >= readable && !inside {
+		for i, label := range elide.Names(g.Names(), longestLabel) {
+			drawLabel(out, label, at[i], radius)
+		}
 	}
 	out.WriteString("</g>\n</svg>\n")
 	return out.Flush()
@@ -57,10 +64,7 @@ func DrawSVG(g *Graph, w io.Writer) error {
 
 // drawLabel writes a name above or below its peer, away from the centre and within the canvas.
 func drawLabel(out *bufio.Writer, name string, peer r2.Vec, radius float64) {
-	const longest, letterWidth = 24, 7.5
-	if letters := []rune(name); len(letters) > longest {
-		name = string(letters[:longest-1]) + "…"
-	}
+	const letterWidth = 7.5
 	half := float64(letterWidth/2*float64(utf8.RuneCountInString(name))) + 3
 	x, y := min(max(peer.X, half), canvas-half), peer.Y+radius+13
 	if peer.Y < canvas/2 {

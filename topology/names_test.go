@@ -195,6 +195,7 @@ func TestLabelsStayOnTheCanvas(t *testing.T) {
 			Width float64 `xml:"width,attr"`
 		} `xml:"g>rect"`
 		Titles []string `xml:"g>circle>title"`
+		Labels []string `xml:"g>text"`
 	}
 	if err := xml.Unmarshal(svg.Bytes(), &drawing); err != nil || len(drawing.Boxes) != 3 {
 		t.Fatalf("%d labels, %v", len(drawing.Boxes), err)
@@ -203,6 +204,9 @@ func TestLabelsStayOnTheCanvas(t *testing.T) {
 		if box.X < 0 || box.X+box.Width > 640 || box.Y < 0 || box.Y+14 > 640 {
 			t.Errorf("label at %+v", box)
 		}
+	}
+	if drawing.Labels[0] == drawing.Labels[1] {
+		t.Errorf("two peers have the label %q", drawing.Labels[0])
 	}
 	if drawing.Titles[0] != "peer "+long+"a" {
 		t.Errorf("the title %q lacks the whole name", drawing.Titles[0])

@@ -30,8 +30,9 @@ var baseRules = map[string]importRule{
 		why:    "vectors are at the bottom of the import order",
 		pure:   true,
 	},
+	"internal/elide": {why: "drawings of graphs and reports shorten names alike", pure: true},
 	"topology": {
-		may:    []string{"internal/charset", "internal/seed"},
+		may:    []string{"internal/charset", "internal/elide", "internal/seed"},
 		others: []string{gonum, "golang.org/x/text/"},
 		why:    "a graph knows nothing of what is exchanged over it",
 		pure:   true,

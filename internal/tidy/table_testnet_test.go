@@ -61,7 +61,7 @@ var testnetRules = map[string]importRule{
 	"testnet/report": {
 		may: []string{
 			"testnet", "testnet/eventlog", "testnet/rundir", "topology", "observe",
-			"internal/hint", "internal/seed", "internal/spreadsheet",
+			"internal/elide", "internal/hint", "internal/seed", "internal/spreadsheet",
 		},
 		others: []string{"gonum.org/v1/plot"},
 		why:    "a report reads the run folders of any version and runs nothing",

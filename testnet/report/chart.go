@@ -13,6 +13,8 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 	"gonum.org/v1/plot/vg/vgimg"
 	"gonum.org/v1/plot/vg/vgsvg"
+
+	"github.com/starling-ml/starling/internal/elide"
 )
 
 // chart is a plot with a legend or a colour scale below it, where they cannot cover the data.
@@ -145,13 +147,8 @@ func fit(style draw.TextStyle, text string, width vg.Length) string {
 	if textWidth(style, string(letters)) <= width {
 		return string(letters)
 	}
-	kept := sort.Search(len(letters), func(n int) bool { return textWidth(style, elide(letters, n+1)) > width })
-	return elide(letters, kept)
-}
-
-// elide keeps n letters. It drops the middle, because labels tend to differ at their ends.
-func elide(letters []rune, n int) string {
-	return string(letters[:n/3]) + "…" + string(letters[len(letters)-(n-n/3):])
+	kept := sort.Search(len(letters), func(n int) bool { return textWidth(style, elide.Middle(letters, n+1)) > width })
+	return elide.Middle(letters, kept)
 }
 
 // printable replaces control characters, which XML forbids, with spaces.

@@ -9,6 +9,8 @@ import (
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg/draw"
+
+	"github.com/starling-ml/starling/internal/elide"
 )
 
 // matrix is one value for each pair of peers; NaN: nothing was recorded.
@@ -151,24 +153,16 @@ func (m *matrix) highest() float64 {
 // ticks are the names of peers, of some where there are many.
 func (m *matrix) ticks(upwards bool) plot.ConstantTicks {
 	var ticks plot.ConstantTicks
+	labels := elide.Names(m.names, longestName)
 	every := (len(m.names) + mostNames - 1) / mostNames
 	for i := 0; i < len(m.names); i += max(every, 1) {
 		place := i
 		if upwards {
 			place = len(m.names) - 1 - i
 		}
-		ticks = append(ticks, plot.Tick{Value: float64(place), Label: short(m.names[i])})
+		ticks = append(ticks, plot.Tick{Value: float64(place), Label: string(printable(labels[i]))})
 	}
 	return ticks
-}
-
-// short is a name that fits beside a row.
-func short(name string) string {
-	letters := printable(name)
-	if len(letters) <= longestName {
-		return string(letters)
-	}
-	return elide(letters, longestName-1)
 }
 
 // numbers writes the values into the cells.
