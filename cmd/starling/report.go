@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -69,6 +71,9 @@ func writeReport(cmd *cobra.Command, paths []string, folder string, brief bool) 
 	if err != nil {
 		return err
 	}
+	if err := removeOutdatedPlots(folder, files); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note  plots of an earlier report remain: %v\n", err)
+	}
 	plots := 0
 	for _, file := range files {
 		name := filepath.Join(folder, filepath.FromSlash(file.Name))
@@ -85,6 +90,26 @@ func writeReport(cmd *cobra.Command, paths []string, folder string, brief bool) 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "report  %s   (%s, %s, and report.csv)\n",
 		filepath.Join(folder, "report.html"), runs, counted(plots, "plot"))
+	return nil
+}
+
+// plotLink matches the link to a plot on the page of a report. The group is the file's name without its extension.
+var plotLink = regexp.MustCompile(`<a href="(plots/[a-z0-9-]+)\.(?:svg|png)"`)
+
+// removeOutdatedPlots removes the plots of the report in folder that are not among files. It removes only plots that
+// the page links to, because the user may keep other files in plots/.
+func removeOutdatedPlots(folder string, files []reports.File) error {
+	page, _ := os.ReadFile(filepath.Join(folder, "report.html")) // without a page there are no links
+	for _, link := range plotLink.FindAllStringSubmatch(string(page), -1) {
+		for _, name := range []string{link[1] + ".svg", link[1] + ".png"} {
+			if slices.ContainsFunc(files, func(f reports.File) bool { return f.Name == name }) {
+				continue
+			}
+			if err := os.Remove(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+				return err
+			}
+		}
+	}
 	return nil
 }
 
