@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/internal/hint"
 )
 
 // shell runs command lines in a folder with a space in its name. The program is not on its PATH.
@@ -143,15 +143,7 @@ func TestPastedHintsOfATestnet(t *testing.T) {
 	s.run(s.hint(failed, "testnet run"), exitExpectation, "files  my runs/")
 
 	out := s.run(typed+" testnet run ring-8"+short, exitExpectation, "")
-	report := s.hint(out, "report")
-	_, folder, _ := strings.Cut(report, " report ")
-	if err := os.Remove(filepath.Join(s.dir, strings.Trim(folder, "'"), "summary.json")); err != nil {
-		t.Fatal(err)
-	}
-	_, err := testnet.OpenFolder(filepath.Join(s.dir, strings.Trim(folder, "'")))
-	_, finish, _ := strings.Cut(fmt.Sprint(err), " with starling")
-	s.run(typed+finish, exitExpectation, "FAILED")
-	s.run(report, exitOK, "")
+	s.run(s.hint(out, "report")+" --brief", exitOK, "(1 run")
 
 	job, _, lines := s.start(typed+" testnet run ring-8 --set train.stop.time=10h --seed 3 -o 'my runs'", "ring-8")
 	for started := []string(nil); len(started) < 5; time.Sleep(10 * time.Millisecond) {
@@ -162,6 +154,31 @@ func TestPastedHintsOfATestnet(t *testing.T) {
 	}
 	await(t, lines, "resume ")
 	s.start(s.hint(lines.Text(), "testnet run"), "ring-8  1 run")
+}
+
+func TestPastedHintOfAKilledJob(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.run(typed+" testnet init 'my net.yaml'", exitOK, "")
+	const run = " testnet run 'my net.yaml' --set train.stop.time=10h --seed 3 --only dpsgd"
+	job, headline, _ := s.start(typed+run, "1 run")
+	for started := []string(nil); len(started) == 0; time.Sleep(10 * time.Millisecond) {
+		started, _ = fs.Glob(os.DirFS(s.dir), "runs/*/meta.json")
+	}
+	kill := func(job *exec.Cmd) {
+		if err := job.Process.Kill(); err != nil {
+			t.Fatal(err)
+		}
+		_ = job.Wait() // reports the signal
+	}
+	kill(job)
+	job, _, _ = s.start(s.hint(s.run(typed+" report runs --brief", exitOK, "was killed"), "testnet run"), headline)
+	kill(job)
+
+	below := shell{t, filepath.Join(s.dir, "runs")}
+	out := below.run("../"+typed+" report . --brief", exitOK, "resume  cd ")
+	line := regexp.MustCompile(`resume  (.*) && (.*)`).FindStringSubmatch(out)
+	below.start("/bin/sh -c "+hint.Quote(line[1]+" && exec "+line[2]), headline)
 }
 
 func TestPastedHintsOfMistakes(t *testing.T) {

@@ -67,6 +67,9 @@ func writeReport(cmd *cobra.Command, paths []string, folder string, brief bool) 
 	for _, line := range r.Progress() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "partial  %s\n", line)
 	}
+	for _, command := range r.ResumeCommands() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "resume  %s\n", command)
+	}
 	files, err := r.Files()
 	if err != nil {
 		return err

@@ -24,6 +24,8 @@ func Detect() {
 	}
 	p.build, _ = debug.ReadBuildInfo()
 	program = p.program()
+	p.typed, p.source, p.shellDir = executable, "", "" // these give relative paths
+	elsewhere = p.program()
 }
 
 // process describes how the program was started.

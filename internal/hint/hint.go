@@ -10,15 +10,21 @@ import (
 // Name is the name of the installed program. Commands for another machine, and comments in files, use it unchanged.
 const Name = "starling"
 
-// program starts this program in the user's shell. Only Detect writes it.
-var program = Name
+// program starts this program in the user's shell, and elsewhere does so in another directory. Only Detect writes them.
+var program, elsewhere = Name, Name
 
 // Program returns the quoted words that start this program. It returns Name unless Detect has found others.
 func Program() string { return program }
 
 // Command returns the command line that runs this program with some arguments.
-func Command(args ...string) string {
-	line := program
+func Command(args ...string) string { return join(program, args) }
+
+// CommandIn is like Command, but the line first changes the working directory.
+func CommandIn(dir string, args ...string) string {
+	return "cd " + Quote(dir) + " && " + join(elsewhere, args)
+}
+
+func join(line string, args []string) string {
 	for _, arg := range args {
 		line += " " + Quote(arg)
 	}

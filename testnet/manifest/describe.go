@@ -59,7 +59,14 @@ func (l *Loaded) Choices() []string {
 
 // command returns the command line that runs the manifest with further flags.
 func (l *Loaded) command(flags ...string) string {
-	args := []string{"testnet", "run"}
+	return hint.Command(slices.Concat([]string{"testnet", "run"}, l.sourceArgs(), flags)...)
+}
+
+// Arguments returns the arguments of starling testnet run that load l and select its runs.
+func Arguments(l *Loaded) []string { return slices.Concat(l.sourceArgs(), l.selection.args) }
+
+func (l *Loaded) sourceArgs() []string {
+	var args []string
 	for _, f := range l.sources.Files {
 		args = append(args, f.Name)
 	}
@@ -69,7 +76,7 @@ func (l *Loaded) command(flags ...string) string {
 	for _, o := range l.sources.Overrides {
 		args = append(args, "--set", o.Path+"="+o.Value)
 	}
-	return hint.Command(append(args, flags...)...)
+	return args
 }
 
 // onlyFlag returns the arguments that select a term. The flag's value is a line of CSV.

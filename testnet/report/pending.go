@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/testnet/eventlog"
 )
 
 // openPending reads the runs that have logs but no result. It drops the notes about their logs, because a cut-off
@@ -77,6 +78,18 @@ func (r *Report) Progress() []string {
 		} else if len(j.pending) > 0 {
 			all = append(all, fmt.Sprintf("%s: the folder has only the logs of %s, and no results", j.Path,
 				counted(len(j.pending), "run")))
+		}
+	}
+	return all
+}
+
+// ResumeCommands returns the commands that continue the unfinished jobs. They depend on the user's shell, so the page
+// does not show them.
+func (r *Report) ResumeCommands() []string {
+	var all []string
+	for _, j := range r.jobs {
+		if command := j.ResumeCommand(); command != "" {
+			all = append(all, eventlog.Clean(command))
 		}
 	}
 	return all

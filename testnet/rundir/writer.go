@@ -4,6 +4,7 @@
 //	summary.json, summary.csv                the results
 //	results/KEY.json                         each finished run, for --resume
 //	progress.txt                             the keys of the runs done since the last start, until the job completes
+//	command.json                             how the job was started, until it completes
 //	RUN/network.json, RUN/events.jsonl       a run's network and its Journal
 //	RUN/peers/INDEX/events.jsonl             a peer's event log
 //
@@ -77,7 +78,9 @@ func Create(l *manifest.Loaded) (*Writer, error) {
 		return nil, err
 	}
 	// meta.json comes last, because it makes the folder visible to readers.
-	return d, errors.Join(d.write("config.yaml", plain(config)), d.write(progressFile, plain("")), d.writeMeta())
+	return d, errors.Join(
+		d.write("config.yaml", plain(config)), d.write(progressFile, plain("")), d.writeCommand(l), d.writeMeta(),
+	)
 }
 
 // Path returns the folder, or "" if nothing is written.
@@ -137,6 +140,7 @@ func (d *Writer) Finish(l *manifest.Loaded, s *results.Summary) (string, error) 
 		d.writeSummary(s),
 		d.end(), // after the summary, which readers expect once there is a verdict
 		os.RemoveAll(filepath.Join(d.path, progressFile)),
+		os.RemoveAll(filepath.Join(d.path, commandFile)),
 	)
 }
 
