@@ -74,8 +74,11 @@ func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (
 	state, addr, err := in.findAgent(ctx, c)
 	if errors.Is(err, observe.ErrNoAgent) {
 		start := in.command("up")
-		if len(c.Worker.Command) == 0 && c.Worker.Kind != config.KindAttach && usesScript(c) {
-			start = in.command("exec") + " -- COMMAND"
+		if usesScript(c) {
+			err = fmt.Errorf("%w\nan agent answers only after its script has declared the model", err)
+			if len(c.Worker.Command) == 0 && c.Worker.Kind != config.KindAttach {
+				start = in.command("exec") + " -- COMMAND"
+			}
 		}
 		err = fmt.Errorf("%w\nif it is not running, start it: %s", err, start)
 	}

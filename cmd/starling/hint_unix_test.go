@@ -181,6 +181,14 @@ func TestPastedHintOfAKilledJob(t *testing.T) {
 	below.start("/bin/sh -c "+hint.Quote(line[1]+" && exec "+line[2]), headline)
 }
 
+func TestStatusOfAnAgentThatWaitsForItsScript(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.run(typed+" init lab --port 0", exitOK, "")
+	s.start(typed+" up --set worker.kind=attach", "trainer ")
+	s.run(typed+" status", exitFailed, "only after its script has declared the model")
+}
+
 func TestPastedHintsOfMistakes(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
