@@ -38,13 +38,16 @@ func readAddress(c *node.Config) (r addressRecord, ok bool) {
 
 // recordAddress writes the record of an open node and returns the function that removes it. The agent also runs if
 // the key's folder is read-only.
-func recordAddress(c *node.Config, n *node.Node, say func(string, ...any)) (remove func()) {
+func (u *up) recordAddress(c *node.Config, n *node.Node, say func(string, ...any)) (remove func()) {
 	path, own := addressPath(c), addressRecord{HTTP: n.HTTP(), Peer: string(n.ID())}
 	if own.HTTP == "" || c.Testnet != nil {
 		_ = os.Remove(path) // of an earlier agent, if any
 		return func() {}
 	}
 	err := replaceFile(path, func(w io.Writer) error { return printJSON(w, own) })
+	if err != nil {
+		u.unrecorded.Store(&own.HTTP)
+	}
 	if err != nil && !hasFixedPort(c.Observe.HTTP) {
 		say("warning    cannot record the HTTP address: %v; pass %s to status, doctor and invite", err, own.HTTP)
 	}

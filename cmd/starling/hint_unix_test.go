@@ -189,6 +189,17 @@ func TestStatusOfAnAgentThatWaitsForItsScript(t *testing.T) {
 	s.run(typed+" status", exitFailed, "only after its script has declared the model")
 }
 
+func TestPastedHintOfAnAgentThatCannotRecordItsAddress(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.run(typed+" init lab --port 0", exitOK, "")
+	if err := os.Mkdir(filepath.Join(s.dir, "agent.key.address"), 0o700); err != nil { // permissions do not stop root
+		t.Fatal(err)
+	}
+	_, line, _ := s.start(typed+" up --set worker.compute.step=5ms", "in a terminal")
+	s.run(s.hint(line, "status"), exitOK, "this agent")
+}
+
 func TestPastedHintsOfMistakes(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,6 +52,8 @@ type up struct {
 	fresh   bool
 	require time.Duration
 	script  []string // the command of exec
+
+	unrecorded atomic.Pointer[string] // the HTTP address, if the agent could not record it
 }
 
 // newUp returns `starling up`.
@@ -124,7 +127,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	if err != nil {
 		return coded(err)
 	}
-	defer recordAddress(config, n, say)()
+	defer u.recordAddress(config, n, say)()
 	return u.train(cmd, n)
 }
 
@@ -136,8 +139,13 @@ func (u *up) commands(flags *pflag.FlagSet) func(...string) string {
 		again.set = append(again.set, o.Path+"="+o.Value)
 	}
 	return func(subcommand ...string) string {
-		if subcommand[0] == "up" || subcommand[0] == "exec" {
+		switch subcommand[0] {
+		case "up", "exec":
 			return again.command(subcommand...)
+		case "status", "doctor", "invite":
+			if addr := u.unrecorded.Load(); addr != nil {
+				return u.commandWithFiles(subcommand[0], *addr) // the files name the password
+			}
 		}
 		return u.command(subcommand...)
 	}
