@@ -152,11 +152,11 @@ func (l *loop) onSummary(e gossip.Heard) {
 		values[observe.AccuracyValue] = observe.Number(s.Accuracy)
 	}
 	l.meter.Note(string(e.From), func(row *observe.PeerState) {
-		row.Name, row.Step, row.StepTime = cmp.Or(s.Name, row.Name), s.Steps, observe.Seconds(s.StepTime)
-		row.Waiting, row.Values = ratio(s.Waiting), values
-		if s.StepTime > 0 { // an agent of the first release publishes no rate
-			row.StepRate = (1 - row.Waiting) / row.StepTime
+		row.Waiting, row.Values, row.StepRate = ratio(s.Waiting), values, 0
+		if s.StepTime > 0 && s.Steps > row.Step { // an agent of the first release publishes no rate
+			row.StepRate = (1 - row.Waiting) / observe.Seconds(s.StepTime)
 		}
+		row.Name, row.Step, row.StepTime = cmp.Or(s.Name, row.Name), s.Steps, observe.Seconds(s.StepTime)
 		if s.State == wire.Joining {
 			row.Status = "joining"
 		} else if row.Status != "straggling" {

@@ -92,7 +92,9 @@ func (p *perSecond) add(now consensus.Time, amount Number) {
 // read returns the rate. If the next event is overdue, it assumes that the amount has since accrued at the given rate.
 func (p perSecond) read(now consensus.Time, meanwhile Number) Number {
 	if elapsed := Seconds(consensus.Duration(now - p.at)); elapsed > 2*p.seconds {
-		p.add(now, meanwhile*elapsed)
+		if p.add(now, meanwhile*elapsed); meanwhile == 0 && elapsed > 5 {
+			return 0 // what remains of the average is noise
+		}
 	}
 	if p.seconds == 0 {
 		return 0
@@ -104,7 +106,8 @@ func (p perSecond) read(now consensus.Time, meanwhile Number) Number {
 type activity struct {
 	steps, waited perSecond
 	loss          movingAverage
-	waits         bool // a block has ended and its mix has not
+	lossEvery     consensus.Duration // between the last two blocks with a loss
+	waits         bool               // a block has ended and its mix has not
 	links         map[string]*linkActivity
 }
 
@@ -121,7 +124,10 @@ func (a *activity) add(now consensus.Time, body Body) {
 	case Step:
 		a.steps.add(now, Number(b.Steps))
 		if a.waits = true; !math.IsNaN(float64(b.Loss)) {
+			a.lossEvery = a.loss.age(now)
 			a.loss.add(now, b.Loss)
+		} else if a.loss.age(now) > 3*a.lossEvery+5*consensus.Second { // a script reports no loss that is not finite
+			a.loss = movingAverage{at: a.loss.at}
 		}
 	case Mix:
 		a.addMix(now, b)

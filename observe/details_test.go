@@ -112,3 +112,29 @@ func TestTableOfTheWholeMesh(t *testing.T) {
 		}
 	}
 }
+
+// A script reports no loss if it is not finite, and some report one only now and then.
+func TestLossExpires(t *testing.T) {
+	t.Parallel()
+	m := NewMeter(MeterConfig{})
+	for second := 1; second <= 200; second++ {
+		now, step := consensus.Time(second)*consensus.Time(consensus.Second), Step{Steps: 1, Loss: Number(nan)}
+		if second%20 == 0 && second <= 100 {
+			step.Loss = 1
+		}
+		m.Emit(now, step)
+		if _, shown := m.Own(now).Values[LossValue]; shown != (second >= 20 && second <= 165) {
+			t.Fatalf("after %d s, shown is %t", second, shown)
+		}
+	}
+}
+
+func TestNoInfluenceBesideAnOlderAgent(t *testing.T) {
+	t.Parallel()
+	link := LinkState{Peer: "old", Up: true, Influence: 0.5}
+	for _, row := range MeshRows([]PeerState{{Peer: "new", Details: Details{Links: []LinkState{link}}}, {Peer: "old"}}) {
+		if row.Share != 0 {
+			t.Errorf("%s has %g", row.Peer, row.Share)
+		}
+	}
+}

@@ -11,7 +11,8 @@ type MeshRow struct {
 	*PeerState
 	// State is joining, training, straggling, paused, stopped or gone.
 	State string
-	// Share is the peer's influence: its share in the mixes of the others. The shares of all peers sum to 1.
+	// Share is the peer's influence: its share in the mixes of the others. The shares of all peers sum to 1. They are
+	// 0 if too few peers report their links.
 	Share Number
 }
 
@@ -43,13 +44,28 @@ func MeshRows(peers []PeerState) []MeshRow {
 			}
 		}
 	}
+	known := total > 0 && mostReport(rows)
 	for i := range rows {
-		if total > 0 {
-			rows[i].Share /= total
+		if rows[i].Share /= total; !known {
+			rows[i].Share = 0
 		}
 		if votes[i] > 0 && rows[i].State == "training" {
 			rows[i].State = "straggling"
 		}
 	}
 	return rows
+}
+
+// mostReport reports whether over three quarters of the peers that mix tell their links. Agents of the first release
+// do not.
+func mostReport(rows []MeshRow) bool {
+	mixing, reporting := 0, 0
+	for _, row := range rows {
+		if row.Share > 0 || len(row.Links) > 0 && row.State != Gone {
+			if mixing++; len(row.Links) > 0 {
+				reporting++
+			}
+		}
+	}
+	return 4*reporting > 3*mixing
 }

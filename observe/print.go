@@ -14,10 +14,14 @@ import (
 
 // Print writes the state for people.
 func (s *State) Print(w io.Writer) error {
+	own := Details{StepRate: s.StepRate, Waiting: s.Waiting}
+	if at, found := s.find(s.Peer); found && s.Peers[at].StepRate+s.Peers[at].Waiting > 0 { // else an older agent's
+		own = s.Peers[at].Details
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "run        %s   recipe %s   topology %s\n", s.Run, s.Recipe, s.Topology)
 	fmt.Fprintf(&text, "%-10s step %d%s   %s steps/s, %.0f %% of the time waiting\n",
-		s.Status, s.Step, s.scores(), Figure(float64(s.StepRate), 3), 100*s.Waiting)
+		s.Status, s.Step, s.scores(), Figure(float64(own.StepRate), 3), 100*own.Waiting)
 	if s.CheckpointStep > 0 {
 		fmt.Fprintf(&text, "checkpoint step %d\n", s.CheckpointStep)
 	}

@@ -128,10 +128,13 @@ func TestLargeModelSurvivesKills(t *testing.T) {
 	second := b.up("--peer", first)
 	b.script(1)
 	a.awaitCheckpoint()
+	b.awaitCheckpoint()
 
-	// The limit makes the fetch take three seconds, in which one of two donors dies.
+	// The limit makes the fetch take three seconds, in which a donor dies.
 	c.up("--peer", first, "--peer", second, "--set", fmt.Sprintf("network.download_limit=%dkbit", 32*params/3000))
-	c.find(`(fetching +\d+ % of .* MB/s from .*p0)`)
+	if c.find(`fetching +\d+ % of .* MB/s from (p\d)`) == "p1" {
+		a, b, second = b, a, first
+	}
 	a.kill()
 	c.script(1)
 	a.up("--peer", second)

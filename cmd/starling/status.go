@@ -14,8 +14,9 @@ func newStatus() *cobra.Command {
 		Long: "Asks the running agent of agent.yaml, or of the configuration given with -f.\n" +
 			"The agent records its HTTP address beside its identity key, so any port works.\n" +
 			"For an agent on another machine, give its address.\n\n" +
-			"AGE is that of the estimate that was mixed last, INFLUENCE the share of a peer\n" +
-			"in this one's mixes. Peers without them are no neighbours of this one.",
+			"INFLUENCE is a peer's share in the mixes of the others. LINK says whether this\n" +
+			"agent averages with a neighbour or leaves it as a backup, and AGE how old its\n" +
+			"last mixed estimate is. A browser shows more at the agent's address.",
 		Example: "  starling status\n  starling status 127.0.0.1:39231",
 	}
 	in.add(cmd)

@@ -44,7 +44,7 @@ func TestAgents(t *testing.T) {
 	page.activate(hostileName, " ")
 	page.shows("#links-title", "^Links of "+regexp.QuoteMeta(hostileName)+"$")
 	page.shows("#links tbody tr", `^\w averaged direct \d+ %`)
-	page.shows("#charts .readout", regexp.QuoteMeta(hostileName)+` \d`)
+	page.shows("#charts .readout", regexp.QuoteMeta(hostileName)+`: \d`)
 	page.expect(`document.images.length === 1`)
 	page.checkLooks(t)
 

@@ -16,6 +16,7 @@ type Run struct {
 	Recipe   string `json:"recipe"`
 	Topology string `json:"topology"`
 	Virtual  bool   `json:"virtual,omitempty"` // its clock is simulated
+	Note     string `json:"note,omitempty"`
 	// Actions lists the values of Order.Do that the run accepts.
 	Actions []string `json:"actions,omitempty"`
 }
@@ -28,6 +29,8 @@ type Sample struct {
 	Model map[string]observe.Number
 	// ModelTime is when they were measured. The history takes each measurement once.
 	ModelTime float64
+	// Scored means that the peers' own values of those scores are new. Otherwise the history skips them.
+	Scored bool
 	// Slowed holds, by peer, the factor by which a testnet has slowed it.
 	Slowed map[string]float64
 }

@@ -91,7 +91,7 @@ func TestEvents(t *testing.T) {
 		got = append(got, fmt.Sprintf("%g %s %s", e.Time, e.Peer, e.Text))
 	}
 	want := []string{
-		"1 a joined", "2 a link to b is punched", "3 b link to a is down",
+		"1 a joined", "2 a link to b is punched",
 		"3 b W103: The peer has no neighbour and trains alone.", "3 a is gone",
 	}
 	if !slices.Equal(got, want) {
@@ -126,5 +126,19 @@ func TestEveryWarningOfAnAgentHasANextStep(t *testing.T) {
 		if err := filepath.WalkDir(dir, check); err != nil || found == 0 {
 			t.Fatalf("%d warnings, %v", found, err)
 		}
+	}
+}
+
+func TestEachEvaluationOfATestnetIsOnePoint(t *testing.T) {
+	t.Parallel()
+	b := newBoard()
+	for i := range 4 {
+		b.Update(Sample{
+			Time: float64(i), Peers: []observe.PeerState{peer("a", 1)}, Scored: i == 1,
+			Model: map[string]observe.Number{"loss": 2}, ModelTime: float64(i / 2),
+		})
+	}
+	if c := b.history.since(0, nil).Charts["loss"]; fmt.Sprint(c.Model, c.Mean) != "[2 NaN 2] [NaN 1]" {
+		t.Errorf("model %v, mean %v", c.Model, c.Mean)
 	}
 }

@@ -51,10 +51,10 @@ func (l *eventLog) compare(at float64, before, after []row) {
 		for _, link := range r.Links {
 			to, listed := current[link.Peer]
 			previous, known := was.linkTo(link.Peer)
-			if !listed || !known || r.State == observe.Gone || previous.Up == link.Up && previous.Path == link.Path {
+			if !listed || !known || after[to].State == observe.Gone || linkState(previous) == linkState(link) {
 				continue
 			}
-			// Both ends report a link, so the one with the smaller ID speaks for it if it can.
+			// Both ends report a link, so only the one with the smaller ID adds the event, if it can.
 			if _, reports := after[to].linkTo(r.Peer); r.Peer < link.Peer || !reports || !after[to].active() {
 				l.add(at, "link", r.label, "link to "+after[to].label+" is "+linkState(link))
 			}

@@ -86,7 +86,7 @@ func (h *history) add(s Sample, rows []row) {
 				limit = maxCharts
 			}
 			c, x := h.chart(name, limit), float64(value)
-			if c == nil || math.IsNaN(x) || math.IsInf(x, 0) {
+			if _, score := s.Model[name]; score && !s.Scored || c == nil || math.IsNaN(x) || math.IsInf(x, 0) {
 				continue
 			}
 			all[c] = append(all[c], x)
@@ -169,7 +169,7 @@ func (f figures) MarshalJSON() ([]byte, error) {
 // historyMessage replaces a page's points from an index on. If From is 0, it replaces the whole history.
 type historyMessage struct {
 	From   int                  `json:"from"`
-	Times  []float32            `json:"t"`
+	Times  figures              `json:"t"`
 	Charts map[string]chartView `json:"charts"`
 }
 
@@ -183,10 +183,7 @@ type chartView struct {
 
 // since returns the points from an index on, with the curves of the given peers.
 func (h *history) since(from int, peers []string) historyMessage {
-	m := historyMessage{From: from, Times: []float32{}, Charts: make(map[string]chartView, len(h.charts))}
-	for _, at := range h.times.from(from) { // a long run needs more digits than a figure has
-		m.Times = append(m.Times, float32(at))
-	}
+	m := historyMessage{From: from, Times: h.times.from(from), Charts: make(map[string]chartView, len(h.charts))}
 	for name, c := range h.charts {
 		view := chartView{
 			Mean: c.mean.from(from), Low: c.low.from(from), High: c.high.from(from), Model: c.model.from(from),

@@ -51,7 +51,7 @@ func nextRows(before []row, peers []observe.PeerState) (rows []row, forgotten []
 // active reports whether the row's measurements are current.
 func (r row) active() bool { return r.State != observe.Gone && r.State != observe.Paused }
 
-// figure is a number for the page: it has five significant digits, and is null unless it is finite.
+// figure is a number for the page: it is null unless it is finite.
 type figure float32
 
 // MarshalJSON implements json.Marshaler.
@@ -59,7 +59,7 @@ func (f figure) MarshalJSON() ([]byte, error) { return f.append(nil), nil }
 
 func (f figure) append(text []byte) []byte {
 	if x := float64(f); !math.IsNaN(x) && !math.IsInf(x, 0) {
-		return strconv.AppendFloat(text, x, 'g', 5, 32)
+		return strconv.AppendFloat(text, x, 'g', -1, 32)
 	}
 	return append(text, "null"...)
 }
@@ -117,6 +117,7 @@ func (b *Board) mesh() meshMessage {
 		}
 		for _, l := range r.Links {
 			if to, known := index[l.Peer]; known && to != i && r.State != observe.Gone {
+				l.Up = l.Up && b.rows[to].State != observe.Gone // the report may be older
 				p.Links = append(p.Links, linkView{
 					To: to, Role: l.Role(), Path: l.Path,
 					Averaged: figure(l.Averaged), Fresh: figure(l.Fresh), Influence: figure(l.Influence),

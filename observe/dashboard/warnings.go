@@ -38,7 +38,7 @@ var allAdvice = map[string]advice{
 	"W125": {"The table may have a problem.", "Read the peer's output at start-up, and check the table."},
 	leftOut: {
 		"The neighbours leave the peer out of most mixes, so its data hardly count.",
-		"Use a recipe that also averages with slow peers, such as auto.",
+		"If the peer is only slow, use a recipe that also averages with slow peers, such as auto.",
 	},
 }
 
@@ -77,13 +77,10 @@ func warningsOf(rows []row) []warningView {
 	}
 	excluded := excludedPeers(rows)
 	for _, r := range rows {
-		if !r.active() {
-			continue
-		}
 		for _, w := range r.Warnings {
 			add(r, w)
 		}
-		if excluded[r.Peer] {
+		if excluded[r.Peer] && r.active() && r.StepRate > 0 { // before its first step, it has nothing to mix
 			add(r, observe.Warn{ID: leftOut})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/testnet"
 )
@@ -108,21 +109,45 @@ func TestOrders(t *testing.T) {
 
 func TestRefusedOrders(t *testing.T) {
 	t.Parallel()
-	plans, err := load(t).Plans()
+	plans, err := load(t, "schedule=[{at: 1s, do: kill, peers: 1}]").Plans()
 	if err != nil {
 		t.Fatal(err)
 	}
 	m := newMonitor(watch(t, false).board, plans[0], nil, false)
 	for v, member := range plans[0].Members {
-		m.peers[v].last.Peer, m.peers[v].stopped = member.Name, v > 0
+		m.peers[v].last.Peer, m.peers[v].stopped = member.Name, v == 2
 	}
 	for want, o := range map[string]dashboard.Order{
 		"restart another first": {Do: "kill", Peer: "0"},
 		"not in this run":       {Do: "kill", Peer: "3"},
+		"was not killed":        {Do: "restart", Peer: "0"},
+		"restart it first":      {Do: "pause", Peer: "2"},
 		"use 1 to 1000":         {Do: "slow", Peer: "0"},
 	} {
 		if err := m.order(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v", o, err)
 		}
+	}
+}
+
+func TestPeerThatStopsByItself(t *testing.T) {
+	t.Parallel()
+	plans, err := load(t).Plans()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := newMonitor(watch(t, false).board, plans[0], nil, false)
+	samples := make([]testnet.PeerSample, 3)
+	for v := range samples {
+		samples[v].Row = observe.PeerState{Peer: plans[0].Members[v].Name, Status: "training"}
+	}
+	m.sample(0, samples)
+	samples[0].Row.Status, samples[1].Row.Status = "stopped", ""
+	rows := m.sample(0, samples).Peers
+	if rows[0].Status != observe.Gone || len(rows[0].Warnings) != 1 {
+		t.Errorf("a peer that has diverged: %+v", rows[0])
+	}
+	if rows[1].Status != "training" {
+		t.Errorf("a peer that is too busy to answer: %+v", rows[1])
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,14 +32,14 @@ type monitor struct {
 
 	ordering sync.Mutex // admits one order at a time
 	mu       sync.Mutex
-	peers    []peer // by vertex
+	peers    []peer        // by vertex
+	now      time.Duration // of the last sample
 }
 
 // peer is what the actions have made of a peer.
 type peer struct {
 	last            observe.PeerState // its latest row
 	stopped, paused bool
-	missed          int     // consecutive polls without an answer
 	factor          float64 // on its step times; 0 or 1: none
 }
 
@@ -48,7 +47,7 @@ func newMonitor(board *dashboard.Board, p *testnet.Plan, t *task.Task, realTime 
 	virtual := p.Runtime == testnet.VirtualTime
 	m := &monitor{
 		board: board, plan: new(*p), orders: make(chan testnet.Action), ended: make(chan struct{}),
-		scorer: newScorer(t, len(p.Members)), wallClock: realTime || !virtual, peers: make([]peer, len(p.Members)),
+		scorer: &scorer{task: t}, wallClock: realTime || !virtual, peers: make([]peer, len(p.Members)),
 	}
 	for v, late := range p.Late() {
 		m.peers[v].stopped = late
@@ -67,19 +66,24 @@ func newMonitor(board *dashboard.Board, p *testnet.Plan, t *task.Task, realTime 
 	if p.Runtime == testnet.Processes && runtime.GOOS == "windows" { // it cannot suspend a process
 		actions = actions[:3]
 	}
-	board.Begin(dashboard.Run{
+	run := dashboard.Run{
 		Name: p.Name, Label: p.Label, Recipe: p.Recipe, Topology: cmp.Or(p.Kind, "file"), Virtual: virtual,
 		Actions: actions,
-	})
+	}
+	if !m.wallClock {
+		run.Note = "Simulations run in parallel at full speed, and this page shows only some. " +
+			"To watch each one, add --real-time to the command."
+	}
+	board.Begin(run)
 	return m
 }
 
 // end is called when the runtime has returned.
 func (m *monitor) end() {
 	close(m.ended)
-	m.scorer.wait()
+	m.scorer.stop()
 	if m.latest.ModelTime > m.latest.Time && m.latest.Peers != nil { // the result
-		m.latest.Time = m.latest.ModelTime
+		m.latest.Time, m.latest.Scored = m.latest.ModelTime, false
 		m.board.Update(m.latest)
 	}
 	m.board.End()
@@ -95,7 +99,7 @@ func (m *monitor) Interval() time.Duration {
 
 // Poll implements plan.Monitor. Without an open page it skips simulations that run at full speed, and reads processes
 // once a second.
-func (m *monitor) Poll(ctx context.Context, now consensus.Time, read func() []plan.PeerSample) {
+func (m *monitor) Poll(ctx context.Context, now consensus.Time, read func(estimates bool) []plan.PeerSample) {
 	if m.wallClock && m.plan.Runtime == testnet.VirtualTime {
 		m.awaitWallClock(ctx, now)
 	}
@@ -105,11 +109,12 @@ func (m *monitor) Poll(ctx context.Context, now consensus.Time, read func() []pl
 		return
 	}
 	m.polled = now
-	samples := read()
-	if watched && m.wallClock {
+	score := watched && m.wallClock && m.scorer.due()
+	samples := read(score)
+	m.latest = m.sample(now, samples)
+	if score {
 		m.scorer.start(samples)
 	}
-	m.latest = m.sample(now, samples, watched)
 	m.board.Update(m.latest)
 }
 
@@ -123,31 +128,31 @@ func (m *monitor) awaitWallClock(ctx context.Context, now consensus.Time) {
 	}
 }
 
-// maxMissed is the number of polls that a busy process may miss before it counts as gone.
-const maxMissed = 3
-
 // sample adds what the peers cannot tell: their names, their scores and the actions on them.
-func (m *monitor) sample(now consensus.Time, samples []plan.PeerSample, scored bool) dashboard.Sample {
+func (m *monitor) sample(now consensus.Time, samples []plan.PeerSample) dashboard.Sample {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.latest
 	s.Time, s.Peers, s.Slowed = testnet.Seconds(now), nil, map[string]float64{}
+	var scored map[int]map[string]observe.Number
+	scored, s.Scored = m.scorer.latest()
+	m.now = time.Duration(now)
 	for v := range samples {
 		p, row := &m.peers[v], samples[v].Row
-		if p.missed++; row.Status != "" {
-			p.missed = 0
-		}
 		switch {
 		case p.paused && !p.stopped:
 			row.Status, row.Step, row.Links = observe.Paused, p.last.Step, p.last.Links
-		case p.stopped && p.last.Peer == "":
+		case (p.stopped || row.Status == "") && p.last.Peer == "":
 			continue // it has not joined yet
-		case p.missed > 0 && p.missed <= maxMissed && !p.stopped && p.last.Peer != "":
+		case !p.stopped && row.Status == "":
 			row = p.last
-		case p.missed > 0 || p.stopped:
+		case p.stopped || row.Status == plan.Stopped:
 			row = observe.PeerState{Peer: row.Peer, Status: observe.Gone, Step: p.last.Step}
-		case scored && row.Values != nil:
-			maps.Copy(row.Values, m.scorer.latest(v))
+			if !p.stopped { // any other failure of a peer ends the run
+				row.Warnings = []observe.Warn{{ID: "W104", Text: "training diverged, and the peer has stopped"}}
+			}
+		case row.Values != nil:
+			maps.Copy(row.Values, scored[v])
 		}
 		row.Name, row.Self = m.plan.PeerName(v), false
 		if p.last = row; p.factor != 0 && p.factor != 1 {
@@ -162,10 +167,15 @@ func (m *monitor) sample(now consensus.Time, samples []plan.PeerSample, scored b
 func (m *monitor) Applied(now consensus.Time, a testnet.Action) {
 	m.record(a)
 	text := string(a.Do)
-	if a.Do == testnet.Slow {
+	switch {
+	case a.Do == testnet.Slow:
 		text += fmt.Sprintf(" %gx", a.Factor)
-	} else if a.Do == testnet.Attack {
+	case a.Do == testnet.Attack:
 		text += " " + string(a.Kind)
+	case a.Do == testnet.Partition && a.Side == 0:
+		text += " ends"
+	case a.Do == testnet.Partition:
+		text += fmt.Sprintf(", side %d", a.Side)
 	}
 	m.board.Event(testnet.Seconds(now), "perturb.begin", m.plan.PeerName(a.Peer), text)
 }
@@ -185,63 +195,4 @@ func (m *monitor) record(a testnet.Action) {
 		p.stopped = false
 	case testnet.Attack, testnet.Partition, testnet.Relink:
 	}
-}
-
-// maxFactor is the most by which a page may slow a peer.
-const maxFactor = 1000
-
-// order checks an order of a page and waits until the runtime has taken it.
-func (m *monitor) order(o dashboard.Order) error {
-	m.mu.Lock()
-	vertex := slices.IndexFunc(m.peers, func(p peer) bool { return p.last.Peer == o.Peer && o.Peer != "" })
-	m.mu.Unlock()
-	a := testnet.Action{Do: testnet.Deed(o.Do), Peer: vertex, Factor: o.Factor}
-	switch {
-	case vertex < 0:
-		return fmt.Errorf("cannot %s peer %.64q: it is not in this run", o.Do, o.Peer)
-	case a.Do == testnet.Slow && !(a.Factor >= 1 && a.Factor <= maxFactor):
-		return fmt.Errorf("cannot slow a peer by a factor of %g: use 1 to %d", a.Factor, maxFactor)
-	}
-	return m.submit(a)
-}
-
-// forward submits the orders of the plan's own channel, such as those of the demo's keys.
-func (m *monitor) forward(orders <-chan testnet.Action) {
-	for {
-		select {
-		case a := <-orders:
-			_ = m.submit(a) // a refused key has no effect
-		case <-m.ended:
-			return
-		}
-	}
-}
-
-func (m *monitor) submit(a testnet.Action) error {
-	m.ordering.Lock()
-	defer m.ordering.Unlock()
-	if a.Do == testnet.Kill && !m.othersRun(a.Peer) {
-		return fmt.Errorf("cannot kill %s: the run needs one peer to evaluate; restart another first",
-			m.plan.PeerName(a.Peer))
-	}
-	select {
-	case m.orders <- a:
-		m.record(a) // before the next order is checked
-		return nil
-	case <-m.ended:
-		return errEnded
-	}
-}
-
-// othersRun reports whether an honest peer other than the given one is running.
-func (m *monitor) othersRun(vertex int) bool {
-	attackers := m.plan.Attackers()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for v := range m.peers {
-		if v != vertex && !m.peers[v].stopped && !attackers[v] {
-			return true
-		}
-	}
-	return false
 }

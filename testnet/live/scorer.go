@@ -3,6 +3,7 @@ package live
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/observe"
@@ -10,42 +11,43 @@ import (
 	"github.com/starling-ml/starling/train/task"
 )
 
-// scorerCPUShare is the fraction of one CPU that the scores of single peers may use.
-const scorerCPUShare = 0.05
+const (
+	// scorerCPUShare is the fraction of one CPU that the scores of single peers may use.
+	scorerCPUShare = 0.05
+	// maxScored is the number of peers that are scored. In a larger network they are evenly spaced.
+	maxScored = 32
+)
 
-// scorer evaluates the peers' own estimates in the background, in turn. The peers of a testnet do not evaluate, so that
-// their timing is undisturbed.
+// scorer evaluates the peers' own estimates in the background. The peers of a testnet do not evaluate, so that their
+// timing is undisturbed.
 type scorer struct {
 	task    *task.Task
 	running sync.WaitGroup
+	stopped atomic.Bool
 
 	mu     sync.Mutex
-	scores []map[string]observe.Number // by vertex
-	next   int                         // vertex
-	batch  int                         // peers per turn
+	scores map[int]map[string]observe.Number // by vertex, of estimates from one poll
+	unread bool
 	busy   bool
-	due    time.Time // earliest start of the next turn
+	next   time.Time // earliest start of the next evaluation
 }
 
-func newScorer(t *task.Task, peers int) *scorer {
-	return &scorer{task: t, scores: make([]map[string]observe.Number, peers), batch: 1}
-}
-
-// turnTime is the CPU time at which a turn aims.
-const turnTime = 50 * time.Millisecond
-
-// start evaluates the next peers, unless that would exceed scorerCPUShare.
-func (s *scorer) start(samples []plan.PeerSample) {
+// due reports whether start would stay within scorerCPUShare.
+func (s *scorer) due() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy || time.Now().Before(s.due) {
-		return
-	}
+	return !s.busy && !time.Now().Before(s.next)
+}
+
+func (s *scorer) start(samples []plan.PeerSample) {
 	estimates := map[int][]float32{}
-	for range s.batch {
-		estimates[s.next] = slices.Clone(samples[s.next].Params)
-		s.next = (s.next + 1) % len(samples)
+	for v := 0; v < len(samples); v += (len(samples) + maxScored - 1) / maxScored {
+		if samples[v].Params != nil {
+			estimates[v] = slices.Clone(samples[v].Params)
+		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.busy = true
 	s.running.Go(func() { s.evaluate(estimates) })
 }
@@ -54,28 +56,32 @@ func (s *scorer) evaluate(estimates map[int][]float32) {
 	began := time.Now()
 	results := map[int]map[string]observe.Number{}
 	for v, params := range estimates {
-		results[v] = nil // for a peer that is not running
+		if s.stopped.Load() {
+			return
+		}
 		if score, err := s.task.Evaluate(params); err == nil {
 			results[v] = scores(s.task, score.Loss, score.Accuracy, score.RMSE)
 		}
 	}
-	took := max(time.Since(began), time.Microsecond)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for v, result := range results {
-		s.scores[v] = result
-	}
-	s.batch = min(max(1, int(turnTime*time.Duration(s.batch)/took)), 8*s.batch, len(s.scores))
-	s.busy, s.due = false, began.Add(time.Duration(float64(took)/scorerCPUShare))
+	s.scores, s.unread, s.busy = results, true, false
+	s.next = began.Add(time.Duration(float64(time.Since(began)) / scorerCPUShare))
 }
 
-func (s *scorer) latest(vertex int) map[string]observe.Number {
+// latest returns the last scores, and whether this is the first call that returns them.
+func (s *scorer) latest() (byVertex map[int]map[string]observe.Number, unread bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.scores[vertex]
+	unread, s.unread = s.unread, false
+	return s.scores, unread
 }
 
-func (s *scorer) wait() { s.running.Wait() }
+// stop waits for the evaluation of at most one more peer.
+func (s *scorer) stop() {
+	s.stopped.Store(true)
+	s.running.Wait()
+}
 
 // scores names the results of an evaluation as the event log does.
 func scores(t *task.Task, loss, accuracy, rmse float64) map[string]observe.Number {

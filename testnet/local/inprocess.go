@@ -133,7 +133,7 @@ func (h *hosts) statuses(context.Context) []*node.Standing {
 func (h *hosts) rows(context.Context) []*observe.PeerState {
 	all := make([]*observe.PeerState, len(h.peers))
 	for v, p := range h.peers {
-		if p != nil && !p.diverged.Load() {
+		if p != nil { // one that has diverged reports that it has stopped
 			all[v] = new(p.Row())
 		}
 	}

@@ -127,7 +127,9 @@ func (p *processes) rows(ctx context.Context) []*observe.PeerState {
 	var asked sync.WaitGroup
 	all := make([]*observe.PeerState, len(p.peers))
 	for v, running := range p.peers {
-		if running != nil && !p.paused[v] {
+		if running != nil && running.diverged() {
+			all[v] = &observe.PeerState{Peer: string(p.deployment.ids[v]), Status: "stopped"}
+		} else if running != nil && !p.paused[v] {
 			asked.Go(func() { all[v] = p.client.row(ctx, v) })
 		}
 	}

@@ -108,16 +108,20 @@ func (s *supervisor) loop(ctx context.Context) error {
 	return s.finish(ctx)
 }
 
-// pollMonitor offers the monitor the peers' rows, with the estimates of the last evaluation.
+// pollMonitor offers the monitor the peers' rows and estimates.
 func (s *supervisor) pollMonitor(ctx context.Context) {
-	s.deployment.plan.Monitor.Poll(ctx, s.now(), func() []testnet.PeerSample {
+	s.deployment.plan.Monitor.Poll(ctx, s.now(), func(estimates bool) []testnet.PeerSample {
 		samples := make([]testnet.PeerSample, len(s.last))
 		for v, row := range s.network.rows(ctx) {
 			if samples[v].Row.Peer = string(s.deployment.ids[v]); row != nil {
 				samples[v].Row = *row
 			}
-			if s.last[v] != nil {
-				samples[v].Params = s.last[v].Params
+		}
+		if estimates {
+			for v, status := range s.network.statuses(ctx) {
+				if status != nil {
+					samples[v].Params = status.Params
+				}
 			}
 		}
 		return samples

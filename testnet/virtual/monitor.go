@@ -36,14 +36,14 @@ type probe struct {
 }
 
 // sample returns the state of the peers. Measuring starts at the first call, so a run that no page shows has no cost.
-func (r *simulation) sample() []plan.PeerSample {
+func (r *simulation) sample(bool) []plan.PeerSample {
 	now, running, machines := r.network.Now(), r.network.Running(), r.network.Live()
 	if r.probes == nil {
 		r.startProbes(running)
 	}
 	samples := make([]plan.PeerSample, len(r.plan.Members))
 	for v, m := range r.plan.Members {
-		samples[v].Row.Peer = m.Name
+		samples[v].Row = observe.PeerState{Peer: m.Name, Status: plan.Stopped}
 		if len(running) == 0 || running[0] != consensus.Peer(m.Name) {
 			continue
 		}

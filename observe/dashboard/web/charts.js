@@ -33,7 +33,7 @@ function linesOf(mesh) {
   state.earlier.forEach(({ label }, i) =>
     lines.push({ key: `earlier${i}`, label, colour: "earlier", width: 1.5, dash: EARLIER_DASHES[i] }));
   for (const p of selectedPeers(mesh)) {
-    lines.push({ key: p.id, label: p.name, colour: state.selected.get(p.id) ?? "", width: 1.5 });
+    lines.push({ key: p.id, label: `peer ${p.name}`, colour: state.selected.get(p.id) ?? "", width: 1.5 });
   }
   return lines;
 }
@@ -68,8 +68,12 @@ function logarithmicTicks(low, high) {
   return ticks.filter((y) => y >= 0.999 * low && y <= 1.001 * high);
 }
 
-/** Reports whether a line has points only where the average model was evaluated. @param {Line} line */
-const sparse = (line) => line.key === "model" || line.colour === "earlier";
+/** Returns enough digits to tell the labels of an axis apart. @param {number[]} ticks */
+function digitsFor(ticks) {
+  let digits = 4;
+  while (digits < 8 && new Set(ticks.map((y) => figure(y, digits))).size < ticks.length) digits++;
+  return digits;
+}
 
 class Chart {
   /** @param {string} name */
@@ -109,16 +113,22 @@ class Chart {
     if (this.details.open) this.tabulate(data);
   }
 
+  /** Reports whether the chart shows a testnet's evaluations, which have a point only now and then. */
+  sparse() {
+    return this.lines.some((line) => line.key === "model");
+  }
+
   /** @param {boolean} logarithmic */
   options(logarithmic) {
     const axis = {
       stroke: colour("quiet"), font: "11px system-ui, sans-serif", ticks: { show: false },
       grid: { stroke: colour("line"), width: 1 },
     };
-    const label = (/** @type {number?} */ y) => (y == null ? "" : this.format(y));
+    const labels = (/** @type {number[]} */ ticks) =>
+      ticks.map((y) => (this.name === WAITING ? this.format(y) : figure(y, digitsFor(ticks))));
     const series = this.lines.map((l) => ({
       stroke: colour(l.colour), width: l.width, dash: l.dash, points: { show: false },
-      spanGaps: sparse(l),
+      spanGaps: this.sparse(),
     }));
     return {
       width: this.area.clientWidth, height: HEIGHT, padding: [8, 18, 0, 0], legend: { show: false },
@@ -133,7 +143,9 @@ class Chart {
           values: (/** @type {any[]} */ ...args) => timeLabels(args[1], args[4]),
         },
         {
-          ...axis, size: 52, space: 24, values: (/** @type {any[]} */ ...args) => args[1].map(label),
+          ...axis, space: 24, values: (/** @type {any[]} */ ...args) => labels(args[1]),
+          size: (/** @type {any} */ _, /** @type {string[]?} */ texts) =>
+            12 + 7 * Math.max(5, ...(texts ?? []).map((text) => text.length)),
           ...(logarithmic && {
             splits: (/** @type {any[]} */ ...args) => logarithmicTicks(args[2], args[3]),
             filter: (/** @type {any[]} */ ...args) => args[1],
@@ -160,14 +172,14 @@ class Chart {
     const parts = pointed ? [`at ${clock(times[at])}`] : [];
     const valueOf = (/** @type {number} */ line) => { // undefined marks a time of another run
       let i = at;
-      while (i > 0 && (sparse(this.lines[line]) ? curves[line][i] == null : curves[line][i] === undefined)) i--;
+      while (i > 0 && (this.sparse() ? curves[line][i] == null : curves[line][i] === undefined)) i--;
       return curves[line][i];
     };
     this.lines.forEach((line, i) => {
       const y = valueOf(i);
       if (y == null || line.width === 0 || (line.colour === "earlier" && !pointed)) return;
       if (line.key !== "mean") {
-        parts.push(`${line.label} ${this.format(y)}`);
+        parts.push(`${line.label}${line.key === "model" ? "" : ":"} ${this.format(y)}`);
         return;
       }
       const [low, high] = [0, 1].map((edge) => this.format(valueOf(edge)));

@@ -7,7 +7,7 @@ export function figure(x, digits = 4) {
   if (x == null) return "-";
   const size = Math.abs(x);
   if (x !== 0 && (size < 1e-4 || size >= 1e7)) return x.toExponential(digits - 1).replace(/\.?0+e/, "e");
-  return String(Number(x.toPrecision(digits)));
+  return String(size >= 10 ** digits ? Math.round(x) : Number(x.toPrecision(digits)));
 }
 
 /** @param {Value} share */

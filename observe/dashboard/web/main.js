@@ -24,6 +24,8 @@ function drawHeader({ run, t }) {
   setText(find("#run"), run.name);
   const time = run.virtual ? `${clock(t)} of simulated time` : clock(t);
   const parts = [run.label, `recipe ${run.recipe}`, `topology ${run.topology}`, time];
+  setText(find("#note"), run.note ?? "");
+  find("#note").hidden = !run.note;
   setText(find("#about"), parts.filter(Boolean).join(" · "));
 }
 

@@ -20,7 +20,7 @@ const columns = [
   { title: "Time/step", value: (p) => p.step_s || null, format: seconds },
   { title: "Steps/s", value: (p) => p.values[RATE], format: (x) => figure(x, 3) },
   { title: "Waiting", value: (p) => p.values[WAITING], format: percent },
-  { title: "Influence", value: (p) => (p.state === "gone" ? null : p.influence), format: share },
+  { title: "Influence", value: (p) => p.influence || null, format: share },
   { title: "Loss", value: (p) => p.values[LOSS], format: (x) => figure(x, 3), optional: true },
   { title: "Accuracy", value: (p) => p.values[ACCURACY], format: (x) => figure(x, 3), optional: true },
 ];

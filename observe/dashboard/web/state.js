@@ -6,7 +6,7 @@
  * @typedef {{id: string, name: string, state: string, self?: boolean, slowed?: number, step: number, step_s: number?,
  *   influence: number?, values: Record<string, number?>, links: Link[]}} Peer
  * @typedef {{name: string, label?: string, recipe: string, topology: string, virtual?: boolean,
- *   actions?: string[]}} Run
+ *   note?: string, actions?: string[]}} Run
  * @typedef {{id: string, what: string, next: string, text?: string, peers: string[]}} Warning
  * @typedef {{run: Run, run_id: number, ended: boolean, t: number, peers: Peer[], model: Record<string, number?>,
  *   warnings: Warning[]}} Mesh
