@@ -10,7 +10,7 @@ import (
 )
 
 // BenchmarkPages measures the CPU time of one of 32 agent processes, alternately without pages and with three pages
-// that are open in a browser. Each iteration takes half a minute; use -benchtime 5x.
+// that are open in a browser. Each iteration takes most of a minute; use -benchtime 5x.
 func BenchmarkPages(b *testing.B) {
 	needBrowser(b)
 	const peers, span = 32, 10 * time.Second
