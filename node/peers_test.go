@@ -51,7 +51,8 @@ func TestDetailsFitTheWire(t *testing.T) {
 		d.Values[fmt.Sprint("b", i)] = 1
 	}
 	w := wireDetails(d)
-	if _, err := (wire.Format{}).Append(nil, w); err != nil || w.Figures[0].Name != "eval/loss" || w.Figures[1].Name != "b0" {
+	_, err := wire.Format{}.Append(nil, w)
+	if err != nil || w.Figures[0].Name != "eval/loss" || w.Figures[1].Name != "b0" {
 		t.Errorf("%v: %v", err, w.Figures)
 	}
 }

@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -178,17 +177,12 @@ func (w window) must(err error) {
 	}
 }
 
-func quoted(text string) string {
-	encoded, _ := json.Marshal(text) // a string always encodes
-	return string(encoded)
-}
-
 // text returns the visible text of the elements that match a selector, one element on each line.
 func (w window) text(selector string) (text string) {
 	w.t.Helper()
-	script := `[...document.querySelectorAll(%s)].filter((e) => e.checkVisibility())
+	script := `[...document.querySelectorAll(%q)].filter((e) => e.checkVisibility())
 		.map((e) => (e.innerText ?? e.textContent).replace(/\s+/g, " ").trim()).join("\n")`
-	if err := w.Eval(fmt.Sprintf(script, quoted(selector)), &text); err != nil {
+	if err := w.Eval(fmt.Sprintf(script, selector), &text); err != nil {
 		return err.Error() // the page may be loading
 	}
 	return text

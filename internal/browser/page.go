@@ -76,7 +76,7 @@ func (p *Page) Requests() []string {
 	return p.requests[:len(p.requests):len(p.requests)]
 }
 
-// Problems returns the page's exceptions, dialogs and logged errors.
+// Problems returns the page's exceptions, alerts and logged errors.
 func (p *Page) Problems() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -46,8 +46,14 @@ func serve(t *testing.T, c observe.ServerConfig, act func(Order) error) site {
 	return site{b, t, "http://" + server.Addr()}
 }
 
+// answer is a response whose body is closed at the end of the test.
+type answer struct {
+	StatusCode int
+	Body       io.Reader
+}
+
 // ask sends a request with headers as pairs of name and value. A body makes it a POST.
-func (s site) ask(path, body string, headers ...string) *http.Response {
+func (s site) ask(path, body string, headers ...string) answer {
 	s.t.Helper()
 	method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[body == ""]
 	request, err := http.NewRequestWithContext(s.t.Context(), method, s.url+path, strings.NewReader(body))
@@ -63,7 +69,7 @@ func (s site) ask(path, body string, headers ...string) *http.Response {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { response.Body.Close() })
-	return response
+	return answer{response.StatusCode, response.Body}
 }
 
 func TestOrders(t *testing.T) {

@@ -84,7 +84,8 @@ func TestOrders(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
-	job := testnet.Job{Manifest: l, Runtimes: map[testnet.RuntimeName]testnet.Runtime{"virtual": s.Wrap(testnet.Virtual{})}}
+	job := testnet.Job{Manifest: l, Runtimes: map[testnet.RuntimeName]testnet.Runtime{}}
+	job.Runtimes["virtual"] = s.Wrap(testnet.Virtual{})
 	summary, dir, err := job.Run(ctx)
 	if err != nil {
 		t.Fatal(err)
