@@ -79,6 +79,9 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	defer l.tick.Stop()
 	go n.worker.Run()
 	l.start(ctx)
+	if n.board != nil {
+		go n.updateDashboard()
+	}
 	for l.stopReason == "" {
 		if l.trainerDone {
 			l.dismissTrainer(ctx)

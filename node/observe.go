@@ -109,7 +109,7 @@ func (n *Node) openServer() (err error) {
 		n.handleControl()
 	}
 	n.server.Handle("GET "+DoctorPath, http.HandlerFunc(n.serveDoctor))
-	n.openDashboard()
+	n.board = dashboard.New(n.server, nil)
 	n.server.Start()
 	return nil
 }
@@ -121,7 +121,7 @@ func (n *Node) closeObservers() {
 	ctx, cancel := context.WithTimeout(context.Background(), httpCloseTimeout)
 	defer cancel()
 	if n.server != nil {
-		n.board.End()
+		n.board.End("the agent has stopped")
 		n.board.Close()
 		if err := n.server.Close(ctx); err != nil {
 			n.options.Say("close the http server: %v", err)

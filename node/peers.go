@@ -20,25 +20,22 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// openDashboard serves the dashboard, and updates it once a second until it is closed.
-func (n *Node) openDashboard() {
+// updateDashboard samples the mesh once a second, until the dashboard is closed.
+func (n *Node) updateDashboard() {
 	c := n.config
-	n.board = dashboard.New(n.server, nil)
 	n.board.Begin(dashboard.Run{Name: c.Run, Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph)})
-	go func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for {
-			s := n.meter.State(n.now())
-			n.addMembers(&s)
-			n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers})
-			select {
-			case <-tick.C:
-			case <-n.board.Closed():
-				return
-			}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		s := n.meter.State(n.now())
+		n.addMembers(&s)
+		n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers})
+		select {
+		case <-tick.C:
+		case <-n.board.Closed():
+			return
 		}
-	}()
+	}
 }
 
 // Row returns this peer's row in the table of peers. It is safe for concurrent use.

@@ -54,11 +54,13 @@ func TestAgents(t *testing.T) {
 
 	a.signal(os.Kill)
 	page.shows("#connection", "^connection lost")
-	agent(t, dir, "a", common, joins, fmt.Sprintf("observe: {http: %q, password_file: password}", host))
+	a = agent(t, dir, "a", common, joins, fmt.Sprintf("observe: {http: %q, password_file: password}", host))
 	page.shows("#connection", "^live$")
 	page.shows("#totals div", "^Peers training 3 of")
 	page.changes("#peers tbody td:nth-child(3)")
 	if events := page.text("#events tbody tr"); strings.Count(events, "run.start") != 1 {
 		t.Errorf("the events of both processes are mixed:\n%s", events)
 	}
+	a.signal(os.Interrupt)
+	page.shows("#connection", "^the agent has stopped$")
 }

@@ -42,8 +42,8 @@ type Board struct {
 
 	mu      sync.Mutex
 	run     Run
-	runID   int // counts the calls of Begin
-	ended   bool
+	runID   int    // counts the calls of Begin
+	ended   string // why, or "" while it runs
 	sample  Sample
 	rows    []row // the peers of the sample, then those that have departed
 	history history
@@ -72,7 +72,7 @@ func (b *Board) Begin(run Run) {
 	if previous, ok := b.history.modelCurves(b.run.Label); ok {
 		b.earlier = append(b.earlier[max(0, len(b.earlier)+1-maxEarlier):], previous)
 	}
-	b.run, b.runID, b.ended = run, b.runID+1, false
+	b.run, b.runID, b.ended = run, b.runID+1, ""
 	b.sample, b.rows, b.history, b.events = Sample{}, nil, history{}, eventLog{}
 	b.notify()
 }
@@ -81,7 +81,7 @@ func (b *Board) Begin(run Run) {
 func (b *Board) Update(s Sample) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ended {
+	if b.ended != "" {
 		return
 	}
 	rows, forgotten := nextRows(b.rows, s.Peers)
@@ -99,13 +99,13 @@ func (b *Board) Event(at float64, kind, peer, text string) {
 	b.events.add(at, kind, peer, text)
 }
 
-// End marks the run as ended. The pages keep showing it until the next one begins.
-func (b *Board) End() {
+// End says why there will be no more samples. The pages keep showing the run until the next one begins.
+func (b *Board) End(why string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.ended {
-		b.ended = true
-		b.events.add(b.sample.Time, "run.end", "", "the run has ended")
+	if b.ended == "" {
+		b.ended = why
+		b.events.add(b.sample.Time, "run.end", "", why)
 		b.notify()
 	}
 }

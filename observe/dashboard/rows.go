@@ -68,7 +68,7 @@ func (f figure) append(text []byte) []byte {
 type meshMessage struct {
 	Run      Run               `json:"run"`
 	RunID    int               `json:"run_id"`
-	Ended    bool              `json:"ended"`
+	Ended    string            `json:"ended"`
 	Time     float64           `json:"t"`
 	Peers    []peerView        `json:"peers"`
 	Model    map[string]figure `json:"model"`

@@ -64,7 +64,7 @@ func (b *Board) serveOrder(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	b.mu.Lock()
-	current, actions := request.RunID == b.runID && !b.ended, b.run.Actions
+	current, actions := request.RunID == b.runID && b.ended == "", b.run.Actions
 	b.mu.Unlock()
 	var err error
 	switch {

@@ -144,7 +144,7 @@ type received struct {
 		T    []float64
 	}
 	Events []event
-	Mesh   struct{ Ended bool }
+	Mesh   struct{ Ended string }
 }
 
 func receive(t *testing.T, stream *bufio.Reader) (u received) {
@@ -177,9 +177,9 @@ func TestStreamSendsOnlyChanges(t *testing.T) {
 	if u := receive(t, stream); u.Reset || u.History.From != 2 || len(u.History.T) != 2 || len(u.Events) != 1 {
 		t.Errorf("second: %+v", u)
 	}
-	s.End()
+	s.End("done")
 	s.Close()
-	if u := receive(t, stream); !u.Mesh.Ended {
+	if u := receive(t, stream); u.Mesh.Ended != "done" {
 		t.Errorf("last: %+v", u)
 	}
 }

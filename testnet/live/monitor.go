@@ -53,12 +53,6 @@ func newMonitor(board *dashboard.Board, p *testnet.Plan, t *task.Task, realTime 
 		m.peers[v].stopped = late
 	}
 	m.plan.Monitor, m.plan.Orders = m, m.orders
-	m.plan.Watch = func(moment testnet.Moment) {
-		m.latest.Model, m.latest.ModelTime = scores(t, moment.Loss, moment.Accuracy, moment.RMSE), moment.At
-		if p.Watch != nil {
-			p.Watch(moment)
-		}
-	}
 	if p.Orders != nil {
 		go m.forward(p.Orders)
 	}
@@ -86,7 +80,7 @@ func (m *monitor) end() {
 		m.latest.Time, m.latest.Scored = m.latest.ModelTime, false
 		m.board.Update(m.latest)
 	}
-	m.board.End()
+	m.board.End("the run has ended")
 }
 
 // Interval implements plan.Monitor.
@@ -161,6 +155,11 @@ func (m *monitor) sample(now consensus.Time, samples []plan.PeerSample) dashboar
 		s.Peers = append(s.Peers, row)
 	}
 	return s
+}
+
+// Evaluated implements plan.Monitor.
+func (m *monitor) Evaluated(e testnet.Moment) {
+	m.latest.Model, m.latest.ModelTime = scores(m.scorer.task, e.Loss, e.Accuracy, e.RMSE), e.At
 }
 
 // Applied implements plan.Monitor.

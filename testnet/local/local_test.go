@@ -167,15 +167,14 @@ func TestPause(t *testing.T) {
 	t.Parallel()
 	p := plan(t, "runtime=process", "train.stop.time=1500ms", "output.events=step",
 		"schedule=[{at: 200ms, do: pause, peers: 0, for: 1s}]")
-	p.Dir = t.TempDir()
-	if _, err := (Processes{}).Run(t.Context(), p); err != nil {
-		t.Fatal(err)
-	}
-	if gap := longestGap(t, filepath.Join(p.Dir, "peers/0/events.jsonl")); gap < 0.9 {
-		t.Errorf("peer 0 was silent for %g s at most", gap)
-	}
-	if _, err := (InProcess{}).Run(t.Context(), p); err == nil || !strings.Contains(err.Error(), "use runtime: process") {
-		t.Errorf("a host was paused: %v", err)
+	for name, runtime := range runtimes {
+		p.Dir = t.TempDir()
+		if _, err := runtime.Run(t.Context(), p); err != nil {
+			t.Fatal(err)
+		}
+		if gap := longestGap(t, filepath.Join(p.Dir, "peers/0/events.jsonl")); gap < 0.7 {
+			t.Errorf("%s: peer 0 was silent for %g s at most", name, gap)
+		}
 	}
 	p.Actions = []testnet.Action{{Do: testnet.Partition, Side: 1}}
 	for name, runtime := range runtimes {

@@ -189,6 +189,9 @@ func (s *supervisor) record(v evaluation) error {
 	if watch := s.deployment.plan.Watch; watch != nil {
 		watch(progress)
 	}
+	if m := s.deployment.plan.Monitor; m != nil {
+		m.Evaluated(progress)
+	}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/testnet/results"
 )
 
 // Monitor follows a run for a live display. A runtime calls its methods from one goroutine.
@@ -15,6 +16,8 @@ type Monitor interface {
 	// Poll may call read, which returns the peers by vertex, with their estimates if asked. It may also block, to slow
 	// a simulation down.
 	Poll(ctx context.Context, now consensus.Time, read func(estimates bool) []PeerSample)
+	// Evaluated is called after each evaluation of the average model.
+	Evaluated(m results.Moment)
 	// Applied is called for each scheduled action and each order.
 	Applied(now consensus.Time, a Action)
 }

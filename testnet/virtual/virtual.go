@@ -197,7 +197,7 @@ func (r *simulation) loop(ctx context.Context) error {
 
 // needsEvaluation reports whether another evaluation would be used. One costs as much as many steps.
 func (r *simulation) needsEvaluation() bool {
-	return r.reached == nil || r.plan.Dir != "" || r.plan.Watch != nil
+	return r.reached == nil || r.plan.Dir != "" || r.plan.Watch != nil || r.probes != nil
 }
 
 // evaluate scores the average of the honest peers' estimates.
@@ -218,6 +218,9 @@ func (r *simulation) evaluate() error {
 	r.recorder.Journal.Eval(progress)
 	if r.plan.Watch != nil {
 		r.plan.Watch(progress)
+	}
+	if r.plan.Monitor != nil {
+		r.plan.Monitor.Evaluated(progress)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ const MAX_NAMES = 8; // of the peers that have a warning
 function drawConnection() {
   const { connection, mesh } = state, ended = mesh?.ended;
   const texts = { connecting: "connecting", live: "live", lost: "connection lost, reconnecting", suspended: "connecting" };
-  setText(find("#connection"), ended ? "the run has ended" : texts[connection]);
+  setText(find("#connection"), ended || texts[connection]);
   find("#connection").className = ended ? "" : connection;
 }
 

@@ -85,7 +85,7 @@ function fillRow(row, p, mesh) {
     setText(button, label);
     button.setAttribute("aria-label", `${label} ${p.name}`);
     button.hidden = !mesh.run.actions?.includes(what.do);
-    button.disabled = mesh.ended || state.connection !== "live" || (p.state === "gone" && what.do !== "restart");
+    button.disabled = mesh.ended !== "" || state.connection !== "live" || (p.state === "gone" && what.do !== "restart");
     button.onclick = async () => setText(find("#order-error"), await order({ ...what, peer: p.id }));
   });
 }

@@ -8,7 +8,7 @@
  * @typedef {{name: string, label?: string, recipe: string, topology: string, virtual?: boolean,
  *   note?: string, actions?: string[]}} Run
  * @typedef {{id: string, what: string, next: string, text?: string, peers: string[]}} Warning
- * @typedef {{run: Run, run_id: number, ended: boolean, t: number, peers: Peer[], model: Record<string, number?>,
+ * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
  *   warnings: Warning[]}} Mesh
  * @typedef {{t: number, kind: string, peer: string, text: string}} MeshEvent
  * @typedef {{label: string, t: number[], curves: Record<string, Curve>}} EarlierRun
