@@ -30,6 +30,7 @@ var baseRules = map[string]importRule{
 		why:    "vectors are at the bottom of the import order",
 		pure:   true,
 	},
+	"internal/bench": {why: "all benchmarks take their medians alike"},
 	"internal/elide": {why: "drawings of graphs and reports shorten names alike", pure: true},
 	"topology": {
 		may:    []string{"internal/charset", "internal/elide", "internal/seed"},
