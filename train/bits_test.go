@@ -10,7 +10,7 @@ import (
 	"github.com/starling-ml/starling/train"
 )
 
-// TestBitsAreTheSameOnEveryAmd64 trains networks wider than a tile and compares the parameters with
+// TestBitsAreTheSameOnEveryAmd64 trains networks wider than a panel and compares the parameters with
 // those of another machine. Run it with GOAMD64=v1 and v3 after touching arithmetic.
 func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 	t.Parallel()
@@ -22,7 +22,7 @@ func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 		model train.Model
 		want  uint64
 	}{
-		{"2NN", train.NewMLP(200, []int{256, 100}, 10), 0x38fc3b63471af373},
+		{"2NN", train.NewMLP(200, []int{256, 100}, 10), 0x64caf07798a53647},
 		{"softmax", train.NewSoftmax(200, 10), 0xa24518c546eced1},
 		{"regressor", train.NewRegressor(200, []int{70}), 0xa95929c652f40fea},
 	} {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/train/draw"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Dense is a fully connected network: layers x*W + b with ReLU between them, and on top the
@@ -16,6 +17,7 @@ type Dense struct {
 	layers  []layer
 	classes int
 	size    int
+	product vec.Multiplier
 }
 
 // layer is one x*W + b. Its scratch has one row a sample.
@@ -112,7 +114,7 @@ func (d *Dense) Gradient(params []float32, b Batch, grad []float32) float32 {
 		if i > 0 {
 			x = d.layers[i-1].y
 		}
-		d.layers[i].gradient(x, b.Rows, grad)
+		d.gradient(&d.layers[i], x, b.Rows, grad)
 		if i > 0 {
 			d.pass(i, params, b.Rows)
 		}
@@ -129,24 +131,25 @@ func (d *Dense) forward(params, x []float32, rows int) {
 		for row := range rows {
 			copy(l.y[row*l.out:], bias)
 		}
-		addProduct(plain(l.y, rows, l.out), plain(x, rows, l.in), plain(params[l.weight:], l.in, l.out))
+		d.product.AddProduct(vec.NewMatrix(l.y, rows, l.out), vec.NewMatrix(x, rows, l.in), l.weights(params))
 		if i < len(d.layers)-1 {
-			rectify(l.y)
+			keepPositive(l.y, l.y)
 		}
 		x = l.y
 	}
 }
 
-// gradient sets the layer's part of grad from its inputs and dy.
-func (l *layer) gradient(x []float32, rows int, grad []float32) {
-	weight, bias := grad[l.weight:l.bias], grad[l.bias:l.bias+l.out]
-	clear(weight)
-	addProduct(plain(weight, l.in, l.out), transposed(x, rows, l.in), plain(l.dy, rows, l.out))
-	clear(bias)
+// weights returns the part of a parameter vector that belongs to W.
+func (l *layer) weights(params []float32) vec.Matrix {
+	return vec.NewMatrix(params[l.weight:], l.in, l.out)
+}
+
+// gradient sets a layer's part of grad from its inputs and dy.
+func (d *Dense) gradient(l *layer, x []float32, rows int, grad []float32) {
+	clear(grad[l.weight : l.bias+l.out])
+	d.product.AddProduct(l.weights(grad), vec.NewMatrix(x, rows, l.in).T(), vec.NewMatrix(l.dy, rows, l.out))
 	for row := range rows {
-		for k, g := range l.dy[row*l.out : (row+1)*l.out] {
-			bias[k] += g
-		}
+		vec.Axpy(grad[l.bias:l.bias+l.out], 1, l.dy[row*l.out:(row+1)*l.out])
 	}
 }
 
@@ -155,18 +158,24 @@ func (d *Dense) pass(i int, params []float32, rows int) {
 	l, below := &d.layers[i], &d.layers[i-1]
 	below.dy = resize(below.dy, rows*below.out)
 	clear(below.dy)
-	addProduct(plain(below.dy, rows, l.in), plain(l.dy, rows, l.out), transposed(params[l.weight:], l.in, l.out))
-	for k, y := range below.y {
-		if y <= 0 {
-			below.dy[k] = 0
-		}
-	}
+	d.product.AddProduct(vec.NewMatrix(below.dy, rows, l.in), vec.NewMatrix(l.dy, rows, l.out), l.weights(params).T())
+	keepPositive(below.dy, below.y)
 }
 
-// rectify replaces negative values by 0; a NaN stays, so that it shows in the loss.
-func rectify(y []float32) {
+// keepPositive clears x wherever y is 0 or less. A NaN in y keeps its place in x, so that it shows in the loss. The
+// comparison is on integers, because the compiler then needs no branch, which would be mispredicted half the time.
+func keepPositive(x, y []float32) {
+	const minusZero, minusInfinity = 0x80000000, 0xff800000
+	x = x[:len(y)]
 	for i, v := range y {
-		y[i] = max(v, 0)
+		bits, test := math.Float32bits(x[i]), math.Float32bits(v)
+		if test == 0 {
+			bits = 0
+		}
+		if test-minusZero <= minusInfinity-minusZero {
+			bits = 0
+		}
+		x[i] = math.Float32frombits(bits)
 	}
 }
 

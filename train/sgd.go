@@ -129,7 +129,7 @@ func (s *SGD) draw() int {
 	return s.first + s.order.IntN(s.count)
 }
 
-// descend moves params against the gradient. Products are converted so that no compiler fuses them.
+// descend moves params against the gradient.
 func (s *SGD) descend(params []float32) {
 	rate := float32(s.descent.Rate * s.descent.Schedule.Scale(s.step))
 	if decay := float32(s.descent.Decay); decay > 0 {
@@ -137,10 +137,7 @@ func (s *SGD) descend(params []float32) {
 	}
 	update := s.grad
 	if s.momentum != nil {
-		keep := float32(s.descent.Momentum)
-		for i, g := range s.grad {
-			s.momentum[i] = float32(keep*s.momentum[i]) + g
-		}
+		vec.Combine(s.momentum, s.grad, float32(s.descent.Momentum), s.momentum)
 		update = s.momentum
 	}
 	vec.Axpy(params, -rate, update)

@@ -5,9 +5,7 @@ package vec
 // MoveBy returns x + scale*(to - from).
 func MoveBy(x []float32, scale float32, from, to []float32) []float32 {
 	moved := make([]float32, len(x))
-	for i := range moved {
-		moved[i] = x[i] + float32(scale*(to[i]-from[i]))
-	}
+	MoveInto(moved, x, scale, from, to)
 	return moved
 }
 
@@ -22,8 +20,11 @@ func Difference(scale float32, from, to []float32) []float32 {
 
 // AddScaled returns x + scale*d.
 func AddScaled(x []float32, scale float32, d []float32) []float32 {
-	sum := Clone(x)
-	Axpy(sum, scale, d)
+	if scale == 0 {
+		return Clone(x)
+	}
+	sum := make([]float32, len(x))
+	Combine(sum, x, scale, d)
 	return sum
 }
 

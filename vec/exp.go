@@ -27,7 +27,11 @@ func Exp(x float64) float64 {
 	k := math.Floor(float64(x*math.Log2E) + 0.5)
 	hi := x - float64(k*ln2Hi)
 	lo := float64(k * ln2Lo)
-	return math.Ldexp(expReduced(hi, lo), int(k))
+	reduced := expReduced(hi, lo)
+	if math.Abs(k) < 1000 { // the result is normal, so the product is exact
+		return float64(reduced * math.Float64frombits(uint64(int(k)+1023)<<52))
+	}
+	return math.Ldexp(reduced, int(k))
 }
 
 // expReduced returns e**(hi-lo) for |hi-lo| <= ln2/2.

@@ -113,7 +113,7 @@ func TestBitsAreKnown(t *testing.T) {
 		add(float64(v))
 	}
 	add(vec.Distance(m.x, m.inputs[0]))
-	const want uint64 = 0x5ce7123d8f36543
+	const want uint64 = 0x5ce5023d8f32d30
 	if hash != want {
 		t.Errorf("bits hash to %#x, want %#x", hash, want)
 	}

@@ -8,42 +8,7 @@ import "golang.org/x/sys/cpu"
 
 var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42
 
-func (l *Lattice) encode(codes *nibbles, x *values, inverse float32) (sum, peak uint32) {
-	if hasAVX2 {
-		return encodeAVX2(&l.high, codes, x, inverse)
-	}
-	return l.encodeGeneric(codes, x, inverse)
-}
-
-func (l *Lattice) diff(diff, codes *nibbles, y *values, inverse float32) (sum, peak uint32) {
-	if hasAVX2 {
-		return diffAVX2(&l.high, diff, codes, y, inverse)
-	}
-	return l.diffGeneric(diff, codes, y, inverse)
-}
-
-func measureNibbles(diff *nibbles) (largest, squares int32) {
-	if hasAVX2 {
-		return measureAVX2(diff)
-	}
-	return measureGeneric(diff)
-}
-
-func addNibbles(x *values, diff *nibbles, factor float32) {
-	if hasAVX2 {
-		addAVX2(x, diff, factor)
-		return
-	}
-	addGeneric(x, diff, factor)
-}
-
-// peakBits calls the kernel block by block, because assembly cannot be preempted.
-func peakBits(x []float32) (peak uint32) {
-	for ; hasAVX2 && len(x) >= LatticeValues; x = x[LatticeValues:] {
-		peak = max(peak, peakAVX2((*values)(x)))
-	}
-	return max(peak, peakGeneric(x))
-}
+// The kernels check no bounds. Those over slices, except productAVX2, need a positive multiple of turnValues.
 
 //go:noescape
 func encodeAVX2(high *[2 * LatticeValues]byte, codes *nibbles, x *values, inverse float32) (sum, peak uint32)
@@ -58,4 +23,34 @@ func measureAVX2(diff *nibbles) (largest, squares int32)
 func addAVX2(x *values, diff *nibbles, factor float32)
 
 //go:noescape
-func peakAVX2(x *values) uint32
+func combineAVX2(dst, x []float32, a float32, y []float32)
+
+//go:noescape
+func moveAVX2(dst, x []float32, scale float32, from, to []float32)
+
+//go:noescape
+func mixAVX2(dst, x, weights []float32, inputs [][]float32, lo int)
+
+//go:noescape
+func peakAVX2(x []float32) uint32
+
+//go:noescape
+func squaresAVX2(sums *[16]float64, x, y []float32)
+
+//go:noescape
+func encodeBF16AVX2(frame []byte, x []float32)
+
+//go:noescape
+func decodeBF16AVX2(x []float32, frame []byte) (peak uint32)
+
+//go:noescape
+func spreadAVX2(x, base []float32) (peak uint32)
+
+//go:noescape
+func encodeInt8AVX2(levels []byte, x, base []float32, scale float32)
+
+//go:noescape
+func decodeInt8AVX2(x, base []float32, levels []byte, scale float32) (peak uint32)
+
+//go:noescape
+func productAVX2(c []float32, stride, cols int, panel []float32, terms []uint64)

@@ -491,46 +491,185 @@ group:
 	VZEROUPPER
 	RET
 
-// func peakAVX2(x *[256]float32) uint32
+// func combineAVX2(dst []float32, x []float32, a float32, y []float32)
+// Requires: AVX, MMX+
+TEXT ·combineAVX2(SB), NOSPLIT, $0-80
+	MOVQ         dst_len+8(FP), CX
+	XORQ         AX, AX
+	MOVQ         dst_base+0(FP), DX
+	MOVQ         x_base+24(FP), BX
+	MOVQ         y_base+56(FP), SI
+	VBROADCASTSS a+48(FP), Y0
+
+turn:
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y1
+	VMULPS     Y0, Y1, Y1
+	PREFETCHT0 2048(BX)(AX*4)
+	VMOVUPS    (BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	PREFETCHT0 2048(DX)(AX*4)
+	VMOVUPS    Y1, (DX)(AX*4)
+	VMOVUPS    32(SI)(AX*4), Y1
+	VMULPS     Y0, Y1, Y1
+	VMOVUPS    32(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	VMOVUPS    Y1, 32(DX)(AX*4)
+	PREFETCHT0 2112(SI)(AX*4)
+	VMOVUPS    64(SI)(AX*4), Y1
+	VMULPS     Y0, Y1, Y1
+	PREFETCHT0 2112(BX)(AX*4)
+	VMOVUPS    64(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	PREFETCHT0 2112(DX)(AX*4)
+	VMOVUPS    Y1, 64(DX)(AX*4)
+	VMOVUPS    96(SI)(AX*4), Y1
+	VMULPS     Y0, Y1, Y1
+	VMOVUPS    96(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	VMOVUPS    Y1, 96(DX)(AX*4)
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        turn
+	VZEROUPPER
+	RET
+
+// func moveAVX2(dst []float32, x []float32, scale float32, from []float32, to []float32)
+// Requires: AVX, MMX+
+TEXT ·moveAVX2(SB), NOSPLIT, $0-104
+	MOVQ         dst_len+8(FP), CX
+	XORQ         AX, AX
+	MOVQ         dst_base+0(FP), DX
+	MOVQ         x_base+24(FP), BX
+	MOVQ         from_base+56(FP), SI
+	MOVQ         to_base+80(FP), DI
+	VBROADCASTSS scale+48(FP), Y0
+
+turn:
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y1
+	PREFETCHT0 2048(DI)(AX*4)
+	VMOVUPS    (DI)(AX*4), Y2
+	VSUBPS     Y1, Y2, Y1
+	VMULPS     Y0, Y1, Y1
+	PREFETCHT0 2048(BX)(AX*4)
+	VMOVUPS    (BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	PREFETCHT0 2048(DX)(AX*4)
+	VMOVUPS    Y1, (DX)(AX*4)
+	VMOVUPS    32(SI)(AX*4), Y1
+	VMOVUPS    32(DI)(AX*4), Y2
+	VSUBPS     Y1, Y2, Y1
+	VMULPS     Y0, Y1, Y1
+	VMOVUPS    32(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	VMOVUPS    Y1, 32(DX)(AX*4)
+	PREFETCHT0 2112(SI)(AX*4)
+	VMOVUPS    64(SI)(AX*4), Y1
+	PREFETCHT0 2112(DI)(AX*4)
+	VMOVUPS    64(DI)(AX*4), Y2
+	VSUBPS     Y1, Y2, Y1
+	VMULPS     Y0, Y1, Y1
+	PREFETCHT0 2112(BX)(AX*4)
+	VMOVUPS    64(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	PREFETCHT0 2112(DX)(AX*4)
+	VMOVUPS    Y1, 64(DX)(AX*4)
+	VMOVUPS    96(SI)(AX*4), Y1
+	VMOVUPS    96(DI)(AX*4), Y2
+	VSUBPS     Y1, Y2, Y1
+	VMULPS     Y0, Y1, Y1
+	VMOVUPS    96(BX)(AX*4), Y2
+	VADDPS     Y1, Y2, Y1
+	VMOVUPS    Y1, 96(DX)(AX*4)
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        turn
+	VZEROUPPER
+	RET
+
+// func mixAVX2(dst []float32, x []float32, weights []float32, inputs [][]float32, lo int)
+// Requires: AVX
+TEXT ·mixAVX2(SB), NOSPLIT, $0-104
+	MOVQ lo+96(FP), AX
+	MOVQ dst_len+8(FP), CX
+	MOVQ dst_base+0(FP), DX
+	MOVQ x_base+24(FP), BX
+	MOVQ weights_base+48(FP), SI
+	MOVQ weights_len+56(FP), DI
+
+turn:
+	VMOVUPS (BX)(AX*4), Y0
+	VMOVUPS Y0, Y1
+	VMOVUPS 32(BX)(AX*4), Y2
+	VMOVUPS Y2, Y3
+	VMOVUPS 64(BX)(AX*4), Y4
+	VMOVUPS Y4, Y5
+	VMOVUPS 96(BX)(AX*4), Y6
+	VMOVUPS Y6, Y7
+	MOVQ    inputs_base+72(FP), R8
+	XORQ    R10, R10
+
+input:
+	MOVQ         (R8), R9
+	VBROADCASTSS (SI)(R10*4), Y8
+	VMOVUPS      (R9)(AX*4), Y9
+	VSUBPS       Y0, Y9, Y9
+	VMULPS       Y8, Y9, Y9
+	VADDPS       Y9, Y1, Y1
+	VMOVUPS      32(R9)(AX*4), Y9
+	VSUBPS       Y2, Y9, Y9
+	VMULPS       Y8, Y9, Y9
+	VADDPS       Y9, Y3, Y3
+	VMOVUPS      64(R9)(AX*4), Y9
+	VSUBPS       Y4, Y9, Y9
+	VMULPS       Y8, Y9, Y9
+	VADDPS       Y9, Y5, Y5
+	VMOVUPS      96(R9)(AX*4), Y9
+	VSUBPS       Y6, Y9, Y9
+	VMULPS       Y8, Y9, Y8
+	VADDPS       Y8, Y7, Y7
+	ADDQ         $0x18, R8
+	INCQ         R10
+	CMPQ         R10, DI
+	JLT          input
+	VMOVUPS      Y1, (DX)(AX*4)
+	VMOVUPS      Y3, 32(DX)(AX*4)
+	VMOVUPS      Y5, 64(DX)(AX*4)
+	VMOVUPS      Y7, 96(DX)(AX*4)
+	ADDQ         $0x20, AX
+	CMPQ         AX, CX
+	JLT          turn
+	VZEROUPPER
+	RET
+
+// func peakAVX2(x []float32) uint32
 // Requires: AVX, AVX2, MMX+
-TEXT ·peakAVX2(SB), NOSPLIT, $0-12
-	MOVQ         x+0(FP), AX
+TEXT ·peakAVX2(SB), NOSPLIT, $0-28
+	MOVQ         x_len+8(FP), CX
+	XORQ         AX, AX
 	VBROADCASTSS absMask<>+0(SB), Y0
 	VPXOR        Y1, Y1, Y1
-	MOVL         $0x00000004, CX
+	MOVQ         x_base+0(FP), DX
 
-group:
-	PREFETCHT0   2048(AX)
-	VMOVUPS      (AX), Y2
+turn:
+	PREFETCHT0   2048(DX)(AX*4)
+	VMOVUPS      (DX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	VMOVUPS      32(AX), Y2
+	VMOVUPS      32(DX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	PREFETCHT0   2112(AX)
-	VMOVUPS      64(AX), Y2
+	PREFETCHT0   2112(DX)(AX*4)
+	VMOVUPS      64(DX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	VMOVUPS      96(AX), Y2
+	VMOVUPS      96(DX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	PREFETCHT0   2176(AX)
-	VMOVUPS      128(AX), Y2
-	VANDPS       Y0, Y2, Y2
-	VPMAXUD      Y2, Y1, Y1
-	VMOVUPS      160(AX), Y2
-	VANDPS       Y0, Y2, Y2
-	VPMAXUD      Y2, Y1, Y1
-	PREFETCHT0   2240(AX)
-	VMOVUPS      192(AX), Y2
-	VANDPS       Y0, Y2, Y2
-	VPMAXUD      Y2, Y1, Y1
-	VMOVUPS      224(AX), Y2
-	VANDPS       Y0, Y2, Y2
-	VPMAXUD      Y2, Y1, Y1
-	ADDQ         $0x00000100, AX
-	DECL         CX
-	JNZ          group
+	ADDQ         $0x20, AX
+	CMPQ         AX, CX
+	JLT          turn
 	VEXTRACTI128 $0x01, Y1, X0
 	VPMAXUD      X0, X1, X1
 	VPSHUFD      $0x4e, X1, X0
@@ -538,6 +677,706 @@ group:
 	VPSHUFD      $0xb1, X1, X0
 	VPMAXUD      X0, X1, X1
 	VMOVD        X1, AX
-	MOVL         AX, ret+8(FP)
+	MOVL         AX, ret+24(FP)
 	VZEROUPPER
+	RET
+
+// func squaresAVX2(sums *[16]float64, x []float32, y []float32)
+// Requires: AVX, MMX+
+TEXT ·squaresAVX2(SB), NOSPLIT, $0-56
+	MOVQ    x_len+16(FP), CX
+	XORQ    AX, AX
+	MOVQ    sums+0(FP), DX
+	MOVQ    x_base+8(FP), BX
+	MOVQ    y_base+32(FP), SI
+	VMOVUPD (DX), Y0
+	VMOVUPD 32(DX), Y1
+	VMOVUPD 64(DX), Y2
+	VMOVUPD 96(DX), Y3
+
+turn:
+	PREFETCHT0 2048(BX)(AX*4)
+	PREFETCHT0 2048(SI)(AX*4)
+	VCVTPS2PD  (SI)(AX*4), Y4
+	VCVTPS2PD  (BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y0, Y0
+	VCVTPS2PD  16(SI)(AX*4), Y4
+	VCVTPS2PD  16(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y1, Y1
+	VCVTPS2PD  32(SI)(AX*4), Y4
+	VCVTPS2PD  32(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y2, Y2
+	VCVTPS2PD  48(SI)(AX*4), Y4
+	VCVTPS2PD  48(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y3, Y3
+	PREFETCHT0 2112(BX)(AX*4)
+	PREFETCHT0 2112(SI)(AX*4)
+	VCVTPS2PD  64(SI)(AX*4), Y4
+	VCVTPS2PD  64(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y0, Y0
+	VCVTPS2PD  80(SI)(AX*4), Y4
+	VCVTPS2PD  80(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y1, Y1
+	VCVTPS2PD  96(SI)(AX*4), Y4
+	VCVTPS2PD  96(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y2, Y2
+	VCVTPS2PD  112(SI)(AX*4), Y4
+	VCVTPS2PD  112(BX)(AX*4), Y5
+	VSUBPD     Y4, Y5, Y4
+	VMULPD     Y4, Y4, Y4
+	VADDPD     Y4, Y3, Y3
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        turn
+	VMOVUPD    Y0, (DX)
+	VMOVUPD    Y1, 32(DX)
+	VMOVUPD    Y2, 64(DX)
+	VMOVUPD    Y3, 96(DX)
+	VZEROUPPER
+	RET
+
+// func encodeBF16AVX2(frame []byte, x []float32)
+// Requires: AVX, AVX2, MMX+
+TEXT ·encodeBF16AVX2(SB), NOSPLIT, $0-48
+	MOVQ         x_len+32(FP), CX
+	XORQ         AX, AX
+	MOVQ         frame_base+0(FP), DX
+	MOVQ         x_base+24(FP), BX
+	MOVL         $0x00000001, SI
+	VMOVD        SI, X0
+	VBROADCASTSS X0, Y0
+	MOVL         $0x00007fff, SI
+	VMOVD        SI, X1
+	VBROADCASTSS X1, Y1
+	MOVL         $0x7f807f80, SI
+	VMOVD        SI, X2
+	VBROADCASTSS X2, Y2
+
+turn:
+	PREFETCHT0 2048(BX)(AX*4)
+	VMOVUPS    (BX)(AX*4), Y3
+	VPSRLD     $0x10, Y3, Y4
+	VANDPS     Y0, Y4, Y4
+	VPADDD     Y1, Y3, Y3
+	VPADDD     Y4, Y3, Y3
+	VPSRLD     $0x10, Y3, Y3
+	VMOVUPS    32(BX)(AX*4), Y4
+	VPSRLD     $0x10, Y4, Y5
+	VANDPS     Y0, Y5, Y5
+	VPADDD     Y1, Y4, Y4
+	VPADDD     Y5, Y4, Y4
+	VPSRLD     $0x10, Y4, Y4
+	VPACKUSDW  Y4, Y3, Y3
+	VPERMQ     $0xd8, Y3, Y3
+	VANDPS     Y2, Y3, Y4
+	VPCMPEQW   Y2, Y4, Y4
+	VPADDW     Y4, Y3, Y3
+	PREFETCHT0 2048(DX)(AX*2)
+	VMOVUPS    Y3, (DX)(AX*2)
+	PREFETCHT0 2112(BX)(AX*4)
+	VMOVUPS    64(BX)(AX*4), Y3
+	VPSRLD     $0x10, Y3, Y4
+	VANDPS     Y0, Y4, Y4
+	VPADDD     Y1, Y3, Y3
+	VPADDD     Y4, Y3, Y3
+	VPSRLD     $0x10, Y3, Y3
+	VMOVUPS    96(BX)(AX*4), Y4
+	VPSRLD     $0x10, Y4, Y5
+	VANDPS     Y0, Y5, Y5
+	VPADDD     Y1, Y4, Y4
+	VPADDD     Y5, Y4, Y4
+	VPSRLD     $0x10, Y4, Y4
+	VPACKUSDW  Y4, Y3, Y3
+	VPERMQ     $0xd8, Y3, Y3
+	VANDPS     Y2, Y3, Y4
+	VPCMPEQW   Y2, Y4, Y4
+	VPADDW     Y4, Y3, Y3
+	VMOVUPS    Y3, 32(DX)(AX*2)
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        turn
+	VZEROUPPER
+	RET
+
+// func decodeBF16AVX2(x []float32, frame []byte) (peak uint32)
+// Requires: AVX, AVX2, MMX+
+TEXT ·decodeBF16AVX2(SB), NOSPLIT, $0-52
+	MOVQ         x_len+8(FP), CX
+	XORQ         AX, AX
+	VBROADCASTSS absMask<>+0(SB), Y0
+	VPXOR        Y1, Y1, Y1
+	MOVQ         frame_base+24(FP), DX
+	MOVQ         x_base+0(FP), BX
+
+turn:
+	PREFETCHT0   2048(DX)(AX*2)
+	VPMOVZXWD    (DX)(AX*2), Y2
+	VPSLLD       $0x10, Y2, Y2
+	VANDPS       Y0, Y2, Y3
+	VPMAXUD      Y3, Y1, Y1
+	PREFETCHT0   2048(BX)(AX*4)
+	VMOVUPS      Y2, (BX)(AX*4)
+	VPMOVZXWD    16(DX)(AX*2), Y2
+	VPSLLD       $0x10, Y2, Y2
+	VANDPS       Y0, Y2, Y3
+	VPMAXUD      Y3, Y1, Y1
+	VMOVUPS      Y2, 32(BX)(AX*4)
+	VPMOVZXWD    32(DX)(AX*2), Y2
+	VPSLLD       $0x10, Y2, Y2
+	VANDPS       Y0, Y2, Y3
+	VPMAXUD      Y3, Y1, Y1
+	PREFETCHT0   2112(BX)(AX*4)
+	VMOVUPS      Y2, 64(BX)(AX*4)
+	VPMOVZXWD    48(DX)(AX*2), Y2
+	VPSLLD       $0x10, Y2, Y2
+	VANDPS       Y0, Y2, Y3
+	VPMAXUD      Y3, Y1, Y1
+	VMOVUPS      Y2, 96(BX)(AX*4)
+	ADDQ         $0x20, AX
+	CMPQ         AX, CX
+	JLT          turn
+	VEXTRACTI128 $0x01, Y1, X0
+	VPMAXUD      X0, X1, X1
+	VPSHUFD      $0x4e, X1, X0
+	VPMAXUD      X0, X1, X1
+	VPSHUFD      $0xb1, X1, X0
+	VPMAXUD      X0, X1, X1
+	VMOVD        X1, AX
+	MOVL         AX, peak+48(FP)
+	VZEROUPPER
+	RET
+
+// func spreadAVX2(x []float32, base []float32) (peak uint32)
+// Requires: AVX, AVX2
+TEXT ·spreadAVX2(SB), NOSPLIT, $0-52
+	MOVQ         x_len+8(FP), CX
+	XORQ         AX, AX
+	VBROADCASTSS absMask<>+0(SB), Y0
+	VPXOR        Y1, Y1, Y1
+	MOVQ         x_base+0(FP), DX
+	MOVQ         base_base+24(FP), BX
+
+turn:
+	VMOVUPS      (BX)(AX*4), Y2
+	VMOVUPS      (DX)(AX*4), Y3
+	VSUBPS       Y2, Y3, Y2
+	VANDPS       Y0, Y2, Y2
+	VPMAXUD      Y2, Y1, Y1
+	VMOVUPS      32(BX)(AX*4), Y2
+	VMOVUPS      32(DX)(AX*4), Y3
+	VSUBPS       Y2, Y3, Y2
+	VANDPS       Y0, Y2, Y2
+	VPMAXUD      Y2, Y1, Y1
+	VMOVUPS      64(BX)(AX*4), Y2
+	VMOVUPS      64(DX)(AX*4), Y3
+	VSUBPS       Y2, Y3, Y2
+	VANDPS       Y0, Y2, Y2
+	VPMAXUD      Y2, Y1, Y1
+	VMOVUPS      96(BX)(AX*4), Y2
+	VMOVUPS      96(DX)(AX*4), Y3
+	VSUBPS       Y2, Y3, Y2
+	VANDPS       Y0, Y2, Y2
+	VPMAXUD      Y2, Y1, Y1
+	ADDQ         $0x20, AX
+	CMPQ         AX, CX
+	JLT          turn
+	VEXTRACTI128 $0x01, Y1, X0
+	VPMAXUD      X0, X1, X1
+	VPSHUFD      $0x4e, X1, X0
+	VPMAXUD      X0, X1, X1
+	VPSHUFD      $0xb1, X1, X0
+	VPMAXUD      X0, X1, X1
+	VMOVD        X1, AX
+	MOVL         AX, peak+48(FP)
+	VZEROUPPER
+	RET
+
+DATA int8Order<>+0(SB)/4, $0x00000000
+DATA int8Order<>+4(SB)/4, $0x00000004
+DATA int8Order<>+8(SB)/4, $0x00000001
+DATA int8Order<>+12(SB)/4, $0x00000005
+DATA int8Order<>+16(SB)/4, $0x00000002
+DATA int8Order<>+20(SB)/4, $0x00000006
+DATA int8Order<>+24(SB)/4, $0x00000003
+DATA int8Order<>+28(SB)/4, $0x00000007
+GLOBL int8Order<>(SB), RODATA|NOPTR, $32
+
+// func encodeInt8AVX2(levels []byte, x []float32, base []float32, scale float32)
+// Requires: AVX, AVX2, MMX+
+TEXT ·encodeInt8AVX2(SB), NOSPLIT, $0-76
+	MOVQ         x_len+32(FP), CX
+	XORQ         AX, AX
+	MOVQ         levels_base+0(FP), DX
+	MOVQ         x_base+24(FP), BX
+	MOVQ         base_base+48(FP), SI
+	VBROADCASTSS scale+72(FP), Y0
+	MOVL         $0x42fe0000, DI
+	VMOVD        DI, X1
+	VBROADCASTSS X1, Y1
+	MOVL         $0xc2fe0000, DI
+	VMOVD        DI, X2
+	VBROADCASTSS X2, Y2
+	VMOVUPS      int8Order<>+0(SB), Y3
+
+turn:
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y4
+	PREFETCHT0 2048(BX)(AX*4)
+	VMOVUPS    (BX)(AX*4), Y5
+	VSUBPS     Y4, Y5, Y4
+	VDIVPS     Y0, Y4, Y4
+	VMINPS     Y1, Y4, Y4
+	VMAXPS     Y2, Y4, Y4
+	VCVTPS2DQ  Y4, Y4
+	VMOVUPS    32(SI)(AX*4), Y5
+	VMOVUPS    32(BX)(AX*4), Y6
+	VSUBPS     Y5, Y6, Y5
+	VDIVPS     Y0, Y5, Y5
+	VMINPS     Y1, Y5, Y5
+	VMAXPS     Y2, Y5, Y5
+	VCVTPS2DQ  Y5, Y5
+	VPACKSSDW  Y5, Y4, Y4
+	PREFETCHT0 2112(SI)(AX*4)
+	VMOVUPS    64(SI)(AX*4), Y5
+	PREFETCHT0 2112(BX)(AX*4)
+	VMOVUPS    64(BX)(AX*4), Y6
+	VSUBPS     Y5, Y6, Y5
+	VDIVPS     Y0, Y5, Y5
+	VMINPS     Y1, Y5, Y5
+	VMAXPS     Y2, Y5, Y5
+	VCVTPS2DQ  Y5, Y5
+	VMOVUPS    96(SI)(AX*4), Y6
+	VMOVUPS    96(BX)(AX*4), Y7
+	VSUBPS     Y6, Y7, Y6
+	VDIVPS     Y0, Y6, Y6
+	VMINPS     Y1, Y6, Y6
+	VMAXPS     Y2, Y6, Y6
+	VCVTPS2DQ  Y6, Y6
+	VPACKSSDW  Y6, Y5, Y5
+	VPACKSSWB  Y5, Y4, Y4
+	VPERMD     Y4, Y3, Y4
+	PREFETCHT0 2048(DX)(AX*1)
+	VMOVUPS    Y4, (DX)(AX*1)
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        turn
+	VZEROUPPER
+	RET
+
+// func decodeInt8AVX2(x []float32, base []float32, levels []byte, scale float32) (peak uint32)
+// Requires: AVX, AVX2, MMX+
+TEXT ·decodeInt8AVX2(SB), NOSPLIT, $0-84
+	MOVQ         x_len+8(FP), CX
+	XORQ         AX, AX
+	VBROADCASTSS absMask<>+0(SB), Y0
+	VPXOR        Y1, Y1, Y1
+	MOVQ         levels_base+48(FP), DX
+	MOVQ         x_base+0(FP), BX
+	MOVQ         base_base+24(FP), SI
+	VBROADCASTSS scale+72(FP), Y2
+
+turn:
+	PREFETCHT0   2048(DX)(AX*1)
+	VPMOVSXBD    (DX)(AX*1), Y3
+	VCVTDQ2PS    Y3, Y3
+	VMULPS       Y2, Y3, Y3
+	PREFETCHT0   2048(SI)(AX*4)
+	VMOVUPS      (SI)(AX*4), Y4
+	VADDPS       Y3, Y4, Y3
+	VANDPS       Y0, Y3, Y4
+	VPMAXUD      Y4, Y1, Y1
+	PREFETCHT0   2048(BX)(AX*4)
+	VMOVUPS      Y3, (BX)(AX*4)
+	VPMOVSXBD    8(DX)(AX*1), Y3
+	VCVTDQ2PS    Y3, Y3
+	VMULPS       Y2, Y3, Y3
+	VMOVUPS      32(SI)(AX*4), Y4
+	VADDPS       Y3, Y4, Y3
+	VANDPS       Y0, Y3, Y4
+	VPMAXUD      Y4, Y1, Y1
+	VMOVUPS      Y3, 32(BX)(AX*4)
+	VPMOVSXBD    16(DX)(AX*1), Y3
+	VCVTDQ2PS    Y3, Y3
+	VMULPS       Y2, Y3, Y3
+	PREFETCHT0   2112(SI)(AX*4)
+	VMOVUPS      64(SI)(AX*4), Y4
+	VADDPS       Y3, Y4, Y3
+	VANDPS       Y0, Y3, Y4
+	VPMAXUD      Y4, Y1, Y1
+	PREFETCHT0   2112(BX)(AX*4)
+	VMOVUPS      Y3, 64(BX)(AX*4)
+	VPMOVSXBD    24(DX)(AX*1), Y3
+	VCVTDQ2PS    Y3, Y3
+	VMULPS       Y2, Y3, Y3
+	VMOVUPS      96(SI)(AX*4), Y4
+	VADDPS       Y3, Y4, Y3
+	VANDPS       Y0, Y3, Y4
+	VPMAXUD      Y4, Y1, Y1
+	VMOVUPS      Y3, 96(BX)(AX*4)
+	ADDQ         $0x20, AX
+	CMPQ         AX, CX
+	JLT          turn
+	VEXTRACTI128 $0x01, Y1, X0
+	VPMAXUD      X0, X1, X1
+	VPSHUFD      $0x4e, X1, X0
+	VPMAXUD      X0, X1, X1
+	VPSHUFD      $0xb1, X1, X0
+	VPMAXUD      X0, X1, X1
+	VMOVD        X1, AX
+	MOVL         AX, peak+80(FP)
+	VZEROUPPER
+	RET
+
+// func productAVX2(c []float32, stride int, cols int, panel []float32, terms []uint64)
+// Requires: AVX
+TEXT ·productAVX2(SB), NOSPLIT, $0-88
+	MOVQ c_base+0(FP), AX
+	MOVQ panel_base+40(FP), CX
+	MOVQ terms_base+64(FP), DX
+	MOVQ stride+24(FP), SI
+	MOVQ cols+32(FP), DI
+	MOVQ terms_len+72(FP), R8
+	XORQ BX, BX
+	CMPQ DI, $0x38
+	JLE  below8
+
+row8:
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	VMOVUPS 64(AX), Y2
+	VMOVUPS 96(AX), Y3
+	VMOVUPS 128(AX), Y4
+	VMOVUPS 160(AX), Y5
+	VMOVUPS 192(AX), Y6
+	VMOVUPS -32(AX)(DI*4), Y7
+	MOVQ    (DX)(BX*8), R9
+	JMP     test8
+
+term8:
+	VBROADCASTSS (DX)(BX*8), Y8
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y8, Y9
+	VADDPS       Y9, Y0, Y0
+	VMULPS       32(R10), Y8, Y9
+	VADDPS       Y9, Y1, Y1
+	VMULPS       64(R10), Y8, Y9
+	VADDPS       Y9, Y2, Y2
+	VMULPS       96(R10), Y8, Y9
+	VADDPS       Y9, Y3, Y3
+	VMULPS       128(R10), Y8, Y9
+	VADDPS       Y9, Y4, Y4
+	VMULPS       160(R10), Y8, Y9
+	VADDPS       Y9, Y5, Y5
+	VMULPS       192(R10), Y8, Y9
+	VADDPS       Y9, Y6, Y6
+	VMULPS       -32(R10)(DI*4), Y8, Y8
+	VADDPS       Y8, Y7, Y7
+
+test8:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term8
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, 96(AX)
+	VMOVUPS Y4, 128(AX)
+	VMOVUPS Y5, 160(AX)
+	VMOVUPS Y6, 192(AX)
+	VMOVUPS Y7, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row8
+	VZEROUPPER
+	RET
+
+below8:
+	CMPQ DI, $0x30
+	JLE  below7
+
+row7:
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	VMOVUPS 64(AX), Y2
+	VMOVUPS 96(AX), Y3
+	VMOVUPS 128(AX), Y4
+	VMOVUPS 160(AX), Y5
+	VMOVUPS -32(AX)(DI*4), Y6
+	MOVQ    (DX)(BX*8), R9
+	JMP     test7
+
+term7:
+	VBROADCASTSS (DX)(BX*8), Y7
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y7, Y8
+	VADDPS       Y8, Y0, Y0
+	VMULPS       32(R10), Y7, Y8
+	VADDPS       Y8, Y1, Y1
+	VMULPS       64(R10), Y7, Y8
+	VADDPS       Y8, Y2, Y2
+	VMULPS       96(R10), Y7, Y8
+	VADDPS       Y8, Y3, Y3
+	VMULPS       128(R10), Y7, Y8
+	VADDPS       Y8, Y4, Y4
+	VMULPS       160(R10), Y7, Y8
+	VADDPS       Y8, Y5, Y5
+	VMULPS       -32(R10)(DI*4), Y7, Y7
+	VADDPS       Y7, Y6, Y6
+
+test7:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term7
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, 96(AX)
+	VMOVUPS Y4, 128(AX)
+	VMOVUPS Y5, 160(AX)
+	VMOVUPS Y6, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row7
+	VZEROUPPER
+	RET
+
+below7:
+	CMPQ DI, $0x28
+	JLE  below6
+
+row6:
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	VMOVUPS 64(AX), Y2
+	VMOVUPS 96(AX), Y3
+	VMOVUPS 128(AX), Y4
+	VMOVUPS -32(AX)(DI*4), Y5
+	MOVQ    (DX)(BX*8), R9
+	JMP     test6
+
+term6:
+	VBROADCASTSS (DX)(BX*8), Y6
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y6, Y7
+	VADDPS       Y7, Y0, Y0
+	VMULPS       32(R10), Y6, Y7
+	VADDPS       Y7, Y1, Y1
+	VMULPS       64(R10), Y6, Y7
+	VADDPS       Y7, Y2, Y2
+	VMULPS       96(R10), Y6, Y7
+	VADDPS       Y7, Y3, Y3
+	VMULPS       128(R10), Y6, Y7
+	VADDPS       Y7, Y4, Y4
+	VMULPS       -32(R10)(DI*4), Y6, Y6
+	VADDPS       Y6, Y5, Y5
+
+test6:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term6
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, 96(AX)
+	VMOVUPS Y4, 128(AX)
+	VMOVUPS Y5, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row6
+	VZEROUPPER
+	RET
+
+below6:
+	CMPQ DI, $0x20
+	JLE  below5
+
+row5:
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	VMOVUPS 64(AX), Y2
+	VMOVUPS 96(AX), Y3
+	VMOVUPS -32(AX)(DI*4), Y4
+	MOVQ    (DX)(BX*8), R9
+	JMP     test5
+
+term5:
+	VBROADCASTSS (DX)(BX*8), Y5
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y5, Y6
+	VADDPS       Y6, Y0, Y0
+	VMULPS       32(R10), Y5, Y6
+	VADDPS       Y6, Y1, Y1
+	VMULPS       64(R10), Y5, Y6
+	VADDPS       Y6, Y2, Y2
+	VMULPS       96(R10), Y5, Y6
+	VADDPS       Y6, Y3, Y3
+	VMULPS       -32(R10)(DI*4), Y5, Y5
+	VADDPS       Y5, Y4, Y4
+
+test5:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term5
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, 96(AX)
+	VMOVUPS Y4, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row5
+	VZEROUPPER
+	RET
+
+below5:
+	CMPQ DI, $0x18
+	JLE  below4
+
+row4:
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	VMOVUPS 64(AX), Y2
+	VMOVUPS -32(AX)(DI*4), Y3
+	MOVQ    (DX)(BX*8), R9
+	JMP     test4
+
+term4:
+	VBROADCASTSS (DX)(BX*8), Y4
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y4, Y5
+	VADDPS       Y5, Y0, Y0
+	VMULPS       32(R10), Y4, Y5
+	VADDPS       Y5, Y1, Y1
+	VMULPS       64(R10), Y4, Y5
+	VADDPS       Y5, Y2, Y2
+	VMULPS       -32(R10)(DI*4), Y4, Y4
+	VADDPS       Y4, Y3, Y3
+
+test4:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term4
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row4
+	VZEROUPPER
+	RET
+
+below4:
+	CMPQ DI, $0x10
+	JLE  below3
+
+row3:
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	VMOVUPS -32(AX)(DI*4), Y2
+	MOVQ    (DX)(BX*8), R9
+	JMP     test3
+
+term3:
+	VBROADCASTSS (DX)(BX*8), Y3
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y3, Y4
+	VADDPS       Y4, Y0, Y0
+	VMULPS       32(R10), Y3, Y4
+	VADDPS       Y4, Y1, Y1
+	VMULPS       -32(R10)(DI*4), Y3, Y3
+	VADDPS       Y3, Y2, Y2
+
+test3:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term3
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row3
+	VZEROUPPER
+	RET
+
+below3:
+	CMPQ DI, $0x08
+	JLE  below2
+
+row2:
+	VMOVUPS (AX), Y0
+	VMOVUPS -32(AX)(DI*4), Y1
+	MOVQ    (DX)(BX*8), R9
+	JMP     test2
+
+term2:
+	VBROADCASTSS (DX)(BX*8), Y2
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       (R10), Y2, Y3
+	VADDPS       Y3, Y0, Y0
+	VMULPS       -32(R10)(DI*4), Y2, Y2
+	VADDPS       Y2, Y1, Y1
+
+test2:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term2
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row2
+	VZEROUPPER
+	RET
+
+below2:
+	CMPQ DI, $0x00
+	JLE  below1
+
+row1:
+	VMOVUPS -32(AX)(DI*4), Y0
+	MOVQ    (DX)(BX*8), R9
+	JMP     test1
+
+term1:
+	VBROADCASTSS (DX)(BX*8), Y1
+	MOVL         4(DX)(BX*8), R10
+	LEAQ         (CX)(R10*4), R10
+	VMULPS       -32(R10)(DI*4), Y1, Y1
+	VADDPS       Y1, Y0, Y0
+
+test1:
+	INCQ    BX
+	CMPQ    BX, R9
+	JLT     term1
+	VMOVUPS Y0, -32(AX)(DI*4)
+	LEAQ    (AX)(SI*4), AX
+	CMPQ    BX, R8
+	JLT     row1
+	VZEROUPPER
+	RET
+
+below1:
 	RET

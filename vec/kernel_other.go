@@ -2,18 +2,26 @@
 
 package vec
 
-const hasAVX2 = false
+var hasAVX2 = false
 
-func (l *Lattice) encode(codes *nibbles, x *values, inverse float32) (sum, peak uint32) {
-	return l.encodeGeneric(codes, x, inverse)
+const noAVX2 = "vec: kernel called without AVX2"
+
+func encodeAVX2(*[2 * LatticeValues]byte, *nibbles, *values, float32) (_, _ uint32) { panic(noAVX2) }
+
+func diffAVX2(*[2 * LatticeValues]byte, *nibbles, *nibbles, *values, float32) (_, _ uint32) {
+	panic(noAVX2)
 }
 
-func (l *Lattice) diff(diff, codes *nibbles, y *values, inverse float32) (sum, peak uint32) {
-	return l.diffGeneric(diff, codes, y, inverse)
-}
-
-func measureNibbles(diff *nibbles) (largest, squares int32) { return measureGeneric(diff) }
-
-func addNibbles(x *values, diff *nibbles, factor float32) { addGeneric(x, diff, factor) }
-
-func peakBits(x []float32) uint32 { return peakGeneric(x) }
+func measureAVX2(*nibbles) (_, _ int32)                         { panic(noAVX2) }
+func addAVX2(*values, *nibbles, float32)                        { panic(noAVX2) }
+func combineAVX2(_, _ []float32, _ float32, _ []float32)        { panic(noAVX2) }
+func moveAVX2(_, _ []float32, _ float32, _, _ []float32)        { panic(noAVX2) }
+func mixAVX2(_, _, _ []float32, _ [][]float32, _ int)           { panic(noAVX2) }
+func peakAVX2([]float32) uint32                                 { panic(noAVX2) }
+func squaresAVX2(*[16]float64, []float32, []float32)            { panic(noAVX2) }
+func encodeBF16AVX2([]byte, []float32)                          { panic(noAVX2) }
+func decodeBF16AVX2([]float32, []byte) uint32                   { panic(noAVX2) }
+func spreadAVX2(_, _ []float32) uint32                          { panic(noAVX2) }
+func encodeInt8AVX2(_ []byte, _, _ []float32, _ float32)        { panic(noAVX2) }
+func decodeInt8AVX2(_, _ []float32, _ []byte, _ float32) uint32 { panic(noAVX2) }
+func productAVX2([]float32, int, int, []float32, []uint64)      { panic(noAVX2) }

@@ -1,138 +1,154 @@
 package vec
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"testing"
-	"time"
 )
 
-// edgeValues returns a block of ordinary values, of which a random fraction is replaced by edge cases.
-func edgeValues(r *rand.Rand, step float32) (x values) {
-	fraction := r.Float64() * float64(r.IntN(2))
+// portably runs f without assembly. Its test must not be parallel.
+func portably(f func()) {
+	defer func(had bool) { hasAVX2 = had }(hasAVX2)
+	hasAVX2 = false
+	f()
+}
+
+// matchPortable runs each seed with and without assembly, and compares the results.
+func matchPortable(t *testing.T, seeds uint64, run func(r *rand.Rand) any) {
+	t.Helper()
+	if !hasAVX2 {
+		t.Skip("only the portable kernels run here")
+	}
+	for seed := range seeds {
+		var want any
+		portably(func() { want = run(rand.New(rand.NewPCG(seed, 0))) })
+		if got := run(rand.New(rand.NewPCG(seed, 0))); !reflect.DeepEqual(got, want) {
+			t.Fatalf("seed %d:\nassembly %.600s\nportable %.600s", seed, fmt.Sprint(got), fmt.Sprint(want))
+		}
+	}
+}
+
+// bitsOf gives all NaNs the same bits. Their payload depends on the order of operands, which a compiler may change.
+func bitsOf(x []float32) []uint32 {
+	bits := make([]uint32, len(x))
+	for i, v := range x {
+		if bits[i] = math.Float32bits(v); v != v {
+			bits[i] = math.MaxUint32
+		}
+	}
+	return bits
+}
+
+// anyLength is usually short, and sometimes longer than one call of a kernel.
+func anyLength(r *rand.Rand) int {
+	if r.IntN(150) == 0 {
+		return callValues + r.IntN(100)
+	}
+	return r.IntN(600)
+}
+
+// edgeVector returns n values at any alignment. The capacity of the vector has values that must not change.
+func edgeVector(r *rand.Rand, n int, finite bool) []float32 {
+	var x []float32
+	for step := float32(math.Ldexp(1, r.IntN(240)-140)); len(x) < n+2*turnValues; {
+		block := edgeValues(r, step)
+		x = append(x, block[:]...)
+	}
 	for i := range x {
-		x[i] = float32(100*r.NormFloat64()) * step
-		if r.Float64() >= fraction {
-			continue
-		}
-		edges := [...]float32{
-			0, math.MaxFloat32, float32(math.Inf(1)), float32(math.NaN()),
-			math.Float32frombits(r.Uint32()),
-			math.Float32frombits(r.Uint32N(1 << 23)),          // denormal
-			math.Float32frombits(0xff<<23 | r.Uint32N(1<<23)), // NaN with a payload
-			float32(r.IntN(64)) / 2 * step,                    // a tie or a whole step
-			float32(LatticeRange+r.IntN(64)-32) * step,
-			float32(1<<22+r.IntN(64)-32) * step,
-		}
-		x[i] = math.Float32frombits(math.Float32bits(edges[r.IntN(len(edges))]) ^ r.Uint32()&sign)
-	}
-	return x
-}
-
-func TestKernelsMatchPortable(t *testing.T) {
-	var l Lattice
-	for seed := range uint64(4000) {
-		r := rand.New(rand.NewPCG(seed, 0))
-		step := float32(math.Ldexp(float64(4+r.IntN(4)), r.IntN(64)-46))
-		x, y := edgeValues(r, step), edgeValues(r, step)
-		var codes, diff, want nibbles
-
-		got := l.Encode(&codes, &x, 1/step)
-		sum, peak := l.encodeGeneric(&want, &x, 1/step)
-		if codes != want || got.Sum != sum || math.Float32bits(got.Peak) != peak {
-			t.Fatalf("seed %d: Encode = %x, %+v; want %x, sum %d, peak %x", seed, codes, got, want, sum, peak)
-		}
-
-		got = l.Diff(&diff, &codes, &y, 1/step)
-		sum, peak = l.diffGeneric(&want, &codes, &y, 1/step)
-		if diff != want || got.Sum != sum || math.Float32bits(got.Peak) != peak {
-			t.Fatalf("seed %d: Diff = %x, %+v; want %x, sum %d, peak %x", seed, diff, got, want, sum, peak)
-		}
-		if largest, squares := measureGeneric(&diff); got.Largest != largest || got.Squares != squares {
-			t.Fatalf("seed %d: Diff = %+v, want largest %d, squares %d", seed, got, largest, squares)
-		}
-
-		moved, factor := y, float32(math.Ldexp(r.Float64()-0.5, r.IntN(278)-150))
-		LatticeAdd(&moved, &diff, factor)
-		addGeneric(&y, &diff, factor)
-		for i := range y {
-			if math.Float32bits(moved[i]) != math.Float32bits(y[i]) {
-				t.Fatalf("seed %d: LatticeAdd gives %v at %d, want %v", seed, moved[i], i, y[i])
-			}
+		if finite && x[i]-x[i] != 0 {
+			x[i] = 0
 		}
 	}
+	from := r.IntN(lanes)
+	return x[from : from+n : from+n+turnValues]
 }
 
-func TestLatticeMeasureSeesEveryNibble(t *testing.T) {
-	for d := int32(-8); d < 8; d++ {
-		var all nibbles
-		for i := range LatticeValues {
-			var one nibbles
-			one[i/2] = byte(d&15) << (i % 2 * 4)
-			all[i/2] |= one[i/2]
-			if got := LatticeMeasure(&one); got.Largest != max(d, -d) || got.Squares != d*d {
-				t.Fatalf("%d in nibble %d: %+v", d, i, got)
-			}
+func TestArithmeticMatchesPortable(t *testing.T) {
+	matchPortable(t, 600, func(r *rand.Rand) any {
+		n, finite, a := anyLength(r), r.IntN(2) == 0, float32(r.NormFloat64())*float32(r.IntN(8))
+		vector := func() []float32 { return edgeVector(r, n, finite) }
+		x, y, z, added, combined, moved := vector(), vector(), vector(), vector(), vector(), vector()
+		Axpy(added, a, x)
+		Combine(combined, x, a, combined)
+		MoveInto(moved, x, a, y, z)
+		return []any{
+			bitsOf(added[:cap(added)]), bitsOf(combined[:cap(combined)]), bitsOf(moved[:cap(moved)]),
+			math.Float32bits(Peak(x)), Finite(y), Within(z, 1), fmt.Sprint(Distance(x, y)),
 		}
-		if got := LatticeMeasure(&all); got.Squares != LatticeValues*d*d {
-			t.Errorf("%d in all nibbles: %+v", d, got)
-		}
-	}
+	})
 }
 
-func TestPeakSeesEveryValue(t *testing.T) {
-	for _, n := range []int{1, 255, 256, 257, 512, 777} {
-		padded := make([]float32, n+2)
-		padded[0], padded[n+1] = 9, 9
-		x := padded[1 : n+1]
-		for _, bits := range []uint32{1, 0x3f800000, 0x7f800000, 0x7f800001, 0x7fffffff} {
-			for i := range x {
-				x[i] = math.Float32frombits(bits | sign)
-				if got := math.Float32bits(Peak(x)); got != bits {
-					t.Fatalf("value %d of %d: Peak has bits %x, want %x", i, n, got, bits)
+func TestMixMatchesPortable(t *testing.T) {
+	matchPortable(t, 400, func(r *rand.Rand) any {
+		n, finite := anyLength(r), r.IntN(2) == 0
+		weights, inputs := make([]float32, r.IntN(10)), [][]float32{}
+		for i := range weights {
+			weights[i], inputs = r.Float32(), append(inputs, edgeVector(r, n, finite))
+		}
+		dst, lo := edgeVector(r, n, true), r.IntN(n/8+1)
+		MixRange(dst, edgeVector(r, n, finite), weights, inputs, Range{lo, n - r.IntN(n/8+1)})
+		return bitsOf(dst[:cap(dst)])
+	})
+}
+
+func TestMixRefusesARangeOutsideTheVectors(t *testing.T) {
+	for _, r := range []Range{{-32, 32}, {0, 96}} {
+		func() {
+			defer func() {
+				if recover() == nil {
+					t.Errorf("range %v was mixed", r)
 				}
-				x[i] = 0
-			}
-		}
+			}()
+			vector := func() []float32 { return make([]float32, 64, 128) }
+			MixRange(vector(), vector(), []float32{1}, [][]float32{vector()}, r)
+		}()
 	}
 }
 
-// BenchmarkLattice runs each kernel on 25 million values. x-copy is its time over that of copying the values.
-func BenchmarkLattice(b *testing.B) {
-	const blocks = 25_000_000 / LatticeValues
-	x, y := make([]values, blocks), make([]values, blocks)
-	codes, diff := make([]nibbles, blocks), make([]nibbles, blocks)
-	var l Lattice
-	r := rand.New(rand.NewPCG(1, 0))
-	for i := range x {
-		x[i], y[i] = closeValues(r, 1)
-		l.Encode(&codes[i], &y[i], 1)
-		l.Diff(&diff[i], &codes[i], &x[i], 1)
-	}
-	for _, kernel := range []struct {
-		name string
-		run  func(i int)
-	}{
-		{"diff", func(i int) { l.Diff(&diff[i], &codes[i], &x[i], 1) }},
-		{"encode", func(i int) { l.Encode(&codes[i], &x[i], 1) }},
-		{"measure", func(i int) { LatticeMeasure(&diff[i]) }},
-		{"add", func(i int) { LatticeAdd(&x[i], &diff[i], 0.5) }},
-		{"peak", func(i int) { Peak(x[i][:]) }},
-	} {
-		b.Run(kernel.name, func(b *testing.B) {
-			b.SetBytes(4 * LatticeValues * blocks)
-			var copying time.Duration
-			for b.Loop() {
-				b.StopTimer()
-				start := time.Now()
-				copy(y, x)
-				copying += time.Since(start)
-				b.StartTimer()
-				for i := range blocks {
-					kernel.run(i)
-				}
+func TestCodecsMatchPortable(t *testing.T) {
+	matchPortable(t, 1000, func(r *rand.Rand) any {
+		n, finite := anyLength(r), r.IntN(4) > 0
+		x, base := edgeVector(r, n, finite), edgeVector(r, n, finite)
+		block := []int{256, 1 + r.IntN(300), 2 * callValues}[r.IntN(3)]
+		dirty := func() []byte { return slices.Repeat([]byte{0xa5}, 5*n+9)[:3] }
+		halves, levels := AppendBF16(dirty(), x), AppendInt8(dirty(), x, base, block)
+		results := []any{slices.Clone(halves[:cap(halves)]), slices.Clone(levels[:cap(levels)])}
+		for range 2 {
+			fromHalves, errHalves := DecodeBF16(halves[3:], n)
+			fromLevels, errLevels := DecodeInt8(levels[3:], base, block)
+			results = append(results, bitsOf(fromHalves), errHalves, bitsOf(fromLevels), errLevels)
+			for range 1 + n/16 { // then frames that no encoder wrote
+				halves[r.IntN(len(halves))], levels[r.IntN(len(levels))] = byte(r.Uint32()), byte(r.Uint32())
 			}
-			b.ReportMetric(b.Elapsed().Seconds()/copying.Seconds(), "x-copy")
-		})
+		}
+		return results
+	})
+}
+
+func TestInt8RoundsTiesToEven(t *testing.T) {
+	x := slices.Repeat([]float32{127, 0.5, 1.5, 2.5, -0.5, -1.5, -126.5, -127}, 5)
+	want := slices.Repeat([]byte{127, 0, 2, 2, 0, 256 - 2, 256 - 126, 256 - 127}, 5)
+	if got := AppendInt8(nil, x, make([]float32, len(x)), 256)[4:]; !slices.Equal(got, want) {
+		t.Errorf("levels %v, want %v", got, want)
+	}
+}
+
+func TestDecodersSeeEveryInfinity(t *testing.T) {
+	const n = 3*turnValues + 5
+	for i := range n {
+		halves := make([]byte, 2*n)
+		halves[2*i], halves[2*i+1] = 0x80, 0xff
+		if _, err := DecodeBF16(halves, n); err == nil {
+			t.Errorf("bf16: an infinity at %d is accepted", i)
+		}
+		base := make([]float32, n)
+		base[i] = -math.MaxFloat32
+		levels := AppendInt8(nil, base, make([]float32, n), 256)
+		if _, err := DecodeInt8(levels, base, 256); err == nil {
+			t.Errorf("int8: an overflow at %d is accepted", i)
+		}
 	}
 }

@@ -1,5 +1,7 @@
 package vec
 
+import "fmt"
+
 // Range is the half-open range of elements from Lo to Hi.
 type Range struct{ Lo, Hi int }
 
@@ -26,7 +28,15 @@ func MixRange(dst, x, weights []float32, inputs [][]float32, r Range) {
 	for _, in := range inputs {
 		mustMatch(len(x), len(in))
 	}
-	for lo := r.Lo; lo < r.Hi; lo += blockLen {
+	if len(inputs) == 0 {
+		copy(dst[r.Lo:r.Hi], x[r.Lo:r.Hi])
+		return
+	}
+	if r.Lo < 0 || r.Hi > len(x) {
+		panic(fmt.Sprintf("vec: range %v is outside a vector of %d", r, len(x)))
+	}
+	done := vectorised(r.Hi-r.Lo, func(lo, hi int) { mixAVX2(dst[:r.Lo+hi], x, weights, inputs, r.Lo+lo) })
+	for lo := r.Lo + done; lo < r.Hi; lo += blockLen {
 		mixBlock(dst, x, weights, inputs, Range{lo, min(lo+blockLen, r.Hi)})
 	}
 }
@@ -47,8 +57,6 @@ func mixBlock(dst, x, weights []float32, inputs [][]float32, r Range) {
 	}
 	if j < len(inputs) {
 		mix1(dst, from, x, weights[j], cut(j))
-	} else if j == 0 {
-		copy(dst, x)
 	}
 }
 

@@ -1,10 +1,8 @@
 package vec_test
 
 import (
-	"fmt"
 	"math"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -118,53 +116,4 @@ func TestMixKeepsTheMean(t *testing.T) {
 			}
 		}
 	})
-}
-
-// BenchmarkMix prints the time of a mix alone and, as x-copy, the same as a multiple of copying as many
-// bytes as the mix must move (it reads k+1 vectors and writes one; a copy reads one and writes one).
-// 1.0 would be the speed of memory.
-func BenchmarkMix(b *testing.B) {
-	for _, n := range []int{1e6, 1e7} {
-		for _, k := range []int{2, 4, 8} {
-			b.Run(fmt.Sprintf("n=%.0e/k=%d", float64(n), k), func(b *testing.B) {
-				m := newMixture(n, k)
-				dst := make([]float32, n)
-				var mixing, copying time.Duration
-				for b.Loop() {
-					start := time.Now()
-					vec.Mix(dst, m.x, m.weights, m.inputs)
-					mixed := time.Now()
-					copyAll(dst, m)
-					mixing += mixed.Sub(start)
-					copying += time.Since(mixed)
-				}
-				b.ReportMetric(float64(mixing.Nanoseconds())/float64(b.N), "ns/op")
-				b.ReportMetric(float64(mixing)/float64(copying), "x-copy")
-			})
-		}
-	}
-}
-
-// copyAll moves as many bytes as a mix: half of k+2 vectors are copied.
-func copyAll(dst []float32, m mixture) {
-	for j := range (len(m.inputs) + 2) / 2 {
-		copy(dst, m.inputs[j])
-	}
-}
-
-// BenchmarkAxpy is one message added at a time, against a copy of the same vector.
-func BenchmarkAxpy(b *testing.B) {
-	const n = 1e7
-	x, dst := noise(n, 1), noise(n, 2)
-	var adding, copying time.Duration
-	for b.Loop() {
-		start := time.Now()
-		vec.Axpy(dst, 0.5, x)
-		added := time.Now()
-		copy(dst, x)
-		adding += added.Sub(start)
-		copying += time.Since(added)
-	}
-	b.ReportMetric(float64(adding.Nanoseconds())/float64(b.N), "ns/op")
-	b.ReportMetric(float64(adding)/float64(copying), "x-copy")
 }

@@ -3,15 +3,24 @@ package vec
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // AppendBF16 appends the values rounded to 16 bits: sign, exponent and the first seven bits of the
 // fraction of a float32. Ties go to even; what would become infinite stays the largest finite value.
 func AppendBF16(dst []byte, x []float32) []byte {
-	for _, v := range x {
-		dst = binary.LittleEndian.AppendUint16(dst, toBF16(v))
+	dst, frame := extend(dst, 2*len(x))
+	done := vectorised(len(x), func(lo, hi int) { encodeBF16AVX2(frame[2*lo:2*hi], x[lo:hi]) })
+	for i := done; i < len(x); i++ {
+		binary.LittleEndian.PutUint16(frame[2*i:], toBF16(x[i]))
 	}
 	return dst
+}
+
+// extend lengthens dst by n bytes, which the caller must overwrite.
+func extend(dst []byte, n int) (all, added []byte) {
+	all = slices.Grow(dst, n)[:len(dst)+n]
+	return all, all[len(dst):]
 }
 
 // DecodeBF16 returns the n values of a frame.
@@ -20,10 +29,15 @@ func DecodeBF16(frame []byte, n int) ([]float32, error) {
 		return nil, errFrame
 	}
 	x := make([]float32, n)
-	for i := range x {
+	return finiteIf(x, decodeBF16(x, frame))
+}
+
+func decodeBF16(x []float32, frame []byte) (peak uint32) {
+	done := vectorised(len(x), func(lo, hi int) { peak = max(peak, decodeBF16AVX2(x[lo:hi], frame[2*lo:2*hi])) })
+	for i := done; i < len(x); i++ {
 		x[i] = fromBF16(binary.LittleEndian.Uint16(frame[2*i:]))
 	}
-	return finite(x)
+	return max(peak, peakBits(x[done:]))
 }
 
 func toBF16(v float32) uint16 {
@@ -49,18 +63,26 @@ func AppendInt8(dst []byte, x, base []float32, block int) []byte {
 }
 
 func appendInt8Block(dst []byte, x, base []float32) []byte {
-	var largest float32
-	for i := range x {
-		largest = max(largest, abs(x[i]-base[i]))
+	var largest uint32
+	done := vectorised(len(x), func(lo, hi int) { largest = max(largest, spreadAVX2(x[lo:hi], base[lo:hi])) })
+	for i := done; i < len(x); i++ {
+		largest = max(largest, absBits(x[i]-base[i]))
 	}
-	scale := min(largest/127, math.MaxFloat32/128) // 127 of them do not overflow
-	dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(scale))
-	if scale == 0 { // all equal, or too close for a scale
-		return append(dst, make([]byte, len(x))...)
+	scale := math.Float32frombits(largest) / 127
+	if scale > math.MaxFloat32/128 { // 127 of them must not overflow
+		scale = math.MaxFloat32 / 128
+	} else if scale != scale { // the payload depends on the order of operands
+		scale = float32(math.NaN())
 	}
-	for i := range x {
+	dst, levels := extend(binary.LittleEndian.AppendUint32(dst, math.Float32bits(scale)), len(x))
+	if !(scale > 0) { // all equal, too close for a scale, or a NaN
+		clear(levels)
+		return dst
+	}
+	done = vectorised(len(x), func(lo, hi int) { encodeInt8AVX2(levels[lo:hi], x[lo:hi], base[lo:hi], scale) })
+	for i := done; i < len(x); i++ {
 		level := math.RoundToEven(float64((x[i] - base[i]) / scale))
-		dst = append(dst, byte(int8(max(-127, min(127, level)))))
+		levels[i] = byte(int8(max(-127, min(127, level))))
 	}
 	return dst
 }
@@ -72,21 +94,36 @@ func DecodeInt8(frame []byte, base []float32, block int) ([]float32, error) {
 		return nil, errFrame
 	}
 	x := make([]float32, len(base))
+	return finiteIf(x, decodeInt8(x, base, frame, block))
+}
+
+func decodeInt8(x, base []float32, frame []byte, block int) (peak uint32) {
 	for lo := 0; lo < len(x); lo += block {
-		scale := math.Float32frombits(binary.LittleEndian.Uint32(frame))
-		levels := frame[4:]
 		hi := min(lo+block, len(x))
-		for i := lo; i < hi; i++ {
-			x[i] = base[i] + float32(scale*float32(int8(levels[i-lo])))
-		}
-		frame = levels[hi-lo:]
+		scale := math.Float32frombits(binary.LittleEndian.Uint32(frame))
+		peak = max(peak, decodeInt8Block(x[lo:hi], base[lo:hi], frame[4:4+hi-lo], scale))
+		frame = frame[4+hi-lo:]
 	}
-	return finite(x)
+	return peak
+}
+
+func decodeInt8Block(x, base []float32, levels []byte, scale float32) (peak uint32) {
+	done := vectorised(len(x), func(lo, hi int) {
+		peak = max(peak, decodeInt8AVX2(x[lo:hi], base[lo:hi], levels[lo:hi], scale))
+	})
+	for i := done; i < len(x); i++ {
+		x[i] = base[i] + float32(scale*float32(int8(levels[i])))
+		peak = max(peak, absBits(x[i]))
+	}
+	return peak
 }
 
 // finite refuses what would put a value that is no number into a mix.
-func finite(x []float32) ([]float32, error) {
-	if !Finite(x) {
+func finite(x []float32) ([]float32, error) { return finiteIf(x, peakBits(x)) }
+
+// finiteIf is finite for a vector whose peakBits are known.
+func finiteIf(x []float32, peak uint32) ([]float32, error) {
+	if peak > absBits(math.MaxFloat32) {
 		return nil, errFrame
 	}
 	return x, nil

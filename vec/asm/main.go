@@ -12,161 +12,36 @@ import (
 
 const (
 	vectorBytes = 32
-	// A block has 4 groups. The 8 vectors of a group's values share one vector of nibbles.
-	groups, groupVectors = 4, 8
 	// prefetchBytes is the distance of prefetches. Unlike the processor's own, they cross page boundaries.
 	prefetchBytes = 2048
 )
 
-var absMask, roundShift, one, lowNibbles, magnitudes Mem
+var absMask Mem
 
 func main() {
 	ConstraintExpr("!purego")
 	absMask = ConstData("absMask", U32(math.MaxInt32))
-	roundShift = ConstData("roundShift", U32(math.Float32bits(3<<22)))
-	one = ConstData("one", U32(math.Float32bits(1)))
-	lowNibbles = ConstData("lowNibbles", U32(0x0f0f0f0f))
-	magnitudes = ConstData("magnitudes", String([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 7, 6, 5, 4, 3, 2, 1}))
-	encode()
-	diff()
-	measure()
-	add()
-	peak()
+	lattice()
+	arithmetic()
+	codecs()
+	product()
 	Generate()
 }
 
-func encode() {
-	TEXT("encodeAVX2", NOSPLIT,
-		"func(high *[512]byte, codes *[128]byte, x *[256]float32, inverse float32) (sum, peak uint32)")
-	c := newCoder()
-	c.run(pointer("codes"), func(_ int, _, rounded Register) Register { return op(VPSLLD, Imm(28), rounded) }, nil)
-}
+// read returns vector j of x.
+func read(x Mem, j int) VecVirtual { return op(VMOVUPS, x.Offset(j*vectorBytes)) }
 
-func diff() {
-	TEXT("diffAVX2", NOSPLIT,
-		"func(high *[512]byte, diff, codes *[128]byte, x *[256]float32, inverse float32) (sum, peak uint32)")
-	c, codes, limit, sent := newCoder(), pointer("codes"), broadcast(one), YMM()
-	c.run(pointer("diff"), func(j int, q, rounded Register) Register {
-		d := op(VPSLLD, Imm(28), op(VPSUBD, rounded, op(VPSRLD, U8(4*j), sent)))
-		VPADDD(op(VPSRAD, Imm(28), d), rounded, rounded)
-		distance := op(VANDPS, c.abs, op(VSUBPS, q, op(VSUBPS, c.shift, rounded)))
-		return op(VANDNPS, d, op(VPCMPGTD, distance, limit))
-	}, func() {
-		VMOVDQU(codes, sent)
-		ADDQ(Imm(vectorBytes), codes.Base)
-	})
-}
-
-// coder emits what encode and diff share: rounding, packing, the checksum and the peak.
-type coder struct{ abs, shift Register }
-
-func newCoder() coder { return coder{broadcast(absMask), broadcast(roundShift)} }
-
-// run emits the loop over the groups. code returns the nibbles of vector j in the top bits of its lanes, and may
-// change rounded, which is then checksummed. begin, if not nil, emits the start of a group.
-func (c coder) run(out Mem, code func(j int, q, rounded Register) Register, begin func()) {
-	x, high, inverse := pointer("x"), pointer("high"), argument("inverse")
-	sum, peak := GP64(), zero()
-	MOVL(U32(math.MaxUint32), sum.As32())
-	eachGroup(func() {
-		if begin != nil {
-			begin()
-		}
-		packed := zero()
-		var even Register
-		for j := range groupVectors {
-			v := load(x, j)
-			VPMAXUD(op(VANDPS, c.abs, v), peak, peak)
-			q := op(VMULPS, inverse, v)
-			rounded := op(VADDPS, c.shift, q)
-			packed = op(VORPS, code(j, q, rounded), op(VPSRLD, Imm(4), packed))
-			if j%2 == 0 {
-				even = op(VPSRLD, Imm(4), rounded)
-				continue
-			}
-			VPBLENDW(Imm(0xaa), op(VPSLLD, Imm(12), rounded), even, even)
-			VMOVDQU(even, high.Offset(j/2*vectorBytes))
-		}
-		VMOVDQU(packed, out)
-		for at := 0; at < groupVectors/2*vectorBytes; at += 8 { // overlaps with the arithmetic of the next group
-			CRC32Q(high.Offset(at), sum)
-		}
-		ADDQ(U32(groupVectors*vectorBytes), x.Base)
-		ADDQ(Imm(vectorBytes), out.Base)
-	})
-	NOTL(sum.As32())
-	Store(sum.As32(), Return("sum"))
-	Store(reduce(VPMAXUD, peak), Return("peak"))
-	leave()
-}
-
-func measure() {
-	TEXT("measureAVX2", NOSPLIT, "func(diff *[128]byte) (largest, squares int32)")
-	diff, mask, table, largest, squares := pointer("diff"), broadcast(lowNibbles), YMM(), zero(), zero()
-	VBROADCASTI128(magnitudes, table)
-	eachGroup(func() {
-		packed := YMM()
-		VMOVDQU(diff, packed)
-		for _, half := range []Register{packed, op(VPSRLD, Imm(4), packed)} {
-			d := op(VPSHUFB, op(VANDPS, mask, half), table)
-			VPMAXUB(d, largest, largest)
-			VPADDW(op(VPMADDUBSW, d, d), squares, squares)
-		}
-		ADDQ(Imm(vectorBytes), diff.Base)
-	})
-	// Gather each lane's result in its top byte or word.
-	VPMAXUB(op(VPSLLD, Imm(8), largest), largest, largest)
-	VPMAXUB(op(VPSLLD, Imm(16), largest), largest, largest)
-	VPADDW(op(VPSLLD, Imm(16), squares), squares, squares)
-	Store(reduce(VPMAXUD, op(VPSRLD, Imm(24), largest)), Return("largest"))
-	Store(reduce(VPADDD, op(VPSRLD, Imm(16), squares)), Return("squares"))
-	leave()
-}
-
-func add() {
-	TEXT("addAVX2", NOSPLIT, "func(x *[256]float32, diff *[128]byte, factor float32)")
-	x, diff, factor := pointer("x"), pointer("diff"), argument("factor")
-	eachGroup(func() {
-		packed := YMM()
-		VMOVDQU(diff, packed)
-		for j := range groupVectors {
-			d := op(VCVTDQ2PS, op(VPSRAD, Imm(28), op(VPSLLD, U8(28-4*j), packed)))
-			VMOVUPS(op(VADDPS, op(VMULPS, factor, d), load(x, j)), x.Offset(j*vectorBytes))
-		}
-		ADDQ(U32(groupVectors*vectorBytes), x.Base)
-		ADDQ(Imm(vectorBytes), diff.Base)
-	})
-	leave()
-}
-
-func peak() {
-	TEXT("peakAVX2", NOSPLIT, "func(x *[256]float32) uint32")
-	x, abs, peak := pointer("x"), broadcast(absMask), zero()
-	eachGroup(func() {
-		for j := range groupVectors {
-			VPMAXUD(op(VANDPS, abs, load(x, j)), peak, peak)
-		}
-		ADDQ(U32(groupVectors*vectorBytes), x.Base)
-	})
-	Store(reduce(VPMAXUD, peak), ReturnIndex(0))
-	leave()
-}
-
-func eachGroup(body func()) {
-	left := GP32()
-	MOVL(U32(groups), left)
-	Label("group")
-	body()
-	DECL(left)
-	JNZ(LabelRef("group"))
-}
-
-// load returns vector j of x, and prefetches once per cache line.
+// load is read with a prefetch.
 func load(x Mem, j int) VecVirtual {
+	prefetch(x, j)
+	return read(x, j)
+}
+
+// prefetch fetches ahead of vector j of x, once per cache line.
+func prefetch(x Mem, j int) {
 	if j%2 == 0 {
 		PREFETCHT0(x.Offset(j*vectorBytes + prefetchBytes))
 	}
-	return op(VMOVUPS, x.Offset(j*vectorBytes))
 }
 
 // op emits an instruction whose destination is a new register.
@@ -187,6 +62,17 @@ func reduce(instruction func(...Op), v VecVirtual) Register {
 	}
 	VMOVD(v.AsX(), result)
 	return result
+}
+
+// slice returns the first element of a slice parameter.
+func slice(name string) Mem { return Mem{Base: Load(Param(name).Base(), GP64())} }
+
+// repeat broadcasts a constant.
+func repeat(bits uint32) VecVirtual {
+	word, v := GP32(), XMM()
+	MOVL(U32(bits), word)
+	VMOVD(word, v)
+	return broadcast(v)
 }
 
 func pointer(name string) Mem { return Mem{Base: Load(Param(name), GP64())} }

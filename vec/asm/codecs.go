@@ -1,0 +1,100 @@
+package main
+
+import (
+	"math"
+
+	. "github.com/mmcloughlin/avo/build"
+	. "github.com/mmcloughlin/avo/operand"
+	. "github.com/mmcloughlin/avo/reg"
+)
+
+func codecs() {
+	encodeBF16()
+	decodeBF16()
+	spread()
+	encodeInt8()
+	decodeInt8()
+}
+
+func encodeBF16() {
+	TEXT("encodeBF16AVX2", NOSPLIT, "func(frame []byte, x []float32)")
+	l := over("x")
+	frame, x := l.at(slice("frame"), 2), l.floats("x")
+	lowest, half, exponents := repeat(1), repeat(0x7fff), repeat(0x7f807f80)
+	round := func(v Register) Register {
+		odd := op(VANDPS, lowest, op(VPSRLD, Imm(16), v))
+		return op(VPSRLD, Imm(16), op(VPADDD, odd, op(VPADDD, half, v)))
+	}
+	l.run(func() {
+		for j := range turnVectors / 2 {
+			low, high := round(load(x, 2*j)), round(load(x, 2*j+1))
+			halves := op(VPERMQ, Imm(0xd8), op(VPACKUSDW, high, low)) // packing interleaves the halves of its inputs
+			infinite := op(VPCMPEQW, exponents, op(VANDPS, exponents, halves))
+			store(op(VPADDW, infinite, halves), frame, j)
+		}
+	})
+	leave()
+}
+
+func decodeBF16() {
+	TEXT("decodeBF16AVX2", NOSPLIT, "func(x []float32, frame []byte) (peak uint32)")
+	l, p := over("x"), newPeaks()
+	frame, x := l.at(slice("frame"), 2), l.floats("x")
+	l.run(func() {
+		prefetch(frame, 0)
+		for j := range turnVectors {
+			v := op(VPSLLD, Imm(16), op(VPMOVZXWD, frame.Offset(16*j)))
+			p.see(v)
+			store(v, x, j)
+		}
+	})
+	p.leave()
+}
+
+// spread leaves prefetching to encodeInt8, which takes longer and reads what is then in the cache.
+func spread() {
+	TEXT("spreadAVX2", NOSPLIT, "func(x, base []float32) (peak uint32)")
+	l, p := over("x"), newPeaks()
+	x, base := l.floats("x"), l.floats("base")
+	l.each(func(j int) { p.see(op(VSUBPS, read(base, j), read(x, j))) })
+	p.leave()
+}
+
+func encodeInt8() {
+	order := GLOBL("int8Order", RODATA|NOPTR)
+	for i, word := range []uint32{0, 4, 1, 5, 2, 6, 3, 7} {
+		DATA(4*i, U32(word))
+	}
+	TEXT("encodeInt8AVX2", NOSPLIT, "func(levels []byte, x, base []float32, scale float32)")
+	l := over("x")
+	levels, x, base, scale := l.at(slice("levels"), 1), l.floats("x"), l.floats("base"), argument("scale")
+	top, bottom, ordered := repeat(math.Float32bits(127)), repeat(math.Float32bits(-127)), op(VMOVUPS, order)
+	level := func(j int) Register {
+		q := op(VDIVPS, scale, op(VSUBPS, load(base, j), load(x, j)))
+		return op(VCVTPS2DQ, op(VMAXPS, bottom, op(VMINPS, top, q)))
+	}
+	pair := func(j int) Register {
+		low := level(j)
+		return op(VPACKSSDW, level(j+1), low)
+	}
+	l.run(func() {
+		low := pair(0)
+		store(op(VPERMD, op(VPACKSSWB, pair(2), low), ordered), levels, 0)
+	})
+	leave()
+}
+
+func decodeInt8() {
+	TEXT("decodeInt8AVX2", NOSPLIT, "func(x, base []float32, levels []byte, scale float32) (peak uint32)")
+	l, p := over("x"), newPeaks()
+	levels, x, base, scale := l.at(slice("levels"), 1), l.floats("x"), l.floats("base"), argument("scale")
+	l.run(func() {
+		prefetch(levels, 0)
+		for j := range turnVectors {
+			v := op(VADDPS, op(VMULPS, scale, op(VCVTDQ2PS, op(VPMOVSXBD, levels.Offset(8*j)))), load(base, j))
+			p.see(v)
+			store(v, x, j)
+		}
+	})
+	p.leave()
+}
