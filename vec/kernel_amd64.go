@@ -6,9 +6,9 @@ import "golang.org/x/sys/cpu"
 
 //go:generate go run -C asm . -out ../kernel_amd64.s -pkg vec
 
-var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42
+var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && cpu.X86.HasBMI1
 
-// The kernels check no bounds. Those over slices, except productAVX2, need a positive multiple of turnValues.
+// The kernels check no bounds. Those over vectors need a positive multiple of turnValues, and no matrix may be empty.
 
 //go:noescape
 func encodeAVX2(high *[2 * LatticeValues]byte, codes *nibbles, x *values, inverse float32) (sum, peak uint32)
@@ -53,4 +53,10 @@ func encodeInt8AVX2(levels []byte, x, base []float32, scale float32)
 func decodeInt8AVX2(x, base []float32, levels []byte, scale float32) (peak uint32)
 
 //go:noescape
-func productAVX2(c []float32, stride, cols int, panel []float32, terms []uint64)
+func markRowsAVX2(marks []uint64, a Matrix)
+
+//go:noescape
+func markColumnsAVX2(marks []uint64, a Matrix)
+
+//go:noescape
+func multiplyAVX2(c, a, b Matrix, marks []uint64)

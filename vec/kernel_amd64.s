@@ -1041,340 +1041,510 @@ turn:
 	VZEROUPPER
 	RET
 
-// func productAVX2(c []float32, stride int, cols int, panel []float32, terms []uint64)
-// Requires: AVX
-TEXT ·productAVX2(SB), NOSPLIT, $0-88
-	MOVQ c_base+0(FP), AX
-	MOVQ panel_base+40(FP), CX
-	MOVQ terms_base+64(FP), DX
-	MOVQ stride+24(FP), SI
-	MOVQ cols+32(FP), DI
-	MOVQ terms_len+72(FP), R8
-	XORQ BX, BX
-	CMPQ DI, $0x38
+// func markRowsAVX2(marks []uint64, a struct{data []float32; rows int; cols int; down int; step int})
+// Requires: AVX, AVX2
+TEXT ·markRowsAVX2(SB), NOSPLIT, $0-80
+	MOVQ  marks_base+0(FP), AX
+	VPXOR Y0, Y0, Y0
+	MOVQ  a_data_base+24(FP), CX
+	MOVQ  a_rows+48(FP), DX
+	MOVQ  a_down+64(FP), BX
+
+row:
+	MOVQ a_cols+56(FP), R8
+	XORQ SI, SI
+
+vector:
+	VCMPPS    $0x04, -32(CX)(R8*4), Y0, Y1
+	VMOVMSKPS Y1, DI
+	SHLQ      $0x08, SI
+	ORQ       DI, SI
+	SUBQ      $0x08, R8
+	JNZ       vector
+	MOVQ      SI, (AX)
+	ADDQ      $0x08, AX
+	LEAQ      (CX)(BX*4), CX
+	DECQ      DX
+	JNZ       row
+	VZEROUPPER
+	RET
+
+// func markColumnsAVX2(marks []uint64, a struct{data []float32; rows int; cols int; down int; step int})
+// Requires: AVX, AVX2
+TEXT ·markColumnsAVX2(SB), NOSPLIT, $0-80
+	MOVQ  marks_base+0(FP), AX
+	VPXOR Y0, Y0, Y0
+	MOVQ  a_data_base+24(FP), CX
+	MOVQ  a_rows+48(FP), DX
+	MOVQ  a_step+72(FP), BX
+
+rows:
+	MOVQ  a_cols+56(FP), SI
+	VPXOR Y1, Y1, Y1
+	VPXOR Y2, Y2, Y2
+	IMULQ BX, SI
+
+column:
+	SUBQ       BX, SI
+	VCMPPS     $0x04, (CX)(SI*4), Y0, Y3
+	VUNPCKLPS  Y3, Y3, Y4
+	VPADDQ     Y1, Y1, Y1
+	VPSUBQ     Y4, Y1, Y1
+	VUNPCKHPS  Y3, Y3, Y3
+	VPADDQ     Y2, Y2, Y2
+	VPSUBQ     Y3, Y2, Y2
+	JNZ        column
+	VPERM2F128 $0x20, Y2, Y1, Y3
+	VMOVUPS    Y3, (AX)
+	VPERM2F128 $0x31, Y2, Y1, Y1
+	VMOVUPS    Y1, 32(AX)
+	ADDQ       $0x40, AX
+	ADDQ       $0x20, CX
+	SUBQ       $0x08, DX
+	JNZ        rows
+	VZEROUPPER
+	RET
+
+// func multiplyAVX2(c struct{data []float32; rows int; cols int; down int; step int}, a struct{data []float32; rows int; cols int; down int; step int}, b struct{data []float32; rows int; cols int; down int; step int}, marks []uint64)
+// Requires: AVX, BMI
+TEXT ·multiplyAVX2(SB), NOSPLIT, $0-192
+	MOVQ c_cols+32(FP), AX
+	CMPQ AX, $0x38
 	JLE  below8
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row8:
-	VMOVUPS (AX), Y0
-	VMOVUPS 32(AX), Y1
-	VMOVUPS 64(AX), Y2
-	VMOVUPS 96(AX), Y3
-	VMOVUPS 128(AX), Y4
-	VMOVUPS 160(AX), Y5
-	VMOVUPS 192(AX), Y6
-	VMOVUPS -32(AX)(DI*4), Y7
-	MOVQ    (DX)(BX*8), R9
-	JMP     test8
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done8
+	VMOVUPS (DX), Y0
+	VMOVUPS 32(DX), Y1
+	VMOVUPS 64(DX), Y2
+	VMOVUPS 96(DX), Y3
+	VMOVUPS 128(DX), Y4
+	VMOVUPS 160(DX), Y5
+	VMOVUPS 192(DX), Y6
+	VMOVUPS -32(DX)(AX*4), Y7
 
 term8:
-	VBROADCASTSS (DX)(BX*8), Y8
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y8, Y9
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y8
+	VMULPS       (R12), Y8, Y9
 	VADDPS       Y9, Y0, Y0
-	VMULPS       32(R10), Y8, Y9
+	VMULPS       32(R12), Y8, Y9
 	VADDPS       Y9, Y1, Y1
-	VMULPS       64(R10), Y8, Y9
+	VMULPS       64(R12), Y8, Y9
 	VADDPS       Y9, Y2, Y2
-	VMULPS       96(R10), Y8, Y9
+	VMULPS       96(R12), Y8, Y9
 	VADDPS       Y9, Y3, Y3
-	VMULPS       128(R10), Y8, Y9
+	VMULPS       128(R12), Y8, Y9
 	VADDPS       Y9, Y4, Y4
-	VMULPS       160(R10), Y8, Y9
+	VMULPS       160(R12), Y8, Y9
 	VADDPS       Y9, Y5, Y5
-	VMULPS       192(R10), Y8, Y9
+	VMULPS       192(R12), Y8, Y9
 	VADDPS       Y9, Y6, Y6
-	VMULPS       -32(R10)(DI*4), Y8, Y8
+	VMULPS       -32(R12)(AX*4), Y8, Y8
 	VADDPS       Y8, Y7, Y7
+	BLSRQ        R10, R10
+	JNZ          term8
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, 32(DX)
+	VMOVUPS      Y2, 64(DX)
+	VMOVUPS      Y3, 96(DX)
+	VMOVUPS      Y4, 128(DX)
+	VMOVUPS      Y5, 160(DX)
+	VMOVUPS      Y6, 192(DX)
+	VMOVUPS      Y7, -32(DX)(AX*4)
 
-test8:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term8
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, 32(AX)
-	VMOVUPS Y2, 64(AX)
-	VMOVUPS Y3, 96(AX)
-	VMOVUPS Y4, 128(AX)
-	VMOVUPS Y5, 160(AX)
-	VMOVUPS Y6, 192(AX)
-	VMOVUPS Y7, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row8
+done8:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row8
 	VZEROUPPER
 	RET
 
 below8:
-	CMPQ DI, $0x30
+	CMPQ AX, $0x30
 	JLE  below7
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row7:
-	VMOVUPS (AX), Y0
-	VMOVUPS 32(AX), Y1
-	VMOVUPS 64(AX), Y2
-	VMOVUPS 96(AX), Y3
-	VMOVUPS 128(AX), Y4
-	VMOVUPS 160(AX), Y5
-	VMOVUPS -32(AX)(DI*4), Y6
-	MOVQ    (DX)(BX*8), R9
-	JMP     test7
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done7
+	VMOVUPS (DX), Y0
+	VMOVUPS 32(DX), Y1
+	VMOVUPS 64(DX), Y2
+	VMOVUPS 96(DX), Y3
+	VMOVUPS 128(DX), Y4
+	VMOVUPS 160(DX), Y5
+	VMOVUPS -32(DX)(AX*4), Y6
 
 term7:
-	VBROADCASTSS (DX)(BX*8), Y7
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y7, Y8
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y7
+	VMULPS       (R12), Y7, Y8
 	VADDPS       Y8, Y0, Y0
-	VMULPS       32(R10), Y7, Y8
+	VMULPS       32(R12), Y7, Y8
 	VADDPS       Y8, Y1, Y1
-	VMULPS       64(R10), Y7, Y8
+	VMULPS       64(R12), Y7, Y8
 	VADDPS       Y8, Y2, Y2
-	VMULPS       96(R10), Y7, Y8
+	VMULPS       96(R12), Y7, Y8
 	VADDPS       Y8, Y3, Y3
-	VMULPS       128(R10), Y7, Y8
+	VMULPS       128(R12), Y7, Y8
 	VADDPS       Y8, Y4, Y4
-	VMULPS       160(R10), Y7, Y8
+	VMULPS       160(R12), Y7, Y8
 	VADDPS       Y8, Y5, Y5
-	VMULPS       -32(R10)(DI*4), Y7, Y7
+	VMULPS       -32(R12)(AX*4), Y7, Y7
 	VADDPS       Y7, Y6, Y6
+	BLSRQ        R10, R10
+	JNZ          term7
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, 32(DX)
+	VMOVUPS      Y2, 64(DX)
+	VMOVUPS      Y3, 96(DX)
+	VMOVUPS      Y4, 128(DX)
+	VMOVUPS      Y5, 160(DX)
+	VMOVUPS      Y6, -32(DX)(AX*4)
 
-test7:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term7
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, 32(AX)
-	VMOVUPS Y2, 64(AX)
-	VMOVUPS Y3, 96(AX)
-	VMOVUPS Y4, 128(AX)
-	VMOVUPS Y5, 160(AX)
-	VMOVUPS Y6, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row7
+done7:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row7
 	VZEROUPPER
 	RET
 
 below7:
-	CMPQ DI, $0x28
+	CMPQ AX, $0x28
 	JLE  below6
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row6:
-	VMOVUPS (AX), Y0
-	VMOVUPS 32(AX), Y1
-	VMOVUPS 64(AX), Y2
-	VMOVUPS 96(AX), Y3
-	VMOVUPS 128(AX), Y4
-	VMOVUPS -32(AX)(DI*4), Y5
-	MOVQ    (DX)(BX*8), R9
-	JMP     test6
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done6
+	VMOVUPS (DX), Y0
+	VMOVUPS 32(DX), Y1
+	VMOVUPS 64(DX), Y2
+	VMOVUPS 96(DX), Y3
+	VMOVUPS 128(DX), Y4
+	VMOVUPS -32(DX)(AX*4), Y5
 
 term6:
-	VBROADCASTSS (DX)(BX*8), Y6
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y6, Y7
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y6
+	VMULPS       (R12), Y6, Y7
 	VADDPS       Y7, Y0, Y0
-	VMULPS       32(R10), Y6, Y7
+	VMULPS       32(R12), Y6, Y7
 	VADDPS       Y7, Y1, Y1
-	VMULPS       64(R10), Y6, Y7
+	VMULPS       64(R12), Y6, Y7
 	VADDPS       Y7, Y2, Y2
-	VMULPS       96(R10), Y6, Y7
+	VMULPS       96(R12), Y6, Y7
 	VADDPS       Y7, Y3, Y3
-	VMULPS       128(R10), Y6, Y7
+	VMULPS       128(R12), Y6, Y7
 	VADDPS       Y7, Y4, Y4
-	VMULPS       -32(R10)(DI*4), Y6, Y6
+	VMULPS       -32(R12)(AX*4), Y6, Y6
 	VADDPS       Y6, Y5, Y5
+	BLSRQ        R10, R10
+	JNZ          term6
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, 32(DX)
+	VMOVUPS      Y2, 64(DX)
+	VMOVUPS      Y3, 96(DX)
+	VMOVUPS      Y4, 128(DX)
+	VMOVUPS      Y5, -32(DX)(AX*4)
 
-test6:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term6
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, 32(AX)
-	VMOVUPS Y2, 64(AX)
-	VMOVUPS Y3, 96(AX)
-	VMOVUPS Y4, 128(AX)
-	VMOVUPS Y5, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row6
+done6:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row6
 	VZEROUPPER
 	RET
 
 below6:
-	CMPQ DI, $0x20
+	CMPQ AX, $0x20
 	JLE  below5
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row5:
-	VMOVUPS (AX), Y0
-	VMOVUPS 32(AX), Y1
-	VMOVUPS 64(AX), Y2
-	VMOVUPS 96(AX), Y3
-	VMOVUPS -32(AX)(DI*4), Y4
-	MOVQ    (DX)(BX*8), R9
-	JMP     test5
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done5
+	VMOVUPS (DX), Y0
+	VMOVUPS 32(DX), Y1
+	VMOVUPS 64(DX), Y2
+	VMOVUPS 96(DX), Y3
+	VMOVUPS -32(DX)(AX*4), Y4
 
 term5:
-	VBROADCASTSS (DX)(BX*8), Y5
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y5, Y6
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y5
+	VMULPS       (R12), Y5, Y6
 	VADDPS       Y6, Y0, Y0
-	VMULPS       32(R10), Y5, Y6
+	VMULPS       32(R12), Y5, Y6
 	VADDPS       Y6, Y1, Y1
-	VMULPS       64(R10), Y5, Y6
+	VMULPS       64(R12), Y5, Y6
 	VADDPS       Y6, Y2, Y2
-	VMULPS       96(R10), Y5, Y6
+	VMULPS       96(R12), Y5, Y6
 	VADDPS       Y6, Y3, Y3
-	VMULPS       -32(R10)(DI*4), Y5, Y5
+	VMULPS       -32(R12)(AX*4), Y5, Y5
 	VADDPS       Y5, Y4, Y4
+	BLSRQ        R10, R10
+	JNZ          term5
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, 32(DX)
+	VMOVUPS      Y2, 64(DX)
+	VMOVUPS      Y3, 96(DX)
+	VMOVUPS      Y4, -32(DX)(AX*4)
 
-test5:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term5
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, 32(AX)
-	VMOVUPS Y2, 64(AX)
-	VMOVUPS Y3, 96(AX)
-	VMOVUPS Y4, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row5
+done5:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row5
 	VZEROUPPER
 	RET
 
 below5:
-	CMPQ DI, $0x18
+	CMPQ AX, $0x18
 	JLE  below4
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row4:
-	VMOVUPS (AX), Y0
-	VMOVUPS 32(AX), Y1
-	VMOVUPS 64(AX), Y2
-	VMOVUPS -32(AX)(DI*4), Y3
-	MOVQ    (DX)(BX*8), R9
-	JMP     test4
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done4
+	VMOVUPS (DX), Y0
+	VMOVUPS 32(DX), Y1
+	VMOVUPS 64(DX), Y2
+	VMOVUPS -32(DX)(AX*4), Y3
 
 term4:
-	VBROADCASTSS (DX)(BX*8), Y4
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y4, Y5
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y4
+	VMULPS       (R12), Y4, Y5
 	VADDPS       Y5, Y0, Y0
-	VMULPS       32(R10), Y4, Y5
+	VMULPS       32(R12), Y4, Y5
 	VADDPS       Y5, Y1, Y1
-	VMULPS       64(R10), Y4, Y5
+	VMULPS       64(R12), Y4, Y5
 	VADDPS       Y5, Y2, Y2
-	VMULPS       -32(R10)(DI*4), Y4, Y4
+	VMULPS       -32(R12)(AX*4), Y4, Y4
 	VADDPS       Y4, Y3, Y3
+	BLSRQ        R10, R10
+	JNZ          term4
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, 32(DX)
+	VMOVUPS      Y2, 64(DX)
+	VMOVUPS      Y3, -32(DX)(AX*4)
 
-test4:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term4
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, 32(AX)
-	VMOVUPS Y2, 64(AX)
-	VMOVUPS Y3, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row4
+done4:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row4
 	VZEROUPPER
 	RET
 
 below4:
-	CMPQ DI, $0x10
+	CMPQ AX, $0x10
 	JLE  below3
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row3:
-	VMOVUPS (AX), Y0
-	VMOVUPS 32(AX), Y1
-	VMOVUPS -32(AX)(DI*4), Y2
-	MOVQ    (DX)(BX*8), R9
-	JMP     test3
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done3
+	VMOVUPS (DX), Y0
+	VMOVUPS 32(DX), Y1
+	VMOVUPS -32(DX)(AX*4), Y2
 
 term3:
-	VBROADCASTSS (DX)(BX*8), Y3
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y3, Y4
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y3
+	VMULPS       (R12), Y3, Y4
 	VADDPS       Y4, Y0, Y0
-	VMULPS       32(R10), Y3, Y4
+	VMULPS       32(R12), Y3, Y4
 	VADDPS       Y4, Y1, Y1
-	VMULPS       -32(R10)(DI*4), Y3, Y3
+	VMULPS       -32(R12)(AX*4), Y3, Y3
 	VADDPS       Y3, Y2, Y2
+	BLSRQ        R10, R10
+	JNZ          term3
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, 32(DX)
+	VMOVUPS      Y2, -32(DX)(AX*4)
 
-test3:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term3
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, 32(AX)
-	VMOVUPS Y2, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row3
+done3:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row3
 	VZEROUPPER
 	RET
 
 below3:
-	CMPQ DI, $0x08
+	CMPQ AX, $0x08
 	JLE  below2
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row2:
-	VMOVUPS (AX), Y0
-	VMOVUPS -32(AX)(DI*4), Y1
-	MOVQ    (DX)(BX*8), R9
-	JMP     test2
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done2
+	VMOVUPS (DX), Y0
+	VMOVUPS -32(DX)(AX*4), Y1
 
 term2:
-	VBROADCASTSS (DX)(BX*8), Y2
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       (R10), Y2, Y3
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y2
+	VMULPS       (R12), Y2, Y3
 	VADDPS       Y3, Y0, Y0
-	VMULPS       -32(R10)(DI*4), Y2, Y2
+	VMULPS       -32(R12)(AX*4), Y2, Y2
 	VADDPS       Y2, Y1, Y1
+	BLSRQ        R10, R10
+	JNZ          term2
+	VMOVUPS      Y0, (DX)
+	VMOVUPS      Y1, -32(DX)(AX*4)
 
-test2:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term2
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row2
+done2:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row2
 	VZEROUPPER
 	RET
 
 below2:
-	CMPQ DI, $0x00
+	CMPQ AX, $0x00
 	JLE  below1
+	MOVQ marks_base+168(FP), CX
+	MOVQ c_data_base+0(FP), DX
+	MOVQ a_data_base+56(FP), BX
+	MOVQ b_data_base+112(FP), SI
+	MOVQ c_rows+24(FP), DI
+	MOVQ a_step+104(FP), R8
+	MOVQ b_down+152(FP), R9
 
 row1:
-	VMOVUPS -32(AX)(DI*4), Y0
-	MOVQ    (DX)(BX*8), R9
-	JMP     test1
+	MOVQ    (CX), R10
+	TESTQ   R10, R10
+	JZ      done1
+	VMOVUPS -32(DX)(AX*4), Y0
 
 term1:
-	VBROADCASTSS (DX)(BX*8), Y1
-	MOVL         4(DX)(BX*8), R10
-	LEAQ         (CX)(R10*4), R10
-	VMULPS       -32(R10)(DI*4), Y1, Y1
+	TZCNTQ       R10, R11
+	MOVQ         R11, R12
+	IMULQ        R8, R11
+	IMULQ        R9, R12
+	LEAQ         (SI)(R12*4), R12
+	VBROADCASTSS (BX)(R11*4), Y1
+	VMULPS       -32(R12)(AX*4), Y1, Y1
 	VADDPS       Y1, Y0, Y0
+	BLSRQ        R10, R10
+	JNZ          term1
+	VMOVUPS      Y0, -32(DX)(AX*4)
 
-test1:
-	INCQ    BX
-	CMPQ    BX, R9
-	JLT     term1
-	VMOVUPS Y0, -32(AX)(DI*4)
-	LEAQ    (AX)(SI*4), AX
-	CMPQ    BX, R8
-	JLT     row1
+done1:
+	MOVQ c_down+40(FP), R10
+	LEAQ (DX)(R10*4), DX
+	MOVQ a_down+96(FP), R10
+	LEAQ (BX)(R10*4), BX
+	ADDQ $0x08, CX
+	DECQ DI
+	JNZ  row1
 	VZEROUPPER
 	RET
 

@@ -24,4 +24,6 @@ func decodeBF16AVX2([]float32, []byte) uint32                   { panic(noAVX2) 
 func spreadAVX2(_, _ []float32) uint32                          { panic(noAVX2) }
 func encodeInt8AVX2(_ []byte, _, _ []float32, _ float32)        { panic(noAVX2) }
 func decodeInt8AVX2(_, _ []float32, _ []byte, _ float32) uint32 { panic(noAVX2) }
-func productAVX2([]float32, int, int, []float32, []uint64)      { panic(noAVX2) }
+func markRowsAVX2([]uint64, Matrix)                             { panic(noAVX2) }
+func markColumnsAVX2([]uint64, Matrix)                          { panic(noAVX2) }
+func multiplyAVX2(_, _, _ Matrix, _ []uint64)                   { panic(noAVX2) }

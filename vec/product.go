@@ -2,7 +2,7 @@ package vec
 
 import (
 	"fmt"
-	"math"
+	"math/bits"
 	"slices"
 )
 
@@ -26,16 +26,18 @@ func (m Matrix) T() Matrix {
 	return Matrix{data: m.data, rows: m.cols, cols: m.rows, down: m.step, step: m.down}
 }
 
+func (m Matrix) at(i, j int) float32 { return m.data[i*m.down+j*m.step] }
+
 // part returns at most rows x cols values from row i and column j on.
 func (m Matrix) part(i, j, rows, cols int) Matrix {
 	m.data, m.rows, m.cols = m.data[i*m.down+j*m.step:], min(rows, m.rows-i), min(cols, m.cols-j)
 	return m
 }
 
-// A panel is the part of b that stays in the first-level cache while bandRows rows of a pass. A row of results with
-// panelCols columns fits eight registers.
+// A panel is the part of b that stays in the first-level cache while bandRows rows of a pass. The marks of a row of
+// a fill one word, and a row of results fills eight registers.
 const (
-	panelRows = 96
+	panelRows = 64
 	panelCols = 64
 	bandRows  = 256
 	lanes     = 8
@@ -43,12 +45,7 @@ const (
 
 // Multiplier multiplies matrices. The zero value is ready to use. It holds scratch space and is not safe for
 // concurrent use.
-type Multiplier struct {
-	panel []float32
-	// terms lists the nonzero values of a band of a. Each row starts with the index of the next row's start. A term
-	// has the bits of a value in its low half, and the start of the panel's row that it multiplies in its high half.
-	terms []uint64
-}
+type Multiplier struct{ panel []float32 }
 
 // AddProduct adds a*b to c, which must not be a transpose nor overlap them.
 //
@@ -60,54 +57,58 @@ func (m *Multiplier) AddProduct(c, a, b Matrix) {
 	mustMatch(a.cols, b.rows)
 	mustMatch(b.cols, c.cols)
 	mustMatch(1, c.step)
-	stride := min(b.cols, panelCols)
+	var marks [bandRows]uint64
 	for i := 0; i < c.rows; i += bandRows {
 		for k := 0; k < a.cols; k += panelRows {
-			m.list(a.part(i, k, bandRows, panelRows), stride)
+			band := a.part(i, k, bandRows, panelRows)
+			mark(marks[:band.rows], band)
 			for j, cols := 0, 0; j < c.cols; j += cols {
 				if cols = min(c.cols-j, panelCols); c.cols-j > panelCols && c.cols-j-cols < lanes {
 					cols -= lanes // the last panel must fill a vector too
 				}
-				m.addTerms(c.part(i, j, bandRows, cols), m.pack(b.part(k, j, panelRows, cols), stride))
+				multiply(c.part(i, j, bandRows, cols), band, m.pack(b.part(k, j, panelRows, cols)), marks[:band.rows])
 			}
 		}
 	}
 }
 
-// list fills m.terms for a panel with the given stride.
-func (m *Multiplier) list(a Matrix, stride int) {
-	size := a.rows * (a.cols + 1)
-	terms, n := slices.Grow(m.terms[:0], size)[:size], 0
-	for i := range a.rows {
-		end := n + 1 + listRow(terms[n+1:], a.data[i*a.down:][:(a.cols-1)*a.step+1], a.step, uint64(stride)<<32)
-		terms[n], n = uint64(end), end
+// mark sets bit k of marks[i] if the value in row i and column k of a is not zero. A loop over these bits avoids a
+// branch on each value, which could not be predicted.
+func mark(marks []uint64, a Matrix) {
+	clear(marks)
+	done := a
+	switch {
+	case hasAVX2 && a.step == 1 && a.cols >= lanes:
+		done.cols &^= lanes - 1
+		markRowsAVX2(marks, done)
+	case hasAVX2 && a.down == 1 && a.rows >= lanes:
+		done.rows &^= lanes - 1
+		markColumnsAVX2(marks, done)
+	default:
+		done.rows = 0
 	}
-	m.terms = terms[:n]
+	if done.rows == a.rows && done.cols == a.cols {
+		return
+	}
+	for i := range marks {
+		k := 0
+		if i < done.rows {
+			k = done.cols
+		}
+		for ; k < a.cols; k++ {
+			marks[i] |= (uint64(absBits(a.at(i, k))) + sign - 1) >> 31 << (k & 63)
+		}
+	}
 }
 
-// listRow writes every value and keeps the nonzero ones, because a branch on them could not be predicted. Inlined,
-// its variables would not fit the registers.
-//
-//go:noinline
-func listRow(terms []uint64, row []float32, step int, stride uint64) (n int) {
-	start := uint64(0)
-	for k := uint(0); k < uint(len(row)); k += uint(step) {
-		bits := uint64(math.Float32bits(row[k]))
-		terms[n] = start | bits
-		n += int((bits&(sign-1) + sign - 1) >> 31)
-		start += stride
+// pack returns b as a row-major matrix without gaps, which would make its rows evict each other from the cache.
+func (m *Multiplier) pack(b Matrix) Matrix {
+	if b.step == 1 && b.down == b.cols {
+		return b
 	}
-	return n
-}
-
-// pack returns the rows of b at the given stride.
-func (m *Multiplier) pack(b Matrix, stride int) []float32 {
-	if b.step == 1 && b.down == stride {
-		return b.data
-	}
-	m.panel = slices.Grow(m.panel[:0], b.rows*stride)[:b.rows*stride]
+	m.panel = slices.Grow(m.panel[:0], b.rows*b.cols)[:b.rows*b.cols]
 	for k := range b.rows {
-		to, from := m.panel[k*stride:][:b.cols], b.data[k*b.down:]
+		to, from := m.panel[k*b.cols:][:b.cols], b.data[k*b.down:]
 		if b.step == 1 {
 			copy(to, from)
 			continue
@@ -116,28 +117,27 @@ func (m *Multiplier) pack(b Matrix, stride int) []float32 {
 			to[j] = from[j*b.step]
 		}
 	}
-	return m.panel
+	return NewMatrix(m.panel, b.rows, b.cols)
 }
 
-// addTerms adds the product of m.terms and a panel to c.
-func (m *Multiplier) addTerms(c Matrix, panel []float32) {
+// multiply adds to c the product of the marked values of a and a panel.
+func multiply(c, a, b Matrix, marks []uint64) {
 	if hasAVX2 && c.cols >= lanes {
-		productAVX2(c.data, c.down, c.cols, panel, m.terms)
+		multiplyAVX2(c, a, b, marks)
 		return
 	}
-	for i, n := 0, uint64(0); i < c.rows; i, n = i+1, m.terms[n] {
-		row, terms := c.data[i*c.down:][:c.cols], m.terms[n+1:m.terms[n]]
-		if c.cols >= lanes {
-			for _, t := range terms {
-				Axpy(row, math.Float32frombits(uint32(t)), panel[t>>32:][:len(row)])
+	for i, marked := range marks {
+		row := c.data[i*c.down:][:c.cols]
+		for ; marked != 0; marked &= marked - 1 {
+			k := bits.TrailingZeros64(marked)
+			factor, terms := a.at(i, k), b.data[k*b.down:][:len(row)]
+			if len(row) >= lanes {
+				Axpy(row, factor, terms)
+				continue
 			}
-			continue
-		}
-		for j, sum := range row {
-			for _, t := range terms {
-				sum += float32(math.Float32frombits(uint32(t)) * panel[int(t>>32)+j])
+			for j, v := range terms {
+				row[j] += float32(factor * v)
 			}
-			row[j] = sum
 		}
 	}
 }

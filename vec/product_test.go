@@ -23,8 +23,6 @@ func anyMatrix(r *rand.Rand, rows, cols int) Matrix {
 	return NewMatrix(data, rows, cols)
 }
 
-func (m Matrix) at(i, j int) float32 { return m.data[i*m.down+j*m.step] }
-
 func naiveProduct(c []float32, a, b Matrix) {
 	for i := range a.rows {
 		for j := range b.cols {
@@ -42,7 +40,7 @@ func TestProductMatchesNaive(t *testing.T) {
 	var m Multiplier
 	for seed := range 3 * (2*panelCols + lanes + 1) {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
-		rows, deep, cols := r.IntN(12), r.IntN(12), seed/3
+		rows, deep, cols := r.IntN(20), r.IntN(20), seed/3
 		switch seed % 3 {
 		case 1:
 			rows += bandRows - 6
