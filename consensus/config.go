@@ -38,8 +38,8 @@ type Config struct {
 	SaveEvery Duration
 	// MaxAhead bounds the rounds for which one neighbour's messages are buffered; 0: 64.
 	MaxAhead int
-	// Split calls run on ranges that cover [0, n), possibly in parallel, and waits for them. It does not affect the
-	// result of a mix and may be nil.
+	// Split calls run on ranges that cover [0, n), possibly in parallel, and waits for them. Mixes and the exchanges
+	// of fragments use it. It does not affect their results and may be nil.
 	Split func(n int, run func(lo, hi int))
 	// SerialCodec saves memory under a codec: a link has one frame in flight, and keeps no older bases. It suits models
 	// that take longer to send than a round trip. Neighbours need not agree on it.

@@ -51,11 +51,13 @@ type position interface {
 
 func ofEngine(e *engine.Machine) *Machine { return &Machine{core: e, engine: e} }
 
-func ofExchange(e *exchange.Machine, params []float32) *Machine {
+func ofExchange(e *exchange.Machine, params []float32, split func(n int, run func(lo, hi int))) *Machine {
 	if len(params) == 0 {
 		return &Machine{core: e, exchange: e}
 	}
-	return &Machine{core: exchange.NewVector(e, params), exchange: e}
+	v := exchange.NewVector(e, params)
+	v.SetSplit(split)
+	return &Machine{core: v, exchange: e}
 }
 
 // New returns a machine that starts at the first Wake.
@@ -65,7 +67,7 @@ func New(c Config) (*Machine, error) {
 		return nil, err
 	}
 	if c.Options.Fragmented() {
-		return ofExchange(exchange.New(c.exchange()), c.Params), nil
+		return ofExchange(exchange.New(c.exchange()), c.Params, c.Split), nil
 	}
 	return ofEngine(engine.New(c.engine(), recipe.Build(c.Options))), nil
 }
@@ -81,7 +83,7 @@ func Join(c Config, s Snapshot) (*Machine, error) {
 		return nil, err
 	}
 	if c.Options.Fragmented() {
-		return ofExchange(exchange.Restore(c.exchange(), State{Round: s.Round, Steps: s.Steps}), s.Params), nil
+		return ofExchange(exchange.Restore(c.exchange(), State{Round: s.Round, Steps: s.Steps}), s.Params, c.Split), nil
 	}
 	return ofEngine(engine.Join(c.engine(), recipe.Build(c.Options), s)), nil
 }
@@ -100,7 +102,7 @@ func Restore(c Config, s State) (*Machine, error) {
 	s.Vectors = maps.Clone(s.Vectors)
 	maps.DeleteFunc(s.Vectors, func(_ string, x []float32) bool { return len(x) != len(c.Params) })
 	if c.Options.Fragmented() {
-		return ofExchange(exchange.Restore(c.exchange(), s), s.Vectors["estimate"]), nil
+		return ofExchange(exchange.Restore(c.exchange(), s), s.Vectors["estimate"], c.Split), nil
 	}
 	return ofEngine(engine.Restore(c.engine(), recipe.Build(c.Options), s)), nil
 }

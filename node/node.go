@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/retention"
@@ -160,7 +161,7 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 		Slow: rewired.Slow, Params: n.model.Initial,
 		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
 		Pool: n.pool(),
-		Join: n.joining, SerialCodec: n.model.Large(),
+		Join: n.joining, SerialCodec: n.model.Large(), Split: cores.Split,
 	}
 	if n.machine != nil {
 		c.Params = n.machine.Params()

@@ -236,10 +236,8 @@ func (r Residual) Add(scratch, params []float32, part vec.Range) []float32 {
 	if r.exact == nil {
 		return params
 	}
-	sum, exact, decoded := scratch[:len(params)], r.exact[part.Lo:part.Hi], r.decoded[part.Lo:part.Hi]
-	for i, v := range params {
-		sum[i] = v + (exact[i] - decoded[i])
-	}
+	sum := scratch[:len(params)]
+	vec.MoveInto(sum, params, 1, r.decoded[part.Lo:part.Hi], r.exact[part.Lo:part.Hi])
 	return sum
 }
 

@@ -39,7 +39,7 @@ type progress struct {
 const maxUnused = 32
 
 // measureProgress fills s.progress for a fragment, or empties it if the fragment needs no anchor.
-func (s *Store) measureProgress(t protocol.Task, x []float32) {
+func (s *runner) measureProgress(t protocol.Task, x []float32) {
 	a := &s.anchors[t.Index]
 	switch a.unused++; {
 	case t.Gain > 1 && a.blocks == nil:
@@ -68,7 +68,7 @@ func (s *Store) measureProgress(t protocol.Task, x []float32) {
 }
 
 // withProgress returns block b of x with its progress multiplied by gain. It does not change x.
-func (s *Store) withProgress(x []float32, b int, gain float32) *[vec.LatticeValues]float32 {
+func (s *runner) withProgress(x []float32, b int, gain float32) *[vec.LatticeValues]float32 {
 	block := s.block(x, b)
 	if gain == 1 || len(s.progress) == 0 || s.progress[b].step == 0 {
 		return block
@@ -79,7 +79,7 @@ func (s *Store) withProgress(x []float32, b int, gain float32) *[vec.LatticeValu
 }
 
 // renewAnchor anchors a fragment that has moved. Progress that no faster neighbour has taken stays measurable.
-func (s *Store) renewAnchor(t protocol.Task, x []float32) {
+func (s *runner) renewAnchor(t protocol.Task, x []float32) {
 	for b := range s.progress {
 		a := &s.anchors[t.Index].blocks[b]
 		if a.scale = cmp.Or(s.progress[b].next, s.records[b].scale); a.scale == 0 {

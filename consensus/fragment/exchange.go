@@ -3,6 +3,7 @@ package fragment
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -30,8 +31,8 @@ type record struct {
 
 // split divides data into one record per block, and reports whether the length is right. size returns the length of
 // the body that follows a first byte, or -1.
-func (s *Store) split(data []byte, blocks int, size func(first byte) int) bool {
-	s.records = s.records[:0]
+func (s *runner) split(data []byte, blocks int, size func(first byte) int) bool {
+	s.records = slices.Grow(s.records[:0], blocks)
 	for len(data) > 0 && len(s.records) < blocks {
 		n := size(data[0])
 		if n < 0 || n >= len(data) {
@@ -57,7 +58,7 @@ func sampleAt(x []float32, b, i int) int {
 	return lo + (b+37*i)%min(vec.LatticeValues, len(x)-lo)
 }
 
-func (s *Store) encode(t protocol.Task, x []float32) protocol.Outcome {
+func (s *runner) encode(t protocol.Task, x []float32) protocol.Outcome {
 	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAsk, t.Index)), float32(0)
 	scales := s.scalesOf(t.Class, t.Index)
 	s.classes[t.Index] = t.Class
@@ -86,7 +87,7 @@ func (s *Store) encode(t protocol.Task, x []float32) protocol.Outcome {
 // undecodedSquares stands in for the squared differences of a block that did not decode: three steps a value.
 const undecodedSquares = 9 * vec.LatticeValues
 
-func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
+func (s *runner) answer(t protocol.Task, x []float32) protocol.Outcome {
 	if !s.split(t.Data, blocksIn(len(x)), askSize) {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
@@ -121,7 +122,7 @@ func (s *Store) answer(t protocol.Task, x []float32) protocol.Outcome {
 }
 
 // compare turns block b of an ask into that of the answer, whose bytes go to body. It returns the block's peak.
-func (s *Store) compare(x []float32, b int, gain float32, body []byte) float32 {
+func (s *runner) compare(x []float32, b int, gain float32, body []byte) float32 {
 	r := &s.records[b]
 	ask, block := r.body, s.withProgress(x, b, gain)
 	*r = record{tag: tagSample, scale: scale(r.tag), body: body}
@@ -153,7 +154,7 @@ func (r *record) measure(stats vec.LatticeStats) {
 // trustedLimits is the distance, in multiples of a robust limit, up to which an answer sets the next scales.
 const trustedLimits = 4
 
-func (s *Store) apply(t protocol.Task, x []float32) protocol.Outcome {
+func (s *runner) apply(t protocol.Task, x []float32) protocol.Outcome {
 	scales := s.scalesOf(s.classes[t.Index], t.Index)
 	if !s.split(t.Data, len(scales), answerSize) {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}

@@ -16,7 +16,7 @@ const (
 )
 
 // move adds the task's share of the differences in s.records to x, times sign and within the task's limit.
-func (s *Store) move(t protocol.Task, x []float32, sign float32) protocol.Outcome {
+func (s *runner) move(t protocol.Task, x []float32, sign float32) protocol.Outcome {
 	out, decoded := protocol.Outcome{Norm: sampledNorm(x)}, 0
 	for _, r := range s.records {
 		out.Distance += r.squares

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -125,42 +124,4 @@ func FuzzDecoders(f *testing.F) {
 			t.Fatalf("a fragment of length %v moved by %v", out.Norm, moved)
 		}
 	})
-}
-
-// BenchmarkTasks reports the time of each operation on a whole model, in copies of that model.
-func BenchmarkTasks(b *testing.B) {
-	p, q := pair(b, 25_000_000, 0.02, 1e-4)
-	x, y, took := slices.Clone(p.x), slices.Clone(q.x), map[string]time.Duration{}
-	data := make([][]byte, NewLayout(len(x)).Count)
-	pass := func(name string, at *peer, op protocol.Op) {
-		began := time.Now()
-		for i := range data {
-			done, err := at.stores[0].Run(Vector(at.x), protocol.Access{Tasks: []protocol.Task{moveTask(op, i, data[i], 0.5)}})
-			if err != nil || done.Outcomes[0].Fault != 0 {
-				b.Fatal(name, err, done.Outcomes[0].Fault)
-			}
-			data[i] = done.Outcomes[0].Data
-		}
-		took[name] += time.Since(began)
-	}
-	round := func() {
-		pass("encode", p, protocol.OpEncode)
-		pass("answer", q, protocol.OpAnswer)
-		pass("apply", p, protocol.OpApply)
-		pass("read", p, protocol.OpRead)
-		pass("write", q, protocol.OpWrite)
-	}
-	round() // finds the scales
-	clear(took)
-	var copied time.Duration
-	for b.Loop() {
-		began := time.Now()
-		copy(p.x, x)
-		copy(q.x, y)
-		copied += time.Since(began) / 2
-		round()
-	}
-	for name, d := range took {
-		b.ReportMetric(float64(d)/float64(copied), name+"/copy")
-	}
 }

@@ -44,7 +44,7 @@ var nodeRules = map[string]importRule{
 	"node/internal/worker": {
 		may: []string{
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
-			"consensus/fragment", "consensus/protocol", "node/checkpoint", "node/internal/retention",
+			"consensus/fragment", "consensus/protocol", "node/checkpoint", "node/internal/retention", "internal/cores",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},
@@ -75,7 +75,7 @@ var nodeRules = map[string]importRule{
 		may: []string{
 			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard",
-			"internal/disk", "internal/hint", "internal/seed", "internal/settings",
+			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "internal/settings",
 		},
 		others: []string{"go.uber.org/zap"},
 		why:    "a node is run by a testnet and a command, and knows neither",

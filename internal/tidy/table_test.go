@@ -31,6 +31,7 @@ var baseRules = map[string]importRule{
 		pure:   true,
 	},
 	"internal/bench": {why: "all benchmarks take their medians alike"},
+	"internal/cores": {why: "pure packages start no goroutines, so their callers supply the cores"},
 	"internal/elide": {why: "drawings of graphs and reports shorten names alike", pure: true},
 	"topology": {
 		may:    []string{"internal/charset", "internal/elide", "internal/seed"},

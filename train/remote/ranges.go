@@ -11,7 +11,7 @@ import (
 )
 
 // Open returns the parameters [lo, hi), in place where possible. They are valid until the next call of a method other
-// than Commit. Open and Commit implement fragment.Parameters.
+// than Commit, unless they are resident. Open and Commit implement fragment.Parameters.
 func (t *Trainer) Open(lo, hi int) ([]float32, error) {
 	if lo < 0 || hi < lo || hi > t.layout.Params {
 		return nil, fmt.Errorf("parameters [%d, %d) are outside a model of %d", lo, hi, t.layout.Params)
@@ -25,10 +25,24 @@ func (t *Trainer) Open(lo, hi int) ([]float32, error) {
 	return t.window.Read(buffer, t.spans), nil
 }
 
-// Commit stores new values for the range of the last Open.
+// Resident reports whether Open returns the parameters [lo, hi) in place. It implements fragment.Resident.
+func (t *Trainer) Resident(lo, hi int) bool { return t.resident(lo, hi) != nil }
+
+// resident returns the memory of the parameters [lo, hi), or nil if Open would copy them.
+func (t *Trainer) resident(lo, hi int) []float32 {
+	if t.slot != nil || lo < 0 || hi > t.layout.Params {
+		return nil
+	}
+	return t.window.InPlace(t.memory.buffer, t.window.AppendSpans(nil, lo, hi))
+}
+
+// Commit stores new values for the range of the last Open, or for a resident range that was changed in place.
 func (t *Trainer) Commit(lo int, x []float32) error {
-	if t.opened != [2]int{lo, lo + len(x)} {
-		return fmt.Errorf("parameters [%d, %d) are not open: call Open first", lo, lo+len(x))
+	if hi := lo + len(x); t.opened != [2]int{lo, hi} {
+		if own := t.resident(lo, hi); own == nil || &own[0] != &x[0] {
+			return fmt.Errorf("parameters [%d, %d) are not open: call Open first", lo, hi)
+		}
+		return t.store(t.window.AppendSpans(nil, lo, hi))
 	}
 	buffer, err := t.locate(t.spans)
 	if err != nil {

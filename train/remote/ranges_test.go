@@ -302,3 +302,31 @@ func BenchmarkSaveState(b *testing.B) {
 	}
 	p.endTurn(b)
 }
+
+func TestResidentRangesStayOpen(t *testing.T) {
+	t.Parallel()
+	model := []tensor.Spec{{Name: "a", Shape: []int{8}, Type: tensor.F32}, {Name: "b", Shape: []int{4}, Type: tensor.BF16}}
+	everyClient(t, model, func(t *testing.T, p pair) {
+		p.beginTurn(t)
+		if p.Resident(6, 10) || p.Resident(8, 13) || p.Resident(0, 4) != p.Retained() {
+			t.Fatal("only F32 values in the agent's memory are resident")
+		}
+		if !p.Retained() {
+			return
+		}
+		first, err := p.Open(0, 4)
+		check(t, err)
+		second, err := p.Open(4, 8)
+		check(t, err)
+		first[1], second[1] = 2, 3
+		if p.Commit(0, slices.Clone(first)) == nil {
+			t.Error("a copy of an earlier range was committed")
+		}
+		check(t, errors.Join(p.Commit(0, first), p.Commit(4, second)))
+		p.endTurn(t)
+		p.beginTurn(t)
+		if got, err := p.Open(0, 8); err != nil || got[1] != 2 || got[5] != 3 {
+			t.Errorf("the next turn has %v, error %v", got, err)
+		}
+	})
+}

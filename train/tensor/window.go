@@ -58,7 +58,7 @@ func (w *Window) AppendSpans(spans []Span, lo, hi int) []Span {
 // Read returns the parameters of spans, as Layout.Read would. Contiguous F32 values are returned in place; others are
 // a copy that is valid until the next Read.
 func (w *Window) Read(buffer []byte, spans []Span) []float32 {
-	if x := w.inPlace(buffer, spans); x != nil {
+	if x := w.InPlace(buffer, spans); x != nil {
 		return x
 	}
 	x := w.scratch[:0]
@@ -70,8 +70,8 @@ func (w *Window) Read(buffer []byte, spans []Span) []float32 {
 	return x
 }
 
-// inPlace returns the memory of spans as parameters, or nil if they need a conversion or are not contiguous.
-func (w *Window) inPlace(buffer []byte, spans []Span) []float32 {
+// InPlace returns the memory of spans as parameters, or nil if they need a conversion or are not contiguous.
+func (w *Window) InPlace(buffer []byte, spans []Span) []float32 {
 	if len(spans) == 0 {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (w *Window) inPlace(buffer []byte, spans []Span) []float32 {
 // Write stores the parameters of spans. An element whose parameter is what Read returns keeps its bits. BF16 and F16
 // are rounded stochastically, so a move of less than one unit in the last place is preserved in expectation.
 func (w *Window) Write(buffer []byte, spans []Span, x []float32) {
-	if own := w.inPlace(buffer, spans); own != nil && &own[0] == &x[0] {
+	if own := w.InPlace(buffer, spans); own != nil && &own[0] == &x[0] {
 		return
 	}
 	for _, s := range spans {

@@ -85,8 +85,8 @@ func (m *Machine) updateMomentum() {
 	}
 	beta := float32(m.policy.Momentum)
 	next := vec.Difference(1-beta, m.block.Start, m.model.params)
-	for i, v := range m.model.momentum {
-		next[i] += float32(beta * v)
+	if m.model.momentum != nil {
+		vec.Combine(next, next, beta, m.model.momentum)
 	}
 	m.model.momentum = next
 }

@@ -26,6 +26,9 @@ func NewVector(m *Machine, params []float32) *Vector {
 	return &Vector{Machine: m, store: fragment.NewStore(len(params)), params: params, peak: vec.Peak(params)}
 }
 
+// SetSplit sets [fragment.Store.Split].
+func (v *Vector) SetSplit(split func(n int, run func(lo, hi int))) { v.store.Split = split }
+
 // Params returns the current estimate.
 func (v *Vector) Params() []float32 { return v.params }
 

@@ -17,9 +17,9 @@ type InPlace struct {
 	layout  fragment.Layout
 	tensors []vec.Range
 
-	samples       []sample // by fragment
-	before, after []float32
-	steps         int
+	samples []sample  // by fragment
+	after   []float32 // scratch
+	steps   int
 
 	anchor anchorFile
 	held   bool    // training has been anchored since the last Reset
@@ -75,13 +75,20 @@ type watched struct {
 
 func (w watched) Open(lo, hi int) ([]float32, error) {
 	x, err := w.p.Open(lo, hi)
-	w.before = pick(w.before[:0], x)
+	s := &w.samples[lo/w.layout.Size]
+	s.opened = pick(s.opened[:0], x)
 	return x, err
+}
+
+func (w watched) Resident(lo, hi int) bool {
+	memory, ok := w.p.(fragment.Resident)
+	return ok && memory.Resident(lo, hi)
 }
 
 func (w watched) Commit(lo int, x []float32) error {
 	w.after = pick(w.after[:0], x)
-	w.samples[lo/w.layout.Size].record(w.before, w.after, w.steps)
+	s := &w.samples[lo/w.layout.Size]
+	s.record(s.opened, w.after, w.steps)
 	if w.closing.Load() {
 		w.anchor.store(lo, x)
 	}

@@ -8,11 +8,12 @@ import (
 
 // sample measures drift on a few values of one fragment. It sees them only when an exchange changes the fragment.
 type sample struct {
-	last  []float32 // after the last exchange; nil: there was none
-	sum   []float32 // decayed sum of local updates
-	moved []float32 // the same, including the exchanges
-	step  int       // of the last exchange
-	count int       // exchanges that followed local steps
+	opened []float32 // when the fragment was last opened
+	last   []float32 // after the last exchange; nil: there was none
+	sum    []float32 // decayed sum of local updates
+	moved  []float32 // the same, including the exchanges
+	step   int       // of the last exchange
+	count  int       // exchanges that followed local steps
 }
 
 const (

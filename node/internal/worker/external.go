@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
@@ -108,7 +107,7 @@ func (e *External) setModel(m *model.Model) {
 	e.listener.Want(m.Specs)
 	e.model, e.mode = m, &wholeModel{External: e}
 	if e.fitsInPlace(m.Params) {
-		e.inPlace = &inPlace{External: e, store: fragment.NewStore(m.Params)}
+		e.inPlace = &inPlace{External: e, store: newStore(m.Params)}
 		e.mode = e.inPlace
 	}
 }

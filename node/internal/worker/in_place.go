@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
@@ -45,8 +46,15 @@ type Outcome struct {
 	Exit     *script.Exit // set if the training script has exited for good
 }
 
+// newStore returns a store that uses all cores, which are free because the trainer waits for the end of a turn.
+func newStore(params int) *fragment.Store {
+	store := fragment.NewStore(params)
+	store.Split = cores.Split
+	return store
+}
+
 func (p *inPlace) begin() ([]float32, error) {
-	p.store, p.stale = fragment.NewStore(p.model.Params), true
+	p.store, p.stale = newStore(p.model.Params), true
 	name, err := p.unusable()
 	if name != "" {
 		err = p.trainer.Refuse(remote.CodeValues, "tensor %q holds a value that is not finite: a run cannot begin with it",
@@ -106,7 +114,7 @@ func (p *inPlace) load() error {
 	}
 	p.diverged.Store(false)
 	p.retention.Reset()
-	p.store, p.stale = fragment.NewStore(p.model.Params), p.saved.Tensors == nil
+	p.store, p.stale = newStore(p.model.Params), p.saved.Tensors == nil
 	return nil
 }
 

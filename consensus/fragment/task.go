@@ -1,0 +1,123 @@
+package fragment
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
+)
+
+// runner carries out one task at a time. A task changes only what the store holds for its own fragment.
+type runner struct {
+	*Store
+	lattice  vec.Lattice
+	padded   [vec.LatticeValues]float32 // the last block of the model, if it is short
+	scratch  [vec.LatticeValues]float32
+	records  []record
+	progress []progress
+}
+
+func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
+	switch t.Op {
+	case protocol.OpEncode:
+		return s.encode(t, x)
+	case protocol.OpAnswer:
+		return s.answer(t, x)
+	case protocol.OpApply:
+		return s.apply(t, x)
+	case protocol.OpRead:
+		return s.read(t.Index, x)
+	case protocol.OpWrite:
+		return s.write(t, x)
+	case protocol.OpCheck:
+		return s.check(t.Index, x, vec.Peak(x))
+	case protocol.OpHash:
+		return protocol.Outcome{Hash: hash(x)}
+	}
+	panic(fmt.Sprintf("fragment: unknown operation %d", t.Op))
+}
+
+// MaxGrowth bounds a magnitude relative to the largest one seen before, as in the whole-model recipes.
+const MaxGrowth = 100
+
+// check records the peak of a fragment, or reports that training has diverged. No values leave a peer without it.
+func (s *Store) check(index int, x []float32, peak float32) protocol.Outcome {
+	before := s.peaks[index]
+	if peak <= MaxGrowth || peak <= math.MaxFloat32 && (before == 0 || peak <= MaxGrowth*max(before, s.peak)) {
+		s.peaks[index] = max(peak, 1)
+		return protocol.Outcome{}
+	}
+	lo, _ := s.layout.Range(index)
+	at := slices.IndexFunc(x, func(v float32) bool { return v != v || max(v, -v) == peak })
+	return protocol.Outcome{Fault: protocol.FaultDiverged, At: lo + max(at, 0)} // with a gain, peak is not in x
+}
+
+func (s *runner) read(index int, x []float32) protocol.Outcome {
+	out := s.check(index, x, vec.Peak(x))
+	if out.Fault == 0 {
+		out.Data = make([]byte, 4*len(x))
+		for i, v := range x {
+			binary.LittleEndian.PutUint32(out.Data[4*i:], math.Float32bits(v))
+		}
+	}
+	return out
+}
+
+func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
+	peak := peakOf(t.Data)
+	switch {
+	case len(t.Data) != 4*len(x) || !(peak <= math.MaxFloat32):
+		return protocol.Outcome{Fault: protocol.FaultMalformed}
+	case t.Limit > 0 && float64(peak) > t.Limit && float64(peak) > t.Limit*float64(vec.Peak(x)):
+		return protocol.Outcome{Fault: protocol.FaultExploded}
+	}
+	for i := range x {
+		x[i] = floatAt(t.Data, i)
+	}
+	s.peaks[t.Index] = max(peak, 1)
+	s.anchors[t.Index] = anchor{}
+	for class := range s.scales {
+		clear(s.scalesOf(class, t.Index))
+	}
+	return protocol.Outcome{Share: 1}
+}
+
+func (s *Store) scalesOf(class, index int) []scale {
+	lo, hi := s.layout.Range(index)
+	return s.scales[class][blocksIn(lo):blocksIn(hi)]
+}
+
+// block returns block b of x. A short block is a copy, padded with zeros.
+func (s *runner) block(x []float32, b int) *[vec.LatticeValues]float32 {
+	x = x[b*vec.LatticeValues:]
+	if len(x) >= vec.LatticeValues {
+		return (*[vec.LatticeValues]float32)(x)
+	}
+	clear(s.padded[copy(s.padded[:], x):])
+	return &s.padded
+}
+
+// hash is FNV-1a over 32-bit words. It tells models apart, and does not resist an attacker.
+func hash(x []float32) uint64 {
+	sum := uint64(14695981039346656037)
+	for _, v := range x {
+		sum = (sum ^ uint64(math.Float32bits(v))) * 1099511628211
+	}
+	return sum
+}
+
+func floatAt(data []byte, i int) float32 {
+	return math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
+}
+
+// peakOf is vec.Peak for encoded values.
+func peakOf(data []byte) float32 {
+	peak := uint32(0)
+	for ; len(data) >= 4; data = data[4:] {
+		peak = max(peak, binary.LittleEndian.Uint32(data)&math.MaxInt32)
+	}
+	return math.Float32frombits(peak)
+}
