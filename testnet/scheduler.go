@@ -71,8 +71,13 @@ func (b *batch) start(trials []manifest.Trial) []queuedTrial {
 	return queued
 }
 
+// ballastBytes of memory that is never touched make the garbage collector run less often. A small simulation would
+// otherwise start it hundreds of times a second, and a higher GOGC would multiply the memory of a large one.
+const ballastBytes = 16 << 20
+
 // run executes all trials and stops at the first error.
 func (s *scheduler) run(ctx context.Context) error {
+	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() {

@@ -133,7 +133,7 @@ func (d *Dense) forward(params, x []float32, rows int) {
 		}
 		d.product.AddProduct(vec.NewMatrix(l.y, rows, l.out), vec.NewMatrix(x, rows, l.in), l.weights(params))
 		if i < len(d.layers)-1 {
-			keepPositive(l.y, l.y)
+			vec.KeepPositive(l.y, l.y)
 		}
 		x = l.y
 	}
@@ -159,24 +159,7 @@ func (d *Dense) pass(i int, params []float32, rows int) {
 	below.dy = resize(below.dy, rows*below.out)
 	clear(below.dy)
 	d.product.AddProduct(vec.NewMatrix(below.dy, rows, l.in), vec.NewMatrix(l.dy, rows, l.out), l.weights(params).T())
-	keepPositive(below.dy, below.y)
-}
-
-// keepPositive clears x wherever y is 0 or less. A NaN in y keeps its place in x, so that it shows in the loss. The
-// comparison is on integers, because the compiler then needs no branch, which would be mispredicted half the time.
-func keepPositive(x, y []float32) {
-	const minusZero, minusInfinity = 0x80000000, 0xff800000
-	x = x[:len(y)]
-	for i, v := range y {
-		bits, test := math.Float32bits(x[i]), math.Float32bits(v)
-		if test == 0 {
-			bits = 0
-		}
-		if test-minusZero <= minusInfinity-minusZero {
-			bits = 0
-		}
-		x[i] = math.Float32frombits(bits)
-	}
+	vec.KeepPositive(below.dy, below.y)
 }
 
 // resize returns a slice of length n, reusing the memory of s when it is enough.

@@ -32,6 +32,9 @@ func moveAVX2(dst, x []float32, scale float32, from, to []float32)
 func mixAVX2(dst, x, weights []float32, inputs [][]float32, lo int)
 
 //go:noescape
+func keepPositiveAVX2(x, y []float32)
+
+//go:noescape
 func peakAVX2(x []float32) uint32
 
 //go:noescape

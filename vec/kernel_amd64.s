@@ -643,6 +643,42 @@ input:
 	VZEROUPPER
 	RET
 
+// func keepPositiveAVX2(x []float32, y []float32)
+// Requires: AVX, AVX2
+TEXT ·keepPositiveAVX2(SB), NOSPLIT, $0-48
+	MOVQ  x_len+8(FP), CX
+	XORQ  AX, AX
+	VPXOR Y0, Y0, Y0
+	MOVQ  x_base+0(FP), DX
+	MOVQ  y_base+24(FP), BX
+
+turn:
+	VMOVUPS (BX)(AX*4), Y1
+	VCMPPS  $0x06, Y0, Y1, Y1
+	VMOVUPS (DX)(AX*4), Y2
+	VANDPS  Y1, Y2, Y1
+	VMOVUPS Y1, (DX)(AX*4)
+	VMOVUPS 32(BX)(AX*4), Y1
+	VCMPPS  $0x06, Y0, Y1, Y1
+	VMOVUPS 32(DX)(AX*4), Y2
+	VANDPS  Y1, Y2, Y1
+	VMOVUPS Y1, 32(DX)(AX*4)
+	VMOVUPS 64(BX)(AX*4), Y1
+	VCMPPS  $0x06, Y0, Y1, Y1
+	VMOVUPS 64(DX)(AX*4), Y2
+	VANDPS  Y1, Y2, Y1
+	VMOVUPS Y1, 64(DX)(AX*4)
+	VMOVUPS 96(BX)(AX*4), Y1
+	VCMPPS  $0x06, Y0, Y1, Y1
+	VMOVUPS 96(DX)(AX*4), Y2
+	VANDPS  Y1, Y2, Y1
+	VMOVUPS Y1, 96(DX)(AX*4)
+	ADDQ    $0x20, AX
+	CMPQ    AX, CX
+	JLT     turn
+	VZEROUPPER
+	RET
+
 // func peakAVX2(x []float32) uint32
 // Requires: AVX, AVX2, MMX+
 TEXT ·peakAVX2(SB), NOSPLIT, $0-28

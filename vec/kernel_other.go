@@ -17,6 +17,7 @@ func addAVX2(*values, *nibbles, float32)                        { panic(noAVX2) 
 func combineAVX2(_, _ []float32, _ float32, _ []float32)        { panic(noAVX2) }
 func moveAVX2(_, _ []float32, _ float32, _, _ []float32)        { panic(noAVX2) }
 func mixAVX2(_, _, _ []float32, _ [][]float32, _ int)           { panic(noAVX2) }
+func keepPositiveAVX2(_, _ []float32)                           { panic(noAVX2) }
 func peakAVX2([]float32) uint32                                 { panic(noAVX2) }
 func squaresAVX2(*[16]float64, []float32, []float32)            { panic(noAVX2) }
 func encodeBF16AVX2([]byte, []float32)                          { panic(noAVX2) }

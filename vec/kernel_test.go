@@ -74,9 +74,11 @@ func TestArithmeticMatchesPortable(t *testing.T) {
 		Axpy(added, a, x)
 		Combine(combined, x, a, combined)
 		MoveInto(moved, x, a, y, z)
+		kept := vector()
+		KeepPositive(kept, x)
 		return []any{
 			bitsOf(added[:cap(added)]), bitsOf(combined[:cap(combined)]), bitsOf(moved[:cap(moved)]),
-			math.Float32bits(Peak(x)), Finite(y), Within(z, 1), fmt.Sprint(Distance(x, y)),
+			bitsOf(kept[:cap(kept)]), math.Float32bits(Peak(x)), Finite(y), Within(z, 1), fmt.Sprint(Distance(x, y)),
 		}
 	})
 }

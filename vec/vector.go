@@ -47,6 +47,18 @@ func MoveInto(dst, x []float32, scale float32, from, to []float32) {
 	mix1(dst[done:], x[done:], from[done:], scale, to[done:])
 }
 
+// KeepPositive clears x wherever y is 0 or less, but not where y is a NaN. Lengths must be equal. With y the same as
+// x it is a ReLU, and with y the ReLU's output it applies the derivative.
+func KeepPositive(x, y []float32) {
+	mustMatch(len(x), len(y))
+	done := vectorised(len(x), func(lo, hi int) { keepPositiveAVX2(x[lo:hi], y[lo:hi]) })
+	for i := done; i < len(x); i++ {
+		if y[i] <= 0 {
+			x[i] = 0
+		}
+	}
+}
+
 // Distance returns the Euclidean length of x - y. Lengths must be equal.
 //
 // Element i goes to sum i mod 16, so that an addition need not wait for the last one.

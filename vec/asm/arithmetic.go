@@ -13,6 +13,7 @@ func arithmetic() {
 	combine()
 	move()
 	mix()
+	keepPositive()
 	peak()
 	squares()
 }
@@ -103,6 +104,18 @@ func mix() {
 		for j := range turnVectors {
 			VMOVUPS(sum[j], dst.Offset(j*vectorBytes))
 		}
+	})
+	leave()
+}
+
+func keepPositive() {
+	TEXT("keepPositiveAVX2", NOSPLIT, "func(x, y []float32)")
+	const notLessOrEqual = 6
+	l, zeros := over("x"), zero()
+	x, y := l.floats("x"), l.floats("y")
+	l.each(func(j int) {
+		kept := op(VCMPPS, Imm(notLessOrEqual), zeros, read(y, j))
+		VMOVUPS(op(VANDPS, kept, read(x, j)), x.Offset(j*vectorBytes))
 	})
 	leave()
 }
