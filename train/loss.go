@@ -31,18 +31,24 @@ func lossGradient(outputs, targets []float32, classes int, dy []float32) float32
 	return float32(loss / float64(rows))
 }
 
+// expBatch is the number of logits that softmax takes at a time.
+const expBatch = 16
+
 // softmax sets p to the probabilities of the logits z and returns the cross-entropy of class y, in
 // nats. A NaN in z makes everything NaN.
 func softmax(z, p []float32, y int) float64 {
-	most := float64(z[0])
-	for _, v := range z {
-		most = max(most, float64(v))
-	}
-	sum := 0.0
-	for k, v := range z {
-		e := vec.Exp(float64(v) - most)
-		p[k] = float32(e)
-		sum += e
+	most, sum := float64(z[best(z)]), 0.0
+	for lo := 0; lo < len(z); lo += expBatch {
+		var e [expBatch]float64
+		part := z[lo:min(lo+expBatch, len(z))]
+		for k, v := range part {
+			e[k] = float64(v) - most
+		}
+		vec.ExpEach(e[:(len(part)+3)&^3])
+		for k := range part {
+			p[lo+k] = float32(e[k])
+			sum += e[k]
+		}
 	}
 	scale := float32(1 / sum)
 	for k := range p {

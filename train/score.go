@@ -29,7 +29,7 @@ func (s Score) Worst() (class int, recall float64) {
 }
 
 // evalRows is the number of samples judged at once.
-const evalRows = 256
+const evalRows = 64
 
 // Evaluate judges params on the first limit samples, or on all of them if limit is 0.
 func Evaluate(model Model, params []float32, samples Samples, limit int) (Score, error) {

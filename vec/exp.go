@@ -27,11 +27,17 @@ func Exp(x float64) float64 {
 	k := math.Floor(float64(x*math.Log2E) + 0.5)
 	hi := x - float64(k*ln2Hi)
 	lo := float64(k * ln2Lo)
-	reduced := expReduced(hi, lo)
-	if math.Abs(k) < 1000 { // the result is normal, so the product is exact
-		return float64(reduced * math.Float64frombits(uint64(int(k)+1023)<<52))
+	return math.Ldexp(expReduced(hi, lo), int(k))
+}
+
+// ExpEach replaces each value by its Exp. It is fastest on a multiple of four values.
+func ExpEach(x []float64) {
+	if n := min(len(x), callValues) &^ 3; hasAVX2 && n > 0 {
+		x = x[expAVX2(x[:n]):]
 	}
-	return math.Ldexp(reduced, int(k))
+	for i, v := range x {
+		x[i] = Exp(v)
+	}
 }
 
 // expReduced returns e**(hi-lo) for |hi-lo| <= ln2/2.

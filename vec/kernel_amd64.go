@@ -63,3 +63,8 @@ func markColumnsAVX2(marks []uint64, a Matrix)
 
 //go:noescape
 func multiplyAVX2(c, a, b Matrix, marks []uint64)
+
+// expAVX2 needs a positive multiple of 4 values.
+//
+//go:noescape
+func expAVX2(x []float64) (done int)

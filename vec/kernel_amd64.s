@@ -1586,3 +1586,106 @@ done1:
 
 below1:
 	RET
+
+// func expAVX2(x []float64) (done int)
+// Requires: AVX, AVX2
+TEXT ·expAVX2(SB), NOSPLIT, $0-32
+	MOVQ x_len+8(FP), CX
+	XORQ AX, AX
+	MOVQ x_base+0(FP), DX
+
+turn:
+	VMOVUPD      (DX)(AX*8), Y0
+	VBROADCASTSD exp1<>+0(SB), Y1
+	VMULPD       Y0, Y0, Y2
+	VCMPPD       $0x05, Y1, Y2, Y1
+	VMOVMSKPD    Y1, BX
+	TESTL        BX, BX
+	JNZ          done
+	VBROADCASTSD exp2<>+0(SB), Y1
+	VMULPD       Y1, Y0, Y1
+	VBROADCASTSD exp3<>+0(SB), Y2
+	VADDPD       Y2, Y1, Y1
+	VROUNDPD     $0x09, Y1, Y1
+	VBROADCASTSD exp4<>+0(SB), Y2
+	VMULPD       Y2, Y1, Y2
+	VSUBPD       Y2, Y0, Y0
+	VBROADCASTSD exp5<>+0(SB), Y2
+	VMULPD       Y2, Y1, Y2
+	VSUBPD       Y2, Y0, Y3
+	VMULPD       Y3, Y3, Y4
+	VBROADCASTSD exp6<>+0(SB), Y5
+	VMULPD       Y5, Y4, Y5
+	VBROADCASTSD exp7<>+0(SB), Y6
+	VADDPD       Y5, Y6, Y5
+	VMULPD       Y5, Y4, Y5
+	VBROADCASTSD exp8<>+0(SB), Y6
+	VADDPD       Y5, Y6, Y5
+	VMULPD       Y5, Y4, Y5
+	VBROADCASTSD exp9<>+0(SB), Y6
+	VADDPD       Y5, Y6, Y5
+	VMULPD       Y5, Y4, Y5
+	VBROADCASTSD exp10<>+0(SB), Y6
+	VADDPD       Y5, Y6, Y5
+	VMULPD       Y5, Y4, Y4
+	VSUBPD       Y4, Y3, Y4
+	VBROADCASTSD exp11<>+0(SB), Y5
+	VBROADCASTSD exp12<>+0(SB), Y6
+	VSUBPD       Y4, Y6, Y6
+	VMULPD       Y4, Y3, Y3
+	VDIVPD       Y6, Y3, Y3
+	VSUBPD       Y3, Y2, Y2
+	VSUBPD       Y0, Y2, Y0
+	VSUBPD       Y0, Y5, Y0
+	VBROADCASTSD exp13<>+0(SB), Y2
+	VADDPD       Y2, Y1, Y1
+	VPSLLQ       $0x34, Y1, Y1
+	VMULPD       Y1, Y0, Y0
+	VMOVUPD      Y0, (DX)(AX*8)
+	ADDQ         $0x04, AX
+	CMPQ         AX, CX
+	JLT          turn
+
+done:
+	MOVQ AX, done+24(FP)
+	VZEROUPPER
+	RET
+
+DATA exp1<>+0(SB)/8, $0x411d0f1000000000
+GLOBL exp1<>(SB), RODATA|NOPTR, $8
+
+DATA exp2<>+0(SB)/8, $0x3ff71547652b82fe
+GLOBL exp2<>(SB), RODATA|NOPTR, $8
+
+DATA exp3<>+0(SB)/8, $0x3fe0000000000000
+GLOBL exp3<>(SB), RODATA|NOPTR, $8
+
+DATA exp4<>+0(SB)/8, $0x3fe62e42fee00000
+GLOBL exp4<>(SB), RODATA|NOPTR, $8
+
+DATA exp5<>+0(SB)/8, $0x3dea39ef35793c76
+GLOBL exp5<>(SB), RODATA|NOPTR, $8
+
+DATA exp6<>+0(SB)/8, $0x3e66376972bea4d0
+GLOBL exp6<>(SB), RODATA|NOPTR, $8
+
+DATA exp7<>+0(SB)/8, $0xbebbbd41c5d26bf1
+GLOBL exp7<>(SB), RODATA|NOPTR, $8
+
+DATA exp8<>+0(SB)/8, $0x3f11566aaf25de2c
+GLOBL exp8<>(SB), RODATA|NOPTR, $8
+
+DATA exp9<>+0(SB)/8, $0xbf66c16c16bebd93
+GLOBL exp9<>(SB), RODATA|NOPTR, $8
+
+DATA exp10<>+0(SB)/8, $0x3fc5555555555555
+GLOBL exp10<>(SB), RODATA|NOPTR, $8
+
+DATA exp11<>+0(SB)/8, $0x3ff0000000000000
+GLOBL exp11<>(SB), RODATA|NOPTR, $8
+
+DATA exp12<>+0(SB)/8, $0x4000000000000000
+GLOBL exp12<>(SB), RODATA|NOPTR, $8
+
+DATA exp13<>+0(SB)/8, $0x43300000000003ff
+GLOBL exp13<>(SB), RODATA|NOPTR, $8

@@ -28,3 +28,4 @@ func decodeInt8AVX2(_, _ []float32, _ []byte, _ float32) uint32 { panic(noAVX2) 
 func markRowsAVX2([]uint64, Matrix)                             { panic(noAVX2) }
 func markColumnsAVX2([]uint64, Matrix)                          { panic(noAVX2) }
 func multiplyAVX2(_, _, _ Matrix, _ []uint64)                   { panic(noAVX2) }
+func expAVX2([]float64) int                                     { panic(noAVX2) }

@@ -154,3 +154,22 @@ func TestDecodersSeeEveryInfinity(t *testing.T) {
 		}
 	}
 }
+
+func TestExpEachMatchesExp(t *testing.T) {
+	for seed := range uint64(3000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		x, scale := make([]float64, r.IntN(40)), []float64{1e-310, 1e-9, 1, 30, 300}[r.IntN(5)]
+		for i := range x {
+			if x[i] = scale * r.NormFloat64(); r.IntN(50) == 0 {
+				x[i] = []float64{0, math.NaN(), math.Inf(1), math.Inf(-1), -689.9, 689.9, -709, math.Ln2 / 2}[r.IntN(8)]
+			}
+		}
+		got := slices.Clone(x)
+		ExpEach(got)
+		for i, v := range x {
+			if want := Exp(v); math.Float64bits(got[i]) != math.Float64bits(want) {
+				t.Fatalf("seed %d: e**%v is %v, want %v", seed, v, got[i], want)
+			}
+		}
+	}
+}

@@ -229,7 +229,7 @@ func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 	if err := binary.Write(h, binary.LittleEndian, append(params, float32(score.Loss))); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := h.Sum64(), uint64(0x7f25b1044b5abe5d); got != want {
+	if got, want := h.Sum64(), uint64(0x997a6be7d21f8370); got != want {
 		t.Errorf("hash %#x, want %#x", got, want)
 	}
 }

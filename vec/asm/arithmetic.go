@@ -21,7 +21,7 @@ func arithmetic() {
 // loop is a counted loop over a positive multiple of 32 values.
 type loop struct{ index, end Register }
 
-// over returns the loop over a slice parameter of float32 values.
+// over returns the loop over a slice parameter.
 func over(name string) loop {
 	l := loop{GP64(), Load(Param(name).Len(), GP64())}
 	XORQ(l.index, l.index)

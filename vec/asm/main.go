@@ -25,6 +25,7 @@ func main() {
 	arithmetic()
 	codecs()
 	product()
+	exp()
 	Generate()
 }
 
