@@ -348,8 +348,8 @@ func (l *loop) onTick() {
 	l.meter.Traffic(uint64(sent), uint64(received))
 	neighbours := len(l.mesh.Stats().Neighbours)
 	silent := l.members.Silent()
-	l.metrics.SetNetwork(neighbours,
-		map[string]int{"training": len(l.members.List()) - silent, "silent": silent}, l.spectralGap)
+	l.metrics.SetMembers(neighbours, map[string]int{"training": len(l.members.List()) - silent, "silent": silent})
+	l.metrics.SetSpectralGap(l.spectralGap)
 	l.metrics.SetOverloaded(l.counters.read().Overloaded())
 	if l.members.Refresh(time.Now()) {
 		l.onMembersChanged()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/starling-ml/starling/consensus"
@@ -21,7 +22,7 @@ type network struct {
 	joining     bool             // fetching the run's state: no links and no training
 	idle        bool             // after the trainer has ended: no links either
 	neighbours  []consensus.Peer // in the current graph
-	spectralGap float64          // of the current graph
+	spectralGap func() float64   // of the current graph; takes cubic time in the members, so only a scrape calls it
 
 	sharedNeighbours atomic.Pointer[[]consensus.Peer] // neighbours, for other goroutines
 }
@@ -103,7 +104,7 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 		return consensus.Rewired{}, fmt.Errorf("topology of %d members: %w", count, err)
 	}
 	g = n.members.Reroute(g)
-	n.spectralGap = topology.Inspect(g).SpectralGap
+	n.spectralGap = sync.OnceValue(func() float64 { return topology.Inspect(g).SpectralGap })
 	n.neighbours = n.members.Neighbours(g)
 	n.sharedNeighbours.Store(new(n.neighbours))
 	n.checkMemory()

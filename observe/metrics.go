@@ -42,7 +42,7 @@ type Metrics struct {
 	saving      prometheus.Histogram
 	states      *prometheus.CounterVec
 	overloaded  prometheus.Gauge
-	spectralGap prometheus.Gauge
+	spectralGap atomic.Pointer[func() float64]
 	perPeer     *neighbourGauges
 }
 
@@ -87,11 +87,14 @@ func NewMetrics(build BuildInfo) *Metrics {
 		saving:      f.histogram("checkpoint_duration_seconds", "Time to write one checkpoint."),
 		states:      f.counters("states_total", "States fetched when joining, or served to joiners.", "role", "outcome"),
 		overloaded:  f.gauge("overloaded", "1 when steps take 1.3 times as long as the pace asks for."),
-		spectralGap: f.gauge("spectral_gap", "1 minus the second largest modulus of the mixing matrix."),
 		bytes:       newTrafficCounters(r),
 		perPeer:     newNeighbourGauges(f),
 	}
 	m.influence.Set(1)
+	m.SetSpectralGap(func() float64 { return 0 })
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "starling", Name: "spectral_gap", Help: "1 minus the second largest modulus of the mixing matrix.",
+	}, func() float64 { return (*m.spectralGap.Load())() }))
 	// Prometheus sees the first increase of a counter only if it has scraped the 0 before it.
 	m.changes.WithLabelValues("evict")
 	m.checkpoints.WithLabelValues("ok")
@@ -122,12 +125,20 @@ func (m *Metrics) SetOverloaded(on bool) { m.overloaded.Set(map[bool]float64{tru
 
 // SetNetwork exports the number of live neighbours, the members by state and the spectral gap.
 func (m *Metrics) SetNetwork(neighbours int, members map[string]int, gap float64) {
+	m.SetMembers(neighbours, members)
+	m.SetSpectralGap(func() float64 { return gap })
+}
+
+// SetSpectralGap exports the result of gap, which every scrape calls.
+func (m *Metrics) SetSpectralGap(gap func() float64) { m.spectralGap.Store(&gap) }
+
+// SetMembers exports the number of live neighbours and the members by state.
+func (m *Metrics) SetMembers(neighbours int, members map[string]int) {
 	m.neighbours.WithLabelValues("direct").Set(float64(neighbours))
 	m.members.Reset()
 	for state, n := range members {
 		m.members.WithLabelValues(state).Set(float64(n))
 	}
-	m.spectralGap.Set(gap)
 }
 
 // CountExchange counts an estimate: role sent or received, outcome ok, late or rejected.

@@ -54,7 +54,7 @@ func up() error {
 }
 
 // plan returns a plan with three peers, the last of them slow.
-func plan(t *testing.T, set ...string) *testnet.Plan {
+func plan(t testing.TB, set ...string) *testnet.Plan {
 	t.Helper()
 	const text = `
 version: 1
