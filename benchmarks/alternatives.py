@@ -26,11 +26,10 @@ INSTALL = {"torch": "torch", "numpy": "numpy", "hivemind": "'hivemind>=1.1.12,<1
 # Arguments of hivemind.Optimizer. docs/BENCHMARKS.md lists the other settings that were tried.
 HIVEMIND = {
     "use_local_updates": True,
-    "target_batch_size": 4096,
-    "matchmaking_time": 0.5,
-    "averaging_timeout": 5,
-    "averager_opts": {"request_timeout": 0.4, "target_group_size": PEERS},
-    "tracker_opts": {"min_refresh_period": 0.2, "default_refresh_period": 0.2},
+    "target_batch_size": 10000,
+    "matchmaking_time": 3,
+    "averaging_timeout": 10,
+    "averager_opts": {"request_timeout": 2, "target_group_size": PEERS},
 }
 
 
@@ -83,10 +82,11 @@ def main() -> None:
         os.execvp("unshare", ["unshare", "--map-root-user", "--net", *inside])
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the peers are killed too
 
-    from alternatives_peer import Evaluator  # needs the packages that parse has checked
+    os.environ["OMP_NUM_THREADS"] = "1"
+    from alternatives_peer import Task  # needs the packages that parse has checked
     from alternatives_run import measure
 
-    runs, evaluator = plan(options), Evaluator(options.data)
+    runs, task = plan(options), Task(options.data)
     options.set = ["observe.events.level=window", *options.set]  # agents.start would log every step
     kept = agents.json_lines(options.results) if options.results else []
     results: dict[tuple[str, str], dict[int, Result]] = defaultdict(dict)
@@ -94,7 +94,7 @@ def main() -> None:
         result = next((Result(**line["result"]) for line in kept if line["run"] == run._asdict()), None)
         if result is None:
             try:
-                result = measure(run, options, evaluator)
+                result = measure(task, run, options)
             except agents.Failed as error:
                 sys.exit(f"{run.system}, {run.scenario}, seed {run.seed}: {error}")
             outcome = f"{'after' if result.reached else 'not within'} {result.seconds:.1f} s, {result.steps} steps"

@@ -3,110 +3,126 @@
 from __future__ import annotations
 
 import argparse
-import json
+import multiprocessing
 import os
 import re
 import shutil
 import signal
-import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import agents
 import usage
-from alternatives_peer import Evaluator, Snapshot, load, snapshots
+from alternatives_peer import Task, snapshots
 from alternatives_table import Result
 from alternatives_task import PEERS, Run
 
-PEER = str(Path(__file__).with_name("alternatives_peer.py"))
 POLL = 0.25  # seconds between samples of the counters
 PROBE = 4  # samples between evaluations during training, which take processor time from the peers
 
-Check = Callable[[], bool]  # reports whether the peers are connected, and raises Failed if one has exited
 
+class Peers:
+    """The processes of one run, each peer with a directory of its own."""
 
-@contextmanager
-def under_agents(options: argparse.Namespace, scripts: Sequence[Sequence[str]]) -> Iterator[Check]:
-    """Start each script through an agent."""
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.homes = [folder / str(rank) for rank in range(PEERS)]
+        self._agents: list[agents.Agent] = []
+        self._trainers: list[multiprocessing.process.BaseProcess] = []
+        for home in self.homes:
+            home.mkdir()
 
-    def check() -> bool:
-        if not all(agent.sample() for agent in started):
-            raise agents.Failed("an agent has stopped before the end of the run")
-        return all(len(set(re.findall(r"(?m)^joined +(\S+)", agent.log()))) == PEERS - 1 for agent in started)
-
-    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        started = [agents.Agent(Path(folder, str(rank)), options) for rank in range(PEERS)]
-        for rank, agent in enumerate(started):
-            agent.start(scripts[rank], started[:1] if rank else [])
+    def start_agents(self, options: argparse.Namespace, stack: ExitStack) -> None:
+        """Start the agents. Their script only passes the socket on to the trainer."""
+        for home in self.homes:
+            agent = agents.Agent(self.folder / f"agent{home.name}", options)
+            script = 'ln -s "$STARLING_SOCKET" "$0" && exec sleep infinity'
+            agent.start(["sh", "-c", script, str(home / "socket")], self._agents[:1])
             stack.callback(agent.close)
-        yield check
+            self._agents.append(agent)
 
+    def start_trainers(self, task: Task, run: Run) -> None:
+        """Fork the training processes."""
 
-@contextmanager
-def directly(options: argparse.Namespace, scripts: Sequence[Sequence[str]]) -> Iterator[Check]:
-    """Start the scripts, and at the end kill them and the processes that they have started."""
+        def train(rank: int) -> None:
+            with (self.folder / "log").open("a") as log:
+                os.dup2(log.fileno(), 1)
+                os.dup2(log.fileno(), 2)
+            task.train(run, rank, self.folder)
 
-    def kill() -> None:
+        for rank in range(PEERS):
+            trainer = multiprocessing.get_context("fork").Process(target=train, args=(rank,))
+            trainer.start()
+            self._trainers.append(trainer)
+
+    def check(self) -> None:
+        """Raise Failed if a process has exited."""
+        if not all(trainer.is_alive() for trainer in self._trainers):
+            raise agents.Failed(f"a peer has exited: {(self.folder / 'log').read_text()[:4000]}")
+        if not all(agent.sample() for agent in self._agents):
+            raise agents.Failed("an agent has stopped before the end of the run")
+
+    def connected(self) -> bool:
+        """Report whether all peers have joined, and each agent has a link to all others."""
+        links = (set(re.findall(r"(?m)^joined +(\S+)", agent.log())) for agent in self._agents)
+        return all((home / "ready").exists() for home in self.homes) and all(len(s) == PEERS - 1 for s in links)
+
+    def kill(self) -> None:
+        """Kill the processes, and those that they have started."""
         for pid in usage.descendants():
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        for process in started:
-            process.wait()
-        if options.logs:
-            shutil.copytree(folder, options.logs / folder.name)
-
-    def check() -> bool:
-        if any(process.poll() is not None for process in started):
-            raise agents.Failed(f"a peer has exited: {(folder / 'log').read_text()[:4000]}")
-        return True
-
-    started: list[subprocess.Popen[bytes]] = []
-    with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        log = stack.enter_context((folder / "log").open("a"))
-        stack.callback(kill)
-        started.extend(subprocess.Popen(script, env=agents.ENVIRONMENT, stdout=log, stderr=log) for script in scripts)
-        yield check
+        for trainer in self._trainers:
+            trainer.join()
 
 
-def measure(run: Run, options: argparse.Namespace, evaluator: Evaluator) -> Result:
-    """Train until every peer has reached the target or the time is up."""
-
-    def reached(snapshot: Snapshot) -> bool:
-        return evaluator.reaches(snapshot, run.target)
-
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        (folder / "run").write_text(json.dumps(run._asdict()))
-        homes = [folder / str(rank) for rank in range(PEERS)]
-        for home in homes:
-            home.mkdir()
-        scripts = [[sys.executable, PEER, name, home.name] for home in homes]
-        with (under_agents if run.system == "starling" else directly)(options, scripts) as check:
+@contextmanager
+def start(task: Task, run: Run, options: argparse.Namespace) -> Iterator[Peers]:
+    """Start the peers in a temporary directory, and wait until they are connected."""
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+        peers = Peers(Path(folder))
+        try:
+            if run.system == "starling":
+                peers.start_agents(options, stack)
+            peers.start_trainers(task, run)
             deadline = time.monotonic() + options.timeout
-            while not (check() and all((home / "ready").exists() for home in homes)):
+            while not peers.connected():
+                peers.check()
                 if time.monotonic() > deadline:
                     raise agents.Failed("the peers did not connect within --timeout")
                 time.sleep(0.05)
-            samples = [usage.sample()]
-            start = samples[0].time
-            (folder / "start").write_text(f"{start}\n")
-            behind = list(homes)
-            while behind and samples[-1].time < start + run.seconds:
-                time.sleep(POLL)
-                check()
-                while behind and len(samples) % PROBE == 0 and any(map(reached, map(load, snapshots(behind[-1])[-1:]))):
-                    behind.pop()
-                samples.append(usage.sample())
-            resident = usage.resident()
-        histories = [[load(path) for path in snapshots(home)] for home in homes]
+            yield peers
+        finally:
+            peers.kill()
+            if options.logs and (peers.folder / "log").exists():
+                (options.logs / peers.folder.name).mkdir(parents=True)
+                shutil.copy(peers.folder / "log", options.logs / peers.folder.name)
 
-    last = max(next((s.seconds for s in history if reached(s)), float("inf")) for history in histories)
+
+def train(task: Task, run: Run, peers: Peers) -> list[usage.Usage]:
+    """Let the peers train until all have reached the target or the time is up. Return samples of the counters."""
+    samples, behind = [usage.sample()], list(peers.homes)
+    (peers.folder / "start").write_text(f"{samples[0].time}\n")
+    while behind and samples[-1].time < samples[0].time + run.seconds:
+        time.sleep(POLL)
+        peers.check()
+        if len(samples) % PROBE == 0:
+            while behind and any(task.reaches(latest, run.target) for latest in snapshots(behind[-1], -1)):
+                behind.pop()
+        samples.append(usage.sample())
+    return samples
+
+
+def measure(task: Task, run: Run, options: argparse.Namespace) -> Result:
+    """Do a run, and then find the first snapshot of each peer that reaches the target."""
+    with start(task, run, options) as peers:
+        samples, resident = train(task, run, peers), usage.resident()
+        histories = [snapshots(home) for home in peers.homes]
+    last = max(next((s.seconds for s in h if task.reaches(s, run.target)), float("inf")) for h in histories)
     seconds = min(last, run.seconds)
-    used = usage.between(samples, start, start + seconds)
+    used = usage.between(samples, samples[0].time, samples[0].time + seconds)
     steps = sum(max((s.steps for s in history if s.seconds <= seconds), default=0) for history in histories)
     return Result(last <= run.seconds, seconds, steps, used.sent, used.cpu, resident)

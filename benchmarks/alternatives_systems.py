@@ -37,11 +37,13 @@ def join_ddp(model: nn.Module, run: Run, rank: int, folder: Path) -> Member:
 
 
 def join_starling(model: nn.Module, run: Run, rank: int, folder: Path) -> Member:
-    """Attach to the agent that started this process."""
+    """Attach to this peer's agent."""
     optimizer: Any = sgd(model.parameters(), run)
-    while rank and not (folder / "0/ready").exists():  # the first agent is not listening yet
+    socket = folder / str(rank) / "socket"
+    # The other agents dial the first one, which listens once its trainer has attached.
+    while not socket.exists() or (rank and not (folder / "0/ready").exists()):
         time.sleep(0.05)
-    starling.wrap(optimizer, model)
+    starling.wrap(optimizer, model, socket=str(socket))
     pauses = random.Random(rank)
 
     def idle() -> None:

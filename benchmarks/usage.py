@@ -48,9 +48,9 @@ def between(samples: Sequence[Usage], start: float, stop: float) -> Usage:
 
 
 def resident() -> int:
-    """Return the descendants' bytes of anonymous and shared memory. A page that several of them map counts once."""
+    """Return the anonymous and shared memory of this process and its descendants, counting each page once."""
     total = 0
-    for pid in descendants():
+    for pid in [os.getpid(), *descendants()]:
         with suppress(OSError):
             total += memory(f"{pid}/smaps_rollup", "Pss_Anon") + memory(f"{pid}/smaps_rollup", "Pss_Shmem")
     return total

@@ -1,0 +1,53 @@
+"""The arithmetic and the counters of benchmarks/alternatives.py."""
+
+import importlib
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+BENCHMARKS = Path(__file__).resolve().parents[2] / "benchmarks"
+pytestmark = pytest.mark.skipif(sys.platform != "linux" or not BENCHMARKS.exists(), reason="needs Linux and a clone")
+
+
+@pytest.fixture
+def load(monkeypatch):
+    monkeypatch.syspath_prepend(str(BENCHMARKS))
+    return importlib.import_module
+
+
+@pytest.mark.parametrize("scenario, want", [("equal", 1), ("straggler", 3.1 / 4), ("pauses", 1 / 1.45)])
+def test_capacity(load, scenario, want):
+    assert load("alternatives_task").capacity(scenario, 0.02) == pytest.approx(want)
+
+
+def test_table_has_medians_of_ratios_and_marks_runs_that_were_given_up(load):
+    module = load("alternatives_table")
+
+    def runs(*times):
+        return {seed: module.Result(t < 60, t, int(200 * t), 2e6, 3, 4e6) for seed, t in enumerate(times)}
+
+    results = {
+        ("ddp", "equal"): runs(3.1, 3.1, 3.1),
+        ("ddp", "straggler"): runs(10, 40, 20),
+        ("starling", "straggler"): runs(1, 8, 12),
+        ("hivemind", "pauses"): runs(30, 60, 60),
+    }
+    assert list(module.table(results))[-2:] == [
+        "| straggler | Starling | 8.0 (1.0 to 12.0) | 0.20 | 2.00 | 1,600 | 2 | 3.0 | 4 |",
+        "| pauses | hivemind | ≥ 60.0 (30.0 to 60.0) | - | ≥ 13.35 | 12,000 | 2 | 3.0 | 4 |",
+    ]
+
+
+def test_counters_are_interpolated(load):
+    usage = load("usage")
+    samples = [usage.Usage(10, 1, 100), usage.Usage(12, 2, 300), usage.Usage(14, 6, 400)]
+    assert usage.between(samples, 10, 13) == (3, 3, 250)
+
+
+def test_descendants_include_grandchildren(load):
+    script = ["sh", "-c", "sh -c 'echo $$; read x'; true"]
+    with subprocess.Popen(script, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+        grandchild = int(child.stdout.readline())
+        assert {child.pid, grandchild} <= load("usage").descendants().keys()
