@@ -26,10 +26,11 @@ INSTALL = {"torch": "torch", "numpy": "numpy", "hivemind": "'hivemind>=1.1.12,<1
 # Arguments of hivemind.Optimizer. docs/BENCHMARKS.md lists the other settings that were tried.
 HIVEMIND = {
     "use_local_updates": True,
-    "target_batch_size": 10000,
-    "matchmaking_time": 3,
-    "averaging_timeout": 10,
-    "averager_opts": {"request_timeout": 2, "target_group_size": PEERS},
+    "target_batch_size": 8192,
+    "matchmaking_time": 0.5,
+    "averaging_timeout": 5,
+    "averager_opts": {"request_timeout": 0.4, "target_group_size": PEERS},
+    "tracker_opts": {"default_refresh_period": 0.5},
 }
 
 
@@ -84,7 +85,7 @@ def main() -> None:
 
     os.environ["OMP_NUM_THREADS"] = "1"
     from alternatives_peer import Task  # needs the packages that parse has checked
-    from alternatives_run import measure
+    from alternatives_run import record, score
 
     runs, task = plan(options), Task(options.data)
     options.set = ["observe.events.level=window", *options.set]  # agents.start would log every step
@@ -94,7 +95,7 @@ def main() -> None:
         result = next((Result(**line["result"]) for line in kept if line["run"] == run._asdict()), None)
         if result is None:
             try:
-                result = measure(task, run, options)
+                result = score(task, run, record(task, run, options))
             except agents.Failed as error:
                 sys.exit(f"{run.system}, {run.scenario}, seed {run.seed}: {error}")
             outcome = f"{'after' if result.reached else 'not within'} {result.seconds:.1f} s, {result.steps} steps"

@@ -13,15 +13,24 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+from typing import NamedTuple
 
 import agents
 import usage
-from alternatives_peer import Task, snapshots
+from alternatives_peer import Snapshot, Task, snapshots
 from alternatives_table import Result
 from alternatives_task import PEERS, Run
 
 POLL = 0.25  # seconds between samples of the counters
 PROBE = 4  # samples between evaluations during training, which take processor time from the peers
+
+
+class Recording(NamedTuple):
+    """What a run leaves for evaluation."""
+
+    samples: list[usage.Usage]
+    resident: int  # bytes
+    histories: list[list[Snapshot]]  # by peer
 
 
 class Peers:
@@ -116,11 +125,15 @@ def train(task: Task, run: Run, peers: Peers) -> list[usage.Usage]:
     return samples
 
 
-def measure(task: Task, run: Run, options: argparse.Namespace) -> Result:
-    """Do a run, and then find the first snapshot of each peer that reaches the target."""
+def record(task: Task, run: Run, options: argparse.Namespace) -> Recording:
+    """Do a run."""
     with start(task, run, options) as peers:
-        samples, resident = train(task, run, peers), usage.resident()
-        histories = [snapshots(home) for home in peers.homes]
+        return Recording(train(task, run, peers), usage.resident(), [snapshots(home) for home in peers.homes])
+
+
+def score(task: Task, run: Run, recording: Recording) -> Result:
+    """Find each peer's first snapshot that reaches the target, and return the totals until the last of those."""
+    samples, resident, histories = recording
     last = max(next((s.seconds for s in h if task.reaches(s, run.target)), float("inf")) for h in histories)
     seconds = min(last, run.seconds)
     used = usage.between(samples, samples[0].time, samples[0].time + seconds)
