@@ -80,7 +80,9 @@ def main() -> None:
     options = parse()
     if not options.no_namespace:
         inside = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.argv, "--no-namespace"]
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", *inside])
+        # In a process namespace, the daemons of a peer that has crashed end with this script.
+        apart = ["--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]
+        os.execvp("unshare", ["unshare", *apart, *inside])
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the peers are killed too
 
     os.environ["OMP_NUM_THREADS"] = "1"
