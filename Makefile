@@ -73,6 +73,11 @@ fuzz: ## run each fuzz target for FUZZTIME (30s)
 bench: ## run each benchmark for BENCHTIME (1s)
 	$(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
 
+.PHONY: build-time
+build-time: ## measure the time of a first build, with an empty cache
+	cache=$$(mktemp -d) && GOCACHE=$$cache bash -c 'time $(GO) build -o /dev/null ./cmd/starling'; \
+		status=$$?; rm -rf "$$cache"; exit $$status
+
 .PHONY: sim
 sim: ## run the included manifests in virtual time, as CI does
 	.ci/run simulations

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
-
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/wire"
 )
@@ -32,7 +30,7 @@ func TestBandwidthIsShared(t *testing.T) {
 				for host := range 4 {
 					p := newPeer(t, fmt.Sprint("peer", host), func(c *Config) {
 						c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
-						c.Timing, c.extra = Timing{}, []libp2p.Option{sim.option()}
+						c.Timing, c.extra = Timing{}, sim.options()
 						c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
 						if host == 0 {
 							limited(c)
@@ -109,7 +107,7 @@ func TestCloseFlushesEstimates(t *testing.T) {
 		for host := range 2 {
 			peers = append(peers, newPeer(t, fmt.Sprint("peer", host), func(c *Config) {
 				c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
-				c.Timing, c.extra = Timing{}, []libp2p.Option{sim.option()}
+				c.Timing, c.extra = Timing{}, sim.options()
 				c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{25_000}}}
 			}))
 		}

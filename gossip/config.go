@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	ma "github.com/multiformats/go-multiaddr"
 	"go.uber.org/zap"
 
@@ -57,7 +57,7 @@ type Config struct {
 	// Log, if not nil, receives one line for each link change and each rejection.
 	Log *zap.Logger
 
-	extra []libp2p.Option // a simulated network, in tests
+	extra []quicreuse.Option // a simulated network, in tests
 }
 
 // Timing holds the timeouts and intervals of a mesh.
@@ -206,6 +206,6 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
 		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal, Relay: c.traverses(),
-		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, Extra: c.extra,
+		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, QUIC: c.extra,
 	}
 }

@@ -9,11 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"github.com/marcopolo/simnet"
-	"github.com/quic-go/quic-go"
-	"go.uber.org/fx"
 
 	"github.com/starling-ml/starling/consensus"
 )
@@ -66,7 +63,7 @@ func (sim *simNetwork) drop(cut func(from, to int) bool) {
 func (sim *simNetwork) config(t *testing.T, host int) Config {
 	c := testConfig(t, fmt.Sprint("peer", host))
 	c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
-	c.Timing, c.extra = Timing{}, []libp2p.Option{sim.option()}
+	c.Timing, c.extra = Timing{}, sim.options()
 	return c
 }
 
@@ -78,29 +75,20 @@ func (sim *simNetwork) peer(t *testing.T, host int, knows ...string) *testPeer {
 	return openPeer(t, c)
 }
 
-// option replaces a host's UDP sockets with the simulated network.
-func (sim *simNetwork) option() libp2p.Option {
+// options replaces a host's UDP sockets with the simulated network.
+func (sim *simNetwork) options() []quicreuse.Option {
 	link := simnet.NodeBiDiLinkSettings{
 		Downlink: simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
 		Uplink:   simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
 	}
 	source := &fixedSource{}
-	return libp2p.QUICReuse(
-		func(incarnation fx.Lifecycle, reset quic.StatelessResetKey, token quic.TokenGeneratorKey,
-			options ...quicreuse.Option,
-		) (*quicreuse.ConnManager, error) {
-			manager, err := quicreuse.NewConnManager(reset, token, options...)
-			if err == nil {
-				incarnation.Append(fx.StopHook(manager.Close))
-			}
-			return manager, err
-		},
+	return []quicreuse.Option{
 		quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return source, nil }),
 		quicreuse.OverrideListenUDP(func(_ string, address *net.UDPAddr) (net.PacketConn, error) {
 			source.ip.Store(&address.IP)
 			return sim.net.NewEndpoint(address, link), nil
 		}),
-	)
+	}
 }
 
 type fixedSource struct{ ip atomic.Pointer[net.IP] }

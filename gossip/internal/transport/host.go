@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -22,13 +21,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/gologshim"
+	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	basicconnmgr "github.com/libp2p/go-libp2p/p2p/net/connmgr"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	"go.uber.org/zap"
 
@@ -54,7 +51,7 @@ type Config struct {
 	Timing           Timing
 	Log              *zap.Logger
 	Gater            connmgr.ConnectionGater // nil allows every connection
-	Extra            []libp2p.Option         // applied last
+	QUIC             []quicreuse.Option      // for a simulated network
 }
 
 // Host is a libp2p host with the settings, counters and goroutines that all protocols of a mesh share.
@@ -94,13 +91,11 @@ func NewHost(c Config) (*Host, error) {
 		dialer: dialer{attempts: map[peer.ID]*attempt{}, failures: map[peer.ID]Failure{}},
 	}
 	h.changes.broadcast()
-	options, err := h.options(c)
+	s, err := h.newStack(c)
 	if err != nil {
-		return nil, err
-	}
-	if h.Host, err = libp2p.New(options...); err != nil {
 		return nil, fmt.Errorf("start libp2p: %w", err)
 	}
+	h.Host, h.Sockets = s, s.sockets
 	h.addresses.mu.Lock()
 	h.network = h.Network()
 	h.addresses.mu.Unlock()
@@ -112,39 +107,21 @@ func NewHost(c Config) (*Host, error) {
 	return h, nil
 }
 
-func (h *Host) options(c Config) ([]libp2p.Option, error) {
-	options := []libp2p.Option{
-		libp2p.Identity(c.Key),
-		libp2p.UserAgent("starling/" + c.Software),
-		libp2p.NoListenAddrs,
-		// With port reuse, a second agent on the same port would silently take half of the connections.
-		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
-		libp2p.Security(libp2ptls.ID, newTLS),
-		libp2p.Muxer(yamux.ID, backlogMuxer{newMuxer(c.Timing), c.Pending}),
-		libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
-		// The detectors would block UDP and IPv6 after the many dials that routers drop.
-		libp2p.UDPBlackHoleSuccessCounter(nil),
-		libp2p.IPv6BlackHoleSuccessCounter(nil),
-		libp2p.ConnectionGater(c.Gater),
-		libp2p.AddrsFactory(func([]ma.Multiaddr) []ma.Multiaddr { return h.DirectAddrs() }),
-		libp2p.DisableMetrics(),
-		libp2p.DisableIdentifyAddressDiscovery(),
-		libp2p.Ping(false),
-		libp2p.WithDialTimeout(c.Timing.Handshake),
+func (h *Host) newStack(c Config) (*stack, error) {
+	limits, connections, err := newManagers(c)
+	if err != nil {
+		return nil, err
 	}
-	if !c.Minimal || strings.Contains(strings.Join(c.Listen, " "), "/quic-v1") {
-		options = append(options, libp2p.Transport(func(
-			sockets *quicreuse.ConnManager, limits network.ResourceManager,
-		) (transport.Transport, error) {
-			h.Sockets = sockets
-			return NewQUIC(c.Key, sockets, c.Gater, limits)
-		}))
-	}
-	if c.Relay {
-		options = append(options, libp2p.EnableRelay()) // NoListenAddrs has disabled it
-	}
-	resources, err := resourceOptions(c)
-	return slices.Concat(options, resources, c.Extra), err
+	return newStack(stackConfig{
+		key: c.Key, dialTimeout: c.Timing.Handshake, gater: c.Gater, limits: limits,
+		muxer: backlogMuxer{newMuxer(c.Timing), c.Pending},
+		quic:  !c.Minimal || strings.Contains(strings.Join(c.Listen, " "), "/quic-v1"),
+		relay: c.Relay, quicOptions: c.QUIC,
+		host: basichost.HostOpts{
+			UserAgent: "starling/" + c.Software, ConnManager: connections,
+			AddrsFactory: func([]ma.Multiaddr) []ma.Multiaddr { return h.DirectAddrs() },
+		},
+	})
 }
 
 // NewQUIC returns a QUIC transport with a timeless certificate. gater and limits may be nil.
@@ -154,23 +131,20 @@ func NewQUIC(
 	return libp2pquic.NewTransport(key, sockets, nil, gater, limits, libp2pquic.WithTLSIdentityOption(timeless()))
 }
 
-func resourceOptions(c Config) ([]libp2p.Option, error) {
+func newManagers(c Config) (network.ResourceManager, connmgr.ConnManager, error) {
 	if c.Minimal {
-		return []libp2p.Option{
-			libp2p.ResourceManager(&network.NullResourceManager{}),
-			libp2p.ConnectionManager(connmgr.NullConnMgr{}),
-		}, nil
+		return &network.NullResourceManager{}, connmgr.NullConnMgr{}, nil
 	}
 	limits, err := NewLimits(c.Degree, c.Members)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	connections, err := basicconnmgr.NewConnManager(c.Members+32, 2*c.Members+64,
 		basicconnmgr.WithGracePeriod(time.Minute))
 	if err != nil {
-		return nil, fmt.Errorf("start the connection manager: %w", err)
+		return nil, nil, errors.Join(fmt.Errorf("start the connection manager: %w", err), limits.Close())
 	}
-	return []libp2p.Option{libp2p.ResourceManager(limits), libp2p.ConnectionManager(connections)}, nil
+	return limits, connections, nil
 }
 
 // newMuxer tunes yamux for a few streams with large frames. The initial window fills a fast, high-latency path. The
@@ -249,9 +223,16 @@ const quicBufferWarning = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
 
 // NewDialer returns a host with a throwaway identity that only dials TCP.
 func NewDialer(t Timing) (host.Host, error) {
-	return libp2p.New(libp2p.NoListenAddrs, libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
-		libp2p.Security(libp2ptls.ID, newTLS), libp2p.Muxer(yamux.ID, yamux.DefaultTransport),
-		libp2p.ResourceManager(&network.NullResourceManager{}), libp2p.ConnectionManager(connmgr.NullConnMgr{}),
-		libp2p.IPv6BlackHoleSuccessCounter(nil), libp2p.WithDialTimeout(t.Handshake/2),
-		libp2p.DisableMetrics(), libp2p.DisableIdentifyAddressDiscovery(), libp2p.Ping(false))
+	key, _, err := crypto.GenerateEd25519Key(nil)
+	if err != nil {
+		return nil, err
+	}
+	s, err := newStack(stackConfig{
+		key: key, muxer: yamux.DefaultTransport, dialTimeout: t.Handshake / 2, limits: &network.NullResourceManager{},
+		host: basichost.HostOpts{ConnManager: connmgr.NullConnMgr{}},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
 }

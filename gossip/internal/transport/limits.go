@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
@@ -23,8 +23,6 @@ func NewLimits(degree, members int) (network.ResourceManager, error) {
 	pending := 2 * MaxPendingConns(members)
 	conns := 2*members + pending
 	streams := 8*conns + 16*degree
-	scaling := rcmgr.DefaultLimits
-	libp2p.SetDefaultServiceLimits(&scaling)
 	limits := rcmgr.PartialLimitConfig{
 		System:      connLimit(conns, streams),
 		Transient:   connLimit(pending, streams/4),
@@ -48,9 +46,13 @@ func NewLimits(degree, members int) (network.ResourceManager, error) {
 	}
 	perPeer := streamLimit(MaxPeerStreams)
 	perPeer.Memory = rcmgr.Unlimited64
-	limits.ServicePeer = map[string]rcmgr.ResourceLimits{relay.ServiceName: perPeer}
+	// Identify answers peers that have not passed the handshake, so it gets few streams.
+	limits.Service[identify.ServiceName] = streamLimit(MaxPendingConns(members))
+	limits.ServicePeer = map[string]rcmgr.ResourceLimits{
+		relay.ServiceName: perPeer, identify.ServiceName: streamLimit(16), holepunch.ServiceName: streamLimit(2),
+	}
 	manager, err := rcmgr.NewResourceManager(
-		rcmgr.NewFixedLimiter(limits.Build(scaling.AutoScale())),
+		rcmgr.NewFixedLimiter(limits.Build(rcmgr.DefaultLimits.AutoScale())),
 		rcmgr.WithLimitPerSubnet(
 			[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 32, ConnCount: conns}},
 			[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 56, ConnCount: conns}},
