@@ -1,7 +1,10 @@
 package observe
 
 import (
+	"encoding/json"
+	"errors"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -135,6 +138,24 @@ func TestNoInfluenceBesideAnOlderAgent(t *testing.T) {
 	for _, row := range MeshRows([]PeerState{{Peer: "new", Details: Details{Links: []LinkState{link}}}, {Peer: "old"}}) {
 		if row.Share != 0 {
 			t.Errorf("%s has %g", row.Peer, row.Share)
+		}
+	}
+}
+
+func TestPrintTheStateOfAnOlderAgent(t *testing.T) {
+	t.Parallel()
+	const answer = `{"v": 1, "peer": "a", "status": "training", "peers": [
+		{"peer": "a", "name": "self", "status": "training", "self": true, "influence": 0.52},
+		{"peer": "b", "name": "fast", "status": "training", "neighbour": true, "influence": 0.34},
+		{"peer": "c", "name": "slow", "status": "straggling", "neighbour": true, "influence": 0.14}]}`
+	var state State
+	var out strings.Builder
+	if err := errors.Join(json.Unmarshal([]byte(answer), &state), state.Print(&out)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`self/.* training .* 52 %`, `fast/.* training .* 34 %`, `slow/.* straggling .* 14 %`} {
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("no %q in\n%s", want, &out)
 		}
 	}
 }

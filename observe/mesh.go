@@ -1,5 +1,7 @@
 package observe
 
+import "slices"
+
 // States of a peer that the terminal and the dashboard show, beside those of PeerState.Status.
 const (
 	Gone   = "gone"   // it has left, has been killed, or is silent
@@ -12,7 +14,8 @@ type MeshRow struct {
 	// State is joining, training, straggling, paused, stopped or gone.
 	State string
 	// Share is the peer's influence: its share in the mixes of the others. The shares of all peers sum to 1. They are
-	// 0 if too few peers report their links.
+	// 0 if too few peers report their links. In the state of an agent of the first release, they are the shares in that
+	// agent's own mixes.
 	Share Number
 }
 
@@ -30,6 +33,11 @@ func MeshRows(peers []PeerState) []MeshRow {
 		case "straggling":
 			rows[i].State = "training" // all neighbours decide below
 		}
+	}
+	if slices.ContainsFunc(peers, func(p PeerState) bool { return p.Neighbour }) &&
+		!slices.ContainsFunc(peers, func(p PeerState) bool { return len(p.Links) > 0 }) {
+		addOwnView(rows)
+		return rows
 	}
 	var total Number
 	votes := make([]int, len(peers)) // neighbours that call the peer a straggler, minus those that do not
@@ -54,6 +62,19 @@ func MeshRows(peers []PeerState) []MeshRow {
 		}
 	}
 	return rows
+}
+
+// addOwnView uses what one agent has measured of its neighbours. An agent of the first release reports no links, and
+// has these measurements in the neighbours' rows.
+func addOwnView(rows []MeshRow) {
+	for i, row := range rows {
+		if !row.Neighbour && !row.Self || row.State == Gone {
+			continue
+		}
+		if rows[i].Share = row.Influence; row.Status == "straggling" {
+			rows[i].State = row.Status
+		}
+	}
 }
 
 // mostReport reports whether over three quarters of the peers that mix tell their links. Agents of the first release
