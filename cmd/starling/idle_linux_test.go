@@ -1,0 +1,86 @@
+//go:build !race
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/bench"
+)
+
+// idleAgent takes an hour for its first step, so it only maintains its membership and its links.
+const idleAgent = `
+name: p%d
+worker: {compute: {step: 1h}}
+`
+
+// BenchmarkIdle runs 20 agents that do not train. It reports the mean agent's share of one core and its resident
+// memory, of which the anonymous part is not shared with other agents on the machine.
+func BenchmarkIdle(b *testing.B) {
+	const members, settle, round = 20, 10 * time.Second, 6 * time.Second
+	var agents []*agentProcess
+	var contact []string
+	for i := range members {
+		a := newAgentProcess(b, idleAgent, i)
+		if address := a.up(contact...); i == 0 {
+			contact = []string{"--peer", address}
+		}
+		agents = append(agents, a)
+	}
+	complete := func(a *agentProcess) bool { return strings.Count(a.run("status"), " training ") == members }
+	agents[0].until("all members", func() bool { return complete(agents[0]) })
+	time.Sleep(settle)
+	mean := func(of func(*agentProcess) float64) (mean float64) {
+		for _, a := range agents {
+			mean += of(a) / members
+		}
+		return mean
+	}
+	bench.Rounds(b, func() map[string]float64 {
+		before, start := mean((*agentProcess).cpuSeconds), time.Now()
+		time.Sleep(round)
+		return map[string]float64{
+			"ns/op":   0,
+			"%core":   100 * (mean((*agentProcess).cpuSeconds) - before) / time.Since(start).Seconds(),
+			"MB-RSS":  mean(func(a *agentProcess) float64 { return a.megabytes("VmRSS") }),
+			"MB-anon": mean(func(a *agentProcess) float64 { return a.megabytes("RssAnon") }),
+		}
+	})
+	if last := agents[members-1]; !complete(last) {
+		b.Fatalf("members are missing:\n%s", last.run("status"))
+	}
+}
+
+// cpuSeconds returns the time for which the agent's threads have run. /proc/PID/stat would round it to 10 ms.
+func (a *agentProcess) cpuSeconds() (seconds float64) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", a.cmd.Process.Pid)) // the pattern is valid
+	if len(threads) == 0 {
+		a.tb.Fatalf("the agent has ended, or the kernel has no scheduler statistics:\n%s", a.log())
+	}
+	for _, file := range threads {
+		seconds += a.number(file, `^(\d+)`) / 1e9
+	}
+	return seconds
+}
+
+func (a *agentProcess) megabytes(field string) float64 {
+	return a.number(fmt.Sprintf("/proc/%d/status", a.cmd.Process.Pid), field+`:\s*(\d+) kB`) * 1024 / 1e6
+}
+
+// number returns the first group of a pattern in a file.
+func (a *agentProcess) number(file, pattern string) float64 {
+	text, err := os.ReadFile(file)
+	match := regexp.MustCompile(pattern).FindSubmatch(text)
+	if match == nil {
+		a.tb.Fatalf("%s has no match for %s: %v", file, pattern, err)
+	}
+	value, _ := strconv.ParseFloat(string(match[1]), 64) // the group has only digits
+	return value
+}
