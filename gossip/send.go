@@ -27,8 +27,10 @@ func (s *session) writeBulk(stream *transport.Stream) {
 // writeControl sends all other messages, replies and heartbeats until the session ends.
 func (s *session) writeControl(stream *transport.Stream) {
 	sent := newMeter(&s.link.mesh.sendRate)
-	heartbeat := time.NewTicker(s.link.mesh.host.Timing.Heartbeat)
+	host := s.link.mesh.host
+	heartbeat := time.NewTimer(host.UntilTick(host.Timing.Heartbeat))
 	defer heartbeat.Stop()
+	var pinged time.Time
 	for {
 		var err error
 		select {
@@ -41,8 +43,13 @@ func (s *session) writeControl(stream *transport.Stream) {
 			}
 			return
 		case <-heartbeat.C:
-			err = s.ping(stream)
+			heartbeat.Reset(host.UntilTick(host.Timing.Heartbeat))
+			pinged, err = time.Now(), s.ping(stream)
 		case reply := <-s.replies:
+			// A pong shows that this peer is alive, so it pings only to measure the round trip or if the next ping is late.
+			if _, pong := reply.(wire.Pong); pong && time.Since(pinged) < 4*host.Timing.Heartbeat {
+				heartbeat.Reset(host.Timing.Heartbeat * 11 / 10)
+			}
 			err = stream.Send(reply)
 		case <-s.outbox.messages.ready:
 			err = s.flush(stream, s.outbox.takeMessage, sent)

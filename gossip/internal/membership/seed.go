@@ -113,7 +113,8 @@ func (s *Service) addSeed(seed Seed) {
 func (s *Service) followSeed(seed Seed, name *contact) {
 	ctx, stops := s.host.Context(), map[string]context.CancelFunc{}
 	var resolved, complete time.Time // when the name was last resolved, and all its contacts were last connected
-	for complete = time.Now(); ctx.Err() == nil; transport.Sleep(ctx, s.host.Timing.Heartbeat, nil) {
+	beat := s.host.Timing.Heartbeat
+	for complete = time.Now(); ctx.Err() == nil; transport.Sleep(ctx, s.host.UntilTick(beat), nil) {
 		period := s.host.RetryDelay(complete)
 		if len(stops) > 0 && !slices.ContainsFunc(s.Contacts(), func(c ContactStatus) bool {
 			return c.Seed == seed.Text && !s.host.Connected(c.ID)

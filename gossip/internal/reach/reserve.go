@@ -53,8 +53,9 @@ func (r *reservations) run() {
 		public := r.choose(time.Now())
 		r.publish()
 		r.seek(time.Now(), public)
-		transport.Sleep(h.Context(), h.Timing.Heartbeat/20, nil) // merges the wakes of many handshakes
-		transport.Sleep(h.Context(), h.Timing.Heartbeat, r.wake)
+		ran := time.Now()
+		transport.Sleep(h.Context(), h.UntilTick(h.Timing.Heartbeat), r.wake)
+		transport.Sleep(h.Context(), h.Timing.Heartbeat/20-time.Since(ran), nil) // merges the wakes of many handshakes
 	}
 }
 

@@ -12,6 +12,7 @@ type Group struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+	origin time.Time // of the ticks
 
 	mu     sync.Mutex
 	sealed bool
@@ -19,7 +20,7 @@ type Group struct {
 
 func newGroup() *Group {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Group{ctx: ctx, cancel: cancel}
+	return &Group{ctx: ctx, cancel: cancel, origin: time.Now()}
 }
 
 // Context returns the context that Cancel ends.
@@ -35,16 +36,23 @@ func (g *Group) Go(f func()) bool {
 	return !g.sealed
 }
 
+// UntilTick returns the time until the next tick of a period. All periods count from one origin, so that periodic work
+// shares a wake-up, which costs an idle process more than the work itself.
+func (g *Group) UntilTick(period time.Duration) time.Duration {
+	return period - time.Since(g.origin)%period
+}
+
 // Every calls f at each tick of the period, in one goroutine, until the group is cancelled.
 func (g *Group) Every(period time.Duration, f func(now time.Time)) {
 	g.Go(func() {
-		tick := time.NewTicker(period)
+		tick := time.NewTimer(g.UntilTick(period))
 		defer tick.Stop()
 		for {
 			select {
 			case <-g.ctx.Done():
 				return
 			case now := <-tick.C:
+				tick.Reset(g.UntilTick(period))
 				f(now)
 			}
 		}

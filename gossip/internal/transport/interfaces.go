@@ -80,7 +80,7 @@ var interfaceCache struct {
 
 // localIPs returns the addresses of the interfaces that are up, best first. The caller must not modify them.
 func localIPs() []localIP {
-	const maxAge = 500 * time.Millisecond
+	const maxAge = 900 * time.Millisecond // one reading per heartbeat
 	c := &interfaceCache
 	c.Lock()
 	defer c.Unlock()
