@@ -137,14 +137,14 @@ func (m *Mesh) ID() consensus.Peer { return m.config.Key.Peer() }
 // Events returns the channel of events, which Close closes.
 func (m *Mesh) Events() <-chan Event { return m.events }
 
-// Announce publishes this peer's progress to all members, as often as the size of the mesh allows.
-// It fills in Run and Name.
+// Announce publishes this peer's progress to all members, as often as the size of the mesh allows. A summary that
+// has not changed is seldom repeated. Announce fills in Run and Name.
 func (m *Mesh) Announce(summary wire.Summary) {
 	summary.Run, summary.Name = m.host.Format.Run, m.config.Hello.Name
 	m.members.Publish(summary)
 }
 
-// PublishDetails sends this peer's details to all members, once per announcement period.
+// PublishDetails sends this peer's details to all members, at most once per announcement period.
 func (m *Mesh) PublishDetails(details wire.Details) { m.members.PublishDetails(details) }
 
 // Details returns the latest details of another member. An agent of the first release publishes none.
@@ -157,7 +157,7 @@ func (m *Mesh) Members() []Member {
 	for _, r := range records {
 		byShortID[wire.ShortID(r.Peer)] = r.Peer
 	}
-	var members []Member
+	members := make([]Member, 0, len(records))
 	for _, r := range records {
 		member := Member{Peer: r.Peer, Name: r.Name, Addrs: r.Addrs}
 		for _, id := range r.Unlinked {

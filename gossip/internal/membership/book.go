@@ -72,6 +72,7 @@ func (b *book) start() {
 	warn := sync.OnceFunc(func() {
 		h.Log.Warn("cannot write the address book; set network.address_book to a writable file", zap.String("file", path))
 	})
+	var listed []peer.AddrInfo
 	h.Every(h.Timing.Heartbeat, func(now time.Time) {
 		renew := changed != h.Changed()
 		changed = h.Changed()
@@ -80,12 +81,20 @@ func (b *book) start() {
 		if path == "" {
 			return
 		}
-		if text := formatBook(b.list(), h.Format.Run); text != saved {
+		before := listed
+		if listed = b.list(); before != nil && slices.EqualFunc(listed, before, sameAddrs) {
+			return
+		}
+		if text := formatBook(listed, h.Format.Run); text != saved {
 			if saved = text; writeBook(path, text) != nil {
 				warn()
 			}
 		}
 	})
+}
+
+func sameAddrs(a, b peer.AddrInfo) bool {
+	return a.ID == b.ID && slices.EqualFunc(a.Addrs, b.Addrs, ma.Multiaddr.Equal)
 }
 
 // update copies the live members. With renew, the others become due at once.
@@ -160,7 +169,7 @@ func (b *book) list() []peer.AddrInfo {
 func (b *book) redial(now time.Time) {
 	s := b.service
 	// A duplicate that dialled all members at once would disturb every connection of the agent that replaced it.
-	alone := len(s.Members()) == 1 && !s.admission.Withdrawn()
+	alone := s.table.size() == 1 && !s.admission.Withdrawn()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	due := b.sorted()

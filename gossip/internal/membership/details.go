@@ -81,15 +81,16 @@ func (d *detailsTopic) of(p consensus.Peer) numberedDetails {
 	return d.latest[p]
 }
 
-// publishLoop publishes this peer's details once per announcement period, and forgets those of departed members.
+// publishLoop publishes this peer's details at most once per period, and forgets those of departed members.
 func (d *detailsTopic) publishLoop() {
 	s := d.service
+	var repeats repeatFilter
 	for ctx := s.host.Context(); ctx.Err() == nil; transport.Sleep(ctx, s.control.period(), nil) {
 		d.mu.Lock()
 		maps.DeleteFunc(d.latest, func(p consensus.Peer, _ numberedDetails) bool { return !s.table.has(p) })
 		d.mu.Unlock()
 		if details := d.unsent.Swap(nil); details != nil {
-			s.publish(d.topic, *details)
+			s.publishNews(d.topic, *details, &repeats)
 		}
 	}
 }

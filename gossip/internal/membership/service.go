@@ -85,7 +85,7 @@ func (s *Service) Start() (err error) {
 		s.host.Go(s.control.watchPeers)
 		s.host.Go(s.control.details.publishLoop)
 		s.host.Every(s.host.Timing.Heartbeat, s.detect)
-		s.startVerifier()
+		s.host.Go(s.verifyLoop)
 		s.startProber()
 		s.book.start()
 	} else {

@@ -5,10 +5,12 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/transport"
 )
 
 // table holds the latest record of each member. A forwarded record is accepted only if it is newer, so a replay
@@ -18,6 +20,10 @@ type table struct {
 	limit int // maximum number of entries
 	// trusting is set if outsiders cannot announce members, so that unverified ones count without limit.
 	trusting bool
+	// arrivals counts the events after which a member may lack this peer's summary and details.
+	arrivals atomic.Uint64
+	// unverified is signalled when the record of an unverified member is stored.
+	unverified chan struct{}
 
 	mu      sync.Mutex
 	entries map[consensus.Peer]*entry
@@ -37,7 +43,7 @@ type entry struct {
 }
 
 func newTable(self consensus.Peer, limit int) *table {
-	return &table{self: self, limit: limit, entries: map[consensus.Peer]*entry{}}
+	return &table{self: self, limit: limit, unverified: make(chan struct{}, 1), entries: map[consensus.Peer]*entry{}}
 }
 
 // merge stores a record if it is newer than the known one, and reports whether the member list changed.
@@ -80,6 +86,12 @@ func (t *table) store(next *entry) bool {
 		}
 	}
 	t.entries[next.Peer] = next
+	if old == nil || !old.removed.IsZero() || old.Incarnation != next.Incarnation {
+		t.arrivals.Add(1)
+	}
+	if !next.Verified {
+		transport.Signal(t.unverified)
+	}
 	if next.Leaving {
 		next.removed = next.lastSeen
 		return old != nil && old.removed.IsZero()
@@ -194,24 +206,38 @@ func (t *table) alive() []entry {
 	return t.sorted(func(e *entry) bool { return e.removed.IsZero() && (e.Verified || !strict) })
 }
 
+// size returns the number of entries that count as members.
+func (t *table) size() int {
+	verified, unverified := t.count()
+	if t.tooManyUnverified() {
+		return verified
+	}
+	return verified + unverified
+}
+
 func (t *table) sorted(wanted func(*entry) bool) []entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var records []entry
+	chosen := make([]*entry, 0, len(t.entries))
 	for _, e := range t.entries {
 		if wanted(e) {
-			records = append(records, *e)
+			chosen = append(chosen, e)
 		}
 	}
-	slices.SortFunc(records, func(a, b entry) int { return cmp.Compare(a.Peer, b.Peer) })
+	slices.SortFunc(chosen, func(a, b *entry) int { return cmp.Compare(a.Peer, b.Peer) })
+	records := make([]entry, len(chosen))
+	for i, e := range chosen {
+		records[i] = *e
+	}
 	return records
 }
 
 // members returns the records of alive.
 func (t *table) members() []identity.Record {
-	var members []identity.Record
-	for _, e := range t.alive() {
-		members = append(members, e.Record)
+	alive := t.alive()
+	members := make([]identity.Record, len(alive))
+	for i := range alive {
+		members[i] = alive[i].Record
 	}
 	return members
 }

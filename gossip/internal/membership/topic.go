@@ -40,9 +40,19 @@ const minAnnounceGap = time.Second
 // silentPeriods is the number of periods without an announcement after which a member expires.
 const silentPeriods = 5
 
+// routerParams lowers GossipSub's mesh degree from 6, because a peer receives each message once per mesh peer. The
+// upper bound stays, since a peer with few connections depends on those that accept it. Peers outside the mesh still
+// offer missed messages every second.
+func routerParams() pubsub.GossipSubParams {
+	p := pubsub.DefaultGossipSubParams()
+	p.D, p.Dlo, p.Dscore, p.Dout = 4, 3, 2, 1
+	return p
+}
+
 func (s *Service) joinTopic() (*controlTopic, error) {
 	router, err := pubsub.NewGossipSub(s.host.Context(), s.admission.PubsubHost(),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
+		pubsub.WithGossipSubParams(routerParams()),
 		pubsub.WithMaxMessageSize(2*wire.MaxControl),
 		pubsub.WithLogger(slog.New(slog.DiscardHandler)),
 		pubsub.WithRPCLogger(slog.New(slog.DiscardHandler)),
@@ -100,6 +110,7 @@ func (c *controlTopic) publishLoop() {
 	progress := time.NewTimer(0)
 	defer progress.Stop()
 	var announced time.Time
+	var summaries repeatFilter
 	for {
 		select {
 		case <-c.service.host.Context().Done():
@@ -107,6 +118,7 @@ func (c *controlTopic) publishLoop() {
 		case <-c.service.requested:
 			due.Reset(max(0, max(minAnnounceGap, c.period()/silentPeriods)-time.Since(announced)) + c.upTo(periodPerMember))
 		case <-c.suspected:
+			c.service.table.arrivals.Add(1) // a member may have removed this peer and forgotten its details
 			due.Reset(max(0, c.service.host.Timing.Heartbeat-time.Since(announced)))
 		case <-due.C:
 			c.announce(false)
@@ -114,7 +126,7 @@ func (c *controlTopic) publishLoop() {
 			due.Reset(c.jitter(c.period()))
 		case <-progress.C:
 			if summary := c.summary.Swap(nil); summary != nil {
-				c.service.publish(c.topic, *summary)
+				c.service.publishNews(c.topic, *summary, &summaries)
 			}
 			progress.Reset(c.jitter(c.period() / 3))
 		}
@@ -129,7 +141,7 @@ func (c *controlTopic) upTo(d time.Duration) time.Duration {
 
 // period returns the interval between this peer's announcements.
 func (c *controlTopic) period() time.Duration {
-	return max(c.service.host.Timing.AnnounceEvery, periodPerMember*time.Duration(len(c.service.table.alive())))
+	return max(c.service.host.Timing.AnnounceEvery, periodPerMember*time.Duration(c.service.table.size()))
 }
 
 // announce signs and publishes a new record.
@@ -152,6 +164,7 @@ func (c *controlTopic) watchPeers() {
 			return
 		}
 		if neighbour.Type == pubsub.PeerJoin {
+			c.service.table.arrivals.Add(1)
 			transport.Signal(c.service.requested)
 		}
 	}

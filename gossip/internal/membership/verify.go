@@ -21,12 +21,14 @@ const unverifiedAllowance = 4
 
 // tooManyUnverified reports whether the unverified members must be excluded.
 func (t *table) tooManyUnverified() bool {
-	if t.trusting {
-		return false
-	}
+	verified, unverified := t.count()
+	return !t.trusting && unverified > unverifiedAllowance+verified/2
+}
+
+// count returns the numbers of live entries.
+func (t *table) count() (verified, unverified int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	verified, unverified := 0, 0
 	for _, e := range t.entries {
 		switch {
 		case !e.removed.IsZero():
@@ -36,7 +38,7 @@ func (t *table) tooManyUnverified() bool {
 			unverified++
 		}
 	}
-	return unverified > unverifiedAllowance+verified/2
+	return verified, unverified
 }
 
 // markVerified marks a known member as verified and reports whether that is new.
@@ -104,14 +106,14 @@ const (
 	maxProbeDoublings = 6
 )
 
-// startVerifier probes each unverified member when it is due.
-func (s *Service) startVerifier() {
+// verifyLoop probes each unverified member when it is due. It sleeps while there is none.
+func (s *Service) verifyLoop() {
 	slots := make(chan struct{}, maxProbes)
-	s.host.Every(periodPerMember, func(now time.Time) {
+	for ctx := s.host.Context(); ctx.Err() == nil; {
 		for len(slots) < maxProbes {
-			member, ok := s.table.nextProbe(now, s.host.Timing)
+			member, ok := s.table.nextProbe(time.Now(), s.host.Timing)
 			if !ok {
-				return
+				break
 			}
 			slots <- struct{}{}
 			s.host.Go(func() {
@@ -119,7 +121,14 @@ func (s *Service) startVerifier() {
 				<-slots
 			})
 		}
-	})
+		if _, unverified := s.table.count(); unverified == 0 {
+			select {
+			case <-ctx.Done():
+			case <-s.table.unverified:
+			}
+		}
+		transport.Sleep(ctx, s.host.UntilTick(periodPerMember), nil)
+	}
 }
 
 // MarkVerified records that a peer has completed a handshake.
