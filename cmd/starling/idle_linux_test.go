@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -22,9 +23,10 @@ worker: {compute: {step: 1h}}
 `
 
 // BenchmarkIdle runs 20 agents that do not train. It reports the mean agent's share of one core and its resident
-// memory, of which the anonymous part is not shared with other agents on the machine.
+// memory. MB-anon is the part that is its own; the rest is the program's file, which all agents share.
 func BenchmarkIdle(b *testing.B) {
 	const members, settle, round = 20, 10 * time.Second, 6 * time.Second
+	useBuiltProgram(b)
 	var agents []*agentProcess
 	var contact []string
 	for i := range members {
@@ -56,6 +58,15 @@ func BenchmarkIdle(b *testing.B) {
 	if last := agents[members-1]; !complete(last) {
 		b.Fatalf("members are missing:\n%s", last.run("status"))
 	}
+}
+
+// useBuiltProgram makes agents run the program itself, because the test binary is larger.
+func useBuiltProgram(b *testing.B) {
+	dir := b.TempDir()
+	if out, err := exec.Command("go", "build", "-o", dir, ".").CombinedOutput(); err != nil {
+		b.Fatalf("%v\n%s", err, out)
+	}
+	b.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
 // cpuSeconds returns the time for which the agent's threads have run. /proc/PID/stat would round it to 10 ms.
