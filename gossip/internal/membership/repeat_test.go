@@ -52,3 +52,15 @@ func TestArrivalsCountJoinsAndRestarts(t *testing.T) {
 	members.expire(now.Add(time.Minute), timeouts{}, nil)
 	announce("a return", 2, 2, 3)
 }
+
+func TestUntilSlot(t *testing.T) {
+	t.Parallel()
+	const slot, delay = 750 * time.Millisecond, 3 * time.Second
+	for offset := time.Duration(0); offset < 2*slot; offset += 70 * time.Millisecond {
+		now := time.Unix(1e9, 0).Add(offset)
+		got := untilSlot(now, delay, slot)
+		if end := now.Add(got); (got-delay).Abs() > slot/2 || !end.Equal(end.Truncate(slot)) {
+			t.Errorf("at %v the delay is %v", offset, got)
+		}
+	}
+}

@@ -123,7 +123,7 @@ func (c *controlTopic) publishLoop() {
 		case <-due.C:
 			c.announce(false)
 			announced = time.Now()
-			due.Reset(c.jitter(c.period()))
+			due.Reset(untilSlot(announced, c.jitter(c.period()), c.service.host.Timing.AnnounceEvery/slotsPerPeriod))
 		case <-progress.C:
 			if summary := c.summary.Swap(nil); summary != nil {
 				c.service.publishNews(c.topic, *summary, &summaries)
@@ -131,6 +131,15 @@ func (c *controlTopic) publishLoop() {
 			progress.Reset(c.jitter(c.period() / 3))
 		}
 	}
+}
+
+// slotsPerPeriod is the number of instants in Timing.AnnounceEvery at which routine announcements are published.
+const slotsPerPeriod = 4
+
+// untilSlot adjusts a delay so that it ends at the nearest multiple of slot on the wall clock. Members whose clocks
+// agree then receive several announcements in one wake-up. Nothing else depends on their agreement.
+func untilSlot(now time.Time, delay, slot time.Duration) time.Duration {
+	return now.Add(delay).Round(slot).Sub(now)
 }
 
 func (c *controlTopic) jitter(d time.Duration) time.Duration { return d*3/4 + c.upTo(d/2) }
