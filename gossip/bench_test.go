@@ -21,6 +21,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/bench"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -68,37 +69,34 @@ func compareWithTLS(b *testing.B, model func(*Config), burst int, message func(s
 // alternate times two groups of concurrent senders. Each call of a sender transfers size bytes.
 func alternate(b *testing.B, size int, mesh, plain []func()) {
 	bursts := max(1, 100e6/size)
-	var took [2]elapsed
-	round := func() {
-		for i, senders := range [][]func(){mesh, plain} {
-			start, before := time.Now(), cpuTime()
-			var running sync.WaitGroup
-			for _, send := range senders {
-				running.Go(func() {
-					for range bursts {
-						send()
-					}
-				})
-			}
-			running.Wait()
-			took[i].wall += time.Since(start)
-			took[i].cpu += cpuTime() - before
+	total := float64(len(mesh) * bursts * size)
+	round := func() map[string]float64 {
+		ours, theirs := runSenders(mesh, bursts), runSenders(plain, bursts)
+		return map[string]float64{
+			"ns/op":     float64(ours.wall),
+			"tls-ratio": theirs.wall.Seconds() / ours.wall.Seconds(), "cpu-ratio": theirs.cpu.Seconds() / ours.cpu.Seconds(),
+			"mesh-MB/s": total / ours.wall.Seconds() / 1e6, "tls-MB/s": total / theirs.wall.Seconds() / 1e6,
 		}
 	}
-	for range 3 { // let the flow-control windows and the heap grow
+	for range 2 { // let the flow-control windows and the heap grow
 		round()
 	}
-	clear(took[:])
-	for b.Loop() {
-		round()
+	bench.Rounds(b, round)
+}
+
+// runSenders calls each sender n times. The senders run concurrently.
+func runSenders(senders []func(), n int) elapsed {
+	start, before := time.Now(), cpuTime()
+	var running sync.WaitGroup
+	for _, send := range senders {
+		running.Go(func() {
+			for range n {
+				send()
+			}
+		})
 	}
-	total := float64(b.N) * float64(len(mesh)*bursts*size)
-	b.ReportMetric(took[1].wall.Seconds()/took[0].wall.Seconds(), "tls-ratio")
-	b.ReportMetric(took[1].cpu.Seconds()/took[0].cpu.Seconds(), "cpu-ratio")
-	for i, name := range []string{"mesh", "tls"} {
-		b.ReportMetric(total/took[i].wall.Seconds()/1e6, name+"-MB/s")
-		b.ReportMetric(float64(took[i].cpu)/total, name+"-cpu-ns/B")
-	}
+	running.Wait()
+	return elapsed{time.Since(start), cpuTime() - before}
 }
 
 // elapsed is wall time and CPU time. The latter is less sensitive to machine load.
