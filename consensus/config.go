@@ -44,6 +44,10 @@ type Config struct {
 	// SerialCodec saves memory under a codec: a link has one frame in flight, and keeps no older bases. It suits models
 	// that take longer to send than a round trip. Neighbours need not agree on it.
 	SerialCodec bool
+	// Recycle, if set, is called during Step with the Params or the Frame of a received estimate that the machine will
+	// not use again. The driver may then overwrite it. It must give each received estimate its own memory and keep no
+	// reference to it. Not every estimate is recycled, and none that State or Snapshots has returned.
+	Recycle func(Estimate)
 }
 
 // Pool describes pooled data: the number of samples, and how many of them a local step uses.
@@ -68,6 +72,7 @@ func (c Config) engine() engine.Config {
 	return engine.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool,
 		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split, SerialCodec: c.SerialCodec,
+		Recycle: c.Recycle,
 	}
 }
 

@@ -28,6 +28,7 @@ import (
 // Machine is one peer. It is not safe for concurrent use.
 //
 // A vector in an event or an effect must never be modified, because the machine shares it without copying.
+// Config.Recycle is the only exception.
 type Machine struct {
 	core     core
 	engine   *engine.Machine   // nil under recipe trickle

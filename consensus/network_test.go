@@ -35,6 +35,7 @@ type network struct {
 	mixing       func(p Peer) Duration                 // charged to the block in flight, or the next one
 	learn        func(p Peer, x []float32, steps int)  // local steps in place
 	check        func(Peer, *Machine, Event, []Effect) // after every Step
+	receive      func(Message) Message                 // applied to a message when it arrives; may be nil
 
 	dead     map[Peer]bool
 	current  map[[2]Peer]bool // links of the latest graph; nil: of the first
@@ -161,11 +162,14 @@ func (w *network) run(until Time) {
 
 func (w *network) feed(to Peer, ev Event) {
 	m := w.peers[to]
+	w.record(to, "<", ev)
+	if r, ok := ev.(Received); ok && w.receive != nil {
+		ev = Received{From: r.From, Message: w.receive(r.Message)}
+	}
 	effects := m.Step(w.now, ev)
 	if w.check != nil {
 		w.check(to, m, ev, effects)
 	}
-	w.record(to, "<", ev)
 	for _, e := range effects {
 		w.record(to, ">", e)
 		w.carryOut(to, e)

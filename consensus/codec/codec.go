@@ -241,6 +241,11 @@ func (r Residual) Add(scratch, params []float32, part vec.Range) []float32 {
 	return sum
 }
 
+// AnyReceived reports whether f is true for a received vector that the link keeps as a base.
+func (l *Link) AnyReceived(f func([]float32) bool) bool {
+	return slices.ContainsFunc(l.received, func(v *version) bool { return f(v.decoded) })
+}
+
 // remember adds a received version and drops those that no later frame can use as its base.
 func (l *Link) remember(v *version, base uint64) {
 	kept := make([]*version, 0, len(l.received)+1)

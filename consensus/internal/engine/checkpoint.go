@@ -9,6 +9,7 @@ import (
 
 // State returns the state for a checkpoint. Its vectors are shared with the machine.
 func (m *Machine) State() protocol.State {
+	m.disown()
 	t := m.timing
 	s := protocol.State{
 		Now: m.now, Epoch: m.Epoch(), Round: m.Round(), Seq: m.Seq(), Block: m.block.Number, Steps: m.Steps(),

@@ -67,6 +67,7 @@ type Config struct {
 	SaveEvery  protocol.Duration
 	MaxAhead   int
 	Split      func(n int, run func(lo, hi int))
+	Recycle    func(protocol.Estimate)
 
 	SerialCodec bool
 }
@@ -117,6 +118,7 @@ func (m *Machine) Step(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	if _, ok := ev.(protocol.Wake); ok && len(m.effects) == 0 {
 		m.ignore("", protocol.ReasonNothingDue)
 	}
+	m.recycle()
 	return m.effects
 }
 

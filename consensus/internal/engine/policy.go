@@ -8,6 +8,9 @@ import (
 
 // Policy is one peer's instance of a recipe. In every round the machine calls Rule.Steps, Rule.Apply, Wait.Begin,
 // Wait.Poll until it returns true, and Mix.Gather.
+//
+// A policy without a Link may keep a received vector only in the sender's Inbox, and must not put one in an effect or
+// make it the estimate. The machine recycles such vectors.
 type Policy struct {
 	Rule UpdateRule
 	Wait WaitPolicy

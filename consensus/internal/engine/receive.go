@@ -5,11 +5,14 @@ import "github.com/starling-ml/starling/consensus/protocol"
 func (m *Machine) handleReceived(from protocol.Peer, message protocol.Message) {
 	m.sender = from
 	reason := protocol.ReasonNotNeighbour
-	if n := m.Neighbour(from); n != nil {
+	n, canOwn := m.Neighbour(from), m.canOwn()
+	if n != nil {
 		reason = m.route(n, message)
 	}
 	if reason == protocol.ReasonNotNeighbour || reason == protocol.ReasonNotMember {
 		m.Hold(from, message)
+	} else if e, ok := message.(protocol.Estimate); ok && canOwn {
+		m.own(n, e)
 	}
 	if reason != "" {
 		m.ignore(from, reason)

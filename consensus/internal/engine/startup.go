@@ -52,6 +52,7 @@ func Join(c Config, p Policy, s protocol.Snapshot) *Machine {
 
 // Snapshots returns the last published estimates of this peer and its live neighbours.
 func (m *Machine) Snapshots() (all []protocol.Snapshot) {
+	m.disown()
 	add := func(origin protocol.Peer, e protocol.Estimate) {
 		if e.Seq > 0 && e.Params != nil {
 			all = append(all, protocol.Snapshot{Origin: origin, Seq: e.Seq, Round: e.Round, Steps: e.Steps, Params: e.Params})
