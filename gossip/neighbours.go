@@ -86,6 +86,10 @@ func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) 
 // optional. Call it at most once per message, after the last use of the data.
 func (m *Mesh) Recycle(data []byte) { m.host.Buffers.Put(data) }
 
+// RecycleEstimate is like Recycle for the Params and the Frame of a received estimate. It suits
+// consensus.Config.Recycle.
+func (m *Mesh) RecycleEstimate(e consensus.Estimate) { m.host.Buffers.PutEstimate(e) }
+
 // Expel bans a neighbour and ends its link. Use it for messages that are well-formed but harmful, which the mesh
 // cannot detect itself.
 func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {

@@ -28,6 +28,8 @@ type testPeer struct {
 	read    int // number of events consumed by await
 	ended   chan struct{}
 	discard bool // drop Inbound events, to save memory in benchmarks
+	// replicas holds the newest discarded vector of each neighbour.
+	replicas map[consensus.Peer][]float32
 	// snapshots, if set, answers Wanted events.
 	snapshots func() []consensus.Snapshot
 }
@@ -67,6 +69,7 @@ func openPeer(t testing.TB, c Config) *testPeer {
 		t.Fatal(err)
 	}
 	p := &testPeer{mesh: mesh, key: c.Key, changed: make(chan struct{}), ended: make(chan struct{})}
+	p.replicas = map[consensus.Peer][]float32{}
 	go p.record()
 	t.Cleanup(func() {
 		mesh.Close()
@@ -79,9 +82,7 @@ func (p *testPeer) record() {
 	defer close(p.ended)
 	for event := range p.mesh.Events() {
 		if in, ok := event.(Inbound); ok && p.discard {
-			if f, ok := in.Message.(consensus.Fragment); ok {
-				p.mesh.Recycle(f.Data) // as an agent does
-			}
+			p.recycle(in)
 			continue
 		}
 		if wanted, ok := event.(Wanted); ok {
@@ -93,6 +94,17 @@ func (p *testPeer) record() {
 		close(p.changed)
 		p.changed = make(chan struct{})
 		p.mu.Unlock()
+	}
+}
+
+// recycle returns the payload of a message to the mesh. Like an agent, it keeps each neighbour's newest vector.
+func (p *testPeer) recycle(in Inbound) {
+	switch m := in.Message.(type) {
+	case consensus.Fragment:
+		p.mesh.Recycle(m.Data)
+	case consensus.Estimate:
+		p.mesh.RecycleEstimate(consensus.Estimate{Params: p.replicas[in.From], Frame: m.Frame})
+		p.replicas[in.From] = m.Params
 	}
 }
 

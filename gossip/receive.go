@@ -184,7 +184,12 @@ func (s *session) deliverLatest(event Inbound) (replaced bool) {
 		return false
 	}
 	s.link.ifUp(s, func() {
-		replaced = s.link.mesh.queue.replace(latestEstimate(event.From), func(Event) Event { return event })
+		replaced = s.link.mesh.queue.replace(latestEstimate(event.From), func(waiting Event) Event {
+			if old, ok := waiting.(Inbound); ok { // only the queue refers to it
+				s.link.mesh.RecycleEstimate(old.Message.(consensus.Estimate))
+			}
+			return event
+		})
 		if replaced {
 			s.link.mesh.staleReceived.Add(1)
 		}

@@ -135,8 +135,8 @@ func (n *Node) Attack(kind string) error {
 }
 
 // alter passes effects through the adversary, if any.
-func (n *Node) alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
-	if a := n.adversary.Load(); a != nil && *a != nil {
+func alter(a *Adversary, ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
+	if a != nil && *a != nil {
 		return (*a).Alter(ev, effects)
 	}
 	return effects
@@ -145,13 +145,14 @@ func (n *Node) alter(ev consensus.Event, effects []consensus.Effect) []consensus
 // joinSnapshots returns the state offered to joining peers. An adversary alters it as it would an estimate.
 func (l *loop) joinSnapshots() []consensus.Snapshot {
 	all := l.machine.Snapshots()
-	if a := l.adversary.Load(); a == nil || *a == nil {
+	a := l.adversary.Load()
+	if a == nil || *a == nil {
 		return all
 	}
 	var told []consensus.Snapshot
 	for _, s := range all {
 		said := consensus.Send{Message: consensus.Estimate{Seq: s.Seq, Round: s.Round, Steps: s.Steps, Params: s.Params}}
-		for _, effect := range l.alter(consensus.Wake{}, []consensus.Effect{said}) {
+		for _, effect := range alter(a, consensus.Wake{}, []consensus.Effect{said}) {
 			send, ok := effect.(consensus.Send)
 			if e, is := send.Message.(consensus.Estimate); ok && is {
 				told = append(told, consensus.Snapshot{

@@ -167,7 +167,8 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 		l.options.Tape(now, ev)
 	}
 	began := time.Now()
-	effects := l.alter(ev, l.machine.Step(now, ev))
+	adversary := l.adversary.Load() // a later one must not see ev, which Step may recycle
+	effects := alter(adversary, ev, l.machine.Step(now, ev))
 	took += consensus.Duration(time.Since(began))
 	mixed := false
 	for _, effect := range effects {

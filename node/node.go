@@ -161,7 +161,7 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 		Slow: rewired.Slow, Params: n.model.Initial,
 		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
 		Pool: n.pool(),
-		Join: n.joining, SerialCodec: n.model.Large(), Split: cores.Split,
+		Join: n.joining, SerialCodec: n.model.Large(), Split: cores.Split, Recycle: n.recycle,
 	}
 	if n.machine != nil {
 		c.Params = n.machine.Params()
@@ -173,6 +173,13 @@ func (n *Node) machineConfig() (consensus.Config, error) {
 		c.SaveEvery = n.config.Checkpoint.Every.Core()
 	}
 	return c, err
+}
+
+// recycle returns the memory of an estimate to the mesh, unless a tape or an adversary may have kept it.
+func (n *Node) recycle(e consensus.Estimate) {
+	if n.options.Tape == nil && n.adversary.Load() == nil {
+		n.mesh.RecycleEstimate(e)
+	}
 }
 
 // Close releases the resources of a node on which Run was not called.

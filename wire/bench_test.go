@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"io"
 	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/bench"
 )
 
-// BenchmarkEstimate encodes and decodes estimates, beside a copy of the same size.
+// BenchmarkEstimate encodes and decodes estimates. x-copy is the time relative to a copy of the same bytes into a
+// reused buffer. read recycles each vector, and read-new does not.
 func BenchmarkEstimate(b *testing.B) {
 	for _, params := range []int{1e6, 1e7} {
 		f := Format{Params: params}
@@ -16,28 +20,32 @@ func BenchmarkEstimate(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
+		scratch := make([]byte, len(encoded))
 		run := func(name string, step func() error) {
 			b.Run(fmt.Sprintf("%s/params=%.0e", name, float64(params)), func(b *testing.B) {
-				b.SetBytes(int64(len(encoded)))
-				for range b.N {
+				bench.Ratio(b, "x-copy", func() {
 					if err := step(); err != nil {
 						b.Fatal(err)
 					}
-				}
+				}, func() { copy(scratch, encoded) })
 			})
+		}
+		read := func(free Buffers) func() error {
+			return func() error {
+				r := NewReader(bytes.NewReader(encoded), f)
+				r.Reuse(free)
+				p, _, err := r.Next()
+				if err == nil {
+					free.PutEstimate(p.(Frame).Message.(consensus.Estimate))
+				}
+				return err
+			}
 		}
 		run("write", func() error {
 			_, err := NewWriter(io.Discard, f).Write(frame)
 			return err
 		})
-		run("read", func() error {
-			_, _, err := NewReader(bytes.NewReader(encoded), f).Next()
-			return err
-		})
-		scratch := make([]byte, len(encoded))
-		run("copy", func() error {
-			copy(scratch, encoded)
-			return nil
-		})
+		run("read", read(NewBuffers()))
+		run("read-new", read(Buffers{}))
 	}
 }

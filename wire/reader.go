@@ -193,9 +193,10 @@ func (r *Reader) estimate(length int) (Packet, error) {
 func (r *Reader) payload(e *consensus.Estimate, s shape) (refusal *Error, err error) {
 	finite, extraFinite := true, true
 	if s.codec == codecFrame {
+		r.free.takeVector() // a run that has begun to compress has no use for free vectors
 		e.Frame, err = r.compressed(int(s.params))
 	} else {
-		e.Params = make([]float32, s.params/4)
+		e.Params = r.free.getVector(int(s.params / 4))
 		finite, err = r.floats(e.Params)
 	}
 	if err == nil && s.extra > 0 {
@@ -212,6 +213,9 @@ func (r *Reader) payload(e *consensus.Estimate, s shape) (refusal *Error, err er
 
 // compressed reads a payload of n bytes. It allocates them at once, but only after a 256th of them has arrived.
 func (r *Reader) compressed(n int) ([]byte, error) {
+	if data := r.free.take(n); data != nil {
+		return r.extend(data, n)
+	}
 	first, err := r.extend(nil, min(n, max(chunkSize, n/256)))
 	if err != nil || len(first) == n {
 		return first, err
