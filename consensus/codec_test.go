@@ -241,3 +241,43 @@ func TestReplicasMatchTheSender(t *testing.T) {
 		}
 	})
 }
+
+// A publish is encoded once for all neighbours that keep up, wherever a slow one comes in their order.
+func TestPublishIsEncodedOnce(t *testing.T) {
+	for _, kind := range []vec.CodecKind{vec.Dense, vec.BF16, vec.Int8, vec.TopK} {
+		for _, serial := range []bool{false, true} {
+			o := coded("swift", vec.Codec{Kind: kind})
+			w := newNetwork(t, ring(7, 3), o, func(_ int, c *Config) { c.SerialCodec = serial })
+			count := 0
+			w.lose = func(from, to Peer) bool { // the link to d falls behind and has other bases
+				if from != "a" || to != "d" {
+					return false
+				}
+				count++
+				return count%3 == 0
+			}
+			publishes, encodings := 0, map[any]bool{} // by the address of the payload
+			w.check = func(p Peer, _ *Machine, _ Event, effects []Effect) {
+				for _, effect := range effects {
+					send, _ := effect.(Send)
+					e, ok := send.Message.(Estimate)
+					if !ok || p != "a" || send.To == "d" {
+						continue
+					}
+					if e.Frame != nil {
+						encodings[&e.Frame[0]] = true
+					} else {
+						encodings[&e.Params[0]] = true
+					}
+					if send.To == "b" {
+						publishes++
+					}
+				}
+			}
+			w.run(20_000)
+			if publishes < 10 || len(encodings) != publishes {
+				t.Errorf("codec %q, serial %t: %d encodings for %d publishes", kind, serial, len(encodings), publishes)
+			}
+		}
+	}
+}

@@ -22,12 +22,14 @@ type Coder struct {
 	serial  bool // see Serialise
 	lastID  uint64
 
-	// The frame encoded last is reused for links with the same base.
-	cached struct {
-		base   uint64 // an ID, so that the base can be freed
-		result *version
-		frame  []byte
-	}
+	cached []encoding // of the estimate encoded last, most recently used first; see frameFor
+}
+
+// encoding is a frame that links with the same base can share.
+type encoding struct {
+	base   uint64 // an ID, so that the base can be freed
+	result *version
+	frame  []byte
 }
 
 // Link is the codec state for one neighbour. The zero value is a new link, which starts with a full estimate.
@@ -122,17 +124,26 @@ func (c *Coder) Encode(l *Link, e protocol.Estimate, full bool) protocol.Estimat
 // The two then share their frames and bases for as long as they carry the same estimates.
 func (c *Coder) frameFor(e protocol.Estimate, base *version, fragment int) ([]byte, *version) {
 	id := c.identify(base)
-	if v := c.cached.result; v != nil && v.seq == e.Seq && v.fragment == fragment {
-		if c.cached.base == id {
-			return c.cached.frame, v
-		}
-		if c.serial && base == nil && (c.codec.Kind == vec.Int8 || c.codec.Kind == vec.Auto) {
-			return nil, v
+	if len(c.cached) > 0 {
+		switch last := c.cached[0]; {
+		case last.result.seq != e.Seq:
+			c.cached = nil
+		case c.serial && base == nil && last.base != id && last.result.fragment == fragment &&
+			(c.codec.Kind == vec.Int8 || c.codec.Kind == vec.Auto):
+			return nil, last.result
 		}
 	}
-	c.cached.frame, c.cached.result = c.encodeFrame(e, base, fragment)
-	c.cached.base, c.cached.result.fragment = id, fragment
-	return c.cached.frame, c.cached.result
+	used := encoding{base: id}
+	i := slices.IndexFunc(c.cached, func(old encoding) bool { return old.base == id && old.result.fragment == fragment })
+	if i >= 0 {
+		used = c.cached[i]
+		c.cached = slices.Delete(c.cached, i, i+1)
+	} else {
+		used.frame, used.result = c.encodeFrame(e, base, fragment)
+		used.result.fragment = fragment
+	}
+	c.cached = slices.Insert(c.cached, 0, used)
+	return used.frame, used.result
 }
 
 // identify returns a number that is unique to a base, or 0 if frames do not depend on one.
@@ -149,6 +160,9 @@ func (c *Coder) identify(base *version) uint64 {
 
 // Resolve records that estimate seq has arrived, which makes it the base, or that it never will.
 func (c *Coder) Resolve(l *Link, seq uint64, arrived bool) {
+	if len(c.cached) > 1 { // the publish is over, and the cache must not keep a frame per link alive
+		c.cached = slices.Delete(c.cached, 1, len(c.cached))
+	}
 	if !arrived {
 		l.forget(seq)
 	} else if i := index(l.inFlight, seq); i >= 0 {
