@@ -66,6 +66,41 @@ func compareWithTLS(b *testing.B, model func(*Config), burst int, message func(s
 	}
 }
 
+// BenchmarkSlowNeighbour exchanges estimates between a hub and a fast neighbour. alone-ratio is their throughput while
+// the hub exchanges the same estimates with a neighbour on an 8 Mbit/s link, relative to that of a hub without one.
+func BenchmarkSlowNeighbour(b *testing.B) {
+	for _, megabytes := range []int{1, 10, 100} {
+		b.Run(fmt.Sprintf("estimate=%dMB", megabytes), func(b *testing.B) {
+			params := slices.Repeat([]float32{1}, megabytes*1e6/4)
+			message := func(seq uint64) consensus.Message { return consensus.Estimate{Seq: seq, Params: params} }
+			peer := func(name string, bandwidth float64) *testPeer {
+				p := newPeer(b, name, withModel(len(params), false), func(c *Config) {
+					c.Upload, c.Download = bandwidth, bandwidth
+				})
+				p.discard = true
+				return p
+			}
+			exchange := func(hub, fast *testPeer, toFast func(uint64) consensus.Message) []func() {
+				return []func(){meshSender(b, hub, fast, 1, toFast), meshSender(b, fast, hub, 1, message)}
+			}
+			pair := []*testPeer{peer("a", 0), peer("b", 0)}
+			hub, fast, slow := peer("hub", 0), peer("fast", 0), peer("slow", 1e6)
+			connect(b, pair...)
+			connect(b, hub, fast, slow)
+			alone := exchange(pair[0], pair[1], message)
+			beside := exchange(hub, fast, func(seq uint64) consensus.Message {
+				hub.mesh.Send(slow.id(), message(seq), true)
+				slow.mesh.Send(hub.id(), message(seq), true)
+				return message(seq)
+			})
+			bench.Rounds(b, func() map[string]float64 {
+				base, took := runSenders(alone, 100/megabytes).wall, runSenders(beside, 100/megabytes).wall
+				return map[string]float64{"ns/op": float64(took), "alone-ratio": base.Seconds() / took.Seconds()}
+			})
+		})
+	}
+}
+
 // alternate times two groups of concurrent senders. Each call of a sender transfers size bytes.
 func alternate(b *testing.B, size int, mesh, plain []func()) {
 	bursts := max(1, 100e6/size)
@@ -111,17 +146,18 @@ func cpuTime() time.Duration {
 }
 
 // meshSender returns a function that sends a burst of messages and waits for their acknowledgements.
-func meshSender(b *testing.B, from, to *testPeer, burst int, message func(seq uint64) consensus.Message) func() {
+func meshSender(b testing.TB, from, to *testPeer, burst int, message func(seq uint64) consensus.Message) func() {
 	var seq uint64
 	return func() {
 		for range burst {
 			seq++
-			if f, ok := message(seq).(consensus.Fragment); ok {
+			m := message(seq)
+			if f, ok := m.(consensus.Fragment); ok {
 				to.mesh.Send(from.id(), requestFor(f.Kind), false)
 			}
-			from.mesh.Send(to.id(), message(seq), false)
+			from.mesh.Send(to.id(), m, false)
 		}
-		await(b, from, func(d Delivered) bool { return d.Seq == seq })
+		await(b, from, func(d Delivered) bool { return d.To == to.id() && d.Seq == seq })
 	}
 }
 

@@ -109,6 +109,40 @@ func TestSlowReaderGetsTheLatest(t *testing.T) {
 	}
 }
 
+// A replaced estimate lends its memory to a later one. Those that the reader has taken keep their values.
+func TestOnlyReplacedEstimatesAreOverwritten(t *testing.T) {
+	t.Parallel()
+	const params = 10_000
+	c := testConfig(t, "slow")
+	withModel(params, false)(&c)
+	slow, err := Open(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slow.Close()
+	a := newPeer(t, "a", withModel(params, false))
+	addAddrs(a.mesh, slow)
+	slow.SetNeighbours(1, []consensus.Peer{a.id()})
+	a.mesh.SetNeighbours(1, []consensus.Peer{slow.ID()})
+	next[Up](t, a)
+	values := func(seq uint64) []float32 { return slices.Repeat([]float32{float32(seq)}, params) }
+	var got []consensus.Estimate
+	for seq := uint64(1); seq <= 30; seq++ {
+		a.mesh.Send(slow.ID(), consensus.Estimate{Seq: seq, Params: values(seq)}, true)
+		next[Delivered](t, a)
+		for seq%5 == 0 && (len(got) == 0 || got[len(got)-1].Seq < seq) {
+			if in, ok := (<-slow.Events()).(Inbound); ok {
+				got = append(got, in.Message.(consensus.Estimate))
+			}
+		}
+	}
+	for _, e := range got {
+		if !slices.Equal(e.Params, values(e.Seq)) {
+			t.Errorf("estimate %d was overwritten", e.Seq)
+		}
+	}
+}
+
 // While a peer reads no events, a bounded number of estimates queue and the rest overflow at the sender. Each has
 // exactly one outcome.
 func TestUnreplaceableEstimatesAreBounded(t *testing.T) {

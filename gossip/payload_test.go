@@ -2,11 +2,59 @@ package gossip
 
 import (
 	"reflect"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/bench"
 )
+
+// Once the receivers recycle, neither end of a link allocates or copies a payload for a frame, also in a broadcast.
+// This test counts all allocations of the process, so it must not be parallel.
+func TestFramesAllocateNoPayload(t *testing.T) {
+	race := debug.BuildSetting{Key: "-race", Value: "true"}
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, race) {
+		t.Skip("under the race detector, the pools of yamux drop buffers")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	const params, large, rounds = 250_000, 100e6, 20
+	dense, frame := make([]float32, params), make([]byte, 4*params)
+	part := make([]byte, fragment.NewLayout(large).MaxData(protocol.FragmentPart, 0))
+	for name, message := range map[string]func(seq uint64) consensus.Message{
+		"dense":      func(seq uint64) consensus.Message { return consensus.Estimate{Seq: seq, Params: dense} },
+		"compressed": func(seq uint64) consensus.Message { return consensus.Estimate{Seq: seq, Frame: frame} },
+		"fragment":   func(seq uint64) consensus.Message { return testFragment(protocol.FragmentPart, seq, part) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			model := withModel(params, false)
+			if name == "fragment" {
+				model = withModel(large, true)
+			}
+			hub, others := newPeer(t, "hub", model), []*testPeer{newPeer(t, "a", model), newPeer(t, "b", model)}
+			others[0].discard, others[1].discard = true, true
+			connect(t, hub, others[0], others[1])
+			var shares []float64 // of the payload
+			for seq := range uint64(rounds) {
+				var before, after runtime.MemStats
+				runtime.ReadMemStats(&before)
+				for _, p := range others {
+					hub.mesh.Send(p.id(), message(seq+1), false)
+				}
+				bytes := next[Delivered](t, hub).Bytes + next[Delivered](t, hub).Bytes
+				runtime.ReadMemStats(&after)
+				shares = append(shares, float64(after.TotalAlloc-before.TotalAlloc)/float64(bytes))
+			}
+			share := bench.Median(shares)
+			if t.Logf("a frame allocates %.4f of its size", share); share > 0.05 {
+				t.Error("want at most 0.05")
+			}
+		})
+	}
+}
 
 // Every form of estimate arrives unchanged and is counted with its own wire size.
 func TestEstimateByteCounts(t *testing.T) {
