@@ -81,9 +81,14 @@ func (b *backlog) Read(frame []byte) (int, error) {
 	return n, err
 }
 
+// Write lets the socket hold a large frame back if more are queued. Streams count their bytes only after yamux has
+// queued them, so another Write is then certain to follow.
 func (b *backlog) Write(frame []byte) (int, error) {
 	if b.bytes.Add(int64(yamuxHeader-len(frame))) < largeWrite {
 		Signal(b.drained)
+	} else if len(frame) >= largeWrite {
+		b.socket.more.Store(true)
+		defer b.socket.more.Store(false)
 	}
 	return b.Conn.Write(frame)
 }
