@@ -49,6 +49,7 @@ func runRecycling(t *testing.T, o Options, r *recycler, recycle func(Estimate)) 
 	w.step, w.latency = jitter(root, map[Peer]float64{"b": 3}), delays(root, 900)
 	w.learn = towards(0.1, map[Peer][]float32{"a": {1, 2}, "b": {2, 1}, "c": {0, 3}})
 	w.receive, w.logging = r.receive, true
+	w.sending = 1500 // longer than a block, so that frames use a base older than the replica
 	flap(w, root, 1)
 	var shared [][]float32
 	w.call(20_000, func() {
