@@ -173,3 +173,40 @@ func TestExpEachMatchesExp(t *testing.T) {
 		}
 	}
 }
+
+func TestBF16MatchesPortableForEveryHalf(t *testing.T) {
+	x := make([]float32, 1<<16)
+	matchPortable(t, 8, func(r *rand.Rand) any {
+		for high := range x {
+			low := []uint32{0, 1, 0x7fff, 0x8000, 0x8001, 0xffff}[r.IntN(6)]
+			x[high] = math.Float32frombits(uint32(high)<<16 | low)
+		}
+		return AppendBF16(nil, x)
+	})
+}
+
+func TestInt8OfANaNIsRefused(t *testing.T) {
+	const n = 2*turnValues + 3
+	for i := range n {
+		x, base := slices.Repeat([]float32{1}, n), make([]float32, n)
+		x[i] = float32(math.NaN())
+		if _, err := DecodeInt8(AppendInt8(nil, x, base, 256), base, 256); err == nil {
+			t.Errorf("a NaN at %d became a number", i)
+		}
+	}
+}
+
+func TestVectorisedBoundsEachCall(t *testing.T) {
+	for _, n := range []int{0, turnValues - 1, turnValues, callValues, 2*callValues + turnValues + 1} {
+		next := 0
+		done := vectorised(n, func(lo, hi int) {
+			if lo != next || hi <= lo || hi-lo > callValues || hi%turnValues != 0 {
+				t.Errorf("%d values: range %d to %d after %d", n, lo, hi, next)
+			}
+			next = hi
+		})
+		if done != next || done > n || hasAVX2 && n-done >= turnValues {
+			t.Errorf("%d values: %d are done, and the calls ended at %d", n, done, next)
+		}
+	}
+}

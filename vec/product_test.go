@@ -1,6 +1,7 @@
 package vec
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -82,5 +83,58 @@ func TestProductRefusesWrongShapes(t *testing.T) {
 			}()
 			run()
 		})
+	}
+}
+
+func TestProductByHand(t *testing.T) {
+	a, b := []float32{1, 2, 0, -1, 3, 4}, []float32{5, 6, 7, 8, 9, 10}
+	for name, c := range map[string]struct {
+		a, b Matrix
+		want []float32
+	}{
+		"plain":      {NewMatrix(a, 2, 3), NewMatrix(b, 3, 2), []float32{119, 122, 152, 158}},
+		"left":       {NewMatrix(a, 3, 2).T(), NewMatrix(b, 3, 2), []float32{132, 136, 139, 144}},
+		"right":      {NewMatrix(a, 2, 3), NewMatrix(b, 2, 3).T(), []float32{117, 126, 141, 159}},
+		"twice":      {NewMatrix(a, 2, 3).T().T(), NewMatrix(b, 3, 2), []float32{119, 122, 152, 158}},
+		"no columns": {NewMatrix(nil, 2, 0), NewMatrix(nil, 0, 2), []float32{100, 100, 100, 100}},
+	} {
+		got := []float32{100, 100, 100, 100}
+		new(Multiplier).AddProduct(NewMatrix(got, 2, 2), c.a, c.b)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// A fused multiply-add would keep the 2^-24 of the product.
+func TestProductRoundsEveryProduct(t *testing.T) {
+	const factor = 1 + 1.0/(1<<12)
+	for _, cols := range []int{1, lanes, panelCols + 1} {
+		c, b := slices.Repeat([]float32{-1}, cols), slices.Repeat([]float32{factor}, cols)
+		new(Multiplier).AddProduct(NewMatrix(c, 1, cols), NewMatrix([]float32{factor}, 1, 1), NewMatrix(b, 1, cols))
+		if want := slices.Repeat([]float32{1.0 / (1 << 11)}, cols); !slices.Equal(c, want) {
+			t.Errorf("%d columns: %v, want %v", cols, c, want)
+		}
+	}
+}
+
+func TestMarkSeesEveryValue(t *testing.T) {
+	const rows, cols = 19, panelRows
+	data := make([]float32, rows*cols)
+	for _, a := range []Matrix{NewMatrix(data, rows, cols), NewMatrix(data, cols, rows).T()} {
+		for _, bits := range []uint32{1, sign | 1, 0x7fc00000, sign} {
+			for at := range rows * cols {
+				i, k := at/cols, at%cols
+				clear(data)
+				data[i*a.down+k*a.step] = math.Float32frombits(bits)
+				got, want := slices.Repeat([]uint64{7}, rows), make([]uint64, rows)
+				if bits != sign {
+					want[i] = 1 << k
+				}
+				if mark(got, a); !slices.Equal(got, want) {
+					t.Fatalf("bits %#x in row %d, column %d with step %d: marks %x", bits, i, k, a.step, got)
+				}
+			}
+		}
 	}
 }

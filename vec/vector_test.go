@@ -3,6 +3,7 @@ package vec_test
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -206,8 +207,78 @@ func TestUnequalLengthsPanic(t *testing.T) {
 	t.Parallel()
 	two, three := make([]float32, 2), make([]float32, 3)
 	mustPanic(t, "Axpy", func() { vec.Axpy(two, 1, three) })
+	mustPanic(t, "Combine, x", func() { vec.Combine(two, three, 1, two) })
+	mustPanic(t, "Combine, y", func() { vec.Combine(two, two, 1, three) })
+	mustPanic(t, "MoveInto, x", func() { vec.MoveInto(two, three, 1, two, two) })
+	mustPanic(t, "MoveInto, from", func() { vec.MoveInto(two, two, 1, three, two) })
+	mustPanic(t, "MoveInto, to", func() { vec.MoveInto(two, two, 1, two, three) })
+	mustPanic(t, "KeepPositive", func() { vec.KeepPositive(two, three) })
+	mustPanic(t, "AppendInt8", func() { vec.AppendInt8(nil, two, three, 256) })
 	mustPanic(t, "Distance", func() { vec.Distance(two, three) })
 	mustPanic(t, "Mix, dst", func() { vec.Mix(two, three, nil, nil) })
 	mustPanic(t, "Mix, input", func() { vec.Mix(nil, two, []float32{1}, [][]float32{three}) })
 	mustPanic(t, "Mix, weights", func() { vec.Mix(nil, two, []float32{1}, nil) })
+}
+
+func TestCombineAndMoveIntoMayOverwriteAnInput(t *testing.T) {
+	t.Parallel()
+	const n, a = 77, 0.3
+	x, y, z := noise(n, 1), noise(n, 2), noise(n, 3)
+	combined, moved := make([]float32, n), make([]float32, n)
+	for i := range x {
+		combined[i], moved[i] = x[i]+float32(a*y[i]), x[i]+float32(a*(z[i]-y[i]))
+	}
+	for dst := range 3 {
+		v := [][]float32{vec.Clone(x), vec.Clone(y), vec.Clone(z)}
+		vec.Combine(v[dst], v[0], a, v[1])
+		bitsEqual(t, v[dst], combined)
+		v = [][]float32{vec.Clone(x), vec.Clone(y), vec.Clone(z)}
+		vec.MoveInto(v[dst], v[0], a, v[1], v[2])
+		bitsEqual(t, v[dst], moved)
+	}
+}
+
+func TestKeepPositive(t *testing.T) {
+	t.Parallel()
+	nan, inf, minusZero := float32(math.NaN()), float32(math.Inf(1)), float32(math.Copysign(0, -1))
+	const tiny = math.SmallestNonzeroFloat32
+	y := slices.Repeat([]float32{2, -2, 0, minusZero, tiny, -tiny, inf, -inf, nan}, 5)
+	gradient := slices.Repeat([]float32{-3}, len(y))
+	vec.KeepPositive(gradient, y)
+	bitsEqual(t, gradient, slices.Repeat([]float32{-3, 0, 0, 0, -3, 0, -3, 0, -3}, 5))
+	vec.KeepPositive(y, y)
+	bitsEqual(t, y, slices.Repeat([]float32{2, 0, 0, 0, tiny, 0, inf, 0, nan}, 5))
+}
+
+func TestDistanceOfHugeAndTinyValues(t *testing.T) {
+	t.Parallel()
+	for _, v := range []float32{math.MaxFloat32, math.SmallestNonzeroFloat32} {
+		x, y := slices.Repeat([]float32{v}, 100), slices.Repeat([]float32{-v}, 100)
+		if got, want := vec.Distance(x, y), 20*float64(v); relative(got, want) > 1e-14 {
+			t.Errorf("distance %v, want %v", got, want)
+		}
+	}
+}
+
+func TestKernelsDoNotAllocate(t *testing.T) {
+	x, y, z, frame := noise(1000, 1), noise(1000, 2), noise(1000, 3), make([]byte, 0, 2000)
+	weights, inputs := []float32{0.5}, [][]float32{z}
+	var m vec.Multiplier
+	for name, kernel := range map[string]func(){
+		"Axpy":         func() { vec.Axpy(x, 0.5, y) },
+		"MoveInto":     func() { vec.MoveInto(x, y, 0.5, y, z) },
+		"Mix":          func() { vec.Mix(x, y, weights, inputs) },
+		"KeepPositive": func() { vec.KeepPositive(x, y) },
+		"Distance":     func() { vec.Distance(x, y) },
+		"Finite":       func() { vec.Finite(x) },
+		"AppendBF16":   func() { vec.AppendBF16(frame, y) },
+		"AppendInt8":   func() { vec.AppendInt8(frame, y, z, 256) },
+		"AddProduct": func() {
+			m.AddProduct(vec.NewMatrix(x, 30, 30), vec.NewMatrix(y, 30, 30), vec.NewMatrix(z, 30, 30).T())
+		},
+	} {
+		if allocations := testing.AllocsPerRun(3, kernel); allocations > 0 {
+			t.Errorf("%s allocates %v times", name, allocations)
+		}
+	}
 }
