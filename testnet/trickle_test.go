@@ -67,7 +67,7 @@ func TestTrickleLosesLittleToFaults(t *testing.T) {
 		cost float64
 	}{
 		{straggler, 0.04},
-		{"peers.defaults.link.up=116kbit/s", 0.02},
+		{"peers.defaults.link.up=116kbit/s", 0.03}, // 0.012 to 0.024 over seeds
 		{"peers.defaults.link.loss=20%", 0.05},
 		{"peers.groups=[{name: g, select: 3, link: {up: 58kbit/s}}]", 0.02},
 		{"schedule=[{at: 4s, do: kill, peers: 3}]", 0.02},
