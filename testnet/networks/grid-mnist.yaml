@@ -1,6 +1,6 @@
 # The main rows of grid.yaml on MNIST (60,000 images, of which every peer holds an eighth): one peer ten
 # times slower, and the same when that peer alone has the digit 7. The files come with a Go module that this
-# project requires. All of it takes half an hour on two cores:
+# project requires. All of it takes about five minutes on two cores:
 #
 #   starling testnet run testnet/networks/grid-mnist.yaml
 version: 1

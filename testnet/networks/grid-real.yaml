@@ -1,5 +1,5 @@
 # The main cases of grid.yaml with one process per peer on loopback. Agents sleep to emulate slower machines and
-# exchange estimates over libp2p. Learning rates are those that grid.yaml tuned. It takes twenty minutes:
+# exchange estimates over libp2p. Learning rates are those that grid.yaml tuned. It takes half an hour:
 #
 #   starling testnet run testnet/networks/grid-real.yaml --set runtime=process
 version: 1

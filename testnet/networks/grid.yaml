@@ -2,7 +2,7 @@
 # speeds, IID data) and exclusive (peer 3 is ten times slower and the only one with the digit 7). The learning rate is
 # tuned for each recipe and case on separate seeds.
 #
-# A subset that takes minutes:
+# A subset that takes seconds:
 #
 #   starling testnet run testnet/networks/grid.yaml --quick
 #

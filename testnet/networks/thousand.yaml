@@ -1,5 +1,5 @@
 # A thousand peers on an exponential graph. Each holds one or two images, so none can learn the task alone. A hundred
-# are five times slower. It takes half a minute on one core and half a gigabyte of memory.
+# are five times slower. It takes about 20 s on one core and half a gigabyte of memory.
 #
 #   starling testnet run testnet/networks/thousand.yaml
 version: 1
