@@ -156,9 +156,10 @@ func (c stackConfig) chargeHandshake(ctx context.Context, from *quic.ClientInfo)
 	return ctx, err
 }
 
-// Close closes the connections before the UDP sockets, so that QUIC can still notify its peers.
+// Close closes the connections first. Identify would otherwise wait for its pushes to silent peers to time out, and
+// QUIC needs the UDP sockets to notify its peers.
 func (s *stack) Close() error {
-	err := s.BasicHost.Close()
+	err := closeAll(s.Network(), s.BasicHost)
 	if s.sockets != nil {
 		err = errors.Join(err, s.sockets.Close())
 	}
