@@ -28,6 +28,9 @@ func MixRange(dst, x, weights []float32, inputs [][]float32, r Range) {
 	for _, in := range inputs {
 		mustMatch(len(x), len(in))
 	}
+	if r.Lo >= r.Hi {
+		return
+	}
 	if len(inputs) == 0 {
 		copy(dst[r.Lo:r.Hi], x[r.Lo:r.Hi])
 		return

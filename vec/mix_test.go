@@ -77,6 +77,18 @@ func TestMixRangeWritesItsRangeOnly(t *testing.T) {
 	}
 }
 
+func TestMixRangeTakesAReversedRangeAsEmpty(t *testing.T) {
+	t.Parallel()
+	m := newMixture(100, 3)
+	for _, count := range []int{3, 0} {
+		dst := make([]float32, 100)
+		vec.MixRange(dst, m.x, m.weights[:count], m.inputs[:count], vec.Range{Lo: 90, Hi: 85})
+		if vec.Peak(dst) != 0 {
+			t.Errorf("a mix of %d inputs wrote %v", count, dst)
+		}
+	}
+}
+
 func TestMixWritesToTheVectorItIsGiven(t *testing.T) {
 	t.Parallel()
 	m := newMixture(10, 3)
