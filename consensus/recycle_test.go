@@ -107,3 +107,45 @@ func TestAdoptedVectorIsNotRecycled(t *testing.T) {
 		t.Errorf("the estimate is %v after %d vectors were recycled, want [1] after 1", x, r.recycled)
 	}
 }
+
+// runChurn runs a network with new member lists, a diverged block and a peer that leaves, and returns the hash of its
+// events.
+func runChurn(t *testing.T, o Options, r *recycler, recycle func(Estimate)) uint64 {
+	const root = 11
+	w := newNetwork(t, ring(6, 2), o, func(i int, c *Config) {
+		spread(i, c)
+		c.Recycle = recycle
+	})
+	w.step, w.latency = jitter(root, map[Peer]float64{"b": 3}), delays(root, 900)
+	blocks := map[Peer]int{}
+	w.learn = func(p Peer, x []float32, _ int) {
+		x[0] += 0.01
+		if blocks[p]++; p == "c" && blocks[p] == 8 {
+			x[0] = 1e9
+		}
+	}
+	w.receive, w.logging = r.receive, true
+	for epoch := range uint64(3) {
+		rewireAll(w, root, epoch+1, Time(15_000*(epoch+1)))
+	}
+	w.at(55_000, "d", Leaving{})
+	w.run(70_000)
+	return w.hash
+}
+
+func TestRecyclingChangesNothingUnderChurn(t *testing.T) {
+	skipUnderRace(t)
+	all := variants()
+	all["swift-clip"] = Options{Recipe: "swift", Robust: "clip"}
+	all["swift-trim"] = Options{Recipe: "swift", Robust: "trim", Codec: vec.Codec{Kind: vec.Int8}}
+	all["dpsgd-nna"] = Options{Recipe: "dpsgd", Robust: "nna"}
+	for name, o := range all {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &recycler{t: t}
+			if runChurn(t, o, &recycler{}, nil) != runChurn(t, o, r, r.recycle) {
+				t.Error("recycling changed the run")
+			}
+		})
+	}
+}
