@@ -17,7 +17,7 @@ import (
 func wholeModelCopies(o consensus.Options, neighbours int) int {
 	switch {
 	case o.Recipe == "sgp" || o.RunningSums: // a ledger per link
-		return 19 + 8*neighbours
+		return 19 + 12*neighbours
 	case o.Recipe == "gt":
 		return 9 + 8*neighbours
 	case o.Codec.Kind != "" && o.Robust != "": // a mix copies each replica
