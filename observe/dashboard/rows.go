@@ -11,8 +11,7 @@ import (
 // row is a peer on the page.
 type row struct {
 	observe.MeshRow
-	label    string // its name, with its short ID if another peer has the same name
-	departed bool   // samples no longer list it
+	label string // its name, with its short ID if another peer has the same name
 }
 
 // maxDeparted is the number of departed peers that stay on the page.
@@ -32,7 +31,7 @@ func nextRows(before []row, peers []observe.PeerState) (rows []row, forgotten []
 			forgotten = append(forgotten, r.Peer)
 		default:
 			last := &observe.PeerState{Peer: r.Peer, Name: r.Name, Step: r.Step}
-			rows = append(rows, row{MeshRow: observe.MeshRow{PeerState: last, State: observe.Gone}, departed: true})
+			rows = append(rows, row{MeshRow: observe.MeshRow{PeerState: last, State: observe.Gone}})
 		}
 	}
 	names := make(map[string]int, len(rows))
