@@ -95,7 +95,7 @@ soak: build ## inject faults into 16 processes for SOAK (1h)
 	bin/starling testnet run testnet/soak.yaml --set train.stop.time=$(SOAK)
 
 .PHONY: compare
-compare: ## update the recipe comparison in docs/BENCHMARKS.md (under 30 minutes; resumable)
+compare: ## update the recipe comparison in docs/BENCHMARKS.md (about six minutes; resumable)
 	scripts/compare.sh
 
 .PHONY: plots

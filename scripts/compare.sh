@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures the recipe comparison and updates docs/BENCHMARKS.md, in under 30 minutes on two cores. An interrupted
+# Measures the recipe comparison and updates docs/BENCHMARKS.md, in about six minutes on two cores. An interrupted
 # call resumes; delete FOLDER to measure again.
 #
 #   scripts/compare.sh [FOLDER]

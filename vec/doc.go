@@ -1,5 +1,6 @@
-// Package vec holds the kernels over flat float32 vectors: clone, axpy, distance, checks and mixing, and
-// an exponential and a logarithm whose bits are the same everywhere. It is pure: no goroutine, no clock.
+// Package vec holds the kernels over flat float32 vectors: clone, axpy, distance, checks, mixing, codecs
+// and the matrix product, and an exponential and a logarithm whose bits are the same everywhere. It uses
+// AVX2 if the processor has it, unless the build tag purego is set. It is pure: no goroutine, no clock.
 //
 // # One rule on reproducibility
 //

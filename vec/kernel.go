@@ -1,7 +1,7 @@
 package vec
 
 // Each function has a portable loop, which defines its result. With AVX2 a kernel in assembly computes the same bits
-// for most values, and the loop does the rest. Package asm generates the kernels.
+// for most values, and the loop does the rest. The command in asm generates the kernels.
 
 const (
 	// turnValues is the number of values in one turn of a kernel's loop.

@@ -32,19 +32,21 @@ type Train struct {
 	Estimator train.Estimator `yaml:"estimator,omitempty"`
 	// Wait configures how long a peer waits for its neighbours before it mixes.
 	Wait Wait `yaml:"wait,omitempty"`
-	// Late selects what happens to a block that is still running when its round closes (backup, dybw): abort discards
-	// it, carry lets it continue, skip applies its update in a later round, and cut ends it after the current step.
+	// Late selects what happens to a block that is still running when its round closes (backup, dybw, aau): abort
+	// discards it, carry lets it continue, skip applies its update in a later round, and cut ends it after the current
+	// step.
 	Late consensus.Late `yaml:"late,omitempty" jsonschema:"enum=abort,enum=carry,enum=skip,enum=cut"`
 	// Mix selects the estimates to mix (backup, quorum): mutual uses the edges that both ends agree on, latest the
 	// newest estimate of every neighbour, and fresh only those received since the last mix, which underweights slow
 	// peers.
 	Mix consensus.MixSet `yaml:"mix,omitempty" jsonschema:"enum=mutual,enum=latest,enum=fresh"`
-	// Weights selects whether mixing weights are constant or decrease with the age of an estimate (backup, quorum).
+	// Weights selects whether mixing weights are constant or decrease with the age of an estimate (backup, quorum,
+	// cutoff, dbw). Under trickle, constant replaces the weights by speed and loss.
 	Weights consensus.Weighting `yaml:"weights,omitempty" jsonschema:"enum=constant,enum=inverse-age"`
 	// StaticDegrees computes mixing weights from the whole graph instead of the round's active edges. It saves a
-	// message but mixes more slowly (backup, dybw).
+	// message but mixes more slowly (backup, dybw, aau).
 	StaticDegrees bool `yaml:"static_degrees,omitempty"`
-	// Participation divides a peer's update by the fraction of rounds it takes part in (backup, dybw).
+	// Participation divides a peer's update by the fraction of rounds it takes part in (backup, dybw, aau).
 	Participation bool `yaml:"participation,omitempty"`
 	// QuasiGlobalMomentum is the momentum applied across blocks. 0 disables it.
 	QuasiGlobalMomentum float64 `yaml:"quasi_global_momentum,omitempty" jsonschema:"minimum=0,exclusiveMaximum=1"`
@@ -58,7 +60,7 @@ type Train struct {
 	// depends on the recipe.
 	Gamma float64 `yaml:"gamma,omitempty" jsonschema:"minimum=0,maximum=1"`
 	// RateCap limits the factor by which a slow peer's update is scaled up; 1 disables scaling. The default is 4 for
-	// adpsgd and 100 for sgp.
+	// adpsgd (2 above 4 local steps), 2 for noloco, 8 for trickle and 100 for sgp.
 	RateCap float64 `yaml:"rate_cap,omitempty" jsonschema:"minimum=0"`
 	// Overlap is the number of blocks a peer may train without hearing from a neighbour (sgp). 0 means no limit.
 	Overlap int `yaml:"overlap,omitempty" jsonschema:"minimum=0"`

@@ -75,7 +75,7 @@ type Network struct {
 	// not wait for training, so slow peers are not affected. Too low a value drops neighbours on busy machines; too
 	// high a value lets a failed peer stall recipes that wait for all neighbours.
 	DeadAfter settings.Duration `yaml:"dead_after,omitempty"`
-	// UploadLimit caps the rate at which models are sent, divided equally among the neighbours. Heartbeats are exempt.
+	// UploadLimit caps the rate at which models are sent. Busy links share it equally, and heartbeats are exempt.
 	// The minimum is 800kbit; 0 means no limit.
 	UploadLimit settings.Rate `yaml:"upload_limit,omitempty"`
 	// DownloadLimit caps the rate at which models are received, in the same way as upload_limit.

@@ -4,7 +4,7 @@
 #   starling testnet run testnet/networks/thousand.yaml
 version: 1
 name: thousand
-description: a thousand peers with one image each
+description: a thousand peers with one or two images each
 seed: 1
 runtime: virtual
 

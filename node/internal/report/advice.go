@@ -41,7 +41,7 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 func (r *Reporter) checkRetention(s Status) {
 	text, remedy := "", "start the others again to include their data"
 	if s.Outlasted {
-		remedy = "the others have finished: with train.stop.time, all peers end together"
+		remedy = "the others have finished: with the same train.stop.time, all peers end together"
 	}
 	switch guard := r.Retention; {
 	case s.SavingShared || guard.AnchorDue():
