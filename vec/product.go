@@ -62,14 +62,21 @@ func (m *Multiplier) AddProduct(c, a, b Matrix) {
 		for k := 0; k < a.cols; k += panelRows {
 			band := a.part(i, k, bandRows, panelRows)
 			mark(marks[:band.rows], band)
-			for j, cols := 0, 0; j < c.cols; j += cols {
-				if cols = min(c.cols-j, panelCols); c.cols-j > panelCols && c.cols-j-cols < lanes {
-					cols -= lanes // the last panel must fill a vector too
-				}
+			for j := 0; j < c.cols; {
+				cols := panelWidth(c.cols - j)
 				multiply(c.part(i, j, bandRows, cols), band, m.pack(b.part(k, j, panelRows, cols)), marks[:band.rows])
+				j += cols
 			}
 		}
 	}
+}
+
+// panelWidth returns how many of the remaining columns the next panel takes. It leaves the last one a whole vector.
+func panelWidth(remaining int) int {
+	if remaining <= panelCols {
+		return remaining
+	}
+	return min(panelCols, remaining-lanes)
 }
 
 // mark sets bit k of marks[i] if the value in row i and column k of a is not zero. A loop over these bits avoids a

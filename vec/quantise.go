@@ -128,5 +128,3 @@ func finiteIf(x []float32, peak uint32) ([]float32, error) {
 	}
 	return x, nil
 }
-
-func abs(v float32) float32 { return math.Float32frombits(math.Float32bits(v) &^ (1 << 31)) }
