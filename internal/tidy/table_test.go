@@ -40,10 +40,9 @@ var baseRules = map[string]importRule{
 		pure:   true,
 	},
 	"train": {
-		may:    []string{"vec", "train/draw", "internal/seed"},
-		others: []string{gonum},
-		why:    "local learning does not know that there are other peers",
-		pure:   true,
+		may:  []string{"vec", "train/draw", "internal/seed"},
+		why:  "local learning does not know that there are other peers",
+		pure: true,
 	},
 	"train/draw": {
 		may:  []string{"vec"},
