@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -69,17 +68,7 @@ func useBuiltProgram(b *testing.B) {
 	b.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
-// cpuSeconds returns the time for which the agent's threads have run. /proc/PID/stat would round it to 10 ms.
-func (a *agentProcess) cpuSeconds() (seconds float64) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", a.cmd.Process.Pid)) // the pattern is valid
-	if len(threads) == 0 {
-		a.tb.Fatalf("the agent has ended, or the kernel has no scheduler statistics:\n%s", a.log())
-	}
-	for _, file := range threads {
-		seconds += a.number(file, `^(\d+)`) / 1e9
-	}
-	return seconds
-}
+func (a *agentProcess) cpuSeconds() float64 { return bench.CPUTime(a.tb, a.cmd.Process.Pid).Seconds() }
 
 func (a *agentProcess) megabytes(field string) float64 {
 	return a.number(fmt.Sprintf("/proc/%d/status", a.cmd.Process.Pid), field+`:\s*(\d+) kB`) * 1024 / 1e6

@@ -2,11 +2,10 @@ package browser
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/bench"
 )
 
 // BenchmarkPages measures the CPU time of one of 32 agent processes, alternately without pages and with three pages
@@ -22,9 +21,9 @@ func BenchmarkPages(b *testing.B) {
 		last.url()
 	}
 	load := func() float64 { // in percent of a core
-		began, before := time.Now(), cpuTime(b, last.Process.Pid)
+		began, before := time.Now(), bench.CPUTime(b, last.Process.Pid)
 		time.Sleep(span)
-		return 100 * float64(cpuTime(b, last.Process.Pid)-before) / float64(time.Since(began))
+		return 100 * float64(bench.CPUTime(b, last.Process.Pid)-before) / float64(time.Since(began))
 	}
 	var without, added []float64
 	for b.Loop() {
@@ -42,24 +41,7 @@ func BenchmarkPages(b *testing.B) {
 		added = append(added, with-without[len(without)-1])
 	}
 	b.Logf("without pages %.2f, added by three %.2f", without, added)
-	median := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
-	b.ReportMetric(median(without), "%core-without")
-	b.ReportMetric(median(added), "%core-for-3-pages")
+	b.ReportMetric(bench.Median(without), "%core-without")
+	b.ReportMetric(bench.Median(added), "%core-for-3-pages")
 	b.ReportMetric(0, "ns/op")
-}
-
-// cpuTime returns the CPU time of all threads of a process.
-func cpuTime(b *testing.B, pid int) (total time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
-	for _, path := range threads {
-		var used time.Duration
-		if text, err := os.ReadFile(path); err == nil {
-			_, _ = fmt.Sscan(string(text), &used) // checked below
-		}
-		total += used
-	}
-	if total == 0 {
-		b.Skip("this kernel reports no CPU time in /proc/PID/task/*/schedstat")
-	}
-	return total
 }

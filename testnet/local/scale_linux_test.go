@@ -3,7 +3,6 @@ package local
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"testing"
 	"time"
@@ -70,9 +69,9 @@ func steadyCost(b *testing.B, peers int, perPeer time.Duration, start launch) co
 	time.Sleep(interval)
 	var cpu, memory, files []float64
 	for range 5 {
-		before, began := cpuSeconds(pids), time.Now()
+		before, began := bench.CPUTime(b, pids...), time.Now()
 		time.Sleep(interval)
-		cpu = append(cpu, (cpuSeconds(pids)-before)/time.Since(began).Seconds())
+		cpu = append(cpu, (bench.CPUTime(b, pids...)-before).Seconds()/time.Since(began).Seconds())
 		var all total
 		for _, pid := range pids {
 			all.add(*usageOf(pid))
@@ -86,19 +85,4 @@ func steadyCost(b *testing.B, peers int, perPeer time.Duration, start launch) co
 	}
 	n := float64(peers)
 	return cost{bench.Median(cpu) / n, bench.Median(memory) / n, bench.Median(files) / n}
-}
-
-// cpuSeconds returns the time for which the threads of some processes have run.
-func cpuSeconds(pids []int) (seconds float64) {
-	for _, pid := range pids {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
-		for _, file := range threads {
-			var nanoseconds float64
-			if text, err := os.ReadFile(file); err == nil {
-				_, _ = fmt.Sscan(string(text), &nanoseconds)
-			}
-			seconds += nanoseconds / 1e9
-		}
-	}
-	return seconds
 }
