@@ -61,6 +61,10 @@ func runManifest(cmd *cobra.Command, l *testnet.Loaded, page *dashboardFlags, as
 		return err
 	}
 	defer stop()
+	// After this check an interrupt cancels the job, which records a verdict in its folder. See attended.
+	if err := cmd.Context().Err(); err != nil {
+		return err
+	}
 	p := newProgress(cmd.ErrOrStderr(), l.Name, l.Count())
 	job := testnet.Job{Manifest: l, Runtimes: shown, Progress: p.update, Warn: p.warn}
 	summary, dir, err := job.Run(cmd.Context())

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// echo is how long after an interrupt further ones count as the same: a terminal and the program that runs in it may
+// each send one, and a user cannot press a key twice in that time.
+const echo = 150 * time.Millisecond
+
+// attended is a context that records whether the command has checked it. A command that must clean up after an
+// interrupt checks the context before it creates anything.
+type attended struct {
+	context.Context
+	first sync.Once // runs at the first check or at the first interrupt, whichever is earlier
+}
+
+// Done implements context.Context.
+func (a *attended) Done() <-chan struct{} {
+	a.first.Do(func() {})
+	return a.Context.Done()
+}
+
+// Err implements context.Context.
+func (a *attended) Err() error {
+	a.first.Do(func() {})
+	return a.Context.Err()
+}
+
+// exitIfUnchecked ends the process unless the context has been checked. A concurrent first check does not return.
+func (a *attended) exitIfUnchecked() {
+	a.first.Do(func() {
+		fmt.Fprintln(os.Stderr, "interrupted")
+		os.Exit(exitInterrupted)
+	})
+}
+
+// interruptible returns a context that the first interrupt cancels, so that a command can shut down cleanly. If the
+// command has not checked the context by then, or at a second interrupt, the process exits at once. SIGTERM is an
+// interrupt, and so is SIGHUP unless it is ignored, as under nohup. Only SIGINT counts as a second interrupt: a
+// scheduler and its batch script may each send SIGTERM, and neither means to skip the checkpoint.
+func interruptible() (context.Context, func()) {
+	inner, cancel := context.WithCancel(context.Background())
+	ctx := &attended{Context: inner}
+	signals := make(chan os.Signal, 2)
+	done := make(chan struct{})
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	go func() {
+		var first time.Time
+		select {
+		case <-signals:
+			first = time.Now() // before the command can react and prompt a second interrupt
+			ctx.exitIfUnchecked()
+			cancel()
+		case <-done:
+			return
+		}
+		for {
+			select {
+			case next := <-signals:
+				if next == os.Interrupt && time.Since(first) > echo {
+					os.Exit(exitInterrupted)
+				}
+			case <-done:
+				return
+			}
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(signals)
+		close(done)
+		cancel()
+	}
+}
