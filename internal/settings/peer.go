@@ -74,6 +74,8 @@ type Link struct {
 	Up Rate `yaml:"up,omitempty"`
 	// Loss is the percentage of the peer's estimates that are dropped. The peer resends those that the recipe needs.
 	Loss Percent `yaml:"loss,omitempty"`
+	// Down is the bandwidth of the downlink, which receives one message at a time. 0 means no limit.
+	Down Rate `yaml:"down,omitempty"`
 }
 
 // IsZero reports whether no field is set.

@@ -40,7 +40,7 @@ type Figures struct {
 	Compute       float64 `json:"compute_s"`
 	Waiting       float64 `json:"waiting_s"`
 	Communication float64 `json:"communication_s"`
-	// Sending is the time in seconds for the messages of one block to leave the uplink and arrive, whether or not a
+	// Sending is the time in seconds for the messages of one block to pass the link and arrive, whether or not a
 	// peer waits for them.
 	Sending float64 `json:"sending_s"`
 	// Training is the time of a block with ideal links, in seconds. It is less than Compute if the recipe lengthens
@@ -132,8 +132,11 @@ func newFigures(plan *testnet.Plan, actual, ideal counters) Figures {
 		link := plan.Members[i].Link
 		latency += link.Latency.Std()
 		if rate := 8 * float64(link.Up); rate > 0 {
-			f.Sending += f.Copies * 8 * f.MessageSize / rate / n
 			f.Rate = min(cmp.Or(f.Rate, rate), rate)
+		}
+		// A peer receives about as many estimates as it sends, so the slower direction counts.
+		if rate := 8 * float64(min(cmp.Or(link.Up, link.Down), cmp.Or(link.Down, link.Up))); rate > 0 {
+			f.Sending += f.Copies * 8 * f.MessageSize / rate / n
 		}
 	}
 	f.Latency = latency.Seconds() / n

@@ -50,8 +50,13 @@ func (l *Loaded) checkLink(path string, link settings.Link) {
 		l.Document.Problem(path+".loss", fmt.Sprintf("%s is more than %s", link.Loss, maxLoss),
 			"kill peers that are cut off")
 	}
-	if link.Up > 0 && link.Up < minLinkRate {
-		l.Document.Problem(path+".up", fmt.Sprintf("%s is less than %s", link.Up, minLinkRate), "0 is no limit")
+	l.checkRate(path+".up", link.Up)
+	l.checkRate(path+".down", link.Down)
+}
+
+func (l *Loaded) checkRate(path string, rate settings.Rate) {
+	if rate > 0 && rate < minLinkRate {
+		l.Document.Problem(path, fmt.Sprintf("%s is less than %s", rate, minLinkRate), "0 is no limit")
 	}
 }
 

@@ -119,6 +119,7 @@ func TestLoadReportsErrors(t *testing.T) {
 			"lr: 0.5", "lr: 0.5\n  share: speed", "speed divides data that all peers have, and peers.groups.slow.data",
 		},
 		"uplink":      {"up: 10Mbit", "up: 0.0000001bit", "peers.groups.homes.link.up: "},
+		"downlink":    {"up: 10Mbit", "down: 0.0000001bit", "peers.groups.homes.link.down: "},
 		"swept twice": {"output:", also("sweep: {train.lr: [0.1, 0.2, 0.1]}"), "train.lr has 0.1 twice"},
 		"too many runs": {
 			"output:", also("seeds: 10000\nsweep: {train.lr: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]}"), "more than 100000 runs",

@@ -36,7 +36,8 @@ func (p *Plan) Simulated(trainer func(vertex int) (train.Trainer, error)) ([]sim
 
 func linkOf(l settings.Link) sim.Link {
 	return sim.Link{
-		Rate: 8 * float64(l.Up), Latency: l.Latency.Core(), Jitter: l.Jitter.Core(), Loss: float64(l.Loss),
+		Rate: 8 * float64(l.Up), DownRate: 8 * float64(l.Down),
+		Latency: l.Latency.Core(), Jitter: l.Jitter.Core(), Loss: float64(l.Loss),
 	}
 }
 

@@ -31,12 +31,13 @@ type Peer struct {
 // peer is the state of a simulated peer.
 type peer struct {
 	Peer
-	vertex      int
-	machine     *consensus.Machine // nil if not running
-	incarnation int                // incremented when the peer stops, to invalidate its pending events
-	wake        consensus.Time     // the Wake that is scheduled
-	batch       []consensus.Send   // estimates sent by the current Step
-	uplink      uplink
+	vertex       int
+	machine      *consensus.Machine // nil if not running
+	incarnation  int                // incremented when the peer stops, to invalidate its pending events
+	wake         consensus.Time     // the Wake that is scheduled
+	batch        []consensus.Send   // estimates sent by the current Step
+	uplink       uplink
+	downlinkFree consensus.Time // when a limited downlink has received all that is queued for it
 	// adversary is nil if the peer is honest.
 	adversary    Adversary
 	streams      map[stream]consensus.Time // latest arrival time per stream

@@ -27,7 +27,7 @@ func TestSizeFollowsThePayload(t *testing.T) {
 		if got := n.size(s); got != c.want {
 			t.Errorf("%v has %d bytes, want %d", c.e, got, c.want)
 		}
-		if got, want := n.transmitTime(p, s), consensus.Duration(c.want)*consensus.Second; got != want {
+		if got, want := n.transmitTime(p.Link.Rate, s), consensus.Duration(c.want)*consensus.Second; got != want {
 			t.Errorf("%v takes %d ns at a byte a second, want %d", c.e, got, want)
 		}
 	}

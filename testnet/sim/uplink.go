@@ -3,22 +3,25 @@ package sim
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/wire"
 )
 
 // Link describes a peer's connection. The uplink transmits one estimate at a time, which then arrives after the
-// latency. Downlinks are unlimited.
+// latency. A limited downlink likewise receives one at a time, and delays only the estimates for that peer.
 type Link struct {
 	Rate    float64            // uplink rate in bits per second; 0 means unlimited
 	Latency consensus.Duration // from the end of a transmission to the arrival
 	Jitter  consensus.Duration // the latency varies uniformly by up to this much, never below zero
 	Loss    float64            // fraction of estimates lost; the sender gets SendFailed
+
+	DownRate float64 // downlink rate in bits per second; 0 means unlimited
 }
 
 func (l Link) check() error {
-	if l.Rate >= 0 && l.Latency >= 0 && l.Jitter >= 0 && l.Loss >= 0 && l.Loss <= 1 {
+	if l.Rate >= 0 && l.DownRate >= 0 && l.Latency >= 0 && l.Jitter >= 0 && l.Loss >= 0 && l.Loss <= 1 {
 		return nil
 	}
 	return fmt.Errorf("invalid link %+v: use no negative value, and a Loss from 0 to 1", l)
@@ -45,6 +48,7 @@ type uplink struct {
 	waiting []consensus.Send // oldest first
 	busy    bool             // one is being transmitted
 	turn    int              // which neighbour is served first in the next publish
+	stalled []consensus.Peer // neighbours whose downlink has yet to finish an estimate from this peer
 }
 
 // stream identifies an ordered channel to a neighbour, for either estimates or control messages.
@@ -109,26 +113,57 @@ func (n *Network) transmit(p *peer) {
 	if p.uplink.busy || p.paused {
 		return
 	}
-	if len(p.uplink.waiting) == 0 {
+	if len(p.uplink.waiting)+len(p.uplink.stalled) == 0 {
 		n.finishLeaving(p)
 		return
 	}
-	s := p.uplink.waiting[0]
-	p.uplink.waiting = p.uplink.waiting[:copy(p.uplink.waiting, p.uplink.waiting[1:])]
+	ready := func(s consensus.Send) bool { return !slices.Contains(p.uplink.stalled, s.To) }
+	i := slices.IndexFunc(p.uplink.waiting, ready)
+	if i < 0 {
+		return
+	}
+	s := p.uplink.waiting[i]
+	p.uplink.waiting = slices.Delete(p.uplink.waiting, i, i+1)
 	p.uplink.busy = true
-	n.after(p, n.transmitTime(p, s), func() {
+	sending, receiving := n.transmitTime(p.Link.Rate, s), n.reserveDownlink(s)
+	n.after(p, sending, func() {
 		p.uplink.busy = false
+		if receiving > sending {
+			n.stall(p, s, receiving-sending)
+		} else {
+			n.transmitted(p, s)
+		}
+		n.transmit(p)
+	})
+}
+
+// reserveDownlink queues an estimate at the downlink of its receiver, and returns the time until it has passed.
+func (n *Network) reserveDownlink(s consensus.Send) consensus.Duration {
+	to := n.byName[s.To]
+	if to.Link.DownRate == 0 {
+		return 0
+	}
+	wait := min(max(to.downlinkFree.Sub(n.now), 0)+n.transmitTime(to.Link.DownRate, s), forever)
+	to.downlinkFree = n.now.Add(wait)
+	return wait
+}
+
+// stall completes a transmission after a wait. Until then, p sends only to other neighbours.
+func (n *Network) stall(p *peer, s consensus.Send, wait consensus.Duration) {
+	p.uplink.stalled = append(p.uplink.stalled, s.To)
+	n.after(p, wait, func() {
+		p.uplink.stalled = slices.DeleteFunc(p.uplink.stalled, func(to consensus.Peer) bool { return to == s.To })
 		n.transmitted(p, s)
 		n.transmit(p)
 	})
 }
 
-// transmitTime returns how long an estimate occupies the uplink of p.
-func (n *Network) transmitTime(p *peer, s consensus.Send) consensus.Duration {
-	if p.Link.Rate == 0 {
+// transmitTime returns how long an estimate occupies a link of a rate.
+func (n *Network) transmitTime(rate float64, s consensus.Send) consensus.Duration {
+	if rate == 0 {
 		return 0
 	}
-	took := math.Round(float64(8*n.size(s)) / p.Link.Rate * 1e9)
+	took := math.Round(float64(8*n.size(s)) / rate * 1e9)
 	return consensus.Duration(min(took, float64(forever)))
 }
 

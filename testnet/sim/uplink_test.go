@@ -61,6 +61,30 @@ func TestUplinkRotatesNeighbours(t *testing.T) {
 	}
 }
 
+// A downlink receives one estimate at a time. Its senders serve their other neighbours meanwhile, and do not queue
+// more for it than it can take.
+func TestSlowDownlink(t *testing.T) {
+	t.Parallel()
+	arrivals := map[consensus.Peer][]float64{}
+	l := fixture{
+		graph: circulant(3, 2), law: constant, options: consensus.Options{Recipe: "swift"},
+		observer: func(at consensus.Time, self consensus.Peer, ev consensus.Event, _ []consensus.Effect) {
+			if n := (observation{ev: ev}); estimateFrom(n, "001") || estimateFrom(n, "002") && self == "000" {
+				arrivals[self] = append(arrivals[self], float64(at)/float64(unit))
+			}
+		},
+	}
+	n := l.build(t)
+	n.SetLink("000", sim.Link{DownRate: 32 / 2}) // one frame of 4 bytes takes 2
+	n.Run(consensus.Time(units(7.5)))
+	if want := []float64{3, 5, 7}; !slices.Equal(arrivals["000"], want) {
+		t.Errorf("estimates pass the slow downlink at %v, expected %v", arrivals["000"], want)
+	}
+	if want := []float64{1, 2, 3, 4, 5, 6, 7}; !slices.Equal(arrivals["002"], want) {
+		t.Errorf("they reach another peer at %v, expected %v", arrivals["002"], want)
+	}
+}
+
 // A newer estimate replaces a queued one, and the sender gets SendFailed. Estimates of dpsgd are never replaced.
 func TestNewerEstimateReplacesAQueuedOne(t *testing.T) {
 	t.Parallel()

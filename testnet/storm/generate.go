@@ -111,6 +111,7 @@ func (d generator) link() settings.Link {
 	l.Jitter = l.Latency / 2
 	l.Loss = pick[settings.Percent](d, 0, 0.01, 0.1, 0.3)
 	l.Up = pick[settings.Rate](d, 0, 100e3, 1e6)
+	l.Down = pick[settings.Rate](d, 0, 0, 100e3, 1e6)
 	return l
 }
 
