@@ -63,7 +63,9 @@ func buildAuto(o Options) engine.Policy {
 		return p.policy(wait)
 	}
 	a := &auto{pacer: pacer{fixedSteps: o.LocalSteps, nextPulse: protocol.Never}}
-	return engine.Policy{Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, StepWindow: stepWindow}
+	return engine.Policy{
+		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, StepWindow: stepWindow,
+	}
 }
 
 // meshStep returns the shortest step time in the mesh, or 0 if none is known.

@@ -133,7 +133,9 @@ func (p *pulse) policy(wait *policy.Quorum) engine.Policy {
 		}
 		return protocol.Never
 	}
-	return engine.Policy{Rule: p, Wait: wait, Mix: policy.Latest{Damped: true}, Replace: true, SkipBusy: true}
+	return engine.Policy{
+		Rule: p, Wait: wait, Mix: policy.Latest{Damped: true}, Replace: true, SkipBusy: true, BypassLagging: true,
+	}
 }
 
 func (p *pulse) Steps(m *engine.Machine) int {

@@ -72,7 +72,7 @@ func (m *Machine) handleLeft(name protocol.Peer) {
 
 // unlink marks n as not live.
 func (m *Machine) unlink(n *Neighbour) {
-	if n.Busy() && n.queued == m.uplink.broadcast.seq {
+	if n.Busy() && m.awaitsCopy(n, n.queued) {
 		m.resolveCopy()
 	}
 	delete(m.view.linked, n.Name)

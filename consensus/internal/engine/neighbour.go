@@ -27,6 +27,7 @@ type Neighbour struct {
 
 	queued, resolved uint64        // newest sequence number handed to the uplink, and newest known to be sent or failed
 	retry            protocol.Time // when to resend the last estimate, or Never
+	link             linkTime
 	codec            codec.Link
 	owned            [][]float32 // its vectors that may be recycled; see recycle.go
 

@@ -17,9 +17,10 @@ type Policy struct {
 	Mix  MixSet
 	Link Link // nil: every neighbour is sent the same estimate
 
-	Replace    bool // a newer estimate may replace a queued one
-	SkipBusy   bool // publishes are skipped while the uplink is busy, and failed sends are not retried
-	StepWindow int  // blocks over which the step time is averaged; 0: exponential smoothing
+	Replace       bool // a newer estimate may replace a queued one
+	SkipBusy      bool // publishes are skipped while the uplink is busy, and failed sends are not retried
+	BypassLagging bool // with SkipBusy, a link much slower than the others does not count as a busy uplink
+	StepWindow    int  // blocks over which the step time is averaged; 0: exponential smoothing
 
 	Settings
 }

@@ -10,7 +10,7 @@ import (
 type Timing struct {
 	Step    protocol.Duration // one local step
 	Samples int               // blocks averaged in Step, up to Policy.StepWindow
-	Send    protocol.Duration // from a publish until its last copy is sent
+	Send    protocol.Duration // from a publish until its last copy is sent, except on lagging links
 	Mix     protocol.Duration // one mix, as the driver reports it
 
 	denseSend protocol.Duration // Send without a codec
@@ -87,8 +87,14 @@ func (m *Machine) MedianBlock() protocol.Duration {
 // SetMinBlock sets a lower bound for MedianBlock, for rules that lengthen their blocks on slow links.
 func (m *Machine) SetMinBlock(d protocol.Duration) { m.timing.minBlock = d }
 
-// Age returns the time since the replica of n arrived.
-func (m *Machine) Age(n *Neighbour) protocol.Duration { return m.now.Sub(n.Arrived) }
+// Age returns the time since the replica of n arrived. If the link to n lags, it is at least the time since n
+// received an estimate: a replica that lacks this peer's recent progress would otherwise pull this peer back.
+func (m *Machine) Age(n *Neighbour) protocol.Duration {
+	if n.link.lagging {
+		return m.now.Sub(min(n.Arrived, n.link.delivered))
+	}
+	return m.now.Sub(n.Arrived)
+}
 
 // WaitStart returns when the current wait began.
 func (m *Machine) WaitStart() protocol.Time { return m.round.waitStart }

@@ -16,8 +16,8 @@ type broadcast struct {
 	seq        uint64
 	began      protocol.Time
 	lastSent   protocol.Time // 0: no copy has been sent
-	pending    int           // unresolved copies
-	bytes      int           // of the parameters in all copies
+	pending    int           // unresolved copies, except on lagging links
+	bytes      int           // of the parameters in those copies
 	denseBytes int           // the same without a codec
 	codec      vec.CodecKind // empty: no copy is encoded
 }
@@ -37,9 +37,12 @@ func (m *Machine) NextEstimate() protocol.Estimate {
 	}
 }
 
-// TryPublish is Publish, subject to Policy.SkipBusy.
+// TryPublish is Publish, subject to Policy.SkipBusy and Policy.BypassLagging.
 func (m *Machine) TryPublish(steps int, midBlock bool) {
-	if m.policy.SkipBusy && m.Any((*Neighbour).Busy) {
+	if m.policy.BypassLagging {
+		m.markLagging()
+	}
+	if m.policy.SkipBusy && m.Any(func(n *Neighbour) bool { return n.Busy() && !n.link.lagging }) {
 		m.SkipPublish(steps, midBlock)
 	} else {
 		m.Publish(steps, midBlock)
@@ -53,7 +56,8 @@ func (m *Machine) SkipPublish(steps int, midBlock bool) {
 	})
 }
 
-// Publish sends the estimate to the live partners of this round. steps is the length of the finished block, or 0.
+// Publish sends the estimate to the live partners of this round, except over a lagging link that is busy. steps is
+// the length of the finished block, or 0.
 func (m *Machine) Publish(steps int, midBlock bool) {
 	u := &m.uplink
 	// After a skipped round, a partner of that round may still be waiting.
@@ -66,11 +70,14 @@ func (m *Machine) Publish(steps int, midBlock bool) {
 	u.broadcast = broadcast{seq: u.seq, began: m.now}
 	to := 0
 	for n := range m.Live() {
-		if (skipped || u.last.Last || m.IsPartner(n)) && m.sendLast(n) {
+		due := u.last.Last || (skipped || m.IsPartner(n)) && (!n.link.lagging || !n.Busy())
+		if due && m.sendLast(n) {
 			to++
+			if !n.link.lagging {
+				u.broadcast.pending++
+			}
 		}
 	}
-	u.broadcast.pending = to
 	m.Emit(protocol.Published{
 		Round: m.Round(), Seq: u.seq, Steps: steps, Loss: m.Loss(), To: to, MidBlock: midBlock, Codec: u.broadcast.codec,
 	})
@@ -85,8 +92,10 @@ func (m *Machine) sendLast(n *Neighbour) bool {
 			return false
 		}
 	}
-	b.bytes += 4*len(e.Params) + len(e.Frame)
-	b.denseBytes += 4 * len(m.model.params)
+	if !n.link.lagging {
+		b.bytes += payloadBytes(e)
+		b.denseBytes += 4 * len(m.model.params)
+	}
 	if e.Frame != nil {
 		b.codec = m.policy.Codec.Kind
 	}
@@ -94,15 +103,18 @@ func (m *Machine) sendLast(n *Neighbour) bool {
 	return true
 }
 
+func payloadBytes(e protocol.Estimate) int { return 4*len(e.Params) + len(e.Frame) }
+
 // resend sends the last estimate, if there is one, to a neighbour that missed the publish.
 func (m *Machine) resend(n *Neighbour) {
-	if m.uplink.last.Seq > 0 && m.sendLast(n) && m.uplink.broadcast.pending > 0 {
+	if m.uplink.last.Seq > 0 && m.sendLast(n) && m.uplink.broadcast.pending > 0 && !n.link.lagging {
 		m.uplink.broadcast.pending++
 	}
 }
 
 // SendEstimate sends e to n without encoding it.
 func (m *Machine) SendEstimate(n *Neighbour, e protocol.Estimate) {
+	n.link.begin(m.now, payloadBytes(e), 4*len(m.model.params))
 	n.queued, n.resolved, n.retry = e.Seq, min(n.resolved, e.Seq-1), protocol.Never
 	m.Emit(protocol.Send{To: n.Name, Message: e, Replace: m.policy.Replace})
 }
@@ -137,7 +149,10 @@ func (m *Machine) handleSent(to protocol.Peer, seq uint64) {
 		m.ignore(to, protocol.ReasonNoPublish)
 	} else {
 		n.resolved = seq
-		if seq == m.uplink.broadcast.seq {
+		if seq == n.queued {
+			n.link.end(m.now)
+		}
+		if m.awaitsCopy(n, seq) {
 			m.uplink.broadcast.lastSent = m.now
 			m.resolveCopy()
 		}
@@ -158,7 +173,7 @@ func (m *Machine) handleSendFailed(to protocol.Peer, seq uint64) {
 		return
 	}
 	n.resolved = seq
-	if seq == m.uplink.broadcast.seq {
+	if m.awaitsCopy(n, seq) {
 		m.resolveCopy()
 	}
 	if m.policy.Link != nil {
@@ -168,6 +183,11 @@ func (m *Machine) handleSendFailed(to protocol.Peer, seq uint64) {
 	if newest && n.Live && !m.policy.SkipBusy {
 		n.retry = m.now.Add(max(m.MedianBlock(), minRetryDelay))
 	}
+}
+
+// awaitsCopy reports whether estimate seq for n counts in the current broadcast.
+func (m *Machine) awaitsCopy(n *Neighbour, seq uint64) bool {
+	return seq == m.uplink.broadcast.seq && !n.link.lagging
 }
 
 // resolveCopy counts one copy of the broadcast as resolved. The last one completes the measurement.
