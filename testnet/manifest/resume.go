@@ -18,7 +18,7 @@ import (
 
 // resultsVersion rises with every change that gives another result for the same manifest and seed, so that a
 // resumed job does not mix results of different algorithms.
-const resultsVersion = 2
+const resultsVersion = 3
 
 // resumableKeys may change when a job is resumed. They select, check or store runs, and do not affect any one result.
 var resumableKeys = []string{
