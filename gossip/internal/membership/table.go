@@ -209,7 +209,7 @@ func (t *table) alive() []entry {
 // size returns the number of entries that count as members.
 func (t *table) size() int {
 	verified, unverified := t.count()
-	if t.tooManyUnverified() {
+	if t.excludes(verified, unverified) {
 		return verified
 	}
 	return verified + unverified

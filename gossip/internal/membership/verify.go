@@ -20,8 +20,9 @@ import (
 const unverifiedAllowance = 4
 
 // tooManyUnverified reports whether the unverified members must be excluded.
-func (t *table) tooManyUnverified() bool {
-	verified, unverified := t.count()
+func (t *table) tooManyUnverified() bool { return t.excludes(t.count()) }
+
+func (t *table) excludes(verified, unverified int) bool {
 	return !t.trusting && unverified > unverifiedAllowance+verified/2
 }
 
