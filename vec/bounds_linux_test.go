@@ -90,6 +90,23 @@ func TestKernelsStayWithinTheirVectors(t *testing.T) {
 	}
 }
 
+func TestStreamingStaysWithinItsVectors(t *testing.T) {
+	const n = streamValues + turnValues
+	for _, f := range []fence{{t, false}, {t, true}} {
+		x, base := fenced[float32](f, n), fenced[float32](f, n)
+		halves, levels := f.bytes(2*n), f.bytes(n+4*((n+255)/256))
+		for name, kernel := range map[string]func(){
+			"AppendBF16": func() { AppendBF16(halves[:0], x) },
+			"decodeBF16": func() { decodeBF16(x, halves) },
+			"decodeInt8": func() { decodeInt8(x, base, levels, 256) },
+		} {
+			if faults(kernel) {
+				t.Errorf("%s leaves its values (fence after them: %t)", name, f.after)
+			}
+		}
+	}
+}
+
 func TestLatticeStaysWithinItsBlock(t *testing.T) {
 	for _, f := range []fence{{t, false}, {t, true}} {
 		var l Lattice

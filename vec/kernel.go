@@ -8,6 +8,8 @@ const (
 	turnValues = 32
 	// callValues bounds one call of a kernel, because the runtime cannot preempt assembly.
 	callValues = 1 << 16
+	// streamValues is the length from which a result does not fit the cache together with its input.
+	streamValues = 1 << 22
 )
 
 // vectorised calls kernel on consecutive ranges of [0, n), and returns where the portable loop must continue. The
@@ -23,4 +25,14 @@ func vectorised(n int, kernel func(lo, hi int)) (done int) {
 		kernel(lo, min(lo+callValues, n))
 	}
 	return n
+}
+
+// filling calls fill, which writes a result of n values. If stream is set, its kernels should bypass the cache, which
+// saves reading each line before it is written. Such stores need a fence before another core may read them.
+func filling(n int, fill func(stream bool)) {
+	stream := hasAVX2 && n >= streamValues
+	fill(stream)
+	if stream {
+		storeFence()
+	}
 }

@@ -41,10 +41,10 @@ func peakAVX2(x []float32) uint32
 func squaresAVX2(sums *[16]float64, x, y []float32)
 
 //go:noescape
-func encodeBF16AVX2(frame []byte, x []float32)
+func encodeBF16AVX2(frame []byte, x []float32, stream bool)
 
 //go:noescape
-func decodeBF16AVX2(x []float32, frame []byte) (peak uint32)
+func decodeBF16AVX2(x []float32, frame []byte, stream bool) (peak uint32)
 
 //go:noescape
 func spreadAVX2(x, base []float32) (peak uint32)
@@ -53,7 +53,9 @@ func spreadAVX2(x, base []float32) (peak uint32)
 func encodeInt8AVX2(levels []byte, x, base []float32, scale float32)
 
 //go:noescape
-func decodeInt8AVX2(x, base []float32, levels []byte, scale float32) (peak uint32)
+func decodeInt8AVX2(x, base []float32, levels []byte, scale float32, stream bool) (peak uint32)
+
+func storeFence()
 
 //go:noescape
 func markRowsAVX2(marks []uint64, a Matrix)

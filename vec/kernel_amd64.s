@@ -684,9 +684,11 @@ turn:
 TEXT ·peakAVX2(SB), NOSPLIT, $0-28
 	MOVQ         x_len+8(FP), CX
 	XORQ         AX, AX
+	SHRQ         $0x01, CX
 	VBROADCASTSS absMask<>+0(SB), Y0
 	VPXOR        Y1, Y1, Y1
 	MOVQ         x_base+0(FP), DX
+	LEAQ         (DX)(CX*4), BX
 
 turn:
 	PREFETCHT0   2048(DX)(AX*4)
@@ -696,14 +698,14 @@ turn:
 	VMOVUPS      32(DX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	PREFETCHT0   2112(DX)(AX*4)
-	VMOVUPS      64(DX)(AX*4), Y2
+	PREFETCHT0   2048(BX)(AX*4)
+	VMOVUPS      (BX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	VMOVUPS      96(DX)(AX*4), Y2
+	VMOVUPS      32(BX)(AX*4), Y2
 	VANDPS       Y0, Y2, Y2
 	VPMAXUD      Y2, Y1, Y1
-	ADDQ         $0x20, AX
+	ADDQ         $0x10, AX
 	CMPQ         AX, CX
 	JLT          turn
 	VEXTRACTI128 $0x01, Y1, X0
@@ -785,32 +787,90 @@ turn:
 	VZEROUPPER
 	RET
 
-// func encodeBF16AVX2(frame []byte, x []float32)
+// func storeFence()
+// Requires: MMX+
+TEXT ·storeFence(SB), NOSPLIT, $0
+	SFENCE
+	RET
+
+// func encodeBF16AVX2(frame []byte, x []float32, stream bool)
 // Requires: AVX, AVX2, MMX+
-TEXT ·encodeBF16AVX2(SB), NOSPLIT, $0-48
+TEXT ·encodeBF16AVX2(SB), NOSPLIT, $0-49
 	MOVQ         x_len+32(FP), CX
 	XORQ         AX, AX
+	SHRQ         $0x01, CX
 	MOVQ         frame_base+0(FP), DX
-	MOVQ         x_base+24(FP), BX
-	MOVL         $0x00000001, SI
-	VMOVD        SI, X0
+	LEAQ         (DX)(CX*2), BX
+	MOVQ         x_base+24(FP), SI
+	LEAQ         (SI)(CX*4), DI
+	MOVL         $0x00000001, R8
+	VMOVD        R8, X0
 	VBROADCASTSS X0, Y0
-	MOVL         $0x00007fff, SI
-	VMOVD        SI, X1
+	MOVL         $0x00007fff, R8
+	VMOVD        R8, X1
 	VBROADCASTSS X1, Y1
-	MOVL         $0x7f807f80, SI
-	VMOVD        SI, X2
+	MOVL         $0x7f807f80, R8
+	VMOVD        R8, X2
 	VBROADCASTSS X2, Y2
+	MOVB         stream+48(FP), R8
+	CMPB         R8, $0x00
+	JEQ          turn
+	TESTQ        $0x0000001f, DX
+	JNE          turn
 
-turn:
-	PREFETCHT0 2048(BX)(AX*4)
-	VMOVUPS    (BX)(AX*4), Y3
+streaming:
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y3
 	VPSRLD     $0x10, Y3, Y4
 	VANDPS     Y0, Y4, Y4
 	VPADDD     Y1, Y3, Y3
 	VPADDD     Y4, Y3, Y3
 	VPSRLD     $0x10, Y3, Y3
-	VMOVUPS    32(BX)(AX*4), Y4
+	VMOVUPS    32(SI)(AX*4), Y4
+	VPSRLD     $0x10, Y4, Y5
+	VANDPS     Y0, Y5, Y5
+	VPADDD     Y1, Y4, Y4
+	VPADDD     Y5, Y4, Y4
+	VPSRLD     $0x10, Y4, Y4
+	VPACKUSDW  Y4, Y3, Y3
+	VPERMQ     $0xd8, Y3, Y3
+	VANDPS     Y2, Y3, Y4
+	VPCMPEQW   Y2, Y4, Y4
+	VPADDW     Y4, Y3, Y3
+	VMOVNTDQ   Y3, (DX)(AX*2)
+	PREFETCHT0 2048(DI)(AX*4)
+	VMOVUPS    (DI)(AX*4), Y3
+	VPSRLD     $0x10, Y3, Y4
+	VANDPS     Y0, Y4, Y4
+	VPADDD     Y1, Y3, Y3
+	VPADDD     Y4, Y3, Y3
+	VPSRLD     $0x10, Y3, Y3
+	VMOVUPS    32(DI)(AX*4), Y4
+	VPSRLD     $0x10, Y4, Y5
+	VANDPS     Y0, Y5, Y5
+	VPADDD     Y1, Y4, Y4
+	VPADDD     Y5, Y4, Y4
+	VPSRLD     $0x10, Y4, Y4
+	VPACKUSDW  Y4, Y3, Y3
+	VPERMQ     $0xd8, Y3, Y3
+	VANDPS     Y2, Y3, Y4
+	VPCMPEQW   Y2, Y4, Y4
+	VPADDW     Y4, Y3, Y3
+	VMOVNTDQ   Y3, (BX)(AX*2)
+	ADDQ       $0x10, AX
+	CMPQ       AX, CX
+	JLT        streaming
+	JMP        done
+
+turn:
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y3
+	VPSRLD     $0x10, Y3, Y4
+	VANDPS     Y0, Y4, Y4
+	VPADDD     Y1, Y3, Y3
+	VPADDD     Y4, Y3, Y3
+	VPSRLD     $0x10, Y3, Y3
+	VMOVUPS    32(SI)(AX*4), Y4
 	VPSRLD     $0x10, Y4, Y5
 	VANDPS     Y0, Y5, Y5
 	VPADDD     Y1, Y4, Y4
@@ -823,14 +883,14 @@ turn:
 	VPADDW     Y4, Y3, Y3
 	PREFETCHT0 2048(DX)(AX*2)
 	VMOVUPS    Y3, (DX)(AX*2)
-	PREFETCHT0 2112(BX)(AX*4)
-	VMOVUPS    64(BX)(AX*4), Y3
+	PREFETCHT0 2048(DI)(AX*4)
+	VMOVUPS    (DI)(AX*4), Y3
 	VPSRLD     $0x10, Y3, Y4
 	VANDPS     Y0, Y4, Y4
 	VPADDD     Y1, Y3, Y3
 	VPADDD     Y4, Y3, Y3
 	VPSRLD     $0x10, Y3, Y3
-	VMOVUPS    96(BX)(AX*4), Y4
+	VMOVUPS    32(DI)(AX*4), Y4
 	VPSRLD     $0x10, Y4, Y5
 	VANDPS     Y0, Y5, Y5
 	VPADDD     Y1, Y4, Y4
@@ -841,50 +901,92 @@ turn:
 	VANDPS     Y2, Y3, Y4
 	VPCMPEQW   Y2, Y4, Y4
 	VPADDW     Y4, Y3, Y3
-	VMOVUPS    Y3, 32(DX)(AX*2)
-	ADDQ       $0x20, AX
+	PREFETCHT0 2048(BX)(AX*2)
+	VMOVUPS    Y3, (BX)(AX*2)
+	ADDQ       $0x10, AX
 	CMPQ       AX, CX
 	JLT        turn
+
+done:
 	VZEROUPPER
 	RET
 
-// func decodeBF16AVX2(x []float32, frame []byte) (peak uint32)
+// func decodeBF16AVX2(x []float32, frame []byte, stream bool) (peak uint32)
 // Requires: AVX, AVX2, MMX+
-TEXT ·decodeBF16AVX2(SB), NOSPLIT, $0-52
+TEXT ·decodeBF16AVX2(SB), NOSPLIT, $0-60
 	MOVQ         x_len+8(FP), CX
 	XORQ         AX, AX
+	SHRQ         $0x01, CX
 	VBROADCASTSS absMask<>+0(SB), Y0
 	VPXOR        Y1, Y1, Y1
 	MOVQ         frame_base+24(FP), DX
-	MOVQ         x_base+0(FP), BX
+	LEAQ         (DX)(CX*2), BX
+	MOVQ         x_base+0(FP), SI
+	LEAQ         (SI)(CX*4), DI
+	MOVB         stream+48(FP), R8
+	CMPB         R8, $0x00
+	JEQ          turn
+	TESTQ        $0x0000001f, SI
+	JNE          turn
+
+streaming:
+	PREFETCHT0 2048(DX)(AX*2)
+	VPMOVZXWD  (DX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	VMOVNTDQ   Y2, (SI)(AX*4)
+	VPMOVZXWD  16(DX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	VMOVNTDQ   Y2, 32(SI)(AX*4)
+	PREFETCHT0 2048(BX)(AX*2)
+	VPMOVZXWD  (BX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	VMOVNTDQ   Y2, (DI)(AX*4)
+	VPMOVZXWD  16(BX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	VMOVNTDQ   Y2, 32(DI)(AX*4)
+	ADDQ       $0x10, AX
+	CMPQ       AX, CX
+	JLT        streaming
+	JMP        done
 
 turn:
-	PREFETCHT0   2048(DX)(AX*2)
-	VPMOVZXWD    (DX)(AX*2), Y2
-	VPSLLD       $0x10, Y2, Y2
-	VANDPS       Y0, Y2, Y3
-	VPMAXUD      Y3, Y1, Y1
-	PREFETCHT0   2048(BX)(AX*4)
-	VMOVUPS      Y2, (BX)(AX*4)
-	VPMOVZXWD    16(DX)(AX*2), Y2
-	VPSLLD       $0x10, Y2, Y2
-	VANDPS       Y0, Y2, Y3
-	VPMAXUD      Y3, Y1, Y1
-	VMOVUPS      Y2, 32(BX)(AX*4)
-	VPMOVZXWD    32(DX)(AX*2), Y2
-	VPSLLD       $0x10, Y2, Y2
-	VANDPS       Y0, Y2, Y3
-	VPMAXUD      Y3, Y1, Y1
-	PREFETCHT0   2112(BX)(AX*4)
-	VMOVUPS      Y2, 64(BX)(AX*4)
-	VPMOVZXWD    48(DX)(AX*2), Y2
-	VPSLLD       $0x10, Y2, Y2
-	VANDPS       Y0, Y2, Y3
-	VPMAXUD      Y3, Y1, Y1
-	VMOVUPS      Y2, 96(BX)(AX*4)
-	ADDQ         $0x20, AX
-	CMPQ         AX, CX
-	JLT          turn
+	PREFETCHT0 2048(DX)(AX*2)
+	VPMOVZXWD  (DX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    Y2, (SI)(AX*4)
+	VPMOVZXWD  16(DX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	VMOVUPS    Y2, 32(SI)(AX*4)
+	PREFETCHT0 2048(BX)(AX*2)
+	VPMOVZXWD  (BX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	PREFETCHT0 2048(DI)(AX*4)
+	VMOVUPS    Y2, (DI)(AX*4)
+	VPMOVZXWD  16(BX)(AX*2), Y2
+	VPSLLD     $0x10, Y2, Y2
+	VANDPS     Y0, Y2, Y3
+	VPMAXUD    Y3, Y1, Y1
+	VMOVUPS    Y2, 32(DI)(AX*4)
+	ADDQ       $0x10, AX
+	CMPQ       AX, CX
+	JLT        turn
+
+done:
 	VEXTRACTI128 $0x01, Y1, X0
 	VPMAXUD      X0, X1, X1
 	VPSHUFD      $0x4e, X1, X0
@@ -892,7 +994,7 @@ turn:
 	VPSHUFD      $0xb1, X1, X0
 	VPMAXUD      X0, X1, X1
 	VMOVD        X1, AX
-	MOVL         AX, peak+48(FP)
+	MOVL         AX, peak+56(FP)
 	VZEROUPPER
 	RET
 
@@ -1013,7 +1115,7 @@ turn:
 	VZEROUPPER
 	RET
 
-// func decodeInt8AVX2(x []float32, base []float32, levels []byte, scale float32) (peak uint32)
+// func decodeInt8AVX2(x []float32, base []float32, levels []byte, scale float32, stream bool) (peak uint32)
 // Requires: AVX, AVX2, MMX+
 TEXT ·decodeInt8AVX2(SB), NOSPLIT, $0-84
 	MOVQ         x_len+8(FP), CX
@@ -1024,48 +1126,96 @@ TEXT ·decodeInt8AVX2(SB), NOSPLIT, $0-84
 	MOVQ         x_base+0(FP), BX
 	MOVQ         base_base+24(FP), SI
 	VBROADCASTSS scale+72(FP), Y2
+	MOVB         stream+76(FP), DI
+	CMPB         DI, $0x00
+	JEQ          turn
+	TESTQ        $0x0000001f, BX
+	JNE          turn
+
+streaming:
+	PREFETCHT0 2048(DX)(AX*1)
+	VPMOVSXBD  (DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	VMOVNTDQ   Y3, (BX)(AX*4)
+	VPMOVSXBD  8(DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	VMOVUPS    32(SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	VMOVNTDQ   Y3, 32(BX)(AX*4)
+	VPMOVSXBD  16(DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	PREFETCHT0 2112(SI)(AX*4)
+	VMOVUPS    64(SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	VMOVNTDQ   Y3, 64(BX)(AX*4)
+	VPMOVSXBD  24(DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	VMOVUPS    96(SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	VMOVNTDQ   Y3, 96(BX)(AX*4)
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        streaming
+	JMP        done
 
 turn:
-	PREFETCHT0   2048(DX)(AX*1)
-	VPMOVSXBD    (DX)(AX*1), Y3
-	VCVTDQ2PS    Y3, Y3
-	VMULPS       Y2, Y3, Y3
-	PREFETCHT0   2048(SI)(AX*4)
-	VMOVUPS      (SI)(AX*4), Y4
-	VADDPS       Y3, Y4, Y3
-	VANDPS       Y0, Y3, Y4
-	VPMAXUD      Y4, Y1, Y1
-	PREFETCHT0   2048(BX)(AX*4)
-	VMOVUPS      Y3, (BX)(AX*4)
-	VPMOVSXBD    8(DX)(AX*1), Y3
-	VCVTDQ2PS    Y3, Y3
-	VMULPS       Y2, Y3, Y3
-	VMOVUPS      32(SI)(AX*4), Y4
-	VADDPS       Y3, Y4, Y3
-	VANDPS       Y0, Y3, Y4
-	VPMAXUD      Y4, Y1, Y1
-	VMOVUPS      Y3, 32(BX)(AX*4)
-	VPMOVSXBD    16(DX)(AX*1), Y3
-	VCVTDQ2PS    Y3, Y3
-	VMULPS       Y2, Y3, Y3
-	PREFETCHT0   2112(SI)(AX*4)
-	VMOVUPS      64(SI)(AX*4), Y4
-	VADDPS       Y3, Y4, Y3
-	VANDPS       Y0, Y3, Y4
-	VPMAXUD      Y4, Y1, Y1
-	PREFETCHT0   2112(BX)(AX*4)
-	VMOVUPS      Y3, 64(BX)(AX*4)
-	VPMOVSXBD    24(DX)(AX*1), Y3
-	VCVTDQ2PS    Y3, Y3
-	VMULPS       Y2, Y3, Y3
-	VMOVUPS      96(SI)(AX*4), Y4
-	VADDPS       Y3, Y4, Y3
-	VANDPS       Y0, Y3, Y4
-	VPMAXUD      Y4, Y1, Y1
-	VMOVUPS      Y3, 96(BX)(AX*4)
-	ADDQ         $0x20, AX
-	CMPQ         AX, CX
-	JLT          turn
+	PREFETCHT0 2048(DX)(AX*1)
+	VPMOVSXBD  (DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	PREFETCHT0 2048(SI)(AX*4)
+	VMOVUPS    (SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	PREFETCHT0 2048(BX)(AX*4)
+	VMOVUPS    Y3, (BX)(AX*4)
+	VPMOVSXBD  8(DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	VMOVUPS    32(SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	VMOVUPS    Y3, 32(BX)(AX*4)
+	VPMOVSXBD  16(DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	PREFETCHT0 2112(SI)(AX*4)
+	VMOVUPS    64(SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	PREFETCHT0 2112(BX)(AX*4)
+	VMOVUPS    Y3, 64(BX)(AX*4)
+	VPMOVSXBD  24(DX)(AX*1), Y3
+	VCVTDQ2PS  Y3, Y3
+	VMULPS     Y2, Y3, Y3
+	VMOVUPS    96(SI)(AX*4), Y4
+	VADDPS     Y3, Y4, Y3
+	VANDPS     Y0, Y3, Y4
+	VPMAXUD    Y4, Y1, Y1
+	VMOVUPS    Y3, 96(BX)(AX*4)
+	ADDQ       $0x20, AX
+	CMPQ       AX, CX
+	JLT        turn
+
+done:
 	VEXTRACTI128 $0x01, Y1, X0
 	VPMAXUD      X0, X1, X1
 	VPSHUFD      $0x4e, X1, X0

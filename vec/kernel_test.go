@@ -83,6 +83,48 @@ func TestArithmeticMatchesPortable(t *testing.T) {
 	})
 }
 
+// Long results bypass the cache where they are aligned. Blocks of 100 values alternate between both alignments.
+func TestStreamingMatchesPortable(t *testing.T) {
+	const n = streamValues + 77
+	r := rand.New(rand.NewPCG(1, 0))
+	x, base := make([]float32, n), make([]float32, n)
+	for i := range x {
+		x[i], base[i] = r.Float32(), r.Float32()
+	}
+	halves, levels := AppendBF16(nil, x), AppendInt8(nil, x, base, 100)
+	shifted := AppendBF16([]byte{0}, x)[1:]
+	portably(func() {
+		if want := AppendBF16(nil, x); !slices.Equal(halves, want) || !slices.Equal(shifted, want) {
+			t.Error("the bf16 frame differs")
+		}
+	})
+	for name, decode := range map[string]func(x []float32) uint32{
+		"bf16": func(x []float32) uint32 { return decodeBF16(x, halves) },
+		"int8": func(x []float32) uint32 { return decodeInt8(x, base, levels, 100) },
+	} {
+		for offset := range 2 {
+			got, want := make([]float32, n+turnValues), make([]float32, n+turnValues)
+			var wantPeak uint32
+			portably(func() { wantPeak = decode(want[offset : offset+n]) })
+			if peak := decode(got[offset : offset+n]); peak != wantPeak || !slices.Equal(got, want) {
+				t.Errorf("%s at offset %d differs; the peak is %x, want %x", name, offset, peak, wantPeak)
+			}
+		}
+	}
+}
+
+func TestStreamedDecodingRefusesInfinity(t *testing.T) {
+	for _, at := range []int{0, callValues / 2, streamValues - 1} {
+		halves, base := make([]byte, 2*streamValues), make([]float32, streamValues)
+		levels := AppendInt8(nil, base, base, 256)
+		halves[2*at], halves[2*at+1], base[at] = 0x80, 0x7f, float32(math.Inf(1))
+		_, errHalves := DecodeBF16(halves, streamValues)
+		if _, errLevels := DecodeInt8(levels, base, 256); errHalves == nil || errLevels == nil {
+			t.Errorf("value %d: bf16 gives %v, int8 gives %v", at, errHalves, errLevels)
+		}
+	}
+}
+
 func TestMixMatchesPortable(t *testing.T) {
 	matchPortable(t, 400, func(r *rand.Rand) any {
 		n, finite := anyLength(r), r.IntN(2) == 0

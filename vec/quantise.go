@@ -10,7 +10,10 @@ import (
 // fraction of a float32. Ties go to even; what would become infinite stays the largest finite value.
 func AppendBF16(dst []byte, x []float32) []byte {
 	dst, frame := extend(dst, 2*len(x))
-	done := vectorised(len(x), func(lo, hi int) { encodeBF16AVX2(frame[2*lo:2*hi], x[lo:hi]) })
+	var done int
+	filling(len(x), func(stream bool) {
+		done = vectorised(len(x), func(lo, hi int) { encodeBF16AVX2(frame[2*lo:2*hi], x[lo:hi], stream) })
+	})
 	for i := done; i < len(x); i++ {
 		binary.LittleEndian.PutUint16(frame[2*i:], toBF16(x[i]))
 	}
@@ -33,7 +36,10 @@ func DecodeBF16(frame []byte, n int) ([]float32, error) {
 }
 
 func decodeBF16(x []float32, frame []byte) (peak uint32) {
-	done := vectorised(len(x), func(lo, hi int) { peak = max(peak, decodeBF16AVX2(x[lo:hi], frame[2*lo:2*hi])) })
+	var done int
+	filling(len(x), func(stream bool) {
+		done = vectorised(len(x), func(lo, hi int) { peak = max(peak, decodeBF16AVX2(x[lo:hi], frame[2*lo:2*hi], stream)) })
+	})
 	for i := done; i < len(x); i++ {
 		x[i] = fromBF16(binary.LittleEndian.Uint16(frame[2*i:]))
 	}
@@ -98,18 +104,20 @@ func DecodeInt8(frame []byte, base []float32, block int) ([]float32, error) {
 }
 
 func decodeInt8(x, base []float32, frame []byte, block int) (peak uint32) {
-	for lo := 0; lo < len(x); lo += block {
-		hi := min(lo+block, len(x))
-		scale := math.Float32frombits(binary.LittleEndian.Uint32(frame))
-		peak = max(peak, decodeInt8Block(x[lo:hi], base[lo:hi], frame[4:4+hi-lo], scale))
-		frame = frame[4+hi-lo:]
-	}
+	filling(len(x), func(stream bool) {
+		for lo := 0; lo < len(x); lo += block {
+			hi := min(lo+block, len(x))
+			scale := math.Float32frombits(binary.LittleEndian.Uint32(frame))
+			peak = max(peak, decodeInt8Block(x[lo:hi], base[lo:hi], frame[4:4+hi-lo], scale, stream))
+			frame = frame[4+hi-lo:]
+		}
+	})
 	return peak
 }
 
-func decodeInt8Block(x, base []float32, levels []byte, scale float32) (peak uint32) {
+func decodeInt8Block(x, base []float32, levels []byte, scale float32, stream bool) (peak uint32) {
 	done := vectorised(len(x), func(lo, hi int) {
-		peak = max(peak, decodeInt8AVX2(x[lo:hi], base[lo:hi], levels[lo:hi], scale))
+		peak = max(peak, decodeInt8AVX2(x[lo:hi], base[lo:hi], levels[lo:hi], scale, stream))
 	})
 	for i := done; i < len(x); i++ {
 		x[i] = base[i] + float32(scale*float32(int8(levels[i])))

@@ -16,16 +16,36 @@ func arithmetic() {
 	keepPositive()
 	peak()
 	squares()
+	storeFence()
 }
 
 // loop is a counted loop over a positive multiple of 32 values.
-type loop struct{ index, end Register }
+type loop struct {
+	index, end Register
+	step       uint64 // values in a turn
+}
 
 // over returns the loop over a slice parameter.
 func over(name string) loop {
-	l := loop{GP64(), Load(Param(name).Len(), GP64())}
+	l := loop{GP64(), Load(Param(name).Len(), GP64()), 8 * turnVectors}
 	XORQ(l.index, l.index)
 	return l
+}
+
+// overHalves returns a loop that takes two vectors from each half of a slice parameter in a turn. A core reads two
+// sequences from memory faster than one.
+func overHalves(name string) loop {
+	l := over(name)
+	SHRQ(Imm(1), l.end)
+	l.step /= 2
+	return l
+}
+
+// halves is at for both halves of a slice parameter.
+func (l loop) halves(name string, size uint8) [2]Mem {
+	first, second := slice(name), GP64()
+	LEAQ(first.Idx(l.end, size), second)
+	return [2]Mem{l.at(first, size), l.at(Mem{Base: second}, size)}
 }
 
 // at returns the current element of a slice whose elements have the given size.
@@ -34,12 +54,14 @@ func (l loop) at(first Mem, size uint8) Mem { return first.Idx(l.index, size) }
 // floats returns the current element of a slice parameter of float32 values.
 func (l loop) floats(name string) Mem { return l.at(slice(name), 4) }
 
-func (l loop) run(body func()) {
-	Label("turn")
+func (l loop) run(body func()) { l.runAt("turn", body) }
+
+func (l loop) runAt(label string, body func()) {
+	Label(label)
 	body()
-	ADDQ(Imm(8*turnVectors), l.index)
+	ADDQ(Imm(l.step), l.index)
 	CMPQ(l.index, l.end)
-	JLT(LabelRef("turn"))
+	JLT(LabelRef(label))
 }
 
 // each emits body for each vector of a turn.
@@ -55,6 +77,24 @@ func (l loop) each(body func(j int)) {
 func store(v Register, x Mem, j int) {
 	prefetch(x, j)
 	VMOVUPS(v, x.Offset(j*vectorBytes))
+}
+
+// runStreaming emits the loop twice. If the parameter stream is set and out is aligned, the stores bypass the cache.
+func (l loop) runStreaming(out Mem, body func(store func(v Register, x Mem, j int))) {
+	CMPB(Load(Param("stream"), GP8()), Imm(0))
+	JEQ(LabelRef("turn"))
+	TESTQ(U32(vectorBytes-1), out.Base)
+	JNE(LabelRef("turn"))
+	l.runAt("streaming", func() { body(func(v Register, x Mem, j int) { VMOVNTDQ(v, x.Offset(j*vectorBytes)) }) })
+	JMP(LabelRef("done"))
+	l.run(func() { body(store) })
+	Label("done")
+}
+
+func storeFence() {
+	TEXT("storeFence", NOSPLIT, "func()")
+	SFENCE()
+	RET()
 }
 
 func combine() {
@@ -80,7 +120,7 @@ func move() {
 func mix() {
 	TEXT("mixAVX2", NOSPLIT, "func(dst, x, weights []float32, inputs [][]float32, lo int)")
 	const sliceBytes = 24
-	l := loop{Load(Param("lo"), GP64()), Load(Param("dst").Len(), GP64())}
+	l := loop{Load(Param("lo"), GP64()), Load(Param("dst").Len(), GP64()), 8 * turnVectors}
 	dst, x := l.floats("dst"), l.floats("x")
 	weights, count := slice("weights"), Load(Param("weights").Len(), GP64())
 	l.run(func() {
@@ -135,9 +175,9 @@ func (p peaks) leave() {
 
 func peak() {
 	TEXT("peakAVX2", NOSPLIT, "func(x []float32) uint32")
-	l, p := over("x"), newPeaks()
-	x := l.floats("x")
-	l.each(func(j int) { p.see(load(x, j)) })
+	l, p := overHalves("x"), newPeaks()
+	x := l.halves("x", 4)
+	l.each(func(j int) { p.see(load(x[j/2], j%2)) })
 	p.leave()
 }
 

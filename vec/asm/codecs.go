@@ -17,35 +17,35 @@ func codecs() {
 }
 
 func encodeBF16() {
-	TEXT("encodeBF16AVX2", NOSPLIT, "func(frame []byte, x []float32)")
-	l := over("x")
-	frame, x := l.at(slice("frame"), 2), l.floats("x")
+	TEXT("encodeBF16AVX2", NOSPLIT, "func(frame []byte, x []float32, stream bool)")
+	l := overHalves("x")
+	frames, xs := l.halves("frame", 2), l.halves("x", 4)
 	lowest, half, exponents := repeat(1), repeat(0x7fff), repeat(0x7f807f80)
 	round := func(v Register) Register {
 		odd := op(VANDPS, lowest, op(VPSRLD, Imm(16), v))
 		return op(VPSRLD, Imm(16), op(VPADDD, odd, op(VPADDD, half, v)))
 	}
-	l.run(func() {
-		for j := range turnVectors / 2 {
-			low, high := round(load(x, 2*j)), round(load(x, 2*j+1))
+	l.runStreaming(frames[0], func(store func(Register, Mem, int)) {
+		for j, x := range xs {
+			low, high := round(load(x, 0)), round(load(x, 1))
 			halves := op(VPERMQ, Imm(0xd8), op(VPACKUSDW, high, low)) // packing interleaves the halves of its inputs
 			infinite := op(VPCMPEQW, exponents, op(VANDPS, exponents, halves))
-			store(op(VPADDW, infinite, halves), frame, j)
+			store(op(VPADDW, infinite, halves), frames[j], 0)
 		}
 	})
 	leave()
 }
 
 func decodeBF16() {
-	TEXT("decodeBF16AVX2", NOSPLIT, "func(x []float32, frame []byte) (peak uint32)")
-	l, p := over("x"), newPeaks()
-	frame, x := l.at(slice("frame"), 2), l.floats("x")
-	l.run(func() {
-		prefetch(frame, 0)
+	TEXT("decodeBF16AVX2", NOSPLIT, "func(x []float32, frame []byte, stream bool) (peak uint32)")
+	l, p := overHalves("x"), newPeaks()
+	frame, x := l.halves("frame", 2), l.halves("x", 4)
+	l.runStreaming(x[0], func(store func(Register, Mem, int)) {
 		for j := range turnVectors {
-			v := op(VPSLLD, Imm(16), op(VPMOVZXWD, frame.Offset(16*j)))
+			prefetch(frame[j/2], j%2)
+			v := op(VPSLLD, Imm(16), op(VPMOVZXWD, frame[j/2].Offset(16*(j%2))))
 			p.see(v)
-			store(v, x, j)
+			store(v, x[j/2], j%2)
 		}
 	})
 	p.leave()
@@ -85,10 +85,10 @@ func encodeInt8() {
 }
 
 func decodeInt8() {
-	TEXT("decodeInt8AVX2", NOSPLIT, "func(x, base []float32, levels []byte, scale float32) (peak uint32)")
+	TEXT("decodeInt8AVX2", NOSPLIT, "func(x, base []float32, levels []byte, scale float32, stream bool) (peak uint32)")
 	l, p := over("x"), newPeaks()
 	levels, x, base, scale := l.at(slice("levels"), 1), l.floats("x"), l.floats("base"), argument("scale")
-	l.run(func() {
+	l.runStreaming(x, func(store func(Register, Mem, int)) {
 		prefetch(levels, 0)
 		for j := range turnVectors {
 			v := op(VADDPS, op(VMULPS, scale, op(VCVTDQ2PS, op(VPMOVSXBD, levels.Offset(8*j)))), load(base, j))
