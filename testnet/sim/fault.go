@@ -114,6 +114,7 @@ func (n *Network) terminate(p *peer, delay consensus.Duration) {
 	p.incarnation++
 	p.machine, p.block, p.held, p.batch, p.blocked = nil, nil, nil, nil, nil
 	p.paused, p.leaving, p.mixDebt, p.uplink = false, false, 0, uplink{}
+	n.clearDownlink(p)
 	p.absences++
 	absence := p.absences
 	n.queue.push(n.now+consensus.Time(delay), func() {

@@ -48,7 +48,12 @@ type uplink struct {
 	waiting []consensus.Send // oldest first
 	busy    bool             // one is being transmitted
 	turn    int              // which neighbour is served first in the next publish
-	stalled []consensus.Peer // neighbours whose downlink has yet to finish an estimate from this peer
+	stalled []consensus.Send // have left the uplink and wait for a downlink; at most one per neighbour
+}
+
+// stalledAt returns the index of the stalled estimate for a neighbour, or -1.
+func (u *uplink) stalledAt(to consensus.Peer) int {
+	return slices.IndexFunc(u.stalled, func(s consensus.Send) bool { return s.To == to })
 }
 
 // stream identifies an ordered channel to a neighbour, for either estimates or control messages.
@@ -117,7 +122,7 @@ func (n *Network) transmit(p *peer) {
 		n.finishLeaving(p)
 		return
 	}
-	ready := func(s consensus.Send) bool { return !slices.Contains(p.uplink.stalled, s.To) }
+	ready := func(s consensus.Send) bool { return p.uplink.stalledAt(s.To) < 0 }
 	i := slices.IndexFunc(p.uplink.waiting, ready)
 	if i < 0 {
 		return
@@ -126,9 +131,11 @@ func (n *Network) transmit(p *peer) {
 	p.uplink.waiting = slices.Delete(p.uplink.waiting, i, i+1)
 	p.uplink.busy = true
 	sending, receiving := n.transmitTime(p.Link.Rate, s), n.reserveDownlink(s)
+	to := n.byName[s.To]
+	incarnation := to.incarnation
 	n.after(p, sending, func() {
 		p.uplink.busy = false
-		if receiving > sending {
+		if receiving > sending && to.incarnation == incarnation {
 			n.stall(p, s, receiving-sending)
 		} else {
 			n.transmitted(p, s)
@@ -140,7 +147,7 @@ func (n *Network) transmit(p *peer) {
 // reserveDownlink queues an estimate at the downlink of its receiver, and returns the time until it has passed.
 func (n *Network) reserveDownlink(s consensus.Send) consensus.Duration {
 	to := n.byName[s.To]
-	if to.Link.DownRate == 0 {
+	if to.Link.DownRate == 0 || to.machine == nil {
 		return 0
 	}
 	wait := min(max(to.downlinkFree.Sub(n.now), 0)+n.transmitTime(to.Link.DownRate, s), forever)
@@ -150,12 +157,34 @@ func (n *Network) reserveDownlink(s consensus.Send) consensus.Duration {
 
 // stall completes a transmission after a wait. Until then, p sends only to other neighbours.
 func (n *Network) stall(p *peer, s consensus.Send, wait consensus.Duration) {
-	p.uplink.stalled = append(p.uplink.stalled, s.To)
+	p.uplink.stalled = append(p.uplink.stalled, s)
+	to := n.byName[s.To]
+	incarnation := to.incarnation
 	n.after(p, wait, func() {
-		p.uplink.stalled = slices.DeleteFunc(p.uplink.stalled, func(to consensus.Peer) bool { return to == s.To })
-		n.transmitted(p, s)
-		n.transmit(p)
+		if to.incarnation == incarnation {
+			n.endStall(p, to)
+		}
 	})
+}
+
+// endStall completes the stalled transmission from p to a neighbour, if there is one.
+func (n *Network) endStall(p, to *peer) {
+	i := p.uplink.stalledAt(to.Name)
+	if i < 0 {
+		return
+	}
+	s := p.uplink.stalled[i]
+	p.uplink.stalled = slices.Delete(p.uplink.stalled, i, i+1)
+	n.transmitted(p, s)
+	n.transmit(p)
+}
+
+// clearDownlink fails the estimates that wait for the downlink of a peer that has stopped.
+func (n *Network) clearDownlink(stopped *peer) {
+	stopped.downlinkFree = 0
+	for _, p := range n.peers {
+		n.endStall(p, stopped)
+	}
 }
 
 // transmitTime returns how long an estimate occupies a link of a rate.

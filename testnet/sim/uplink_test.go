@@ -85,6 +85,32 @@ func TestSlowDownlink(t *testing.T) {
 	}
 }
 
+// The queue of a downlink ends with its peer, as its connections do.
+func TestKillClearsTheDownlink(t *testing.T) {
+	t.Parallel()
+	for name, killed := range map[string]float64{"during the transmission": 1.05, "after it": 3} {
+		var notes []observation
+		l := fixture{
+			graph: circulant(3, 2), law: constant, options: consensus.Options{Recipe: "swift"},
+			link:     sim.Link{Rate: 32 / 0.125},
+			observer: record(&notes, func(n observation) bool { return n.self == "000" && estimateFrom(n, "001") }),
+		}
+		n := l.build(t)
+		n.SetLink("000", sim.Link{DownRate: 32.0 / 1000})
+		n.Run(consensus.Time(units(killed)))
+		n.Kill("000")
+		n.Run(consensus.Time(units(4)))
+		n.SetLink("000", sim.Link{DownRate: 32 / 0.125})
+		if err := n.Restart("000", true); err != nil {
+			t.Fatal(err)
+		}
+		n.Run(consensus.Time(units(10)))
+		if len(notes) < 5 {
+			t.Errorf("killed %s: %d estimates arrive in the 6 blocks after the restart", name, len(notes))
+		}
+	}
+}
+
 // A newer estimate replaces a queued one, and the sender gets SendFailed. Estimates of dpsgd are never replaced.
 func TestNewerEstimateReplacesAQueuedOne(t *testing.T) {
 	t.Parallel()
