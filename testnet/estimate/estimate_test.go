@@ -121,6 +121,14 @@ func TestBottleneckAdvice(t *testing.T) {
 	}
 }
 
+func TestTitleNamesALimitedDownlink(t *testing.T) {
+	t.Parallel()
+	title := grown(t, "peers.defaults.link.up=100Mbit/s", "peers.defaults.link.down=1Mbit/s").Runs[0].title()
+	if !strings.Contains(title, "uplinks of 100 Mbit/s, downlinks of 1 Mbit/s,") {
+		t.Errorf("the title is %q", title)
+	}
+}
+
 func TestRemediesHaveTheStatedEffect(t *testing.T) {
 	t.Parallel()
 	before := grown(t, "peers.defaults.link.up=0.2Mbit/s")

@@ -50,7 +50,8 @@ type Figures struct {
 	Blocks      float64 `json:"blocks_per_s"`
 	Gradients   float64 `json:"gradients_per_s"` // local steps of all peers
 	MessageSize float64 `json:"message_bytes"`
-	Rate        float64 `json:"uplink_bits_per_s"` // of the slowest uplink; 0: no limit
+	Rate        float64 `json:"uplink_bits_per_s"`   // of the slowest uplink; 0: no limit
+	DownRate    float64 `json:"downlink_bits_per_s"` // of the slowest downlink; 0: no limit
 	Copies      float64 `json:"messages_per_block"`
 	Latency     float64 `json:"latency_s"`
 	Steps       float64 `json:"local_steps"` // mean per block
@@ -133,6 +134,9 @@ func newFigures(plan *testnet.Plan, actual, ideal counters) Figures {
 		latency += link.Latency.Std()
 		if rate := 8 * float64(link.Up); rate > 0 {
 			f.Rate = min(cmp.Or(f.Rate, rate), rate)
+		}
+		if rate := 8 * float64(link.Down); rate > 0 {
+			f.DownRate = min(cmp.Or(f.DownRate, rate), rate)
 		}
 		// A peer receives about as many estimates as it sends, so the slower direction counts.
 		if rate := 8 * float64(min(cmp.Or(link.Up, link.Down), cmp.Or(link.Down, link.Up))); rate > 0 {

@@ -46,6 +46,9 @@ func (g *Growth) title() string {
 	if own.Rate > 0 {
 		links = "uplinks of " + Bits(own.Rate)
 	}
+	if own.DownRate > 0 {
+		links += ", downlinks of " + Bits(own.DownRate)
+	}
 	return fmt.Sprintf("%s on %s: %.0f bytes a message, %s, latency %s", name, g.Topology, own.MessageSize, links,
 		Seconds(own.Latency))
 }
