@@ -143,3 +143,27 @@ func TestTheDefaultIsNeverTheSlowChoice(t *testing.T) {
 		})
 	}
 }
+
+// A peer with a very slow downlink drifts away by training, which is no reason to suspect it. An attacker with a slow
+// downlink is still reported.
+func TestALaggingLinkMakesNoSuspect(t *testing.T) {
+	t.Parallel()
+	const manifest = `version: 1
+name: lagging
+seed: 1
+peers: {count: 4, defaults: {compute: {step: 20ms, jitter: 10%%}}, groups: [{name: slow, select: 0, %s}]}
+topology: {graph: full}
+train: {task: {dataset: digits, model: mlp-48, batch: 16}, lr: 0.8, stop: {time: 10s}}
+output: {events: none, keep: none}
+`
+	for group, want := range map[string]int{
+		"link: {down: 10kbit}":                     0,
+		"link: {down: 400kbit}, attack: noise":     1,
+		"link: {down: 400kbit}, attack: sign-flip": 1,
+	} {
+		s, _ := run(t, mustLoad(t, fmt.Sprintf(manifest, group)))
+		if got := s.Runs[0].Suspects; got != want {
+			t.Errorf("%s: %d suspects, expected %d", group, got, want)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func (m *Machine) updateSuspects() (suspects []protocol.Peer) {
 		n, distance := m.view.find(source.Peer), m.mix.distances[i]
 		switch {
 		case n == nil || !source.Fresh:
-		case distance <= far:
+		case distance <= max(far, m.lagDistance(n)):
 			n.outliers = 0
 		default:
 			n.outliers++
@@ -46,4 +46,13 @@ func (m *Machine) updateSuspects() (suspects []protocol.Peer) {
 		}
 	}
 	return suspects
+}
+
+// lagDistance returns how far a lagging link explains the estimate of n to be: both peers train in every block since
+// n received an estimate.
+func (m *Machine) lagDistance(n *Neighbour) float64 {
+	if !n.link.lagging {
+		return 0
+	}
+	return 2 * m.guard.updateLength * float64(m.Age(n)) / float64(max(m.MedianBlock(), 1))
 }
