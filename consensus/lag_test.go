@@ -30,7 +30,7 @@ func newLinkedPeer(t *testing.T, recipe string) *linkedPeer {
 	return &linkedPeer{m: m, due: map[Time][]Event{0: {Wake{}}}}
 }
 
-// run continues for a number of blocks. The delays are those of b, c, d and e, in multiples of 10.
+// run continues for a number of blocks. The delays are those of b, c, d and e, in multiples of 10; 0 fails sends.
 func (p *linkedPeer) run(blocks int, delays ...Duration) {
 	p.delays, p.sent, p.encoded = map[Peer]Duration{}, map[Peer]int{}, map[Peer]int{}
 	p.leastMix = map[Peer]float32{"b": 1, "c": 1, "d": 1, "e": 1}
@@ -61,7 +61,11 @@ func (p *linkedPeer) step(ev Event) {
 			later(1000, Trained{Block: e.Block, Params: make([]float32, 256), Steps: 1})
 		case Send:
 			estimate := e.Message.(Estimate)
-			later(p.delays[e.To], Sent{To: e.To, Seq: estimate.Seq})
+			if delay := p.delays[e.To]; delay > 0 {
+				later(delay, Sent{To: e.To, Seq: estimate.Seq})
+			} else {
+				later(10, SendFailed{To: e.To, Seq: estimate.Seq})
+			}
 			p.sent[e.To]++
 			p.encoded[e.To] += min(len(estimate.Frame), 1)
 		case Mixed:
@@ -110,5 +114,14 @@ func TestALaggingLinkRecovers(t *testing.T) {
 	p.run(30, 10, 10, 10, 10)
 	if p.sent["e"] != 30 || p.encoded["e"] != 0 || slices.Min(slices.Collect(maps.Values(p.leastMix))) != 0.2 {
 		t.Errorf("after the lag: sent %v, encoded %v, least weights %v", p.sent, p.encoded, p.leastMix)
+	}
+}
+
+// A link on which every send has failed is not measured, so it does not make the others look slow.
+func TestFailedLinksMakeNoOtherLag(t *testing.T) {
+	p := newLinkedPeer(t, "auto")
+	p.run(60, 0, 0, 5500, 5500)
+	if p.run(60, 0, 0, 5500, 5500); p.sent["b"] != 10 || p.sent["e"] != 10 {
+		t.Errorf("sent %v, want 10 to each", p.sent)
 	}
 }

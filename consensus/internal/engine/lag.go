@@ -34,7 +34,9 @@ func (l *linkTime) begin(now protocol.Time, bytes, denseBytes int) {
 }
 
 // end records that the newest estimate has arrived.
-func (l *linkTime) end(now protocol.Time) { l.mean, l.delivered = smooth(l.mean, l.elapsed(now)), now }
+func (l *linkTime) end(now protocol.Time) {
+	l.mean, l.delivered = smooth(l.mean, max(l.elapsed(now), 1)), now
+}
 
 func (l *linkTime) elapsed(now protocol.Time) protocol.Duration {
 	return protocol.Duration(min(float64(now.Sub(l.began))*l.scale, float64(MaxStepTime)))
@@ -44,7 +46,9 @@ func (l *linkTime) elapsed(now protocol.Time) protocol.Duration {
 func (m *Machine) markLagging() {
 	times := m.timing.scratch[:0]
 	for n := range m.Live() {
-		times = append(times, m.linkTime(n))
+		if took := m.linkTime(n); took > 0 {
+			times = append(times, took)
+		}
 	}
 	m.timing.scratch = times
 	if len(times) == 0 {
