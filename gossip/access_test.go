@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/membership"
@@ -108,39 +109,32 @@ func TestRelayedProof(t *testing.T) {
 	key := runKey(t, "a")
 	a, b := newPeer(t, "a", withRunKey(key)), newPeer(t, "b", withRunKey(key))
 	toB := newRawPeer(t, b)
-	addr := listenAddr(t, toB)
-	got := make(chan []wire.Packet, 1)
+	listenAddr(t, toB)
 	toB.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-		toB.host.RemoveStreamHandler(membership.Protocol) // a retry could arrive after the test has ended
-		fromA, atB := toB.wrap(stream), toB.open(membership.Protocol)
-		var seen []wire.Packet
-		for _, way := range [][2]*transport.Stream{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
-			packet, _, err := way[0].Receive()
-			if err != nil {
-				break
-			}
-			seen = append(seen, packet)
-			if way[1].Send(packet) != nil {
-				break
-			}
-		}
-		got <- seen
+		toB.host.RemoveStreamHandler(membership.Protocol) // only the first attempt is relayed
+		toB.inbound <- stream
 	})
-	info := toB.host.Peerstore().PeerInfo(toB.host.ID())
-	info.Addrs = toB.host.Addrs()
-	a.mesh.members.AddContact(info)
-	for _, packet := range <-got {
+	a.mesh.members.AddContact(peer.AddrInfo{ID: toB.host.ID(), Addrs: toB.host.Addrs()})
+	fromA, atB := toB.wrap(<-toB.inbound), toB.open(membership.Protocol)
+	for _, way := range [][2]*transport.Stream{{fromA, atB}, {atB, fromA}, {atB, fromA}, {fromA, atB}, {atB, fromA}} {
+		packet, _, err := way[0].Receive()
+		if err != nil {
+			break
+		}
 		switch packet.(type) {
 		case wire.Challenge, wire.Proof, wire.Refuse:
 		default:
 			t.Errorf("the relay learned %+v", packet)
+		}
+		if way[1].Send(packet) != nil {
+			break
 		}
 	}
 	if rejected := next[Rejected](t, a); !strings.Contains(rejected.Detail, "different run keys") {
 		t.Errorf("%+v", rejected)
 	}
 	if len(a.mesh.Members())+len(b.mesh.Members()) != 2 {
-		t.Errorf("members %+v and %+v; %s", a.mesh.Members(), b.mesh.Members(), addr)
+		t.Errorf("members %+v and %+v", a.mesh.Members(), b.mesh.Members())
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -66,21 +65,8 @@ func TestMemberListIsVerified(t *testing.T) {
 	altered := bytes.Replace(member.Signed, []byte("friend"), []byte("fraud!"), 1)
 	c := testConfig(t, "a")
 	replayed := signRecord(t, c.Key, template.mesh.host.Format, wire.Member{Run: run, Name: "impostor", Beat: 99}).Signed
-	s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-		p := s.target.mesh.host.Wrap(stream)
-		for _, packet := range []wire.Packet{
-			s.hello(),
-			wire.Welcome{},
-			wire.Announce{Member: replayed},
-			wire.Announce{Member: member.Signed},
-			wire.Announce{Member: altered},
-		} {
-			if err := p.Send(packet); err != nil {
-				t.Error(err)
-			}
-		}
-		stream.Close()
-	})
+	s.answer(s.hello(), wire.Welcome{},
+		wire.Announce{Member: replayed}, wire.Announce{Member: member.Signed}, wire.Announce{Member: altered})
 	addr := listenAddr(t, s)
 	c.Peers = []string{addr + "/p2p/" + s.host.ID().String()}
 	a := openPeer(t, c)
@@ -119,13 +105,7 @@ func TestContactBreaksProtocol(t *testing.T) {
 		"no verdict":     {s.hello(), wire.Ping{}},
 		"no member list": {s.hello(), wire.Welcome{}, wire.Ping{}},
 	} {
-		s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-			p := s.target.mesh.host.Wrap(stream)
-			for _, packet := range answer {
-				p.Send(packet)
-			}
-			stream.Close()
-		})
+		s.answer(answer...)
 		a := newPeer(t, name, func(c *Config) { c.Peers = []string{addr + "/p2p/" + s.host.ID().String()} })
 		c := awaitContact(t, a, 0)
 		if c.State != ContactRejected || !strings.Contains(c.Detail, "unexpected packet wire.Ping") {

@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
-
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/wire"
@@ -100,13 +98,7 @@ func TestDuplicateClaimNeedsEvidence(t *testing.T) {
 		"raw": func(_ *testPeer, s *rawPeer) { s.send(s.open(membership.Protocol), claim) },
 		"contact": func(a *testPeer, s *rawPeer) {
 			other := s.sign(wire.Member{Incarnation: 1 << 63})
-			s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
-				p := a.mesh.host.Wrap(stream)
-				for _, packet := range []wire.Packet{s.hello(), claim, wire.Announce{Member: other}} {
-					p.Send(packet)
-				}
-				stream.Close()
-			})
+			s.answer(s.hello(), claim, wire.Announce{Member: other})
 			_, _, err := a.mesh.admission.OpenStream(t.Context(), s.host.ID(), membership.Protocol)
 			a.mesh.admission.ReportError(s.host.ID(), err)
 		},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -92,6 +93,20 @@ func (s *rawPeer) wrap(stream network.Stream) *transport.Stream {
 	p.SetIdleTimeout(testTimeout)
 	p.SetWriteTimeout(testTimeout)
 	return p
+}
+
+// answer makes the raw peer send packets on every membership stream that a peer opens. A peer retries until it is
+// closed, and libp2p does not wait for a handler, so the handler may outlive the test and must not use it.
+func (s *rawPeer) answer(packets ...wire.Packet) {
+	s.host.SetStreamHandler(membership.Protocol, func(stream network.Stream) {
+		defer stream.Close()
+		p := s.target.mesh.host.Wrap(stream)
+		for _, packet := range packets {
+			if p.Send(packet) != nil {
+				return
+			}
+		}
+	})
 }
 
 // link makes the raw peer a neighbour of the target. It returns the stream that it opened and the target's.
