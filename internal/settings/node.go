@@ -124,6 +124,15 @@ func (n *node) child(path []string) (below entry, rest []string, ok bool) {
 	return entry{}, nil, false
 }
 
+// below returns the value of a key or the item of an index, or nil. n may be nil.
+func (n *node) below(step string) *node {
+	if n == nil {
+		return nil
+	}
+	e, _, _ := n.child([]string{step})
+	return e.value
+}
+
 // find returns the entry at path, or its nearest existing ancestor and false.
 func (n *node) find(path string) (entry, bool) {
 	here := entry{key: n.at, value: n}

@@ -15,8 +15,23 @@ import (
 
 // Write encodes config as YAML that Load reads back over the same defaults. Both arguments point to structs of one
 // type. Fields that are zero in both are omitted.
-func Write(w io.Writer, config, defaults any) error {
-	tree, _ := plain(reflect.Indirect(reflect.ValueOf(config)), reflect.Indirect(reflect.ValueOf(defaults)))
+func Write(w io.Writer, config, defaults any) error { return write(w, config, defaults, nil) }
+
+// Write is like the function Write, but keeps the zeros that d's sources set: all, or those below the given top-level
+// keys. In a section that Overlay applies, a zero differs from an omitted key.
+func (d *Document) Write(w io.Writer, config, defaults any, keys ...string) error {
+	given := d.root
+	if len(keys) > 0 {
+		given = newMapping(d.root.at)
+		for _, key := range keys {
+			given.put(key, d.root.field[key])
+		}
+	}
+	return write(w, config, defaults, given)
+}
+
+func write(w io.Writer, config, defaults any, given *node) error {
+	tree, _ := plain(reflect.Indirect(reflect.ValueOf(config)), reflect.Indirect(reflect.ValueOf(defaults)), given)
 	text, err := yaml.MarshalWithOptions(tree, yaml.Indent(2), yaml.IndentSequence(true))
 	if err != nil {
 		return fmt.Errorf("write configuration: %w", err)
@@ -40,7 +55,7 @@ func Get(config, defaults any, key string) (any, bool) {
 		}
 		v, base = v.FieldByIndex(fields[i].index), base.FieldByIndex(fields[i].index)
 	}
-	value, needed := plain(v, base)
+	value, needed := plain(v, base, nil)
 	return literal(value), needed
 }
 
@@ -65,9 +80,10 @@ func literal(value any) any {
 	return value
 }
 
-// plain converts v to maps, lists and scalars, and reports whether it must be written: whether v or base is non-zero.
-func plain(v, base reflect.Value) (any, bool) {
-	needed := !v.IsZero() || !reflect.DeepEqual(v.Interface(), base.Interface())
+// plain converts v to maps, lists and scalars, and reports whether it must be written: whether v or base is non-zero,
+// or a source sets it. given is v's node in the sources, or nil.
+func plain(v, base reflect.Value, given *node) (any, bool) {
+	needed := given != nil || !v.IsZero() || !reflect.DeepEqual(v.Interface(), base.Interface())
 	if t, ok := v.Interface().(Tree); ok {
 		if t.node == nil {
 			return nil, false
@@ -87,18 +103,18 @@ func plain(v, base reflect.Value) (any, bool) {
 		if !base.IsNil() {
 			under = base.Elem()
 		}
-		value, _ := plain(v.Elem(), under)
+		value, _ := plain(v.Elem(), under, given)
 		return value, true
 	case reflect.Struct:
-		return plainStruct(v, base)
+		return plainStruct(v, base, given)
 	case reflect.Map:
 		return plainMap(v), v.Len() > 0
 	case reflect.Slice:
 		list := make([]any, v.Len())
 		for i := range list {
-			list[i], _ = plain(v.Index(i), reflect.Zero(v.Type().Elem()))
+			list[i], _ = plain(v.Index(i), reflect.Zero(v.Type().Elem()), given.below(strconv.Itoa(i)))
 		}
-		return list, v.Len() > 0 || base.Len() > 0
+		return list, given != nil || v.Len() > 0 || base.Len() > 0
 	case reflect.String:
 		return escape(v.String()), needed
 	default:
@@ -130,19 +146,19 @@ func (v verbatim) MarshalYAML() ([]byte, error) {
 func plainMap(v reflect.Value) any {
 	entries := yaml.MapSlice{}
 	for _, key := range v.MapKeys() {
-		value, _ := plain(v.MapIndex(key), reflect.Zero(v.Type().Elem()))
+		value, _ := plain(v.MapIndex(key), reflect.Zero(v.Type().Elem()), nil)
 		entries = append(entries, yaml.MapItem{Key: key.String(), Value: value})
 	}
 	slices.SortFunc(entries, func(a, b yaml.MapItem) int { return cmp.Compare(a.Key.(string), b.Key.(string)) })
 	return entries
 }
 
-func plainStruct(v, base reflect.Value) (any, bool) {
+func plainStruct(v, base reflect.Value, given *node) (any, bool) {
 	fields := yaml.MapSlice{}
 	for _, f := range fieldsOf(v.Type()) {
-		if value, needed := plain(v.FieldByIndex(f.index), base.FieldByIndex(f.index)); needed {
+		if value, needed := plain(v.FieldByIndex(f.index), base.FieldByIndex(f.index), given.below(f.name)); needed {
 			fields = append(fields, yaml.MapItem{Key: f.name, Value: value})
 		}
 	}
-	return fields, len(fields) > 0
+	return fields, given != nil || len(fields) > 0
 }

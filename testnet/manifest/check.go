@@ -143,7 +143,7 @@ func (l *Loaded) checkSchedule() {
 	for i := range l.Schedule {
 		p := &l.Schedule[i]
 		path := "schedule." + strconv.Itoa(i)
-		p.check(func(key, what, hint string) { l.Document.Problem(path+"."+key, what, hint) })
+		p.check(l.Document.Has(path+".link"), func(key, what, hint string) { l.Document.Problem(path+"."+key, what, hint) })
 		l.checkSupported(path, p.Do)
 		if p.Do == plan.Partition {
 			_, err := p.partition(0, selectors)

@@ -107,7 +107,7 @@ func (l *Loaded) Effective() (string, error) {
 	if m.Runtime != plan.VirtualTime { // links are real
 		m.Peers.Defaults.Link, defaults.Peers.Defaults.Link = settings.Link{}, settings.Link{}
 	}
-	err := settings.Write(&text, &m, defaults)
+	err := l.Document.Write(&text, &m, defaults)
 	return text.String(), err
 }
 

@@ -33,7 +33,7 @@ func (l *Loaded) key(p *plan.Plan) (string, error) {
 	m.Seed, m.Seeds = p.Seed, 1
 	m.Topology.IgnoreWeights = false // older versions ignored weights without it
 	var text strings.Builder
-	if err := settings.Write(&text, &m, defaults); err != nil {
+	if err := l.Document.Write(&text, &m, defaults, "peers", "schedule"); err != nil {
 		return "", err
 	}
 	fmt.Fprintf(&text, "\nbehaviour %d, until target %t", resultsVersion, p.Stop.AtTarget)

@@ -40,8 +40,8 @@ type Perturbation struct {
 	Fresh bool `yaml:"fresh,omitempty" json:"fresh,omitempty"`
 }
 
-// check reports missing and inapplicable keys.
-func (p *Perturbation) check(report func(key, what, hint string)) {
+// check reports missing and inapplicable keys. hasLink says whether the entry has the key link, whose values may be 0.
+func (p *Perturbation) check(hasLink bool, report func(key, what, hint string)) {
 	if p.At > 0 && p.Every > 0 {
 		report("every", "at and every are both given", "keep one")
 	}
@@ -63,7 +63,7 @@ func (p *Perturbation) check(report func(key, what, hint string)) {
 	if (p.Do == plan.Attack) != (p.Kind != "") {
 		report("kind", "kind and do: attack go together", "name the attack, as in kind: sign-flip")
 	}
-	if (p.Do == plan.Relink) == p.Link.IsZero() {
+	if p.Do == plan.Relink && !hasLink || p.Do != plan.Relink && !p.Link.IsZero() {
 		report("link", "link and do: link go together", "change it as in link: {latency: 200ms, loss: 2%}")
 	}
 	if p.For > 0 && !slices.Contains([]plan.Deed{plan.Slow, plan.Pause, plan.Attack, plan.Partition, plan.Relink}, p.Do) {

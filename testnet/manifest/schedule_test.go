@@ -110,6 +110,8 @@ func TestScheduleRefuses(t *testing.T) {
 		"{at: 1s, do: attack, peers: 1}":                   "name the attack, as in kind: sign-flip",
 		"{at: 1s, do: slow, peers: 1, kind: noise}":        "kind and do: attack go together",
 		"{at: 1s, do: attack, peers: 1, kind: krum}":       `"krum" is not one of`,
+		"{at: 1s, do: link, peers: 1}":                     "link and do: link go together",
+		"{at: 1s, do: kill, peers: 1, link: 1ms}":          "link and do: link go together",
 		"{at: 1s, do: kill}":                               "schedule.0.peers: missing",
 	} {
 		_, err := load(t, small+"schedule: ["+entry+"]\n")
