@@ -22,7 +22,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
-	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"github.com/quic-go/quic-go"
@@ -98,7 +97,7 @@ func (s *stack) addTransports(to *swarm.Swarm, c stackConfig) error {
 		}
 		return to.AddTransport(t)
 	}
-	security, err := newTLS(libp2ptls.ID, c.key)
+	security, err := newTLS(c.key)
 	if err != nil {
 		return err
 	}

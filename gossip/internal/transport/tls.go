@@ -38,7 +38,7 @@ type secureTransport struct {
 	identity *libp2ptls.Identity
 }
 
-func newTLS(_ protocol.ID, key crypto.PrivKey) (*secureTransport, error) {
+func newTLS(key crypto.PrivKey) (*secureTransport, error) {
 	local, err := peer.IDFromPrivateKey(key)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ func TestTimelessCertificateVerifiesByAnyClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secure, err := newTLS(libp2ptls.ID, key)
+	secure, err := newTLS(key)
 	if err != nil {
 		t.Fatal(err)
 	}
