@@ -132,14 +132,10 @@ func newFigures(plan *testnet.Plan, actual, ideal counters) Figures {
 	for i := range plan.Members {
 		link := plan.Members[i].Link
 		latency += link.Latency.Std()
-		if rate := 8 * float64(link.Up); rate > 0 {
-			f.Rate = min(cmp.Or(f.Rate, rate), rate)
-		}
-		if rate := 8 * float64(link.Down); rate > 0 {
-			f.DownRate = min(cmp.Or(f.DownRate, rate), rate)
-		}
+		up, down := 8*float64(link.Up), 8*float64(link.Down)
+		f.Rate, f.DownRate = lowerLimit(f.Rate, up), lowerLimit(f.DownRate, down)
 		// A peer receives about as many estimates as it sends, so the slower direction counts.
-		if rate := 8 * float64(min(cmp.Or(link.Up, link.Down), cmp.Or(link.Down, link.Up))); rate > 0 {
+		if rate := lowerLimit(up, down); rate > 0 {
 			f.Sending += f.Copies * 8 * f.MessageSize / rate / n
 		}
 	}
@@ -147,3 +143,6 @@ func newFigures(plan *testnet.Plan, actual, ideal counters) Figures {
 	f.Sending += f.Latency
 	return f
 }
+
+// lowerLimit returns the lower of two rates, of which 0 means no limit.
+func lowerLimit(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
