@@ -7,8 +7,7 @@ import (
 )
 
 // reserveDownlink queues an estimate at the downlink of its receiver, and returns the time until it has passed.
-func (n *Network) reserveDownlink(s consensus.Send) consensus.Duration {
-	to := n.byName[s.To]
+func (n *Network) reserveDownlink(to *peer, s consensus.Send) consensus.Duration {
 	if to.Link.DownRate == 0 || to.machine == nil {
 		return 0
 	}
@@ -18,9 +17,8 @@ func (n *Network) reserveDownlink(s consensus.Send) consensus.Duration {
 }
 
 // stall completes a transmission after a wait. Until then, p sends only to other neighbours.
-func (n *Network) stall(p *peer, s consensus.Send, wait consensus.Duration) {
+func (n *Network) stall(p, to *peer, s consensus.Send, wait consensus.Duration) {
 	p.uplink.stalled = append(p.uplink.stalled, s)
-	to := n.byName[s.To]
 	incarnation := to.incarnation
 	n.after(p, wait, func() {
 		if to.incarnation == incarnation {

@@ -125,13 +125,13 @@ func (n *Network) transmit(p *peer) {
 	s := p.uplink.waiting[i]
 	p.uplink.waiting = slices.Delete(p.uplink.waiting, i, i+1)
 	p.uplink.busy = true
-	sending, receiving := n.transmitTime(p.Link.Rate, s), n.reserveDownlink(s)
 	to := n.byName[s.To]
+	sending, receiving := n.transmitTime(p.Link.Rate, s), n.reserveDownlink(to, s)
 	incarnation := to.incarnation
 	n.after(p, sending, func() {
 		p.uplink.busy = false
 		if receiving > sending && to.incarnation == incarnation {
-			n.stall(p, s, receiving-sending)
+			n.stall(p, to, s, receiving-sending)
 		} else {
 			n.transmitted(p, s)
 		}
