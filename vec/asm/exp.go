@@ -23,29 +23,29 @@ func exp() {
 	sub := func(a, b Register) Register { return op(VSUBPD, b, a) }
 	mul := func(a, b Register) Register { return op(VMULPD, b, a) }
 
-	Label("turn")
-	v := op(VMOVUPD, x)
-	VMOVMSKPD(op(VCMPPD, Imm(notLess), number(690*690), mul(v, v)), outside)
-	TESTL(outside, outside)
-	JNZ(LabelRef("done"))
-	k := YMM()
-	VROUNDPD(Imm(down), add(mul(v, number(math.Log2E)), number(0.5)), k)
-	hi, lo := sub(v, mul(k, number(6.93147180369123816490e-01))), mul(k, number(1.90821492927058770002e-10))
-	r := sub(hi, lo)
-	t := mul(r, r)
-	poly := mul(t, number(4.13813679705723846039e-08))
-	for _, p := range []float64{
-		-1.65339022054652515390e-06, 6.61375632143793436117e-05, -2.77777777770155933842e-03, 1.66666666666666657415e-01,
-	} {
-		poly = mul(t, add(number(p), poly))
-	}
-	c := sub(r, poly)
-	reduced := sub(number(1), sub(sub(lo, op(VDIVPD, sub(number(2), c), mul(r, c))), hi))
-	power := op(VPSLLQ, Imm(52), add(k, number(1<<52+1023))) // the sum has k + 1023 in its lowest bits
-	VMOVUPD(mul(reduced, power), x)
-	ADDQ(Imm(4), l.index)
-	CMPQ(l.index, l.end)
-	JLT(LabelRef("turn"))
+	l.step = 4
+	l.run(func() {
+		v := op(VMOVUPD, x)
+		VMOVMSKPD(op(VCMPPD, Imm(notLess), number(690*690), mul(v, v)), outside)
+		TESTL(outside, outside)
+		JNZ(LabelRef("done"))
+		k := YMM()
+		VROUNDPD(Imm(down), add(mul(v, number(math.Log2E)), number(0.5)), k)
+		hi, lo := sub(v, mul(k, number(6.93147180369123816490e-01))), mul(k, number(1.90821492927058770002e-10))
+		r := sub(hi, lo)
+		t := mul(r, r)
+		poly := mul(t, number(4.13813679705723846039e-08))
+		for _, p := range []float64{
+			-1.65339022054652515390e-06, 6.61375632143793436117e-05, -2.77777777770155933842e-03,
+			1.66666666666666657415e-01,
+		} {
+			poly = mul(t, add(number(p), poly))
+		}
+		c := sub(r, poly)
+		reduced := sub(number(1), sub(sub(lo, op(VDIVPD, sub(number(2), c), mul(r, c))), hi))
+		power := op(VPSLLQ, Imm(52), add(k, number(1<<52+1023))) // the sum has k + 1023 in its lowest bits
+		VMOVUPD(mul(reduced, power), x)
+	})
 
 	Label("done")
 	Store(l.index, ReturnIndex(0))
