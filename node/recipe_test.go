@@ -42,7 +42,7 @@ func TestLargeWholeModelCheckpoint(t *testing.T) {
 	c := attachConfig(t, "b", a.Addrs()...)
 	for range 2 {
 		b := startScripted(t, c, remote.Shared, 1, largeTensor)
-		b.script.stepUntil("mixes", func() bool { return len(b.Standing().Influence) > 1 && b.script.steps > 3 })
+		b.script.stepUntil("mixes", func() bool { return hasMixed(b.running) && b.script.steps > 3 })
 		b.end(t)
 		saved, err := checkpoint.Find(string(c.Checkpoint.Dir))
 		check(t, err)
@@ -61,7 +61,7 @@ func TestLargeWholeModelIsAnchored(t *testing.T) {
 	c := attachConfig(t, "b", a.Addrs()...)
 	c.Checkpoint.Every = settings.Duration(time.Hour)
 	b := startScripted(t, c, remote.Shared, 1, largeTensor)
-	b.script.stepUntil("mixes", func() bool { return len(b.Standing().Influence) > 1 })
+	b.script.stepUntil("mixes", func() bool { return hasMixed(b.running) })
 	a.stop(t)
 	wait()
 	b.script.stepUntil("a step that is held back", func() bool {
