@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,7 +18,21 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, commands)
+	testscript.Main(suite{m}, commands)
+}
+
+// suite runs the tests, but not the commands that they start.
+type suite struct{ *testing.M }
+
+// Run catches the signals that nohup or a shell's & made the process ignore. Commands would inherit that, and tests
+// send them these signals.
+func (s suite) Run() int {
+	for _, one := range []os.Signal{os.Interrupt, syscall.SIGHUP} {
+		if signal.Ignored(one) {
+			signal.Notify(make(chan os.Signal, 1), one)
+		}
+	}
+	return s.M.Run()
 }
 
 // commands are the programs that tests can run.
@@ -153,7 +168,7 @@ func TestInterruptedAgentLeavesInGoodOrder(t *testing.T) {
 	t.Run("its terminal is closed", func(t *testing.T) { leavesInGoodOrder(t, syscall.SIGHUP) })
 }
 
-func leavesInGoodOrder(t *testing.T, signal os.Signal) {
+func leavesInGoodOrder(t *testing.T, sent os.Signal) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "a.yaml")
 	in := agentInit{file: name}
@@ -163,7 +178,7 @@ func leavesInGoodOrder(t *testing.T, signal os.Signal) {
 	cmd, out := start(t, "recipe", "up", "-f", name, "--json",
 		"--http", "", "--listen", "/ip4/127.0.0.1/tcp/0", "--set", "network.discovery.mdns=false")
 	for range 2 { // a terminal and a program around this one may each send theirs
-		if err := cmd.Process.Signal(signal); err != nil {
+		if err := cmd.Process.Signal(sent); err != nil {
 			t.Fatal(err)
 		}
 	}
