@@ -68,8 +68,7 @@ func TestTestnet(t *testing.T) {
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	needBrowser(t)
-	demo := start(t, t.TempDir(), "demo", "--virtual", "--real-time", "--recipe", "dpsgd,auto", "--seconds", "8",
-		"--http", "127.0.0.1:0")
+	demo := start(t, t.TempDir(), "demo", "--virtual", "--real-time", "--recipe", "dpsgd,auto", "--http", "127.0.0.1:0")
 	page := open(t, demo.url())
 	page.shows("#totals div", "^Peers training 8 of 8$")
 	page.must(page.Eval(`document.querySelector("[aria-label='Kill 5']").click()`, nil))
