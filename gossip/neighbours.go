@@ -114,7 +114,8 @@ func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
 // onFrames serves the inbound stream of a session.
 func (m *Mesh) onFrames(stream *transport.Stream, remote identity.Record) {
 	l := m.link(stream.Peer())
-	if l == nil || !m.admission.Allow(stream.Peer(), m.admission.Limits.Links) || !m.queue.awaitCapacity() {
+	if l == nil || !m.admission.Allow(l.id, m.admission.Limits.Links) || !m.queue.awaitCapacity() ||
+		m.admission.Banned(l.id) { // a banned peer keeps its connection until it has been told the reason
 		stream.Reset()
 		return
 	}

@@ -122,7 +122,7 @@ func TestHonestPeersAreWithinRateLimits(t *testing.T) {
 // A banned neighbour is told the reason, and the link recovers when the ban ends.
 func TestBannedPeersComeBack(t *testing.T) {
 	t.Parallel()
-	short := func(c *Config) { c.Timing.Ban = 300 * time.Millisecond }
+	short := func(c *Config) { c.Timing.Ban = time.Second }
 	a, b := newPeer(t, "a", short), newPeer(t, "b", short)
 	connect(t, a, b)
 	for range int(admission.BanScore) + 1 { // the score decays between calls
@@ -131,10 +131,24 @@ func TestBannedPeersComeBack(t *testing.T) {
 	if down := next[Down](t, a); down.Reason != DownBanned {
 		t.Errorf("%+v", down)
 	}
-	want := "peer a refused: banned for 300ms after too many bad packets, the last: nan: the payload"
+	want := "peer a refused: banned for 1s after too many bad packets, the last: nan: the payload"
 	if got := next[Rejected](t, b); !strings.HasPrefix(got.Detail, want) {
 		t.Errorf("%+v, want %q", got, want)
 	}
 	next[Up](t, a)
 	next[Up](t, b)
+}
+
+// The connection stays open while a banned neighbour is told the reason. It must not start another session on it.
+func TestBannedNeighbourCannotReconnect(t *testing.T) {
+	t.Parallel()
+	a := newPeer(t, "a")
+	s := newRawPeer(t, a)
+	s.link()
+	again := s.open(framesProtocol)
+	a.mesh.admission.Ban(s.host.ID(), "a test")
+	again.Send(s.hello()) // fails if the connection is closed already
+	if down := next[Down](t, a); down.Reason != DownBanned {
+		t.Errorf("%+v", down)
+	}
 }
