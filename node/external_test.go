@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
@@ -213,7 +214,7 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 func TestHungTrainerTimesOut(t *testing.T) {
 	t.Parallel()
 	c := attachConfig(t, "a")
-	c.Worker.Timeout = 1
+	c.Worker.Timeout = settings.Duration(2 * time.Second) // it also applies to the second trainer
 	hangs := make(chan error, 1)
 	go func() {
 		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, vector())
