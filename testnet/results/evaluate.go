@@ -42,15 +42,19 @@ func Evaluate(r *Result, t *task.Task, estimates [][]float32) error {
 
 // Average returns the unweighted mean of estimates, which must not be empty.
 func Average(estimates [][]float32) []float32 {
-	sum := make([]float64, len(estimates[0]))
-	for _, estimate := range estimates {
-		for i, v := range estimate {
-			sum[i] += float64(v)
+	const block = 512 // sums stay on the stack and in the cache
+	mean := make([]float32, len(estimates[0]))
+	for lo := 0; lo < len(mean); lo += block {
+		var sums [block]float64
+		part := mean[lo:min(lo+block, len(mean))]
+		for _, estimate := range estimates {
+			for i, v := range estimate[lo:][:len(part)] {
+				sums[i] += float64(v)
+			}
 		}
-	}
-	mean := make([]float32, len(sum))
-	for i := range mean {
-		mean[i] = float32(sum[i] / float64(len(estimates)))
+		for i := range part {
+			part[i] = float32(sums[i] / float64(len(estimates)))
+		}
 	}
 	return mean
 }

@@ -1,6 +1,7 @@
 package data_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io/fs"
@@ -173,5 +174,23 @@ func TestIDXLayouts(t *testing.T) {
 	file := filepath.Join(folder(t, small()), "train-images-idx3-ubyte")
 	if _, err := data.IDX(t.Context(), "idx", file, nil); err == nil || !strings.Contains(err.Error(), "is a file") {
 		t.Errorf("a file as the folder: %v", err)
+	}
+}
+
+// Small sets store scaled values, and large ones pixels.
+func TestImagesReadAlikeAtAnySize(t *testing.T) {
+	t.Parallel()
+	for _, count := range []int{3, 1 << 18} {
+		files := small()
+		files["train-images-idx3-ubyte"] = array(bytes.Repeat([]byte{51, 255}, count), uint32(count), 1, 2)
+		files["train-labels-idx1-ubyte"] = array(bytes.Repeat([]byte{1}, count), uint32(count))
+		split, err := data.IDX(t.Context(), "grey", folder(t, files), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		x := make([]float32, 2)
+		if y := split.Train.Read(count-1, x); y != 1 || !slices.Equal(x, []float32{0.2, 1}) {
+			t.Errorf("the last of %d images is %v with the label %v", count, x, y)
+		}
 	}
 }

@@ -61,6 +61,10 @@ func (s *Set) Class(name string) (int, error) {
 	return 0, fmt.Errorf("data set %s has no class %q: it has %s", s.Name, name, table.QuoteSome(s.Classes))
 }
 
+// maxScaledPixels is the size up to which images are stored scaled, which makes Read a copy. Larger sets would not
+// fit the cache.
+const maxScaledPixels = 1 << 18
+
 // newImages returns a set of images whose grey levels go from 0 to white.
 func newImages(name string, classes []string, pixels, labels []byte, white float64) *Set {
 	width := len(pixels) / len(labels)
@@ -75,6 +79,12 @@ func newImages(name string, classes []string, pixels, labels []byte, white float
 	s.Scaling, s.Ranges = same(width, grey), slices.Repeat([]Range{{0, white}}, width)
 	for p := range s.level {
 		s.level[p] = grey.Apply(float64(p))
+	}
+	if len(pixels) <= maxScaledPixels {
+		s.x, s.pixels = make([]float32, len(pixels)), nil
+		for i, p := range pixels {
+			s.x[i] = s.level[p]
+		}
 	}
 	return s
 }
