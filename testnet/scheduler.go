@@ -73,7 +73,7 @@ func (b *batch) start(trials []manifest.Trial) []queuedTrial {
 
 // ballastBytes of memory that is never touched make the garbage collector run less often. A small simulation would
 // otherwise start it hundreds of times a second, and a higher GOGC would multiply the memory of a large one.
-const ballastBytes = 16 << 20
+const ballastBytes = 48 << 20
 
 // run executes all trials and stops at the first error.
 func (s *scheduler) run(ctx context.Context) error {
