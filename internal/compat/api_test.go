@@ -25,7 +25,7 @@ func TestGoAPI(t *testing.T) {
 	for i, line := range current {
 		current[i] = resolve(line, aliases)
 	}
-	for _, line := range lines(read(t, "testdata", "api.txt")) {
+	for _, line := range lines(recorded(t, "api.txt")) {
 		if !slices.Contains(current, resolve(line, aliases)) {
 			t.Errorf("released, but missing or changed: %s", line)
 		}

@@ -1,11 +1,13 @@
-// Package compat tests that the data and the public interfaces of the released version, commit cc5144126e91,
-// still work.
+// Package compat tests that the data and the public interfaces of the released versions still work.
 //
-// The fixtures in testdata record that version. Do not regenerate them to make a test pass.
+// testdata has a folder for each release, named by its commit. Do not regenerate a fixture to make a test pass. The
+// lists and packets of the second release are only those that it added.
 //
-//	stored/      configurations, keys, checkpoints, event logs and a run folder
-//	report.csv   the report of that run folder
-//	surface.txt  commands, flags, configuration keys, recipes, metrics, routes and Python names
-//	api.txt      the Go API, one declaration, field or method per line
-//	wire/        one packet of each kind in wire version 3
+//	stored/             configurations, keys, checkpoints, address books, event logs and a run folder
+//	report.csv          the report of that run folder
+//	surface.txt         commands, flags, configuration keys, recipes, metrics, routes and Python names
+//	api.txt             the Go API, one declaration, field or method per line
+//	wire/               one packet of each kind in wire version 3
+//	python-modules.txt  the paths of Python modules
+//	invitation.txt      an invitation
 package compat

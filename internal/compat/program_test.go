@@ -21,6 +21,12 @@ const (
 	timeout = 5 * time.Minute // of one command
 )
 
+// Folders of testdata.
+const (
+	first  = "cc5144126e91"
+	second = "9adf36b573a1"
+)
+
 // program is the path of the binary under test.
 var program string
 
@@ -118,6 +124,12 @@ func read(t *testing.T, path ...string) string {
 	return string(content)
 }
 
+// recorded returns a file of the first release, followed by what the second release added to it.
+func recorded(t *testing.T, name string) string {
+	t.Helper()
+	return read(t, "testdata", first, name) + read(t, "testdata", second, name)
+}
+
 func lines(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }
 
 // python returns an interpreter that has the module, or skips the test. With PYTHON set, it never skips.
@@ -133,4 +145,12 @@ func python(t *testing.T, module string) string {
 	}
 	t.Skipf("no Python with %s", module)
 	return ""
+}
+
+// pythonEnv returns the environment in which Python imports the package under test.
+func pythonEnv(t *testing.T) []string {
+	t.Helper()
+	dir, err := filepath.Abs(root + "/python")
+	check(t, err)
+	return append(os.Environ(), "OMP_NUM_THREADS=1", "PYTHONPATH="+dir)
 }

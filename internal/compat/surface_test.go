@@ -18,7 +18,7 @@ func missing(t *testing.T, current []string, kinds ...string) []string {
 	t.Helper()
 	var gone []string
 	for _, kind := range kinds {
-		released := matches(`(?m)^(`+kind+` .*)`, read(t, "testdata", "surface.txt"))
+		released := matches(`(?m)^(`+kind+` .*)`, recorded(t, "surface.txt"))
 		if len(released) == 0 {
 			t.Fatalf("surface.txt lists no %s", kind)
 		}
@@ -116,10 +116,19 @@ func TestPythonNames(t *testing.T) {
 	checkSurface(t, lines(output(t, names)), "python")
 }
 
+// TestPythonModulesImport accepts a module that fails only for lack of the library that it integrates.
+func TestPythonModulesImport(t *testing.T) {
+	t.Parallel()
+	modules := lines(read(t, "testdata", second, "python-modules.txt"))
+	cmd := command(t, ".", python(t, "torch"), append([]string{"-B", "testdata/imports.py"}, modules...)...)
+	cmd.Env = pythonEnv(t)
+	run(t, cmd)
+}
+
 // serve starts an agent that runs until the test ends, and returns its HTTP address.
 func serve(t *testing.T) string {
 	t.Helper()
-	cmd := agent(t, stored(t, "digits"), "up", "--set=worker.compute.step=20ms", "--set=checkpoint.dir=empty")
+	cmd := agent(t, stored(t, first, "digits"), "up", "--set=worker.compute.step=20ms", "--set=checkpoint.dir=empty")
 	stderr, err := cmd.StderrPipe()
 	check(t, err)
 	check(t, cmd.Start())
@@ -137,7 +146,7 @@ func serve(t *testing.T) string {
 // scrape requests the released routes, and lists their status codes and the metrics in the responses.
 func scrape(t *testing.T, address string) (found []string) {
 	t.Helper()
-	for _, route := range matches(`(?m)^route (\S+)`, read(t, "testdata", "surface.txt")) {
+	for _, route := range matches(`(?m)^route (\S+)`, recorded(t, "surface.txt")) {
 		response, err := http.Get(address + route)
 		check(t, err)
 		body, err := io.ReadAll(response.Body)

@@ -21,8 +21,22 @@ func testFormat() wire.Format {
 	return wire.Format{Run: wire.RunHash("digits-lab"), Signature: testSignature.Hash(), Params: testSignature.Params()}
 }
 
-// testPackets are the values of the files in testdata/wire.
-func testPackets() map[string]wire.Packet {
+// secondPackets are the values of the packets that the second release added.
+func secondPackets() map[string]wire.Packet {
+	return map[string]wire.Packet{
+		"fragment": wire.Frame{Age: 7, Message: consensus.Fragment{
+			Seq: 1, Kind: 2, ID: 4, Index: 5, Phase: 3, Round: 6, Steps: 7, StepTime: 8, Loss: 0.5, Gain: 2,
+			Behind: true, Share: 0.25,
+		}},
+		"details": wire.Details{
+			StepRate: 8, Figures: []wire.Figure{{Name: "eval/loss", Value: 0.5}}, Warnings: []uint16{103},
+			Links: []wire.Link{{Peer: wire.ShortID("a"), Path: 3, Straggler: true, Averaged: 1, Fresh: 0.5, Influence: 0.25}},
+		},
+	}
+}
+
+// firstPackets are the values of the packets of the first release.
+func firstPackets() map[string]wire.Packet {
 	f := testFormat()
 	return map[string]wire.Packet{
 		"estimate": wire.Frame{Age: 7, Replace: true, Message: consensus.Estimate{
@@ -77,9 +91,14 @@ func testPackets() map[string]wire.Packet {
 // TestWireVersion3 checks both directions. Unlike the golden files of package wire, these have no rewrite flag.
 func TestWireVersion3(t *testing.T) {
 	t.Parallel()
-	for name, packet := range testPackets() {
+	checkPackets(t, first, firstPackets())
+	checkPackets(t, second, secondPackets())
+}
+
+func checkPackets(t *testing.T, release string, packets map[string]wire.Packet) {
+	for name, packet := range packets {
 		t.Run(name, func(t *testing.T) {
-			released, err := hex.DecodeString(strings.ReplaceAll(read(t, "testdata", "wire", name+".hex"), "\n", ""))
+			released, err := hex.DecodeString(strings.ReplaceAll(read(t, "testdata", release, "wire", name+".hex"), "\n", ""))
 			check(t, err)
 			if got, err := testFormat().Decode(released); err != nil || !reflect.DeepEqual(got, packet) {
 				t.Errorf("decoded %+v, %v, want %+v", got, err, packet)
