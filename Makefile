@@ -28,6 +28,10 @@ release: ## cross-compile into bin/release
 	  $(GO) build -trimpath -o bin/release/$${system%/*}-$${system#*/}/ ./cmd/starling || exit; \
 	done
 
+.PHONY: quick
+quick: ## run the quick tests of Go and Python, in about a minute
+	$(GO) test -short ./...
+
 .PHONY: test
 test: ## run all tests
 	$(GO) test ./...

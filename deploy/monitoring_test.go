@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/settings"
@@ -164,15 +165,12 @@ func TestMetricsAreServed(t *testing.T) {
 	startAgent(t, 2, first.Addrs())
 	startAgent(t, 3, first.Addrs()) // the first one rejects its model
 	user := field[string](t, read(t, "prometheus/prometheus.yml"), "$.scrape_configs[0].basic_auth.username")
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		missing := unserved(queries, scrape(t, first.HTTP(), user))
-		if len(missing) == 0 {
-			return
+	testkit.Retry(t, "every series", func() error {
+		if missing := unserved(queries, scrape(t, first.HTTP(), user)); len(missing) > 0 {
+			return fmt.Errorf("the agent does not serve %q", missing)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the agent does not serve %q", missing)
-		}
-	}
+		return nil
+	})
 }
 
 const password = "for this test"

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -34,7 +35,7 @@ func TestPrivateRunConnects(t *testing.T) {
 	key := runKey(t, "a")
 	b := newPeer(t, "b", withRunKey(key))
 	a := newPeer(t, "a", withRunKey(key), func(c *Config) { c.Peers = b.mesh.Addrs() })
-	eventually(t, "the members", func() bool { return knows(a, "b") && knows(b, "a") })
+	testkit.Eventually(t, "the members", func() bool { return knows(a, "b") && knows(b, "a") })
 	connect(t, a, b)
 	a.mesh.Send(b.id(), estimate(1), false)
 	await(t, a, func(e Delivered) bool { return e.Seq == 1 })

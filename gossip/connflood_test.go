@@ -21,6 +21,7 @@ import (
 
 	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // dialRaw connects with a random key, using only TCP, TLS and yamux.
@@ -113,7 +114,7 @@ func TestConnectionFlood(t *testing.T) { // not parallel: it measures memory
 		t.Errorf("%.1f MB for %d pending connections", cost/1e6, waiting)
 	}
 	c := newPeer(t, "c", small, func(c *Config) { c.Peers = a.mesh.Addrs() })
-	eventually(t, "the newcomer", func() bool { return knows(a, "c") && knows(c, "a") })
+	testkit.Eventually(t, "the newcomer", func() bool { return knows(a, "c") && knows(c, "a") })
 	a.mesh.Send(b.id(), estimate(1), false)
 	await(t, a, func(e Delivered) bool { return e.Seq == 1 })
 	if saw[Down](a) || saw[Down](b) {
@@ -138,7 +139,7 @@ func TestPendingPeerIsIsolated(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newPeer(t, "b", func(c *Config) { c.Peers = a.mesh.Addrs() }) // connects later but is admitted
-	eventually(t, "a peer on the control topic", func() bool { return len(a.mesh.members.TopicPeers()) > 0 })
+	testkit.Eventually(t, "a peer on the control topic", func() bool { return len(a.mesh.members.TopicPeers()) > 0 })
 	if peers := a.mesh.members.TopicPeers(); len(peers) != 1 || peers[0] != b.key.id {
 		t.Errorf("on the control topic are %v", peers)
 	}
@@ -148,7 +149,7 @@ func TestPendingPeerIsIsolated(t *testing.T) {
 	if n, err := topic.Read(make([]byte, 1)); n != 0 || err == nil {
 		t.Errorf("read %d bytes of the control topic", n)
 	}
-	eventually(t, "the end of the connection", func() bool {
+	testkit.Eventually(t, "the end of the connection", func() bool {
 		return s.host.Network().Connectedness(a.key.id) != network.Connected
 	})
 	select {

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -70,7 +71,7 @@ func TestMemberListIsVerified(t *testing.T) {
 	addr := listenAddr(t, s)
 	c.Peers = []string{addr + "/p2p/" + s.host.ID().String()}
 	a := openPeer(t, c)
-	eventually(t, "the introduced member", func() bool { return knows(a, "friend") })
+	testkit.Eventually(t, "the introduced member", func() bool { return knows(a, "friend") })
 	contact := awaitContact(t, a, 0)
 	if contact.State != ContactRejected || !strings.Contains(contact.Detail, "not signed") {
 		t.Errorf("a contact that alters records is %+v", contact)
@@ -121,11 +122,15 @@ func TestContactReconnects(t *testing.T) {
 	b := openPeer(t, c)
 	c.Listen = []string{strings.Split(b.mesh.Addrs()[0], "/p2p/")[0]} // restart on the same port
 	a := newPeer(t, "a", func(c *Config) { c.Peers = b.mesh.Addrs() })
-	eventually(t, "the contact", func() bool { return knows(a, "b") })
+	testkit.Eventually(t, "the contact", func() bool { return knows(a, "b") })
 	b.mesh.Close()
-	eventually(t, "the loss", func() bool { return !knows(a, "b") && a.mesh.Contacts()[0].State == ContactRefused })
+	testkit.Eventually(t, "the loss", func() bool {
+		return !knows(a, "b") && a.mesh.Contacts()[0].State == ContactRefused
+	})
 	b = openPeer(t, c)
-	eventually(t, "the contact again", func() bool { return knows(a, "b") && a.mesh.Contacts()[0].State == ContactOK })
+	testkit.Eventually(t, "the contact again", func() bool {
+		return knows(a, "b") && a.mesh.Contacts()[0].State == ContactOK
+	})
 }
 
 // The test calls the mDNS handler directly, so it needs no multicast.
@@ -138,7 +143,7 @@ func TestDiscoveredPeerBecomesContact(t *testing.T) {
 	for range 2 {
 		found.HandlePeerFound(peer.AddrInfo{ID: b.key.id, Addrs: b.mesh.host.Addrs()})
 	}
-	eventually(t, "the peer that was found", func() bool { return knows(a, "b") })
+	testkit.Eventually(t, "the peer that was found", func() bool { return knows(a, "b") })
 	if n := len(a.mesh.Contacts()); n != 1 {
 		t.Errorf("%d contacts", n)
 	}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -16,7 +17,7 @@ func TestDetailsReachEveryMember(t *testing.T) {
 	}
 	author, want := peers[3], wire.Details{StepRate: 2, Figures: []wire.Figure{{Name: "reward", Value: 7}}}
 	for _, p := range peers[:3] {
-		eventually(t, "the details to arrive", func() bool {
+		testkit.Eventually(t, "the details to arrive", func() bool {
 			author.mesh.PublishDetails(want)
 			got, ok := p.mesh.Details(author.id())
 			return ok && reflect.DeepEqual(got, want)
@@ -25,7 +26,7 @@ func TestDetailsReachEveryMember(t *testing.T) {
 	if err := author.mesh.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the details of a departed member to be dropped", func() bool {
+	testkit.Eventually(t, "the details of a departed member to be dropped", func() bool {
 		_, ok := peers[0].mesh.Details(author.id())
 		return !ok
 	})

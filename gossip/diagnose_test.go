@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -110,7 +111,7 @@ func TestUnlinkedAfterLastRelay(t *testing.T) {
 	l.mu.Lock()
 	l.relayed = true
 	l.mu.Unlock()
-	eventually(t, "the lost relay", func() bool {
+	testkit.Eventually(t, "the lost relay", func() bool {
 		found := a.mesh.Unlinked()
 		return len(found) == 1 && found[0].Name == "b" && strings.Contains(found[0].Cause, "the relay is gone")
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -290,7 +291,7 @@ func TestQueuedBytesAreBounded(t *testing.T) {
 		}
 	}
 	read := func() int { return int(hub.mesh.Stats().ReceivedFrame) / len(data) }
-	eventually(t, "one queued message and one per link", func() bool { return read() > senders })
+	testkit.Eventually(t, "one queued message and one per link", func() bool { return read() > senders })
 	time.Sleep(100 * time.Millisecond)
 	if n := read(); n != senders+1 {
 		t.Errorf("%d messages are in memory", n)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -70,7 +71,7 @@ func TestMismatchIsExplained(t *testing.T) {
 // awaitContact waits for the first attempt at the contact with the given index to end.
 func awaitContact(t *testing.T, p *testPeer, index int) Contact {
 	t.Helper()
-	eventually(t, "an answer of the contact", func() bool {
+	testkit.Eventually(t, "an answer of the contact", func() bool {
 		return p.mesh.Contacts()[index].State != ContactTrying
 	})
 	return p.mesh.Contacts()[index]
@@ -121,7 +122,7 @@ func TestGarbageIsBanned(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	}
-	eventually(t, "the ban", func() bool { return s.host.Network().Connectedness(a.key.id) != network.Connected })
+	testkit.Eventually(t, "the ban", func() bool { return s.host.Network().Connectedness(a.key.id) != network.Connected })
 	err := s.host.Connect(s.ctx(), a.mesh.host.Peerstore().PeerInfo(a.key.id))
 	if err == nil { // over TCP, the dial can succeed before the gater closes the connection
 		_, err = s.host.NewStream(s.ctx(), a.key.id, framesProtocol)
@@ -219,7 +220,7 @@ func TestFloodOfStreams(t *testing.T) {
 			refused++
 		}
 	}
-	eventually(t, "the flood to be limited", func() bool {
+	testkit.Eventually(t, "the flood to be limited", func() bool {
 		n := 0
 		for _, c := range a.mesh.host.Network().ConnsToPeer(s.host.ID()) {
 			n += len(c.GetStreams())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -56,7 +57,7 @@ func TestHeartbeatMeasuresRoundTrips(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	connect(t, a, b)
-	eventually(t, "a round trip time", func() bool {
+	testkit.Eventually(t, "a round trip time", func() bool {
 		neighbours := a.mesh.Stats().Neighbours
 		return len(neighbours) == 1 && neighbours[0].RTT > 0 && neighbours[0].Received > 0
 	})
@@ -171,7 +172,7 @@ func TestUnreplaceableEstimatesAreBounded(t *testing.T) {
 			}
 		}
 	}()
-	eventually(t, "an answer to every estimate", func() bool { return countOutcomes(a) == n })
+	testkit.Eventually(t, "an answer to every estimate", func() bool { return countOutcomes(a) == n })
 	slow.Close()
 	<-ended
 	if !slices.IsSorted(got) {
@@ -277,7 +278,7 @@ func TestGoodbye(t *testing.T) {
 	t.Parallel()
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	connect(t, a, b)
-	eventually(t, "two members", func() bool { return len(a.mesh.Members()) == 2 })
+	testkit.Eventually(t, "two members", func() bool { return len(a.mesh.Members()) == 2 })
 	if err := b.mesh.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
@@ -287,7 +288,7 @@ func TestGoodbye(t *testing.T) {
 	if down := next[Down](t, a); down.Reason != DownLeft {
 		t.Errorf("%+v", down)
 	}
-	eventually(t, "one member", func() bool { return len(a.mesh.Members()) == 1 })
+	testkit.Eventually(t, "one member", func() bool { return len(a.mesh.Members()) == 1 })
 }
 
 func TestRewire(t *testing.T) {
@@ -334,7 +335,7 @@ func TestRandomStartOrder(t *testing.T) {
 	}
 	wg.Wait()
 	for i, p := range peers {
-		eventually(t, fmt.Sprintf("all edges of peer %d, seed %d", i, seed), func() bool {
+		testkit.Eventually(t, fmt.Sprintf("all edges of peer %d, seed %d", i, seed), func() bool {
 			return len(p.mesh.Stats().Neighbours) == 5
 		})
 	}
@@ -373,7 +374,7 @@ func TestMembersFindEachOther(t *testing.T) {
 	}
 	last.mesh.host.Close() // no goodbye, so it must time out
 	for _, p := range peers[:n-1] {
-		eventually(t, "the silent member to be dropped", func() bool { return len(p.mesh.Members()) == n-1 })
+		testkit.Eventually(t, "the silent member to be dropped", func() bool { return len(p.mesh.Members()) == n-1 })
 	}
 }
 

@@ -216,16 +216,6 @@ func addAddrs(m, other *Mesh) {
 	m.host.Peerstore().AddAddrs(other.host.ID(), other.host.Addrs(), time.Hour)
 }
 
-// eventually polls until condition holds.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // TestMain fails if the tests leak a goroutine.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,

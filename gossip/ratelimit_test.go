@@ -9,6 +9,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -73,7 +74,7 @@ func TestFlappingLink(t *testing.T) {
 	a, b := newPeer(t, "a"), newPeer(t, "b")
 	a.mesh.admission.Limits.Links = admission.NewRateLimit("links", time.Hour, 3)
 	connect(t, a, b)
-	eventually(t, "the limit", func() bool {
+	testkit.Eventually(t, "the limit", func() bool {
 		b.mesh.SetNeighbours(2, nil)
 		b.mesh.SetNeighbours(3, []consensus.Peer{a.id()})
 		return saw[Rejected](a)

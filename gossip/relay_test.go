@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 func traversing(c *Config) { c.Minimal = false }
@@ -66,7 +67,7 @@ func TestLinkLeavesRelayWithoutLoss(t *testing.T) {
 	if err := b.mesh.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the direct path", func() bool {
+	testkit.Eventually(t, "the direct path", func() bool {
 		exchange()
 		return hasPath(a, Direct) && hasPath(b, Direct) && !usesRelay(a) && !usesRelay(b)
 	})
@@ -104,11 +105,11 @@ func TestMembersWithoutRelayAreUnlinked(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, "both reports", func() bool { return unlinked() == 2 })
+	testkit.Eventually(t, "both reports", func() bool { return unlinked() == 2 })
 	if err := b.mesh.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the withdrawal of the reports", func() bool { return unlinked() == 0 })
+	testkit.Eventually(t, "the withdrawal of the reports", func() bool { return unlinked() == 0 })
 }
 
 // The restarted peer has no contact and another port, so only its address book can bring it back.
@@ -120,14 +121,14 @@ func TestRejoinThroughAddressBook(t *testing.T) {
 	port, _ := member.mesh.host.Addrs()[0].ValueForProtocol(ma.P_TCP)
 	c.Peers = []string{"127.0.0.1:" + port}
 	first := openPeer(t, c)
-	eventually(t, "the address book", func() bool {
+	testkit.Eventually(t, "the address book", func() bool {
 		text, _ := os.ReadFile(c.AddressBook)
 		return strings.Contains(string(text), string(member.id()))
 	})
 	first.mesh.Close()
 	c.Peers, c.Listen = nil, nil
 	again := openPeer(t, c)
-	eventually(t, "the rejoin", func() bool { return knows(again, "member") })
+	testkit.Eventually(t, "the rejoin", func() bool { return knows(again, "member") })
 }
 
 // A stream's receive window is 4 MiB. The deadline is before the one that ends every pending connection.
@@ -142,5 +143,5 @@ func TestPendingConnectionCannotFillItsWindow(t *testing.T) {
 		t.Fatal(err)
 	}
 	stream.Write(make([]byte, 512<<10))
-	eventually(t, "the disconnection", func() bool { return !outsider.host.Connected(a.key.id) })
+	testkit.Eventually(t, "the disconnection", func() bool { return !outsider.host.Connected(a.key.id) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/transfer"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -326,7 +327,7 @@ func TestFetchMemory(t *testing.T) {
 	s := snapshotOf(a, 5, params)
 	a.setSnapshots(always(s))
 	b := newJoiner(t, "b", withParams(params), a)
-	eventually(t, "b to know a", func() bool { return len(b.mesh.Members()) == 2 })
+	testkit.Eventually(t, "b to know a", func() bool { return len(b.mesh.Members()) == 2 })
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	state, err := b.mesh.FetchState(t.Context(), 0)

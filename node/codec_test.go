@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // Compression works over libp2p, and its state is reset when a restarted peer reconnects.
@@ -20,14 +22,14 @@ func TestCompressionSurvivesReconnect(t *testing.T) {
 	mixes := func(r *running) float64 { return metric(t, r.Node, "starling_mixes_total") }
 	// After the first estimate, each takes one byte per value plus a header.
 	small := func() bool { return metric(t, a.Node, "starling_compression_ratio") > 3 }
-	eventually(t, "small estimates", small)
+	testkit.Eventually(t, "small estimates", small)
 	b.stop(t)
-	eventually(t, "a alone", func() bool { return len(a.mesh.Stats().Neighbours) == 0 })
+	testkit.Eventually(t, "a alone", func() bool { return len(a.mesh.Stats().Neighbours) == 0 })
 	b = start(open(t, configB))
-	eventually(t, "b is back", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
+	testkit.Eventually(t, "b is back", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
 	before := mixes(b)
-	eventually(t, "b mixes again", func() bool { return mixes(b) > before+20 })
-	eventually(t, "small estimates again", small)
+	testkit.Eventually(t, "b mixes again", func() bool { return mixes(b) > before+20 })
+	testkit.Eventually(t, "small estimates again", small)
 	for _, r := range []*running{a, b} {
 		sent := metric(t, r.Node, `starling_exchanges_total{outcome="ok",role="sent"}`)
 		if bytes := float64(r.mesh.Stats().SentFrame) / sent; bytes > float64(r.task.Size())*4/2 {

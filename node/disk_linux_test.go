@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/internal/capacity"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
@@ -48,7 +49,7 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 	r := startWithConsole(t, c, &s)
 	s.eventually(t, "checkpoint failed: no space left on "+string(c.Checkpoint.Dir)+" (needs ")
 	s.eventually(t, "training continues; free some space or set checkpoint.dir")
-	eventually(t, "more tries", func() bool {
+	testkit.Eventually(t, "more tries", func() bool {
 		log, err := os.ReadFile(string(c.Observe.Events.File)) // its last line may be half written
 		return err == nil && bytes.Count(log, []byte(`"ev":"checkpoint"`)) > 3
 	})
@@ -121,7 +122,7 @@ func TestFullEventLogDiskIsReportedOnce(t *testing.T) {
 	c.Observe.Events.File = settings.Path(filepath.Join(dir, "events.jsonl"))
 	var s console
 	r := startWithConsole(t, c, &s)
-	eventually(t, "many are lost", func() bool { return r.log.Dropped() > 100 })
+	testkit.Eventually(t, "many are lost", func() bool { return r.log.Dropped() > 100 })
 	if told := strings.Count(s.text(), "events     are lost: "); told != 1 {
 		t.Errorf("printed %d times:\n%s", told, s.text())
 	}
@@ -168,7 +169,7 @@ func TestFullSharedMemory(t *testing.T) {
 	var s console
 	a := startWithConsole(t, c, &s)
 	s.eventually(t, dir+" has 0 bytes free; enlarge it or set worker.memory; recipe trickle")
-	eventually(t, "it trains", func() bool { return a.Estimate().Steps > 10 })
+	testkit.Eventually(t, "it trains", func() bool { return a.Estimate().Steps > 10 })
 	a.stop(t)
 	if l := <-<-over; l.err != nil {
 		t.Error(l.err)

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/train"
@@ -85,7 +86,7 @@ func vector() []tensor.Spec { return []tensor.Spec{{Name: "w", Shape: []int{3}, 
 // awaitSocket returns the socket of an agent once it is there.
 func awaitSocket(t *testing.T, c *Config) string {
 	t.Helper()
-	eventually(t, "the agent listens", func() bool {
+	testkit.Eventually(t, "the agent listens", func() bool {
 		_, err := os.Stat(string(c.Worker.Socket))
 		return err == nil
 	})
@@ -117,7 +118,7 @@ func TestTwoScriptsConverge(t *testing.T) {
 				known = peers[0].Addrs()
 			}
 			a, b := peers[0], peers[1]
-			eventually(t, "they meet", func() bool {
+			testkit.Eventually(t, "they meet", func() bool {
 				x, y := a.Estimate().Params[0], b.Estimate().Params[0]
 				return x > 0.2 && y < 0.8 && math.Abs(float64(x+y)/2-0.5) < 0.1
 			})
@@ -151,7 +152,7 @@ func TestDisconnectedTrainerIsReplaced(t *testing.T) {
 	}()
 	a := start(open(t, c))
 	client := <-first
-	eventually(t, "a checkpoint", func() bool { return a.State().CheckpointStep > 0 })
+	testkit.Eventually(t, "a checkpoint", func() bool { return a.State().CheckpointStep > 0 })
 	if err := client.Drop(); err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +205,7 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 	if x := <-recovered; !slices.Equal(x, make([]float32, 3)) {
 		t.Errorf("it went back to %v", x)
 	}
-	eventually(t, "it trains on", func() bool { return a.Estimate().Params[1] > 0.5 })
+	testkit.Eventually(t, "it trains on", func() bool { return a.Estimate().Params[1] > 0.5 })
 	a.stop(t)
 	if text := s.text(); !strings.Contains(text, `a parameter is not finite, in tensor "w"; nothing was published`) {
 		t.Errorf("output:\n%s", text)
@@ -231,7 +232,7 @@ func TestHungTrainerTimesOut(t *testing.T) {
 	}
 	s.eventually(t, "disconnected after worker.timeout")
 	over := trainLoop(t, c, 1)
-	eventually(t, "another one trains", func() bool { return a.Estimate().Steps > 10 })
+	testkit.Eventually(t, "another one trains", func() bool { return a.Estimate().Steps > 10 })
 	a.stop(t)
 	if l := <-over; l.err != nil {
 		t.Error(l.err)
@@ -289,7 +290,7 @@ func TestScriptExitsMidBlock(t *testing.T) {
 		if err := <-over; err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the steps are counted", func() bool { return a.Estimate().Steps == 7 })
+		testkit.Eventually(t, "the steps are counted", func() bool { return a.Estimate().Steps == 7 })
 		if r := a.stop(t); r.Params[0] != 7 {
 			t.Errorf("%s: the peer has %v", mode, r.Params)
 		}
@@ -346,7 +347,7 @@ func TestScriptMetricsAreExported(t *testing.T) {
 	}()
 	n := open(t, c)
 	a := start(n)
-	eventually(t, "they are in the metrics", func() bool {
+	testkit.Eventually(t, "they are in the metrics", func() bool {
 		_, metrics := fetch(t, n, "/metrics")
 		return strings.Contains(metrics, `starling_figure{name="f1\"} 9 # \"macro\" \\`+"`é\"} 0.5\n") &&
 			strings.Contains(metrics, "starling_figure{name=\"step\"} 7\n") &&

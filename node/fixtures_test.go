@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // agentFile returns the configuration of a loopback agent that trains the digits.
@@ -85,18 +85,6 @@ func (r *running) stop(t testing.TB) Result {
 	return r.result
 }
 
-// eventually polls a condition until shortly before the test's deadline.
-func eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	deadline, ok := t.Deadline()
-	for !met() {
-		if ok && time.Until(deadline) < 5*time.Second {
-			t.Fatalf("timed out waiting for: %s", what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
 // console records a node's console output.
 type console struct {
 	mu    sync.Mutex
@@ -122,7 +110,7 @@ func (s *console) eventually(t *testing.T, want string) {
 			t.Logf("output:\n%s", s.text())
 		}
 	})
-	eventually(t, want, func() bool { return strings.Contains(s.text(), want) })
+	testkit.Eventually(t, want, func() bool { return strings.Contains(s.text(), want) })
 }
 
 // startWithConsole opens and runs a node and records its output in s.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/observe"
 )
 
@@ -52,7 +53,7 @@ func TestMetricsAndStateRoutes(t *testing.T) {
 		t.Errorf("before the run: %d %q", status, body)
 	}
 	a := start(n)
-	eventually(t, "ready, alone", func() bool {
+	testkit.Eventually(t, "ready, alone", func() bool {
 		status, _ := fetch(t, n, "/readyz")
 		return status == http.StatusOK
 	})
@@ -73,14 +74,14 @@ func TestMetricsAndStateRoutes(t *testing.T) {
 			t.Logf("0 or missing: %v", missing)
 		}
 	})
-	eventually(t, "all metrics", func() bool {
+	testkit.Eventually(t, "all metrics", func() bool {
 		_, metrics := fetch(t, n, "/metrics")
 		missing = zeros(metrics, names)
 		return len(missing) == 0 && strings.Contains(metrics, `neighbor="`+observe.ShortID(string(b.ID()))+`"`)
 	})
 	var state observe.State
 	rows := map[string]observe.PeerState{}
-	eventually(t, "news of b", func() bool {
+	testkit.Eventually(t, "news of b", func() bool {
 		_, body := fetch(t, n, "/api/v1/state")
 		if err := json.Unmarshal([]byte(body), &state); err != nil {
 			t.Fatalf("%s: %v", body, err)

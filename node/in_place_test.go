@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
@@ -80,7 +81,7 @@ func (s *counter) step() remote.Answer {
 
 func (s *counter) stepUntil(what string, met func() bool) {
 	s.t.Helper()
-	eventually(s.t, what, func() bool { return met() || s.step() == remote.Stop })
+	testkit.Eventually(s.t, what, func() bool { return met() || s.step() == remote.Stop })
 }
 
 // runOn steps in the background until the agent stops. The returned function waits for that.
@@ -179,12 +180,12 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		final := b.script.params()
 		check(t, b.script.Close())
 		b.said.eventually(t, "final      averaging with 1 neighbours")
-		eventually(t, "the last checkpoint", func() bool { return b.State().CheckpointStep == b.Estimate().Steps })
+		testkit.Eventually(t, "the last checkpoint", func() bool { return b.State().CheckpointStep == b.Estimate().Steps })
 
 		a.said.eventually(t, "the shared model is kept in ")
 		_, kept, _ := strings.Cut(a.said.text(), "is kept in ")
 		step := a.State().CheckpointStep
-		eventually(t, "later checkpoints", func() bool { return a.State().CheckpointStep > step+20 })
+		testkit.Eventually(t, "later checkpoints", func() bool { return a.State().CheckpointStep > step+20 })
 		savedCounter(t, strings.Fields(kept)[0])
 		if x := savedCounter(t, string(c.Checkpoint.Dir)); x != final[0] {
 			t.Errorf("the checkpoint has %v, the script ended with %v", x, final[0])
@@ -315,7 +316,7 @@ func TestTrickleWithBuiltinModel(t *testing.T) {
 	first := agentConfig(t, "a")
 	first.Train.Recipe = "trickle"
 	a := start(open(t, first))
-	eventually(t, "a trains", func() bool { return a.Estimate().Steps > 50 })
+	testkit.Eventually(t, "a trains", func() bool { return a.Estimate().Steps > 50 })
 	c := agentConfig(t, "b", a.Addrs()...)
 	c.Train.Recipe, c.Train.Stop.Steps = "trickle", int(a.Estimate().Steps)+400
 	r, said, err := runToEnd(t, c)
@@ -357,7 +358,7 @@ func TestLostParametersAreFetchedAgain(t *testing.T) {
 	b := startScripted(t, c, remote.Copied, 0)
 	joined, step := slices.Max(b.script.params()), a.Estimate().Steps
 	check(t, b.script.Close())
-	eventually(t, "progress", func() bool { return a.Estimate().Steps > step+10 })
+	testkit.Eventually(t, "progress", func() bool { return a.Estimate().Steps > step+10 })
 	if b.script = attachCounter(t, c, remote.Copied, 0); slices.Min(b.script.params()) <= joined {
 		t.Errorf("it restarts from %v, and had joined with %v", slices.Min(b.script.params()), joined)
 	}
@@ -381,7 +382,7 @@ func TestFetchingPeerIsNotReadyAndSavesNothing(t *testing.T) {
 	n, err := Open(c, Options{Minimal: true, InPlace: true})
 	check(t, err)
 	b := start(n)
-	eventually(t, "a link", func() bool { return b.Standing().Links == 1 })
+	testkit.Eventually(t, "a link", func() bool { return b.Standing().Links == 1 })
 	if _, text := fetch(t, n, "/readyz"); !strings.Contains(text, "joining") {
 		t.Errorf("/readyz: %s", text)
 	}
@@ -402,7 +403,7 @@ func TestInterruptSkipsFinalAverage(t *testing.T) {
 	other.Network.Peers = a.Addrs()
 	b := startScripted(t, other, remote.Shared, 1)
 	a.said.eventually(t, "joined     b")
-	eventually(t, "b's status", func() bool { return a.Standing().Links == 1 && heard(t, a.Node) })
+	testkit.Eventually(t, "b's status", func() bool { return a.Standing().Links == 1 && heard(t, a.Node) })
 	wait := a.script.runOn()
 	a.said.eventually(t, "Ctrl-C skips it")
 	r := a.stop(t)

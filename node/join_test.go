@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // The joining peer's steps are too slow for it to learn anything itself.
@@ -12,7 +14,7 @@ func TestJoiningPeerFetchesState(t *testing.T) {
 	t.Parallel()
 	var sa, sb console
 	a := startWithConsole(t, agentConfig(t, "lab-pc"), &sa)
-	eventually(t, "a good estimate", func() bool {
+	testkit.Eventually(t, "a good estimate", func() bool {
 		score, err := a.task.Evaluate(a.Estimate().Params)
 		return err == nil && score.Accuracy > 0.85
 	})
@@ -62,7 +64,7 @@ func TestStateTransferBetweenScripts(t *testing.T) {
 	first := attachConfig(t, "a")
 	loop := trainLoop(t, first, 10)
 	a := start(open(t, first))
-	eventually(t, "the loop learns", func() bool { return a.Estimate().Params[0] > 9 })
+	testkit.Eventually(t, "the loop learns", func() bool { return a.Estimate().Params[0] > 9 })
 	second := attachConfig(t, "b", a.Addrs()...)
 	other := trainLoop(t, second, 10)
 	b := startWithConsole(t, second, &s)

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // childVariable tells the test binary to run a node from a folder instead of the tests.
@@ -101,10 +102,10 @@ func TestKilledProcessResumes(t *testing.T) {
 		found, err := filepath.Glob(filepath.Join(dir, "ckpt", "ckpt-*"))
 		return err == nil && len(found) > 0
 	}
-	eventually(t, "a checkpoint", saved)
+	testkit.Eventually(t, "a checkpoint", saved)
 	first.kill()
 	before := [2]uint64{a.Estimate().Steps, b.Estimate().Steps}
-	eventually(t, "the others go on", func() bool {
+	testkit.Eventually(t, "the others go on", func() bool {
 		return a.Estimate().Steps > before[0]+20 && b.Estimate().Steps > before[1]+20
 	})
 
@@ -168,7 +169,7 @@ func TestWholeMeshResumesAfterKill(t *testing.T) {
 	}
 	mesh := life()
 	for _, dir := range dirs {
-		eventually(t, "a peer learns", func() bool {
+		testkit.Eventually(t, "a peer learns", func() bool {
 			lives := losses(t, dir)
 			return lives != nil && len(lives[0]) > 10*some && mean(lives[0][len(lives[0])-some:]) < 0.4*mean(lives[0][:some])
 		})
@@ -180,7 +181,9 @@ func TestWholeMeshResumesAfterKill(t *testing.T) {
 		p.await(t, "joined")
 	}
 	for _, dir := range dirs {
-		eventually(t, "a peer trains again", func() bool { return len(losses(t, dir)) == 2 && len(losses(t, dir)[1]) > some })
+		testkit.Eventually(t, "a peer trains again", func() bool {
+			return len(losses(t, dir)) == 2 && len(losses(t, dir)[1]) > some
+		})
 		lives := losses(t, dir)
 		// Only the first peer started untrained, at a loss of ln 10.
 		if begun, again := losses(t, dirs[0])[0][0], lives[1][0]; again > begun/2 {

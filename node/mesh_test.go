@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -41,7 +42,7 @@ func TestMismatchedPeersRejectEachOther(t *testing.T) {
 				}
 			}
 			before := [2]uint64{a.Estimate().Steps, b.Estimate().Steps}
-			eventually(t, "both train on", func() bool {
+			testkit.Eventually(t, "both train on", func() bool {
 				return a.Estimate().Steps > before[0] && b.Estimate().Steps > before[1]
 			})
 			for _, r := range []*running{a, b} {
@@ -67,9 +68,9 @@ func TestDivergenceDoesNotSpread(t *testing.T) {
 		t.Errorf("c ended in round %d with %v", c.result.Round, c.err)
 	}
 	for _, r := range []*running{a, b} {
-		eventually(t, "one neighbour", func() bool { return len(r.mesh.Stats().Neighbours) == 1 })
+		testkit.Eventually(t, "one neighbour", func() bool { return len(r.mesh.Stats().Neighbours) == 1 })
 		before := r.Estimate().Round
-		eventually(t, "more rounds", func() bool { return r.Estimate().Round > before+5 })
+		testkit.Eventually(t, "more rounds", func() bool { return r.Estimate().Round > before+5 })
 	}
 	for _, r := range []*running{a, b} {
 		if result := r.stop(t); !vec.Finite(result.Params) {
@@ -92,8 +93,8 @@ func TestUnreachableBootstrapPeer(t *testing.T) {
 	r := start(n)
 	s.eventually(t, "no peer reached yet (1 address, 0 answered); retrying\n  "+addr+": refused")
 	before := r.Estimate().Steps
-	eventually(t, "steps", func() bool { return r.Estimate().Steps > before })
-	eventually(t, "ready", func() bool { return *r.ready.Load() == nil })
+	testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > before })
+	testkit.Eventually(t, "ready", func() bool { return *r.ready.Load() == nil })
 	r.stop(t)
 	if told := strings.Count(s.text(), "no peer reached yet"); told != 1 {
 		t.Errorf("printed %d times", told)
@@ -115,10 +116,10 @@ func TestDifferingSettingsWarnOnce(t *testing.T) {
 	sa.eventually(t, "differs    b has train.local_steps 3 (here 1), train.lr 0.1 (here 0.05)\n")
 	sb.eventually(t, "differs    a has train.local_steps 1 (here 3), train.lr 0.05 (here 0.1)\n")
 	before := a.Estimate().Round
-	eventually(t, "rounds", func() bool { return a.Estimate().Round > before+5 })
+	testkit.Eventually(t, "rounds", func() bool { return a.Estimate().Round > before+5 })
 	b.stop(t)
 	again := startWithConsole(t, cb, &sb)
-	eventually(t, "b is back", func() bool { return strings.Contains(sa.text(), "joined     b again") })
+	testkit.Eventually(t, "b is back", func() bool { return strings.Contains(sa.text(), "joined     b again") })
 	again.stop(t)
 	a.stop(t)
 	if told := strings.Count(sa.text(), "differs"); told != 1 {
@@ -136,7 +137,7 @@ func TestNeighbourDetectsCrash(t *testing.T) {
 	<-b.done
 	s.eventually(t, "left       b: lost")
 	before := a.Estimate().Steps
-	eventually(t, "a goes on", func() bool { return a.Estimate().Steps > before+20 })
+	testkit.Eventually(t, "a goes on", func() bool { return a.Estimate().Steps > before+20 })
 	a.stop(t)
 }
 
@@ -157,14 +158,14 @@ func TestFixedMembersFollowGraph(t *testing.T) {
 	ca.Network.Peers, cc.Network.Peers = b.Addrs(), b.Addrs()
 	a, c := start(open(t, ca)), start(open(t, cc))
 	for r, want := range map[*running]int{a: 1, b: 2, c: 1} {
-		eventually(t, fmt.Sprintf("%s has %d neighbours", r.config.Name, want), func() bool {
+		testkit.Eventually(t, fmt.Sprintf("%s has %d neighbours", r.config.Name, want), func() bool {
 			return len(r.mesh.Stats().Neighbours) == want
 		})
 		before := r.Estimate().Round
-		eventually(t, "rounds", func() bool { return r.Estimate().Round > before+10 })
+		testkit.Eventually(t, "rounds", func() bool { return r.Estimate().Round > before+10 })
 	}
 	a.stop(t)
-	eventually(t, "b has lost one", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
+	testkit.Eventually(t, "b has lost one", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
 	b.stop(t)
 	if got := len(b.members.List()); got != 3 {
 		t.Errorf("b counts %d members of 3", got)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/config"
 )
 
@@ -16,20 +17,20 @@ func TestThreePeersWithRestart(t *testing.T) {
 	configC := agentConfig(t, "c", a.Addrs()...)
 	c := start(open(t, configC))
 	for _, r := range []*running{a, b, c} {
-		eventually(t, "two neighbours", func() bool { return len(r.mesh.Stats().Neighbours) == 2 })
-		eventually(t, "steps", func() bool { return r.Estimate().Steps > 200 })
+		testkit.Eventually(t, "two neighbours", func() bool { return len(r.mesh.Stats().Neighbours) == 2 })
+		testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 200 })
 	}
 	saved := c.stop(t)
 	before := a.Estimate().Steps
-	eventually(t, "the others go on", func() bool { return a.Estimate().Steps > before+20 })
+	testkit.Eventually(t, "the others go on", func() bool { return a.Estimate().Steps > before+20 })
 
 	again := open(t, configC)
 	if got := again.Estimate(); got.Steps != saved.Steps || got.Round != saved.Round {
 		t.Errorf("resumed at step %d, round %d, stopped at %d, %d", got.Steps, got.Round, saved.Steps, saved.Round)
 	}
 	c = start(again)
-	eventually(t, "c has neighbours again", func() bool { return len(c.mesh.Stats().Neighbours) == 2 })
-	eventually(t, "c trains again", func() bool { return c.Estimate().Steps > saved.Steps+50 })
+	testkit.Eventually(t, "c has neighbours again", func() bool { return len(c.mesh.Stats().Neighbours) == 2 })
+	testkit.Eventually(t, "c trains again", func() bool { return c.Estimate().Steps > saved.Steps+50 })
 	for _, r := range []*running{a, b, c} {
 		if score := r.stop(t).Score; score.Accuracy < 0.9 {
 			t.Errorf("accuracy of %s is %.3f, want 0.9", r.config.Name, score.Accuracy)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/wire"
 )
@@ -28,7 +29,7 @@ func TestWhatMembersLearn(t *testing.T) {
 		shared         bool
 	}{{b, a, true}, {a, b, false}} {
 		var row observe.PeerState
-		eventually(t, "the details", func() bool {
+		testkit.Eventually(t, "the details", func() bool {
 			s := c.viewer.State()
 			row = *s.Row(string(c.author.ID()))
 			return len(row.Links) == 1 && row.Links[0].Role() == "averaged" && row.Values["loss"] > 0 &&

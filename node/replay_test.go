@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // tape records a node's events and effects in order.
@@ -58,13 +59,13 @@ func TestReplay(t *testing.T) {
 			}
 			cb.Network.Peers = a.Addrs()
 			ra, rb := start(a), start(open(t, cb))
-			eventually(t, "all kinds of events", func() bool {
+			testkit.Eventually(t, "all kinds of events", func() bool {
 				return r.has("wake", "rewired", "joined", "received", "trained", "sent", "mix-took")
 			})
 			before := ra.Estimate().Round
-			eventually(t, "rounds", func() bool { return ra.Estimate().Round > before+20 })
+			testkit.Eventually(t, "rounds", func() bool { return ra.Estimate().Round > before+20 })
 			rb.stop(t)
-			eventually(t, "a goodbye", func() bool { return r.has("left") })
+			testkit.Eventually(t, "a goodbye", func() bool { return r.has("left") })
 			end := ra.stop(t)
 
 			machine, err := consensus.New(config)

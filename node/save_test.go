@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -24,9 +25,9 @@ func TestTrainingSurvivesFailedCheckpoints(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := start(n)
-	eventually(t, "a failed checkpoint", func() bool { return strings.Contains(s.text(), "checkpoint failed: ") })
+	testkit.Eventually(t, "a failed checkpoint", func() bool { return strings.Contains(s.text(), "checkpoint failed: ") })
 	before := r.Estimate().Steps
-	eventually(t, "training continues", func() bool { return r.Estimate().Steps > before+10 })
+	testkit.Eventually(t, "training continues", func() bool { return r.Estimate().Steps > before+10 })
 	r.kill(nil)
 	if <-r.done; !errors.Is(r.err, ErrStorage) {
 		t.Errorf("ended with %v", r.err)
@@ -149,7 +150,7 @@ func TestKilledNodesTakeNoCheckpoint(t *testing.T) {
 	c := agentConfig(t, "a")
 	c.Checkpoint.Every = 1e18
 	r := start(open(t, c))
-	eventually(t, "steps", func() bool { return r.Estimate().Steps > 5 })
+	testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 5 })
 	if s := r.Standing(); s.Trained < 5 || s.Asked == 0 {
 		t.Errorf("standing %+v", s)
 	}

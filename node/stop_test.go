@@ -13,6 +13,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 func TestStopAtStepLimit(t *testing.T) {
@@ -85,7 +86,7 @@ func TestTheLastCheckpointDoesNotWaitForTheNetwork(t *testing.T) {
 			if <-r.done; r.err != nil {
 				t.Error(r.err)
 			}
-			eventually(t, "the end of the event log", func() bool {
+			testkit.Eventually(t, "the end of the event log", func() bool {
 				text, _ := os.ReadFile(string(c.Observe.Events.File))
 				return strings.Contains(string(text), "run.end")
 			})
@@ -173,9 +174,9 @@ func TestMassIsHandedOver(t *testing.T) {
 	config = agentConfig(t, "b", a.Addrs()...)
 	config.Train.Recipe = "sgp"
 	b := start(open(t, config))
-	eventually(t, "both mix", func() bool { return hasMixed(a) && hasMixed(b) })
+	testkit.Eventually(t, "both mix", func() bool { return hasMixed(a) && hasMixed(b) })
 	a.stop(t)
-	eventually(t, "b alone", func() bool { return len(b.mesh.Stats().Neighbours) == 0 })
+	testkit.Eventually(t, "b alone", func() bool { return len(b.mesh.Stats().Neighbours) == 0 })
 	b.stop(t)
 	left, kept := a.machine.State().Mass, b.machine.State().Mass
 	if each := 1e-3; left != 0 || math.Abs(kept/(2*each)-1) > 1e-6 {
@@ -199,7 +200,7 @@ func TestFinalAverageGivesOneModel(t *testing.T) {
 			}
 			var loops []<-chan loopResult
 			for _, p := range peers {
-				eventually(t, "all links", func() bool { return len(p.mesh.Stats().Neighbours) == 2 })
+				testkit.Eventually(t, "all links", func() bool { return len(p.mesh.Stats().Neighbours) == 2 })
 			}
 			for goal, c := range configs {
 				loops = append(loops, trainLoop(t, c, float32(goal)))
@@ -232,7 +233,7 @@ func TestShutdownDoesNotWaitForEndlessNeighbour(t *testing.T) {
 	cb := attachConfig(t, "b", a.Addrs()...)
 	cb.Train.Stop.Steps = 200
 	b := startWithoutTrainer(t, cb)
-	eventually(t, "a link", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
+	testkit.Eventually(t, "a link", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
 	la, lb := trainLoop(t, ca, 0), trainLoop(t, cb, 1)
 	if <-b.done; b.err != nil || b.result.Reason != "steps" {
 		t.Errorf("ended with %+v, %v", b.result, b.err)

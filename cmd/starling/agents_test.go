@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // agentProcess is an agent on loopback with a folder of its own.
@@ -71,14 +72,27 @@ func (a *agentProcess) log() string {
 // until polls a condition that must hold by the time the agent ends.
 func (a *agentProcess) until(what string, met func() bool) {
 	a.tb.Helper()
-	for !met() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-a.done:
-			if !met() {
-				a.tb.Fatalf("the agent ended without %s:\n%s", what, a.log())
-			}
+	held := false
+	defer func() {
+		if !held {
+			a.tb.Logf("the agent printed:\n%s", a.log())
 		}
+	}()
+	testkit.Eventually(a.tb, what, func() bool {
+		ended := a.ended()
+		if held = met(); ended && !held {
+			a.tb.Fatalf("the agent ended without %s", what)
+		}
+		return held
+	})
+}
+
+func (a *agentProcess) ended() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
 	}
 }
 

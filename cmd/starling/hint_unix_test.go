@@ -13,9 +13,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // shell runs command lines in a folder with a space in its name. The program is not on its PATH.
@@ -97,6 +97,15 @@ func blankDigit() string {
 	return strings.Join(columns, ",") + "\n" + strings.Repeat("0,", 63) + "0\n"
 }
 
+// awaitFiles waits until a pattern matches at least n files in the shell's folder.
+func (s shell) awaitFiles(pattern string, n int) {
+	s.t.Helper()
+	testkit.Eventually(s.t, pattern, func() bool {
+		found, _ := fs.Glob(os.DirFS(s.dir), pattern) // the pattern is valid
+		return len(found) >= n
+	})
+}
+
 func TestPastedHintsOfAnAgent(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"agent.yaml", "other.yaml", `'Ann'\''s $run (2).yaml'`} {
@@ -146,9 +155,7 @@ func TestPastedHintsOfATestnet(t *testing.T) {
 	s.run(s.hint(out, "report")+" --brief", exitOK, "(1 run")
 
 	job, _, lines := s.start(typed+" testnet run ring-8 --set train.stop.time=10h --seed 3 -o 'my runs'", "ring-8")
-	for started := []string(nil); len(started) < 5; time.Sleep(10 * time.Millisecond) {
-		started, _ = fs.Glob(os.DirFS(s.dir), "my runs/*/config.yaml")
-	}
+	s.awaitFiles("my runs/*/config.yaml", 5)
 	if err := job.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
@@ -162,9 +169,7 @@ func TestPastedHintOfAKilledJob(t *testing.T) {
 	s.run(typed+" testnet init 'my net.yaml'", exitOK, "")
 	const run = " testnet run 'my net.yaml' --set train.stop.time=10h --seed 3 --only dpsgd"
 	job, headline, _ := s.start(typed+run, "1 run")
-	for started := []string(nil); len(started) == 0; time.Sleep(10 * time.Millisecond) {
-		started, _ = fs.Glob(os.DirFS(s.dir), "runs/*/meta.json")
-	}
+	s.awaitFiles("runs/*/meta.json", 1)
 	kill := func(job *exec.Cmd) {
 		if err := job.Process.Kill(); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // TestAgents follows a ring of four processes on the page of one, which has no link to the opposite peer.
@@ -30,9 +32,9 @@ func TestAgents(t *testing.T) {
 	host := strings.TrimPrefix(a.url(), "http://")
 	page := open(t, "http://starling:"+password+"@"+host)
 	page.shows("#totals div", "^Peers training 4 of 4$")
-	eventually(t, "both ends of all four links", func() (bool, any) {
+	testkit.Retry(t, "both ends of all four links", func() error {
 		links := page.text("#graph .link.averaged")
-		return strings.Count(links, ": averaged") == 8, links
+		return unless(strings.Count(links, ": averaged") == 8, links)
 	})
 	page.shows("#peers tbody tr", "^"+regexp.QuoteMeta(hostileName)+` \w+ [\d,]+ .* 0\.\d+$`) // ends with its accuracy
 	page.shows("#charts .card", `^Held-out accuracy mean 0\.\d+ \(0\.\d+ to [\d.]+\)`)

@@ -12,7 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // hostileName would open a dialog and request /x if the page treated it as markup.
@@ -67,18 +68,12 @@ func needBrowser(t testing.TB) {
 	}
 }
 
-// eventually polls a condition, which also says what it has seen.
-func eventually(t testing.TB, what string, met func() (bool, any)) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		ok, seen := met()
-		if ok {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s; last seen:\n%v", what, seen)
-		}
+// unless returns an error with the text that a check has seen, unless its condition is met.
+func unless(met bool, seen string) error {
+	if met {
+		return nil
 	}
+	return fmt.Errorf("last seen:\n%s", seen)
 }
 
 // program is a running starling command.
@@ -112,10 +107,10 @@ func (p *program) signal(s os.Signal) {
 // printed waits for a pattern in the output and returns its first match.
 func (p *program) printed(pattern string) (match string) {
 	p.t.Helper()
-	eventually(p.t, pattern, func() (bool, any) {
+	testkit.Retry(p.t, pattern, func() error {
 		text, _ := os.ReadFile(p.log) // it was created above
 		match = regexp.MustCompile(pattern).FindString(string(text))
-		return match != "", string(text)
+		return unless(match != "", string(text))
 	})
 	return match
 }
@@ -191,9 +186,9 @@ func (w window) text(selector string) (text string) {
 // shows waits until a line of text matches a pattern.
 func (w window) shows(selector, pattern string) {
 	w.t.Helper()
-	eventually(w.t, selector+" to show "+pattern, func() (bool, any) {
+	testkit.Retry(w.t, selector+" to show "+pattern, func() error {
 		text := w.text(selector)
-		return regexp.MustCompile("(?m)" + pattern).MatchString(text), text + fmt.Sprint(w.Problems())
+		return unless(regexp.MustCompile("(?m)"+pattern).MatchString(text), text+fmt.Sprint(w.Problems()))
 	})
 }
 
@@ -201,7 +196,7 @@ func (w window) shows(selector, pattern string) {
 func (w window) changes(selector string) {
 	w.t.Helper()
 	before := w.text(selector)
-	eventually(w.t, selector+" to change", func() (bool, any) { return w.text(selector) != before, before })
+	testkit.Retry(w.t, selector+" to change", func() error { return unless(w.text(selector) != before, before) })
 }
 
 // expect checks that a JavaScript expression is true.
@@ -216,16 +211,16 @@ func (w window) expect(expression string) {
 // activate moves the focus with Tab to the control with a label, and presses a key on it.
 func (w window) activate(label, key string) {
 	w.t.Helper()
-	eventually(w.t, "the focus to reach "+label, func() (bool, any) {
+	testkit.Retry(w.t, "the focus to reach "+label, func() error {
 		var focused string
 		for range 20 {
 			w.must(w.Eval(`((e) => e.ariaLabel ?? (e.labels?.[0] ?? e).innerText.trim())(document.activeElement)`, &focused))
 			if focused == label {
-				return true, nil
+				return nil
 			}
 			w.must(w.Press("Tab"))
 		}
-		return false, w.text("#peers tr")
+		return unless(false, w.text("#peers tr"))
 	})
 	w.must(w.Press(key))
 }

@@ -1,6 +1,8 @@
 package tidy
 
-import "maps"
+import (
+	"maps"
+)
 
 // importRule is a row of the import table. An import that is neither listed nor in the standard library is refused.
 type importRule struct {
@@ -119,6 +121,7 @@ var baseRules = map[string]importRule{
 	"internal/hint":        {why: "every package that suggests a command formats it the same way"},
 	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
 	"internal/subprocess":  {why: "testnets start peers and agents start training scripts by the same few system calls"},
+	"internal/testkit":     {why: "the tests of every package may use it, so it imports none of them"},
 	"internal/netlab": {
 		may:    []string{"internal/subprocess"},
 		others: []string{"golang.org/x/sys/unix"},

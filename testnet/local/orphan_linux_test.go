@@ -8,7 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // parent starts a child, prints its process id, and waits to be killed.
@@ -45,7 +46,7 @@ func TestNoOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = command.Wait() // it was killed
-	for syscall.Kill(pid, 0) == nil && !zombie(strconv.Itoa(pid)) {
-		time.Sleep(time.Millisecond) // a test that hangs here has failed
-	}
+	testkit.Eventually(t, "the child to exit", func() bool {
+		return syscall.Kill(pid, 0) != nil || zombie(strconv.Itoa(pid))
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet"
@@ -46,17 +47,17 @@ func TestKillEndsTheProcessGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	var pid string
-	for pid == "" {
+	testkit.Eventually(t, "the process ID", func() bool {
 		text, _ := os.ReadFile(filepath.Join(dir, "pid")) // retried until the file exists
 		pid = strings.TrimSpace(string(text))
-		time.Sleep(time.Millisecond)
-	}
+		return pid != ""
+	})
 	if err := c.kill(); err != nil {
 		t.Fatal(err)
 	}
-	for exec.Command("kill", "-0", pid).Run() == nil && !zombie(pid) {
-		time.Sleep(time.Millisecond) // the test times out here if the process survives
-	}
+	testkit.Eventually(t, "the descendant to exit", func() bool {
+		return exec.Command("kill", "-0", pid).Run() != nil || zombie(pid)
+	})
 	if err := c.kill(); err != nil {
 		t.Errorf("killing the dead: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -46,7 +47,7 @@ func TestInvalidMessagesAreNotPublished(t *testing.T) {
 	t.Parallel()
 	a := newService(t, "a")
 	b := newService(t, "b", a)
-	eventually(t, "two members", func() bool { return len(b.Members()) == 2 })
+	testkit.Eventually(t, "two members", func() bool { return len(b.Members()) == 2 })
 	for _, bad := range [][]byte{[]byte("garbage"), nil, encoded(t, b, wire.Ping{}), encoded(t, b, wire.Summary{})} {
 		if err := b.control.topic.Publish(t.Context(), bad); err == nil {
 			t.Errorf("%q could be published", bad)

@@ -100,16 +100,6 @@ func peerIDs(members []identity.Record) (peers []consensus.Peer) {
 	return peers
 }
 
-// eventually polls until condition holds.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // A contact that is added during shutdown is never tried.
 func TestAwaitContactsEndsAtShutdown(t *testing.T) {
 	s := newService(t, "a")

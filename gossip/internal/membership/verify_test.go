@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -30,7 +31,7 @@ func TestSybilMembers(t *testing.T) {
 	agreed := func() bool {
 		return !slices.ContainsFunc(peers, func(p *Service) bool { return !slices.Equal(peerIDs(p.Members()), all) })
 	}
-	eventually(t, "the mesh", agreed)
+	testkit.Eventually(t, "the mesh", agreed)
 	attacker, format := peers[4], first.host.Format
 	addrs := attacker.config.Signer.Latest().Addrs
 	for i := range fakes {
@@ -45,15 +46,15 @@ func TestSybilMembers(t *testing.T) {
 		}
 	}
 	for _, p := range peers {
-		eventually(t, "the fake records", func() bool {
+		testkit.Eventually(t, "the fake records", func() bool {
 			p.table.mu.Lock()
 			defer p.table.mu.Unlock()
 			return len(p.table.entries) > len(peers)+fakes/4 // the topic drops some of a burst
 		})
 	}
-	eventually(t, "only the real members", agreed) // once all real members are verified
+	testkit.Eventually(t, "only the real members", agreed) // once all real members are verified
 	newService(t, "late", first)
-	eventually(t, "a newcomer among them", func() bool { return len(first.Members()) == len(all)+1 })
+	testkit.Eventually(t, "a newcomer among them", func() bool { return len(first.Members()) == len(all)+1 })
 }
 
 // A few unverified members are tolerated, because real members can be unreachable.
