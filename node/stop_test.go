@@ -195,7 +195,7 @@ func TestFinalAverageGivesOneModel(t *testing.T) {
 			for _, name := range []string{"a", "b", "c"} {
 				c := attachConfig(t, name, known...)
 				c.Train.Recipe, c.Train.Stop.Steps = recipe, 200
-				peers, configs = append(peers, startWithoutTrainer(t, c)), append(configs, c)
+				peers, configs = append(peers, resumeWithoutTrainer(t, c, &console{})), append(configs, c)
 				known = peers[0].Addrs()
 			}
 			var loops []<-chan loopResult
@@ -216,23 +216,13 @@ func TestFinalAverageGivesOneModel(t *testing.T) {
 	}
 }
 
-// startWithoutTrainer starts a peer that knows its model from a checkpoint and trains when a loop attaches.
-func startWithoutTrainer(t *testing.T, c *Config) *running {
-	first := *c
-	first.Network.Peers, first.Train.Stop.Steps = nil, 1
-	loop := trainLoop(t, &first, 1)
-	<-start(open(t, &first)).done
-	<-loop
-	return start(open(t, c))
-}
-
 func TestShutdownDoesNotWaitForEndlessNeighbour(t *testing.T) {
 	t.Parallel()
 	ca := attachConfig(t, "a")
-	a := startWithoutTrainer(t, ca)
+	a := resumeWithoutTrainer(t, ca, &console{})
 	cb := attachConfig(t, "b", a.Addrs()...)
 	cb.Train.Stop.Steps = 200
-	b := startWithoutTrainer(t, cb)
+	b := resumeWithoutTrainer(t, cb, &console{})
 	testkit.Eventually(t, "a link", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
 	la, lb := trainLoop(t, ca, 0), trainLoop(t, cb, 1)
 	if <-b.done; b.err != nil || b.result.Reason != "steps" {

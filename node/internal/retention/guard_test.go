@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"runtime"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
@@ -67,6 +68,17 @@ func TestSurvivorRetainsOtherClasses(t *testing.T) {
 		if _, final := outlast(t, halvesByClass, together); final.Accuracy <= 0.95 {
 			t.Error("want an accuracy above 0.95")
 		}
+	}
+}
+
+// The loss shows any change in the arithmetic of the anchor, which would change the hashes of trained models.
+func TestAnchoredTrainingIsReproducible(t *testing.T) {
+	t.Parallel()
+	_, whole := outlast(t, halvesByClass, 300)
+	inPlace := outlastInPlace(t, halvesByClass, 300)
+	got, want := [2]float64{whole.Loss, inPlace.Loss}, [2]float64{0.46358802899563556, 1.1293117735508948}
+	if runtime.GOARCH == "amd64" && got != want {
+		t.Errorf("the losses with vectors and in place are %v, want %v", got, want)
 	}
 }
 
