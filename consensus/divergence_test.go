@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -121,7 +121,7 @@ func TestDivergedBlocksAreTriedAgain(t *testing.T) {
 	}
 }
 
-// Failures expire after FailureWindow healthy blocks.
+// Failures expire after health.FailureWindow healthy blocks.
 func TestFailuresExpire(t *testing.T) {
 	m := diverging(t)
 	now, block := Time(10), uint64(0)
@@ -132,7 +132,7 @@ func TestFailuresExpire(t *testing.T) {
 		return effects
 	}
 	nan := float32(math.NaN())
-	for round, good := range []int{1, engine.FailureWindow, 1} {
+	for round, good := range []int{1, health.FailureWindow, 1} {
 		if effects := step(nan); !strings.Contains(effects, []string{"tries=2", "tries=1", "tries=2"}[round]) {
 			t.Errorf("failure %d: %s", round+1, effects)
 		}

@@ -13,6 +13,7 @@
 //	internal/ledger  running sums on a lossy link
 //	codec            compression with error feedback
 //	shard            division of pooled data, and leases
+//	internal/health  the limits for divergence and stragglers
 //	protocol         events, effects, messages and checkpointed state
 package consensus
 

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -40,8 +40,12 @@ func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
 	panic(fmt.Sprintf("fragment: unknown operation %d", t.Op))
 }
 
-// MaxGrowth bounds a magnitude relative to the largest one seen before, as in the whole-model recipes.
-const MaxGrowth = 100
+const (
+	// MaxGrowth bounds a magnitude relative to the largest one seen before, as in the whole-model recipes.
+	MaxGrowth = health.MaxGrowth
+	// OutOfBounds describes protocol.FaultDiverged.
+	OutOfBounds = health.OutOfBounds
+)
 
 // check records the peak of a fragment, or reports that training has diverged. No values leave a peer without it.
 func (s *Store) check(index int, x []float32, peak float32) protocol.Outcome {
@@ -51,7 +55,7 @@ func (s *Store) check(index int, x []float32, peak float32) protocol.Outcome {
 		return protocol.Outcome{}
 	}
 	lo, _ := s.layout.Range(index)
-	at := slices.IndexFunc(x, func(v float32) bool { return v != v || max(v, -v) == peak })
+	at := health.Worst(x, peak)
 	return protocol.Outcome{Fault: protocol.FaultDiverged, At: lo + max(at, 0)} // with a gain, peak is not in x
 }
 

@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -72,7 +73,7 @@ func buildAuto(o Options) engine.Policy {
 func meshStep(m *engine.Machine) protocol.Duration {
 	step := m.Timing().Step
 	for n := range m.Live() {
-		relayed := protocol.Duration(min(hopPenalty*n.Replica.Weight, float64(engine.MaxStepTime)))
+		relayed := protocol.Duration(min(hopPenalty*n.Replica.Weight, float64(health.MaxStepTime)))
 		step = engine.Shorter(step, engine.Shorter(n.StepTime, relayed))
 	}
 	return max(step, m.Timing().Step/maxPulses)

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
@@ -65,7 +66,7 @@ func fastestStep(m *engine.Machine, beat protocol.Duration) protocol.Duration {
 	step := m.Timing().Step
 	for n := range m.Live() {
 		aged := float64(n.StepTime) / policy.Damp(1, m.Age(n), beat)
-		step = engine.Shorter(step, protocol.Duration(min(aged, float64(engine.MaxStepTime))))
+		step = engine.Shorter(step, protocol.Duration(min(aged, float64(health.MaxStepTime))))
 	}
 	return step
 }

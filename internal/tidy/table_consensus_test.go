@@ -19,14 +19,19 @@ var consensusRules = map[string]importRule{
 		why:  "running sums concern one link and need no machine",
 		pure: true,
 	},
-	"consensus/fragment": {
+	"consensus/internal/health": {
 		may:  []string{"consensus/protocol", "vec"},
+		why:  "both machines share the limits for divergence and stragglers",
+		pure: true,
+	},
+	"consensus/fragment": {
+		may:  []string{"consensus/protocol", "consensus/internal/health", "vec"},
 		why:  "the store knows where parameters are, and nothing of peers or time",
 		pure: true,
 	},
 	"consensus/internal/exchange": {
-		may:  []string{"consensus/protocol", "consensus/fragment", "consensus/internal/engine", "vec", "internal/seed"},
-		why:  "it shares the checks for stragglers and divergence with the engine, and knows no recipe",
+		may:  []string{"consensus/protocol", "consensus/fragment", "consensus/internal/health", "vec", "internal/seed"},
+		why:  "it knows neither the engine nor any recipe",
 		pure: true,
 	},
 	"consensus/codec": {
@@ -40,7 +45,9 @@ var consensusRules = map[string]importRule{
 		pure: true,
 	},
 	"consensus/internal/engine": {
-		may:  []string{"consensus/protocol", "consensus/codec", "consensus/shard", "vec", "topology"},
+		may: []string{
+			"consensus/protocol", "consensus/codec", "consensus/shard", "consensus/internal/health", "vec", "topology",
+		},
 		why:  "the engine knows no recipe and no policy",
 		pure: true,
 	},
@@ -51,7 +58,7 @@ var consensusRules = map[string]importRule{
 	},
 	"consensus/recipe": {
 		may: []string{
-			"consensus/protocol", "consensus/codec",
+			"consensus/protocol", "consensus/codec", "consensus/internal/health",
 			"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
 			"vec", "topology", "internal/seed",
 		},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -44,7 +45,7 @@ func Restore(c Config, p Policy, s protocol.State) *Machine {
 	m.round.number, m.model.steps, m.model.loss = s.Round, s.Steps, s.Loss
 	m.block.Number = max(s.Block, 1) - 1 // BeginBlock repeats the block
 	m.timing = Timing{
-		Step: min(s.Step, MaxStepTime), Samples: max(s.Timed, 0), Send: s.Send, Mix: s.Mix, denseSend: s.Whole, slow: s.Slow,
+		Step: min(s.Step, health.MaxStepTime), Samples: max(s.Timed, 0), Send: s.Send, Mix: s.Mix, denseSend: s.Whole, slow: s.Slow,
 	}
 	m.influence = influence{own: s.Influence, lastMix: s.Influenced, counted: s.Influenced >= 0, period: s.MixPeriod}
 	m.uplink = uplink{seq: s.Seq, last: loadEstimate(s, "last", s.Last)}
@@ -92,7 +93,7 @@ func (n *Neighbour) save(s *protocol.State) protocol.NeighbourState {
 }
 
 func (n *Neighbour) load(s protocol.State, saved protocol.NeighbourState) {
-	n.Degree, n.StepTime, n.Slow = saved.Degree, min(saved.StepTime, MaxStepTime), saved.Slow
+	n.Degree, n.StepTime, n.Slow = saved.Degree, min(saved.StepTime, health.MaxStepTime), saved.Slow
 	n.queued, n.resolved, n.retry, n.influence = saved.Queued, saved.Resolved, max(0, saved.Retry), saved.Share
 	n.Replica = loadEstimate(s, "replica/"+string(n.Name), saved.Replica)
 	if n.Replica.Params != nil {

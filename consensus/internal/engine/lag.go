@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -39,7 +40,7 @@ func (l *linkTime) end(now protocol.Time) {
 }
 
 func (l *linkTime) elapsed(now protocol.Time) protocol.Duration {
-	return protocol.Duration(min(float64(now.Sub(l.began))*l.scale, float64(MaxStepTime)))
+	return protocol.Duration(min(float64(now.Sub(l.began))*l.scale, float64(health.MaxStepTime)))
 }
 
 // markLagging decides which links lag. At most half of them do, and none that is faster than a block.

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/starling-ml/starling/consensus/protocol"
+import (
+	"github.com/starling-ml/starling/consensus/internal/health"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
 
 func (m *Machine) handleReceived(from protocol.Peer, message protocol.Message) {
 	m.sender = from
@@ -80,7 +83,7 @@ func (m *Machine) receiveEstimate(n *Neighbour, e protocol.Estimate) (reason str
 	}
 	if e.Seq > n.Replica.Seq {
 		n.Replica, n.Arrived = e, m.now
-		n.Degree, n.StepTime = e.Degree, min(e.StepTime, MaxStepTime)
+		n.Degree, n.StepTime = e.Degree, min(e.StepTime, health.MaxStepTime)
 		m.updateStragglers()
 	}
 	reason = m.policy.Rule.Receive(m, n, e)

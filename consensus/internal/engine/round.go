@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -88,11 +89,11 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.startup.continueAlone()
 
-	fault := CheckBlock(done.Loss, done.Params, m.guard.peak)
+	fault := health.CheckBlock(done.Loss, done.Params, m.guard.peak)
 	if fault == nil {
 		m.policy.Rule.Apply(m, done)
 		if &m.model.params[0] != &done.Params[0] { // scaling and corrections can diverge too
-			fault = CheckBlock(0, m.model.params, m.guard.peak)
+			fault = health.CheckBlock(0, m.model.params, m.guard.peak)
 		}
 	}
 	if fault != nil {

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -153,7 +154,7 @@ func (s *startup) continueAlone() {
 // larger, the bootstrap peer had diverged. All neighbours would expel this peer, so it restarts from e.
 func (m *Machine) reconcileBootstrap(from protocol.Peer, e protocol.Estimate) {
 	switch peak := m.guard.peak; {
-	case peak > maxGrowth && peak > maxGrowth*max(1, vec.Peak(e.Params)):
+	case peak > health.MaxGrowth && peak > health.MaxGrowth*max(1, vec.Peak(e.Params)):
 		m.restartFrom(e.Params)
 		if m.phase == training {
 			m.CancelBlock(protocol.ReasonJoining)

@@ -1,8 +1,7 @@
 package engine
 
 import (
-	"slices"
-
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -19,16 +18,8 @@ type Timing struct {
 	scratch   []protocol.Duration
 }
 
-const (
-	// Smoothing is the weight of a new sample in an exponential moving average.
-	Smoothing = 0.2
-	// MaxStepTime (19 hours) bounds a reported step time so that its multiples do not overflow.
-	MaxStepTime protocol.Duration = 1 << 46
-
-	// A peer becomes a straggler and recovers at these multiples of the median step time.
-	stragglerEnter = 2.0
-	stragglerLeave = 1.5
-)
+// Smoothing is the weight of a new sample in an exponential moving average.
+const Smoothing = 0.2
 
 func smooth(mean, sample protocol.Duration) protocol.Duration {
 	if mean == 0 {
@@ -55,21 +46,12 @@ func (m *Machine) Timing() Timing { return m.timing }
 
 // MedianStep returns the upper median of the known step times of this peer and its live neighbours, or 0.
 func (m *Machine) MedianStep() protocol.Duration {
-	all := m.timing.scratch[:0]
-	if m.timing.Step > 0 {
-		all = append(all, m.timing.Step)
-	}
+	all := append(m.timing.scratch[:0], m.timing.Step)
 	for n := range m.Live() {
-		if n.StepTime > 0 {
-			all = append(all, n.StepTime)
-		}
+		all = append(all, n.StepTime)
 	}
 	m.timing.scratch = all
-	if len(all) == 0 {
-		return 0
-	}
-	slices.Sort(all)
-	return all[len(all)/2]
+	return health.MedianStep(all)
 }
 
 // MedianBlock returns the typical duration of a block in the neighbourhood, or 0 if it is unknown.
@@ -129,7 +111,7 @@ func Shorter(a, b protocol.Duration) protocol.Duration {
 func (m *Machine) updateStragglers() {
 	median := m.MedianStep()
 	update := func(name protocol.Peer, step protocol.Duration, slow *bool) {
-		if e, changed := CheckStraggler(name, step, median, slow); changed {
+		if e, changed := health.CheckStraggler(name, step, median, slow); changed {
 			m.Emit(e)
 		}
 	}
@@ -137,14 +119,4 @@ func (m *Machine) updateStragglers() {
 	for n := range m.Live() {
 		update(n.Name, n.StepTime, &n.Slow)
 	}
-}
-
-// CheckStraggler updates whether a peer is a straggler, and returns the effect if that has changed.
-func CheckStraggler(name protocol.Peer, step, median protocol.Duration, slow *bool) (protocol.Straggling, bool) {
-	if step == 0 || median == 0 {
-		return protocol.Straggling{}, false
-	}
-	ratio, was := float64(step)/float64(median), *slow
-	*slow = ratio > stragglerEnter || was && ratio >= stragglerLeave
-	return protocol.Straggling{Peer: name, Ratio: ratio, On: *slow}, *slow != was
 }

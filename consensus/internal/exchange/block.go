@@ -1,9 +1,7 @@
 package exchange
 
 import (
-	"fmt"
-
-	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -22,8 +20,7 @@ type training struct {
 	timed    int // blocks averaged in stepTime
 	slow     bool
 
-	failures    int    // recent divergences
-	lastFailure uint64 // blocks at that time
+	failures health.Failures
 
 	clock
 }
@@ -33,12 +30,10 @@ const (
 	stepWindow = 20
 	// maxOutlier bounds a sample relative to the mean step time, so that a pause does not make a peer a straggler.
 	maxOutlier = 8
-	// A peer stops after maxFailures divergences, unless failureWindow healthy blocks lie between two of them.
-	maxFailures, failureWindow = 3, 100
 )
 
 func (m *Machine) blockTime() protocol.Duration {
-	return protocol.Duration(min(float64(m.stepTime)*float64(m.config.LocalSteps), float64(engine.MaxStepTime)))
+	return protocol.Duration(min(float64(m.stepTime)*float64(m.config.LocalSteps), float64(health.MaxStepTime)))
 }
 
 func (m *Machine) beginBlock() {
@@ -63,12 +58,13 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		return
 	}
 	m.inFlight = false
-	if done.Loss-done.Loss != 0 {
-		m.diverge(protocol.Diverged{What: fmt.Sprintf("loss is %v", done.Loss), At: -1}, done.Steps)
+	if fault := health.CheckBlock(done.Loss, nil, 1); fault != nil {
+		m.diverge(*fault, done.Steps)
 		m.refetch()
 		return
 	}
 	m.steps, m.blocks, m.loss = m.steps+uint64(done.Steps), m.blocks+1, done.Loss
+	m.failures.Healthy()
 	m.tick()
 	if !done.Untimed && done.Steps > 0 {
 		m.recordStep(max(1, m.now.Sub(m.began)/protocol.Duration(done.Steps)))
@@ -91,7 +87,7 @@ func (m *Machine) recordStep(took protocol.Duration) {
 		took = min(took, maxOutlier*m.stepTime)
 	}
 	m.timed = min(m.timed+1, stepWindow)
-	m.stepTime = min(m.stepTime+(took-m.stepTime)/protocol.Duration(m.timed), engine.MaxStepTime)
+	m.stepTime = min(m.stepTime+(took-m.stepTime)/protocol.Duration(m.timed), health.MaxStepTime)
 }
 
 // stalled reports whether a block and its turn take far longer than usual, as when a script evaluates its model.
@@ -101,11 +97,7 @@ func (m *Machine) stalled() bool {
 
 // diverge reports a divergence, and stops the peer if it was the last try.
 func (m *Machine) diverge(d protocol.Diverged, steps int) {
-	if m.blocks >= m.lastFailure+failureWindow {
-		m.failures = 0
-	}
-	m.failures, m.lastFailure = m.failures+1, m.blocks
-	d.Steps, d.Tries = m.steps+uint64(steps), maxFailures-m.failures
+	d.Steps, d.Tries = m.steps+uint64(steps), m.failures.Add()
 	if m.phase == protocol.PhaseFinishing {
 		d.Tries = 0
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -33,12 +34,12 @@ func TestADivergedPeerSendsNoAnswer(t *testing.T) {
 
 func TestRareDivergencesDoNotStopAPeer(t *testing.T) {
 	s := newScript(t)
-	for range 2 * maxFailures {
+	for range 2 * health.MaxFailures {
 		s.train(float32(math.NaN()))
-		if got := only[protocol.Diverged](s.log); len(got) != 1 || got[0].Tries != maxFailures-1 {
+		if got := only[protocol.Diverged](s.log); len(got) != 1 || got[0].Tries != health.MaxFailures-1 {
 			t.Fatalf("effects %v", s.log)
 		}
-		for range failureWindow {
+		for range health.FailureWindow {
 			s.train(1)
 		}
 	}

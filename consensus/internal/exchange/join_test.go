@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -130,7 +131,7 @@ func TestALonePeerStopsAfterRepeatedDivergence(t *testing.T) {
 	p := w.peers[0]
 	p.x[0] = float32(math.Inf(1))
 	w.run(10 * second)
-	if got := only[protocol.Diverged](p.log); len(got) != maxFailures || p.Wake() != protocol.Never {
+	if got := only[protocol.Diverged](p.log); len(got) != health.MaxFailures || p.Wake() != protocol.Never {
 		t.Errorf("got %v, next wake at %v", got, p.Wake())
 	}
 }

@@ -3,7 +3,7 @@ package exchange
 import (
 	"slices"
 
-	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -67,7 +67,7 @@ func (m *Machine) hear(n *neighbour, f protocol.Fragment) {
 		n.blockBegan = m.now
 		n.losses.sample(f.Loss)
 	}
-	n.phase, n.round, n.steps, n.stepTime = f.Phase, f.Round, f.Steps, min(f.StepTime, engine.MaxStepTime)
+	n.phase, n.round, n.steps, n.stepTime = f.Phase, f.Round, f.Steps, min(f.StepTime, health.MaxStepTime)
 	if n.hasModel() {
 		m.hearRound(n)
 	} else {

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -72,17 +72,14 @@ func (m *Machine) updateInfluence() []protocol.Influence {
 func (m *Machine) updateStragglers() {
 	steps := append(make([]protocol.Duration, 0, 16), m.stepTime)
 	for _, n := range m.neighbours {
-		if n.stepTime > 0 {
-			steps = append(steps, n.stepTime)
-		}
+		steps = append(steps, n.stepTime)
 	}
-	slices.Sort(steps)
-	median := steps[len(steps)/2]
-	if e, changed := engine.CheckStraggler(m.config.Self, m.stepTime, median, &m.slow); changed {
+	median := health.MedianStep(steps)
+	if e, changed := health.CheckStraggler(m.config.Self, m.stepTime, median, &m.slow); changed {
 		m.emit(e)
 	}
 	for _, n := range m.neighbours {
-		if e, changed := engine.CheckStraggler(n.name, n.stepTime, median, &n.slow); changed {
+		if e, changed := health.CheckStraggler(n.name, n.stepTime, median, &n.slow); changed {
 			m.emit(e)
 		}
 	}

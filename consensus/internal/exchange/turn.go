@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -95,7 +96,7 @@ func (m *Machine) handleAccessed(done protocol.Accessed) {
 	m.turn.then = nil
 	for _, out := range done.Outcomes {
 		if out.Fault == protocol.FaultDiverged {
-			m.diverge(protocol.Diverged{What: outOfBounds, At: out.At}, 0)
+			m.diverge(protocol.Diverged{What: health.OutOfBounds, At: out.At}, 0)
 			m.refetch()
 			return
 		}
@@ -107,8 +108,6 @@ func (m *Machine) handleAccessed(done protocol.Accessed) {
 		m.report(len(then))
 	}
 }
-
-const outOfBounds = "a parameter is not finite or has grown a hundredfold"
 
 // exchanged records the outcome of an answer or, if a is not nil, of this peer's ask. It reports whether the data
 // were usable.

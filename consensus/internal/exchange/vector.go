@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/fragment"
-	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -77,7 +77,7 @@ func (v *Vector) first(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	if len(done.Params) != len(v.params) {
 		panic(fmt.Sprintf("consensus: trainer returned %d parameters for %d", len(done.Params), len(v.params)))
 	}
-	fault := engine.CheckBlock(done.Loss, done.Params, max(v.peak, 1))
+	fault := health.CheckBlock(done.Loss, done.Params, max(v.peak, 1))
 	if fault == nil {
 		v.params = done.Params
 		return v.Machine.Step(now, ev)

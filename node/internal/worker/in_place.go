@@ -33,7 +33,7 @@ var (
 	// ErrLost means that the trainer has gone with the only copy of the current parameters.
 	ErrLost = errors.New("the trainer left without its parameters")
 	// ErrUnusable means that training has diverged.
-	ErrUnusable = errors.New("a parameter is not finite or has grown a hundredfold")
+	ErrUnusable = errors.New(fragment.OutOfBounds)
 )
 
 // Outcome is the result of Access or Dismiss.
