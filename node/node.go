@@ -11,11 +11,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
-	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/task"
 )

@@ -34,6 +34,10 @@ var consensusRules = map[string]importRule{
 		why:  "it knows neither the engine nor any recipe",
 		pure: true,
 	},
+	"consensus/retention": {
+		may: []string{"consensus", "consensus/fragment", "vec", "train/tensor", "node/checkpoint"},
+		why: "anchoring is arithmetic on estimates and needs no network",
+	},
 	"consensus/codec": {
 		may:  []string{"consensus/protocol", "vec", "internal/seed"},
 		why:  "compression concerns one link and needs no machine",

@@ -33,10 +33,6 @@ var nodeRules = map[string]importRule{
 		may: []string{"train", "train/tensor", "wire"},
 		why: "built-in models, Go trainers and scripts share one description",
 	},
-	"node/internal/retention": {
-		may: []string{"consensus", "consensus/fragment", "vec", "train/tensor", "node/checkpoint"},
-		why: "anchoring is arithmetic on estimates and needs no network",
-	},
 	"node/internal/script": {
 		may: []string{"node/config", "train/remote", "internal/subprocess"},
 		why: "supervising a process is independent of what it trains",
@@ -44,7 +40,7 @@ var nodeRules = map[string]importRule{
 	"node/internal/worker": {
 		may: []string{
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",
-			"consensus/fragment", "consensus/protocol", "node/checkpoint", "node/internal/retention", "internal/cores",
+			"consensus/fragment", "consensus/protocol", "node/checkpoint", "consensus/retention", "internal/cores",
 		},
 		why: "local training knows neither the mesh nor the state machine that asks for it",
 	},
@@ -56,13 +52,13 @@ var nodeRules = map[string]importRule{
 		why: "the contents of a checkpoint are defined in one place",
 	},
 	"node/internal/shutdown": {
-		may: []string{"consensus", "consensus/protocol", "gossip", "internal/settings", "node/internal/retention"},
+		may: []string{"consensus", "consensus/protocol", "gossip", "internal/settings", "consensus/retention"},
 		why: "the final exchanges need the mesh but neither trainer nor disk",
 	},
 	"node/internal/report": {
 		may: []string{
 			"consensus", "gossip", "observe", "train", "train/task", "internal/settings", "node/checkpoint",
-			"node/config", "node/internal/members", "node/internal/model", "node/internal/retention",
+			"node/config", "node/internal/members", "node/internal/model", "consensus/retention",
 			"node/internal/worker", "wire", "internal/hint",
 		},
 		why: "console output observes a run and cannot change it",
@@ -73,7 +69,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node": {
 		may: []string{
-			"vec", "topology", "consensus", "train", "train/...", "wire", "gossip", "observe", "node/...",
+			"vec", "topology", "consensus", "consensus/retention", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "internal/settings",
 		},

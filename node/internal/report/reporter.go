@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
-	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/task"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/node/internal/retention"
 )
 
 // Mesh is the part of gossip.Mesh that a Coordinator uses.

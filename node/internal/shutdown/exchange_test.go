@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/train/tensor"
 )

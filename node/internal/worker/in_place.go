@@ -10,8 +10,8 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/internal/cores"
-	"github.com/starling-ml/starling/node/internal/retention"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 )

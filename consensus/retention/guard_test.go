@@ -6,7 +6,6 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/task"
@@ -30,11 +29,19 @@ func twoTrainers(t *testing.T, parts []data.Partition) (digits *task.Task, a, b 
 	return digits, a, b
 }
 
+func layoutOf(model *task.Task) tensor.Layout {
+	var specs []tensor.Spec
+	for _, t := range model.Tensors() {
+		specs = append(specs, tensor.Spec{Name: t.Name, Shape: t.Shape, Type: tensor.F32})
+	}
+	return tensor.NewLayout(specs)
+}
+
 // outlast trains the digits on two peers in lockstep, then on one of them up to step 3000. It returns the scores of
 // the shared model and of the final one.
 func outlast(t *testing.T, parts []data.Partition, together int) (shared, final train.Score) {
 	digits, a, b := twoTrainers(t, parts)
-	r, x := New(tensor.NewLayout(model.Specs(digits.Tensors())), consensus.Options{}), digits.Initial(1)
+	r, x := New(layoutOf(digits), consensus.Options{}), digits.Initial(1)
 	step := func(trainer train.Trainer) []float32 {
 		next := vec.Clone(x)
 		_, err := trainer.Step(next)

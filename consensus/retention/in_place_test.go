@@ -8,7 +8,6 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/node/checkpoint"
-	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/tensor"
@@ -56,7 +55,7 @@ func (s survivor) average(index int, other []float32) {
 // outlastInPlace is outlast with an exchange of one fragment after each step.
 func outlastInPlace(t *testing.T, parts []data.Partition, together int) train.Score {
 	digits, a, b := twoTrainers(t, parts)
-	s, other := newSurvivor(t, tensor.NewLayout(model.Specs(digits.Tensors())), digits.Initial(1)), digits.Initial(1)
+	s, other := newSurvivor(t, layoutOf(digits), digits.Initial(1)), digits.Initial(1)
 	for step := range 3000 {
 		_, err := a.Step(s.x)
 		check(t, err)
