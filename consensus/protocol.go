@@ -66,6 +66,7 @@ type (
 	Source      = protocol.Source
 	Influence   = protocol.Influence
 	End         = protocol.End
+	Anchoring   = protocol.Anchoring
 )
 
 // The checkpointed state and its parts.
@@ -86,6 +87,7 @@ type (
 	RotaState      = protocol.RotaState
 	LeaseState     = protocol.LeaseState
 	Claim          = protocol.Claim
+	RetentionState = protocol.RetentionState
 )
 
 // Units and limits.

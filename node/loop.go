@@ -195,6 +195,7 @@ func (l *loop) apply(effect consensus.Effect) {
 			l.beginBlock(e)
 		}
 	case consensus.Access:
+		e.Anchoring = l.retention.Anchoring()
 		l.access(e)
 	case consensus.Fetched:
 		l.onFetched(e)
@@ -236,6 +237,7 @@ func (l *loop) beginBlock(job consensus.Train) {
 	if limit := l.config.Train.Stop.Steps; limit > 0 {
 		job.Steps = min(job.Steps, limit-int(l.machine.Steps()))
 	}
+	job.Anchoring = l.retention.Anchoring()
 	l.job = job
 	if l.external != nil {
 		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))

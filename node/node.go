@@ -141,10 +141,11 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
-	n.retention = retention.New(n.model.Layout, n.recipeOptions())
-	if n.inPlace() {
-		n.external.SetRetention(n.retention.UseInPlace(n.model.Params, n.store.Spool()))
-	}
+	o := n.recipeOptions()
+	n.retention = retention.New(retention.Config{
+		Tensors: n.model.Averaged(), MinPartners: o.Least(), Attackers: o.Attackers, InPlace: n.inPlace(),
+		Disabled: o.Share != "",
+	})
 	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}

@@ -187,9 +187,8 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 	if l.model.Large() {
 		snapshot.Trim(state)
 	}
-	var retained []checkpoint.File
 	if l.savesRetention() {
-		retained = l.retention.Save(state.Vectors)
+		l.retention.Save(&state)
 	}
 	trainerState := l.worker.State()
 	return func() (r saveResult) {
@@ -204,7 +203,7 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 			r.err = fmt.Errorf("checkpoint failed: %w", err)
 		} else {
 			s := snapshot.Snapshot{Machine: state, Model: params, Trainer: trainer}
-			saved, r.err = format.Save(l.store, manifest, s, retained...)
+			saved, r.err = format.Save(l.store, manifest, s)
 			l.sayStoreWarnings()
 		}
 		r.name, r.event = saved.Name, observe.Checkpoint{
@@ -305,5 +304,6 @@ func (n *Node) restore(c consensus.Config, loaded *checkpoint.Loaded) (*consensu
 	if err != nil {
 		return nil, err
 	}
-	return machine, n.retention.Load(loaded, s.Machine.Vectors)
+	n.retention.Restore(s.Machine, n.model.Params)
+	return machine, nil
 }

@@ -18,6 +18,8 @@ type Train struct {
 	Steps  int
 	Drift  []float32 // added to the parameters after every local step; may be nil
 	Share  Share
+
+	Anchoring Anchoring // set by package lifecycle, for a model that is trained in place
 }
 
 // Share is a peer's part of pooled data. With the zero Share, a peer trains on its own data at the normal batch size.

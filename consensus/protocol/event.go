@@ -42,6 +42,8 @@ type Trained struct {
 	Steps   int // local steps done; fewer than requested if the block was cut
 	Loss    float32
 	Untimed bool // the block's duration is not representative, for example during a trainer's warm-up
+
+	Survival *float64 // in place: the result of retention.InPlace.Trained; may be nil
 }
 
 // Sent reports that an estimate has left the uplink. Over libp2p, the neighbour has acknowledged it.

@@ -61,6 +61,8 @@ const MaxFragments = 256
 type Access struct {
 	Number uint64
 	Tasks  []Task
+
+	Anchoring Anchoring // as in Train
 }
 
 // Task is one operation on one fragment.

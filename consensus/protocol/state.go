@@ -37,7 +37,8 @@ type State struct {
 	Division   *DivisionState // pooled data
 	Done, Gone []uint64       // barrier, dybw, aau: by vertex, 1 + the latest round announced
 
-	Vectors map[string][]float32 `json:"-"`
+	Retention *RetentionState      `json:"-"` // of package lifecycle; nil if drift is low
+	Vectors   map[string][]float32 `json:"-"`
 }
 
 // SetVector stores x under name unless x is nil. Restoring keeps only vectors of the model's length.

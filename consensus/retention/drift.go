@@ -3,8 +3,7 @@ package retention
 import (
 	"math"
 
-	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/train/tensor"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -12,7 +11,7 @@ import (
 // different data. When those neighbours leave, nothing cancels it, and the peer forgets their data within tens of
 // steps.
 type drift struct {
-	tensors []vec.Range // exchanged tensors, except counters
+	tensors []vec.Range // see Config
 
 	mean   []float32 // moving average of the estimate; nil until the first mix
 	sum    []float32 // sum of local updates, decayed at the same rate; constant while anchored
@@ -35,26 +34,20 @@ const (
 	driftLimit = 0.7
 )
 
-func newDrift(layout tensor.Layout) drift {
-	var d drift
-	at := 0
-	for _, s := range layout.Specs {
-		if !s.Shared() {
-			continue
-		}
-		if s.Policy != tensor.Maximum {
-			d.tensors = append(d.tensors, vec.Range{Lo: at, Hi: at + s.Size()})
-		}
-		at += s.Size()
+// addDifference adds a*(to - from) to dst, which may be from.
+func addDifference(dst []float32, a float32, from, to []float32) {
+	var scratch [1024]float32
+	for lo := 0; lo < len(dst); lo += len(scratch) {
+		hi := min(lo+len(scratch), len(dst))
+		difference := scratch[:hi-lo]
+		vec.Combine(difference, to[lo:hi], -1, from[lo:hi])
+		vec.Combine(dst[lo:hi], dst[lo:hi], a, difference)
 	}
-	return d
 }
 
 // record adds the update of a block to sum, without the correction that the recipe applied to it.
-func (d *drift) record(job consensus.Train, done consensus.Trained) {
-	for i := range d.sum {
-		d.sum[i] += done.Params[i] - job.Params[i]
-	}
+func (d *drift) record(job protocol.Train, done protocol.Trained) {
+	addDifference(d.sum, 1, job.Params, done.Params)
 	if job.Drift != nil {
 		vec.Axpy(d.sum, -float32(done.Steps), job.Drift)
 	}
@@ -83,9 +76,7 @@ func (d *drift) update(x []float32, peers int) {
 		d.high = d.survival < driftLimit
 		vec.Axpy(d.sum, -rate, d.sum)
 	}
-	for i, v := range x {
-		d.mean[i] += float32(rate * (v - d.mean[i]))
-	}
+	addDifference(d.mean, rate, d.mean, x)
 }
 
 // moved returns how far the estimate moved along sum, as a fraction of sum. Tensors are weighted by size, not by
@@ -118,7 +109,7 @@ func (d *drift) along(t vec.Range, from, to []float32) (float64, bool) {
 // constrain returns the result of a block without its component along sum, as in A-GEM (1812.00420), and decayed
 // towards the anchor with a time constant of horizon local steps, as in FedProx (1812.06127). The share leak of
 // that component stays.
-func (d *drift) constrain(from []float32, done consensus.Trained, horizon, leak float64) []float32 {
+func (d *drift) constrain(from []float32, done protocol.Trained, horizon, leak float64) []float32 {
 	pull := float32(-math.Expm1(-float64(done.Steps) / horizon))
 	x := vec.Clone(done.Params)
 	for _, t := range d.tensors {

@@ -1,38 +1,42 @@
-// Package retention keeps a peer that outlasts its neighbours from forgetting their data. guard.go decides when to
-// constrain training; drift.go measures client drift and applies the constraint, and in_place.go does both
-// without a copy of the model. See docs/RUNNING.md.
+// Package retention keeps a peer that outlasts its neighbours from forgetting their data. It measures client drift and,
+// once the neighbours are gone, pulls training towards the shared model, which is called the anchor.
+//
+// A [Guard] decides when to do so, and does the arithmetic if it sees the parameters. Otherwise the driver runs an
+// [InPlace] beside its trainer. Package lifecycle drives the guard; docs/RUNNING.md describes the behaviour.
 package retention
 
 import (
-	"encoding/json"
-	"fmt"
-	"io"
 	"math"
 	"slices"
 
-	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/node/checkpoint"
-	"github.com/starling-ml/starling/train/tensor"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
+
+// Config configures a Guard.
+type Config struct {
+	Tensors     []vec.Range // of the parameter vector, except counters
+	MinPartners int         // neighbours that a mix needs; 0: one
+	Attackers   int         // neighbours that may lie
+	InPlace     bool        // blocks carry no parameters
+	Disabled    bool        // the guard only counts partners
+}
 
 // Guard anchors training to the shared model while drift is high and either all neighbours are gone or some have
 // finished. A single failure in a larger run does not trigger it, so that it does not slow the other peers.
 type Guard struct {
 	drift
-	history
-	options   consensus.Options // with the recipe's defaults
-	present   []consensus.Peer  // linked neighbours whose estimates were mixed
-	inPlace   *InPlace          // nil: the guard has vectors
-	finishing consensus.Peer    // the latest neighbour to begin its final average
-}
+	config  Config
+	present map[protocol.Peer]bool // partners: linked neighbours whose estimates were mixed
 
-// history is the part of a Guard that a checkpoint stores as JSON.
-type history struct {
-	Together  uint64           `json:"together"` // local steps with neighbours, and those of a fetched state
-	Lead      float64          `json:"lead"`     // steps of the neighbour that left last for each step of this peer
-	AnchorAge uint64           `json:"anchored"` // local steps since the anchor was set
-	Finished  []consensus.Peer `json:"finished"` // neighbours that left at or near the end of their run
+	// See protocol.RetentionState.
+	together, anchorAge uint64
+	lead                float64
+	finished            []protocol.Peer
+
+	// These are used only in place.
+	finishing protocol.Peer // the latest neighbour to begin its final average
+	anchoring protocol.Anchoring
 }
 
 const (
@@ -50,13 +54,13 @@ const (
 	maxFinished = 256
 )
 
-// New returns a guard for a model. The options must include the recipe's defaults.
-func New(layout tensor.Layout, options consensus.Options) *Guard {
-	return &Guard{drift: newDrift(layout), options: options}
+// New returns a guard that has measured nothing.
+func New(c Config) *Guard {
+	return &Guard{drift: drift{tensors: c.Tensors}, config: c, present: map[protocol.Peer]bool{}}
 }
 
 // Joined records that the peer starts from a model that others have trained for the given number of steps.
-func (r *Guard) Joined(steps uint64) { r.Together = steps }
+func (r *Guard) Joined(steps uint64) { r.together = steps }
 
 // Anchored reports whether training is constrained.
 func (r *Guard) Anchored() bool { return r.anchor != nil }
@@ -68,65 +72,102 @@ func (r *Guard) AnchorDue() bool { return r.high && r.anchor == nil && r.Alone()
 func (r *Guard) Partners() int { return len(r.present) }
 
 // Alone reports whether too few neighbours are left to mix with.
-func (r *Guard) Alone() bool { return len(r.present) < max(1, r.options.Least()) }
+func (r *Guard) Alone() bool { return len(r.present) < max(1, r.config.MinPartners) }
 
 // Mixed records x, the estimate after a mix. Stale sources are ignored because their sender may have failed.
-func (r *Guard) Mixed(used []consensus.Source, x []float32) {
+func (r *Guard) Mixed(used []protocol.Source, x []float32) {
 	fresh := false
 	for _, s := range used {
-		if s.Fresh && !slices.Contains(r.present, s.Peer) {
-			r.present, r.Finished = append(r.present, s.Peer), without(r.Finished, s.Peer)
+		if s.Fresh && !r.present[s.Peer] {
+			r.present[s.Peer] = true
+			r.finished = slices.DeleteFunc(r.finished, func(p protocol.Peer) bool { return p == s.Peer })
 		}
 		fresh = fresh || s.Fresh && s.Weight > 0
 	}
-	// With pooled data the remaining peers take over the samples of one that leaves.
-	if r.inPlace == nil && r.options.Share == "" && (fresh || r.anchor != nil) {
+	if x != nil && !r.config.Disabled && (fresh || r.anchor != nil) {
 		r.update(x, len(r.present)+1)
 	}
 }
 
 // Left records the departure of a neighbour that did lead steps for each step of this peer.
-func (r *Guard) Left(peer consensus.Peer, lead float64, finished bool) {
-	if !slices.Contains(r.present, peer) {
+func (r *Guard) Left(peer protocol.Peer, lead float64, finished bool) {
+	if !r.present[peer] {
 		return
 	}
-	r.present, r.Lead = without(r.present, peer), lead
-	if finished && len(r.Finished) < maxFinished {
-		r.Finished = append(r.Finished, peer)
+	delete(r.present, peer)
+	r.lead = lead
+	if finished && len(r.finished) < maxFinished {
+		r.finished = append(r.finished, peer)
 	}
 }
 
+// Finishing records that a neighbour has begun its final average. Without a moving average, the anchor must come from
+// those exchanges: by the time the neighbour has left, a few local steps have already lost some of its data.
+func (r *Guard) Finishing(peer protocol.Peer) { r.finishing = peer }
+
 // Trained records a block and returns its parameters, constrained if training is anchored.
-func (r *Guard) Trained(job consensus.Train, done consensus.Trained) []float32 {
-	if r.inPlace != nil {
-		r.trainedInPlace(uint64(done.Steps))
-		return nil
+func (r *Guard) Trained(job protocol.Train, done protocol.Trained) []float32 {
+	switch {
+	case r.config.Disabled:
+	case r.config.InPlace:
+		r.trainedInPlace(done)
+	default:
+		return r.trainedVector(job, done)
 	}
-	r.updateAnchor()
-	if r.anchor != nil {
-		r.AnchorAge += uint64(done.Steps)
-		return r.constrain(job.Params, done, r.horizon(), min(1, r.similarity()*float64(r.AnchorAge)/r.sharedSteps()))
+	return done.Params
+}
+
+func (r *Guard) trainedVector(job protocol.Train, done protocol.Trained) []float32 {
+	if r.updateAnchor(); r.Anchored() {
+		r.anchorAge += uint64(done.Steps)
+		horizon := r.horizon(minHorizon, 1.0/maxAnchorAge+r.similarity())
+		return r.constrain(job.Params, done, horizon, min(1, r.similarity()*float64(r.anchorAge)/r.sharedSteps()))
 	}
 	if r.mean != nil {
 		if r.stale() {
 			r.restart(job.Params)
 		}
-		r.Together += uint64(done.Steps)
+		r.together += uint64(done.Steps)
 		r.record(job, done)
 	}
 	return done.Params
 }
 
+// trainedInPlace updates r.anchoring. Drift counts as low until it is measured.
+func (r *Guard) trainedInPlace(done protocol.Trained) {
+	if done.Survival != nil && !r.Alone() && !r.Anchored() {
+		r.survival = *done.Survival * float64(len(r.present)+len(r.finished)+1)
+		r.high = r.survival < driftLimit
+	}
+	horizon := 0.0
+	if r.updateAnchor(); r.Anchored() {
+		r.anchorAge += uint64(done.Steps)
+		// Updates keep their component along the drift, so even two of them lose accuracy.
+		horizon = r.horizon(1, max(r.similarity()-similarityNoise, 1.0/(maxAnchorAge*maxAnchorAge)))
+	} else if !r.Alone() {
+		r.together += uint64(done.Steps)
+	}
+	if !r.present[r.finishing] {
+		r.finishing = ""
+	}
+	r.anchoring = protocol.Anchoring{
+		Horizon: int(min(horizon, math.MaxInt32)), Capture: r.finishing != "" && r.high && !r.Anchored(),
+	}
+}
+
+// Anchoring returns the instruction for the next block and the next turn of a model that is trained in place.
+func (r *Guard) Anchoring() protocol.Anchoring { return r.anchoring }
+
 // updateAnchor sets or drops the anchor. Attackers can claim to have finished, so the number of finished neighbours
 // must exceed train.attackers.
 func (r *Guard) updateAnchor() {
 	switch {
-	case !r.Alone() && len(r.Finished) <= r.options.Attackers:
-		r.anchor, r.AnchorAge = nil, 0
-	case !r.high || float64(r.AnchorAge) > maxAnchorAge*r.sharedSteps():
-		r.Finished, r.AnchorAge = nil, 0
+	case !r.Alone() && len(r.finished) <= r.config.Attackers:
+		r.anchor, r.anchorAge = nil, 0
+	case !r.high || float64(r.anchorAge) > maxAnchorAge*r.sharedSteps():
+		r.finished, r.anchorAge = nil, 0
 		if r.anchor != nil || r.Alone() {
-			r.Together = 0
+			r.together = 0
 			r.reset()
 		}
 	case r.anchor == nil:
@@ -141,15 +182,15 @@ func (r *Guard) stale() bool {
 
 // sharedSteps is the amount of training behind the anchor.
 func (r *Guard) sharedSteps() float64 {
-	return float64(max(r.Together, 1)) * min(max(r.Lead, 1), maxLead)
+	return float64(max(r.together, 1)) * min(max(r.lead, 1), maxLead)
 }
 
 // similarity is near 0 if the neighbours had other data, and 1 or more if their data were like this peer's. Recipes
 // scale the updates of a fast peer down and those of a slow one up, which changes their survival with any data.
 func (r *Guard) similarity() float64 {
 	scale := 1.0
-	if r.Lead > 0 {
-		scale = min(max(r.Lead, minScale), maxScale)
+	if r.lead > 0 {
+		scale = min(max(r.lead, minScale), maxScale)
 	}
 	return math.Pow(min(max(r.survival, 0), 1)/scale/iidSurvival, 4)
 }
@@ -157,17 +198,13 @@ func (r *Guard) similarity() float64 {
 // horizon is the time constant of the decay towards the anchor. It grows as the anchor ages, so that a peer that was
 // left early still learns, and much faster where the data were alike. It also grows with the share of neighbours
 // that remain.
-func (r *Guard) horizon() float64 {
-	age := float64(r.AnchorAge)
-	least, growth := float64(minHorizon), 1.0/maxAnchorAge+r.similarity()
-	if r.inPlace != nil { // updates keep their component along the drift, so even two of them lose accuracy
-		least, growth = 1, max(r.similarity()-similarityNoise, 1.0/(maxAnchorAge*maxAnchorAge))
-	}
+func (r *Guard) horizon(least, growth float64) float64 {
+	age := float64(r.anchorAge)
 	steps := least + growth*age*age/r.sharedSteps()
 	if r.Alone() {
 		return steps
 	}
-	return steps * float64(len(r.Finished)+len(r.present)) / float64(len(r.Finished))
+	return steps * float64(len(r.finished)+len(r.present)) / float64(len(r.finished))
 }
 
 // Diverged discards the measurement after a diverged block.
@@ -175,62 +212,4 @@ func (r *Guard) Diverged() {
 	if r.anchor == nil {
 		r.reset()
 	}
-}
-
-// without returns a copy of peers with peer removed.
-func without(peers []consensus.Peer, peer consensus.Peer) []consensus.Peer {
-	return slices.DeleteFunc(slices.Clone(peers), func(p consensus.Peer) bool { return p == peer })
-}
-
-// A checkpoint has this file and these vectors only if drift was high.
-const (
-	retentionFile = "retention.json"
-	meanVector    = "retention/mean"
-	sumVector     = "retention/sum"
-	anchorVector  = "retention/anchor"
-)
-
-// savedState is the content of retention.json.
-type savedState struct {
-	history
-	Survival float64 `json:"survival"`
-}
-
-// Save adds the guard's vectors to those of a checkpoint and returns its files. It saves nothing if drift is low.
-func (r *Guard) Save(vectors map[string][]float32) []checkpoint.File {
-	if !r.high {
-		return nil
-	}
-	if r.inPlace == nil {
-		vectors[meanVector], vectors[sumVector] = vec.Clone(r.mean), vec.Clone(r.sum)
-	}
-	if len(r.anchor) > 0 {
-		vectors[anchorVector] = r.anchor
-	}
-	state := savedState{r.history, r.survival}
-	state.Finished = slices.Clone(state.Finished)
-	write := func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }
-	return []checkpoint.File{{Name: retentionFile, Write: write}}
-}
-
-// Load restores the state that Save stored.
-func (r *Guard) Load(loaded *checkpoint.Loaded, vectors map[string][]float32) error {
-	_, saved := loaded.Manifest.Files[retentionFile]
-	if !saved || r.inPlace == nil && (vectors[meanVector] == nil || vectors[sumVector] == nil) || r.options.Share != "" {
-		return nil
-	}
-	var state savedState
-	text, err := loaded.ReadAll(retentionFile)
-	if err == nil {
-		err = json.Unmarshal(text, &state)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", retentionFile, err)
-	}
-	if r.inPlace == nil { // in place, the restored parameters become the anchor
-		r.mean, r.sum, r.anchor = vectors[meanVector], vectors[sumVector], vectors[anchorVector]
-	}
-	r.history, r.survival = state.history, state.Survival
-	r.measured, r.high = int(min(state.Together, 1<<30)), true
-	return nil
 }

@@ -2,6 +2,7 @@ package retention
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
@@ -29,19 +30,20 @@ func twoTrainers(t *testing.T, parts []data.Partition) (digits *task.Task, a, b 
 	return digits, a, b
 }
 
-func layoutOf(model *task.Task) tensor.Layout {
-	var specs []tensor.Spec
+func tensorsOf(model *task.Task) (tensors []vec.Range) {
+	at := 0
 	for _, t := range model.Tensors() {
-		specs = append(specs, tensor.Spec{Name: t.Name, Shape: t.Shape, Type: tensor.F32})
+		size := tensor.Spec{Shape: t.Shape}.Size()
+		tensors, at = append(tensors, vec.Range{Lo: at, Hi: at + size}), at+size
 	}
-	return tensor.NewLayout(specs)
+	return tensors
 }
 
 // outlast trains the digits on two peers in lockstep, then on one of them up to step 3000. It returns the scores of
 // the shared model and of the final one.
 func outlast(t *testing.T, parts []data.Partition, together int) (shared, final train.Score) {
 	digits, a, b := twoTrainers(t, parts)
-	r, x := New(layoutOf(digits), consensus.Options{}), digits.Initial(1)
+	r, x := New(Config{Tensors: tensorsOf(digits)}), digits.Initial(1)
 	step := func(trainer train.Trainer) []float32 {
 		next := vec.Clone(x)
 		_, err := trainer.Step(next)
@@ -101,21 +103,21 @@ func TestEarlySurvivorKeepsLearning(t *testing.T) {
 }
 
 func TestAnchorConditions(t *testing.T) {
-	robust := consensus.Options{Robust: consensus.NNA, Attackers: 1}
+	robust := Config{MinPartners: 3, Attackers: 1}
 	for _, c := range []struct {
 		name           string
-		options        consensus.Options
+		config         Config
 		leave          int // of five neighbours
 		finished, want bool
 	}{
 		{name: "one fails", leave: 1},
 		{name: "all fail", leave: 5, want: true},
 		{name: "one finishes", leave: 1, finished: true, want: true},
-		{name: "pooled data", options: consensus.Options{Share: "speed"}, leave: 5},
-		{name: "an attacker may have finished", options: robust, leave: 1, finished: true},
-		{name: "too few for the rule", options: robust, leave: 3, want: true},
+		{name: "pooled data", config: Config{Disabled: true}, leave: 5},
+		{name: "an attacker may have finished", config: robust, leave: 1, finished: true},
+		{name: "too few for the rule", config: robust, leave: 3, want: true},
 	} {
-		r, x := Guard{options: c.options}, []float32{0}
+		r, x := New(c.config), []float32{0}
 		var all []consensus.Source
 		for _, name := range "abcde" {
 			all = append(all, consensus.Source{Peer: consensus.Peer(name), Weight: 0.1, Fresh: true})
@@ -135,7 +137,7 @@ func TestAnchorConditions(t *testing.T) {
 }
 
 func TestSilentNeighbourLeavesNoStaleModel(t *testing.T) {
-	r, x := Guard{drift: drift{tensors: []vec.Range{{Hi: 1}}}}, []float32{0}
+	r, x := New(Config{Tensors: []vec.Range{{Hi: 1}}}), []float32{0}
 	r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
 	for range 500 {
 		x = r.Trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{x[0] + 1}, Steps: 1})
@@ -152,5 +154,31 @@ func TestModelOfAShortRunHasItsLastSteps(t *testing.T) {
 	d.record(consensus.Train{Params: []float32{0}}, consensus.Trained{Steps: 3, Params: x})
 	if d.update(x, 2); d.Model(x)[0] != 3 {
 		t.Errorf("got %v, want %v", d.Model(x), x)
+	}
+}
+
+func TestARestoredGuardContinuesIdentically(t *testing.T) {
+	config := Config{Tensors: []vec.Range{{Hi: 2}}}
+	step := func(r *Guard, x []float32) []float32 {
+		done := consensus.Trained{Params: []float32{x[0] + 1, x[1] + x[0]}, Steps: 1}
+		return r.Trained(consensus.Train{Params: x}, done)
+	}
+	r, x := New(config), []float32{0, 0}
+	for range 50 {
+		step(r, x)
+		r.Mixed([]consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}, x)
+	}
+	r.Left("b", 2, true)
+	x = step(r, []float32{3, 1})
+	state := consensus.State{Vectors: map[string][]float32{}}
+	r.Save(&state)
+	restored := New(config)
+	restored.Restore(state, 2)
+	if got, want := step(restored, x), step(r, x); !restored.Anchored() || !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	other := New(config)
+	if other.Restore(state, 3); other.Anchored() {
+		t.Error("restored the vectors of another model")
 	}
 }

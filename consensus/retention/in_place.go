@@ -1,18 +1,13 @@
 package retention
 
 import (
-	"math"
-	"slices"
-	"sync/atomic"
-
-	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
-	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
 
-// InPlace does the arithmetic of a Guard for a model of which the agent has no copy. It measures drift on samples and
-// keeps the anchor in a file. Its methods run on the worker's goroutine.
+// InPlace does the arithmetic of a Guard for a model of which the peer has no copy. It measures drift on samples and
+// keeps the anchor in a Storage. The driver runs it where it runs the fragment.Store. It is not safe for concurrent use.
 type InPlace struct {
 	layout  fragment.Layout
 	tensors []vec.Range
@@ -21,55 +16,29 @@ type InPlace struct {
 	after   []float32 // scratch
 	steps   int
 
-	anchor anchorFile
+	anchor storedAnchor
 	held   bool    // training has been anchored since the last Reset
 	failed bool    // an error of the anchor has been reported
 	next   int     // fragment to move towards the anchor
 	due    float64 // fragments
-
-	horizon  atomic.Int64            // in local steps, set by the Guard; 0: training is unconstrained
-	closing  atomic.Bool             // a neighbour is in its final average, whose results become the anchor
-	survival atomic.Pointer[float64] // not multiplied by the number of peers; nil: unknown
 }
 
-// UseInPlace makes the guard work without vectors. The caller passes the result to the worker.
-func (r *Guard) UseInPlace(params int, spool checkpoint.Spool) *InPlace {
+// NewInPlace returns an InPlace for a model of the given size. See Config for tensors.
+func NewInPlace(params int, tensors []vec.Range, storage Storage) *InPlace {
 	layout := fragment.NewLayout(params)
-	r.inPlace = &InPlace{
-		layout: layout, tensors: r.tensors, samples: make([]sample, layout.Count), anchor: anchorFile{spool: spool},
+	return &InPlace{
+		layout: layout, tensors: tensors, samples: make([]sample, layout.Count), anchor: storedAnchor{storage: storage},
 	}
-	return r.inPlace
 }
 
-// trainedInPlace is Trained without vectors. Drift counts as low until it is measured.
-func (r *Guard) trainedInPlace(steps uint64) {
-	if survival := r.inPlace.survival.Swap(nil); survival != nil && !r.Alone() && !r.Anchored() {
-		r.survival = *survival * float64(len(r.present)+len(r.Finished)+1)
-		r.high = r.survival < driftLimit
-	}
-	horizon := 0.0
-	if r.updateAnchor(); r.Anchored() {
-		r.AnchorAge += steps
-		horizon = min(r.horizon(), math.MaxInt32)
-	} else if !r.Alone() {
-		r.Together += steps
-	}
-	r.inPlace.horizon.Store(int64(horizon))
-	if !slices.Contains(r.present, r.finishing) {
-		r.finishing = ""
-	}
-	r.inPlace.closing.Store(r.finishing != "" && r.high && !r.Anchored())
+// Watch returns p for the tasks of an Access, and records every change that they make as an exchange.
+func (g *InPlace) Watch(p fragment.Parameters, a protocol.Anchoring) fragment.Parameters {
+	return watched{p, a.Capture, g}
 }
-
-// Finishing records that a neighbour has begun its final average. Without a moving average, the anchor must come from
-// those exchanges: by the time the neighbour has left, a few local steps have already lost some of its data.
-func (r *Guard) Finishing(peer consensus.Peer) { r.finishing = peer }
-
-// Watch returns p, and records every change that is made through the result as an exchange.
-func (g *InPlace) Watch(p fragment.Parameters) fragment.Parameters { return watched{p, g} }
 
 type watched struct {
-	p fragment.Parameters
+	p       fragment.Parameters
+	capture bool
 	*InPlace
 }
 
@@ -89,7 +58,7 @@ func (w watched) Commit(lo int, x []float32) error {
 	w.after = pick(w.after[:0], x)
 	s := &w.samples[lo/w.layout.Size]
 	s.record(s.opened, w.after, w.steps)
-	if w.closing.Load() {
+	if w.capture {
 		w.anchor.store(lo, x)
 	}
 	return w.p.Commit(lo, x)
@@ -102,38 +71,41 @@ func (g *InPlace) Reset() {
 	g.held, g.failed = false, false
 }
 
-// Trained follows a block. If training is anchored, it moves some fragments of p towards the anchor. After an error,
-// training is unconstrained until the guard sets its next anchor.
-func (g *InPlace) Trained(p fragment.Parameters, steps int) (err error) {
+// Trained follows a block of the given number of steps, with the Anchoring of its Train. If training is anchored, it
+// moves some fragments of p towards the anchor. Otherwise it may return a value for protocol.Trained.Survival. After an
+// error, training is unconstrained until the guard sets its next anchor.
+func (g *InPlace) Trained(p fragment.Parameters, steps int, a protocol.Anchoring) (survival *float64, err error) {
 	g.steps += steps
-	switch horizon := g.horizon.Load(); {
-	case horizon == 0 && (g.held || g.anchor.stored != nil && !g.closing.Load()):
+	switch {
+	case a.Horizon == 0 && (g.held || g.anchor.stored != nil && !a.Capture):
 		g.Reset()
-	case horizon == 0:
-		g.measure()
+	case a.Horizon == 0:
+		return g.survival(), nil
 	case g.failed:
 	case !g.held:
 		g.held, err = true, g.completeAnchor(p)
 	default:
-		err = g.decay(p, steps, float64(horizon))
+		err = g.decay(p, steps, float64(a.Horizon))
 	}
 	if err != nil {
 		g.failed = true
 		g.anchor.release() // checkpoints need the space
 	}
-	return err
+	return nil, err
 }
 
-func (g *InPlace) measure() {
+// survival returns the mean of the samples, or nil if too few are known.
+func (g *InPlace) survival() *float64 {
 	total, known := 0.0, 0
 	for i := range g.samples {
-		if survival, ok := g.samples[i].survival(); ok {
-			total, known = total+survival, known+1
+		if s := &g.samples[i]; s.known {
+			total, known = total+s.survival, known+1
 		}
 	}
-	if known > len(g.samples)/8 && g.steps >= driftSamples {
-		g.survival.Store(new(total / float64(known)))
+	if known <= len(g.samples)/8 || g.steps < driftSamples {
+		return nil
 	}
+	return new(total / float64(known))
 }
 
 // completeAnchor stores the fragments that no final average has supplied.

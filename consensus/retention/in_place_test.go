@@ -1,16 +1,14 @@
 package retention
 
 import (
-	"path/filepath"
+	"errors"
 	"slices"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
-	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
-	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -21,27 +19,48 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// survivor drives a guard in place, as the event loop and the worker do.
-type survivor struct {
-	*Guard
-	t *testing.T
-	x fragment.Vector
+// memory is a Storage that can be made to fail.
+type memory struct {
+	values []float32
+	err    error
 }
 
-func newSurvivor(t *testing.T, layout tensor.Layout, x []float32) survivor {
-	s := survivor{New(layout, consensus.Options{}), t, x}
-	t.Cleanup(s.UseInPlace(len(x), checkpoint.Spool{}).Reset)
-	return s
+func (m *memory) Write(lo int, x []float32) error {
+	m.values = append(m.values, make([]float32, max(0, lo+len(x)-len(m.values)))...)
+	copy(m.values[lo:], x)
+	return m.err
+}
+
+func (m *memory) Read(lo int, x []float32) error {
+	copy(x, m.values[lo:])
+	return m.err
+}
+
+func (m *memory) Release() { m.values = nil }
+
+// survivor drives a guard in place, as a machine and its driver do.
+type survivor struct {
+	*Guard
+	inPlace *InPlace
+	storage *memory
+	t       *testing.T
+	x       fragment.Vector
+}
+
+func newSurvivor(t *testing.T, tensors []vec.Range, x []float32) survivor {
+	storage := &memory{}
+	return survivor{New(Config{Tensors: tensors, InPlace: true}), NewInPlace(len(x), tensors, storage), storage, t, x}
 }
 
 func (s survivor) stepped() {
-	check(s.t, s.inPlace.Trained(s.x, 1))
-	s.Trained(consensus.Train{}, consensus.Trained{Steps: 1})
+	survival, err := s.inPlace.Trained(s.x, 1, s.Anchoring())
+	check(s.t, err)
+	s.Trained(consensus.Train{}, consensus.Trained{Steps: 1, Survival: survival})
 }
 
 func (s survivor) average(index int, other []float32) {
 	lo, hi := s.inPlace.layout.Range(index % s.inPlace.layout.Count)
-	p := s.inPlace.Watch(s.x)
+	p := s.inPlace.Watch(s.x, s.Anchoring())
 	x, err := p.Open(lo, hi)
 	check(s.t, err)
 	for i := range x {
@@ -55,7 +74,7 @@ func (s survivor) average(index int, other []float32) {
 // outlastInPlace is outlast with an exchange of one fragment after each step.
 func outlastInPlace(t *testing.T, parts []data.Partition, together int) train.Score {
 	digits, a, b := twoTrainers(t, parts)
-	s, other := newSurvivor(t, layoutOf(digits), digits.Initial(1)), digits.Initial(1)
+	s, other := newSurvivor(t, tensorsOf(digits), digits.Initial(1)), digits.Initial(1)
 	for step := range 3000 {
 		_, err := a.Step(s.x)
 		check(t, err)
@@ -105,20 +124,17 @@ func TestEarlySurvivorInPlaceKeepsLearning(t *testing.T) {
 
 // opposed returns a survivor whose neighbour cancelled all its updates and has left. A step adds 1 to every value.
 func opposed(t *testing.T) (s survivor, step func()) {
-	layout := tensor.NewLayout([]tensor.Spec{
-		{Name: "w", Shape: []int{300_000}, Type: tensor.F32},
-		{Name: "count", Shape: []int{1}, Type: tensor.F32, Policy: tensor.Maximum},
-	})
-	s = newSurvivor(t, layout, make([]float32, layout.Params))
-	s.high, s.Together = true, 1e6
-	ones := slices.Repeat([]float32{1}, layout.Params)
+	const weights = 300_000 // a counter follows them
+	s = newSurvivor(t, []vec.Range{{Hi: weights}}, make([]float32, weights+1))
+	s.high, s.together = true, 1e6
+	ones := slices.Repeat([]float32{1}, weights+1)
 	return s, func() {
 		vec.Axpy(s.x, 1, ones)
 		s.stepped()
 	}
 }
 
-func TestAnAnchorInAFileHoldsWeightsButNotCounters(t *testing.T) {
+func TestAStoredAnchorHoldsWeightsButNotCounters(t *testing.T) {
 	s, step := opposed(t)
 	for range 40 {
 		step()
@@ -129,15 +145,16 @@ func TestAnAnchorInAFileHoldsWeightsButNotCounters(t *testing.T) {
 	}
 	s.Mixed([]consensus.Source{{Peer: "b", Weight: 0.1, Fresh: true}}, nil)
 	step()
-	if step(); s.Anchored() || s.inPlace.anchor.file != nil {
+	if step(); s.Anchored() || s.storage.values != nil {
 		t.Error("the anchor remains although a neighbour has returned")
 	}
 }
 
 func TestAnAnchorThatCannotBeWrittenIsReportedOnce(t *testing.T) {
-	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 	s, step := opposed(t)
-	if step(); s.inPlace.Trained(s.x, 1) == nil {
+	s.storage.err = errors.New("no space left")
+	step()
+	if _, err := s.inPlace.Trained(s.x, 1, s.Anchoring()); err == nil {
 		t.Fatal("no error")
 	}
 	if step(); s.x[0] != 2 {

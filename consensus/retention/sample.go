@@ -14,6 +14,9 @@ type sample struct {
 	moved  []float32 // the same, including the exchanges
 	step   int       // of the last exchange
 	count  int       // exchanges that followed local steps
+
+	survival float64 // share of the local updates that exchanges have left
+	known    bool    // survival is based on enough exchanges
 }
 
 const (
@@ -45,14 +48,11 @@ func (s *sample) record(before, after []float32, step int) {
 	}
 	copy(s.last, after)
 	s.step, s.count = step, s.count+min(steps, 1)
-}
 
-// survival returns the share of the local updates that exchanges have left, and whether it is known.
-func (s *sample) survival() (float64, bool) {
 	var dot, norm float64
 	for i, v := range s.sum {
 		dot += float64(float64(v) * float64(s.moved[i]))
 		norm += float64(float64(v) * float64(v))
 	}
-	return min(max(dot/norm, -1), 1), s.count >= minExchanges && !math.IsNaN(dot/norm)
+	s.survival, s.known = min(max(dot/norm, -1), 1), s.count >= minExchanges && !math.IsNaN(dot/norm)
 }

@@ -35,8 +35,9 @@ var consensusRules = map[string]importRule{
 		pure: true,
 	},
 	"consensus/retention": {
-		may: []string{"consensus", "consensus/fragment", "vec", "train/tensor", "node/checkpoint"},
-		why: "anchoring is arithmetic on estimates and needs no network",
+		may:  []string{"consensus/protocol", "consensus/fragment", "vec"},
+		why:  "anchoring is arithmetic on estimates and needs no machine",
+		pure: true,
 	},
 	"consensus/codec": {
 		may:  []string{"consensus/protocol", "vec", "internal/seed"},

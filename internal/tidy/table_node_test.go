@@ -30,7 +30,7 @@ var nodeRules = map[string]importRule{
 		why: "the member list depends only on the reports of the mesh",
 	},
 	"node/internal/model": {
-		may: []string{"train", "train/tensor", "wire"},
+		may: []string{"train", "train/tensor", "vec", "wire"},
 		why: "built-in models, Go trainers and scripts share one description",
 	},
 	"node/internal/script": {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/tensor"
+	"github.com/starling-ml/starling/vec"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -36,6 +37,21 @@ func Specs(tensors []train.Tensor) []tensor.Spec {
 		specs = append(specs, tensor.Spec{Name: t.Name, Shape: t.Shape, Type: tensor.F32})
 	}
 	return specs
+}
+
+// Averaged returns the ranges of the parameter vector that hold its tensors, except counters.
+func (m *Model) Averaged() (tensors []vec.Range) {
+	at := 0
+	for _, s := range m.Specs {
+		if !s.Shared() {
+			continue
+		}
+		if s.Policy != tensor.Maximum {
+			tensors = append(tensors, vec.Range{Lo: at, Hi: at + s.Size()})
+		}
+		at += s.Size()
+	}
+	return tensors
 }
 
 // Signature describes the tensors for the handshake: first the exchanged ones, then the frozen ones. It does

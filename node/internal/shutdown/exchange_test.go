@@ -11,7 +11,6 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/topology"
-	"github.com/starling-ml/starling/train/tensor"
 )
 
 // ackingMesh confirms the delivery of every estimate.
@@ -26,7 +25,7 @@ func (m ackingMesh) Send(to consensus.Peer, message consensus.Message, _ bool) {
 func newCoordinator() (*Coordinator, ackingMesh) {
 	mesh := make(ackingMesh, 8)
 	return New(Config{
-		Stop: settings.Stop{Steps: 100}, Mesh: mesh, Retention: retention.New(tensor.Layout{}, consensus.Options{}),
+		Stop: settings.Stop{Steps: 100}, Mesh: mesh, Retention: retention.New(retention.Config{}),
 		Steps: func() uint64 { return 100 }, Degree: func() int { return 2 },
 	}), mesh
 }

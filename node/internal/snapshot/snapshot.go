@@ -20,10 +20,11 @@ import (
 
 // Files of a checkpoint.
 const (
-	modelFile   = checkpoint.ModelFile
-	vectorsFile = "vectors.safetensors" // the machine's other vectors
-	machineFile = "machine.json"
-	trainerFile = "trainer.bin"
+	modelFile     = checkpoint.ModelFile
+	vectorsFile   = "vectors.safetensors" // the machine's other vectors
+	machineFile   = "machine.json"
+	trainerFile   = "trainer.bin"
+	retentionFile = "retention.json" // only if drift was high
 )
 
 // EstimateVector names the vector of the machine's state that training resumes from.
@@ -45,10 +46,8 @@ type Format struct {
 	Shards, Samples int        // size of the pooled data, with train.share: shards
 }
 
-// Save writes s and the extra files as a checkpoint.
-func (f Format) Save(
-	store *checkpoint.Store, m checkpoint.Manifest, s Snapshot, extra ...checkpoint.File,
-) (checkpoint.Saved, error) {
+// Save writes s as a checkpoint.
+func (f Format) Save(store *checkpoint.Store, m checkpoint.Manifest, s Snapshot) (checkpoint.Saved, error) {
 	files, err := f.encode(s)
 	if err != nil {
 		return checkpoint.Saved{}, err
@@ -65,7 +64,7 @@ func (f Format) Save(
 	} else {
 		files = append(files, checkpoint.File{Name: modelFile, Write: func(w io.Writer) error { return f.writeModel(w, s) }})
 	}
-	return store.SaveStaged(m, staged, append(files, extra...)...)
+	return store.SaveStaged(m, staged, files...)
 }
 
 // encode returns the files for the machine's state.
@@ -75,6 +74,13 @@ func (f Format) encode(s Snapshot) ([]checkpoint.File, error) {
 		return nil, err
 	}
 	files := []checkpoint.File{f.encodeVectors(s), checkpoint.Bytes(machineFile, machine)}
+	if r := s.Machine.Retention; r != nil {
+		text, err := json.Marshal(r)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, checkpoint.Bytes(retentionFile, append(text, '\n')))
+	}
 	if d := s.Machine.Division; d != nil && d.Rota != nil {
 		text, err := json.MarshalIndent(coverageOf(d.Rota, f.Shards, f.Samples), "", "  ")
 		if err != nil {
@@ -141,12 +147,13 @@ func (f Format) encodeVectors(s Snapshot) checkpoint.File {
 
 // Decode reads the snapshot in a checkpoint. The caller must release the trainer's state.
 func (f Format) Decode(loaded *checkpoint.Loaded, spool checkpoint.Spool) (s Snapshot, err error) {
-	machine, err := loaded.ReadAll(machineFile)
-	if err != nil {
+	if err := readJSON(loaded, machineFile, &s.Machine); err != nil {
 		return s, err
 	}
-	if err := json.Unmarshal(machine, &s.Machine); err != nil {
-		return s, err
+	if _, ok := loaded.Manifest.Files[retentionFile]; ok {
+		if err := readJSON(loaded, retentionFile, &s.Machine.Retention); err != nil {
+			return s, err
+		}
 	}
 	if s.Machine.Steps != loaded.Manifest.Steps {
 		return s, fmt.Errorf("%s is at step %d instead of %d", machineFile, s.Machine.Steps, loaded.Manifest.Steps)
@@ -168,6 +175,17 @@ func (f Format) Decode(loaded *checkpoint.Loaded, spool checkpoint.Spool) (s Sna
 		s.Trainer.Release()
 	}
 	return s, err
+}
+
+func readJSON(loaded *checkpoint.Loaded, name string, value any) error {
+	text, err := loaded.ReadAll(name)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, value); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
 }
 
 // decodeTensors validates the model file. Unless the model is trained in place, it reads all vectors into s.

@@ -107,7 +107,7 @@ func (e *External) setModel(m *model.Model) {
 	e.listener.Want(m.Specs)
 	e.model, e.mode = m, &wholeModel{External: e}
 	if e.fitsInPlace(m.Params) {
-		e.inPlace = &inPlace{External: e, store: newStore(m.Params)}
+		e.inPlace = newInPlace(e)
 		e.mode = e.inPlace
 	}
 }
@@ -386,7 +386,7 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 // Close tells the trainer that its model is final, unless why is empty. It then stops the script and closes the socket.
 func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
-	if e.InPlace() && e.inPlace.retention != nil {
+	if e.InPlace() {
 		defer e.inPlace.retention.Reset()
 	}
 	notified := e.trainer != nil && why != "" && e.stop(params, why)

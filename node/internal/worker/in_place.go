@@ -46,6 +46,14 @@ type Outcome struct {
 	Exit     *script.Exit // set if the training script has exited for good
 }
 
+func newInPlace(e *External) *inPlace {
+	m := e.model
+	return &inPlace{
+		External: e, store: newStore(m.Params),
+		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: e.spool}),
+	}
+}
+
 // newStore returns a store that uses all cores, which are free because the trainer waits for the end of a turn.
 func newStore(params int) *fragment.Store {
 	store := fragment.NewStore(params)
@@ -206,15 +214,13 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 	}
 	p.warmedUp = p.warmedUp || r.Steps > 0
 	if p.trainer != nil && r.Steps > 0 && !r.Last {
-		if err := p.retention.Trained(p.trainer, r.Steps); err != nil && !p.trainer.Gone() {
+		var err error
+		if r.Survival, err = p.retention.Trained(p.trainer, r.Steps, job.Anchoring); err != nil && !p.trainer.Gone() {
 			p.say("warning    cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
 		}
 	}
 	return r
 }
-
-// SetRetention must be called before Restore and Worker.Run if the model is trained in place.
-func (e *External) SetRetention(r *retention.InPlace) { e.inPlace.retention = r }
 
 // Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.
 func (e *External) Access(w *Worker, a consensus.Access) {
@@ -229,7 +235,7 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 	}
 	began := time.Now()
 	p.stale = true
-	done, err := p.store.Run(p.retention.Watch(p.trainer), a)
+	done, err := p.store.Run(p.retention.Watch(p.trainer, a.Anchoring), a)
 	if slices.ContainsFunc(a.Tasks, func(t protocol.Task) bool { return t.Op == protocol.OpWrite }) {
 		p.retention.Reset()
 	}
