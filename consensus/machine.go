@@ -1,12 +1,15 @@
-// Package consensus decides what one peer does, as a pure function of state, time and event. A driver (package node
-// or testnet/sim) passes events to a [Machine] and carries out the effects. Nothing here blocks, reads a clock or
-// touches a file.
+// Package consensus decides what one peer does, as a pure function of state, time and event. A driver passes events
+// to a [Machine] and carries out the effects. Nothing here blocks, reads a clock or touches a file.
+//
+// A Machine runs a recipe. Package lifecycle wraps it to join a run, to outlast neighbours and to end with a final
+// model; package node and package testnet/sim drive that wrapper.
 //
 // This package builds a machine from a recipe name and re-exports the types that a driver needs. Each package below
 // imports only those listed after it:
 //
 //	recipe           one file per recipe, the registry, options and their validation
 //	internal/exchange  recipe trickle: which fragment to average, with whom and when
+//	retention        anchors a peer that outlasts its neighbours
 //	fragment         reads and changes parameters for trickle
 //	internal/policy  update rules, wait policies and mix sets that recipes share
 //	internal/engine  the loop: phases, start-up, membership view, timing, uplink, mixing
@@ -32,6 +35,7 @@ import (
 // Config.Recycle is the only exception.
 type Machine struct {
 	core     core
+	options  Options
 	engine   *engine.Machine   // nil under recipe trickle
 	exchange *exchange.Machine // nil under the others
 }
@@ -51,15 +55,15 @@ type position interface {
 	AwaitsNeighbours() bool
 }
 
-func ofEngine(e *engine.Machine) *Machine { return &Machine{core: e, engine: e} }
+func (c Config) ofEngine(e *engine.Machine) *Machine {
+	return &Machine{core: e, options: c.Options, engine: e}
+}
 
-func ofExchange(e *exchange.Machine, params []float32, split func(n int, run func(lo, hi int))) *Machine {
+func (c Config) ofExchange(e *exchange.Machine, params []float32) *Machine {
 	if len(params) == 0 {
-		return &Machine{core: e, exchange: e}
+		return &Machine{core: e, options: c.Options, exchange: e}
 	}
-	v := exchange.NewVector(e, params)
-	v.SetSplit(split)
-	return &Machine{core: v, exchange: e}
+	return &Machine{core: exchange.NewVector(e, params), options: c.Options, exchange: e}
 }
 
 // New returns a machine that starts at the first Wake.
@@ -69,9 +73,9 @@ func New(c Config) (*Machine, error) {
 		return nil, err
 	}
 	if c.Options.Fragmented() {
-		return ofExchange(exchange.New(c.exchange()), c.Params, c.Split), nil
+		return c.ofExchange(exchange.New(c.exchange()), c.Params), nil
 	}
-	return ofEngine(engine.New(c.engine(), recipe.Build(c.Options))), nil
+	return c.ofEngine(engine.New(c.engine(), recipe.Build(c.Options))), nil
 }
 
 // Join returns a machine that enters a running mesh from a snapshot. It adopts its neighbours' average and round as
@@ -85,9 +89,9 @@ func Join(c Config, s Snapshot) (*Machine, error) {
 		return nil, err
 	}
 	if c.Options.Fragmented() {
-		return ofExchange(exchange.Restore(c.exchange(), State{Round: s.Round, Steps: s.Steps}), s.Params, c.Split), nil
+		return c.ofExchange(exchange.Restore(c.exchange(), State{Round: s.Round, Steps: s.Steps}), s.Params), nil
 	}
-	return ofEngine(engine.Join(c.engine(), recipe.Build(c.Options), s)), nil
+	return c.ofEngine(engine.Join(c.engine(), recipe.Build(c.Options), s)), nil
 }
 
 // Restore returns a machine that resumes from s at the first Wake, with the block that was in flight. The members and
@@ -104,9 +108,9 @@ func Restore(c Config, s State) (*Machine, error) {
 	s.Vectors = maps.Clone(s.Vectors)
 	maps.DeleteFunc(s.Vectors, func(_ string, x []float32) bool { return len(x) != len(c.Params) })
 	if c.Options.Fragmented() {
-		return ofExchange(exchange.Restore(c.exchange(), s), s.Vectors["estimate"], c.Split), nil
+		return c.ofExchange(exchange.Restore(c.exchange(), s), s.Vectors["estimate"]), nil
 	}
-	return ofEngine(engine.Restore(c.engine(), recipe.Build(c.Options), s)), nil
+	return c.ofEngine(engine.Restore(c.engine(), recipe.Build(c.Options), s)), nil
 }
 
 // Step applies an event and returns the effects in order. The slice is valid until the next Step, and now must not
@@ -115,6 +119,9 @@ func (m *Machine) Step(now Time, ev Event) []Effect { return m.core.Step(now, ev
 
 // Wake returns the time at which the driver must next deliver a Wake event. Only Step changes it.
 func (m *Machine) Wake() Time { return m.core.Wake() }
+
+// Options returns the options of the recipe, with its defaults filled in.
+func (m *Machine) Options() Options { return m.options }
 
 // Params returns the current estimate, or nil with Config.InPlace.
 func (m *Machine) Params() []float32 { return m.core.Params() }

@@ -409,6 +409,6 @@ func (w *network) rebuild(o Options, change func(Peer, *engine.Policy)) {
 		if change != nil {
 			change(name, &p)
 		}
-		w.peers[name] = ofEngine(engine.New(config.engine(), p))
+		w.peers[name] = config.ofEngine(engine.New(config.engine(), p))
 	}
 }

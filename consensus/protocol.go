@@ -41,6 +41,7 @@ type (
 	Refetch    = protocol.Refetch
 	Finish     = protocol.Finish
 	Leaving    = protocol.Leaving
+	Departure  = protocol.Departure
 )
 
 // Effects, the output of [Machine.Step], and their parts.
@@ -67,6 +68,30 @@ type (
 	Influence   = protocol.Influence
 	End         = protocol.End
 	Anchoring   = protocol.Anchoring
+)
+
+// Events and effects of package lifecycle.
+type (
+	StateFetched = protocol.StateFetched
+	Restart      = protocol.Restart
+	FetchState   = protocol.FetchState
+	Connect      = protocol.Connect
+	Halt         = protocol.Halt
+	Limit        = protocol.Limit
+	Alone        = protocol.Alone
+	Averaging    = protocol.Averaging
+	Averaged     = protocol.Averaged
+	Ended        = protocol.Ended
+)
+
+// Values of Departure and Limit.
+const (
+	LinkLost  = protocol.LinkLost
+	Graceful  = protocol.Graceful
+	Moved     = protocol.Moved
+	Banned    = protocol.Banned
+	StepLimit = protocol.StepLimit
+	TimeLimit = protocol.TimeLimit
 )
 
 // The checkpointed state and its parts.

@@ -4,7 +4,7 @@ import "github.com/starling-ml/starling/vec"
 
 // Effect is an output of a machine. The driver must carry out Train, CancelTrain, CutTrain, Send, Save, Expel and
 // Diverged in order. Published, Mixed, Lost, Straggling, Leased, Pass and Ignored are observations. Recipe trickle
-// adds Access and Fetched.
+// adds Access and Fetched, and lifecycle.go has those of package lifecycle.
 type Effect interface {
 	effect()
 	String() string

@@ -3,7 +3,8 @@ package protocol
 import "github.com/starling-ml/starling/topology"
 
 // Event is an input of a machine. It is one of Wake, Rewired, Joined, Left, Received, Trained, Sent, SendFailed,
-// MixTook and Leaving. Recipe trickle adds Accessed, Refetch and Finish.
+// MixTook and Leaving. Recipe trickle adds Accessed, Refetch and Finish, and package lifecycle adds StateFetched and
+// Restart.
 type Event interface {
 	event()
 	String() string
@@ -27,7 +28,21 @@ type Joined struct{ Peer Peer }
 
 // Left reports that the link to a peer is down or its heartbeat has stopped. The machine stops waiting for the peer
 // and drops its replica.
-type Left struct{ Peer Peer }
+type Left struct {
+	Peer  Peer
+	Cause Departure
+}
+
+// Departure is the cause of Left. Package lifecycle uses it to tell whether the neighbour has finished.
+type Departure uint8
+
+// Values of Departure.
+const (
+	LinkLost Departure = iota // the link failed, or the cause is unknown
+	Graceful                  // the neighbour announced that it leaves the run
+	Moved                     // it is still a member, but a new graph has no edge to it
+	Banned                    // this peer expelled it
+)
 
 // Received delivers a message that has passed the checks of package wire.
 type Received struct {
@@ -64,7 +79,13 @@ type MixTook struct{ Duration Duration }
 
 // Leaving stops the machine. A recipe that conserves a sum hands its part to the neighbours in last estimates, which
 // the driver must deliver before it closes the links.
-type Leaving struct{}
+//
+// A machine of package lifecycle waits for those deliveries itself, and then emits Ended. If it is taking a final
+// average, Leaving ends that with the estimates that have arrived.
+type Leaving struct {
+	// KeepEstimate makes the estimate itself the final model, even if drift is high and its moving average would be.
+	KeepEstimate bool
+}
 
 func (Wake) event()       {}
 func (Rewired) event()    {}

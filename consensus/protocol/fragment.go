@@ -129,8 +129,9 @@ const (
 // machine fetches the model from its neighbours, or else continues with whatever the trainer now holds.
 type Refetch struct{}
 
-// Finish is the event that training has ended. It abandons the block in flight. The machine exchanges every fragment
-// a last time and then stops; see consensus.Machine.Finishing.
+// Finish is the event that training has ended. It abandons the block in flight. A machine of recipe trickle exchanges
+// every fragment a last time and then stops; see consensus.Machine.Finishing. A machine of package lifecycle takes the
+// final average of any recipe, and then emits Ended.
 type Finish struct{}
 
 // Fetched observes the progress of a joining peer, which has Done of Of fragments.

@@ -68,7 +68,7 @@ func (f *fields) event() Event {
 	case "joined":
 		return Joined{Peer: f.peer("peer")}
 	case "left":
-		return Left{Peer: f.peer("peer")}
+		return Left{Peer: f.peer("peer"), Cause: Departure(f.uint("cause"))}
 	case "received":
 		return f.received()
 	case "trained":
@@ -81,7 +81,11 @@ func (f *fields) event() Event {
 	case "send-failed":
 		return SendFailed{To: f.peer("to"), Seq: f.uint("seq")}
 	case "leaving":
-		return Leaving{}
+		return Leaving{KeepEstimate: f.flag("keep-estimate")}
+	case "state-fetched":
+		return f.stateFetched()
+	case "restart":
+		return Restart{}
 	case "refetch":
 		return Refetch{}
 	case "finish":

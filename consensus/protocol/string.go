@@ -112,7 +112,9 @@ func (e Rewired) String() string {
 
 func (e Joined) String() string { return newLine("joined").peer("peer", e.Peer).String() }
 
-func (e Left) String() string { return newLine("left").peer("peer", e.Peer).String() }
+func (e Left) String() string {
+	return newLine("left").peer("peer", e.Peer).uint("cause", uint64(e.Cause)).String()
+}
 
 // String returns the canonical line; the message's own line follows its sender.
 func (e Received) String() string {
@@ -130,7 +132,9 @@ func (e SendFailed) String() string {
 	return newLine("send-failed").peer("to", e.To).uint("seq", e.Seq).String()
 }
 
-func (Leaving) String() string { return "leaving" }
+func (e Leaving) String() string {
+	return newLine("leaving").flag("keep-estimate", e.KeepEstimate).String()
+}
 
 func (e MixTook) String() string {
 	return newLine("mix-took").int("duration", int64(e.Duration)).String()

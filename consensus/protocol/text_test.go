@@ -21,13 +21,13 @@ func drawEvent(r *rapid.T) Event {
 	})
 	number := rapid.Uint64()
 	vector := rapid.SliceOfN(rapid.Float32Range(-3, 3), 1, shortVector)
-	switch rapid.IntRange(0, 9).Draw(r, "event") {
+	switch rapid.IntRange(0, 12).Draw(r, "event") {
 	case 0:
 		return Wake{}
 	case 1:
 		return Joined{Peer: peer.Draw(r, "who")}
 	case 2:
-		return Left{Peer: peer.Draw(r, "who")}
+		return Left{Peer: peer.Draw(r, "who"), Cause: Departure(rapid.IntRange(0, 3).Draw(r, "cause"))}
 	case 3:
 		return Trained{
 			Block: number.Draw(r, "block"), Params: vector.Draw(r, "params"), Steps: rapid.Int().Draw(r, "steps"),
@@ -39,6 +39,15 @@ func drawEvent(r *rapid.T) Event {
 		return SendFailed{To: peer.Draw(r, "to"), Seq: number.Draw(r, "seq")}
 	case 6:
 		return MixTook{Duration: Duration(rapid.Int64().Draw(r, "took"))}
+	case 8:
+		return Leaving{KeepEstimate: rapid.Bool().Draw(r, "keep")}
+	case 9:
+		return Restart{}
+	case 10:
+		return StateFetched{
+			Snapshot:  Snapshot{Origin: peer.Draw(r, "origin"), Steps: number.Draw(r, "steps"), Params: vector.Draw(r, "x")},
+			Stateless: rapid.SliceOfN(peer, 1, 2).Draw(r, "stateless"),
+		}
 	case 7:
 		return Rewired{
 			Epoch: number.Draw(r, "epoch"), Members: []Peer{"a", "b", "c", "d"}, Graph: drawGraph(r, 4),

@@ -9,6 +9,11 @@ var consensusRules = map[string]importRule{
 		why:  "the core is a function of state, time and event, shared by the simulator and the node",
 		pure: true,
 	},
+	"consensus/lifecycle": {
+		may:  []string{"consensus", "consensus/protocol", "consensus/retention", "vec"},
+		why:  "joining and ending use only the public interface of a recipe's machine",
+		pure: true,
+	},
 	"consensus/protocol": {
 		may:  []string{"vec", "topology"},
 		why:  "every part of the core uses these types, so they depend on none of them",

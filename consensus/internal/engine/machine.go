@@ -148,7 +148,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 		m.timing.Mix = smooth(m.timing.Mix, ev.Duration)
 	case protocol.Leaving:
 		m.handleLeaving()
-	case protocol.Accessed, protocol.Refetch, protocol.Finish:
+	case protocol.Accessed, protocol.Refetch, protocol.Finish, protocol.StateFetched, protocol.Restart:
 		m.ignore("", protocol.ReasonNotSpoken)
 	default:
 		panic(fmt.Sprintf("consensus: unknown event %T", ev))

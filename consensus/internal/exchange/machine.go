@@ -35,6 +35,7 @@ type Config struct {
 	Seed       uint64
 	Join       bool
 	SaveEvery  protocol.Duration
+	Split      func(n int, run func(lo, hi int)) // for the store of a Vector
 
 	LocalSteps   int
 	EqualWeights bool
@@ -183,6 +184,8 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	case protocol.Leaving:
 		m.cancelBlock()
 		m.stopped = true
+	case protocol.StateFetched, protocol.Restart:
+		m.ignore("", protocol.ReasonNotSpoken)
 	default:
 		panic(fmt.Sprintf("consensus: unknown event %T", ev))
 	}

@@ -23,11 +23,10 @@ type Vector struct {
 
 // NewVector returns m with the given parameters.
 func NewVector(m *Machine, params []float32) *Vector {
-	return &Vector{Machine: m, store: fragment.NewStore(len(params)), params: params, peak: vec.Peak(params)}
+	store := fragment.NewStore(len(params))
+	store.Split = m.config.Split
+	return &Vector{Machine: m, store: store, params: params, peak: vec.Peak(params)}
 }
-
-// SetSplit sets [fragment.Store.Split].
-func (v *Vector) SetSplit(split func(n int, run func(lo, hi int))) { v.store.Split = split }
 
 // Params returns the current estimate.
 func (v *Vector) Params() []float32 { return v.params }

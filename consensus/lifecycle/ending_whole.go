@@ -1,0 +1,88 @@
+package lifecycle
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+)
+
+// wholeEnding ends a recipe that sends whole models. The peer hands over what its recipe conserves, such as the mass
+// of push-sum. For a final average it then sends its model to its neighbours, and collects theirs.
+type wholeEnding struct{ stage stage }
+
+// stage is what a wholeEnding waits for.
+type stage int
+
+const (
+	handover   stage = iota // the delivery of the recipe's last estimates; most recipes send none
+	delivery                // the delivery of this peer's final estimate
+	collection              // the final estimates of the neighbours
+)
+
+const (
+	// handoverTimeout bounds the delivery of the handover.
+	handoverTimeout = 5 * consensus.Second
+	// finalWait is how long a peer waits for neighbours to finish once they have its final estimate.
+	finalWait = 2 * consensus.Second
+	// finalTimeout bounds the whole final average.
+	finalTimeout = 10 * consensus.Second
+)
+
+func (*wholeEnding) begin(m *Machine, e *ending) {
+	e.deadline = m.now.Add(handoverTimeout)
+	m.forward(consensus.Leaving{})
+}
+
+func (w *wholeEnding) advance(m *Machine, e *ending) bool {
+	if w.stage == handover {
+		if len(e.pending) > 0 && m.now < e.deadline {
+			return false
+		}
+		e.report.Unacknowledged, e.model = len(e.pending), m.ownModel()
+		if m.expireFinals(); !e.average || m.guard.Partners()+len(m.neighbours.finals) == 0 {
+			return true
+		}
+		m.sendFinal(e)
+		w.stage, e.deadline = delivery, m.now.Add(finalTimeout)
+	}
+	if w.stage == delivery && len(e.pending) == 0 {
+		w.stage, e.deadline = collection, min(e.deadline, m.now.Add(finalWait))
+	}
+	if m.now < e.deadline && !e.hurried && (w.stage == delivery || m.expectsFinal()) {
+		return false
+	}
+	finals := map[consensus.Peer][]float32{}
+	for peer, f := range m.neighbours.finals {
+		finals[peer] = f.params
+	}
+	averaged := consensus.Averaged{Training: len(m.neighbours.progress)}
+	e.model, averaged.Finished = m.recipe.FinalAverage(e.model, finals)
+	m.emit(averaged)
+	return true
+}
+
+// sendFinal sends the peer's model to the neighbours that are training or have just finished.
+func (m *Machine) sendFinal(e *ending) {
+	clear(e.pending)
+	final := m.recipe.FinalEstimate(e.model)
+	peers := slices.AppendSeq(slices.Collect(maps.Keys(m.neighbours.progress)), maps.Keys(m.neighbours.finals))
+	slices.Sort(peers)
+	for _, peer := range peers {
+		e.pending[peer] = final.Seq
+		m.emit(consensus.Send{To: peer, Message: final})
+	}
+}
+
+// expectsFinal reports whether a neighbour may finish within finalWait. A peer that has reached the step limit knows
+// how many steps its neighbours have left.
+func (m *Machine) expectsFinal() bool {
+	limit := m.config.Limits.Steps
+	for _, p := range m.neighbours.progress {
+		left := float64(limit) - float64(p.steps)
+		if limit == 0 || m.Steps() < limit || left*float64(p.stepTime) <= float64(finalWait) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,236 @@
+// Package lifecycle runs a peer from joining a run to its final model. A [Machine] wraps the consensus.Machine of a
+// recipe and, like it, is a pure function of state, time and event. Package node and package testnet/sim drive it.
+//
+//	Joining --> Training <--> Outlasting
+//	               |              |
+//	               +--> Finishing <+
+//	                        |
+//	                      Ended --> Training, after Restart
+//
+// A joining peer emits FetchState, and Connect once it has the answer (join.go). A training peer tracks how far its
+// neighbours are (neighbours.go). If they leave first, it outlasts them, and package retention anchors its training. At
+// a limit it emits Halt. The driver then sends Finish, or Leaving to end without a final average, and keeps delivering
+// events until the effect Ended (ending.go).
+package lifecycle
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/retention"
+	"github.com/starling-ml/starling/vec"
+)
+
+// Config configures a Machine.
+type Config struct {
+	consensus.Config
+	Limits Limits
+	// Tensors lists the ranges of the parameter vector that hold tensors other than counters. Without them, training is
+	// never anchored.
+	Tensors []vec.Range
+	// OwnInitial says that every peer initialises its model independently, as training scripts do.
+	OwnInitial bool
+	// Large keeps the vectors that measure drift out of checkpoints, unless training is anchored.
+	Large bool
+}
+
+// Machine is one peer. It is not safe for concurrent use.
+type Machine struct {
+	config     Config // with the current members, and without parameters
+	fragmented bool   // the recipe is trickle
+	recipe     *consensus.Machine
+	guard      *retention.Guard
+
+	now     consensus.Time
+	effects []consensus.Effect // of the current Step
+
+	join       *join // nil unless the peer has yet to emit Connect
+	neighbours neighbours
+	block      consensus.Train // in flight; Steps is 0 if there is none
+	halted     bool            // Halt was emitted
+	ending     *ending         // nil before Finish or Leaving
+}
+
+// New returns a machine that starts at the first Wake. With Config.Join, it first fetches the state of the run.
+func New(c Config) (*Machine, error) {
+	recipe, err := consensus.New(c.Config)
+	if err != nil {
+		return nil, err
+	}
+	m := wrap(c, recipe)
+	if c.Join {
+		m.join = &join{}
+	}
+	return m, nil
+}
+
+// Restore returns a machine that resumes from s at the first Wake. See consensus.Restore.
+func Restore(c Config, s consensus.State) (*Machine, error) {
+	c.Join = false
+	recipe, err := consensus.Restore(c.Config, s)
+	if err != nil {
+		return nil, err
+	}
+	m := wrap(c, recipe)
+	m.guard.Restore(s, len(c.Params))
+	return m, nil
+}
+
+func wrap(c Config, recipe *consensus.Machine) *Machine {
+	o := recipe.Options()
+	m := &Machine{config: c, fragmented: o.Fragmented(), recipe: recipe, neighbours: newNeighbours(c.Connected)}
+	m.config.Params, m.config.Connected = nil, nil
+	m.guard = retention.New(retention.Config{
+		Tensors: c.Tensors, MinPartners: o.Least(), Attackers: o.Attackers, InPlace: c.InPlace > 0,
+		// With pooled data, the remaining peers take over the samples of one that leaves.
+		Disabled: c.Tensors == nil || o.Share != "",
+	})
+	return m
+}
+
+// Step applies an event and returns the effects in order. The slice is valid until the next Step, and now must not
+// decrease.
+func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effect {
+	if now < m.now {
+		panic(fmt.Sprintf("lifecycle: time went back from %d to %d", m.now, now))
+	}
+	clear(m.effects)
+	m.now, m.effects = now, m.effects[:0]
+	m.dispatch(ev)
+	if m.ending == nil {
+		m.expireFinals()
+	} else {
+		m.continueEnding()
+	}
+	if limit := m.LimitReached(now); limit != "" && !m.halted {
+		m.halted = true
+		m.emit(consensus.Halt{Limit: limit})
+	}
+	return m.effects
+}
+
+func (m *Machine) dispatch(ev consensus.Event) {
+	switch e := ev.(type) {
+	case consensus.Wake:
+		m.handleWake()
+	case consensus.StateFetched:
+		m.handleStateFetched(e)
+	case consensus.Rewired:
+		c := &m.config
+		c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster
+		m.forward(ev)
+	case consensus.Joined:
+		m.neighbours.add(e.Peer)
+		m.forward(ev)
+	case consensus.Left:
+		m.handleLeft(e)
+		m.forward(ev)
+	case consensus.Received:
+		if m.hear(e.From, e.Message) {
+			ev = consensus.Left{Peer: e.From}
+		}
+		m.forward(ev)
+	case consensus.Trained:
+		m.handleTrained(e)
+	case consensus.Sent:
+		m.ending.settle(e.To, e.Seq)
+		m.forward(ev)
+	case consensus.SendFailed:
+		m.ending.settle(e.To, e.Seq)
+		m.forward(ev)
+	case consensus.Finish:
+		m.beginEnding(&ending{average: true})
+	case consensus.Leaving:
+		m.handleLeaving(e)
+	case consensus.Restart:
+		m.handleRestart()
+	default:
+		m.forward(ev)
+	}
+}
+
+// Wake returns the time at which the driver must next deliver a Wake event. Only Step changes it.
+func (m *Machine) Wake() consensus.Time {
+	next := m.recipe.Wake()
+	switch {
+	case m.ending != nil:
+		next = min(next, m.ending.deadline)
+	case m.join != nil:
+		next = m.join.fetchAt
+	}
+	if limit := m.config.Limits.Time; limit > 0 && !m.halted {
+		next = min(next, limit)
+	}
+	return next
+}
+
+func (m *Machine) handleWake() {
+	if m.join != nil {
+		m.maybeFetch()
+	} else {
+		m.forward(consensus.Wake{})
+	}
+}
+
+// forward passes an event to the recipe's machine, and its effects on to the driver.
+func (m *Machine) forward(ev consensus.Event) {
+	effects := m.recipe.Step(m.now, ev)
+	reached := m.halted || m.LimitReached(m.now) != ""
+	for _, effect := range effects {
+		switch e := effect.(type) {
+		case consensus.Train:
+			if reached {
+				continue
+			}
+			effect = m.beginBlock(e)
+		case consensus.CancelTrain:
+			m.block = consensus.Train{}
+		case consensus.Save:
+			if reached { // the final checkpoint follows
+				continue
+			}
+		case consensus.Access:
+			e.Anchoring = m.guard.Anchoring()
+			effect = e
+		case consensus.Send:
+			m.ending.expect(e)
+		case consensus.Mixed:
+			m.guard.Mixed(m.neighbours.training(e.Used), m.recipe.Params())
+		case consensus.Diverged:
+			m.guard.Diverged()
+		case consensus.Fetched:
+			if e.Last && e.Done > 0 {
+				m.guard.Joined(m.Steps())
+			}
+		}
+		m.emit(effect)
+	}
+}
+
+// beginBlock records a block, and shortens it to fit the step limit.
+func (m *Machine) beginBlock(block consensus.Train) consensus.Train {
+	if limit := m.config.Limits.Steps; limit > 0 {
+		block.Steps = int(min(uint64(block.Steps), limit-m.Steps()))
+	}
+	block.Anchoring = m.guard.Anchoring()
+	m.block = block
+	return block
+}
+
+// handleTrained lets the guard measure or constrain a block before the recipe applies it.
+func (m *Machine) handleTrained(done consensus.Trained) {
+	if m.block.Steps > 0 && done.Block == m.block.Block && len(done.Params) == len(m.block.Params) {
+		done.Params = m.guard.Trained(m.block, done)
+		m.block = consensus.Train{}
+	}
+	m.forward(done)
+}
+
+// recipeConfig returns the configuration for a new machine of the recipe, which replaces the current one.
+func (m *Machine) recipeConfig() consensus.Config {
+	c := m.config.Config
+	c.Params = m.recipe.Params()
+	return c
+}
+
+func (m *Machine) emit(e consensus.Effect) { m.effects = append(m.effects, e) }

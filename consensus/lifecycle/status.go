@@ -1,0 +1,100 @@
+package lifecycle
+
+import "github.com/starling-ml/starling/consensus"
+
+// Phase is a part of a peer's life.
+type Phase int
+
+// Values of Phase.
+const (
+	Joining    Phase = iota // the peer does not have the run's model yet
+	Training                // it trains and mixes
+	Outlasting              // it trains, anchored to the model that it shared with neighbours that have left
+	Finishing               // it takes the final average, or hands over what its recipe conserves
+	Ended                   // it has its final model
+)
+
+// String returns the name of the phase in lower case.
+func (p Phase) String() string {
+	return [...]string{"joining", "training", "outlasting", "finishing", "ended"}[p]
+}
+
+// Phase returns the current phase.
+func (m *Machine) Phase() Phase {
+	switch {
+	case m.ending != nil && m.ending.ended:
+		return Ended
+	case m.ending != nil:
+		return Finishing
+	case m.join != nil || m.Fetching():
+		return Joining
+	case m.guard.Anchored():
+		return Outlasting
+	}
+	return Training
+}
+
+// Fetching reports whether fragments of the run's model are still missing. Such parameters must not be saved, even if
+// the peer has ended.
+func (m *Machine) Fetching() bool { return m.fragmented && m.recipe.Expects() }
+
+// NeedsLinks reports whether the peer is waiting for the last estimates on its current links. Until it has ended, the
+// driver must not replace those links because of a new graph.
+func (m *Machine) NeedsLinks() bool { return !m.fragmented && m.Phase() == Finishing }
+
+// Status describes a peer's relation to its neighbours.
+type Status struct {
+	Training  int  // linked neighbours that have not finished
+	Partners  int  // those of them with which the peer has mixed
+	Alone     bool // there are too few partners to mix with
+	Outlasted bool // a neighbour has finished, and none has joined since
+	Anchored  bool // training is constrained
+	AnchorDue bool // the peer is alone, and its next block will be the first that is constrained
+}
+
+// Status returns the current status.
+func (m *Machine) Status() Status {
+	return Status{
+		Training: len(m.neighbours.progress), Partners: m.guard.Partners(), Alone: m.guard.Alone(),
+		Outlasted: m.neighbours.outlasted, Anchored: m.guard.Anchored(), AnchorDue: m.guard.AnchorDue(),
+	}
+}
+
+// Params returns the current estimate or, once the peer has ended, its final model. It is nil with Config.InPlace.
+func (m *Machine) Params() []float32 {
+	if m.Phase() == Ended {
+		return m.ending.model
+	}
+	return m.recipe.Params()
+}
+
+// Round returns the number of rounds closed or skipped.
+func (m *Machine) Round() uint64 { return m.recipe.Round() }
+
+// Steps returns the total number of local steps in the estimate.
+func (m *Machine) Steps() uint64 { return m.recipe.Steps() }
+
+// Recipe returns the recipe's machine, which the caller must not step. A later Step may replace it.
+func (m *Machine) Recipe() *consensus.Machine { return m.recipe }
+
+// Checkpoint returns what Restore needs, and the peer's best model: under high drift, the moving average of its
+// estimate.
+func (m *Machine) Checkpoint() (s consensus.State, model []float32) {
+	s, model = m.recipeState(), m.Params()
+	if m.config.Large && m.config.InPlace == 0 && !m.guard.Anchored() { // a restored peer measures the drift again
+		return s, model
+	}
+	if m.guard.Save(&s); m.Phase() != Ended {
+		model = m.guard.Model(model)
+	}
+	return s, model
+}
+
+// recipeState returns the state of the recipe's machine, with the final model if there is one.
+func (m *Machine) recipeState() consensus.State {
+	s := m.recipe.State()
+	if m.Phase() == Ended {
+		s.SetVector("estimate", m.ending.model)
+	}
+	return s
+}

@@ -1,0 +1,103 @@
+package protocol
+
+// This file has the events and effects that only a machine of package lifecycle uses.
+
+// StateFetched answers FetchState.
+type StateFetched struct {
+	Snapshot  Snapshot // without Params if there is none, or if the transfer failed
+	Stateless []Peer   // the members that were found, if all of them answered that they have no state yet
+}
+
+// Restart is the event that a peer which has ended trains again, from its final model.
+type Restart struct{}
+
+// FetchState requests the state of the run from its other members. The peer has no links meanwhile, because its
+// neighbours would wait for it during the whole transfer. The driver answers with StateFetched once it has found the
+// members, even if none of them offers a state.
+type FetchState struct{}
+
+// Connect requests that a joining peer open its links.
+type Connect struct{}
+
+// Halt reports that the peer has reached a limit and begins no further block. The driver cuts the block in flight
+// short, delivers its Trained, and then sends Finish.
+type Halt struct{ Limit Limit }
+
+// Limit names a condition that ends training.
+type Limit string
+
+// Values of Limit.
+const (
+	StepLimit Limit = "steps"
+	TimeLimit Limit = "time"
+)
+
+// Alone observes that the last neighbour with which the peer has mixed is gone.
+type Alone struct {
+	// Keep requests a checkpoint of the shared model that is never pruned. Only a model that is trained in place needs
+	// one: its drift may be unknown, and its anchor is in no checkpoint.
+	Keep bool
+}
+
+// Averaging observes the start of a final average that exchanges fragments, which may take minutes.
+type Averaging struct{ Neighbours int }
+
+// Averaged observes the result of a final average of whole models.
+type Averaged struct {
+	Finished int // neighbours whose models are in it
+	Training int // neighbours that are still training
+}
+
+// Ended reports that the final model is ready. The driver may close the links once they have delivered what was sent.
+type Ended struct {
+	Unacknowledged int // neighbours that did not acknowledge the handover in time
+}
+
+func (StateFetched) event() {}
+func (Restart) event()      {}
+
+func (FetchState) effect() {}
+func (Connect) effect()    {}
+func (Halt) effect()       {}
+func (Alone) effect()      {}
+func (Averaging) effect()  {}
+func (Averaged) effect()   {}
+func (Ended) effect()      {}
+
+func (e StateFetched) String() string {
+	s := e.Snapshot
+	return newLine("state-fetched").peer("origin", s.Origin).uint("seq", s.Seq).uint("round", s.Round).
+		uint("steps", s.Steps).vectorOrNone("params", s.Params).peers("stateless", e.Stateless).String()
+}
+
+func (f *fields) stateFetched() StateFetched {
+	return StateFetched{
+		Snapshot: Snapshot{
+			Origin: f.peer("origin"), Seq: f.uint("seq"), Round: f.uint("round"), Steps: f.uint("steps"),
+			Params: f.vector("params"),
+		},
+		Stateless: f.peers("stateless"),
+	}
+}
+
+func (Restart) String() string { return "restart" }
+
+func (FetchState) String() string { return "fetch-state" }
+
+func (Connect) String() string { return "connect" }
+
+func (e Halt) String() string { return newLine("halt").put("limit", string(e.Limit)).String() }
+
+func (e Alone) String() string { return newLine("alone").flag("keep", e.Keep).String() }
+
+func (e Averaging) String() string {
+	return newLine("averaging").int("neighbours", int64(e.Neighbours)).String()
+}
+
+func (e Averaged) String() string {
+	return newLine("averaged").int("finished", int64(e.Finished)).int("training", int64(e.Training)).String()
+}
+
+func (e Ended) String() string {
+	return newLine("ended").int("unacknowledged", int64(e.Unacknowledged)).String()
+}
