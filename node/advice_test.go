@@ -16,7 +16,7 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	l := newLoop(n)
+	l := newLoop(t.Context(), n)
 	advise := func() {
 		status := l.status()
 		status.Links = 1 // no warning about isolation

@@ -1,9 +1,10 @@
-// Package node runs one peer on a real network. It connects the state machine of package consensus to the libp2p
+// Package node runs one peer on a real network. It connects the state machine of package lifecycle to the libp2p
 // mesh, a trainer, a checkpoint store and the clock. Call [Open], then [Node.Run]; docs/LIBRARY.md has examples.
 //
 // One goroutine, the event loop, owns the state machine. The mesh, the worker, the evaluator and the checkpoint
-// writer run beside it and report through channels. Read loop.go first, then mesh_events.go and stop.go. recipe.go
-// separates whole-model recipes from trickle, and in_place.go serves scripts that hold the only copy of the model.
+// writer run beside it and report through channels. Read loop.go first. mesh_events.go, blocks.go and join.go turn
+// inputs into events, effects.go carries out the effects, and stop.go ends the run. in_place.go serves scripts that
+// hold the only copy of the model.
 //
 // The parts are:
 //
@@ -14,8 +15,6 @@
 //	internal/script     starts, restarts and stops the process of a training script
 //	internal/members    the member list from which the graph is built
 //	internal/snapshot   the contents of a checkpoint
-//	internal/retention  keeps a peer from forgetting the data of neighbours that have left
-//	internal/shutdown   the handover and the final average at the end of a run
 //	internal/capacity   free memory and file space
 //	internal/report     console output and warnings
 package node

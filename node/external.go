@@ -51,9 +51,7 @@ func (n *Node) openExternal() error {
 		Layout: layout, Frozen: saved.Frozen, Identity: saved.Identity, Resumed: true,
 		Source: "the model of the last checkpoint",
 	}
-	if n.external.ExpectModel(n.model); !n.inPlace() {
-		n.model.Initial = make([]float32, layout.Params) // replaced by resume
-	}
+	n.external.ExpectModel(n.model)
 	return nil
 }
 

@@ -144,7 +144,7 @@ func alter(a *Adversary, ev consensus.Event, effects []consensus.Effect) []conse
 
 // joinSnapshots returns the state offered to joining peers. An adversary alters it as it would an estimate.
 func (l *loop) joinSnapshots() []consensus.Snapshot {
-	all := l.machine.Snapshots()
+	all := l.machine.Recipe().Snapshots()
 	a := l.adversary.Load()
 	if a == nil || *a == nil {
 		return all

@@ -5,12 +5,9 @@ import (
 	"github.com/starling-ml/starling/node/internal/worker"
 )
 
-// inPlace reports whether a training script holds the only copy of the parameters. See Options.InPlace.
-func (n *Node) inPlace() bool { return n.external != nil && n.external.InPlace() }
-
 // access passes the tasks of a turn to the worker. It drops them if the trainer has ended without a last turn.
 func (l *loop) access(a consensus.Access) {
-	if l.trains() || l.external.Attached() {
+	if l.trains() || l.external.HasParameters() {
 		l.external.Access(l.worker, a)
 	}
 }

@@ -19,14 +19,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		l.onLinkDown(e)
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
-		partners := l.retention.Partners()
-		received := l.shutdown.Receive(e) // a final estimate removes its sender
-		l.checkLastPartner(partners, true)
-		if l.shutdown.Finishing(e.From) {
-			l.retention.Finishing(e.From)
-		}
-		l.outlasted = l.outlasted || l.shutdown.Finished(e.From)
-		l.step(received)
+		l.step(consensus.Received{From: e.From, Message: e.Message})
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")
 		l.step(consensus.Sent{To: e.To, Seq: e.Seq})
@@ -51,7 +44,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 	case gossip.SameKey:
 		l.report.DuplicateIdentity(e)
 	case nil: // closed
-		l.stopFor(reasonStopped)
+		l.abort(reasonStopped)
 	default:
 		panic(fmt.Sprintf("node: unknown event %T", ev))
 	}
@@ -60,39 +53,34 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 func (l *loop) onLinkUp(e gossip.Up) {
 	l.members.SetName(e.Peer, e.Name)
 	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
-	l.shutdown.Add(e.Peer)
-	l.outlasted = false
 	l.report.LinkUp(e)
 	l.step(consensus.Joined{Peer: e.Peer})
 }
 
 func (l *loop) onLinkDown(e gossip.Down) {
 	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
-	if l.shutdown.Finished(e.Peer) && e.Reason != gossip.DownBanned {
+	if l.machine.Finished(e.Peer) && e.Reason != gossip.DownBanned {
 		l.options.Say("left       %s: finished", l.members.Name(e.Peer))
 	} else if e.Reason != gossip.DownRewired {
 		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
 	}
-	// A neighbour that was banned, or moved by a change of the graph, has not finished.
-	moved := e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer)
-	finished := e.Reason != gossip.DownBanned &&
-		(l.shutdown.Finishing(e.Peer) || !moved && l.shutdown.NearEnd(e.Peer, l.now()))
-	partners := l.retention.Partners()
-	l.shutdown.Remove(e.Peer, finished)
-	l.checkLastPartner(partners, finished || e.Reason == gossip.DownLeft)
-	l.step(consensus.Left{Peer: e.Peer})
+	l.step(consensus.Left{Peer: e.Peer, Cause: l.departure(e)})
 	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
 		l.onMembersChanged()
 	}
 }
 
-// checkLastPartner keeps the shared model if the last of the earlier partners has just finished.
-func (l *loop) checkLastPartner(before int, finished bool) {
-	if before > 0 && l.retention.Partners() == 0 {
-		if l.sharedPath = ""; finished {
-			l.keepSharedModel()
-		}
+// departure translates the reason for which a link went down.
+func (l *loop) departure(e gossip.Down) consensus.Departure {
+	switch {
+	case e.Reason == gossip.DownBanned:
+		return consensus.Banned
+	case e.Reason == gossip.DownLeft:
+		return consensus.Graceful
+	case e.Reason == gossip.DownRewired && l.members.Alive(e.Peer) && !l.members.HasLeft(e.Peer):
+		return consensus.Moved
 	}
+	return consensus.LinkLost
 }
 
 func (l *loop) onUndelivered(e gossip.Undelivered) {
@@ -106,6 +94,9 @@ func (l *loop) onUndelivered(e gossip.Undelivered) {
 
 // onMembersChanged rebuilds the graph and passes it to the machine.
 func (l *loop) onMembersChanged() {
+	if l.machine.NeedsLinks() {
+		return
+	}
 	for _, change := range l.members.Changes(l.loggedMembers) {
 		l.meter.Emit(l.now(), change)
 	}

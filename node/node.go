@@ -11,13 +11,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/retention"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/task"
+	"github.com/starling-ml/starling/wire"
 )
 
 // Options holds the parameters of Open that do not belong in a configuration file. The zero value is valid.
@@ -38,7 +39,8 @@ type Options struct {
 	Command func(subcommand ...string) string
 	// Log receives diagnostics. If nil, they are discarded.
 	Log *zap.Logger
-	// Tape is called, if set, with every event before the state machine handles it, which allows a replay.
+	// Tape is called, if set, with every event before the state machine handles it, which allows a replay on a
+	// lifecycle.Machine.
 	Tape func(now consensus.Time, ev consensus.Event)
 	// Watch is called, if set, with every effect of the state machine. It runs on the event loop and must not block.
 	Watch func(now consensus.Time, effect consensus.Effect, took consensus.Duration)
@@ -64,10 +66,9 @@ type Node struct {
 	training
 	observers
 
-	machine   *consensus.Machine
-	retention *retention.Guard
-	store     *checkpoint.Store // nil if checkpoints are disabled
-	memory    memoryBudget
+	machine *lifecycle.Machine
+	store   *checkpoint.Store // nil if checkpoints are disabled
+	memory  memoryBudget
 
 	estimate  atomic.Pointer[Estimate]
 	adversary atomic.Pointer[Adversary]
@@ -141,11 +142,6 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
-	o := n.recipeOptions()
-	n.retention = retention.New(retention.Config{
-		Tensors: n.model.Averaged(), MinPartners: o.Least(), Attackers: o.Attackers, InPlace: n.inPlace(),
-		Disabled: o.Share != "",
-	})
 	if n.machine, err = n.resume(c); err != nil {
 		return err
 	}
@@ -155,19 +151,21 @@ func (n *Node) openMachine() error {
 }
 
 // machineConfig rewires the mesh for the current members and returns the machine's configuration.
-func (n *Node) machineConfig() (consensus.Config, error) {
+func (n *Node) machineConfig() (lifecycle.Config, error) {
 	rewired, err := n.rewire()
-	c := consensus.Config{
-		Self: n.ID(), Epoch: rewired.Epoch, Members: rewired.Members, Graph: rewired.Graph,
-		Slow: rewired.Slow, Params: n.model.Initial,
-		Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
-		Pool: n.pool(),
-		Join: n.joining, SerialCodec: n.model.Large(), Split: cores.Split, Recycle: n.recycle,
+	stop := n.config.Train.Stop
+	c := lifecycle.Config{
+		Config: consensus.Config{
+			Self: n.ID(), Epoch: rewired.Epoch, Members: rewired.Members, Graph: rewired.Graph,
+			Slow: rewired.Slow, Params: n.model.Initial,
+			Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
+			Pool: n.pool(),
+			Join: n.joining, SerialCodec: n.model.Large(), Split: cores.Split, Recycle: n.recycle,
+		},
+		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
+		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),
 	}
-	if n.machine != nil {
-		c.Params = n.machine.Params()
-	}
-	if n.inPlace() {
+	if n.model.InPlace {
 		c.InPlace = n.model.Params
 	}
 	if n.store != nil {

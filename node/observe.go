@@ -80,7 +80,7 @@ func (l *loop) updateReadiness() {
 		l.ready.Store(&errEnding)
 	case l.joining:
 		l.ready.Store(&errJoining)
-	case l.fetching():
+	case l.machine.Fetching():
 		l.ready.Store(&errJoining)
 		l.report.FetchStarted()
 	case *l.ready.Load() != nil:
@@ -137,7 +137,7 @@ func (n *Node) closeObservers() {
 // observe passes an effect to the event log, the counters, the console and Options.Watch.
 func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
 	body := observe.FromEffect(effect, took)
-	if p, ok := body.(observe.Publish); ok && !l.fragmented {
+	if p, ok := body.(observe.Publish); ok && p.Bytes == 0 { // the machine knows the size only of fragments
 		p.Bytes, p.Whole = l.frameBytes, int64(l.wireFormat().EstimateSize())
 		body = p
 	}
@@ -154,8 +154,8 @@ func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consens
 func (l *loop) status() report.Status {
 	s := l.Standing()
 	return report.Status{
-		Steps: l.machine.Steps(), Joining: l.joining, Links: s.Links, Training: l.shutdown.Training(),
+		Steps: l.machine.Steps(), Joining: l.joining, Links: s.Links, Status: l.machine.Status(),
 		Unreachable: l.unreachable, Suspects: s.Suspects, Idle: l.idle || !l.trains(),
-		Shared: l.sharedPath, SavingShared: l.sharedDue || l.saving && l.savingShared, Outlasted: l.outlasted,
+		Shared: l.sharedPath, SavingShared: l.sharedDue || l.saving && l.savingShared,
 	}
 }

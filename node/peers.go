@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
@@ -174,7 +175,7 @@ func (l *loop) announce() {
 	if accuracy, ok := own.Values[observe.AccuracyValue]; ok {
 		summary.Accuracy = finite(accuracy, -1)
 	}
-	if l.joining || l.fetching() {
+	if l.machine.Phase() == lifecycle.Joining {
 		summary.State = wire.Joining
 	}
 	l.mesh.Announce(summary)

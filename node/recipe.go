@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"os"
 
 	"github.com/starling-ml/starling/consensus"
@@ -32,13 +31,4 @@ func (n *Node) recipeOptions() consensus.Options {
 		o = c.Options
 	}
 	return o
-}
-
-// exchange is what the event loop does differently for recipes that send whole models (exchange_whole.go) and for
-// recipe trickle (exchange_fragments.go).
-type exchange interface {
-	// join runs in the background, before the peer opens its links. The event loop calls the function that it returns.
-	join(ctx context.Context) func()
-	// finish runs the last exchanges and returns the resulting model. completed is set at the normal end of a run.
-	finish(ctx context.Context, completed bool) []float32
 }

@@ -73,7 +73,7 @@ func TestLargeWholeModelIsAnchored(t *testing.T) {
 	b.end(t)
 
 	b = startScripted(t, c, remote.Shared, 1, largeTensor)
-	if b.end(t); !b.retention.Anchored() {
+	if b.end(t); !b.machine.Status().Anchored {
 		t.Error("the anchor did not survive a restart")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/internal/testkit"
 )
@@ -57,6 +58,7 @@ func TestReplay(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			config.Params = a.machine.Params()
 			cb.Network.Peers = a.Addrs()
 			ra, rb := start(a), start(open(t, cb))
 			testkit.Eventually(t, "all kinds of events", func() bool {
@@ -68,7 +70,7 @@ func TestReplay(t *testing.T) {
 			testkit.Eventually(t, "a goodbye", func() bool { return r.has("left") })
 			end := ra.stop(t)
 
-			machine, err := consensus.New(config)
+			machine, err := lifecycle.New(config)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -26,7 +26,7 @@ type saver struct {
 	lastPause  time.Duration // of the last large checkpoint
 	stretched  bool          // the user was told that it exceeds checkpoint.every
 
-	// See keepSharedModel.
+	// See onAlone.
 	sharedDue, savingShared bool
 	sharedStep              uint64
 	sharedPath              string
@@ -78,14 +78,14 @@ func (n *Node) sayStoreWarnings() {
 
 func (n *Node) snapshotFormat() snapshot.Format {
 	return snapshot.Format{
-		Run: n.config.Run, Model: n.model, Task: n.task, InPlace: n.inPlace(),
+		Run: n.config.Run, Model: n.model, Task: n.task,
 		Shards: n.recipeOptions().Shards, Samples: n.pool().Samples,
 	}
 }
 
 // saveAllowed reports whether a periodic checkpoint may begin. If not, the machine asks again after its interval.
 func (l *loop) saveAllowed() bool {
-	return !l.saving && !l.fetching() && !time.Now().Before(l.nextSave)
+	return !l.saving && !l.machine.Fetching() && !time.Now().Before(l.nextSave)
 }
 
 // startSave writes a checkpoint in the background. None may be in progress.
@@ -94,25 +94,14 @@ func (l *loop) startSave() {
 		l.sharedStep = l.machine.Steps()
 	}
 	l.store.SetRate(saveRate)
-	params := l.machine.Params()
-	if l.savesRetention() {
-		params = l.retention.Model(params)
-	}
-	write := l.prepareSave(l.machine.State(), params)
+	write := l.prepareSave(l.machine.Checkpoint())
 	l.saving = true
 	go func() { l.saved <- write() }()
 }
 
-// savesRetention reports whether a checkpoint includes the guard's vectors. For a large model it does so only while
-// training is anchored; otherwise a restarted peer measures the drift again.
-func (l *loop) savesRetention() bool {
-	return !l.model.Large() || l.inPlace() || l.retention.Anchored()
-}
-
-// keepSharedModel requests a checkpoint that is not pruned, once the last neighbour has finished. Only a model that
-// is trained in place needs it: its drift may be unknown, and its anchor is in no checkpoint.
-func (l *loop) keepSharedModel() {
-	if l.inPlace() && l.store != nil && l.trains() && !l.idle {
+// onAlone begins to keep the shared model, if the machine asks for that.
+func (l *loop) onAlone(e consensus.Alone) {
+	if l.sharedPath = ""; e.Keep && l.store != nil && l.trains() {
 		l.sharedDue = true
 		l.store.SetRate(0) // an earlier checkpoint must not delay it
 	}
@@ -153,12 +142,11 @@ func (l *loop) onSaved(r saveResult) {
 	l.saveFailed = done.Outcome != "ok"
 }
 
-func (l *loop) finalSave(params []float32) error {
-	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || l.fetching() {
+func (l *loop) finalSave() error {
+	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || l.machine.Fetching() {
 		return nil
 	}
-	state := l.machine.State()
-	state.SetVector(snapshot.EstimateVector, params)
+	state, params := l.machine.Checkpoint()
 	r := l.prepareSave(state, params)()
 	if errors.Is(r.err, worker.ErrLost) {
 		if l.stopReason == script.ReasonDone {
@@ -186,9 +174,6 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 	format, manifest := l.snapshotFormat(), l.manifest(state)
 	if l.model.Large() {
 		snapshot.Trim(state)
-	}
-	if l.savesRetention() {
-		l.retention.Save(&state)
 	}
 	trainerState := l.worker.State()
 	return func() (r saveResult) {
@@ -233,53 +218,6 @@ func (l *loop) manifest(s consensus.State) checkpoint.Manifest {
 	return m
 }
 
-// resume restores the machine from the newest usable checkpoint, or creates one if there is none.
-func (n *Node) resume(c consensus.Config) (*consensus.Machine, error) {
-	if n.store == nil {
-		return consensus.New(c)
-	}
-	if n.options.Fresh {
-		if count, err := n.store.PutAside(); err != nil {
-			return nil, err
-		} else if count > 0 {
-			n.options.Say("fresh      %d earlier checkpoints were put aside", count)
-		}
-	}
-	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String()}
-	n.store.Exec = n.options.Command("exec")
-	if n.task != nil {
-		want.Terms = n.task.Terms()
-	}
-	var restoreErr error // of the newest checkpoint that is intact but cannot be restored
-	for {
-		loaded, skipped, err := n.store.Latest(want)
-		if restoreErr != nil && loaded == nil {
-			return nil, restoreErr
-		}
-		if err != nil {
-			return nil, err
-		}
-		var machine *consensus.Machine
-		if loaded == nil {
-			machine, err = consensus.New(c)
-		} else if machine, err = n.restore(c, loaded); err != nil {
-			n.store.Refuse(loaded.Name, err)
-			if restoreErr == nil {
-				restoreErr = fmt.Errorf("resume from %s: %w; --fresh starts anew", loaded.Name, err)
-			}
-			continue
-		}
-		for _, s := range skipped {
-			n.options.Say("%s", s)
-		}
-		if loaded != nil {
-			n.joining = false
-			n.options.Say("resumed    %s at step %d, round %d", loaded.Name, machine.Steps(), machine.Round())
-		}
-		return machine, err
-	}
-}
-
 // saveHint suggests a remedy for a failed checkpoint.
 func saveHint(err error) string {
 	switch {
@@ -289,21 +227,4 @@ func saveHint(err error) string {
 		return "training continues; free some space or set checkpoint.dir"
 	}
 	return "training continues; look at checkpoint.dir"
-}
-
-func (n *Node) restore(c consensus.Config, loaded *checkpoint.Loaded) (*consensus.Machine, error) {
-	s, err := n.snapshotFormat().Decode(loaded, n.store.Spool())
-	if err != nil {
-		return nil, err
-	}
-	if err := n.worker.Restore(s.Trainer); err != nil {
-		return nil, err
-	}
-	c.Join = false
-	machine, err := consensus.Restore(c, s.Machine)
-	if err != nil {
-		return nil, err
-	}
-	n.retention.Restore(s.Machine, n.model.Params)
-	return machine, nil
 }

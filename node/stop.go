@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
@@ -26,8 +27,8 @@ type Result struct {
 const (
 	reasonStopped  = "stopped"
 	reasonKilled   = "killed"
-	reasonTime     = "time"
-	reasonSteps    = "steps"
+	reasonTime     = string(consensus.TimeLimit)
+	reasonSteps    = string(consensus.StepLimit)
 	reasonTarget   = "target"
 	reasonDiverged = "diverged"
 )
@@ -36,6 +37,13 @@ const (
 func (l *loop) stopFor(reason string) {
 	if l.stopReason == "" || reason == reasonKilled {
 		l.stopReason = reason
+	}
+}
+
+// abort ends the run without a final average, or cuts short the one in progress.
+func (l *loop) abort(reason string) {
+	if l.stopFor(reason); l.machine.Phase() == lifecycle.Finishing {
+		l.step(consensus.Leaving{})
 	}
 }
 
@@ -64,9 +72,7 @@ func (l *loop) checkAlreadyFinished() {
 		l.startEvaluation()
 		l.onEvaluated(<-l.evaluator.scores)
 	}
-	if l.stopReason == "" {
-		l.checkStop()
-	}
+	l.stopFor(string(l.machine.LimitReached(l.now())))
 	l.alreadyFinished = l.stopReason != ""
 	switch l.stopReason {
 	case reasonTarget:
@@ -77,39 +83,49 @@ func (l *loop) checkAlreadyFinished() {
 	}
 }
 
-// checkStop ends the run when a stop condition is met.
-func (l *loop) checkStop() {
-	stop := l.config.Train.Stop
+// stopTraining stops the worker and tells the machine how the run ends. The event loop then runs the last exchanges.
+func (l *loop) stopTraining() {
+	l.ready.Store(&errEnding)
+	l.stopWorker()
+	l.result = Result{Reason: l.stopReason, Round: l.machine.Round(), Steps: l.machine.Steps()}
+	if a := l.counters.read(); a.Asked > 0 {
+		l.result.Late = float64(a.Late) / float64(a.Asked)
+	}
 	switch {
-	case stop.Time > 0 && l.now() >= consensus.Time(stop.Time.Core()):
-		l.stopFor(reasonTime)
-	case stop.Steps > 0 && l.machine.Steps() >= uint64(stop.Steps) && !l.machine.Expects():
-		l.stopFor(reasonSteps)
+	case l.stopReason == reasonKilled || l.alreadyFinished || l.hasDiverged():
+	case l.stopReason == reasonSteps || l.stopReason == reasonTime || l.stopReason == script.ReasonDone:
+		l.finish()
+	default: // a target was met by the estimate itself
+		l.step(consensus.Leaving{KeepEstimate: l.stopReason == reasonTarget})
 	}
 }
 
-// shutDown stops training, runs the final exchanges, saves the final checkpoint and releases all resources. The mesh
-// closes in the background: the checkpoint never waits for the network, and the neighbours do not wait for the disk.
-func (l *loop) shutDown(ctx context.Context) (Result, error) {
-	l.ready.Store(&errEnding)
-	l.stopWorker()
-	result := Result{Reason: l.stopReason, Round: l.machine.Round(), Steps: l.machine.Steps()}
-	if a := l.counters.read(); a.Asked > 0 {
-		result.Late = float64(a.Late) / float64(a.Asked)
+// finish begins the final average, unless the parameters have gone with the trainer.
+func (l *loop) finish() {
+	if l.external != nil && !l.external.HasParameters() {
+		l.step(consensus.Leaving{})
+	} else {
+		l.step(consensus.Finish{})
 	}
-	result.Params = l.finalModel(ctx)
+}
+
+// shutDown saves the final checkpoint and releases all resources. The mesh closes in the background: the checkpoint
+// never waits for the network, and the neighbours do not wait for the disk.
+func (l *loop) shutDown() (Result, error) {
+	result := l.result
+	result.Params = l.machine.Params()
 	awaitMesh := l.leaveMesh()
 	errs := []error{l.err}
 	l.awaitSave()
 	if !l.hasDiverged() && l.stopReason != reasonKilled {
 		result.Score = l.finalScore(result.Params)
-		errs = append(errs, l.finalSave(result.Params))
+		errs = append(errs, l.finalSave())
 	}
 	if e := l.external; e != nil {
 		e.SetPosition(result.Steps, result.Round, nil)
 		why := l.stopReason
-		if l.inPlace() && (l.fetching() || l.hasDiverged()) {
-			why = "" // the script must not save these parameters as its result
+		if result.Params == nil && (l.machine.Fetching() || l.hasDiverged()) {
+			why = "" // the script holds these parameters, and must not save them as its result
 		}
 		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult())
 	}
@@ -158,20 +174,6 @@ func (n *Node) closeObserversInTime() {
 		n.closeObservers() // it prints its errors
 		return nil
 	})()
-}
-
-// finalModel runs the last exchanges with the neighbours and returns the resulting model.
-func (l *loop) finalModel(ctx context.Context) []float32 {
-	if l.stopReason == reasonKilled || l.alreadyFinished {
-		return l.machine.Params()
-	}
-	completed := l.stopReason == reasonSteps || l.stopReason == reasonTime || l.stopReason == script.ReasonDone
-	x := l.final
-	if x == nil {
-		x = l.exchange.finish(ctx, completed)
-	}
-	l.estimate.Store(&Estimate{Round: l.machine.Round(), Steps: l.machine.Steps(), Params: x})
-	return x
 }
 
 // leaveMesh starts closing the mesh, and notifies the neighbours unless the node was killed.

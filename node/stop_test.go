@@ -178,7 +178,7 @@ func TestMassIsHandedOver(t *testing.T) {
 	a.stop(t)
 	testkit.Eventually(t, "b alone", func() bool { return len(b.mesh.Stats().Neighbours) == 0 })
 	b.stop(t)
-	left, kept := a.machine.State().Mass, b.machine.State().Mass
+	left, kept := a.machine.Recipe().State().Mass, b.machine.Recipe().State().Mass
 	if each := 1e-3; left != 0 || math.Abs(kept/(2*each)-1) > 1e-6 {
 		t.Errorf("a has kept %g and b has %g: want nothing, and what two newcomers have", left, kept)
 	}

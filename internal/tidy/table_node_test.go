@@ -51,14 +51,10 @@ var nodeRules = map[string]importRule{
 		},
 		why: "the contents of a checkpoint are defined in one place",
 	},
-	"node/internal/shutdown": {
-		may: []string{"consensus", "consensus/protocol", "gossip", "internal/settings", "consensus/retention"},
-		why: "the final exchanges need the mesh but neither trainer nor disk",
-	},
 	"node/internal/report": {
 		may: []string{
 			"consensus", "gossip", "observe", "train", "train/task", "internal/settings", "node/checkpoint",
-			"node/config", "node/internal/members", "node/internal/model", "consensus/retention",
+			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
 			"node/internal/worker", "wire", "internal/hint",
 		},
 		why: "console output observes a run and cannot change it",
@@ -69,7 +65,7 @@ var nodeRules = map[string]importRule{
 	},
 	"node": {
 		may: []string{
-			"vec", "topology", "consensus", "consensus/retention", "train", "train/...", "wire", "gossip", "observe", "node/...",
+			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
 			"observe/dashboard",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "internal/settings",
 		},

@@ -15,10 +15,11 @@ import (
 type Model struct {
 	tensor.Layout
 	tensor.Identity
-	Initial []float32 // nil in place, and once the state machine has them
+	Initial []float32 // nil with InPlace, and once the state machine has them
 	// InitialHash is compared in the handshake. It is zero if each peer initialises its own model.
 	InitialHash wire.Hash
 	Frozen      map[string]string // hashes of the frozen tensors at the start of the run, by name
+	InPlace     bool              // a training script holds the only copy of the parameters
 	Resumed     bool              // the layout was read from a checkpoint
 	Source      string            // for display
 }

@@ -28,7 +28,7 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 			names[i] = r.Members.Name(peer)
 		}
 		text := fmt.Sprintf("estimates of %s are too far away for training to explain, and damage the model: %s",
-			strings.Join(names, ", "), consensus.RobustAdvice(len(names), r.Fragments))
+			strings.Join(names, ", "), consensus.RobustAdvice(len(names), r.Options.Fragmented()))
 		r.warn("W115", "suspect", text)
 	}
 	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) {
@@ -43,16 +43,16 @@ func (r *Reporter) checkRetention(s Status) {
 	if s.Outlasted {
 		remedy = "the others have finished: with the same train.stop.time, all peers end together"
 	}
-	switch guard := r.Retention; {
-	case s.SavingShared || guard.AnchorDue():
-	case guard.Anchored() && guard.Alone():
+	switch {
+	case s.SavingShared || s.AnchorDue:
+	case s.Anchored && s.Alone:
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " + remedy
-	case guard.Anchored():
+	case s.Anchored:
 		text = "some neighbours have finished; training is anchored to the shared model so as not to forget their data"
-	case guard.Partners() == 0 && s.Training == 0 && len(r.differences) > 0:
+	case s.Partners == 0 && s.Training == 0 && len(r.differences) > 0:
 		text = "training alone, on this peer's data only; " + remedy
 	}
-	if text != "" && s.Shared != "" && r.Retention.Partners() == 0 {
+	if text != "" && s.Shared != "" && s.Partners == 0 {
 		text += "; the shared model is kept in " + s.Shared
 	}
 	if text == r.retentionWarning {
@@ -69,10 +69,10 @@ func (r *Reporter) checkRetention(s Status) {
 // which is otherwise hard to tell from normal training.
 func (r *Reporter) checkRobustQuorum(links int) {
 	mixed := len(r.lastMix.Used)
-	if r.Fragments { // a turn involves only some of the neighbours
+	if r.Options.Fragmented() { // a turn involves only some of the neighbours
 		mixed = links
 	}
-	if mixed == 0 || !r.belowQuorum.update(mixed < r.MinMixed, time.Now()) { // checkIsolation covers 0
+	if mixed == 0 || !r.belowQuorum.update(mixed < r.Options.Least(), time.Now()) { // checkIsolation covers 0
 		return
 	}
 	if !r.belowQuorum.active {
@@ -81,6 +81,6 @@ func (r *Reporter) checkRobustQuorum(links int) {
 		return
 	}
 	text := fmt.Sprintf("too few neighbours for %s, %d of the %d that it needs: none is mixed; use a topology of larger "+
-		"degree, or fewer train.attackers", r.Agent.Train.Robust, mixed, r.MinMixed)
+		"degree, or fewer train.attackers", r.Agent.Train.Robust, mixed, r.Options.Least())
 	r.warn("W107", "robust", text)
 }

@@ -53,13 +53,23 @@ func (r *Reporter) Block(done worker.Result) {
 
 // Effect records an effect of the state machine and the time it took to compute.
 func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
-	if pass, ok := e.(consensus.Pass); ok {
-		r.pass = pass
+	switch e := e.(type) {
+	case consensus.Pass:
+		r.pass = e
+	case consensus.Mixed:
+		r.recordMix(e, took)
+	case consensus.Averaging:
+		r.Say("final      averaging with %d neighbours; Ctrl-C skips it", e.Neighbours)
+	case consensus.Averaged:
+		r.Say("final      average with %d finished neighbours; %d still training", e.Finished, e.Training)
+	case consensus.Ended:
+		if e.Unacknowledged > 0 {
+			r.Say("leaving    %d neighbours did not acknowledge the handover", e.Unacknowledged)
+		}
 	}
-	mix, ok := e.(consensus.Mixed)
-	if !ok {
-		return
-	}
+}
+
+func (r *Reporter) recordMix(mix consensus.Mixed, took consensus.Duration) {
 	r.mixed += took
 	r.waited += mix.Waited
 	if mix.WaitedFor != "" {
@@ -69,7 +79,7 @@ func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 		r.waitedFor[mix.WaitedFor] += mix.Waited
 	}
 	for _, s := range mix.Used {
-		if r.Fragments && !slices.Contains(r.partners, s.Peer) {
+		if r.Options.Fragmented() && !slices.Contains(r.partners, s.Peer) {
 			r.partners = append(r.partners, s.Peer)
 		}
 	}
@@ -88,7 +98,7 @@ func (r *Reporter) printProgress(s Status) {
 		loss = ""
 	}
 	used, all, age := len(r.lastMix.Used), len(r.lastMix.Used)+len(r.lastMix.Missing), oldest(r.lastMix)
-	if r.Fragments {
+	if r.Options.Fragmented() {
 		used, all, age = len(r.partners), max(len(r.partners), s.Links), ""
 	}
 	r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", s.Steps, loss, r.stepTime(elapsed), used, all, age,

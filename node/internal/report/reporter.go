@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/retention"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node/config"
@@ -18,17 +18,15 @@ import (
 // Config holds the dependencies of a Reporter.
 type Config struct {
 	Agent      *config.Config
-	Task       *task.Task // nil unless the model is built in
-	RunKeyID   string     // fingerprint of the run key, if any
-	MinMixed   int        // number of estimates that train.robust needs in a mix
-	Fragments  bool       // the recipe is trickle
-	ModelBytes int64      // of the parameter vector
+	Task       *task.Task        // nil unless the model is built in
+	RunKeyID   string            // fingerprint of the run key, if any
+	Options    consensus.Options // with the defaults of the recipe
+	ModelBytes int64             // of the parameter vector
 
-	Members   *members.View
-	Retention *retention.Guard
-	Contacts  func() []gossip.Contact
-	Unlinked  func() []gossip.Finding
-	Stats     func() gossip.Stats
+	Members  *members.View
+	Contacts func() []gossip.Contact
+	Unlinked func() []gossip.Finding
+	Stats    func() gossip.Stats
 
 	Now   func() consensus.Time // the run's clock
 	Meter *observe.Meter
@@ -50,12 +48,11 @@ type Reporter struct {
 
 // Status is the state of the peer at a tick.
 type Status struct {
+	lifecycle.Status
 	Steps        uint64
 	Joining      bool
 	Idle         bool             // training has ended
 	Links        int              // open links
-	Training     int              // linked neighbours that have not finished
-	Outlasted    bool             // a neighbour has finished
 	Unreachable  int              // announced members that could not be reached
 	Suspects     []consensus.Peer // neighbours whose estimates were outliers
 	Shared       string           // path of the checkpoint with the shared model, if any

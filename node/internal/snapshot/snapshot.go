@@ -40,10 +40,9 @@ type Snapshot struct {
 // Format holds what is needed to encode the snapshots of one run.
 type Format struct {
 	Run             string
-	Model           *model.Model
-	InPlace         bool       // the model is in Snapshot.Trainer, and there are no vectors
-	Task            *task.Task // nil unless the model is built in
-	Shards, Samples int        // size of the pooled data, with train.share: shards
+	Model           *model.Model // with InPlace, it is in Snapshot.Trainer, and there are no vectors
+	Task            *task.Task   // nil unless the model is built in
+	Shards, Samples int          // size of the pooled data, with train.share: shards
 }
 
 // Save writes s as a checkpoint.
@@ -59,7 +58,7 @@ func (f Format) Save(store *checkpoint.Store, m checkpoint.Manifest, s Snapshot)
 	if s.Trainer.Export != nil {
 		staged[checkpoint.ExportFile] = s.Trainer.Export
 	}
-	if f.InPlace {
+	if f.Model.InPlace {
 		staged[modelFile] = s.Trainer.Tensors
 	} else {
 		files = append(files, checkpoint.File{Name: modelFile, Write: func(w io.Writer) error { return f.writeModel(w, s) }})
@@ -194,13 +193,13 @@ func (f Format) decodeTensors(loaded *checkpoint.Loaded, s *Snapshot) error {
 	if err == nil {
 		err = index.Check(f.Model.Specs)
 	}
-	if err == nil && !f.InPlace {
+	if err == nil && !f.Model.InPlace {
 		s.Model, err = f.Model.Vector(func(i int, w io.Writer) error { return index.Copy(f.Model.Specs[i], w) })
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint %s: %s: %w", loaded.Name, modelFile, err)
 	}
-	if f.InPlace {
+	if f.Model.InPlace {
 		return nil
 	}
 	s.Machine.Vectors = map[string][]float32{EstimateVector: s.Model}

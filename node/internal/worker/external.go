@@ -99,14 +99,16 @@ func (e *External) ExpectModel(m *model.Model) {
 	if e.script != nil {
 		e.script.SetResumed(true)
 	}
-	e.setModel(m)
+	if e.setModel(m); !m.InPlace {
+		m.Initial = make([]float32, m.Params) // the checkpoint replaces it
+	}
 }
 
 func (e *External) setModel(m *model.Model) {
 	e.listener.WantIdentity(m.FullIdentity())
 	e.listener.Want(m.Specs)
 	e.model, e.mode = m, &wholeModel{External: e}
-	if e.fitsInPlace(m.Params) {
+	if m.InPlace = e.fitsInPlace(m.Params); m.InPlace {
 		e.inPlace = newInPlace(e)
 		e.mode = e.inPlace
 	}
@@ -124,14 +126,11 @@ func (e *External) describe() (err error) {
 	return nil
 }
 
-// InPlace reports whether the trainer holds the only copy of the parameters.
-func (e *External) InPlace() bool { return e.inPlace != nil }
-
 // ResultPath names the file in which the last trainer may leave tensors that it changed after its last step.
 func (e *External) ResultPath() string { return e.result }
 
-// Attached reports whether a trainer is attached.
-func (e *External) Attached() bool { return e.attached.Load() != nil }
+// HasParameters reports whether the current parameters can be reached. In place, that needs an attached trainer.
+func (e *External) HasParameters() bool { return e.inPlace == nil || e.attached.Load() != nil }
 
 // AwaitModel waits for the first trainer and returns its model, which later trainers must match.
 func (e *External) AwaitModel() (*model.Model, error) {
@@ -311,7 +310,7 @@ func (e *External) CheckStall(timeout time.Duration) string {
 // because a trainer that is disconnected may take all steps since the last checkpoint with it.
 func (e *External) stepGrace() time.Duration {
 	const least = 10 * time.Second
-	if !e.InPlace() {
+	if e.inPlace == nil {
 		return least
 	}
 	return min(max(least, 2*time.Duration(e.longestStep.Load())), turnGrace).Round(time.Second)
@@ -386,7 +385,7 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 // Close tells the trainer that its model is final, unless why is empty. It then stops the script and closes the socket.
 func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
-	if e.InPlace() {
+	if e.inPlace != nil {
 		defer e.inPlace.retention.Reset()
 	}
 	notified := e.trainer != nil && why != "" && e.stop(params, why)

@@ -36,8 +36,8 @@ func TestAHungScriptIsDisconnected(t *testing.T) {
 	}
 	e.turnGrace = 50 * time.Millisecond
 	e.finish()
-	if _, err := e.State()(); err != nil || e.Attached() {
-		t.Errorf("got %v, attached %t; want the earlier state and no trainer", err, e.Attached())
+	if _, err := e.State()(); err != nil || e.attached.Load() != nil {
+		t.Errorf("got %v, attached %t; want the earlier state and no trainer", err, e.attached.Load() != nil)
 	}
 	close(unblock)
 	if err := <-gone; err == nil {

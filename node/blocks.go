@@ -1,0 +1,92 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/internal/worker"
+	"github.com/starling-ml/starling/observe"
+)
+
+// beginBlock submits a block to the worker.
+func (l *loop) beginBlock(job consensus.Train) {
+	if l.external != nil {
+		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))
+	}
+	if l.sharedDue && !l.saving {
+		l.startSave()
+	}
+	l.worker.Submit(job)
+}
+
+// onTrained handles the result of a block.
+func (l *loop) onTrained(r worker.Result) {
+	if l.worker.Cancelled(r.Block) { // the result raced with the cancellation
+		l.step(r.Trained)
+		return
+	}
+	if r.Exit != nil {
+		l.onExit(r.Exit)
+		return
+	}
+	if r.Lost {
+		l.onParametersLost()
+		return
+	}
+	if r.Err != nil {
+		l.err = &divergenceError{step: l.machine.Steps() + uint64(r.Steps), cause: r.Err}
+		l.stopReason = reasonDiverged
+		return
+	}
+	if l.trainerDone = r.Last; !r.Last || r.Steps > 0 {
+		l.recordBlock(r)
+		l.step(r.Trained)
+	}
+	if r.Last && l.stopReason == "" {
+		l.finish()
+	}
+}
+
+// recordBlock passes a completed block to the counters, the console and the event log.
+func (l *loop) recordBlock(r worker.Result) {
+	l.counters.addBlock(r)
+	l.report.Block(r)
+	l.report.AddFingerprints(r.Batches, r.Split)
+	if l.pacedByAuto() {
+		l.report.CheckBursts(r)
+	}
+	loss := observe.Number(r.Loss)
+	if r.NoLoss {
+		loss = observe.Number(math.NaN())
+	}
+	l.meter.Emit(l.now(), observe.Step{
+		Step: l.machine.Steps() + uint64(r.Steps), Steps: r.Steps, Loss: loss,
+		Compute: observe.Number(r.Took().Seconds()),
+	})
+}
+
+// pacedByAuto reports whether recipe auto chooses the blocks of a training script that has neighbours.
+func (l *loop) pacedByAuto() bool {
+	c := l.config.Train
+	return l.external != nil && c.Recipe == "auto" && c.LocalSteps <= 1 && l.machine.Status().Training > 0
+}
+
+// onDiverged resets the trainer after the machine has rolled back a diverged block, or ends the run if no retries are
+// left.
+func (l *loop) onDiverged(e consensus.Diverged) {
+	what := e.What
+	if e.At >= 0 {
+		what += fmt.Sprintf(", in tensor %q", l.model.Name(e.At))
+	}
+	l.err = &divergenceError{step: e.Steps, cause: errors.New(what)}
+	if e.Tries > 0 {
+		if err := l.worker.Reset(); err == nil {
+			l.options.Say("%v; nothing was published, rolling back (retries left: %d)", l.err, e.Tries)
+			l.err = nil
+			return
+		}
+	}
+	l.stopReason = reasonDiverged
+}

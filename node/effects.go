@@ -1,0 +1,50 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus"
+)
+
+// apply executes an effect. During shutdown it starts no block and no checkpoint. It must not step the machine.
+func (l *loop) apply(effect consensus.Effect) {
+	switch e := effect.(type) {
+	case consensus.FetchState:
+		l.startFetch()
+	case consensus.Connect:
+		l.joining = false
+	case consensus.Train:
+		if l.trains() {
+			l.beginBlock(e)
+		}
+	case consensus.Access:
+		l.access(e)
+	case consensus.CancelTrain:
+		l.worker.Cancel(e.Block)
+	case consensus.CutTrain:
+		l.worker.Cut(e.Block)
+	case consensus.Send:
+		if estimate, ok := e.Message.(consensus.Estimate); ok {
+			l.frameBytes = int64(l.wireFormat().SizeOf(estimate))
+		}
+		l.mesh.Send(e.To, e.Message, e.Replace)
+	case consensus.Save:
+		if l.trains() && l.saveAllowed() {
+			l.startSave()
+		}
+	case consensus.Expel:
+		l.expel(e)
+	case consensus.Diverged:
+		l.onDiverged(e)
+	case consensus.Alone:
+		l.onAlone(e)
+	case consensus.Halt:
+		l.stopFor(string(e.Limit))
+	case consensus.Fetched:
+		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())
+	case consensus.Published, consensus.Mixed, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,
+		consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored:
+	default:
+		panic(fmt.Sprintf("node: unknown effect %T", effect))
+	}
+}

@@ -1,0 +1,67 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/observe"
+)
+
+// fetchResult is the outcome of consensus.FetchState.
+type fetchResult struct {
+	state gossip.State
+	err   error
+}
+
+// startFetch asks the other members for the state of the run, in the background.
+func (l *loop) startFetch() {
+	go func(ctx context.Context) {
+		state, err := l.mesh.FetchState(ctx, 0)
+		l.fetched <- fetchResult{state, err}
+	}(l.ctx)
+}
+
+// onFetchResult passes the result to the machine, which either asks again or lets the peer open its links.
+func (l *loop) onFetchResult(r fetchResult) {
+	// The event that announces the members may still be queued, and a machine that starts alone fetches nothing.
+	members := l.mesh.Members()
+	l.members.Update(gossip.MembersChanged{Members: members}, time.Now())
+	ev := consensus.StateFetched{Snapshot: r.state.Snapshot}
+	if errors.Is(r.err, gossip.ErrNoState) {
+		for _, m := range members {
+			ev.Stateless = append(ev.Stateless, m.Peer)
+		}
+	}
+	if l.step(ev); l.joining {
+		return
+	}
+	if !l.machine.Fetching() {
+		l.reportFetch(r)
+	}
+	if len(l.members.List()) > 1 {
+		l.onMembersChanged()
+	}
+	l.startTraining()
+}
+
+func (l *loop) reportFetch(r fetchResult) {
+	switch {
+	case r.err == nil:
+		l.report.Fetched(r.state)
+	case errors.Is(r.err, gossip.ErrNoState):
+		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "new"})
+	default:
+		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "failed", Error: r.err.Error()})
+		l.options.Say("state      %v; starting from the initial parameters", r.err)
+	}
+}
+
+// startTraining marks the peer ready and arms the timer.
+func (l *loop) startTraining() {
+	l.report.TrainingStarted(l.status())
+	l.updateReadiness()
+	l.schedule()
+}

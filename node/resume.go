@@ -1,0 +1,66 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// resume restores the machine from the newest usable checkpoint, or creates one if there is none.
+func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
+	if n.store == nil {
+		return lifecycle.New(c)
+	}
+	if n.options.Fresh {
+		if count, err := n.store.PutAside(); err != nil {
+			return nil, err
+		} else if count > 0 {
+			n.options.Say("fresh      %d earlier checkpoints were put aside", count)
+		}
+	}
+	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String()}
+	n.store.Exec = n.options.Command("exec")
+	if n.task != nil {
+		want.Terms = n.task.Terms()
+	}
+	var restoreErr error // of the newest checkpoint that is intact but cannot be restored
+	for {
+		loaded, skipped, err := n.store.Latest(want)
+		if restoreErr != nil && loaded == nil {
+			return nil, restoreErr
+		}
+		if err != nil {
+			return nil, err
+		}
+		var machine *lifecycle.Machine
+		if loaded == nil {
+			machine, err = lifecycle.New(c)
+		} else if machine, err = n.restore(c, loaded); err != nil {
+			n.store.Refuse(loaded.Name, err)
+			if restoreErr == nil {
+				restoreErr = fmt.Errorf("resume from %s: %w; --fresh starts anew", loaded.Name, err)
+			}
+			continue
+		}
+		for _, s := range skipped {
+			n.options.Say("%s", s)
+		}
+		if loaded != nil {
+			n.joining = false
+			n.options.Say("resumed    %s at step %d, round %d", loaded.Name, machine.Steps(), machine.Round())
+		}
+		return machine, err
+	}
+}
+
+func (n *Node) restore(c lifecycle.Config, loaded *checkpoint.Loaded) (*lifecycle.Machine, error) {
+	s, err := n.snapshotFormat().Decode(loaded, n.store.Spool())
+	if err != nil {
+		return nil, err
+	}
+	if err := n.worker.Restore(s.Trainer); err != nil {
+		return nil, err
+	}
+	return lifecycle.Restore(c, s.Machine)
+}

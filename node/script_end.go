@@ -1,0 +1,31 @@
+package node
+
+import "github.com/starling-ml/starling/consensus"
+
+// dismissTrainer gives a trainer that has ended normally the final model, and saves a checkpoint. The script may go on
+// to evaluate, fail or attach again, so the run does not end yet. Meanwhile the peer has no links.
+func (l *loop) dismissTrainer() {
+	l.trainerDone, l.idle = false, true
+	l.onMembersChanged()
+	l.awaitSave()
+	l.external.SetPosition(l.machine.Steps(), l.machine.Round(), nil)
+	if l.store != nil && l.machine.Steps() > 0 {
+		l.startSave()
+	}
+	l.external.Dismiss(l.worker, l.machine.Params())
+}
+
+// restart continues the run with a trainer that has attached after dismissTrainer.
+func (l *loop) restart() {
+	if l.stopReason != "" {
+		return
+	}
+	l.idle = false
+	rewired, err := l.rewire()
+	if err != nil {
+		l.stopReason, l.err = reasonStopped, err
+		return
+	}
+	l.step(consensus.Restart{})
+	l.step(rewired)
+}
