@@ -59,7 +59,7 @@ func (n timedNetwork) trainer(b *testing.B) (*train.SGD, []float32) {
 		samples.y[i] = float32(r.IntN(10))
 	}
 	model := train.NewMLP(features, n.widths[1:len(n.widths)-1], 10)
-	s, err := train.NewSGD(model, samples, train.Descent{Batch: n.batch, Rate: 0.001}, rand.NewPCG(3, 4))
+	s, err := train.NewSGD(model, samples, train.SGDConfig{Batch: n.batch, Rate: 0.001}, rand.NewPCG(3, 4))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 				samples.y[i] = float32(r.IntN(10))
 			}
 			params := c.model.Init(r)
-			d := train.Descent{
+			d := train.SGDConfig{
 				Batch: 80, Rate: 0.01, Momentum: 0.9, Decay: 1e-3,
 				Schedule: train.Schedule{Kind: "cosine", Steps: 30, Warmup: 5, Floor: 0.1},
 			}

@@ -10,9 +10,9 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Dense is a fully connected network: layers x*W + b with ReLU between them, and on top the
-// cross-entropy of a softmax (classes) or the squared error (one value). Without a hidden layer it is
-// softmax or linear regression. It runs on the calling goroutine alone, whatever its size.
+// Dense is a fully connected network: layers x*W + b with ReLU between them. Its loss is the softmax cross-entropy for
+// classification and the squared error for regression. Without a hidden layer it is softmax or linear regression. It
+// always runs on the calling goroutine.
 type Dense struct {
 	layers  []layer
 	classes int
@@ -20,16 +20,16 @@ type Dense struct {
 	product vec.Multiplier
 }
 
-// layer is one x*W + b. Its scratch has one row a sample.
+// layer is one x*W + b. Its scratch buffers have one row per sample.
 type layer struct {
 	in, out int
 	weight  int       // offset in the parameters of W, which has in rows of out columns
 	bias    int       // offset of b
 	y       []float32 // outputs of the last forward pass
-	dy      []float32 // gradient of the loss by y
+	dy      []float32 // gradient of the loss with respect to y
 }
 
-// NewSoftmax returns softmax regression over some classes.
+// NewSoftmax returns a softmax regression model.
 func NewSoftmax(features, classes int) *Dense { return newDense([]int{features, classes}, classes) }
 
 // NewLinear returns linear regression.
@@ -45,7 +45,7 @@ func NewRegressor(features int, hidden []int) *Dense {
 	return newDense(slices.Concat([]int{features}, hidden, []int{1}), 0)
 }
 
-// newDense panics on widths below one: they are checked where a model is named.
+// newDense panics if a width is below one. Callers validate the widths when they parse a model's name.
 func newDense(widths []int, classes int) *Dense {
 	if slices.Min(widths) < 1 {
 		panic(fmt.Sprintf("train: layer widths %v: every layer needs a unit", widths))
@@ -116,7 +116,7 @@ func (d *Dense) Gradient(params []float32, b Batch, grad []float32) float32 {
 		}
 		d.gradient(&d.layers[i], x, b.Rows, grad)
 		if i > 0 {
-			d.pass(i, params, b.Rows)
+			d.backpropagate(i, params, b.Rows)
 		}
 	}
 	return loss
@@ -153,8 +153,8 @@ func (d *Dense) gradient(l *layer, x []float32, rows int, grad []float32) {
 	}
 }
 
-// pass hands dy of layer i down through its weights and the ReLU below it.
-func (d *Dense) pass(i int, params []float32, rows int) {
+// backpropagate computes dy of layer i-1 from that of layer i, through the weights and the ReLU.
+func (d *Dense) backpropagate(i int, params []float32, rows int) {
 	l, below := &d.layers[i], &d.layers[i-1]
 	below.dy = resize(below.dy, rows*below.out)
 	clear(below.dy)
@@ -162,7 +162,7 @@ func (d *Dense) pass(i int, params []float32, rows int) {
 	vec.KeepPositive(below.dy, below.y)
 }
 
-// resize returns a slice of length n, reusing the memory of s when it is enough.
+// resize returns a slice of length n, reusing the memory of s if it is large enough.
 func resize(s []float32, n int) []float32 {
 	if cap(s) < n {
 		return make([]float32, n)

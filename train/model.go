@@ -2,9 +2,8 @@ package train
 
 import "math/rand/v2"
 
-// Model is a differentiable function of a flat parameter vector. A model owns scratch memory, so that
-// a step allocates nothing: it serves one trainer at a time, and what its methods return is valid
-// until the next call.
+// Model is a differentiable function of a flat parameter vector. A model owns scratch memory, so that a step allocates
+// nothing. It therefore serves one trainer at a time, and a result is valid only until the next call.
 type Model interface {
 	// Tensors names the parts of the parameter vector, in order and without gaps.
 	Tensors() []Tensor
@@ -12,20 +11,20 @@ type Model interface {
 	Init(r *rand.Rand) []float32
 	// Gradient overwrites grad with the gradient of the mean loss of the batch and returns that loss.
 	Gradient(params []float32, b Batch, grad []float32) (loss float32)
-	// Outputs returns the outputs of rows inputs (row-major): logits, one a class, or predicted values.
+	// Outputs returns the outputs for rows inputs in row-major order: one logit per class, or a predicted value.
 	Outputs(params, x []float32, rows int) []float32
 	// Classes is the number of classes; 0 for a regression.
 	Classes() int
 }
 
-// Batch is a few samples: X has Rows rows of inputs, Y one class index or regression target a row.
+// Batch is a mini-batch. X has Rows rows of inputs, and Y one class index or regression target per row.
 type Batch struct {
 	Rows int
 	X    []float32
 	Y    []float32
 }
 
-// Samples is what a trainer draws from: the shard of one peer, or a held-out set.
+// Samples is an indexed set of samples: a peer's partition of the training data, or the held-out data.
 type Samples interface {
 	// Len is the number of samples.
 	Len() int

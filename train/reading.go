@@ -6,19 +6,19 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// reading goes through the shards of a Part sample by sample, and over them again when they are through.
-type reading struct {
+// shardReader iterates over the samples in the shards of a Part. It starts again after the last shard.
+type shardReader struct {
 	part    Part
 	samples int     // in all shards
-	shard   int     // index in part.Shards of the one that is read
-	order   []int32 // its samples in their order
-	left    []int32 // those of order that are to come
+	shard   int     // index in part.Shards of the next shard
+	order   []int32 // the shuffled samples of the current shard
+	left    []int32 // the unread rest of order
 }
 
 // next returns the next sample.
-func (r *reading) next() int {
+func (r *shardReader) next() int {
 	for tries := 0; len(r.left) == 0; tries++ {
-		if tries == len(r.part.Shards) { // nothing is left of any: begin the first one anew
+		if tries == len(r.part.Shards) { // all samples were skipped: read the shards from their start
 			r.part.Skip = nil
 		}
 		r.open()
@@ -28,8 +28,8 @@ func (r *reading) next() int {
 	return int(sample)
 }
 
-// open shuffles the next shard.
-func (r *reading) open() {
+// open shuffles the next shard and makes it the current one.
+func (r *shardReader) open() {
 	shard := r.part.Shards[r.shard]
 	first, end := shard*r.samples/r.part.Of, (shard+1)*r.samples/r.part.Of
 	r.order = r.order[:0]

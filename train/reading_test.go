@@ -12,7 +12,7 @@ import (
 func read(t *testing.T, p train.Part, count int) []int {
 	t.Helper()
 	model := &spy{Model: train.NewLinear(1)}
-	s, err := train.NewSGD(model, marked(103), train.Descent{Batch: 5, Rate: 1e-9}, rand.NewPCG(1, 1))
+	s, err := train.NewSGD(model, marked(103), train.SGDConfig{Batch: 5, Rate: 1e-9}, rand.NewPCG(1, 1))
 	if err != nil {
 		t.Fatal(err)
 	}

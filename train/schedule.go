@@ -7,8 +7,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Schedule changes the learning rate over a trainer's own count of steps, so that a straggler's rate
-// falls with what it has done and not with what its neighbours have done. The zero value is constant.
+// Schedule changes the learning rate by a trainer's own step count, so that a straggler's rate follows its own progress
+// and not that of its neighbours. The zero value is constant.
 type Schedule struct {
 	// Kind is constant (the default), step, exponential or cosine.
 	Kind string `json:"kind,omitempty" yaml:"kind,omitempty"`
@@ -51,7 +51,7 @@ func (s Schedule) Validate() error {
 			return fmt.Errorf("schedule cosine floor %g: must be in 0 to 1", s.Floor)
 		}
 	default:
-		return fmt.Errorf("unknown schedule %q: known are %s", s.Kind, list(ScheduleKinds()))
+		return fmt.Errorf("unknown schedule %q: use one of %s", s.Kind, list(ScheduleKinds()))
 	}
 	return nil
 }

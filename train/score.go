@@ -5,19 +5,19 @@ import (
 	"math"
 )
 
-// Score is how well parameters do on samples that were not trained on.
+// Score is the result of evaluating parameters on held-out samples.
 type Score struct {
-	Samples  int     // judged
-	Loss     float64 // mean; NaN or infinite if the parameters are
-	Accuracy float64 // share of right classes; 0 for a regression
-	// Recall is, by class, the share of its samples that were recognised; 0 where Support is 0.
+	Samples  int     // number evaluated
+	Loss     float64 // mean; not finite if the parameters are not
+	Accuracy float64 // fraction classified correctly; 0 for a regression
+	// Recall is the fraction of each class's samples that were classified correctly, or 0 if its Support is 0.
 	Recall  []float64
-	Support []int   // samples by class
-	RMSE    float64 // root mean square error of a regression; 0 for classes
+	Support []int   // number of samples in each class
+	RMSE    float64 // root mean square error of a regression; 0 for classification
 }
 
-// Worst returns the class that is recognised least and its recall; -1 if there are no classes. An accuracy of 0.98 may
-// mean that of a rare class nothing is.
+// Worst returns the class with the lowest recall, and that recall. The class is -1 for a regression. A high accuracy
+// can hide a recall of 0 for a rare class.
 func (s Score) Worst() (class int, recall float64) {
 	class = -1
 	for i, r := range s.Recall {
@@ -28,10 +28,10 @@ func (s Score) Worst() (class int, recall float64) {
 	return class, recall
 }
 
-// evalRows is the number of samples judged at once.
+// evalRows is the number of samples evaluated at a time.
 const evalRows = 64
 
-// Evaluate judges params on the first limit samples, or on all of them if limit is 0.
+// Evaluate scores params on the first limit samples, or on all of them if limit is 0.
 func Evaluate(model Model, params []float32, samples Samples, limit int) (Score, error) {
 	if size := Size(model.Tensors()); len(params) != size {
 		return Score{}, fmt.Errorf("%d parameters for a model of %d", len(params), size)
@@ -56,15 +56,15 @@ func Evaluate(model Model, params []float32, samples Samples, limit int) (Score,
 	return t.score(count), nil
 }
 
-// tally adds up what a Score needs.
+// tally accumulates the sums for a Score.
 type tally struct {
-	loss           float64
-	right, support []int
-	probability    []float32
+	loss             float64
+	correct, support []int
+	probability      []float32
 }
 
 func newTally(classes int) *tally {
-	return &tally{right: make([]int, classes), support: make([]int, classes), probability: make([]float32, classes)}
+	return &tally{correct: make([]int, classes), support: make([]int, classes), probability: make([]float32, classes)}
 }
 
 func (t *tally) add(outputs, targets []float32) {
@@ -77,8 +77,8 @@ func (t *tally) add(outputs, targets []float32) {
 		z, class := outputs[i*classes:(i+1)*classes], int(target)
 		t.loss += softmax(z, t.probability, class)
 		t.support[class]++
-		if best(z) == class {
-			t.right[class]++
+		if argmax(z) == class {
+			t.correct[class]++
 		}
 	}
 }
@@ -90,13 +90,13 @@ func (t *tally) score(samples int) Score {
 		return s
 	}
 	s.Support, s.Recall = t.support, make([]float64, len(t.support))
-	right := 0
+	correct := 0
 	for class, n := range t.support {
-		right += t.right[class]
+		correct += t.correct[class]
 		if n > 0 {
-			s.Recall[class] = float64(t.right[class]) / float64(n)
+			s.Recall[class] = float64(t.correct[class]) / float64(n)
 		}
 	}
-	s.Accuracy = float64(right) / float64(samples)
+	s.Accuracy = float64(correct) / float64(samples)
 	return s
 }

@@ -9,19 +9,19 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Descent is how SGD goes downhill.
-type Descent struct {
-	Batch    int     // samples a step; small batches are noisy, large ones slow
-	Rate     float64 // learning rate of the mean loss; too large a one diverges
+// SGDConfig holds the hyperparameters of SGD.
+type SGDConfig struct {
+	Batch    int     // samples per step
+	Rate     float64 // learning rate for the mean loss of a batch
 	Schedule Schedule
-	Momentum float64 // share of the last update that is repeated
-	Decay    float64 // weight decay: pulls every parameter to 0 by Rate*Decay of itself a step
+	Momentum float64 // fraction of the previous update that is added to the next
+	Decay    float64 // weight decay: each step shrinks the parameters by the fraction Rate*Decay
 
 	Estimator Estimator
 }
 
 // Validate checks Batch >= 1, Rate > 0, 0 <= Momentum < 1, Decay >= 0, the estimator and the schedule.
-func (d Descent) Validate() error {
+func (d SGDConfig) Validate() error {
 	switch {
 	case d.Batch < 1:
 		return fmt.Errorf("batch %d: must be 1 or more", d.Batch)
@@ -42,8 +42,8 @@ func (d Descent) Validate() error {
 type SGD struct {
 	model    Model
 	samples  Samples
-	descent  Descent
-	source   *rand.PCG // order of samples
+	config   SGDConfig
+	source   *rand.PCG // determines the order of samples
 	order    *rand.Rand
 	step     uint64
 	momentum []float32 // nil without momentum
@@ -51,22 +51,22 @@ type SGD struct {
 	batch    Batch
 	grad     []float32
 
-	first, count int // the samples that batches are drawn from
-	reading      reading
+	first, count int // the range of samples from which batches are drawn
+	shards       shardReader
 }
 
-// NewSGD returns a trainer that draws from samples. It takes over the model and the source of
-// randomness; samples are only read.
-func NewSGD(model Model, samples Samples, d Descent, source *rand.PCG) (*SGD, error) {
+// NewSGD returns a trainer that draws batches from samples. It takes ownership of the model and the random source, and
+// does not modify samples.
+func NewSGD(model Model, samples Samples, d SGDConfig, source *rand.PCG) (*SGD, error) {
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
 	if samples.Len() == 0 {
-		return nil, fmt.Errorf("no samples to train on: give this peer a shard of the data")
+		return nil, fmt.Errorf("no samples to train on: give this peer a partition of the data")
 	}
 	size := Size(model.Tensors())
 	s := &SGD{
-		model: model, samples: samples, descent: d, source: source, order: rand.New(source),
+		model: model, samples: samples, config: d, source: source, order: rand.New(source),
 		grad: make([]float32, size),
 		batch: Batch{
 			Rows: d.Batch, X: make([]float32, d.Batch*samples.Features()), Y: make([]float32, d.Batch),
@@ -85,16 +85,16 @@ func NewSGD(model Model, samples Samples, d Descent, source *rand.PCG) (*SGD, er
 // Share implements Sharer.
 func (s *SGD) Share(p Part) {
 	all := s.samples.Len()
-	s.reading = reading{part: p, samples: all, order: s.reading.order}
+	s.shards = shardReader{part: p, samples: all, order: s.shards.order}
 	s.first = min(max(int(float64(all)*p.From), 0), all-1)
 	s.count = min(max(int(math.Round(float64(all)*p.Size)), 1), all-s.first)
-	rows := max(1, int(math.Round(float64(s.descent.Batch)*min(p.Batch, mostShares))))
+	rows := max(1, int(math.Round(float64(s.config.Batch)*min(p.Batch, maxBatchFactor))))
 	s.batch.Rows = rows
 	s.batch.X, s.batch.Y = resize(s.batch.X, rows*s.samples.Features()), resize(s.batch.Y, rows)
 }
 
-// mostShares bounds a batch, as a multiple of the usual one.
-const mostShares = 1024
+// maxBatchFactor bounds the size of a batch, as a multiple of the configured size.
+const maxBatchFactor = 1024
 
 // Step implements Trainer. It allocates nothing after the first call.
 func (s *SGD) Step(params []float32) (float32, error) {
@@ -108,7 +108,7 @@ func (s *SGD) Step(params []float32) (float32, error) {
 	} else {
 		loss = s.model.Gradient(params, s.batch, s.grad)
 	}
-	s.descend(params)
+	s.update(params)
 	s.step++
 	return loss, nil
 }
@@ -123,24 +123,24 @@ func (s *SGD) fill(b Batch, sample func(row int) int) {
 
 // draw returns the next sample.
 func (s *SGD) draw() int {
-	if len(s.reading.part.Shards) > 0 {
-		return s.reading.next()
+	if len(s.shards.part.Shards) > 0 {
+		return s.shards.next()
 	}
 	return s.first + s.order.IntN(s.count)
 }
 
-// descend moves params against the gradient.
-func (s *SGD) descend(params []float32) {
-	rate := float32(s.descent.Rate * s.descent.Schedule.Scale(s.step))
-	if decay := float32(s.descent.Decay); decay > 0 {
+// update moves params against the gradient.
+func (s *SGD) update(params []float32) {
+	rate := float32(s.config.Rate * s.config.Schedule.Scale(s.step))
+	if decay := float32(s.config.Decay); decay > 0 {
 		vec.Axpy(s.grad, decay, params)
 	}
-	update := s.grad
+	direction := s.grad
 	if s.momentum != nil {
-		vec.Combine(s.momentum, s.grad, float32(s.descent.Momentum), s.momentum)
-		update = s.momentum
+		vec.Combine(s.momentum, s.grad, float32(s.config.Momentum), s.momentum)
+		direction = s.momentum
 	}
-	vec.Axpy(params, -rate, update)
+	vec.Axpy(params, -rate, direction)
 }
 
 // list joins names for an error message.

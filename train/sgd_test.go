@@ -22,7 +22,7 @@ func digitsLike(r *rand.Rand) table {
 	return tableOf(b)
 }
 
-func newSGD(t testing.TB, d train.Descent) (*train.SGD, []float32) {
+func newSGD(t testing.TB, d train.SGDConfig) (*train.SGD, []float32) {
 	t.Helper()
 	m := train.NewMLP(64, []int{48}, 10)
 	s, err := train.NewSGD(m, digitsLike(rand.New(rand.NewPCG(1, 2))), d, rand.NewPCG(3, 4))
@@ -51,7 +51,7 @@ func TestStepFallsAlongTheGradient(t *testing.T) {
 	// One sample, so that the batch is known: x = (1, 2), target 3, prediction 0; the gradient by the
 	// weights is (-3, -6) and by the bias -3.
 	samples := table{features: 2, x: []float32{1, 2}, y: []float32{3}}
-	d := train.Descent{
+	d := train.SGDConfig{
 		Batch: 2, Rate: 0.5, Momentum: 0.5, Decay: 1,
 		Schedule: train.Schedule{Kind: "step", Every: 1, Factor: 0.5},
 	}
@@ -77,7 +77,7 @@ func TestStepFallsAlongTheGradient(t *testing.T) {
 func TestRestoredTrainerContinuesIdentically(t *testing.T) {
 	t.Parallel()
 	falling := train.Schedule{Kind: "cosine", Steps: 60, Warmup: 5}
-	for name, d := range map[string]train.Descent{
+	for name, d := range map[string]train.SGDConfig{
 		"plain":    {Batch: 16, Rate: 0.1},
 		"momentum": {Batch: 8, Rate: 0.05, Momentum: 0.9, Schedule: falling},
 	} {
@@ -103,7 +103,7 @@ func TestRestoredTrainerContinuesIdentically(t *testing.T) {
 
 func TestBadStateLeavesTheTrainerAsItWas(t *testing.T) {
 	t.Parallel()
-	d := train.Descent{Batch: 4, Rate: 0.1, Momentum: 0.9}
+	d := train.SGDConfig{Batch: 4, Rate: 0.1, Momentum: 0.9}
 	s, params := newSGD(t, d)
 	steps(t, s, params, 3)
 	good, err := s.State()
@@ -132,8 +132,8 @@ func TestBadStateLeavesTheTrainerAsItWas(t *testing.T) {
 // TestMomentumThatIsSwitchedBeginsAtZero: nobody has to start anew because of it.
 func TestMomentumThatIsSwitchedBeginsAtZero(t *testing.T) {
 	t.Parallel()
-	with, without := train.Descent{Batch: 4, Rate: 0.1, Momentum: 0.9}, train.Descent{Batch: 4, Rate: 0.1}
-	for _, c := range []struct{ before, after train.Descent }{{with, without}, {without, with}} {
+	with, without := train.SGDConfig{Batch: 4, Rate: 0.1, Momentum: 0.9}, train.SGDConfig{Batch: 4, Rate: 0.1}
+	for _, c := range []struct{ before, after train.SGDConfig }{{with, without}, {without, with}} {
 		first, params := newSGD(t, c.before)
 		steps(t, first, params, 3)
 		state, err := first.State()
@@ -155,7 +155,7 @@ func TestMomentumThatIsSwitchedBeginsAtZero(t *testing.T) {
 func TestTrainersNeedSamplesAndSense(t *testing.T) {
 	t.Parallel()
 	nan := math.NaN()
-	for want, d := range map[string]train.Descent{
+	for want, d := range map[string]train.SGDConfig{
 		"batch 0":              {Rate: 0.1},
 		"learning rate 0":      {Batch: 1},
 		"learning rate NaN":    {Batch: 1, Rate: nan},
@@ -174,14 +174,14 @@ func TestTrainersNeedSamplesAndSense(t *testing.T) {
 			t.Errorf("error %v, want %q", err, want)
 		}
 	}
-	s, _ := newSGD(t, train.Descent{Batch: 1, Rate: 1})
+	s, _ := newSGD(t, train.SGDConfig{Batch: 1, Rate: 1})
 	if _, err := s.Step(make([]float32, 5)); err == nil {
 		t.Error("a step on 5 parameters of 3610 went through")
 	}
 }
 
 func TestStepDoesNotAllocate(t *testing.T) {
-	s, params := newSGD(t, train.Descent{Batch: 16, Rate: 0.1, Momentum: 0.9, Decay: 1e-4})
+	s, params := newSGD(t, train.SGDConfig{Batch: 16, Rate: 0.1, Momentum: 0.9, Decay: 1e-4})
 	steps(t, s, params, 1)
 	if n := testing.AllocsPerRun(20, func() { _, _ = s.Step(params) }); n > 0 {
 		t.Errorf("%v allocations a step", n)
@@ -189,7 +189,7 @@ func TestStepDoesNotAllocate(t *testing.T) {
 }
 
 func FuzzRestore(f *testing.F) {
-	d := train.Descent{Batch: 1, Rate: 0.1, Momentum: 0.5, Estimator: train.Estimator{Kind: train.Spider}}
+	d := train.SGDConfig{Batch: 1, Rate: 0.1, Momentum: 0.5, Estimator: train.Estimator{Kind: train.Spider}}
 	newTrainer := func(t testing.TB) *train.SGD {
 		samples := table{features: 1, x: []float32{1, 2}, y: []float32{1, 0}}
 		s, err := train.NewSGD(train.NewLinear(1), samples, d, rand.NewPCG(1, 2))
@@ -243,7 +243,7 @@ func (s *spy) Gradient(params []float32, b train.Batch, grad []float32) float32 
 func TestShareDrawsFromAPart(t *testing.T) {
 	t.Parallel()
 	model := &spy{Model: train.NewLinear(1)}
-	s, err := train.NewSGD(model, marked(1000), train.Descent{Batch: 10, Rate: 1e-9}, rand.NewPCG(1, 1))
+	s, err := train.NewSGD(model, marked(1000), train.SGDConfig{Batch: 10, Rate: 1e-9}, rand.NewPCG(1, 1))
 	if err != nil {
 		t.Fatal(err)
 	}

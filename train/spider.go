@@ -56,7 +56,7 @@ type spider struct {
 	v, previous []float32
 }
 
-func newSpider(d Descent, size, samples int) *spider {
+func newSpider(d SGDConfig, size, samples int) *spider {
 	period := cmp.Or(d.Estimator.Period, defaultPeriod)
 	state := make([]float32, 2*size)
 	return &spider{

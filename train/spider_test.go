@@ -12,8 +12,9 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-func spider(period, batch int) train.Descent {
-	return train.Descent{Batch: 2, Rate: 0.1, Estimator: train.Estimator{Kind: train.Spider, Period: period, Batch: batch}}
+func spider(period, batch int) train.SGDConfig {
+	estimator := train.Estimator{Kind: train.Spider, Period: period, Batch: batch}
+	return train.SGDConfig{Batch: 2, Rate: 0.1, Estimator: estimator}
 }
 
 func stateOf(t testing.TB, s train.Trainer) []byte {
@@ -37,7 +38,7 @@ func (c *counted) Gradient(params []float32, b train.Batch, grad []float32) floa
 }
 
 // regression returns a trainer of a line through five points with the given inputs. The mean target is 3.
-func regression(t *testing.T, d train.Descent, x ...float32) (*train.SGD, *counted) {
+func regression(t *testing.T, d train.SGDConfig, x ...float32) (*train.SGD, *counted) {
 	t.Helper()
 	model := &counted{Model: train.NewLinear(1)}
 	s, err := train.NewSGD(model, table{features: 1, x: x, y: []float32{1, 5, 0, 2, 7}}, d, rand.NewPCG(1, 2))
@@ -64,13 +65,13 @@ func TestSpiderTracksTheFullGradientAcrossMixes(t *testing.T) {
 
 func TestSpiderConvergesWithAConstantRate(t *testing.T) {
 	t.Parallel()
-	distance := func(d train.Descent, n int) float64 {
+	distance := func(d train.SGDConfig, n int) float64 {
 		s, _ := regression(t, d, -2, -1, 0, 1, 2)
 		params := []float32{0, 0}
 		steps(t, s, params, n)
 		return vec.Distance(params, []float32{0.9, 3}) // the least-squares solution
 	}
-	reduced, plain := distance(spider(4, 0), 200), distance(train.Descent{Batch: 2, Rate: 0.1}, 600)
+	reduced, plain := distance(spider(4, 0), 200), distance(train.SGDConfig{Batch: 2, Rate: 0.1}, 600)
 	if !(reduced < 1e-4 && plain > 1e-2) {
 		t.Errorf("distance to the optimum: spider %g, SGD with more gradients %g", reduced, plain)
 	}
@@ -110,7 +111,7 @@ func TestSpiderResumesExactly(t *testing.T) {
 func TestEstimatorCanChangeOnResume(t *testing.T) {
 	t.Parallel()
 	reduced, model := regression(t, spider(0, 0), -2, -1, 0, 1, 2)
-	plain, _ := regression(t, train.Descent{Batch: 2, Rate: 0.1}, -2, -1, 0, 1, 2)
+	plain, _ := regression(t, train.SGDConfig{Batch: 2, Rate: 0.1}, -2, -1, 0, 1, 2)
 	steps(t, reduced, []float32{0, 0}, 3)
 	if err := plain.Restore(stateOf(t, reduced)); err != nil {
 		t.Fatal(err)
@@ -168,7 +169,7 @@ func TestInvalidEstimator(t *testing.T) {
 		"batch -1":                {Kind: train.Spider, Batch: -1},
 		"set kind: spider":        {Period: 4},
 	} {
-		err := train.Descent{Batch: 1, Rate: 1, Estimator: e}.Validate()
+		err := train.SGDConfig{Batch: 1, Rate: 1, Estimator: e}.Validate()
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", e, err, want)
 		}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// The state of an SGD: a magic that names the version, the step, the source of randomness (length and
-// bytes) and the momentum (length and values), all little-endian. The SPIDER estimator appends its own magic and
+// The saved state of an SGD holds, in little-endian order: a magic string that names the version, the step, the random
+// source (length and bytes) and the momentum (length and values). The SPIDER estimator appends its own magic string and
 // its vectors (length and values).
 const (
 	stateMagic  = "SGD1"
@@ -23,35 +23,35 @@ func (s *SGD) State() ([]byte, error) {
 	state := append([]byte(stateMagic), binary.LittleEndian.AppendUint64(nil, s.step)...)
 	state = binary.LittleEndian.AppendUint32(state, uint32(len(source)))
 	state = append(state, source...)
-	state, err = appendBlock(state, s.momentum)
+	state, err = appendArray(state, s.momentum)
 	if err != nil || s.spider == nil || !s.spider.valid {
 		return state, err
 	}
-	return appendBlock(append(state, spiderMagic...), s.spider.state)
+	return appendArray(append(state, spiderMagic...), s.spider.state)
 }
 
-func appendBlock(state []byte, values []float32) ([]byte, error) {
+func appendArray(state []byte, values []float32) ([]byte, error) {
 	return binary.Append(binary.LittleEndian.AppendUint32(state, uint32(len(values))), binary.LittleEndian, values)
 }
 
-// Restore implements Trainer. On an error the trainer is as it was. Momentum that was switched on or off meanwhile
-// begins at zero. A SPIDER estimator that the state lacks restarts with the next step.
+// Restore implements Trainer. An error leaves the trainer unchanged. If momentum was enabled or disabled since the
+// state was saved, it starts at zero. If the state has no SPIDER vectors, that estimator restarts at the next step.
 func (s *SGD) Restore(state []byte) error {
 	r := bytes.NewReader(state)
 	magic := make([]byte, len(stateMagic))
 	if _, err := r.Read(magic); err != nil || string(magic) != stateMagic {
-		return fmt.Errorf("trainer state starts with %q, not %q: it is of another trainer or version",
+		return fmt.Errorf("trainer state starts with %q, not %q: another trainer or version wrote it",
 			magic, stateMagic)
 	}
 	var step uint64
 	if err := binary.Read(r, binary.LittleEndian, &step); err != nil {
 		return fmt.Errorf("trainer state, step: %w", err)
 	}
-	source, err := readBlock(r, 1)
+	source, err := readArray(r, 1)
 	if err != nil {
 		return fmt.Errorf("trainer state, sample order: %w", err)
 	}
-	values, err := readBlock(r, 4)
+	values, err := readArray(r, 4)
 	if err != nil {
 		return fmt.Errorf("trainer state, momentum: %w", err)
 	}
@@ -85,7 +85,7 @@ func (s *SGD) readSpider(rest []byte) (vectors []byte, err error) {
 	rest, found := bytes.CutPrefix(rest, []byte(spiderMagic))
 	r := bytes.NewReader(rest)
 	if found {
-		if vectors, err = readBlock(r, 4); err != nil {
+		if vectors, err = readArray(r, 4); err != nil {
 			return nil, fmt.Errorf("trainer state, estimator: %w", err)
 		}
 		if got, want := len(vectors)/4, 2*len(s.grad); got != want {
@@ -98,8 +98,8 @@ func (s *SGD) readSpider(rest []byte) (vectors []byte, err error) {
 	return vectors, nil
 }
 
-// readBlock reads a count and that many values of some bytes each.
-func readBlock(r *bytes.Reader, width int) ([]byte, error) {
+// readArray reads a length, followed by that many values of width bytes each.
+func readArray(r *bytes.Reader, width int) ([]byte, error) {
 	var count uint32
 	if err := binary.Read(r, binary.LittleEndian, &count); err != nil {
 		return nil, err
@@ -107,10 +107,10 @@ func readBlock(r *bytes.Reader, width int) ([]byte, error) {
 	if int64(count)*int64(width) > int64(r.Len()) {
 		return nil, fmt.Errorf("%d values announced, %d bytes left", count, r.Len())
 	}
-	block := make([]byte, int(count)*width)
-	_, err := r.Read(block)
-	if len(block) == 0 {
-		err = nil // an empty read at the end is no error
+	array := make([]byte, int(count)*width)
+	_, err := r.Read(array)
+	if len(array) == 0 {
+		err = nil // reading 0 bytes at the end returns io.EOF
 	}
-	return block, err
+	return array, err
 }

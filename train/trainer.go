@@ -1,32 +1,32 @@
-// Package train is local learning: built-in models, optimizers, evaluation. It is pure: no goroutine,
-// clock, file or log; data sets are read by train/data.
+// Package train implements local training: the built-in models, their optimizer, and evaluation. It is pure: it uses no
+// goroutine, clock, file or log. Package train/data reads the data sets.
 package train
 
-// Trainer does local steps for one peer. It owns the optimizer's state and the order of samples.
+// Trainer performs the local steps of one peer. It owns the optimizer's state and the order of samples.
 type Trainer interface {
-	// Step does one local step in place on params (length Model.Size) and returns the mini-batch
-	// loss. A non-finite loss is returned as it is; params are then undefined.
+	// Step performs one local step in place on params and returns the mini-batch loss. If the loss is not finite, Step
+	// still returns it, and params are undefined.
 	Step(params []float32) (loss float32, err error)
-	// State returns what Restore needs to continue identically: optimizer and sample order.
+	// State returns the optimizer state and sample order, from which Restore continues identically.
 	State() ([]byte, error)
 	Restore(state []byte) error
 }
 
-// Sharer is a Trainer over data that all peers have, of which each trains on a part.
+// Sharer is a Trainer for pooled data: every peer has all samples, and trains on a part of them.
 type Sharer interface {
 	Trainer
-	// Share makes the following steps train on a part of all samples.
+	// Share restricts the following steps to a part of the samples.
 	Share(p Part)
 }
 
-// Part is the part of the samples that a block is about. Without Shards, batches are drawn from the samples at
-// [From, From+Size), as shares of 1; they are Batch times as large as usual and have at least one sample.
+// Part selects the samples on which a block trains. Without Shards, batches are drawn from the range [From, From+Size),
+// in fractions of the data. A batch has Batch times its configured size, and at least one sample.
 type Part struct {
 	From, Size, Batch float64
 
-	// Shards are trained in their order, each without its first Skip samples. Shard i of Of has the samples from
-	// i*samples/Of to (i+1)*samples/Of, and there are not more shards than samples. Their order follows from Pass and
-	// the shard alone, so that a peer can go on where another one stopped.
+	// Shards are trained in the given order, skipping the first Skip samples of each. Shard i of Of holds the samples
+	// from i*samples/Of to (i+1)*samples/Of, and Of is at most the number of samples. The order within a shard depends
+	// only on Pass and the shard, so that one peer can continue where another stopped.
 	Shards, Skip []int
 	Of           int
 	Pass         uint64

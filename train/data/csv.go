@@ -11,20 +11,19 @@ import (
 // Format decides what a table file leaves ambiguous: its decimal mark, code page and quoting.
 type Format = table.Format
 
-// Table says how to read a CSV file: a header, one column to be learned, numbers in the inputs.
+// Table configures the reading of a CSV file, which has a header, a label column and numeric inputs.
 type Table struct {
-	Label      string   // name of the column to be learned
-	Regression bool     // the column holds numbers to be predicted, not names of classes
+	Label      string   // name of the column to predict
+	Regression bool     // the label holds numbers, not names of classes
 	Classes    []string // the classes in order; nil: those of the file, sorted
 	Columns    []string // the inputs in order; nil: all other columns of the file that have a name and a value
-	// Raw leaves numbers as they are. Otherwise inputs and regression targets are scaled to mean 0 and
-	// deviation 1 over the training part, or over the rows of another table, ScaleBy. Peers that hold different files
-	// need that or Raw, and Classes.
+	// Raw disables scaling. Otherwise inputs and regression targets are scaled to mean 0 and deviation 1 over the
+	// training rows, or over the rows of ScaleBy. Peers with different files need ScaleBy or Raw, and Classes.
 	Raw      bool
 	ScaleBy  string  // path of a table with the same columns; empty: none
-	Scales   *Scales // instead of all that, for Columns in their order; nil: not known yet
-	Gaps     bool    // a missing input is its column's mean, and a row without a label is left out; else errors
-	Fraction float64 // held out for tests
+	Scales   *Scales // if not nil, the scaling to use, in the order of Columns
+	Gaps     bool    // replace a missing input by its column's mean and skip rows without a label; else fail
+	Fraction float64 // of the rows that are held out
 	Format   Format  // of the file and of ScaleBy
 }
 
@@ -41,7 +40,7 @@ func CSV(ctx context.Context, path string, t Table) (Split, error) {
 	s := &Set{
 		Name: read.Name, Columns: read.Columns, Classes: read.Classes, Ranges: ranges(read),
 		Dialect: read.Dialect, Warnings: read.Warnings,
-		Scaling: same(width, identity), Target: identity,
+		Scaling: repeatScaler(width, identity), Target: identity,
 		x: make([]float32, read.Len()*width), y: make([]float32, read.Len()),
 	}
 	split, err := holdOut(s, t.Fraction)
@@ -54,8 +53,8 @@ func CSV(ctx context.Context, path string, t Table) (Split, error) {
 		}
 	}
 	for i := range s.y {
-		for k, line := range s.Scaling {
-			s.x[i*width+k] = line.Apply(read.At(i, k))
+		for k, scaler := range s.Scaling {
+			s.x[i*width+k] = scaler.Apply(read.At(i, k))
 		}
 		s.y[i] = s.Target.Apply(read.At(i, width))
 	}
@@ -83,16 +82,16 @@ func (t Table) standardise(ctx context.Context, s *Set, read *table.Table, rows 
 			return fmt.Errorf("scale by another table: %w", err)
 		}
 		if given.Len() < 2 {
-			return fmt.Errorf("scale by another table: %s has %d rows: give two at least, "+
-				"such as the least and the largest values", t.ScaleBy, given.Len())
+			return fmt.Errorf("scale by another table: %s has %d rows: give at least two, "+
+				"such as the smallest and the largest values", t.ScaleBy, given.Len())
 		}
 		s.Warnings = append(s.Warnings, given.Warnings...)
 		count, row = given.Len(), given.Row
 	}
-	lines := fit(len(columns), count, row)
-	s.Scaling = lines[:len(s.Columns)]
+	scalers := fit(len(columns), count, row)
+	s.Scaling = scalers[:len(s.Columns)]
 	if t.Regression {
-		s.Target = lines[len(s.Columns)]
+		s.Target = scalers[len(s.Columns)]
 	}
 	return ctx.Err()
 }

@@ -65,14 +65,14 @@ func TestTableOfClasses(t *testing.T) {
 			t.Errorf("%d and %d rows, want 24 and 6", split.Train.Len(), split.Test.Len())
 		}
 		checkStandard(t, split.Train)
-		for _, part := range []data.Shard{split.Train, split.Test} {
+		for _, part := range []data.Subset{split.Train, split.Test} {
 			checkFlowers(t, part)
 		}
 	}
 }
 
 // checkStandard checks that inputs have mean 0 and deviation 1, and the constant one 0.
-func checkStandard(t *testing.T, s data.Shard) {
+func checkStandard(t *testing.T, s data.Subset) {
 	t.Helper()
 	x := make([]float32, 3)
 	var sum, squares [3]float64
@@ -92,7 +92,7 @@ func checkStandard(t *testing.T, s data.Shard) {
 }
 
 // checkFlowers takes the rows back to their numbers and checks them and their classes.
-func checkFlowers(t *testing.T, s data.Shard) {
+func checkFlowers(t *testing.T, s data.Subset) {
 	t.Helper()
 	x := make([]float32, 3)
 	for i := range s.Len() {
@@ -273,8 +273,8 @@ func TestTableErrorsSayWhere(t *testing.T) {
 		table     data.Table
 	}{
 		{"", "t.csv: empty: the first line must name the columns", number},
-		{"a,b\n1,2\n", `t.csv:1: no column "price" to be learned: the columns are "a", "b"`, number},
-		{"price\n1\n", "t.csv:1: only the column to be learned", number},
+		{"a,b\n1,2\n", `t.csv:1: no column "price" to predict: the columns are "a", "b"`, number},
+		{"price\n1\n", "t.csv:1: only the column to predict", number},
 		{"a,a,price\n", `t.csv:1: two columns are named "a"`, number},
 		{"a,price\n", "t.csv: a header and no rows", number},
 		{"a,price\n1,2\n3\n", "t.csv:3: 1 cells, but the header names 2 columns", number},
@@ -344,14 +344,14 @@ func TestScaledByAnotherTable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, want := split.Train, data.Line{Mean: 20, Deviation: 10}
-		if got.Scaling[0] != want || got.Target != (data.Line{Mean: 200, Deviation: 200}) {
+		got, want := split.Train, data.Scaler{Mean: 20, Deviation: 10}
+		if got.Scaling[0] != want || got.Target != (data.Scaler{Mean: 200, Deviation: 200}) {
 			t.Errorf("scaled by %v and %v", got.Scaling, got.Target)
 		}
 	}
 	for content, want := range map[string]string{
 		"size\n1\n2\n":      `no column "price"`,
-		"size,price\n1,2\n": "has 1 rows: give two at least",
+		"size,price\n1,2\n": "has 1 rows: give at least two",
 	} {
 		table.ScaleBy = file(t, "ranges.csv", []byte(content))
 		if _, err := data.CSV(t.Context(), file(t, "t.csv", []byte("size,price\n1,2\n2,3\n3,4\n")), table); err == nil ||

@@ -11,147 +11,147 @@ import (
 	"github.com/starling-ml/starling/train/draw"
 )
 
-// minShard is the least number of samples that a random partition leaves a peer with.
-const minShard = 16
+// minPartition is the smallest number of samples that a peer gets from a Dirichlet partition.
+const minPartition = 16
 
-// Deal gives each peer its part of the samples: disjoint shards that together are all of them. Equal
-// arguments give equal shards on every machine.
-func Deal(all Shard, parts []Partition, root uint64) ([]Shard, error) {
-	shards, err := deal(all, parts, root)
-	return shards, Unusable(err)
+// Distribute partitions the samples among peers, and returns one subset for each element of parts. The subsets are
+// disjoint and cover all samples. The result is the same on every machine.
+func Distribute(all Subset, parts []Partition, root uint64) ([]Subset, error) {
+	subsets, err := distribute(all, parts, root)
+	return subsets, Unusable(err)
 }
 
-func deal(all Shard, parts []Partition, root uint64) ([]Shard, error) {
+func distribute(all Subset, parts []Partition, root uint64) ([]Subset, error) {
 	if len(parts) == 0 {
-		return nil, fmt.Errorf("no peers to deal %d samples to", all.Len())
+		return nil, fmt.Errorf("no peers among which to partition %d samples", all.Len())
 	}
 	first := parts[0]
-	for i, p := range parts {
-		if err := p.Validate(); err != nil {
+	for i, part := range parts {
+		if err := part.Validate(); err != nil {
 			return nil, fmt.Errorf("peer %d: %w", i, err)
 		}
-		if p.kind() != first.kind() || p.Alpha != first.Alpha || p.pieces() != first.pieces() {
+		if part.kind() != first.kind() || part.Alpha != first.Alpha || part.pieces() != first.pieces() {
 			return nil, fmt.Errorf("peer %d has another partition, alpha or pieces than peer 0: "+
-				"they are of the whole run", i)
+				"they must be equal for all peers", i)
 		}
 	}
-	d := dealer{all: all, hands: make([][]int32, len(parts)), order: seed.Stream(root, "deal")}
-	if err := d.deal(first); err != nil {
+	p := partitioner{all: all, assigned: make([][]int32, len(parts)), order: seed.Stream(root, "deal")}
+	if err := p.assign(first); err != nil {
 		return nil, err
 	}
-	if err := d.claim(parts); err != nil {
+	if err := p.assignOwned(parts); err != nil {
 		return nil, err
 	}
-	shards := make([]Shard, len(parts))
-	for i, hand := range d.hands {
-		if len(hand) == 0 {
+	subsets := make([]Subset, len(parts))
+	for i, rows := range p.assigned {
+		if len(rows) == 0 {
 			return nil, fmt.Errorf("peer %d gets none of %d samples: use fewer peers, or own fewer classes",
 				i, all.Len())
 		}
-		shards[i] = Shard{all.Set, hand}
+		subsets[i] = Subset{all.Set, rows}
 	}
-	return shards, nil
+	return subsets, nil
 }
 
-// dealer holds rows of the set: those not dealt are nowhere.
-type dealer struct {
-	all   Shard
-	hands [][]int32 // by peer
-	order *rand.Rand
+// partitioner assigns the rows of a set to peers.
+type partitioner struct {
+	all      Subset
+	assigned [][]int32 // the rows of each peer
+	order    *rand.Rand
 }
 
-func (d *dealer) deal(p Partition) error {
-	rows := slices.Clone(d.all.rows)
-	d.order.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
-	switch p.kind() {
+func (p *partitioner) assign(part Partition) error {
+	rows := slices.Clone(p.all.rows)
+	p.order.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+	switch part.kind() {
 	case "dirichlet":
-		return d.dealShares(rows, p.Alpha)
+		return p.assignDirichlet(rows, part.Alpha)
 	case "shards":
-		return d.dealPieces(rows, p.pieces())
+		return p.assignPieces(rows, part.pieces())
 	}
-	d.dealOneByOne(rows)
+	p.assignRoundRobin(rows)
 	return nil
 }
 
-func (d *dealer) dealOneByOne(rows []int32) {
+func (p *partitioner) assignRoundRobin(rows []int32) {
 	for i, row := range rows {
-		to := i % len(d.hands)
-		d.hands[to] = append(d.hands[to], row)
+		to := i % len(p.assigned)
+		p.assigned[to] = append(p.assigned[to], row)
 	}
 }
 
-// dealShares deals each class in shares of its own, then helps peers that got too little.
-func (d *dealer) dealShares(rows []int32, alpha float64) error {
-	classes := len(d.all.Classes)
+// assignDirichlet divides each class among the peers in random proportions.
+func (p *partitioner) assignDirichlet(rows []int32, alpha float64) error {
+	classes := len(p.all.Classes)
 	if classes == 0 {
-		return fmt.Errorf("partition dirichlet needs classes, and %s is a regression: use iid or shards", d.all.Name)
+		return fmt.Errorf("partition dirichlet needs classes, and %s is a regression: use iid or shards", p.all.Name)
 	}
 	byClass := make([][]int32, classes)
 	for _, row := range rows {
-		class := int(d.all.y[row])
+		class := int(p.all.y[row])
 		byClass[class] = append(byClass[class], row)
 	}
 	for _, rows := range byClass {
 		from, sum := 0, 0.0
-		for peer, share := range draw.Dirichlet(d.order, len(d.hands), alpha) {
+		for peer, share := range draw.Dirichlet(p.order, len(p.assigned), alpha) {
 			sum += share
 			to := int(math.Round(float64(sum * float64(len(rows)))))
-			if peer == len(d.hands)-1 {
+			if peer == len(p.assigned)-1 {
 				to = len(rows)
 			}
-			d.hands[peer] = append(d.hands[peer], rows[from:to]...)
+			p.assigned[peer] = append(p.assigned[peer], rows[from:to]...)
 			from = to
 		}
 	}
-	return d.top()
+	return p.ensureMinimum()
 }
 
-// top moves random samples from the richest peer to peers below the minimum.
-func (d *dealer) top() error {
-	if len(d.hands)*minShard > d.all.Len() {
+// ensureMinimum moves random samples from the peer with the most to peers below the minimum.
+func (p *partitioner) ensureMinimum() error {
+	if len(p.assigned)*minPartition > p.all.Len() {
 		return fmt.Errorf("partition dirichlet leaves each peer %d samples or more: %d are too few for %d peers",
-			minShard, d.all.Len(), len(d.hands))
+			minPartition, p.all.Len(), len(p.assigned))
 	}
-	for peer := range d.hands {
-		for len(d.hands[peer]) < minShard {
-			richest := 0
-			for i, hand := range d.hands {
-				if len(hand) > len(d.hands[richest]) {
-					richest = i
+	for peer := range p.assigned {
+		for len(p.assigned[peer]) < minPartition {
+			largest := 0
+			for i, rows := range p.assigned {
+				if len(rows) > len(p.assigned[largest]) {
+					largest = i
 				}
 			}
-			at := d.order.IntN(len(d.hands[richest]))
-			d.hands[peer] = append(d.hands[peer], d.hands[richest][at])
-			d.hands[richest] = slices.Delete(d.hands[richest], at, at+1)
+			at := p.order.IntN(len(p.assigned[largest]))
+			p.assigned[peer] = append(p.assigned[peer], p.assigned[largest][at])
+			p.assigned[largest] = slices.Delete(p.assigned[largest], at, at+1)
 		}
 	}
 	return nil
 }
 
-// dealPieces deals contiguous pieces of the samples in the order of their class or target.
-func (d *dealer) dealPieces(rows []int32, each int) error {
-	pieces := each * len(d.hands)
+// assignPieces sorts the samples by class or target, and gives each peer some contiguous pieces.
+func (p *partitioner) assignPieces(rows []int32, each int) error {
+	pieces := each * len(p.assigned)
 	if pieces > len(rows) {
 		return fmt.Errorf("partition shards makes %d pieces of %d samples: use fewer pieces or peers",
 			pieces, len(rows))
 	}
 	slices.SortStableFunc(rows, func(a, b int32) int {
-		return cmp.Compare(d.all.y[a], d.all.y[b])
+		return cmp.Compare(p.all.y[a], p.all.y[b])
 	})
-	for i, piece := range d.order.Perm(pieces) {
-		peer := i % len(d.hands)
+	for i, piece := range p.order.Perm(pieces) {
+		peer := i % len(p.assigned)
 		from, to := piece*len(rows)/pieces, (piece+1)*len(rows)/pieces
-		d.hands[peer] = append(d.hands[peer], rows[from:to]...)
+		p.assigned[peer] = append(p.assigned[peer], rows[from:to]...)
 	}
 	return nil
 }
 
-// claim moves the samples of owned classes to their owners, in turn when there are several.
-func (d *dealer) claim(parts []Partition) error {
-	owners := make([][]int, len(d.all.Classes))
-	for peer, p := range parts {
-		for _, name := range p.OnlyClasses {
-			class, err := d.all.Class(name)
+// assignOwned moves the samples of owned classes to their owners, in turn if a class has several.
+func (p *partitioner) assignOwned(parts []Partition) error {
+	owners := make([][]int, len(p.all.Classes))
+	for peer, part := range parts {
+		for _, name := range part.OnlyClasses {
+			class, err := p.all.Class(name)
 			if err != nil {
 				return fmt.Errorf("peer %d, only_classes: %w", peer, err)
 			}
@@ -162,9 +162,9 @@ func (d *dealer) claim(parts []Partition) error {
 		return nil
 	}
 	var moved []int32
-	for peer, hand := range d.hands {
-		d.hands[peer] = slices.DeleteFunc(hand, func(row int32) bool {
-			owned := len(owners[int(d.all.y[row])]) > 0
+	for peer, rows := range p.assigned {
+		p.assigned[peer] = slices.DeleteFunc(rows, func(row int32) bool {
+			owned := len(owners[int(p.all.y[row])]) > 0
 			if owned {
 				moved = append(moved, row)
 			}
@@ -172,9 +172,9 @@ func (d *dealer) claim(parts []Partition) error {
 		})
 	}
 	for i, row := range moved {
-		to := owners[int(d.all.y[row])]
+		to := owners[int(p.all.y[row])]
 		peer := to[i%len(to)]
-		d.hands[peer] = append(d.hands[peer], row)
+		p.assigned[peer] = append(p.assigned[peer], row)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func peers(n int, p data.Partition) []data.Partition {
 }
 
 // prints returns each sample of a shard as a string; those of the digits are all different.
-func prints(s data.Shard) []string {
+func prints(s data.Subset) []string {
 	all := make([]string, s.Len())
 	x := make([]float32, s.Features())
 	for i := range all {
@@ -62,11 +62,11 @@ func TestDealsAreDisjointCompleteAndRepeatable(t *testing.T) {
 		"shared owners":   shared,
 	} {
 		for _, root := range []uint64{1, 2} {
-			shards, err := data.Deal(split.Train, parts, root)
+			shards, err := data.Distribute(split.Train, parts, root)
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			again, err := data.Deal(split.Train, parts, root)
+			again, err := data.Distribute(split.Train, parts, root)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,11 +92,11 @@ func TestDealsAreDisjointCompleteAndRepeatable(t *testing.T) {
 func TestSeedChangesTheDealAndNotTheSplit(t *testing.T) {
 	t.Parallel()
 	split := digits(t)
-	one, err := data.Deal(split.Train, peers(4, data.Partition{}), 1)
+	one, err := data.Distribute(split.Train, peers(4, data.Partition{}), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	two, err := data.Deal(split.Train, peers(4, data.Partition{}), 2)
+	two, err := data.Distribute(split.Train, peers(4, data.Partition{}), 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,11 +110,11 @@ func TestOwnersHaveTheirClassesAlone(t *testing.T) {
 	split := digits(t)
 	parts := peers(8, data.Partition{})
 	parts[3].OnlyClasses = []string{"7"}
-	plain, err := data.Deal(split.Train, peers(8, data.Partition{}), 5)
+	plain, err := data.Distribute(split.Train, peers(8, data.Partition{}), 5)
 	if err != nil {
 		t.Fatal(err)
 	}
-	shards, err := data.Deal(split.Train, parts, 5)
+	shards, err := data.Distribute(split.Train, parts, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestTwoOwnersShare(t *testing.T) {
 	split := digits(t)
 	parts := peers(6, data.Partition{})
 	parts[1].OnlyClasses, parts[2].OnlyClasses = []string{"0"}, []string{"0"}
-	shards, err := data.Deal(split.Train, parts, 5)
+	shards, err := data.Distribute(split.Train, parts, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestTwoOwnersShare(t *testing.T) {
 
 func TestIIDDealsEvenly(t *testing.T) {
 	t.Parallel()
-	shards, err := data.Deal(digits(t).Train, peers(8, data.Partition{}), 3)
+	shards, err := data.Distribute(digits(t).Train, peers(8, data.Partition{}), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestIIDDealsEvenly(t *testing.T) {
 func classesHeld(t *testing.T, p data.Partition) float64 {
 	t.Helper()
 	const n = 10
-	shards, err := data.Deal(digits(t).Train, peers(n, p), 3)
+	shards, err := data.Distribute(digits(t).Train, peers(n, p), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +217,7 @@ func TestDealRefuses(t *testing.T) {
 		"alpha 0 of":                  peers(2, data.Partition{Kind: "dirichlet"}),
 		"pieces -1":                   peers(2, data.Partition{Kind: "shards", Pieces: -1}),
 	} {
-		_, err := data.Deal(split.Train, parts, 1)
+		_, err := data.Distribute(split.Train, parts, 1)
 		if err == nil || !strings.Contains(err.Error(), want) || !errors.Is(err, data.ErrUnusable) {
 			t.Errorf("error %v, want %q", err, want)
 		}
@@ -233,7 +233,7 @@ func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 	split := digits(t)
 	h := fnv.New64a()
 	for _, p := range []data.Partition{{}, {Kind: "dirichlet", Alpha: 0.1}, {Kind: "shards"}} {
-		shards, err := data.Deal(split.Train, peers(8, p), 42)
+		shards, err := data.Distribute(split.Train, peers(8, p), 42)
 		if err != nil {
 			t.Fatal(err)
 		}

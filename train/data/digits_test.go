@@ -15,7 +15,7 @@ func TestDigits(t *testing.T) {
 	}
 	x := make([]float32, 64)
 	count := make([]int, 10)
-	for _, part := range []data.Shard{split.Train, split.Test} {
+	for _, part := range []data.Subset{split.Train, split.Test} {
 		for i := range part.Len() {
 			count[int(part.Read(i, x))]++
 			for _, v := range x {

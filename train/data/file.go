@@ -5,7 +5,7 @@ import (
 	"os"
 )
 
-// file is a file that is read no further once a context has ended.
+// file is a file whose reads fail once a context has ended.
 type file struct {
 	*os.File
 	ended func() error

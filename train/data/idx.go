@@ -45,8 +45,8 @@ func IDX(ctx context.Context, name, folder string, classes []string) (Split, err
 		classes = numbers(int(max(slices.Max(train.labels), slices.Max(test.labels))) + 1)
 	}
 	for _, p := range []pair{train, test} {
-		if most := int(slices.Max(p.labels)); most >= len(classes) {
-			return Split{}, fmt.Errorf("%s: label %d, but there are %d classes", folder, most, len(classes))
+		if largest := int(slices.Max(p.labels)); largest >= len(classes) {
+			return Split{}, fmt.Errorf("%s: label %d, but there are %d classes", folder, largest, len(classes))
 		}
 	}
 	return Split{
@@ -212,8 +212,8 @@ func readIDX(r io.Reader) (idx, error) {
 	return file, err
 }
 
-// readExactly reads total bytes and then the end. Memory grows with what is read, not with what a
-// header promises.
+// readExactly reads total bytes and expects the input to end there. It allocates memory as bytes arrive, not for the
+// size that a header claims.
 func readExactly(r io.Reader, total int64) ([]byte, error) {
 	values, err := io.ReadAll(io.LimitReader(r, total+1))
 	switch {

@@ -9,7 +9,7 @@ import (
 // EmptyRow is a row without any text, between the header of a table and its last row.
 type EmptyRow = table.EmptyRow
 
-// Inputs are the rows that a model is asked about.
+// Inputs are the rows for which a model makes predictions.
 type Inputs struct {
 	Rows     [][]float64 // unscaled; a missing value is NaN
 	Lines    []int32     // the line of each row in the file
@@ -34,7 +34,7 @@ func ReadInputs(ctx context.Context, path string, s *Set, gaps bool, format Form
 	for i := range in.Rows {
 		in.Rows[i] = read.Row(i)
 	}
-	if warning := unlike(read, s); warning != "" {
+	if warning := rangeWarning(read, s); warning != "" {
 		in.Warnings = append(in.Warnings, warning)
 	}
 	return in, nil

@@ -20,7 +20,7 @@ const (
 // inflate returns r, decompressed if it starts like a gzip file, whatever its name.
 func inflate(r io.Reader) (io.Reader, error) {
 	b := bufio.NewReader(r)
-	magic, _ := b.Peek(2) // a file too short to tell is not compressed; reading it tells what is wrong
+	magic, _ := b.Peek(2) // a shorter file is not compressed; the next read repeats any error
 	if charset.Format(magic) != charset.Gzip {
 		return b, nil
 	}

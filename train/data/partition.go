@@ -6,18 +6,17 @@ import (
 	"strings"
 )
 
-// Partition says which part of the training samples one peer gets.
+// Partition selects the training samples of one peer.
 type Partition struct {
-	// Kind is the same for all peers of a run: iid (also "") deals shuffled samples one by one;
-	// dirichlet gives each class to the peers in random shares; shards sorts the samples by class and
-	// gives each peer a few contiguous pieces.
+	// Kind is the same for all peers of a run: iid (also "") divides shuffled samples evenly; dirichlet divides each
+	// class in random proportions; shards sorts the samples by class and gives each peer a few contiguous pieces.
 	Kind string `json:"partition,omitempty" yaml:"partition,omitempty"`
 	// Alpha is the evenness of dirichlet: 0.1 leaves most peers without most classes, 100 is nearly iid.
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha,omitempty"`
 	// Pieces is the number of pieces a peer gets with shards; 0: 2.
 	Pieces int `json:"pieces,omitempty" yaml:"pieces,omitempty"`
-	// OnlyClasses names classes that this peer owns: whatever Kind dealt, every sample of them moves to
-	// the peers that list them. The peer keeps what it has of other classes.
+	// OnlyClasses names classes that this peer owns: whatever the Kind, all their samples move to the peers that list
+	// them. The peer keeps its samples of other classes.
 	OnlyClasses []string `json:"only_classes,omitempty" yaml:"only_classes,omitempty"`
 }
 
@@ -33,12 +32,12 @@ func (p Partition) Validate() error {
 		return fmt.Errorf("pieces %d of a partition: must be in 0 to 1000", p.Pieces)
 	}
 	if !slices.Contains(PartitionKinds(), p.kind()) {
-		return fmt.Errorf("unknown partition %q: known are %s", p.Kind, strings.Join(PartitionKinds(), ", "))
+		return fmt.Errorf("unknown partition %q: use one of %s", p.Kind, strings.Join(PartitionKinds(), ", "))
 	}
 	return nil
 }
 
-// Pooled tells whether peers that get such a part could as well share all samples: it is like any other.
+// Pooled reports whether the partition is a uniform sample of the data, so that peers could pool all samples instead.
 func (p Partition) Pooled() bool { return p.kind() == "iid" && len(p.OnlyClasses) == 0 }
 
 func (p Partition) kind() string {

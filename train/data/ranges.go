@@ -10,8 +10,8 @@ import (
 	"github.com/starling-ml/starling/train/data/internal/table"
 )
 
-// Range is about the smallest and the largest value of an input. The bounds are rounded to two digits, so that a model
-// file does not give away the exact values of a row.
+// Range is the approximate minimum and maximum of an input. The bounds are rounded to two digits, so that a model file
+// does not reveal the exact values of a row.
 type Range [2]float64
 
 // ranges returns the range of each input of a table.
@@ -48,7 +48,7 @@ func roundUp(v float64) float64 {
 // Ranges estimates the ranges of inputs that were scaled to mean 0 and deviation 1. It returns nil if none was scaled.
 func (s Scaling) Ranges() []Range {
 	const deviations = 3
-	if !slices.ContainsFunc(s, func(l Line) bool { return l != identity }) {
+	if !slices.ContainsFunc(s, func(l Scaler) bool { return l != identity }) {
 		return nil
 	}
 	all := make([]Range, len(s))
@@ -67,8 +67,8 @@ func (r Range) far(v float64) bool {
 	return v < r[0]-width || v > r[1]+width || r[0] > width/10 && v < r[0]/10
 }
 
-// unlike returns a warning if the values of a table are unlike those of a set, and otherwise "".
-func unlike(t *table.Table, s *Set) string {
+// rangeWarning returns a warning if the values of a table do not fit the ranges of a set, and otherwise "".
+func rangeWarning(t *table.Table, s *Set) string {
 	ranges := s.Ranges
 	if len(ranges) != t.Width || len(s.Scaling) != t.Width {
 		return ""

@@ -2,54 +2,54 @@ package data
 
 import "math"
 
-// Line scales a value: (v - Mean) / Deviation.
-type Line struct {
+// Scaler standardises a value: (v - Mean) / Deviation.
+type Scaler struct {
 	Mean      float64 `json:"mean"`
 	Deviation float64 `json:"deviation"`
 }
 
-var identity = Line{Deviation: 1}
+var identity = Scaler{Deviation: 1}
 
-// Apply scales a value as it stands in a file. A gap, which is NaN, becomes the mean.
-func (l Line) Apply(v float64) float32 {
+// Apply scales a value from a file. It replaces a missing value, which is NaN, by the mean.
+func (sc Scaler) Apply(v float64) float32 {
 	if math.IsNaN(v) {
 		return 0
 	}
-	return float32((v - l.Mean) / l.Deviation)
+	return float32((v - sc.Mean) / sc.Deviation)
 }
 
-// Invert takes a scaled value back to the unit of the file.
-func (l Line) Invert(v float32) float64 { return float64(float64(v)*l.Deviation) + l.Mean }
+// Invert converts a scaled value back to the unit of the file.
+func (sc Scaler) Invert(v float32) float64 { return float64(float64(v)*sc.Deviation) + sc.Mean }
 
-// Scaling is one Line for each input.
-type Scaling []Line
+// Scaling holds one Scaler for each input.
+type Scaling []Scaler
 
-// Apply returns a row, as it stands in a file, scaled.
+// Apply returns a scaled copy of a row from a file.
 func (s Scaling) Apply(row []float64) []float32 {
 	scaled := make([]float32, len(row))
-	for i, l := range s {
-		scaled[i] = l.Apply(row[i])
+	for i, sc := range s {
+		scaled[i] = sc.Apply(row[i])
 	}
 	return scaled
 }
 
-// Scales are how a table was scaled: its inputs, and the target of a regression.
+// Scales is the scaling of a table's inputs and of its regression target.
 type Scales struct {
 	Inputs Scaling `json:"inputs"`
-	Target Line    `json:"target"`
+	Target Scaler  `json:"target"`
 }
 
-// same returns n equal lines.
-func same(n int, l Line) Scaling {
+// repeatScaler returns a scaling of n inputs with the same scaler.
+func repeatScaler(n int, sc Scaler) Scaling {
 	s := make(Scaling, n)
 	for i := range s {
-		s[i] = l
+		s[i] = sc
 	}
 	return s
 }
 
-// fit returns the lines that scale the first columns of n rows to mean 0 and deviation 1. Values that are all the
-// same, but for rounding, are only shifted to 0. Gaps do not count.
+// fit returns the scaling that gives the first columns of n rows mean 0 and deviation 1. A column that is constant up
+// to rounding is only shifted to 0. Missing values are ignored.
 func fit(columns, n int, row func(i int) []float64) Scaling {
 	means, squares, counts := make([]float64, columns), make([]float64, columns), make([]float64, columns)
 	for i := range n {
@@ -70,15 +70,15 @@ func fit(columns, n int, row func(i int) []float64) Scaling {
 			}
 		}
 	}
-	lines := same(columns, identity)
+	scalers := repeatScaler(columns, identity)
 	for k, mean := range means {
 		if counts[k] == 0 {
 			continue
 		}
-		lines[k].Mean = mean
+		scalers[k].Mean = mean
 		if deviation := math.Sqrt(squares[k] / counts[k]); deviation > 1e-9*math.Abs(mean) {
-			lines[k].Deviation = deviation
+			scalers[k].Deviation = deviation
 		}
 	}
-	return lines
+	return scalers
 }

@@ -1,5 +1,5 @@
-// Package data reads data sets, splits them into training and held-out parts and deals the training
-// part to peers. What it returns is immutable: the peers of one process share it.
+// Package data reads data sets, splits them into training and held-out data, and partitions the training data among
+// peers. Its results are immutable, so the peers of one process share them.
 package data
 
 import (
@@ -10,21 +10,20 @@ import (
 	"github.com/starling-ml/starling/train/data/internal/table"
 )
 
-// Set is a table of samples: some inputs and one class or target each. Nobody writes to a set once it
-// has been returned, so any number of goroutines may read it.
+// Set is a table of samples, each with inputs and a class or target. It is immutable, and safe for concurrent use.
 type Set struct {
 	Name    string
 	Columns []string // names of the inputs, in order
 	Classes []string // names of the classes, in order of their index; nil for a regression
 	Scaling Scaling  // how inputs were scaled
-	Target  Line     // how regression targets were scaled
+	Target  Scaler   // how regression targets were scaled
 	Ranges  []Range  // of the inputs before scaling; nil: unknown
 
-	Dialect  string   // how a table's file differs from plain CSV, for people
+	Dialect  string   // describes how a table's file differs from plain CSV
 	Warnings []string // about a table's file
 
 	x      []float32    // row-major and scaled; nil if pixels holds the inputs
-	pixels []byte       // row-major; a fourth of the memory of x
+	pixels []byte       // row-major; takes a quarter of the memory of x
 	level  [256]float32 // scaled values of pixels
 	y      []float32    // class indices or scaled targets
 }
@@ -75,8 +74,8 @@ func newImages(name string, classes []string, pixels, labels []byte, white float
 	for i := range width {
 		s.Columns = append(s.Columns, "x"+strconv.Itoa(i))
 	}
-	grey := Line{Deviation: white}
-	s.Scaling, s.Ranges = same(width, grey), slices.Repeat([]Range{{0, white}}, width)
+	grey := Scaler{Deviation: white}
+	s.Scaling, s.Ranges = repeatScaler(width, grey), slices.Repeat([]Range{{0, white}}, width)
 	for p := range s.level {
 		s.level[p] = grey.Apply(float64(p))
 	}
@@ -89,32 +88,32 @@ func newImages(name string, classes []string, pixels, labels []byte, white float
 	return s
 }
 
-// Shard is some samples of a set.
-type Shard struct {
+// Subset is a selection of the samples of a set.
+type Subset struct {
 	*Set
 	rows []int32
 }
 
-// All returns the shard of all samples of a set.
-func All(s *Set) Shard {
+// All returns the subset that holds all samples of a set.
+func All(s *Set) Subset {
 	rows := make([]int32, s.Len())
 	for i := range rows {
 		rows[i] = int32(i)
 	}
-	return Shard{s, rows}
+	return Subset{s, rows}
 }
 
-// Len returns the number of samples in the shard.
-func (s Shard) Len() int { return len(s.rows) }
+// Len returns the number of samples in the subset.
+func (s Subset) Len() int { return len(s.rows) }
 
-// Read is Set.Read for the i-th sample of the shard.
-func (s Shard) Read(i int, x []float32) float32 { return s.Set.Read(int(s.rows[i]), x) }
+// Read is Set.Read for the i-th sample of the subset.
+func (s Subset) Read(i int, x []float32) float32 { return s.Set.Read(int(s.rows[i]), x) }
 
-// Label returns the class index or scaled target of the i-th sample of the shard.
-func (s Shard) Label(i int) float32 { return s.y[s.rows[i]] }
+// Label returns the class index or scaled target of the i-th sample of the subset.
+func (s Subset) Label(i int) float32 { return s.y[s.rows[i]] }
 
 // Count returns the number of samples by class.
-func (s Shard) Count() []int {
+func (s Subset) Count() []int {
 	count := make([]int, len(s.Classes))
 	if len(count) > 0 {
 		for i := range s.rows {
@@ -125,11 +124,11 @@ func (s Shard) Count() []int {
 }
 
 // Relabelled returns the same samples with other class indices or targets.
-func (s Shard) Relabelled(label func(y float32) float32) Shard {
+func (s Subset) Relabelled(label func(y float32) float32) Subset {
 	set := *s.Set
 	set.y = make([]float32, len(s.y))
 	for i, y := range s.y {
 		set.y[i] = label(y)
 	}
-	return Shard{&set, s.rows}
+	return Subset{&set, s.rows}
 }

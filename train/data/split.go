@@ -7,14 +7,13 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// Split is a data set in two parts: peers train on one and are judged on the other.
-type Split struct{ Train, Test Shard }
+// Split is a data set divided into training and held-out samples.
+type Split struct{ Train, Test Subset }
 
-// splitSeed fixes the held-out part of a data set for good, so that scores of runs with different
-// seeds are over the same samples.
+// splitSeed fixes the held-out samples of a data set, so that runs with different seeds have comparable scores.
 const splitSeed = 1
 
-// holdOut splits a set by a fixed permutation; fraction is the share of the test part, rounded up.
+// holdOut splits a set by a fixed permutation. It holds out the given fraction of the samples, rounded up.
 func holdOut(s *Set, fraction float64) (Split, error) {
 	if !(fraction > 0 && fraction < 1) {
 		return Split{}, fmt.Errorf("test fraction %g: must be above 0 and below 1", fraction)
@@ -27,5 +26,5 @@ func holdOut(s *Set, fraction float64) (Split, error) {
 	seed.Stream(splitSeed, "split").Shuffle(s.Len(), func(i, j int) {
 		all.rows[i], all.rows[j] = all.rows[j], all.rows[i]
 	})
-	return Split{Train: Shard{s, all.rows[test:]}, Test: Shard{s, all.rows[:test]}}, nil
+	return Split{Train: Subset{s, all.rows[test:]}, Test: Subset{s, all.rows[:test]}}, nil
 }

@@ -2,11 +2,11 @@ package data
 
 import "errors"
 
-// ErrUnusable is in errors about data that cannot be learned from as asked: a file with mistakes, a deal
-// that leaves a peer without samples, a model that is too large. Somebody has to change the task.
+// ErrUnusable is wrapped by errors that the user must fix in the task: an invalid file, a partition that leaves a peer
+// without samples, or a model that is too large.
 var ErrUnusable = errors.New("unusable data")
 
-// Unusable puts ErrUnusable into an error, unless it is nil, without changing its text.
+// Unusable makes err match ErrUnusable without changing its text. It returns nil if err is nil.
 func Unusable(err error) error {
 	if err == nil {
 		return nil

@@ -1,5 +1,5 @@
-// Package draw samples from the distributions that training needs. Unlike the methods of math/rand/v2
-// it gives the same bits on every amd64 machine: logarithms come from vec and no sum is fused.
+// Package draw samples from the distributions that training needs. Unlike the methods of math/rand/v2, it gives the
+// same bits on every amd64 machine: it takes logarithms from vec, and uses no fused multiply-add.
 package draw
 
 import (
@@ -9,8 +9,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Normal returns a standard normal value by the polar method (Marsaglia and Bray 1964). The second
-// value of a pair is thrown away, so that a stream has no state but its source's.
+// Normal returns a standard normal value by the polar method (Marsaglia and Bray 1964). It discards the second value of
+// each pair, so that the random source is the only state.
 func Normal(r *rand.Rand) float64 {
 	for {
 		u, v := float64(2*float64(r.Float64()))-1, float64(2*float64(r.Float64()))-1
@@ -21,12 +21,11 @@ func Normal(r *rand.Rand) float64 {
 	}
 }
 
-// Exponential returns a value of the exponential law with mean 1 from one uniform value.
+// Exponential returns an exponentially distributed value with mean 1. It consumes one uniform value.
 func Exponential(r *rand.Rand) float64 { return -vec.Log(1 - r.Float64()) }
 
-// LogGamma returns the logarithm of a value of the gamma law with scale 1, by rejection from a cubed
-// normal (Marsaglia and Tsang 2000). It is a logarithm because values of small shapes are too small
-// for a float64. The shape must be positive.
+// LogGamma returns the logarithm of a gamma-distributed value with scale 1, by rejection from a cubed normal (Marsaglia
+// and Tsang 2000). The value itself would underflow a float64 for small shapes. The shape must be positive.
 func LogGamma(r *rand.Rand, shape float64) float64 {
 	if shape < 1 {
 		boost := vec.Log(1-r.Float64()) / shape
@@ -49,18 +48,18 @@ func LogGamma(r *rand.Rand, shape float64) float64 {
 	}
 }
 
-// Dirichlet returns n shares that sum to 1, drawn from the symmetric Dirichlet law: a small alpha
-// gives nearly everything to one of them, a large one gives nearly equal shares.
+// Dirichlet returns n fractions that sum to 1, drawn from the symmetric Dirichlet distribution. With a small alpha one
+// fraction is close to 1; with a large alpha they are nearly equal.
 func Dirichlet(r *rand.Rand, n int, alpha float64) []float64 {
 	shares := make([]float64, n)
-	most := math.Inf(-1)
+	largest := math.Inf(-1)
 	for i := range shares {
 		shares[i] = LogGamma(r, alpha)
-		most = max(most, shares[i])
+		largest = max(largest, shares[i])
 	}
 	sum := 0.0
 	for i := range shares {
-		shares[i] = vec.Exp(shares[i] - most)
+		shares[i] = vec.Exp(shares[i] - largest)
 		sum += shares[i]
 	}
 	for i := range shares {

@@ -2,69 +2,69 @@ package pace
 
 import "github.com/starling-ml/starling/vec"
 
-// mostTail is a time in means of an exponential part that one step in 10^11 exceeds.
-const mostTail = 25
+// tailCutoff is the multiple of its mean that an exponential value exceeds with a probability of about 1e-11.
+const tailCutoff = 25
 
-// Range returns the shortest time of a step and the longest one that matters, in seconds: one step in 10^11
-// of an unbounded law takes longer.
-func (l Law) Range() (shortest, longest float64) {
-	unit := l.unitSeconds()
-	switch l.kind() {
+// Range returns the shortest and the longest step time in seconds. For an unbounded distribution, the longest is the
+// time that one step in 10^11 exceeds.
+func (d Distribution) Range() (shortest, longest float64) {
+	unit := d.unitSeconds()
+	switch d.kind() {
 	case "exponential":
-		return 0, mostTail * unit
+		return 0, tailCutoff * unit
 	case "shifted":
-		return l.Fixed * unit, (l.Fixed + float64(l.Tail*mostTail)) * unit
+		return d.Fixed * unit, (d.Fixed + float64(d.Tail*tailCutoff)) * unit
 	case "occasional":
-		low, high := 1-l.Jitter, 1+l.Jitter
-		if l.Probability == 0 {
+		low, high := 1-d.Jitter, 1+d.Jitter
+		if d.Probability == 0 {
 			return low * unit, high * unit
 		}
-		return low * min(1, l.Times) * unit, high * max(1, l.Times) * unit
+		return low * min(1, d.Times) * unit, high * max(1, d.Times) * unit
 	case "trace":
-		q := l.trace()
+		q := d.trace()
 		return q[0].Value / mean(q) * unit, q[len(q)-1].Value / mean(q) * unit
 	}
-	return (1 - l.Jitter) * unit, (1 + l.Jitter) * unit
+	return (1 - d.Jitter) * unit, (1 + d.Jitter) * unit
 }
 
-// Below returns the probability that a step takes at most so many seconds: the distribution function of
-// what Clock.Next draws.
-func (l Law) Below(seconds float64) float64 {
-	t := seconds / l.unitSeconds()
-	switch l.kind() {
+// CDF returns the probability that a step takes at most the given time. It is the cumulative distribution function of
+// Clock.Next.
+func (d Distribution) CDF(seconds float64) float64 {
+	t := seconds / d.unitSeconds()
+	switch d.kind() {
 	case "exponential":
-		return belowExponential(t)
+		return exponentialCDF(t)
 	case "shifted":
-		if l.Tail == 0 {
-			return belowEven(t/l.Fixed, 0)
+		if d.Tail == 0 {
+			return uniformCDF(t/d.Fixed, 0)
 		}
-		return belowExponential((t - l.Fixed) / l.Tail)
+		return exponentialCDF((t - d.Fixed) / d.Tail)
 	case "occasional":
-		slow := belowEven(t/l.Times, l.Jitter)
-		return float64((1-l.Probability)*belowEven(t, l.Jitter)) + float64(l.Probability*slow)
+		slow := uniformCDF(t/d.Times, d.Jitter)
+		return float64((1-d.Probability)*uniformCDF(t, d.Jitter)) + float64(d.Probability*slow)
 	case "trace":
-		return belowTrace(l.trace(), t)
+		return traceCDF(d.trace(), t)
 	}
-	return belowEven(t, l.Jitter)
+	return uniformCDF(t, d.Jitter)
 }
 
-// unitSeconds is the time of a normal step of this peer in seconds.
-func (l Law) unitSeconds() float64 {
-	if l.Factor == 0 {
-		return l.Step.Seconds()
+// unitSeconds returns the peer's nominal step time in seconds.
+func (d Distribution) unitSeconds() float64 {
+	if d.Factor == 0 {
+		return d.Step.Seconds()
 	}
-	return l.Step.Seconds() * l.Factor
+	return d.Step.Seconds() * d.Factor
 }
 
-func belowExponential(t float64) float64 {
+func exponentialCDF(t float64) float64 {
 	if t <= 0 {
 		return 0
 	}
 	return 1 - vec.Exp(-t)
 }
 
-// belowEven is the distribution function of even.
-func belowEven(t, jitter float64) float64 {
+// uniformCDF is the cumulative distribution function of uniform.
+func uniformCDF(t, jitter float64) float64 {
 	switch {
 	case t < 1-jitter:
 		return 0
@@ -74,8 +74,8 @@ func belowEven(t, jitter float64) float64 {
 	return (t - (1 - jitter)) / (2 * jitter)
 }
 
-// belowTrace inverts at.
-func belowTrace(q []Quantile, t float64) float64 {
+// traceCDF is the inverse of quantileAt.
+func traceCDF(q []Quantile, t float64) float64 {
 	t *= mean(q)
 	for i := len(q) - 1; i > 0; i-- {
 		low, high := q[i-1], q[i]
@@ -90,13 +90,13 @@ func belowTrace(q []Quantile, t float64) float64 {
 }
 
 // Mean returns the mean time of a step in seconds.
-func (l Law) Mean() float64 {
-	unit := l.unitSeconds()
-	switch l.kind() {
+func (d Distribution) Mean() float64 {
+	unit := d.unitSeconds()
+	switch d.kind() {
 	case "shifted":
-		return (l.Fixed + l.Tail) * unit
+		return (d.Fixed + d.Tail) * unit
 	case "occasional":
-		return (1 + float64(l.Probability*(l.Times-1))) * unit
+		return (1 + float64(d.Probability*(d.Times-1))) * unit
 	}
 	return unit
 }

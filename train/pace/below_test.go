@@ -11,7 +11,7 @@ import (
 // What Below says of every law is what a clock draws.
 func TestBelowIsTheLawOfTheClock(t *testing.T) {
 	t.Parallel()
-	for name, l := range map[string]Law{
+	for name, l := range map[string]Distribution{
 		"constant": {}, "jitter": {Jitter: .3, Factor: 4}, "exponential": {Kind: "exponential"},
 		"shifted": {Kind: "shifted", Fixed: .8, Tail: .2}, "shifted without a tail": {Kind: "shifted", Fixed: 2},
 		"occasional": {Kind: "occasional", Probability: .1, Times: 10, Jitter: .1}, "trace": {Kind: "trace"},
@@ -42,8 +42,8 @@ func TestBelowIsTheLawOfTheClock(t *testing.T) {
 			t.Errorf("%s: steps take %g to %g, and Range says %g to %g", name, low, high, shortest, longest)
 		}
 		for i, m := range marks {
-			if math.Abs(count[i]/draws-l.Below(m)) > .015 {
-				t.Errorf("%s: %.3f of the steps take at most %g s, and Below says %.3f", name, count[i]/draws, m, l.Below(m))
+			if math.Abs(count[i]/draws-l.CDF(m)) > .015 {
+				t.Errorf("%s: %.3f of the steps take at most %g s, and Below says %.3f", name, count[i]/draws, m, l.CDF(m))
 			}
 		}
 	}

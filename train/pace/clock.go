@@ -7,41 +7,40 @@ import (
 	"time"
 )
 
-// Clock draws the times of one peer's steps. The k-th step takes the same time under every recipe,
-// because the clock has a stream of its own and draws once a step. One goroutine calls Next; any may
-// call Slow.
+// Clock draws the step times of one peer. The k-th step takes the same time under every recipe, because the clock has
+// its own random stream and draws once per step. Only one goroutine may call Next; any may call Slow.
 type Clock struct {
-	law    Law
+	dist   Distribution
 	stream *rand.Rand
 	slow   atomic.Uint64 // bits of a float64
 }
 
-// NewClock returns a clock over a law and takes over the stream.
-func NewClock(law Law, stream *rand.Rand) (*Clock, error) {
-	if err := law.Validate(); err != nil {
+// NewClock returns a clock that draws from a distribution. It takes ownership of the stream.
+func NewClock(dist Distribution, stream *rand.Rand) (*Clock, error) {
+	if err := dist.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Clock{law: law, stream: stream}
+	c := &Clock{dist: dist, stream: stream}
 	c.Slow(1)
 	return c, nil
 }
 
 // Next returns the time of the next step, between a nanosecond and a year.
 func (c *Clock) Next() time.Duration {
-	factor := c.law.Factor
+	factor := c.dist.Factor
 	if factor == 0 {
 		factor = 1
 	}
 	factor *= math.Float64frombits(c.slow.Load())
-	took := math.Round(float64(c.law.Step) * c.law.unit(c.stream) * factor)
+	took := math.Round(float64(c.dist.Step) * c.dist.unit(c.stream) * factor)
 	return time.Duration(min(max(1, took), float64(longest)))
 }
 
-// longest is a step time beyond every run, with room to add up many of them.
+// longest bounds a step time. It exceeds any run, yet many such times can be added without overflow.
 const longest = 365 * 24 * time.Hour
 
-// Slow multiplies the time of steps from the next one on, on top of the law's factor; 1 ends it. A
-// factor that is not in 0 to 10,000 counts as the nearest one that is.
+// Slow multiplies the following step times by factor, in addition to the distribution's Factor. A factor of 1 restores
+// the normal speed. The factor is clamped to the range 0 to 10,000.
 func (c *Clock) Slow(factor float64) {
 	if !(factor > 0) {
 		factor = 0

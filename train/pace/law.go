@@ -1,5 +1,5 @@
-// Package pace says how long local steps take: the laws by which testnets make peers slow, in virtual
-// and in real time.
+// Package pace models how long local steps take. Testnets use its distributions to slow peers down, in virtual and in
+// real time.
 package pace
 
 import (
@@ -13,79 +13,78 @@ import (
 	"github.com/starling-ml/starling/train/draw"
 )
 
-// Law is the distribution of the time of one local step. Every kind is in units of Step.
-type Law struct {
+// Distribution is the probability distribution of the time of one local step. Every kind is in units of Step.
+type Distribution struct {
 	// Kind is constant (also ""), exponential, shifted, occasional or trace.
 	Kind string
-	// Step is the time of a normal step.
+	// Step is the nominal time of a step.
 	Step time.Duration
-	// Factor makes every step longer: 10 is ten times slower; 0 counts as 1.
+	// Factor multiplies every step time: 10 is ten times slower. 0 means 1.
 	Factor float64
-	// Jitter spreads steps of a constant or occasional law evenly over 1 +- Jitter.
+	// Jitter spreads the times of the kinds constant and occasional uniformly over 1 +- Jitter.
 	Jitter float64
-	// Fixed and Tail are shifted: a step takes Fixed + Tail * Exp(1).
+	// Fixed and Tail apply to the kind shifted: a step takes Fixed + Tail * Exp(1).
 	Fixed, Tail float64
-	// Probability and Times are occasional: that share of the steps takes Times as long.
+	// Probability and Times apply to the kind occasional: with that probability, a step takes Times as long.
 	Probability, Times float64
-	// Trace is the piecewise linear quantile function of trace, scaled to mean 1; nil: Spark.
+	// Trace is the piecewise linear quantile function of the kind trace, which is scaled to mean 1. Nil means Spark.
 	Trace []Quantile
 }
 
-// Quantile says that a step takes Value or less with probability At.
+// Quantile is a point of a quantile function: a step takes at most Value with probability At.
 type Quantile struct{ At, Value float64 }
 
-// Kinds lists the values of Law.Kind.
+// Kinds lists the values of Distribution.Kind.
 func Kinds() []string { return []string{"constant", "exponential", "shifted", "occasional", "trace"} }
 
-// Spark are quantiles, in milliseconds, of 100 task times of gradient descent on a Spark cluster: the
-// trace of Neglia, Calbi, Towsley and Vardoyan (INFOCOM 2019). Its slowest steps take three times the
-// mean.
+// Spark returns quantiles, in milliseconds, of 100 task times of gradient descent on a Spark cluster: the trace of
+// Neglia, Calbi, Towsley and Vardoyan (INFOCOM 2019). Its slowest steps take three times the mean.
 func Spark() []Quantile {
 	return []Quantile{
 		{0, 663}, {.10, 726}, {.25, 756}, {.50, 831}, {.75, 1054}, {.90, 1228}, {.95, 1360}, {.99, 2802}, {1, 2802},
 	}
 }
 
-// Limits that keep the time of a step far from the ends of a time.Duration, and a simulated clock going.
+// These limits prevent a step time from overflowing a time.Duration, and ensure that a simulated clock advances.
 const (
 	minStep   = time.Microsecond
 	maxStep   = 24 * time.Hour
 	maxFactor = 10_000
 )
 
-// Validate checks that a normal step takes a microsecond to a day; factors in 0 to 10,000; 0 <= Jitter <= 1 and
-// 0 <= Probability <= 1; and that a trace rises from At 0 to At 1 and never falls.
-func (l Law) Validate() error {
-	if !slices.Contains(Kinds(), l.kind()) {
-		return fmt.Errorf("unknown law of compute time %q: known are %s", l.Kind, strings.Join(Kinds(), ", "))
+// Validate checks that Step is between a microsecond and a day, that factors are in 0 to 10,000, that Jitter and
+// Probability are in 0 to 1, and that a trace is non-decreasing from At 0 to At 1.
+func (d Distribution) Validate() error {
+	if !slices.Contains(Kinds(), d.kind()) {
+		return fmt.Errorf("unknown law of compute time %q: use one of %s", d.Kind, strings.Join(Kinds(), ", "))
 	}
-	if l.Step < minStep || l.Step > maxStep {
-		return fmt.Errorf("step time %v: must be at least %v and at most %v", l.Step, minStep, maxStep)
+	if d.Step < minStep || d.Step > maxStep {
+		return fmt.Errorf("step time %v: must be at least %v and at most %v", d.Step, minStep, maxStep)
 	}
 	for _, f := range []struct {
-		name        string
-		value, most float64
+		name         string
+		value, limit float64
 	}{
-		{"factor", l.Factor, maxFactor},
-		{"jitter", l.Jitter, 1},
-		{"fixed part", l.Fixed, maxFactor},
-		{"tail", l.Tail, maxFactor},
-		{"probability", l.Probability, 1},
-		{"times", l.Times, maxFactor},
+		{"factor", d.Factor, maxFactor},
+		{"jitter", d.Jitter, 1},
+		{"fixed part", d.Fixed, maxFactor},
+		{"tail", d.Tail, maxFactor},
+		{"probability", d.Probability, 1},
+		{"times", d.Times, maxFactor},
 	} {
-		if !(f.value >= 0 && f.value <= f.most) {
-			return fmt.Errorf("%s %g of a step time: must be in 0 to %g", f.name, f.value, f.most)
+		if !(f.value >= 0 && f.value <= f.limit) {
+			return fmt.Errorf("%s %g of a step time: must be in 0 to %g", f.name, f.value, f.limit)
 		}
 	}
 	switch {
-	case l.Factor > 0 && float64(l.Step)*l.Factor < float64(minStep):
-		return fmt.Errorf("factor %g of a step time of %v: a step must take at least %v", l.Factor, l.Step, minStep)
-	case l.kind() == "shifted" && l.Fixed+l.Tail == 0:
+	case d.Factor > 0 && float64(d.Step)*d.Factor < float64(minStep):
+		return fmt.Errorf("factor %g of a step time of %v: a step must take at least %v", d.Factor, d.Step, minStep)
+	case d.kind() == "shifted" && d.Fixed+d.Tail == 0:
 		return fmt.Errorf("law shifted: set the fixed part or the tail, for example 0.8 and 0.2")
-	case l.kind() == "occasional" && l.Times == 0:
+	case d.kind() == "occasional" && d.Times == 0:
 		return fmt.Errorf("law occasional: set how many times longer such a step takes, for example 10")
-	case l.kind() == "trace":
-		return validTrace(l.trace())
+	case d.kind() == "trace":
+		return validTrace(d.trace())
 	}
 	return nil
 }
@@ -105,46 +104,46 @@ func validTrace(q []Quantile) error {
 	return nil
 }
 
-func (l Law) kind() string {
-	if l.Kind == "" {
+func (d Distribution) kind() string {
+	if d.Kind == "" {
 		return "constant"
 	}
-	return l.Kind
+	return d.Kind
 }
 
-func (l Law) trace() []Quantile {
-	if l.Trace == nil {
+func (d Distribution) trace() []Quantile {
+	if d.Trace == nil {
 		return Spark()
 	}
-	return l.Trace
+	return d.Trace
 }
 
 // unit draws the time of one step, without Factor, in units of Step.
-func (l Law) unit(r *rand.Rand) float64 {
-	switch l.kind() {
+func (d Distribution) unit(r *rand.Rand) float64 {
+	switch d.kind() {
 	case "exponential":
 		return draw.Exponential(r)
 	case "shifted":
-		return l.Fixed + float64(l.Tail*draw.Exponential(r))
+		return d.Fixed + float64(d.Tail*draw.Exponential(r))
 	case "occasional":
-		t := l.even(r)
-		if r.Float64() < l.Probability {
-			t *= l.Times
+		t := d.uniform(r)
+		if r.Float64() < d.Probability {
+			t *= d.Times
 		}
 		return t
 	case "trace":
-		return at(l.trace(), r.Float64())
+		return quantileAt(d.trace(), r.Float64())
 	}
-	return l.even(r)
+	return d.uniform(r)
 }
 
-// even spreads steps over 1 +- Jitter.
-func (l Law) even(r *rand.Rand) float64 {
-	return 1 + float64(l.Jitter*(float64(2*float64(r.Float64()))-1))
+// uniform draws uniformly from 1 +- Jitter.
+func (d Distribution) uniform(r *rand.Rand) float64 {
+	return 1 + float64(d.Jitter*(float64(2*float64(r.Float64()))-1))
 }
 
-// at returns the value of a quantile function at u, divided by its mean.
-func at(q []Quantile, u float64) float64 {
+// quantileAt returns the value of a quantile function at u, divided by the distribution's mean.
+func quantileAt(q []Quantile, u float64) float64 {
 	i := 1
 	for u > q[i].At {
 		i++
@@ -153,7 +152,7 @@ func at(q []Quantile, u float64) float64 {
 	return (q[i-1].Value + float64(part*(q[i].Value-q[i-1].Value))) / mean(q)
 }
 
-// mean returns the mean of a piecewise linear law.
+// mean returns the mean of a distribution with a piecewise linear quantile function.
 func mean(q []Quantile) float64 {
 	sum := 0.0
 	for i := 1; i < len(q); i++ {

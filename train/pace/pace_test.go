@@ -15,7 +15,7 @@ import (
 
 const step = 40 * time.Millisecond
 
-func clock(t testing.TB, law pace.Law) *pace.Clock {
+func clock(t testing.TB, law pace.Distribution) *pace.Clock {
 	t.Helper()
 	c, err := pace.NewClock(law, seed.Stream(1, "pace", "peer"))
 	if err != nil {
@@ -25,7 +25,7 @@ func clock(t testing.TB, law pace.Law) *pace.Clock {
 }
 
 // draws returns n times in units of step.
-func draws(t testing.TB, law pace.Law, n int) []float64 {
+func draws(t testing.TB, law pace.Distribution, n int) []float64 {
 	t.Helper()
 	c := clock(t, law)
 	times := make([]float64, n)
@@ -42,18 +42,18 @@ func TestLaws(t *testing.T) {
 	inf := math.Inf(1)
 	for _, c := range []struct {
 		name                         string
-		law                          pace.Law
+		law                          pace.Distribution
 		mean, deviation, least, most float64
 	}{
-		{"constant", pace.Law{}, 1, 0, 1, 1},
-		{"slow", pace.Law{Factor: 10}, 10, 0, 10, 10},
-		{"jitter", pace.Law{Jitter: 0.3}, 1, 0.3 / math.Sqrt(3), 0.7, 1.3},
-		{"slow jitter", pace.Law{Jitter: 0.3, Factor: 2}, 2, 0.6 / math.Sqrt(3), 1.4, 2.6},
-		{"exponential", pace.Law{Kind: "exponential"}, 1, 1, 0, inf},
-		{"shifted", pace.Law{Kind: "shifted", Fixed: 0.8, Tail: 0.2}, 1, 0.2, 0.8, inf},
-		{"occasional", pace.Law{Kind: "occasional", Probability: 0.1, Times: 10}, 1.9, 2.7, 1, 10},
-		{"spark", pace.Law{Kind: "trace"}, 1, 0.3669, 663.0 / 962, 2802.0 / 961},
-		{"trace", pace.Law{Kind: "trace", Trace: []pace.Quantile{{0, 5}, {1, 15}}}, 1, 1 / math.Sqrt(12), 0.5, 1.5},
+		{"constant", pace.Distribution{}, 1, 0, 1, 1},
+		{"slow", pace.Distribution{Factor: 10}, 10, 0, 10, 10},
+		{"jitter", pace.Distribution{Jitter: 0.3}, 1, 0.3 / math.Sqrt(3), 0.7, 1.3},
+		{"slow jitter", pace.Distribution{Jitter: 0.3, Factor: 2}, 2, 0.6 / math.Sqrt(3), 1.4, 2.6},
+		{"exponential", pace.Distribution{Kind: "exponential"}, 1, 1, 0, inf},
+		{"shifted", pace.Distribution{Kind: "shifted", Fixed: 0.8, Tail: 0.2}, 1, 0.2, 0.8, inf},
+		{"occasional", pace.Distribution{Kind: "occasional", Probability: 0.1, Times: 10}, 1.9, 2.7, 1, 10},
+		{"spark", pace.Distribution{Kind: "trace"}, 1, 0.3669, 663.0 / 962, 2802.0 / 961},
+		{"trace", pace.Distribution{Kind: "trace", Trace: []pace.Quantile{{0, 5}, {1, 15}}}, 1, 1 / math.Sqrt(12), 0.5, 1.5},
 	} {
 		law := c.law
 		law.Step = step
@@ -76,7 +76,7 @@ func TestLaws(t *testing.T) {
 
 func TestTraceHasItsQuantiles(t *testing.T) {
 	t.Parallel()
-	times := draws(t, pace.Law{Kind: "trace", Step: step}, 50_000)
+	times := draws(t, pace.Distribution{Kind: "trace", Step: step}, 50_000)
 	mean := 961.71 // of the piecewise linear law, by hand
 	for _, q := range pace.Spark()[1:7] {
 		below := 0
@@ -93,7 +93,7 @@ func TestTraceHasItsQuantiles(t *testing.T) {
 
 func TestSlowFactorKeepsTheDraws(t *testing.T) {
 	t.Parallel()
-	law := pace.Law{Kind: "exponential", Step: step}
+	law := pace.Distribution{Kind: "exponential", Step: step}
 	want := draws(t, law, 30)
 	c := clock(t, law)
 	for i, w := range want {
@@ -110,7 +110,7 @@ func TestSlowFactorKeepsTheDraws(t *testing.T) {
 
 func TestTimesStayInRange(t *testing.T) {
 	t.Parallel()
-	c := clock(t, pace.Law{Kind: "exponential", Step: 24 * time.Hour, Factor: 10_000})
+	c := clock(t, pace.Distribution{Kind: "exponential", Step: 24 * time.Hour, Factor: 10_000})
 	c.Slow(math.Inf(1))
 	if took := c.Next(); took <= 0 || took > 366*24*time.Hour {
 		t.Errorf("a step takes %v", took)
@@ -126,7 +126,7 @@ func TestTimesStayInRange(t *testing.T) {
 func TestLawsThatMakeNoSense(t *testing.T) {
 	t.Parallel()
 	falling := []pace.Quantile{{0, 3}, {0.5, 2}, {1, 4}}
-	for want, law := range map[string]pace.Law{
+	for want, law := range map[string]pace.Distribution{
 		`unknown law of compute time "gauss"`: {Kind: "gauss", Step: step},
 		"step time 0s":                        {},
 		"step time 1ns":                       {Step: time.Nanosecond},
@@ -148,7 +148,7 @@ func TestLawsThatMakeNoSense(t *testing.T) {
 		}
 	}
 	for _, kind := range pace.Kinds() {
-		law := pace.Law{Kind: kind, Step: step, Tail: 1, Times: 2}
+		law := pace.Distribution{Kind: kind, Step: step, Tail: 1, Times: 2}
 		if err := law.Validate(); err != nil {
 			t.Error(err)
 		}
@@ -163,7 +163,7 @@ func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 	}
 	h := fnv.New64a()
 	for _, kind := range pace.Kinds() {
-		law := pace.Law{Kind: kind, Step: step, Jitter: 0.2, Factor: 3}
+		law := pace.Distribution{Kind: kind, Step: step, Jitter: 0.2, Factor: 3}
 		law.Fixed, law.Tail, law.Probability, law.Times = 0.7, 0.4, 0.2, 7
 		c := clock(t, law)
 		for range 5000 {

@@ -14,13 +14,13 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// Client is a small trainer's side of the protocol, for training loops in Go and for tests.
+// Client is a minimal implementation of the trainer's side of the protocol, for training loops in Go and for tests.
 type Client struct {
-	// Welcome is what the agent said.
+	// Welcome is the agent's reply to attach.
 	Welcome Message
-	// Place is where the peer stands as of the last answer.
+	// Place is the peer's position in the run, as of the last answer.
 	Place Place
-	// State and Restore carry what the loop needs to continue; nil: nothing.
+	// State and Restore save and restore the loop's own state. Either may be nil.
 	State   func() []byte
 	Restore func(state []byte)
 	// StateReader and RestoreFrom replace State and Restore for a state that is too large to copy.
@@ -34,17 +34,17 @@ type Client struct {
 	memory   *memory
 	stopped  bool
 	finished bool   // the last turn is over
-	own      []byte // the parameters, unless they live in the memory
+	own      []byte // the parameters, unless they are in shared memory
 }
 
-// Answer is what a turn came to.
+// Answer is the agent's reply to a turn.
 type Answer string
 
 // Answers.
 const (
-	Go      Answer = "go"      // the parameters are as they were
-	Changed Answer = "changed" // they are others
-	Stop    Answer = "stop"    // they are others, and the run is over
+	Go      Answer = "go"      // the parameters are unchanged
+	Changed Answer = "changed" // the agent has changed the parameters
+	Stop    Answer = "stop"    // the agent has changed the parameters, and the run is over
 )
 
 // Attach connects to the agent at a socket. parameters is Shared, Copied or Sent.
@@ -69,7 +69,7 @@ func dial(socket string, hello Message) (*Client, error) {
 		c.Welcome, err = c.read()
 	}
 	if err == nil {
-		err = c.settle()
+		err = c.allocate()
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -77,8 +77,8 @@ func dial(socket string, hello Message) (*Client, error) {
 	return c, nil
 }
 
-// settle makes room for the parameters as the agent said.
-func (c *Client) settle() error {
+// allocate sets up the memory for the parameters as the welcome message specifies.
+func (c *Client) allocate() error {
 	w := c.Welcome
 	whole := !w.InPlace || c.mode == Shared
 	if w.Kind != "welcome" || whole && len(w.Offsets) != len(c.layout.Specs) {
@@ -100,7 +100,7 @@ func (c *Client) settle() error {
 	return nil
 }
 
-// Tensor returns the memory of a tensor. It is the client's between two turns.
+// Tensor returns the memory of a tensor. The client may use it only between two turns.
 func (c *Client) Tensor(i int) []byte {
 	if c.own != nil {
 		return c.layout.Of(i, c.own)
@@ -108,12 +108,12 @@ func (c *Client) Tensor(i int) []byte {
 	return c.layout.Of(i, c.memory.buffer)
 }
 
-// Turn tells the agent of some steps and the loss of the last, and returns its answer. The first turn has 0
-// steps: the initial parameters are in place.
+// Turn reports a number of steps and the loss of the last one, and returns the agent's answer. The first turn has 0
+// steps, and signals that the initial parameters are ready.
 func (c *Client) Turn(steps int, loss float64) (Answer, error) {
 	m := Message{Kind: "step", Steps: &steps, Loss: finite(loss)}
 	if steps == 0 {
-		m.Blob = c.give()
+		m.Blob = c.exportParams()
 	}
 	return c.turn(m)
 }
@@ -140,10 +140,10 @@ func (c *Client) turn(step Message) (Answer, error) {
 		}
 		switch m.Kind {
 		case "go", "changed", "stop":
-			return c.answered(m), nil
+			return c.applyAnswer(m), nil
 		case "wait":
 		case "give":
-			err = Message{Kind: "given", Blob: c.give()}.Write(c.conn)
+			err = Message{Kind: "given", Blob: c.exportParams()}.Write(c.conn)
 		case "save":
 			err = c.writeWithState(Message{Kind: "state"})
 		case "read", "write":
@@ -153,7 +153,7 @@ func (c *Client) turn(step Message) (Answer, error) {
 				c.Restore(m.Blob)
 			}
 		default:
-			err = fmt.Errorf("the agent said %q in its turn", m.Kind)
+			err = fmt.Errorf("the agent sent the unexpected message %q in its turn", m.Kind)
 		}
 		if err != nil {
 			return "", err
@@ -188,8 +188,8 @@ func (c *Client) transfer(m Message) error {
 	return answer.Write(c.conn)
 }
 
-// give brings the parameters to the agent, and returns those that must be sent.
-func (c *Client) give() []byte {
+// exportParams copies the parameters to shared memory, or returns them if they must be sent in a message.
+func (c *Client) exportParams() []byte {
 	if c.Welcome.InPlace {
 		return nil
 	}
@@ -202,7 +202,7 @@ func (c *Client) give() []byte {
 	return nil
 }
 
-func (c *Client) answered(m Message) Answer {
+func (c *Client) applyAnswer(m Message) Answer {
 	if m.Place != nil {
 		data := c.Place.Data
 		if c.Place = *m.Place; c.Place.Data == nil {
@@ -221,13 +221,13 @@ func (c *Client) answered(m Message) Answer {
 	return Answer(m.Kind)
 }
 
-// Log tells the agent some figures.
+// Log reports named figures to the agent.
 func (c *Client) Log(values map[string]float64) error {
 	return Message{Kind: "log", Values: values}.Write(c.conn)
 }
 
-// Bye ends the connection; done says that the loop has trained all that it wanted. After Stop the agent does not
-// listen any more.
+// Bye ends the connection. done means that the loop has completed its training. After Stop, the agent no longer reads,
+// so Bye only closes the connection.
 func (c *Client) Bye(done bool, why string) error {
 	if done {
 		if err := c.Finish(); err != nil {
@@ -239,7 +239,7 @@ func (c *Client) Bye(done bool, why string) error {
 	}
 	bye := Message{Kind: "bye", Done: done, Why: why, Given: done && c.mode != Shared && !c.Welcome.InPlace}
 	if bye.Given {
-		bye.Blob = c.give()
+		bye.Blob = c.exportParams()
 	}
 	return errors.Join(c.writeWithState(bye), c.Close())
 }
@@ -256,10 +256,10 @@ func (c *Client) writeWithState(m Message) error {
 	return m.Write(c.conn)
 }
 
-// Drop breaks the connection from any goroutine, as the end of the process would; Close must follow.
+// Drop breaks the connection, as a crash of the process would. Any goroutine may call it; Close must follow.
 func (c *Client) Drop() error { return c.conn.Close() }
 
-// Close ends the connection without a word.
+// Close closes the connection without sending bye.
 func (c *Client) Close() error {
 	err := c.conn.Close()
 	if c.memory != nil {

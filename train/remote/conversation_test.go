@@ -261,7 +261,7 @@ func TestAgentInConversations(t *testing.T) {
 	})
 }
 
-func open(t testing.TB, c Config) *Door {
+func open(t testing.TB, c Config) *Listener {
 	t.Helper()
 	c.Socket = filepath.Join(t.TempDir(), "s")
 	c.Say = t.Logf

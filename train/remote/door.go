@@ -15,16 +15,16 @@ import (
 	"github.com/starling-ml/starling/train/tensor"
 )
 
-// Config is what a door is opened with.
+// Config configures a Listener.
 type Config struct {
-	Socket string // path
-	Memory string // folder of the buffers; empty: chosen
-	// Run, Peer, Name and Seed are told to trainers.
+	Socket string // path of the Unix socket
+	Memory string // folder for shared memory; empty selects a default
+	// Run, Peer, Name and Seed are sent to each trainer in the welcome message.
 	Run, Peer, Name string
 	Seed            uint64
-	// Log gets the figures that trainers report, in another goroutine.
+	// Log receives the figures that trainers report. It is called in another goroutine.
 	Log func(values map[string]float64)
-	// Say tells people about trainers that were refused.
+	// Say prints a message for the user, such as the reason for refusing a trainer.
 	Say func(format string, args ...any)
 	// InPlace reports whether a model with that many parameters is trained in place, through Trainer.Open and Commit.
 	// It is called in another goroutine. Nil means never.
@@ -36,60 +36,60 @@ type Config struct {
 	Result string
 }
 
-// Door is a socket at which one trainer at a time attaches.
-type Door struct {
-	config   Config
-	listener *net.UnixListener
-	trainers chan *Trainer
-	closed   chan struct{}
-	unfit    atomic.Bool // the last trainer that came
-	once     sync.Once
-	guests   sync.WaitGroup // those who have not yet attached, and run
+// Listener listens on a Unix socket, and accepts one trainer at a time.
+type Listener struct {
+	config       Config
+	socket       *net.UnixListener
+	trainers     chan *Trainer
+	closed       chan struct{}
+	incompatible atomic.Bool // see Incompatible
+	once         sync.Once
+	clients      sync.WaitGroup // counts the accept loop and the clients that have not yet attached
 
 	mu       sync.Mutex
-	want     []tensor.Spec   // the model of the run; nil: not known yet
+	want     []tensor.Spec   // the model of the run; nil until it is known
 	identity tensor.Identity // of that model
 	current  *Trainer        // attached, or about to be; it may have ended
 }
 
-// maxSocket is the length of a path that every system has room for in an address.
+// maxSocket is the longest socket path that all systems support.
 const maxSocket = 103
 
-// Open begins to listen. A socket that a killed agent left is replaced; only the owner of this process
-// can connect.
-func Open(c Config) (*Door, error) {
+// Open starts to listen. It replaces a socket that a killed agent left behind. Only the user who owns this process can
+// connect.
+func Open(c Config) (*Listener, error) {
 	if len(c.Socket) > maxSocket {
 		return nil, fmt.Errorf("socket %s: the path has %d characters, and a socket's at most %d: set worker.socket",
 			c.Socket, len(c.Socket), maxSocket)
 	}
-	if err := vacant(c.Socket); err != nil {
+	if err := checkIdle(c.Socket); err != nil {
 		return nil, err
 	}
-	// The socket is made in a folder that nobody else may enter, and moved once nobody else may connect.
+	// Create the socket in a private folder, and move it only after restricting its permissions.
 	private, err := os.MkdirTemp(filepath.Dir(c.Socket), ".s")
 	if err != nil {
 		return nil, fmt.Errorf("socket %s: %w", c.Socket, err)
 	}
 	defer os.Remove(private)
-	made := filepath.Join(private, "s")
-	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
+	created := filepath.Join(private, "s")
+	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: created, Net: "unix"})
 	if err != nil {
 		return nil, fmt.Errorf("socket %s: %w: its file system may not support sockets: set worker.socket", c.Socket, err)
 	}
-	listener.SetUnlinkOnClose(false)
-	if err := errors.Join(os.Chmod(made, 0o600), os.Rename(made, c.Socket)); err != nil {
+	socket.SetUnlinkOnClose(false)
+	if err := errors.Join(os.Chmod(created, 0o600), os.Rename(created, c.Socket)); err != nil {
 		return nil, errors.Join(fmt.Errorf("socket %s: %w: set worker.socket to a path on a local disk", c.Socket, err),
-			listener.Close(), os.RemoveAll(private))
+			socket.Close(), os.RemoveAll(private))
 	}
-	d := &Door{config: c, listener: listener, trainers: make(chan *Trainer), closed: make(chan struct{})}
-	sweep(folderOf(c.Memory))
-	d.guests.Add(1)
-	go d.run()
-	return d, nil
+	l := &Listener{config: c, socket: socket, trainers: make(chan *Trainer), closed: make(chan struct{})}
+	removeStale(memoryFolder(c.Memory))
+	l.clients.Add(1)
+	go l.run()
+	return l, nil
 }
 
-// vacant tells whether a path can be used for a socket: nothing is there, or a socket without an owner.
-func vacant(path string) error {
+// checkIdle returns an error unless path is unused, or is a socket on which no process listens.
+func checkIdle(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -98,127 +98,130 @@ func vacant(path string) error {
 		return fmt.Errorf("socket: %w", err)
 	}
 	if info.Mode()&fs.ModeSocket == 0 {
-		return fmt.Errorf("socket %s: a file of that name is there: move it, or name another path in worker.socket", path)
+		return fmt.Errorf("socket %s: a file with that name exists: move it, or name another path in worker.socket", path)
 	}
 	if conn, err := net.Dial("unix", path); err == nil {
-		_ = conn.Close() // it said that somebody is there
+		_ = conn.Close() // the connection was only a probe
 		return fmt.Errorf("socket %s: %w: stop it, or set worker.socket", path, ErrInUse)
 	}
 	return nil
 }
 
-// ErrInUse says that another agent listens at a socket.
+// ErrInUse means that another agent listens on the socket.
 var ErrInUse = errors.New("another agent listens there")
 
-// Want fixes the model: trainers with another one are refused.
-func (d *Door) Want(model []tensor.Spec) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.want = model
+// RequireModel sets the model of the run. Trainers with a different model are refused.
+func (l *Listener) RequireModel(model []tensor.Spec) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.want = model
 }
 
-// WantIdentity completes Want with the model's base and settings. Call it first.
-func (d *Door) WantIdentity(id tensor.Identity) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.identity = id
+// RequireIdentity sets the frozen base and the settings that trainers must have. Call it before RequireModel.
+func (l *Listener) RequireIdentity(id tensor.Identity) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.identity = id
 }
 
-// Unfit tells whether the last trainer that came was refused for what it is, or left for that: it would be again.
-func (d *Door) Unfit() bool { return d.unfit.Load() }
+// Incompatible reports whether the latest trainer was refused, or left, because of its model or protocol version.
+// Restarting such a trainer would fail in the same way.
+func (l *Listener) Incompatible() bool { return l.incompatible.Load() }
 
-// Trainers gives every trainer that has attached, in the agent's turn and with its initial parameters.
-func (d *Door) Trainers() <-chan *Trainer { return d.trainers }
+// Trainers delivers each trainer that has attached. It is then the agent's turn, and the trainer has provided its
+// initial parameters.
+func (l *Listener) Trainers() <-chan *Trainer { return l.trainers }
 
-// errClosed is what trainers are told when the door closes.
+// errClosed is the error of trainers whose connection the agent has closed.
 var errClosed = errors.New("closed by the agent")
 
-// Close stops listening and ends the trainer that is attached. No file of one that was about to attach is left.
-func (d *Door) Close() error {
-	defer d.guests.Wait()
-	d.once.Do(func() { close(d.closed) })
-	err := errors.Join(d.listener.Close(), os.Remove(d.config.Socket))
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.current != nil {
-		d.current.Close()
+// Close stops listening and disconnects the attached trainer. It waits until trainers that were still attaching have
+// released their files.
+func (l *Listener) Close() error {
+	defer l.clients.Wait()
+	l.once.Do(func() { close(l.closed) })
+	err := errors.Join(l.socket.Close(), os.Remove(l.config.Socket))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current != nil {
+		l.current.Close()
 	}
 	return err
 }
 
-func (d *Door) run() {
-	defer d.guests.Done()
+func (l *Listener) run() {
+	defer l.clients.Done()
 	for {
-		conn, err := d.listener.Accept()
+		conn, err := l.socket.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
-			time.Sleep(100 * time.Millisecond) // out of file descriptors: others will be closed
+			time.Sleep(100 * time.Millisecond) // probably out of file descriptors; retry later
 			continue
 		}
-		d.guests.Add(1)
+		l.clients.Add(1)
 		go func() {
-			defer d.guests.Done()
-			if err := d.receive(conn); err != nil && !errors.Is(err, errClosed) {
-				d.config.Say("trainer    refused: %v", err)
+			defer l.clients.Done()
+			if err := l.receive(conn); err != nil && !errors.Is(err, errClosed) {
+				l.config.Say("trainer    refused: %v", err)
 			}
 		}()
 	}
 }
 
-// patience bounds the wait for the first message.
-const patience = 10 * time.Second
+// attachTimeout bounds the wait for the first message.
+const attachTimeout = 10 * time.Second
 
-// receive attaches a trainer. The error is for people; the trainer has been told.
-func (d *Door) receive(conn net.Conn) error {
-	l := newLink(conn, d.config.Log, &d.unfit)
-	over := make(chan struct{})
-	defer close(over)
+// receive attaches a trainer. An error is meant for the user, and has already been sent to the trainer.
+func (l *Listener) receive(conn net.Conn) error {
+	link := newLink(conn, l.config.Log, &l.incompatible)
+	done := make(chan struct{})
+	defer close(done)
 	go func() {
 		select {
-		case <-d.closed:
-			_ = l.end(errClosed)
-		case <-over:
+		case <-l.closed:
+			_ = link.end(errClosed)
+		case <-done:
 		}
 	}()
-	_ = conn.SetReadDeadline(time.Now().Add(patience)) // a connection that is closed fails to be read
-	m, err := Read(l.in, 0)
+	_ = conn.SetReadDeadline(time.Now().Add(attachTimeout)) // if the connection is closed, Read fails
+	m, err := Read(link.in, 0)
 	_ = conn.SetReadDeadline(time.Time{})
 	if err != nil {
-		var own *Error
-		err = l.end(err)
-		if errors.As(err, &own) {
+		var refusal *Error
+		err = link.end(err)
+		if errors.As(err, &refusal) {
 			return err
 		}
-		return nil // somebody who looks whether anybody is there
+		return nil // a probe, as from checkIdle
 	}
-	t := &Trainer{link: l, hello: m}
-	if err = d.welcome(t); err != nil {
+	t := &Trainer{link: link, hello: m}
+	if err = l.welcome(t); err != nil {
 		return errors.Join(err, t.Release())
 	}
 	select {
-	case d.trainers <- t:
+	case l.trainers <- t:
 		return nil
-	case <-d.closed:
+	case <-l.closed:
 		return t.Release()
 	}
 }
 
-// welcome tells a trainer where its parameters belong, and waits until they are there.
-func (d *Door) welcome(t *Trainer) error {
-	err := d.admit(t)
-	var own *Error
-	d.unfit.Store(errors.As(err, &own) && (own.Code == CodeModel || own.Code == CodeVersion))
+// welcome tells a trainer where to put its parameters, and waits until it has done so.
+func (l *Listener) welcome(t *Trainer) error {
+	err := l.admit(t)
+	var refusal *Error
+	l.incompatible.Store(errors.As(err, &refusal) && (refusal.Code == CodeModel || refusal.Code == CodeVersion))
 	if err != nil {
-		return t.link.end(err) // whereupon its process may end at once
+		return t.link.end(err) // the trainer's process may exit as soon as it gets the error
 	}
 	welcome := Message{
-		Kind: "welcome", Run: d.config.Run, Peer: d.config.Peer, Name: d.config.Name, Seed: d.config.Seed,
+		Kind: "welcome", Run: l.config.Run, Peer: l.config.Peer, Name: l.config.Name, Seed: l.config.Seed,
 		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
 		Export: t.hello.Export, Described: len(t.hello.Base) > 0,
 	}
-	welcome.Result = d.config.Result
+	welcome.Result = l.config.Result
 	if t.slot != nil {
 		welcome.Bytes, welcome.Offsets = slotBytes, nil
 	}
@@ -235,17 +238,17 @@ func (d *Door) welcome(t *Trainer) error {
 	return t.begin()
 }
 
-// begin takes note of what a trainer starts from.
+// begin records that the trainer has provided its initial parameters.
 func (t *Trainer) begin() error {
 	if t.hello.Parameters == Sent && !t.fresh && !t.inPlace {
-		return t.link.end(refuse(CodeMessage, "the first step has no parameters: %d bytes are wanted", t.layout.Bytes))
+		return t.link.end(refuse(CodeMessage, "the first step has no parameters: %d bytes are expected", t.layout.Bytes))
 	}
 	t.fresh = true
-	return t.memory.hide()
+	return t.memory.unlink()
 }
 
-// admit checks what a trainer declares and makes room for its parameters.
-func (d *Door) admit(t *Trainer) error {
+// admit validates a trainer's attach message and allocates memory for its parameters.
+func (l *Listener) admit(t *Trainer) error {
 	m := &t.hello
 	switch {
 	case m.Kind != "attach":
@@ -254,26 +257,26 @@ func (d *Door) admit(t *Trainer) error {
 		return refuse(CodeVersion, "the trainer speaks version %d of the protocol and this agent %d: upgrade the older",
 			m.Version, Version)
 	case m.Parameters != Shared && m.Parameters != Copied && m.Parameters != Sent:
-		return refuse(CodeMessage, "parameters %.20q: known are shared, copied, sent", m.Parameters)
+		return refuse(CodeMessage, "parameters %.20q: use shared, copied or sent", m.Parameters)
 	}
 	if err := errors.Join(tensor.Check(m.Tensors), m.Validate(m.Tensors)); err != nil {
 		return refuse(CodeModel, "%v", err)
 	}
-	if err := d.enter(t); err != nil {
+	if err := l.setCurrent(t); err != nil {
 		return err
 	}
 	t.layout = tensor.NewLayout(m.Tensors)
-	t.link.limit = maxState + t.layout.Bytes // a goodbye may have both
-	t.link.spool = d.config.Spool
-	t.window = tensor.NewWindow(t.layout, d.config.Seed^uint64(crc32.ChecksumIEEE([]byte(d.config.Peer))))
-	if d.config.InPlace != nil && d.config.InPlace(t.layout.Params) {
+	t.link.limit = maxState + t.layout.Bytes // a bye may carry both the parameters and the state
+	t.link.spool = l.config.Spool
+	t.window = tensor.NewWindow(t.layout, l.config.Seed^uint64(crc32.ChecksumIEEE([]byte(l.config.Peer))))
+	if l.config.InPlace != nil && l.config.InPlace(t.layout.Params) {
 		t.inPlace = m.InPlace
 	}
-	return d.allocate(t)
+	return l.allocate(t)
 }
 
-// allocate makes the memory of a trainer: a buffer for the model, or a slot.
-func (d *Door) allocate(t *Trainer) error {
+// allocate creates the memory of a trainer: a buffer for the model, or a slot.
+func (l *Listener) allocate(t *Trainer) error {
 	size := t.layout.Bytes
 	if t.inPlace && t.hello.Parameters != Shared {
 		size, t.slot = slotBytes, &slot{link: t.link, layout: t.layout}
@@ -286,7 +289,7 @@ func (d *Door) allocate(t *Trainer) error {
 		return nil
 	}
 	var err error
-	if t.memory, err = newMemory(folderOf(d.config.Memory), size, d.closed); err != nil {
+	if t.memory, err = newMemory(memoryFolder(l.config.Memory), size, l.closed); err != nil {
 		return refuse(CodeMemory, "no room to share parameters: %v: free some, or set worker.memory to another folder", err)
 	}
 	if t.slot != nil {
@@ -295,30 +298,30 @@ func (d *Door) allocate(t *Trainer) error {
 	return nil
 }
 
-// enter makes a trainer the one that is attached.
-func (d *Door) enter(t *Trainer) error {
-	d.mu.Lock()
-	before, want, identity := d.current, d.want, d.identity
-	d.mu.Unlock()
+// setCurrent makes t the attached trainer, unless its model differs or another trainer is attached.
+func (l *Listener) setCurrent(t *Trainer) error {
+	l.mu.Lock()
+	previous, want, identity := l.current, l.want, l.identity
+	l.mu.Unlock()
 	if want != nil {
-		if diff := d.match(&t.hello, want, identity); diff != "" {
+		if diff := l.match(&t.hello, want, identity); diff != "" {
 			return refuse(CodeModel, "the model differs from that of the run: %s: change the model in the training "+
 				"script, or start anew with --fresh", diff)
 		}
 	}
-	if before != nil {
+	if previous != nil {
 		select {
-		case <-before.link.ended:
-		case <-time.After(time.Second): // a process that died a moment ago may not have been noticed
+		case <-previous.link.ended:
+		case <-time.After(time.Second): // allow time to notice a trainer that has just died
 			return refuse(CodeBusy, "trainer %s is attached to this agent: stop it, or give this one an agent of its own "+
-				"by STARLING_SOCKET", before)
+				"by STARLING_SOCKET", previous)
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.current != before {
-		return refuse(CodeBusy, "trainer %s has just attached to this agent", d.current)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current != previous {
+		return refuse(CodeBusy, "trainer %s has just attached to this agent", l.current)
 	}
-	d.current = t
+	l.current = t
 	return nil
 }

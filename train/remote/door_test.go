@@ -18,7 +18,7 @@ func vector(size int) []tensor.Spec {
 }
 
 // attach connects a client and returns both sides after the first turn of the agent began.
-func attach(t testing.TB, d *Door, mode string, model []tensor.Spec) (*Client, *Trainer) {
+func attach(t testing.TB, d *Listener, mode string, model []tensor.Spec) (*Client, *Trainer) {
 	t.Helper()
 	c, err := Attach(d.config.Socket, mode, model)
 	if err != nil {
@@ -57,15 +57,15 @@ func TestTrainersThatAreRefused(t *testing.T) {
 		}
 	}
 	_, err := Attach(d.config.Socket, "borrowed", vector(2))
-	refused("known are shared, copied, sent", CodeMessage, err)
+	refused("use shared, copied or sent", CodeMessage, err)
 	_, err = Attach(d.config.Socket, Shared, nil)
-	refused("no tensor is exchanged", CodeModel, err)
+	refused("no tensor is averaged", CodeModel, err)
 
 	c, trainer := attach(t, d, Shared, vector(2))
 	_, err = Attach(d.config.Socket, Shared, vector(2))
 	refused("stop it, or give this one an agent of its own", CodeBusy, err)
 
-	d.Want(trainer.Model().Specs)
+	d.RequireModel(trainer.Model().Specs)
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -87,11 +87,11 @@ func TestATrainerThatWouldFailAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	left := func(want string, unfit bool, err error) {
+	left := func(want string, incompatible bool, err error) {
 		t.Helper()
 		var bye *Bye
-		if !errors.As(err, &bye) || bye.Why != want || d.Unfit() != unfit {
-			t.Errorf("error %v and unfit %v, want a goodbye with %s and %v", err, d.Unfit(), want, unfit)
+		if !errors.As(err, &bye) || bye.Why != want || d.Incompatible() != incompatible {
+			t.Errorf("error %v and incompatible %v, want a goodbye with %s and %v", err, d.Incompatible(), want, incompatible)
 		}
 	}
 	c, trainer := attach(t, d, Copied, vector(2))
@@ -123,7 +123,7 @@ func TestKeptTensorsHaveToStay(t *testing.T) {
 		return append(vector(2), tensor.Spec{Name: "ids", Shape: []int{size}, Type: dtype, Policy: tensor.Keep})
 	}
 	d := open(t, Config{})
-	d.Want(with(3, "U8"))
+	d.RequireModel(with(3, "U8"))
 	for want, model := range map[string][]tensor.Spec{
 		`"ids" is [3] U8 in the run and [4] U8 in the trainer`:  with(4, "U8"),
 		`"ids" is [3] U8 in the run and [3] I16 in the trainer`: with(3, "I16"),
@@ -137,7 +137,7 @@ func TestKeptTensorsHaveToStay(t *testing.T) {
 }
 
 // raw says something to the agent as no client would, and returns the answer.
-func raw(t *testing.T, d *Door, bytes []byte, more ...Message) Message {
+func raw(t *testing.T, d *Listener, bytes []byte, more ...Message) Message {
 	t.Helper()
 	conn, err := net.Dial("unix", d.config.Socket)
 	if err != nil {
@@ -172,12 +172,12 @@ func TestMessagesThatAreRefused(t *testing.T) {
 	long := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32(nil, maxBody+1), 0)
 	first := Message{Kind: "step", Blob: make([]byte, 64)}
 	for want, m := range map[string]Message{
-		"a message of 4194305 bytes":           raw(t, d, long),
-		`the first message is "step"`:          raw(t, d, nil, Message{Kind: "step"}),
-		`"state" in the trainer's turn`:        raw(t, d, nil, hello, Message{Kind: "state"}),
-		"the first step has no parameters":     raw(t, d, nil, hello, Message{Kind: "step"}),
-		"parameters of 3 bytes: 64 are wanted": raw(t, d, nil, hello, Message{Kind: "step", Blob: []byte("abc")}),
-		"step in the agent's turn":             raw(t, d, nil, hello, first, Message{Kind: "step"}),
+		"a message of 4194305 bytes":             raw(t, d, long),
+		`the first message is "step"`:            raw(t, d, nil, Message{Kind: "step"}),
+		`"state" in the trainer's turn`:          raw(t, d, nil, hello, Message{Kind: "state"}),
+		"the first step has no parameters":       raw(t, d, nil, hello, Message{Kind: "step"}),
+		"parameters of 3 bytes: 64 are expected": raw(t, d, nil, hello, Message{Kind: "step", Blob: []byte("abc")}),
+		"step in the agent's turn":               raw(t, d, nil, hello, first, Message{Kind: "step"}),
 	} {
 		if m.Code != CodeMessage || !strings.Contains(m.Text, want) {
 			t.Errorf("answer %+v, want %s", m, want)
@@ -216,7 +216,7 @@ func TestSockets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		file: "a file of that name is there", filepath.Join(dir, "no", "s"): "no such file",
+		file: "a file with that name exists", filepath.Join(dir, "no", "s"): "no such file",
 		filepath.Join(dir, strings.Repeat("x", 103)): "at most 103: set worker.socket",
 	} {
 		if _, err := Open(Config{Socket: path}); err == nil || !strings.Contains(err.Error(), want) {

@@ -10,7 +10,7 @@ func (t *Trainer) readExport() error {
 	}
 	m, err := Read(t.link.in, maxExport)
 	if err == nil && m.Kind == "bye" {
-		t.link.unfit.Store(m.Code == CodeModel)
+		t.link.incompatible.Store(m.Code == CodeModel)
 		return t.link.leave(m)
 	}
 	if err == nil && m.Kind != "export" {

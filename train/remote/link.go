@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// link carries the messages of one trainer and knows whose turn it is.
+// link carries the messages of one trainer, and tracks whose turn it is.
 type link struct {
-	conn     net.Conn
-	in       *bufio.Reader
-	limit    int64        // of a blob
-	unfit    *atomic.Bool // set if the client says that it would fail again
-	log      func(values map[string]float64)
-	messages chan Message // of the client, but for logs; closed when the link ends
-	ended    chan struct{}
-	once     sync.Once
-	err      error // why it ended; read it after messages was closed
+	conn         net.Conn
+	in           *bufio.Reader
+	limit        int64        // largest size of a blob
+	incompatible *atomic.Bool // set if the client reports that a restart would fail again
+	log          func(values map[string]float64)
+	messages     chan Message // the client's messages, except logs; closed when the link ends
+	ended        chan struct{}
+	once         sync.Once
+	err          error // why the link ended; valid once messages is closed
 
 	sink      atomic.Pointer[sink] // for the blob of the expected answer
 	spool     string               // directory for the state of a bye; empty: it stays in memory
@@ -30,19 +30,19 @@ type link struct {
 
 	mu        sync.Mutex
 	streaming bool      // a message is being written without the lock
-	turn      bool      // it is the agent's
-	lent      int       // steps that are answered here, without asking the agent
-	ahead     Step      // those that were
-	last      Place     // told with them
-	began     time.Time // of the trainer's turn
+	agentTurn bool      // it is the agent's turn
+	credit    int       // number of steps that the link still answers without asking the agent
+	ahead     Step      // the sum of the steps that it has answered
+	last      Place     // the position that it sent with the last of them
+	began     time.Time // when the trainer's turn began
 }
 
-// Step is what a trainer did since the agent's last turn.
+// Step describes what a trainer has done since the agent's last turn.
 type Step struct {
 	Steps int
-	Loss  *float64 // of the last batch; nil: it did not say, or it was not finite
-	// Last means that the loop has ended. The agent may use this turn like any other and ends it with Finish,
-	// or with Go, after which the client says goodbye. A client takes it in place, or if Config.Result is set.
+	Loss  *float64 // of the last batch; nil if it was not reported, or not finite
+	// Last means that the loop has ended. The agent may use this turn like any other and ends it with Finish, or with
+	// Go, after which the client sends bye. A client takes this turn if it trains in place, or if Config.Result is set.
 	Last bool
 	// Abort, with Last, means that the loop has ended early. It wants its state saved, but no final average.
 	Abort bool
@@ -59,40 +59,40 @@ func (s *Step) add(other Step) {
 	}
 }
 
-func newLink(conn net.Conn, log func(map[string]float64), unfit *atomic.Bool) *link {
+func newLink(conn net.Conn, log func(map[string]float64), incompatible *atomic.Bool) *link {
 	return &link{
-		conn: conn, in: bufio.NewReader(conn), limit: maxState, log: log, unfit: unfit,
+		conn: conn, in: bufio.NewReader(conn), limit: maxState, log: log, incompatible: incompatible,
 		messages: make(chan Message), ended: make(chan struct{}),
 	}
 }
 
-// reminder is the time between two messages that tell a waiting trainer that the agent lives.
-const reminder = 5 * time.Second
+// keepAliveInterval is the time between two wait messages, which show a waiting trainer that the agent is alive.
+const keepAliveInterval = 5 * time.Second
 
 // listen reads messages until the link ends.
 func (l *link) listen() {
 	defer close(l.messages)
-	go l.remind()
+	go l.keepAlive()
 	for {
 		m, err := l.read()
 		if err == nil {
-			err = l.take(m)
+			err = l.dispatch(m)
 		}
 		if err != nil {
-			_ = l.end(err) // whoever waits for a message reads it
+			_ = l.end(err) // receivers of messages read the error from l.err
 			return
 		}
 	}
 }
 
-// take passes a message on, or answers it.
-func (l *link) take(m Message) error {
+// dispatch forwards a message to the agent, or answers it directly.
+func (l *link) dispatch(m Message) error {
 	switch m.Kind {
 	case "log":
 		l.log(m.Values)
 		return nil
-	case "bye": // nothing follows, and the end of the connection is not news
-		l.unfit.Store(m.Code == CodeModel)
+	case "bye": // the last message, so do not report the end of the connection as an error
+		l.incompatible.Store(m.Code == CodeModel)
 		select {
 		case l.messages <- m:
 		case <-l.ended:
@@ -101,7 +101,7 @@ func (l *link) take(m Message) error {
 		<-l.ended
 		return l.err
 	case "step":
-		if answered, err := l.stepped(m); answered || err != nil {
+		if answered, err := l.onStep(m); answered || err != nil {
 			return err
 		}
 	}
@@ -113,18 +113,18 @@ func (l *link) take(m Message) error {
 	}
 }
 
-// stepped gives the turn to the agent, or straight back while steps are lent.
-func (l *link) stepped(m Message) (answered bool, err error) {
+// onStep gives the turn to the agent, or answers at once if the trainer may run ahead.
+func (l *link) onStep(m Message) (answered bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.turn {
+	if l.agentTurn {
 		return false, refuse(CodeMessage, "step in the agent's turn: wait for go, changed or stop")
 	}
-	if l.lent == 0 || m.Last {
-		l.turn = true
+	if l.credit == 0 || m.Last {
+		l.agentTurn = true
 		return false, nil
 	}
-	l.lent--
+	l.credit--
 	l.began = time.Now()
 	l.ahead.add(m.step())
 	l.last.Step += uint64(m.step().Steps)
@@ -132,7 +132,7 @@ func (l *link) stepped(m Message) (answered bool, err error) {
 	return true, Message{Kind: "go", Place: &place}.Write(l.conn)
 }
 
-// step reads what a step message tells.
+// step converts a step message to a Step.
 func (m Message) step() Step {
 	s := Step{Steps: 1, Loss: m.Loss, Last: m.Last, Abort: m.Last && m.Abort, Batches: m.Batches, Split: m.Split}
 	if m.Steps != nil {
@@ -141,29 +141,30 @@ func (m Message) step() Step {
 	return s
 }
 
-// lend lets the trainer do some steps without asking the agent. It needs the agent's turn and ends it.
-func (l *link) lend(m Message, steps int) error {
-	if l.over() {
+// endTurn sends the message that ends the agent's turn. The trainer may then do that many further steps without asking
+// the agent.
+func (l *link) endTurn(m Message, steps int) error {
+	if l.hasEnded() {
 		return l.err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lent, l.ahead, l.last = steps, Step{}, *m.Place
+	l.credit, l.ahead, l.last = steps, Step{}, *m.Place
 	l.last.Data = nil
-	l.turn, l.began = false, time.Now()
+	l.agentTurn, l.began = false, time.Now()
 	return m.Write(l.conn)
 }
 
-// recall ends the lending: the next step asks the agent.
-func (l *link) recall() {
+// revokeCredit makes the trainer's next step wait for the agent.
+func (l *link) revokeCredit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lent = 0
+	l.credit = 0
 }
 
-// next waits for the agent's turn and returns what was done since the last.
+// next waits for the agent's turn, and returns what the trainer has done since the previous one.
 func (l *link) next() (Message, Step, error) {
-	l.recall()
+	l.revokeCredit()
 	m, open := <-l.messages
 	switch {
 	case !open:
@@ -181,7 +182,7 @@ func (l *link) next() (Message, Step, error) {
 	return m, done, nil
 }
 
-// leave ends the link after a goodbye, and returns that.
+// leave ends the link after a bye message, and returns the corresponding *Bye.
 func (l *link) leave(m Message) error {
 	bye := &Bye{Done: m.Done, Why: m.Why, State: m.Blob, Spooled: m.spooled != nil}
 	l.spooled = m.spooled
@@ -191,7 +192,7 @@ func (l *link) leave(m Message) error {
 
 // send writes a message in the agent's turn.
 func (l *link) send(m Message) error {
-	if l.over() {
+	if l.hasEnded() {
 		return l.err
 	}
 	l.mu.Lock()
@@ -199,8 +200,8 @@ func (l *link) send(m Message) error {
 	return m.Write(l.conn)
 }
 
-// over tells whether the link has ended.
-func (l *link) over() bool {
+// hasEnded reports whether the link has ended.
+func (l *link) hasEnded() bool {
 	select {
 	case <-l.ended:
 		return true
@@ -227,9 +228,9 @@ func (l *link) ask(request Message, answer string) ([]byte, error) {
 	return m.Blob, nil
 }
 
-// remind tells the trainer from time to time that an answer is to come.
-func (l *link) remind() {
-	tick := time.NewTicker(reminder)
+// keepAlive sends wait messages at intervals during the agent's turn.
+func (l *link) keepAlive() {
+	tick := time.NewTicker(keepAliveInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -238,32 +239,32 @@ func (l *link) remind() {
 		case <-tick.C:
 		}
 		l.mu.Lock()
-		if l.turn && !l.streaming {
-			_ = Message{Kind: "wait", Why: "mixing with neighbours"}.Write(l.conn) // a broken link is noticed by its reader
+		if l.agentTurn && !l.streaming {
+			_ = Message{Kind: "wait", Why: "mixing with neighbours"}.Write(l.conn) // the reader detects a broken link
 		}
 		l.mu.Unlock()
 	}
 }
 
-// end closes the link, telling the other side why if it can know, and returns the reason.
+// end closes the link, and returns the error of the first call. It sends an *Error to the client before closing.
 func (l *link) end(err error) error {
 	l.once.Do(func() {
 		l.err = err
-		if own, ok := err.(*Error); ok { //nolint:errorlint // what was wrapped was not meant for the other side
-			_ = l.conn.SetWriteDeadline(time.Now().Add(time.Second)) // it may have stopped reading
-			_ = Message{Kind: "error", Code: own.Code, Text: own.Text}.Write(l.conn)
+		if refusal, ok := err.(*Error); ok { //nolint:errorlint // a wrapped Error is not meant for the client
+			_ = l.conn.SetWriteDeadline(time.Now().Add(time.Second)) // the client may have stopped reading
+			_ = Message{Kind: "error", Code: refusal.Code, Text: refusal.Text}.Write(l.conn)
 		}
 		close(l.ended)
-		_ = l.conn.Close() // nothing is lost with it
+		_ = l.conn.Close() // there is no buffered data to lose
 	})
 	return l.err
 }
 
-// Bye is the error of a trainer that has left on purpose.
+// Bye is the error that reports a trainer's orderly departure.
 type Bye struct {
-	Done  bool // it has trained all that it wanted
+	Done  bool // the trainer has completed its training
 	Why   string
-	State []byte // as State returns it; nil: it has left none
+	State []byte // as Trainer.State returns it; nil if the trainer sent none
 	// Spooled means that the state is in Config.Spool instead of State. Trainer.SaveState reads it, until Release.
 	Spooled bool
 }

@@ -11,7 +11,7 @@ import (
 
 // match returns the first difference between the model of the run and that of an attach message, or "". A frozen
 // tensor may be declared on one side and hashed on the other. It gives inferred tensors the policies of the run.
-func (d *Door) match(m *Message, want []tensor.Spec, id tensor.Identity) string {
+func (l *Listener) match(m *Message, want []tensor.Spec, id tensor.Identity) string {
 	for _, key := range slices.Sorted(maps.Keys(id.Settings)) {
 		if value, ok := m.Settings[key]; ok && value != id.Settings[key] {
 			return fmt.Sprintf("%s is %s in the run and %s in the trainer", key, id.Settings[key], value)
@@ -26,7 +26,7 @@ func (d *Door) match(m *Message, want []tensor.Spec, id tensor.Identity) string 
 		tensor.Diff(without(want, theirs), without(m.Tensors, ours), "in the run", "in the trainer"),
 		m.diffBase(want, id, theirs))
 	if diff == "" && overridden != "" {
-		d.config.Say("trainer    %s", overridden)
+		l.config.Say("trainer    %s", overridden)
 	}
 	return diff
 }
@@ -80,7 +80,7 @@ func hashesOf(base []tensor.Hashed) map[string]string {
 	return hashes
 }
 
-// without returns specs without the named tensors, unless they are exchanged.
+// without returns specs without the named tensors, unless they are averaged.
 func without(specs []tensor.Spec, names map[string]string) []tensor.Spec {
 	return slices.DeleteFunc(slices.Clone(specs), func(s tensor.Spec) bool {
 		_, named := names[s.Name]

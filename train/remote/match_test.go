@@ -16,7 +16,7 @@ func TestAttachIsComparedWithTheRun(t *testing.T) {
 			},
 		}
 	}
-	run, door := attach(), &Door{config: Config{Say: t.Logf}}
+	run, listener := attach(), &Listener{config: Config{Say: t.Logf}}
 	for i, c := range []struct {
 		edit func(*Message)
 		want string
@@ -39,7 +39,7 @@ func TestAttachIsComparedWithTheRun(t *testing.T) {
 	} {
 		m := attach()
 		c.edit(&m)
-		got := door.match(&m, run.Tensors, run.Identity)
+		got := listener.match(&m, run.Tensors, run.Identity)
 		if err := m.Validate(m.Tensors); err != nil {
 			got = err.Error()
 		}

@@ -10,22 +10,22 @@ import (
 // memory is a buffer that another process can map.
 type memory struct {
 	buffer []byte
-	path   string   // until it is hidden; empty: the buffer is this process's own
-	file   *os.File // locked as long as it has a path, so that sweep leaves it
+	path   string   // of the file; empty after unlink, and for a private buffer
+	file   *os.File // locked while it has a path, so that removeStale skips it
 	mapped bool
 }
 
 // sharedPrefix begins the names of the files.
 const sharedPrefix = "starling-parameters-"
 
-// newMemory returns a buffer of zeros in a file of a folder. Its pages are there already: writing to a
-// page for which a full file system has no room would kill the process. It gives up when closed closes.
+// newMemory returns a zeroed buffer that is backed by a file in folder. It allocates all pages in advance, because a
+// write to a mapped page on a full file system would kill the process. It fails if closed is closed.
 func newMemory(folder string, size int64, closed <-chan struct{}) (*memory, error) {
 	file, err := os.CreateTemp(folder, sharedPrefix+"*")
 	if err != nil {
 		return nil, err
 	}
-	own(file)
+	lockFile(file)
 	m := &memory{path: file.Name(), file: file, mapped: true}
 	zeros := make([]byte, min(size, 1<<20))
 	for left := size; left > 0 && err == nil; left -= int64(len(zeros)) {
@@ -40,22 +40,22 @@ func newMemory(folder string, size int64, closed <-chan struct{}) (*memory, erro
 		m.buffer, err = mapFile(file, size)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%d bytes in %s: %w", size, folder, err), m.hide())
+		return nil, errors.Join(fmt.Errorf("%d bytes in %s: %w", size, folder, err), m.unlink())
 	}
 	return m, nil
 }
 
-// sweep removes the files that agents left in a folder when they were killed before the first step of a trainer.
-func sweep(folder string) {
-	left, _ := filepath.Glob(filepath.Join(folder, sharedPrefix+"*")) // no folder: newMemory tells
+// removeStale removes the files of agents that were killed before their trainer's first step.
+func removeStale(folder string) {
+	left, _ := filepath.Glob(filepath.Join(folder, sharedPrefix+"*")) // newMemory reports a missing folder
 	for _, path := range left {
-		if ownerless(path) {
-			_ = os.Remove(path) // or another agent did
+		if isStale(path) {
+			_ = os.Remove(path) // another agent may have removed it
 		}
 	}
 }
 
-// mapPath maps the buffer that another process made.
+// mapPath maps a buffer that another process created.
 func mapPath(path string, size int64) (*memory, error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -69,8 +69,8 @@ func mapPath(path string, size int64) (*memory, error) {
 	return &memory{buffer: buffer, mapped: true}, nil
 }
 
-// hide removes the file. Who has mapped it keeps the memory; nobody else will find it.
-func (m *memory) hide() error {
+// unlink removes the file. Existing mappings remain valid, but no other process can map it.
+func (m *memory) unlink() error {
 	if m.path == "" {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (m *memory) hide() error {
 	return err
 }
 
-// release gives the memory back. Whoever still reads the buffer dies of it.
+// release unmaps the buffer. Any later access to it crashes the process.
 func (m *memory) release() error {
-	err := m.hide()
+	err := m.unlink()
 	if m.mapped {
 		err = errors.Join(err, unmap(m.buffer))
 	}
@@ -89,9 +89,9 @@ func (m *memory) release() error {
 	return err
 }
 
-// folderOf returns the folder for shared memory: the one given, memory without a disk if there is such a
-// file system, or that of temporary files.
-func folderOf(given string) string {
+// memoryFolder returns the folder for shared memory: the given one, or else /dev/shm if it exists, or else the folder
+// for temporary files.
+func memoryFolder(given string) string {
 	const shm = "/dev/shm"
 	if given != "" {
 		return filepath.Clean(given)

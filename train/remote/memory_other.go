@@ -11,8 +11,8 @@ func mapFile(*os.File, int64) ([]byte, error) {
 	return nil, errors.New("this system has no shared mappings: attach with parameters sent")
 }
 
-func own(*os.File) {}
+func lockFile(*os.File) {}
 
-func ownerless(string) bool { return false }
+func isStale(string) bool { return false }
 
 func unmap([]byte) error { return nil }

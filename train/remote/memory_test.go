@@ -23,7 +23,7 @@ func names(t *testing.T, folder string) (all []string) {
 	return all
 }
 
-// TestWhatAKilledAgentLeftIsRemoved opens a door where another agent lives and a third was killed.
+// TestWhatAKilledAgentLeftIsRemoved opens a listener where another agent lives and a third was killed.
 func TestWhatAKilledAgentLeftIsRemoved(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
@@ -47,7 +47,8 @@ func TestWhatAKilledAgentLeftIsRemoved(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeftOfATrainerThatWasAboutToAttach closes the door before the first step and while there is no file yet.
+// TestNothingIsLeftOfATrainerThatWasAboutToAttach closes the listener before the first step and while there is no file
+// yet.
 func TestNothingIsLeftOfATrainerThatWasAboutToAttach(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
@@ -67,7 +68,7 @@ func TestNothingIsLeftOfATrainerThatWasAboutToAttach(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := newMemory(folder, 100, d.closed); !errors.Is(err, errClosed) {
-		t.Errorf("memory behind a closed door: %v", err)
+		t.Errorf("memory behind a closed listener: %v", err)
 	}
 	if left := names(t, folder); len(left) > 0 {
 		t.Errorf("%q are left", left)

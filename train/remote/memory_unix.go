@@ -11,15 +11,16 @@ func mapFile(file *os.File, size int64) ([]byte, error) {
 	return syscall.Mmap(int(file.Fd()), 0, int(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 }
 
-// own locks a file that is still empty until it is closed or the process ends. Where files cannot be locked,
-// nobody finds them ownerless either.
-func own(file *os.File) { _ = syscall.Flock(int(file.Fd()), syscall.LOCK_EX) }
+// lockFile locks a new, empty file until it is closed or the process ends. If the file system has no locks, isStale
+// also fails to lock the file, and so keeps it.
+func lockFile(file *os.File) { _ = syscall.Flock(int(file.Fd()), syscall.LOCK_EX) }
 
-// ownerless tells whether the process that made a file has ended. An empty one may be about to be locked.
-func ownerless(path string) bool {
+// isStale reports whether the process that created a file has ended. An empty file is not stale, because its creator
+// may be about to lock it.
+func isStale(path string) bool {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return false // of somebody else
+		return false // it belongs to another user
 	}
 	defer file.Close()
 	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {

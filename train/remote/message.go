@@ -1,5 +1,5 @@
-// Package remote lets a training loop in another process train for an agent. docs/TRAINER.md is the
-// protocol: Door and Trainer are the agent's side, Client is a small client.
+// Package remote lets a training loop in another process train for an agent. docs/TRAINER.md describes the protocol.
+// Listener and Trainer are the agent's side, and Client is a minimal client.
 package remote
 
 import (
@@ -24,7 +24,7 @@ const (
 	header   = 4 + 8
 )
 
-// Message is a message of either side. Which fields it has follows from its kind.
+// Message is a message in either direction. Its kind determines which fields are set.
 type Message struct {
 	Kind string `json:"kind"`
 
@@ -55,7 +55,7 @@ type Message struct {
 	Path    string  `json:"path,omitempty"`
 
 	InPlace bool          `json:"in_place,omitempty"` // attach: the client supports it; welcome: it is in use
-	Resumed *uint64       `json:"resumed,omitempty"`  // attach: the last step that an earlier connection told the client
+	Resumed *uint64       `json:"resumed,omitempty"`  // attach: the client's last step on an earlier connection
 	Last    bool          `json:"last,omitempty"`
 	Abort   bool          `json:"abort,omitempty"`
 	Spans   []tensor.Span `json:"spans,omitempty"`
@@ -75,26 +75,26 @@ type Message struct {
 	spooled *os.File // the state of a bye, if it is not in Blob
 }
 
-// Place is where a peer stands in its run, and what it trains on.
+// Place is a peer's position in its run, and the data on which it trains.
 type Place struct {
 	Step  uint64 `json:"step"`
 	Round uint64 `json:"round"`
-	Data  *Data  `json:"data,omitempty"` // nil: as before
+	Data  *Data  `json:"data,omitempty"` // nil if unchanged
 }
 
-// Data is a peer's part of data that all peers have.
+// Data is a peer's part of the pooled data.
 type Data struct {
 	Shards []int   `json:"shards"`
 	Of     int     `json:"of"`
 	Batch  float64 `json:"batch"` // size of a batch, as a multiple of the usual one
 
-	// Where peers take shards one after another, the pass over all of them, and how many samples of each shard were
-	// trained when it was told.
+	// If peers lease shards, Pass is the number of the current pass over the data, and Skip the number of samples of
+	// each shard that were already trained.
 	Pass uint64 `json:"pass,omitempty"`
 	Skip []int  `json:"skip,omitempty"`
 }
 
-// Code says what kind of error ended a connection.
+// Code classifies the error that ended a connection.
 type Code string
 
 // Codes of errors.
@@ -107,7 +107,7 @@ const (
 	CodeValues  Code = "values"
 )
 
-// Error is an error that is told to the other side.
+// Error is an error that is sent to the other side.
 type Error struct {
 	Code Code
 	Text string
@@ -140,7 +140,7 @@ func (m Message) writeFrom(out io.Writer, r io.Reader, size int64) error {
 	return copyBlob(out, r, size)
 }
 
-// writeHead writes all that precedes a blob of the given size.
+// writeHead writes the lengths and the JSON body, which precede a blob of the given size.
 func (m Message) writeHead(out io.Writer, size int64) error {
 	body, err := json.Marshal(m)
 	if err != nil {
@@ -153,8 +153,8 @@ func (m Message) writeHead(out io.Writer, size int64) error {
 	return err
 }
 
-// Read reads a message whose blob is not longer than a limit. Memory grows with the bytes that arrive; a
-// claimed length allocates nothing. The error is io.EOF when there is no other message.
+// Read reads a message whose blob has at most limit bytes. It allocates memory as bytes arrive, not for the length that
+// the header claims. It returns io.EOF if the input ends between two messages.
 func Read(in io.Reader, limit int64) (Message, error) {
 	m, size, err := readHead(in, limit)
 	if err == nil {
@@ -163,7 +163,7 @@ func Read(in io.Reader, limit int64) (Message, error) {
 	return m, err
 }
 
-// readHead reads a message up to its blob, and returns the size of that.
+// readHead reads a message without its blob, and returns the size of the blob.
 func readHead(in io.Reader, limit int64) (Message, int64, error) {
 	var m Message
 	var lengths [header]byte
@@ -176,7 +176,7 @@ func readHead(in io.Reader, limit int64) (Message, int64, error) {
 	}
 	text := make([]byte, body)
 	if _, err := io.ReadFull(in, text); err != nil {
-		return m, 0, short(err)
+		return m, 0, unexpectedEOF(err)
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
 		return m, 0, refuse(CodeMessage, "a message that does not parse: %v", err)
@@ -200,7 +200,7 @@ func (m *Message) readRest(in io.Reader, size, limit int64) error {
 	return err
 }
 
-// readBlob reads some bytes, with room for at most a megabyte more than has arrived twice over.
+// readBlob reads size bytes. Its buffer starts at a megabyte, and doubles as bytes arrive.
 func readBlob(in io.Reader, size int64) ([]byte, error) {
 	var blob []byte
 	for int64(len(blob)) < size {
@@ -210,20 +210,20 @@ func readBlob(in io.Reader, size int64) ([]byte, error) {
 		copy(grown, blob)
 		blob = grown
 		if _, err := io.ReadFull(in, blob[from:]); err != nil {
-			return nil, short(err)
+			return nil, unexpectedEOF(err)
 		}
 	}
 	return blob, nil
 }
 
-func short(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// finite is a number for a message, which has neither NaN nor infinity.
+// finite returns nil for NaN and infinity, which JSON cannot represent.
 func finite(x float64) *float64 {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return nil

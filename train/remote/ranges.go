@@ -39,7 +39,7 @@ func (t *Trainer) resident(lo, hi int) []float32 {
 // Commit stores new values for the range of the last Open, or for a resident range that was changed in place.
 func (t *Trainer) Commit(lo int, x []float32) error {
 	if hi := lo + len(x); t.opened != [2]int{lo, hi} {
-		if own := t.resident(lo, hi); own == nil || &own[0] != &x[0] {
+		if memory := t.resident(lo, hi); memory == nil || &memory[0] != &x[0] {
 			return fmt.Errorf("parameters [%d, %d) are not open: call Open first", lo, hi)
 		}
 		return t.store(t.window.AppendSpans(nil, lo, hi))
@@ -72,7 +72,7 @@ func (t *Trainer) WriteTensor(i int, r io.Reader) error {
 			return err
 		}
 		if _, err := io.ReadFull(r, buffer[piece[0].At:t.layout.End(piece[0])]); err != nil {
-			return fmt.Errorf("read tensor %q: %w", t.layout.Specs[i].Name, short(err))
+			return fmt.Errorf("read tensor %q: %w", t.layout.Specs[i].Name, unexpectedEOF(err))
 		}
 		return t.store(piece)
 	})
@@ -93,8 +93,8 @@ func (t *Trainer) eachPiece(i int, do func([]tensor.Span) error) error {
 	return nil
 }
 
-// Retained reports whether Open and ReadTensor work after the client has gone, until Release. A client that failed
-// may have been in the middle of a step. Unless its parameters are shared, they are those that it gave last.
+// Retained reports whether Open and ReadTensor work after the client has gone, until Release. A client that failed may
+// have been in the middle of a step. Unless its parameters are shared, they are the last ones that it provided.
 func (t *Trainer) Retained() bool { return t.slot == nil }
 
 // locate returns the buffer for spans and sets their positions in it.
@@ -160,7 +160,7 @@ func (t *Trainer) eachRange(visit func(lo int, x []float32) bool) error {
 	return nil
 }
 
-// Kept returns the tensors that stay at this peer.
+// Kept returns the tensors that are not averaged.
 func (t *Trainer) Kept() ([]byte, error) {
 	var kept bytes.Buffer
 	for i, s := range t.layout.Specs {

@@ -26,7 +26,7 @@ func (t *Trainer) SaveState(w io.Writer) error {
 // RestoreState is Restore for the next size bytes of r. An error of r disconnects the trainer.
 func (t *Trainer) RestoreState(step uint64, r io.Reader, size int64) error {
 	l := t.link
-	if l.over() {
+	if l.hasEnded() {
 		return t.explain(l.err)
 	}
 	l.setStreaming(true)

@@ -14,26 +14,26 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// Where the parameters of a trainer live.
+// The ways in which a trainer passes its parameters.
 const (
-	Shared = "shared" // in the mapping
-	Copied = "copied" // elsewhere, as on a GPU: they come to the mapping when the agent asks
-	Sent   = "sent"   // elsewhere, and there is no mapping
+	Shared = "shared" // the trainer computes in the shared memory
+	Copied = "copied" // it copies them to the shared memory on request, as from a GPU
+	Sent   = "sent"   // it sends them in messages, without shared memory
 )
 
-// Trainer is a training loop that is attached. Its methods belong to one goroutine, and all but Next and
-// Close to the agent's turn, which Next begins and Go, Lend and Stop end.
+// Trainer is an attached training loop. Its methods must be called from one goroutine. All except Next and Close may be
+// called only in the agent's turn, which begins with Next and ends with Go, RunAhead or Stop.
 type Trainer struct {
 	link   *link
 	hello  Message
 	layout tensor.Layout
 	memory *memory
 
-	base    []float32 // the parameters as they were last written
-	fresh   bool      // the buffer holds what the trainer has
-	changed bool      // the buffer was written in this turn
-	left    bool      // it is gone, and the buffer holds what it had
-	told    *Data
+	base     []float32 // the parameters as they were last written
+	fresh    bool      // the buffer holds the trainer's current parameters
+	changed  bool      // the buffer was written in this turn
+	left     bool      // the trainer has left, and the buffer holds its final parameters
+	sentData *Data
 
 	inPlace bool  // both sides use the in-place extension of the protocol
 	slot    *slot // nil if the memory holds the whole model
@@ -46,8 +46,8 @@ type Trainer struct {
 // Model returns the tensors that the trainer declared.
 func (t *Trainer) Model() tensor.Layout { return t.layout }
 
-// Resumed reports whether the client has trained in the mesh before and lost its agent, and the last step that it was
-// told. Its parameters and state are at least as recent as that step.
+// Resumed reports whether the client has trained in the mesh before and lost its agent, and the last step that it
+// received. Its parameters and state are at least as recent as that step.
 func (t *Trainer) Resumed() (step uint64, ok bool) {
 	if t.hello.Resumed == nil {
 		return 0, false
@@ -55,7 +55,7 @@ func (t *Trainer) Resumed() (step uint64, ok bool) {
 	return *t.hello.Resumed, true
 }
 
-// String names the trainer for people.
+// String returns the trainer's process ID and software, for messages.
 func (t *Trainer) String() string {
 	var words []string
 	if t.hello.PID != 0 {
@@ -83,7 +83,8 @@ func (t *Trainer) Next() (Step, error) {
 	return done, t.receive(m.Blob)
 }
 
-// unpack takes the parameters from a goodbye that has them before the state; false: it is too short for that.
+// unpack removes the parameters from the blob of a bye, where they precede the state. It returns false if the blob is
+// too short.
 func (t *Trainer) unpack(err error) bool {
 	var bye *Bye
 	if t.hello.Parameters != Sent || !errors.As(err, &bye) {
@@ -99,10 +100,10 @@ func (t *Trainer) unpack(err error) bool {
 	return true
 }
 
-// Left tells whether the trainer has said goodbye and left its parameters: Params and Kept still return them.
+// Left reports whether the trainer has sent bye with its final parameters. Params and Kept then still return them.
 func (t *Trainer) Left() bool { return t.left }
 
-// receive takes parameters that came as a blob.
+// receive stores parameters that arrived as a blob.
 func (t *Trainer) receive(blob []byte) error {
 	switch {
 	case len(blob) == 0 && t.fresh:
@@ -117,12 +118,12 @@ func (t *Trainer) receive(blob []byte) error {
 		copy(t.memory.buffer, blob)
 		t.fresh = true
 	case len(blob) > 0:
-		return t.link.end(refuse(CodeMessage, "parameters of %d bytes: %d are wanted", len(blob), t.layout.Bytes))
+		return t.link.end(refuse(CodeMessage, "parameters of %d bytes: %d are expected", len(blob), t.layout.Bytes))
 	}
 	return nil
 }
 
-// fetch brings the trainer's parameters to the buffer.
+// fetch updates the buffer with the trainer's current parameters.
 func (t *Trainer) fetch() error {
 	if t.fresh {
 		return nil
@@ -134,7 +135,7 @@ func (t *Trainer) fetch() error {
 	if t.hello.Parameters == Copied {
 		t.fresh = true
 	} else if len(blob) == 0 {
-		return t.link.end(refuse(CodeMessage, "given without parameters: %d bytes are wanted", t.layout.Bytes))
+		return t.link.end(refuse(CodeMessage, "given without parameters: %d bytes are expected", t.layout.Bytes))
 	}
 	return t.receive(blob)
 }
@@ -154,7 +155,7 @@ func (t *Trainer) Params() ([]float32, error) {
 	return t.layout.Read(t.memory.buffer, t.base), nil
 }
 
-// Initial returns a copy of the parameters for a run to begin with. One that is not finite ends the trainer.
+// Initial returns a copy of the parameters with which a run starts. It refuses the trainer if one is not finite.
 func (t *Trainer) Initial() ([]float32, error) {
 	params, err := t.Params()
 	if err != nil {
@@ -169,12 +170,12 @@ func (t *Trainer) Initial() ([]float32, error) {
 	return params, nil
 }
 
-// SetParams replaces the parameters. Nobody may write params afterwards.
+// SetParams replaces the parameters. The caller must not modify params afterwards.
 func (t *Trainer) SetParams(params []float32) error {
 	if t.inPlace {
 		return t.eachRange(func(lo int, x []float32) bool { return copy(x, params[lo:]) > 0 })
 	}
-	if !t.fresh { // tensors that are kept, and counters, are written back as they are
+	if !t.fresh { // local tensors and counters must keep their current values
 		if err := t.fetch(); err != nil {
 			return err
 		}
@@ -184,7 +185,7 @@ func (t *Trainer) SetParams(params []float32) error {
 	return nil
 }
 
-// Move adds the way from one vector to another to the parameters.
+// Move adds the difference to - from to the parameters.
 func (t *Trainer) Move(from, to []float32) error {
 	if t.inPlace {
 		return t.eachRange(func(lo int, x []float32) bool {
@@ -197,7 +198,7 @@ func (t *Trainer) Move(from, to []float32) error {
 	if err := t.fetch(); err != nil {
 		return err
 	}
-	if plain := t.layout.Plain(t.memory.buffer); len(plain) == len(to) { // in place: the trainer waits
+	if plain := t.layout.Plain(t.memory.buffer); len(plain) == len(to) { // safe in place, because the trainer is waiting
 		for i := range plain {
 			plain[i] += to[i] - from[i]
 		}
@@ -210,26 +211,27 @@ func (t *Trainer) Move(from, to []float32) error {
 	return t.SetParams(params)
 }
 
-// State returns what the trainer needs to continue.
+// State returns the trainer's own state, such as that of its optimizer.
 func (t *Trainer) State() ([]byte, error) {
 	state, err := t.link.ask(Message{Kind: "save"}, "state")
 	return state, t.explain(err)
 }
 
-// Restore gives the trainer what State once returned, at a step of the peer.
+// Restore sends the trainer a result of State, and the peer's step.
 func (t *Trainer) Restore(step uint64, state []byte) error {
 	return t.explain(t.link.send(Message{Kind: "restore", Place: &Place{Step: step}, Blob: state}))
 }
 
 // Go lets the trainer do a step.
-func (t *Trainer) Go(p Place) error { return t.Lend(p, 0) }
+func (t *Trainer) Go(p Place) error { return t.RunAhead(p, 0) }
 
-// Lend lets the trainer do a step and some more without asking; the next call of Next ends that.
-func (t *Trainer) Lend(p Place, more int) error {
-	return t.explain(t.link.lend(t.answer("go", p), more))
+// RunAhead is like Go, but lets the trainer do up to more further steps without waiting for the agent. The next call of
+// Next revokes the rest.
+func (t *Trainer) RunAhead(p Place, more int) error {
+	return t.explain(t.link.endTurn(t.answer("go", p), more))
 }
 
-// Stop gives the trainer the last parameters and tells it that the run is over.
+// Stop sends the trainer the final parameters and tells it that the run is over.
 func (t *Trainer) Stop(p Place, params []float32, why string) error {
 	if err := t.SetParams(params); err != nil {
 		return err
@@ -248,10 +250,10 @@ func (t *Trainer) Finish(p Place, why string) error {
 	t.link.stopped.Store(true)
 	m := t.answer("stop", p)
 	m.Why = why
-	return t.explain(t.link.lend(m, 0))
+	return t.explain(t.link.endTurn(m, 0))
 }
 
-// answer makes the message that ends the agent's turn.
+// answer returns the message that ends the agent's turn.
 func (t *Trainer) answer(kind string, p Place) Message {
 	m := Message{Kind: kind, Place: &p, Spans: union(t.written)}
 	if t.changed && kind == "go" {
@@ -260,19 +262,19 @@ func (t *Trainer) answer(kind string, p Place) Message {
 	if t.changed && t.hello.Parameters == Sent && !t.inPlace {
 		m.Blob = t.memory.buffer
 	}
-	if p.Data.equal(t.told) {
+	if p.Data.equal(t.sentData) {
 		m.Data = nil
 	} else {
-		t.told = p.Data
+		t.sentData = p.Data
 	}
 	return m
 }
 
-// Busy is how long the trainer has been at its step; 0: the turn is the agent's. Any goroutine may ask.
+// Busy returns how long the trainer's current step has taken, or 0 in the agent's turn. Any goroutine may call it.
 func (t *Trainer) Busy() time.Duration {
 	t.link.mu.Lock()
 	defer t.link.mu.Unlock()
-	if t.link.turn {
+	if t.link.agentTurn {
 		return 0
 	}
 	return time.Since(t.link.began)
@@ -280,9 +282,9 @@ func (t *Trainer) Busy() time.Duration {
 
 // Gone reports whether the connection has ended. It distinguishes a failure of the trainer from one of the reader or
 // writer that a method was given.
-func (t *Trainer) Gone() bool { return t.link.over() }
+func (t *Trainer) Gone() bool { return t.link.hasEnded() }
 
-// Refuse ends the trainer with an error that it is told.
+// Refuse sends the trainer an error and disconnects it.
 func (t *Trainer) Refuse(code Code, format string, args ...any) error {
 	return t.link.end(refuse(code, format, args...))
 }
@@ -290,8 +292,8 @@ func (t *Trainer) Refuse(code Code, format string, args ...any) error {
 // Close ends the connection from any goroutine; the trainer's methods return errors from then on.
 func (t *Trainer) Close() { _ = t.link.end(errClosed) }
 
-// Release closes the trainer and gives its memory back, in the goroutine that its methods belong to. None of
-// them may be called again.
+// Release closes the trainer and frees its memory. It must be called from the goroutine that calls the other methods,
+// and none of them may be called afterwards.
 func (t *Trainer) Release() error {
 	t.Close()
 	if t.memory == nil {
@@ -302,12 +304,12 @@ func (t *Trainer) Release() error {
 	return errors.Join(t.memory.release(), discard(spooled))
 }
 
-// explain words the end of a connection.
+// explain turns an I/O error into a message that names the trainer.
 func (t *Trainer) explain(err error) error {
-	var own *Error
+	var refusal *Error
 	var bye *Bye
 	switch {
-	case err == nil || errors.As(err, &own) || errors.As(err, &bye):
+	case err == nil || errors.As(err, &refusal) || errors.As(err, &bye):
 		return err
 	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE):
 		return fmt.Errorf("%s is gone", t)
@@ -315,7 +317,8 @@ func (t *Trainer) explain(err error) error {
 	return fmt.Errorf("%s: %w", t, err)
 }
 
-// equal tells whether a trainer knows what is in other. Where it is in a shard it knows better.
+// equal reports whether d and other assign the same data. It ignores Skip, because the trainer tracks its own position
+// in a shard.
 func (d *Data) equal(other *Data) bool {
 	if d == nil || other == nil {
 		return d == other

@@ -18,7 +18,7 @@ func get(c *Client) []float32 {
 	return x
 }
 
-// While steps are lent the trainer does not wait for the agent, which then learns of all of them at once.
+// A trainer that may run ahead does not wait for the agent, which then learns of all of them at once.
 func TestLentSteps(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{Shared, Copied, Sent} {
@@ -28,7 +28,7 @@ func TestLentSteps(t *testing.T) {
 			turn := func() { // of the agent, which lends three steps
 				if _, err := trainer.Next(); err != nil {
 					t.Error(err)
-				} else if err := trainer.Lend(Place{Step: 7}, 3); err != nil {
+				} else if err := trainer.RunAhead(Place{Step: 7}, 3); err != nil {
 					t.Error(err)
 				}
 			}

@@ -10,23 +10,22 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// cache shares data sets between the tasks of one process, as long as one of them is in use.
+// cache shares a data set between the tasks of one process while any of them is in use.
 var cache struct {
 	sync.Mutex
 	splits map[string]weak.Pointer[data.Split]
 }
 
-// load reads the data of a spec until the context ends. A disk or a pipe may block the reading for ever; nobody waits
-// for that then.
+// load reads the data of a spec. It returns when the context ends, even if a disk or a pipe still blocks the read.
 func load(ctx context.Context, s Spec) (*data.Split, error) {
-	type answer struct {
+	type result struct {
 		split *data.Split
 		err   error
 	}
-	done := make(chan answer, 1)
+	done := make(chan result, 1)
 	go func() {
 		split, err := read(ctx, s)
-		done <- answer{split, err}
+		done <- result{split, err}
 	}()
 	select {
 	case a := <-done:
@@ -38,7 +37,7 @@ func load(ctx context.Context, s Spec) (*data.Split, error) {
 
 // read reads the data of a spec, or returns what another task has already read. Splits are immutable.
 func read(ctx context.Context, s Spec) (*data.Split, error) {
-	cache.Lock() // during the reading too: others would want the same
+	cache.Lock() // held while reading, because concurrent callers usually need the same data
 	defer cache.Unlock()
 	key := cacheKey(s)
 	if split := cache.splits[key].Value(); split != nil {
@@ -55,7 +54,7 @@ func read(ctx context.Context, s Spec) (*data.Split, error) {
 	return &split, nil
 }
 
-// cacheKey tells apart what would be read differently, a file that has changed included.
+// cacheKey returns a key that changes with every setting that affects reading, and when a file is modified.
 func cacheKey(s Spec) string {
 	key := fmt.Sprintf("%q %q %q %q %q %q %q %q %q %g %v",
 		s.Dataset, s.Path, s.Label, s.Kind, s.Scale, s.ScaleBy, s.Classes, s.Columns, s.Missing,

@@ -8,11 +8,11 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Prediction is what a model says about one row.
+// Prediction is a model's output for one row.
 type Prediction struct {
-	Class       string  // the likeliest class; empty for a regression
+	Class       string  // the most probable class; empty for a regression
 	Probability float64 // of that class; 0 for a regression
-	Value       float64 // in the unit of the data file; 0 for classes
+	Value       float64 // in the unit of the data file; 0 for classification
 }
 
 // Rows reads rows to predict from a CSV file with a header. It must have the columns that the model
@@ -30,7 +30,7 @@ func (t *Task) Inputs(ctx context.Context, path string, format data.Format) (*da
 	return data.ReadInputs(ctx, path, t.split.Train.Set, t.Spec.Missing == missingMean, format)
 }
 
-// Predict returns what a model with these parameters says about rows as they stand in a data file.
+// Predict applies the model with the given parameters to unscaled rows.
 func (t *Task) Predict(params []float32, rows [][]float64) ([]Prediction, error) {
 	if len(params) != t.size {
 		return nil, fmt.Errorf("%d parameters for a model of %d", len(params), t.size)

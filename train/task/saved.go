@@ -6,13 +6,13 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Saved says in the file of a model what it is, and what its inputs and outputs stand for. The data that it was learned
-// from may have changed since, or be on another machine.
+// Saved is the description of a task that is stored with a model: its architecture, and the meaning of its inputs and
+// outputs. It is needed because the training data may have changed, or be on another machine.
 type Saved struct {
 	Dataset string `json:"dataset"`
 	Model   string `json:"model"`
 	Kind    string `json:"kind"`
-	// Of a table alone.
+	// The remaining fields apply only to tables.
 	Label   string       `json:"label,omitempty"`
 	Columns []string     `json:"columns,omitempty"`
 	Classes []string     `json:"classes,omitempty"`
@@ -33,7 +33,7 @@ func (t *Task) Saved() Saved {
 	return s
 }
 
-// Of returns the task of a saved model on the data of another spec, which may be scaled otherwise by now.
+// Of returns spec with the saved model's architecture, columns and scaling, which its data may no longer imply.
 func (s Saved) Of(spec Spec) Spec {
 	spec.Dataset, spec.Model, spec.Kind = s.Dataset, s.Model, s.Kind
 	if s.Scales != nil {
@@ -43,14 +43,14 @@ func (s Saved) Of(spec Spec) Spec {
 	return spec
 }
 
-// Asked returns a task that has no samples, and answers questions about rows of a table.
-func (s Saved) Asked() (*Task, error) {
+// Predictor returns a task without samples, which can only make predictions for the rows of a table.
+func (s Saved) Predictor() (*Task, error) {
 	spec := s.Of(Spec{Path: "-"}).WithDefaults()
 	if err := spec.Validate(); err != nil {
-		return nil, fmt.Errorf("the file says what its model is: %w", err)
+		return nil, fmt.Errorf("the task description in the model file is invalid: %w", err)
 	}
 	if s.Scales == nil || len(s.Scales.Inputs) != len(s.Columns) || (spec.Kind == Classification) != (len(s.Classes) > 1) {
-		return nil, fmt.Errorf("the file says that its model has %d columns and %d classes, which does not fit the rest",
+		return nil, fmt.Errorf("the model file lists %d columns and %d classes, which contradicts its task",
 			len(s.Columns), len(s.Classes))
 	}
 	set := &data.Set{

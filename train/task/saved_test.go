@@ -39,7 +39,7 @@ func TestASavedModelKnowsWhatItsNumbersMean(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	asked, err := saved.Asked()
+	asked, err := saved.Predictor()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestSavedModelsThatContradictThemselves(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &saved); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := saved.Asked(); err == nil {
+		if _, err := saved.Predictor(); err == nil {
 			t.Errorf("%s: no error", text)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/starling-ml/starling/train/data/mnist"
 )
 
-// source is where a data set comes from.
+// source describes how to read one data set.
 type source struct {
-	table     bool   // it has named columns, one of which is learned
-	needsPath bool   // there is no place to look by default
-	path      string // what the path is to be
+	table     bool   // it has named columns, one of which is the label
+	needsPath bool   // it has no default location
+	path      string // describes the expected path, for error messages
 	read      func(context.Context, Spec) (data.Split, error)
 }
 

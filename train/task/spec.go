@@ -1,5 +1,5 @@
-// Package task turns a few words (data set, model, optimizer) into something a peer can train and be
-// judged on. The node and the simulator build the same task from the same words.
+// Package task builds trainers and evaluators from a specification of a data set, a model and an optimizer. The node
+// and the simulator build the same task from the same specification.
 package task
 
 import (
@@ -12,35 +12,35 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Spec names a task. The zero value is the digits task; see WithDefaults.
+// Spec specifies a task. The zero value is the digits task; see WithDefaults.
 type Spec struct {
 	// Dataset is digits (built in), mnist, fashion-mnist, idx (a folder in MNIST's format) or csv.
 	Dataset string `json:"dataset,omitempty" yaml:"dataset,omitempty"`
 	// Path is the file of csv or the folder of idx; optional for mnist and fashion-mnist.
 	Path string `json:"path,omitempty" yaml:"path,omitempty"`
-	// Label is the column of a csv file to be learned.
+	// Label is the column of a csv file that the model predicts.
 	Label string `json:"label,omitempty" yaml:"label,omitempty"`
 	// Kind is classification or regression; empty: regression for model linear, else classification.
 	Kind string `json:"kind,omitempty" yaml:"kind,omitempty"`
-	// Scale is standard (mean 0, deviation 1 over the training part) or none. It concerns csv alone.
+	// Scale is standard (mean 0, deviation 1 over the training data) or none. It applies only to csv.
 	Scale string `json:"scale,omitempty" yaml:"scale,omitempty"`
-	// ScaleBy is a csv file over whose rows columns are scaled instead. Peers that hold different files need the same
-	// one, or no scale, and Classes.
+	// ScaleBy is a csv file whose rows determine the scaling instead. Peers with different files need the same ScaleBy
+	// or no scaling, and the same Classes.
 	ScaleBy string `json:"scale_by,omitempty" yaml:"scale_by,omitempty"`
-	// Scales are those of a model that was saved, for Columns in their order; nil: they follow from Scale.
+	// Scales is the scaling of a saved model, in the order of Columns. If it is nil, Scale determines the scaling.
 	Scales *data.Scales `json:"-" yaml:"-"`
 	// Classes are the classes of a csv file in order; empty: those of the file, sorted.
 	Classes []string `json:"classes,omitempty" yaml:"classes,omitempty"`
-	// Columns are those of a csv file to learn from, in order; empty: all but the one to be learned.
+	// Columns are the input columns of a csv file, in order; empty: all but the label.
 	Columns []string `json:"columns,omitempty" yaml:"columns,omitempty"`
-	// Missing is what becomes of missing values in a csv file: refuse (the file), or mean (an input is taken for the mean
-	// of its column, and a row without a label is left out).
+	// Missing selects how missing values in a csv file are handled: refuse rejects the file; mean replaces an input by
+	// the mean of its column, and skips a row without a label.
 	Missing string `json:"missing,omitempty" yaml:"missing,omitempty"`
 	// Decimal, Encoding and Quote decide what a csv file leaves ambiguous; see data.Format.
 	Decimal  string `json:"decimal,omitempty"  yaml:"decimal,omitempty"`
 	Encoding string `json:"encoding,omitempty" yaml:"encoding,omitempty"`
 	Quote    string `json:"quote,omitempty"    yaml:"quote,omitempty"`
-	// TestFraction is held out of digits and csv; the others come with a test part.
+	// TestFraction is the fraction that is held out of digits and csv. The other data sets include a test set.
 	TestFraction float64 `json:"test_fraction,omitempty" yaml:"test_fraction,omitempty"`
 
 	// Model is softmax, linear, or mlp- and the widths of the hidden layers: mlp-48, mlp-256-256.
@@ -87,7 +87,7 @@ func (s Spec) WithDefaults() Spec {
 	return s
 }
 
-// fill sets a zero value.
+// fill sets a field to value if it is zero.
 func fill[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
@@ -95,8 +95,7 @@ func fill[T comparable](field *T, value T) {
 	}
 }
 
-// Validate checks a spec, once it has its defaults, as far as that goes without reading data. It names
-// what is known when a name is not.
+// Validate checks what can be checked without reading data. The spec must have its defaults.
 func (s Spec) Validate() error {
 	source, known := sources[s.Dataset]
 	switch {
@@ -109,7 +108,7 @@ func (s Spec) Validate() error {
 	case s.Kind == Regression && !source.table:
 		return fmt.Errorf("data set %s has classes, not numbers to predict: use model softmax or mlp-48", s.Dataset)
 	case source.table && s.Label == "":
-		return fmt.Errorf("data set %s: set label to the name of the column to be learned", s.Dataset)
+		return fmt.Errorf("data set %s: set label to the name of the column to predict", s.Dataset)
 	case source.needsPath && s.Path == "":
 		return fmt.Errorf("data set %s: set path to %s", s.Dataset, source.path)
 	case s.Missing != "" && s.Missing != missingRefuse && s.Missing != missingMean:
@@ -130,16 +129,16 @@ func (s Spec) Validate() error {
 	if _, err := s.hidden(); err != nil {
 		return err
 	}
-	return s.descent().Validate()
+	return s.sgdConfig().Validate()
 }
 
 func (s Spec) format() data.Format {
 	return data.Format{Decimal: s.Decimal, Encoding: s.Encoding, Quote: s.Quote}
 }
 
-// descent returns how the task is trained.
-func (s Spec) descent() train.Descent {
-	return train.Descent{
+// sgdConfig returns the optimizer's hyperparameters.
+func (s Spec) sgdConfig() train.SGDConfig {
+	return train.SGDConfig{
 		Batch: s.Batch, Rate: s.LR, Schedule: s.Schedule, Momentum: s.Momentum, Decay: s.WeightDecay,
 		Estimator: s.Estimator,
 	}
@@ -191,5 +190,5 @@ func Datasets() []string {
 }
 
 func unknown(what, name string, known []string) error {
-	return fmt.Errorf("unknown %s %q: known are %s", what, name, strings.Join(known, ", "))
+	return fmt.Errorf("unknown %s %q: use one of %s", what, name, strings.Join(known, ", "))
 }

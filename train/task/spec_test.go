@@ -19,8 +19,8 @@ func TestSpecsThatCannotBe(t *testing.T) {
 		want string
 		spec task.Spec
 	}{
-		{`unknown data set "cifar": known are csv, digits, fashion-mnist, idx, mnist`, task.Spec{Dataset: "cifar"}},
-		{`unknown model "cnn": known are softmax, linear, mlp-48, mlp-256-256`, task.Spec{Model: "cnn"}},
+		{`unknown data set "cifar": use one of csv, digits, fashion-mnist, idx, mnist`, task.Spec{Dataset: "cifar"}},
+		{`unknown model "cnn": use one of softmax, linear, mlp-48, mlp-256-256`, task.Spec{Model: "cnn"}},
 		{`model "mlp-48-": "" is not the width`, task.Spec{Model: "mlp-48-"}},
 		{`model "mlp-0": "0" is not the width`, task.Spec{Model: "mlp-0"}},
 		{`model "mlp-99999999": "99999999" is not the width`, task.Spec{Model: "mlp-99999999"}},

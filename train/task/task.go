@@ -18,7 +18,7 @@ type Task struct {
 	size   int
 }
 
-// Load reads the data of a spec, unless the context ends before. Tasks over the same data share it.
+// Load reads the data of a spec, unless the context ends first. Tasks with the same data share its memory.
 func Load(ctx context.Context, s Spec) (*Task, error) {
 	s = s.WithDefaults()
 	if err := s.Validate(); err != nil {
@@ -37,17 +37,17 @@ func newTask(s Spec, split *data.Split) (t *Task, err error) {
 		return nil, err
 	}
 	if t.size = train.Size(t.Tensors()); t.size > maxSize {
-		return nil, data.Unusable(fmt.Errorf("model %s has %d parameters: at most %d are learned here",
+		return nil, data.Unusable(fmt.Errorf("model %s has %d parameters: a built-in model has at most %d",
 			s.Model, t.size, maxSize))
 	}
 	return t, nil
 }
 
-// maxSize is a gigabyte of parameters. A peer holds ten such vectors and more; without a limit a typing
-// mistake ends in a process that the system kills.
+// maxSize limits a model to a gigabyte of parameters. A peer holds ten or more such vectors, so without a limit a
+// typing mistake could exhaust the machine's memory.
 const maxSize = 1 << 28
 
-// Model returns a new model, with scratch memory of its own, for one trainer.
+// Model returns a new model with its own scratch memory, for one trainer.
 func (t *Task) Model() train.Model {
 	features, classes := t.split.Train.Features(), len(t.Classes())
 	switch {
@@ -70,45 +70,45 @@ func (t *Task) Size() int { return t.size }
 // Initial returns the estimate that every peer of a run starts from.
 func (t *Task) Initial(root uint64) []float32 { return t.Model().Init(seed.Stream(root, "init")) }
 
-// Train returns the part of the data to train on; no seed changes what is held out.
-func (t *Task) Train() data.Shard { return t.split.Train }
+// Train returns the training data. The split into training and held-out data does not depend on the run's seed.
+func (t *Task) Train() data.Subset { return t.split.Train }
 
-// Test returns the held-out part.
-func (t *Task) Test() data.Shard { return t.split.Test }
+// Test returns the held-out data.
+func (t *Task) Test() data.Subset { return t.split.Test }
 
 // Classes returns the names of the classes in order; nil for a regression.
 func (t *Task) Classes() []string { return t.split.Train.Classes }
 
-// Split deals the training part, one partition and one shard a peer.
-func (t *Task) Split(parts []data.Partition, root uint64) ([]data.Shard, error) {
-	return data.Deal(t.split.Train, parts, root)
+// Split partitions the training data, and returns one subset for each element of parts.
+func (t *Task) Split(parts []data.Partition, root uint64) ([]data.Subset, error) {
+	return data.Distribute(t.split.Train, parts, root)
 }
 
-// Pool returns the training part in an order of the seed, for peers that share all of it: any part of it is
-// like any other.
-func (t *Task) Pool(root uint64) (data.Shard, error) {
-	shards, err := data.Deal(t.split.Train, make([]data.Partition, 1), root)
+// Pool returns the training data for peers that pool it. The seed shuffles it, so that all shards have the same
+// distribution.
+func (t *Task) Pool(root uint64) (data.Subset, error) {
+	subsets, err := data.Distribute(t.split.Train, make([]data.Partition, 1), root)
 	if err != nil {
-		return data.Shard{}, err
+		return data.Subset{}, err
 	}
-	return shards[0], nil
+	return subsets[0], nil
 }
 
-// Trainer returns the trainer of one peer, which draws its batches in an order of its own.
-func (t *Task) Trainer(shard data.Shard, root uint64, peer string) (*train.SGD, error) {
+// Trainer returns the trainer of one peer. Each peer draws its batches in a different order.
+func (t *Task) Trainer(samples data.Subset, root uint64, peer string) (*train.SGD, error) {
 	source := rand.NewPCG(seed.Derive(root, "batches", peer), 0)
-	trainer, err := train.NewSGD(t.Model(), shard, t.Spec.descent(), source)
+	trainer, err := train.NewSGD(t.Model(), samples, t.Spec.sgdConfig(), source)
 	if err != nil {
 		return nil, fmt.Errorf("trainer of peer %s: %w", peer, err)
 	}
 	return trainer, nil
 }
 
-// Evaluate judges parameters on the whole held-out part.
+// Evaluate scores parameters on all held-out data.
 func (t *Task) Evaluate(params []float32) (train.Score, error) { return t.EvaluateOn(params, 0) }
 
-// EvaluateOn judges parameters on the first samples of the held-out part, or on all of them if limit is
-// 0. The loss is in scaled units; the RMSE of a regression is in the unit of the data file.
+// EvaluateOn scores parameters on the first limit held-out samples, or on all of them if limit is 0. The loss is in
+// scaled units; the RMSE of a regression is in the unit of the data file.
 func (t *Task) EvaluateOn(params []float32, limit int) (train.Score, error) {
 	score, err := train.Evaluate(t.Model(), params, t.split.Test, limit)
 	score.RMSE *= t.split.Test.Target.Deviation

@@ -238,7 +238,7 @@ func TestBitsAreTheSameOnEveryAmd64(t *testing.T) {
 func TestTasksThatCannotBeLearned(t *testing.T) {
 	t.Parallel()
 	for want, s := range map[string]task.Spec{
-		"model mlp-65536-65536 has 4299948042 parameters: at most 268435456": {Model: "mlp-65536-65536"},
+		"model mlp-65536-65536 has 4299948042 parameters: a built-in model has at most 268435456": {Model: "mlp-65536-65536"},
 		"no such file": {Dataset: "csv", Path: filepath.Join(t.TempDir(), "nowhere.csv"), Label: "y"},
 	} {
 		_, err := task.Load(t.Context(), s)

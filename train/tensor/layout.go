@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Layout is where the tensors of a model lie in one buffer, and which of them make up the flat parameter
-// vector that peers exchange.
+// Layout gives the positions of a model's tensors in one buffer, and says which of them form the flat parameter vector
+// that peers average.
 type Layout struct {
 	Specs   []Spec
 	Offsets []int64 // in the buffer, by tensor
 	Bytes   int64   // of the buffer
 	Params  int     // length of the vector
-	plain   int     // numbers at its beginning that lie in the buffer as they do in it
+	plain   int     // number of leading parameters that the buffer stores exactly as the vector does
 }
 
-// align is what every tensor begins at a multiple of: a line of cache, and what vector instructions like.
+// align is the alignment of each tensor in bytes: a cache line, which also suits vector instructions.
 const align = 64
 
 // NewLayout lays out tensors that passed Check.
@@ -34,7 +34,7 @@ func NewLayout(specs []Spec) Layout {
 	return l
 }
 
-// Exact tells whether a buffer holds every parameter vector without rounding it.
+// Exact reports whether a buffer can hold any parameter vector without rounding.
 func (l Layout) Exact() bool {
 	return !slices.ContainsFunc(l.Specs, func(s Spec) bool {
 		return s.Shared() && (s.Type.Size() < 4 || s.Policy == Maximum || s.Policy == Variance)
@@ -46,18 +46,18 @@ func (l Layout) Of(i int, buffer []byte) []byte {
 	return buffer[l.Offsets[i]:][:l.Specs[i].Size()*l.Specs[i].Type.Size()]
 }
 
-// countScale makes counters numbers of the size of parameters, so that they do not spoil what codecs and
-// distances make of their neighbours in the vector. It is a power of 2: counts up to its inverse are exact.
+// countScale scales counters down to the magnitude of weights, so that they do not dominate quantisation groups and
+// distances. It is a power of 2, so counts up to its inverse are exact.
 const countScale = 1.0 / (1 << 24)
 
-// Plain is the beginning of the parameter vector, as far as a buffer holds it as it is.
+// Plain returns the prefix of the parameter vector that the buffer stores without conversion.
 func (l Layout) Plain(buffer []byte) []float32 { return floatsOf(buffer[:4*l.plain]) }
 
-// Read returns the parameter vector of a buffer. base is what was last written to the buffer, or nil:
-// where a type is coarser than float32, changes are added to it, so that what rounding took away is kept.
+// Read returns the parameter vector of a buffer. base is the vector that was last written to the buffer, or nil. For
+// types with less precision than float32, Read adds the changes to base, which preserves the rounding error.
 func (l Layout) Read(buffer []byte, base []float32) []float32 {
 	plain := l.Plain(buffer)
-	// The compiler sees that nothing has to be cleared before this copy, which would take half of its time.
+	// A copy directly after make lets the compiler skip zeroing, which would take half of the time.
 	vector := make([]float32, l.Params)
 	copy(vector, plain)
 	at := 0
@@ -99,8 +99,8 @@ func (s Spec) read(x []float32, memory []byte) {
 	}
 }
 
-// restore gives numbers that were read from a coarse type the fractions of what had been written:
-// x = base + (x - rounded base).
+// restore adds the rounding error of base to values that were read from a low-precision type: x = base + (x - rounded
+// base).
 func (n Number) restore(x, base []float32) {
 	var memory [4096]byte
 	var rounded [4096 / 2]float32
@@ -125,7 +125,7 @@ func (l Layout) Write(buffer []byte, vector []float32) {
 		switch s.Policy {
 		case Maximum:
 			raise(memory, part)
-		case Variance: // what a slow peer adds to newer ones may take a deviation below 0, and no square
+		case Variance: // a slow peer's update may make a deviation negative, but its square is still valid
 			s.Type.Write(memory, squares(part))
 		default:
 			s.Type.Write(memory, part)
@@ -142,7 +142,7 @@ func squares(x []float32) []float32 {
 	return squared
 }
 
-// raise lifts counters to those of a vector.
+// raise increases each counter in memory to its value in vector, if that is larger.
 func raise(memory []byte, vector []float32) {
 	now, next := make([]float32, len(vector)), make([]float32, 1)
 	I64.Read(now, memory)
@@ -153,7 +153,7 @@ func raise(memory []byte, vector []float32) {
 	}
 }
 
-// Kept copies the tensors that stay at this peer out of a buffer, one after the other.
+// Kept returns a concatenated copy of the tensors that are not averaged.
 func (l Layout) Kept(buffer []byte) []byte {
 	var kept []byte
 	for i, s := range l.Specs {
@@ -173,7 +173,7 @@ func (l Layout) SetKept(buffer, kept []byte) {
 	}
 }
 
-// Name returns the name of the tensor that parameter i of a vector is in.
+// Name returns the name of the tensor that contains parameter i.
 func (l Layout) Name(i int) string {
 	for _, s := range l.Specs {
 		if !s.Shared() {

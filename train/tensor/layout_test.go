@@ -140,9 +140,9 @@ func TestModelsThatCannotBe(t *testing.T) {
 	also := huge
 	also.Name = "y"
 	for want, specs := range map[string][]Spec{
-		"no tensor is exchanged":                  nil,
+		"no tensor is averaged":                   nil,
 		"4097 tensors":                            many,
-		`tensor "x" is there twice`:               {{Name: "x", Type: F32}, {Name: "x", Type: F32}},
+		`tensor "x" is declared twice`:            {{Name: "x", Type: F32}, {Name: "x", Type: F32}},
 		"not printable":                           {{Name: "a\n", Type: F32}},
 		`unknown dtype "F8"`:                      {{Name: "x", Type: "F8"}},
 		"the shape [3 0]":                         {{Name: "x", Type: F32, Shape: []int{3, 0}}},

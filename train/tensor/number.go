@@ -1,5 +1,5 @@
-// Package tensor describes the tensors of a model as they lie in memory and in files: names, shapes,
-// types of numbers, and what becomes of each between peers.
+// Package tensor describes a model's tensors in memory and in files: their names, shapes and element types, and how
+// each is averaged between peers.
 package tensor
 
 import (
@@ -10,10 +10,10 @@ import (
 	"unsafe"
 )
 
-// Number is a type of numbers in memory, named as in safetensors files. All are little-endian.
+// Number is an element type, named as in safetensors files. All are little-endian.
 type Number string
 
-// Types of numbers.
+// Element types.
 const (
 	F64  Number = "F64"
 	F32  Number = "F32"
@@ -22,8 +22,8 @@ const (
 	I64  Number = "I64"
 )
 
-// Size returns the bytes of one number; 0: the type is not known. Only those with a constant here can
-// be read and written.
+// Size returns the size of one element in bytes, or 0 for an unknown type. Read and Write support only the types that
+// have a constant in this package.
 func (n Number) Size() int {
 	switch n {
 	case F64, I64, "U64":
@@ -38,7 +38,7 @@ func (n Number) Size() int {
 	return 0
 }
 
-// Float tells whether the type holds fractions.
+// Float reports whether n is a floating-point type.
 func (n Number) Float() bool { return n == F64 || n == F32 || n == F16 || n == BF16 }
 
 var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
@@ -73,7 +73,7 @@ func (n Number) Read(dst []float32, memory []byte) {
 	}
 }
 
-// Write writes x to memory, each number rounded to the nearest of the type, halves to even.
+// Write writes x to memory, rounding to nearest with ties to even.
 func (n Number) Write(memory []byte, x []float32) {
 	mustFit(len(x)*n.Size(), memory)
 	order := binary.LittleEndian
@@ -142,12 +142,12 @@ func readF16(dst []float32, memory []byte) {
 	}
 }
 
-// bytesOf is the memory of values.
+// bytesOf returns the memory of values without copying it.
 func bytesOf(values []float32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(values))), 4*len(values))
 }
 
-// floatsOf is memory as the numbers that it holds, where they have the byte order of the machine.
+// floatsOf reinterprets memory as float32 values in the machine's byte order.
 func floatsOf(memory []byte) []float32 {
 	return unsafe.Slice((*float32)(unsafe.Pointer(unsafe.SliceData(memory))), len(memory)/4)
 }
@@ -164,35 +164,35 @@ func fromF16(half uint16) float32 {
 	return math.Float32frombits(sign | (exponent+127-15)<<23 | fraction<<13)
 }
 
-// toF16 rounds to half precision. What is too large becomes infinite.
+// toF16 rounds to half precision. Overflow gives infinity.
 func toF16(v float32) uint16 {
 	bits := math.Float32bits(v)
 	sign, size := uint16(bits>>31)<<15, math.Float32frombits(bits&^(1<<31))
 	switch {
 	case v != v:
 		return sign | 31<<10 | 512
-	case size >= 65520: // half way to what would come next
+	case size >= 65520: // halfway between the largest finite value and 2^16
 		return sign | 31<<10
-	case size < 1.0/(1<<14): // below the normal numbers, in steps of 2^-24
+	case size < 1.0/(1<<14): // subnormal: multiples of 2^-24
 		return sign | uint16(math.RoundToEven(float64(size)*(1<<24)))
 	}
 	bits &^= 1 << 31
-	bits += 1<<12 - 1 + bits>>13&1 // half a step; a carry goes into the exponent, as it should
+	bits += 1<<12 - 1 + bits>>13&1 // round to nearest even; a carry correctly increments the exponent
 	return sign | uint16(bits>>13-(127-15)<<10)
 }
 
 func fromBF16(half uint16) float32 { return math.Float32frombits(uint32(half) << 16) }
 
-// toBF16 keeps the upper half of a float32, rounded. What is too large becomes infinite.
+// toBF16 rounds to bfloat16, the upper half of a float32. Overflow gives infinity.
 func toBF16(v float32) uint16 {
 	bits := math.Float32bits(v)
 	if v != v {
-		return uint16(bits>>16) | 64 // rounding could make it infinite
+		return uint16(bits>>16) | 64 // rounding could turn a NaN into infinity
 	}
 	return uint16((bits + 1<<15 - 1 + bits>>16&1) >> 16)
 }
 
-// mustFit panics on memory of another length: a broken invariant of the caller.
+// mustFit panics if memory has the wrong length, which is a bug in the caller.
 func mustFit(want int, memory []byte) {
 	if want != len(memory) {
 		panic(fmt.Sprintf("tensor: %d bytes of memory for %d bytes of numbers", len(memory), want))

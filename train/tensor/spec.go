@@ -13,21 +13,21 @@ import (
 // Spec describes one tensor.
 type Spec struct {
 	Name   string `json:"name"`
-	Shape  []int  `json:"shape"` // empty: a single number
+	Shape  []int  `json:"shape"` // empty for a scalar
 	Type   Number `json:"dtype"`
 	Policy Policy `json:"policy,omitempty"`
 }
 
-// Policy says what becomes of a tensor between peers.
+// Policy selects how a tensor is combined with the neighbours' copies.
 type Policy string
 
-// Policies. An empty one is Average.
+// Policies. The empty policy means Average.
 const (
-	Average  Policy = "average"  // mixed with that of neighbours
-	Variance Policy = "variance" // mixed as standard deviations, so that it is never negative
-	Maximum  Policy = "maximum"  // never goes down, and comes near the largest of all peers: counters
-	Keep     Policy = "keep"     // stays at this peer
-	Frozen   Policy = "frozen"   // never changes, and has to be the same at all peers
+	Average  Policy = "average"  // averaged with the neighbours' copies
+	Variance Policy = "variance" // averaged as standard deviations, so that it is never negative
+	Maximum  Policy = "maximum"  // for counters: never decreases, and approaches the largest of all peers
+	Keep     Policy = "keep"     // stays local
+	Frozen   Policy = "frozen"   // never changes, and must be equal on all peers
 )
 
 // Limits of a model.
@@ -38,7 +38,7 @@ const (
 	maxElements = math.MaxInt32
 )
 
-// Shared tells whether the tensor is part of what peers exchange.
+// Shared reports whether the tensor is part of the parameter vector that peers average.
 func (s Spec) Shared() bool { return s.Policy != Keep && s.Policy != Frozen }
 
 // Size returns the number of elements.
@@ -63,7 +63,7 @@ func (s Spec) check() error {
 	case len(s.Shape) > maxDims:
 		return fmt.Errorf("tensor %q has %d dimensions: at most %d", s.Name, len(s.Shape), maxDims)
 	case s.Type.Size() == 0:
-		return fmt.Errorf("tensor %q: unknown dtype %.20q: known are F32, BF16, F16, F64, I64, I32, I16, I8, U8, BOOL",
+		return fmt.Errorf("tensor %q: unknown dtype %.20q: use one of F32, BF16, F16, F64, I64, I32, I16, I8, U8, BOOL",
 			s.Name, s.Type)
 	}
 	size := 1
@@ -77,7 +77,7 @@ func (s Spec) check() error {
 	switch s.Policy {
 	case Average, Variance, "":
 		if !s.Type.Float() {
-			return fmt.Errorf("tensor %q is %s and cannot be averaged: give it the policy keep, or maximum if it counts",
+			return fmt.Errorf("tensor %q is %s and cannot be averaged: give it the policy keep, or maximum for a counter",
 				s.Name, s.Type)
 		}
 	case Maximum:
@@ -86,13 +86,13 @@ func (s Spec) check() error {
 		}
 	case Keep, Frozen:
 	default:
-		return fmt.Errorf("tensor %q: unknown policy %.20q: known are average, variance, maximum, keep, frozen",
+		return fmt.Errorf("tensor %q: unknown policy %.20q: use one of average, variance, maximum, keep, frozen",
 			s.Name, s.Policy)
 	}
 	return nil
 }
 
-// Check tells what is wrong with the tensors of a model.
+// Check returns an error if the tensors do not form a valid model.
 func Check(specs []Spec) error {
 	if len(specs) > MaxTensors {
 		return fmt.Errorf("%d tensors: at most %d", len(specs), MaxTensors)
@@ -103,7 +103,7 @@ func Check(specs []Spec) error {
 			return err
 		}
 		if seen[s.Name] {
-			return fmt.Errorf("tensor %q is there twice", s.Name)
+			return fmt.Errorf("tensor %q is declared twice", s.Name)
 		}
 		seen[s.Name] = true
 		if s.Shared() {
@@ -112,18 +112,18 @@ func Check(specs []Spec) error {
 	}
 	switch {
 	case total == 0:
-		return errors.New("no tensor is exchanged: declare those that are trained, with the policy average")
+		return errors.New("no tensor is averaged: declare those that are trained, with the policy average")
 	case total > maxElements:
 		return fmt.Errorf("%d elements: at most %d", total, maxElements)
 	}
 	return nil
 }
 
-// Diff tells a person the first difference between two models; empty: there is none. Types may differ where tensors are
-// exchanged. here and there are words for the two.
+// Diff describes the first difference between two models, or returns "" if there is none. The types of averaged tensors
+// may differ. here and there name a and b in the description.
 func Diff(a, b []Spec, here, there string) string {
-	for _, exchanged := range []bool{true, false} {
-		if text := diff(part(a, exchanged), part(b, exchanged), here, there); text != "" {
+	for _, shared := range []bool{true, false} {
+		if text := diff(filterShared(a, shared), filterShared(b, shared), here, there); text != "" {
 			return text
 		}
 	}
@@ -148,12 +148,12 @@ func diff(a, b []Spec, here, there string) string {
 	return ""
 }
 
-// part returns the tensors that are exchanged, or the others.
-func part(specs []Spec, exchanged bool) []Spec {
-	return slices.DeleteFunc(slices.Clone(specs), func(s Spec) bool { return s.Shared() != exchanged })
+// filterShared returns the tensors for which Shared equals shared.
+func filterShared(specs []Spec, shared bool) []Spec {
+	return slices.DeleteFunc(slices.Clone(specs), func(s Spec) bool { return s.Shared() != shared })
 }
 
-// form is what has to be the same of a tensor.
+// form returns the properties of a tensor that must be equal on all peers.
 func (s Spec) form() string {
 	if s.Shared() {
 		return shape(s.Shape)

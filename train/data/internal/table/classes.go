@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxClasses tells a column of classes from one of numbers or free text.
+// maxClasses distinguishes a column of classes from one of numbers or free text.
 const maxClasses = 1000
 
 // predictNumbers is the advice for a label that is read as classes but holds amounts.
@@ -129,7 +129,7 @@ func (b *body) warnOfClasses() {
 	}
 }
 
-// amounts reports whether the classes are rather numbers to be predicted: many, with fractions or seldom the same.
+// amounts reports whether the classes look like a regression target: many numbers, fractional or rarely repeated.
 func (c *classes) amounts(rows int) bool {
 	const few = 20
 	seldom := 2*len(c.names) > rows

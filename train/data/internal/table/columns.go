@@ -52,7 +52,7 @@ func (b *body) locate(f *file) error {
 		}
 	}
 	if b.request.Label != nil && len(b.columns) == 1 {
-		return b.inHeader("only the column to be learned: add columns to learn it from")
+		return b.inHeader("only the column to predict: add columns to learn it from")
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (b *body) match(wanted []string) (at []int, absentName int, err error) {
 	requested := map[string]bool{}
 	for _, name := range wanted {
 		if requested[name] {
-			return nil, 0, b.inHeader("column %s is named twice: as one to be learned or to learn from", quote(name))
+			return nil, 0, b.inHeader("column %s is named twice: as one to predict or to learn from", quote(name))
 		}
 		requested[name] = true
 	}
@@ -136,7 +136,7 @@ func (b *body) notFound(f *file, wanted []string, i int) error {
 	if b.request.Label != nil {
 		purpose = " to learn from"
 		if i == len(wanted)-1 {
-			purpose = " to be learned"
+			purpose = " to predict"
 		}
 	}
 	err := b.inHeader("no column %s%s: the columns are %s", quote(wanted[i]), purpose, QuoteSome(b.names))

@@ -78,7 +78,7 @@ func spelledIn(text []byte, r Request) string {
 	return best
 }
 
-// decode returns a cell as text. A cell that is not UTF-8 is taken for Windows-1252.
+// decode returns a cell as text. A cell that is not UTF-8 is decoded as Windows-1252.
 func decode(cell []byte) string {
 	if utf8.Valid(cell) {
 		return string(cell)

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-ml/starling/internal/charset"
 )
 
-// Limits on data files, so that a wrong or hostile file ends in an error and not in a machine without memory.
+// Limits on data files, so that a wrong or hostile file causes an error instead of exhausting memory.
 const (
 	MaxBytes   = 4 << 30 // after decompression
 	MaxRows    = 50_000_000

@@ -20,10 +20,10 @@ type Request struct {
 	Format  Format
 	Columns []string // the inputs in order; nil with a Label: all other columns
 	Gaps    bool     // a missing input is NaN, and a row without a label is left out; otherwise both are errors
-	Label   *Label   // nil: no column is learned
+	Label   *Label   // nil if the table has only inputs
 }
 
-// Label describes the column to be learned.
+// Label describes the column that the model predicts.
 type Label struct {
 	Name       string
 	Regression bool     // it holds numbers, not names of classes
@@ -39,7 +39,7 @@ type Table struct {
 	Values   []float64  // row-major
 	Lines    []int32    // the line of each row
 	Empty    []EmptyRow // between the header and the last row
-	Dialect  string     // how the file differs from plain CSV, for people
+	Dialect  string     // describes how the file differs from plain CSV
 	Warnings []string
 
 	Separator    byte

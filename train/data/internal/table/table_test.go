@@ -193,7 +193,7 @@ func TestClasses(t *testing.T) {
 		"a,y\n1,u\n2,#REF!\n":                `error t.csv:3: column "y": "#REF!" is the error of a formula...`,
 		"a,y\n1,u\n2,\"v":                    "error t.csv:3: a quote opens a cell and is never closed...",
 		"0,1,y\n5,6,y\n7,8,n\n":              `[5 6 1 7 8 0] ["n" "y"]`,
-		"5,6,n\n7,8,y\n9,9,n\n":              `error t.csv:1: no column "y" to be learned...`,
+		"5,6,n\n7,8,y\n9,9,n\n":              `error t.csv:1: no column "y" to predict...`,
 	})
 }
 

@@ -1,0 +1,6 @@
+package train
+
+// Descent is the former name of [SGDConfig].
+//
+// Deprecated: Use SGDConfig.
+type Descent = SGDConfig
