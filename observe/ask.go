@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	statePath    = "/api/v1/state"
-	answerWithin = 10 * time.Second
-	maxState     = 64 << 20 // of a mesh of many thousands
+	statePath  = "/api/v1/state"
+	askTimeout = 10 * time.Second
+	maxState   = 64 << 20 // enough for a mesh of many thousands of peers
 )
 
 // ErrNoAgent is wrapped in the error of Ask and AskFor if nothing accepts the connection.
 var ErrNoAgent = errors.New("no agent answers")
 
-// Ask fetches the state of the agent that serves at an address, observe.http of its configuration.
+// Ask fetches the state of the agent whose HTTP server (observe.http) listens at addr.
 func Ask(ctx context.Context, addr, passwordFile string) (State, error) {
 	var s State
 	err := AskFor(ctx, addr, passwordFile, statePath, &s)
@@ -31,9 +31,9 @@ func Ask(ctx context.Context, addr, passwordFile string) (State, error) {
 
 // AskFor is like Ask, but decodes the JSON object at another path into answer. The object must have "v":1.
 func AskFor(ctx context.Context, addr, passwordFile, path string, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+reachable(addr)+path, http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+dialAddress(addr)+path, http.NoBody)
 	if err != nil {
 		return fmt.Errorf("%q: want host:port, such as 127.0.0.1:7777", addr)
 	}
@@ -55,25 +55,25 @@ func AskFor(ctx context.Context, addr, passwordFile, path string, answer any) er
 	defer response.Body.Close()
 	body := io.LimitReader(response.Body, maxState)
 	if response.StatusCode == http.StatusUnauthorized {
-		return fmt.Errorf("the agent at %s wants a password: name its configuration with -f", addr)
+		return fmt.Errorf("the agent at %s requires a password: name its configuration with -f", addr)
 	}
 	if response.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(body, 200)) // what came says enough
+		text, _ := io.ReadAll(io.LimitReader(body, 200)) // a partial text is still useful
 		return fmt.Errorf("%s: %s: %s", addr, response.Status, strings.TrimSpace(string(text)))
 	}
 	var raw json.RawMessage
 	var version struct{ V int }
 	if json.NewDecoder(body).Decode(&raw) != nil || json.Unmarshal(raw, &version) != nil || version.V != 1 ||
 		json.Unmarshal(raw, answer) != nil {
-		return fmt.Errorf("what serves at %s is no agent of this version", addr)
+		return fmt.Errorf("the server at %s is not an agent of this version", addr)
 	}
 	return nil
 }
 
-// reachable is where a server that listens on all addresses can be asked.
-func reachable(addr string) string {
+// dialAddress replaces the unspecified host of a listening address by localhost.
+func dialAddress(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
-	if ip, bad := netip.ParseAddr(host); err == nil && (host == "" || bad == nil && ip.IsUnspecified()) {
+	if ip, parseErr := netip.ParseAddr(host); err == nil && (host == "" || parseErr == nil && ip.IsUnspecified()) {
 		return net.JoinHostPort("localhost", port)
 	}
 	return addr

@@ -10,10 +10,10 @@ type RunStart struct {
 	Recipe     string `json:"recipe"`
 	Topology   string `json:"topology"`
 	Host       string `json:"host,omitempty"`
-	Steps      uint64 `json:"steps"` // where it starts; above 0 when resumed
+	Steps      uint64 `json:"steps"` // the initial step; above 0 after resuming
 }
 
-// RunEnd is the last line of a log that was closed in order.
+// RunEnd is the last line of a log after an orderly shutdown.
 type RunEnd struct {
 	Reason string `json:"reason"`
 	Steps  uint64 `json:"steps"`
@@ -28,7 +28,7 @@ type Step struct {
 	Compute Number `json:"compute_s"`
 }
 
-// Publish is an estimate handed to the live neighbours.
+// Publish records that an estimate was sent to the live neighbours.
 type Publish struct {
 	Round uint64 `json:"round"`
 	Seq   uint64 `json:"pub"` // number of the publish; "seq" is the number of the line
@@ -40,7 +40,7 @@ type Publish struct {
 	Mid   bool   `json:"mid_block,omitempty"`
 }
 
-// Used is one neighbour's part in a mix.
+// Used is one neighbour's contribution to a mix.
 type Used struct {
 	Peer      string `json:"p"`
 	Round     uint64 `json:"round"`
@@ -64,22 +64,22 @@ type Mix struct {
 	Influence map[string]Number `json:"influence,omitempty"`
 }
 
-// Lost is work that entered no average.
+// Lost records local steps that entered no average.
 type Lost struct {
 	Round  uint64 `json:"round"`
 	Steps  int    `json:"steps"`
 	Reason string `json:"reason"`
 }
 
-// Shard says that this peer takes a shard of the pooled data, or stops working on it.
+// Shard records that this peer leased a shard of the pooled data, or stopped working on it.
 type Shard struct {
 	Pass   uint64 `json:"pass"`
 	Shard  int    `json:"shard"`
-	Sample int    `json:"sample"` // of the shard, at which it begins or has come
-	End    string `json:"-"`      // done, dropped (another peer was faster), or empty: it begins
+	Sample int    `json:"sample"` // the position in the shard
+	End    string `json:"-"`      // done, dropped (another peer was faster), or empty for a new lease
 }
 
-// Pass says how many shards of the pooled data are finished in a pass, by whomever.
+// Pass records how many shards of the pooled data all peers have finished in a pass.
 type Pass struct {
 	Number uint64 `json:"pass"`
 	Done   int    `json:"done"`
@@ -94,7 +94,7 @@ type Eval struct {
 	Metrics map[string]float64
 }
 
-// MarshalJSON puts the metrics beside step and on.
+// MarshalJSON writes the metrics as fields beside step and on.
 func (e Eval) MarshalJSON() ([]byte, error) {
 	fields := map[string]any{"step": e.Step, "on": e.On}
 	for name, value := range e.Metrics {
@@ -103,27 +103,27 @@ func (e Eval) MarshalJSON() ([]byte, error) {
 	return json.Marshal(fields)
 }
 
-// Figures are what a training script reports, by the names that it gives them.
+// Figures are the named values that a training script reports.
 type Figures struct {
 	Step   uint64            `json:"step"`
 	Values map[string]Number `json:"values"`
 }
 
-// Straggler says that a peer became slow, or is no longer.
+// Straggler records that a peer became a straggler, or recovered.
 type Straggler struct {
 	Peer  string `json:"p"`
 	Ratio Number `json:"ratio"` // its step time over the local median
 	On    bool   `json:"-"`
 }
 
-// Member is a change of the membership: join, leave (it said goodbye) or evict (it fell silent).
+// Member is a change of membership: join, leave (an orderly departure) or evict (a timeout).
 type Member struct {
 	Change string `json:"-"`
 	Peer   string `json:"p"`
 	Reason string `json:"reason,omitempty"`
 }
 
-// Link says that the link to a neighbour came up or went down.
+// Link records that the link to a neighbour came up or went down.
 type Link struct {
 	Up     bool   `json:"up"`
 	Peer   string `json:"p"`
@@ -131,7 +131,7 @@ type Link struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// FrameReject is what did not pass the checks of the wire, or was more than a peer's share.
+// FrameReject records packets that were invalid or exceeded a rate limit.
 type FrameReject struct {
 	Peer   string `json:"p"`
 	Reason string `json:"reason"`
@@ -139,7 +139,7 @@ type FrameReject struct {
 	Count  int    `json:"count"`
 }
 
-// Checkpoint is one try to save.
+// Checkpoint records one attempt to save a checkpoint.
 type Checkpoint struct {
 	Step    uint64 `json:"step"`
 	Bytes   int64  `json:"bytes"`
@@ -148,19 +148,19 @@ type Checkpoint struct {
 	Error   string `json:"error,omitempty"`
 }
 
-// StateFetch is how a peer that joined came to the estimate it began with.
+// StateFetch records how a joining peer obtained its first estimate.
 type StateFetch struct {
-	Outcome string   `json:"outcome"`          // fetched | new (nobody had one) | failed
-	Origin  string   `json:"origin,omitempty"` // whose estimate it is
+	Outcome string   `json:"outcome"`          // fetched | new (no peer had one) | failed
+	Origin  string   `json:"origin,omitempty"` // the peer that published the estimate
 	Round   uint64   `json:"round,omitempty"`
 	Step    uint64   `json:"step,omitempty"`
 	Bytes   int64    `json:"bytes,omitempty"`
 	Took    Number   `json:"took_s"`
-	Donors  []string `json:"donors,omitempty"` // who sent parts of it, most first
+	Donors  []string `json:"donors,omitempty"` // the peers that sent ranges, by decreasing amount
 	Error   string   `json:"error,omitempty"`
 }
 
-// StateServe is a state, or a part of one, that a peer that joins has got here.
+// StateServe records that this peer sent all or part of a state to a joining peer.
 type StateServe struct {
 	Peer  string `json:"p"`
 	Step  uint64 `json:"step"`
@@ -168,14 +168,14 @@ type StateServe struct {
 	Took  Number `json:"took_s"`
 }
 
-// Warn is a condition that somebody should look at. Count is how often it came since its last line.
+// Warn is a warning. Count is the number of its occurrences since it was last logged.
 type Warn struct {
 	ID    string `json:"id"`
 	Text  string `json:"text"`
 	Count int    `json:"count"`
 }
 
-// Perturb is a disturbance that a testnet's schedule made, at its begin or its end.
+// Perturb records the start or the end of a fault in a testnet's schedule.
 type Perturb struct {
 	End     bool     `json:"-"`
 	ID      string   `json:"id"`

@@ -107,7 +107,7 @@ type activity struct {
 	steps, waited perSecond
 	loss          movingAverage
 	lossEvery     consensus.Duration // between the last two blocks with a loss
-	waits         bool               // a block has ended and its mix has not
+	waiting       bool               // a block has ended and its mix has not
 	links         map[string]*linkActivity
 }
 
@@ -123,7 +123,7 @@ func (a *activity) add(now consensus.Time, body Body) {
 		a.steps, a.waited = perSecond{at: now}, perSecond{at: now}
 	case Step:
 		a.steps.add(now, Number(b.Steps))
-		if a.waits = true; !math.IsNaN(float64(b.Loss)) {
+		if a.waiting = true; !math.IsNaN(float64(b.Loss)) {
 			a.lossEvery = a.loss.age(now)
 			a.loss.add(now, b.Loss)
 		} else if a.loss.age(now) > 3*a.lossEvery+5*consensus.Second { // a script reports no loss that is not finite
@@ -146,7 +146,7 @@ func (a *activity) add(now consensus.Time, body Body) {
 
 func (a *activity) addMix(now consensus.Time, b Mix) {
 	a.waited.add(now, b.Waited)
-	a.waits = a.waits && b.Mid
+	a.waiting = a.waiting && b.Mid
 	count := func(peer string, averaged, fresh Number) {
 		if l := a.links[peer]; l != nil {
 			l.averaged.add(now, averaged)
@@ -178,7 +178,7 @@ func (a *activity) link(peer string) *linkActivity {
 // details returns the peer's own Details. The state must be the meter's.
 func (a *activity) details(now consensus.Time, s *State) Details {
 	d := Details{StepRate: a.steps.read(now, 0), Values: map[string]Number{}, Warnings: slices.Clone(s.warnings)}
-	if a.waits {
+	if a.waiting {
 		d.Waiting = min(1, a.waited.read(now, 1))
 	} else {
 		d.Waiting = min(1, a.waited.read(now, 0))

@@ -7,9 +7,9 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// FromEffect turns an effect of the core into the body that tells of it, or nil for effects that are
-// work for the driver or say that nothing was done. took is the time of the Step that gave the effect,
-// which is the time of the mix.
+// FromEffect converts an effect of the core to an event body. It returns nil for effects that request work from the
+// driver, or report that nothing happened. took is the duration of the Step call that returned the effect, and is
+// recorded as the duration of a mix.
 func FromEffect(effect consensus.Effect, took consensus.Duration) Body {
 	switch e := effect.(type) {
 	case consensus.Published:
@@ -31,17 +31,17 @@ func FromEffect(effect consensus.Effect, took consensus.Duration) Body {
 	case consensus.Pass:
 		return Pass{Number: e.Number, Done: e.Done, Of: e.Of}
 	case consensus.Expel:
-		return FrameReject{Peer: string(e.Peer), Reason: e.Reason, Detail: Poison(e)}
+		return FrameReject{Peer: string(e.Peer), Reason: e.Reason, Detail: DescribeRejection(e)}
 	case consensus.Diverged:
 		return Warn{ID: "W104", Text: fmt.Sprintf("step %d: %s", e.Steps, e.What), Count: 1}
 	case consensus.Train, consensus.CancelTrain, consensus.CutTrain, consensus.Send, consensus.Save, consensus.Ignored:
 		return nil
 	}
-	return nil // an effect that a newer core added and that nobody has given a line yet
+	return nil // an effect that has no event yet
 }
 
-// Poison says for people what was wrong with an estimate that was refused.
-func Poison(e consensus.Expel) string {
+// DescribeRejection describes why an estimate was rejected.
+func DescribeRejection(e consensus.Expel) string {
 	if e.Reason == consensus.NotFinite {
 		return fmt.Sprintf("estimate %d has a value that is not finite", e.Seq)
 	}

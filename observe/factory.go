@@ -2,7 +2,7 @@ package observe
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// factory makes and registers metrics with our prefix.
+// factory creates and registers metrics in the namespace starling.
 type factory struct{ registry *prometheus.Registry }
 
 func (f factory) counter(name, help string) prometheus.Counter {
@@ -29,9 +29,9 @@ func (f factory) gauges(name, help string, labels ...string) *prometheus.GaugeVe
 	return g
 }
 
-// secondsOf is a histogram from 1 ms in 16 buckets, each twice the one before, and native buckets for
-// servers that scrape them.
-func secondsOf(name, help string) prometheus.HistogramOpts {
+// durationOpts describes a histogram with 16 buckets that double from 1 ms, and with native buckets for servers that
+// support them.
+func durationOpts(name, help string) prometheus.HistogramOpts {
 	return prometheus.HistogramOpts{
 		Namespace: "starling", Name: name, Help: help,
 		Buckets:                        prometheus.ExponentialBuckets(0.001, 2, 16),
@@ -41,13 +41,13 @@ func secondsOf(name, help string) prometheus.HistogramOpts {
 }
 
 func (f factory) histogram(name, help string) prometheus.Histogram {
-	h := prometheus.NewHistogram(secondsOf(name, help))
+	h := prometheus.NewHistogram(durationOpts(name, help))
 	f.registry.MustRegister(h)
 	return h
 }
 
 func (f factory) histograms(name, help string, label string) *prometheus.HistogramVec {
-	h := prometheus.NewHistogramVec(secondsOf(name, help), []string{label})
+	h := prometheus.NewHistogramVec(durationOpts(name, help), []string{label})
 	f.registry.MustRegister(h)
 	return h
 }

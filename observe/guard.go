@@ -24,15 +24,13 @@ const (
 	readyPath  = "/readyz"
 )
 
-// guard stands in front of every handler: it knows under which names the server may be asked, and the
-// password.
+// guard is the middleware that checks the host name and the password of every request.
 type guard struct {
 	hosts    []string
 	password string
 }
 
-// CheckAddress tells what is wrong with the address of a server, which only a password may open to other
-// machines.
+// CheckAddress validates the address of a server. An address that other machines can reach requires a password.
 func CheckAddress(addr, passwordFile string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err == nil {
@@ -98,7 +96,7 @@ func readPassword(path string) (string, error) {
 	return password, nil
 }
 
-// wrap checks the name, the password and the origin, in this order.
+// wrap checks the host name, the password and the origin, in that order.
 func (g *guard) wrap(next http.Handler) http.Handler {
 	next = http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -106,11 +104,11 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'")
 		h.Set("Cache-Control", "no-store")
-		if !g.named(r.Host) {
+		if !g.knownHost(r.Host) {
 			http.Error(w, "unknown host name: add it to observe.hosts", http.StatusMisdirectedRequest)
 			return
 		}
-		if !g.allowed(r) {
+		if !g.authorised(r) {
 			h.Set("WWW-Authenticate", `Basic realm="starling", charset="UTF-8"`)
 			http.Error(w, "wrong or missing password", http.StatusUnauthorized)
 			return
@@ -120,8 +118,8 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// named tells whether the Host header is a plain address or a known name.
-func (g *guard) named(hostport string) bool {
+// knownHost reports whether the Host header is an IP address or a configured name.
+func (g *guard) knownHost(hostport string) bool {
 	host := hostport
 	if h, _, err := net.SplitHostPort(hostport); err == nil {
 		host = h
@@ -132,16 +130,16 @@ func (g *guard) named(hostport string) bool {
 	return slices.ContainsFunc(g.hosts, func(known string) bool { return strings.EqualFold(known, host) })
 }
 
-func (g *guard) allowed(r *http.Request) bool {
+func (g *guard) authorised(r *http.Request) bool {
 	if g.password == "" || r.URL.Path == healthPath || r.URL.Path == readyPath {
 		return true
 	}
 	user, password, _ := r.BasicAuth()
-	return user == "starling" && same(password, g.password)
+	return user == "starling" && constantTimeEqual(password, g.password)
 }
 
-// same compares without telling by its time where the difference is.
-func same(a, b string) bool {
+// constantTimeEqual compares two strings in a time that does not reveal where they differ.
+func constantTimeEqual(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }

@@ -41,7 +41,7 @@ func (p Perturb) kind() string {
 	return "perturb.begin"
 }
 
-// level is that of windows for a whole pass, and that of steps for a part of one.
+// level is Windows for a complete pass, and Steps for an incomplete one.
 func (p Pass) level() Level {
 	if p.Done == p.Of {
 		return Windows

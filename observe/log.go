@@ -11,24 +11,25 @@ import (
 type LogConfig struct {
 	Source Source
 	Level  Level
-	// Path of the current file; closed ones get a number before the extension.
+	// Path is the current file. Rotated files get a number before the extension.
 	Path string
-	// RotateBytes closes the current file when it grows beyond; 0: never.
+	// RotateBytes is the size above which the current file is rotated; 0 disables rotation.
 	RotateBytes int64
-	// Keep is the number of closed files kept; 0: all.
+	// Keep is the number of rotated files to keep; 0 keeps all.
 	Keep int
-	// Queue is the number of events that may wait for the disk; 0: 4096. Too small a queue loses
-	// events in bursts, which the gap in seq shows; a large one only costs memory.
+	// Queue is the number of events that may wait for the disk; 0 means 4096. A queue that is too small drops events in
+	// bursts, which shows as a gap in seq. A large one only costs memory.
 	Queue int
-	// Told gets the error when writing begins to fail, and nil when it works again, in another goroutine.
+	// Told is called with the error when writing starts to fail, and with nil when it recovers. It is called in another
+	// goroutine.
 	Told func(err error)
 }
 
-// Log is an event log that never blocks its caller: events wait in a bounded queue, and one that finds
-// it full is dropped, counted, and visible as a gap in seq. seq starts at 1 with every run.start.
+// Log is an event log that never blocks its caller. Events wait in a bounded queue. If the queue is full, an event is
+// dropped and counted, and leaves a gap in seq. seq starts at 1 with every run.start.
 type Log struct {
 	config  LogConfig
-	file    *rotated
+	file    *rotatingFile
 	dropped atomic.Uint64
 
 	mu     sync.Mutex // orders seq and the queue; guards closed
@@ -49,7 +50,7 @@ func OpenLog(config LogConfig) (*Log, error) {
 	if config.Queue <= 0 {
 		config.Queue = 4096
 	}
-	file, err := openRotated(config.Path, config.RotateBytes, config.Keep)
+	file, err := openRotatingFile(config.Path, config.RotateBytes, config.Keep)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +59,7 @@ func OpenLog(config LogConfig) (*Log, error) {
 	return l, nil
 }
 
-// Emit queues the event if its level is kept.
+// Emit queues the event if the log's level includes it.
 func (l *Log) Emit(at consensus.Time, body Body) {
 	if body.level() > l.config.Level {
 		return
@@ -93,12 +94,12 @@ func (l *Log) Close() error {
 	return l.file.close()
 }
 
-// write drains the queue in batches: one write to the disk for everything that is waiting.
+// write drains the queue in batches, with one write to the disk for each.
 func (l *Log) write() {
 	defer close(l.done)
 	batch := 64 << 10
 	if limit := l.config.RotateBytes; limit > 0 {
-		batch = int(min(int64(batch), limit/4)) // a file is closed between batches
+		batch = int(min(int64(batch), limit/4)) // files are rotated only between batches
 	}
 	var buf []byte
 	failing := false
@@ -119,12 +120,12 @@ func (l *Log) write() {
 		if err != nil {
 			l.dropped.Add(lines)
 		}
-		l.tell(&failing, err)
+		l.reportHealth(&failing, err)
 	}
 }
 
-// tell passes on whether writing works when that has changed.
-func (l *Log) tell(failing *bool, err error) {
+// reportHealth calls LogConfig.Told when writing starts or stops failing.
+func (l *Log) reportHealth(failing *bool, err error) {
 	if *failing == (err != nil) {
 		return
 	}

@@ -82,7 +82,7 @@ func TestALogKeepsTheOrder(t *testing.T) {
 func TestAFullQueueLeavesAGap(t *testing.T) {
 	t.Parallel()
 	config := logConfig(t)
-	file, err := openRotated(config.Path, 0, 0)
+	file, err := openRotatingFile(config.Path, 0, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestAFullQueueLeavesAGap(t *testing.T) {
 func TestADiskErrorCountsWhatItLost(t *testing.T) {
 	t.Parallel()
 	config := logConfig(t)
-	file, err := openRotated(config.Path, 0, 0)
+	file, err := openRotatingFile(config.Path, 0, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func addOwnView(rows []MeshRow) {
 	}
 }
 
-// mostReport reports whether over three quarters of the peers that mix tell their links. Agents of the first release
+// mostReport reports whether over three quarters of the peers that mix publish their links. Agents of the first release
 // do not.
 func mostReport(rows []MeshRow) bool {
 	mixing, reporting := 0, 0

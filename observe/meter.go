@@ -9,7 +9,7 @@ import (
 
 var nan = math.NaN()
 
-// MeterConfig says where a meter's observations go. Every part but Source may be left out.
+// MeterConfig configures a Meter. All fields except Source are optional.
 type MeterConfig struct {
 	Source  Source
 	Sink    Sink     // the event log
@@ -18,8 +18,8 @@ type MeterConfig struct {
 	Window consensus.Duration
 }
 
-// Meter sees everything a peer does and tells the event log, the metrics and the state of it. It
-// closes windows by the times it is given, so it runs on any clock. Safe for concurrent use.
+// Meter receives all events of a peer, and updates the event log, the metrics and the State. It takes the time from its
+// callers, so it works with any clock. It is safe for concurrent use.
 type Meter struct {
 	config MeterConfig
 
@@ -44,14 +44,14 @@ func NewMeter(config MeterConfig) *Meter {
 	}
 }
 
-// Effect tells of an effect of the core; took is the time of the Step that gave it.
+// Effect records an effect of the core. took is the duration of the Step call that returned it.
 func (m *Meter) Effect(now consensus.Time, effect consensus.Effect, took consensus.Duration) {
 	if body := FromEffect(effect, took); body != nil {
 		m.Emit(now, body)
 	}
 }
 
-// Emit tells of anything else.
+// Emit records an event that is not an effect of the core.
 func (m *Meter) Emit(now consensus.Time, body Body) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,7 +59,7 @@ func (m *Meter) Emit(now consensus.Time, body Body) {
 	m.emit(now, body)
 }
 
-// Traffic tells how many bytes were sent and received in total.
+// Traffic sets the total numbers of bytes sent and received.
 func (m *Meter) Traffic(sent, received uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,14 +70,14 @@ func (m *Meter) Traffic(sent, received uint64) {
 	}
 }
 
-// Tick closes the window if its time is over. Emit does it too; a driver with a quiet machine ticks.
+// Tick closes the current window if it has expired. Emit also does so; a driver calls Tick when there are no events.
 func (m *Meter) Tick(now consensus.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tick(now)
 }
 
-// Flush closes the window under way whatever its length, so that windows add up to the whole run.
+// Flush closes the current window even if it has not expired, so that the windows cover the whole run.
 func (m *Meter) Flush(now consensus.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -104,14 +104,14 @@ func (m *Meter) emit(now consensus.Time, body Body) {
 	}
 }
 
-// Note changes the row of a peer: what a driver hears about it.
-func (m *Meter) Note(peer string, change func(row *PeerState)) {
+// UpdatePeer calls change with the row of a peer, so that a driver can add what it knows about that peer.
+func (m *Meter) UpdatePeer(peer string, change func(row *PeerState)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(m.state.Row(peer))
 }
 
-// State returns what is known at now.
+// State returns a snapshot of the state at now.
 func (m *Meter) State(now consensus.Time) State {
 	m.mu.Lock()
 	defer m.mu.Unlock()

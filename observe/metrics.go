@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Metrics are the Prometheus metrics of one peer, in a registry of their own. Identity comes from the
-// scrape target, so nothing is labelled with the peer itself; text lives in the two _info metrics.
+// Metrics are the Prometheus metrics of one peer, in their own registry. The scrape target identifies the peer, so no
+// metric has a label for it. Descriptive text is in the labels of the two _info metrics.
 type Metrics struct {
 	registry *prometheus.Registry
-	hasLoss  atomic.Bool // a training loss was reported, and stands until the next
+	hasLoss  atomic.Bool // a training loss has been reported; it is kept until the next one
 
 	runInfo     *prometheus.GaugeVec
 	steps       prometheus.Counter
@@ -46,10 +46,10 @@ type Metrics struct {
 	perPeer     *neighbourGauges
 }
 
-// BuildInfo is the text of starling_build_info.
+// BuildInfo holds the labels of starling_build_info.
 type BuildInfo struct{ Version, Revision string }
 
-// RunInfo is the text of starling_run_info.
+// RunInfo holds the labels of starling_run_info.
 type RunInfo struct{ Run, Recipe, Topology, ModelHash string }
 
 // NewMetrics registers the metrics, with those of the Go runtime and the process.
@@ -57,7 +57,7 @@ func NewMetrics(build BuildInfo) *Metrics {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	f := factory{r}
-	f.gauges("build_info", "What this peer runs; always 1.", "version", "revision", "goversion").
+	f.gauges("build_info", "Version of this agent; always 1.", "version", "revision", "goversion").
 		WithLabelValues(build.Version, build.Revision, runtime.Version()).Set(1)
 	m := &Metrics{
 		registry:    r,
@@ -69,24 +69,24 @@ func NewMetrics(build BuildInfo) *Metrics {
 		figures:     f.gauges("figure", "Figures that the training script reports.", "name"),
 		phase:       f.histograms("block_duration_seconds", "Time of one block by phase.", "phase"),
 		wait:        f.counter("wait_seconds_total", "Time spent waiting for estimates of neighbours."),
-		mixes:       f.counter("mixes_total", "Averagings with neighbours."),
+		mixes:       f.counter("mixes_total", "Mixes with neighbours."),
 		lost:        f.counter("lost_steps_total", "Local steps that entered no average."),
 		pass:        f.gauge("pass", "Pass over the pooled data that is under way."),
 		shards:      f.gauge("pass_done_ratio", "Share of the shards that are finished in this pass."),
-		staleness:   f.rounds("staleness_rounds", "My round minus the round of a mixed estimate."),
+		staleness:   f.rounds("staleness_rounds", "This peer's round minus the round of a mixed estimate."),
 		distance:    f.gauge("consensus_distance", "Root mean square distance from neighbours' estimates."),
-		influence:   f.gauge("influence_min_ratio", "Least influence of any member over an equal share."),
+		influence:   f.gauge("influence_min_ratio", "Smallest share in this peer's mixes, over an equal share."),
 		compression: f.gauge("compression_ratio", "Bytes of a whole estimate over those of the last one published."),
 		exchanges:   f.counters("exchanges_total", "Estimates sent or received.", "role", "outcome"),
 		neighbours:  f.gauges("neighbors", "Neighbours with a live link.", "path"),
 		members:     f.gauges("members", "Members of the run as this peer knows them.", "state"),
 		changes:     f.counters("membership_changes_total", "Changes of the membership.", "change"),
 		rejected:    f.counters("rejected_messages_total", "Messages that failed a check.", "reason"),
-		checkpoints: f.counters("checkpoints_total", "Checkpoints tried.", "outcome"),
+		checkpoints: f.counters("checkpoints_total", "Attempts to save a checkpoint.", "outcome"),
 		saved:       f.gauge("checkpoint_last_success_timestamp_seconds", "When a checkpoint last succeeded."),
 		saving:      f.histogram("checkpoint_duration_seconds", "Time to write one checkpoint."),
 		states:      f.counters("states_total", "States fetched when joining, or served to joiners.", "role", "outcome"),
-		overloaded:  f.gauge("overloaded", "1 when steps take 1.3 times as long as the pace asks for."),
+		overloaded:  f.gauge("overloaded", "1 when steps take 1.3 times as long as configured."),
 		bytes:       newTrafficCounters(r),
 		perPeer:     newNeighbourGauges(f),
 	}
@@ -102,7 +102,7 @@ func NewMetrics(build BuildInfo) *Metrics {
 	return m
 }
 
-// Registry is where everything is registered; a driver may add its own collectors.
+// Registry returns the registry of the metrics. A driver may add its own collectors.
 func (m *Metrics) Registry() *prometheus.Registry { return m.registry }
 
 // SetRun sets the one series of starling_run_info.
@@ -120,7 +120,7 @@ func (m *Metrics) SetDropped(sink string, dropped func() uint64) {
 	}, func() float64 { return float64(dropped()) }))
 }
 
-// SetOverloaded says whether the machine keeps the pace that was asked for.
+// SetOverloaded exports whether the machine fails to sustain the configured step time.
 func (m *Metrics) SetOverloaded(on bool) { m.overloaded.Set(map[bool]float64{true: 1}[on]) }
 
 // SetNetwork exports the number of live neighbours, the members by state and the spectral gap.
@@ -206,7 +206,7 @@ func (m *Metrics) addMix(b Mix) {
 	if !math.IsNaN(float64(b.Distance)) {
 		m.distance.Set(float64(b.Distance))
 	}
-	m.influence.Set(leastInfluence(b.Influence))
+	m.influence.Set(minInfluence(b.Influence))
 	for _, used := range b.Used {
 		m.staleness.Observe(float64(used.Staleness))
 	}

@@ -39,7 +39,7 @@ func TestMetricNamesPassTheLint(t *testing.T) {
 func TestMetricsTellWhatHappened(t *testing.T) {
 	t.Parallel()
 	want := `
-# HELP starling_checkpoints_total Checkpoints tried.
+# HELP starling_checkpoints_total Attempts to save a checkpoint.
 # TYPE starling_checkpoints_total counter
 starling_checkpoints_total{outcome="failed"} 1
 starling_checkpoints_total{outcome="ok"} 1
@@ -53,7 +53,7 @@ starling_events_dropped_total{sink="file"} 3
 # TYPE starling_exchanges_total counter
 starling_exchanges_total{outcome="ok",role="sent"} 1
 starling_exchanges_total{outcome="rejected",role="received"} 1
-# HELP starling_influence_min_ratio Least influence of any member over an equal share.
+# HELP starling_influence_min_ratio Smallest share in this peer's mixes, over an equal share.
 # TYPE starling_influence_min_ratio gauge
 starling_influence_min_ratio 1
 # HELP starling_lost_steps_total Local steps that entered no average.
@@ -67,10 +67,10 @@ starling_members{state="training"} 3
 starling_membership_changes_total{change="evict"} 1
 starling_membership_changes_total{change="join"} 1
 starling_membership_changes_total{change="leave"} 1
-# HELP starling_mixes_total Averagings with neighbours.
+# HELP starling_mixes_total Mixes with neighbours.
 # TYPE starling_mixes_total counter
 starling_mixes_total 2
-# HELP starling_overloaded 1 when steps take 1.3 times as long as the pace asks for.
+# HELP starling_overloaded 1 when steps take 1.3 times as long as configured.
 # TYPE starling_overloaded gauge
 starling_overloaded 1
 # HELP starling_received_bytes_total Bytes of messages received from neighbours.

@@ -1,9 +1,9 @@
-// Package observe is what people look at: the event log, Prometheus metrics, the state that status
-// commands print, and the small HTTP server in front of them.
+// Package observe makes a peer observable. It provides the event log, the Prometheus metrics, the state that the status
+// command prints, and the HTTP server for the last two.
 //
-// Everything goes through bodies. A driver turns what its machine does into bodies (FromEffect), and a
-// Meter hands each body to the window, the metrics and the event log. The libp2p node uses it with the
-// wall clock, the simulator with the virtual one.
+// All of them are derived from event bodies. A driver converts the effects of its machine to bodies with FromEffect,
+// and a Meter passes each body to the current window, the metrics and the event log. The libp2p node uses the meter
+// with the wall clock, and the simulator with the virtual clock.
 package observe
 
 import (
@@ -14,18 +14,18 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Level says how much of a peer's life an event log keeps.
+// Level is the amount of detail in an event log.
 type Level uint8
 
-// Levels, from little to much. Always keeps what is rare; Windows adds one line a second (about 400
-// bytes); Steps adds every block, publish and mix.
+// Levels, in increasing detail. Always logs only rare events; Windows adds one line per second (about 400 bytes); Steps
+// adds every block, publish and mix.
 const (
 	Always Level = iota
 	Windows
 	Steps
 )
 
-// ParseLevel reads always, window or step; empty is window.
+// ParseLevel parses always, window or step. The empty string means window.
 func ParseLevel(name string) (Level, error) {
 	switch name {
 	case "always":
@@ -40,9 +40,9 @@ func ParseLevel(name string) (Level, error) {
 
 // Body is the part of an event that its kind defines; see bodies.go. Bodies marshal to one JSON object.
 type Body interface {
-	// kind is the "ev" of the line.
+	// kind returns the field "ev" of the event.
 	kind() string
-	// level is the least level at which the body is logged.
+	// level returns the lowest level at which the body is logged.
 	level() Level
 }
 
@@ -57,7 +57,7 @@ func (n Number) MarshalJSON() ([]byte, error) {
 	return json.Marshal(float64(n))
 }
 
-// UnmarshalJSON reads null as a number that is none.
+// UnmarshalJSON reads null as NaN.
 func (n *Number) UnmarshalJSON(text []byte) error {
 	if string(text) == "null" {
 		*n = Number(math.NaN())
@@ -66,5 +66,5 @@ func (n *Number) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*float64)(n))
 }
 
-// Seconds turns a duration of the core into the unit of the log.
+// Seconds converts a duration of the core to seconds, the unit of the log.
 func Seconds(d consensus.Duration) Number { return Number(float64(d) / float64(consensus.Second)) }

@@ -12,10 +12,10 @@ import (
 	"text/tabwriter"
 )
 
-// Print writes the state for people.
+// Print writes the state as text for a terminal.
 func (s *State) Print(w io.Writer) error {
 	own := Details{StepRate: s.StepRate, Waiting: s.Waiting}
-	if at, found := s.find(s.Peer); found && s.Peers[at].StepRate+s.Peers[at].Waiting > 0 { // else an older agent's
+	if at, found := s.find(s.Peer); found && s.Peers[at].StepRate+s.Peers[at].Waiting > 0 { // older agents lack these
 		own = s.Peers[at].Details
 	}
 	var text strings.Builder
@@ -67,7 +67,7 @@ func percent(share Number) string {
 	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
-// scores are the loss of the last block, and what the held-out samples or the training script say.
+// scores formats the training loss, the evaluation results and the training script's figures.
 func (s *State) scores() string {
 	text := ""
 	if !math.IsNaN(float64(s.Loss)) {
@@ -84,7 +84,7 @@ func (s *State) scores() string {
 	return text
 }
 
-// seconds is a time for people.
+// seconds formats a duration, or "-" for 0.
 func seconds(n Number) string {
 	switch {
 	case n == 0:
@@ -96,12 +96,12 @@ func seconds(n Number) string {
 	}
 }
 
-// Figure writes a number with some significant digits, as people do: 47510, and not 4.751e+04.
+// Figure formats a number with the given significant digits, and avoids exponents where it can: 47510, not 4.751e+04.
 func Figure(x float64, digits int) string {
 	text := strconv.FormatFloat(x, 'g', digits, 64)
 	if size := math.Abs(x); size < 1e-4 || size >= 1e15 || math.IsNaN(x) {
 		return text
 	}
-	rounded, _ := strconv.ParseFloat(text, 64) // it was written here
+	rounded, _ := strconv.ParseFloat(text, 64) // the output of FormatFloat always parses
 	return strconv.FormatFloat(rounded, 'f', -1, 64)
 }

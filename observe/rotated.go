@@ -13,9 +13,9 @@ import (
 	"github.com/starling-ml/starling/internal/disk"
 )
 
-// rotated is a file that is closed and numbered when it grows beyond a size. Not safe for concurrent
+// rotatingFile is a file that is closed and renamed with a number when it exceeds a size. It is not safe for concurrent
 // use.
-type rotated struct {
+type rotatingFile struct {
 	path   string
 	limit  int64
 	keep   int
@@ -30,11 +30,11 @@ type rotated struct {
 	rename   func(from, to string) error
 }
 
-// maxHeld bounds rotated.held.
+// maxHeld bounds rotatingFile.held.
 const maxHeld = 4 << 20
 
-func openRotated(path string, limit int64, keep int) (*rotated, error) {
-	r := &rotated{path: path, limit: limit, keep: keep, openFile: os.OpenFile, rename: os.Rename}
+func openRotatingFile(path string, limit int64, keep int) (*rotatingFile, error) {
+	r := &rotatingFile{path: path, limit: limit, keep: keep, openFile: os.OpenFile, rename: os.Rename}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, fmt.Errorf("open event log: %w", err)
 	}
@@ -44,7 +44,7 @@ func openRotated(path string, limit int64, keep int) (*rotated, error) {
 	return r, nil
 }
 
-func (r *rotated) open() error {
+func (r *rotatingFile) open() error {
 	file, err := r.openFile(r.path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("open event log: %w", err)
@@ -63,7 +63,7 @@ func (r *rotated) open() error {
 }
 
 // write appends whole lines.
-func (r *rotated) write(lines []byte) error {
+func (r *rotatingFile) write(lines []byte) error {
 	if r.file != nil && r.limit > 0 && r.size > 0 && r.size+int64(len(lines)) > r.limit {
 		r.rotate()
 	}
@@ -91,7 +91,7 @@ func (r *rotated) write(lines []byte) error {
 
 // rotate closes the current file, numbers it and deletes old ones. Windows neither renames nor deletes a file that any
 // process has open. The file then grows beyond the limit, or the old one stays, until a later call succeeds.
-func (r *rotated) rotate() {
+func (r *rotatingFile) rotate() {
 	closed, err := r.closedFiles()
 	if err != nil {
 		return
@@ -100,7 +100,7 @@ func (r *rotated) rotate() {
 	if len(closed) > 0 {
 		next = r.number(closed[len(closed)-1]) + 1
 	}
-	_ = r.file.Close() // every line in it was written by Write
+	_ = r.file.Close() // writes are not buffered, so no line is lost
 	r.file = nil
 	if r.rename(r.path, r.numbered(next)) != nil {
 		return
@@ -110,13 +110,13 @@ func (r *rotated) rotate() {
 	}
 }
 
-func (r *rotated) numbered(n int) string {
+func (r *rotatingFile) numbered(n int) string {
 	ext := filepath.Ext(r.path)
 	return fmt.Sprintf("%s.%04d%s", strings.TrimSuffix(r.path, ext), n, ext)
 }
 
 // number reads the number in the name of a closed file; 0 for other files.
-func (r *rotated) number(path string) int {
+func (r *rotatingFile) number(path string) int {
 	ext := filepath.Ext(r.path)
 	digits := strings.TrimPrefix(path, strings.TrimSuffix(r.path, ext)+".")
 	n, err := strconv.Atoi(strings.TrimSuffix(digits, ext))
@@ -127,7 +127,7 @@ func (r *rotated) number(path string) int {
 }
 
 // closedFiles lists the numbered files, oldest first.
-func (r *rotated) closedFiles() ([]string, error) {
+func (r *rotatingFile) closedFiles() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Dir(r.path))
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (r *rotated) closedFiles() ([]string, error) {
 	return closed, nil
 }
 
-func (r *rotated) close() error {
+func (r *rotatingFile) close() error {
 	if r.file == nil {
 		if err := r.write(nil); err != nil || r.file == nil {
 			return errors.Join(err, fmt.Errorf("event log %s cannot be opened: its last events are lost", r.path))

@@ -67,7 +67,7 @@ func TestFilesOfOthersAreLeftAlone(t *testing.T) {
 	if err := os.WriteFile(other, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := openRotated(config.Path, 10, 1)
+	r, err := openRotatingFile(config.Path, 10, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestALineThatAKilledProcessLeftIsEnded(t *testing.T) {
 func TestAFailedRotationLosesNothing(t *testing.T) {
 	t.Parallel()
 	path := logConfig(t).Path
-	r, err := openRotated(path, 5, 0)
+	r, err := openRotatingFile(path, 5, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

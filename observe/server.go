@@ -17,25 +17,24 @@ import (
 
 // ServerConfig describes the HTTP server of one peer.
 type ServerConfig struct {
-	// Addr is host:port; port 0 takes a free one. An address that other machines can reach is refused
-	// without a password file.
+	// Addr is host:port; port 0 selects a free one. An address that other machines can reach requires a password file.
 	Addr string
 	// PasswordFile holds the password of the user "starling" on its first line; empty: none.
 	PasswordFile string
-	// Hosts are names under which clients may ask, beside localhost and plain addresses. Other names
-	// are refused, so that a web page cannot rebind its own name to this server.
+	// Hosts are the accepted host names, in addition to localhost and IP addresses. Other names are refused to prevent
+	// DNS rebinding.
 	Hosts    []string
 	Gatherer prometheus.Gatherer
 	State    func() State
-	// Ready returns nil when the peer listens and trains, else why not. It does not ask for
-	// neighbours: an orchestrator would kill the halves of a partition.
+	// Ready returns nil if the peer listens and trains, and otherwise the reason. It must not require neighbours, or an
+	// orchestrator would kill both sides of a network partition.
 	Ready func() error
 	Log   *zap.Logger
 	// Page answers browsers at /. Other clients get the state as text.
 	Page http.Handler
 }
 
-// Server serves the state for people at /, and /metrics, /healthz, /readyz and /api/v1/state.
+// Server serves a readable state at /, and /metrics, /healthz, /readyz and /api/v1/state.
 type Server struct {
 	listener net.Listener
 	http     *http.Server
@@ -43,7 +42,7 @@ type Server struct {
 	done     chan struct{}
 }
 
-// Listen takes the address; Handle may add to it before Start.
+// Listen binds the address. The caller may add handlers with Handle before it calls Start.
 func Listen(config ServerConfig) (*Server, error) {
 	if config.Log == nil {
 		config.Log = zap.NewNop()
@@ -71,10 +70,10 @@ func Listen(config ServerConfig) (*Server, error) {
 	return s, nil
 }
 
-// Addr is where the server listens.
+// Addr returns the address on which the server listens.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// Handle adds a handler behind the same guard.
+// Handle adds a handler, which gets the same host and password checks as the others.
 func (s *Server) Handle(pattern string, handler http.Handler) { s.mux.Handle(pattern, handler) }
 
 // Start serves in the background until Close.
@@ -131,7 +130,7 @@ func (c ServerConfig) serveRoot(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("Refresh", "2") // browsers ask again, in seconds
+	w.Header().Set("Refresh", "2") // makes browsers reload every two seconds
 	state := c.State()
 	_ = state.Print(w) // the client may have gone
 }

@@ -195,7 +195,7 @@ func TestAskWhatIsNoAgent(t *testing.T) {
 	s := serve(t, ServerConfig{State: func() State { return State{V: 2} }})
 	none := serve(t, ServerConfig{})
 	for addr, want := range map[string]string{
-		s.Addr(): "no agent of this version", none.Addr(): "404", "no port": "want host:port",
+		s.Addr(): "not an agent of this version", none.Addr(): "404", "no port": "want host:port",
 	} {
 		if _, err := Ask(t.Context(), addr, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", addr, err, want)
@@ -204,7 +204,7 @@ func TestAskWhatIsNoAgent(t *testing.T) {
 	for addr, want := range map[string]string{
 		"0.0.0.0:7": "localhost:7", "[::]:7": "localhost:7", ":7": "localhost:7", "10.0.0.1:7": "10.0.0.1:7",
 	} {
-		if got := reachable(addr); got != want {
+		if got := dialAddress(addr); got != want {
 			t.Errorf("%s is asked at %s, want %s", addr, got, want)
 		}
 	}

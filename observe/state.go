@@ -10,12 +10,12 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// State is the snapshot behind /api/v1/state: what a status command prints. The meter fills in what
-// it learns from bodies; the driver adds what only it knows (addresses, names, links).
+// State is the snapshot that /api/v1/state serves and the status command prints. The meter fills in what it derives
+// from events. The driver adds addresses, names and links.
 type State struct {
 	V        int      `json:"v"`
 	Run      string   `json:"run"`
-	RunKey   string   `json:"run_key,omitempty"` // fingerprint; the key itself is nowhere
+	RunKey   string   `json:"run_key,omitempty"` // the key's fingerprint, never the key itself
 	Peer     string   `json:"peer"`
 	Name     string   `json:"name"`
 	Time     Number   `json:"t"`
@@ -36,7 +36,7 @@ type State struct {
 	Distance   Number            `json:"dist"`
 	Eval       map[string]Number `json:"eval"`
 	Figures    map[string]Number `json:"figures,omitempty"` // of the training script
-	Shards     *Pass             `json:"shards,omitempty"`  // of the pooled data, in the pass under way
+	Shards     *Pass             `json:"shards,omitempty"`  // progress of the current pass over the pooled data
 	Lost       int               `json:"lost"`
 	Overloaded bool              `json:"overloaded"`
 
@@ -44,18 +44,18 @@ type State struct {
 	ReceivedBytes uint64 `json:"recv_bytes"`
 
 	CheckpointStep uint64 `json:"checkpoint_step"`
-	Warning        string `json:"warning,omitempty"` // the last one that was not over
+	Warning        string `json:"warning,omitempty"` // the latest active warning
 
 	Peers []PeerState `json:"peers"`
 
-	warnings []Warn // that hold, one of each id, the last one at the end
+	warnings []Warn // the active warnings, one for each ID, oldest first
 }
 
-// PeerState is one row of the table of peers: this peer and every member it knows.
+// PeerState is one row of the table of peers, which lists this peer and every known member.
 type PeerState struct {
 	Peer      string   `json:"peer"`
 	Name      string   `json:"name"`
-	Status    string   `json:"status"` // joining | training | straggling | silent | member (not heard yet)
+	Status    string   `json:"status"` // joining | training | straggling | silent | member (no summary yet)
 	Neighbour bool     `json:"neighbour"`
 	Self      bool     `json:"self"`
 	Step      uint64   `json:"step"`
@@ -119,28 +119,29 @@ func (s *State) add(now consensus.Time, body Body) {
 			s.Peers = slices.DeleteFunc(s.Peers, func(row PeerState) bool { return row.Peer == b.Peer })
 		}
 	case Checkpoint:
-		s.over(unsaved)
+		s.clearWarning(checkpointFailed)
 		if b.Outcome == "ok" {
 			s.CheckpointStep = b.Step
 		} else {
-			s.warn(Warn{ID: unsaved, Text: b.Error})
+			s.warn(Warn{ID: checkpointFailed, Text: b.Error})
 		}
 	case Warn:
 		s.warn(b)
 	}
 }
 
-// unsaved is the warning about checkpoints that fail. It is not logged, because they have events of their own.
-const unsaved = "W110"
+// checkpointFailed is the ID of the warning about a failed checkpoint. It is not logged, because checkpoints have their
+// own events.
+const checkpointFailed = "W110"
 
 func (s *State) warn(w Warn) {
-	s.over(w.ID)
+	s.clearWarning(w.ID)
 	s.warnings = append(s.warnings, w)
 	s.Warning = w.Text
 }
 
-// over forgets a warning; an earlier one that still holds takes its place.
-func (s *State) over(id string) {
+// clearWarning removes a warning. The latest remaining one becomes State.Warning.
+func (s *State) clearWarning(id string) {
 	s.warnings = slices.DeleteFunc(s.warnings, func(w Warn) bool { return w.ID == id })
 	s.Warning = ""
 	if last := len(s.warnings) - 1; last >= 0 {
@@ -162,7 +163,7 @@ func (s *State) addMix(now consensus.Time, b Mix) {
 	}
 }
 
-// Row returns the row of a peer, new if need be.
+// Row returns the row of a peer, and adds it if it is missing.
 func (s *State) Row(peer string) *PeerState {
 	at, found := s.find(peer)
 	if !found {
@@ -175,7 +176,7 @@ func (s *State) find(peer string) (at int, found bool) {
 	return sort.Find(len(s.Peers), func(i int) int { return cmp.Compare(peer, s.Peers[i].Peer) })
 }
 
-// at returns a copy that the meter does not touch any more, with ages as of now.
+// at returns a copy that the meter will not modify, with ages as of now.
 func (s *State) at(now consensus.Time) State {
 	c := *s
 	c.Time = Seconds(consensus.Duration(now))

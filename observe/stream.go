@@ -10,13 +10,13 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Sink takes events. Emit never blocks a step.
+// Sink receives events. Emit must not block training.
 type Sink interface {
 	Emit(at consensus.Time, body Body)
 }
 
-// Source names the peer whose events are written, and its clock. Start is the wall time of the run's
-// zero; with a virtual clock it is a fixed instant, so that two equal runs write equal bytes.
+// Source identifies the peer whose events are written, and its clock. Start is the wall time at the run's time 0. With
+// a virtual clock it is a fixed instant, so that equal runs write equal bytes.
 type Source struct {
 	Run     string
 	Peer    string
@@ -53,14 +53,13 @@ func (s *Source) appendLine(dst []byte, at consensus.Time, seq uint64, body Body
 
 func appendText(dst []byte, text string) []byte {
 	quoted, err := json.Marshal(text)
-	if err != nil { // not of a string
+	if err != nil { // marshalling a string cannot fail
 		panic(fmt.Sprintf("observe: %q: %v", text, err))
 	}
 	return append(dst, quoted...)
 }
 
-// Stream writes events to a writer at once, in the caller's goroutine: for simulations and replays.
-// The first error stays and ends the writing.
+// Stream writes events synchronously to a writer, for simulations and replays. It stops at the first error.
 type Stream struct {
 	source Source
 	level  Level
@@ -75,7 +74,7 @@ func NewStream(out io.Writer, source Source, level Level) *Stream {
 	return &Stream{source: source, level: level, out: out}
 }
 
-// Emit writes the event if its level is kept.
+// Emit writes the event if the stream's level includes it.
 func (s *Stream) Emit(at consensus.Time, body Body) {
 	if body.level() > s.level || s.err != nil {
 		return

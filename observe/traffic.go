@@ -27,8 +27,8 @@ func (t *trafficCounters) set(sent, received uint64) {
 	t.received.Store(received)
 }
 
-// neighbourGauges are labelled by neighbour; their number is bounded by the degree, because a peer
-// that leaves takes its series along.
+// neighbourGauges are labelled by neighbour. The degree bounds their number, because the series of a departed peer are
+// deleted.
 type neighbourGauges struct{ staleness, age *prometheus.GaugeVec }
 
 func newNeighbourGauges(f factory) *neighbourGauges {

@@ -2,7 +2,7 @@ package observe
 
 import "github.com/starling-ml/starling/consensus"
 
-// A warning that comes again and again is logged once in a while, with its count.
+// warnEvery is the shortest interval between two log lines for the same warning.
 const warnEvery = 30 * consensus.Second
 
 type warning struct {
@@ -10,8 +10,8 @@ type warning struct {
 	count int
 }
 
-// Warn tells of a condition that somebody should look at, at most every 30 s for each id. It returns
-// whether the line was written now, so that a text log can follow the same rhythm.
+// Warn records a warning, and logs it at most every 30 s for each ID. It reports whether it logged the warning, so that
+// a text log can use the same rate limit.
 func (m *Meter) Warn(now consensus.Time, id, text string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -31,9 +31,9 @@ func (m *Meter) Warn(now consensus.Time, id, text string) bool {
 	return true
 }
 
-// Over says that what was warned of holds no more, so the state does not show it any longer.
-func (m *Meter) Over(id string) {
+// ClearWarning removes a warning from the state, because its condition has ended.
+func (m *Meter) ClearWarning(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.over(id)
+	m.state.clearWarning(id)
 }

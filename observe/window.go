@@ -8,7 +8,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Window sums up what happened since the window before it, about one second.
+// Window summarises the events of about one second.
 type Window struct {
 	Span      Number            `json:"span_s"`
 	Step      uint64            `json:"step"`  // local steps in total
@@ -18,18 +18,18 @@ type Window struct {
 	Wait      Number            `json:"wait_s"`
 	Mix       Number            `json:"mix_s"`
 	Mixes     int               `json:"mixes"`
-	Lost      int               `json:"lost"` // local steps thrown away
+	Lost      int               `json:"lost"` // local steps that were discarded
 	Sent      uint64            `json:"sent_bytes"`
 	Received  uint64            `json:"recv_bytes"`
 	Distance  Number            `json:"dist"` // at the last mix; null when there was none
 	StaleP50  int64             `json:"stale_p50"`
 	StaleP95  int64             `json:"stale_p95"`
 	Influence map[string]Number `json:"influence,omitempty"`
-	// WaitedFor is the waiting by the peer whose message ended it, in seconds.
+	// WaitedFor is the waiting time in seconds, by the peer whose message ended the wait.
 	WaitedFor map[string]Number `json:"waited_for_s,omitempty"`
 }
 
-// tally gathers a window.
+// tally accumulates the current window.
 type tally struct {
 	start     consensus.Time
 	now       Window
@@ -56,7 +56,7 @@ func (t *tally) add(body Body) {
 		t.now.Mix += b.Took
 		t.now.Distance = b.Distance
 		t.now.Influence = b.Influence
-		t.waited(b)
+		t.addWait(b)
 		for _, used := range b.Used {
 			t.staleness = append(t.staleness, used.Staleness)
 		}
@@ -65,8 +65,8 @@ func (t *tally) add(body Body) {
 	}
 }
 
-// waited notes whom a mix waited for.
-func (t *tally) waited(b Mix) {
+// addWait attributes the waiting time of a mix to the peer for which it waited.
+func (t *tally) addWait(b Mix) {
 	if b.WaitedFor == "" || b.Waited <= 0 {
 		return
 	}
@@ -93,7 +93,7 @@ func (t *tally) close(now consensus.Time, sent, received uint64) Window {
 	return w
 }
 
-// quantile is the smallest value that at least percent of the sorted values do not exceed; 0 of none.
+// quantile returns the nearest-rank percentile of sorted values, or 0 if there are none.
 func quantile(sorted []int64, percent int) int64 {
 	if len(sorted) == 0 {
 		return 0
@@ -101,8 +101,8 @@ func quantile(sorted []int64, percent int) int64 {
 	return sorted[max(0, (len(sorted)*percent+99)/100-1)]
 }
 
-// leastInfluence is the smallest share of any member relative to an equal share; 1 without members.
-func leastInfluence(shares map[string]Number) float64 {
+// minInfluence returns the smallest share of any member relative to an equal share, or 1 if there are no members.
+func minInfluence(shares map[string]Number) float64 {
 	if len(shares) == 0 {
 		return 1
 	}

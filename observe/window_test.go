@@ -154,7 +154,7 @@ func TestLeastInfluenceIsRelativeToAnEqualShare(t *testing.T) {
 		{map[string]Number{"a": 0.75, "b": 0.125, "c": 0.125, "d": 0}, 0},
 		{map[string]Number{"a": 0.75, "b": 0.25}, 0.5},
 	} {
-		if got := leastInfluence(c.shares); got != c.want {
+		if got := minInfluence(c.shares); got != c.want {
 			t.Errorf("least influence of %v is %g, want %g", c.shares, got, c.want)
 		}
 	}

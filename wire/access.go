@@ -3,37 +3,38 @@ package wire
 // NonceSize is the length of a challenge and of its proof.
 const NonceSize = 32
 
-// Challenge asks the other side to prove that it holds the run's key. It is the first packet of a stream
-// in a run that has one, in place of the hello, which tells about the run.
+// Challenge asks the other side to prove that it holds the run's key. In a private run it is the first packet of a
+// stream, because a hello would reveal information about the run.
 type Challenge struct{ Nonce [NonceSize]byte }
 
-// Proof answers a challenge: a code over both challenges and both peer ids that only a holder of the key
-// can compute. How it is computed is the affair of those who hold keys.
+// Proof answers a Challenge with a code over both challenges and both peer IDs, which only a holder of the key can
+// compute. Package gossip defines the computation.
 type Proof struct{ Code [NonceSize]byte }
 
 func (e *encoder) nonce(n [NonceSize]byte) { e.bytes = append(e.bytes, n[:]...) }
 
 func (d *decoder) nonce() [NonceSize]byte { return [NonceSize]byte(d.take(NonceSize)) }
 
-// Restrict lets through only packets of a handshake with a body of at most limit bytes, so that a stranger
-// can make this side neither allocate a model nor wait for one. 0 lifts it.
-func (r *Reader) Restrict(limit int) { r.most = limit }
+// Restrict accepts only handshake packets with a body of at most limit bytes, so that an unauthenticated peer cannot
+// make the reader allocate or wait for a model. A limit of 0 removes the restriction.
+func (r *Reader) Restrict(limit int) { r.handshakeLimit = limit }
 
-// restricted tells why a packet may not come yet.
+// restricted returns an error if Restrict forbids the packet.
 func (r *Reader) restricted(k kind, length uint64) *Error {
 	switch {
-	case r.most == 0:
+	case r.handshakeLimit == 0:
 		return nil
 	case k < kindHello || k >= kindSummary:
-		return lost(Schema, "packet of kind %d before the handshake is over", k)
-	case length > uint64(r.most):
-		return lost(Size, "packet of %d bytes in a handshake, %d are allowed: it is of another model", length, r.most)
+		return fatal(Schema, "packet of kind %d before the handshake is over", k)
+	case length > uint64(r.handshakeLimit):
+		return fatal(Size, "packet of %d bytes in a handshake, %d are allowed: the sender has another model",
+			length, r.handshakeLimit)
 	}
 	return nil
 }
 
-// timeless tells whether a kind is read in every version of the protocol, so that two agents of different
-// versions can tell each other so.
-func (k kind) timeless() bool {
+// versionless reports whether every version of the protocol accepts the kind, so that agents of different versions can
+// report the mismatch.
+func (k kind) versionless() bool {
 	return k == kindHello || k == kindRefuse || k == kindChallenge || k == kindProof
 }

@@ -55,7 +55,7 @@ func TestTimeless(t *testing.T) {
 	f := testFormat()
 	for name, packet := range testPackets() {
 		_, err := f.Decode(damage(t, f, packet, setByte(4, 200)))
-		if read := err == nil; read != packet.kind().timeless() {
+		if read := err == nil; read != packet.kind().versionless() {
 			t.Errorf("%s of version 200: %v", name, err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Format is what both ends of a connection agreed on. A frame of another run or model is refused.
+// Format holds the settings on which both ends of a connection agree. A frame of another run or model is refused.
 type Format struct {
 	Run       Hash
 	Signature Hash
@@ -21,7 +21,7 @@ type Format struct {
 	Fragments bool
 }
 
-// Append encodes p and appends it to dst. It fails when p exceeds what a decoder would take.
+// Append encodes p and appends it to dst. It fails if p exceeds the decoder's limits.
 func (f Format) Append(dst []byte, p Packet) ([]byte, error) {
 	at := len(dst)
 	dst, err := f.appendHead(dst, p)
@@ -113,7 +113,7 @@ func version(p Packet) uint8 {
 	return Version
 }
 
-// limit is the largest body of a kind; 0 for a kind that does not exist.
+// limit returns the largest body of a kind, or 0 for an unknown kind.
 func (f Format) limit(k kind) uint64 {
 	switch k {
 	case kindEstimate:
@@ -136,7 +136,7 @@ func (f Format) limit(k kind) uint64 {
 	return 0
 }
 
-// encoder appends fields and remembers the first that breaks a limit.
+// encoder appends fields, and records the first error.
 type encoder struct {
 	bytes []byte
 	err   error
@@ -157,8 +157,8 @@ func (e *encoder) f32(v float32) {
 
 // weight appends a float64 that is finite and not negative.
 func (e *encoder) weight(v float64) {
-	if reason, wrong := wrongWeight(v); wrong {
-		e.fail(reason, "weight is %v, not a number from 0 on", v)
+	if reason, invalid := invalidWeight(v); invalid {
+		e.fail(reason, "weight is %v, not a finite non-negative number", v)
 	}
 	e.u64(math.Float64bits(v))
 }
@@ -256,8 +256,8 @@ func reasonNumber(reason Reason) uint8 {
 
 func finite(v float32) bool { return math.Float32bits(v)&infinity != infinity }
 
-// wrongWeight tells why v is no weight.
-func wrongWeight(v float64) (Reason, bool) {
+// invalidWeight reports whether v is not a valid weight, and why.
+func invalidWeight(v float64) (Reason, bool) {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return NaN, true
 	}

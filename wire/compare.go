@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Compare tells whether two peers can train together, as seen by mine. It returns nil when they
-// can; otherwise the text names what differs and what to do. Both ends reach the same code.
+// Compare checks whether two peers can train together. It returns nil if they can, and otherwise a refusal whose text
+// names the difference and the next step from the view of mine. Both ends compute the same code.
 func Compare(mine, theirs Hello) *Refuse {
 	for _, check := range []func(mine, theirs Hello) *Refuse{
 		compareProtocol, compareRun, compareModelSettings, compareModel, compareInitial, compareRecipe,
@@ -61,7 +61,7 @@ func compareModel(mine, theirs Hello) *Refuse {
 	if here == there {
 		return nil
 	}
-	cause := "" // other classes or columns make another model
+	cause := "" // different classes or columns also change the model
 	if differs := Differences(mine.Recipe, theirs.Recipe); differs != "" {
 		cause = ", which has " + differs
 	}
@@ -100,7 +100,7 @@ func compareRecipe(mine, theirs Hello) *Refuse {
 	return NewRefuse(CodeRecipe, "%s has %s: give both the same", theirs.Name, differs)
 }
 
-// Differences names the settings of two peers, as words key=value, that are not the same, with both values.
+// Differences compares two lists of key=value settings. It names each key whose values differ, with both values.
 func Differences(mine, theirs string) string {
 	there := map[string]string{}
 	for _, word := range strings.Fields(theirs) {
@@ -110,14 +110,14 @@ func Differences(mine, theirs string) string {
 	var all []string
 	for _, word := range strings.Fields(mine) {
 		key, here, _ := strings.Cut(word, "=")
-		if value, told := there[key]; told && value != here {
+		if value, ok := there[key]; ok && value != here {
 			all = append(all, fmt.Sprintf("%s %s (here %s)", key, value, here))
 		}
 	}
 	return strings.ReplaceAll(strings.Join(all, ", "), upgradeAdvice, "")
 }
 
-// NewRefuse returns a refusal whose text is cut to what may be sent.
+// NewRefuse returns a refusal whose text is truncated to MaxText.
 func NewRefuse(code Code, format string, args ...any) *Refuse {
 	text := fmt.Sprintf(format, args...)
 	return &Refuse{Code: code, Text: clip(text, MaxText)}

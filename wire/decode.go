@@ -18,7 +18,7 @@ func (f Format) Decode(b []byte) (Packet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if length > len(b) { // a few bytes must not allocate a model
+	if length > len(b) { // do not allocate a model for a short input
 		return nil, fmt.Errorf("read packet: %w", io.ErrUnexpectedEOF)
 	}
 	p, n, err := r.packet(k, version, length)
@@ -28,7 +28,7 @@ func (f Format) Decode(b []byte) (Packet, error) {
 	return p, err
 }
 
-// body decodes a body that has been read whole; of an estimate everything but the payload.
+// body decodes a complete body. For an estimate, b excludes the payload.
 func (f Format) body(k kind, version uint8, b []byte) (Packet, *Error) {
 	d := decoder{bytes: b}
 	p := d.packet(f, k, version)
@@ -80,8 +80,7 @@ func (d *decoder) packet(f Format, k kind, version uint8) Packet {
 	return d.frame(f, k)
 }
 
-// decoder takes fields off the front of bytes and remembers the first that is wrong; after that all
-// fields are zero.
+// decoder consumes fields from the front of bytes, and records the first error. After an error all fields are zero.
 type decoder struct {
 	bytes []byte
 	err   *Error
@@ -176,8 +175,8 @@ const (
 
 func (d *decoder) weight() float64 {
 	v := math.Float64frombits(d.u64())
-	if reason, wrong := wrongWeight(v); wrong {
-		d.fail(reason, "weight is %v, not a number from 0 on", v)
+	if reason, invalid := invalidWeight(v); invalid {
+		d.fail(reason, "weight is %v, not a finite non-negative number", v)
 		return 0
 	}
 	return v
@@ -194,7 +193,7 @@ func (d *decoder) reason() Reason {
 	return Reasons()[n-1]
 }
 
-func (d *decoder) rest() { d.bytes = nil }
+func (d *decoder) skipRest() { d.bytes = nil }
 
 func (d *decoder) fail(reason Reason, format string, args ...any) {
 	if d.err == nil {
@@ -221,7 +220,7 @@ func (d *decoder) member() Member {
 	}
 }
 
-// sealed copies the bytes: the reader uses its buffer again.
+// sealed returns a copy of the bytes, because the reader reuses its buffer.
 func (d *decoder) sealed() []byte {
 	return append([]byte(nil), d.take(d.count(MaxSealed, "sealed bytes"))...)
 }

@@ -7,7 +7,7 @@ const (
 	MaxWarnings = 16
 )
 
-// Details is what a peer tells the whole mesh for dashboards, beyond its Summary. Nothing in it affects training.
+// Details is what a peer broadcasts for dashboards, in addition to its Summary. It does not affect training.
 type Details struct {
 	StepRate float32 // local steps per second
 	Figures  []Figure
@@ -27,7 +27,7 @@ type Figure struct {
 type Link struct {
 	Peer      uint32  // its ShortID
 	Path      uint8   // 0: the link is down; 1: direct; 2: punched; 3: relayed
-	Straggler bool    // the neighbour is one
+	Straggler bool    // the neighbour is a straggler
 	Averaged  float32 // share of the recent mixes that included it; negative: no mix yet
 	Fresh     float32 // share of the recent mixes that had a new estimate of it
 	Influence float32

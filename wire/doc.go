@@ -1,29 +1,28 @@
-// Package wire is the bytes that peers exchange: frames, handshakes, summaries. It knows nothing of
-// sockets; everything here decodes hostile input within limits, or fails with a Reason.
+// Package wire encodes and decodes the packets that peers send: frames, handshakes and summaries. It does not use
+// sockets. Every decoder accepts untrusted input, enforces limits, and reports a failure with a Reason.
 //
-// Every packet is a header of 16 bytes, a body, and a CRC32C (Castagnoli) over both, all integers
-// little-endian:
+// Every packet consists of a 16-byte header, a body, and a CRC32C (Castagnoli) of both. Integers are little-endian:
 //
 //	magic "STRL" | version u8 | kind u8 | zero u16 | body length u64 | body | crc u32
 //
-// The header, the first two fields of a hello and the whole of a refusal are the same in every
-// version, so that two agents of different versions can tell each other why they do not match.
+// The header, the first two fields of a hello, and a refusal have the same encoding in every version, so that agents of
+// different versions can report the mismatch.
 package wire
 
-// Version is the version of the protocol that this package speaks.
+// Version is the protocol version that this package implements.
 const Version = 3
 
-// Limits of what a packet may carry; a decoder refuses more, an encoder too.
+// Limits of a packet. Both the encoder and the decoder enforce them.
 const (
 	MaxName      = 64      // bytes in the name of a peer or a run
-	MaxText      = 512     // bytes in a reason that people read
+	MaxText      = 512     // bytes in a human-readable text
 	MaxTensors   = 4096    // tensors in a signature
 	MaxDims      = 8       // dimensions of a tensor
 	MaxAddresses = 16      // addresses in an announcement
 	MaxAddress   = 256     // bytes in an address
 	MaxAges      = 16      // neighbours in a summary
 	MaxSummary   = 300     // bytes of an encoded summary
-	MaxSealed    = 6 << 10 // bytes of a sealed member: one of the longest name and addresses fits
+	MaxSealed    = 6 << 10 // bytes of a signed Member; enough for the longest name and addresses
 	MaxControl   = 8 << 10 // bytes of any packet without parameters, except a hello
 	MaxHello     = 512 << 10
 )

@@ -8,10 +8,10 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// littleEndian machines hold float32 values in memory as the wire does: no copy is needed there.
+// littleEndian is true if float32 values have the same bytes in memory as on the wire, so that no copy is needed.
 var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
 
-// floatBytes is the memory of values.
+// floatBytes returns the memory of values without copying it.
 func floatBytes(values []float32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(values))), 4*len(values))
 }
@@ -32,7 +32,7 @@ func appendFloats(dst []byte, values []float32) []byte {
 	return dst
 }
 
-// readFloats fills values with what fill reads, and tells whether all are finite.
+// readFloats reads values by calling fill, and reports whether all are finite.
 func readFloats(values []float32, fill func([]byte) error) (bool, error) {
 	memory := floatBytes(values)
 	if err := fill(memory); err != nil {
@@ -44,7 +44,7 @@ func readFloats(values []float32, fill func([]byte) error) (bool, error) {
 	return vec.Finite(values), nil
 }
 
-// swapFloats turns the order of the bytes of each value round.
+// swapFloats reverses the byte order of each value.
 func swapFloats(values []float32) {
 	memory := floatBytes(values)
 	for i := range values {

@@ -4,9 +4,9 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// estimateMeta is the length of an estimate's body without its payload: run and signature, age and
-// flags, ten numbers of 8 bytes (epoch, round, seq, steps, step time, base, answer, weight and the two
-// lengths of the payload), degree, loss, work, codec and whether it is the last one.
+// estimateMeta is the length of an estimate's body without its payload: run and signature, age and flags, ten 8-byte
+// numbers (epoch, round, seq, steps, step time, base, answer, weight and the two lengths of the payload), degree, loss,
+// work, codec, and the flag Last.
 const estimateMeta = 2*16 + 9 + 10*8 + 3*4 + 2
 
 // frame appends everything but the payload. All frames start with the run, the model, the age and
@@ -80,8 +80,8 @@ func (e *encoder) shape(s shape) {
 	e.u64(s.extra)
 }
 
-// frame reads what encoder.frame appended. A frame of another run or model fails after its fields
-// were read, so that the reader can still find the next one.
+// frame decodes the output of encoder.frame. A frame of another run or model fails only after its fields have been
+// read, so that the reader can find the next packet.
 func (d *decoder) frame(f Format, k kind) Frame {
 	run, signature := d.hash(), d.hash()
 	frame := Frame{Age: d.duration("age"), Replace: d.bool()}

@@ -53,7 +53,7 @@ func checkCanonical(t *testing.T, format Format, packet Packet, encoded []byte) 
 	if hello, ok := packet.(Hello); ok && hello.Version != Version {
 		return // of another version only the first fields were read
 	}
-	if packet.kind().timeless() && encoded[4] != Version {
+	if packet.kind().versionless() && encoded[4] != Version {
 		return
 	}
 	again, err := format.Append(nil, packet)

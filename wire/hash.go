@@ -5,24 +5,24 @@ import (
 	"encoding/hex"
 )
 
-// Hash is the first half of a SHA-256: it names runs, models and parameter vectors.
+// Hash is the first half of a SHA-256 digest. It identifies runs, models and parameter vectors.
 type Hash [16]byte
 
 // String returns the whole hash in hexadecimal.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
-// Short returns the form that people compare by eye, such as 9c1f…aa07.
+// Short returns an abbreviation for messages, such as 9c1f…aa07.
 func (h Hash) Short() string {
 	s := h.String()
 	return s[:4] + "…" + s[len(s)-4:]
 }
 
-// RunHash names a run on the wire. Peers exchange estimates only within one run.
+// RunHash identifies a run on the wire. Peers accept estimates only from their own run.
 func RunHash(name string) Hash {
 	return shorten(sha256.Sum256([]byte("starling run\x00" + name)))
 }
 
-// ParamsHash is the hash of a parameter vector's bits, for comparing initial parameters.
+// ParamsHash returns the hash of a parameter vector's bits, for comparing initial parameters.
 func ParamsHash(params []float32) Hash {
 	h := sha256.New()
 	var scratch []byte

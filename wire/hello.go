@@ -34,11 +34,11 @@ func (e *encoder) tensor(t Tensor) {
 	}
 }
 
-// hello reads a hello. Of another version it reads only what every version has.
+// hello decodes a hello. For another protocol version, it decodes only the fields that all versions share.
 func (d *decoder) hello(version uint8) Hello {
 	h := Hello{Version: version, Software: d.text(MaxName), Name: d.text(MaxName)}
 	if version != Version {
-		d.rest()
+		d.skipRest()
 		return h
 	}
 	h.RunName, h.Recipe, h.Habits = d.text(MaxName), d.text(MaxText), d.text(MaxText)

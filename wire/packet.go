@@ -7,10 +7,9 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Packet is what crosses a connection in one piece. The set is closed: Frame, Hello, Welcome,
-// Refuse, Challenge, Proof, Ping, Pong, Ack, Bye, Ask, Offer, Take, Contents, Fetch, Range on streams, Summary on
-// the control topic, Announce on both, Details on a topic of its own;
-// Member is sealed in a Hello or an Announce.
+// Packet is the unit of transmission. The set is closed. Streams carry Frame, Hello, Welcome, Refuse, Challenge, Proof,
+// Ping, Pong, Ack, Bye, Ask, Offer, Take, Contents, Fetch and Range. The control topic carries Summary, both carry
+// Announce, and Details has its own topic. A Member is signed, and embedded in a Hello or an Announce.
 type Packet interface{ kind() kind }
 
 // Frame carries one message of the core.
@@ -18,22 +17,22 @@ type Frame struct {
 	Message consensus.Message
 	// Age is how long the message waited at the sender before it was written.
 	Age consensus.Duration
-	// Replace says that the estimate may be dropped when a newer one of the same peer is there.
+	// Replace means that the estimate may be dropped in favour of a newer one from the same peer.
 	Replace bool
 }
 
-// Hello is the first packet in both directions of a stream: what the sender is and trains.
+// Hello starts the handshake in both directions of a stream. It identifies the sender and what it trains.
 type Hello struct {
-	Version   uint8  // of the protocol; 0 when encoding means this package's
+	Version   uint8  // of the protocol; the encoder replaces 0 by Version
 	Software  string // version of the agent, for advice on upgrading
-	Name      string // of the peer, chosen by people
+	Name      string // the peer's display name
 	RunName   string
 	Signature Signature
-	Initial   Hash   // of the initial parameters; zero is not compared
-	Recipe    string // what must be equal on all peers, as words key=value; empty is not compared
-	Habits    string // settings that may differ, and seldom are meant to, as such words
+	Initial   Hash   // of the initial parameters; not compared if zero
+	Recipe    string // key=value settings that must be equal on all peers; not compared if empty
+	Habits    string // key=value settings whose difference causes a warning; see also ModelSetting
 	Epoch     uint64 // fingerprint of the sender's member list, for information
-	Member    []byte // what the sender says of itself, sealed
+	Member    []byte // the sender's signed Member record
 }
 
 // Welcome accepts a hello.
@@ -42,7 +41,7 @@ type Welcome struct{}
 // Refuse rejects a hello. The sender closes the stream after it.
 type Refuse struct {
 	Code Code
-	Text string // for people, from the view of the one who refuses
+	Text string // human-readable, from the view of the refusing peer
 }
 
 // Ping asks for a Pong with the same nonce.
@@ -51,17 +50,17 @@ type Ping struct{ Nonce uint64 }
 // Pong answers a Ping.
 type Pong struct{ Nonce uint64 }
 
-// Ack says that the bulk message with this sequence number was read to its end, and with which result:
-// an empty Reason means that it was accepted.
+// Ack confirms that the bulk message with this sequence number was read completely. An empty Reason means that it was
+// accepted.
 type Ack struct {
 	Seq    uint64
 	Reason Reason
 }
 
-// Bye is the last packet of a peer that leaves on purpose.
+// Bye is the last packet of a peer that leaves in an orderly way.
 type Bye struct{ Text string }
 
-// State is what a peer is doing, for displays.
+// State is a peer's current activity, for display.
 type State uint8
 
 // States.
@@ -82,7 +81,7 @@ func (s State) String() string {
 
 var stateNames = [...]string{"joining", "training", "straggling", "stopped"}
 
-// Summary is what every peer tells the whole mesh about itself every few seconds.
+// Summary is the status that every peer broadcasts to the whole mesh every few seconds.
 type Summary struct {
 	Run      Hash
 	Name     string
@@ -91,7 +90,7 @@ type Summary struct {
 	Round    uint64
 	Steps    uint64
 	StepTime consensus.Duration
-	Loss     float32 // training loss of the last block
+	Loss     float32 // training loss, averaged over the latest blocks
 	Accuracy float32 // 0 to 1; negative: not measured
 	Waiting  float32 // share of its time spent waiting, 0 to 1
 	Distance float32 // consensus distance to its neighbours
@@ -104,28 +103,27 @@ type Age struct {
 	Age  time.Duration // carried in milliseconds
 }
 
-// Member is what a member says of itself. It travels sealed with the member's key, so that whoever passes
-// it on can neither invent nor alter it. Of two the one of the higher incarnation counts, and in one
-// incarnation the higher beat.
+// Member is a member's record of itself. It is signed with the member's key, so that a forwarding peer can neither
+// forge nor alter it. Records are ordered by Incarnation and then by Beat, and the newest one applies.
 type Member struct {
 	Run         Hash
-	Incarnation uint64 // rises with every start
-	Beat        uint64 // rises with every word of this incarnation
+	Incarnation uint64 // increases at every start
+	Beat        uint64 // increases with every record of this incarnation
 	Leaving     bool
 	Name        string
 	Addrs       []string // multiaddrs without the peer id
 }
 
-// Announce carries what a member said of itself last: on the control topic as its heartbeat, and from peer to
-// peer so that one that joins need not wait for everybody's next one.
+// Announce carries a member's latest record. On the control topic it is the member's heartbeat. Peers also send it to a
+// joining peer directly, which then need not wait for every member's next heartbeat.
 type Announce struct {
-	Member []byte        // sealed
-	Age    time.Duration // since the sender heard it, carried in milliseconds
-	// Doubt says that the sender has lost its link to the member: unless it says something newer soon, it is gone.
+	Member []byte        // the signed Member record
+	Age    time.Duration // since the sender received it; carried in milliseconds
+	// Doubt means that the sender has lost its link to the member, which expires unless a newer record arrives soon.
 	Doubt bool
 }
 
-// ShortID is the form in which a summary names a peer; two members share one with probability 2^-32.
+// ShortID identifies a peer in a summary. Two members collide with probability 2^-32.
 func ShortID(p consensus.Peer) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(p))

@@ -4,14 +4,14 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Codecs, the form of an estimate's parameters on the wire. Other numbers are reserved.
+// Encodings of an estimate's parameters. Other numbers are reserved.
 const (
 	codecDense uint8 = 0 // float32 values in the order of the parameter vector
-	codecFrame uint8 = 1 // bytes of a codec of the core, which checks them when it decodes them
+	codecFrame uint8 = 1 // output of one of the core's codecs, which validates it when decoding
 )
 
-// payload is what follows the fields of an estimate: the parameters or a frame of them, and then what
-// else is averaged.
+// payload follows the fields of an estimate. It holds the parameters, either dense or as a compressed frame, and then
+// the recipe's extra vector.
 type payload struct {
 	frame  []byte
 	params []float32 // empty when there is a frame
@@ -41,8 +41,7 @@ func (p payload) appendTo(dst []byte) []byte {
 	return appendFloats(appendFloats(append(dst, p.frame...), p.params), p.extra)
 }
 
-// next takes the encoding of the next chunk off the front, empty at the end. It is the memory of the
-// payload where that is possible, and a copy otherwise.
+// next removes the next chunk and returns its encoding, which is empty at the end. It avoids a copy if possible.
 func (p *payload) next() []byte {
 	if len(p.frame) > 0 {
 		n := min(len(p.frame), writeSize)
@@ -68,7 +67,7 @@ type shape struct {
 
 func (s shape) size() uint64 { return s.params + s.extra }
 
-// shape of a payload on the wire.
+// shape returns the codec and the lengths of p.
 func (p payload) shape() shape {
 	if len(p.frame) > 0 {
 		return shape{codec: codecFrame, params: uint64(len(p.frame)), extra: 4 * uint64(len(p.extra))}
@@ -76,7 +75,7 @@ func (p payload) shape() shape {
 	return shape{codec: codecDense, params: 4 * uint64(len(p.params)), extra: 4 * uint64(len(p.extra))}
 }
 
-// check refuses what an estimate of the run's model cannot be.
+// check returns an error if an estimate of the run's model cannot have this shape.
 func (s shape) check(f Format) *Error {
 	switch {
 	case s.codec > codecFrame:
@@ -91,20 +90,19 @@ func (s shape) check(f Format) *Error {
 	return nil
 }
 
-// dense is the length in bytes of a parameter vector.
+// dense returns the length of a parameter vector in bytes.
 func (f Format) dense() uint64 { return 4 * uint64(max(f.Params, 0)) }
 
-// maxFrame bounds a frame: no codec needs more than an index and a value for every parameter, and a
-// head.
+// maxFrame bounds a compressed frame: no codec needs more than a header, and an index and a value per parameter.
 func (f Format) maxFrame() uint64 { return 2*f.dense() + 1024 }
 
-// maxEstimate is the largest body of an estimate: a frame and an extra vector.
+// maxEstimate returns the largest body of an estimate, which has a frame and an extra vector.
 func (f Format) maxEstimate() uint64 { return estimateMeta + f.maxFrame() + f.dense() }
 
-// EstimateSize is the length in bytes of a packet with dense parameters and nothing else.
+// EstimateSize returns the length in bytes of a packet with only dense parameters.
 func (f Format) EstimateSize() int { return headerSize + estimateMeta + int(f.dense()) + checksumSize }
 
-// SizeOf is the length in bytes of the packet that carries e, whatever the model.
+// SizeOf returns the length in bytes of the packet that carries e. It does not depend on f.
 func (f Format) SizeOf(e consensus.Estimate) int {
 	return headerSize + estimateMeta + payloadOf(Frame{Message: e}).size() + checksumSize
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// Reader reads packets from a stream. It never holds more than one chunk beside the packet it
-// returns, and allocates no more than the largest valid packet of the run's model, whatever a peer claims.
+// Reader reads packets from a stream. It buffers at most one chunk in addition to the packet that it returns, and never
+// allocates more than the largest valid packet of the run's model, whatever length a peer claims.
 type Reader struct {
-	in     io.Reader
-	format Format
-	free   Buffers
-	buffer []byte
-	values []float32 // of the last range
-	sum    uint32    // of the packet so far
-	most   int       // bytes of a body in a handshake; 0: the handshake is over
-	admit  func(bytes int)
+	in             io.Reader
+	format         Format
+	free           Buffers
+	buffer         []byte
+	values         []float32 // of the last range
+	sum            uint32    // of the packet so far
+	handshakeLimit int       // largest body during the handshake; 0 afterwards
+	admit          func(bytes int)
 }
 
 // NewReader returns a reader of packets of one format.
@@ -33,8 +33,8 @@ func NewReader(in io.Reader, f Format) *Reader {
 // payload. The function may block.
 func (r *Reader) BeforeEstimate(admit func(bytes int)) { r.admit = admit }
 
-// Next returns the next packet and its length in bytes. A refused packet is an *Error, and io.EOF
-// means that the stream ended between two packets; any other error is the stream's.
+// Next returns the next packet and its length in bytes. The error is an *Error for a refused packet, and io.EOF if the
+// stream ended between two packets. Any other error comes from the stream.
 func (r *Reader) Next() (Packet, int, error) {
 	k, version, length, err := r.header()
 	if err != nil {
@@ -72,7 +72,7 @@ func (r *Reader) packet(k kind, version uint8, length int) (Packet, int, error) 
 	return p, size, nil
 }
 
-// header reads and checks a header; only a broken stream or one of another protocol fails here.
+// header reads and validates a header. It fails only for a corrupt stream or another protocol.
 func (r *Reader) header() (k kind, version uint8, length int, err error) {
 	r.sum = 0
 	r.buffer = r.buffer[:headerSize]
@@ -85,21 +85,21 @@ func (r *Reader) header() (k kind, version uint8, length int, err error) {
 	claimed := binary.LittleEndian.Uint64(h[8:])
 	switch {
 	case string(h[:4]) != "STRL":
-		return 0, 0, 0, lost(Schema, "packet starts with %q, not \"STRL\"", h[:4])
+		return 0, 0, 0, fatal(Schema, "packet starts with %q, not \"STRL\"", h[:4])
 	case r.format.limit(k) == 0 && k != kindWelcome:
-		return 0, 0, 0, lost(Schema, "packet of unknown kind %d", k)
-	case version != Version && !k.timeless():
-		return 0, 0, 0, lost(Schema, "packet of protocol version %d, this is %d", version, Version)
+		return 0, 0, 0, fatal(Schema, "packet of unknown kind %d", k)
+	case version != Version && !k.versionless():
+		return 0, 0, 0, fatal(Schema, "packet of protocol version %d, this is %d", version, Version)
 	case h[6] != 0 || h[7] != 0:
-		return 0, 0, 0, lost(Schema, "reserved bytes of the header are %d and %d, not 0", h[6], h[7])
+		return 0, 0, 0, fatal(Schema, "reserved bytes of the header are %d and %d, not 0", h[6], h[7])
 	case r.format.excludes(k):
-		return 0, 0, 0, lost(Schema, "a whole model in a run that exchanges fragments")
+		return 0, 0, 0, fatal(Schema, "a whole model in a run that exchanges fragments")
 	case claimed > r.format.limit(k):
-		return 0, 0, 0, lost(Size, "packet of %d bytes, kind %d has at most %d", claimed, k, r.format.limit(k))
+		return 0, 0, 0, fatal(Size, "packet of %d bytes, kind %d has at most %d", claimed, k, r.format.limit(k))
 	case k == kindEstimate && claimed < estimateMeta:
-		return 0, 0, 0, lost(Size, "estimate of %d bytes, its fields alone have %d", claimed, estimateMeta)
+		return 0, 0, 0, fatal(Size, "estimate of %d bytes, its fields alone have %d", claimed, estimateMeta)
 	case k == kindRange && claimed < 4:
-		return 0, 0, 0, lost(Size, "range of %d bytes, its number alone has 4", claimed)
+		return 0, 0, 0, fatal(Size, "range of %d bytes, its number alone has 4", claimed)
 	}
 	if refusal := r.restricted(k, claimed); refusal != nil {
 		return 0, 0, 0, refusal
@@ -114,7 +114,7 @@ func (r *Reader) grow(n int) ([]byte, error) {
 	return r.buffer, err
 }
 
-// extend makes part n bytes long with what it reads; part grows only as bytes arrive.
+// extend reads until part has n bytes. It grows part only as bytes arrive.
 func (r *Reader) extend(part []byte, n int) ([]byte, error) {
 	for len(part) < n {
 		at := len(part)
@@ -127,7 +127,7 @@ func (r *Reader) extend(part []byte, n int) ([]byte, error) {
 	return part, nil
 }
 
-// fill reads a part of a packet, into which the stream must not end.
+// fill reads part of a packet. The end of the stream is an error here.
 func (r *Reader) fill(part []byte) error {
 	_, err := io.ReadFull(r.in, part)
 	if errors.Is(err, io.EOF) {
@@ -147,13 +147,13 @@ func (r *Reader) checksum() error {
 		return err
 	}
 	if got := binary.LittleEndian.Uint32(trailer[:]); got != want {
-		return lost(Checksum, "checksum is %08x, the packet's content gives %08x", got, want)
+		return fatal(Checksum, "checksum is %08x, the packet's content gives %08x", got, want)
 	}
 	return nil
 }
 
-// estimate reads the body of an estimate in chunks. Whatever is wrong with its fields, it reads to
-// the end, so that the next packet can be found.
+// estimate reads the body of an estimate in chunks. It reads to the end even if a field is invalid, so that the next
+// packet can be found.
 func (r *Reader) estimate(length int) (Packet, error) {
 	meta, err := r.grow(estimateMeta)
 	if err != nil {
@@ -189,7 +189,7 @@ func (r *Reader) estimate(length int) (Packet, error) {
 	return frame, nil
 }
 
-// payload reads what follows the fields of e into it, and refuses floats that are not finite.
+// payload reads the payload of e, and refuses values that are not finite.
 func (r *Reader) payload(e *consensus.Estimate, s shape) (refusal *Error, err error) {
 	finite, extraFinite := true, true
 	if s.codec == codecFrame {
@@ -223,7 +223,7 @@ func (r *Reader) compressed(n int) ([]byte, error) {
 	return r.extend(append(make([]byte, 0, n), first...), n)
 }
 
-// floats fills values and tells whether all are finite.
+// floats reads values, and reports whether all are finite.
 func (r *Reader) floats(values []float32) (ok bool, err error) {
 	ok = true
 	for len(values) > 0 {
@@ -238,7 +238,7 @@ func (r *Reader) floats(values []float32) (ok bool, err error) {
 	return ok, nil
 }
 
-// skip reads n bytes to nowhere.
+// skip discards n bytes.
 func (r *Reader) skip(n int) error {
 	if cap(r.buffer) < min(n, chunkSize) {
 		r.buffer = make([]byte, chunkSize)

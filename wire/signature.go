@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Float32 is the data type of all parameters exchanged today.
+// Float32 is the data type of all parameters on the wire.
 const Float32 = "float32"
 
-// Frozen begins the data type of a tensor that is not exchanged and has to be the same at all peers; a hash of its
-// content follows.
+// Frozen prefixes the data type of a tensor that is not sent and must be equal on all peers. A hash of its content
+// follows.
 const Frozen = "frozen "
 
 // Tensor is one named tensor of a model.
@@ -57,8 +57,8 @@ func (t Tensor) equal(other Tensor) bool {
 	return t.Name == other.Name && t.dtype() == other.dtype() && slices.Equal(t.Shape, other.Shape)
 }
 
-// Signature is what makes two models exchangeable: names, shapes and types of the tensors, in the
-// order in which they lie in the flat parameter vector.
+// Signature lists the names, shapes and types of a model's tensors, in the order of the flat parameter vector. Peers
+// can average their models only if their signatures are equal.
 type Signature []Tensor
 
 // Params returns the length of the flat parameter vector, or -1 when a tensor has no valid size. Frozen tensors are
@@ -77,15 +77,14 @@ func (s Signature) Params() int {
 	return total
 }
 
-// Hash names the signature: equal signatures, and only they, have equal hashes.
+// Hash returns a hash that identifies the signature.
 func (s Signature) Hash() Hash {
 	e := encoder{bytes: []byte("starling model\x00")}
 	e.signature(s)
 	return shorten(sha256.Sum256(e.bytes))
 }
 
-// Diff tells a person the first difference between the model here and the one there; empty when
-// they are equal.
+// Diff describes the first difference between the local and the remote model, or returns "" if they are equal.
 func Diff(here, there Signature) string {
 	for i := range min(len(here), len(there)) {
 		if !here[i].equal(there[i]) {

@@ -6,23 +6,23 @@ import (
 	"github.com/starling-ml/starling/consensus"
 )
 
-// RangeSize is the number of parameters in a range, the part in which a state is fetched: a megabyte, so
-// that little is lost with a stream and a hash is cheap beside it.
+// RangeSize is the number of parameters in a range, the unit of a state transfer. A range has one megabyte, so a broken
+// stream loses little, and its hash adds little overhead.
 const RangeSize = 1 << 18
 
 // MaxSnapshots is the number of snapshots that a peer offers at once.
 const MaxSnapshots = 4
 
-// Ask is the first packet of a peer that wants a state: it asks for snapshots of later rounds than its own.
+// Ask starts a state transfer. It requests snapshots of rounds after Round.
 type Ask struct{ Round uint64 }
 
-// Offer answers an Ask: what there is, or when to ask again because others are being served.
+// Offer answers an Ask with the available snapshots, or with a time to wait if the donor is busy.
 type Offer struct {
-	Wait      consensus.Duration // 0: now is fine
+	Wait      consensus.Duration // until the next Ask; 0 if the donor is ready
 	Snapshots []Snapshot
 }
 
-// Snapshot names an estimate as its origin published it. Whoever holds it can hand it on.
+// Snapshot identifies an estimate that its origin published. Any peer may forward it.
 type Snapshot struct {
 	Origin            consensus.Peer
 	Seq, Round, Steps uint64
@@ -34,27 +34,27 @@ type Take struct {
 	Seq    uint64
 }
 
-// Contents answers a Take: the hashes of all ranges, which name what the snapshot is to the bit.
+// Contents answers a Take with the hashes of all ranges of the snapshot.
 type Contents struct{ Ranges []Hash }
 
-// Fetch asks for one range. Several may be asked for before the first has come.
+// Fetch requests one range. Requests may be pipelined.
 type Fetch struct{ Number int }
 
-// Range answers a Fetch. A decoded one is valid until the next packet is read.
+// Range answers a Fetch. The Values of a decoded Range are valid until the next packet is read.
 type Range struct {
 	Number int
 	Values []float32
 }
 
-// Ranges is the number of ranges of a parameter vector.
+// Ranges returns the number of ranges in a parameter vector.
 func (f Format) Ranges() int { return (max(f.Params, 0) + RangeSize - 1) / RangeSize }
 
-// Range returns where range number begins and ends in the parameter vector.
+// Range returns the bounds of a range in the parameter vector.
 func (f Format) Range(number int) (from, to int) {
 	return number * RangeSize, min((number+1)*RangeSize, f.Params)
 }
 
-// Hashes returns the contents of a parameter vector.
+// Hashes returns the hash of each range of a parameter vector.
 func (f Format) Hashes(params []float32) []Hash {
 	hashes := make([]Hash, f.Ranges())
 	for i := range hashes {
@@ -64,10 +64,10 @@ func (f Format) Hashes(params []float32) []Hash {
 	return hashes
 }
 
-// Equal tells whether two snapshots have the same content.
+// Equal reports whether two snapshots have the same content.
 func (c Contents) Equal(other Contents) bool { return slices.Equal(c.Ranges, other.Ranges) }
 
-// maxContents and maxRange are the largest bodies of the two packets that grow with the model.
+// maxContents and maxRange return the largest bodies of the two packets whose size depends on the model.
 func (f Format) maxContents() uint64 { return 2 + 16*uint64(f.Ranges()) }
 func (f Format) maxRange() uint64    { return 4 + 4*uint64(min(max(f.Params, 0), RangeSize)) }
 
@@ -115,7 +115,7 @@ func (d *decoder) contents(f Format) Contents {
 	return c
 }
 
-// rangeNumber appends the number of a range that the model has.
+// rangeNumber appends a range number, which must be valid for the model.
 func (e *encoder) rangeNumber(f Format, number int) {
 	if number < 0 || number >= f.Ranges() {
 		e.fail(Size, "range %d, the run's model has %d", number, f.Ranges())

@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// Writer writes packets to a stream, estimates in chunks, so that a deadline can be set anew for
-// every write and nothing is copied whole.
+// Writer writes packets to a stream. It writes estimates in chunks, so that the caller can renew a deadline for each
+// write, and no payload is copied whole.
 type Writer struct {
 	out    io.Writer
 	format Format

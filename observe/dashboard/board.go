@@ -43,7 +43,7 @@ type Board struct {
 	mu      sync.Mutex
 	run     Run
 	runID   int    // counts the calls of Begin
-	ended   string // why, or "" while it runs
+	ended   string // why the run ended, or "" while it runs
 	sample  Sample
 	rows    []row // the peers of the sample, then those that have departed
 	history history
@@ -99,7 +99,7 @@ func (b *Board) Event(at float64, kind, peer, text string) {
 	b.events.add(at, kind, peer, text)
 }
 
-// End says why there will be no more samples. The pages keep showing the run until the next one begins.
+// End records why there will be no more samples. The pages keep showing the run until the next one begins.
 func (b *Board) End(why string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -47,11 +47,11 @@ func (b *Board) addRoutes(server *observe.Server) {
 	}
 }
 
-// Order asks a testnet to disturb a peer.
+// Order asks a testnet to perturb a peer.
 type Order struct {
 	Do     string  `json:"do"`
 	Peer   string  `json:"peer"`
-	Factor float64 `json:"factor"` // slow: of the step time
+	Factor float64 `json:"factor"` // for slow: multiplies the step time
 }
 
 func (b *Board) serveOrder(w http.ResponseWriter, r *http.Request) {
@@ -90,7 +90,7 @@ const (
 	// pushGap is the least time between two updates of a page, and pushRate the most bytes per second.
 	pushGap  = 200 * time.Millisecond
 	pushRate = 1 << 20
-	// pingEvery lets a page tell a quiet run from a dead connection.
+	// pingEvery lets a page distinguish an idle run from a dead connection.
 	pingEvery    = 5 * time.Second
 	writeTimeout = 30 * time.Second
 )
@@ -127,15 +127,15 @@ func (b *Board) serveStream(w http.ResponseWriter, r *http.Request) {
 		if err != nil || send(w, message) != nil || closed {
 			return
 		}
-		rested := time.After(max(pushGap, time.Duration(len(message))*time.Second/pushRate))
-		for rested != nil || changed != nil {
+		gapElapsed := time.After(max(pushGap, time.Duration(len(message))*time.Second/pushRate))
+		for gapElapsed != nil || changed != nil {
 			select {
-			case <-rested:
-				rested = nil
+			case <-gapElapsed:
+				gapElapsed = nil
 			case <-changed:
 				changed = nil
 			case <-b.closed:
-				rested, changed, closed = nil, nil, true
+				gapElapsed, changed, closed = nil, nil, true
 			case <-r.Context().Done():
 				return
 			case <-time.After(pingEvery):

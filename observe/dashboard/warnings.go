@@ -54,7 +54,7 @@ type warningView struct {
 	ID    string   `json:"id"`
 	What  string   `json:"what"`
 	Next  string   `json:"next"`
-	Text  string   `json:"text,omitempty"` // in the words of the first peer that gave any
+	Text  string   `json:"text,omitempty"` // the first text that any peer reported
 	Peers []string `json:"peers"`          // their labels
 }
 

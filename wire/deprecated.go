@@ -1,0 +1,6 @@
+package wire
+
+// CodeStranger is the former name of [CodeNotNeighbour].
+//
+// Deprecated: Use CodeNotNeighbour.
+const CodeStranger = CodeNotNeighbour
