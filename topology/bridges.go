@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Bridges returns the edges whose loss splits a component, sorted by (U, V). It is Tarjan's depth-first
-// search (1974) with a stack of its own: a path of a million peers must not exhaust the call stack.
+// Bridges returns the edges whose removal splits a component, sorted by (U, V). It uses Tarjan's depth-first search
+// (1974) with an explicit stack, so that a path of a million peers does not exhaust the call stack.
 func (g *Graph) Bridges() []Edge {
 	b := bridgeSearch{g: g, order: unreached(g.N()), low: make([]int, g.N()), next: make([]int, g.N())}
 	for root := range g.N() {

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// clusters makes groups of equal size, full inside, and joins the last peer of each with the first of
-// the next, round: fast sites with thin lines between them.
+// clusters builds complete subgraphs of equal size, and joins them in a ring by an edge from the last peer of each to
+// the first of the next. It models fast sites with slow links between them.
 func clusters(s Spec) (*Graph, error) {
 	count := s.clusters()
 	if count < 1 || count > s.N {

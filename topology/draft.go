@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// draft is what a reader collects before it is known to be a graph.
+// draft holds the vertices and edges that a reader has parsed, before they are validated.
 type draft struct {
 	ReadOptions
 	n        int

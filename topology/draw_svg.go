@@ -24,7 +24,7 @@ const (
 // longestLabel is the number of letters beside a peer.
 const longestLabel = 24
 
-// drawLimit is the number of edges beyond which a drawing is a black spot, and a heavy one.
+// drawLimit is the number of edges above which a drawing is unreadable and large.
 const drawLimit = 20_000
 
 // DrawSVG writes a drawing of g. A graph that holds the ring 0, 1, ... N-1 is drawn on a circle, any

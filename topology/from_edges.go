@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// fromEdges returns the graph of n vertices with the edges, each given in any direction and any number
-// of times. It sorts first: a graph built in increasing order appends, and one built in the order of a
-// hostile file would move its rows again and again. It reorders edges.
+// fromEdges returns the graph with n vertices and the given edges, which may be repeated and in either direction. It
+// sorts edges in place first: insertion in increasing order only appends, whereas the order of a hostile file could
+// take quadratic time.
 func fromEdges(n int, edges []Edge, called names) (*Graph, error) {
 	if n < 1 || n > MaxPeers {
 		return nil, fmt.Errorf("graph of %d peers: give 1 to %d peers", n, MaxPeers)
@@ -37,7 +37,7 @@ func fromEdges(n int, edges []Edge, called names) (*Graph, error) {
 	return g, nil
 }
 
-// checkWeight wants a positive, finite number.
+// checkWeight requires a positive, finite number.
 func checkWeight(w float64) error {
 	if !(w > 0) || math.IsInf(w, 1) {
 		return fmt.Errorf("weight %v is not a positive number", w)

@@ -16,10 +16,10 @@ const (
 // defaultDegree serves the graphs that have a choice: four neighbours mix well and stay cheap.
 const defaultDegree = 4
 
-// generators in the order in which they are told to people, simplest first.
+// generators lists the kinds of graph in the order of the help text, simplest first.
 var generators = []struct {
 	name  string
-	edges func(Spec) int // about how many, before anything is allocated
+	edges func(Spec) int // an estimate, computed before anything is allocated
 	build func(Spec) (*Graph, error)
 }{
 	{"ring", func(s Spec) int { return s.N }, ring},
@@ -88,7 +88,7 @@ func (s Spec) base() (*Graph, error) {
 	return nil, fmt.Errorf("graph %q is not one of %s, edges, file", s.Graph, strings.Join(Kinds(), ", "))
 }
 
-// degree returns the degree asked for, or the default as far as the peers reach.
+// degree returns the requested degree, or else the default, limited by the number of peers.
 func (s Spec) degree() (int, error) {
 	if s.Degree == 0 {
 		return min(defaultDegree, s.N-1), nil

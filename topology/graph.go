@@ -1,6 +1,6 @@
-// Package topology holds the graphs over which peers average: generators, mixing weights, spectra,
-// checks, and readers and writers of topology files. It is pure: no I/O beyond readers and writers
-// that callers hand in, no clock, no global randomness.
+// Package topology provides the graphs over which peers average: generators, mixing weights, spectra, checks, and
+// readers and writers of topology files. It is pure: it uses no clock or global randomness, and does I/O only through
+// the readers and writers that callers pass.
 package topology
 
 import (
@@ -38,7 +38,7 @@ func (g *Graph) Neighbours(i int) []int { return g.adjacent[i] }
 // Degree returns the number of neighbours of i.
 func (g *Graph) Degree(i int) int { return len(g.adjacent[i]) }
 
-// Has tells whether u and v are neighbours.
+// Has reports whether u and v are neighbours.
 func (g *Graph) Has(u, v int) bool {
 	_, found := slices.BinarySearch(g.adjacent[u], v)
 	return found

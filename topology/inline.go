@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// inline makes a graph of Spec.Edges: [u, v] or [u, v, weight]. N of 0 means as many peers as named.
+// inline builds a graph from Spec.Edges, each [u, v] or [u, v, weight]. If N is 0, the edges determine it.
 func inline(s Spec) (*Graph, error) {
 	if len(s.Edges) > MaxEdges {
 		return nil, fmt.Errorf("edges lists %d edges: at most %d are allowed", len(s.Edges), MaxEdges)

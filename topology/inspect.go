@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Report is what one wants to know of a graph before a run.
+// Report holds the properties of a graph that matter for a run.
 type Report struct {
 	Peers      int      `json:"peers"`
 	Edges      int      `json:"edges"`
@@ -14,7 +14,7 @@ type Report struct {
 	DegreeMean float64  `json:"degree_mean"`
 	Connected  bool     `json:"connected"`
 	Components int      `json:"components"`
-	Diameter   int      `json:"diameter"` // edges on the longest shortest path; -1: disconnected, or too large to tell
+	Diameter   int      `json:"diameter"` // edges on the longest shortest path; -1 if disconnected or too large
 	Bridges    [][2]int `json:"bridges"`  // edges whose loss splits the graph
 
 	// The eigenvalues are those of the Metropolis weights. The gap is 1 - max(second, -smallest): the
@@ -111,7 +111,7 @@ func (r Report) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// gap prints two digits that say something.
+// gap formats a spectral gap with two significant digits.
 func gap(g float64) string {
 	if g >= tinyGap || g == 0 {
 		return fmt.Sprintf("%.2f", g)

@@ -44,8 +44,8 @@ func upTo(k int) []int {
 	return offsets
 }
 
-// byOffsets joins each i with i + d modulo n. An offset that leads back to i is left out, so that the
-// graphs of one, two and three peers are what one expects.
+// byOffsets joins each i with i + d modulo n. It skips an offset that leads back to i, which occurs in graphs of up to
+// three peers.
 func byOffsets(n int, offsets []int) *Graph {
 	g := New(n)
 	for i := range n {
@@ -64,7 +64,7 @@ func (g *Graph) join(u, v int) {
 	}
 }
 
-// full joins everybody with everybody.
+// full joins every pair of peers.
 func full(s Spec) (*Graph, error) {
 	g := New(s.N)
 	for u := range s.N {
@@ -75,7 +75,7 @@ func full(s Spec) (*Graph, error) {
 	return g, nil
 }
 
-// star joins everybody with peer 0: few edges, and one peer whose loss ends the run.
+// star joins every peer with peer 0. It has few edges, but losing that peer disconnects it.
 func star(s Spec) (*Graph, error) {
 	g := New(s.N)
 	for i := 1; i < s.N; i++ {

@@ -8,7 +8,7 @@ import (
 	"gonum.org/v1/gonum/spatial/r2"
 )
 
-// place returns where on the canvas each peer is drawn.
+// place returns the position of each peer on the canvas.
 func place(g *Graph) []r2.Vec {
 	for v := range g.N() {
 		if next := (v + 1) % g.N(); next != v && !g.Has(v, next) {

@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// attempts bounds the search for a connected random graph; one in two would be a bad graph already.
+// attempts bounds the search for a connected random graph. Useful parameters succeed in most attempts.
 const attempts = 100
 
 // randomRegular starts from a lattice and swaps the ends of random pairs of edges, which keeps every
@@ -30,7 +30,7 @@ func randomRegular(s Spec) (*Graph, error) {
 	}
 	start := relabel(byOffsets(s.N, offsets), rng.Perm(s.N))
 	if degree <= 2 {
-		return start, nil // a random cycle; swaps would cut it in pieces
+		return start, nil // a random cycle, which swaps would disconnect
 	}
 	return connected(s, func() *Graph { return swapped(start, rng) })
 }
@@ -64,7 +64,7 @@ func connected(s Spec, draw func() *Graph) (*Graph, error) {
 		s.Graph, s.N, attempts)
 }
 
-// relabel calls vertex i of g by the name to[i].
+// relabel renumbers vertex i of g as to[i].
 func relabel(g *Graph, to []int) *Graph {
 	renamed := New(g.N())
 	for _, e := range g.Edges() {
@@ -73,8 +73,8 @@ func relabel(g *Graph, to []int) *Graph {
 	return renamed
 }
 
-// swapped replaces pairs of edges a-b, c-d by a-d, c-b where that makes neither a loop nor a second
-// edge. Ten tries an edge forget the start.
+// swapped replaces pairs of edges a-b, c-d by a-d, c-b unless that creates a loop or a duplicate. Ten attempts per edge
+// make the result independent of the initial graph.
 func swapped(start *Graph, rng *rand.Rand) *Graph {
 	edges := newEdgeSet(start)
 	for range 10 * len(edges.list) {
@@ -109,7 +109,7 @@ func rewired(start *Graph, probability float64, rng *rand.Rand) *Graph {
 // edgeSet is a list of edges in which one can be found and replaced quickly.
 type edgeSet struct {
 	list [][2]int
-	in   map[[2]int]struct{} // keys (low, high); asked, never walked
+	in   map[[2]int]struct{} // keys are (low, high); never iterated, so its order does not matter
 }
 
 func newEdgeSet(g *Graph) *edgeSet {

@@ -16,10 +16,9 @@ import (
 	"github.com/starling-ml/starling/internal/charset"
 )
 
-// ReadOptions say how a topology file is understood.
+// ReadOptions control how a topology file is interpreted.
 type ReadOptions struct {
-	// Undirected takes a directed edge for both directions; without it a directed file must hold the
-	// reverse of every edge.
+	// Undirected treats a directed edge as undirected. Without it, a directed file must hold the reverse of every edge.
 	Undirected bool
 	// IgnoreWeights gives every edge the weight 1.
 	IgnoreWeights bool
@@ -50,9 +49,9 @@ func Formats() []string {
 	return names
 }
 
-// Read reads a topology file; the extension of name tells its format. The graph keeps the names of the vertices. If all
-// are whole numbers, the vertices are in increasing order, and otherwise in the order in which they first appear.
-// Errors begin with the name and, where there is one, the line.
+// Read reads a topology file; the extension of name determines its format. The graph keeps the names of the vertices.
+// If all are whole numbers, the vertices are in increasing order, and otherwise in the order in which they first
+// appear. Errors begin with the name and, where there is one, the line.
 func Read(name string, r io.Reader, o ReadOptions) (*Graph, error) {
 	f, extension, err := formatOf(name)
 	if err != nil {

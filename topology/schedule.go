@@ -7,43 +7,43 @@ import (
 	"strings"
 )
 
-// ScheduleSpec names a schedule: who mixes with whom in which round. The zero value is none: everybody
-// mixes with all neighbours in every round. Specs are compared with ==.
+// ScheduleSpec specifies which peers mix in which round. With the zero value, every peer mixes with all its neighbours
+// in every round. Specs are comparable with ==.
 type ScheduleSpec struct {
 	// Kind is one of ScheduleKinds(), or empty.
 	Kind string
-	// Size is the largest number of neighbours in a round of base (0: 1), the least number of peers in a
-	// cell of cells (0: the square root of all) and the largest number in a group of groups (0: 4).
+	// Size depends on the kind. For base it is the largest number of neighbours in a round (0: 1), for cells the
+	// smallest size of a cell (0: the square root of the peers), and for groups the largest size of a group (0: 4).
 	Size int
-	// Every is the number of rounds after which cells exchange with one another (0: 4).
+	// Every is the number of rounds after which cells mix with one another (0: 4).
 	Every int
 	// Seed of matching and groups.
 	Seed uint64
 }
 
-// Mate is a peer to mix with in one round, and the weight of its estimate.
-type Mate struct {
+// Partner is a peer to mix with in one round, and the weight of its estimate.
+type Partner struct {
 	Peer   int
 	Weight float64
 }
 
-// Schedule says who mixes with whom in which round, the same for whoever computes it. It remembers
-// what it computed last, so it is not safe for concurrent use.
+// Schedule computes which peers mix in which round. Every peer computes the same result. A Schedule caches its last
+// result, so it is not safe for concurrent use.
 type Schedule struct {
-	plan  plan
-	graph *Graph
-	mates []Mate // what Mates returned last
+	plan     plan
+	graph    *Graph
+	partners []Partner // the last result of Partners
 }
 
 // plan is the rule of one kind of schedule.
 type plan interface {
-	// appendMates appends the mates of v in a round, in any order.
-	appendMates(to []Mate, v int, round uint64) []Mate
-	// links returns the graph of all pairs that ever mix; base is the graph that was asked for.
+	// appendPartners appends the partners of v in a round, in any order.
+	appendPartners(to []Partner, v int, round uint64) []Partner
+	// links returns the graph of all pairs that ever mix; base is the configured graph.
 	links(base *Graph) (*Graph, error)
 }
 
-// schedules in the order in which they are told to people.
+// schedules lists the kinds of schedule in the order of the help text.
 var schedules = []struct {
 	name  string
 	build func(s ScheduleSpec, g *Graph, slow []bool) (plan, error)
@@ -64,9 +64,9 @@ func ScheduleKinds() []string {
 	return names
 }
 
-// NewSchedule returns the schedule s over the links g. slow marks peers that everybody knows to be slow,
-// by vertex; nil: nobody. g should hold the edges of ScheduleGraph: a pair that it does not link stays
-// apart in rounds that would have joined it, and both keep the weight of the other for themselves.
+// NewSchedule returns the schedule s over the links g. slow marks, by vertex, the peers that all members know to be
+// slow; it may be nil. g should hold the edges of ScheduleGraph. A pair that g does not link never mixes, and each of
+// the two adds the other's weight to its own.
 func NewSchedule(s ScheduleSpec, g *Graph, slow []bool) (*Schedule, error) {
 	if len(slow) != 0 && len(slow) != g.N() {
 		return nil, fmt.Errorf("schedule %s: %d peers are marked slow or not, of %d", s.Kind, len(slow), g.N())
@@ -78,8 +78,8 @@ func NewSchedule(s ScheduleSpec, g *Graph, slow []bool) (*Schedule, error) {
 	return &Schedule{plan: plan, graph: g}, nil
 }
 
-// ScheduleGraph returns the graph of all pairs that ever mix: what peers must be linked with. A matching
-// lives on the graph that it is given, which is returned; the other kinds take only its size.
+// ScheduleGraph returns the graph of all pairs that ever mix, and that therefore need a link. For a matching this is
+// the given graph; the other kinds use only its size.
 func ScheduleGraph(s ScheduleSpec, base *Graph) (*Graph, error) {
 	plan, err := s.plan(base, nil)
 	if err != nil {
@@ -92,14 +92,14 @@ func ScheduleGraph(s ScheduleSpec, base *Graph) (*Graph, error) {
 	return g, err
 }
 
-// Mates returns the peers that v mixes with in a round, in increasing order. What v keeps for itself is
-// one less their weights. The weights of a round are a symmetric, doubly stochastic matrix. The slice is
-// valid until the next call.
-func (s *Schedule) Mates(v int, round uint64) []Mate {
-	s.mates = s.plan.appendMates(s.mates[:0], v, round)
-	s.mates = slices.DeleteFunc(s.mates, func(m Mate) bool { return !s.graph.Has(v, m.Peer) })
-	slices.SortFunc(s.mates, func(a, b Mate) int { return cmp.Compare(a.Peer, b.Peer) })
-	return s.mates
+// Partners returns the peers that v mixes with in a round, in increasing order. The weight of v itself is one minus the
+// sum of theirs. The weights of a round form a symmetric, doubly stochastic matrix. The slice is valid until the next
+// call.
+func (s *Schedule) Partners(v int, round uint64) []Partner {
+	s.partners = s.plan.appendPartners(s.partners[:0], v, round)
+	s.partners = slices.DeleteFunc(s.partners, func(m Partner) bool { return !s.graph.Has(v, m.Peer) })
+	slices.SortFunc(s.partners, func(a, b Partner) int { return cmp.Compare(a.Peer, b.Peer) })
+	return s.partners
 }
 
 func (s ScheduleSpec) plan(g *Graph, slow []bool) (plan, error) {
@@ -118,26 +118,26 @@ func (s ScheduleSpec) plan(g *Graph, slow []bool) (plan, error) {
 	return nil, fmt.Errorf("schedule %q is not one of %s", s.Kind, strings.Join(ScheduleKinds(), ", "))
 }
 
-// whole is no schedule: Metropolis weights of the graph in every round.
+// whole is the trivial schedule: it uses the graph's Metropolis weights in every round.
 type whole struct{ graph *Graph }
 
-func (w whole) appendMates(to []Mate, v int, _ uint64) []Mate {
+func (w whole) appendPartners(to []Partner, v int, _ uint64) []Partner {
 	for _, u := range w.graph.Neighbours(v) {
-		to = append(to, Mate{u, Weight(w.graph.Degree(u), w.graph.Degree(v))})
+		to = append(to, Partner{u, Weight(w.graph.Degree(u), w.graph.Degree(v))})
 	}
 	return to
 }
 
 func (w whole) links(base *Graph) (*Graph, error) { return base, nil }
 
-// unite returns the graph of everybody's mates in the first rounds of a plan.
+// unite returns the graph of all pairs that mix in the first rounds of a plan.
 func unite(n, rounds int, p plan) (*Graph, error) {
 	g := New(n)
-	var mates []Mate
+	var partners []Partner
 	for round := range rounds {
 		for v := range n {
-			mates = p.appendMates(mates[:0], v, uint64(round))
-			for _, m := range mates {
+			partners = p.appendPartners(partners[:0], v, uint64(round))
+			for _, m := range partners {
 				g.join(v, m.Peer)
 			}
 		}

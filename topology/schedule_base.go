@@ -1,8 +1,8 @@
 package topology
 
-// base is the base-(k+1) graph (Takezawa and others 2023): for any number of peers, after a few rounds in
-// which nobody has more than k neighbours all estimates are equal. The peers are copies of a ladder: first
-// each copy becomes equal inside, then the peers of one place across copies.
+// base is the base-(k+1) graph (Takezawa and others 2023). For any number of peers, all estimates are equal after a few
+// rounds in which no peer has more than k neighbours. The peers form copies of a ladder. First each copy reaches
+// consensus, and then the peers at the same position average across the copies.
 type base struct {
 	one    ladder // a copy
 	size   int    // of it
@@ -25,53 +25,53 @@ func newBase(s ScheduleSpec, g *Graph, _ []bool) (plan, error) {
 	return straight, nil
 }
 
-func (b base) appendMates(to []Mate, v int, round uint64) []Mate {
+func (b base) appendPartners(to []Partner, v int, round uint64) []Partner {
 	if b.period == 0 {
 		return to
 	}
 	r := int(round % uint64(b.period))
 	place, copied := v%b.size, v/b.size
 	if r < b.one.rounds() {
-		return b.one.appendMates(to, place, r, v-place)
+		return b.one.appendPartners(to, place, r, v-place)
 	}
-	return b.across.appendMates(to, copied, r-b.one.rounds(), place, b.size)
+	return b.across.appendPartners(to, copied, r-b.one.rounds(), place, b.size)
 }
 
 func (b base) links(g *Graph) (*Graph, error) { return unite(g.N(), b.period, b) }
 
-// ladder is the simple base-(k+1) graph. Its parts are the digits of the number of peers, the highest
-// first. Each part averages inside. Then part after part gives to all that follow: everybody in those
-// averages with one peer in each block of the giver, with weights that give it the right share of the
-// giver's mean, and each block of the giver the mean of all. Last each block averages inside.
+// ladder is the simple base-(k+1) graph. Its parts correspond to the digits of the number of peers, highest first. Each
+// part first averages internally. Then each part in turn acts as the source for all later ones: every later peer
+// averages with one peer in each subset of the source. The weights give that peer the correct share of the source's
+// mean, and give each subset the mean of all. Finally each subset averages internally.
 type ladder struct {
 	parts []part
 	inner int // rounds until every part has averaged inside
 }
 
-// part is peers first to first+size-1 in equal blocks.
+// part is the peers first to first+size-1, divided into equal subsets.
 type part struct {
-	first, size, block int
-	total              int  // size of this and all later parts
-	whole, inside      cube // of the part, of a block
+	first, size, subset int
+	total               int  // size of this and all later parts
+	whole, inside       cube // of the part, and of one subset
 }
 
 func newLadder(n, most int) ladder {
 	if c, ok := newCube(n, most); ok {
-		return ladder{parts: []part{{size: n, block: n, total: n, whole: c}}, inner: len(c)}
+		return ladder{parts: []part{{size: n, subset: n, total: n, whole: c}}, inner: len(c)}
 	}
-	block := 1
-	for block*most <= n {
-		block *= most
+	subset := 1
+	for subset*most <= n {
+		subset *= most
 	}
 	var l ladder
-	for first := 0; first < n; block /= most {
-		digit := (n - first) / block
+	for first := 0; first < n; subset /= most {
+		digit := (n - first) / subset
 		if digit == 0 {
 			continue
 		}
-		p := part{first: first, size: digit * block, block: block, total: n - first}
+		p := part{first: first, size: digit * subset, subset: subset, total: n - first}
 		p.whole, _ = newCube(p.size, most)
-		p.inside, _ = newCube(block, most)
+		p.inside, _ = newCube(subset, most)
 		l.parts = append(l.parts, p)
 		l.inner = max(l.inner, len(p.whole))
 		first += p.size
@@ -88,48 +88,48 @@ func (l ladder) rounds() int {
 	return rounds
 }
 
-// appendMates appends the mates of x; peer y is called first + y.
-func (l ladder) appendMates(to []Mate, x, round, first int) []Mate {
+// appendPartners appends the partners of x; peer y is called first + y.
+func (l ladder) appendPartners(to []Partner, x, round, first int) []Partner {
 	i := 0
 	for x >= l.parts[i].first+l.parts[i].size {
 		i++
 	}
 	own := l.parts[i]
 	if round < l.inner {
-		return own.whole.appendMates(to, x-own.first, round, first+own.first, 1)
+		return own.whole.appendPartners(to, x-own.first, round, first+own.first, 1)
 	}
 	giver := round - l.inner
 	last := i == len(l.parts)-1
 	switch {
 	case giver < i:
-		return l.parts[giver].appendGivers(to, x, first)
+		return l.parts[giver].appendSources(to, x, first)
 	case giver == i && !last:
-		return own.appendTaker(to, x, first)
+		return own.appendRecipient(to, x, first)
 	case giver > i && !last:
-		start := own.first + (x-own.first)/own.block*own.block
-		return own.inside.appendMates(to, x-start, giver-i-1, first+start, 1)
+		start := own.first + (x-own.first)/own.subset*own.subset
+		return own.inside.appendPartners(to, x-start, giver-i-1, first+start, 1)
 	default:
 		return to
 	}
 }
 
-// share is the weight between a peer of a later part and one of a block.
-func (p part) share() float64 { return float64(p.block) / float64(p.total) }
+// share returns the weight between a peer of a later part and a peer of a subset.
+func (p part) share() float64 { return float64(p.subset) / float64(p.total) }
 
-// appendGivers appends those peers of p that x of a later part averages with, one of each block.
-func (p part) appendGivers(to []Mate, x, first int) []Mate {
+// appendSources appends the peers of p, one from each subset, with which x of a later part averages.
+func (p part) appendSources(to []Partner, x, first int) []Partner {
 	place := x - (p.first + p.size)
-	for start := p.first; start < p.first+p.size; start += p.block {
-		to = append(to, Mate{first + start + place, p.share()})
+	for start := p.first; start < p.first+p.size; start += p.subset {
+		to = append(to, Partner{first + start + place, p.share()})
 	}
 	return to
 }
 
-// appendTaker appends the peer of a later part that x of p averages with, if there is one for its place.
-func (p part) appendTaker(to []Mate, x, first int) []Mate {
-	place := (x - p.first) % p.block
+// appendRecipient appends the peer of a later part with which x of p averages, if there is one for its position.
+func (p part) appendRecipient(to []Partner, x, first int) []Partner {
+	place := (x - p.first) % p.subset
 	if place >= p.total-p.size {
 		return to
 	}
-	return append(to, Mate{first + p.first + p.size + place, p.share()})
+	return append(to, Partner{first + p.first + p.size + place, p.share()})
 }

@@ -2,8 +2,8 @@ package topology
 
 import "fmt"
 
-// cells is a hierarchy: peers of one cell average every round, and in every Every-th round the last peer
-// of each cell also exchanges with the first of the next, round. Its links are the graph "clusters".
+// cells is a hierarchy. The peers of one cell average in every round. In every Every-th round, the last peer of each
+// cell also mixes with the first of the next, in a ring. Its links form the graph "clusters".
 type cells struct {
 	n, count, every int
 }
@@ -27,9 +27,9 @@ func newCells(s ScheduleSpec, g *Graph, _ []bool) (plan, error) {
 
 func (c cells) first(cell int) int { return cell * c.n / c.count }
 
-// appendMates gives a crossing round the mean of two matrices: that of averaging inside the cells, and
-// the one that swaps the estimates of the two ends of every line between cells.
-func (c cells) appendMates(to []Mate, v int, round uint64) []Mate {
+// appendPartners uses the mean of two matrices in a round that crosses cells: one averages inside the cells, and the
+// other swaps the estimates at the two ends of every link between cells.
+func (c cells) appendPartners(to []Partner, v int, round uint64) []Partner {
 	cell := v * c.count / c.n
 	if v >= c.first(cell+1) {
 		cell++
@@ -40,14 +40,14 @@ func (c cells) appendMates(to []Mate, v int, round uint64) []Mate {
 		weight /= 2
 		switch v {
 		case from:
-			to = append(to, Mate{(v + c.n - 1) % c.n, 0.5})
+			to = append(to, Partner{(v + c.n - 1) % c.n, 0.5})
 		case end - 1:
-			to = append(to, Mate{(v + 1) % c.n, 0.5})
+			to = append(to, Partner{(v + 1) % c.n, 0.5})
 		}
 	}
 	for u := from; u < end; u++ {
 		if u != v {
-			to = append(to, Mate{u, weight})
+			to = append(to, Partner{u, weight})
 		}
 	}
 	return to

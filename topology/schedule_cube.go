@@ -4,26 +4,26 @@ package topology
 // those average that differ in digit l alone. After the last round all are equal.
 type cube []int
 
-// newCube writes n as a product of as few factors as possible, none above most. There is no such
-// product if n has a larger prime factor.
-func newCube(n, most int) (cube, bool) {
-	smooth, _ := split(n, most)
+// newCube factorises n into as few factors as possible, none above limit. That is impossible if n has a larger prime
+// factor.
+func newCube(n, limit int) (cube, bool) {
+	smooth, _ := split(n, limit)
 	if smooth != n {
 		return nil, false
 	}
 	for length := 0; ; length++ {
-		if factors, ok := factorise(n, length, most); ok {
+		if factors, ok := factorise(n, length, limit); ok {
 			return factors, true
 		}
 	}
 }
 
-// factorise writes n as a product of length factors that do not increase, the first at most most.
-func factorise(n, length, most int) (cube, bool) {
+// factorise writes n as a product of length non-increasing factors, none above limit.
+func factorise(n, length, limit int) (cube, bool) {
 	if length == 0 {
 		return nil, n == 1
 	}
-	for f := min(most, n); f >= 2; f-- {
+	for f := min(limit, n); f >= 2; f-- {
 		if n%f != 0 {
 			continue
 		}
@@ -34,10 +34,10 @@ func factorise(n, length, most int) (cube, bool) {
 	return nil, false
 }
 
-// split returns the part of n whose prime factors are at most most, and the rest.
-func split(n, most int) (smooth, rest int) {
+// split returns the product of the prime factors of n that are at most limit, and that of the others.
+func split(n, limit int) (smooth, rest int) {
 	smooth, rest = 1, n
-	for f := 2; f <= min(most, rest); f++ {
+	for f := 2; f <= min(limit, rest); f++ {
 		for rest%f == 0 {
 			smooth, rest = smooth*f, rest/f
 		}
@@ -45,8 +45,8 @@ func split(n, most int) (smooth, rest int) {
 	return smooth, rest
 }
 
-// appendMates appends the mates of peer x among those of the cube. Peer y is called first + y*step.
-func (c cube) appendMates(to []Mate, x, round, first, step int) []Mate {
+// appendPartners appends the partners of peer x among those of the cube. Peer y is called first + y*step.
+func (c cube) appendPartners(to []Partner, x, round, first, step int) []Partner {
 	if round >= len(c) {
 		return to
 	}
@@ -57,7 +57,7 @@ func (c cube) appendMates(to []Mate, x, round, first, step int) []Mate {
 	own := x / stride % c[round]
 	for digit := range c[round] {
 		if digit != own {
-			to = append(to, Mate{first + (x+(digit-own)*stride)*step, 1 / float64(c[round])})
+			to = append(to, Partner{first + (x+(digit-own)*stride)*step, 1 / float64(c[round])})
 		}
 	}
 	return to

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// onePeer is the one-peer exponential graph made symmetric: in round t everybody averages with the peer
-// whose number differs in bit t alone (Ying and others 2021). After log2 N rounds all are equal.
+// onePeer is the symmetric one-peer exponential graph: in round t each peer averages with the one whose number differs
+// only in bit t (Ying and others 2021). After log2 N rounds all estimates are equal.
 type onePeer struct{ n, period int }
 
 func newExponential(s ScheduleSpec, g *Graph, _ []bool) (plan, error) {
@@ -23,11 +23,11 @@ func newExponential(s ScheduleSpec, g *Graph, _ []bool) (plan, error) {
 	return onePeer{n, bits.Len(uint(n)) - 1}, nil
 }
 
-func (p onePeer) appendMates(to []Mate, v int, round uint64) []Mate {
+func (p onePeer) appendPartners(to []Partner, v int, round uint64) []Partner {
 	if p.period == 0 {
 		return to
 	}
-	return append(to, Mate{v ^ 1<<(round%uint64(p.period)), 0.5})
+	return append(to, Partner{v ^ 1<<(round%uint64(p.period)), 0.5})
 }
 
 func (p onePeer) links(*Graph) (*Graph, error) { return unite(p.n, p.period, p) }

@@ -2,13 +2,13 @@ package topology
 
 import "github.com/starling-ml/starling/internal/seed"
 
-// groups deals all peers anew in every round into groups that average inside. Sizes differ by one at
-// most, and so do the numbers of slow peers: every group can close without its slow ones and still has
-// enough others.
+// groups divides the peers into new random groups in every round, and each group averages internally. The sizes of the
+// groups differ by at most one, and so do their numbers of slow peers. Every group therefore has enough peers to finish
+// a round without its slow ones.
 type groups struct {
 	n, count   int
 	slow, fast []int
-	draws      draws // the order of dealing, and then everybody's place in it
+	draws      draws // the order of the peers, followed by each peer's position in it
 }
 
 func newGroups(s ScheduleSpec, g *Graph, slow []bool) (plan, error) {
@@ -28,14 +28,14 @@ func newGroups(s ScheduleSpec, g *Graph, slow []bool) (plan, error) {
 	return p, nil
 }
 
-// appendMates appends the group of v: places that are equal modulo the number of groups.
-func (p *groups) appendMates(to []Mate, v int, round uint64) []Mate {
+// appendPartners appends the group of v: the peers whose positions are equal modulo the number of groups.
+func (p *groups) appendPartners(to []Partner, v int, round uint64) []Partner {
 	dealt := p.draws.of(round, p.draw)
 	order, place := dealt[:p.n], dealt[p.n:]
 	first := len(to)
 	for at := place[v] % p.count; at < p.n; at += p.count {
 		if order[at] != v {
-			to = append(to, Mate{Peer: order[at]})
+			to = append(to, Partner{Peer: order[at]})
 		}
 	}
 	for i := first; i < len(to); i++ {
@@ -44,7 +44,7 @@ func (p *groups) appendMates(to []Mate, v int, round uint64) []Mate {
 	return to
 }
 
-// draw deals the slow peers first, each kind in a random order.
+// draw orders the slow peers before the others, each kind at random.
 func (p *groups) draw(dealt []int, root uint64) {
 	order, place := dealt[:p.n], dealt[p.n:]
 	copy(order[copy(order, p.slow):], p.fast)
@@ -57,5 +57,5 @@ func (p *groups) draw(dealt []int, root uint64) {
 	}
 }
 
-// links returns the full graph: any two may meet.
+// links returns the full graph, because any two peers may share a group.
 func (p *groups) links(*Graph) (*Graph, error) { return Generate(Spec{Graph: "full", N: p.n}) }

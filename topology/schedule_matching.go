@@ -19,15 +19,15 @@ func newMatching(s ScheduleSpec, g *Graph, _ []bool) (plan, error) {
 	return &matching{edges: edges, order: make([]int, len(edges)), draws: newDraws(s.Seed, s.Kind, g.N())}, nil
 }
 
-func (m *matching) appendMates(to []Mate, v int, round uint64) []Mate {
+func (m *matching) appendPartners(to []Partner, v int, round uint64) []Partner {
 	partner := m.draws.of(round, m.draw)
 	if partner[v] < 0 {
 		return to
 	}
-	return append(to, Mate{partner[v], 0.5})
+	return append(to, Partner{partner[v], 0.5})
 }
 
-// draw takes the edges in a random order, each that it can.
+// draw matches greedily, taking the edges in a random order.
 func (m *matching) draw(partner []int, seed uint64) {
 	for v := range partner {
 		partner[v] = -1
@@ -42,8 +42,8 @@ func (m *matching) draw(partner []int, seed uint64) {
 
 func (m *matching) links(base *Graph) (*Graph, error) { return base, nil }
 
-// draws remembers what was drawn for the last rounds: one number for each peer. Peers that share a
-// schedule are a few rounds apart.
+// draws caches the random draws of the last rounds, with one number per peer. Peers that share a schedule may be a few
+// rounds apart.
 type draws struct {
 	root uint64
 	kind string

@@ -20,7 +20,7 @@ func matrixOf(s *topology.Schedule, n int, round uint64) matrix {
 	for v := range n {
 		m[v] = make([]float64, n)
 		m[v][v] = 1
-		for _, mate := range s.Mates(v, round) {
+		for _, mate := range s.Partners(v, round) {
 			m[v][mate.Peer] += mate.Weight
 			m[v][v] -= mate.Weight
 		}
@@ -117,7 +117,7 @@ func drawSchedule(t *rapid.T, n int) topology.ScheduleSpec {
 }
 
 // TestEveryRoundIsDoublyStochastic for every kind, size and number of peers; each weight is on an edge
-// of the schedule's graph, mates come in order, and two schedules agree in whatever order they are asked.
+// of the schedule's graph, partners come in order, and two schedules agree in whatever order they are asked.
 func TestEveryRoundIsDoublyStochastic(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -133,13 +133,13 @@ func TestEveryRoundIsDoublyStochastic(t *testing.T) {
 				t.Fatalf("round %d of %+v over %d peers: %v", round, s, n, err)
 			}
 			for v := n - 1; v >= 0; v-- {
-				mates := schedule.Mates(v, round)
-				if !slices.Equal(mates, again.Mates(v, round)) {
-					t.Fatalf("round %d of %+v: peer %d has other mates the second time", round, s, v)
+				partners := schedule.Partners(v, round)
+				if !slices.Equal(partners, again.Partners(v, round)) {
+					t.Fatalf("round %d of %+v: peer %d has other partners the second time", round, s, v)
 				}
-				for i, m := range mates {
-					if !g.Has(v, m.Peer) || i > 0 && mates[i-1].Peer >= m.Peer {
-						t.Fatalf("round %d of %+v: mates %v of peer %d", round, s, mates, v)
+				for i, m := range partners {
+					if !g.Has(v, m.Peer) || i > 0 && partners[i-1].Peer >= m.Peer {
+						t.Fatalf("round %d of %+v: partners %v of peer %d", round, s, partners, v)
 					}
 				}
 			}
@@ -173,7 +173,7 @@ func TestBaseAveragesExactly(t *testing.T) {
 			}
 			for round := range period {
 				for v := range n {
-					if d := len(s.Mates(v, round)); d > k {
+					if d := len(s.Partners(v, round)); d > k {
 						t.Fatalf("%d peers of degree %d: peer %d has %d neighbours in round %d", n, k, v, d, round)
 					}
 				}
@@ -240,7 +240,7 @@ func TestMatchingIsMaximal(t *testing.T) {
 		}
 		for round := range uint64(10) {
 			for _, e := range g.Edges() {
-				if len(s.Mates(e.U, round)) == 0 && len(s.Mates(e.V, round)) == 0 {
+				if len(s.Partners(e.U, round)) == 0 && len(s.Partners(e.V, round)) == 0 {
 					t.Fatalf("round %d leaves both ends of %d-%d alone", round, e.U, e.V)
 				}
 			}
@@ -261,16 +261,16 @@ func TestCellsCrossInTurn(t *testing.T) {
 		t.Errorf("links %s, want %s", got, want)
 	}
 	for round, want := range []string{"1:0.3333 2:0.3333", "1:0.3333 2:0.3333", "1:0.1667 2:0.1667 9:0.5"} {
-		if got := texts(s.Mates(0, uint64(round))); got != want {
-			t.Errorf("round %d: mates %s, want %s", round, got, want)
+		if got := texts(s.Partners(0, uint64(round))); got != want {
+			t.Errorf("round %d: partners %s, want %s", round, got, want)
 		}
 	}
 }
 
-// texts prints mates as "9:0.5".
-func texts(mates []topology.Mate) string {
+// texts prints partners as "9:0.5".
+func texts(partners []topology.Partner) string {
 	var words []string
-	for _, m := range mates {
+	for _, m := range partners {
 		words = append(words, fmt.Sprintf("%d:%.4g", m.Peer, m.Weight))
 	}
 	return strings.Join(words, " ")
@@ -291,7 +291,7 @@ func TestGroupsSpreadSlowPeers(t *testing.T) {
 			members, slows := span{n, 0}, span{n, 0}
 			for v := range n {
 				slowCount := 0
-				group := append([]topology.Mate{{Peer: v}}, s.Mates(v, round)...)
+				group := append([]topology.Partner{{Peer: v}}, s.Partners(v, round)...)
 				for _, m := range group {
 					if slow[m.Peer] {
 						slowCount++
@@ -327,7 +327,7 @@ func TestScheduleKeepsTheWeightOfAMissingEdge(t *testing.T) {
 				t.Errorf("%s: %v", kind, err)
 			}
 			for v := range 16 {
-				missing += len(all.Mates(v, round)) - len(some.Mates(v, round))
+				missing += len(all.Partners(v, round)) - len(some.Partners(v, round))
 			}
 		}
 		if missing == 0 {
@@ -366,7 +366,7 @@ func TestMatesDoNotAllocate(t *testing.T) {
 		s, _ := scheduled(t, topology.ScheduleSpec{Kind: kind}, generate(t, topology.Spec{Graph: "full", N: 64}), nil)
 		all := func() {
 			for v := range 64 {
-				s.Mates(v, 7)
+				s.Partners(v, 7)
 			}
 		}
 		all()

@@ -9,23 +9,23 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// eigenvalues of a mixing matrix: its largest is 1, and these two decide how fast it mixes.
+// eigenvalues holds the two eigenvalues that determine how fast a matrix mixes. The largest is always 1.
 type eigenvalues struct{ second, smallest float64 }
 
-// SmallestEigenvalue returns that of the Metropolis weights of g; false if it could not be found, which happens
-// only to large graphs that mix very slowly.
+// SmallestEigenvalue returns the smallest eigenvalue of the Metropolis weights of g. It returns false if the
+// computation does not converge, which happens only for large graphs that mix very slowly.
 func SmallestEigenvalue(g *Graph) (float64, bool) {
 	e, ok := spectrum(Metropolis(g))
 	return snap(e.smallest), ok
 }
 
-// denseLimit is the number of peers up to which all eigenvalues are computed, which takes time in its
-// third power: about a second here.
+// denseLimit is the number of peers up to which all eigenvalues are computed. That takes cubic time, and about a second
+// at the limit.
 const denseLimit = 800
 
 const maxLanczosSteps = 300
 
-// snap takes a number that is zero but for rounding to zero.
+// snap replaces a rounding error around zero by zero.
 func snap(v float64) float64 {
 	if math.Abs(v) < 1e-12 {
 		return 0

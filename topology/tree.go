@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// SpanningTree returns edges that connect whatever g connects, without a cycle, sorted by (U, V). The
-// peers for which leaf is true become leaves wherever the graph allows it: a path between two others
-// leads through them only if there is no other. Equal arguments give equal trees, so peers that know
-// the graph agree on the tree without a message.
+// SpanningTree returns a spanning forest of g, sorted by (U, V). The peers for which leaf is true become leaves
+// wherever the graph allows it. The result is deterministic, so peers that know the graph agree on the tree without a
+// message.
 func SpanningTree(g *Graph, leaf func(int) bool) []Edge {
 	edges := g.Edges()
 	slices.SortStableFunc(edges, func(a, b Edge) int { return cmp.Compare(leaves(a, leaf), leaves(b, leaf)) })

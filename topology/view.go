@@ -5,8 +5,8 @@ import (
 	"gonum.org/v1/gonum/graph/iterator"
 )
 
-// view shows a Graph to the algorithms of gonum. Nodes and neighbours come in increasing order, so that
-// what they compute does not depend on the order of a map.
+// view adapts a Graph to gonum's interfaces. It lists nodes and neighbours in increasing order, so that results do not
+// depend on the order of a map.
 type view struct{ g *Graph }
 
 type vertex int64

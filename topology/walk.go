@@ -2,7 +2,7 @@ package topology
 
 import "slices"
 
-// Connected tells whether every vertex reaches every other.
+// Connected reports whether every vertex is reachable from every other.
 func (g *Graph) Connected() bool { return len(g.Components()) <= 1 }
 
 // Components returns the connected components, each sorted, in the order of their smallest vertices.

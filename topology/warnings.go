@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// tinyGap is the spectral gap below which averaging is slower than most training: a hundred rounds take
-// the distance to the mean down by a factor e.
+// tinyGap is the spectral gap below which averaging is slower than most training: a hundred rounds reduce the distance
+// to the mean by a factor of e.
 const tinyGap = 0.01
 
-// warn lists what is likely to disappoint. The numbers of r are complete.
+// warn lists the properties that are likely to slow training. All other fields of r must be set.
 func (r Report) warn(g *Graph) []string {
 	warnings := []string{}
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
@@ -37,7 +37,7 @@ func (r Report) warn(g *Graph) []string {
 
 // hub finds a peer that most of the edges of a sparse graph lead to.
 func (r Report) hub(g *Graph) (int, bool) {
-	const smallest = 4 // three peers in a row are no star
+	const smallest = 4 // a path of three peers does not count as a star
 	if r.Peers < smallest || 2*r.DegreeMax <= r.Edges {
 		return 0, false
 	}

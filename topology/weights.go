@@ -6,9 +6,9 @@ import (
 	"gonum.org/v1/gonum/mat"
 )
 
-// Weight returns the Metropolis-Hastings weight of an edge between peers that mix with du and dv
-// neighbours (Xiao, Boyd and Lall 2005). Both ends compute the same number from what they know of each
-// other, and a peer's weights sum to less than one, so that something is always left for itself.
+// Weight returns the Metropolis-Hastings weight of an edge between peers that mix with du and dv neighbours (Xiao, Boyd
+// and Lall 2005). Both ends compute the same weight. A peer's edge weights sum to less than one, so its own weight is
+// always positive.
 func Weight(du, dv int) float64 { return 1 / float64(1+max(du, dv)) }
 
 // Weights is a symmetric, doubly stochastic mixing matrix whose zero pattern is that of a graph. It
@@ -24,8 +24,8 @@ func Metropolis(g *Graph) *Weights {
 	return MetropolisActive(g, func(int, int) bool { return true })
 }
 
-// MetropolisActive returns the Metropolis weights of the edges u-v, u < v, for which active is true:
-// degrees count active edges alone, and an inactive edge weighs nothing.
+// MetropolisActive returns the Metropolis weights of the edges u-v, u < v, for which active is true. Degrees count only
+// active edges, and an inactive edge has weight 0.
 func MetropolisActive(g *Graph, active func(u, v int) bool) *Weights {
 	w := &Weights{graph: g, self: make([]float64, g.N()), edge: make([][]float64, g.N())}
 	degree := make([]int, g.N())

@@ -68,7 +68,7 @@ func codecKernels(dst, x, base []float32) []timedKernel {
 	halves, levels := AppendBF16(nil, x), AppendInt8(nil, x, base, 256)
 	var l Lattice
 	codes, diff := make([]nibbles, len(x)/LatticeValues), make([]nibbles, len(x)/LatticeValues)
-	blocks := func(x []float32, run func(i int, block *values)) func() {
+	groups := func(x []float32, run func(i int, group *values)) func() {
 		return func() {
 			for i := range codes {
 				run(i, (*values)(x[i*LatticeValues:]))
@@ -80,8 +80,8 @@ func codecKernels(dst, x, base []float32) []timedKernel {
 		{"bf16-decode", 2, 4, func() { decodeBF16(dst, halves) }},
 		{"int8-encode", 8, 1, func() { AppendInt8(levels[:0], x, base, 256) }},
 		{"int8-decode", 5, 4, func() { decodeInt8(dst, base, levels, 256) }},
-		{"4bit-encode", 4, 0.5, blocks(x, func(i int, block *values) { l.Encode(&codes[i], block, 4) })},
-		{"4bit-compare", 4.5, 0.5, blocks(base, func(i int, block *values) { l.Diff(&diff[i], &codes[i], block, 4) })},
-		{"4bit-add", 4.5, 4, blocks(dst, func(i int, block *values) { LatticeAdd(block, &diff[i], 0.001) })},
+		{"4bit-encode", 4, 0.5, groups(x, func(i int, group *values) { l.Encode(&codes[i], group, 4) })},
+		{"4bit-compare", 4.5, 0.5, groups(base, func(i int, group *values) { l.Diff(&diff[i], &codes[i], group, 4) })},
+		{"4bit-add", 4.5, 4, groups(dst, func(i int, group *values) { LatticeAdd(group, &diff[i], 0.001) })},
 	}
 }

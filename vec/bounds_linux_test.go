@@ -107,7 +107,7 @@ func TestStreamingStaysWithinItsVectors(t *testing.T) {
 	}
 }
 
-func TestLatticeStaysWithinItsBlock(t *testing.T) {
+func TestLatticeStaysWithinItsGroup(t *testing.T) {
 	for _, f := range []fence{{t, false}, {t, true}} {
 		var l Lattice
 		x := (*values)(fenced[float32](f, LatticeValues))
@@ -117,7 +117,7 @@ func TestLatticeStaysWithinItsBlock(t *testing.T) {
 			l.Diff(diff, codes, x, 2)
 			LatticeAdd(x, diff, 1)
 		}) {
-			t.Errorf("a kernel leaves its block (fence after it: %t)", f.after)
+			t.Errorf("a kernel leaves its group (fence after it: %t)", f.after)
 		}
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// Codec says how a vector is written in fewer bytes. The zero value writes float32 values as they are.
+// Codec selects how a vector is compressed. The zero value writes plain float32 values.
 type Codec struct {
 	Kind   CodecKind
-	Block  int     // int8: values that share a scale; 0: 256
+	Block  int     // int8: size of a group of values that share a scale; 0: 256
 	Keep   float64 // top-k, slim: share of the values that is sent; 0: 0.2
 	Random float64 // slim: share of Keep that is drawn at random; 0: 0.25
 	Parts  int     // block: number of fragments, one of which is sent at a time; 0: 4
@@ -51,7 +51,7 @@ func setDefault[T int | float64](field *T, value T) {
 	}
 }
 
-// Check returns what is wrong with the codec, or nil.
+// Check returns an error if the codec is invalid.
 func (c Codec) Check() error {
 	switch c.Kind {
 	case Dense, BF16, Int8, TopK, Slim, Fragment, Auto:
@@ -71,5 +71,5 @@ func (c Codec) Check() error {
 	return nil
 }
 
-// errFrame is what decoders say of a frame that no encoder wrote.
+// errFrame is the decoders' error for a malformed frame.
 var errFrame = errors.New("vec: frame of another length or form")

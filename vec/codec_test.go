@@ -57,21 +57,21 @@ func TestBF16RoundsToEvenAndStaysFinite(t *testing.T) {
 	}
 }
 
-// No difference is off by more than half a level, a 254th of the largest one of its block.
+// No difference is off by more than half a level, a 254th of the largest one of its group.
 func TestInt8IsWithinHalfALevel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		x, base := pair(r)
-		block := rapid.IntRange(1, 300).Draw(r, "block")
-		frame := vec.AppendInt8(nil, x, base, block)
-		got, err := vec.DecodeInt8(frame, base, block)
+		group := rapid.IntRange(1, 300).Draw(r, "group")
+		frame := vec.AppendInt8(nil, x, base, group)
+		got, err := vec.DecodeInt8(frame, base, group)
 		if err != nil {
 			r.Fatal(err)
 		}
-		if blocks := (len(x) + block - 1) / block; len(frame) != len(x)+4*blocks {
-			r.Fatalf("%d bytes for %d values in %d blocks", len(frame), len(x), blocks)
+		if groups := (len(x) + group - 1) / group; len(frame) != len(x)+4*groups {
+			r.Fatalf("%d bytes for %d values in %d groups", len(frame), len(x), groups)
 		}
-		for lo := 0; lo < len(x); lo += block {
-			hi := min(lo+block, len(x))
+		for lo := 0; lo < len(x); lo += group {
+			hi := min(lo+group, len(x))
 			largest := 0.0
 			for i := lo; i < hi; i++ {
 				largest = max(largest, math.Abs(float64(x[i]-base[i])))

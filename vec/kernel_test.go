@@ -54,8 +54,8 @@ func anyLength(r *rand.Rand) int {
 func edgeVector(r *rand.Rand, n int, finite bool) []float32 {
 	var x []float32
 	for step := float32(math.Ldexp(1, r.IntN(240)-140)); len(x) < n+2*turnValues; {
-		block := edgeValues(r, step)
-		x = append(x, block[:]...)
+		group := edgeValues(r, step)
+		x = append(x, group[:]...)
 	}
 	for i := range x {
 		if finite && x[i]-x[i] != 0 {
@@ -83,7 +83,7 @@ func TestArithmeticMatchesPortable(t *testing.T) {
 	})
 }
 
-// Long results bypass the cache where they are aligned. Blocks of 100 values alternate between both alignments.
+// Long results bypass the cache where they are aligned. Groups of 100 values alternate between both alignments.
 func TestStreamingMatchesPortable(t *testing.T) {
 	const n = streamValues + 77
 	r := rand.New(rand.NewPCG(1, 0))
@@ -156,13 +156,13 @@ func TestCodecsMatchPortable(t *testing.T) {
 	matchPortable(t, 1000, func(r *rand.Rand) any {
 		n, finite := anyLength(r), r.IntN(4) > 0
 		x, base := edgeVector(r, n, finite), edgeVector(r, n, finite)
-		block := []int{256, 1 + r.IntN(300), 2 * callValues}[r.IntN(3)]
+		group := []int{256, 1 + r.IntN(300), 2 * callValues}[r.IntN(3)]
 		dirty := func() []byte { return slices.Repeat([]byte{0xa5}, 5*n+9)[:3] }
-		halves, levels := AppendBF16(dirty(), x), AppendInt8(dirty(), x, base, block)
+		halves, levels := AppendBF16(dirty(), x), AppendInt8(dirty(), x, base, group)
 		results := []any{slices.Clone(halves[:cap(halves)]), slices.Clone(levels[:cap(levels)])}
 		for range 2 {
 			fromHalves, errHalves := DecodeBF16(halves[3:], n)
-			fromLevels, errLevels := DecodeInt8(levels[3:], base, block)
+			fromLevels, errLevels := DecodeInt8(levels[3:], base, group)
 			results = append(results, bitsOf(fromHalves), errHalves, bitsOf(fromLevels), errLevels)
 			for range 1 + n/16 { // then frames that no encoder wrote
 				halves[r.IntN(len(halves))], levels[r.IntN(len(levels))] = byte(r.Uint32()), byte(r.Uint32())

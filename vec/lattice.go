@@ -19,7 +19,7 @@ const (
 // The zero value is ready to use. It holds scratch space and is not safe for concurrent use.
 type Lattice struct{ high [2 * LatticeValues]byte }
 
-// LatticeStats describes one block.
+// LatticeStats describes one group of LatticeValues values.
 type LatticeStats struct {
 	Sum     uint32  // checksum
 	Peak    float32 // of the local values, as returned by Peak

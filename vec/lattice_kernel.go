@@ -71,7 +71,7 @@ func (l *Lattice) diff(diff, codes *nibbles, y *values, inverse float32) (sum, p
 }
 
 // byteMeasures holds, for each pair of nibbles, the sum of their squares, and bit 16+m for each magnitude m. The
-// squares of a block add up to at most 2^14.
+// squares of a group add up to at most 2^14.
 var byteMeasures = func() (table [256]uint32) {
 	for b := range table {
 		lo, hi := lowNibble(uint32(b)), lowNibble(uint32(b>>4))

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// edgeValues returns a block of ordinary values, of which a random fraction is replaced by edge cases.
+// edgeValues returns a group of ordinary values, of which a random fraction is replaced by edge cases.
 func edgeValues(r *rand.Rand, step float32) (x values) {
 	fraction := r.Float64() * float64(r.IntN(2))
 	for i := range x {

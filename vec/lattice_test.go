@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// closeValues returns two blocks whose differences are normal with the given deviation.
+// closeValues returns two groups whose differences are normal with the given deviation.
 func closeValues(r *rand.Rand, deviation float64) (x, y values) {
 	for i := range x {
 		x[i] = float32(2000 * (r.Float64() - 0.5))
@@ -48,15 +48,15 @@ func TestLatticeVector(t *testing.T) {
 
 // The error is unbiased, is 0 for equal values, and never exceeds the difference.
 func TestLatticeError(t *testing.T) {
-	const seed, blocks = 1, 4000
+	const seed, groups = 1, 4000
 	r := rand.New(rand.NewPCG(seed, 0))
 	for _, deviation := range []float64{0, 0.1, 0.5, 1} {
 		var mean, variance float64
-		for range blocks {
+		for range groups {
 			x, y := closeValues(r, deviation)
 			d, ok := decodeDifference(&x, &y, 1)
 			if !ok {
-				t.Fatalf("seed %d, deviation %v: a block did not decode", seed, deviation)
+				t.Fatalf("seed %d, deviation %v: a group did not decode", seed, deviation)
 			}
 			for i := range d {
 				before := float64(x[i]) - float64(y[i])
@@ -64,8 +64,8 @@ func TestLatticeError(t *testing.T) {
 				if math.Abs(after) > min(math.Abs(before), 1.5) {
 					t.Fatalf("seed %d: the difference between %v and %v became %v", seed, x[i], y[i], after)
 				}
-				mean += after / (blocks * LatticeValues)
-				variance += after * after / (blocks * LatticeValues)
+				mean += after / (groups * LatticeValues)
+				variance += after * after / (groups * LatticeValues)
 			}
 		}
 		want := errorVariance(deviation)
@@ -93,19 +93,19 @@ func errorVariance(deviation float64) (variance float64) {
 	return variance
 }
 
-// At 3.5 steps most blocks wrap in both directions, which cancels in an additive checksum.
+// At 3.5 steps most groups wrap in both directions, which cancels in an additive checksum.
 func TestLatticeDetectsWraps(t *testing.T) {
 	const seed = 2
 	r := rand.New(rand.NewPCG(seed, 0))
-	for block, wrong := 0, 0; wrong < 50_000; block++ {
-		x, y := closeValues(r, []float64{2.5, 3.5, 3.5, 3.5, 3.5, 100}[block%6])
+	for group, wrong := 0, 0; wrong < 50_000; group++ {
+		x, y := closeValues(r, []float64{2.5, 3.5, 3.5, 3.5, 3.5, 100}[group%6])
 		d, ok := decodeDifference(&x, &y, 1)
 		right := true
 		for i := 0; i < len(d) && right; i++ {
 			right = math.Abs(float64(x[i]-y[i]-d[i])) < 2
 		}
 		if ok != right {
-			t.Fatalf("seed %d, block %d: decoded correctly: %t, checksums agree: %t", seed, block, right, ok)
+			t.Fatalf("seed %d, group %d: decoded correctly: %t, checksums agree: %t", seed, group, right, ok)
 		}
 		if !right {
 			wrong++

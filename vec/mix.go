@@ -5,9 +5,9 @@ import "fmt"
 // Range is the half-open range of elements from Lo to Hi.
 type Range struct{ Lo, Hi int }
 
-// blockLen is the number of elements mixed before the next input is touched: three blocks of 8 KiB
-// stay in the first-level cache while the inputs stream past.
-const blockLen = 2048
+// chunkLen is the number of elements mixed before the next input is read: three chunks of 8 KiB stay in the first-level
+// cache while the inputs stream past.
+const chunkLen = 2048
 
 // Mix returns x + sum_j weights[j] * (inputs[j] - x), the step of gossip averaging. The sum runs in the
 // order of the inputs; inputs equal to x leave it as it is, to the bit. The result is written to dst,
@@ -39,14 +39,14 @@ func MixRange(dst, x, weights []float32, inputs [][]float32, r Range) {
 		panic(fmt.Sprintf("vec: range %v is outside a vector of %d", r, len(x)))
 	}
 	done := vectorised(r.Hi-r.Lo, func(lo, hi int) { mixAVX2(dst[:r.Lo+hi], x, weights, inputs, r.Lo+lo) })
-	for lo := r.Lo + done; lo < r.Hi; lo += blockLen {
-		mixBlock(dst, x, weights, inputs, Range{lo, min(lo+blockLen, r.Hi)})
+	for lo := r.Lo + done; lo < r.Hi; lo += chunkLen {
+		mixChunk(dst, x, weights, inputs, Range{lo, min(lo+chunkLen, r.Hi)})
 	}
 }
 
-// mixBlock takes the inputs four and two at a time, so that the block is read and written a few times
-// instead of once an input.
-func mixBlock(dst, x, weights []float32, inputs [][]float32, r Range) {
+// mixChunk takes the inputs four and two at a time, so that the chunk is read and written a few times instead of once
+// per input.
+func mixChunk(dst, x, weights []float32, inputs [][]float32, r Range) {
 	x, dst = x[r.Lo:r.Hi], dst[r.Lo:r.Hi]
 	cut := func(j int) []float32 { return inputs[j][r.Lo:r.Hi] }
 	from, j := x, 0 // the first pass starts from x, the later ones continue in dst

@@ -50,7 +50,7 @@ type Multiplier struct{ panel []float32 }
 // AddProduct adds a*b to c, which must not be a transpose nor overlap them.
 //
 // Each result adds its rounded products in order, and omits those with a zero from a. The bits therefore do not
-// depend on the block sizes or on fused multiply-add. Omitting zeros also saves most of the work for images and for
+// depend on the panel sizes or on fused multiply-add. Omitting zeros also saves most of the work for images and for
 // the outputs of a ReLU.
 func (m *Multiplier) AddProduct(c, a, b Matrix) {
 	mustMatch(c.rows, a.rows)

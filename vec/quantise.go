@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// AppendBF16 appends the values rounded to 16 bits: sign, exponent and the first seven bits of the
-// fraction of a float32. Ties go to even; what would become infinite stays the largest finite value.
+// AppendBF16 appends the values rounded to 16 bits: sign, exponent and the first seven bits of the fraction of a
+// float32. Ties go to even, and overflow gives the largest finite value.
 func AppendBF16(dst []byte, x []float32) []byte {
 	dst, frame := extend(dst, 2*len(x))
 	var done int
@@ -58,17 +58,17 @@ func toBF16(v float32) uint16 {
 
 func fromBF16(half uint16) float32 { return math.Float32frombits(uint32(half) << 16) }
 
-// AppendInt8 appends the difference of x to base: for every block of values a float32 scale, the largest
-// difference divided by 127, and then one byte a value.
-func AppendInt8(dst []byte, x, base []float32, block int) []byte {
+// AppendInt8 appends x - base in groups of the given size. Each group has a float32 scale, which is its largest
+// difference divided by 127, and then one byte per value.
+func AppendInt8(dst []byte, x, base []float32, group int) []byte {
 	mustMatch(len(x), len(base))
-	for lo := 0; lo < len(x); lo += block {
-		dst = appendInt8Block(dst, x[lo:min(lo+block, len(x))], base[lo:])
+	for lo := 0; lo < len(x); lo += group {
+		dst = appendInt8Group(dst, x[lo:min(lo+group, len(x))], base[lo:])
 	}
 	return dst
 }
 
-func appendInt8Block(dst []byte, x, base []float32) []byte {
+func appendInt8Group(dst []byte, x, base []float32) []byte {
 	var largest uint32
 	done := vectorised(len(x), func(lo, hi int) { largest = max(largest, spreadAVX2(x[lo:hi], base[lo:hi])) })
 	for i := done; i < len(x); i++ {
@@ -94,19 +94,19 @@ func appendInt8Block(dst []byte, x, base []float32) []byte {
 }
 
 // DecodeInt8 returns base moved by the differences of a frame.
-func DecodeInt8(frame []byte, base []float32, block int) ([]float32, error) {
-	blocks := (len(base) + block - 1) / block
-	if len(frame) != 4*blocks+len(base) {
+func DecodeInt8(frame []byte, base []float32, group int) ([]float32, error) {
+	groups := (len(base) + group - 1) / group
+	if len(frame) != 4*groups+len(base) {
 		return nil, errFrame
 	}
 	x := make([]float32, len(base))
-	return finiteIf(x, decodeInt8(x, base, frame, block))
+	return finiteIf(x, decodeInt8(x, base, frame, group))
 }
 
-func decodeInt8(x, base []float32, frame []byte, block int) (peak uint32) {
+func decodeInt8(x, base []float32, frame []byte, group int) (peak uint32) {
 	filling(len(x), func(stream bool) {
-		for lo := 0; lo < len(x); lo += block {
-			hi := min(lo+block, len(x))
+		for lo := 0; lo < len(x); lo += group {
+			hi := min(lo+group, len(x))
 			scale := math.Float32frombits(binary.LittleEndian.Uint32(frame))
 			peak = max(peak, decodeInt8Block(x[lo:hi], base[lo:hi], frame[4:4+hi-lo], scale, stream))
 			frame = frame[4+hi-lo:]
@@ -126,7 +126,7 @@ func decodeInt8Block(x, base []float32, levels []byte, scale float32, stream boo
 	return peak
 }
 
-// finite refuses what would put a value that is no number into a mix.
+// finite returns an error if x has a value that is not finite, which must not enter a mix.
 func finite(x []float32) ([]float32, error) { return finiteIf(x, peakBits(x)) }
 
 // finiteIf is finite for a vector whose peakBits are known.

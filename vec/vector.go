@@ -81,7 +81,7 @@ func square(x, y float32) float64 {
 	return float64(d * d)
 }
 
-// Finite tells whether x holds neither a NaN nor an infinity.
+// Finite reports whether x holds neither a NaN nor an infinity.
 func Finite(x []float32) bool { return Within(x, math.MaxFloat32) }
 
 // Peak returns the largest absolute value in x, and a NaN if there is one: compared as integers, the bits of
@@ -106,10 +106,10 @@ func peakBits(x []float32) (peak uint32) {
 
 func absBits(v float32) uint32 { return math.Float32bits(v) &^ sign }
 
-// Within tells whether no absolute value in x is larger than a finite limit, nor a NaN.
+// Within reports whether x holds no NaN, and no absolute value above a finite limit.
 func Within(x []float32, limit float32) bool { return peakBits(x) <= absBits(limit) }
 
-// mustMatch panics on unequal lengths: they are a broken invariant of the caller, never bad input.
+// mustMatch panics on unequal lengths, which are a bug in the caller and never the result of bad input.
 func mustMatch(want, got int) {
 	if want != got {
 		panic(fmt.Sprintf("vec: lengths %d and %d differ", want, got))

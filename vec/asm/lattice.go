@@ -8,8 +8,8 @@ import (
 	. "github.com/mmcloughlin/avo/reg"
 )
 
-// A block has 4 groups. The 8 vectors of a group's values share one vector of nibbles.
-const groups, groupVectors = 4, 8
+// A group has 4 quarters. The 8 vectors of a quarter's values share one vector of nibbles.
+const quarters, quarterVectors = 4, 8
 
 var roundShift, one, lowNibbles, magnitudes Mem
 
@@ -51,19 +51,19 @@ type coder struct{ abs, shift Register }
 
 func newCoder() coder { return coder{broadcast(absMask), broadcast(roundShift)} }
 
-// run emits the loop over the groups. code returns the nibbles of vector j in the top bits of its lanes, and may
-// change rounded, which is then checksummed. begin, if not nil, emits the start of a group.
+// run emits the loop over the quarters. code returns the nibbles of vector j in the top bits of its lanes, and may
+// change rounded, which is then checksummed. begin, if not nil, emits the start of a quarter.
 func (c coder) run(out Mem, code func(j int, q, rounded Register) Register, begin func()) {
 	x, high, inverse := pointer("x"), pointer("high"), argument("inverse")
 	sum, peak := GP64(), zero()
 	MOVL(U32(math.MaxUint32), sum.As32())
-	eachGroup(func() {
+	eachQuarter(func() {
 		if begin != nil {
 			begin()
 		}
 		packed := zero()
 		var even Register
-		for j := range groupVectors {
+		for j := range quarterVectors {
 			v := load(x, j)
 			VPMAXUD(op(VANDPS, c.abs, v), peak, peak)
 			q := op(VMULPS, inverse, v)
@@ -77,10 +77,10 @@ func (c coder) run(out Mem, code func(j int, q, rounded Register) Register, begi
 			VMOVDQU(even, high.Offset(j/2*vectorBytes))
 		}
 		VMOVDQU(packed, out)
-		for at := 0; at < groupVectors/2*vectorBytes; at += 8 { // overlaps with the arithmetic of the next group
+		for at := 0; at < quarterVectors/2*vectorBytes; at += 8 { // overlaps with the arithmetic of the next quarter
 			CRC32Q(high.Offset(at), sum)
 		}
-		ADDQ(U32(groupVectors*vectorBytes), x.Base)
+		ADDQ(U32(quarterVectors*vectorBytes), x.Base)
 		ADDQ(Imm(vectorBytes), out.Base)
 	})
 	NOTL(sum.As32())
@@ -93,7 +93,7 @@ func measure() {
 	TEXT("measureAVX2", NOSPLIT, "func(diff *[128]byte) (largest, squares int32)")
 	diff, mask, table, largest, squares := pointer("diff"), broadcast(lowNibbles), YMM(), zero(), zero()
 	VBROADCASTI128(magnitudes, table)
-	eachGroup(func() {
+	eachQuarter(func() {
 		packed := YMM()
 		VMOVDQU(diff, packed)
 		for _, half := range []Register{packed, op(VPSRLD, Imm(4), packed)} {
@@ -115,22 +115,22 @@ func measure() {
 func add() {
 	TEXT("addAVX2", NOSPLIT, "func(x *[256]float32, diff *[128]byte, factor float32)")
 	x, diff, factor := pointer("x"), pointer("diff"), argument("factor")
-	eachGroup(func() {
+	eachQuarter(func() {
 		packed := YMM()
 		VMOVDQU(diff, packed)
-		for j := range groupVectors {
+		for j := range quarterVectors {
 			d := op(VCVTDQ2PS, op(VPSRAD, Imm(28), op(VPSLLD, U8(28-4*j), packed)))
 			VMOVUPS(op(VADDPS, op(VMULPS, factor, d), load(x, j)), x.Offset(j*vectorBytes))
 		}
-		ADDQ(U32(groupVectors*vectorBytes), x.Base)
+		ADDQ(U32(quarterVectors*vectorBytes), x.Base)
 		ADDQ(Imm(vectorBytes), diff.Base)
 	})
 	leave()
 }
 
-func eachGroup(body func()) {
+func eachQuarter(body func()) {
 	left := GP32()
-	MOVL(U32(groups), left)
+	MOVL(U32(quarters), left)
 	Label("group")
 	body()
 	DECL(left)
