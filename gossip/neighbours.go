@@ -106,7 +106,7 @@ func (m *Mesh) Dawdle(rate int) { m.host.ThrottleRate.Store(int64(rate)) }
 func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
 	l := m.link(remote.ID)
 	if l == nil {
-		return &wire.Refuse{Code: wire.CodeStranger, Text: "not yet a neighbour according to my member list"}, nil
+		return &wire.Refuse{Code: wire.CodeNotNeighbour, Text: "not yet a neighbour according to my member list"}, nil
 	}
 	return l.refuseDuplicate(remote)
 }

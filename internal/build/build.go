@@ -1,4 +1,4 @@
-// Package build tells which program this is: its version and the source that it was made from.
+// Package build reports the program's version and the source from which it was built.
 package build
 
 import (
@@ -61,7 +61,7 @@ type Info struct {
 	Arch     string `json:"arch"`
 }
 
-// Read returns what the linker noted.
+// Read returns the build information that the linker recorded.
 func Read() Info {
 	info := Info{
 		Version: Version, Revision: revisionOf(Version), Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,

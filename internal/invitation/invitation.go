@@ -174,5 +174,5 @@ func (inv *Invitation) CheckExpiry(now time.Time) error {
 		"clock", FormatTime(time.Unix(inv.Expires, 0)), FormatTime(now))
 }
 
-// FormatTime formats a time for people in different time zones.
+// FormatTime formats a time with its zone.
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

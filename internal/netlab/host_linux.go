@@ -19,7 +19,7 @@ import (
 	"github.com/starling-ml/starling/internal/subprocess"
 )
 
-// A Host is a machine with one agent, which has the configuration that starling agent init writes.
+// A Host is a machine with one agent, which has the configuration that starling init writes.
 type Host struct {
 	device
 
@@ -43,9 +43,9 @@ func (l *Lab) newHost(name string, kind Kind, router *Router) *Host {
 	l.t.Helper()
 	h := &Host{Name: name, Kind: kind, Dir: l.t.TempDir(), device: l.newDevice(name, router)}
 	h.client = http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DialContext: h.dial}}
-	id := peerLine.FindStringSubmatch(h.Starling("agent", "init", "lab"))
+	id := peerLine.FindStringSubmatch(h.Starling("init", "lab"))
 	if id == nil {
-		l.t.Fatal("starling agent init printed no peer ID")
+		l.t.Fatal("starling init printed no peer ID")
 	}
 	h.ID = id[1]
 	l.hosts = append(l.hosts, h)

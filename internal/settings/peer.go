@@ -36,9 +36,9 @@ type Law string
 // Choices lists the laws.
 func (Law) Choices() []string { return pace.Kinds() }
 
-// Pace converts c to a pace.Law. A step given as a multiple is relative to base.
-func (c Compute) Pace(base Duration) (pace.Law, error) {
-	law := pace.Law{
+// Pace converts c to a pace.Distribution. A step given as a multiple is relative to base.
+func (c Compute) Pace(base Duration) (pace.Distribution, error) {
+	law := pace.Distribution{
 		Kind: string(c.Law), Step: c.Step.Duration.Std(), Factor: 1, Jitter: float64(c.Jitter),
 		Fixed: float64(c.Fixed), Tail: float64(c.Tail),
 		Probability: float64(c.Probability), Times: float64(c.Times),

@@ -132,23 +132,25 @@ func TestCompute(t *testing.T) {
 	const base = settings.Duration(40e6)
 	for _, c := range []struct {
 		text string
-		want pace.Law
+		want pace.Distribution
 	}{
-		{"jitter: 0", pace.Law{Step: 40 * time.Millisecond, Factor: 1}},
-		{"step: 10ms", pace.Law{Step: 10 * time.Millisecond, Factor: 1}},
-		{"step: 10x, jitter: 10%", pace.Law{Step: 40 * time.Millisecond, Factor: 10, Jitter: 0.1}},
-		{"step: 50%, law: exponential", pace.Law{Kind: "exponential", Step: 40 * time.Millisecond, Factor: 0.5}},
+		{"jitter: 0", pace.Distribution{Step: 40 * time.Millisecond, Factor: 1}},
+		{"step: 10ms", pace.Distribution{Step: 10 * time.Millisecond, Factor: 1}},
+		{"step: 10x, jitter: 10%", pace.Distribution{Step: 40 * time.Millisecond, Factor: 10, Jitter: 0.1}},
+		{"step: 50%, law: exponential", pace.Distribution{Kind: "exponential", Step: 40 * time.Millisecond, Factor: 0.5}},
 		{
 			"step: 1s, law: shifted, fixed: 0.8x, tail: 0.2x",
-			pace.Law{Kind: "shifted", Step: time.Second, Factor: 1, Fixed: 0.8, Tail: 0.2},
+			pace.Distribution{Kind: "shifted", Step: time.Second, Factor: 1, Fixed: 0.8, Tail: 0.2},
 		},
 		{
 			"step: 1s, law: occasional, probability: 5%, times: 10x",
-			pace.Law{Kind: "occasional", Step: time.Second, Factor: 1, Probability: 0.05, Times: 10},
+			pace.Distribution{Kind: "occasional", Step: time.Second, Factor: 1, Probability: 0.05, Times: 10},
 		},
 		{
 			"step: 1s, law: trace, trace: [[0, 1], [1, 3]]",
-			pace.Law{Kind: "trace", Step: time.Second, Factor: 1, Trace: []pace.Quantile{{At: 0, Value: 1}, {At: 1, Value: 3}}},
+			pace.Distribution{
+				Kind: "trace", Step: time.Second, Factor: 1, Trace: []pace.Quantile{{At: 0, Value: 1}, {At: 1, Value: 3}},
+			},
 		},
 	} {
 		conf := section(t, "peers: [{select: 1, compute: {"+c.text+"}}]\n")

@@ -132,7 +132,7 @@ type Codec struct {
 	// Kind is the codec: dense sends float32 values, and auto chooses dense or int8 to suit the links. The default is
 	// dense. Recipes auto and choco replace dense by auto and top-k, even if it is set explicitly.
 	Kind CodecKind `yaml:"kind,omitempty"`
-	// Block is the number of values that share a scale (int8). The default is 256.
+	// Block is the size of a group of values that share a scale (int8). The default is 256.
 	Block int `yaml:"block,omitempty" jsonschema:"minimum=0"`
 	// Keep is the fraction of values that is sent (top-k, slim). The default is 0.2.
 	Keep float64 `yaml:"keep,omitempty" jsonschema:"minimum=0,maximum=1"`
@@ -149,7 +149,7 @@ type Schedule struct {
 	// Size is the maximum degree of base (default 1), the minimum cell size of cells (default the square root of the
 	// number of peers) or the maximum size of groups (default 4).
 	Size int `yaml:"size,omitempty" jsonschema:"minimum=0"`
-	// Every is the number of rounds between exchanges across cells. The default is 4.
+	// Every is the number of rounds between mixes across cells. The default is 4.
 	Every int `yaml:"every,omitempty" jsonschema:"minimum=0"`
 	// Seed is the seed of the schedules matching and groups.
 	Seed uint64 `yaml:"seed,omitempty"`

@@ -5,9 +5,8 @@ import (
 	"syscall"
 )
 
-// Apart gives a child that is yet to be started a process group of its own, so that Ctrl-C reaches it through
-// this process alone, and has it sent a signal when the thread that started it ends. The threads of Go end with the
-// process.
+// Apart puts a child that has not been started in its own process group, so that Ctrl-C reaches it only through this
+// process. The child gets a signal when the thread that started it ends, which in Go happens when the process ends.
 func Apart(child *exec.Cmd, orphaned Deed) {
 	child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: orphaned}
 }

@@ -7,6 +7,6 @@ import (
 	"syscall"
 )
 
-// Apart gives a child that is yet to be started a process group of its own, so that Ctrl-C reaches it through
-// this process alone. Here nothing is done for orphans.
+// Apart puts a child that has not been started in its own process group, so that Ctrl-C reaches it only through this
+// process. This system cannot signal the child when its parent ends.
 func Apart(child *exec.Cmd, _ Deed) { child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }

@@ -1,3 +1,2 @@
-// Package subprocess starts children that end with this process, and signals them together with what they
-// started.
+// Package subprocess starts children that end with this process, and signals them together with their descendants.
 package subprocess

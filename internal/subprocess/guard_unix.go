@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// watch waits until nobody holds the other end of its input, and then ends a process group: it asks once, and kills
-// whoever is still there after some seconds.
+// watch is a shell script that waits for the end of its input, and then terminates a process group. It sends SIGTERM,
+// and SIGKILL after a grace period.
 const watch = `trap '' HUP INT TERM
 read -r nothing
 kill -s TERM -- "-$1" || exit 0
@@ -21,16 +21,17 @@ while [ "$2" -gt 0 ]; do
 done
 kill -s KILL -- "-$1"`
 
-// notice is how long whoever calls release waits for what a child left behind.
-const notice = 2 * time.Second
+// releaseTimeout is how long release waits for the child's remaining descendants.
+const releaseTimeout = 2 * time.Second
 
-// Guard ends a child that was started by Apart, and all that it started, when this process is gone, however it went.
-// They have some time to leave. Once the child has ended, call release, which does the same with what it left behind.
+// Guard terminates a child that was started with Apart, and all its descendants, when this process ends for any reason.
+// They get the grace period to exit. Once the child has ended, call release, which terminates its remaining descendants
+// in the same way.
 //
-// It is a shell that waits for the end of a pipe. The signal that Linux can send for a parent reaches nobody but the
-// child, is sent once, and comes too early if a thread of the parent ends and not the parent.
-func Guard(child *exec.Cmd, patience time.Duration) (release func(), err error) {
-	group, seconds := strconv.Itoa(child.Process.Pid), strconv.Itoa(int(patience.Seconds()))
+// The guard is a shell that waits for a pipe to close. Linux's parent-death signal is not enough: it reaches only the
+// child, is sent only once, and comes too early if a thread of the parent ends.
+func Guard(child *exec.Cmd, grace time.Duration) (release func(), err error) {
+	group, seconds := strconv.Itoa(child.Process.Pid), strconv.Itoa(int(grace.Seconds()))
 	shell := exec.Command("sh", "-c", watch, "starling-guard", group, seconds)
 	Apart(shell, Nothing)
 	pipe, err := shell.StdinPipe()
@@ -44,12 +45,12 @@ func Guard(child *exec.Cmd, patience time.Duration) (release func(), err error) 
 		_ = pipe.Close()
 		done := make(chan struct{})
 		go func() {
-			_ = shell.Wait() // it has nothing to tell
+			_ = shell.Wait() // its exit status has no meaning
 			close(done)
 		}()
 		select {
 		case <-done:
-		case <-time.After(notice):
+		case <-time.After(releaseTimeout):
 		}
 	}, nil
 }

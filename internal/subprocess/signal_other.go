@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Deed is what a signal would be for.
+// Deed is the purpose of a signal.
 type Deed string
 
 // Deeds.
@@ -28,13 +28,13 @@ func Apart(*exec.Cmd, Deed) {}
 // Guard does nothing here: a child outlives this process if that is killed.
 func Guard(*exec.Cmd, time.Duration) (release func(), err error) { return func() {}, nil }
 
-// Messages gives nothing here: there are no such signals.
+// Messages delivers nothing, because this system has no such signals.
 func Messages() (messages <-chan os.Signal, stop func()) { return nil, func() {} }
 
 // Terminated reports false: this system has no SIGTERM.
 func Terminated(error) bool { return false }
 
-// Signal ends a child; this system can neither ask nor pause it.
+// Signal kills a child. This system can neither request an orderly exit nor pause a process.
 func Signal(child *exec.Cmd, d Deed) error {
 	if d == Halt || d == Proceed {
 		return fmt.Errorf("%s: this system cannot stop a process and let it go on", d)

@@ -11,19 +11,19 @@ import (
 	"syscall"
 )
 
-// Deed is what a signal is for.
+// Deed is the purpose of a signal.
 type Deed = syscall.Signal
 
 // Deeds.
 const (
 	Nothing Deed = 0
-	Leave        = syscall.SIGTERM // end in good order
+	Leave        = syscall.SIGTERM // request an orderly exit
 	Die          = syscall.SIGKILL // end at once
 	Halt         = syscall.SIGSTOP
 	Proceed      = syscall.SIGCONT
 )
 
-// Messages gives the signals to this process that mean whatever a program makes of them, until stop is called.
+// Messages delivers the user-defined signals that this process receives, until stop is called.
 func Messages() (messages <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGUSR1, syscall.SIGUSR2)
@@ -41,7 +41,7 @@ func Terminated(err error) bool {
 	return ok && status.Signaled() && status.Signal() == Leave || exit.ExitCode() == 128+int(Leave)
 }
 
-// Signal sends a signal to the process group of a child. One that has ended needs none.
+// Signal sends a signal to the process group of a child. It does nothing if the child has ended.
 func Signal(child *exec.Cmd, d Deed) error {
 	err := syscall.Kill(-child.Process.Pid, d)
 	if errors.Is(err, syscall.ESRCH) {

@@ -120,13 +120,13 @@ func (t *tail) readCurrent(file *os.File, each func(eventlog.Line) error) error 
 func lastLineEnd(file io.ReaderAt, start, end int64) (int64, error) {
 	var buffer [4096]byte
 	for end > start {
-		block := buffer[:min(end-start, int64(len(buffer)))]
-		end -= int64(len(block))
-		n, err := file.ReadAt(block, end)
+		chunk := buffer[:min(end-start, int64(len(buffer)))]
+		end -= int64(len(chunk))
+		n, err := file.ReadAt(chunk, end)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return 0, err
 		}
-		if i := bytes.LastIndexByte(block[:n], '\n'); i >= 0 {
+		if i := bytes.LastIndexByte(chunk[:n], '\n'); i >= 0 {
 			return end + int64(i) + 1, nil
 		}
 	}

@@ -20,15 +20,15 @@ type Adversary interface {
 	Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect
 }
 
-// Student is an adversary that poisons its training data.
-type Student interface {
+// DataPoisoner is an adversary that poisons its training data.
+type DataPoisoner interface {
 	Adversary
 	// Learns returns the data that the peer trains on instead of its own.
-	Learns(own data.Shard) data.Shard
+	Learns(own data.Subset) data.Subset
 }
 
-// Dawdler is an adversary that throttles its uplink.
-type Dawdler interface {
+// Throttler is an adversary that throttles its uplink.
+type Throttler interface {
 	Adversary
 	// Rate returns the uplink rate in bytes per second.
 	Rate() int

@@ -125,7 +125,7 @@ func TestLabelFlip(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := digits.Train
-	learns := mustNew(t, LabelFlip).(Student).Learns(own)
+	learns := mustNew(t, LabelFlip).(DataPoisoner).Learns(own)
 	for i := range 20 {
 		if learns.Label(i) != 9-own.Label(i) {
 			t.Fatalf("sample %d of class %v is learned as %v", i, own.Label(i), learns.Label(i))

@@ -29,7 +29,7 @@ func (g *forger) observe(ev consensus.Event) {
 // forge returns f as a peer with the claimed parameters would send it. An ask first gets its scales from an exchange
 // with the true parameters, so that honest neighbours can decode it.
 func (g *forger) forge(f consensus.Fragment, to consensus.Peer, own, claimed []float32) consensus.Fragment {
-	liar := fragment.NewStore(len(own))
+	forged := fragment.NewStore(len(own))
 	run := func(s *fragment.Store, x []float32, op protocol.Op, data []byte) []byte {
 		// A task without a share changes nothing, and a vector has no errors.
 		done, _ := s.Run(fragment.Vector(x), consensus.Access{Tasks: []protocol.Task{{Op: op, Index: f.Index, Data: data}}})
@@ -38,13 +38,13 @@ func (g *forger) forge(f consensus.Fragment, to consensus.Peer, own, claimed []f
 	var data []byte
 	switch f.Kind {
 	case protocol.FragmentAsk:
-		sample := run(fragment.NewStore(len(own)), own, protocol.OpAnswer, run(liar, claimed, protocol.OpEncode, nil))
-		run(liar, claimed, protocol.OpApply, sample)
-		data = run(liar, claimed, protocol.OpEncode, nil)
+		sample := run(fragment.NewStore(len(own)), own, protocol.OpAnswer, run(forged, claimed, protocol.OpEncode, nil))
+		run(forged, claimed, protocol.OpApply, sample)
+		data = run(forged, claimed, protocol.OpEncode, nil)
 	case protocol.FragmentAnswer:
-		data = run(liar, claimed, protocol.OpAnswer, g.asks[askKey{to, f.Index}])
+		data = run(forged, claimed, protocol.OpAnswer, g.asks[askKey{to, f.Index}])
 	default:
-		data = run(liar, claimed, protocol.OpRead, nil)
+		data = run(forged, claimed, protocol.OpRead, nil)
 	}
 	if data != nil {
 		f.Data = data

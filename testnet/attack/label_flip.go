@@ -14,8 +14,8 @@ func (labelFlip) Alter(_ consensus.Event, effects []consensus.Effect) []consensu
 	return effects
 }
 
-// Learns implements Student.
-func (labelFlip) Learns(own data.Shard) data.Shard {
+// Learns implements DataPoisoner.
+func (labelFlip) Learns(own data.Subset) data.Subset {
 	last := float32(len(own.Classes) - 1)
 	if own.Classes == nil {
 		last = 0

@@ -124,5 +124,5 @@ func (slowLoris) Alter(_ consensus.Event, effects []consensus.Effect) []consensu
 	return effects
 }
 
-// Rate implements Dawdler.
+// Rate implements Throttler.
 func (slowLoris) Rate() int { return 100 }

@@ -1,5 +1,5 @@
-// Package demo compares ways to live with a slow peer that alone has the images of one digit: the same
-// network is run once for every way, with the same seed, data and step times.
+// Package demo compares recipes on a network in which one slow peer has all images of one digit. It runs the network
+// once for each recipe, with the same seed, data and step times.
 package demo
 
 import (
@@ -18,23 +18,23 @@ import (
 //go:embed demo.yaml
 var manifest []byte
 
-// Class is what only the slow peer has images of.
+// Class is the digit whose images only the slow peer has.
 const Class = "7"
 
-// Target is the accuracy of the average model that lanes race to.
+// Target is the accuracy that the average model should reach.
 const Target = 0.95
 
-// Config says what to compare.
+// Config configures the demo.
 type Config struct {
 	Lanes   []Lane
 	Peers   int           // at least 2
 	Slow    float64       // how many times slower the slow peer is
-	Length  time.Duration // of one lane
+	Length  time.Duration // of each run
 	Pace    time.Duration // of a step of the other peers
 	Seed    uint64
 	Kills   []Kill
 	Runtime testnet.RuntimeName
-	Dir     string // where the files of the lanes go; empty: nowhere
+	Dir     string // folder for the files of the runs; empty for none
 }
 
 // Kill ends a peer while it trains.
@@ -43,7 +43,7 @@ type Kill struct {
 	At   time.Duration
 }
 
-// Default is what `starling demo` compares.
+// Default returns the configuration of `starling demo`.
 func Default() Config {
 	return Config{
 		Lanes: []Lane{{Recipe: "dpsgd"}, {Recipe: "quorum", Mix: "fresh"}, {Recipe: "auto"}},
@@ -52,36 +52,36 @@ func Default() Config {
 	}
 }
 
-// SlowPeer is the slow one.
+// SlowPeer returns the index of the slow peer.
 func (c Config) SlowPeer() int { return min(3, c.Peers-1) }
 
-// Validate checks that there are two peers, one lane and a second of time, and that killed peers exist.
+// Validate requires at least two peers, one recipe and one second per run, and that the killed peers exist.
 func (c Config) Validate() error {
 	var errs []error
 	if c.Peers < 2 {
-		errs = append(errs, fmt.Errorf("%d peers: take 2 or more", c.Peers))
+		errs = append(errs, fmt.Errorf("%d peers: use 2 or more", c.Peers))
 	}
 	if len(c.Lanes) == 0 {
 		errs = append(errs, errors.New("no recipe: name one or more, as in dpsgd,auto"))
 	}
 	if c.Length < time.Second {
-		errs = append(errs, fmt.Errorf("%s a lane: take 1 s or more", c.Length))
+		errs = append(errs, fmt.Errorf("%s per recipe: use 1 s or more", c.Length))
 	}
 	if !(c.Slow >= 1 && c.Slow <= 1000) {
-		errs = append(errs, fmt.Errorf("%gx slower: take 1x to 1000x", c.Slow))
+		errs = append(errs, fmt.Errorf("%gx slower: use 1x to 1000x", c.Slow))
 	}
 	for _, k := range c.Kills {
 		if k.Peer < 0 || k.Peer >= c.Peers {
 			errs = append(errs, fmt.Errorf("kill %d: peers are 0 to %d", k.Peer, c.Peers-1))
 		}
 		if k.At < 0 || k.At > c.Length {
-			errs = append(errs, fmt.Errorf("kill at %s: a lane ends at %s", k.At, c.Length))
+			errs = append(errs, fmt.Errorf("kill at %s: each run ends at %s", k.At, c.Length))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// Plans are the runs, one a lane.
+// Plans returns one plan for each lane.
 func (c Config) Plans() ([]*testnet.Plan, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -92,11 +92,11 @@ func (c Config) Plans() ([]*testnet.Plan, error) {
 			Files: []settings.File{{Name: "demo.yaml", Text: manifest}}, Set: append(c.set(), lane.set()...),
 		})
 		if err != nil {
-			return nil, fmt.Errorf("lane %s: %w", lane, err)
+			return nil, fmt.Errorf("recipe %s: %w", lane, err)
 		}
 		all, err := loaded.Plans()
 		if err != nil {
-			return nil, fmt.Errorf("lane %s: %w", lane, err)
+			return nil, fmt.Errorf("recipe %s: %w", lane, err)
 		}
 		all[0].Label = lane.Title()
 		if c.Dir != "" {
@@ -107,7 +107,7 @@ func (c Config) Plans() ([]*testnet.Plan, error) {
 	return plans, nil
 }
 
-// set is what differs from the network in the file.
+// set returns the settings that override the embedded manifest.
 func (c Config) set() []string {
 	pairs := []string{
 		"runtime=" + string(c.Runtime), "seed=" + strconv.FormatUint(c.Seed, 10),

@@ -44,7 +44,7 @@ func TestTheStory(t *testing.T) {
 	if wait.StepRate >= drop.StepRate/2 || wait.WaitingRatio < 0.5 {
 		t.Errorf("waiting for all: %.0f steps/s, %.0f %% waiting", wait.StepRate, 100*wait.WaitingRatio)
 	}
-	for i, want := range []string{"holds everybody up", "gets lost", "first at 95 %"} {
+	for i, want := range []string{"wait for the slow one", "data are lost", "first at 95 %"} {
 		if got := c.Verdict(all, i); !strings.Contains(got, want) {
 			t.Errorf("lane %s: %q", all[i].Lane, got)
 		}
@@ -82,11 +82,11 @@ func TestVerdict(t *testing.T) {
 	}{
 		{10, []demo.Outcome{lane(40, 0.77, 1, 0), lane(350, 0, 1, 3)}, "77 % of the time is waiting"},
 		{1, []demo.Outcome{lane(40, 0.77, 1, 0), lane(350, 0, 1, 3)}, "recall of 7 is 1.00"},
-		{10, []demo.Outcome{lane(350, 0, 0.7, 0), lane(350, 0, 1, 3)}, "gets lost: recall of 7 is 0.70"},
+		{10, []demo.Outcome{lane(350, 0, 0.7, 0), lane(350, 0, 1, 3)}, "data are lost: recall of 7 is 0.70"},
 		{10, []demo.Outcome{lane(350, 0, 0.98, 3), lane(350, 0, 1, 4)}, "first at 95 %, and recall of 7 is 0.98"},
 		{10, []demo.Outcome{lane(350, 0, 0.98, 0), lane(350, 0, 1, 0)}, "recall of 7 is 0.98"},
 		{10, []demo.Outcome{lane(350, 0, 0.98, 3)}, "recall of 7 is 0.98"},
-		{10, []demo.Outcome{missed}, "do not trust these times"},
+		{10, []demo.Outcome{missed}, "these times are unreliable"},
 	} {
 		config := demo.Default()
 		config.Slow = c.slow
@@ -122,7 +122,7 @@ func TestValidate(t *testing.T) {
 	c := demo.Config{Peers: 1, Slow: 0.5, Length: time.Millisecond, Kills: []demo.Kill{{Peer: 7, At: time.Hour}}}
 	_, err := c.Plans()
 	for _, want := range []string{
-		"1 peers", "no recipe", "1ms a lane", "0.5x slower", "kill 7: peers are 0 to 0", "kill at 1h",
+		"1 peers", "no recipe", "1ms per recipe", "0.5x slower", "kill 7: peers are 0 to 0", "kill at 1h",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v does not say %q", err, want)
@@ -130,7 +130,7 @@ func TestValidate(t *testing.T) {
 	}
 	c = demo.Default()
 	c.Lanes = []demo.Lane{{Recipe: "dpsgd", Mix: "sideways"}}
-	if _, err := c.Plans(); err == nil || !strings.Contains(err.Error(), "lane dpsgd:sideways") {
+	if _, err := c.Plans(); err == nil || !strings.Contains(err.Error(), "recipe dpsgd:sideways") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 )
 
-// Lane is one way: a recipe and, where the recipe leaves a choice, whom it mixes with.
+// Lane is one run of the demo: a recipe and, if the recipe has a choice, its mix set.
 type Lane struct{ Recipe, Mix string }
 
 // ParseLane reads RECIPE or RECIPE:MIX, as in pulse and quorum:fresh.
@@ -26,7 +26,7 @@ func ParseLane(word string) (Lane, error) {
 	return lane, nil
 }
 
-// String is the lane as ParseLane reads it.
+// String returns the form that ParseLane reads.
 func (l Lane) String() string {
 	if l.Mix == "" {
 		return l.Recipe
@@ -34,7 +34,7 @@ func (l Lane) String() string {
 	return l.Recipe + ":" + l.Mix
 }
 
-// Title is what the lane does, for people, with its name.
+// Title returns a short description of the lane, with its name.
 func (l Lane) Title() string {
 	if short, ok := shortTitles[l.String()]; ok {
 		return fmt.Sprintf("%s (%s)", short, l)
@@ -42,7 +42,7 @@ func (l Lane) Title() string {
 	return l.String()
 }
 
-// shortTitles are for the lanes that the story is about.
+// shortTitles describes the default lanes.
 var shortTitles = map[string]string{
 	"dpsgd": "wait for all", "quorum:fresh": "drop the slow one", "auto": "the default",
 }
@@ -55,5 +55,5 @@ func (l Lane) set() []string {
 	return pairs
 }
 
-// folder names the lane in file systems.
+// folder returns the name of the lane's folder.
 func (l Lane) folder() string { return strings.ReplaceAll(l.String(), ":", "-") }

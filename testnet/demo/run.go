@@ -10,14 +10,14 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// Outcome is what one lane showed.
+// Outcome is the result of one lane.
 type Outcome struct {
 	Lane
 	testnet.Result
 }
 
-// Run runs the plans of a configuration: lanes in virtual time beside each other, others one by one,
-// because they share the machine.
+// Run runs the plans of a configuration. In virtual time they run in parallel. In real time they run one after another,
+// so that they do not compete for the machine.
 func (c Config) Run(ctx context.Context, runtime testnet.Runtime, plans []*testnet.Plan) ([]Outcome, error) {
 	outcomes := make([]Outcome, len(plans))
 	group, ctx := errgroup.WithContext(ctx)
@@ -31,7 +31,7 @@ func (c Config) Run(ctx context.Context, runtime testnet.Runtime, plans []*testn
 			}
 			result, err := runtime.Run(ctx, plan)
 			if err != nil {
-				return fmt.Errorf("lane %s: %w", c.Lanes[i], err)
+				return fmt.Errorf("recipe %s: %w", c.Lanes[i], err)
 			}
 			outcomes[i] = Outcome{Lane: c.Lanes[i], Result: result}
 			return nil
@@ -41,14 +41,14 @@ func (c Config) Run(ctx context.Context, runtime testnet.Runtime, plans []*testn
 }
 
 const (
-	// probeLength is how long it takes to see whether the machine keeps the pace.
+	// probeLength is the duration of one attempt to sustain a step time.
 	probeLength = 1500 * time.Millisecond
 	// slowestPace is tried last; a machine that misses it is marked in the results.
 	slowestPace = 160 * time.Millisecond
 )
 
-// Probe finds a pace that this machine can keep: that of the configuration, or twice that, and so on. It
-// runs the last lane for a moment.
+// Probe finds a step time that this machine can sustain, by doubling the configured one. Each attempt runs the last
+// lane briefly.
 func (c Config) Probe(ctx context.Context, runtime testnet.Runtime) (time.Duration, error) {
 	short := c
 	short.Lanes, short.Length, short.Kills, short.Dir = c.Lanes[len(c.Lanes)-1:], probeLength, nil, ""

@@ -25,7 +25,7 @@ type Question struct {
 	// Recipe is the name of a recipe. The default is dpsgd.
 	Recipe     string
 	LocalSteps int // of a block; 0: the recipe's default
-	Law        pace.Law
+	Law        pace.Distribution
 	Params     int     // of the model
 	Up         float64 // bits per second of each uplink; 0: no limit
 	Latency    float64 // seconds

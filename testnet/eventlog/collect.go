@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Selected are the events of one run that a filter wants, in the order of time.
+// Selected holds the events of one run that match a filter, in time order.
 type Selected struct {
 	Run   string // its folder
 	Lines []Line
 }
 
-// Collect reads logs, which are sorted by run, and merges those of each run. It holds what the filter wants
-// in memory. told is called for each file in which lines were skipped.
-func Collect(logs []Log, filter *Filter, told func(file string, torn Torn)) ([]Selected, error) {
+// Collect reads logs, which are sorted by run, and merges those of each run. It holds the matching events in memory.
+// onTorn is called for each file in which lines were skipped.
+func Collect(logs []Log, filter *Filter, onTorn func(file string, torn Torn)) ([]Selected, error) {
 	var all []Selected
 	for i := range logs {
 		l := &logs[i]
@@ -34,7 +34,7 @@ func Collect(logs []Log, filter *Filter, told func(file string, torn Torn)) ([]S
 				run.Lines = append(run.Lines, line)
 			}
 			return nil
-		}, told)
+		}, onTorn)
 		if err != nil {
 			return nil, err
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Filter says which events are wanted. The zero value wants all.
+// Filter selects events. The zero value matches all.
 type Filter struct {
 	// Peers are names of writers, or at least 8 characters from the start of their identities.
 	Peers []string
@@ -16,7 +16,7 @@ type Filter struct {
 	Kinds []string
 	// From and To are times of the run's clock, both included; nil: no bound.
 	From, To *time.Duration
-	// Rounds is wanted if it is not nil: events without a round are not.
+	// Rounds, if not nil, selects a range of rounds. Events without a round do not match.
 	Rounds *Span
 }
 
@@ -43,10 +43,10 @@ func ParseSpan(text string) (Span, error) {
 	return s, nil
 }
 
-// shortest is how much of an identity names a peer.
-const shortest = 8
+// minPrefix is the shortest prefix of an ID that selects a peer.
+const minPrefix = 8
 
-// Wants tells whether an event passes.
+// Wants reports whether an event matches the filter.
 func (f *Filter) Wants(l *Line) bool {
 	return f.wantsPeer(l) && f.wantsKind(l.Kind) &&
 		(f.From == nil || l.At >= f.From.Seconds()) && (f.To == nil || l.At <= f.To.Seconds()) &&
@@ -56,8 +56,8 @@ func (f *Filter) Wants(l *Line) bool {
 func (f *Filter) wantsPeer(l *Line) bool {
 	return f.Peers == nil || slices.ContainsFunc(f.Peers, func(want string) bool {
 		// The ID of a simulated peer is its index, which a topology file may have given to another peer as a name.
-		numbered := l.Name != "" && strings.Trim(l.Name, "0123456789") == "" && len(l.Peer) < shortest
-		return want == l.Name || want == l.Peer && !numbered || len(want) >= shortest && strings.HasPrefix(l.Peer, want)
+		numbered := l.Name != "" && strings.Trim(l.Name, "0123456789") == "" && len(l.Peer) < minPrefix
+		return want == l.Name || want == l.Peer && !numbered || len(want) >= minPrefix && strings.HasPrefix(l.Peer, want)
 	})
 }
 

@@ -12,15 +12,15 @@ import (
 	"strings"
 )
 
-// Log is the event log of one peer, or of a network as a whole: its current file and those closed before.
+// Log is the event log of one peer or of a whole network: its current file and the rotated ones.
 type Log struct {
-	// Run is the folder of the run that it is of: the one that holds peers/.
+	// Run is the folder of its run, which holds peers/.
 	Run   string
 	Files []string // oldest first
 }
 
-// begin is how the files of event logs are called: events.jsonl, and events.1.jsonl once closed.
-const begin = "events."
+// logPrefix begins the names of event logs: events.jsonl, and events.0001.jsonl after a rotation.
+const logPrefix = "events."
 
 // Find returns the logs of a file or of all folders below a folder, sorted by run and path.
 func Find(path string) ([]Log, error) {
@@ -67,7 +67,7 @@ func Find(path string) ([]Log, error) {
 }
 
 func isLog(d fs.DirEntry) bool {
-	return !d.IsDir() && strings.HasPrefix(d.Name(), begin) && strings.HasSuffix(d.Name(), ".jsonl")
+	return !d.IsDir() && strings.HasPrefix(d.Name(), logPrefix) && strings.HasSuffix(d.Name(), ".jsonl")
 }
 
 // runOf is the folder above peers/NAME.
@@ -78,35 +78,35 @@ func runOf(folder string) string {
 	return folder
 }
 
-// number is the place of a closed file among those of its log; the current one is the last.
+// number returns the position of a rotated file in its log. The current file is the last.
 func number(path string) int {
-	middle := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), begin), ".jsonl")
+	middle := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), logPrefix), ".jsonl")
 	if n, err := strconv.Atoi(middle); err == nil {
 		return n
 	}
 	return int(^uint(0) >> 1)
 }
 
-// Read calls each for every event of the log, from the oldest file to the newest. told is called for each
-// file in which lines were skipped.
-func (l *Log) Read(each func(Line) error, told func(file string, torn Torn)) error {
+// Read calls each for every event of the log, from the oldest file to the newest. onTorn is called for each file in
+// which lines were skipped.
+func (l *Log) Read(each func(Line) error, onTorn func(file string, torn Torn)) error {
 	for _, file := range l.Files {
-		if err := readFile(file, each, told); err != nil {
+		if err := readFile(file, each, onTorn); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func readFile(name string, each func(Line) error, told func(file string, torn Torn)) error {
+func readFile(name string, each func(Line) error, onTorn func(file string, torn Torn)) error {
 	file, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	torn, err := Scan(file, each)
-	if torn.Count > 0 && told != nil && !errors.Is(err, ErrNoLog) {
-		told(name, torn)
+	if torn.Count > 0 && onTorn != nil && !errors.Is(err, ErrNoLog) {
+		onTorn(name, torn)
 	}
 	if errors.Is(err, ErrNoLog) {
 		return fmt.Errorf("%s: %w", name, err)

@@ -11,11 +11,11 @@ import (
 	"unicode"
 )
 
-// envelope are the keys that every line has; what people need of them is at the start of a line.
+// envelope lists the keys that every event has. Human prints the useful ones at the start of the line.
 var envelope = []string{"v", "ts", "t", "clock", "run", "peer", "name", "seq", "ev"}
 
-// Human returns an event as one line for people: time, peer, kind, and its fields under their names in the
-// log. What others wrote cannot move the cursor of a terminal.
+// Human formats an event as one readable line: time, peer, kind, and its fields under their names in the log. It
+// removes control characters, so that a peer's text cannot affect the terminal.
 func Human(l *Line, width int) string {
 	who := l.Name
 	if who == "" {
@@ -30,7 +30,7 @@ func Human(l *Line, width int) string {
 	return strings.TrimRight(text, " ")
 }
 
-// Clean replaces what is not meant to be seen.
+// Clean replaces unprintable characters.
 func Clean(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -45,7 +45,7 @@ type field struct {
 	value any
 }
 
-// fields are those of an object in the order in which they were written.
+// fields returns the fields of an object in their original order.
 func fields(raw []byte) []field {
 	in := json.NewDecoder(bytes.NewReader(raw))
 	in.UseNumber()
@@ -65,7 +65,7 @@ func fields(raw []byte) []field {
 	return all
 }
 
-// value is a field's value with its unit, which its key tells.
+// value formats a field's value with the unit that its key implies.
 func value(key string, v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -98,7 +98,7 @@ func list(parts []string) string {
 	return strings.Join(parts, ",")
 }
 
-// member is one thing of a list: of an estimate that was mixed, whose it was.
+// member formats one element of a list. A mixed estimate is shown as the name of its peer.
 func member(v any) string {
 	if object, ok := v.(map[string]any); ok {
 		return value("", object["p"])
@@ -106,7 +106,7 @@ func member(v any) string {
 	return value("", v)
 }
 
-// quantity writes at most four digits of a number that is no count.
+// quantity formats a measurement with at most four digits.
 func quantity(key string, n json.Number) string {
 	text := n.String()
 	if v, err := n.Float64(); err == nil && strings.ContainsAny(text, ".eE") {

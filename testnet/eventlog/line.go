@@ -1,5 +1,5 @@
-// Package eventlog reads the event logs that agents and testnets write: it finds them in a folder, filters
-// their lines, and prints them for people.
+// Package eventlog reads the event logs that agents and testnets write: it finds them in a folder, filters their
+// events, and formats them for a terminal.
 package eventlog
 
 import (
@@ -21,7 +21,7 @@ type Line struct {
 	Stamp   time.Time `json:"ts"`
 	At      float64   `json:"t"` // seconds of the run's clock
 	Run     string    `json:"run"`
-	Peer    string    `json:"peer"` // who wrote it: its identity
+	Peer    string    `json:"peer"` // the ID of the peer that wrote it
 	Name    string    `json:"name"` // and its name
 	Seq     uint64    `json:"seq"`
 	Kind    string    `json:"ev"`
@@ -35,17 +35,17 @@ type Line struct {
 // longest is the length of a line beyond which a file is no event log.
 const longest = 16 << 20
 
-// ErrNoLog tells that a file holds no event at all.
+// ErrNoLog means that a file holds no event.
 var ErrNoLog = errors.New("not an event log")
 
-// Torn is what was skipped: lines that are no events, as the last line of a peer that was killed.
+// Torn describes skipped lines that are not valid events, such as the last line of a killed peer.
 type Torn struct {
 	Count int
 	First int // number of the first one; 0: there is none
 }
 
-// Scan calls each for every event of a log, in the order of the file. Lines that are no events are skipped
-// and counted; when there is no event but such lines, the error is ErrNoLog.
+// Scan calls each for every event of a log, in the order of the file. It skips and counts invalid lines, and returns
+// ErrNoLog if there are only such lines.
 func Scan(r io.Reader, each func(Line) error) (Torn, error) {
 	var torn Torn
 	events := 0

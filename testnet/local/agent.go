@@ -88,7 +88,7 @@ func partition(p data.Partition) settings.Partition {
 }
 
 // compute converts a step time distribution to its configuration form, folding the factor into the step.
-func compute(law pace.Law) settings.Compute {
+func compute(law pace.Distribution) settings.Compute {
 	step := law.Step
 	if law.Factor > 0 {
 		step = time.Duration(float64(law.Step) * law.Factor)

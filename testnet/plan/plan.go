@@ -53,7 +53,7 @@ type Plan struct {
 // Member is one peer of a plan.
 type Member struct {
 	Name    string
-	Compute pace.Law
+	Compute pace.Distribution
 	Link    settings.Link // virtual runtime only
 	Data    data.Partition
 }

@@ -66,14 +66,14 @@ func (p *Plan) Perform(n *sim.Network, a Action) error {
 }
 
 // Turn starts or ends a peer's attack in a simulated network. The caller must replace the training data of an
-// attack.Student.
+// attack.DataPoisoner.
 func (p *Plan) Turn(n *sim.Network, a Action) (attack.Adversary, error) {
 	name, link := consensus.Peer(p.Members[a.Peer].Name), linkOf(p.Members[a.Peer].Link)
 	adversary, err := attack.New(a.Kind, name, p.Seed)
 	if err != nil {
 		return nil, err
 	}
-	if d, ok := adversary.(attack.Dawdler); ok {
+	if d, ok := adversary.(attack.Throttler); ok {
 		link.Rate = 8 * float64(d.Rate())
 	}
 	n.Turn(name, adversary)

@@ -25,7 +25,7 @@ func (r *Report) csv() []byte {
 	return text
 }
 
-// runs are those of the report in its order.
+// runs returns the runs of the report in order.
 func (r *Report) runs() []*run {
 	var all []*run
 	for _, b := range r.builds {
@@ -49,7 +49,7 @@ func (r *run) row() []string {
 		value, _ := result.Metric(name)
 		text := strconv.FormatFloat(value, 'g', -1, 64)
 		if math.IsInf(value, 0) || math.IsNaN(value) {
-			text = "" // a target that was not reached, a loss that is none
+			text = "" // a target that was not reached, or a loss that is not finite
 		}
 		row = append(row, text)
 	}

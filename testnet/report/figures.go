@@ -10,8 +10,8 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
-// mostGroups is the number of networks above which their sections are collapsed.
-const mostGroups = 12
+// maxGroups is the number of networks above which their sections are collapsed.
+const maxGroups = 12
 
 // figures makes the plots of a report and keeps their files.
 type figures struct {
@@ -31,7 +31,7 @@ func (r *Report) Large() bool {
 	for _, b := range r.builds {
 		groups += len(b.groups)
 	}
-	return groups > mostGroups
+	return groups > maxGroups
 }
 
 // add keeps a plot and returns it for the page.
@@ -117,8 +117,8 @@ func (l *lines) add(c line) {
 	}
 }
 
-// events are what the schedule did, as the first run with a log tells it.
-func (g *group) events() []happening {
+// events returns the scheduled faults, from the first run that has a log.
+func (g *group) events() []fault {
 	for _, s := range g.series {
 		for _, r := range s.traced() {
 			return r.trace.events
@@ -145,7 +145,7 @@ func (f *figures) staleness(g *group, name string) ([]Figure, error) {
 	})
 }
 
-// exact tells whether every run with logs has logged its mixes.
+// exact reports whether every run with logs has logged its mixes.
 func (g *group) exact() bool {
 	found := false
 	for _, s := range g.series {
@@ -159,7 +159,7 @@ func (g *group) exact() bool {
 	return found
 }
 
-// exact is the staleness of every estimate in every mix, in no order.
+// exact returns the staleness of every estimate in every mix, unordered.
 func (t *trace) exact() []float64 {
 	var all []float64
 	for _, p := range t.peers {
@@ -168,7 +168,7 @@ func (t *trace) exact() []float64 {
 	return all
 }
 
-// staleness is that of all estimates that were mixed, or the 95th percentile of all windows.
+// staleness returns the staleness of all mixed estimates, or else the 95th percentile of each window.
 func (s *series) staleness(exact bool) []float64 {
 	var all []float64
 	for _, r := range s.traced() {
@@ -185,7 +185,7 @@ func (s *series) staleness(exact bool) []float64 {
 	return all
 }
 
-// cumulative is the share of sorted values that are not above each, as steps.
+// cumulative returns the empirical distribution function of sorted values, as steps.
 func cumulative(sorted []float64) band {
 	b := band{x: []float64{sorted[0] - 1}, middle: []float64{0}}
 	for i, v := range sorted {
@@ -201,8 +201,7 @@ func cumulative(sorted []float64) band {
 	return b
 }
 
-// waits is the time for which a peer, a row, waited until the message of another, a column, ended it: the
-// mean over the seeds of a recipe.
+// waits returns how long each peer (row) waited for the message of another (column), averaged over seeds.
 func (s *series) waits() *matrix {
 	m := s.mean(func(p *peerTrace) map[string]float64 {
 		if p.windows == 0 {
@@ -211,18 +210,18 @@ func (s *series) waits() *matrix {
 		return p.waited
 	}, true)
 	if m != nil {
-		m.least = 1 // second: less is no wait to speak of, and stays pale
+		m.least = 1 // one second, so that negligible waits stay pale
 	}
 	return m
 }
 
-// influence is the share of each member, a column, in the estimate of a peer, a row, at the end.
+// influence returns the final share of each member (column) in the mixes of each peer (row).
 func (s *series) influence() *matrix {
 	return s.mean(func(p *peerTrace) map[string]float64 { return p.influence }, false)
 }
 
-// mean is the mean over seeds of what peers noted about others; nil: none noted anything. others: who is
-// not named is a 0, else nothing is known.
+// mean averages over seeds what each peer recorded about the others. It returns nil if there are no records. If others
+// is set, a peer without a record counts as 0; otherwise its value is unknown.
 func (s *series) mean(of func(*peerTrace) map[string]float64, others bool) *matrix {
 	var all []*matrix
 	for _, r := range s.traced() {

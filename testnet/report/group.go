@@ -10,13 +10,13 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// build is all that one version of the program has run.
+// build holds all runs of one version of the program.
 type build struct {
 	version, commit string
 	groups          []*group
 }
 
-// group is one network in one case: what differs within it is the recipe and the seed alone.
+// group is one network in one case. Its runs differ only in recipe and seed.
 type group struct {
 	build   *build
 	name    string // of the manifest
@@ -36,7 +36,7 @@ type series struct {
 	pending []*run
 }
 
-// gather puts the runs in order: by version, by network and case, by recipe.
+// gather groups the runs by version, by network and case, and by recipe.
 func (r *Report) gather() {
 	for _, j := range r.jobs {
 		for _, one := range j.runs {
@@ -56,7 +56,7 @@ func (r *Report) gather() {
 	}
 	number := 0
 	for _, b := range r.builds {
-		b.entitle()
+		b.assignTitles()
 		for _, g := range b.groups {
 			number++
 			g.number = number
@@ -109,8 +109,8 @@ func (b *build) group(j *job, result *testnet.Result) *group {
 	return g
 }
 
-// entitle names the groups. Manifests of one name and other settings are told apart by what differs.
-func (b *build) entitle() {
+// assignTitles names the groups. Manifests with the same name are distinguished by the settings that differ.
+func (b *build) assignTitles() {
 	for _, g := range b.groups {
 		g.title = g.name
 		if g.variant != "" {
@@ -122,8 +122,8 @@ func (b *build) entitle() {
 	}
 }
 
-// difference tells a group from those of the same name by the settings that differ, or by the hash of all
-// settings where these are many, long or not known.
+// difference distinguishes a group from others of the same name by the settings that differ. It uses the hash of all
+// settings if those are many, long or unknown.
 func (b *build) difference(g *group) string {
 	const most, longest = 2, 40
 	byHash, named := "settings "+g.hash, map[string]string{}
@@ -146,7 +146,7 @@ func (b *build) difference(g *group) string {
 	return text
 }
 
-// differing are the paths of the settings that differ, other than where files were put.
+// differing returns the paths of the settings that differ, except for output locations.
 func differing(some, others map[string]string) []string {
 	var paths []string
 	for path := range some {
@@ -185,7 +185,7 @@ func (r *run) reproducible() bool {
 	return r.result.Runtime == string(testnet.VirtualTime) && r.result.Orders == 0
 }
 
-// variant is what is swept, other than the recipe.
+// variant describes the swept values other than the recipe.
 func variant(sweep map[string]string) string {
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(sweep)) {
@@ -197,7 +197,7 @@ func variant(sweep map[string]string) string {
 
 func label(r *testnet.Result) string { return strings.TrimSpace(r.Recipe + " " + variant(r.Sweep)) }
 
-// values are those of a metric, one a run.
+// values returns a metric's value for each run.
 func (s *series) values(metric string) []float64 {
 	var all []float64
 	for _, r := range s.runs {
@@ -208,7 +208,7 @@ func (s *series) values(metric string) []float64 {
 	return all
 }
 
-// network is that of the first run that left its files; nil: none did.
+// network returns the network of the first run that wrote files, or nil.
 func (g *group) network() *testnet.Network {
 	for _, s := range g.series {
 		for _, r := range s.all() {
@@ -220,14 +220,14 @@ func (g *group) network() *testnet.Network {
 	return nil
 }
 
-// virtual tells whether a run of the group was on the virtual clock.
+// virtual reports whether any run of the group used the virtual clock.
 func (g *group) virtual() bool {
 	return slices.ContainsFunc(g.series, func(s *series) bool {
 		return slices.ContainsFunc(s.all(), func(r *run) bool { return r.result.Runtime == string(testnet.VirtualTime) })
 	})
 }
 
-// clock is said on every plot.
+// clock names the group's clock, for the label of each plot.
 func (g *group) clock() string {
 	if g.virtual() {
 		return "virtual clock"
@@ -235,7 +235,7 @@ func (g *group) clock() string {
 	return "wall clock"
 }
 
-// classes are those of the task, sorted; there are none where a number is learned.
+// classes returns the task's classes, sorted. A regression has none.
 func (g *group) classes() []string {
 	all := map[string]bool{}
 	for _, s := range g.series {

@@ -17,15 +17,15 @@ import (
 type matrix struct {
 	names []string
 	cells [][]float64 // by row and column
-	least float64     // the scale of colours reaches this at least
+	least float64     // the lowest value at which the colour scale may end
 }
 
-// Limits of what can be seen in a heat map.
+// Limits of a legible heat map.
 const (
-	mostPeers    = 256 // more are not drawn
-	mostNumbers  = 12  // more have no numbers in their cells
-	mostShapes   = 24  // more are drawn as an image
-	mostNames    = 12  // on an axis
+	maxPeers     = 256 // more are not drawn
+	maxNumbers   = 12  // more have no numbers in their cells
+	maxShapes    = 24  // more are drawn as an image
+	maxNames     = 12  // on an axis
 	longestName  = 10
 	heatShades   = 101
 	darkFrom     = 0.68 // share of the highest value from which text is white
@@ -33,7 +33,7 @@ const (
 	smallestSize = 6
 )
 
-// newMatrix returns a matrix of nothing.
+// newMatrix returns a matrix without any recorded value.
 func newMatrix(names []string) *matrix {
 	m := &matrix{names: names, cells: make([][]float64, len(names))}
 	for i := range m.cells {
@@ -45,7 +45,7 @@ func newMatrix(names []string) *matrix {
 	return m
 }
 
-// meanOf is the mean of matrices of the same peers over those that have a value.
+// meanOf averages matrices of the same peers, ignoring the cells without a value.
 func meanOf(all []*matrix) *matrix {
 	if len(all) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func meanOf(all []*matrix) *matrix {
 	return m
 }
 
-// empty tells whether nothing was recorded.
+// empty reports whether no value was recorded.
 func (m *matrix) empty() bool {
 	for _, row := range m.cells {
 		for _, v := range row {
@@ -107,18 +107,18 @@ func (shades) Colors() []color.Color {
 
 // draw makes a heat map.
 func (m *matrix) draw(title, x, y string) (*chart, error) {
-	if len(m.names) > mostPeers {
-		return nil, fmt.Errorf("%d peers: at most %d can be seen in a heat map", len(m.names), mostPeers)
+	if len(m.names) > maxPeers {
+		return nil, fmt.Errorf("%d peers: at most %d can be seen in a heat map", len(m.names), maxPeers)
 	}
 	p := newPlot(title, x, y)
 	top := m.highest()
 	heat := plotter.NewHeatMap(m, shades{})
 	heat.Min, heat.Max, heat.NaN = 0, top, color.Gray{0xe8}
-	heat.Rasterized = len(m.names) > mostShapes
+	heat.Rasterized = len(m.names) > maxShapes
 	p.Add(heat)
 	p.X.Tick.Marker, p.Y.Tick.Marker = m.ticks(false), m.ticks(true)
 	p.X.Tick.Length, p.Y.Tick.Length = 0, 0
-	if len(m.names) <= mostNumbers {
+	if len(m.names) <= maxNumbers {
 		p.Add(&numbers{m, top})
 	} else {
 		p.scale = top
@@ -133,8 +133,7 @@ func (m *matrix) draw(title, x, y string) (*chart, error) {
 	return p, nil
 }
 
-// highest is the end of the scale of colours: the highest value unless that is next to nothing, 1 if there is
-// none above 0.
+// highest returns the end of the colour scale: the largest value but at least least, or 1 if none is positive.
 func (m *matrix) highest() float64 {
 	top := m.least
 	for _, row := range m.cells {
@@ -150,11 +149,11 @@ func (m *matrix) highest() float64 {
 	return top
 }
 
-// ticks are the names of peers, of some where there are many.
+// ticks labels an axis with the names of the peers, or with some of them if there are many.
 func (m *matrix) ticks(upwards bool) plot.ConstantTicks {
 	var ticks plot.ConstantTicks
 	labels := elide.Names(m.names, longestName)
-	every := (len(m.names) + mostNames - 1) / mostNames
+	every := (len(m.names) + maxNames - 1) / maxNames
 	for i := 0; i < len(m.names); i += max(every, 1) {
 		place := i
 		if upwards {
@@ -177,7 +176,7 @@ func (n *numbers) Plot(c draw.Canvas, p *plot.Plot) {
 	style := p.Y.Tick.Label
 	style.XAlign, style.YAlign = draw.XCenter, draw.YCenter
 	style.Font.Size = numberSize
-	if len(n.names) > mostNumbers*2/3 {
+	if len(n.names) > maxNumbers*2/3 {
 		style.Font.Size = smallestSize
 	}
 	for row := range n.names {
@@ -197,7 +196,7 @@ func (n *numbers) Plot(c draw.Canvas, p *plot.Plot) {
 	}
 }
 
-// cellText is a value as short as a cell wants it.
+// cellText formats a value so that it fits a cell.
 func cellText(v float64) string {
 	switch {
 	case v >= 100:

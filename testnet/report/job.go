@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/testnet/rundir"
 )
 
-// job is the folder of one call of a manifest.
+// job is the output folder of one execution of a manifest.
 type job struct {
 	*testnet.Folder
 	name     string // the last part of its path, by which the report calls it
@@ -28,9 +28,9 @@ type job struct {
 type run struct {
 	job     *job
 	result  testnet.Result   // of a pending run, only the fields that identify it
-	folder  string           // of its files; empty: it left none
-	network *testnet.Network // nil: it left no files
-	trace   *trace           // what its event logs say; nil: it left none
+	folder  string           // of its files; empty if it wrote none
+	network *testnet.Network // nil if it wrote no files
+	trace   *trace           // the content of its event logs; nil if it has none
 }
 
 // find returns the folders of jobs among some paths and in them.
@@ -98,7 +98,7 @@ func openJob(path string) (*job, error) {
 		j.name = filepath.Base(absolute) // of "." as well
 	}
 	if len(folder.Summary.Runs) == 0 && !folder.Summary.Partial && !logsOnly {
-		return nil, fmt.Errorf("%s: its summary.json tells of no run: run the manifest again", path)
+		return nil, fmt.Errorf("%s: its summary.json lists no run: run the manifest again", path)
 	}
 	for i := range folder.Summary.Runs {
 		if one := j.open(&folder.Summary.Runs[i]); one != nil {
@@ -111,12 +111,12 @@ func openJob(path string) (*job, error) {
 	return j, nil
 }
 
-// open reads the files of a run; nil: they are damaged.
+// open reads the files of a run. It returns nil if they are damaged.
 func (j *job) open(result *testnet.Result) *run {
 	r := &run{job: j, result: *result}
 	folder, network := j.RunOf(result)
 	if folder == "" && len(j.Broken) > 0 {
-		return nil // its files are among them: every run of a job leaves files, or none does
+		return nil // its files are missing: either all runs of a job write files, or none does
 	}
 	if folder == "" {
 		return r

@@ -60,7 +60,7 @@ func (b *build) overview() *Table {
 		return b.byRecipe(recipes)
 	}
 	t := &Table{Caption: recipes[0] + " in all networks", Header: []string{"network"}}
-	if len(all) > mostGroups && b.oneManifest() {
+	if len(all) > maxGroups && b.oneManifest() {
 		slices.SortStableFunc(all, byRank)
 		t.Note = "Sorted by time to target, then by loss. The plots show the first seven in colour."
 	}
@@ -77,7 +77,7 @@ func (b *build) overview() *Table {
 		if at := slices.Index(t.Header, toTarget.header); at >= 0 && !s.group.targeted() {
 			row[at] = "no target"
 		}
-		t.Rows, t.Links = append(t.Rows, row), append(t.Links, s.group.anchor())
+		t.Rows, t.Links = append(t.Rows, row), append(t.Links, s.group.htmlID())
 	}
 	if slices.ContainsFunc(b.groups, (*group).repeated) {
 		t.Caption += ": median and range over seeds"
@@ -113,7 +113,7 @@ func (b *build) byRecipe(recipes []string) *Table {
 				best = append(best, at)
 			}
 		}
-		t.Rows, t.Links, t.Best = append(t.Rows, row), append(t.Links, g.anchor()), append(t.Best, best)
+		t.Rows, t.Links, t.Best = append(t.Rows, row), append(t.Links, g.htmlID()), append(t.Best, best)
 	}
 	return t
 }

@@ -21,7 +21,7 @@ func TestOneRunHasNoComparison(t *testing.T) {
 func TestLargeSweep(t *testing.T) {
 	t.Parallel()
 	var dirs []string
-	for i := range mostGroups + 1 {
+	for i := range maxGroups + 1 {
 		sweep := map[string]string{"train.lr": fmt.Sprintf("<i>%d", i)}
 		dirs = append(dirs, written{recipes: []string{"auto"}, seeds: 1, sweep: sweep, reached: i == 9}.write(t))
 	}

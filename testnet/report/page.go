@@ -36,7 +36,7 @@ type Page struct {
 	Jobs     []JobView
 	Problems []string
 	Notes    []string
-	Versions *Table // nil: there is but one
+	Versions *Table // nil if there is only one version
 	Builds   []BuildView
 	Runs     Table
 	Progress []string // one line for each folder with missing results
@@ -57,7 +57,7 @@ type ExpectationView struct {
 	Text string
 }
 
-// BuildView is all that one version has run.
+// BuildView shows all runs of one version.
 type BuildView struct {
 	Title    string
 	Overview *Table
@@ -78,7 +78,7 @@ type GroupView struct {
 	ManyRecipes              bool // the same holds for the heat maps
 }
 
-// Table is a table with a row a recipe, or a run.
+// Table is a table with one row for each recipe or run.
 type Table struct {
 	Caption string
 	Note    string
@@ -170,7 +170,7 @@ func (b *build) title() string {
 	return fmt.Sprintf("starling %s, commit %s", b.version, abbreviated(b.commit))
 }
 
-// abbreviated is as much of a commit's name as tells it from others.
+// abbreviated returns the short form of a commit hash.
 func abbreviated(commit string) string { return commit[:min(len(commit), 12)] }
 
 func (j *job) view() JobView {
@@ -199,7 +199,7 @@ func (j *job) view() JobView {
 	return v
 }
 
-// slug is a text as a part of a file name.
+// slug converts a text to a part of a file name.
 func slug(text string) string {
 	clean := strings.Trim(unsafe.ReplaceAllString(strings.ToLower(text), "-"), "-")
 	return clean[:min(len(clean), 40)]
@@ -210,8 +210,7 @@ var (
 	opening = regexp.MustCompile(`(?s)^.*?<svg\s`)
 )
 
-// inline is a plot as a part of a page: without the head of its file, and with a name for those who cannot
-// see it.
+// inline prepares a plot for embedding in the page: it removes the file's header, and adds an accessible name.
 func inline(svg []byte, title string) template.HTML {
 	begin := `<svg role="img" aria-label="` + html.EscapeString(title) + `" `
 	text := strings.Replace(string(svg), ` role="img">`, ">", 1)

@@ -50,7 +50,7 @@ func (j *job) describeFromLogs() {
 	j.Meta.Name, j.Meta.Runtime = first.network.Name, first.network.Runtime
 	j.Meta.Version, j.Meta.ConfigHash = first.trace.version, filepath.Dir(first.folder)
 	for _, r := range j.pending {
-		// Lanes of a demo, such as quorum and quorum:fresh, may differ only in their folders.
+		// Runs of a demo, such as quorum and quorum:fresh, may differ only in their folders.
 		if slices.ContainsFunc(j.pending, func(o *run) bool {
 			return o != r && o.network.Recipe == r.network.Recipe && o.network.Seed == r.network.Seed &&
 				maps.Equal(o.network.Sweep, r.network.Sweep)

@@ -40,7 +40,7 @@ type lines struct {
 	logarithmic bool // of y, if all values are positive
 	curves      []line
 	xs, ys      extent // what the axes must show
-	events      []happening
+	events      []fault
 	reference   float64 // a value of y to be reached; 0: none
 }
 
@@ -150,7 +150,7 @@ func (t target) Plot(c draw.Canvas, p *plot.Plot) {
 }
 
 // faults are vertical lines at the scheduled actions, in the order of time.
-type faults []happening
+type faults []fault
 
 // Plot implements plot.Plotter. It omits a label that would overlap the previous one.
 func (f faults) Plot(c draw.Canvas, p *plot.Plot) {

@@ -1,5 +1,5 @@
-// Package report turns the folders that testnets leave into one page, with plots and a table of all runs. It
-// shows what the folders hold and says what they do not hold.
+// Package report turns the output folders of testnets into one page, with plots and a table of all runs. The page also
+// says which results are missing.
 package report
 
 import (
@@ -8,23 +8,23 @@ import (
 	"strings"
 )
 
-// Report is what some folders hold, read and put in order.
+// Report holds the runs of some folders, grouped and sorted.
 type Report struct {
 	// Brief makes Files draw only the loss of each network, and no PNG.
 	Brief bool
 
 	jobs     []*job
 	builds   []*build
-	recipes  []string // in the order of their appearance; it decides on their colours
+	recipes  []string // in order of appearance, which determines their colours
 	problems []error  // what could not be read
 	notes    []string // see Notes
 }
 
-// ErrNothing tells that not one run could be read.
+// ErrNothing means that no run could be read.
 var ErrNothing = errors.New("no run to report on")
 
-// Read reads the folders of jobs, and the folders of jobs in them. What cannot be read is kept for the
-// report; that nothing can is an error. A job may still be running: Read changes nothing in its folder.
+// Read reads the folders of jobs, or their parent folders. It records unreadable runs as Problems, and fails only if no
+// run is readable. A job may still be running: Read does not modify its folder.
 func Read(paths ...string) (*Report, error) {
 	r := &Report{}
 	for _, path := range r.find(paths) {
@@ -57,7 +57,7 @@ func (r *Report) Runs() int {
 	return count
 }
 
-// Problems are what could not be read, each with its path and what to do about it.
+// Problems lists what could not be read, each with its path and the next step.
 func (r *Report) Problems() []string {
 	var all []string
 	for _, err := range r.problems {
@@ -75,7 +75,7 @@ type File struct {
 	Content []byte
 }
 
-// Files makes the page, the plots and the table of all runs. Equal folders make equal bytes.
+// Files renders the page, the plots and the table of all runs. The output is deterministic.
 func (r *Report) Files() ([]File, error) {
 	table := r.csv()
 	page, plots, err := r.page()

@@ -361,7 +361,7 @@ func TestDamage(t *testing.T) {
 			"summary.json is damaged", 0,
 		},
 		"empty summary": {
-			"summary.json", func(t *testing.T, p string) { putText(t, p, `{"v":1}`) }, "tells of no run", 0,
+			"summary.json", func(t *testing.T, p string) { putText(t, p, `{"v":1}`) }, "lists no run", 0,
 		},
 		"torn network": {
 			"pulse-2/network.json", func(t *testing.T, p string) { putText(t, p, `{"v":1`) }, "network.json", 5,
@@ -456,7 +456,7 @@ func TestNoFolder(t *testing.T) {
 
 func TestMatrixOfManyPeers(t *testing.T) {
 	t.Parallel()
-	for n, ok := range map[int]bool{mostShapes + 1: true, mostPeers: true, mostPeers + 1: false} {
+	for n, ok := range map[int]bool{maxShapes + 1: true, maxPeers: true, maxPeers + 1: false} {
 		m := newMatrix(make([]string, n))
 		if !m.empty() {
 			t.Error("a new matrix is not empty")

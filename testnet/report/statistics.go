@@ -8,10 +8,10 @@ import (
 	"github.com/starling-ml/starling/internal/seed"
 )
 
-// resamples is how often the bootstrap draws.
+// resamples is the number of bootstrap samples.
 const resamples = 2000
 
-// median is the middle value, or the mean of both. A time that was not reached counts as infinite.
+// median returns the median of some values. A target that was not reached counts as an infinite time.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -39,10 +39,10 @@ func bootstrap(values []float64, random *rand.Rand) (low, high float64) {
 	return quantile(medians, 0.025), quantile(medians, 0.975)
 }
 
-// stream is the source of the bootstrap of one figure. It depends on nothing but what the figure is of.
+// stream returns the random source for the bootstrap of one figure. It depends only on the figure's name.
 func stream(path ...string) *rand.Rand { return seed.Stream(1, append([]string{"report"}, path...)...) }
 
-// quantile is the smallest of the sorted values that at least a share of them do not exceed.
+// quantile returns the nearest-rank quantile of sorted values.
 func quantile(sorted []float64, share float64) float64 {
 	if len(sorted) == 0 {
 		return math.NaN()
@@ -54,14 +54,14 @@ func quantile(sorted []float64, share float64) float64 {
 // sample is one value of a curve.
 type sample struct{ x, y float64 }
 
-// band is what several curves have in common.
+// band is the median and the range of several curves.
 type band struct{ x, low, middle, high []float64 }
 
-// mostPoints is how many points of a curve are drawn: more are not seen.
-const mostPoints = 400
+// maxPoints limits the points of a curve to what a plot can resolve.
+const maxPoints = 400
 
-// bandOf returns the median and the range of curves, each sorted by x, where all of them are. Between their
-// samples they are taken for straight.
+// bandOf returns the median and the range of curves, each sorted by x, over the interval that all of them cover. It
+// interpolates linearly between samples.
 func bandOf(curves [][]sample) band {
 	var b band
 	from, to := math.Inf(-1), math.Inf(1)
@@ -88,19 +88,19 @@ func bandOf(curves [][]sample) band {
 	return b
 }
 
-// thin keeps at most mostPoints of some times, the first and the last among them.
+// thin keeps at most maxPoints of some times, the first and the last among them.
 func thin(times []float64) []float64 {
-	if len(times) <= mostPoints {
+	if len(times) <= maxPoints {
 		return times
 	}
-	kept := make([]float64, mostPoints)
+	kept := make([]float64, maxPoints)
 	for i := range kept {
-		kept[i] = times[i*(len(times)-1)/(mostPoints-1)]
+		kept[i] = times[i*(len(times)-1)/(maxPoints-1)]
 	}
 	return kept
 }
 
-// at is the value of a curve at a place within it.
+// at interpolates a curve at a position within its range.
 func at(curve []sample, x float64) float64 {
 	i, found := slices.BinarySearchFunc(curve, x, func(s sample, x float64) int {
 		switch {

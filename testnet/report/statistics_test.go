@@ -142,7 +142,7 @@ func TestThinKeepsTheEnds(t *testing.T) {
 		times[i] = float64(i)
 	}
 	kept := thin(times)
-	if len(kept) != mostPoints || kept[0] != 0 || kept[len(kept)-1] != 12344 || !slices.IsSorted(kept) {
+	if len(kept) != maxPoints || kept[0] != 0 || kept[len(kept)-1] != 12344 || !slices.IsSorted(kept) {
 		t.Errorf("%d points from %v to %v", len(kept), kept[0], kept[len(kept)-1])
 	}
 }

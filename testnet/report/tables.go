@@ -127,7 +127,8 @@ func (g *group) results() Table {
 		Caption: "Results",
 		Header:  []string{"recipe"},
 		Note: "Accuracy and loss are means over the peers' own models. Waits is the share of time between the end of a " +
-			"block and its mix. Influence is the smallest share of any peer in the others' mixes; 1.00 is an equal share. " +
+			"block and its mix. Influence is the smallest total weight of any peer in the mixes of all peers, including " +
+			"its own; 1.00 means that all count equally. " +
 			"Gradients lost are local steps that entered no average.",
 	}
 	if g.targeted() {
@@ -168,7 +169,7 @@ func (s *series) cells(columns []column) []string {
 	return row
 }
 
-// tuned are the settings that were chosen for a recipe on other seeds.
+// tuned lists the settings that were chosen for a recipe on other seeds.
 func (s *series) tuned() string { return strings.ReplaceAll(pairs(s.runs[0].result.Tuned), ";", " ") }
 
 // ranged is a median with its range.
@@ -199,7 +200,7 @@ func span(low, high string) string {
 	return low + "–" + high
 }
 
-// recall is the share of each class that is recognised.
+// recall is the table of each class's recall.
 func (g *group) recall(classes []string) Table {
 	t := Table{
 		Caption: "Recall of each class",
@@ -230,8 +231,7 @@ func (g *group) recall(classes []string) Table {
 	return t
 }
 
-// versions is the time to the target of every network and recipe by version of the program; nil: there is
-// but one.
+// versions is the table of the time to target by version of the program. It is nil if there is only one version.
 func (r *Report) versions() *Table {
 	if len(r.builds) < 2 {
 		return nil
@@ -327,7 +327,7 @@ func rough(v float64) string {
 func share(v float64) string   { return fmt.Sprintf("%.3f", v) }
 func percent(v float64) string { return fmt.Sprintf("%.0f %%", 100*v) }
 
-// bytesText is a number of bytes for people.
+// bytesText formats a number of bytes with a unit.
 func bytesText(v float64) string {
 	for _, unit := range []string{"B", "kB", "MB", "GB"} {
 		if v < 999.5 { // larger values round to 1000

@@ -13,13 +13,13 @@ import (
 	"github.com/starling-ml/starling/testnet/eventlog"
 )
 
-// trace is what the event logs of a run say.
+// trace holds the content of a run's event logs.
 type trace struct {
 	folder  string
 	curve   []point
 	version string                // of the program
 	peers   map[string]*peerTrace // by name
-	events  []happening
+	events  []fault
 	notes   []string
 	names   map[string]string // of peers by their identities
 	ended   bool              // the journal has its last line
@@ -30,18 +30,18 @@ type trace struct {
 // point is one evaluation of the average model. What was not measured is NaN.
 type point struct{ at, loss, accuracy float64 }
 
-// happening is a disturbance of the schedule.
-type happening struct {
+// fault is one action of the schedule.
+type fault struct {
 	at       float64
 	do, args string
 	targets  []string
 }
 
-// peerTrace is what the log of one peer adds up to.
+// peerTrace holds the totals of one peer's log.
 type peerTrace struct {
 	windows   int                // that held a mix
 	waited    map[string]float64 // seconds by the peer whose message ended the waiting
-	influence map[string]float64 // as of the last window that knew it; nil: none did
+	influence map[string]float64 // from the last window that has it, or nil
 	typical   []float64          // stale_p50 of its windows
 	high      []float64          // stale_p95
 	exact     []float64          // staleness of every estimate in every mix; nil: mixes were not logged
@@ -103,7 +103,7 @@ func readTrace(folder string, pending bool) (*trace, error) {
 }
 
 func damaged(file string, err error) error {
-	if errors.Is(err, errFuture) {
+	if errors.Is(err, errUnknownVersion) {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	if errors.Is(err, eventlog.ErrNoLog) {
@@ -116,14 +116,14 @@ func (t *trace) note(format string, args ...any) {
 	t.notes = append(t.notes, fmt.Sprintf(format, args...))
 }
 
-// errFuture tells that a log is of a version that is not known.
-var errFuture = fmt.Errorf("its events are of a later version than %d, which this program reads: use the starling "+
-	"that wrote it, or a newer one", eventlog.Version)
+// errUnknownVersion means that a log has an unknown version.
+var errUnknownVersion = fmt.Errorf("its events are of a later version than %d, which this program reads: "+
+	"use the starling that wrote it, or a newer one", eventlog.Version)
 
-// take adds one event. whole: it is of the log of the network, else of a peer's.
+// take adds one event. whole means that it comes from the network's log, not from a peer's.
 func (t *trace) take(line *eventlog.Line, whole bool) error {
 	if line.V > eventlog.Version {
-		return errFuture
+		return errUnknownVersion
 	}
 	var b body
 	switch line.Kind {
@@ -150,7 +150,7 @@ func (t *trace) takeWhole(line *eventlog.Line, b *body) {
 	case line.Kind == "eval" && b.On == "mean":
 		t.curve = append(t.curve, point{line.At, number(b.Loss), number(b.Accuracy)})
 	case line.Kind == "perturb.begin":
-		t.events = append(t.events, happening{line.At, b.Do, b.Args, line.Targets})
+		t.events = append(t.events, fault{line.At, b.Do, b.Args, line.Targets})
 	case line.Kind == "run.end":
 		t.ended, t.done = true, b.Reason == "done"
 		if !t.done {
@@ -186,7 +186,7 @@ func (t *trace) takePeer(line *eventlog.Line, b *body) {
 	}
 }
 
-// rename calls the peers by their names where a log has identities.
+// rename replaces the IDs of peers by their names.
 func (t *trace) rename() {
 	for _, e := range t.events {
 		for i, who := range e.targets {

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// group makes what the page shows of a group.
+// group builds the view of a group.
 func (f *figures) group(g *group) (*GroupView, error) {
 	name := fmt.Sprintf("%02d-%s", g.number, slug(g.title))
 	v := &GroupView{
-		ID: g.anchor(), Title: g.title, Description: g.description(), Virtual: g.virtual(),
+		ID: g.htmlID(), Title: g.title, Description: g.description(), Virtual: g.virtual(),
 		Figures: g.tables(), Seeds: g.repeated(), Closed: f.collapsed, ManyRecipes: len(g.series) > len(colours),
 	}
 	v.Missing = g.missing()
@@ -25,7 +25,7 @@ func (f *figures) group(g *group) (*GroupView, error) {
 	return v, err
 }
 
-func (g *group) anchor() string { return fmt.Sprintf("network-%d", g.number) }
+func (g *group) htmlID() string { return fmt.Sprintf("network-%d", g.number) }
 
 // others plots the staleness and the topology.
 func (f *figures) others(v *GroupView, g *group, name string) (err error) {
@@ -121,7 +121,7 @@ func (f *figures) pairs(v *GroupView, g *group, name string) error {
 	return nil
 }
 
-// description says in a line what ran.
+// description summarises a group's network in one line.
 func (g *group) description() string {
 	clock := "on the wall clock"
 	if g.virtual() {
@@ -151,7 +151,7 @@ func (g *group) description() string {
 	return text
 }
 
-// some names at most eight.
+// some lists at most eight names.
 func some(names []string) string {
 	const most = 8
 	if len(names) > most {
@@ -160,7 +160,7 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// missing says which runs of the group have no logs, and which are not to be trusted.
+// missing lists the runs of the group that have no logs, or unreliable ones.
 func (g *group) missing() []string {
 	var without, overloaded []string
 	for _, s := range g.series {
@@ -188,7 +188,7 @@ func (g *group) missing() []string {
 	return without
 }
 
-// seconds is a time for people.
+// seconds formats a duration with a unit.
 func seconds(v float64) string {
 	switch {
 	case math.IsInf(v, 1):

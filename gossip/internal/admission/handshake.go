@@ -84,7 +84,7 @@ func (c *Controller) openHello(s *transport.Stream, hello wire.Hello) (identity.
 	if err == nil && r.ID != s.Peer() {
 		err = &wire.Error{Reason: wire.Token, Detail: "the hello carries the record of " + string(r.Peer), Lost: true}
 	}
-	r.Habits, r.Via, r.Verified = hello.Habits, s.Raw.Conn().RemoteMultiaddr(), true
+	r.AdvisorySettings, r.Via, r.Verified = hello.Habits, s.Raw.Conn().RemoteMultiaddr(), true
 	return r, err
 }
 

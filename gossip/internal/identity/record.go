@@ -20,13 +20,13 @@ import (
 // Record is a member's signed description of itself. Other peers can forward it but cannot alter it.
 type Record struct {
 	wire.Member
-	ID       peer.ID
-	Peer     consensus.Peer // ID as text
-	Signed   []byte         // the encoded envelope, for forwarding
-	Habits   string         // settings from the member's hello; empty if forwarded
-	Via      ma.Multiaddr   // remote address of the handshake; nil if forwarded
-	Verified bool           // the member has completed a handshake with this peer
-	Unlinked []uint32       // wire.ShortID of the members to which it cannot connect
+	ID               peer.ID
+	Peer             consensus.Peer // ID as text
+	Signed           []byte         // the encoded envelope, for forwarding
+	AdvisorySettings string         // Habits of the member's hello; empty if forwarded
+	Via              ma.Multiaddr   // remote address of the handshake; nil if forwarded
+	Verified         bool           // the member has completed a handshake with this peer
+	Unlinked         []uint32       // wire.ShortID of the members to which it cannot connect
 }
 
 // Newer reports whether r supersedes another record of the same member.
