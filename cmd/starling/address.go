@@ -41,7 +41,7 @@ func readAddress(c *node.Config) (r addressRecord, ok bool) {
 func (u *up) recordAddress(c *node.Config, n *node.Node, say func(string, ...any)) (remove func()) {
 	path, own := addressPath(c), addressRecord{HTTP: n.HTTP(), Peer: string(n.ID())}
 	if own.HTTP == "" || c.Testnet != nil {
-		_ = os.Remove(path) // of an earlier agent, if any
+		_ = os.Remove(path) // an earlier agent may have left one
 		return func() {}
 	}
 	err := replaceFile(path, func(w io.Writer) error { return printJSON(w, own) })
@@ -52,7 +52,7 @@ func (u *up) recordAddress(c *node.Config, n *node.Node, say func(string, ...any
 		say("warning    cannot record the HTTP address: %v; pass %s to status, doctor and invite", err, own.HTTP)
 	}
 	return func() {
-		if r, _ := readAddress(c); r == own { // the next agent may have started
+		if r, _ := readAddress(c); r == own { // another agent may have replaced the record
 			_ = os.Remove(path) // readers detect a stale record
 		}
 	}
@@ -67,7 +67,7 @@ func hasFixedPort(addr string) bool {
 // that uses c. If it finds none, the error wraps observe.ErrNoAgent. c may be nil if there is an address.
 func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (observe.State, string, error) {
 	if len(args) > 0 {
-		addr, _, _ := strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // as it is printed
+		addr, _, _ := strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // accept the URL that the agent prints
 		state, err := observe.Ask(ctx, addr, passwordFile(c))
 		if errors.Is(err, observe.ErrNoAgent) {
 			err = fmt.Errorf("%w: a running agent prints its address in the line status", err)
@@ -132,7 +132,7 @@ func (r addressRecord) ask(ctx context.Context, addr string, c *node.Config) (ob
 // staleAddress explains why the agent of a record did not answer.
 func staleAddress(path, addr string, cause error) error {
 	switch {
-	case errors.As(cause, new(*fs.PathError)): // of the password file
+	case errors.As(cause, new(*fs.PathError)): // the password file cannot be read
 		return cause
 	case errors.Is(cause, observe.ErrNoAgent):
 		return fmt.Errorf("%w: the agent that wrote %s was killed, or runs on another machine", cause, path)

@@ -21,37 +21,30 @@ import (
 //go:embed templates/agent.yaml
 var agentTemplate string
 
-// agentInit are the flags of `starling agent init`.
+// agentInit holds the flags of `starling init`.
 type agentInit struct {
 	file string
 	port uint16
 	key  string
 }
 
-// newInit returns `starling init`, which is the same as `starling agent init`.
+// newInit returns `starling init`, which is also available as `starling agent init`.
 func newInit() *cobra.Command {
-	cmd := newAgentInit()
-	cmd.Example = strings.ReplaceAll(cmd.Example, "agent init", "init")
-	return cmd
-}
-
-// newAgentInit returns `starling agent init`.
-func newAgentInit() *cobra.Command {
 	var in agentInit
 	cmd := &cobra.Command{
-		Use: "init [RUN]", Short: "write a configuration and make an identity", Args: arguments(0, 1),
-		Long: "Writes a commented configuration and makes the key that is this peer's identity.\n" +
-			"Asks nothing, and never writes over a file. Several peers on one machine need\n" +
-			"files and ports of their own: --port 0 takes free ones.\n" +
-			"With --key the run is private: whoever has not got that file learns nothing\n" +
-			"about it. Only the first peer needs this command: starling invite passes the\n" +
-			"settings and the key to the others. A second key makes a second run.",
-		Example: "  starling agent init digits-lab\n  starling agent init digits-lab -f b.yaml --port 0\n" +
-			"  starling agent init digits-lab --key run.key",
+		Use: "init [RUN]", Short: "write an agent's configuration and create its identity", Args: arguments(0, 1),
+		Long: "Writes a commented configuration and creates this peer's identity key.\n" +
+			"It does not prompt, and never overwrites a file. Several peers on one machine\n" +
+			"need their own files and ports: --port 0 selects a free port.\n" +
+			"With --key the run is private: only peers that have the key file can join or\n" +
+			"inspect it. Only the first peer needs this command: starling invite passes the\n" +
+			"settings and the key to the others. A different key means a different run.",
+		Example: "  starling init digits-lab\n  starling init digits-lab -f b.yaml --port 0\n" +
+			"  starling init digits-lab --key run.key",
 	}
 	cmd.Flags().StringVarP(&in.file, "file", "f", "agent.yaml", "file to write")
-	cmd.Flags().Uint16Var(&in.port, "port", 4001, "port to listen on; 0 takes a free one")
-	cmd.Flags().StringVar(&in.key, "key", "", "file with the key of a private run; made if it is missing")
+	cmd.Flags().Uint16Var(&in.port, "port", 4001, "port to listen on; 0 selects a free port")
+	cmd.Flags().StringVar(&in.key, "key", "", "file with the key of a private run; created if it is missing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		run := "my-run"
 		if len(args) == 1 {
@@ -88,7 +81,7 @@ func (in *agentInit) write(cmd *cobra.Command, run string) error {
 	return err
 }
 
-// makeRunKey makes the key of a private run, unless it was copied here before.
+// makeRunKey creates the key of a private run, unless the file exists.
 func (in *agentInit) makeRunKey(cmd *cobra.Command) error {
 	if in.key == "" {
 		return nil
@@ -97,29 +90,29 @@ func (in *agentInit) makeRunKey(cmd *cobra.Command) error {
 	if err != nil {
 		return exit{exitStorage, errors.Join(err, os.Remove(in.file))}
 	}
-	text := "takes  %s, the run's key (%s): every peer needs the same file\n"
+	text := "using  %s, the run's key (%s): every peer needs the same file\n"
 	if created {
-		text = "wrote  %s, a new key (%s): every peer needs a copy. If the run has one, put that in its place\n"
+		text = "wrote  %s, a new key (%s): every peer needs a copy. If the run already has a key, use that file instead\n"
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), text, in.key, key.Fingerprint())
 	return err
 }
 
-// private uncomments the key of a private run.
-func (in *agentInit) private(text string) string {
+// enableAccess uncomments the template's access section if the run is private.
+func (in *agentInit) enableAccess(text string) string {
 	if in.key == "" {
 		return strings.ReplaceAll(text, "SECRET", "run.key")
 	}
 	name := in.key
-	if below, err := filepath.Rel(filepath.Dir(in.file), in.key); err == nil && !filepath.IsAbs(in.key) {
-		name = below // paths in a configuration begin at its folder
+	if relative, err := filepath.Rel(filepath.Dir(in.file), in.key); err == nil && !filepath.IsAbs(in.key) {
+		name = relative // paths in a configuration are relative to its folder
 	}
 	return strings.NewReplacer("# access:", "access:  ", "#   key_file: SECRET", "  key_file: "+name+"  ",
 		"#   allow: []  ", "  # allow: []  ").Replace(text)
 }
 
-// text fills in the template. Files that belong to the peer are named after its configuration, so that
-// several peers fit one folder.
+// text fills in the template. The peer's files are named after its configuration, so that several peers can share a
+// folder.
 func (in *agentInit) text(run, base string) string {
 	port, http := strconv.Itoa(int(in.port)), net.JoinHostPort("127.0.0.1", "0")
 	if in.port != 0 {
@@ -128,12 +121,12 @@ func (in *agentInit) text(run, base string) string {
 	if _, err := strconv.ParseFloat(run, 64); err == nil {
 		run = strconv.Quote(run)
 	}
-	return aligned(strings.NewReplacer("RUN", run, "FILE", hint.Quote(in.file), "KEY", base+".key", "PORT", port,
-		"CHECKPOINTS", base+".checkpoints", "HTTP", http).Replace(in.private(agentTemplate)))
+	return alignComments(strings.NewReplacer("RUN", run, "FILE", hint.Quote(in.file), "KEY", base+".key", "PORT", port,
+		"CHECKPOINTS", base+".checkpoints", "HTTP", http).Replace(in.enableAccess(agentTemplate)))
 }
 
-// aligned puts the comments behind settings into one column again.
-func aligned(text string) string {
+// alignComments aligns the trailing comments of a filled-in template.
+func alignComments(text string) string {
 	var lines strings.Builder
 	for line := range strings.Lines(text) {
 		at := strings.LastIndex(line, " # ")
@@ -145,7 +138,7 @@ func aligned(text string) string {
 	return lines.String()
 }
 
-// defaultConfig returns the configuration that a command takes when none is named.
+// defaultConfig returns the configuration files that a command reads when none is named.
 func defaultConfig() []string {
 	if _, err := os.Stat("agent.yaml"); err == nil {
 		return []string{"agent.yaml"}

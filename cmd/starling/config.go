@@ -17,7 +17,7 @@ func newConfig() *cobra.Command {
 		newConfigCheck(), newConfigShow(), newConfigSchema())
 }
 
-// configInputs are the flags of commands that read either kind of file.
+// configInputs holds the flags of commands that read either an agent's configuration or a manifest.
 type configInputs struct {
 	inputs
 	kind string
@@ -25,8 +25,8 @@ type configInputs struct {
 
 func (in *configInputs) add(cmd *cobra.Command) {
 	in.inputs.add(cmd)
-	cmd.Flags().StringVar(&in.kind, "kind", "", "agent or testnet (default: what the file looks like)")
-	completes(cmd, "kind", kinds)
+	cmd.Flags().StringVar(&in.kind, "kind", "", "agent or testnet (default: detected from the keys)")
+	completeFlag(cmd, "kind", kinds)
 }
 
 var kinds = []string{kindAgent, kindTestnet}
@@ -35,7 +35,7 @@ var kinds = []string{kindAgent, kindTestnet}
 func (in *configInputs) load(cmd *cobra.Command, args []string) (*settings.Document, error) {
 	in.files = append(in.files, args...)
 	if len(in.files) == 0 {
-		return nil, usage("which file? %s agent.yaml", commandLine(cmd))
+		return nil, usage("name a file, as in %s agent.yaml", commandLine(cmd))
 	}
 	if in.kind != "" && !slices.Contains(kinds, in.kind) {
 		return nil, notOneOf(in.kind, kinds)
@@ -60,7 +60,7 @@ func (in *configInputs) load(cmd *cobra.Command, args []string) (*settings.Docum
 	return document, err
 }
 
-// printWarnings prints the warnings of a document, which stop nothing.
+// printWarnings prints the warnings of a document on standard error.
 func printWarnings(cmd *cobra.Command, d *settings.Document) {
 	fmt.Fprint(cmd.ErrOrStderr(), d.Warnings().String())
 }

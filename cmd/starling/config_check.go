@@ -14,9 +14,9 @@ import (
 func newConfigCheck() *cobra.Command {
 	var in configInputs
 	cmd := &cobra.Command{
-		Use: "check FILE...", Short: "report every mistake in configuration files",
-		Long: "Reads an agent's configuration or a testnet's manifest (later files win) and\n" +
-			"reports every mistake with its line. Exits with 2 if there is one.",
+		Use: "check FILE...", Short: "report every error in configuration files",
+		Long: "Reads an agent's configuration or a testnet's manifest and reports every error\n" +
+			"with its line. Later files override earlier ones. Exits with 2 on an error.",
 		Example: "  starling config check agent.yaml\n  starling config check base.yaml lab.yaml --set train.lr=0.1",
 		Args:    cobra.ArbitraryArgs,
 	}
@@ -41,7 +41,7 @@ func newConfigCheck() *cobra.Command {
 	return cmd
 }
 
-// printChecked prints problems and warnings as JSON. The exit code still tells whether all is well.
+// printChecked prints errors and warnings as JSON. The exit code still reports whether the files are valid.
 func printChecked(cmd *cobra.Command, kind string, d *settings.Document, err error) error {
 	problems := settings.Problems{}
 	if err != nil && !errors.As(err, &problems) {
@@ -64,7 +64,7 @@ func printChecked(cmd *cobra.Command, kind string, d *settings.Document, err err
 	return printed
 }
 
-// counted is a number of things in words.
+// counted formats a count with its noun, as in "no runs", "1 run" or "2 runs".
 func counted(n int, what string) string {
 	switch n {
 	case 0:

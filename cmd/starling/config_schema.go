@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/internal/hint"
 )
 
-// schemas are made from the structs and their comments by the test TestSchemas; -update rewrites them.
+// TestSchemas generates the schemas from the configuration structs and their comments; -update rewrites them.
 //
 //go:embed schema/*.json
 var schemas embed.FS
@@ -25,7 +25,7 @@ func newConfigSchema() *cobra.Command {
 	return &cobra.Command{
 		Use: "schema [agent|testnet]", Short: "print the JSON Schema of a kind of file", Args: arguments(0, 1),
 		Long: "Prints the JSON Schema of an agent's configuration or a testnet's manifest.\n" +
-			"Editors that know YAML use it when a file begins with\n" +
+			"YAML editors use it when a file begins with\n" +
 			"  # yaml-language-server: $schema=agent.schema.json",
 		Example:   "  starling config schema agent > agent.schema.json",
 		ValidArgs: kinds,

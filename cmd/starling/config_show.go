@@ -14,14 +14,14 @@ func newConfigShow() *cobra.Command {
 	var in configInputs
 	var origin bool
 	cmd := &cobra.Command{
-		Use: "show FILE...", Short: "print the values that are in force",
+		Use: "show FILE...", Short: "print the effective values of a configuration",
 		Long: "Prints every value after all layers: defaults, files in order, STARLING_A__B\n" +
-			"variables (agents), --set. With --origin, also where each value is from.",
+			"variables (agents), --set. With --origin, also the source of each value.",
 		Example: "  starling config show agent.yaml --origin",
 		Args:    cobra.ArbitraryArgs,
 	}
 	in.add(cmd)
-	cmd.Flags().BoolVar(&origin, "origin", false, "tell where each value is from")
+	cmd.Flags().BoolVar(&origin, "origin", false, "print the source of each value")
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		document, err := in.load(cmd, args)

@@ -50,7 +50,7 @@ func (f *dashboardFlags) serve(cmd *cobra.Command) (map[testnet.RuntimeName]test
 	return all, server.Close, nil
 }
 
-// listen takes a free port if the default one is in use.
+// listen starts the server. It falls back to a free port if the default one is in use.
 func (f *dashboardFlags) listen(chosen bool) (*live.Server, error) {
 	if err := observe.CheckAddress(f.Addr, "any"); err != nil {
 		return nil, usage("--http %w", err)

@@ -34,10 +34,10 @@ func newDemo() *cobra.Command {
 	var f demoFlags
 	d := demo.Default()
 	cmd := &cobra.Command{
-		Use: "demo", Short: "eight peers here, one of them slow: three ways to live with it",
+		Use: "demo", Short: "compare three recipes on eight local peers, one of them slow",
 		Long: "Trains a small network on images of handwritten digits, over libp2p on\n" +
-			"127.0.0.1, once for each way to deal with a slow peer that alone has the images\n" +
-			"of one digit. Needs no network and keeps nothing.",
+			"127.0.0.1, once with each recipe. One peer is slow and has all the images of\n" +
+			"one digit. The demo needs no network access and writes no files by default.",
 		Example: "  starling demo\n  starling demo --slow 1x\n  starling demo --virtual --json\n" +
 			"  starling demo --recipe dpsgd,backup,quorum,auto --kill 5@4s",
 		Args: arguments(0, 0),
@@ -45,33 +45,33 @@ func newDemo() *cobra.Command {
 	flags := cmd.Flags()
 	flags.IntVar(&f.peers, "peers", d.Peers, "number of peers")
 	flags.StringVar(&f.slow, "slow", settings.Factor(d.Slow).String(), "how many times slower the slow peer is")
-	flags.StringSliceVar(&f.recipes, "recipe", laneWords(d.Lanes), "recipes to compare, RECIPE or RECIPE:MIX")
-	flags.Float64Var(&f.seconds, "seconds", d.Length.Seconds(), "time of each of them")
-	flags.BoolVar(&f.virtual, "virtual", false, "simulated clock and links: over in a moment, and the same every time")
+	flags.StringSliceVar(&f.recipes, "recipe", laneNames(d.Lanes), "recipes to compare, RECIPE or RECIPE:MIX")
+	flags.Float64Var(&f.seconds, "seconds", d.Length.Seconds(), "duration of each recipe's run")
+	flags.BoolVar(&f.virtual, "virtual", false, "simulate the clock and the links: fast and deterministic")
 	flags.StringArrayVar(&f.kills, "kill", nil, "kill a peer while it trains, as in 5@8s")
 	flags.StringVar(&f.keep, "keep", "", "folder for the event logs of the peers")
-	flags.Uint64Var(&f.seed, "seed", d.Seed, "where every random choice comes from")
-	completes(cmd, "recipe", settings.Recipe("").Choices())
+	flags.Uint64Var(&f.seed, "seed", d.Seed, "seed of all random choices")
+	completeFlag(cmd, "recipe", settings.Recipe("").Choices())
 	f.page.add(cmd)
 	f.asJSON = addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return f.run(cmd) }
 	return cmd
 }
 
-func laneWords(lanes []demo.Lane) []string {
-	var words []string
+func laneNames(lanes []demo.Lane) []string {
+	var names []string
 	for _, lane := range lanes {
-		words = append(words, lane.String())
+		names = append(names, lane.String())
 	}
-	return words
+	return names
 }
 
-// config is what the flags say.
+// config converts the flags to a configuration and validates it.
 func (f *demoFlags) config() (demo.Config, error) {
 	c := demo.Default()
 	c.Peers, c.Seed, c.Dir = f.peers, f.seed, f.keep
 	if !(f.seconds > 0 && f.seconds < 1e6) {
-		return c, usage("--seconds %g: take 1 or more, and less than a million", f.seconds)
+		return c, usage("--seconds %g: use at least 1 and less than a million", f.seconds)
 	}
 	c.Length = time.Duration(f.seconds * float64(time.Second))
 	if f.virtual {
@@ -102,7 +102,7 @@ func (f *demoFlags) config() (demo.Config, error) {
 	return c, nil
 }
 
-// parseKill reads PEER@TIME.
+// parseKill parses PEER@TIME.
 func parseKill(word string) (demo.Kill, error) {
 	peer, at, ok := strings.Cut(word, "@")
 	var kill demo.Kill
@@ -123,17 +123,17 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	began, asked := time.Now(), c.Pace
+	began, requested := time.Now(), c.Pace
 	if f.virtual && !f.page.RealTime && !cmd.Flags().Changed("http") {
 		f.page.Addr = "" // the demo ends before a page could be opened
 	}
-	shown, stop, err := f.page.serve(cmd)
+	monitored, stop, err := f.page.serve(cmd)
 	if err != nil {
 		return err
 	}
 	defer stop()
 	if !f.virtual {
-		fmt.Fprintln(cmd.ErrOrStderr(), "starting; looking for a pace that this machine can keep")
+		fmt.Fprintln(cmd.ErrOrStderr(), "starting; measuring the step rate that this machine can sustain")
 		if c.Pace, err = c.Probe(cmd.Context(), runtimes()[c.Runtime]); err != nil {
 			return err
 		}
@@ -146,16 +146,16 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	defer quit(nil)
 	b := newBoard(cmd, c, *f.asJSON)
 	if !*f.asJSON {
-		if err := b.head(ctx, plans[0], asked); err != nil {
+		if err := b.printHeader(ctx, plans[0], requested); err != nil {
 			return err
 		}
 	}
-	release := b.keys(plans, quit)
+	restore := b.readKeys(plans, quit)
 	for i, plan := range plans {
-		plan.Watch = func(m testnet.Moment) { b.moment(i, m) }
+		plan.Watch = func(m testnet.Moment) { b.update(i, m) }
 	}
-	outcomes, err := c.Run(ctx, shown[c.Runtime], plans)
-	release()
+	outcomes, err := c.Run(ctx, monitored[c.Runtime], plans)
+	restore()
 	switch {
 	case errors.Is(context.Cause(ctx), errQuit):
 		return exit{exitInterrupted, errQuit}
@@ -164,10 +164,10 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	case *f.asJSON:
 		return printJSON(cmd.OutOrStdout(), demoSummary(outcomes))
 	}
-	return b.end(outcomes, time.Since(began))
+	return b.printResults(outcomes, time.Since(began))
 }
 
-// demoLane and demoResult are what --json prints.
+// demoLane and demoResult are the output of --json.
 type demoLane struct {
 	Recipe       string   `json:"recipe"`
 	Accuracy     float64  `json:"accuracy"`

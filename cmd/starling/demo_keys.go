@@ -13,32 +13,32 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// errQuit ends a demo by a key.
+// errQuit is the cause of cancellation when the user presses q or Ctrl-C.
 var errQuit = errors.New("interrupted")
 
-// interruptKey is what Ctrl-C sends where a program reads every key.
+// interruptKey is the byte that Ctrl-C sends to a terminal in raw mode.
 const interruptKey = 3
 
-// keys lets somebody at a terminal disturb the lane that runs: s makes the slow peer fast and slow again,
-// k kills a peer, q quits. It returns what gives the terminal back.
-func (b *board) keys(plans []*testnet.Plan, quit context.CancelCauseFunc) (release func()) {
+// readKeys lets the user perturb the current run from the keyboard: s toggles the slow peer's speed, k kills a peer,
+// and q quits. It returns a function that restores the terminal.
+func (b *board) readKeys(plans []*testnet.Plan, quit context.CancelCauseFunc) (restore func()) {
 	in := int(os.Stdin.Fd())
 	if !b.live || !term.IsTerminal(in) {
 		return func() {}
 	}
 	before, err := term.MakeRaw(in)
 	if err != nil {
-		return func() {} // a terminal without keys is still good for looking
+		return func() {} // the table is still shown, without keyboard input
 	}
 	orders := make(chan testnet.Action, 8)
 	for _, plan := range plans {
 		plan.Orders = orders
 	}
 	plain := b.out
-	b.out = carriage{plain}
+	b.out = crlfWriter{plain}
 	fmt.Fprint(b.out, "keys      s: slow peer fast or slow   k: kill a peer   q: quit\n\n")
-	h := hand{board: b, orders: orders}
-	go func() { // ends with the process: a read from a terminal cannot be ended
+	h := keyHandler{board: b, orders: orders}
+	go func() { // ends with the process, because a read from a terminal cannot be cancelled
 		key := make([]byte, 1)
 		for {
 			if _, err := os.Stdin.Read(key); err != nil {
@@ -46,7 +46,7 @@ func (b *board) keys(plans []*testnet.Plan, quit context.CancelCauseFunc) (relea
 			}
 			if key[0] == 'q' || key[0] == interruptKey {
 				quit(errQuit)
-				_ = term.Restore(in, before) // from here on Ctrl-C is a signal again
+				_ = term.Restore(in, before) // makes Ctrl-C send a signal again
 				return
 			}
 			h.press(key[0])
@@ -56,24 +56,24 @@ func (b *board) keys(plans []*testnet.Plan, quit context.CancelCauseFunc) (relea
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.out = plain
-		_ = term.Restore(in, before) // nothing can be done about it
+		_ = term.Restore(in, before) // there is no way to recover from a failure
 	}
 }
 
-// hand turns keys into actions on the lane that runs.
-type hand struct {
+// keyHandler converts key presses to actions on the current run.
+type keyHandler struct {
 	board  *board
 	orders chan<- testnet.Action
-	lane   int
-	fast   bool // the slow peer, in this lane
-	killed int  // peers, in this lane
+	run    int
+	fast   bool // the slow peer has been sped up in this run
+	killed int  // number of peers killed in this run
 }
 
-func (h *hand) press(key byte) {
+func (h *keyHandler) press(key byte) {
 	h.board.mu.Lock()
 	defer h.board.mu.Unlock()
-	if h.lane != h.board.current {
-		h.lane, h.fast, h.killed = h.board.current, false, 0
+	if h.run != h.board.current {
+		h.run, h.fast, h.killed = h.board.current, false, 0
 	}
 	c := h.board.config
 	var action testnet.Action
@@ -86,7 +86,7 @@ func (h *hand) press(key byte) {
 		}
 	case 'k':
 		if h.killed >= c.Peers-1 {
-			return // somebody must be left
+			return // keep one peer alive
 		}
 		action = testnet.Action{Do: testnet.Kill, Peer: h.victim()}
 		h.killed++
@@ -95,12 +95,12 @@ func (h *hand) press(key byte) {
 	}
 	select {
 	case h.orders <- action:
-	default: // too many at once
+	default: // the queue is full
 	}
 }
 
-// victim is the last peer that is alive, the slow one last of all.
-func (h *hand) victim() int {
+// victim returns the next peer to kill: the live peer with the highest index, and the slow peer last.
+func (h *keyHandler) victim() int {
 	c := h.board.config
 	peer := c.Peers - 1 - h.killed
 	if peer <= c.SlowPeer() {
@@ -109,11 +109,11 @@ func (h *hand) victim() int {
 	return max(peer, 0)
 }
 
-// carriage adds the carriage returns that a terminal wants where a program reads every key.
-type carriage struct{ io.Writer }
+// crlfWriter converts LF to CRLF, as a terminal in raw mode requires.
+type crlfWriter struct{ io.Writer }
 
 // Write implements io.Writer.
-func (c carriage) Write(p []byte) (int, error) {
+func (c crlfWriter) Write(p []byte) (int, error) {
 	if _, err := c.Writer.Write(bytes.ReplaceAll(p, []byte("\n"), []byte("\r\n"))); err != nil {
 		return 0, err
 	}

@@ -15,8 +15,8 @@ import (
 func screen(out *bytes.Buffer) *board {
 	c := demo.Default()
 	return &board{
-		config: c, out: out, live: true, width: 80, moments: make([]*testnet.Moment, 3), reached: make([]*float64, 3),
-		told: make([]time.Time, 3),
+		config: c, out: out, live: true, width: 80, latest: make([]*testnet.Moment, 3), reached: make([]*float64, 3),
+		printed: make([]time.Time, 3),
 	}
 }
 
@@ -24,10 +24,10 @@ func TestTheTableIsDrawnInPlace(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	b := screen(&out)
-	b.moment(0, testnet.Moment{Reading: testnet.Reading{At: 1.5, Accuracy: 0.5}})
+	b.update(0, testnet.Moment{Reading: testnet.Reading{At: 1.5, Accuracy: 0.5}})
 	first := out.String()
 	if strings.Contains(first, "\x1b[4A") || !strings.Contains(first, "  > 1.5 s") ||
-		strings.Count(first, "waits for its turn") != 2 {
+		strings.Count(first, "not started") != 2 {
 		t.Errorf("first table %q", first)
 	}
 	for _, row := range strings.Split(first, "\n") {
@@ -36,8 +36,8 @@ func TestTheTableIsDrawnInPlace(t *testing.T) {
 		}
 	}
 	out.Reset()
-	b.moment(0, testnet.Moment{Reading: testnet.Reading{At: 2.5, Accuracy: 1}})
-	b.moment(0, testnet.Moment{Reading: testnet.Reading{At: 9, Accuracy: 0.9}})
+	b.update(0, testnet.Moment{Reading: testnet.Reading{At: 2.5, Accuracy: 1}})
+	b.update(0, testnet.Moment{Reading: testnet.Reading{At: 9, Accuracy: 0.9}})
 	b.draw(b.rows(nil))
 	if !strings.Contains(out.String(), "  2.4 s") {
 		t.Errorf("the time to the target is not in %q", out.String())
@@ -52,7 +52,7 @@ func TestKeys(t *testing.T) {
 	var out bytes.Buffer
 	b := screen(&out)
 	orders := make(chan testnet.Action, 20)
-	h := hand{board: b, orders: orders}
+	h := keyHandler{board: b, orders: orders}
 	for _, key := range "ssx" {
 		h.press(byte(key))
 	}
@@ -83,7 +83,7 @@ func TestKeys(t *testing.T) {
 func TestTerminalsGetCarriageReturns(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	if n, err := (carriage{&out}).Write([]byte("a\nb\n")); n != 4 || err != nil || out.String() != "a\r\nb\r\n" {
+	if n, err := (crlfWriter{&out}).Write([]byte("a\nb\n")); n != 4 || err != nil || out.String() != "a\r\nb\r\n" {
 		t.Error(n, err, out.String())
 	}
 }

@@ -52,16 +52,16 @@ func (in *inputs) diagnose(cmd *cobra.Command, args []string) (gossip.Diagnosis,
 	if err != nil {
 		return d, err
 	}
-	_, addr, silence := in.askAgent(cmd.Context(), config, args)
-	if silence == nil {
+	_, addr, askErr := in.askAgent(cmd.Context(), config, args)
+	if askErr == nil {
 		err := observe.AskFor(cmd.Context(), addr, passwordFile(config), node.DoctorPath, &d)
 		return d, err
 	}
-	if config == nil || !errors.Is(silence, observe.ErrNoAgent) && !errors.Is(silence, errNoServer) {
-		return d, silence
+	if config == nil || !errors.Is(askErr, observe.ErrNoAgent) && !errors.Is(askErr, errNoServer) {
+		return d, askErr
 	}
 	const note = "%v\nchecking from the configuration, without relays\n\n"
-	if _, err := fmt.Fprintf(cmd.ErrOrStderr(), note, silence); err != nil {
+	if _, err := fmt.Fprintf(cmd.ErrOrStderr(), note, askErr); err != nil {
 		return d, err
 	}
 	if _, err := node.LoadRunKey(config.Access); err != nil {

@@ -9,7 +9,7 @@ import (
 // newEstimate returns `starling estimate`.
 func newEstimate() *cobra.Command {
 	var m manifest
-	var most int
+	var maxPeers int
 	cmd := &cobra.Command{
 		Use: "estimate FILE|NAME", Short: "predict round time and throughput of a manifest, without training",
 		Long: "Simulates the network without training to show how round time and throughput\n" +
@@ -20,7 +20,7 @@ func newEstimate() *cobra.Command {
 		Args: arguments(1, 1),
 	}
 	m.addChoice(cmd)
-	cmd.Flags().IntVar(&most, "peers", 64, "largest number of peers in the table")
+	cmd.Flags().IntVar(&maxPeers, "peers", 64, "largest number of peers in the table")
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		loaded, err := m.load(cmd, args[0])
@@ -28,7 +28,7 @@ func newEstimate() *cobra.Command {
 			return err
 		}
 		printWarnings(cmd, loaded.Document)
-		report, err := estimate.Grow(loaded, most)
+		report, err := estimate.Grow(loaded, maxPeers)
 		if err != nil {
 			return exit{exitUsage, err}
 		}

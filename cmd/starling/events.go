@@ -28,10 +28,10 @@ func newEvents() *cobra.Command {
 	var f eventFlags
 	cmd := &cobra.Command{
 		Use: "events FILE|DIR", Short: "filter event logs, or export them to TensorBoard",
-		Long: "Prints the events of a log, or of all logs below a folder in the order of time,\n" +
-			"a line each: the time of the run's clock, who wrote it, its kind, and its\n" +
-			"fields. --json prints the lines as they are in the logs. What is kept is said\n" +
-			"by output.events of a manifest and observe.events.level of an agent.\n\n" +
+		Long: "Prints the events of a log, or of all logs below a folder in time order. Each\n" +
+			"line has the time since the run began, the peer, the kind of event and its\n" +
+			"fields. --json prints the original lines. The level of detail in a log is set\n" +
+			"by output.events in a manifest and by observe.events.level for an agent.\n\n" +
 			"--tensorboard writes the curves of one or more files or folders as TensorBoard\n" +
 			"event files. A second export adds only what is new.",
 		Example: "  starling events runs/2026-11-30T22-31-09-stragglers --kind eval --from 10s\n" +
@@ -46,14 +46,14 @@ func newEvents() *cobra.Command {
 		return arguments(1, 1)(cmd, args)
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.peers, "peer", nil, "only what these peers wrote: names, or identities from 8 letters on")
+	flags.StringSliceVar(&f.peers, "peer", nil, "only events of these peers: names, or at least 8 characters of an ID")
 	flags.StringSliceVar(&f.kinds, "kind", nil, "only these kinds or families, as in mix,member")
 	flags.DurationVar(&f.from, "from", 0, "only from this time of the run on, as in 10s")
 	flags.DurationVar(&f.to, "to", 0, "only up to this time of the run")
 	flags.StringVar(&f.round, "round", "", "only events of a round or a range of them: 7, 3-9, 3-")
 	flags.StringVar(&f.tensorboard, "tensorboard", "", "write TensorBoard event files into this `folder`")
 	flags.BoolVar(&f.follow, "follow", false, "with --tensorboard: keep exporting until Ctrl-C")
-	completes(cmd, "kind", eventlog.Kinds())
+	completeFlag(cmd, "kind", eventlog.Kinds())
 	asJSON := addJSON(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flags.Changed("tensorboard") {
@@ -71,7 +71,7 @@ func newEvents() *cobra.Command {
 	return cmd
 }
 
-// filter is what the flags want.
+// filter builds the event filter from the flags.
 func (f *eventFlags) filter(cmd *cobra.Command) (*eventlog.Filter, error) {
 	filter := &eventlog.Filter{Peers: f.peers, Kinds: f.kinds}
 	for _, kind := range f.kinds {
@@ -98,7 +98,7 @@ func (f *eventFlags) filter(cmd *cobra.Command) (*eventlog.Filter, error) {
 	return filter, nil
 }
 
-// printEvents prints what a filter wants, with a headline for each run when there are several.
+// printEvents prints the events that match a filter, with a heading for each run if there are several.
 func printEvents(cmd *cobra.Command, path string, filter *eventlog.Filter, asJSON bool) error {
 	logs, err := eventlog.Find(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,7 +108,7 @@ func printEvents(cmd *cobra.Command, path string, filter *eventlog.Filter, asJSO
 		return usage("%w", err)
 	}
 	runs, err := eventlog.Collect(logs, filter, func(file string, torn eventlog.Torn) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s:%d: %s left out that are no events, such as the last of a peer that was killed\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s:%d: skipped %s with no valid event; a killed peer may leave a partial last line\n",
 			file, torn.First, counted(torn.Count, "line"))
 	})
 	if errors.Is(err, eventlog.ErrNoLog) {

@@ -8,9 +8,9 @@ func newExec() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "exec [flags] -- COMMAND [ARGUMENT...]", Short: "run a training script as a peer",
 		Args: arguments(1, 1000),
-		Long: "Runs a peer like starling up, whose model is trained by a script of yours. The\n" +
-			"script finds the peer by STARLING_SOCKET (docs/TRAINER.md) and is started again\n" +
-			"when it fails. If an agent with worker.kind: attach runs here, it joins that.",
+		Long: "Runs a peer like starling up, but your script trains the model. The script\n" +
+			"connects to the agent at STARLING_SOCKET (docs/TRAINER.md) and is restarted if\n" +
+			"it fails. If an agent with worker.kind: attach is running, the script uses it.",
 		Example: "  starling exec -- python3 train.py\n  starling exec -f agent.yaml -- torchrun --nproc_per_node 2 train.py",
 	}
 	u.flags(cmd)

@@ -22,13 +22,13 @@ const (
 	exitInterrupted = 130
 )
 
-// exit is an error with an exit code of its own.
+// exit is an error with an exit code.
 type exit struct {
 	code int
 	err  error
 }
 
-// Error implements error. It is empty when everything has been said.
+// Error implements error. The message is empty if the command has already reported the failure.
 func (e exit) Error() string {
 	if e.err == nil {
 		return ""
@@ -39,12 +39,12 @@ func (e exit) Error() string {
 // Unwrap implements errors.Unwrap.
 func (e exit) Unwrap() error { return e.err }
 
-// usage returns an error of the command line.
+// usage returns a command-line usage error.
 func usage(format string, args ...any) error {
 	return exit{code: exitUsage, err: fmt.Errorf(format, args...)}
 }
 
-// notOneOf returns an error about a word that is not among the choices.
+// notOneOf returns a usage error for a value that is not among the choices.
 func notOneOf(word string, choices []string) error {
 	message := fmt.Sprintf("%q is not one of %s", word, strings.Join(choices, ", "))
 	if hint := settings.Suggest(word, choices); hint != "" {
@@ -53,7 +53,7 @@ func notOneOf(word string, choices []string) error {
 	return usage("%s", message)
 }
 
-// exitCode returns the code that an error asks for.
+// exitCode returns the exit code for an error.
 func exitCode(err error) int {
 	var own exit
 	var problems settings.Problems

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/internal/disk"
 )
 
-// writeFile writes a file that appears only when it is complete.
+// writeFile writes a file atomically, and gives a failure the exit code of storage errors.
 func writeFile(name string, write func(io.Writer) error) error {
 	if err := replaceFile(name, write); err != nil {
 		return exit{exitStorage, fmt.Errorf("write %s: %w", name, err)}

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-ml/starling/node"
 )
 
-// inputs are the flags with which configurations are read.
+// inputs holds the flags that select configuration files and override their values.
 type inputs struct {
 	files []string
 	set   []string
@@ -26,26 +26,27 @@ func (in *inputs) add(cmd *cobra.Command) {
 }
 
 func (in *inputs) addFile(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&in.files, "file", "f", nil, "configuration file; later files win, - is standard input")
+	cmd.Flags().StringArrayVarP(&in.files, "file", "f", nil,
+		"configuration file; later files override earlier ones, - is standard input")
 }
 
 func (in *inputs) addSet(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&in.set, "set", nil, "set a value, as in --set train.lr=0.1")
-	cmd.Flags().BoolVar(&in.deny, "deny-warnings", false, "take warnings for problems")
+	cmd.Flags().BoolVar(&in.deny, "deny-warnings", false, "treat warnings as errors")
 }
 
-// completes lets shells complete the words of a flag that was added to a command.
-func completes(cmd *cobra.Command, flag string, words []string) {
+// completeFlag registers shell completion for a flag that the command already has.
+func completeFlag(cmd *cobra.Command, flag string, words []string) {
 	complete := cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 	if err := cmd.RegisterFlagCompletionFunc(flag, complete); err != nil {
 		panic(err) // there is no such flag
 	}
 }
 
-// reserved are variables that begin with STARLING_ and set nothing.
+// reserved lists the environment variables that begin with STARLING_ but are not configuration keys.
 var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable}
 
-// read reads the files.
+// read reads the configuration files.
 func (in *inputs) read() ([]settings.File, error) {
 	files, err := settings.Open(in.files...)
 	if err != nil {
@@ -54,8 +55,8 @@ func (in *inputs) read() ([]settings.File, error) {
 	return files, nil
 }
 
-// sources are the layers over some files. Agents take settings from the environment; manifests do not,
-// so that a variable meant for one is not an unknown key in the other.
+// sources returns the files together with the environment and the --set values. Manifests ignore the environment, so
+// that a variable meant for an agent is not reported as an unknown key.
 func (in *inputs) sources(kind string, files []settings.File) settings.Sources {
 	environ := os.Environ()
 	if kind == kindTestnet {
@@ -110,7 +111,8 @@ const (
 	kindTestnet = "testnet"
 )
 
-// kindOf tells what some files are by the keys that only one kind has. A misplaced key is outvoted.
+// kindOf detects the kind of a configuration from the keys that only one kind has. The majority decides, so that one
+// misplaced key does not change the result.
 func kindOf(files []settings.File) string {
 	votes := 0
 	for _, key := range settings.Keys(files) {

@@ -10,32 +10,32 @@ import (
 	"time"
 )
 
-// echo is how long after an interrupt further ones count as the same: a terminal and the program that runs in it may
-// each send one, and a user cannot press a key twice in that time.
-const echo = 150 * time.Millisecond
+// debounce is the time after an interrupt in which further ones are ignored. A terminal and the program that runs in it
+// may each send one, and a user cannot press a key twice in that time.
+const debounce = 150 * time.Millisecond
 
-// attended is a context that records whether the command has checked it. A command that must clean up after an
+// checkedContext is a context that records whether the command has checked it. A command that must clean up after an
 // interrupt checks the context before it creates anything.
-type attended struct {
+type checkedContext struct {
 	context.Context
 	first sync.Once // runs at the first check or at the first interrupt, whichever is earlier
 }
 
 // Done implements context.Context.
-func (a *attended) Done() <-chan struct{} {
-	a.first.Do(func() {})
-	return a.Context.Done()
+func (c *checkedContext) Done() <-chan struct{} {
+	c.first.Do(func() {})
+	return c.Context.Done()
 }
 
 // Err implements context.Context.
-func (a *attended) Err() error {
-	a.first.Do(func() {})
-	return a.Context.Err()
+func (c *checkedContext) Err() error {
+	c.first.Do(func() {})
+	return c.Context.Err()
 }
 
 // exitIfUnchecked ends the process unless the context has been checked. A concurrent first check does not return.
-func (a *attended) exitIfUnchecked() {
-	a.first.Do(func() {
+func (c *checkedContext) exitIfUnchecked() {
+	c.first.Do(func() {
 		fmt.Fprintln(os.Stderr, "interrupted")
 		os.Exit(exitInterrupted)
 	})
@@ -47,7 +47,7 @@ func (a *attended) exitIfUnchecked() {
 // scheduler and its batch script may each send SIGTERM, and neither means to skip the checkpoint.
 func interruptible() (context.Context, func()) {
 	inner, cancel := context.WithCancel(context.Background())
-	ctx := &attended{Context: inner}
+	ctx := &checkedContext{Context: inner}
 	signals := make(chan os.Signal, 2)
 	done := make(chan struct{})
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -67,7 +67,7 @@ func interruptible() (context.Context, func()) {
 		for {
 			select {
 			case next := <-signals:
-				if next == os.Interrupt && time.Since(first) > echo {
+				if next == os.Interrupt && time.Since(first) > debounce {
 					os.Exit(exitInterrupted)
 				}
 			case <-done:

@@ -128,19 +128,19 @@ func usesScript(c *node.Config) bool {
 
 // entry returns the addresses for the invitation, best first.
 func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
-	state, _, silence := in.askAgent(cmd.Context(), in.config, args)
+	state, _, askErr := in.askAgent(cmd.Context(), in.config, args)
 	addresses := slices.Clone(in.addresses)
 	switch {
-	case silence == nil:
+	case askErr == nil:
 		if err := in.checkAgent(state); err != nil {
 			return nil, err
 		}
 		addresses = append(addresses, state.Entry...)
 	case len(args) > 0 || cmd.Context().Err() != nil:
-		return nil, silence
+		return nil, askErr
 	default:
 		addresses = append(addresses, in.config.Network.Announce...)
-		in.note("addresses", "are not from a running agent: %s", strings.ReplaceAll(silence.Error(), "\n", "; "))
+		in.note("addresses", "are not from a running agent: %s", strings.ReplaceAll(askErr.Error(), "\n", "; "))
 	}
 	own := len(addresses)
 	var entry []string
@@ -162,8 +162,8 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 	switch {
 	case len(entry) > 0:
 		return entry, nil
-	case silence != nil:
-		return nil, fmt.Errorf("no address to invite to: give one with --address, or start the agent first\n%w", silence)
+	case askErr != nil:
+		return nil, fmt.Errorf("no address to invite to: give one with --address, or start the agent first\n%w", askErr)
 	}
 	return nil, errors.New("the agent has no address that another machine can dial: set network.listen, or give one " +
 		"with --address")
@@ -193,7 +193,7 @@ func (in *invite) note(label, format string, args ...any) {
 	in.notes = append(in.notes, fmt.Sprintf("%-10s ", label)+fmt.Sprintf(format, args...))
 }
 
-// explain notes who can use the invitation, and what else they need.
+// explain adds notes on who can use the invitation, and on what else a joining peer needs.
 func (in *invite) explain(inv *invitation.Invitation) {
 	in.note("run", "%s: paste the line above on the other machine, until %s",
 		inv.Run, invitation.FormatTime(time.Unix(inv.Expires, 0)))

@@ -111,7 +111,7 @@ func TestJoinResumesAndNeverOverwrites(t *testing.T) {
 		t.Errorf("the key file: %v, %v", info, err)
 	}
 	written := content(t, file)
-	expect(t, exitOK, "keeps", line, join...)
+	expect(t, exitOK, "keeping", line, join...)
 	changed := func(set string) string { return expect(t, exitOK, "", "", append(invite, "--set", set)...) }
 	expect(t, exitOK, "differs from the invitation in train.lr;", changed("train.lr=0.5"), join...)
 	expect(t, exitUsage, "is for run lab, not other", changed("run=other"), join...)
@@ -151,7 +151,7 @@ func TestAnExpiredInvitationOnlyResumes(t *testing.T) {
 		t.Errorf("join left %v (%v)", entries, err)
 	}
 	expect(t, exitOK, "wrote", token(invitation.Invitation{Expires: later}), join...)
-	expect(t, exitOK, "keeps", token(invitation.Invitation{}), join...)
+	expect(t, exitOK, "keeping", token(invitation.Invitation{}), join...)
 	expect(t, exitOK, "for a built-in model", token(invitation.Invitation{}), append(join, "--", "python3")...)
 }
 

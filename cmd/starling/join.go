@@ -44,7 +44,7 @@ type join struct {
 func newJoin() *cobra.Command {
 	j := &join{}
 	cmd := &cobra.Command{
-		Use: "join INVITATION [flags] [-- COMMAND [ARGUMENT...]]", Short: "join a run by an invitation",
+		Use: "join INVITATION [flags] [-- COMMAND [ARGUMENT...]]", Short: "join a run with an invitation",
 		Args: arguments(1, 1000),
 		Long: "Writes agent.yaml, or the file named by -f, and the run key from an invitation\n" +
 			"that starling invite has printed. Then runs like starling up, or with a command\n" +
@@ -56,7 +56,7 @@ func newJoin() *cobra.Command {
 		RunE: j.join,
 	}
 	j.flags(cmd)
-	cmd.Flags().Uint16Var(&j.port, "port", 4001, "port to write into the configuration; 0 takes a free one")
+	cmd.Flags().Uint16Var(&j.port, "port", 4001, "port to write into the configuration; 0 selects a free port")
 	cmd.Flags().BoolVar(&j.noStart, "no-start", false, "only write the files")
 	return cmd
 }
@@ -110,7 +110,7 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 // readInvitation reads lines until they hold a whole invitation, so that a user who pastes one need not end the input.
 func (j *join) readInvitation(in io.Reader) (*invitation.Invitation, error) {
 	if file, ok := in.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		j.say("paste the invitation and press Enter; Ctrl-D gives up")
+		j.say("paste the invitation and press Enter; Ctrl-D cancels")
 	}
 	// Recognising an encoding waits for more input than a pasted invitation has, so ASCII skips it.
 	buffered := bufio.NewReader(in)
@@ -279,7 +279,7 @@ func (j *join) resume() (*node.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	j.say("keeps      %s, for run %s", file, c.Run)
+	j.say("keeping    %s, for run %s", file, c.Run)
 	both := maps.Clone(own.Settings)
 	maps.Copy(both, inv.Settings)
 	if differ := slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(key string) bool {

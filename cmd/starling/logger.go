@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// newLogger returns a logger for operators: words on a terminal, JSON elsewhere.
+// newLogger returns a logger that writes text to a terminal, and JSON elsewhere.
 func newLogger(w io.Writer, level string) (*zap.Logger, error) {
 	parsed, err := zapcore.ParseLevel(level)
 	if err != nil {

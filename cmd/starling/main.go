@@ -1,5 +1,5 @@
-// Command starling runs and examines decentralised training: peers, test networks, topologies. Every
-// sub-command is one file that parses its arguments and calls another package.
+// Command starling runs peers and test networks for decentralised training, and inspects their results. Each subcommand
+// has a file that parses its arguments and calls another package.
 package main
 
 import (
@@ -20,7 +20,7 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// run is the whole program. Results go to stdout, progress and errors to stderr; it returns the exit code.
+// run executes a command line and returns the exit code. Results go to stdout, progress and errors to stderr.
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	ctx, stop := interruptible()
 	defer stop()
@@ -41,7 +41,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return exitCode(err)
 }
 
-// report prints an error. Problems of a configuration stand for themselves.
+// report prints an error. Configuration errors name their file and line, so they get no prefix.
 func report(stderr io.Writer, err error) {
 	var problems settings.Problems
 	if errors.As(err, &problems) {
@@ -49,12 +49,13 @@ func report(stderr io.Writer, err error) {
 		return
 	}
 	if err.Error() != "" {
-		fmt.Fprintf(stderr, "starling: %v%s\n", err, dangling(err))
+		fmt.Fprintf(stderr, "starling: %v%s\n", err, danglingLinkNote(err))
 	}
 }
 
-// dangling tells of a link to nowhere on the way to a file. Systems only say that the file exists, or that it does not.
-func dangling(err error) string {
+// danglingLinkNote returns a note if the path in err contains a dangling symbolic link. The operating system reports
+// only that the file exists, or that it does not.
+func danglingLinkNote(err error) string {
 	var file *fs.PathError
 	if !errors.As(err, &file) {
 		return ""
@@ -62,7 +63,7 @@ func dangling(err error) string {
 	for path := file.Path; path != filepath.Dir(path); path = filepath.Dir(path) {
 		target, other := os.Readlink(path)
 		if _, missing := os.Stat(path); other == nil && missing != nil {
-			return fmt.Sprintf("; %s is a link to %s, which is not there", path, target)
+			return fmt.Sprintf("; %s is a link to %s, which does not exist", path, target)
 		}
 	}
 	return ""

@@ -223,7 +223,7 @@ func TestStatusOfAnAgentThatRuns(t *testing.T) {
 	if text := report.String(); code != exitOK || !strings.Contains(text, "\nreachable  at its own addresses") {
 		t.Errorf("doctor: exit code %d, %s", code, text)
 	}
-	if _, errs, code := status(url); !strings.Contains(errs, "wants a password") || code != exitFailed {
+	if _, errs, code := status(url); !strings.Contains(errs, "requires a password") || code != exitFailed {
 		t.Errorf("without the password: exit code %d, %s", code, errs)
 	}
 	if out, errs, code := status("-f", name); !strings.Contains(out, "(this agent)") || code != exitOK {

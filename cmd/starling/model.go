@@ -18,32 +18,31 @@ import (
 
 // newModel returns `starling model`.
 func newModel() *cobra.Command {
-	return group("model", "use what was learned", newModelEval(), newModelPredict(), newModelExport())
+	return group("model", "evaluate, apply and export trained models", newModelEval(), newModelPredict(), newModelExport())
 }
 
-// model are the flags with which a trained model is read.
+// model holds the flags of the commands that read a trained model.
 type model struct{ inputs }
 
 const modelLong = `MODEL is a folder of checkpoints, one checkpoint, or a safetensors file, of a
-built-in task. It says itself what it learned; -f, with the configuration of the
-agent or the manifest, says where the data are if they are no built-in ones.
-Training scripts judge their own models, also from what starling model export
-writes.`
+built-in task. The model records its task. If the data set is not built in,
+pass the agent's configuration or the manifest with -f to locate it.
+To evaluate a training script's model, load the output of starling model export.`
 
-// load returns the parameters of the model at a path and its task, with samples to judge it by.
-func (m *model) load(path string) (*task.Task, []float32, error) { return m.open(path, m.judged) }
+// load returns the parameters of the model at a path, and its task with the data for evaluation.
+func (m *model) load(path string) (*task.Task, []float32, error) { return m.open(path, m.taskWithData) }
 
-// ask returns the parameters of the model at a path and a task that can be asked about rows.
-func (m *model) ask(path string) (*task.Task, []float32, error) {
+// loadForPrediction returns the parameters of the model at a path, and a task that can make predictions.
+func (m *model) loadForPrediction(path string) (*task.Task, []float32, error) {
 	return m.open(path, func(saved *task.Saved) (*task.Task, error) {
 		if saved != nil && saved.Scales != nil {
-			return saved.Asked() // the data may have changed, or be elsewhere
+			return saved.Predictor() // the training data may have changed or moved
 		}
-		return m.judged(saved)
+		return m.taskWithData(saved)
 	})
 }
 
-func (m *model) open(path string, of func(*task.Saved) (*task.Task, error)) (*task.Task, []float32, error) {
+func (m *model) open(path string, makeTask func(*task.Saved) (*task.Task, error)) (*task.Task, []float32, error) {
 	tensors, notes, err := checkpoint.ReadModel(path)
 	if err != nil {
 		return nil, nil, exit{exitUsage, err}
@@ -51,10 +50,10 @@ func (m *model) open(path string, of func(*task.Saved) (*task.Task, error)) (*ta
 	var saved *task.Saved
 	if note := notes[checkpoint.TaskNote]; note != "" {
 		if err := json.Unmarshal([]byte(note), &saved); err != nil {
-			return nil, nil, usage("%s: what it says of its task: %w", path, err)
+			return nil, nil, usage("%s: read its task description: %w", path, err)
 		}
 	}
-	t, err := of(saved)
+	t, err := makeTask(saved)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -67,9 +66,9 @@ func (m *model) open(path string, of func(*task.Saved) (*task.Task, error)) (*ta
 	return t, params, nil
 }
 
-// judged returns the task of a model on the data that the flags name. What a table's columns mean is what they meant
-// when the model was saved.
-func (m *model) judged(saved *task.Saved) (*task.Task, error) {
+// taskWithData returns a model's task with the data that the flags name. The columns of a table keep the encoding that
+// they had when the model was saved.
+func (m *model) taskWithData(saved *task.Saved) (*task.Task, error) {
 	spec, err := m.spec()
 	if err != nil {
 		return nil, err
@@ -77,7 +76,7 @@ func (m *model) judged(saved *task.Saved) (*task.Task, error) {
 	switch {
 	case saved == nil:
 	case len(m.files)+len(m.set) == 0 && saved.Scales != nil:
-		return nil, usage("the model learned from a table: name the agent's configuration with -f, which says where that is")
+		return nil, usage("the model was trained on a table: to locate it, name the agent's configuration with -f")
 	case len(m.files)+len(m.set) == 0:
 		spec = saved.Of(task.Spec{})
 	case saved.Scales != nil && saved.Dataset == spec.Dataset:
@@ -90,7 +89,7 @@ func (m *model) judged(saved *task.Saved) (*task.Task, error) {
 	return t, nil
 }
 
-// spec returns the task that the files and flags say.
+// spec returns the task that the files and flags describe.
 func (m *model) spec() (task.Spec, error) {
 	files, err := m.readManifests()
 	if err != nil {
@@ -114,7 +113,7 @@ func (m *model) spec() (task.Spec, error) {
 	return config.Train.Spec(), err
 }
 
-// finite returns a number for JSON, which has neither NaN nor infinity.
+// finite returns nil for NaN and infinity, which JSON cannot represent.
 func finite(x float64) *float64 {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return nil

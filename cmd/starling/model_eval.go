@@ -15,7 +15,7 @@ import (
 func newModelEval() *cobra.Command {
 	var m model
 	cmd := &cobra.Command{
-		Use: "eval MODEL", Short: "judge a model on the held-out samples of its task", Args: arguments(1, 1),
+		Use: "eval MODEL", Short: "evaluate a model on the held-out samples of its task", Args: arguments(1, 1),
 		Long: modelLong,
 		Example: "  starling model eval agent.checkpoints -f agent.yaml\n" +
 			"  starling model eval model.safetensors --set train.task.dataset=mnist",
@@ -28,22 +28,22 @@ func newModelEval() *cobra.Command {
 			return err
 		}
 		for _, text := range t.Warnings() {
-			warnOfData(cmd.ErrOrStderr(), text)
+			printDataWarning(cmd.ErrOrStderr(), text)
 		}
 		score, err := t.Evaluate(params)
 		if err != nil {
 			return err
 		}
 		if *asJSON {
-			return printJSON(cmd.OutOrStdout(), scored(t, score))
+			return printJSON(cmd.OutOrStdout(), newEvaluation(t, score))
 		}
 		return printScore(cmd.OutOrStdout(), t, score)
 	}
 	return cmd
 }
 
-// judged is what --json prints.
-type judged struct {
+// evaluation is the output of --json.
+type evaluation struct {
 	V        int                `json:"v"`
 	Dataset  string             `json:"dataset"`
 	Model    string             `json:"model"`
@@ -54,8 +54,8 @@ type judged struct {
 	RMSE     *float64           `json:"rmse,omitempty"`
 }
 
-func scored(t *task.Task, s train.Score) judged {
-	out := judged{V: 1, Dataset: t.Spec.Dataset, Model: t.Spec.Model, Samples: s.Samples, Loss: finite(s.Loss)}
+func newEvaluation(t *task.Task, s train.Score) evaluation {
+	out := evaluation{V: 1, Dataset: t.Spec.Dataset, Model: t.Spec.Model, Samples: s.Samples, Loss: finite(s.Loss)}
 	classes := t.Classes()
 	if classes == nil {
 		out.RMSE = finite(s.RMSE)

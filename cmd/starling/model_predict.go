@@ -23,21 +23,21 @@ func newModelPredict() *cobra.Command {
 	var excel bool
 	format := data.Format{Flags: true}
 	cmd := &cobra.Command{
-		Use: "predict MODEL CSV", Short: "say what a model makes of the rows of a CSV file", Args: arguments(2, 2),
+		Use: "predict MODEL CSV", Short: "predict a class or value for each row of a CSV file", Args: arguments(2, 2),
 		Long: modelLong + "\nThe CSV file has a header with the columns that the model was trained on, in\nany order. " +
 			"The output has one row for each of its rows.",
-		Example: "  starling model predict agent.checkpoints new.csv > answers.csv",
+		Example: "  starling model predict agent.checkpoints new.csv > predictions.csv",
 	}
 	m.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&format.Decimal, "decimal", "", "decimal mark if the file leaves it open: point or comma")
+	flags.StringVar(&format.Decimal, "decimal", "", "decimal mark if the file is ambiguous: point or comma")
 	flags.StringVar(&format.Encoding, "encoding", "", "code page if the file is not Unicode, as windows-1250")
 	flags.StringVar(&format.Quote, "quote", "", "quoting of cells: double, backslash, single or none")
 	flags.BoolVar(&excel, "spreadsheet", false, "write for a spreadsheet, where 007 and 1-2 must stay text")
 	asJSON := addJSON(cmd)
 	cmd.MarkFlagsMutuallyExclusive("json", "spreadsheet")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		t, params, err := m.ask(args[0])
+		t, params, err := m.loadForPrediction(args[0])
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func newModelPredict() *cobra.Command {
 			return exit{exitUsage, err}
 		}
 		for _, text := range in.Warnings {
-			warnOfData(cmd.ErrOrStderr(), text)
+			printDataWarning(cmd.ErrOrStderr(), text)
 		}
 		predictions, err := t.Predict(params, in.Rows)
 		if err != nil {
@@ -54,26 +54,26 @@ func newModelPredict() *cobra.Command {
 		}
 		isBlank := func(row data.EmptyRow) bool { return row.Blank }
 		if i := slices.IndexFunc(in.Empty, isBlank); i >= 0 && !excel {
-			warnOfData(cmd.ErrOrStderr(), fmt.Sprintf("%s:%d: a blank line is not a row and gets no output row; "+
+			printDataWarning(cmd.ErrOrStderr(), fmt.Sprintf("%s:%d: a blank line is not a row and gets no output row; "+
 				"--spreadsheet gives it one", filepath.Base(args[1]), in.Empty[i].Line))
 			in.Empty = slices.DeleteFunc(in.Empty, isBlank)
 		}
 		rows := outputRows(in, predictions)
 		if *asJSON {
-			return printJSON(cmd.OutOrStdout(), answers(t, rows))
+			return printJSON(cmd.OutOrStdout(), jsonPredictions(t, rows))
 		}
 		if excel {
-			return writeAnswers(cmd.OutOrStdout(), t, rows, forSpreadsheet(in))
+			return writePredictions(cmd.OutOrStdout(), t, rows, forSpreadsheet(in))
 		}
-		return writeAnswers(cmd.OutOrStdout(), t, rows, spreadsheet.Style{})
+		return writePredictions(cmd.OutOrStdout(), t, rows, spreadsheet.Style{})
 	}
 	return cmd
 }
 
-// warnOfData prints a warning about a table.
-func warnOfData(w io.Writer, text string) { fmt.Fprintln(w, "warning:", text) }
+// printDataWarning prints a warning about a table.
+func printDataWarning(w io.Writer, text string) { fmt.Fprintln(w, "warning:", text) }
 
-// outputRow is the answer to a row of the input.
+// outputRow is the result for one row of the input.
 type outputRow struct {
 	*task.Prediction // nil for an empty row
 
@@ -97,21 +97,21 @@ func outputRows(in *data.Inputs, predictions []task.Prediction) iter.Seq[outputR
 	}
 }
 
-// answer is what --json prints for a row.
-type answer struct {
+// jsonPrediction is the output of --json for one row.
+type jsonPrediction struct {
 	Class       string   `json:"class,omitempty"`
 	Probability *float64 `json:"probability,omitempty"`
 	Value       *float64 `json:"value,omitempty"`
 	Line        int32    `json:"line"`
 }
 
-func answers(t *task.Task, rows iter.Seq[outputRow]) any {
+func jsonPredictions(t *task.Task, rows iter.Seq[outputRow]) any {
 	out := struct {
-		V           int      `json:"v"`
-		Predictions []answer `json:"predictions"`
-	}{V: 1, Predictions: []answer{}}
+		V           int              `json:"v"`
+		Predictions []jsonPrediction `json:"predictions"`
+	}{V: 1, Predictions: []jsonPrediction{}}
 	for row := range rows {
-		a := answer{Line: row.line}
+		a := jsonPrediction{Line: row.line}
 		switch {
 		case row.Prediction == nil:
 		case t.Classes() == nil:
@@ -132,8 +132,8 @@ func forSpreadsheet(in *data.Inputs) spreadsheet.Style {
 	}
 }
 
-// writeAnswers writes CSV, with empty cells for an empty row.
-func writeAnswers(w io.Writer, t *task.Task, rows iter.Seq[outputRow], style spreadsheet.Style) error {
+// writePredictions writes CSV, with empty cells for an empty row.
+func writePredictions(w io.Writer, t *task.Task, rows iter.Seq[outputRow], style spreadsheet.Style) error {
 	out := bufio.NewWriter(w) // Flush returns the first error
 	header := []string{"class", "probability"}
 	if t.Classes() == nil {

@@ -9,22 +9,22 @@ import (
 	"golang.org/x/term"
 )
 
-// addJSON adds --json to a command that reads something.
+// addJSON adds the flag --json to a command.
 func addJSON(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("json", false, "print JSON")
 }
 
-// printJSON prints one object on one line of its own. Objects carry "v":1.
+// printJSON prints an object as one line. By convention, each object has the field "v":1.
 func printJSON(w io.Writer, object any) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
 	return encoder.Encode(object)
 }
 
-// palette marks words for terminals. No meaning is in the colour alone.
+// palette styles text for terminals. Style never carries information that the text lacks.
 type palette struct{ on bool }
 
-// paletteOf decides by --no-color, NO_COLOR, CLICOLOR_FORCE, and whether the output is a terminal.
+// paletteOf selects a palette from --no-color, NO_COLOR, CLICOLOR_FORCE, and whether the output is a terminal.
 func paletteOf(cmd *cobra.Command) palette {
 	off, _ := cmd.Flags().GetBool("no-color")
 	if off || os.Getenv("NO_COLOR") != "" {
@@ -41,7 +41,7 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// columns is the width of a terminal, 0 where the output is none.
+// columns returns the width of the terminal, or 0 if w is not a terminal.
 func columns(w io.Writer) int {
 	if !isTerminal(w) {
 		return 0
@@ -53,7 +53,7 @@ func columns(w io.Writer) int {
 	return width
 }
 
-// clip cuts a line to a width, so that it takes one row of a terminal and can be written over.
+// clip truncates a line to a width, so that it occupies one row of a terminal and can be overwritten.
 func clip(line string, width int) string {
 	runes := []rune(line)
 	return string(runes[:min(len(runes), max(0, width))])
@@ -68,8 +68,7 @@ func (p palette) paint(code, text string) string {
 	return "\x1b[" + code + "m" + text + "\x1b[0m"
 }
 
-// writeTo runs write on the file of that name, which appears only when it is complete, or on standard
-// output if the name is empty.
+// writeTo calls write for the named file, which is replaced atomically, or for standard output if the name is empty.
 func writeTo(cmd *cobra.Command, name string, write func(io.Writer) error) error {
 	if name == "" {
 		return write(cmd.OutOrStdout())

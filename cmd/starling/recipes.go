@@ -78,7 +78,7 @@ func explainRecipe(w io.Writer, p palette, r consensus.RecipeInfo) error {
 	return err
 }
 
-// wrap breaks a text between words so that it fits 80 columns when it begins in column indent.
+// wrap breaks text between words so that it fits 80 columns when it begins in column indent.
 func wrap(text string, indent int) string {
 	out, column := "", indent
 	for i, word := range strings.Fields(text) {
@@ -95,7 +95,7 @@ func wrap(text string, indent int) string {
 	return out
 }
 
-// otherForms are options of the core that are another way to write a value.
+// otherForms describes the options of the core that a configuration writes as another form of the preceding option.
 var otherForms = map[string]string{
 	"grace_fraction": "15%: that share of the median block time",
 	"timeout_factor": "10x: that many median block times",
@@ -117,7 +117,7 @@ func recipeOptions(r consensus.RecipeInfo) []recipeOption {
 	return list
 }
 
-// recipeOption and recipe are what --json prints.
+// recipeOption and recipe are the output of --json.
 type recipeOption struct {
 	Key     string `json:"key"`
 	Default string `json:"default"`

@@ -19,16 +19,16 @@ func newReport() *cobra.Command {
 	var output string
 	var brief bool
 	cmd := &cobra.Command{
-		Use: "report DIR...", Short: "a page with plots from the folders of runs", Args: cobra.ArbitraryArgs,
-		Long: "Reads the folders that starling testnet run left, or folders of such folders,\n" +
+		Use: "report DIR...", Short: "write a page with plots from the folders of runs", Args: cobra.ArbitraryArgs,
+		Long: "Reads the folders that starling testnet run wrote, or their parent folders,\n" +
 			"and writes into the first of them:\n" +
 			"  report.html   one page that opens offline, with every plot in it\n" +
 			"  report.csv    one row for each run\n" +
 			"  plots/        the plots as SVG and PNG\n" +
 			"A job that is still running, or was killed, gives a partial report. The folder\n" +
 			"of starling demo --keep gives plots but no results.\n" +
-			"Runs of other versions of the program stay apart. A run that cannot be read is\n" +
-			"named on the page and left out. The same runs give the same bytes.",
+			"Runs of different program versions are reported separately. An unreadable run\n" +
+			"is listed on the page and skipped. The output is deterministic.",
 		Example: "  starling report runs/2026-11-30T22-31-09-stragglers\n" +
 			"  starling report runs/monday runs/tuesday -o compared",
 	}
@@ -46,7 +46,7 @@ func newReport() *cobra.Command {
 	return cmd
 }
 
-// writeReport writes the files of a report, tells what could not be read, and says where the page is.
+// writeReport writes the files of a report, lists the runs that could not be read, and prints the path of the page.
 func writeReport(cmd *cobra.Command, paths []string, folder string, brief bool) error {
 	r, err := reports.Read(paths...)
 	if errors.Is(err, reports.ErrNothing) {
@@ -80,7 +80,7 @@ func writeReport(cmd *cobra.Command, paths []string, folder string, brief bool) 
 	plots := 0
 	for _, file := range files {
 		name := filepath.Join(folder, filepath.FromSlash(file.Name))
-		if err := writeReported(name, file.Content); err != nil {
+		if err := writeReportFile(name, file.Content); err != nil {
 			return err
 		}
 		if filepath.Ext(name) == ".svg" {
@@ -116,9 +116,9 @@ func removeOutdatedPlots(folder string, files []reports.File) error {
 	return nil
 }
 
-func writeReported(name string, content []byte) error {
+func writeReportFile(name string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return exit{exitStorage, fmt.Errorf("make the folder of a report: %w; give another one by --output", err)}
+		return exit{exitStorage, fmt.Errorf("create the report's folder: %w; choose another with --output", err)}
 	}
 	return writeFile(name, func(w io.Writer) error {
 		_, err := w.Write(content)

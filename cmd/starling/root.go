@@ -9,21 +9,21 @@ import (
 )
 
 const rootLong = `Starling trains one model on many machines without a server. Each peer trains
-its own copy on its own data, waits for the fastest of its neighbours, and
-averages with all of them: slow peers hold nobody up, and their data count.
+its own copy on its own data and averages it with its neighbours' copies. Slow
+peers do not stall the run, and their data still count.
 
-  starling demo             eight peers on this machine, one of them slow
-  starling testnet init     a network in a file, to be edited and run
-  starling agent init       a peer of your own
-  starling init             start a run that other machines can join
-  starling invite           print the line with which they join it
-  starling join             take part in a run, with such a line
+  starling demo             run eight peers on this machine, one of them slow
+  starling testnet init     write the manifest of a test network
+  starling init             write the configuration of a new run
+  starling up               run this machine's peer
+  starling invite           print an invitation for other machines
+  starling join             join a run with an invitation
   starling doctor           explain which peers can be reached, and why not
 
 Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 4 an expectation failed, 5 storage, 6 worker failed, 130 interrupted.`
 
-// newRoot returns the tree of commands.
+// newRoot returns the root command.
 func newRoot() *cobra.Command {
 	root := group("starling", "decentralised training that does not wait for stragglers",
 		newDemo(), newTestnet(), newReport(), newEvents(), newEstimate(), newAgent(), newUp(), newStatus(), newExec(),
@@ -41,7 +41,7 @@ func newRoot() *cobra.Command {
 	return root
 }
 
-// addCompletion adds cobra's own command, which takes mistakes for what it prints help for.
+// addCompletion adds cobra's completion command, and makes it reject unknown arguments instead of printing its help.
 func addCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	completion, _, err := root.Find([]string{"completion"})
@@ -54,7 +54,7 @@ func addCompletion(root *cobra.Command) {
 	}
 }
 
-// group returns a command that only holds others.
+// group returns a command that only has subcommands.
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, SuggestionsMinimumDistance: 2, Args: knownCommand, RunE: help,
@@ -70,7 +70,7 @@ func commandLine(cmd *cobra.Command) string {
 
 func help(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 
-// knownCommand refuses words that reach a command which only holds others.
+// knownCommand rejects an unknown subcommand of a group.
 func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -81,7 +81,7 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	return usage("unknown command %q; see %s --help", args[0], commandLine(cmd))
 }
 
-// arguments demands from low to high arguments, which the use line names.
+// arguments requires between low and high arguments. The error takes their names from the command's Use line.
 func arguments(low, high int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {

@@ -5,7 +5,7 @@ import (
 	"github.com/starling-ml/starling/testnet/local"
 )
 
-// runtimes are all ways to run a network.
+// runtimes returns the testnet runtimes by name.
 func runtimes() map[testnet.RuntimeName]testnet.Runtime {
 	return map[testnet.RuntimeName]testnet.Runtime{
 		testnet.VirtualTime: testnet.Virtual{},

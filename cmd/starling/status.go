@@ -10,7 +10,7 @@ import (
 func newStatus() *cobra.Command {
 	var in inputs
 	cmd := &cobra.Command{
-		Use: "status [HOST:PORT]", Short: "show how an agent and its peers are doing", Args: arguments(0, 1),
+		Use: "status [HOST:PORT]", Short: "show the state of an agent and its peers", Args: arguments(0, 1),
 		Long: "Asks the running agent of agent.yaml, or of the configuration given with -f.\n" +
 			"The agent records its HTTP address beside its identity key, so any port works.\n" +
 			"For an agent on another machine, give its address.\n\n" +

@@ -14,7 +14,7 @@ import (
 func newTestnetCheck() *cobra.Command {
 	var m manifest
 	cmd := &cobra.Command{
-		Use: "check FILE|NAME", Short: "report every mistake in a manifest, and what it would run",
+		Use: "check FILE|NAME", Short: "report every error in a manifest, and what it would run",
 		Args:    arguments(1, 1),
 		Example: "  starling testnet check my.yaml\n  starling testnet check ring-8",
 	}

@@ -20,9 +20,9 @@ var testnetTemplate string
 // newTestnetInit returns `starling testnet init`.
 func newTestnetInit() *cobra.Command {
 	return &cobra.Command{
-		Use: "init [FILE]", Short: "write a manifest to be edited", Args: arguments(0, 1),
+		Use: "init [FILE]", Short: "write an example manifest", Args: arguments(0, 1),
 		Long: "Writes a commented manifest (default stragglers.yaml): eight peers, one of them\n" +
-			"slow, three recipes to compare. Asks nothing; never writes over a file.",
+			"slow, and three recipes to compare. It never overwrites a file.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := "stragglers.yaml"
 			if len(args) == 1 {

@@ -18,13 +18,13 @@ type progress struct {
 	name    string
 	started time.Time
 	printed time.Time
-	pool    *mpb.Progress // nil: lines
+	pool    *mpb.Progress // nil if the output is not a terminal
 	bar     *mpb.Bar
 	last    chan string // always holds the text about the last run
 }
 
-// quiet is the interval between progress lines outside a terminal.
-const quiet = 5 * time.Second
+// progressInterval is the time between progress lines outside a terminal.
+const progressInterval = 5 * time.Second
 
 func newProgress(out io.Writer, name string, runs int) *progress {
 	p := &progress{out: out, name: name, started: time.Now(), printed: time.Now()}
@@ -66,7 +66,7 @@ func (p *progress) update(done, all int, plan *testnet.Plan, result testnet.Resu
 		return
 	}
 	now := time.Now()
-	if done < all && now.Sub(p.printed) < quiet {
+	if done < all && now.Sub(p.printed) < progressInterval {
 		return
 	}
 	p.printed = now
@@ -84,7 +84,7 @@ func (p *progress) warn(text string) {
 	if p.pool != nil {
 		out = p.pool
 	}
-	warnOfData(out, text)
+	printDataWarning(out, text)
 }
 
 // lastRun summarises a run.

@@ -56,17 +56,17 @@ func newTestnetRun() *cobra.Command {
 // runManifest executes the selected runs and prints the summary and the output folder.
 func runManifest(cmd *cobra.Command, l *testnet.Loaded, page *dashboardFlags, asJSON bool) error {
 	fmt.Fprintln(cmd.ErrOrStderr(), l.Headline())
-	shown, stop, err := page.serve(cmd)
+	monitored, stop, err := page.serve(cmd)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	// After this check an interrupt cancels the job, which records a verdict in its folder. See attended.
+	// After this check an interrupt cancels the job, which records a verdict in its folder. See checkedContext.
 	if err := cmd.Context().Err(); err != nil {
 		return err
 	}
 	p := newProgress(cmd.ErrOrStderr(), l.Name, l.Count())
-	job := testnet.Job{Manifest: l, Runtimes: shown, Progress: p.update, Warn: p.warn}
+	job := testnet.Job{Manifest: l, Runtimes: monitored, Progress: p.update, Warn: p.warn}
 	summary, dir, err := job.Run(cmd.Context())
 	p.clear()
 	if summary != nil {

@@ -24,7 +24,7 @@ func newTestnetStorm() *cobra.Command {
 			"  starling testnet storm --first 1234 --seeds 1 --smallest > found.yaml",
 	}
 	cmd.Flags().Uint64Var(&first, "first", 1, "the first seed")
-	cmd.Flags().Uint64Var(&count, "seeds", 100, "how many seeds")
+	cmd.Flags().Uint64Var(&count, "seeds", 100, "number of seeds")
 	cmd.Flags().BoolVar(&smallest, "smallest", false,
 		"print the smallest manifest that violates the same invariant")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -34,7 +34,7 @@ func newTestnetStorm() *cobra.Command {
 		}
 		if err := storm.Campaign(cmd.Context(), first, count, s.update); err != nil {
 			fmt.Fprintf(cmd.ErrOrStderr(),
-				"storm  stopped after %d seeds, %d broken\n  go on: %s testnet storm --first %d --seeds %d\n",
+				"storm  stopped after %d seeds, %d broken\n  resume: %s testnet storm --first %d --seeds %d\n",
 				s.done, s.broken, hint.Program(), s.next, first+count-s.next)
 			return err
 		}
@@ -70,7 +70,7 @@ func (s *stormLog) update(o storm.Outcome) {
 			o.Seed, o.Manifest.Train.Recipe, o.Manifest.Peers.Count, o.Findings[0], hint.Program(), o.Seed)
 		s.found = append(s.found, o)
 	}
-	if now := time.Now(); now.Sub(s.printed) > quiet {
+	if now := time.Now(); now.Sub(s.printed) > progressInterval {
 		s.printed = now
 		fmt.Fprintf(s.cmd.ErrOrStderr(), "storm  %d of %d seeds, %d broken\n", s.done, s.count, s.broken)
 	}

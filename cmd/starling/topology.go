@@ -16,17 +16,17 @@ import (
 
 // newTopology returns `starling topology`.
 func newTopology() *cobra.Command {
-	return group("topology", "make, check and draw topologies",
+	return group("topology", "generate, check and draw topologies",
 		newTopologyGen(), newTopologyCheck(), newTopologyShow(), newTopologySuggest())
 }
 
-// source is where the topology of a command comes from: a file, or a generator with its flags.
+// source describes the topology of a command: a file, or a generator with its flags.
 type source struct {
 	spec    topology.Spec
 	options topology.ReadOptions
 }
 
-// add adds the flags of generators.
+// add adds the flags for generated graphs.
 func (s *source) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVarP(&s.spec.N, "peers", "n", 0, "number of peers")
@@ -36,9 +36,9 @@ func (s *source) add(cmd *cobra.Command) {
 	flags.Uint64Var(&s.spec.Seed, "seed", 1, "seed of the random graphs")
 }
 
-// addFile adds the flags of files.
+// addFile adds the flags for topology files.
 func (s *source) addFile(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.options.Undirected, "undirected", false, "take a directed edge for both directions")
+	cmd.Flags().BoolVar(&s.options.Undirected, "undirected", false, "treat directed edges as undirected")
 	cmd.Flags().BoolVar(&s.options.IgnoreWeights, "ignore-weights", false, "discard the weights of edges")
 }
 
@@ -61,7 +61,7 @@ func (s *source) graph(cmd *cobra.Command, name string) (*topology.Graph, error)
 	return g, nil
 }
 
-// unweighted is graph for the commands that have no use for weights.
+// unweighted is like graph, but rejects a graph with edge weights.
 func (s *source) unweighted(cmd *cobra.Command, name string) (*topology.Graph, error) {
 	g, err := s.graph(cmd, name)
 	if err != nil {
@@ -75,7 +75,7 @@ func (s *source) unweighted(cmd *cobra.Command, name string) (*topology.Graph, e
 
 func (s *source) generate(cmd *cobra.Command, kind string) (*topology.Graph, error) {
 	if s.spec.N == 0 {
-		return nil, fmt.Errorf("how many peers? %s %s -n 16", commandLine(cmd), hint.Quote(kind))
+		return nil, fmt.Errorf("give the number of peers, as in %s %s -n 16", commandLine(cmd), hint.Quote(kind))
 	}
 	s.spec.Graph = kind
 	return topology.Generate(s.spec)
@@ -105,14 +105,14 @@ func newTopologyGen() *cobra.Command {
 	var s source
 	var format, output string
 	cmd := &cobra.Command{
-		Use: "gen KIND", Short: "make a topology file", Args: arguments(1, 1),
-		Long:              "Makes a graph, of one of these kinds:\n" + wrap(strings.Join(topology.Kinds(), ", "), 0),
+		Use: "gen KIND", Short: "generate a topology file", Args: arguments(1, 1),
+		Long:              "Generates a graph of one of these kinds:\n" + wrap(strings.Join(topology.Kinds(), ", "), 0),
 		Example:           "  starling topology gen exponential -n 16 > mesh.edges",
 		ValidArgsFunction: completeKinds,
 	}
 	s.add(cmd)
 	cmd.Flags().StringVar(&format, "format", "edges", "one of "+strings.Join(topology.Formats(), ", "))
-	completes(cmd, "format", topology.Formats())
+	completeFlag(cmd, "format", topology.Formats())
 	cmd.Flags().StringVarP(&output, "output", "o", "", "file to write instead of standard output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !slices.Contains(topology.Kinds(), args[0]) {

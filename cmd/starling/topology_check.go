@@ -13,10 +13,10 @@ import (
 func newTopologyCheck() *cobra.Command {
 	var s source
 	cmd := &cobra.Command{
-		Use: "check FILE|KIND", Short: "tell how well a topology mixes, and what is wrong with it",
+		Use: "check FILE|KIND", Short: "report how well a topology mixes, and its problems",
 		Long: "Reads a topology (an edge list, DOT or JSON; - is an edge list on standard\n" +
-			"input), or makes one of a kind, and tells its size, its diameter and how fast it\n" +
-			"mixes. A graph in parts fails the check.",
+			"input), or generates one, and prints its size, its diameter and how fast it\n" +
+			"mixes. A disconnected graph fails the check.",
 		Example:           "  starling topology check mesh.edges\n  starling topology check ring -n 16 --json",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: completeKinds,
@@ -39,7 +39,7 @@ func newTopologyCheck() *cobra.Command {
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), report)
 		}
 		if err == nil && !report.Connected {
-			return errors.New("the graph is in parts")
+			return errors.New("the graph is disconnected")
 		}
 		return err
 	}

@@ -24,7 +24,7 @@ func newTopologyShow() *cobra.Command {
 	s.addFile(cmd)
 	formats := append([]string{"text", "svg"}, topology.Formats()...)
 	cmd.Flags().StringVar(&format, "format", "text", "one of "+strings.Join(formats, ", "))
-	completes(cmd, "format", formats)
+	completeFlag(cmd, "format", formats)
 	cmd.Flags().StringVarP(&output, "output", "o", "", "file to write instead of standard output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !slices.Contains(formats, format) {

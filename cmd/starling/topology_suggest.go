@@ -12,15 +12,15 @@ import (
 	"github.com/starling-ml/starling/train/pace"
 )
 
-// question holds the flags of `starling topology suggest`, in manifest syntax.
-type question struct {
+// suggestFlags holds the flags of `starling topology suggest`, in manifest syntax.
+type suggestFlags struct {
 	estimate.Question
 	law, step, up, latency string
 }
 
 // newTopologySuggest returns `starling topology suggest`.
 func newTopologySuggest() *cobra.Command {
-	var q question
+	var q suggestFlags
 	var format string
 	cmd := &cobra.Command{
 		Use: "suggest", Short: "rank graphs by how fast peers reach consensus", Args: arguments(0, 0),
@@ -33,8 +33,8 @@ func newTopologySuggest() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.IntVarP(&q.Peers, "peers", "n", 0, "number of peers")
-	flags.IntVar(&q.DegreeMax, "degree-max", 0, "most neighbours of a peer (default any number)")
-	flags.StringVar(&q.law, "law", "constant", "law of compute times: "+strings.Join(pace.Kinds(), ", "))
+	flags.IntVar(&q.DegreeMax, "degree-max", 0, "largest number of neighbours per peer (default no limit)")
+	flags.StringVar(&q.law, "law", "constant", "distribution of step times: "+strings.Join(pace.Kinds(), ", "))
 	flags.StringVar(&q.step, "step", "40ms", "time of a normal local step")
 	flags.StringVar(&q.up, "up", "0bit/s", "rate of each uplink; 0bit/s: no limit")
 	flags.StringVar(&q.latency, "latency", "0s", "latency of each link")
@@ -43,14 +43,14 @@ func newTopologySuggest() *cobra.Command {
 	flags.StringVar(&q.Recipe, "recipe", "dpsgd", "recipe by which peers wait for each other")
 	flags.Uint64Var(&q.Seed, "seed", 1, "seed of the random graphs")
 	flags.StringVar(&format, "format", "text", "text or json")
-	completes(cmd, "format", []string{"text", "json"})
-	completes(cmd, "law", pace.Kinds())
-	completes(cmd, "recipe", settings.Recipe("").Choices())
+	completeFlag(cmd, "format", []string{"text", "json"})
+	completeFlag(cmd, "law", pace.Kinds())
+	completeFlag(cmd, "recipe", settings.Recipe("").Choices())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if format != "text" && format != "json" {
 			return notOneOf(format, []string{"text", "json"})
 		}
-		ranking, err := q.ask(cmd)
+		ranking, err := q.rank(cmd)
 		if err != nil {
 			return err
 		}
@@ -62,13 +62,13 @@ func newTopologySuggest() *cobra.Command {
 	return cmd
 }
 
-// ask reads the flags and ranks the graphs.
-func (q *question) ask(cmd *cobra.Command) (*estimate.Ranking, error) {
+// rank validates the flags and ranks the graphs.
+func (q *suggestFlags) rank(cmd *cobra.Command) (*estimate.Ranking, error) {
 	if q.Peers == 0 {
-		return nil, usage("how many peers? %s -n 16", commandLine(cmd))
+		return nil, usage("give the number of peers, as in %s -n 16", commandLine(cmd))
 	}
 	if q.Params < 1 {
-		return nil, usage("--params %d: a model has one parameter or more", q.Params)
+		return nil, usage("--params %d: a model needs at least one parameter", q.Params)
 	}
 	if q.LocalSteps < 0 {
 		return nil, usage("--local-steps %d: give a positive number, or 0 for the recipe's default", q.LocalSteps)
@@ -86,21 +86,21 @@ func (q *question) ask(cmd *cobra.Command) (*estimate.Ranking, error) {
 	return ranking, nil
 }
 
-// anyNetwork is a manifest to which the flags are added.
-const anyNetwork = `version: 1
+// baseManifest is a minimal manifest to which the flags are applied.
+const baseManifest = `version: 1
 name: any
 peers: {count: 2}
 train: {task: {dataset: digits, model: softmax}, lr: 1, stop: {time: 1s}}
 `
 
 // read parses the durations and rates with the manifest loader.
-func (q *question) read() error {
+func (q *suggestFlags) read() error {
 	name, _, _ := strings.Cut(q.law, ",")
 	if name = strings.TrimSpace(name); !slices.Contains(pace.Kinds(), name) {
 		return notOneOf(name, pace.Kinds())
 	}
 	loaded, err := testnet.Load(settings.Sources{
-		Files: []settings.File{{Name: "suggest", Text: []byte(anyNetwork)}},
+		Files: []settings.File{{Name: "suggest", Text: []byte(baseManifest)}},
 		Overrides: []settings.Override{
 			{Origin: "--law, --step", Path: "peers.defaults.compute", Value: "{step: " + q.step + ", law: " + q.law + "}"},
 			{Origin: "--up", Path: "peers.defaults.link.up", Value: q.up},

@@ -21,30 +21,30 @@ import (
 	"github.com/starling-ml/starling/testnet/local"
 )
 
-// dedicated are the flags of up that stand for a key of the configuration.
+// dedicated lists the flags of up that set a configuration key.
 var dedicated = []struct {
 	flag, path string
 	add        func(flags *pflag.FlagSet, name string)
 }{
-	{"run", "run", word("name of the run")},
-	{"name", "name", word("name of this peer, for people")},
-	{"listen", "network.listen", words("addresses to listen on")},
-	{"announce", "network.announce", words("addresses to tell others")},
-	{"peer", "network.peers", words("addresses of peers: host:port or multiaddrs")},
-	{"recipe", "train.recipe", word("how peers wait and mix")},
-	{"http", "observe.http", word("host:port of metrics and health")},
+	{"run", "run", stringFlag("name of the run")},
+	{"name", "name", stringFlag("display name of this peer")},
+	{"listen", "network.listen", listFlag("addresses to listen on")},
+	{"announce", "network.announce", listFlag("addresses to announce to other peers")},
+	{"peer", "network.peers", listFlag("addresses of peers: host:port or multiaddrs")},
+	{"recipe", "train.recipe", stringFlag("how peers wait and mix")},
+	{"http", "observe.http", stringFlag("host:port of the dashboard, metrics and health checks")},
 }
 
-func word(usage string) func(*pflag.FlagSet, string) {
+func stringFlag(usage string) func(*pflag.FlagSet, string) {
 	return func(flags *pflag.FlagSet, name string) { flags.String(name, "", usage) }
 }
 
-// words is a flag that may be given several times, or with commas; its text is a list in brackets.
-func words(usage string) func(*pflag.FlagSet, string) {
+// listFlag defines a flag that may be repeated or hold a comma-separated list. Its value prints as a YAML list.
+func listFlag(usage string) func(*pflag.FlagSet, string) {
 	return func(flags *pflag.FlagSet, name string) { flags.StringSlice(name, nil, usage) }
 }
 
-// up are the flags of `starling up`.
+// up holds the flags of `starling up`.
 type up struct {
 	inputs
 	asJSON  *bool
@@ -61,10 +61,10 @@ func newUp() *cobra.Command {
 	u := &up{}
 	cmd := &cobra.Command{
 		Use: "up", Short: "run this machine's peer until it is stopped", Args: arguments(0, 0),
-		Long: "Runs one peer: it listens, finds its neighbours, trains, and resumes from its\n" +
-			"last checkpoint. It starts alone if nobody answers. Without -f it reads\n" +
-			"agent.yaml. It trains until train.stop there, or Ctrl-C, which says goodbye and\n" +
-			"saves a checkpoint; a second one ends it at once.",
+		Long: "Runs one peer, which resumes from its last checkpoint, finds its neighbours and\n" +
+			"trains. It starts alone if no peer answers. Without -f it reads agent.yaml.\n" +
+			"It trains until it reaches train.stop. Ctrl-C notifies the neighbours and saves\n" +
+			"a checkpoint; a second Ctrl-C exits at once.",
 		Example: "  starling up -f agent.yaml\n  starling up --recipe quorum --set train.lr=0.05",
 	}
 	u.flags(cmd)
@@ -72,21 +72,21 @@ func newUp() *cobra.Command {
 	return cmd
 }
 
-// flags adds the flags of everything that runs a peer.
+// flags adds the flags that up, exec and join share.
 func (u *up) flags(cmd *cobra.Command) {
 	u.add(cmd)
 	for _, d := range dedicated {
 		d.add(cmd.Flags(), d.flag)
 	}
-	cmd.Flags().BoolVar(&u.fresh, "fresh", false, "put earlier checkpoints aside")
+	cmd.Flags().BoolVar(&u.fresh, "fresh", false, "move earlier checkpoints aside and start from scratch")
 	cmd.Flags().StringVar(&u.log, "log-level", "warn", "debug, info, warn or error")
-	cmd.Flags().DurationVar(&u.require, "require-peers", 0, "give up with exit code 3 if no peer is reached in this time")
-	completes(cmd, "recipe", settings.Recipe("").Choices())
-	completes(cmd, "log-level", []string{"debug", "info", "warn", "error"})
+	cmd.Flags().DurationVar(&u.require, "require-peers", 0, "exit with code 3 if no peer is reached in this time")
+	completeFlag(cmd, "recipe", settings.Recipe("").Choices())
+	completeFlag(cmd, "log-level", []string{"debug", "info", "warn", "error"})
 	u.asJSON = addJSON(cmd)
 }
 
-// overrides are the dedicated flags that were given.
+// overrides returns the values of the dedicated flags that were given.
 func overrides(flags *pflag.FlagSet) []settings.Override {
 	var given []settings.Override
 	for _, d := range dedicated {
@@ -98,13 +98,13 @@ func overrides(flags *pflag.FlagSet) []settings.Override {
 }
 
 func (u *up) run(cmd *cobra.Command) error {
-	config, document, err := u.loadAgent(hint.Command("agent", "init")+" writes one, or name a file with -f",
+	config, document, err := u.loadAgent(hint.Command("init")+" writes one, or name a file with -f",
 		overrides(cmd.Flags())...)
 	if err != nil {
 		return err
 	}
 	printWarnings(cmd, document)
-	joins := u.script != nil && config.Worker.Kind == "attach"
+	attaches := u.script != nil && config.Worker.Kind == "attach"
 	if u.script != nil {
 		config.Worker.Kind, config.Worker.Command = "exec", u.script
 	}
@@ -121,11 +121,11 @@ func (u *up) run(cmd *cobra.Command) error {
 		Command: u.commands(cmd.Flags()),
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
-	if joins && node.AgentRuns(err) {
-		return coded(node.RunScript(cmd.Context(), config, say))
+	if attaches && node.AgentRuns(err) {
+		return withExitCode(node.RunScript(cmd.Context(), config, say))
 	}
 	if err != nil {
-		return coded(err)
+		return withExitCode(err)
 	}
 	defer u.recordAddress(config, n, say)()
 	return u.train(cmd, n)
@@ -151,7 +151,7 @@ func (u *up) commands(flags *pflag.FlagSet) func(...string) string {
 	}
 }
 
-// adversaries lets a peer of a testnet lie when it is told to.
+// adversaries returns the factory of attacks for a peer that a testnet controls, and nil for any other peer.
 func adversaries(c *node.Config) func(string, consensus.Peer, uint64) (node.Adversary, error) {
 	if c.Testnet == nil || !c.Testnet.Control {
 		return nil
@@ -159,7 +159,7 @@ func adversaries(c *node.Config) func(string, consensus.Peer, uint64) (node.Adve
 	return local.Adversary
 }
 
-// train runs the node to its end.
+// train runs the node until it stops.
 func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
@@ -167,19 +167,19 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 		go requirePeers(ctx, n, u.require, cancel)
 	}
 	result, err := n.Run(ctx)
-	if lonely := context.Cause(ctx); errors.Is(lonely, errNoPeer) {
+	if cause := context.Cause(ctx); errors.Is(cause, errNoPeer) {
 		return exit{exitNoPeer, fmt.Errorf("%w within %s", errNoPeer, u.require)}
 	}
 	if *u.asJSON {
-		if err := printJSON(cmd.OutOrStdout(), ended(result)); err != nil {
+		if err := printJSON(cmd.OutOrStdout(), jsonResult(result)); err != nil {
 			return err
 		}
 	}
-	return coded(err)
+	return withExitCode(err)
 }
 
-// ended is what up prints as JSON. Without a score the figures are left out.
-func ended(r node.Result) any {
+// jsonResult returns the output of --json. The figures are omitted if the model was not evaluated.
+func jsonResult(r node.Result) any {
 	out := struct {
 		V        int      `json:"v"`
 		Reason   string   `json:"reason"`
@@ -202,11 +202,11 @@ func ended(r node.Result) any {
 
 var errNoPeer = errors.New("no peer reached")
 
-// requirePeers ends the context unless a neighbour is there before the time is up.
+// requirePeers cancels the context unless a neighbour appears within the given time.
 func requirePeers(ctx context.Context, n *node.Node, within time.Duration, cancel context.CancelCauseFunc) {
 	deadline := time.After(within)
-	look := time.NewTicker(100 * time.Millisecond)
-	defer look.Stop()
+	ticker := time.NewTicker(100 * time.Millisecond)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -214,7 +214,7 @@ func requirePeers(ctx context.Context, n *node.Node, within time.Duration, cance
 		case <-deadline:
 			cancel(errNoPeer)
 			return
-		case <-look.C:
+		case <-ticker.C:
 			for _, p := range n.State().Peers {
 				if p.Neighbour {
 					return
@@ -224,8 +224,8 @@ func requirePeers(ctx context.Context, n *node.Node, within time.Duration, cance
 	}
 }
 
-// coded gives the errors of a node their exit codes.
-func coded(err error) error {
+// withExitCode attaches an exit code to a node's error.
+func withExitCode(err error) error {
 	var file *fs.PathError
 	switch {
 	case err == nil:
@@ -235,7 +235,7 @@ func coded(err error) error {
 	case errors.Is(err, node.ErrStorage):
 		return exit{exitStorage, err}
 	case errors.Is(err, node.ErrDiverged), errors.Is(err, node.ErrTrainer):
-		return exit{exitWorker, err} // also if its file cannot be run
+		return exit{exitWorker, err} // includes a script that cannot be executed
 	case errors.As(err, &file):
 		return exit{exitStorage, err}
 	default:

@@ -27,5 +27,5 @@ func newVersion() *cobra.Command {
 	return cmd
 }
 
-// version is what people are told of this program.
+// version returns the program's version and its wire protocol version.
 func version() string { return fmt.Sprintf("%s   protocol %d", build.Read(), wire.Version) }

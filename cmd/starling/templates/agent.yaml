@@ -1,30 +1,30 @@
 # One peer of a run:  starling up -f FILE      Check it:  starling config check FILE
-# What is commented out is the default. All keys: starling config schema agent
+# Commented-out keys show their defaults. All keys: starling config schema agent
 version: 1
 run: RUN                         # all peers that train together share this name
-# name: lab-pc                   # for people; default: the host name
+# name: lab-pc                   # display name; default: the host name
 
 identity:
-  key_file: KEY                  # who this peer is; keep it, or it is another peer
+  key_file: KEY                  # this peer's identity; with a new key it is a new peer
 
-# access:                        # who may take part; default: all that train the same under this name
-#   key_file: SECRET             # the same key on every peer; without it nobody learns about the run
-#   allow: []                    # ids of the only peers that may take part
+# access:                        # who may join; default: any peer with the same run name and model
+#   key_file: SECRET             # the same key on every peer; peers without it cannot join or inspect the run
+#   allow: []                    # if set, only the peers with these IDs may join
 
 network:
   listen: [/ip4/0.0.0.0/tcp/PORT, /ip4/0.0.0.0/udp/PORT/quic-v1, "/ip6/::/tcp/PORT", "/ip6/::/udp/PORT/quic-v1"]
-  # announce: []                 # addresses to tell others, behind a forwarded port
+  # announce: []                 # addresses to announce, behind a forwarded port
   # peers: []                    # lab.example.org:4001, or a line that an agent prints; one that answers is enough
   # relay: true                  # for members that cannot connect to each other; also relay_limit
   # discovery: {mdns: true}      # find peers of the run in the local network
-  # dead_after: 5s               # a silent neighbour is gone
-  # upload_limit: 50MB/s         # of models, shared by all neighbours; 0: none; also download_limit
+  # dead_after: 5s               # a neighbour that is silent for this long counts as dead
+  # upload_limit: 50MB/s         # for models, shared by all neighbours; 0: none; also download_limit
 
 topology:
   graph: exponential             # starling topology gen --help lists the graphs
   # degree: 4                    # of random-regular, small-world, circulant
 
-train:                           # must be the same on every peer
+train:                           # peers must agree on the model and the recipe; lr and batch may differ
   # The built-in digits; or mnist, fashion-mnist, {dataset: csv, path: my.csv, label: price, model: linear}
   task: {dataset: digits, model: mlp-48, batch: 16}
   recipe: auto                   # how peers wait and mix: starling recipes

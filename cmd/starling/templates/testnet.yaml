@@ -4,8 +4,8 @@ version: 1
 name: NAME
 description: eight peers, one of them slow and sole owner of a class
 seed: 42                         # every random choice derives from it
-runtime: virtual                 # virtual: simulated clock, the same every time
-                                 # inproc: real libp2p in one process; process: one process a peer
+runtime: virtual                 # virtual: simulated clock, deterministic
+                                 # inproc: real libp2p in one process; process: one process per peer
 
 peers:
   count: 8
@@ -22,13 +22,13 @@ train:
   lr: 0.8
   stop: {time: 20s, target: {metric: eval/accuracy, at_least: 0.95}}
 
-# schedule:                      # what happens when
+# schedule:                      # faults, and when they occur
 #   - {at: 5s, do: pause, peers: 5, for: 3s}
 #   - {at: 10s, do: kill, peers: "random: 1", restart_after: 2s}
 
 sweep:                           # every combination of these values is run
   train.recipe: [dpsgd, quorum, auto]
-# seeds: 5                       # with so many seeds each
+# seeds: 5                       # number of seeds for each combination
 
 expect:                          # exit code 4 when one fails
   - {metric: time_to_target_s, recipe: auto, of: dpsgd, at_most: 0.5}
