@@ -15,7 +15,7 @@ import (
 	"github.com/starling-ml/starling/settings"
 )
 
-// initial stands for the user's file from starling agent init.
+// initial stands for the user's file from starling init.
 const initial = "version: 1\nrun: lab\nidentity: {key_file: agent.key}\naccess: {key_file: run.key}\n"
 
 func read(t *testing.T, path string) string {

@@ -152,7 +152,7 @@ script=("${@:2}")
 prepare_files "$1"
 start_cluster
 slurmctld -V
-user starling agent init trial --key run.key &>/dev/null
+user starling init trial --key run.key &>/dev/null
 # Without periodic checkpoints, an agent can only resume from the one that it saved when it was stopped.
 export STARLING_CHECKPOINT__EVERY=1h STARLING_WORKER__COMPUTE__STEP=20ms
 
