@@ -64,7 +64,7 @@ func (l *link) run() {
 			readers.Go(func() { s.leaveRelay(stream) })
 		}
 		s.writeBulk(stream)
-		<-s.done
+		<-s.ctx.Done()
 		if s.wasUp() {
 			retry.Reset()
 		}
@@ -117,7 +117,7 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 	stream.SetActivity(s.activity)
 	stream.SetIdleTimeout(l.mesh.host.Timing.DeadAfter)
 	stream.SetWriteTimeout(l.mesh.host.Timing.Stall)
-	stream.AllowThrottle(s.done)
+	stream.AllowThrottle(s.ctx.Done())
 	stream.AllowMove()
 	if d == outbound { // only the direction that carries bulk messages is limited
 		stream.LimitUpload()
@@ -262,7 +262,7 @@ func (l *link) expel(why wire.Refuse) {
 	}
 	defer time.AfterFunc(byeTimeout, func() { l.end(s, DownBanned, "too many bad packets") }).Stop()
 	s.reply(why)
-	<-s.done
+	<-s.ctx.Done()
 }
 
 // refuseDuplicate refuses a peer if a later incarnation of its identity is active on this link, and notifies that

@@ -21,7 +21,9 @@ func (s *session) readControl(stream *transport.Stream) {
 // readBulk reads the stream that the neighbour opened.
 func (s *session) readBulk(stream *transport.Stream) {
 	mesh := s.link.mesh
-	in := bulkReader{session: s, intake: intake{slots: mesh.intakeSlots, done: s.done, stall: mesh.host.Timing.Stall}}
+	in := bulkReader{
+		session: s, intake: intake{slots: mesh.intakeSlots, done: s.ctx.Done(), stall: mesh.host.Timing.Stall},
+	}
 	defer in.intake.release()
 	stream.BeforeEstimate(in.intake.acquire)
 	s.readLoop(stream, in.handle, in.refuse)

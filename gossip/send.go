@@ -13,7 +13,7 @@ func (s *session) writeBulk(stream *transport.Stream) {
 	sent := newMeter(&s.link.mesh.sendRate)
 	for {
 		select {
-		case <-s.done:
+		case <-s.ctx.Done():
 			return
 		case <-s.outbox.bulk.ready:
 		}
@@ -34,7 +34,7 @@ func (s *session) writeControl(stream *transport.Stream) {
 	for {
 		var err error
 		select {
-		case <-s.done:
+		case <-s.ctx.Done():
 			return
 		case <-s.link.mesh.leaving:
 			if s.flush(stream, s.outbox.takeMessage, sent) == nil {
@@ -65,7 +65,7 @@ func (s *session) writeControl(stream *transport.Stream) {
 func (s *session) reply(packet wire.Packet) {
 	select {
 	case s.replies <- packet:
-	case <-s.done:
+	case <-s.ctx.Done():
 	}
 }
 
@@ -126,7 +126,7 @@ func (s *session) awaitAcks(stream *transport.Stream) {
 	timeout := time.After(byeTimeout / 2)
 	for !s.outbox.empty() {
 		select {
-		case <-s.done:
+		case <-s.ctx.Done():
 			return
 		case <-timeout:
 			return

@@ -32,7 +32,6 @@ type session struct {
 
 	ctx     context.Context // cancelled when the session ends
 	cancel  context.CancelFunc
-	done    <-chan struct{} // of ctx
 	up      chan struct{}
 	streams [2]*transport.Stream // by direction; guarded by link.mu
 
@@ -49,7 +48,7 @@ const maxQueuedReplies = 16
 func newSession(l *link, remote identity.Record) *session {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &session{
-		link: l, remote: remote, outbox: newOutbox(), up: make(chan struct{}), ctx: ctx, cancel: cancel, done: ctx.Done(),
+		link: l, remote: remote, outbox: newOutbox(), up: make(chan struct{}), ctx: ctx, cancel: cancel,
 		replies: make(chan wire.Packet, maxQueuedReplies), activity: transport.NewActivity(),
 	}
 }
@@ -92,13 +91,13 @@ func (s *session) awaitUp() bool {
 	select {
 	case <-s.up:
 		return true
-	case <-s.done:
+	case <-s.ctx.Done():
 		return false
 	}
 }
 
 // sleep blocks until d has passed or the session ends.
-func (s *session) sleep(d time.Duration) { transport.Sleep(s.link.ctx, d, s.done) }
+func (s *session) sleep(d time.Duration) { transport.Sleep(s.link.ctx, d, s.ctx.Done()) }
 
 func (s *session) wasUp() bool {
 	select {
