@@ -20,7 +20,7 @@ import (
 const unverifiedAllowance = 4
 
 // tooManyUnverified reports whether the unverified members must be excluded.
-func (t *table) tooManyUnverified() bool { return t.excludes(t.count()) }
+func (t *table) tooManyUnverified() bool { return !t.trusting && t.excludes(t.count()) }
 
 func (t *table) excludes(verified, unverified int) bool {
 	return !t.trusting && unverified > unverifiedAllowance+verified/2
