@@ -2,20 +2,14 @@ package gossip
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/starling-ml/starling/gossip/internal/admission"
-	"github.com/starling-ml/starling/gossip/internal/identity"
 	"github.com/starling-ml/starling/gossip/internal/membership"
-	"github.com/starling-ml/starling/gossip/internal/reach"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -202,137 +196,4 @@ func (r *Reachability) summarise(result network.Reachability) {
 	default:
 		r.Summary = "at its own addresses; no member has tested a public address, and none relays for it"
 	}
-}
-
-// CheckPeers is like Diagnose for a peer that is not running. It dials c.Peers and the members in c.AddressBook with
-// a throwaway identity, and compares run keys. Of c it also uses Access.Key and Hello.RunName. It cannot use relays,
-// which serve only members, and does not compare models or settings.
-func CheckPeers(ctx context.Context, c Config) (Diagnosis, error) {
-	if err := c.CheckAddresses(); err != nil {
-		return Diagnosis{}, err
-	}
-	key, err := NewKey(rand.Reader)
-	if err != nil {
-		return Diagnosis{}, err
-	}
-	c = c.withDefaults()
-	host, err := transport.NewHost(transport.Config{
-		Key: key.private, Software: c.Hello.Software, Format: wire.Format{Run: wire.RunHash(c.Hello.RunName)},
-		Degree: c.Degree, Members: c.Members, Timing: transport.Timing(c.Timing), Log: c.Log,
-	})
-	if err != nil {
-		return Diagnosis{}, fmt.Errorf("check the peers: %w", err)
-	}
-	defer func() {
-		host.Seal()
-		host.Cancel()
-		host.Close() //nolint:errcheck // the result does not depend on it
-		host.Wait()
-	}()
-	targets := c.addRemembered(c.resolveContacts(ctx))
-	public := func(t target) bool { return slices.ContainsFunc(t.Addrs, transport.IsPublic) }
-	e := examiner{
-		internet: slices.ContainsFunc(targets, public), outsider: true,
-		host: host, path: func(network.Conn) Path { return Direct },
-		greet: func(ctx context.Context, info peer.AddrInfo) error { return checkKey(ctx, host, info, c.Access.Key) },
-	}
-	return Diagnosis{V: 1, Peers: e.examineAll(ctx, targets)}, ctx.Err()
-}
-
-// resolveContacts returns the entries of c.Peers, with one target for each IP address of a seed.
-func (c Config) resolveContacts(ctx context.Context) []target {
-	ctx, cancel := context.WithTimeout(ctx, dialWithin)
-	defer cancel()
-	contacts, seeds, _ := c.contacts()
-	resolved := make([][]target, len(seeds))
-	var resolving sync.WaitGroup
-	for i, seed := range seeds {
-		resolving.Go(func() {
-			found, err := seed.Resolve(ctx)
-			if err != nil {
-				resolved[i] = []target{{name: seed.Text, source: sourceContact, err: err}}
-			}
-			for _, addrs := range found {
-				resolved[i] = append(resolved[i],
-					target{AddrInfo: peer.AddrInfo{Addrs: addrs}, name: seed.Text, source: sourceContact})
-			}
-		})
-	}
-	resolving.Wait()
-	all := slices.Concat(resolved...)
-	for _, info := range contacts {
-		all = append(all, target{AddrInfo: info, source: sourceContact})
-	}
-	return all
-}
-
-// checkKey dials a peer and checks that it has the same run key, without joining its run.
-func checkKey(ctx context.Context, h *transport.Host, info peer.AddrInfo, key RunKey) error {
-	if err := h.Dial(ctx, info); err != nil {
-		return err
-	}
-	if about, err := reach.AskAbout(ctx, h, info.ID); err == nil && about.Keyed != key.isSet() {
-		text := "its run has no key, and this peer has one"
-		if about.Keyed {
-			text = "its run has a key, and this peer has none"
-		}
-		return &transport.Refusal{Refuse: wire.Refuse{Code: wire.CodeKey, Text: text}}
-	}
-	if !key.isSet() {
-		return nil
-	}
-	raw, err := h.NewStream(network.WithNoDial(ctx, "already dialled"), info.ID, membership.Protocol)
-	if err != nil {
-		return err
-	}
-	stream := h.Wrap(raw)
-	defer context.AfterFunc(ctx, stream.Reset)()
-	return admission.CheckRunKey(stream, h.ID(), (*admission.RunKey)(key.secret))
-}
-
-// Unlinked returns the members to which this peer cannot link, with the causes. It does not block. They are those
-// that this peer announces as unlinked, and neighbours whose link ended with the last relay.
-func (m *Mesh) Unlinked() []Finding {
-	records := m.members.Members()
-	var listed []uint32
-	for _, r := range records {
-		if r.ID == m.host.ID() {
-			listed = r.Unlinked
-		}
-	}
-	noRelay := m.reach != nil && len(m.reach.Relays()) == 0
-	for _, l := range m.allLinks() { // without a relay, a neighbour's announcements stop too
-		if noRelay && !slices.ContainsFunc(records, func(r identity.Record) bool { return r.ID == l.id }) {
-			records = append(records, identity.Record{ID: l.id, Peer: l.peer})
-		}
-	}
-	internet := sync.OnceValue(m.spansInternet)
-	var all []Finding
-	for _, r := range records {
-		l := m.link(r.ID)
-		lostRelay := noRelay && l != nil && l.lostRelay()
-		if !lostRelay && (len(listed) == 0 || r.ID == m.host.ID() || !slices.Contains(listed, wire.ShortID(r.Peer))) {
-			continue
-		}
-		t := target{AddrInfo: r.AddrInfo(), name: r.Name, source: sourceMember, neighbour: l != nil}
-		f := t.finding()
-		switch failure, failed := m.host.Failure(r.ID); {
-		case lostRelay:
-			f.State, f.Cause, f.Next = ContactNoPath, "the relay is gone and no other reachable member relays", nextRelay
-		case failed:
-			f.explain(failure.Err, t.usable(internet()))
-		default: // it has connected since the list was made
-			continue
-		}
-		all = append(all, f)
-	}
-	return all
-}
-
-// lostRelay reports whether the link was relayed, is down, and has failed to reconnect.
-func (l *link) lostRelay() bool {
-	_, failed := l.mesh.host.Failure(l.id)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.relayed && !l.isUp() && (failed || time.Since(l.ended) >= l.mesh.host.Timing.DeadAfter)
 }
