@@ -132,6 +132,9 @@ func (x *keyIndex) hint(section, key string, names []string) string {
 	if what, hint := diagnosePair(key); what != "" {
 		return what + ": " + hint
 	}
+	if section == "tune" && (slices.Contains(x.all, key) || strings.Contains(key, ".")) {
+		return "put it under tune.keys, as in keys: {train.lr: [0.2, 0.4]}"
+	}
 	folded := fold(key)
 	if same := canonical(key, names); same != key {
 		return fmt.Sprintf("did you mean %q?", same)
