@@ -17,17 +17,7 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return nil
 }
 
+// replaceFile writes and syncs a file atomically.
 func replaceFile(name string, write func(io.Writer) error) error {
-	file, err := os.Create(name + ".part")
-	if err != nil {
-		return err
-	}
-	err = errors.Join(write(file), disk.Sync(file), file.Close())
-	if err == nil {
-		err = disk.Rename(file.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
-	}
-	return nil
+	return disk.Replace(name, func(file *os.File) error { return errors.Join(write(file), disk.Sync(file)) })
 }

@@ -39,6 +39,22 @@ func Rename(from, to string) error {
 	return retry(func() error { return os.Rename(from, to) }, inUse, time.Sleep)
 }
 
+// Replace writes a file atomically, so that a concurrent reader sees the old or the new content. It does not sync
+// the file; write may do so.
+func Replace(path string, write func(*os.File) error) error {
+	file, err := os.Create(path + ".part")
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(write(file), file.Close()); err == nil {
+		err = Rename(file.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(file.Name()) // err is the cause
+	}
+	return err
+}
+
 func inUse(err error) bool {
 	return runtime.GOOS == "windows" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, windowsSharingViolation))
 }

@@ -182,17 +182,9 @@ func (d *Writer) write(name string, content func(io.Writer) error) error {
 	return replace(filepath.Join(d.path, name), content)
 }
 
-// replace writes a file atomically, so that a concurrent reader sees the old or the new content.
+// replace writes a file atomically. It does not sync, because a sweep writes thousands of files.
 func replace(path string, content func(io.Writer) error) error {
-	file, err := os.Create(path + ".part")
-	if err != nil {
-		return fmt.Errorf("write the files of a run: %w", err)
-	}
-	if err = errors.Join(content(file), file.Close()); err == nil {
-		err = disk.Rename(file.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(file.Name()) // err is the cause
+	if err := disk.Replace(path, func(file *os.File) error { return content(file) }); err != nil {
 		return &fs.PathError{Op: "write", Path: path, Err: err}
 	}
 	return nil
