@@ -62,7 +62,7 @@ func newJoin() *cobra.Command {
 }
 
 func (j *join) join(cmd *cobra.Command, args []string) (err error) {
-	j.say = func(format string, args ...any) { fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
+	j.say = stderrPrinter(cmd)
 	if dash := cmd.ArgsLenAtDash(); dash >= 0 && dash < len(args) {
 		args, j.script = args[:dash], args[dash:]
 	}

@@ -114,7 +114,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	}
 	paceGC()
 	info := build.Read()
-	say := func(format string, args ...any) { fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
+	say := stderrPrinter(cmd)
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: cmd.Context().Done(),
