@@ -6,17 +6,19 @@ PyTorch: optimizer = starling.wrap(optimizer, model), and the loop stays as it i
 from __future__ import annotations
 
 from collections.abc import Mapping
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from . import _aliases
+from ._session.stopping import Stopped
 from .link import Refused
 from .mesh import Data, Mesh
 from .model import Arrays, Model, Tensor
 from .sampler import DistributedSampler
-from .stopping import Stopped
 
 if TYPE_CHECKING:
+    from ._data.sharding import shard
     from .pytorch import wrap
-    from .sharding import shard
 
 __version__ = "0.1.0"
 __all__ = [
@@ -32,6 +34,8 @@ __all__ = [
     "shard",
     "wrap",
 ]
+
+_aliases.install()
 
 
 def session(model: Any, *, policies: Mapping[str, str] | None = None, parameters: str = "", socket: str = "") -> Mesh:
@@ -53,8 +57,10 @@ def session(model: Any, *, policies: Mapping[str, str] | None = None, parameters
 
 def __getattr__(name: str) -> Any:
     """Import PyTorch only where it is used."""
+    if name in _aliases.ALIASES:
+        return import_module(f"{__name__}.{name}")
     if name == "shard":
-        from .sharding import shard
+        from ._data.sharding import shard
 
         return shard
     if name != "wrap":

@@ -13,18 +13,19 @@ from typing import Any
 
 import torch.distributed
 
-from . import archive, channel, survey
-from .channel import RankLost
-from .follower import Arrival, Follower, Outcome
-from .holdings import Holdings
+from ._agent import archive
+from ._agent.spans import Span, spans_of
+from ._agent.stream import Stream
+from ._distributed import channel, checks
+from ._distributed.channel import RankLost
+from ._distributed.follower import Arrival, Follower, Outcome
+from ._distributed.local import Holdings
+from ._distributed.remote import Remote
+from ._session.stopping import Stopped
 from .link import Link, Refused
 from .mesh import ONE_MODEL, Data, Mesh
 from .model import Model
-from .remote import Remote
-from .spans import Span, spans_of
 from .state import State
-from .stopping import Stopped
-from .stream import Stream
 
 distributed: Any = torch.distributed  # which has no types of its own
 log = logging.getLogger("starling")
@@ -47,7 +48,7 @@ class Group(Mesh):
         """Make the mesh of this process of the default group of torch.distributed."""
         self.rank, self.ranks = distributed.get_rank(), distributed.get_world_size()
         self._holdings = Holdings(model)
-        self._combined = survey.combine(self._holdings)
+        self._combined = checks.combine(self._holdings)
         self._replicated = self._combined.division.replicated
         self._remotes = self._combined.remotes
         self._follower: Follower | None = None
@@ -112,7 +113,7 @@ class Group(Mesh):
                 return self._follower.arrive(own)
             arrivals = [own, *self._expect("step")]
             if own.update is not None:
-                survey.check_updates(self._combined.division, [a.update for a in arrivals])
+                checks.check_updates(self._combined.division, [a.update for a in arrivals])
             self._checked = any(a.checked for a in arrivals)
             losses = [a.loss for a in arrivals if a.loss is not None]
             super().push(sum(losses) / len(losses) if losses else None, max(a.steps for a in arrivals))

@@ -11,7 +11,7 @@ try:
 except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"starling.huggingface: {error}: pip install torch transformers accelerate") from error
 
-from . import callbacks
+from . import _callbacks as callbacks
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]

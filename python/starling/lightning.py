@@ -7,7 +7,7 @@ from contextlib import suppress
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from . import callbacks
+from . import _callbacks as callbacks
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]

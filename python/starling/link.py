@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable
 from typing import Any
 
-from .stream import CHUNK, Stream
+from ._agent.stream import CHUNK, Stream
 
 VERSION = 1
 MAX_BODY = 4 << 20

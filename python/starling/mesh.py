@@ -14,18 +14,18 @@ from contextlib import closing, suppress
 from types import TracebackType
 from typing import Any, ClassVar, NamedTuple
 
-from . import archive
+from ._agent import archive
+from ._agent.spans import spans_of
+from ._agent.stream import Stream
+from ._hooks.signals import Termination
+from ._session.generators import Generators
+from ._session.result import Result
+from ._session.second_model import Succession, explaining, interactive
+from ._session.stopping import Reason, Stopped, caller_checks
+from ._session.watch import ModuleWatch, watch_of
 from .link import MAX_BLOB, VERSION, Link, Refused
 from .model import Model
-from .randomness import Generators
-from .result import Result
-from .spans import spans_of
 from .state import State
-from .stopping import Reason, Stopped, caller_checks
-from .stream import Stream
-from .succession import Succession, explaining, interactive
-from .termination import Termination
-from .watch import ModuleWatch, watch_of
 
 log = logging.getLogger("starling")
 
@@ -92,8 +92,8 @@ class Mesh:
         self._copies: Any = None
         self._fingerprints: Any = None
         if self._socket and isinstance(self._watch, ModuleWatch):
-            from .copies import Copies
-            from .fingerprints import Fingerprints
+            from ._session.copies import Copies
+            from ._session.fingerprints import Fingerprints
 
             self._copies = self.state._copies = Copies(self._watch.tensors())
             self._fingerprints = Fingerprints(self._watch.module, self.state)

@@ -12,8 +12,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from . import plain
+from ._agent.spans import Span, pairs
 from .link import Link, Refused
-from .spans import Span, pairs
 
 DTYPES = {
     "float32": "F32", "bfloat16": "BF16", "float16": "F16", "float64": "F64",

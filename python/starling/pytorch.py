@@ -16,12 +16,13 @@ from typing import Any, TypeVar
 import torch
 from torch import nn
 
-from . import base, optimizers, pretrained, randomness, ranks
+from ._agent.spans import Span
+from ._session import generators as randomness
+from ._torch import base, optimizers, pretrained, ranks
+from ._torch.policies import BASE, IGNORE, Rules, averaging
 from .link import Link, Refused
 from .mesh import Mesh
 from .model import DTYPES, Model, Tensor, check_policies
-from .policies import BASE, IGNORE, Rules, averaging
-from .spans import Span
 
 log = logging.getLogger("starling")
 OLD_AGENT = "this agent is too old to identify a frozen base by its hash"

@@ -5,10 +5,10 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from . import archive
+from ._agent import archive
+from ._agent.stream import Stream
+from ._agent.zero import Partition
 from .model import Model
-from .stream import Stream
-from .zero import Partition
 
 log = logging.getLogger("starling")
 

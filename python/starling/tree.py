@@ -10,8 +10,8 @@ from typing import Any
 import jax
 import numpy as np
 
+from ._agent.spans import Span
 from .model import Model, Tensor, check_policies, policy_of, type_of
-from .spans import Span
 
 # Compiled, so that flattening a leaf does not copy it.
 _slice = jax.jit(lambda leaf, start, size: jax.lax.dynamic_slice(leaf.ravel(), (start,), (size,)), static_argnums=2)

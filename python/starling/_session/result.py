@@ -11,8 +11,8 @@ import zlib
 from collections.abc import Iterator
 from contextlib import suppress
 
-from .model import DTYPE_NAMES, Model
-from .spans import Span
+from .._agent.spans import Span
+from ..model import DTYPE_NAMES, Model
 
 log = logging.getLogger("starling")
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import torch
 
-from .spans import views
+from .._agent.spans import views
 
 CHUNK = 1 << 18  # elements that are converted at a time
 MAX_LISTED = 3000  # tensors of a model that fit in a handshake, with long names

@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 import torch
 
-from .archive import bytes_of
+from .._agent.archive import bytes_of
+from .._session.watch import local, sample
+from ..link import Refused
+from ..model import DTYPE_NAMES
 from .division import Box, Shard, cut, size_of, whole
-from .link import Refused
-from .model import DTYPE_NAMES
-from .watch import local, sample
 
 
 def is_sharded(value: Any) -> bool:

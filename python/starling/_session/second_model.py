@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from .link import Refused
+from ..link import Refused
+from ..state import State
 from .result import checksums
-from .state import State
 
 if TYPE_CHECKING:
-    from .mesh import Mesh
+    from ..mesh import Mesh
 
 log = logging.getLogger("starling")
 

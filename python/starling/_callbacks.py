@@ -11,8 +11,8 @@ import torch
 from torch.utils import data
 
 from . import session
+from ._data.sharding import IndexedView, StreamView, View
 from .mesh import Mesh
-from .sharding import IndexedView, StreamView, View
 
 
 def join(model: Any, optimizers: Sequence[Any], resumed: bool, options: Mapping[str, Any]) -> Mesh:

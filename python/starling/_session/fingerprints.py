@@ -9,8 +9,8 @@ from typing import Any
 
 import torch
 
+from ..state import State
 from .splits import Split
-from .state import State
 from .watch import sample
 
 WINDOW = 4  # consecutive batches in one fingerprint

@@ -13,12 +13,12 @@ from typing import Any
 
 import numpy as np
 
-from .archive import Section, bytes_of
+from .._agent.archive import Section, bytes_of
+from .._agent.stream import Stream
 from .channel import Channel, RankLost
 from .division import Piece, cut
 from .follower import Arrival
-from .holdings import raw_type
-from .stream import Stream
+from .local import raw_type
 
 log = logging.getLogger("starling")
 

@@ -12,11 +12,11 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from . import archive
+from .._agent import archive
+from .._agent.stream import CHUNK, Stream
 from .channel import Channel, RankLost
 from .division import Box, Shard, boxes, shape_of, size_of
-from .holdings import Holdings
-from .stream import CHUNK, Stream
+from .local import Holdings
 
 log = logging.getLogger("starling")
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import numpy as np
 
+from ..link import Refused
 from .channel import distributed, gather
 from .combined import Combined
 from .division import UNIQUE_NAMES, Division, module_order
-from .holdings import Holdings
-from .link import Refused
+from .local import Holdings
 
 log = logging.getLogger("starling")
 

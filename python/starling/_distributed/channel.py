@@ -16,8 +16,8 @@ from typing import Any
 
 import torch.distributed
 
-from . import plain
-from .stream import CHUNK, Stream
+from .. import plain
+from .._agent.stream import CHUNK, Stream
 
 distributed: Any = torch.distributed
 CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT = 60.0, 10.0  # seconds

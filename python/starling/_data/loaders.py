@@ -14,7 +14,7 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader, DistributedSampler, RandomSampler, SequentialSampler
 
-from .mesh import Mesh
+from ..mesh import Mesh
 
 
 @functools.cache

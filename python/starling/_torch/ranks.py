@@ -7,9 +7,9 @@ from typing import Any
 
 from torch import distributed
 
-from .link import Refused
-from .mesh import Mesh
-from .model import Model
+from ..link import Refused
+from ..mesh import Mesh
+from ..model import Model
 
 
 def check(module: Any) -> None:
@@ -34,7 +34,7 @@ def check(module: Any) -> None:
 def mesh_of(model: Model, parameters: str, socket: str) -> Mesh:
     """Return the mesh of this process."""
     if distributed.is_available() and distributed.is_initialized():
-        from .group import Group
+        from ..group import Group
 
         return Group(model, parameters, socket)
     if int(os.environ.get("WORLD_SIZE", "1")) > 1:

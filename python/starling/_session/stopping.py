@@ -37,7 +37,7 @@ def caller_checks(mesh: Any) -> bool:
     names, codes = {"mesh", "current"}, []
     frame: FrameType | None = sys._getframe()
     while frame is not None:
-        if os.path.dirname(frame.f_code.co_filename) != os.path.dirname(__file__):
+        if not frame.f_code.co_filename.startswith(os.path.dirname(os.path.dirname(__file__)) + os.sep):
             codes.append(frame.f_code)
             for scope in frame.f_globals, frame.f_locals, getattr(frame.f_locals.get("self"), "__dict__", {}):
                 names.update(name for name, value in list(scope.items()) if value is mesh)

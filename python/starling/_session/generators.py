@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 if TYPE_CHECKING:
-    from .mesh import Mesh
+    from ..mesh import Mesh
 
 log = logging.getLogger("starling")
 
@@ -23,7 +23,7 @@ log = logging.getLogger("starling")
 def separate(mesh: Mesh) -> None:
     """Make PyTorch's data loaders draw this peer's own batches."""
     if mesh.peer:
-        from . import loaders
+        from .._data import loaders
 
         loaders.install()
 

@@ -17,8 +17,8 @@ from typing import Any
 
 import numpy as np
 
-from .mesh import Data, Mesh
-from .sampler import DistributedSampler
+from ..mesh import Data, Mesh
+from ..sampler import DistributedSampler
 
 log = logging.getLogger("starling")
 

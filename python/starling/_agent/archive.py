@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from . import plain
-from .model import Model
+from .. import plain
+from ..model import Model
 from .spans import views
 from .stream import CHUNK, Stream
 

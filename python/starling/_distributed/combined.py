@@ -11,15 +11,15 @@ from typing import Any
 import numpy as np
 import torch
 
-from . import archive
+from .._agent import archive
+from .._agent.spans import Span
+from .._agent.stream import CHUNK
+from .._session.watch import local
+from ..link import Link
+from ..model import DTYPE_NAMES, Model
 from .division import Division, Piece
-from .holdings import Holdings, is_sharded, raw_type, split_dimensions
-from .link import Link
-from .model import DTYPE_NAMES, Model
+from .local import Holdings, is_sharded, raw_type, split_dimensions
 from .remote import Remote
-from .spans import Span
-from .stream import CHUNK
-from .watch import local
 
 SHARD = "\0starling shard "  # followed by the shard's index
 

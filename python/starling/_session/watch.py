@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from .model import Model
+from ..model import Model
 
 SAMPLE = 64  # elements of a tensor
 SAMPLED_TENSORS = 4

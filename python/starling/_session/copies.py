@@ -12,7 +12,7 @@ from typing import Any
 
 import torch
 
-from .link import Refused
+from ..link import Refused
 from .watch import local, sample
 
 Path = tuple[str, ...]  # attributes and keys from the optimizer to a tensor, without those that select the parameter

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .link import Refused
-from .model import Tensor
+from ..link import Refused
+from ..model import Tensor
 
 Box = tuple[tuple[int, int], ...]  # the range [start, stop) in each dimension
 UNIQUE_NAMES = (

@@ -9,9 +9,9 @@ from typing import Any
 
 import torch
 
-from . import accelerate
-from .mesh import Mesh
-from .watch import ModuleWatch, local
+from .._hooks import wrappers
+from .._session.watch import ModuleWatch, local
+from ..mesh import Mesh
 
 log = logging.getLogger("starling")
 
@@ -36,7 +36,7 @@ def check(optimizer: Any, model: Any) -> None:
 
 def bind(optimizer: Any, mesh: Mesh) -> None:
     """Make optimizer.step report to the mesh."""
-    with accelerate.unwrapped(optimizer) as inner:
+    with wrappers.unwrapped(optimizer) as inner:
         _bind(inner, mesh)
 
 

@@ -1,0 +1,1 @@
+"""Lets the ranks of a process group act as one peer. Module group has their Mesh."""
