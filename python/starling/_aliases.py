@@ -26,6 +26,7 @@ ALIASES = {
     "policies": "_torch.policies",
     "pretrained": "_torch.pretrained",
     "randomness": "_session.generators",
+    "randomness.separate": "_data.loaders.separate",
     "ranks": "_torch.ranks",
     "remote": "_distributed.remote",
     "result": "_session.result",

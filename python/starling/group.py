@@ -99,7 +99,7 @@ class Group(Mesh):
 
     def push(self, loss: float | None = None, steps: int = 1) -> None:
         """Do the first half of step, with the mean of the losses that the ranks report."""
-        if not self._active or self._stopped:
+        if not self.active or self._stopped:
             return super().push(loss, steps)
         with self._closing_on_error():
             self._holdings.reshard()
@@ -151,7 +151,7 @@ class Group(Mesh):
             self._disconnect()
 
     def _make_room(self, other: Mesh) -> None:
-        if self._active and self._socket == other._socket:
+        if self.active and self._socket == other._socket:
             if self._model.tensors != other._model.tensors:
                 raise Refused("model", ONE_MODEL)
             self._replaced = True

@@ -71,9 +71,9 @@ class MeshCallback(TrainerCallback):
     def _declare_split(self) -> None:
         """Let the agents compare the evaluation sets."""
         held_out = self._trainer.eval_dataset
-        if self.mesh._fingerprints is not None and held_out is not None:
+        if held_out is not None:
             parts = held_out.values() if isinstance(held_out, Mapping) else [held_out]
-            self.mesh._fingerprints.datasets = [self._trainer.train_dataset, *parts]
+            self.mesh.declare_split(self._trainer.train_dataset, *parts)
 
     def _record_losses(self) -> None:
         """Collect the results of training_step, whose sum over the batches of a step is the loss."""

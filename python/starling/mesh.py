@@ -67,7 +67,7 @@ class Mesh:
     steps = 0  # of this peer in the run, those of earlier lives included
     rounds = 0  # mixes
     data = Data()
-    stopped = Reason()  # why the run is over; empty: it goes on
+    stopped = Reason("_stopped", "_checked")  # why the run is over; empty: it goes on
     _stopped, _checked = "", False  # see Reason
     idle = False  # the agent still waits for the first step
 
@@ -86,8 +86,8 @@ class Mesh:
         self._address, self._previous = self._socket, Mesh.current
         self._process_trained = self._closed = self._has_last_turn = False
         self._deadline = math.inf
-        self._watch, self._result, self._generators = watch_of(model), Result(model), Generators(self)
-        self._succession = Succession(None, self)
+        self._watch, self._result, self._generators = watch_of(model), Result(model), Generators()
+        self._succession = Succession(model, self._watch, self.ranks)
         self._termination = Termination(self._agent_can_stop)
         self._copies: Any = None
         self._fingerprints: Any = None
@@ -98,7 +98,7 @@ class Mesh:
             self._copies = self.state._copies = Copies(self._watch.tensors())
             self._fingerprints = Fingerprints(self._watch.module, self.state)
         if Mesh.current is not None:
-            with explaining(Mesh.current, self):
+            with explaining(Mesh.current._model, model):
                 Mesh.current._make_room(self)
         Mesh.current = self
 
@@ -111,9 +111,11 @@ class Mesh:
         if previous is not None and previous._address == self._address and previous._ended and not interactive():
             log.warning("the run is over (%s): the script ends instead of joining again", previous._stopped)
             raise Stopped
-        self._succession = Succession(previous, self)
+        self._succession = Succession(self._model, self._watch, self.ranks)
+        if previous is not None and previous._address == self._address and previous._process_trained:
+            self._succeed(previous)
         try:
-            with explaining(previous, self), self._succession.keeping_edits():
+            with explaining(previous._model if previous else None, self._model), self._succession.keeping_edits():
                 self._attach(self._parameters)
                 self._after_turn(changed=True)
             self.idle = not self._stopped
@@ -203,6 +205,42 @@ class Mesh:
             atexit.unregister(self._close_at_exit)
         self._termination.release(stopped=bool(self._stopped))
 
+    # For code that connects an optimizer, a data loader or a trainer to a mesh.
+
+    @property
+    def active(self) -> bool:
+        """Whether the mesh has joined a run and is not closed."""
+        return bool(self.peer) and not self._closed
+
+    @property
+    def model(self) -> Model:
+        """The tensors that the agent works on."""
+        return self._model
+
+    def before_step(self) -> bool:
+        """Report whether an optimizer may step. After the run it may not, and the script may get Stopped."""
+        if self._stopped:
+            self._interrupt()
+            return False
+        self._watch.before_step()
+        return True
+
+    def after_step(self, optimizer: Any, loss: float | None = None) -> bool:
+        """Like step, but count the step only if it has changed the parameters. A loss from log takes precedence."""
+        if self.active and self._watch.skipped(optimizer):
+            self.push(steps=0)  # the agent still gets its turn, so that it can stop the script
+            return self.pull()
+        return self.step(loss if self._loss is None else None)
+
+    def separate_generators(self) -> None:
+        """Give this peer its own random numbers now, instead of after the first step."""
+        self._generators.separate(self.peer, self.steps)
+
+    def declare_split(self, *datasets: Any) -> None:
+        """Name the training and held-out sets before the first step, so that agents can compare the split."""
+        if self._fingerprints is not None:
+            self._fingerprints.datasets = list(datasets)
+
     def _leave(self, link: Link, error: BaseException | None) -> None:
         if not self._stopped and not isinstance(error, Refused):
             edited = error is None and self._edited()
@@ -223,17 +261,13 @@ class Mesh:
             self._result.submit()
 
     @property
-    def _active(self) -> bool:
-        return bool(self.peer) and not self._closed
-
-    @property
     def _ended(self) -> bool:
         """The agent has stopped the run and accepts no other trainer."""
         return bool(self._stopped and self._result.path)
 
     def _agent_can_stop(self) -> bool:
         """Report whether an agent can still save this script's state and end its loop."""
-        if self._stopped or not self._active:
+        if self._stopped or not self.active:
             return False
         return self.rank > 0 or (self._link is not None and not self._link.hung_up())
 
@@ -242,15 +276,15 @@ class Mesh:
 
     def _before_turn(self, steps: int) -> dict[str, int]:
         """Prepare for the agent's turn, and return more fields for the step message."""
-        if not self._active:
+        if not self.active:
             return {}
         if self._copies is not None:
             self._copies.before_turn()
         if not steps:
             return {}
         self._process_trained = True
-        self._succession.step()
-        self._generators.step()
+        self._succession.step(self.steps)
+        self._generators.step(self.peer, self.steps)
         return dict(self._fingerprints.step()) if self._fingerprints is not None and self.rank == 0 else {}
 
     def _after_turn(self, changed: bool) -> bool:
@@ -336,6 +370,14 @@ class Mesh:
             raise Refused("model", ONE_MODEL)
         self._replaced = True
         self.close()
+
+    def _succeed(self, previous: Mesh) -> None:
+        """Take over from a mesh of this process that has trained in the same run."""
+        self._process_trained = True
+        if self._succession.compare(previous._succession):
+            self._succession.edited = previous._edited() or previous._result.submit()
+            if type(self.state) is type(previous.state) is State:
+                self.state._inherit(previous.state)
 
     def _attach(self, parameters: str) -> None:
         tensors = [t._asdict() for t in self._model.tensors]

@@ -17,7 +17,7 @@ import torch
 from torch import nn
 
 from ._agent.spans import Span
-from ._session import generators as randomness
+from ._data import loaders
 from ._torch import base, optimizers, pretrained, ranks
 from ._torch.policies import BASE, IGNORE, Rules, averaging
 from .link import Link, Refused
@@ -62,12 +62,12 @@ def open_apart(mesh: Mesh) -> Mesh:
         mesh.open()
     except Refused as error:
         missing = re.search(r'"([^"]+)" is \[[\d, ]*\] \w+ in the run and missing', str(error))
-        if missing and missing[1] in getattr(mesh._model, "_versions", ()):
+        if missing and missing[1] in getattr(mesh.model, "_versions", ()):
             raise Refused("model", f"{OLD_AGENT}: upgrade starling, which then resumes this run") from None
         raise
     if hasattr(torch, "compiler"):  # a compiled function may have the loop's steps
         mesh.__dict__["step"] = torch.compiler.disable(mesh.step)
-    randomness.separate(mesh)
+    loaders.separate(mesh)
     return mesh
 
 

@@ -17,6 +17,12 @@ from torch.utils.data import DataLoader, DistributedSampler, RandomSampler, Sequ
 from ..mesh import Mesh
 
 
+def separate(mesh: Mesh) -> None:
+    """Make PyTorch's data loaders draw this peer's own batches."""
+    if mesh.peer:
+        install()
+
+
 @functools.cache
 def install() -> None:
     """Wrap the methods, once."""
@@ -31,7 +37,7 @@ def _wrap(cls: Any, replacement: Callable[[Mesh, Any, Any], Any]) -> None:
     @functools.wraps(original)
     def iterate(self: Any) -> Any:
         mesh = Mesh.current
-        if mesh is None or not mesh._active or not torch.is_grad_enabled():
+        if mesh is None or not mesh.active or not torch.is_grad_enabled():
             return original(self)
         return replacement(mesh, self, original)
 
@@ -41,14 +47,14 @@ def _wrap(cls: Any, replacement: Callable[[Mesh, Any, Any], Any]) -> None:
 def _load(mesh: Mesh, loader: Any, original: Any) -> Any:
     in_order = isinstance(getattr(loader.batch_sampler, "sampler", None), SequentialSampler)
     if loader.num_workers or not in_order:
-        mesh._generators.separate()
+        mesh.separate_generators()
     return original(loader)
 
 
 def _shuffle(mesh: Mesh, sampler: Any, original: Any) -> Any:
     size = len(sampler.data_source)
     if sampler.generator is None:
-        mesh._generators.separate()
+        mesh.separate_generators()
     elif sampler.num_samples >= size:  # fewer samples from a fixed seed may be a validation set
         return _rotate(mesh, original(sampler), size)
     return original(sampler)

@@ -7,14 +7,11 @@ import logging
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
 
 from ..link import Refused
-from ..state import State
+from ..model import Model
 from .result import checksums
-
-if TYPE_CHECKING:
-    from ..mesh import Mesh
+from .watch import Watch
 
 log = logging.getLogger("starling")
 
@@ -29,20 +26,27 @@ SETTLING_STEPS = 8  # of a session, in which a script may load weights, and a st
 class Succession:
     """The relation between the model of a new mesh and that of the process's previous one."""
 
-    def __init__(self, previous: Mesh | None, mesh: Mesh) -> None:
+    def __init__(self, model: Model, watch: Watch, ranks: int) -> None:
         self.other_model = self.edited = self._continues = False
         self.keeps_state = False  # the script's optimizers are current, or new on purpose
-        self._mesh = mesh
+        self._model, self._watch, self._ranks = model, watch, ranks
         self._steps, self._warned = 0, False
-        if previous is None or previous._address != mesh._address or not previous._process_trained:
-            return
-        mesh._process_trained = True
-        self.other_model = not _same_model(previous, mesh)
-        if not self.other_model:
-            self._continues = True
-            self.edited = previous._edited() or previous._result.submit()
-            if type(mesh.state) is type(previous.state) is State:
-                mesh.state._inherit(previous.state)
+
+    def compare(self, previous: Succession) -> bool:
+        """Note whether this model continues one that the process has trained in the same run, and report that."""
+        self._continues = self._same_model(previous)
+        self.other_model = not self._continues
+        return self._continues
+
+    def _same_model(self, previous: Succession) -> bool:
+        """Report whether the models consist of the same tensors, or of equal ones."""
+        with suppress(AttributeError, RuntimeError):  # the previous model may have been taken apart
+            before, now = previous._watch.parts(), self._watch.parts()
+            if len(before) == len(now) and all(a is b for a, b in zip(before, now)):
+                return True
+            if previous._model.tensors == self._model.tensors and self._model.supports_spans and self._ranks == 1:
+                return checksums(previous._model) == checksums(self._model)
+        return False
 
     def check(self, strict: bool) -> None:
         """Refuse another model. A notebook only gets a warning, because rerunning a cell creates the model again."""
@@ -55,22 +59,22 @@ class Succession:
         if strict:
             log.warning("this model continues from the earlier model of the run; to start anew, use --fresh")
 
-    def step(self) -> None:
+    def step(self, steps: int) -> None:
         """Warn, once, if the script has reinitialised its model since the last step."""
         self._steps += 1
-        if self._steps > SETTLING_STEPS and not self._warned and self._mesh._watch.was_reset():
+        if self._steps > SETTLING_STEPS and not self._warned and self._watch.was_reset():
             self._warned = True
             log.warning(
                 "the script has reinitialised or replaced its weights after step %d, but other peers mix the earlier "
                 "model back in; for an independent fold or trial, use starling exec --fresh --run NAME",
-                self._mesh.steps,
+                steps,
             )
 
     @contextmanager
     def keeping_edits(self) -> Iterator[None]:
         """Keep values that the script set between two sessions, which attaching would overwrite."""
-        model, kept = self._mesh._model, []
-        if self.edited and self._mesh.ranks > 1:
+        model, kept = self._model, []
+        if self.edited and self._ranks > 1:
             log.warning("the run's weights replace those that the script loaded: load them after joining instead")
         elif self.edited:
             log.warning(
@@ -89,12 +93,12 @@ class Succession:
 
 
 @contextmanager
-def explaining(previous: Mesh | None, mesh: Mesh) -> Iterator[None]:
+def explaining(previous: Model | None, model: Model) -> Iterator[None]:
     """Replace the refusal of a model by a more exact one, if the script has only frozen or unfrozen layers."""
     try:
         yield
     except Refused as error:
-        before, now = (getattr(m._model, "_own", m._model) for m in (previous or mesh, mesh))
+        before, now = (getattr(m, "_own", m) for m in (model if previous is None else previous, model))
         if error.code == "model" and type(before) is type(now) and hasattr(before, "check_successor"):
             before.check_successor(now)
         raise
@@ -103,14 +107,3 @@ def explaining(previous: Mesh | None, mesh: Mesh) -> Iterator[None]:
 def interactive() -> bool:
     """Report whether this process is a notebook or a prompt."""
     return hasattr(sys, "ps1")  # IPython sets it too
-
-
-def _same_model(previous: Mesh, mesh: Mesh) -> bool:
-    """Report whether the models consist of the same tensors, or of equal ones."""
-    with suppress(AttributeError, RuntimeError):  # the previous model may have been taken apart
-        before, now = previous._watch.parts(), mesh._watch.parts()
-        if len(before) == len(now) and all(a is b for a, b in zip(before, now)):
-            return True
-        if previous._model.tensors == mesh._model.tensors and mesh._model.supports_spans and mesh.ranks == 1:
-            return checksums(previous._model) == checksums(mesh._model)
-    return False

@@ -17,16 +17,20 @@ class Stopped(SystemExit, KeyboardInterrupt):
 
 
 class Reason:
-    """The attribute Mesh.stopped. It records that it was read; Mesh._stopped has the same value without that effect."""
+    """A text attribute that records that it was read. On the class itself it is empty."""
 
-    def __get__(self, mesh: Any, owner: Any = None) -> str:
-        if mesh is None:
+    def __init__(self, value: str, read: str) -> None:
+        """Take the names of the owner's attributes that hold the text and the record."""
+        self._value, self._read = value, read
+
+    def __get__(self, instance: Any, owner: Any = None) -> str:
+        if instance is None:
             return ""
-        mesh._checked = True
-        return str(mesh._stopped)
+        setattr(instance, self._read, True)
+        return str(getattr(instance, self._value))
 
-    def __set__(self, mesh: Any, reason: str) -> None:
-        mesh._stopped = reason
+    def __set__(self, instance: Any, reason: str) -> None:
+        setattr(instance, self._value, reason)
 
 
 def caller_checks(mesh: Any) -> bool:

@@ -56,6 +56,13 @@ class Watch:
         """Report whether the values differ from those of the last mark."""
         return self._marks is not None and bool(self._take() != self._marks)
 
+    def before_step(self) -> None:
+        """Note that an optimizer is about to step."""
+
+    def skipped(self, optimizer: Any) -> bool:
+        """Report whether an optimizer's step has left the parameters as they were."""
+        return not self.changed()
+
     def was_reset(self) -> bool:
         """Report whether a weight matrix has lost its resemblance to that of the last mark."""
         return False
@@ -99,6 +106,16 @@ class ModuleWatch(Watch):
         """Note the parameters that the loop writes between steps, as by clipping. Only their samples count."""
         if self._marks is not None:
             self._routine = self._written()
+
+    def skipped(self, optimizer: Any) -> bool:
+        if getattr(optimizer, "found_inf", None):  # GradScaler tells a fused optimizer of an overflow
+            return True
+        gradients = [p.grad for group in optimizer.param_groups for p in group["params"] if p.grad is not None]
+        if not gradients:
+            return not self.updated()
+        if gradients[0].device.type != "cpu" or self.moved():  # a comparison would wait for the device
+            return False
+        return not any(g.is_sparse or local(g).any() for g in gradients)
 
     def moved(self) -> bool:
         """Report whether a sampled value has changed."""

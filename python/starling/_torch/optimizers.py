@@ -10,7 +10,6 @@ from typing import Any
 import torch
 
 from .._hooks import wrappers
-from .._session.watch import ModuleWatch, local
 from ..mesh import Mesh
 
 log = logging.getLogger("starling")
@@ -43,13 +42,12 @@ def bind(optimizer: Any, mesh: Mesh) -> None:
 def _bind(optimizer: Any, mesh: Mesh) -> None:
     step, again = optimizer.step, "mesh" in vars(optimizer)
     eager = torch.compiler.disable if hasattr(torch, "compiler") else lambda f: f
-    report, interrupt, before = eager(_report), eager(Mesh._interrupt), eager(ModuleWatch.before_step)
+    before, report = eager(Mesh.before_step), eager(_report)
 
     @functools.wraps(step)  # schedulers leave a mark there, and look for it
     def step_and_mix(self: Any, *args: Any, **options: Any) -> Any:
-        if self.mesh._stopped:
-            return interrupt(self.mesh)
-        before(self.mesh._watch)
+        if not before(self.mesh):
+            return None
         result = step(*args, **options)
         # Only with a closure does PyTorch define the result as the loss.
         closure = options.get("closure", args[0] if args else None)
@@ -62,24 +60,6 @@ def _bind(optimizer: Any, mesh: Mesh) -> None:
 
 
 def _report(optimizer: Any, loss: Any) -> None:
-    mesh = optimizer.mesh
-    if mesh._active and _skipped(optimizer):
-        mesh.push(steps=0)  # the agent still gets its turn, so that it can stop the script
-        mesh.pull()
-        return
     if isinstance(loss, torch.Tensor) and loss.numel() == 1:
         loss = loss.item()
-    mesh.step(loss if isinstance(loss, float) and mesh._loss is None else None)
-
-
-def _skipped(optimizer: Any) -> bool:
-    """Report whether the step has left the parameters as they were."""
-    if getattr(optimizer, "found_inf", None):  # GradScaler tells a fused optimizer of an overflow
-        return True
-    watch = optimizer.mesh._watch
-    gradients = [p.grad for group in optimizer.param_groups for p in group["params"] if p.grad is not None]
-    if not gradients:
-        return not watch.updated()
-    if gradients[0].device.type != "cpu" or watch.moved():  # a comparison would wait for the device
-        return False
-    return not any(g.is_sparse or local(g).any() for g in gradients)
+    optimizer.mesh.after_step(optimizer, loss if isinstance(loss, float) else None)
