@@ -35,6 +35,7 @@ ALIASES = {
     "spans": "_agent.spans",
     "splits": "_session.splits",
     "stopping": "_session.stopping",
+    "stopping.caller_checks": "_hooks.bytecode.caller_checks",
     "stream": "_agent.stream",
     "succession": "_session.second_model",
     "survey": "_distributed.checks",

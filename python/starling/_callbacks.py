@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from numbers import Real
 from typing import Any
@@ -12,6 +11,7 @@ from torch.utils import data
 
 from . import session
 from ._data.sharding import IndexedView, StreamView, View
+from ._hooks import samplers
 from .mesh import Mesh
 
 
@@ -61,24 +61,7 @@ def separate(loader: Any, mesh: Mesh, epoch: int) -> bool:
     The order depends only on the script's seed, the peer and the epoch, so that a resuming trainer skips the batches
     that it has trained.
     """
-    changed = False
-    for sampler in _samplers(loader) if mesh.peer else ():
-        fields = vars(sampler)
-        name = next((name for name in ("initial_seed", "seed") if isinstance(fields.get(name), int)), None)
-        if name is None and "generator" not in fields:
-            continue
-        generator = fields.get("generator")
-        seeded = isinstance(generator, torch.Generator)
-        own = fields[name] if name else fields["generator"].initial_seed() if seeded else mesh.seed
-        seed = zlib.crc32(f"{fields.setdefault('_script_seed', own)} {mesh.peer}".encode()) >> 1
-        if name:
-            fields[name] = seed  # such a sampler adds the epoch itself
-        if seeded:
-            fields["generator"].manual_seed(seed + epoch)
-        elif name is None and generator is None and mesh.ranks == 1:
-            fields["generator"] = torch.Generator().manual_seed(seed + epoch)
-        changed = True
-    return changed
+    return bool(mesh.peer) and samplers.reseed(loader, mesh.peer, epoch, mesh.seed, mesh.ranks)
 
 
 def adopt_shares(loader: Any, skips: bool) -> bool:
@@ -86,7 +69,7 @@ def adopt_shares(loader: Any, skips: bool) -> bool:
 
     skips says that the trainer itself skips the batches that it has trained.
     """
-    plain = any(isinstance(sampler, (data.RandomSampler, data.SequentialSampler)) for sampler in _samplers(loader))
+    plain = any(isinstance(each, (data.RandomSampler, data.SequentialSampler)) for each in samplers.chain(loader))
     views = list(_views(loader))
     for view in views:
         if isinstance(view, IndexedView):
@@ -94,16 +77,6 @@ def adopt_shares(loader: Any, skips: bool) -> bool:
         elif isinstance(view, StreamView) and skips:
             view._share.rewind()
     return bool(views)
-
-
-def _samplers(owner: Any) -> Iterator[Any]:
-    """Yield the chain of samplers from which a loader draws."""
-    for name in ("batch_sampler", "sampler"):
-        sampler = getattr(owner, name, None)
-        if hasattr(sampler, "__dict__"):
-            yield sampler
-            yield from _samplers(sampler)
-            return
 
 
 def _views(owner: Any) -> Iterator[View]:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from . import _callbacks as callbacks
+from ._hooks import fit_loop
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -51,7 +52,7 @@ class MeshCallback(_Callback):
         self._losses, self._partial_epoch = [], False
         restored = trainer.ckpt_path and any(hasattr(loader, "state_dict") for loader in _loaders(trainer))
         if self._prepare_loaders(trainer) and self.mesh.peer and not restored:
-            iter(trainer.fit_loop._data_fetcher)  # Lightning began the first epoch before this hook
+            fit_loop.restart_epoch(trainer)
         if self.mesh.stopped:
             _stop(trainer)
 
@@ -90,8 +91,7 @@ class MeshCallback(_Callback):
     def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: dict[str, Any]) -> None:
         """Record an epoch that a stop interrupted as unfinished, so that ckpt_path trains the rest of it."""
         if self._partial_epoch and "loops" in checkpoint:
-            for counts in checkpoint["loops"]["fit_loop"]["epoch_progress"].values():
-                checkpoint["epoch"] = counts["processed"] = counts["completed"] = counts["started"] - 1
+            fit_loop.mark_unfinished(checkpoint)
 
     def on_train_end(self, trainer: Any, module: Any) -> None:
         self.mesh.close()
@@ -113,8 +113,17 @@ class MeshCallback(_Callback):
         return changed
 
 
-def _loaders(trainer: Any) -> Any:
-    return trainer.fit_loop._combined_loader.flattened
+def _loaders(trainer: Any) -> Iterator[Any]:
+    return _flatten(trainer.train_dataloader)
+
+
+def _flatten(loaders: Any) -> Iterator[Any]:
+    """Yield the loaders in nested lists and dicts."""
+    if isinstance(loaders, (list, tuple, dict)):
+        for part in loaders.values() if isinstance(loaders, dict) else loaders:
+            yield from _flatten(part)
+    else:
+        yield loaders
 
 
 def _scale(trainer: Any) -> float:
@@ -124,4 +133,4 @@ def _scale(trainer: Any) -> float:
 
 def _stop(trainer: Any) -> None:
     trainer.should_stop = True
-    trainer.fit_loop.min_epochs = trainer.fit_loop.epoch_loop.min_steps = None  # they override should_stop
+    fit_loop.lift_minimum(trainer)

@@ -17,11 +17,12 @@ from typing import Any, ClassVar, NamedTuple
 from ._agent import archive
 from ._agent.spans import spans_of
 from ._agent.stream import Stream
+from ._hooks.bytecode import caller_checks
 from ._hooks.signals import Termination
 from ._session.generators import Generators
 from ._session.result import Result
 from ._session.second_model import Succession, explaining, interactive
-from ._session.stopping import Reason, Stopped, caller_checks
+from ._session.stopping import Reason, Stopped
 from ._session.watch import ModuleWatch, watch_of
 from .link import MAX_BLOB, VERSION, Link, Refused
 from .model import Model

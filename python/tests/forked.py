@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from defeat import no_warning
 from mesh import PATIENCE, Peer
 
 # The agent's child reports the socket and lives as long as the fork.
@@ -46,7 +47,8 @@ class Host:
         os.chdir(self.folder)
         os.environ["STARLING_SOCKET"] = socket
         atexit._clear()
-        pathlib.Path("returned").write_bytes(pickle.dumps(script()))
+        with no_warning():  # the installed libraries defeat no patch
+            pathlib.Path("returned").write_bytes(pickle.dumps(script()))
         atexit._run_exitfuncs()
 
     def result(self) -> Any:

@@ -13,6 +13,10 @@ import time
 from collections.abc import Callable
 from types import FrameType
 
+from .hook import Hook
+
+SIGTERM = Hook("defer SIGTERM", "that signal ends the script before the agent can save its state")
+
 SPREAD = 3.0  # seconds within which one request to stop reaches the agent, and is repeated by launchers like torchrun
 
 
@@ -25,8 +29,9 @@ class Termination:
 
     def install(self) -> None:
         """Handle SIGTERM, unless the script handles or ignores it."""
-        if _in_main_thread() and (signal.getsignal(signal.SIGTERM) == signal.SIG_DFL or _installed()):
-            signal.signal(signal.SIGTERM, self)
+        with SIGTERM.guard():
+            if _in_main_thread() and (signal.getsignal(signal.SIGTERM) == signal.SIG_DFL or _installed()):
+                signal.signal(signal.SIGTERM, self)
 
     def __call__(self, _number: int, _frame: FrameType | None) -> None:
         """Defer the signal, or end the process if no agent will stop it."""

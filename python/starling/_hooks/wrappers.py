@@ -1,4 +1,4 @@
-"""Makes starling.wrap work before or after Accelerator.prepare. Scripts need not import this module.
+"""Makes starling.wrap work before or after Accelerator.prepare.
 
 prepare returns a wrapper that calls the real optimizer only for steps that it applies. Binding the real optimizer
 therefore counts neither gradient accumulation nor steps that a gradient scaler skips.
@@ -12,6 +12,14 @@ from contextlib import contextmanager
 from typing import Any
 
 import torch
+
+from .hook import Hook
+
+ATTRIBUTE = Hook("add the attribute mesh to optimizers that wrap another one", "use starling.Mesh.current instead")
+UNWRAP = Hook(
+    "reach the optimizer inside accelerate's wrapper",
+    "steps may be counted wrongly, so call starling.wrap before Accelerator.prepare",
+)
 
 
 class _InnerMesh:
@@ -27,12 +35,23 @@ class _InnerMesh:
 @contextmanager
 def unwrapped(optimizer: Any) -> Iterator[Any]:
     """Yield the optimizer whose step is to be replaced, and expose its mesh on present and future wrappers."""
-    base: Any = torch.optim.Optimizer  # accelerate itself may not be imported yet
-    base.mesh = _InnerMesh()
-    module = sys.modules.get("accelerate.optimizer")
-    if module is None or not isinstance(optimizer, module.AcceleratedOptimizer):
+    with ATTRIBUTE.guard():
+        base: Any = torch.optim.Optimizer  # accelerate itself may not be imported yet
+        base.mesh = _InnerMesh()
+    inner = _inside(optimizer)
+    if inner is None:
         yield optimizer
         return
-    with unwrapped(optimizer.optimizer) as inner:
-        yield inner
-    optimizer.__setstate__({})  # with a gradient scaler, the wrapper caches the step method
+    with unwrapped(inner) as innermost:
+        yield innermost
+    with UNWRAP.guard():
+        optimizer.__setstate__({})  # with a gradient scaler, the wrapper caches the step method
+
+
+def _inside(optimizer: Any) -> Any:
+    """Return the optimizer that accelerate has wrapped, or None."""
+    with UNWRAP.guard():
+        module = sys.modules.get("accelerate.optimizer")
+        if module is not None and isinstance(optimizer, module.AcceleratedOptimizer):
+            return optimizer.optimizer
+    return None

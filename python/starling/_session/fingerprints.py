@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 import zlib
 from contextlib import suppress
 from typing import Any
 
 import torch
 
+from .._hooks import dynamo
 from ..state import State
 from .splits import Split
 from .watch import sample
@@ -49,7 +49,7 @@ class Batches:
     def step(self) -> int:
         """Count a step. Return a fingerprint if it completes a window, and otherwise 0."""
         self._steps += 1
-        if self._steps in STARTS and not _compiles():
+        if self._steps in STARTS and not dynamo.compiles():  # a hook would make it compile again
             # A hook on the model itself would be copied and pickled with it.
             self._hook = torch.nn.modules.module.register_module_forward_pre_hook(self._record)
         if self._steps - WINDOW not in STARTS:
@@ -68,9 +68,3 @@ class Batches:
         if self._steps not in self._inputs and id(layer) in self._layers and torch.is_grad_enabled():
             with suppress(Exception):  # the input may be anything, and training must not fail here
                 self._inputs[self._steps] = sample(inputs[0]).float().cpu().numpy().tobytes()
-
-
-def _compiles() -> bool:
-    """Report whether torch.compile is in use. A hook would make it compile again."""
-    counters = getattr(sys.modules.get("torch._dynamo.utils"), "counters", {})
-    return bool(counters.get("frames") or counters.get("stats"))

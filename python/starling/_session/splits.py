@@ -5,7 +5,6 @@ Scripts do not pass their datasets to Starling, so these are found among the liv
 
 from __future__ import annotations
 
-import gc
 import logging
 import sys
 import zlib
@@ -17,6 +16,7 @@ from typing import Any
 import numpy as np
 from torch.utils.data import Subset, TensorDataset
 
+from .._hooks import heap
 from .watch import sample
 
 log = logging.getLogger("starling")
@@ -52,14 +52,10 @@ class Split:
             )
 
 
-def _instances(cls: type) -> list[Any]:
-    return [each for each in gc.get_referrers(cls) if type(each) is cls]
-
-
 def _subsets() -> list[Part]:
     """Describe the Subsets that have a dataset in common, as after random_split, by their indexes."""
     splits = defaultdict(list)
-    for subset in _instances(Subset):
+    for subset in heap.datasets(Subset):
         with suppress(Exception):  # indices may be any sequence
             indexes = np.sort(np.asarray(subset.indices, "<i8"))
             splits[id(subset.dataset)].append((len(indexes), zlib.crc32(indexes.tobytes())))
@@ -69,14 +65,14 @@ def _subsets() -> list[Part]:
 def _dataset_dicts() -> Iterator[list[Any]]:
     """Yield the splits of Hugging Face's datasets."""
     cls = getattr(sys.modules.get("datasets"), "DatasetDict", None)
-    for split in _instances(cls) if isinstance(cls, type) else ():
+    for split in heap.datasets(cls) if isinstance(cls, type) else ():
         yield list(split.values())
 
 
 def _tensor_datasets() -> Iterator[list[Any]]:
     """Yield the groups of TensorDatasets with the same columns, as after scikit-learn's train_test_split."""
     splits = defaultdict(list)
-    for dataset in _instances(TensorDataset):
+    for dataset in heap.datasets(TensorDataset):
         splits[tuple(t.shape[1:] for t in getattr(dataset, "tensors", ()))].append(dataset)
     yield from splits.values()
 

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import functools
 import logging
-from types import MethodType
 from typing import Any
 
 import torch
 
-from .._hooks import wrappers
+from .._hooks import step, wrappers
 from ..mesh import Mesh
 
 log = logging.getLogger("starling")
@@ -35,28 +33,15 @@ def check(optimizer: Any, model: Any) -> None:
 
 def bind(optimizer: Any, mesh: Mesh) -> None:
     """Make optimizer.step report to the mesh."""
-    with wrappers.unwrapped(optimizer) as inner:
-        _bind(inner, mesh)
-
-
-def _bind(optimizer: Any, mesh: Mesh) -> None:
-    step, again = optimizer.step, "mesh" in vars(optimizer)
     eager = torch.compiler.disable if hasattr(torch, "compiler") else lambda f: f
-    before, report = eager(Mesh.before_step), eager(_report)
+    with wrappers.unwrapped(optimizer) as inner:
+        if "mesh" not in vars(inner):
+            step.replace(inner, eager(_may_step), eager(_report))
+        vars(inner)["mesh"] = mesh
 
-    @functools.wraps(step)  # schedulers leave a mark there, and look for it
-    def step_and_mix(self: Any, *args: Any, **options: Any) -> Any:
-        if not before(self.mesh):
-            return None
-        result = step(*args, **options)
-        # Only with a closure does PyTorch define the result as the loss.
-        closure = options.get("closure", args[0] if args else None)
-        report(self, result if callable(closure) else None)
-        return result
 
-    optimizer.__dict__["mesh"] = mesh
-    if not again:
-        optimizer.__dict__["step"] = MethodType(step_and_mix, optimizer)
+def _may_step(optimizer: Any) -> bool:
+    return bool(optimizer.mesh.before_step())
 
 
 def _report(optimizer: Any, loss: Any) -> None:

@@ -6,7 +6,6 @@ Neither library is imported unless the script has imported it.
 from __future__ import annotations
 
 import copy
-import gc
 import hashlib
 import io
 import json
@@ -22,6 +21,8 @@ from typing import Any
 
 import torch
 from torch import nn
+
+from .._hooks import heap
 
 log = logging.getLogger("starling")
 
@@ -213,9 +214,7 @@ def _save_preprocessors(model: Any, folder: Path) -> None:
 
     A model has no reference to them, so they are found among the live objects. Ambiguous ones are left out.
     """
-    objects = gc.get_objects()
-    kinds = {kind for kind in set(map(type, objects)) if _is_a(kind, _PREPROCESSORS)}
-    live = [o for o in objects if type(o) in kinds]
+    live = heap.preprocessors(lambda kind: _is_a(kind, _PREPROCESSORS))
     for name in sorted(_PREPROCESSORS):
         found = [o for o in live if _is_a(type(o), {name})]
         own = [o for o in found if getattr(o, "name_or_path", None) == getattr(model, "name_or_path", "")]

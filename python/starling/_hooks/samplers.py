@@ -1,0 +1,56 @@
+"""Overwrites the seeds in the samplers of a trainer's loader. Their libraries offer no way to change them."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterator
+from typing import Any
+
+import torch
+from torch.utils.data import RandomSampler
+
+from .hook import Hook
+
+SEEDS = Hook(
+    "seed the trainer's sampler for this peer",
+    "peers with equal seeds may draw equal batches, so use starling.shard",
+)
+
+
+def chain(owner: Any) -> Iterator[Any]:
+    """Yield the samplers from which a loader draws, the outermost first."""
+    for name in ("batch_sampler", "sampler"):
+        sampler = getattr(owner, name, None)
+        if hasattr(sampler, "__dict__"):
+            yield sampler
+            yield from chain(sampler)
+            return
+
+
+def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> bool:
+    """Derive the seeds of a loader's samplers from the script's, and report whether it has any that shuffle."""
+    changed = False
+    with SEEDS.guard():
+        for sampler in chain(loader):
+            if _reseed(vars(sampler), peer, epoch, run_seed, ranks):
+                changed = True
+            elif isinstance(sampler, RandomSampler):
+                SEEDS.fail(f"{type(sampler).__name__} has neither a seed nor a generator")
+    return changed
+
+
+def _reseed(fields: dict[str, Any], peer: str, epoch: int, run_seed: int, ranks: int) -> bool:
+    name = next((name for name in ("initial_seed", "seed") if isinstance(fields.get(name), int)), None)
+    if name is None and "generator" not in fields:
+        return False
+    generator = fields.get("generator")
+    seeded = isinstance(generator, torch.Generator)
+    own = fields[name] if name else fields["generator"].initial_seed() if seeded else run_seed
+    seed = zlib.crc32(f"{fields.setdefault('_script_seed', own)} {peer}".encode()) >> 1
+    if name:
+        fields[name] = seed  # such a sampler adds the epoch itself
+    if seeded:
+        fields["generator"].manual_seed(seed + epoch)
+    elif name is None and generator is None and ranks == 1:
+        fields["generator"] = torch.Generator().manual_seed(seed + epoch)
+    return True

@@ -1,0 +1,64 @@
+"""Finding the Trainer and replacing its methods. current/test_huggingface.py uses the real one."""
+
+import inspect
+from types import SimpleNamespace
+
+import pytest
+import torch
+from defeat import no_warning, warning_of
+from starling._hooks import trainer as hooks
+
+
+class Trainer:
+    def train(self):
+        return hooks.find(Trainer)
+
+    def training_step(self, loss):
+        return loss
+
+    def get_batch_samples(self):
+        return ["batch"], 1
+
+
+def test_the_trainer_is_found_patched_and_restored():
+    trainer = Trainer()
+    with no_warning():
+        overrides = hooks.Overrides(trainer.train())
+        overrides.record_losses()
+        overrides.withhold_batches()
+        assert [trainer.training_step(torch.tensor(loss)) for loss in (0.5, 0.25)] == [0.5, 0.25]
+        assert overrides.take_loss() == 0.75
+    assert trainer.get_batch_samples() == ([], None)
+    overrides.release()
+    assert not vars(trainer)
+
+
+def test_a_trainer_that_is_not_on_the_stack_is_not_found():
+    with warning_of(hooks.STACK):
+        assert hooks.find(Trainer) is None
+
+
+def test_without_frames_no_trainer_is_found(monkeypatch):
+    monkeypatch.setattr(inspect, "currentframe", lambda: None)
+    with warning_of(hooks.STACK):
+        assert Trainer().train() is None
+
+
+def test_methods_that_were_removed_are_not_added():
+    trainer = SimpleNamespace()
+    overrides = hooks.Overrides(trainer)
+    with warning_of(hooks.LOSS, hooks.BATCHES):
+        overrides.record_losses()
+        overrides.withhold_batches()
+    assert not vars(trainer)
+    overrides.release()
+
+
+@pytest.mark.parametrize("results", [[], [{"loss": 1}], [torch.ones(2)]])
+def test_a_step_without_a_usable_result_has_no_loss(results):
+    trainer = Trainer()
+    overrides = hooks.Overrides(trainer)
+    overrides.record_losses()
+    with warning_of(hooks.LOSS):
+        assert all(trainer.training_step(result) is result for result in results)
+        assert overrides.take_loss() is None
