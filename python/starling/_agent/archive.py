@@ -18,12 +18,11 @@ import pickle
 import sys
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
 from .. import plain
-from ..model import Model
 from .spans import views
 from .stream import CHUNK, Stream
 
@@ -35,6 +34,13 @@ LARGE = 1024  # elements
 NUMERIC = "biufc"  # kinds of NumPy types that hold no pointers
 
 
+class Pickles(Protocol):
+    """The part of a Model that writes a skeleton."""
+
+    def dump(self, state: dict[str, Any]) -> bytes:
+        """Return a pickle that module plain can read."""
+
+
 class Entry(NamedTuple):
     """One state_dict: a skeleton from Model.dump, and the large arrays that it refers to."""
 
@@ -42,7 +48,7 @@ class Entry(NamedTuple):
     arrays: list[Any]
 
     @classmethod
-    def of(cls, state: dict[str, Any], model: Model) -> Entry:
+    def of(cls, state: dict[str, Any], model: Pickles) -> Entry:
         """Split a state_dict without copying its large arrays."""
         found: dict[int, tuple[int, Any]] = {}
 
