@@ -20,7 +20,7 @@ sys.path.insert(0, str(ROOT / "python"))
 
 import starling
 
-TENSOR, BLOCK = 1 << 22, 1 << 16  # elements
+TENSOR, CHUNK = 1 << 22, 1 << 16  # elements
 
 
 class Step(NamedTuple):
@@ -38,15 +38,15 @@ class Optimizer:
     def __init__(self, model: dict[str, Any], moments: int) -> None:
         self.saves = 0
         self._model, self._random = model, np.random.default_rng()
-        self._noise = self._random.normal(0, 1e-4, 2 * BLOCK).astype(np.float32)
+        self._noise = self._random.normal(0, 1e-4, 2 * CHUNK).astype(np.float32)
         self._state = {"moments": [np.ones_like(array) for array in model.values() for _ in range(moments)]}
 
     def step(self) -> None:
         for array in self._model.values():
-            starts = range(0, len(array), BLOCK)
-            for start, offset in zip(starts, self._random.integers(BLOCK, size=len(starts))):
-                block = array[start : start + BLOCK]
-                block += self._noise[offset : offset + len(block)]
+            starts = range(0, len(array), CHUNK)
+            for start, offset in zip(starts, self._random.integers(CHUNK, size=len(starts))):
+                chunk = array[start : start + CHUNK]
+                chunk += self._noise[offset : offset + len(chunk)]
 
     def state_dict(self) -> dict[str, Any]:
         self.saves += 1

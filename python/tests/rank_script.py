@@ -92,7 +92,7 @@ def say(text):
     os.write(1, f"{text}\n".encode())
 
 
-def exchange(peer, peers):
+def average(peer, peers):
     """Hold this peer's share of the tensors at a target, until all peers have received the others."""
     names = [name for name, p in reference.named_parameters() if p.requires_grad]
     trained = {name.removeprefix("module."): p.data for name, p in model.named_parameters() if p.requires_grad}
@@ -146,7 +146,7 @@ except starling.Refused as error:
     raise
 
 if "/" in ending:
-    exchange(*map(int, ending.split("/")))
+    average(*map(int, ending.split("/")))
 if ending in ("raises", "exits", "killed"):
     if last and ending == "killed":
         os.kill(os.getpid(), signal.SIGKILL)

@@ -7,7 +7,7 @@ import itertools
 import numpy as np
 import pytest
 from starling import Arrays, Refused, Tensor, archive
-from starling.division import Division, Shard, cut, module_order
+from starling.division import Division, Slice, cut, module_order
 from starling.stream import Stream
 
 
@@ -18,7 +18,7 @@ def test_the_pieces_of_a_span_are_its_elements(seed: int) -> None:
     values = np.arange(1, 1 + np.prod(shape, dtype=int)).reshape(shape)
     edges = [[0, *sorted(draw.integers(size + 1, size=draw.integers(3)).tolist()), size] for size in shape]
     boxes = list(itertools.product(*(zip(e, e[1:]) for e in edges)))
-    division = Division([[Shard(Tensor("w", shape, "I64", "keep"), box, True)] for box in boxes])
+    division = Division([[Slice(Tensor("w", shape, "I64", "keep"), box, True)] for box in boxes])
     start, stop = sorted(draw.choice(values.size + 1, 2, replace=False))
     flat = np.zeros(stop - start, int)
     for piece in division.pieces(0, start, flat):
@@ -26,9 +26,9 @@ def test_the_pieces_of_a_span_are_its_elements(seed: int) -> None:
     assert flat.tolist() == values.flatten()[start:stop].tolist()
 
 
-def test_overlapping_shards_are_refused() -> None:
+def test_overlapping_slices_are_refused() -> None:
     with pytest.raises(Refused, match='shard "w" in different ways'):
-        Division([[Shard(Tensor("w", (4,), "F32", "average"), (bounds,), True)] for bounds in [(0, 4), (2, 4)]])
+        Division([[Slice(Tensor("w", (4,), "F32", "average"), (bounds,), True)] for bounds in [(0, 4), (2, 4)]])
 
 
 def test_interleaved_stages_get_the_order_of_the_whole_model() -> None:

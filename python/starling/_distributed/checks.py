@@ -23,14 +23,14 @@ def combine(holdings: Holdings) -> Combined:
     """Return the model of all ranks, or refuse it at all ranks. This is a collective."""
     own: Any
     try:
-        own = holdings.shards()
+        own = holdings.slices()
     except Refused as error:
         own = str(error)
-    shards = gather(own)
-    for own in shards:
+    slices = gather(own)
+    for own in slices:
         if isinstance(own, str):
             raise Refused("model", own)
-    division = Division(shards)
+    division = Division(slices)
     descriptions, samples = zip(*gather((holdings.model.describe(), holdings.samples())))
     if difference := _difference(division, samples, 0):
         if not division.replicated:

@@ -21,7 +21,7 @@ from .division import Division, Piece
 from .local import Holdings, is_sharded, raw_type, split_dimensions
 from .remote import Remote
 
-SHARD = "\0starling shard "  # followed by the shard's index
+SLICE = "\0starling shard "  # followed by the slice's index; checkpoints hold this text and the key "shards"
 
 
 class Combined(Model):
@@ -32,14 +32,14 @@ class Combined(Model):
     def __init__(self, holdings: Holdings, division: Division, description: dict[str, Any]) -> None:
         self.tensors, self.division = division.tensors, division
         self.remotes: list[Remote] = []
-        held = [[(t.name, box) for t, box, _ in own] for own in division.shards]
+        held = [[(t.name, box) for t, box, _ in own] for own in division.slices]
         self.layout = hashlib.sha256(repr(held).encode()).hexdigest()
         self._holdings, self._description = holdings, description
         self._own: Model = holdings.model
         self._module = getattr(self._own, "_module", None)
 
     def __str__(self) -> str:
-        return f"{self._own}, {len(self.division.shards)} ranks"
+        return f"{self._own}, {len(self.division.slices)} ranks"
 
     def describe(self) -> dict[str, Any]:
         return self._description
@@ -119,32 +119,32 @@ class Combined(Model):
         return self._own.dump(state)
 
     def pack(self, state: dict[str, Any]) -> dict[str, Any]:
-        """Replace the DTensors of a state_dict by their shards, and mark state that is valid only in this layout."""
-        shards = []
+        """Replace the DTensors of a state_dict by their slices, and mark state that is valid only in this layout."""
+        slices = []
 
         def extract(t: Any) -> Any:
             if not is_sharded(t):
                 return t
             placed = t.device_mesh.mesh.tolist(), split_dimensions("a tensor of the state", t)
-            shards.append((local(t), *placed, tuple(t.shape), t.stride()))
-            return f"{SHARD}{len(shards) - 1}"
+            slices.append((local(t), *placed, tuple(t.shape), t.stride()))
+            return f"{SLICE}{len(slices) - 1}"
 
-        packed = {archive.LAYOUT: self.layout, "state": archive.map_leaves(extract, state), "shards": shards}
-        return packed if shards or archive.layout_of(state) is not None else state
+        packed = {archive.LAYOUT: self.layout, "state": archive.map_leaves(extract, state), "shards": slices}
+        return packed if slices or archive.layout_of(state) is not None else state
 
     def unpack(self, packed: dict[str, Any]) -> Any:
         """Return the state_dict that pack has marked."""
         meshes = {repr(mesh.mesh.tolist()): mesh for mesh in self._holdings.meshes}
 
         def insert(value: Any) -> Any:
-            if not (isinstance(value, str) and value.startswith(SHARD)):
+            if not (isinstance(value, str) and value.startswith(SLICE)):
                 return value
             api = importlib.import_module("torch.distributed.tensor")
-            shard, ranks, dimensions, shape, stride = packed["shards"][int(value[len(SHARD) :])]
+            own, ranks, dimensions, shape, stride = packed["shards"][int(value[len(SLICE) :])]
             placements = [api.Replicate() if d is None else api.Shard(d) for d in dimensions]
             mesh = meshes[repr(ranks)]
             return api.DTensor.from_local(
-                shard, mesh, placements, run_check=False, shape=torch.Size(shape), stride=stride
+                own, mesh, placements, run_check=False, shape=torch.Size(shape), stride=stride
             )
 
         return archive.map_leaves(insert, packed["state"])

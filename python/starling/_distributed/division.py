@@ -17,7 +17,7 @@ UNIQUE_NAMES = (
 )
 
 
-class Shard(NamedTuple):
+class Slice(NamedTuple):
     """The elements of a tensor at one rank, which may be all or none."""
 
     tensor: Tensor
@@ -26,11 +26,11 @@ class Shard(NamedTuple):
 
 
 class Piece(NamedTuple):
-    """The intersection of a span and a shard."""
+    """The intersection of a span and a slice."""
 
     ranks: list[int]  # that hold a replica
     name: str
-    box: Box  # within the shard
+    box: Box  # within the slice
     place: Any  # the corresponding view of the span's buffer
 
     def fill(self, data: Any) -> None:
@@ -41,12 +41,12 @@ class Piece(NamedTuple):
 class Division:
     """The tensors of the whole model, and the ranks that hold them."""
 
-    def __init__(self, shards: Sequence[Sequence[Shard]]) -> None:
-        """Combine the shards of each rank, or refuse them."""
-        self.shards = shards
+    def __init__(self, slices: Sequence[Sequence[Slice]]) -> None:
+        """Combine the slices of each rank, or refuse them."""
+        self.slices = slices
         tensors: dict[str, Tensor] = {}
         self._holders: dict[str, dict[Box, list[int]]] = {}
-        for rank, own in enumerate(shards):
+        for rank, own in enumerate(slices):
             for tensor, box, _ in own:
                 first = tensors.setdefault(tensor.name, tensor)
                 if (first.shape, first.dtype) != (tensor.shape, tensor.dtype):
@@ -59,28 +59,28 @@ class Division:
         for name, holders in self._holders.items():
             if sum(size_of(box) for box in holders) != math.prod(tensors[name].shape):
                 raise Refused("model", f'ranks shard "{name}" in different ways: {UNIQUE_NAMES}')
-        self.split = any(len(own) != len(tensors) for own in shards)  # ranks have different layers
-        self.replicated = not self.split and not any(shard.distributed for own in shards for shard in own)
+        self.split = any(len(own) != len(tensors) for own in slices)  # ranks have different layers
+        self.replicated = not self.split and not any(each.distributed for own in slices for each in own)
         self.tensors = [tensors[name] for name in (module_order(list(tensors)) if self.split else tensors)]
 
     def replicas(self) -> Iterator[tuple[str, list[int]]]:
-        """Yield the tensor's name and the holders of each distinct shard."""
+        """Yield the tensor's name and the holders of each distinct slice."""
         return ((name, ranks) for name, holders in self._holders.items() for ranks in holders.values())
 
-    def read_from(self, rank: int) -> list[Shard]:
-        """Return the shards of a rank that no lower rank has."""
-        return [shard for shard in self.shards[rank] if self._holders[shard.tensor.name][shard.box][0] == rank]
+    def read_from(self, rank: int) -> list[Slice]:
+        """Return the slices of a rank that no lower rank has."""
+        return [each for each in self.slices[rank] if self._holders[each.tensor.name][each.box][0] == rank]
 
     def pieces(self, tensor: int, start: int, flat: Any) -> Iterator[Piece]:
-        """Divide a flat array, which stands for a tensor's elements from start on, among the shards."""
+        """Divide a flat array, which stands for a tensor's elements from start on, among the slices."""
         name, shape = self.tensors[tensor][:2]
         for box in boxes(shape, start, start + len(flat)):
             size = size_of(box)
-            block, flat = flat[:size].reshape(shape_of(box)), flat[size:]
-            for shard, ranks in self._holders[name].items():
-                common = tuple((max(a, c), min(b, d)) for (a, b), (c, d) in zip(box, shard))
+            array, flat = flat[:size].reshape(shape_of(box)), flat[size:]
+            for held, ranks in self._holders[name].items():
+                common = tuple((max(a, c), min(b, d)) for (a, b), (c, d) in zip(box, held))
                 if all(low < high for low, high in common):
-                    yield Piece(ranks, name, _within(common, shard), cut(block, _within(common, box)))
+                    yield Piece(ranks, name, _within(common, held), cut(array, _within(common, box)))
 
 
 def boxes(shape: Sequence[int], start: int, stop: int) -> Iterator[Box]:

@@ -1,4 +1,4 @@
-"""The tensors of one rank: whole ones, and the local shards of DTensors."""
+"""The tensors of one rank: whole ones, and the local slices of DTensors."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .._agent.archive import bytes_of
 from .._session.watch import local, sample
 from ..link import Refused
 from ..model import DTYPE_NAMES
-from .division import Box, Shard, cut, size_of, whole
+from .division import Box, Slice, cut, size_of, whole
 
 
 def is_sharded(value: Any) -> bool:
@@ -67,7 +67,7 @@ class Holdings:
         self._on_devices = {t.device: name for name, t in self._tensors.items() if local(t).numel()}
         model.settle(b"", (), live=False)  # give then only checks the model
 
-    def shards(self) -> list[Shard]:
+    def slices(self) -> list[Slice]:
         """Describe the tensors."""
         for name, tensor in self._tensors.items():
             if tensor.is_meta:
@@ -77,7 +77,7 @@ class Holdings:
                     "the layers that other ranks hold",
                 )
         pairs = zip(self.model.tensors, self._tensors.values())
-        return [Shard(declared, box_of(declared.name, t), is_sharded(t)) for declared, t in pairs]
+        return [Slice(declared, box_of(declared.name, t), is_sharded(t)) for declared, t in pairs]
 
     def reshard(self) -> None:
         """Drop the gathered parameters that FSDP2 keeps after a forward pass, which would hide a change."""
@@ -96,11 +96,11 @@ class Holdings:
         return {name: sample(self._local(name).flatten()).cpu().double().numpy() for name in names}
 
     def read(self, name: str, box: Box) -> memoryview:
-        """Return the bytes of a box of a shard, in the declared type."""
+        """Return the bytes of a box of a slice, in the declared type."""
         return bytes_of(cut(self._local(name), box).to(self._type(name)))
 
     def write(self, name: str, box: Box, data: Any) -> None:
-        """Overwrite a box of a shard."""
+        """Overwrite a box of a slice."""
         target = cut(self._local(name), box)
         target.copy_(torch.frombuffer(data, dtype=self._type(name)).view(target.shape))
 

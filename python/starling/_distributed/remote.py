@@ -33,7 +33,7 @@ class Remote:
         self._unread = Stream.of()
         self._left: Arrival | None = None
         self._listed: list[tuple[str, int]] = []
-        self._shards: dict[str, Any] = {}
+        self._slices: dict[str, Any] = {}
         self._thread = threading.Thread(target=self._receive_handover, name="starling", daemon=True)
         self._thread.start()
 
@@ -62,7 +62,7 @@ class Remote:
         """Fill the places of pieces."""
         self.send("read", [(p.name, p.box) for p in pieces])
         for p in pieces:
-            p.fill(bytes_of(cut(self._shards[p.name], p.box)) if self._left else self._channel.read(p.place.nbytes))
+            p.fill(bytes_of(cut(self._slices[p.name], p.box)) if self._left else self._channel.read(p.place.nbytes))
 
     def write(self, pieces: Sequence[Piece]) -> None:
         """Store the contents of their places."""
@@ -71,15 +71,15 @@ class Remote:
             if not self._left:
                 with suppress(RankLost):
                     self._channel.write(bytes_of(p.place))
-            elif p.name in self._shards:
-                cut(self._shards[p.name], p.box)[...] = p.place
+            elif p.name in self._slices:
+                cut(self._slices[p.name], p.box)[...] = p.place
 
     def close(self) -> None:
         """Disconnect, and delete the files."""
         self._channel.close()
         self._handover.close()
         self._thread.join()
-        self._left, self._shards = None, {}
+        self._left, self._slices = None, {}
         self._spooled.clear()
 
     def _section(self, digest: str, size: int) -> Stream:
@@ -106,7 +106,7 @@ class Remote:
                 sizes = [math.prod(shape) * raw_type(dtype).itemsize for _, dtype, shape in shapes]
                 data = self._spool(sum(sizes))
                 for (name, dtype, shape), size in zip(shapes, sizes):
-                    self._shards[name], data = data[:size].view(raw_type(dtype)).reshape(shape), data[size:]
+                    self._slices[name], data = data[:size].view(raw_type(dtype)).reshape(shape), data[size:]
                 self._left = Arrival(*arrival)
         except OSError as error:
             log.warning("cannot keep the tensors of rank %d (%s): call mesh.close() on all ranks", self.rank, error)

@@ -12,7 +12,7 @@ from rank_runs import check, check_average, restart, start
 from torch.distributed.fsdp import FullyShardedDataParallel
 
 
-def test_shards_and_their_optimizers_resume(tmp_path: pathlib.Path) -> None:
+def test_sharded_tensors_and_their_optimizers_resume(tmp_path: pathlib.Path) -> None:
     peer = start(tmp_path / "a", "hsdp 4 4 destroys", "train.recipe=trickle")
     check(peer)
     restart(peer, "hsdp 4 8 edits")
