@@ -33,13 +33,17 @@ class State:
                 self._parts[f"settings of {name}"] = Settings(part)
                 if self._copies is not None:
                     self._copies.add(name, part)
-        self._earlier = {name: part for name, part in self._earlier.items() if name not in self._parts}
-        self._hand_out()
+        self._reconcile()
 
     def _inherit(self, previous: State) -> None:
         """Keep saving what the previous session of this model saved, until a part of the same name replaces it."""
         self._earlier, self._saved = {**previous._earlier, **previous._parts}, dict(previous._saved)
-        self.add()
+        self._reconcile()
+
+    def _reconcile(self) -> None:
+        """Drop the earlier parts that have been replaced, and restore the parts that have a saved state."""
+        self._earlier = {name: part for name, part in self._earlier.items() if name not in self._parts}
+        self._hand_out()
 
     def save(self) -> bytes:
         """Return the state of all parts; nothing if there are none."""
