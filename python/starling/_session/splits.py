@@ -31,8 +31,9 @@ class Split:
 
     def __init__(self, datasets: Sequence[Any] = ()) -> None:
         """datasets are the parts of one more split."""
-        parts = _subsets()
-        for split in datasets, *_dataset_dicts(), *_tensor_datasets():
+        subsets, tensor_datasets, dataset_dicts = _live()
+        parts = _subsets(subsets)
+        for split in datasets, *(list(each.values()) for each in dataset_dicts), *_by_columns(tensor_datasets):
             with suppress(Exception):  # a dataset may be anything, and training must not fail here
                 parts += _held_out(split)
         parts.sort()
@@ -52,27 +53,27 @@ class Split:
             )
 
 
-def _subsets() -> list[Part]:
+def _live() -> list[list[Any]]:
+    """Return the Subsets, the TensorDatasets and Hugging Face's DatasetDicts, from one search of the heap."""
+    classes = Subset, TensorDataset, getattr(sys.modules.get("datasets"), "DatasetDict", None)
+    found = heap.datasets(*(cls for cls in classes if isinstance(cls, type)))
+    return [[each for each in found if type(each) is cls] for cls in classes]
+
+
+def _subsets(subsets: list[Any]) -> list[Part]:
     """Describe the Subsets that have a dataset in common, as after random_split, by their indexes."""
     splits = defaultdict(list)
-    for subset in heap.datasets(Subset):
+    for subset in subsets:
         with suppress(Exception):  # indices may be any sequence
             indexes = np.sort(np.asarray(subset.indices, "<i8"))
             splits[id(subset.dataset)].append((len(indexes), zlib.crc32(indexes.tobytes())))
     return [part for split in splits.values() if len(split) > 1 for part in split]
 
 
-def _dataset_dicts() -> Iterator[list[Any]]:
-    """Yield the splits of Hugging Face's datasets."""
-    cls = getattr(sys.modules.get("datasets"), "DatasetDict", None)
-    for split in heap.datasets(cls) if isinstance(cls, type) else ():
-        yield list(split.values())
-
-
-def _tensor_datasets() -> Iterator[list[Any]]:
+def _by_columns(datasets: list[Any]) -> Iterator[list[Any]]:
     """Yield the groups of TensorDatasets with the same columns, as after scikit-learn's train_test_split."""
     splits = defaultdict(list)
-    for dataset in heap.datasets(TensorDataset):
+    for dataset in datasets:
         splits[tuple(t.shape[1:] for t in getattr(dataset, "tensors", ()))].append(dataset)
     yield from splits.values()
 
