@@ -10,6 +10,7 @@ import sys
 import time
 
 HERE = pathlib.Path(__file__).parent
+SCRIPTS = HERE / "scripts"
 PATIENCE = 300  # seconds; more is a failure, however busy the machine is
 APART = ["--listen", "/ip4/127.0.0.1/tcp/0", "--http", "", "--set", "network.discovery.mdns=false"]
 

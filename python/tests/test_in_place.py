@@ -16,6 +16,7 @@ import pytest
 import starling
 import torch
 from agent import Agent, agent
+from mesh import SCRIPTS
 from starling.pytorch import Module
 from starling.spans import views
 from starling.state import State
@@ -169,23 +170,6 @@ def test_a_failed_device_does_not_hide_the_error(tmp_path: pathlib.Path) -> None
         raise MemoryError
 
 
-RANK = """
-import sys, starling, torch
-folder, socket, rank = sys.argv[1], sys.argv[2], int(sys.argv[3])
-torch.distributed.init_process_group("gloo", init_method=f"file://{folder}/group", rank=rank, world_size=2)
-model, average = torch.nn.Linear(3, 2), torch.nn.Linear(600, 600)
-model.weight.data = torch.zeros(3, 2).T  # only the first process makes it contiguous
-with starling.session(model, socket=socket) as mesh:
-    mesh.state.add(average=average)
-    print(average.weight.unique().tolist())
-    model.weight.data.fill_(rank)
-    for _ in range(2):
-        print(mesh.step(), model.weight.int().flatten().tolist())
-    torch.distributed.barrier()
-torch.distributed.destroy_process_group()
-"""
-
-
 def test_a_group_broadcasts_only_changed_spans(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     average = torch.nn.Linear(600, 600)
     average.weight.data.fill_(5)
@@ -205,7 +189,7 @@ def test_a_group_broadcasts_only_changed_spans(tmp_path: pathlib.Path, monkeypat
 
     monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo0" if sys.platform == "darwin" else "lo")
     with agent(tmp_path, talk) as at:
-        command = [sys.executable, "-c", RANK, str(tmp_path), at]
+        command = [sys.executable, SCRIPTS / "replica.py", str(tmp_path), at]
         ranks = [subprocess.Popen([*command, rank], stdout=subprocess.PIPE, text=True) for rank in "01"]
         try:
             first, second = (rank.communicate(timeout=120)[0].splitlines() for rank in ranks)

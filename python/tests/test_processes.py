@@ -9,21 +9,11 @@ import subprocess
 import sys
 
 import pytest
-from mesh import HERE, Peer
+from mesh import HERE, SCRIPTS, Peer
 
 pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
 
-# It pulls a vector to 1, until the run is over.
-LOOP = """
-import sys, time, numpy, starling
-model = {"weight": numpy.zeros((2, 2), "f4"), "bias": numpy.zeros(2, "f4")}
-with starling.session(model) as mesh:
-    print("the session is open", file=sys.stderr)
-    while not mesh.stopped:
-        model["bias"] += (1 - model["bias"]) / 10
-        mesh.step()
-        time.sleep(0.02)
-"""
+LOOP = SCRIPTS / "until_stopped.py"
 
 
 def test_a_group_is_one_peer(tmp_path: pathlib.Path) -> None:
@@ -33,7 +23,7 @@ def test_a_group_is_one_peer(tmp_path: pathlib.Path) -> None:
     group = Peer(tmp_path / "group", *torchrun, *meet, *show, HERE / "group.py")
     alone = None
     try:
-        alone = Peer(tmp_path / "alone", sys.executable, "-c", LOOP, beside=group)
+        alone = Peer(tmp_path / "alone", sys.executable, LOOP, beside=group)
         ranks = [group.wait_for(rf"rank {rank}: (.*)") for rank in range(2)]
         group.end()
         alone.wait_for("members +2,")
@@ -52,7 +42,7 @@ def test_a_script_outlives_an_agent_that_did_not_start_it(tmp_path: pathlib.Path
     socket = peer.wait_for(r"attaches at (\S+)")
     with peer.log.open("a") as log:
         script = subprocess.Popen(
-            [sys.executable, "-c", LOOP], env={**os.environ, "STARLING_SOCKET": socket}, stderr=log
+            [sys.executable, LOOP], env={**os.environ, "STARLING_SOCKET": socket}, stderr=log
         )
     try:
         peer.wait_for("the session is open")

@@ -13,7 +13,7 @@ from datetime import datetime
 from typing import Any
 
 import pytest
-from mesh import PATIENCE, Peer
+from mesh import PATIENCE, SCRIPTS, Peer
 
 if not os.environ.get("REQUIRE_TOOLS"):
     pytest.importorskip("tensorboard")
@@ -30,15 +30,6 @@ topology: {graph: full}
 train: {task: {dataset: digits, model: mlp-48, batch: 16}, stop: {time: 4s}}
 sweep: {train.recipe: [dpsgd, auto]}
 output: {events: window}
-"""
-
-SCRIPT = """
-import time, numpy, starling
-with starling.session({"w": numpy.zeros(4, "float32")}) as mesh:
-    while not mesh.stopped:
-        time.sleep(0.01)
-        mesh.log(lr=0.25, **{"eval/score": 0.75})
-        mesh.step(loss=0.5)
 """
 
 
@@ -86,7 +77,8 @@ def test_testnet(tmp_path: pathlib.Path) -> None:
 def test_following_a_script(tmp_path: pathlib.Path) -> None:
     follow = ["starling", "events", "a/events.jsonl", "--tensorboard", "tb", "--follow"]
     exporter = subprocess.Popen(follow, cwd=tmp_path)
-    peer = Peer(tmp_path / "a", sys.executable, "-c", SCRIPT, flags=("--set", "observe.events=events.jsonl"))
+    script = sys.executable, SCRIPTS / "logs_figures.py"
+    peer = Peer(tmp_path / "a", *script, flags=("--set", "observe.events=events.jsonl"))
     want = {"train/loss": 0.5, "figures/lr": 0.25, "eval/score": 0.75}
     try:
         board, until = EventMultiplexer(), time.monotonic() + PATIENCE
