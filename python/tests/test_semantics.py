@@ -197,3 +197,11 @@ def test_a_neighbour_that_finishes_is_not_reported_as_lost(start):
     assert b.wait_for(r"left +\S+: (\w+)") == "finished"
     b.wait_for("training alone.*the others have finished")
     assert "start the others again" not in b.log.read_text()
+
+
+@pytest.mark.parametrize("mode", ["shared", "copied", "sent"])
+@pytest.mark.parametrize(("steps", "stop"), [(7, 0), (99, 7)])
+def test_the_final_checkpoint_has_the_last_value_of_a_kept_tensor(start, mode, steps, stop):
+    peer = start(f"counts.py {mode} {steps}", "train.recipe=dpsgd", f"train.stop.steps={stop}")
+    peer.end()
+    assert exported(peer, "kept") == shown(peer, "ends") == [7]
