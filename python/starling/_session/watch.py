@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
@@ -83,6 +84,7 @@ class ModuleWatch(Watch):
         self._trained = [p for p in self._parameters if p.requires_grad]
         self._sampled = self._trained[:: len(self._trained) // SAMPLED_TENSORS + 1]
         self._routine: set[int] = set()
+        self._fresh: dict[int, Any] = {}  # the sample in which moved has just found a change, for was_reset
         mixed = {t.name.rpartition(".")[2] for t in model.tensors if t.policy in ("average", "variance")}
         self._buffers = [(m._buffers, key) for m in module.modules() for key in m._buffers if key in mixed]
 
@@ -91,6 +93,10 @@ class ModuleWatch(Watch):
 
     def parts(self) -> list[Any]:
         return self._parameters
+
+    def mark(self) -> None:
+        super().mark()
+        self._fresh = {}
 
     def _take(self) -> Any:
         return [p._version for p in self._trained], [sample(p) for p in self._sampled], self._buffer_versions()
@@ -119,17 +125,27 @@ class ModuleWatch(Watch):
 
     def moved(self) -> bool:
         """Report whether a sampled value has changed."""
-        marks = zip(self._marks[1], map(sample, self._sampled)) if self._marks else ()
-        return not all(a.to(b).equal(b) for a, b in marks)
+        for before, p in self._marked():
+            now = sample(p)
+            if not before.to(now).equal(now):
+                self._fresh = {id(p): now}
+                return True
+        return False
 
     def was_reset(self) -> bool:
-        for before, p in zip(self._marks[1] if self._marks else (), self._sampled):
+        fresh, self._fresh = self._fresh, {}
+        for before, p in self._marked():
             # A comparison on another device would wait for it, so it needs a write between the steps as evidence.
             if p.dim() > 1 and len(before) > SAMPLE // 4 and (p.device.type == "cpu" or id(p) in self._routine):
-                a, b = (x.float().cpu().numpy() for x in (before, sample(p)))
-                if (b - a) @ (b - a) > RESET_DISTANCE**2 * (a @ a) and b @ b < RESET_GROWTH**2 * (a @ a):
+                a, b = (x.float().cpu().numpy() for x in (before, fresh[id(p)] if id(p) in fresh else sample(p)))
+                move, size = b - a, a @ a
+                if move @ move > RESET_DISTANCE**2 * size and b @ b < RESET_GROWTH**2 * size:
                     return True
         return False
+
+    def _marked(self) -> Iterator[tuple[Any, Any]]:
+        """Yield the samples of the last mark, each with its parameter."""
+        return zip(self._marks[1] if self._marks else (), self._sampled)
 
     def changed(self) -> bool:
         if self._marks is None:
