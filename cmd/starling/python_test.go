@@ -10,26 +10,27 @@ import (
 	"testing"
 )
 
-// TestPython runs the tests of python/ with this program. PYTHON names an interpreter, and then nothing may be
-// skipped; without it, one that has NumPy, PyTorch and pytest is looked for. The race detector would see nothing of
-// Python, and makes it wait.
+// TestPython runs the tests of python/ with this program; with -short, only those that are not marked slow. PYTHON
+// names an interpreter, and then nothing may be skipped; without it, one that has NumPy, PyTorch and pytest is looked
+// for. The race detector would see nothing of Python, and makes it wait.
 func TestPython(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("trains with PyTorch in several processes")
-	}
-	// The tests mostly wait for processes, so two halves run side by side.
 	program := python(t)
-	var halves sync.WaitGroup
-	for _, others := range []string{"*/test_[a-p]*.py", "*/test_[!a-p]*.py"} {
-		halves.Go(func() { pytest(t, program, "--ignore-glob="+others) })
+	if testing.Short() {
+		pytest(t, program, "-m", "not slow")
+		return
 	}
-	halves.Wait()
+	// The examples compute, whereas the other tests often wait for processes, so the two run side by side.
+	const examples = "tests/test_mesh.py"
+	var both sync.WaitGroup
+	both.Go(func() { pytest(t, program, examples) })
+	both.Go(func() { pytest(t, program, "--ignore", examples) })
+	both.Wait()
 }
 
-func pytest(t *testing.T, program, selection string) {
+func pytest(t *testing.T, program string, selection ...string) {
 	t.Helper()
-	tests := exec.Command(program, "-m", "pytest", "-q", "-rs", selection)
+	tests := exec.Command(program, append([]string{"-m", "pytest", "-q", "-rs"}, selection...)...)
 	tests.Dir = "../../python"
 	tests.Env = append(os.Environ(), "OMP_NUM_THREADS=1", "PYTHONDONTWRITEBYTECODE=1")
 	out, err := tests.CombinedOutput()
@@ -44,7 +45,8 @@ func pytest(t *testing.T, program, selection string) {
 
 func python(t *testing.T) string {
 	t.Helper()
-	const needs = "import numpy, pytest, torch"
+	// Importing PyTorch would take a second.
+	const needs = "import importlib.util as u, numpy, pytest; assert u.find_spec('torch'), 'no module named torch'"
 	named := os.Getenv("PYTHON")
 	if named != "" {
 		if out, err := exec.Command(named, "-c", needs).CombinedOutput(); err != nil {

@@ -6,8 +6,9 @@ import pathlib
 import re
 import signal
 import subprocess
-import sys
 import time
+
+from preload import python
 
 HERE = pathlib.Path(__file__).parent
 SCRIPTS = HERE / "scripts"
@@ -69,7 +70,7 @@ def train(folder: pathlib.Path, slows: list[float], *command: object) -> list[Pe
     peers: list[Peer] = []
     try:
         for i, slow in enumerate(slows):
-            script = [sys.executable, HERE / "peer.py", folder / "go", slow, *command]
+            script = [*python("torch"), HERE / "peer.py", folder / "go", slow, *command]
             peers.append(Peer(folder / str(i), *script, beside=peers[0] if peers else None))
         for peer in peers:
             peer.wait_for(f"members +{len(peers)},")

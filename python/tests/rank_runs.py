@@ -5,15 +5,19 @@ from __future__ import annotations
 import pathlib
 import re
 import subprocess
-import sys
 
 import numpy as np
+import torch
 from mesh import HERE, PATIENCE, Peer
+from preload import python
+
+# PyTorch 2 imports its compiler when a script creates the first optimizer.
+LIBRARIES = ["torch", *(["torch._dynamo", "torch.distributed.fsdp"] if hasattr(torch, "compile") else [])]
 
 
 def start(folder: pathlib.Path, arguments: str, *settings: str, beside: Peer | None = None) -> Peer:
     flags = tuple(f"--set={setting}" for setting in ("worker.restarts=0", *settings))
-    return Peer(folder, sys.executable, HERE / "rank_script.py", *arguments.split(), flags=flags, beside=beside)
+    return Peer(folder, *python(*LIBRARIES), HERE / "rank_script.py", *arguments.split(), flags=flags, beside=beside)
 
 
 def finish(peer: Peer) -> str:

@@ -50,6 +50,7 @@ def test_hashes() -> None:
 
 
 @needs_agent
+@pytest.mark.slow
 def test_a_base_may_be_declared_or_hashed(tmp_path: pathlib.Path) -> None:
     old = Peer(tmp_path / "old")
     count(old, Adapted(), "lora_B", policies=RELEASED)
@@ -80,6 +81,7 @@ def test_a_base_may_be_declared_or_hashed(tmp_path: pathlib.Path) -> None:
 @pytest.mark.parametrize(
     ("trained", "frozen", "where"), [(2, 2, "copied"), (2, 4_000_000, "shared"), (5_000_000, 4_000_000, "copied")]
 )
+@pytest.mark.slow
 def test_changes_without_gradients_are_saved(trained: int, frozen: int, where: str, tmp_path: pathlib.Path) -> None:
     peer = Peer(tmp_path / "a")
     for steps in (3, 6):

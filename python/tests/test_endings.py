@@ -9,7 +9,10 @@ import sys
 import pytest
 from mesh import HERE, PATIENCE, SCRIPTS, Peer
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 CURRENT = HERE.parent
 RELEASED = HERE / "testdata" / "starling-0.1.0.zip"  # the package as it was released; never update it

@@ -17,6 +17,7 @@ import starling
 import torch
 from agent import Agent, agent
 from mesh import SCRIPTS
+from preload import python
 from starling.pytorch import Module
 from starling.spans import views
 from starling.state import State
@@ -170,6 +171,7 @@ def test_a_failed_device_does_not_hide_the_error(tmp_path: pathlib.Path) -> None
         raise MemoryError
 
 
+@pytest.mark.slow
 def test_a_group_broadcasts_only_changed_spans(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     average = torch.nn.Linear(600, 600)
     average.weight.data.fill_(5)
@@ -189,7 +191,7 @@ def test_a_group_broadcasts_only_changed_spans(tmp_path: pathlib.Path, monkeypat
 
     monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo0" if sys.platform == "darwin" else "lo")
     with agent(tmp_path, talk) as at:
-        command = [sys.executable, SCRIPTS / "replica.py", str(tmp_path), at]
+        command = [*python("torch"), SCRIPTS / "replica.py", str(tmp_path), at]
         ranks = [subprocess.Popen([*command, rank], stdout=subprocess.PIPE, text=True) for rank in "01"]
         try:
             first, second = (rank.communicate(timeout=120)[0].splitlines() for rank in ranks)

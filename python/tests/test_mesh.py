@@ -13,7 +13,10 @@ from mesh import HERE, Peer, train
 EXAMPLES = HERE.parent / "examples"
 FASHION = pathlib.Path("/usr/share/datasets/fashion-mnist")  # Debian's dataset-fashion-mnist
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 
 def go_env(*command: str) -> pathlib.Path:

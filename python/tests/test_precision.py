@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import pathlib
 import shutil
-import sys
 
 import pytest
 from mesh import SCRIPTS, Peer
+from preload import python
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 
 @pytest.mark.parametrize(("recipe", "parameters"), [("auto", "shared"), ("trickle", "copied")])
@@ -18,7 +21,7 @@ def test_updates_below_the_resolution_of_bfloat16_survive(tmp_path: pathlib.Path
     peers: list[Peer] = []
     try:
         for dtype in ("float32", "bfloat16"):
-            script = [sys.executable, SCRIPTS / "small_updates.py", dtype, parameters]
+            script = [*python("torch"), SCRIPTS / "small_updates.py", dtype, parameters]
             peers.append(Peer(tmp_path / dtype, *script, beside=peers[0] if peers else None, flags=flags))
         assert float(peers[0].wait_for(r"moved (\S+) units")) == pytest.approx(0.25, abs=0.05)
     finally:

@@ -11,7 +11,10 @@ import sys
 import pytest
 from mesh import HERE, SCRIPTS, Peer
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 LOOP = SCRIPTS / "until_stopped.py"
 

@@ -11,7 +11,10 @@ import starling
 import torch
 from rank_runs import check, check_average, finish, restart, start
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 
 @pytest.mark.parametrize(

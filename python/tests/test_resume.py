@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import pathlib
 import shutil
-import sys
 
 import pytest
 from mesh import SCRIPTS, Peer
+from preload import python
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 
 @pytest.mark.parametrize(("mode", "spans"), [("shared", True), ("copied", True), ("sent", True), ("sent", False)])
 def test_a_second_run_continues(mode: str, spans: bool, tmp_path: pathlib.Path) -> None:
-    peer = Peer(tmp_path / "a", sys.executable, SCRIPTS / "large.py", mode, spans)
+    peer = Peer(tmp_path / "a", *python(), SCRIPTS / "large.py", mode, spans)
     try:
         peer.end()
         peer.start()

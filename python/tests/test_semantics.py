@@ -4,11 +4,11 @@ import json
 import shlex
 import shutil
 import subprocess
-import sys
 
 import numpy as np
 import pytest
 from mesh import PATIENCE, SCRIPTS, Peer
+from preload import python
 
 pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
 
@@ -20,7 +20,8 @@ def start(tmp_path):
     def start(script, *settings, beside=None):
         flags = tuple(word for setting in settings for word in ("--set", setting))
         name, *arguments = shlex.split(script)
-        command = sys.executable, SCRIPTS / name, *arguments
+        interpreter = python("torch") if "from linear import" in (SCRIPTS / name).read_text() else python()
+        command = *interpreter, SCRIPTS / name, *arguments
         peers.append(Peer(tmp_path / str(len(peers)), *command, flags=flags, beside=beside))
         return peers[-1]
 
@@ -55,6 +56,7 @@ def test_a_second_session_starts_from_the_weights_of_the_script(start, recipe):
 
 @pytest.mark.parametrize("recipe", ["auto", "trickle"])
 @pytest.mark.parametrize(("mode", "close", "steps"), [("shared", "", 0), ("copied", "close", 0), ("sent", "", 3)])
+@pytest.mark.slow
 def test_changes_after_the_loop_are_exported(start, recipe, mode, close, steps):
     peer = start(f"edits_at_the_end.py {mode} {close} best", f"train.recipe={recipe}", f"train.stop.steps={steps}")
     peer.end()
@@ -82,6 +84,7 @@ def disagreeing(start, until):
     return a, start(f"towards.py 3 {until}", beside=a)
 
 
+@pytest.mark.slow
 def test_close_gives_the_script_the_exported_model(start):
     a, b = disagreeing(start, until="../end")
     b.wait_for("mixed with 1 of 1")
@@ -115,6 +118,7 @@ def test_a_stopped_session_reaches_the_code_below_it(start, loop, grace, want):
     assert exported(peer, "w") == [want]
 
 
+@pytest.mark.slow
 def test_equal_streams_and_unequal_splits_are_reported(start):
     a = start("wrong_seeds.py")
     b = start("wrong_seeds.py", beside=a)
@@ -134,6 +138,7 @@ def test_only_real_steps_and_reported_losses_are_logged(start):
 
 
 @pytest.mark.parametrize("recipe", ["auto", "trickle"])
+@pytest.mark.slow
 def test_a_rerun_that_trains_nothing_keeps_the_model(start, recipe):
     peer = start("restores_the_best.py", f"train.recipe={recipe}")
     peer.end()
@@ -150,6 +155,7 @@ def test_a_second_phase_has_a_new_optimizer_and_may_replace_parameters(start):
 
 
 @pytest.mark.parametrize("recipe", ["auto", "trickle"])
+@pytest.mark.slow
 def test_a_second_session_keeps_saving_the_state_of_the_first(start, recipe):
     peer = start("two_states.py", f"train.recipe={recipe}")
     peer.end()
@@ -171,6 +177,7 @@ def test_a_failed_script_leaves_the_checkpoint(start):
 
 
 @pytest.mark.parametrize("stage", ["", "wrap", "close wrap"])
+@pytest.mark.slow
 def test_the_advice_for_unfreezing_covers_all_stages(start, stage):
     refused = start(f"unfreezes.py null {stage}")
     assert refused.process.wait(PATIENCE) == 6
@@ -182,12 +189,14 @@ def test_the_advice_for_unfreezing_covers_all_stages(start, stage):
 
 
 @pytest.mark.parametrize(("between", "warns"), [("reset", True), ("normal", True), ("best", False), ("prune", False)])
+@pytest.mark.slow
 def test_reinitialising_within_a_run_is_reported(start, between, warns):
     peer = start(f"rewrites_weights.py {between}")
     peer.end()
     assert peer.log.read_text().count("replaced its weights after step 20,") == warns
 
 
+@pytest.mark.slow
 def test_a_neighbour_that_finishes_is_not_reported_as_lost(start):
     a, b = disagreeing(start, until="end")
     for peer in a, b:
@@ -201,6 +210,7 @@ def test_a_neighbour_that_finishes_is_not_reported_as_lost(start):
 
 @pytest.mark.parametrize("mode", ["shared", "copied", "sent"])
 @pytest.mark.parametrize(("steps", "stop"), [(7, 0), (99, 7)])
+@pytest.mark.slow
 def test_the_final_checkpoint_has_the_last_value_of_a_kept_tensor(start, mode, steps, stop):
     peer = start(f"counts.py {mode} {steps}", "train.recipe=dpsgd", f"train.stop.steps={stop}")
     peer.end()

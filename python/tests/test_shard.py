@@ -49,6 +49,7 @@ def loaders(**options):
     return [shuffled, *(DataLoader(starling.shard(data), 5, **options) for data in (ALL, Stream(), Plain()))]
 
 
+@pytest.mark.slow
 def test_two_peers_divide_every_kind_of_dataset(tmp_path):
     def script():
         made = loaders() + loaders(num_workers=2, persistent_workers=True)
@@ -62,6 +63,7 @@ def test_two_peers_divide_every_kind_of_dataset(tmp_path):
         assert len(a) == len(b) and sorted(a + b) == ALL
 
 
+@pytest.mark.slow
 def test_restart_continues_the_pass(tmp_path):
     def script():
         made = loaders() + loaders(num_workers=2)
@@ -78,6 +80,7 @@ def test_restart_continues_the_pass(tmp_path):
 
 
 @pytest.mark.parametrize("options", [{}, {"num_workers": 1}, {"num_workers": 1, "multiprocessing_context": "spawn"}])
+@pytest.mark.slow
 def test_endless_stream_follows_churn(options):
     mesh = join()
     batches = iter(DataLoader(starling.shard(iter(range(10**9))), 60, **options))

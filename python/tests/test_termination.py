@@ -10,7 +10,10 @@ import sys
 import pytest
 from mesh import PATIENCE, SCRIPTS, Peer
 
-pytestmark = pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
+    pytest.mark.slow,
+]
 
 
 def run(folder: pathlib.Path, spread: float, whom: str, *settings: str) -> tuple[Peer, int]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pathlib
-import sys
 from contextlib import ExitStack
 
 import peft
@@ -11,6 +10,7 @@ import torch
 import transformers
 from attached import export, manifest
 from mesh import SCRIPTS, Peer
+from preload import python
 
 
 def test_two_peers_train_one_adapter(tmp_path: pathlib.Path) -> None:
@@ -18,7 +18,7 @@ def test_two_peers_train_one_adapter(tmp_path: pathlib.Path) -> None:
     sizes = {"hidden_size": 32, "intermediate_size": 32, "num_hidden_layers": 1, "num_attention_heads": 2}
     config = transformers.LlamaConfig(vocab_size=16, initializer_range=0.2, **sizes)
     transformers.LlamaForCausalLM(config).save_pretrained(tmp_path / "base")
-    script = (sys.executable, SCRIPTS / "lora.py", tmp_path / "base")
+    script = (*python("peft"), SCRIPTS / "lora.py", tmp_path / "base")
     with ExitStack() as cleanup:
         a = Peer(tmp_path / "a", *script, 0, "float32")
         cleanup.callback(a.kill)

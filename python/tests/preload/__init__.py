@@ -1,0 +1,35 @@
+"""Runs scripts in forks of a process that has imported their libraries. Imports take most of a short test's time.
+
+python("torch") can stand wherever sys.executable precedes a script. The command that it returns is a small client. It
+passes its arguments, environment, folder, standard files and process group to a fork, and exits as that does. A test
+must use sys.executable if it needs the script to be the agent's own child, another PYTHONPATH, or the interpreter's
+teardown after the exit handlers.
+"""
+
+from __future__ import annotations
+
+import atexit
+import functools
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+
+HERE = pathlib.Path(__file__).parent
+
+
+@functools.cache
+def python(*modules: str) -> tuple[str, ...]:
+    """Return the command that runs a script with starling and these modules imported."""
+    folder = tempfile.TemporaryDirectory()
+    path = f"{folder.name}/socket"
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(path)
+        listener.listen()
+        command = [sys.executable, HERE / "server.py", str(listener.fileno()), "starling", *modules]
+        server = subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()])
+    atexit.register(folder.cleanup)
+    atexit.register(server.wait)
+    atexit.register(server.kill)
+    return sys.executable, "-IS", str(HERE / "client.py"), path
