@@ -17,7 +17,7 @@ peers do not stall the run, and their data still count.
   starling init             write the configuration of a new run
   starling up               run this machine's peer
   starling invite           print an invitation for other machines
-  starling join             join a run with an invitation
+  starling join             accept an invitation and start training
   starling doctor           explain which peers can be reached, and why not
 
 Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
