@@ -2,13 +2,13 @@ package consensus
 
 import (
 	"fmt"
-	"math"
 	"regexp"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -77,28 +77,81 @@ func TestEveryOptionIsDrawn(t *testing.T) {
 	}
 }
 
-// allowedBias bounds the distance of the mean estimate from the optimum of skewedData when peer a is four times
-// slower.
-func allowedBias(c Composition) float64 {
-	o := c.Options
+// settlesIn returns the range in which the mean estimate settles on skewedData, where peer a has different data and may
+// be four times slower. It is 1 if the data of all peers count equally, and 0 if those of a are lost. If every peer
+// counts by its work, which for a is 0.25 of 5.25, it is 0.29. docs/BENCHMARKS.md lists the exceptions to 1.
+func settlesIn(o Options, slow bool) (low, high float64) {
+	mutual := traitsOf(o)&recipe.Agreed != 0
+	forecast := o.Recipe == "cutoff" || o.Recipe == "dbw"
 	switch {
-	case o.Robust != "" || len(c.Warnings) > 0:
-		return 1.05 // the slow peer's data may be lost
-	case traitsOf(o)&recipe.Agreed != 0 && !o.Participation && o.Late != Carry:
-		return 0.75 // its influence shrinks
-	case o.Recipe == "noloco":
-		return 0.6 // its slowness exceeds rate_cap
-	case (o.Recipe == "cutoff" || o.Recipe == "dbw") && o.Weights == InverseAge:
-		return 0.8 // it counts by its work, 0.25 of 5.25, which puts the optimum at 0.29
-	case o.Weights == InverseAge:
-		return 0.3 // its weight is damped
+	case o.Share == ByShards: // every peer trains on all data
+		return 0.95, 1.05
+	case o.Robust != "" && o.Share == BySpeed: // the peer whose share has the different data may look like an attacker
+		return 0, 1.05
+	case o.Robust != "": // a looks like an attacker at any speed
+		return 0, 0.35
+	case !slow || o.Share == BySpeed:
+	case o.Recipe == "backup" && mutual && o.Late == Abort: // a never finishes a block
+		return 0, 0.05
+	case o.Mix == Fresh, o.Budget > 0 && !o.Normalise: // by work
+		return 0.2, 0.45
+	case o.Weights == InverseAge && o.Quorum == 4: // the neighbours of a wait for it, and damp the others' estimates
+		return 0.85, 1.7
+	case forecast && o.Weights == InverseAge: // by work
+		return 0.2, 0.45
+	case o.Recipe == "backup" && mutual && !o.Participation: // by work
+		return 0.25, 0.45
+	case mutual && !o.Participation && o.Late != Carry: // a takes part in fewer rounds
+		return 0.35, 0.7
+	case o.Recipe == "noloco" && o.RateCap < 4: // rate_cap makes up for half of the slowness
+		return 0.45, 0.65
 	}
-	return 0.15
+	if o.Weights == InverseAge { // the weight of a is damped
+		return 0.7, 1.3
+	}
+	return 0.85, 1.15
+}
+
+// checkSettles runs a composition on skewedData.
+func checkSettles(t *testing.T, c Composition, factor float64) error {
+	got, apart := runSkewed(t, c.Options, factor, 1_500_000)
+	if low, high := settlesIn(c.Options, factor > 1); !(got >= low && got <= high) || apart > 6 {
+		return fmt.Errorf("%s\none peer %v times slower: %.3f, want %v to %v; %.3f apart; %v",
+			describe(c.Options), factor, got, low, high, apart, c.Warnings)
+	}
+	return nil
+}
+
+// A slow peer's data count under every recipe, and as much as settlesIn says under each option that discounts them.
+func TestSlowPeersDataCount(t *testing.T) {
+	testkit.Numerical(t)
+	cases := []Options{
+		{Recipe: "auto", Robust: Clip},
+		{Recipe: "auto", Robust: Trim, Share: ByShards},
+		{Recipe: "backup", Late: Abort},
+		{Recipe: "backup", Mix: Latest},
+		{Recipe: "dybw", Late: Carry},
+		{Recipe: "dpsgd", Budget: 4000},
+		{Recipe: "quorum", Mix: Fresh},
+		{Recipe: "quorum", Quorum: 4},
+	}
+	for _, name := range recipeList() {
+		cases = append(cases, Options{Recipe: name})
+	}
+	for _, o := range cases {
+		c, err := Compose(o, ring(6, 2))
+		if err == nil {
+			err = checkSettles(t, c, 4)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 // Every accepted composition converges near the optimum of skewed data.
 func TestAcceptedOptionsConverge(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	rapid.Check(t, func(r *rapid.T) {
 		o := Options{Recipe: rapid.SampledFrom(recipeList()).Draw(r, "recipe")}
 		var names []string
@@ -115,15 +168,8 @@ func TestAcceptedOptionsConverge(t *testing.T) {
 			checkAdvice(r, o, len(chosen), err)
 			return
 		}
-		factor := rapid.SampledFrom([]float64{1, 4}).Draw(r, "factor")
-		got, apart := runSkewed(t, c.Options, factor, 1_500_000)
-		most := allowedBias(c)
-		if factor == 1 && o.Robust == "" {
-			most = min(most, 0.3)
-		}
-		if math.IsNaN(got) || math.Abs(got-1) > most || apart > 6 {
-			r.Fatalf("%s\none peer %v times slower: %.3f, want 1 within %v; %.3f apart; %v",
-				describe(c.Options), factor, got, most, apart, c.Warnings)
+		if err := checkSettles(t, c, rapid.SampledFrom([]float64{1, 4}).Draw(r, "factor")); err != nil {
+			r.Fatal(err)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -33,7 +34,7 @@ func runSkewed(t *testing.T, o Options, factor float64, until Time) (mean, apart
 
 // Under late skip, a slow peer's data are underweighted unless participation corrects for it.
 func TestParticipationRestoresTheOptimum(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	full, _ := runSkewed(t, Options{Recipe: "dpsgd"}, 4, 3_000_000)
 	skip, _ := runSkewed(t, Options{Recipe: "dybw"}, 4, 2_000_000)
 	corrected, _ := runSkewed(t, Options{Recipe: "dybw", Participation: true}, 4, 2_000_000)
@@ -50,7 +51,7 @@ func TestParticipationRestoresTheOptimum(t *testing.T) {
 
 // Mixing every neighbour's latest estimate keeps a slow peer's data in the model; mix fresh does not.
 func TestLatestKeepsTheOptimum(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, o := range []Options{{Recipe: "quorum", Weights: Constant}, {Recipe: "pulse"}} {
 		if got, _ := runSkewed(t, o, 4, 2_000_000); math.Abs(got-1) > 0.25 {
 			t.Errorf("%s: %.3f, want 1", o.Recipe, got)
@@ -63,7 +64,7 @@ func TestLatestKeepsTheOptimum(t *testing.T) {
 
 // Quasi-global momentum reaches the same optimum sooner.
 func TestMomentumSpeedsUp(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, recipe := range []string{"dpsgd", "quorum"} {
 		plain, _ := runSkewed(t, Options{Recipe: recipe}, 1, 60_000)
 		fast, _ := runSkewed(t, Options{Recipe: recipe, Momentum: 0.5}, 1, 60_000)
@@ -104,7 +105,7 @@ func biasOfRefused(t *testing.T, o Options, factor float64) float64 {
 
 // Combinations that Compose refuses or warns about do fail. The tests of recipes and robust rules cover the others.
 func TestKnownBadOptionsFail(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	matching := topology.ScheduleSpec{Kind: "matching"}
 	// Peers in different rounds wait for different partners.
 	if off := biasOfRefused(t, Options{Recipe: "quorum", Schedule: matching}, 1); off < 0.5 {
@@ -132,7 +133,6 @@ func TestKnownBadOptionsFail(t *testing.T) {
 // Replicas already count a slow peer in full. Scaling its updates as well biases the model towards its data, which is
 // why Compose refuses participation with replicas.
 func TestRateScalingOverReplicasOvershoots(t *testing.T) {
-	skipUnderRace(t)
 	settle := func(enlarged float32) float64 {
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "swift"}, func(_ int, c *Config) { c.Params = []float32{0} })
 		w.step = jitter(2, map[Peer]float64{"a": 4})

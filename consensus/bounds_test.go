@@ -9,10 +9,13 @@ import (
 	"unsafe"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // A flooding neighbour cannot grow its inbox beyond MaxAhead, and the oldest rounds are kept.
 func TestFloodingNeighbourIsBounded(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		w := newNetwork(t, ring(4, 1), o, func(_ int, c *Config) { c.MaxAhead = 8 })
 		m := w.peers["a"]
@@ -200,7 +203,7 @@ func TestStepPanicsWhenTimeGoesBack(t *testing.T) {
 // No peer follows a neighbour that reports huge counters. The neighbour is mixed again once its counters are
 // plausible.
 func TestHugeCountersAreIgnored(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	all := variants()
 	all["shards"] = Options{Recipe: "quorum", Share: ByShards}
 	all["speed"] = Options{Recipe: "dpsgd", Share: BySpeed}
@@ -225,7 +228,7 @@ func TestHugeCountersAreIgnored(t *testing.T) {
 				t.Errorf("%s: peer %s went to round %d", name, peer, m.Round())
 			}
 		}
-		clear(w.weights)
+		w.mixLog = nil
 		w.run(100_000)
 		for peer, m := range w.peers {
 			if w.rounds[peer] < before[peer]+4 || m.Round() > 1000 {
@@ -234,7 +237,7 @@ func TestHugeCountersAreIgnored(t *testing.T) {
 			}
 		}
 		met := false
-		for edge, weight := range w.weights {
+		for edge, weight := range w.weights() {
 			met = met || edge.from == "a" && edge.to == "b" && weight > 0
 		}
 		if !met && name != "local" {

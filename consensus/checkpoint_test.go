@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // reload encodes and decodes a state as a checkpoint does.
@@ -27,6 +29,7 @@ func reload(t testing.TB, s State) State {
 
 // A restored machine returns the same effects as the original for the same events.
 func TestRestoredMachineContinuesIdentically(t *testing.T) {
+	testkit.Numerical(t)
 	all := variants()
 	all["quorum-momentum"] = Options{Recipe: "quorum", Momentum: 0.5}
 	for name, o := range all {
@@ -114,6 +117,7 @@ func TestRestoreRefusesAnotherModel(t *testing.T) {
 }
 
 func TestRestoreNeedsOnlyTheEstimate(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		w := newNetwork(t, ring(5, 1), o, spread)
 		w.step = jitter(1, map[Peer]float64{"b": 5})

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -92,7 +93,6 @@ func coded(recipe string, c vec.Codec) Options { return Options{Recipe: recipe, 
 
 // Each codec stays within its bytes per value, and only the first estimate on a link is sent in full.
 func TestFramesAreSmall(t *testing.T) {
-	skipUnderRace(t)
 	for kind, most := range map[vec.CodecKind]float64{
 		vec.BF16: 2, vec.Int8: 1.02, vec.TopK: 0.61, vec.Slim: 0.45, vec.Fragment: 1.01,
 	} {
@@ -109,7 +109,7 @@ func TestFramesAreSmall(t *testing.T) {
 
 // Every codec converges as well as dense estimates with the same gamma, so only the smaller gamma has a cost.
 func TestCodecsReachTheOptimum(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	const until, rate = 400_000, 0.02
 	for _, c := range []vec.Codec{
 		{Kind: vec.BF16},
@@ -132,7 +132,7 @@ func TestCodecsReachTheOptimum(t *testing.T) {
 
 // Sparse codecs diverge with a gamma that Compose refuses, and converge with the largest that it accepts.
 func TestSparseCodecsNeedASmallGamma(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, c := range []struct {
 		codec vec.Codec
 		gamma float64
@@ -174,7 +174,7 @@ func (b *uncheckedBase) Decode(m *engine.Machine, n *engine.Neighbour, e Estimat
 
 // Silently losing 5% of the frames is harmless only because each frame names its base.
 func TestSilentLossDoesNotAccumulate(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	const until = 400_000
 	run := func(o Options, naive bool) float64 {
 		p := newQuadratic(t, o, 0.02)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -43,7 +44,7 @@ func TestComposeOfCorrections(t *testing.T) {
 
 // After a crash, the remaining peers reset their corrections and converge to the optimum of their own data.
 func TestCorrectionsResetAfterACrash(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, o := range []Options{{Recipe: "d2"}, {Recipe: "gt", LocalSteps: 2}, {Recipe: "gt", RunningSums: true}} {
 		w := newNetwork(t, ring(6, 2), o, func(_ int, c *Config) { c.Params = []float32{0} })
 		w.step = jitter(2, nil)
@@ -155,7 +156,7 @@ func crashAndRevive(t *testing.T, o Options, revive func(c Config, s State) (*Ma
 
 // A peer that restarts from an old checkpoint, or without one, causes no permanent bias.
 func TestCorrectionsAfterARestart(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, o := range []Options{
 		{Recipe: "d2"},
 		{Recipe: "gt", LocalSteps: 2},
@@ -188,7 +189,7 @@ func TestCorrectionsAfterARestart(t *testing.T) {
 // The refused combinations do fail: d2 diverges under a schedule, asynchronous trackers miss their partners, and
 // robust rules and gamma break conserved sums.
 func TestRefusedCorrectionsFail(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	matching := topology.ScheduleSpec{Kind: "matching"}
 	for _, c := range []struct {
 		o      Options

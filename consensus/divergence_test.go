@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/health"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
 // Under every recipe, an invalid estimate is never mixed, its sender is expelled, and training continues.
 func TestInvalidEstimatesAreNeverMixed(t *testing.T) {
+	testkit.Numerical(t)
 	nan := float32(math.NaN())
 	for name, o := range variants() {
 		for _, bad := range [][]float32{{nan, 0}, {1, float32(math.Inf(-1))}, {1e9, 1}} {

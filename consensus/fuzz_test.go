@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/codec"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -89,11 +90,12 @@ func FuzzState(f *testing.F) {
 }
 
 func TestStatesWithOneWrongNumber(t *testing.T) {
+	testkit.Numerical(t)
 	script := []byte("\x00\x0e\x01\x0e\x03\x05\x0d\x07\x00\x0e\x04\x02\x0e")
 	wrong := []int64{-1, 3, 1 << 40, math.MaxInt64, math.MinInt64}
 	for i, s := range savedStates(t) {
 		for at := range numbers.FindAllIndex(s.text, -1) {
-			if raceEnabled && (i+at)%21 != 0 {
+			if testkit.Race && (i+at)%21 != 0 {
 				continue // slow, and free of goroutines
 			}
 			s.resume(t, s.with(at, wrong[(i+at)%len(wrong)], s.text), script)

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // sampleLog records the samples of published blocks and when each pass completed.
@@ -73,7 +74,7 @@ func (d *sampleLog) missed() (pass uint64, sample int, some bool) {
 
 // While peers crash and rejoin without state, passes keep completing, and each covers every sample.
 func TestEverySampleIsTrainedInEveryPass(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	rapid.Check(t, func(r *rapid.T) {
 		root := rapid.Uint64().Draw(r, "seed")
 		o := Options{
@@ -123,8 +124,7 @@ func (w *network) revive(c Config) {
 
 // With small shards, a pass runs at nearly the combined speed of all peers.
 func TestPassRunsAtTheCombinedSpeed(t *testing.T) {
-	skipUnderRace(t)
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, factor := range []float64{1, 4, 10} {
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "swift", Share: ByShards, Shards: 100}, func(_ int, c *Config) {
 			c.Pool = Pool{Samples: 3000, Batch: 5}

@@ -2,18 +2,18 @@ package consensus
 
 import (
 	"flag"
-	"os"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // TestMain gives the property tests a fixed seed and few draws; -rapid.seed=0 -rapid.checks=1000 searches further.
-// Under the race detector they draw fewer, since the core has no goroutines.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	checks := "8"
-	if raceEnabled {
+	if testing.Short() || testkit.Race {
 		checks = "2"
 	}
 	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true", "rapid.seed": "7"} {
@@ -23,13 +23,5 @@ func TestMain(m *testing.M) {
 			}
 		}
 	}
-	os.Exit(m.Run())
-}
-
-// skipUnderRace skips a long numerical test, which the race detector would slow to minutes.
-func skipUnderRace(t *testing.T) {
-	t.Helper()
-	if raceEnabled {
-		t.Skip("numbers are measured without the race detector")
-	}
+	testkit.RunWithBallast(m)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/fixture"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -69,7 +70,9 @@ func heldModels(t *testing.T, o Options, neighbours int, uneven bool) (held, all
 
 // This test reads the size of the heap, so it must not be parallel.
 func TestMemoryPerNeighbour(t *testing.T) {
-	skipUnderRace(t)
+	if testkit.Slow(t); testkit.Race {
+		t.Skip("the race detector changes what is allocated")
+	}
 	for _, c := range []struct {
 		recipe string
 		codec  vec.CodecKind
@@ -97,7 +100,7 @@ func TestMemoryPerNeighbour(t *testing.T) {
 // Serial links converge despite losses, also next to peers that pipeline. This is their worst case: frames arrive at
 // once and acknowledgements take longer than a block, so estimates are staler and the error of int8 doubles.
 func TestSerialCodecConverges(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, kind := range []vec.CodecKind{vec.Int8, vec.Slim, vec.Fragment} {
 		settled := func(serial int) float64 {
 			p := newQuadratic(t, coded("quorum", vec.Codec{Kind: kind}), 0.05)

@@ -10,10 +10,12 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // When control messages overtake estimates, weights stay symmetric and no peer deadlocks.
 func TestHandshakeUnderReordering(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -27,8 +29,9 @@ func TestHandshakeUnderReordering(t *testing.T) {
 				w.check = func(p Peer, _ *Machine, _ Event, effects []Effect) { checkMixes(r, p, effects) }
 				w.run(60_000)
 				w.drain(r)
-				for key, weight := range w.weights {
-					if back := w.weights[edgeRound{key.round, key.to, key.from}]; back != weight {
+				weights := w.weights()
+				for key, weight := range weights {
+					if back := weights[edgeRound{key.round, key.to, key.from}]; back != weight {
 						r.Fatalf("round %d: %s weighs %s by %v, back %v", key.round, key.from, key.to, weight, back)
 					}
 				}
@@ -62,6 +65,7 @@ func TestPunctualPeersAreMixed(t *testing.T) {
 
 // A slow peer keeps its blocks under skip and loses them under abort. Under carry, dybw waits for it once per cycle.
 func TestLatePolicies(t *testing.T) {
+	testkit.Numerical(t)
 	run := func(o Options) (fast, slow uint64, lost int) {
 		w := newNetwork(t, ring(6, 1), o, nil)
 		w.step = jitter(2, map[Peer]float64{"b": 6})
@@ -91,6 +95,7 @@ func TestLatePolicies(t *testing.T) {
 
 // Under cut, a slow peer contributes partial blocks. It is mixed more often than under skip and loses no step.
 func TestCutCountsPartialWork(t *testing.T) {
+	testkit.Numerical(t)
 	const blockSteps = 4
 	run := func(recipe string, late Late) (received int, blocks []int, steps uint64) {
 		w := newNetwork(t, ring(6, 1), Options{Recipe: recipe, Late: late, LocalSteps: blockSteps}, nil)
@@ -102,7 +107,7 @@ func TestCutCountsPartialWork(t *testing.T) {
 			}
 		}
 		w.run(800_000)
-		for e := range w.weights {
+		for e := range w.weights() {
 			if e.from == "b" {
 				received++
 			}

@@ -4,7 +4,9 @@ import (
 	"container/heap"
 	"fmt"
 	"hash/fnv"
+	"reflect"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
@@ -37,31 +39,44 @@ type network struct {
 	check        func(Peer, *Machine, Event, []Effect) // after every Step
 	receive      func(Message) Message                 // applied to a message when it arrives; may be nil
 
-	dead     map[Peer]bool
-	current  map[[2]Peer]bool // links of the latest graph; nil: of the first
-	cut      map[[2]Peer]bool // links that lose everything
-	arrived  map[[2]Peer]Time // links are first in, first out
-	finish   map[Peer]*item   // the Trained in flight
-	blocks   map[Peer]begun   // the Train in flight
-	debt     map[Peer]Duration
-	planned  map[Peer]Time // of the next Wake
-	mixes    map[Peer]int
-	rounds   map[Peer]uint64
-	hash     uint64
-	log      []string
-	logging  bool // keep the log and its hash
-	lost     int
-	sent     map[string]int
-	lastMix  map[Peer]Time
-	longest  map[Peer]Duration // longest time between two closed rounds
-	weights  map[edgeRound]float32
-	messages int
-	last     uint64 // Train is not answered after this round
+	dead    map[Peer]bool
+	current map[[2]Peer]bool // links of the latest graph; nil: of the first
+	cut     map[[2]Peer]bool // links that lose everything
+	arrived map[[2]Peer]Time // links are first in, first out
+	finish  map[Peer]*item   // the Trained in flight
+	blocks  map[Peer]begun   // the Train in flight
+	debt    map[Peer]Duration
+	planned map[Peer]Time // of the next Wake
+	mixes   map[Peer]int
+	rounds  map[Peer]uint64
+	hash    uint64
+	log     []string
+	logging bool // keep the log and its hash
+	lost    int
+	sent    map[string]int
+	lastMix map[Peer]Time
+	longest map[Peer]Duration // longest time between two closed rounds
+	mixLog  []loggedMix
+	last    uint64 // Train is not answered after this round
 }
 
 type edgeRound struct {
 	round    uint64
 	from, to Peer
+}
+
+type loggedMix struct {
+	edge   edgeRound
+	weight float32
+}
+
+// weights returns the weights of all mixes so far. Few tests need the map, and keeping it up to date would slow all.
+func (w *network) weights() map[edgeRound]float32 {
+	weights := map[edgeRound]float32{}
+	for _, m := range w.mixLog {
+		weights[m.edge] = m.weight
+	}
+	return weights
 }
 
 // item is a scheduled event or function.
@@ -103,7 +118,7 @@ func newNetwork(t testing.TB, g *topology.Graph, o Options, change func(i int, c
 		arrived: map[[2]Peer]Time{}, finish: map[Peer]*item{}, blocks: map[Peer]begun{},
 		debt: map[Peer]Duration{}, planned: map[Peer]Time{}, mixes: map[Peer]int{},
 		rounds: map[Peer]uint64{}, sent: map[string]int{},
-		lastMix: map[Peer]Time{}, longest: map[Peer]Duration{}, weights: map[edgeRound]float32{},
+		lastMix: map[Peer]Time{}, longest: map[Peer]Duration{},
 		hash: 14695981039346656037, last: 1 << 62,
 	}
 	for i, name := range w.names {
@@ -301,9 +316,7 @@ func (w *network) learnPooled(x []float32, s Share) {
 }
 
 func (w *network) send(from Peer, e Send) {
-	w.messages++
-	kind := fmt.Sprintf("%T", e.Message)
-	w.sent[kind[len("protocol."):]]++
+	w.sent[reflect.TypeOf(e.Message).Name()]++
 	if w.dead[e.To] || w.cut[[2]Peer{from, e.To}] {
 		return
 	}
@@ -332,7 +345,7 @@ func (w *network) send(from Peer, e Send) {
 func (w *network) mixed(p Peer, e Mixed) {
 	w.mixes[p]++
 	for _, s := range e.Used {
-		w.weights[edgeRound{e.Round, p, s.Peer}] = s.Weight
+		w.mixLog = append(w.mixLog, loggedMix{edgeRound{e.Round, p, s.Peer}, s.Weight})
 	}
 	if !e.MidBlock {
 		w.rounds[p]++
@@ -383,7 +396,7 @@ func towards(rate float32, points map[Peer][]float32) func(Peer, []float32, int)
 // jitter gives every peer and block its own step time in [900, 1100), times the peer's factor.
 func jitter(root uint64, factor map[Peer]float64) func(Peer, uint64) Duration {
 	return func(p Peer, block uint64) Duration {
-		d := 900 + 200*seed.Stream(root, "step", string(p), fmt.Sprint(block)).Float64()
+		d := 900 + 200*seed.Stream(root, "step", string(p), strconv.FormatUint(block, 10)).Float64()
 		if f, ok := factor[p]; ok {
 			d *= f
 		}

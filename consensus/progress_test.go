@@ -1,13 +1,13 @@
 package consensus
 
 import (
-	"fmt"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -83,23 +83,29 @@ func progress(r *rapid.T, t *testing.T, o Options) {
 		p := w.names[(i*3+1)%n]
 		w.call(at, func() { w.kill(p, 500) })
 	}
+	checkProgress(r, w)
+}
+
+// checkProgress runs a network for 150 blocks, by when its faults are over. Every live peer must then close five more
+// rounds within another 150.
+func checkProgress(r *rapid.T, w *network) {
 	w.run(150_000)
 	before := map[Peer]uint64{}
 	for p, m := range w.peers {
 		before[p] = m.Round()
 	}
-	w.run(300_000)
-	for p, m := range w.peers {
-		if !w.dead[p] && m.Round() < before[p]+5 {
-			r.Fatalf("%s closed %d rounds and then only %d more in 150 blocks; killed %v",
-				p, before[p], m.Round()-before[p], fmt.Sprint(w.dead))
+	for _, p := range w.names {
+		for m := w.peers[p]; !w.dead[p] && m.Round() < before[p]+5; w.run(w.now + 10_000) {
+			if w.now >= 300_000 {
+				r.Fatalf("%s closed %d rounds and then only %d more; killed %v", p, before[p], m.Round()-before[p], w.dead)
+			}
 		}
 	}
 }
 
 // With a timeout, a live neighbour that never publishes blocks no peer.
 func TestTimeoutEndsTheWait(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		if o.Recipe == "pulse" {
 			continue // has its own timeout
@@ -123,6 +129,7 @@ func TestTimeoutEndsTheWait(t *testing.T) {
 
 // Failed sends on a live link block no recipe.
 func TestLostEstimatesAreSentAgain(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		w := newNetwork(t, ring(4, 1), o, nil)
 		scale := Second
@@ -140,6 +147,7 @@ func TestLostEstimatesAreSentAgain(t *testing.T) {
 
 // No peer deadlocks when links flap and their ends notice at different times.
 func TestProgressOverFlappingLinks(t *testing.T) {
+	testkit.Numerical(t)
 	checkProgressAfter(t, func(r *rapid.T, w *network, root uint64) {
 		flap(w, root, rapid.IntRange(1, 12).Draw(r, "flaps"))
 	})
@@ -157,17 +165,7 @@ func checkProgressAfter(t *testing.T, schedule func(r *rapid.T, w *network, root
 				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(0.5, 5).Draw(r, "slow")})
 				w.latency = delays(root, 900)
 				schedule(r, w, root)
-				w.run(150_000)
-				before := map[Peer]uint64{}
-				for p, m := range w.peers {
-					before[p] = m.Round()
-				}
-				w.run(300_000)
-				for p, m := range w.peers {
-					if m.Round() < before[p]+5 {
-						r.Fatalf("%s closed %d rounds and then only %d more", p, before[p], m.Round()-before[p])
-					}
-				}
+				checkProgress(r, w)
 			})
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -97,6 +98,7 @@ func traitsOf(o Options) recipe.Trait { return recipe.Traits(recipe.Complete(o))
 // The matrix of every round is doubly stochastic: it is symmetric, the off-diagonal weights of a row sum to at most
 // 1, and only estimates of that round are mixed.
 func TestWeightsAreSymmetric(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -108,8 +110,9 @@ func TestWeightsAreSymmetric(t *testing.T) {
 				w.check = func(p Peer, _ *Machine, _ Event, effects []Effect) { checkMixes(r, p, effects) }
 				w.run(40_000)
 				w.drain(r)
-				for key, weight := range w.weights {
-					if back := w.weights[edgeRound{key.round, key.to, key.from}]; back != weight {
+				weights := w.weights()
+				for key, weight := range weights {
+					if back := weights[edgeRound{key.round, key.to, key.from}]; back != weight {
 						r.Fatalf("round %d: %s weighs %s by %v, back %v", key.round, key.from, key.to, weight, back)
 					}
 				}
@@ -221,6 +224,7 @@ func renamed(t *testing.T, o Options, names []Peer, root uint64) map[int][]float
 
 // Names affect only the order of sums, and thus only rounding.
 func TestRelabelledPeersPermuteTheResult(t *testing.T) {
+	testkit.Numerical(t)
 	for _, recipe := range []string{"dpsgd", "quorum", "pulse", "backup", "barrier"} {
 		rapid.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
@@ -240,6 +244,7 @@ func TestRelabelledPeersPermuteTheResult(t *testing.T) {
 
 // Only ratios of times matter: doubling all times leaves the round counts unchanged.
 func TestDoubledTimesKeepTheRounds(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		if o.Share != "" {
 			continue // a share of a time is rounded to whole nanoseconds
@@ -268,7 +273,7 @@ func TestDoubledTimesKeepTheRounds(t *testing.T) {
 }
 
 func TestSameSeedSameHash(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

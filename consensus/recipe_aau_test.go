@@ -5,6 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -93,7 +94,7 @@ func TestPathSearchIsShorterThanATree(t *testing.T) {
 
 // A slow peer's data are underweighted unless participation corrects for it.
 func TestParticipationInPathSearch(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	skip, _ := runSkewed(t, Options{Recipe: "aau"}, 4, 2_000_000)
 	corrected, _ := runSkewed(t, Options{Recipe: "aau", Participation: true}, 4, 2_000_000)
 	if skip > 0.7 {

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
 // Sparse differences converge as well as dense estimates, even asynchronously and with a straggler.
 func TestChocoMatchesDenseEstimates(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	const until = 600_000
 	for _, c := range []vec.Codec{{}, {Kind: vec.TopK, Keep: 0.05}, {Kind: vec.Slim}} {
 		o := Options{Recipe: "choco", Codec: c}
@@ -35,7 +36,7 @@ func TestChocoMatchesDenseEstimates(t *testing.T) {
 
 // Top-k of the estimates themselves never transmits the smaller values.
 func TestTopValuesWithoutFeedbackMissTheOptimum(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	settle := func(dropFeedback bool) float64 {
 		p := newQuadratic(t, Options{Recipe: "choco"}, 0.02)
 		if dropFeedback {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // With occasional slow blocks, cutoff has a much higher throughput than dpsgd. Without them it loses none.
@@ -97,6 +98,7 @@ func TestForecastsDoNotWaitForALoneSlowNeighbour(t *testing.T) {
 
 // A slow peer's data count at least by its share of the steps, and with constant weights as much as any peer's.
 func TestForecastsKeepSlowPeersData(t *testing.T) {
+	testkit.Numerical(t)
 	for _, recipe := range []string{"cutoff", "dbw"} {
 		favoured := settledMean(t, Options{Recipe: recipe}, 4)
 		constant := settledMean(t, Options{Recipe: recipe, Weights: Constant}, 4)

@@ -8,12 +8,13 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
 // D2 has no bias from skewed data (theorem 2 of the paper). With the same step, dpsgd does not reach consensus.
 func TestD2IsExact(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	checkExact(t, Options{Recipe: "d2"}, 1, 1e-3)
 	checkExact(t, Options{Recipe: "d2", LocalSteps: 4}, 1, 1e-3)
 	checkExact(t, Options{Recipe: "d2"}, 3, 1e-3)

@@ -8,7 +8,6 @@ import (
 
 // As in the paper, peers wait longer near the optimum.
 func TestWaitsForMoreNearTheOptimum(t *testing.T) {
-	skipUnderRace(t)
 	const dimension = 100
 	w := newNetwork(t, ring(9, 4), Options{Recipe: "dbw"}, func(_ int, c *Config) {
 		c.Params = make([]float32, dimension)

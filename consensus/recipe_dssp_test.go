@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // No peer leads a neighbour by more than gap_max blocks, at any speeds and latencies, even with skipping.
@@ -55,7 +56,7 @@ func randomSlowdowns(t *testing.T, o Options) *network {
 
 // As in Hop and DSSP, a larger gap hides more transient slowness, and a dynamic gap beats a fixed gap_min.
 func TestGapHidesTransientSlowness(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	blocks := func(o Options) (done uint64) {
 		w := randomSlowdowns(t, o)
 		w.run(2_000_000)
@@ -85,7 +86,6 @@ func TestSlowMajoritySkips(t *testing.T) {
 
 // As in Hop, a bound alone slows all peers to a permanent straggler's speed, and skipping prevents that.
 func TestSkippingFreesTheOthersFromAStraggler(t *testing.T) {
-	skipUnderRace(t)
 	blocks := func(o Options) (others, slow uint64) {
 		complete := recipe.Complete(o)
 		complete.MaxSkip = o.MaxSkip

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -153,7 +154,7 @@ func TestEveryCycleUsesTheTree(t *testing.T) {
 // The mean round time relative to a global barrier, for six peers with exponential step times. The expected ratios
 // come from other graphs and trees, hence the tolerance.
 func TestRoundTimesOfTheThresholdRule(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	g := ring(6, 1)
 	for _, e := range [][2]int{{0, 3}, {1, 4}, {2, 5}} {
 		if err := g.Add(e[0], e[1], 1); err != nil {

@@ -4,12 +4,13 @@ import (
 	"math"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
 // As in VRL-SGD and K-GT, local steps cause no drift, unlike under dpsgd.
 func TestTrackingRemovesTheDriftOfLocalSteps(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, steps := range []int{1, 4, 16} {
 		checkExact(t, Options{Recipe: "gt", LocalSteps: steps}, 1, 1e-3)
 	}
@@ -21,7 +22,7 @@ func TestTrackingRemovesTheDriftOfLocalSteps(t *testing.T) {
 
 // As in R-FAST, the result is exact with a straggler and with a fifth of the estimates lost.
 func TestRunningSumsAreExact(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	sums := Options{Recipe: "gt", RunningSums: true}
 	for _, factor := range []float64{1, 4, 10} {
 		checkExact(t, sums, factor, 1e-4)

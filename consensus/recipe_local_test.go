@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // uneven is a network of 16 peers with different local optima, three of them four times slower.
@@ -43,7 +44,7 @@ func (u uneven) bias() float64 {
 
 // As FedNova shows, unequal numbers of local steps bias the average, and normalising the updates removes the bias.
 func TestUnequalWorkMovesTheOptimum(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	bias := map[string]float64{}
 	for name, o := range map[string]Options{
 		"plain":      {Recipe: "dpsgd", Budget: 8000},
@@ -69,7 +70,6 @@ func TestUnequalWorkMovesTheOptimum(t *testing.T) {
 
 // As in PR-SGD, blocks of eight steps need about an eighth of the messages at the same throughput.
 func TestLocalSendsAnEighth(t *testing.T) {
-	skipUnderRace(t)
 	run := func(o Options) uneven {
 		u := newUneven(t, o)
 		u.run(1_000_000)

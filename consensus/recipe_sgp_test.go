@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -48,7 +49,7 @@ func first(x []float32) float64 {
 
 // Neither a straggler nor lost messages bias the result. Mass accumulates at the slow peer and weights its updates.
 func TestPushSumKeepsTheOptimum(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, o := range []Options{{Recipe: "sgp"}, {Recipe: "sgp", Overlap: 2}} {
 		for _, factor := range []float64{1, 4} {
 			if got, _ := runSkewed(t, o, factor, 3_000_000); math.Abs(got-1) > 0.03 {
@@ -75,7 +76,7 @@ func TestPushSumKeepsTheOptimum(t *testing.T) {
 
 // With the paper's constant step, one of six peers that is four times slower counts 1/21 instead of 1/6.
 func TestPushSumWithAConstantStepIsBiased(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	warned := compose(t, Options{Recipe: "sgp", RateCap: 1})
 	if len(warned.Warnings) != 1 || !strings.HasPrefix(warned.Warnings[0].ID, "W010") {
 		t.Errorf("rate_cap 1: %v", warned.Warnings)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -69,7 +70,7 @@ func runRecycling(t *testing.T, o Options, r *recycler, recycle func(Estimate)) 
 
 // No recipe reads or shares a vector after recycling it, and most recipes recycle nearly all.
 func TestRecyclingChangesNothing(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -134,7 +135,7 @@ func runChurn(t *testing.T, o Options, r *recycler, recycle func(Estimate)) uint
 }
 
 func TestRecyclingChangesNothingUnderChurn(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	all := variants()
 	all["swift-clip"] = Options{Recipe: "swift", Robust: "clip"}
 	all["swift-trim"] = Options{Recipe: "swift", Robust: "trim", Codec: vec.Codec{Kind: vec.Int8}}

@@ -3,10 +3,13 @@ package consensus
 import (
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // Replaying a peer's logged events on a new machine reproduces its effects.
 func TestReplayOfALog(t *testing.T) {
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -7,11 +7,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
 // No peer deadlocks when member lists and links change at different times at different peers.
 func TestProgressOverNewMemberLists(t *testing.T) {
+	testkit.Numerical(t)
 	checkProgressAfter(t, func(r *rapid.T, w *network, root uint64) {
 		for k := range uint64(rapid.IntRange(1, 4).Draw(r, "lists")) {
 			rewireAll(w, root, k+1, Time(15_000*(k+1)))

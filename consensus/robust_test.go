@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -84,7 +85,7 @@ func robustQuorum(rule Robust, attackers int) Options {
 // If only the fastest neighbours are mixed, both attackers are among them. A quorum of three tolerates one and fails;
 // a quorum of five tolerates both.
 func TestSmallQuorumFailsAgainstFastAttackers(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	for _, rule := range []Robust{Trim, NNA} { // clip limits 2b inputs and would not fail
 		three := newAttacked(t, robustQuorum(rule, 1)).onlyFresh(3).honestError()
 		five := newAttacked(t, robustQuorum(rule, 2)).onlyFresh(5).honestError()
@@ -100,7 +101,7 @@ func TestSmallQuorumFailsAgainstFastAttackers(t *testing.T) {
 
 // With mix latest, every robust rule resists the attack, and the plain average does not.
 func TestRobustRulesResistAttackers(t *testing.T) {
-	skipUnderRace(t)
+	testkit.Numerical(t)
 	plain := newAttacked(t, Options{Recipe: "quorum", Weights: Constant}).honestError()
 	t.Logf("plain: %.2g", plain)
 	if plain < 250 {

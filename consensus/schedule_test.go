@@ -85,8 +85,9 @@ func TestSchedulesKeepTheMean(t *testing.T) {
 		before := mean(w)
 		w.run(30_000)
 		w.drain(r)
-		for key, weight := range w.weights {
-			if back := w.weights[edgeRound{key.round, key.to, key.from}]; back != weight {
+		weights := w.weights()
+		for key, weight := range weights {
+			if back := weights[edgeRound{key.round, key.to, key.from}]; back != weight {
 				r.Fatalf("round %d: %s weighs %s by %v, back %v", key.round, key.from, key.to, weight, back)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // divided returns six peers under share speed, with peer a slower by factor.
@@ -33,7 +35,6 @@ func sharesOf(w *network) []Share {
 
 // With batches in proportion to speed, a round takes N / (sum of speeds), as in DBS (2007.11831).
 func TestDividedWorkEqualisesBlockTimes(t *testing.T) {
-	skipUnderRace(t)
 	t.Parallel()
 	const rounds = 500
 	for _, factor := range []float64{1, 4, 10} {
@@ -49,8 +50,7 @@ func TestDividedWorkEqualisesBlockTimes(t *testing.T) {
 
 // An update is weighted by its batch size, so a straggler causes no bias.
 func TestDividedWorkKeepsTheOptimum(t *testing.T) {
-	skipUnderRace(t)
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, recipe := range []string{"dpsgd", "quorum", "pulse", "d2", "sgp", "swift", "choco"} {
 		got, _ := runSkewed(t, Options{Recipe: recipe, Share: BySpeed}, 4, 1_000_000)
 		t.Logf("%s: %.3f", recipe, got)

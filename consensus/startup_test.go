@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // All peers keep training after a join, whether links come up early or late, and even if the snapshot has a forged
@@ -108,7 +109,7 @@ func afterCrash(t *testing.T, o Options) (*network, Estimate) {
 // An exploded estimate that arrives before a joining peer has a reference enters neither its initial average nor a
 // later mix.
 func TestJoiningPeerDiscardsExplodedEstimates(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		w, exploded := afterCrash(t, o)
 		m, err := Join(w.configs["a"], Snapshot{Round: 5, Params: []float32{-1e9, 1e9}})
@@ -137,7 +138,7 @@ func TestJoiningPeerDiscardsExplodedEstimates(t *testing.T) {
 // A joining peer adopts an exploded estimate from its only neighbour. It must restart from the first healthy
 // estimate, or the other peers would expel it.
 func TestJoinRecoversFromADivergedBootstrapPeer(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for name, o := range variants() {
 		w, exploded := afterCrash(t, o)
 		config := w.configs["a"]

@@ -84,6 +84,7 @@ func dashboardQueries(t *testing.T) []string {
 
 func TestAlertRules(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for _, path := range []string{"alerts.yml", "alerts_test.yml", "prometheus.yml"} {
 		read(t, "prometheus/"+path) // go test then notices when the file changes
 	}

@@ -32,6 +32,7 @@ func withRunKey(key RunKey) func(*Config) { return func(c *Config) { c.Access.Ke
 
 func TestPrivateRunConnects(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	key := runKey(t, "a")
 	b := newPeer(t, "b", withRunKey(key))
 	a := newPeer(t, "a", withRunKey(key), func(c *Config) { c.Peers = b.mesh.Addrs() })

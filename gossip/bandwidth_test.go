@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
 // One of four hosts is limited to 8 Mbit/s on a 50 Mbit/s network. Its links share the limit equally, and control
 // packets are not delayed.
 func TestBandwidthIsShared(t *testing.T) {
+	testkit.Slow(t)
 	const (
 		params  = 25_000 // 100 kB
 		limit   = 1e6

@@ -118,6 +118,7 @@ func TestContactBreaksProtocol(t *testing.T) {
 
 func TestContactReconnects(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	c := testConfig(t, "b")
 	b := openPeer(t, c)
 	c.Listen = []string{strings.Split(b.mesh.Addrs()[0], "/p2p/")[0]} // restart on the same port

@@ -11,6 +11,7 @@ import (
 
 func TestDetailsReachEveryMember(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	peers := []*testPeer{newPeer(t, "peer0")}
 	for i := 1; i < 4; i++ {
 		peers = append(peers, newPeer(t, fmt.Sprint("peer", i), func(c *Config) { c.Peers = peers[i-1].mesh.Addrs() }))

@@ -235,6 +235,7 @@ func TestFloodOfStreams(t *testing.T) {
 // Messages that the reader of Events cannot keep up with wait at the sender.
 func TestFloodOfMessages(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	a, err := Open(testConfig(t, "a"))
 	if err != nil {
 		t.Fatal(err)

@@ -250,6 +250,7 @@ func TestUnencodableEstimate(t *testing.T) {
 
 func TestKillAndRestart(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	a := newPeer(t, "a")
 	c := testConfig(t, "b")
 	b := openPeer(t, c)
@@ -343,6 +344,7 @@ func TestRandomStartOrder(t *testing.T) {
 
 func TestMembersFindEachOther(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	const n = 5
 	first := newPeer(t, "peer0")
 	peers := []*testPeer{first}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -218,6 +219,7 @@ func addAddrs(m, other *Mesh) {
 
 // TestMain fails if the tests leak a goroutine.
 func TestMain(m *testing.M) {
+	testkit.Overlap(6)
 	goleak.VerifyTestMain(m,
 		// A dependency of libp2p starts this goroutine at initialisation.
 		goleak.IgnoreTopFunction("go.opencensus.io/stats/view.(*worker).start"),

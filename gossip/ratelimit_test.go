@@ -123,6 +123,7 @@ func TestHonestPeersAreWithinRateLimits(t *testing.T) {
 // A banned neighbour is told the reason, and the link recovers when the ban ends.
 func TestBannedPeersComeBack(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	short := func(c *Config) { c.Timing.Ban = time.Second }
 	a, b := newPeer(t, "a", short), newPeer(t, "b", short)
 	connect(t, a, b)

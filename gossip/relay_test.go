@@ -43,6 +43,7 @@ func usesRelay(p *testPeer) bool {
 // Both peers send while the link moves from the relay to a direct connection. It then outlives the relay.
 func TestLinkLeavesRelayWithoutLoss(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	relay := newPeer(t, "relay", traversing)
 	a, b := hidden(t, "a", relay), hidden(t, "b", relay)
 	connect(t, a, b)
@@ -84,6 +85,7 @@ func TestLinkLeavesRelayWithoutLoss(t *testing.T) {
 
 func TestRelayServesOnlyMembers(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	relay := newPeer(t, "relay", traversing, func(c *Config) { c.Timing.Handshake = 2 * time.Second })
 	outsider := newRawPeer(t, relay)
 	if _, err := client.Reserve(outsider.ctx(), outsider.host, peer.AddrInfo{ID: relay.key.id}); err == nil {
@@ -93,6 +95,7 @@ func TestRelayServesOnlyMembers(t *testing.T) {
 
 func TestMembersWithoutRelayAreUnlinked(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	hub := newPeer(t, "hub", traversing, func(c *Config) { c.NoRelay = true })
 	quick := func(c *Config) { c.Listen, c.Peers, c.Timing.Handshake = nil, hub.mesh.Addrs(), 2*time.Second }
 	a, b := newPeer(t, "a", traversing, quick), newPeer(t, "b", traversing, quick)

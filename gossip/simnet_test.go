@@ -13,6 +13,7 @@ import (
 	"github.com/marcopolo/simnet"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // inVirtualTime runs a test in a synctest bubble with GOMAXPROCS=1. With more, simultaneous timers can crash the
@@ -99,6 +100,7 @@ func (f *fixedSource) PreferredSourceIPForDestination(*net.UDPAddr) (net.IP, err
 
 // One of ten hosts loses all packets, without its connections closing, and later recovers.
 func TestCutOff(t *testing.T) {
+	testkit.Slow(t)
 	inVirtualTime(t, func(t *testing.T) {
 		const n = 10
 		sim := newSimNetwork()

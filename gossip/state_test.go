@@ -232,6 +232,7 @@ func TestFetchSurvivesDonorFailure(t *testing.T) {
 // A donor offers the latest state but sends it byte by byte. The joiner switches to another peer's older state.
 func TestFetchAbandonsStalledDonor(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	const params = 1000
 	good, bad := newPeer(t, "good", withParams(params)), newPeer(t, "bad", withParams(params))
 	var bytesSent atomic.Int64
@@ -293,6 +294,7 @@ func TestFetchGivesUp(t *testing.T) {
 // A slow joiner completes while fast ones compete for the donor's slots.
 func TestSlowJoinerIsNotStarved(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	const params = 3*wire.RangeSize + 1
 	a := newPeer(t, "a", withParams(params))
 	var round atomic.Uint64

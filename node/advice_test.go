@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/internal/members"
 )
 
@@ -43,6 +44,7 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 
 func TestRobustQuorumWarning(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	var s console
 	c := agentConfig(t, "a")
 	c.Train.Robust, c.Train.Attackers, c.Train.Recipe = "clip", 1, "quorum"

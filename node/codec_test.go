@@ -11,6 +11,7 @@ import (
 // Compression works over libp2p, and its state is reset when a restarted peer reconnects.
 func TestCompressionSurvivesReconnect(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	coded := func(name string, peers ...string) *Config {
 		c := agentConfig(t, name, peers...)
 		c.Train.Codec.Kind = "int8"

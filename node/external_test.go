@@ -214,6 +214,7 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 
 func TestHungTrainerTimesOut(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	c := attachConfig(t, "a")
 	c.Worker.Timeout = settings.Duration(2 * time.Second) // it also applies to the second trainer
 	hangs := make(chan error, 1)
@@ -314,6 +315,7 @@ func TestSpiderNeedsABuiltinModel(t *testing.T) {
 // A child, such as a data loader, may outlive the script and keep its standard error open.
 func TestScriptSucceedsDespiteOrphan(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skip(err)

@@ -46,6 +46,7 @@ func zeros(metrics string, names []string) (missing []string) {
 
 func TestMetricsAndStateRoutes(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	config := agentConfig(t, "a")
 	config.Train.EvalEvery = settings.Duration(1)
 	n := open(t, config)

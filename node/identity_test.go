@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -87,6 +88,7 @@ func TestRunKeySources(t *testing.T) {
 // Peers with different run keys cannot discover each other, so the hint is the user's only diagnostic.
 func TestDiscoveryHint(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for name, want := range map[string]string{
 		"":        "compare run lonely with what the others print",
 		"run.key": "compare run lonely and run key ",

@@ -252,6 +252,7 @@ func checkpointDirs(t *testing.T, c *Config) []string {
 // A run changes its recipe twice, and continues in a copy of its folder. Its frozen tensors are stored once.
 func TestResumeAcrossRecipes(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	more := []tensor.Spec{
 		{Name: "body", Shape: []int{model.LargeBytes / 8}, Type: tensor.F64, Policy: tensor.Frozen},
 		{Name: "local", Type: tensor.F32, Policy: tensor.Keep},

@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 		child(dir, strings.Fields(peers)...)
 		return
 	}
+	testkit.Overlap(6)
 	goleak.VerifyTestMain(m)
 }
 
@@ -156,6 +157,7 @@ func mean(x []float64) float64 {
 
 func TestWholeMeshResumesAfterKill(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	const some = 10 // blocks over which a loss is averaged
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	life := func() (all []*process) {

@@ -16,6 +16,7 @@ import (
 
 func TestMismatchedPeersRejectEachOther(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for _, c := range []struct {
 		name   string
 		change func(*Config)
@@ -81,6 +82,7 @@ func TestDivergenceDoesNotSpread(t *testing.T) {
 
 func TestUnreachableBootstrapPeer(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	gone := open(t, agentConfig(t, "gone"))
 	addr := gone.Addrs()[0]
 	gone.Close()
@@ -106,6 +108,7 @@ func TestUnreachableBootstrapPeer(t *testing.T) {
 
 func TestDifferingSettingsWarnOnce(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	var sa, sb console
 	ca := agentConfig(t, "a")
 	ca.Train.LR, ca.Train.Task.Batch = 0.05, 8
@@ -195,6 +198,7 @@ func TestShutdownWithUnresponsiveNeighbour(t *testing.T) {
 // Two tables may give models of the same shape whose average is meaningless.
 func TestMismatchedTables(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	table := func(c *Config, header string, classes ...string) {
 		text := header + "\n"
 		for i := range 40 {

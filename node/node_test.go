@@ -12,6 +12,7 @@ import (
 
 func TestThreePeersWithRestart(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	a := start(open(t, agentConfig(t, "a")))
 	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
 	configC := agentConfig(t, "c", a.Addrs()...)

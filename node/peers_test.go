@@ -14,6 +14,7 @@ import (
 // Other members learn a peer's figures and which warnings it has, but not their texts.
 func TestWhatMembersLearn(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	a := start(open(t, agentConfig(t, "a")))
 	defer a.stop(t)
 	private := agentConfig(t, "b", a.Addrs()...)

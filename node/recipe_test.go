@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/train/remote"
@@ -37,6 +38,7 @@ func TestSelectedRecipeIsReported(t *testing.T) {
 // A checkpoint of a large model holds no replica, and the peer mixes again after resuming from it.
 func TestLargeWholeModelCheckpoint(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, largeTensor)
 	wait := a.script.runOn()
 	c := attachConfig(t, "b", a.Addrs()...)
@@ -56,6 +58,7 @@ func TestLargeWholeModelCheckpoint(t *testing.T) {
 
 func TestLargeWholeModelIsAnchored(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, largeTensor)
 	wait := a.script.runOn()
 	c := attachConfig(t, "b", a.Addrs()...)

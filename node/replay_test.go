@@ -44,6 +44,7 @@ func (r *tape) watch(_ consensus.Time, effect consensus.Effect, _ consensus.Dura
 // TestReplay feeds a real node's events to a new machine, which must return the same effects.
 func TestReplay(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for _, recipe := range []string{"quorum", "pulse", "dybw"} {
 		t.Run(recipe, func(t *testing.T) {
 			t.Parallel()

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
 func TestTableIncludesAdvice(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	const manifest = `version: 1
 name: advice
 peers: {count: 9}

@@ -4,16 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
 // Runs every attack of byzantine.yaml with a smaller model. Several attacks must harm unprotected peers, and each
 // robust rule must keep accuracy near that without the attack. docs/SECURITY.md has the figures for the full model.
 func TestRulesHoldAgainstEveryAttack(t *testing.T) {
-	t.Parallel()
-	if raceEnabled || testing.Short() {
-		t.Skip("forty-eight runs; run it without -short and -race")
-	}
+	testkit.Numerical(t)
 	l := open(t, "networks/byzantine.yaml", "output.keep=none", "seeds=1", "train.task.model=softmax", "train.lr=0.4",
 		"train.stop.time=4s", "expect=[]")
 	if err := l.Only("alike"); err != nil {

@@ -5,11 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -18,38 +18,33 @@ const printHashes = "STARLING_PRINT_HASHES"
 
 // The same manifest and seed give the same bits on every amd64 processor, with or without fused multiply-add.
 func TestBitsDoNotDependOnTheProcessor(t *testing.T) {
-	t.Parallel()
-	if testing.Short() || raceEnabled || runtime.GOARCH != "amd64" {
-		t.Skip("compiles the tests twice more, for two levels of amd64")
+	testkit.Numerical(t)
+	if runtime.GOARCH != "amd64" {
+		t.Skip("compares two levels of amd64")
 	}
-	baseline, fused := hashes(t, "v1"), hashes(t, "v3")
-	if baseline != fused {
-		t.Errorf("GOAMD64=v1 gives\n%sGOAMD64=v3 gives\n%s", baseline, fused)
+	own, err := exec.CommandContext(t.Context(), "go", "env", "GOAMD64").Output()
+	if err != nil {
+		t.Fatal(err)
 	}
-	if strings.Count(baseline, "\n") < 6 {
-		t.Errorf("too few hashes:\n%s", baseline)
+	other := "v3" // the first level that fuses
+	if string(own) >= other {
+		other = "v1"
 	}
-}
-
-// hashes runs TestPrintHashes compiled for a level of amd64.
-func hashes(t *testing.T, level string) string {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-v", "-run=^TestPrintHashes$", ".")
-	cmd.Env = append(os.Environ(), "GOAMD64="+level, printHashes+"=1")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-v", "-run=^TestPrintHashes$", ".")
+	cmd.Env = append(os.Environ(), "GOAMD64="+other, printHashes+"=1")
 	out, err := cmd.CombinedOutput()
 	if strings.Contains(string(out), "microarchitecture support") {
-		t.Skipf("this processor is older than %s", level)
+		t.Skipf("this processor is older than %s", other)
 	}
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if want := hashes(t); err != nil || !strings.Contains(string(out), want) || strings.Count(want, "\n") < 6 {
+		t.Errorf("GOAMD64=%s gives %v and\n%s\nwant at least six hashes, equal to\n%s", other, err, out, want)
 	}
-	return strings.Join(regexp.MustCompile(`hash .*\n`).FindAllString(string(out), -1), "")
 }
 
-func TestPrintHashes(t *testing.T) {
-	if os.Getenv(printHashes) == "" {
-		t.Skip("for TestBitsDoNotDependOnTheProcessor")
-	}
+// hashes returns a line for each run of two manifests.
+func hashes(t *testing.T) string {
+	t.Helper()
+	var lines strings.Builder
 	for _, name := range []string{"stragglers", "exponential-32"} {
 		l := open(t, filepath.Join("networks", name+".yaml"), "output.keep=none", "train.stop.time=4s")
 		s, _, err := testnet.Job{Manifest: l, Runtimes: virtual}.Run(t.Context())
@@ -57,7 +52,15 @@ func TestPrintHashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, r := range s.Runs {
-			fmt.Println("hash", name, r.Recipe, r.ModelHash, r.Loss)
+			fmt.Fprintln(&lines, "hash", name, r.Recipe, r.ModelHash, r.Loss)
 		}
 	}
+	return lines.String()
+}
+
+func TestPrintHashes(t *testing.T) {
+	if os.Getenv(printHashes) == "" {
+		t.Skip("for TestBitsDoNotDependOnTheProcessor")
+	}
+	fmt.Print(hashes(t))
 }

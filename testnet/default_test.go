@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 var (
@@ -112,7 +113,7 @@ func (m randomMesh) timeLimits(t *testing.T) map[string]float64 {
 }
 
 func TestTheDefaultIsNeverTheSlowChoice(t *testing.T) {
-	parallelWithoutRace(t)
+	testkit.Numerical(t)
 	for i := range *meshes {
 		m := drawMesh(*firstMesh + i)
 		t.Run(fmt.Sprintf("seed=%d", m.seed), func(t *testing.T) {
@@ -147,7 +148,7 @@ func TestTheDefaultIsNeverTheSlowChoice(t *testing.T) {
 // A peer with a very slow downlink drifts away by training, which is no reason to suspect it. An attacker with a slow
 // downlink is still reported.
 func TestALaggingLinkMakesNoSuspect(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	const manifest = `version: 1
 name: lagging
 seed: 1

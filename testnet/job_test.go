@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -140,6 +141,7 @@ func TestDivergedRun(t *testing.T) {
 
 func TestRunFolder(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	root := t.TempDir()
 	l := mustLoad(t, withFaults, "output.keep=all", "output.dir="+root, "output.events=step", "seeds=2")
 	s, dir := run(t, l)

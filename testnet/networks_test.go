@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -29,9 +30,6 @@ var virtual = map[testnet.RuntimeName]testnet.Runtime{testnet.VirtualTime: testn
 // Every shipped manifest is valid for every runtime, and the short ones meet their expectations.
 func TestNetworks(t *testing.T) {
 	t.Parallel()
-	if raceEnabled {
-		t.Skip("takes minutes with -race; run it without")
-	}
 	paths, err := filepath.Glob("networks/*.yaml")
 	if err != nil || len(paths) < 6 {
 		t.Fatal(paths, err)
@@ -49,7 +47,10 @@ func TestNetworks(t *testing.T) {
 				open(t, path, "runtime=process")
 			}
 			l := open(t, path, "output.keep=none")
-			if l.Quick != nil || testing.Short() { // a comparison of recipes: make sim runs its quick part
+			if l.Quick != nil { // a comparison of recipes: .ci/run comparisons runs its quick part
+				return
+			}
+			if testing.Short() || testkit.Race {
 				return
 			}
 			if w := l.Document.Warnings(); len(w) > 0 {

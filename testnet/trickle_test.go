@@ -3,6 +3,8 @@ package testnet_test
 import (
 	"fmt"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // trickleBed is eight peers on a 2 x 4 torus, which is a cube. Sending the model in float32 takes ten steps.
@@ -37,21 +39,13 @@ func onBed(t *testing.T, metric string, set ...string) float64 {
 	return sum / float64(len(s.Runs))
 }
 
-func parallelWithoutRace(t *testing.T) {
-	t.Helper()
-	t.Parallel()
-	if raceEnabled {
-		t.Skip("takes minutes with -race; run it without")
-	}
-}
-
 const (
 	freeLinks = "peers.defaults.link.up=100Gbit/s"
 	straggler = "peers.groups=[{name: g, select: 3, compute: {step: 10x}}]"
 )
 
 func TestTrickleLosesLittleToFaults(t *testing.T) {
-	parallelWithoutRace(t)
+	testkit.Numerical(t)
 	base := onBed(t, "loss")
 	const target = "train.stop.target.at_most=0.2"
 	exact := onBed(t, "time_to_target_s", target, freeLinks, "topology.graph=full", "train.recipe=dpsgd",
@@ -81,23 +75,31 @@ func TestTrickleLosesLittleToFaults(t *testing.T) {
 	}
 }
 
-// Without its owner, the recall of the class is 0.
+// Only one peer has the digit 7, so without its data the recall of that class is 0. If that peer is ten times slower,
+// the model learns the class later, but nearly as well.
 func TestTrickleKeepsTheDataOfASlowPeer(t *testing.T) {
-	parallelWithoutRace(t)
-	owner := func(step string) string {
-		return fmt.Sprintf("peers.groups=[{name: g, select: 3, compute: {step: %s}, data: {only_classes: [7]}}]", step)
+	testkit.Numerical(t)
+	recall := func(step string, set ...string) float64 {
+		owner := fmt.Sprintf("peers.groups=[{name: g, select: 3, compute: {step: %s}, data: {only_classes: [7]}}]", step)
+		return onBed(t, "recall/7", append(set, owner)...)
 	}
-	fast := onBed(t, "recall/7", owner("1x"))
-	if got := onBed(t, "recall/7", owner("10x")); got < 0.4*fast {
-		t.Errorf("recall %.3f with a slow owner, and %.3f with a fast one", got, fast)
+	long := []string{"train.stop.time=24s", "seeds=4"}
+	if fast, got := recall("1x", long...), recall("10x", long...); got < 0.85*fast || fast < 0.95 {
+		t.Errorf("after 120 steps of a slow owner the recall is %.3f, and with a fast one %.3f", got, fast)
 	}
-	if got := onBed(t, "recall/7", owner("10x"), "train.rate_cap=1"); got > 0.25*fast {
+
+	// After 40 steps the slow owner is half way, and only because rate_cap scales up its updates.
+	fast := recall("1x")
+	if got := recall("10x"); got < 0.5*fast {
+		t.Errorf("after 40 steps of a slow owner the recall is %.3f, and with a fast one %.3f", got, fast)
+	}
+	if got := recall("10x", "train.rate_cap=1"); got > 0.25*fast {
 		t.Errorf("recall %.3f without a gain, so the task does not need one", got)
 	}
 }
 
 func TestTrickleUnderAttack(t *testing.T) {
-	parallelWithoutRace(t)
+	testkit.Numerical(t)
 	attacked := func(kind string, set ...string) float64 {
 		liar := fmt.Sprintf("peers.groups=[{name: g, select: 3, attack: %s}]", kind)
 		return onBed(t, "accuracy", append(set, liar, "topology.graph=full", "seeds=1")...)

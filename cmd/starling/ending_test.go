@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 const halfOfTheClasses = `
@@ -18,9 +20,7 @@ checkpoint: {dir: checkpoints, every: 200ms}
 `
 
 func TestARunEndsWithTheSharedModel(t *testing.T) {
-	if testing.Short() {
-		t.Skip("trains in twelve processes")
-	}
+	testkit.Slow(t)
 	const fast, slow, nobody = 0, 1, -1
 	var cases sync.WaitGroup // the agents mostly sleep, so all cases run at once
 	defer cases.Wait()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/subprocess"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -76,6 +77,7 @@ func TestAScriptEndsWithItsAgent(t *testing.T) {
 // Who waits for a script that hangs learns what for, and need not wait.
 func TestAScriptThatHangs(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	dir, args := scripted(t)
 	sign := filepath.Join(dir, "hangs")
 	interrupt := func(agent *exec.Cmd) {

@@ -108,6 +108,7 @@ func (s shell) awaitFiles(pattern string, n int) {
 
 func TestPastedHintsOfAnAgent(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for _, file := range []string{"agent.yaml", "other.yaml", `'Ann'\''s $run (2).yaml'`} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
@@ -142,6 +143,7 @@ func TestPastedHintsOfAnAgent(t *testing.T) {
 
 func TestPastedHintsOfATestnet(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	s := newShell(t)
 	const short = " --set train.stop.time=100ms -o 'my runs'"
 	s.run(s.hint(s.run(typed+" testnet init 'my net.yaml'", exitOK, ""), "testnet run")+short+" --set expect=[]",
@@ -219,6 +221,7 @@ func TestPastedHintsOfMistakes(t *testing.T) {
 
 func TestStatusIgnoresAnotherAgentAtTheRecordedAddress(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	s := newShell(t)
 	s.run(typed+" init first -f a.yaml", exitOK, "")
 	s.run(typed+" init second -f b.yaml --port 0", exitOK, "")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 const somePeer = "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
@@ -157,6 +158,7 @@ func TestAnExpiredInvitationOnlyResumes(t *testing.T) {
 
 func TestJoinAsksForDataAndScripts(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	_, invite := inviter(t, "--set", "train.task={dataset: csv, path: invite.go, label: y}")
 	line := expect(t, exitOK, "--set train.task.path=PATH", "", invite...)
 	dir, join := joiner(t)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
@@ -114,10 +115,8 @@ func (p *largePeer) awaitCheckpoint() {
 
 func TestLargeModelSurvivesKills(t *testing.T) {
 	t.Parallel()
-	params := 25_000_000
-	if testing.Short() {
-		params = 4_000_000
-	}
+	testkit.Slow(t)
+	const params = 25_000_000
 	var peers [4]*largePeer
 	for n := range peers {
 		peers[n] = newLargePeer(t, params, n, "50ms")

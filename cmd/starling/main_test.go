@@ -9,12 +9,15 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -32,6 +35,7 @@ func (s suite) Run() int {
 			signal.Notify(make(chan os.Signal, 1), one)
 		}
 	}
+	testkit.Overlap(3) // one for Python, which runs from start to end
 	return s.M.Run()
 }
 
@@ -46,12 +50,18 @@ func mainAsTyped() {
 	main()
 }
 
+// slowScripts are skipped under -short.
+var slowScripts = []string{"demo", "estimate", "exec", "real", "report", "shipped", "testnet", "topology_names"}
+
 // TestScripts runs testdata/*.txtar: what people type, and what is printed.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata", UpdateScripts: *update, RequireExplicitExec: true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
 		Setup: func(env *testscript.Env) error {
+			if testing.Short() && slices.Contains(slowScripts, strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")) {
+				env.T().Skip("too slow for -short")
+			}
 			env.Setenv("NO_COLOR", "1")
 			return nil
 		},
@@ -193,6 +203,7 @@ func leavesInGoodOrder(t *testing.T, sent os.Signal) {
 
 func TestStatusOfAnAgentThatRuns(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	folder := t.TempDir()
 	name, secret := filepath.Join(folder, "a.yaml"), filepath.Join(folder, "secret")
 	in := agentInit{file: name}

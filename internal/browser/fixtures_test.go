@@ -21,6 +21,7 @@ const hostileName = "<img src=x onerror=alert(1)>"
 
 var (
 	shared   string // folder of the program and of the browser's profile
+	binary   string
 	chromium *Browser
 )
 
@@ -29,10 +30,10 @@ var prepare = sync.OnceValue(func() (err error) {
 	if chromium, err = Start(filepath.Join(shared, "profile")); err != nil {
 		return err
 	}
-	if out, err := exec.Command("go", "build", "-o", shared, "../../cmd/starling").CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w: %s", err, out)
+	if binary, err = testkit.BuildStarling(shared); err != nil {
+		return err
 	}
-	return nil
+	return testkit.TrackSources()
 })
 
 func TestMain(m *testing.M) {
@@ -41,6 +42,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(shared)
+	testkit.Overlap(4)
 	m.Run()
 	if chromium != nil {
 		_ = chromium.Close() // the tests are over
@@ -58,9 +60,7 @@ func missing(t testing.TB, err error) {
 
 func needBrowser(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
+	testkit.Slow(t)
 	if err := prepare(); errors.Is(err, ErrNotInstalled) {
 		missing(t, err)
 	} else if err != nil {
@@ -90,7 +90,7 @@ func start(t testing.TB, dir string, args ...string) *program {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	p := &program{Cmd: exec.Command(filepath.Join(shared, "starling"), args...), t: t, log: log.Name()}
+	p := &program{Cmd: exec.Command(binary, args...), t: t, log: log.Name()}
 	p.Dir, p.Stdout, p.Stderr, p.Env = dir, log, log, append(os.Environ(), "TMPDIR="+dir)
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
@@ -104,13 +104,18 @@ func (p *program) signal(s os.Signal) {
 	_, _ = p.Process.Signal(s), p.Wait() // it may have exited already
 }
 
+func (p *program) output() string {
+	text, _ := os.ReadFile(p.log) // start has created it
+	return string(text)
+}
+
 // printed waits for a pattern in the output and returns its first match.
 func (p *program) printed(pattern string) (match string) {
 	p.t.Helper()
 	testkit.Retry(p.t, pattern, func() error {
-		text, _ := os.ReadFile(p.log) // it was created above
-		match = regexp.MustCompile(pattern).FindString(string(text))
-		return unless(match != "", string(text))
+		text := p.output()
+		match = regexp.MustCompile(pattern).FindString(text)
+		return unless(match != "", text)
 	})
 	return match
 }
@@ -141,28 +146,39 @@ type window struct {
 	t testing.TB
 }
 
-// open loads a dashboard. At the end of the test it checks that the page had no error and asked no other host.
+// open loads a dashboard and waits until it is live.
 func open(t testing.TB, url string) window {
+	t.Helper()
+	w := load(t, url)
+	w.checkAtEnd(url)
+	w.shows("#connection", "^live$")
+	return w
+}
+
+func load(t testing.TB, url string) window {
 	t.Helper()
 	page, err := chromium.Open(url)
 	if err != nil {
 		t.Fatal(err)
 	}
 	w := window{page, t}
-	t.Cleanup(func() {
-		for _, request := range page.Requests() {
+	t.Cleanup(func() { _ = page.Close() }) // the test may have closed it
+	w.must(w.Emulate(1280, 900, "light"))
+	return w
+}
+
+// checkAtEnd checks at the end of the test that the page had no error and asked no other host than that of url.
+func (w window) checkAtEnd(url string) {
+	w.t.Cleanup(func() {
+		for _, request := range w.Requests() {
 			if host := url[strings.LastIndex(url, "127.0.0.1"):]; !strings.Contains(request+"/", host+"/") {
-				t.Errorf("the page requested %s", request)
+				w.t.Errorf("the page requested %s", request)
 			}
 		}
-		for _, problem := range page.Problems() {
-			t.Errorf("the page had a problem: %s", problem)
+		for _, problem := range w.Problems() {
+			w.t.Errorf("the page had a problem: %s", problem)
 		}
-		_ = page.Close() // the test may have closed it
 	})
-	w.must(w.Emulate(1280, 900, "light"))
-	w.shows("#connection", "^live$")
-	return w
 }
 
 func (w window) must(err error) {

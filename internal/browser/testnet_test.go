@@ -6,7 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 const manifest = `
@@ -68,15 +72,39 @@ func TestTestnet(t *testing.T) {
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	needBrowser(t)
-	demo := start(t, t.TempDir(), "demo", "--virtual", "--real-time", "--recipe", "dpsgd,auto", "--http", "127.0.0.1:0")
-	page := open(t, demo.url())
-	page.shows("#totals div", "^Peers training 8 of 8$")
-	page.must(page.Eval(`document.querySelector("[aria-label='Kill 5']").click()`, nil))
-	demo.printed("not comparable")
+	// The demo does not wait for its page. If a busy machine misses it, the test repeats it with longer lanes.
+	var page window
+	for seconds, killed := 6, false; !killed; seconds *= 2 {
+		if seconds > 24 {
+			t.Fatal("the demo reported no kill from the page")
+		}
+		page, killed = killInDemo(t, seconds)
+	}
 	page.shows("#connection", "^the run has ended$")
 	page.shows("#chart-legend li", `\((dpsgd|auto)\)$`)
 	page.shows("#peers tbody tr", "^3 straggling")
 	page.activate("Time/step", "Enter")
 	page.activate("Time/step", "Enter")
 	page.shows("#peers tbody tr:first-child", "^3 straggling")
+}
+
+// killInDemo runs a demo of two lanes to its end, and tries to kill a peer from the page. It reports whether it could.
+func killInDemo(t *testing.T, seconds int) (page window, killed bool) {
+	demo := start(t, t.TempDir(), "demo", "--virtual", "--real-time", "--recipe", "dpsgd,auto", "--http", "127.0.0.1:0",
+		"--seconds", strconv.Itoa(seconds))
+	const verdict = `not comparable|the same seed`
+	page = load(t, demo.url())
+	testkit.Retry(t, "eight peers or the end", func() error {
+		totals := page.text("#totals div")
+		if strings.Contains(totals, "Peers training 8 of 8") {
+			return page.Eval(`document.querySelector("[aria-label='Kill 5']")?.click()`, nil)
+		}
+		return unless(regexp.MustCompile(verdict).MatchString(demo.output()), totals)
+	})
+	if demo.printed(verdict) != "not comparable" {
+		t.Logf("the page missed lanes of %d s", seconds)
+		return page, false
+	}
+	page.checkAtEnd(demo.url())
+	return page, true
 }

@@ -5,15 +5,15 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 const (
@@ -27,34 +27,24 @@ const (
 	second = "9adf36b573a1"
 )
 
-// program is the path of the binary under test.
-var program string
+// programDir is the folder of the binary under test.
+var programDir string
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "compat")
-	if err != nil {
+	var err error
+	if programDir, err = os.MkdirTemp("", "compat"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	defer os.RemoveAll(dir)
-	program = filepath.Join(dir, "starling.exe")
+	defer os.RemoveAll(programDir)
+	testkit.Overlap(4)
 	m.Run()
 }
 
-// trackSources lists the source directories. The cache of go test does not see what a subprocess reads, and would
-// otherwise keep a result after the sources change.
-var trackSources = sync.OnceValue(func() error {
-	return fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && slices.Contains([]string{".git", ".venv", "bin", "runs"}, name) {
-			return fs.SkipDir
-		}
-		return err
-	})
-})
-
-var build = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("go", "build", "-o", program, root+"/cmd/starling").CombinedOutput()
-})
+var (
+	trackSources = sync.OnceValue(testkit.TrackSources)
+	build        = sync.OnceValues(func() (string, error) { return testkit.BuildStarling(programDir) })
+)
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -65,9 +55,7 @@ func check(t *testing.T, err error) {
 
 func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("compiles or starts other programs")
-	}
+	testkit.Slow(t)
 	check(t, trackSources())
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	t.Cleanup(cancel)
@@ -79,11 +67,10 @@ func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 // starling prepares a command of the binary under test.
 func starling(t *testing.T, dir string, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := command(t, dir, program, args...)
-	if out, err := build(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return cmd
+	testkit.Slow(t)
+	program, err := build()
+	check(t, err)
+	return command(t, dir, program, args...)
 }
 
 // agent prepares "up" or "exec" with all traffic on loopback.

@@ -10,7 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // missing returns the lines of surface.txt that are of the given kinds and not in current.
@@ -163,9 +164,10 @@ func scrape(t *testing.T, address string) (found []string) {
 func TestMetricsAndRoutes(t *testing.T) {
 	t.Parallel()
 	address := serve(t)
-	deadline := time.Now().Add(30 * time.Second) // some metrics appear after the first steps
-	for len(missing(t, scrape(t, address), "metric", "route")) > 0 && time.Now().Before(deadline) {
-		time.Sleep(100 * time.Millisecond)
-	}
-	checkSurface(t, scrape(t, address), "metric", "route")
+	testkit.Retry(t, "the released metrics and routes", func() error { // some appear after the first steps
+		if lost := missing(t, scrape(t, address), "metric", "route"); len(lost) > 0 {
+			return fmt.Errorf("missing: %q", lost)
+		}
+		return nil
+	})
 }

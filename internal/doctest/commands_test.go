@@ -10,14 +10,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // install builds the binary once and returns its directory.
 func install(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the program and runs it")
-	}
+	testkit.Slow(t)
 	dir, err := installed()
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ const installation = "go install ./cmd/starling"
 
 var installed = sync.OnceValues(func() (string, error) {
 	r := reader{ctx: context.Background(), installed: programs}
-	return programs, r.shell(root(), installation)
+	return programs, r.shell(root(), `GOFLAGS="$GOFLAGS -ldflags=-s" `+installation) // links faster
 })
 
 // programs is the directory of the binary.
@@ -42,6 +42,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	testkit.Overlap(4)
 	code := m.Run()
 	os.RemoveAll(programs)
 	os.Exit(code)
@@ -86,6 +87,7 @@ var notCommands = map[string]string{
 // TestInlineToolCommands checks the go test and make commands in inline code.
 func TestInlineToolCommands(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	r := newReader(t)
 	for _, p := range pages(t) {
 		for _, begin := range []string{"go test", "make"} {

@@ -5,11 +5,11 @@ package netlab
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // binary is the path of starling.
@@ -22,9 +22,8 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "starling")
-		if output, err := exec.Command("go", "build", "-o", binary, "../../cmd/starling").CombinedOutput(); err != nil {
-			panic(fmt.Sprintf("go build: %v\n%s", err, output))
+		if binary, err = testkit.BuildStarling(dir); err != nil {
+			panic(err)
 		}
 	}
 	m.Run()

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // concurrency refuses goroutines and channels in the pure packages: one call, one answer.
@@ -135,9 +137,7 @@ var drawings = []string{"topology/place.go"}
 // bits than on a processor that cannot.
 func TestNothingIsFused(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("compiles the pure packages once more")
-	}
+	testkit.Slow(t)
 	args := []string{"build", "-gcflags=-S"}
 	for _, name := range sortedPackages() {
 		if table[name].pure || slices.Contains(replayed, name) {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // saverDir is the variable that makes the test binary a process that saves until it is killed.
@@ -70,6 +72,7 @@ var kills = 50
 // checkpoint may remain.
 func TestKillDuringSave(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for folder, size := range []int{0, 1, 100, maxInMemory + 1} {
 		t.Run(fmt.Sprint(folder), func(t *testing.T) {
 			t.Parallel()

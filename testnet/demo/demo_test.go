@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/demo"
 )
@@ -28,6 +29,7 @@ func outcomes(t *testing.T, c demo.Config) []demo.Outcome {
 // The story that the demo tells is true: the order of the lanes, not their figures.
 func TestTheStory(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	c := demo.Default()
 	all := outcomes(t, c)
 	wait, drop, ours := all[0], all[1], all[2]
@@ -53,6 +55,7 @@ func TestTheStory(t *testing.T) {
 
 func TestVirtualDemosRepeat(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	c := demo.Default()
 	c.Length = 2 * time.Second
 	first, second := outcomes(t, c), outcomes(t, c)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/train/pace"
 )
@@ -29,17 +30,8 @@ train:
   stop: {time: 1s}
 `
 
-// skipWithRace skips a test of many dry runs. The shorter tests cover the same goroutines.
-func skipWithRace(t *testing.T) {
-	t.Helper()
-	if raceEnabled {
-		t.Skip("slow with -race; run it without")
-	}
-}
-
 func grown(t *testing.T, set ...string) *Report {
 	t.Helper()
-	skipWithRace(t)
 	r, err := Grow(loaded(t, small, set...), 16)
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +69,7 @@ func own(r *Report) Figures { return r.Runs[0].Rows[r.Runs[0].own] }
 // A barrier round is as long as the slowest of N blocks (Neglia et al. 2019). The tolerance is two standard errors of
 // the 50 rounds that are sampled with 16 peers.
 func TestBarrierIsTheSlowestOfAll(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	r := grown(t, "train.recipe=barrier", "peers.defaults.compute.law=exponential", "peers.defaults.link.up=0bit/s",
 		"peers.defaults.link.latency=0s")
 	for _, f := range r.Runs[0].Rows {
@@ -99,7 +91,7 @@ func TestConstantRoundsAreExact(t *testing.T) {
 }
 
 func TestBottleneckAdvice(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	rate := estimateSmall(t).breakEvenRate()
 	f := estimateSmall(t, fmt.Sprintf("peers.defaults.link.up=%.0fbit/s", rate))
 	near(t, "sending", f.Sending, f.Training, .001)
@@ -122,7 +114,7 @@ func TestBottleneckAdvice(t *testing.T) {
 }
 
 func TestTitleNamesALimitedDownlink(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	title := grown(t, "peers.defaults.link.up=100Mbit/s", "peers.defaults.link.down=1Mbit/s").Runs[0].title()
 	if !strings.Contains(title, "uplinks of 100 Mbit/s, downlinks of 1 Mbit/s,") {
 		t.Errorf("the title is %q", title)
@@ -130,7 +122,7 @@ func TestTitleNamesALimitedDownlink(t *testing.T) {
 }
 
 func TestRemediesHaveTheStatedEffect(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	before := grown(t, "peers.defaults.link.up=0.2Mbit/s")
 	words := strings.Join(before.Runs[0].Words, "\n")
 	var sending, lean string
@@ -160,7 +152,7 @@ func TestRemediesHaveTheStatedEffect(t *testing.T) {
 }
 
 func TestPlansBeyondTheLimitsAreRefused(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, c := range []struct{ set, want string }{
 		{"peers.count=1", "peers.count 1: estimates are of 2 to 10000 peers"},
 		{"train.local_steps=5000", "a block of 5000 local steps"},
@@ -184,7 +176,7 @@ func TestPlansBeyondTheLimitsAreRefused(t *testing.T) {
 }
 
 func TestInvalidSizesAreOmitted(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	r := grown(t, "peers.groups=[{name: slow, select: 6, compute: {step: 4x}}]")
 	g := r.Runs[0]
 	if len(g.Omitted) != 1 || g.Omitted[0].Peers != 4 || !strings.Contains(g.Omitted[0].Why, "select") {
@@ -210,8 +202,7 @@ func TestInvalidSizesAreOmitted(t *testing.T) {
 }
 
 func TestEveryRecipeHasAnEstimate(t *testing.T) {
-	t.Parallel()
-	skipWithRace(t)
+	testkit.Numerical(t)
 	for i, recipe := range consensus.Recipes() {
 		set := []string{"train.recipe=" + recipe.Name, "peers.defaults.compute.jitter=10%"}
 		f := estimateSmall(t, set...)
@@ -225,8 +216,7 @@ func TestEveryRecipeHasAnEstimate(t *testing.T) {
 }
 
 func TestMessageSizesMatchTheCodecs(t *testing.T) {
-	t.Parallel()
-	skipWithRace(t)
+	testkit.Numerical(t)
 	for _, kind := range settings.CodecKind("").Choices() {
 		plan := planOf(t, small, "train.codec.kind="+kind, "peers.count=2", "topology.graph=full",
 			"train.task.model=softmax", "train.task.batch=1", "train.stop.time=30s")
@@ -265,6 +255,7 @@ func ranked(t *testing.T, change func(*Question)) *Ranking {
 // With ideal links and constant steps the full graph is best; with slow uplinks it is not.
 func TestSuggestWeighsMixingAgainstThroughput(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	free := ranked(t, nil)
 	if best := free.Graphs[0]; best.Graph != "full" || math.Abs(best.Score-1) > 1e-6 {
 		t.Errorf("free links: %+v", best)
@@ -308,8 +299,7 @@ func TestSuggestRefuses(t *testing.T) {
 }
 
 func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
-	t.Parallel()
-	skipWithRace(t)
+	testkit.Numerical(t)
 	for extra, want := range map[string]string{
 		"sweep: {peers.count: [4, 6, 8]}":                      "[[4] [6] [8]]",
 		"cases: [{name: a, set: {peers.count: 4}}, {name: b}]": "[[4] [4 8 16]]",
@@ -333,8 +323,7 @@ func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
 
 // Simulating every copy of the barrier's floods would exceed the limit of work.
 func TestBarrierOnALargeCompleteGraph(t *testing.T) {
-	t.Parallel()
-	skipWithRace(t)
+	testkit.Numerical(t)
 	f := estimateSmall(t, "train.recipe=barrier", "topology.graph=full", "peers.count=128",
 		"peers.defaults.link.up=1000Gbit/s")
 	near(t, "round", f.Round, 0.102, 0.01)

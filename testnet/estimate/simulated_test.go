@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -145,9 +146,7 @@ var allRows = flag.Bool("all", false, "compare every row of the table instead of
 
 // Each row is compared with a full simulation under one of the laws.
 func TestEstimatesMatchFullSimulations(t *testing.T) {
-	if testing.Short() || raceEnabled {
-		t.Skip("dozens of networks are simulated; run it without -short and -race")
-	}
+	testkit.Numerical(t)
 	for i, c := range table {
 		if !*allRows && i%3 != 0 {
 			continue

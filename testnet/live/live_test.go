@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/testnet"
@@ -76,6 +77,7 @@ func TestWatchingDoesNotChangeASimulation(t *testing.T) {
 
 func TestOrders(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	s, l := watch(t, true), load(t, "schedule=[]", "train.stop.time=1h", "train.stop.steps=30")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

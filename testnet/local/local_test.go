@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -83,6 +84,7 @@ func lastLine(t *testing.T, path string) map[string]any {
 // A killed peer restarts from its checkpoint while the others continue. The steps of both incarnations count.
 func TestKillAndRestart(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		for seconds := 4; ; seconds *= 2 { // a busy machine needs more time
 			p := plan(t, "runtime="+string(name), fmt.Sprintf("train.stop.time=%ds", seconds), fmt.Sprintf(
@@ -112,6 +114,7 @@ func TestKillAndRestart(t *testing.T) {
 // A joining peer is absent at first, and a leaving peer shuts down gracefully.
 func TestJoinAndLeave(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		for seconds := 4; ; seconds *= 2 { // a busy machine needs more time
 			p := plan(t, "runtime="+string(name), fmt.Sprintf("train.stop.time=%ds", seconds),
@@ -165,6 +168,7 @@ func startsIn(t *testing.T, path string) []uint64 {
 
 func TestPause(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	p := plan(t, "runtime=process", "train.stop.time=1500ms", "output.events=step",
 		"schedule=[{at: 200ms, do: pause, peers: 0, for: 1s}]")
 	for name, runtime := range runtimes {
@@ -207,6 +211,7 @@ func longestGap(t *testing.T, path string) float64 {
 // Neighbours reject an attacker's estimates, and the metrics exclude it.
 func TestAttackers(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		for seconds := 2; ; seconds *= 2 { // a busy machine needs more time
 			p := plan(t, "runtime="+string(name), fmt.Sprintf("train.stop.time=%ds", seconds),
@@ -234,6 +239,7 @@ func TestAttackers(t *testing.T) {
 // If all peers diverge and leave, the run still ends normally.
 func TestPeersThatDivergeLeave(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		r, err := runtime.Run(t.Context(), plan(t, "runtime="+string(name), "train.lr=1e5", "train.weight_decay=1e3",
 			"train.stop.time=3s"))
@@ -245,6 +251,7 @@ func TestPeersThatDivergeLeave(t *testing.T) {
 
 func TestStopAtSteps(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		r, err := runtime.Run(t.Context(), plan(t, "runtime="+string(name), "train.stop={time: 1m, steps: 30}"))
 		if err != nil || r.Time >= 60 || r.Steps < 30 {
@@ -271,6 +278,7 @@ func TestOrders(t *testing.T) {
 
 // An interrupted run leaves no process and no temporary folder.
 func TestInterrupt(t *testing.T) {
+	testkit.Slow(t)
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
 	for name, runtime := range runtimes {

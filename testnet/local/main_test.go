@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/testnet"
 )
@@ -30,6 +31,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
+	testkit.Overlap(4)
 	goleak.VerifyTestMain(m)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -14,6 +15,7 @@ import (
 // records the progress.
 func TestShards(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
 		p := plan(t, "runtime="+string(name), "peers.groups=[]", "train.share=shards", "train.shards.count=12",
 			"train.recipe=quorum", "train.stop.time=1m", "train.stop.steps=150", "schedule=[{at: 500ms, do: kill, peers: 2}]")

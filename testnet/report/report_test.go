@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/html"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 var usual = written{recipes: []string{"dpsgd", "pulse"}, seeds: 3}
@@ -70,6 +72,7 @@ func elements(t *testing.T, page string) map[string]int {
 
 func TestPageHasEveryPlotAndTable(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	all := files(t, usual.write(t))
 	page := all["report.html"]
 	got := elements(t, page)
@@ -119,6 +122,7 @@ func wellFormed(t *testing.T, name, content string) {
 // TestCurvesAreThoseOfTheRecipes counts strokes in the colours of the recipes, and bands.
 func TestCurvesAreThoseOfTheRecipes(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	for seeds, bands := range map[int]int{1: 0, 3: 2} {
 		w := usual
 		w.seeds = seeds
@@ -144,6 +148,7 @@ func TestCurvesAreThoseOfTheRecipes(t *testing.T) {
 
 func TestReportIsTheSameEveryTime(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	dir := usual.write(t)
 	first, second := files(t, dir), files(t, dir)
 	if len(first) != len(second) || len(first) < 10 {
@@ -248,6 +253,7 @@ func TestHostileNamesAreText(t *testing.T) {
 
 func TestTableOfRuns(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	w := usual
 	w.sweep = map[string]string{"peers.defaults.link": "slow, far", "case": "a"}
 	rows, err := csv.NewReader(bytes.NewReader([]byte(files(t, w.write(t))["report.csv"]))).ReadAll()
@@ -407,6 +413,7 @@ func TestDamage(t *testing.T) {
 
 func TestPageSaysWhatIsLeftOut(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	bad, good := usual.write(t), usual
 	good.name = "good"
 	putText(t, filepath.Join(bad, "summary.json"), "{")

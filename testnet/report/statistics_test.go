@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 var infinite = math.Inf(1)
@@ -70,6 +72,7 @@ func TestBootstrapAgreesWithExactChances(t *testing.T) {
 
 func TestBootstrapCoversTheMedian(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	random := rand.New(rand.NewPCG(7, 7))
 	const trials = 400
 	covered := 0

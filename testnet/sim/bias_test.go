@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train"
 )
 
@@ -39,7 +40,7 @@ func fixedPoint(t *testing.T, l fixture) float64 {
 
 // Checks how a permanently slow peer with distinct data shifts the fixed point of each recipe.
 func TestBias(t *testing.T) {
-	heavy(t)
+	testkit.Numerical(t)
 	for name, c := range map[string]struct {
 		options         consensus.Options
 		want, tolerance float64

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/train"
 )
@@ -61,7 +62,7 @@ func TestPushSumKeepsTheMeanUnderChurn(t *testing.T) {
 
 // After peers leave or die, bias-correcting recipes converge to the optimum of the remaining peers.
 func TestOptimumAfterChurn(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for name, options := range map[string]consensus.Options{
 		"gt":              {Recipe: "gt", LocalSteps: 4},
 		"gt running sums": {Recipe: "gt", RunningSums: true},

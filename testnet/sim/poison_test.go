@@ -6,6 +6,8 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/testnet/results"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
@@ -24,7 +26,7 @@ func (l *fixture) addObserver(also sim.Observer) {
 // recipe, even early in training with a straggler that has an exclusive class. Recipes that scale up a slow peer's
 // updates come closest.
 func TestHonestPeersStayBelowTheRejectionThreshold(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, recipe := range consensus.Recipes() {
 		s := study{excl: true, slow: 10, eta: 0.8, options: consensus.Options{Recipe: recipe.Name}}.complete()
 		l := s.network(t, 3, &outcome{})
@@ -85,7 +87,7 @@ func TestAPeerThatDivergesLeaves(t *testing.T) {
 			}
 		})
 		network := l.run(t, 60)
-		loss := s.score(t, newMLP(), average(network)).Loss
+		loss := s.score(t, newMLP(), results.Average(estimates(network))).Loss
 		if len(tries) != 3 || tries[2] != 0 || len(network.Live()) != studyPeers-1 || loss > 1 {
 			t.Errorf("%s: tries %v, %d peers left, loss %.3f", recipe, tries, len(network.Live()), loss)
 		}

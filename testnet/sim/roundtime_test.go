@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/topology"
 )
@@ -35,7 +36,7 @@ func within(t *testing.T, what string, got, want, tolerance float64) {
 
 // The mean of the largest of N exponential times is the N-th harmonic number.
 func TestBarrierRoundIsHarmonic(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, n := range []int{4, 10} {
 		l := fixture{graph: circulant(n, 2), law: exponential, options: consensus.Options{Recipe: "barrier"}, seed: 1}
 		within(t, "barrier round", roundTime(t, l, 8000), harmonic(n), 0.03)
@@ -45,7 +46,7 @@ func TestBarrierRoundIsHarmonic(t *testing.T) {
 // The mean of the c-th smallest of N exponential times is H_N - H_(N-c). On a full graph, backup closes a round when
 // the fastest peer has its quorum. (With a quorum below half, the remaining peers could close a separate round.)
 func TestBackupRoundIsAnOrderStatistic(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	const n = 8
 	for fraction, c := range map[float64]int{0.5: 5, 0.75: 7, 1: 8} { // itself and ceil(fraction * 7)
 		options := consensus.Options{Recipe: "backup", Mix: consensus.Mutual, Fraction: fraction, Late: consensus.Abort}
@@ -65,7 +66,7 @@ type roundCase struct {
 
 // The durations of dybw's rounds relative to a global barrier, without message delay.
 func TestDybwRoundTimes(t *testing.T) {
-	heavy(t)
+	testkit.Numerical(t)
 	for _, c := range []roundCase{
 		{"exp N=6", 6, 9, exponential, nil, .373, .689, .378},
 		{"exp N=10", 10, 21, exponential, nil, .235, .558, .238},
@@ -124,7 +125,7 @@ func meanRounds(n *sim.Network) float64 {
 
 // Rounds per unit of time of plain D-PSGD on circulant graphs of 100 peers.
 func TestCirculantThroughput(t *testing.T) {
-	heavy(t)
+	testkit.Numerical(t)
 	for _, c := range []struct {
 		name       string
 		law        law

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/testnet/results"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
@@ -72,7 +73,7 @@ func (s study) run(t testing.TB, seedValue uint64) outcome {
 	readings := []float64{math.Inf(1)}
 	for len(readings) <= int(s.horizon) && readings[len(readings)-1] > targetLoss {
 		network.Run(at(float64(len(readings))))
-		readings = append(readings, s.score(t, judge, average(network)).Loss)
+		readings = append(readings, s.score(t, judge, results.Average(estimates(network))).Loss)
 	}
 	out.time = timeTo(readings)
 	elapsed := float64(len(readings) - 1)
@@ -180,27 +181,21 @@ func (s study) split(seedValue uint64) []subset {
 	return shards
 }
 
-// average returns the unweighted mean of the estimates of all live peers.
-func average(n *sim.Network) []float32 {
-	machines := n.Live()
-	mean := make([]float32, len(machines[0].Params()))
-	for i := range mean {
-		sum := 0.0
-		for _, m := range machines {
-			sum += float64(m.Params()[i])
-		}
-		mean[i] = float32(sum / float64(len(machines)))
+// estimates returns the estimates of all live peers.
+func estimates(n *sim.Network) (all [][]float32) {
+	for _, m := range n.Live() {
+		all = append(all, m.Params())
 	}
-	return mean
+	return all
 }
 
-// results are the outcomes of one study over seeds.
-type results []outcome
+// outcomes are those of one study over seeds.
+type outcomes []outcome
 
 // runs executes a study with several seeds in parallel.
-func (s study) runs(t testing.TB, seeds []uint64) results {
+func (s study) runs(t testing.TB, seeds []uint64) outcomes {
 	t.Helper()
-	out := make(results, len(seeds))
+	out := make(outcomes, len(seeds))
 	var runs sync.WaitGroup
 	for i, seedValue := range seeds {
 		runs.Go(func() {
@@ -219,7 +214,7 @@ func (s study) runs(t testing.TB, seeds []uint64) results {
 // slots limits the number of concurrent runs.
 var slots = make(chan struct{}, 2)
 
-func (r results) median(get func(outcome) float64) float64 {
+func (r outcomes) median(get func(outcome) float64) float64 {
 	var values []float64
 	for _, o := range r {
 		values = append(values, get(o))
@@ -228,5 +223,5 @@ func (r results) median(get func(outcome) float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-func (r results) time() float64   { return r.median(func(o outcome) float64 { return o.time }) }
-func (r results) recall() float64 { return r.median(func(o outcome) float64 { return o.recall }) }
+func (r outcomes) time() float64   { return r.median(func(o outcome) float64 { return o.time }) }
+func (r outcomes) recall() float64 { return r.median(func(o outcome) float64 { return o.recall }) }

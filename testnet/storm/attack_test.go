@@ -4,13 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/attack"
 )
 
 // Every attack is generated, has a robust rule if it needs one, and ends before the recovery phase.
 func TestAttacksThatNeedARuleHaveOne(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	seen := map[attack.Kind]int{}
 	for root := range uint64(1200) {
 		m := Draw(root)

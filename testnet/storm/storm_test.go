@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
 // Each regression manifest once violated an invariant.
 func TestRegressions(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	paths, err := filepath.Glob("../regressions/*.yaml")
 	if err != nil || len(paths) < 3 {
 		t.Fatal(paths, err)

@@ -17,6 +17,7 @@ import (
 // One of five members announces a hundred fake ones. No peer lists them as members.
 func TestSybilMembers(t *testing.T) {
 	t.Parallel()
+	testkit.Slow(t)
 	const fakes = 100
 	first := newService(t, "first")
 	peers := []*Service{first}

@@ -1,0 +1,46 @@
+package testkit
+
+import (
+	"flag"
+	"runtime"
+	"strconv"
+	"testing"
+)
+
+// Slow skips a test under -short, which is the tier of make quick.
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+}
+
+// Numerical marks a long deterministic computation, and runs it in parallel with other tests. It is skipped under
+// -short, and under the race detector, which would take ten times as long and has nothing to find in it.
+func Numerical(t *testing.T) {
+	t.Helper()
+	if Slow(t); Race {
+		t.Skip("has no concurrency of its own: run it without -race")
+	}
+	t.Parallel()
+}
+
+// Overlap lets at least n parallel tests run at a time, unless -parallel is given. The default is the number of cores,
+// which leaves them idle if the tests mostly wait. Call it from TestMain.
+func Overlap(n int) {
+	flag.Parse()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if !given {
+		_ = flag.Set("test.parallel", strconv.Itoa(max(n, runtime.GOMAXPROCS(0)))) // the value is valid
+	}
+}
+
+// RunWithBallast runs the tests of a package that simulates. Their heap is so small that the garbage collector would
+// start hundreds of times a second and take a third of the time. Memory that is never touched makes it start less
+// often, whereas a higher GOGC would multiply the memory of the few large tests.
+func RunWithBallast(m *testing.M) {
+	ballast := make([]byte, 64<<20)
+	m.Run()
+	runtime.KeepAlive(ballast)
+}

@@ -1,0 +1,9 @@
+package estimate
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.RunWithBallast(m) }

@@ -1,5 +1,0 @@
-//go:build !race
-
-package estimate
-
-const raceEnabled = false
