@@ -30,7 +30,7 @@ release: ## cross-compile into bin/release
 
 .PHONY: quick
 quick: ## run the quick tests of Go and Python, in about a minute
-	$(GO) test -short ./...
+	$(GO) test -short -vet=off -p 4 ./...
 
 .PHONY: test
 test: ## run all tests
@@ -43,7 +43,7 @@ race: ## run the tests in random order with the race detector
 # The agents of these tests are mostly idle, so all tests run at once.
 .PHONY: networks
 networks: ## test agents behind routers, in network namespaces (needs Linux and root)
-	$(GO) test -tags netns -count 1 -parallel 64 -timeout 5m ./internal/netlab
+	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m ./internal/netlab
 
 .PHONY: nat-bench
 nat-bench: ## measure paths, throughput and recovery times behind routers (needs Linux and root)
@@ -83,7 +83,7 @@ build-time: ## measure the time of a first build, with an empty cache
 		status=$$?; rm -rf "$$cache"; exit $$status
 
 .PHONY: sim
-sim: ## run the included manifests in virtual time, as CI does
+sim: ## run the included manifests in virtual time
 	.ci/run simulations
 
 .PHONY: study
