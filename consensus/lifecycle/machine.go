@@ -161,7 +161,7 @@ func (m *Machine) Wake() consensus.Time {
 	if limit := m.config.Limits.Time; limit > 0 && !m.halted {
 		next = min(next, limit)
 	}
-	return next
+	return max(next, m.now)
 }
 
 func (m *Machine) handleWake() {

@@ -64,6 +64,7 @@ func (Averaging) effect()  {}
 func (Averaged) effect()   {}
 func (Ended) effect()      {}
 
+// String returns the canonical line.
 func (e StateFetched) String() string {
 	s := e.Snapshot
 	return newLine("state-fetched").peer("origin", s.Origin).uint("seq", s.Seq).uint("round", s.Round).
@@ -80,24 +81,32 @@ func (f *fields) stateFetched() StateFetched {
 	}
 }
 
+// String returns the canonical line.
 func (Restart) String() string { return "restart" }
 
+// String returns the canonical line.
 func (FetchState) String() string { return "fetch-state" }
 
+// String returns the canonical line.
 func (Connect) String() string { return "connect" }
 
+// String returns the canonical line.
 func (e Halt) String() string { return newLine("halt").put("limit", string(e.Limit)).String() }
 
+// String returns the canonical line.
 func (e Alone) String() string { return newLine("alone").flag("keep", e.Keep).String() }
 
+// String returns the canonical line.
 func (e Averaging) String() string {
 	return newLine("averaging").int("neighbours", int64(e.Neighbours)).String()
 }
 
+// String returns the canonical line.
 func (e Averaged) String() string {
 	return newLine("averaged").int("finished", int64(e.Finished)).int("training", int64(e.Training)).String()
 }
 
+// String returns the canonical line.
 func (e Ended) String() string {
 	return newLine("ended").int("unacknowledged", int64(e.Unacknowledged)).String()
 }

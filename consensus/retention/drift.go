@@ -110,7 +110,7 @@ func (d *drift) along(t vec.Range, from, to []float32) (float64, bool) {
 // towards the anchor with a time constant of horizon local steps, as in FedProx (1812.06127). The share leak of
 // that component stays.
 func (d *drift) constrain(from []float32, done protocol.Trained, horizon, leak float64) []float32 {
-	pull := float32(-math.Expm1(-float64(done.Steps) / horizon))
+	pull := float32(1 - vec.Exp(-float64(done.Steps)/horizon))
 	x := vec.Clone(done.Params)
 	for _, t := range d.tensors {
 		share, _ := d.along(t, from, x)

@@ -192,7 +192,8 @@ func (r *Guard) similarity() float64 {
 	if r.lead > 0 {
 		scale = min(max(r.lead, minScale), maxScale)
 	}
-	return math.Pow(min(max(r.survival, 0), 1)/scale/iidSurvival, 4)
+	ratio := min(max(r.survival, 0), 1) / scale / iidSurvival
+	return float64((ratio * ratio) * (ratio * ratio))
 }
 
 // horizon is the time constant of the decay towards the anchor. It grows as the anchor ages, so that a peer that was

@@ -7,7 +7,8 @@ import (
 )
 
 // InPlace does the arithmetic of a Guard for a model of which the peer has no copy. It measures drift on samples and
-// keeps the anchor in a Storage. The driver runs it where it runs the fragment.Store. It is not safe for concurrent use.
+// keeps the anchor in a Storage. The driver runs it where it runs the fragment.Store. It is not safe for concurrent
+// use.
 type InPlace struct {
 	layout  fragment.Layout
 	tensors []vec.Range
@@ -129,7 +130,7 @@ const maxPeriod = 64
 // of 1 undoes every step.
 func (g *InPlace) decay(p fragment.Parameters, steps int, horizon float64) error {
 	period := max(min(horizon, maxPeriod), float64(steps))
-	share := float32(min(period/(horizon+(period-1)/2), 1))
+	share := float32(min(period/(horizon+float64((period-1)/2)), 1))
 	for g.due += float64(steps*g.layout.Count) / period; g.due >= 1; g.due-- {
 		lo, hi := g.layout.Range(g.next)
 		g.next = (g.next + 1) % g.layout.Count

@@ -45,7 +45,8 @@ func Restore(c Config, p Policy, s protocol.State) *Machine {
 	m.round.number, m.model.steps, m.model.loss = s.Round, s.Steps, s.Loss
 	m.block.Number = max(s.Block, 1) - 1 // BeginBlock repeats the block
 	m.timing = Timing{
-		Step: min(s.Step, health.MaxStepTime), Samples: max(s.Timed, 0), Send: s.Send, Mix: s.Mix, denseSend: s.Whole, slow: s.Slow,
+		Step: min(s.Step, health.MaxStepTime), Samples: max(s.Timed, 0),
+		Send: s.Send, Mix: s.Mix, denseSend: s.Whole, slow: s.Slow,
 	}
 	m.influence = influence{own: s.Influence, lastMix: s.Influenced, counted: s.Influenced >= 0, period: s.MixPeriod}
 	m.uplink = uplink{seq: s.Seq, last: loadEstimate(s, "last", s.Last)}
