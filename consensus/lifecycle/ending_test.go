@@ -166,3 +166,26 @@ func TestLimitsHaltOnce(t *testing.T) {
 		t.Errorf("halted at %d ns, with the next Wake at %d", p.now, p.Wake())
 	}
 }
+
+func TestAResumedPeerDoesNotRepeatItsHandover(t *testing.T) {
+	for _, recipe := range consensus.Recipes() {
+		c := testConfig(t, recipe.Name)
+		p := start(t, c)
+		p.train()
+		p.do(consensus.Leaving{})
+		p.acknowledge()
+		state, _ := p.Checkpoint()
+		c.Connected = nil
+		var err error
+		if p.Machine, err = Restore(c, state); err != nil {
+			t.Fatal(err)
+		}
+		p.do(consensus.Wake{})
+		p.do(consensus.Joined{Peer: "a"})
+		for _, s := range only[consensus.Send](p) {
+			if e, ok := s.Message.(consensus.Estimate); ok && e.Last {
+				t.Errorf("%s: a resumed peer says that it leaves: %v", recipe.Name, s)
+			}
+		}
+	}
+}

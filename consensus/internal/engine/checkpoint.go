@@ -49,7 +49,10 @@ func Restore(c Config, p Policy, s protocol.State) *Machine {
 		Send: s.Send, Mix: s.Mix, denseSend: s.Whole, slow: s.Slow,
 	}
 	m.influence = influence{own: s.Influence, lastMix: s.Influenced, counted: s.Influenced >= 0, period: s.MixPeriod}
-	m.uplink = uplink{seq: s.Seq, last: loadEstimate(s, "last", s.Last)}
+	m.uplink = uplink{seq: s.Seq}
+	if !s.Last.Last { // sending a handover again would make the neighbours drop this peer
+		m.uplink.last = loadEstimate(s, "last", s.Last)
+	}
 	if p.Momentum > 0 {
 		m.model.momentum = s.Vectors["momentum"]
 	}
