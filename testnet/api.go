@@ -76,6 +76,7 @@ const (
 	Restart     = plan.Restart
 	Join        = plan.Join
 	Leave       = plan.Leave
+	Finish      = plan.Finish
 	Attack      = plan.Attack
 	Partition   = plan.Partition
 	Relink      = plan.Relink

@@ -44,7 +44,7 @@ var testnetRules = map[string]importRule{
 	},
 	"testnet/virtual": {
 		may: []string{
-			"testnet/plan", "testnet/results", "testnet/rundir", "testnet/sim", "testnet/attack", "consensus", "wire",
+			"testnet/plan", "testnet/results", "testnet/rundir", "testnet/sim", "testnet/attack", "consensus", "wire", "vec",
 			"observe", "train", "train/...",
 		},
 		why: "a simulation must run without sockets",
@@ -69,13 +69,14 @@ var testnetRules = map[string]importRule{
 	"testnet/sim": {
 		may: []string{
 			"consensus", "consensus/fragment", "consensus/protocol", "topology", "train", "wire", "vec", "observe",
-			"internal/seed",
+			"consensus/lifecycle", "internal/seed",
 		},
 		why: "a simulation must run without sockets, on the same state machine as a real peer",
 	},
 	"testnet/storm": {
 		may: []string{
-			"testnet", "testnet/attack", "testnet/sim", "consensus", "topology", "train", "vec", "internal/seed",
+			"testnet", "testnet/attack", "testnet/sim", "consensus", "consensus/lifecycle", "topology", "train", "vec",
+			"internal/seed",
 			"internal/settings",
 		},
 		why: "testing thousands of networks is only feasible in virtual time",

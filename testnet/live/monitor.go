@@ -188,7 +188,7 @@ func (m *monitor) record(a testnet.Action) {
 		p.factor = a.Factor
 	case testnet.Pause, testnet.Resume:
 		p.paused = a.Do == testnet.Pause && !p.stopped
-	case testnet.Kill, testnet.Leave:
+	case testnet.Kill, testnet.Leave, testnet.Finish:
 		p.stopped, p.paused = true, false
 	case testnet.Restart, testnet.Join:
 		p.stopped = false

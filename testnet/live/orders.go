@@ -77,7 +77,8 @@ func (m *monitor) anotherRemains(vertex int) bool {
 		remains[v] = !m.peers[v].stopped && m.peers[v].last.Status != observe.Gone
 	}
 	for _, a := range m.plan.Actions {
-		stops, starts := a.Do == testnet.Kill || a.Do == testnet.Leave, a.Do == testnet.Restart || a.Do == testnet.Join
+		stops := a.Do == testnet.Kill || a.Do == testnet.Leave || a.Do == testnet.Finish
+		starts := a.Do == testnet.Restart || a.Do == testnet.Join
 		if a.At >= m.now && a.At <= m.plan.Stop.Time && (stops || starts) {
 			remains[a.Peer] = starts
 		}

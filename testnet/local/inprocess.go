@@ -172,7 +172,7 @@ func (h *hosts) act(_ context.Context, a testnet.Action) error {
 		} else if p != nil {
 			p.Resume()
 		}
-	case testnet.Partition, testnet.Relink:
+	case testnet.Partition, testnet.Relink, testnet.Finish:
 		return fmt.Errorf("%s peer %d: runtime %s cannot; use runtime: %s",
 			a.Do, a.Peer, testnet.InProcess, testnet.VirtualTime)
 	}

@@ -183,7 +183,7 @@ func (p *processes) act(ctx context.Context, a testnet.Action) error {
 		p.cancelControls(v)
 		p.peers[v], p.known[v] = nil, nil
 		return p.shutdown(running, v)
-	case testnet.Partition, testnet.Relink:
+	case testnet.Partition, testnet.Relink, testnet.Finish:
 		return fmt.Errorf("%s peer %d: runtime %s cannot; use runtime: %s",
 			a.Do, v, testnet.Processes, testnet.VirtualTime)
 	case testnet.Restart, testnet.Join:

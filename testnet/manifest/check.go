@@ -144,7 +144,7 @@ func (l *Loaded) checkSchedule() {
 		p := &l.Schedule[i]
 		path := "schedule." + strconv.Itoa(i)
 		p.check(l.Document.Has(path+".link"), func(key, what, hint string) { l.Document.Problem(path+"."+key, what, hint) })
-		l.checkSupported(path, p.Do)
+		l.checkSupported(path, p)
 		if p.Do == plan.Partition {
 			_, err := p.partition(0, selectors)
 			l.Document.Check(path+".groups", err)
@@ -160,14 +160,19 @@ func (l *Loaded) checkSchedule() {
 }
 
 // checkSupported reports a scheduled action that the runtime does not support.
-func (l *Loaded) checkSupported(path string, do plan.Deed) {
-	switch {
+func (l *Loaded) checkSupported(path string, p *Perturbation) {
+	switch do := p.Do; {
 	case l.Runtime == plan.InProcess && (do == plan.Pause || do == plan.Resume):
 		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot %s a peer", l.Runtime, do),
 			"use runtime: process or virtual")
 	case l.Runtime != plan.VirtualTime && do == plan.Partition:
 		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot partition the network", l.Runtime),
 			"use runtime: virtual")
+	case l.Runtime != plan.VirtualTime && do == plan.Finish:
+		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s cannot make a peer finish", l.Runtime),
+			"use runtime: virtual, or do: leave")
+	case l.Runtime != plan.VirtualTime && p.Rewind != 0:
+		l.Document.Problem(path+".rewind", fmt.Sprintf("runtime %s cannot rewind a peer", l.Runtime), "use runtime: virtual")
 	case l.Runtime != plan.VirtualTime && do == plan.Relink:
 		l.Document.Problem(path+".do", fmt.Sprintf("runtime %s has real links", l.Runtime), "use runtime: virtual")
 	}

@@ -168,7 +168,9 @@ func (p *Perturbation) expand(at time.Duration, peers []int) []plan.Action {
 	kind := p.Kind
 	add := func(at time.Duration, do plan.Deed, factor float64) {
 		for _, peer := range peers {
-			actions = append(actions, plan.Action{At: at, Do: do, Peer: peer, Factor: factor, Fresh: p.Fresh, Kind: kind})
+			actions = append(actions, plan.Action{
+				At: at, Do: do, Peer: peer, Factor: factor, Fresh: p.Fresh, Rewind: p.Rewind, Kind: kind,
+			})
 		}
 	}
 	add(at, p.Do, float64(p.Compute))

@@ -19,7 +19,7 @@ type Perturbation struct {
 	Every settings.Duration `yaml:"every,omitempty" json:"every,omitempty"`
 	// Until is when a periodic action stops. The default is the end of the run.
 	Until settings.Duration `yaml:"until,omitempty" json:"until,omitempty"`
-	// Do is the action. Partition and link need runtime virtual; pause and resume need virtual or process.
+	// Do is the action. Finish, partition and link need runtime virtual; pause and resume need virtual or process.
 	Do plan.Deed `yaml:"do" json:"do" jsonschema:"required"`
 	// Peers selects the targets: "3", "4-7", "0, 2", a group name, all, or "random: k", which is drawn again at each
 	// occurrence.
@@ -38,6 +38,9 @@ type Perturbation struct {
 	RestartAfter settings.Duration `yaml:"restart_after,omitempty" json:"restart_after,omitempty"`
 	// Fresh makes restarted peers discard their checkpoints.
 	Fresh bool `yaml:"fresh,omitempty" json:"fresh,omitempty"`
+	// Rewind is how many of their newest checkpoints restarted peers lose. A simulated peer saves one per second. It needs
+	// runtime virtual.
+	Rewind int `yaml:"rewind,omitempty" json:"rewind,omitempty" jsonschema:"minimum=0,maximum=100"`
 }
 
 // check reports missing and inapplicable keys. hasLink says whether the entry has the key link, whose values may be 0.
@@ -74,6 +77,9 @@ func (p *Perturbation) check(hasLink bool, report func(key, what, hint string)) 
 	}
 	if p.Fresh && p.Do != plan.Restart && p.RestartAfter == 0 {
 		report("fresh", "nothing is restarted here", "remove it")
+	}
+	if p.Rewind != 0 && (p.Fresh || p.Do != plan.Restart && p.RestartAfter == 0) {
+		report("rewind", "no peer restarts from a checkpoint here", "remove it")
 	}
 }
 

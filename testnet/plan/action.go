@@ -10,7 +10,7 @@ import (
 // Deed is the kind of an Action.
 type Deed string
 
-// The kinds of action. Only the virtual runtime supports Partition and Relink.
+// The kinds of action. Only the virtual runtime supports Finish, Partition and Relink.
 const (
 	Slow      Deed = "slow"      // multiply the peer's step times
 	Pause     Deed = "pause"     // suspend the peer, like SIGSTOP
@@ -19,6 +19,7 @@ const (
 	Restart   Deed = "restart"   // start a terminated peer from its checkpoint
 	Join      Deed = "join"      // start the peer without a checkpoint
 	Leave     Deed = "leave"     // shut the peer down gracefully
+	Finish    Deed = "finish"    // end the peer's training, with a final average
 	Attack    Deed = "attack"    // start or end an attack by the peer
 	Partition Deed = "partition" // split the network
 	Relink    Deed = "link"      // change the peer's link
@@ -27,7 +28,7 @@ const (
 // Choices lists the kinds of action.
 func (Deed) Choices() []string {
 	var all []string
-	for _, d := range []Deed{Slow, Pause, Resume, Kill, Restart, Join, Leave, Attack, Partition, Relink} {
+	for _, d := range []Deed{Slow, Pause, Resume, Kill, Restart, Join, Leave, Attack, Partition, Relink, Finish} {
 		all = append(all, string(d))
 	}
 	return all
@@ -41,6 +42,7 @@ type Action struct {
 	Factor float64        // slow: factor on step times; 1 restores them
 	Side   int            // partition: the peer's side; 0 reconnects it
 	Fresh  bool           // restart: without the checkpoint
+	Rewind int            // restart: how many of the newest checkpoints are lost
 	Link   *settings.Link // link: the new settings
 	Kind   attack.Kind    // attack: the kind of attack
 	Line   int            // of the manifest, 0 if unknown
@@ -54,6 +56,15 @@ func (p *Plan) Late() []bool {
 		seen[a.Peer] = seen[a.Peer] || a.Do != Slow && a.Do != Relink && a.Do != Partition && a.Do != Attack
 	}
 	return late
+}
+
+// Checkpoints returns how many checkpoints a peer must keep for the actions that rewind it.
+func (p *Plan) Checkpoints() int {
+	most := 0
+	for _, a := range p.Actions {
+		most = max(most, a.Rewind)
+	}
+	return most + 1
 }
 
 // Attackers reports, by vertex, which peers have an attack action. They are excluded from the model metrics even with

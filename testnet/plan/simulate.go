@@ -55,11 +55,14 @@ func (p *Plan) Perform(n *sim.Network, a Action) error {
 		n.Kill(name)
 	case Leave:
 		n.Leave(name)
+	case Finish:
+		n.Finish(name)
 	case Partition:
 		n.Side(name, a.Side)
 	case Relink:
 		n.SetLink(name, linkOf(*a.Link))
 	case Restart, Join:
+		n.Rewind(name, a.Rewind)
 		return n.Restart(name, a.Fresh || a.Do == Join)
 	}
 	return nil

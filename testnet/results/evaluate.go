@@ -40,6 +40,16 @@ func Evaluate(r *Result, t *task.Task, estimates [][]float32) error {
 	return nil
 }
 
+// EvaluateFinal scores the models that the peers end with. It returns nil if there are none.
+func EvaluateFinal(t *task.Task, models [][]float32) (final *Final, err error) {
+	if len(models) > 0 {
+		var r Result
+		err = Evaluate(&r, t, models)
+		final = &Final{r.Accuracy, r.AccuracyMin, r.Loss, r.RMSE, r.Distance, r.ModelHash}
+	}
+	return final, err
+}
+
 // Average returns the unweighted mean of estimates, which must not be empty.
 func Average(estimates [][]float32) []float32 {
 	const block = 512 // sums stay on the stack and in the cache

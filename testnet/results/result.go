@@ -50,6 +50,9 @@ type Result struct {
 	// Passes is the number of complete passes over the pooled data (share: shards).
 	Passes    uint64 `json:"passes,omitempty"`
 	ModelHash string `json:"model_hash"`
+	// Final describes the models that the peers end with. All other fields are measured when training stops. It is nil
+	// unless the runtime is virtual and a peer has finished.
+	Final *Final `json:"final,omitempty"`
 	// Suspects is the largest number of neighbours that one honest peer reported in consensus.Mixed.Suspects.
 	Suspects int `json:"suspects,omitempty"`
 	// Fragments means that the recipe exchanged fragments instead of whole models.
@@ -60,6 +63,16 @@ type Result struct {
 	Overloaded bool `json:"overloaded,omitempty"`
 	// Orders is the number of actions from the dashboard or the keyboard. The manifest does not reproduce such a run.
 	Orders int `json:"orders,omitempty"`
+}
+
+// Final holds the model metrics of Result for the models after the final average.
+type Final struct {
+	Accuracy    float64        `json:"accuracy,omitempty"`
+	AccuracyMin float64        `json:"accuracy_min,omitempty"`
+	Loss        observe.Number `json:"loss"`
+	RMSE        float64        `json:"rmse,omitempty"`
+	Distance    observe.Number `json:"consensus_distance"`
+	ModelHash   string         `json:"model_hash"`
 }
 
 // Usage is the mean resource usage of a peer process. Growth is the ratio of the last quarter of the run to the

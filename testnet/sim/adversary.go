@@ -42,7 +42,7 @@ func (n *Network) expel(p, q *peer) {
 		return
 	}
 	n.expelled[link] = true
-	n.disconnect(p, q, 0)
+	n.disconnect(p, q, 0, consensus.Banned)
 	n.queue.push(n.now+consensus.Time(banDuration), func() {
 		delete(n.expelled, link)
 		n.connect(p, q)

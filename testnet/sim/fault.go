@@ -76,33 +76,6 @@ func (n *Network) Kill(name consensus.Peer) {
 	}
 }
 
-// Leave shuts a peer down gracefully. It stops when its final messages have arrived, or after Config.Silence, and is
-// removed from the member list one latency later.
-func (n *Network) Leave(name consensus.Peer) {
-	p := n.lookup(name)
-	if p == nil || p.machine == nil || p.leaving {
-		return
-	}
-	if p.paused {
-		n.terminate(p, p.Link.Latency)
-		return
-	}
-	n.step(p, consensus.Leaving{})
-	if len(p.batch) == 0 { // no final messages
-		n.terminate(p, p.Link.Latency)
-		return
-	}
-	p.leaving = true
-	n.after(p, n.config.Silence, func() { n.terminate(p, p.Link.Latency) })
-}
-
-// finishLeaving stops a leaving peer once its last message has arrived. Its uplink must be empty.
-func (n *Network) finishLeaving(p *peer) {
-	if p.leaving {
-		n.after(p, p.Link.Latency+p.Link.Jitter, func() { n.terminate(p, p.Link.Latency) })
-	}
-}
-
 // terminate stops a peer and removes it from the member list after a delay.
 func (n *Network) terminate(p *peer, delay consensus.Duration) {
 	if p.machine == nil {
@@ -113,7 +86,7 @@ func (n *Network) terminate(p *peer, delay consensus.Duration) {
 	}
 	p.incarnation++
 	p.machine, p.block, p.held, p.batch, p.blocked = nil, nil, nil, nil, nil
-	p.paused, p.leaving, p.mixDebt, p.uplink = false, false, 0, uplink{}
+	p.paused, p.ending, p.mixDebt, p.uplink = false, ending{}, 0, uplink{}
 	n.clearDownlink(p)
 	p.absences++
 	absence := p.absences

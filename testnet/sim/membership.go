@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
 )
@@ -27,11 +28,11 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 		Seed:      n.config.Seed,
 		Pool:      n.config.Pool,
 		Connected: connected,
-		Join:      p.saved == nil && n.now > 0,
+		Join:      len(p.saved) == 0 && n.now > 0,
 		SaveEvery: n.config.SaveEvery,
 	}
-	p.epoch = v.epoch
-	if err := n.load(p, config); err != nil {
+	p.epoch, p.fetching, p.final = v.epoch, config.Join, nil
+	if err := n.load(p, lifecycle.Config{Config: config, Limits: p.Limits, Tensors: n.config.Tensors}); err != nil {
 		return fmt.Errorf("peer %s: %w", p.Name, err)
 	}
 	n.after(p, 0, func() { n.step(p, consensus.Wake{}) })
@@ -49,59 +50,22 @@ func (n *Network) initialNeighbours(p *peer) []consensus.Peer {
 	return names
 }
 
-// load creates the machine and restores the trainer, from the checkpoint if there is one.
-func (n *Network) load(p *peer, config consensus.Config) (err error) {
-	trainer := p.initialTrainer
-	if p.saved == nil {
-		p.machine, err = consensus.New(config)
-	} else {
-		p.machine, err = consensus.Restore(config, p.saved.state)
-		trainer = p.saved.trainer
-	}
-	if err != nil || p.Trainer == nil {
-		return err
-	}
-	return p.Trainer.Restore(trainer)
-}
-
-// save takes a checkpoint of a peer.
-func (n *Network) save(p *peer) {
-	p.saved = &checkpoint{state: p.machine.State()}
-	if p.Trainer == nil {
-		return
-	}
-	state, err := p.Trainer.State()
-	if err != nil {
-		n.abortFor(p, fmt.Errorf("state of the trainer: %w", err))
-		return
-	}
-	p.saved.trainer = state
-}
-
 // disconnectAll takes down all links of p after one latency.
 func (n *Network) disconnectAll(p *peer) {
 	p.disconnected, p.leftAt = true, n.now+consensus.Time(p.Link.Latency)
+	cause := consensus.LinkLost
+	if p.leaving {
+		cause = consensus.Graceful
+	}
 	for _, j := range n.config.Graph.Neighbours(p.vertex) {
-		n.disconnect(p, n.peers[j], p.Link.Latency)
+		n.disconnect(p, n.peers[j], p.Link.Latency, cause)
 	}
 }
 
 // disconnect delivers Left to both ends of a link after wait.
-func (n *Network) disconnect(p, q *peer, wait consensus.Duration) {
-	n.after(q, wait, func() { n.step(q, consensus.Left{Peer: p.Name}) })
-	n.after(p, wait, func() { n.step(p, consensus.Left{Peer: q.Name}) })
-}
-
-// join adds p to the member list and connects it to its neighbours.
-func (n *Network) join(p *peer) {
-	p.disconnected = false
-	if p.removed {
-		p.removed = false
-		n.rewire()
-	}
-	for _, j := range n.config.Graph.Neighbours(p.vertex) {
-		n.connect(p, n.peers[j])
-	}
+func (n *Network) disconnect(p, q *peer, wait consensus.Duration, cause consensus.Departure) {
+	n.after(q, wait, func() { n.step(q, consensus.Left{Peer: p.Name, Cause: cause}) })
+	n.after(p, wait, func() { n.step(p, consensus.Left{Peer: q.Name, Cause: cause}) })
 }
 
 // connect delivers Joined to both ends of a link after one latency. If an end is down or partitioned away, the link is

@@ -48,7 +48,7 @@ func (n *Network) detectPartitions() {
 		was, is := before[e.U] == before[e.V], p.detectedSide == q.detectedSide
 		switch {
 		case was && !is && !p.disconnected && !q.disconnected:
-			n.disconnect(p, q, 0)
+			n.disconnect(p, q, 0, consensus.LinkLost)
 		case !was && is:
 			n.connect(p, q)
 		}

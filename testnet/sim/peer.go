@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
 )
@@ -26,13 +27,15 @@ type Peer struct {
 	// Step is the typical step time, the unit of Config.MixCost.
 	Step consensus.Duration
 	Link Link
+	// Limits make the peer finish by itself, as train.stop does for an agent.
+	Limits lifecycle.Limits
 }
 
 // peer is the state of a simulated peer.
 type peer struct {
 	Peer
 	vertex       int
-	machine      *consensus.Machine // nil if not running
+	machine      *lifecycle.Machine // nil if not running
 	incarnation  int                // incremented when the peer stops, to invalidate its pending events
 	wake         consensus.Time     // the Wake that is scheduled
 	batch        []consensus.Send   // estimates sent by the current Step
@@ -52,7 +55,9 @@ type peer struct {
 	paused  bool
 	held    []consensus.Event // events that arrived during a pause
 
-	leaving bool // its final messages are in flight
+	ending
+	final    []float32 // see Network.Final
+	fetching bool      // it has joined and not yet opened its links
 
 	epoch        uint64 // of the last member list delivered to it
 	absences     int    // pauses, kills and restarts so far
@@ -65,8 +70,8 @@ type peer struct {
 	sideChangedAt consensus.Time
 	detectedSide  int // follows side after Config.Silence
 
-	initialTrainer []byte      // state of the trainer at the start
-	saved          *checkpoint // nil: none yet
+	initialTrainer []byte       // state of the trainer at the start
+	saved          []checkpoint // oldest first
 }
 
 // block is local training in progress.
@@ -75,12 +80,6 @@ type block struct {
 	steps []consensus.Duration // of each local step
 	end   consensus.Time
 	left  consensus.Duration // remaining time, while paused
-}
-
-// checkpoint is what survives a kill.
-type checkpoint struct {
-	state   consensus.State
-	trainer []byte
 }
 
 // maxInstantBlocks limits the blocks that a peer starts at one instant. Without it, Run would never return if steps

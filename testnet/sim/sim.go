@@ -1,4 +1,4 @@
-// Package sim is a discrete-event simulator. It runs the same consensus.Machine as a real peer, with a simulated
+// Package sim is a discrete-event simulator. It runs the same lifecycle.Machine as a real peer, with a simulated
 // clock, compute and links. One seed gives the same bits on every run and machine.
 //
 // Start reading at [New], which builds the peers, and [Network.Run], which feeds queued events to the machines and
@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/vec"
@@ -41,6 +42,10 @@ type Config struct {
 	Silence consensus.Duration
 	// SaveEvery is the minimum interval between a peer's checkpoints. Zero disables them.
 	SaveEvery consensus.Duration
+	// Keep is the number of checkpoints that a peer keeps for Network.Rewind; 0: one.
+	Keep int
+	// Tensors lets a peer that outlasts its neighbours anchor its training. See lifecycle.Config.
+	Tensors []vec.Range
 	// Filter, if set, returns the effects of a Step that are observed and executed. It may reuse the slice.
 	Filter func(consensus.Peer, []consensus.Effect) []consensus.Effect
 	// Observe is optional.
@@ -216,13 +221,23 @@ func (n *Network) step(p *peer, ev consensus.Event) {
 	}
 	n.enqueue(p)
 	n.arm(p)
+	n.continueEnding(p)
 }
 
 // execute executes one effect. Resulting events go through the queue, so machines are never re-entered.
 func (n *Network) execute(p *peer, effect consensus.Effect) {
 	switch e := effect.(type) {
+	case consensus.FetchState:
+		n.fetchState(p)
+	case consensus.Connect:
+		p.fetching = false
+		n.join(p)
+	case consensus.Halt:
+		n.halt(p)
 	case consensus.Train:
-		n.startBlock(p, e)
+		if !p.halted {
+			n.startBlock(p, e)
+		}
 	case consensus.CancelTrain:
 		p.block = nil
 	case consensus.CutTrain:
@@ -243,8 +258,8 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 		n.diverged(p, e.Tries)
 	case consensus.Mixed:
 		n.chargeMix(p, cmp.Or(e.Passes, float64(len(e.Used))))
-	case consensus.Published, consensus.Lost, consensus.Straggling,
-		consensus.Leased, consensus.Pass, consensus.Fetched, consensus.Ignored:
+	case consensus.Published, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,
+		consensus.Fetched, consensus.Alone, consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored:
 		// for observers
 	default:
 		panic(fmt.Sprintf("sim: unknown effect %T", effect))
@@ -290,12 +305,20 @@ func (n *Network) Running() []consensus.Peer {
 	return names
 }
 
-// Live returns the machines of the peers that are running, in the order of vertices.
+// Machine returns the machine of a peer, or nil if the peer is not running. The caller must not step it.
+func (n *Network) Machine(name consensus.Peer) *lifecycle.Machine {
+	if p := n.lookup(name); p != nil {
+		return p.machine
+	}
+	return nil
+}
+
+// Live returns the recipes' machines of the peers that are running, in the order of vertices.
 func (n *Network) Live() []*consensus.Machine {
 	var machines []*consensus.Machine
 	for _, p := range n.peers {
 		if p.machine != nil {
-			machines = append(machines, p.machine)
+			machines = append(machines, p.machine.Recipe())
 		}
 	}
 	return machines

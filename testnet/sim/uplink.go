@@ -113,10 +113,6 @@ func (n *Network) transmit(p *peer) {
 	if p.uplink.busy || p.paused {
 		return
 	}
-	if len(p.uplink.waiting)+len(p.uplink.stalled) == 0 {
-		n.finishLeaving(p)
-		return
-	}
 	ready := func(s consensus.Send) bool { return p.uplink.stalledAt(s.To) < 0 }
 	i := slices.IndexFunc(p.uplink.waiting, ready)
 	if i < 0 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/vec"
@@ -24,6 +25,7 @@ type checker struct {
 	longestWait  consensus.Duration
 	settledAt    consensus.Time // when membership and training became stable; 0 before
 	asymmetric   bool           // an estimate was lost or a link changed after settledAt
+	pulled       bool           // an anchor moved an estimate after settledAt
 	instant      consensus.Time // of the last event
 	events       int            // number of events at that instant
 }
@@ -142,7 +144,7 @@ func (c *checker) checkProgress(n *sim.Network) {
 	}
 	for _, name := range n.Running() {
 		p := c.peers[name]
-		if p.waits && !p.paused && !c.underStallingAttack() {
+		if p.waits && !p.paused && !c.underStallingAttack() && n.Machine(name).Phase() < lifecycle.Finishing {
 			since := max(p.since, c.lastFault)
 			idle := consensus.Duration(n.Now() - since)
 			c.longestWait = max(c.longestWait, idle)
@@ -155,9 +157,9 @@ func (c *checker) checkProgress(n *sim.Network) {
 
 // checkQueues detects slices and maps that grow without bound.
 func (c *checker) checkQueues(n *sim.Network) {
-	members, machines := len(c.plan.Members), n.Live()
-	for i, name := range n.Running() {
-		if queue := findLargest(machines[i]); queue.len > maxQueued+members*members {
+	members := len(c.plan.Members)
+	for _, name := range n.Running() {
+		if queue := findLargest(n.Machine(name)); queue.len > maxQueued+members*members {
 			c.failf("queue", "%s of peer %s holds %d at %s", queue.path, name, queue.len, formatTime(n.Now()))
 		}
 	}
@@ -233,7 +235,7 @@ func (c *checker) checkMean() {
 	// In lock-step recipes, a lost estimate or a new link makes the two ends of an edge move by different amounts. In
 	// recipes that agree on edges, neither end moves.
 	agree := c.plan.Options.Late != "" // only recipes that agree on edges have a policy for late peers
-	if !c.plan.Options.KeepsMean() || c.asymmetric && !agree {
+	if !c.plan.Options.KeepsMean() || c.asymmetric && !agree || c.pulled {
 		return
 	}
 	first, last := uint64(0), uint64(math.MaxUint64)

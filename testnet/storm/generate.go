@@ -21,7 +21,7 @@ import (
 const faultPeriod = 20 * time.Second
 
 // Draw generates the manifest of a seed: 1 to 24 peers, a recipe with compatible options, and faults. All faults are
-// temporary except leave.
+// temporary except leave and finish.
 func Draw(root uint64) *testnet.Manifest {
 	d := generator{Rand: seed.Stream(root, "storm")}
 	m := testnet.DefaultManifest()
@@ -38,6 +38,7 @@ func Draw(root uint64) *testnet.Manifest {
 	if d.chance(0.2) {
 		d.attack(m, graph)
 	}
+	generator{seed.Stream(root, "storm", "lifecycle")}.lifecycle(m)
 	return m
 }
 
@@ -188,6 +189,24 @@ func (d generator) fault(count int) testnet.Perturbation {
 		p.Link, p.For = d.link(), length
 	}
 	return p
+}
+
+// lifecycle lets some killed peers restart from an old checkpoint and, in a third of the networks, some peers finish
+// early. Half of those return, as after raising train.stop.
+func (d generator) lifecycle(m *testnet.Manifest) {
+	for i := range m.Schedule {
+		if p := &m.Schedule[i]; p.RestartAfter > 0 && !p.Fresh && d.chance(0.5) {
+			p.Rewind = 1 + d.IntN(15)
+		}
+	}
+	if !d.chance(1.0 / 3) {
+		return
+	}
+	p := testnet.Perturbation{At: d.duration(time.Second, 10*time.Second), Do: testnet.Finish, Peers: d.some(m.Peers.Count)}
+	if m.Schedule = append(m.Schedule, p); d.chance(0.5) {
+		p.At, p.Do = p.At+d.duration(3*time.Second, 10*time.Second), testnet.Restart
+		m.Schedule = append(m.Schedule, p)
+	}
 }
 
 // sides draws one or two groups of a partition. The remaining peers form another.

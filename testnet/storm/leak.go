@@ -17,7 +17,7 @@ type largestContainer struct {
 
 // findLargest walks a machine by reflection, so that new fields are covered automatically. It skips parameter vectors
 // and shared data.
-func findLargest(m *consensus.Machine) largestContainer {
+func findLargest(m any) largestContainer {
 	e := largestContainer{seen: map[uintptr]bool{}}
 	e.walk(reflect.ValueOf(m), "machine")
 	return e

@@ -1,6 +1,6 @@
 // Package storm is a randomised fault-injection test in virtual time. [Draw] generates a network, a recipe and faults
-// from a seed. [Run] injects the faults while checking invariants, and then checks that the peers recover and reach
-// consensus. [Shrink] minimises a failure. Start reading at Run, then checker.go.
+// from a seed. [Run] injects the faults while checking invariants, and then checks that the peers recover, reach
+// consensus and end. [Shrink] minimises a failure. Start reading at Run, then checker.go.
 package storm
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Finding is a violated invariant.
@@ -28,7 +29,7 @@ func (f Finding) String() string { return f.Rule + ": " + f.Text }
 // Report is the result of a run.
 type Report struct {
 	Findings []Finding
-	Hash     string // of all estimates at the end
+	Hash     string // of all estimates before the peers finish
 	Events   uint64
 	Longest  time.Duration // longest wait of any peer, counted from the latest fault
 }
@@ -53,6 +54,9 @@ func Run(plan *testnet.Plan, observer sim.Observer) (report Report, err error) {
 	}
 	r.faultPhase()
 	r.recoveryPhase()
+	if r.hash = r.network.Hash(); r.checker.ok() {
+		r.endingPhase()
+	}
 	if r.failed != nil {
 		return report, r.failed
 	}
@@ -66,6 +70,7 @@ type run struct {
 	checker  *checker
 	workload workload
 	failed   error
+	hash     string // of the estimates after the recovery
 }
 
 func (r *run) build() error {
@@ -75,10 +80,11 @@ func (r *run) build() error {
 	if err != nil {
 		return err
 	}
+	model := initialModel(r.plan)
 	r.network, err = sim.New(sim.Config{
-		Peers: peers, Graph: r.plan.Graph, Params: initialModel(r.plan), Options: r.plan.Options, Seed: r.plan.Seed,
+		Peers: peers, Graph: r.plan.Graph, Params: model, Options: r.plan.Options, Seed: r.plan.Seed,
 		FrameBytes: frameBytes, MixCost: r.plan.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval,
-		Observe: r.checker.observe,
+		Keep: r.plan.Checkpoints(), Tensors: []vec.Range{{Hi: len(model)}}, Observe: r.checker.observe,
 	})
 	if err != nil {
 		return err
@@ -142,9 +148,12 @@ func (r *run) recoveryPhase() {
 	r.checker.settledAt = r.network.Now()
 	agree, since, before := r.expectsConsensus(), r.network.Now(), math.Inf(1)
 	for checks := 1; r.checker.ok(); checks++ {
+		if r.anchored() {
+			agree, r.checker.pulled = false, true
+		}
 		r.advance()
 		gap, apart := r.checker.disagreement(r.network)
-		if gap == 0 || !agree && checks == 10 {
+		if gap == 0 || !agree && checks >= 10 {
 			break
 		}
 		if r.network.Now() > since+r.checker.convergenceWindow() {
@@ -173,7 +182,7 @@ func (r *run) advance() {
 func (r *run) report() Report {
 	report := Report{Findings: r.checker.findings, Longest: time.Duration(r.checker.longestWait)}
 	if r.network != nil {
-		report.Hash, report.Events = r.network.Hash(), r.network.Events()
+		report.Hash, report.Events = r.hash, r.network.Events()
 	}
 	return report
 }

@@ -3,6 +3,7 @@
 package virtual
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -36,7 +37,7 @@ func (Virtual) Run(ctx context.Context, p *plan.Plan) (result results.Result, er
 		return results.Result{}, err
 	}
 	defer func() {
-		if closed := r.recorder.Close(r.network.Now(), err); err == nil {
+		if closed := r.recorder.Close(cmp.Or(r.stoppedAt, r.network.Now()), err); err == nil {
 			err = closed
 		}
 	}()
@@ -44,7 +45,10 @@ func (Virtual) Run(ctx context.Context, p *plan.Plan) (result results.Result, er
 	if err := r.loop(ctx); err != nil {
 		return results.Result{}, err
 	}
-	return r.result()
+	if result, err = r.result(); err == nil {
+		result.Final, err = r.finish()
+	}
+	return result, err
 }
 
 // simulation is the state of one run.
@@ -58,8 +62,9 @@ type simulation struct {
 	trainers  []train.Trainer // by vertex, on unpoisoned data
 	attackers map[consensus.Peer]bool
 	readings  []results.Reading
-	reached   *float64 // when the target was met
-	failed    error    // the first error of an action
+	reached   *float64       // when the target was met
+	stoppedAt consensus.Time // when training stopped; 0 before
+	failed    error          // the first error of an action
 	// cancelled is checked at every event, because evaluations can be minutes apart.
 	cancelled func() error
 
@@ -86,6 +91,7 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
 		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
+		Keep: p.Checkpoints(), Tensors: tensorsOf(loaded),
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err
@@ -131,6 +137,12 @@ func (r *simulation) splitData(parts []data.Partition) ([]data.Shard, error) {
 func (r *simulation) observe(
 	at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect,
 ) {
+	if r.stoppedAt > 0 { // real runtimes have no ending, so measurements and logs leave it out
+		if r.cancelled() != nil {
+			r.network.Stop()
+		}
+		return
+	}
 	r.tally.Observe(at, self, ev, effects)
 	r.recorder.Observe(at, self, ev, effects)
 	if r.probes != nil {
@@ -144,6 +156,9 @@ func (r *simulation) observe(
 
 // apply logs and applies a scheduled action.
 func (r *simulation) apply(a plan.Action) {
+	if r.stoppedAt > 0 {
+		return
+	}
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
 	r.recorder.Journal.Perturb(r.network.Now(), a, consensus.Peer(r.plan.PeerName(a.Peer)))
 	if m := r.plan.Monitor; m != nil {

@@ -1,0 +1,84 @@
+package sim
+
+import (
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
+)
+
+// ending is the simulator's part of the end of a peer.
+type ending struct {
+	halted         bool // it starts no further block, and will take a final average
+	awaitsArrivals bool // it has sent messages while finishing
+	leaving        bool // it has ended, and those messages are in flight
+}
+
+// Finish ends a peer's training after its current step, as the end of a training script does. The peer takes the final
+// average, saves a checkpoint and leaves.
+func (n *Network) Finish(name consensus.Peer) {
+	if p := n.lookup(name); p != nil && p.machine != nil {
+		n.halt(p)
+		n.continueEnding(p)
+	}
+}
+
+// FinishAll calls Finish for every peer, even after Stop, and runs until no event is left. Paused peers do not finish.
+// Callbacks of At must not start a peer meanwhile.
+func (n *Network) FinishAll() {
+	n.stopped = n.err != nil
+	for _, p := range n.peers {
+		n.Finish(p.Name)
+	}
+	for len(n.queue.heap) > 0 && !n.stopped {
+		n.Run(n.queue.next())
+	}
+}
+
+// Final returns the model with which a peer has finished, or nil if it has not, or has been restarted since.
+func (n *Network) Final(name consensus.Peer) []float32 {
+	if p := n.lookup(name); p != nil {
+		return p.final
+	}
+	return nil
+}
+
+// Leave shuts a peer down gracefully, without a final average. It stops when its last messages have arrived, and is
+// removed from the member list one latency later.
+func (n *Network) Leave(name consensus.Peer) {
+	switch p := n.lookup(name); {
+	case p == nil || p.machine == nil:
+	case p.paused:
+		n.terminate(p, p.Link.Latency)
+	default:
+		n.step(p, consensus.Leaving{})
+	}
+}
+
+// halt lets the block in flight end after its current step, and starts no other.
+func (n *Network) halt(p *peer) {
+	if p.halted = true; p.block != nil {
+		n.cutBlock(p, p.block.train.Block)
+	}
+}
+
+// continueEnding follows every Step. It sends Finish once a halted peer's trainer is idle, and stops a peer that has
+// ended.
+func (n *Network) continueEnding(p *peer) {
+	switch phase := p.machine.Phase(); {
+	case phase < lifecycle.Finishing && p.halted && p.block == nil:
+		n.step(p, consensus.Finish{})
+	case phase == lifecycle.Finishing:
+		p.awaitsArrivals = true
+	case phase == lifecycle.Ended && !p.leaving:
+		p.leaving = true
+		if p.halted && !p.machine.Fetching() {
+			p.final = p.machine.Params()
+			n.save(p)
+		}
+		if !p.awaitsArrivals {
+			n.terminate(p, p.Link.Latency)
+			return
+		}
+		// Sent means only that a message has left the uplink. Left must not overtake it.
+		n.after(p, p.Link.Latency+p.Link.Jitter, func() { n.terminate(p, p.Link.Latency) })
+	}
+}
