@@ -92,9 +92,6 @@ linters:
       - path: ^consensus/(protocol|recipe)\.go$   # groups of aliases share a comment
         linters: [revive]
         text: comment on exported type
-      - path: ^(consensus|node|testnet/(sim|virtual|storm))/|_test\.go$   # callers that still use former names
-        linters: [staticcheck]
-        text: 'SA1019: .*is deprecated: Use '
       - path: _test\.go
         linters: [errcheck, errorlint, unparam]
       - linters: [errcheck]

@@ -103,7 +103,7 @@ func TestNonNeighbourIsRefused(t *testing.T) {
 	s := newRawPeer(t, a)
 	p := s.open(framesProtocol)
 	s.send(p, s.hello())
-	s.expect(p, wire.Refuse{Code: wire.CodeStranger, Text: "not yet a neighbour according to my member list"})
+	s.expect(p, wire.Refuse{Code: wire.CodeNotNeighbour, Text: "not yet a neighbour according to my member list"})
 	s.link()
 	if got := a.mesh.Stats().Rejected; got[wire.Token] != 0 {
 		t.Errorf("rejected %v", got)

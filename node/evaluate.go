@@ -43,7 +43,7 @@ func (l *loop) onEvaluated(s evaluation) {
 		l.report.WarnLimited("W102", "evaluation", s.err.Error())
 		return
 	}
-	l.meter.Over("W102")
+	l.meter.ClearWarning("W102")
 	l.meter.Emit(l.now(), observe.Eval{Step: s.steps, On: "own", Metrics: l.metricsOf(s.Score)})
 	if loss := s.Loss; !math.IsNaN(loss) && !math.IsInf(loss, 0) {
 		l.evaluator.lastLoss = &loss

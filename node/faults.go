@@ -87,7 +87,7 @@ func (n *Node) waitWhilePaused(ctx context.Context) {
 }
 
 // Adversary makes a testnet peer Byzantine by rewriting the effects of its state machine. It may also have a method
-// Learns(data.Shard) data.Shard, which poisons the training data, and a method Rate() int, which throttles the uplink
+// Learns(data.Subset) data.Subset, which poisons the training data, and a method Rate() int, which throttles the uplink
 // to that many bytes per second.
 type Adversary interface {
 	// Alter returns the effects to apply in place of those that the machine returned for ev.
@@ -96,7 +96,7 @@ type Adversary interface {
 
 // dataPoisoner is an Adversary that alters the peer's training data.
 type dataPoisoner interface {
-	Learns(own data.Shard) data.Shard
+	Learns(own data.Subset) data.Subset
 }
 
 // slowSender is an Adversary that sends at a limited rate, in bytes per second.

@@ -205,7 +205,7 @@ func (l *loop) onTick() {
 		if text != "" {
 			l.report.WarnLimited("W104", "trainer", text)
 		} else if l.stalled {
-			l.meter.Over("W104")
+			l.meter.ClearWarning("W104")
 		}
 		l.stalled = text != ""
 	}

@@ -108,7 +108,7 @@ func (l *loop) onMembersChanged() {
 		}
 		return
 	}
-	l.meter.Over("W101")
+	l.meter.ClearWarning("W101")
 	if l.joining || l.idle {
 		return
 	}
@@ -118,7 +118,7 @@ func (l *loop) onMembersChanged() {
 
 // expel temporarily bans a neighbour that sent an invalid estimate.
 func (l *loop) expel(e consensus.Expel) {
-	detail := observe.Poison(e)
+	detail := observe.DescribeRejection(e)
 	l.mesh.Expel(e.Peer, detail)
 	l.report.Rejected(gossip.Rejected{Peer: e.Peer, Reason: wire.Reason(e.Reason), Detail: detail})
 }

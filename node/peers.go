@@ -149,7 +149,7 @@ func (l *loop) onSummary(e gossip.Heard) {
 	if s.Accuracy >= 0 {
 		values[observe.AccuracyValue] = observe.Number(s.Accuracy)
 	}
-	l.meter.Note(string(e.From), func(row *observe.PeerState) {
+	l.meter.UpdatePeer(string(e.From), func(row *observe.PeerState) {
 		row.Waiting, row.Values, row.StepRate = ratio(s.Waiting), values, 0
 		if s.StepTime > 0 && s.Steps > row.Step { // an agent of the first release publishes no rate
 			row.StepRate = (1 - row.Waiting) / observe.Seconds(s.StepTime)

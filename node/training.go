@@ -99,7 +99,7 @@ func (n *Node) openTask() (err error) {
 
 // shard returns this peer's training data. With train.share that is all data, of which the machine assigns a part to
 // each block.
-func (n *Node) shard() (data.Shard, error) {
+func (n *Node) shard() (data.Subset, error) {
 	root := n.config.Train.Seed
 	if n.config.Train.Share != "" {
 		return n.task.Pool(root)
@@ -112,11 +112,11 @@ func (n *Node) shard() (data.Shard, error) {
 		return n.task.Train(), nil
 	}
 	if i := n.config.Data.Index; i < 0 || i >= len(parts) {
-		return data.Shard{}, configError{fmt.Errorf("data.index %d is not among the %d partitions", i, len(parts))}
+		return data.Subset{}, configError{fmt.Errorf("data.index %d is not among the %d partitions", i, len(parts))}
 	}
 	shards, err := n.task.Split(parts, root)
 	if err != nil {
-		return data.Shard{}, err
+		return data.Subset{}, err
 	}
 	return shards[n.config.Data.Index], nil
 }

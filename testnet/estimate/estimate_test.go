@@ -241,7 +241,7 @@ func TestStragglerThatFinishesNoBlock(t *testing.T) {
 
 func ranked(t *testing.T, change func(*Question)) *Ranking {
 	t.Helper()
-	q := Question{Peers: 16, Law: pace.Law{Step: 40 * time.Millisecond}, Params: 3610, Seed: 1}
+	q := Question{Peers: 16, Law: pace.Distribution{Step: 40 * time.Millisecond}, Params: 3610, Seed: 1}
 	if change != nil {
 		change(&q)
 	}
@@ -282,7 +282,7 @@ func TestSuggestWeighsMixingAgainstThroughput(t *testing.T) {
 
 func TestSuggestRefuses(t *testing.T) {
 	t.Parallel()
-	law := pace.Law{Step: 40 * time.Millisecond}
+	law := pace.Distribution{Step: 40 * time.Millisecond}
 	for _, c := range []struct {
 		q    Question
 		want string

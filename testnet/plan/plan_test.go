@@ -26,7 +26,7 @@ func TestSlowStartsAtTwiceTheMedian(t *testing.T) {
 	t.Parallel()
 	var p Plan
 	for _, factor := range []float64{2, 0, 1.9, 1, 0.1} {
-		p.Members = append(p.Members, Member{Compute: pace.Law{Step: time.Second, Factor: factor}})
+		p.Members = append(p.Members, Member{Compute: pace.Distribution{Step: time.Second, Factor: factor}})
 	}
 	if got, want := p.Slow(), []bool{true, false, false, false, false}; !slices.Equal(got, want) {
 		t.Errorf("Slow() = %v, want %v", got, want)

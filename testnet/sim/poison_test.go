@@ -67,7 +67,7 @@ func TestAPeerThatDivergesLeaves(t *testing.T) {
 				return honest(i)
 			}
 			source := rand.NewPCG(seed.Derive(3, "batch"), 0)
-			wild, err := train.NewSGD(newMLP(), digits().Train, train.Descent{Batch: 16, Rate: 1e5}, source)
+			wild, err := train.NewSGD(newMLP(), digits().Train, train.SGDConfig{Batch: 16, Rate: 1e5}, source)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -42,7 +42,7 @@ func TestEveryPassReadsEverySample(t *testing.T) {
 		},
 	}
 	for i := range n {
-		trainer, err := train.NewSGD(train.NewLinear(1), data, train.Descent{Batch: batch, Rate: 0.01},
+		trainer, err := train.NewSGD(train.NewLinear(1), data, train.SGDConfig{Batch: batch, Rate: 0.01},
 			rand.NewPCG(uint64(i), 0))
 		if err != nil {
 			t.Fatal(err)

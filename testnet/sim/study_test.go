@@ -124,7 +124,7 @@ func (s study) network(t testing.TB, seedValue uint64, out *outcome) fixture {
 		link: sim.Link{Rate: float64(32*len(params)) / (s.publish / 4), Latency: units(s.latency)},
 		trainer: func(i int) train.Trainer {
 			source := rand.NewPCG(seed.Derive(seedValue, "batch", string(number(i))), 0)
-			sgd, err := train.NewSGD(newMLP(), shards[i], train.Descent{Batch: 16, Rate: s.eta}, source)
+			sgd, err := train.NewSGD(newMLP(), shards[i], train.SGDConfig{Batch: 16, Rate: s.eta}, source)
 			if err != nil {
 				t.Fatal(err)
 			}

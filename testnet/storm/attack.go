@@ -47,7 +47,7 @@ func startsFresh(p testnet.Perturbation) bool { return p.Fresh || p.Do == testne
 func (r *run) setAttack(a testnet.Action) error {
 	adversary, err := r.plan.Turn(r.network, a)
 	name := consensus.Peer(r.plan.Members[a.Peer].Name)
-	_, poisoned := adversary.(attack.Student)
+	_, poisoned := adversary.(attack.DataPoisoner)
 	r.workload.trainers[name].poisoned = poisoned
 	r.checker.peers[name].stalling = slices.Contains(stalling, a.Kind)
 	return err

@@ -58,7 +58,7 @@ type simulation struct {
 	network   *sim.Network
 	tally     *results.Tally
 	recorder  *rundir.Recorder
-	shards    []data.Shard    // by vertex
+	shards    []data.Subset   // by vertex
 	trainers  []train.Trainer // by vertex, on unpoisoned data
 	attackers map[consensus.Peer]bool
 	readings  []results.Reading
@@ -126,12 +126,12 @@ func (r *simulation) peers() ([]sim.Peer, error) {
 }
 
 // splitData partitions the training data. With pooled data, every peer gets all of it.
-func (r *simulation) splitData(parts []data.Partition) ([]data.Shard, error) {
+func (r *simulation) splitData(parts []data.Partition) ([]data.Subset, error) {
 	if r.plan.Options.Share == "" {
 		return r.task.Split(parts, r.plan.Seed)
 	}
 	pool, err := r.task.Pool(r.plan.Seed)
-	return slices.Repeat([]data.Shard{pool}, len(parts)), err
+	return slices.Repeat([]data.Subset{pool}, len(parts)), err
 }
 
 func (r *simulation) observe(
@@ -272,7 +272,7 @@ func (r *simulation) setAttack(a plan.Action, name consensus.Peer) error {
 		return err
 	}
 	trainer := r.trainers[a.Peer]
-	if s, ok := adversary.(attack.Student); ok {
+	if s, ok := adversary.(attack.DataPoisoner); ok {
 		if trainer, err = r.task.Trainer(s.Learns(r.shards[a.Peer]), r.plan.Seed, string(name)); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ type schedule struct {
 	plan     *topology.Schedule
 	version  int // of the view
 	round    uint64
-	partners []topology.Mate // sorted by vertex
+	partners []topology.Partner // sorted by vertex
 }
 
 // Scheduled reports whether the partners change from round to round.
@@ -29,9 +29,9 @@ func (m *Machine) ScheduledWeight(n *Neighbour) float64 {
 	}
 	if s.version != v.version || s.round != m.Round() {
 		s.version, s.round = v.version, m.Round()
-		s.partners = s.plan.Mates(v.Roster.VertexOf(m.Self()), s.round)
+		s.partners = s.plan.Partners(v.Roster.VertexOf(m.Self()), s.round)
 	}
-	byVertex := func(p topology.Mate, vertex int) int { return p.Peer - vertex }
+	byVertex := func(p topology.Partner, vertex int) int { return p.Peer - vertex }
 	if at, found := slices.BinarySearchFunc(s.partners, v.Roster.VertexOf(n.Name), byVertex); found {
 		return s.partners[at].Weight
 	}

@@ -84,7 +84,7 @@ func TestIncompleteScheduleFallsBack(t *testing.T) {
 		v.rewire("a", protocol.Rewired{Members: fixture.Names(7), Graph: fixture.Ring(7, 1)})
 		plan := planFor(topology.ScheduleSpec{Kind: kind}, &v)
 		for round := range uint64(4) {
-			if partners := plan.Mates(0, round); len(partners) != 2 {
+			if partners := plan.Partners(0, round); len(partners) != 2 {
 				t.Errorf("%s on a ring of seven: partners %v in round %d", kind, partners, round)
 			}
 		}

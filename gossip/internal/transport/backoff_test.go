@@ -30,7 +30,7 @@ func TestBackoff(t *testing.T) {
 		b.delay(down)
 	}
 	within("bounded", down, 10*time.Second)
-	within("temporary refusal", &Refusal{Refuse: wire.Refuse{Code: wire.CodeStranger}}, maxTemporaryDelay)
+	within("temporary refusal", &Refusal{Refuse: wire.Refuse{Code: wire.CodeNotNeighbour}}, maxTemporaryDelay)
 	within("lost", nil, 100*time.Millisecond)
 	b.Reset()
 	within("after success", down, 100*time.Millisecond)

@@ -59,7 +59,7 @@ func (r *Reporter) checkRetention(s Status) {
 		return
 	}
 	if r.retentionWarning = text; text == "" {
-		r.Meter.Over("W120")
+		r.Meter.ClearWarning("W120")
 		return
 	}
 	r.warn("W120", "warning", text)
@@ -76,7 +76,7 @@ func (r *Reporter) checkRobustQuorum(links int) {
 		return
 	}
 	if !r.belowQuorum.active {
-		r.Meter.Over("W107")
+		r.Meter.ClearWarning("W107")
 		r.Say("robust     enough neighbours for %s again: %d", r.Agent.Train.Robust, mixed)
 		return
 	}

@@ -74,7 +74,7 @@ func (r *Reporter) checkIsolation(s Status) {
 			r.Say("together   averaging with neighbours after %s alone", time.Since(r.isolatedSince).Round(time.Second))
 		}
 		r.isolationWarned, r.isolatedSince = false, time.Time{}
-		r.Meter.Over("W103")
+		r.Meter.ClearWarning("W103")
 		return
 	}
 	if r.isolatedSince.IsZero() {
@@ -192,7 +192,7 @@ func (r *Reporter) checkUnlinked() {
 		}
 	}
 	if len(unlinked) == 0 && len(r.unlinked) > 0 {
-		r.Meter.Over("W124")
+		r.Meter.ClearWarning("W124")
 	}
 	r.unlinked = unlinked
 }
@@ -203,7 +203,7 @@ func (r *Reporter) checkUnreachable(count int) {
 		return
 	}
 	if count == 0 {
-		r.Meter.Over("W109")
+		r.Meter.ClearWarning("W109")
 		return
 	}
 	r.warn("W109", "members", fmt.Sprintf("%d more were announced but are unreachable, and are ignored; if they are "+

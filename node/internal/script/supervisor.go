@@ -21,7 +21,7 @@ import (
 type Supervisor struct {
 	config config.Worker
 	socket string
-	door   *remote.Door // nil if the agent runs in another process
+	door   *remote.Listener // nil if the agent runs in another process
 	say    func(format string, args ...any)
 	exited chan Exit // receives at most one value
 
@@ -69,7 +69,7 @@ const reapTimeout = 10 * time.Second
 const signalSpread = 2 * time.Second
 
 // Start runs c.Command in the background. The caller must call SetResumed.
-func Start(c config.Worker, socket string, door *remote.Door, say func(string, ...any)) *Supervisor {
+func Start(c config.Worker, socket string, door *remote.Listener, say func(string, ...any)) *Supervisor {
 	s := &Supervisor{
 		config: c, socket: socket, door: door, say: say, exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
 		restart: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
@@ -120,7 +120,7 @@ func (s *Supervisor) run() {
 		case <-s.ending:
 			return
 		}
-		permanent := errors.As(err, new(permanentError)) || s.door != nil && s.door.Unfit() || !s.trained.Load()
+		permanent := errors.As(err, new(permanentError)) || s.door != nil && s.door.Incompatible() || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || permanent {
 			s.exited <- Exit{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, &last)}
 			return

@@ -20,7 +20,7 @@ import (
 // External is the Backend for a trainer in another process, which attaches through train/remote. While no trainer is
 // attached the current block waits, so neighbours see a slow peer, not a failed one.
 type External struct {
-	listener    *remote.Door
+	listener    *remote.Listener
 	script      *script.Supervisor // nil unless the agent starts the trainer
 	overlap     bool
 	run         string
@@ -105,8 +105,8 @@ func (e *External) ExpectModel(m *model.Model) {
 }
 
 func (e *External) setModel(m *model.Model) {
-	e.listener.WantIdentity(m.FullIdentity())
-	e.listener.Want(m.Specs)
+	e.listener.RequireIdentity(m.FullIdentity())
+	e.listener.RequireModel(m.Specs)
 	e.model, e.mode = m, &wholeModel{External: e}
 	if m.InPlace = e.fitsInPlace(m.Params); m.InPlace {
 		e.inPlace = newInPlace(e)
@@ -122,7 +122,7 @@ func (e *External) describe() (err error) {
 	if err != nil {
 		return fmt.Errorf("initial parameters: %w", err)
 	}
-	e.listener.WantIdentity(e.model.FullIdentity())
+	e.listener.RequireIdentity(e.model.FullIdentity())
 	return nil
 }
 

@@ -114,7 +114,7 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	if e.overlap && !w.halted.Load() && !t.Left() && !r.Last {
 		place.Step += uint64(r.Steps)
 		e.overlapping, e.overlapStart = true, time.Now()
-		return t.Lend(place, max(0, job.Steps-1))
+		return t.RunAhead(place, max(0, job.Steps-1))
 	}
 	return nil
 }

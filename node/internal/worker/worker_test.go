@@ -58,7 +58,7 @@ func (s *sharingTrainer) Share(p train.Part) { s.told = append(s.told, p) }
 // The trainer gets its share before each block, and paced step time scales with the batch size.
 func TestBlockWithShare(t *testing.T) {
 	t.Parallel()
-	clock, err := pace.NewClock(pace.Law{Step: 10 * time.Millisecond}, seed.Stream(1, "pace"))
+	clock, err := pace.NewClock(pace.Distribution{Step: 10 * time.Millisecond}, seed.Stream(1, "pace"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestSubmitNeverBlocks(t *testing.T) {
 // hourly returns a clock with one-hour steps.
 func hourly(t *testing.T) *pace.Clock {
 	t.Helper()
-	clock, err := pace.NewClock(pace.Law{Step: time.Hour}, seed.Stream(1))
+	clock, err := pace.NewClock(pace.Distribution{Step: time.Hour}, seed.Stream(1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestCancelWakesPacedWorker(t *testing.T) {
 
 func TestPacedBlockDuration(t *testing.T) {
 	t.Parallel()
-	clock, err := pace.NewClock(pace.Law{Step: time.Millisecond}, seed.Stream(1))
+	clock, err := pace.NewClock(pace.Distribution{Step: time.Millisecond}, seed.Stream(1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func (s *slowTrainer) Step(params []float32) (float32, error) {
 
 func TestOverrunIsCounted(t *testing.T) {
 	t.Parallel()
-	clock, err := pace.NewClock(pace.Law{Step: 2 * time.Millisecond}, seed.Stream(1))
+	clock, err := pace.NewClock(pace.Distribution{Step: 2 * time.Millisecond}, seed.Stream(1))
 	if err != nil {
 		t.Fatal(err)
 	}
