@@ -202,7 +202,9 @@ func (d generator) lifecycle(m *testnet.Manifest) {
 	if !d.chance(1.0 / 3) {
 		return
 	}
-	p := testnet.Perturbation{At: d.duration(time.Second, 10*time.Second), Do: testnet.Finish, Peers: d.some(m.Peers.Count)}
+	p := testnet.Perturbation{
+		At: d.duration(time.Second, 10*time.Second), Do: testnet.Finish, Peers: d.some(m.Peers.Count),
+	}
 	if m.Schedule = append(m.Schedule, p); d.chance(0.5) {
 		p.At, p.Do = p.At+d.duration(3*time.Second, 10*time.Second), testnet.Restart
 		m.Schedule = append(m.Schedule, p)
