@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train/remote"
 )
@@ -13,6 +14,7 @@ import (
 // TestEndings ends one of two peers in each way. It checks what that peer says and saves, and how its neighbour, which
 // keeps training, sees it leave.
 func TestEndings(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		recipe settings.Recipe

@@ -4,11 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train/remote"
 )
 
 // The updates of two scripts cancel. The one that remains must stay near the shared model, also after a restart.
 func TestInPlaceSurvivorIsAnchored(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	c := trickleConfig(t, "a")
 	c.Train.Weights = "constant"

@@ -217,6 +217,7 @@ func TestFinalAverageGivesOneModel(t *testing.T) {
 }
 
 func TestShutdownDoesNotWaitForEndlessNeighbour(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	ca := attachConfig(t, "a")
 	a := resumeWithoutTrainer(t, ca, &console{})

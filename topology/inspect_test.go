@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -50,6 +51,7 @@ mixing  spectral gap 1.00 (ring-2 1.00, full 1.00)   smallest eigenvalue 0.00`},
 
 // TestReportOfALargeGraphSaysWhatItDoesNotKnow instead of taking minutes.
 func TestReportOfALargeGraphSaysWhatItDoesNotKnow(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	r := topology.Inspect(generate(t, topology.Spec{Graph: "ring", N: 8_500}))
 	if r.SpectrumKnown || r.Diameter != -1 || !r.Connected {

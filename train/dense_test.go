@@ -6,10 +6,12 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train"
 )
 
 func TestGradientIsTheSlopeOfTheLoss(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name    string

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/task"
@@ -72,7 +73,7 @@ func outlast(t *testing.T, parts []data.Partition, together int) (shared, final 
 }
 
 func TestSurvivorRetainsOtherClasses(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, together := range []int{600, 1000, 2500} {
 		if _, final := outlast(t, halvesByClass, together); final.Accuracy <= 0.95 {
 			t.Error("want an accuracy above 0.95")
@@ -92,7 +93,7 @@ func TestAnchoredTrainingIsReproducible(t *testing.T) {
 }
 
 func TestEarlySurvivorKeepsLearning(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	halves := make([]data.Partition, 2)
 	_, alone := outlast(t, halves, 0)
 	for _, together := range []int{10, 300, 1000} {

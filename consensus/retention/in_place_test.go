@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/vec"
@@ -103,7 +104,7 @@ func outlastInPlace(t *testing.T, parts []data.Partition, together int) train.Sc
 }
 
 func TestSurvivorInPlaceRetainsOtherClasses(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	for _, together := range []int{1000, 2500} {
 		if final := outlastInPlace(t, halvesByClass, together); final.Accuracy <= 0.95 {
 			t.Error("want an accuracy above 0.95")
@@ -112,7 +113,7 @@ func TestSurvivorInPlaceRetainsOtherClasses(t *testing.T) {
 }
 
 func TestEarlySurvivorInPlaceKeepsLearning(t *testing.T) {
-	t.Parallel()
+	testkit.Numerical(t)
 	halves := make([]data.Partition, 2)
 	alone := outlastInPlace(t, halves, 0)
 	for _, together := range []int{10, 300, 1000} {

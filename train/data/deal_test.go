@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train/data"
 )
 
@@ -43,6 +44,7 @@ func prints(s data.Subset) []string {
 }
 
 func TestDealsAreDisjointCompleteAndRepeatable(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	split := digits(t)
 	want := prints(split.Train)

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train/task"
 )
 
@@ -152,6 +153,7 @@ func (d dialect) save(t *testing.T, s sheet) string {
 
 // TestEveryDialectGivesTheSameModel also checks that the model reads the same rows to predict from.
 func TestEveryDialectGivesTheSameModel(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
