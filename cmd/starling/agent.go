@@ -1,8 +1,14 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
 
 // newAgent returns `starling agent`, whose only subcommand is another spelling of `starling init`.
 func newAgent() *cobra.Command {
-	return group("agent", "set up an agent (agent init is the same as init)", newInit())
+	alias := newInit()
+	alias.Example = strings.ReplaceAll(alias.Example, "starling init", "starling agent init")
+	return group("agent", "set up an agent (agent init is the same as init)", alias)
 }
