@@ -4,3 +4,5 @@ package testkit
 
 // Race reports whether the race detector is on.
 const Race = false
+
+const slowdown = 1

@@ -9,7 +9,7 @@ import (
 
 // Timeout is how long a test waits for something that must happen. It only ends a test that hangs, so it is far longer
 // than any wait on a busy machine.
-const Timeout = time.Minute
+const Timeout = slowdown * time.Minute
 
 // Eventually calls met every 10 ms until it returns true. After [Timeout] it fails the test.
 func Eventually(t testing.TB, what string, met func() bool) {

@@ -49,7 +49,7 @@ func TestRetryTimesOutWithTheLastError(t *testing.T) {
 	took, failure := observe(t, func(t testing.TB) {
 		Retry(t, "a peer", func() error { return errors.New("no members") })
 	})
-	const want = "timed out after 1m0s waiting for a peer: no members"
+	want := "timed out after " + Timeout.String() + " waiting for a peer: no members"
 	if took.Round(time.Second) != Timeout || failure != want {
 		t.Errorf("took %v and failed with %q, want %v and %q", took, failure, Timeout, want)
 	}
