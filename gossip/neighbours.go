@@ -98,9 +98,9 @@ func (m *Mesh) Expel(neighbour consensus.Peer, detail string) {
 	}
 }
 
-// Dawdle throttles every link stream, including heartbeats, to rate bytes per second. Testnets use it to simulate a
+// Throttle limits every link stream, including heartbeats, to rate bytes per second. Testnets use it to simulate a
 // slowloris attack. 0 removes the throttle.
-func (m *Mesh) Dawdle(rate int) { m.host.ThrottleRate.Store(int64(rate)) }
+func (m *Mesh) Throttle(rate int) { m.host.ThrottleRate.Store(int64(rate)) }
 
 // filterNeighbour is the admission.Filter of the frames protocol.
 func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {

@@ -129,7 +129,7 @@ func (n *Node) Attack(kind string) error {
 		rate = d.Rate()
 	}
 	n.local.SetTrainer(trainer)
-	n.mesh.Dawdle(rate)
+	n.mesh.Throttle(rate)
 	n.adversary.Store(&a)
 	return nil
 }
@@ -149,18 +149,18 @@ func (l *loop) joinSnapshots() []consensus.Snapshot {
 	if a == nil || *a == nil {
 		return all
 	}
-	var told []consensus.Snapshot
+	var snapshots []consensus.Snapshot
 	for _, s := range all {
 		said := consensus.Send{Message: consensus.Estimate{Seq: s.Seq, Round: s.Round, Steps: s.Steps, Params: s.Params}}
 		for _, effect := range alter(a, consensus.Wake{}, []consensus.Effect{said}) {
 			send, ok := effect.(consensus.Send)
 			if e, is := send.Message.(consensus.Estimate); ok && is {
-				told = append(told, consensus.Snapshot{
+				snapshots = append(snapshots, consensus.Snapshot{
 					Origin: s.Origin, Seq: e.Seq, Round: e.Round, Steps: e.Steps, Params: e.Params,
 				})
 				break
 			}
 		}
 	}
-	return told
+	return snapshots
 }

@@ -66,9 +66,9 @@ func (n *Node) openBuiltin() error {
 // openLocal creates the worker for a trainer in this process.
 func (n *Node) openLocal(trainer train.Trainer) (err error) {
 	if compute := n.config.Worker.Compute; !compute.Step.IsZero() {
-		law, err := compute.Pace(0)
+		times, err := compute.Pace(0)
 		if err == nil {
-			n.clock, err = pace.NewClock(law, seed.Stream(n.config.Train.Seed, "pace", n.stream()))
+			n.clock, err = pace.NewClock(times, seed.Stream(n.config.Train.Seed, "pace", n.stream()))
 		}
 		if err != nil {
 			return fmt.Errorf("worker.compute: %w", err)

@@ -59,8 +59,8 @@ type (
 	Stop = plan.Stop
 	// Action is a scheduled operation on a peer.
 	Action = plan.Action
-	// Deed is the kind of an action.
-	Deed = plan.Deed
+	// ActionKind is the kind of an action.
+	ActionKind = plan.ActionKind
 	// PeerSample is the state of a peer, for a plan's monitor.
 	PeerSample = plan.PeerSample
 	// RuntimeName selects a runtime.

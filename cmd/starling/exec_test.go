@@ -154,7 +154,7 @@ func runLoop(args []string) error {
 	}
 	defer runtime.KeepAlive(c) // the garbage collector closes a socket that nothing refers to
 	done := 0
-	signals, stop := subprocess.Messages()
+	signals, stop := subprocess.UserSignals()
 	defer stop()
 	c.State = func() []byte { return []byte(strconv.Itoa(done)) }
 	c.Restore = func(state []byte) { done, _ = strconv.Atoi(string(state)) }

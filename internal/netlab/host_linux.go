@@ -87,7 +87,7 @@ func SortIDs(hosts ...*Host) {
 func (h *Host) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(h.lab.binary, args...)
 	cmd.Dir = h.Dir
-	subprocess.Apart(cmd, subprocess.Die)
+	subprocess.SetGroup(cmd, subprocess.Kill)
 	return cmd
 }
 
@@ -129,7 +129,7 @@ func (h *Host) Start(flags ...string) {
 // Signal sends a signal to the agent.
 func (h *Host) Signal(signal syscall.Signal) {
 	h.t.Helper()
-	if err := subprocess.Signal(h.agent, signal); err != nil {
+	if err := subprocess.Send(h.agent, signal); err != nil {
 		h.t.Fatalf("%s: %v", h.Name, err)
 	}
 }

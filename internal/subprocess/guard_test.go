@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 	}
 	child := exec.Command("sh", "-c", stubborn)
 	child.Stdout = os.Stdout
-	Apart(child, Nothing)
+	SetGroup(child, NoSignal)
 	if err := child.Start(); err != nil {
 		panic(err)
 	}
@@ -72,7 +72,7 @@ func TestWhatAChildLeavesBehindIsEnded(t *testing.T) {
 	defer out.Close()
 	child := exec.Command("sh", "-c", "("+stubborn+") & exit 0")
 	child.Stdout = in
-	Apart(child, Nothing)
+	SetGroup(child, NoSignal)
 	if err := errors.Join(child.Start(), in.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -24,16 +24,16 @@ kill -s KILL -- "-$1"`
 // releaseTimeout is how long release waits for the child's remaining descendants.
 const releaseTimeout = 2 * time.Second
 
-// Guard terminates a child that was started with Apart, and all its descendants, when this process ends for any reason.
-// They get the grace period to exit. Once the child has ended, call release, which terminates its remaining descendants
-// in the same way.
+// Guard terminates a child that was started with SetGroup, and all its descendants, when this process ends for any
+// reason. They get the grace period to exit. Once the child has ended, call release, which terminates its remaining
+// descendants in the same way.
 //
 // The guard is a shell that waits for a pipe to close. Linux's parent-death signal is not enough: it reaches only the
 // child, is sent only once, and comes too early if a thread of the parent ends.
 func Guard(child *exec.Cmd, grace time.Duration) (release func(), err error) {
 	group, seconds := strconv.Itoa(child.Process.Pid), strconv.Itoa(int(grace.Seconds()))
 	shell := exec.Command("sh", "-c", watch, "starling-guard", group, seconds)
-	Apart(shell, Nothing)
+	SetGroup(shell, NoSignal)
 	pipe, err := shell.StdinPipe()
 	if err != nil {
 		return nil, err

@@ -10,34 +10,34 @@ import (
 	"time"
 )
 
-// Deed is the purpose of a signal.
-type Deed string
+// Signal is a request to a child process.
+type Signal string
 
-// Deeds.
+// The signals that Send accepts.
 const (
-	Nothing Deed = ""
-	Leave   Deed = "leave"
-	Die     Deed = "die"
-	Halt    Deed = "pause"
-	Proceed Deed = "resume"
+	NoSignal  Signal = ""
+	Terminate Signal = "terminate"
+	Kill      Signal = "kill"
+	Stop      Signal = "pause"
+	Continue  Signal = "resume"
 )
 
-// Apart needs nothing here.
-func Apart(*exec.Cmd, Deed) {}
+// SetGroup does nothing here.
+func SetGroup(*exec.Cmd, Signal) {}
 
 // Guard does nothing here: a child outlives this process if that is killed.
 func Guard(*exec.Cmd, time.Duration) (release func(), err error) { return func() {}, nil }
 
-// Messages delivers nothing, because this system has no such signals.
-func Messages() (messages <-chan os.Signal, stop func()) { return nil, func() {} }
+// UserSignals delivers nothing, because this system has no such signals.
+func UserSignals() (signals <-chan os.Signal, stop func()) { return nil, func() {} }
 
 // Terminated reports false: this system has no SIGTERM.
 func Terminated(error) bool { return false }
 
-// Signal kills a child. This system can neither request an orderly exit nor pause a process.
-func Signal(child *exec.Cmd, d Deed) error {
-	if d == Halt || d == Proceed {
-		return fmt.Errorf("%s: this system cannot stop a process and let it go on", d)
+// Send kills a child. This system can neither request an orderly exit nor pause a process.
+func Send(child *exec.Cmd, sig Signal) error {
+	if sig == Stop || sig == Continue {
+		return fmt.Errorf("%s: this system cannot pause or resume a process", sig)
 	}
 	err := child.Process.Kill()
 	if errors.Is(err, os.ErrProcessDone) {

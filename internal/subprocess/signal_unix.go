@@ -11,20 +11,20 @@ import (
 	"syscall"
 )
 
-// Deed is the purpose of a signal.
-type Deed = syscall.Signal
+// Signal is a request to a child process.
+type Signal = syscall.Signal
 
-// Deeds.
+// The signals that Send accepts.
 const (
-	Nothing Deed = 0
-	Leave        = syscall.SIGTERM // request an orderly exit
-	Die          = syscall.SIGKILL // end at once
-	Halt         = syscall.SIGSTOP
-	Proceed      = syscall.SIGCONT
+	NoSignal  Signal = 0
+	Terminate        = syscall.SIGTERM // request an orderly exit
+	Kill             = syscall.SIGKILL // end at once
+	Stop             = syscall.SIGSTOP
+	Continue         = syscall.SIGCONT
 )
 
-// Messages delivers the user-defined signals that this process receives, until stop is called.
-func Messages() (messages <-chan os.Signal, stop func()) {
+// UserSignals delivers the user-defined signals that this process receives, until stop is called.
+func UserSignals() (signals <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGUSR1, syscall.SIGUSR2)
 	return c, func() { signal.Stop(c) }
@@ -38,17 +38,17 @@ func Terminated(err error) bool {
 		return false
 	}
 	status, ok := exit.Sys().(syscall.WaitStatus)
-	return ok && status.Signaled() && status.Signal() == Leave || exit.ExitCode() == 128+int(Leave)
+	return ok && status.Signaled() && status.Signal() == Terminate || exit.ExitCode() == 128+int(Terminate)
 }
 
-// Signal sends a signal to the process group of a child. It does nothing if the child has ended.
-func Signal(child *exec.Cmd, d Deed) error {
-	err := syscall.Kill(-child.Process.Pid, d)
+// Send sends a signal to the process group of a child. It does nothing if the child has ended.
+func Send(child *exec.Cmd, sig Signal) error {
+	err := syscall.Kill(-child.Process.Pid, sig)
 	if errors.Is(err, syscall.ESRCH) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("signal %s: %w", d, err)
+		return fmt.Errorf("signal %s: %w", sig, err)
 	}
 	return nil
 }

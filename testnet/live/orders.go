@@ -17,7 +17,7 @@ func (m *monitor) order(o dashboard.Order) error {
 	m.mu.Lock()
 	vertex := slices.IndexFunc(m.peers, func(p peer) bool { return p.last.Peer == o.Peer && o.Peer != "" })
 	m.mu.Unlock()
-	a := testnet.Action{Do: testnet.Deed(o.Do), Peer: vertex, Factor: o.Factor}
+	a := testnet.Action{Do: testnet.ActionKind(o.Do), Peer: vertex, Factor: o.Factor}
 	switch {
 	case vertex < 0:
 		return fmt.Errorf("cannot %s peer %.64q: it is not in this run", o.Do, o.Peer)

@@ -88,17 +88,17 @@ func partition(p data.Partition) settings.Partition {
 }
 
 // compute converts a step time distribution to its configuration form, folding the factor into the step.
-func compute(law pace.Distribution) settings.Compute {
-	step := law.Step
-	if law.Factor > 0 {
-		step = time.Duration(float64(law.Step) * law.Factor)
+func compute(d pace.Distribution) settings.Compute {
+	step := d.Step
+	if d.Factor > 0 {
+		step = time.Duration(float64(d.Step) * d.Factor)
 	}
 	c := settings.Compute{
-		Step: settings.Span{Duration: settings.Duration(step)}, Law: settings.Law(law.Kind),
-		Jitter: settings.Percent(law.Jitter), Fixed: settings.Factor(law.Fixed), Tail: settings.Factor(law.Tail),
-		Probability: settings.Percent(law.Probability), Times: settings.Factor(law.Times),
+		Step: settings.Span{Duration: settings.Duration(step)}, Law: settings.Law(d.Kind),
+		Jitter: settings.Percent(d.Jitter), Fixed: settings.Factor(d.Fixed), Tail: settings.Factor(d.Tail),
+		Probability: settings.Percent(d.Probability), Times: settings.Factor(d.Times),
 	}
-	for _, q := range law.Trace {
+	for _, q := range d.Trace {
 		c.Trace = append(c.Trace, []float64{q.At, q.Value})
 	}
 	return c

@@ -34,7 +34,7 @@ func startChild(folder, program string, args []string) (*child, error) {
 	command := exec.Command(program, args...) //nolint:gosec // the caller chooses the program
 	command.Dir = folder
 	command.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "STARLING_") })
-	subprocess.Apart(command, subprocess.Die)
+	subprocess.SetGroup(command, subprocess.Kill)
 	var files []*os.File
 	for _, name := range []string{outFile, errFile} {
 		file, err := os.OpenFile(filepath.Join(folder, name), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
@@ -96,17 +96,17 @@ func (c *child) lastLines() string {
 // terminate asks the child to shut down gracefully.
 func (c *child) terminate() error {
 	c.expected.Store(true)
-	return subprocess.Signal(c.command, subprocess.Leave)
+	return subprocess.Send(c.command, subprocess.Terminate)
 }
 
 // kill kills the child and its descendants, and waits for it.
 func (c *child) kill() error {
 	c.expected.Store(true)
-	err := subprocess.Signal(c.command, subprocess.Die)
+	err := subprocess.Send(c.command, subprocess.Kill)
 	<-c.done
 	return err
 }
 
 // pause suspends the child, and resume continues it.
-func (c *child) pause() error  { return subprocess.Signal(c.command, subprocess.Halt) }
-func (c *child) resume() error { return subprocess.Signal(c.command, subprocess.Proceed) }
+func (c *child) pause() error  { return subprocess.Send(c.command, subprocess.Stop) }
+func (c *child) resume() error { return subprocess.Send(c.command, subprocess.Continue) }

@@ -104,7 +104,7 @@ func TestKillAndRestart(t *testing.T) {
 			}
 			journal, err := os.ReadFile(filepath.Join(p.Dir, "events.jsonl"))
 			if err != nil || strings.Count(string(journal), "perturb.begin") != 3 {
-				t.Error("the journal does not tell three deeds", err)
+				t.Error("the journal does not have three actions", err)
 			}
 			return
 		}

@@ -89,12 +89,12 @@ func (l *Loaded) members(selectors *resolver) ([]plan.Member, error) {
 	digits := len(strconv.Itoa(len(peers) - 1))
 	members := make([]plan.Member, len(peers))
 	for i, p := range peers {
-		law, err := p.Compute.Pace(l.Peers.Defaults.Compute.Step.Duration)
+		times, err := p.Compute.Pace(l.Peers.Defaults.Compute.Step.Duration)
 		if err != nil {
 			return nil, err
 		}
 		members[i] = plan.Member{
-			Name: fmt.Sprintf("%0*d", digits, i), Compute: law, Link: p.Link, Data: p.Data.Deal(),
+			Name: fmt.Sprintf("%0*d", digits, i), Compute: times, Link: p.Link, Data: p.Data.Deal(),
 		}
 	}
 	return members, nil
@@ -166,7 +166,7 @@ func (l *Loaded) actionsAt(i int, at time.Duration, selectors *resolver, members
 func (p *Perturbation) expand(at time.Duration, peers []int) []plan.Action {
 	var actions []plan.Action
 	kind := p.Kind
-	add := func(at time.Duration, do plan.Deed, factor float64) {
+	add := func(at time.Duration, do plan.ActionKind, factor float64) {
 		for _, peer := range peers {
 			actions = append(actions, plan.Action{
 				At: at, Do: do, Peer: peer, Factor: factor, Fresh: p.Fresh, Rewind: p.Rewind, Kind: kind,

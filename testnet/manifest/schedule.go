@@ -20,7 +20,7 @@ type Perturbation struct {
 	// Until is when a periodic action stops. The default is the end of the run.
 	Until settings.Duration `yaml:"until,omitempty" json:"until,omitempty"`
 	// Do is the action. Finish, partition and link need runtime virtual; pause and resume need virtual or process.
-	Do plan.Deed `yaml:"do" json:"do" jsonschema:"required"`
+	Do plan.ActionKind `yaml:"do" json:"do" jsonschema:"required"`
 	// Peers selects the targets: "3", "4-7", "0, 2", a group name, all, or "random: k", which is drawn again at each
 	// occurrence.
 	Peers Selector `yaml:"peers,omitempty" json:"peers,omitempty"`
@@ -69,7 +69,8 @@ func (p *Perturbation) check(hasLink bool, report func(key, what, hint string)) 
 	if p.Do == plan.Relink && !hasLink || p.Do != plan.Relink && !p.Link.IsZero() {
 		report("link", "link and do: link go together", "change it as in link: {latency: 200ms, loss: 2%}")
 	}
-	if p.For > 0 && !slices.Contains([]plan.Deed{plan.Slow, plan.Pause, plan.Attack, plan.Partition, plan.Relink}, p.Do) {
+	reversible := []plan.ActionKind{plan.Slow, plan.Pause, plan.Attack, plan.Partition, plan.Relink}
+	if p.For > 0 && !slices.Contains(reversible, p.Do) {
 		report("for", "does not apply to do: "+string(p.Do), "killed peers come back with restart_after")
 	}
 	if p.RestartAfter > 0 && p.Do != plan.Kill {

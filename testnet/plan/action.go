@@ -7,29 +7,29 @@ import (
 	"github.com/starling-ml/starling/testnet/attack"
 )
 
-// Deed is the kind of an Action.
-type Deed string
+// ActionKind is the kind of an Action.
+type ActionKind string
 
 // The kinds of action. Only the virtual runtime supports Finish, Partition and Relink.
 const (
-	Slow      Deed = "slow"      // multiply the peer's step times
-	Pause     Deed = "pause"     // suspend the peer, like SIGSTOP
-	Resume    Deed = "resume"    // continue after Pause
-	Kill      Deed = "kill"      // terminate the peer, like SIGKILL
-	Restart   Deed = "restart"   // start a terminated peer from its checkpoint
-	Join      Deed = "join"      // start the peer without a checkpoint
-	Leave     Deed = "leave"     // shut the peer down gracefully
-	Finish    Deed = "finish"    // end the peer's training, with a final average
-	Attack    Deed = "attack"    // start or end an attack by the peer
-	Partition Deed = "partition" // split the network
-	Relink    Deed = "link"      // change the peer's link
+	Slow      ActionKind = "slow"      // multiply the peer's step times
+	Pause     ActionKind = "pause"     // suspend the peer, like SIGSTOP
+	Resume    ActionKind = "resume"    // continue after Pause
+	Kill      ActionKind = "kill"      // terminate the peer, like SIGKILL
+	Restart   ActionKind = "restart"   // start a terminated peer from its checkpoint
+	Join      ActionKind = "join"      // start the peer without a checkpoint
+	Leave     ActionKind = "leave"     // shut the peer down gracefully
+	Finish    ActionKind = "finish"    // end the peer's training, with a final average
+	Attack    ActionKind = "attack"    // start or end an attack by the peer
+	Partition ActionKind = "partition" // split the network
+	Relink    ActionKind = "link"      // change the peer's link
 )
 
 // Choices lists the kinds of action.
-func (Deed) Choices() []string {
+func (ActionKind) Choices() []string {
 	var all []string
-	for _, d := range []Deed{Slow, Pause, Resume, Kill, Restart, Join, Leave, Attack, Partition, Relink, Finish} {
-		all = append(all, string(d))
+	for _, k := range []ActionKind{Slow, Pause, Resume, Kill, Restart, Join, Leave, Attack, Partition, Relink, Finish} {
+		all = append(all, string(k))
 	}
 	return all
 }
@@ -37,7 +37,7 @@ func (Deed) Choices() []string {
 // Action is one scheduled operation on one peer.
 type Action struct {
 	At     time.Duration // since the start of the run
-	Do     Deed
+	Do     ActionKind
 	Peer   int            // its vertex
 	Factor float64        // slow: factor on step times; 1 restores them
 	Side   int            // partition: the peer's side; 0 reconnects it
@@ -76,8 +76,3 @@ func (p *Plan) Attackers() []bool {
 	}
 	return attackers
 }
-
-// Liars returns Attackers.
-//
-// Deprecated: Use Attackers.
-func (p *Plan) Liars() []bool { return p.Attackers() }

@@ -19,11 +19,11 @@ import (
 
 // Supervisor runs a training script and restarts it when it fails.
 type Supervisor struct {
-	config config.Worker
-	socket string
-	door   *remote.Listener // nil if the agent runs in another process
-	say    func(format string, args ...any)
-	exited chan Exit // receives at most one value
+	config   config.Worker
+	socket   string
+	listener *remote.Listener // nil if the agent runs in another process
+	say      func(format string, args ...any)
+	exited   chan Exit // receives at most one value
 
 	trained     atomic.Bool      // the script has completed a step, so a restart may succeed
 	resumeKnown chan struct{}    // closed by SetResumed
@@ -69,13 +69,14 @@ const reapTimeout = 10 * time.Second
 const signalSpread = 2 * time.Second
 
 // Start runs c.Command in the background. The caller must call SetResumed.
-func Start(c config.Worker, socket string, door *remote.Listener, say func(string, ...any)) *Supervisor {
+func Start(c config.Worker, socket string, listener *remote.Listener, say func(string, ...any)) *Supervisor {
 	s := &Supervisor{
-		config: c, socket: socket, door: door, say: say, exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
+		config: c, socket: socket, listener: listener, say: say,
+		exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
 		restart: make(chan struct{}, 1), stopping: make(chan struct{}), done: make(chan struct{}),
 		ending: make(chan struct{}),
 	}
-	signals, stopSignals := subprocess.Messages()
+	signals, stopSignals := subprocess.UserSignals()
 	s.signals = signals
 	go func() {
 		defer close(s.done)
@@ -111,7 +112,7 @@ func (s *Supervisor) run() {
 		}
 		if time.Since(began) > maxBackoff {
 			backoff, failures = minBackoff, 0
-			if s.door == nil {
+			if s.listener == nil {
 				s.trained.Store(true) // assumed, since only the agent sees its steps
 			}
 		}
@@ -120,7 +121,8 @@ func (s *Supervisor) run() {
 		case <-s.ending:
 			return
 		}
-		permanent := errors.As(err, new(permanentError)) || s.door != nil && s.door.Incompatible() || !s.trained.Load()
+		incompatible := s.listener != nil && s.listener.Incompatible()
+		permanent := errors.As(err, new(permanentError)) || incompatible || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || permanent {
 			s.exited <- Exit{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, &last)}
 			return
@@ -169,7 +171,7 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 	}
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, last
 	command.WaitDelay = time.Second // a child process may keep standard error open
-	subprocess.Apart(command, subprocess.Nothing)
+	subprocess.SetGroup(command, subprocess.NoSignal)
 	if err := command.Start(); err != nil {
 		return diagnoseStart(s.config.Command[0], err)
 	}
@@ -202,13 +204,13 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 
 // terminate ends a hung script.
 func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
-	err := subprocess.Signal(command, subprocess.Leave)
+	err := subprocess.Send(command, subprocess.Terminate)
 	select {
 	case <-exited: //nolint:errcheck // the exit status only reflects the signal
 	case <-s.stopping:
 		return s.awaitExit(command, exited)
 	case <-time.After(killGrace):
-		err = errors.Join(err, subprocess.Signal(command, subprocess.Die))
+		err = errors.Join(err, subprocess.Send(command, subprocess.Kill))
 		select {
 		case <-exited: //nolint:errcheck // as above
 		case <-s.stopping:
@@ -228,7 +230,7 @@ func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
 	defer time.AfterFunc(NoticeAfter, func() {
 		s.say("trainer    %s has up to %s; Ctrl-C ends it at once", s, has)
 	}).Stop()
-	for _, d := range []subprocess.Deed{subprocess.Leave, subprocess.Die} {
+	for _, sig := range []subprocess.Signal{subprocess.Terminate, subprocess.Kill} {
 		select {
 		case err := <-exited:
 			return err
@@ -237,7 +239,7 @@ func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
 			abort = nil
 		}
 		wait = killGrace
-		if err := subprocess.Signal(command, d); err != nil {
+		if err := subprocess.Send(command, sig); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,6 @@
+package gossip
+
+// Dawdle is the former name of [Mesh.Throttle].
+//
+// Deprecated: Use Throttle.
+func (m *Mesh) Dawdle(rate int) { m.Throttle(rate) }
