@@ -29,9 +29,7 @@ func (d *deployment) agentConfig(vertex int) *node.Config {
 	c.Topology = d.topology()
 	c.Train.Train, c.Train.Seed, c.Train.EvalEvery = plan.Train, plan.Seed, 0
 	c.Train.Stop = settings.Stop{} // the supervisor ends the run
-	if abs, err := filepath.Abs(string(c.Train.Task.Path)); err == nil && c.Train.Task.Path != "" {
-		c.Train.Task.Path = settings.Path(abs)
-	}
+	c.Train.Task.Path, c.Train.Task.ScaleBy = absolute(c.Train.Task.Path), absolute(c.Train.Task.ScaleBy)
 	c.Data.Index = vertex
 	for _, m := range plan.Members {
 		c.Data.Partitions = append(c.Data.Partitions, partition(m.Data))
@@ -49,11 +47,15 @@ func (d *deployment) agentConfig(vertex int) *node.Config {
 
 // path returns the absolute path of a peer's file.
 func (d *deployment) path(vertex int, name string) settings.Path {
-	path := filepath.Join(d.folder(vertex), name)
-	if abs, err := filepath.Abs(path); err == nil {
-		path = abs
+	return absolute(settings.Path(filepath.Join(d.folder(vertex), name)))
+}
+
+// absolute makes a path independent of the folder in which an agent's configuration is stored.
+func absolute(path settings.Path) settings.Path {
+	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
+		return settings.Path(abs)
 	}
-	return settings.Path(path)
+	return path
 }
 
 func (d *deployment) address(vertex int) string {
