@@ -58,7 +58,7 @@ func (l *Loaded) checkCases() {
 
 // fixedKeys cannot differ between the runs of a manifest.
 var fixedKeys = []string{
-	"sweep", "seeds", "seed", "expect", "output", "version", "name", "cases", "tune", "quick", naming.CaseKey,
+	"sweep", "seeds", "seed", "expect", "output", "version", "name", "cases", "tune", "quick", "redirect", naming.CaseKey,
 }
 
 // checkVariable reports a key that cannot differ between the runs of a manifest.

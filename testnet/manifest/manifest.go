@@ -50,6 +50,9 @@ type Manifest struct {
 	// Expect lists assertions about the results.
 	Expect []results.Expectation `yaml:"expect,omitempty"`
 	Output Output                `yaml:"output,omitempty"`
+	// Redirect replaces paths of input files, also in cases, sweep and tune. The config.yaml of a job's folder uses it
+	// to find the files of the original manifest.
+	Redirect *[]Redirect `yaml:"redirect,omitempty"`
 }
 
 // Peers describes the peers of a network.

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/testnet/plan"
 )
 
@@ -22,14 +21,14 @@ const resultsVersion = 3
 
 // resumableKeys may change when a job is resumed. They select, check or store runs, and do not affect any one result.
 var resumableKeys = []string{
-	"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description", "topology.ignore_weights",
+	"cases", "sweep", "tune", "quick", "seeds", "expect", "output", "description", "topology.ignore_weights", "redirect",
 }
 
 // key returns a hash of everything that determines a run's result. The run's combination must be applied to l.
 func (l *Loaded) key(p *plan.Plan) (string, error) {
 	m, defaults := *l.Manifest, Default()
 	m.Name, m.Description, m.Output = "", "", defaults.Output
-	m.Cases, m.Sweep, m.Tune, m.Quick, m.Expect = nil, nil, nil, nil, nil
+	m.Cases, m.Sweep, m.Tune, m.Quick, m.Expect, m.Redirect = nil, nil, nil, nil, nil, nil
 	m.Seed, m.Seeds = p.Seed, 1
 	m.Topology.IgnoreWeights = false // older versions ignored weights without it
 	var text strings.Builder
@@ -62,8 +61,7 @@ func (l *Loaded) Resume(folder string) error {
 	if err != nil {
 		return err
 	}
-	// The name "-" makes paths relative to the working directory, which is how they were stored.
-	before := settings.Load(Default(), settings.Sources{Files: []settings.File{{Name: "-", Text: text}}})
+	before := readCopy(text).Document // its paths are relative to the working directory, as those of l are
 	if path, mine, theirs := l.Document.Difference(before, resumableKeys...); path != "" {
 		return fmt.Errorf("%s is %s here and %s in %s: use the manifest of that folder, or start a new one",
 			path, orNotGiven(mine), orNotGiven(theirs), folder)

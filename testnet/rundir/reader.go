@@ -157,7 +157,9 @@ func (f *Folder) Settings() map[string]string {
 	}
 	all := map[string]string{}
 	for _, v := range d.Values() {
-		all[v.Path] = v.Value
+		if !strings.HasPrefix(v.Path, "redirect.") { // it depends on the location of the folder
+			all[v.Path] = v.Value
+		}
 	}
 	return all
 }

@@ -73,7 +73,7 @@ func Create(l *manifest.Loaded) (*Writer, error) {
 	if err := d.mkdir(l); err != nil {
 		return nil, fmt.Errorf("make the folder of a run: %w; set output.dir, or output.keep: none", err)
 	}
-	config, err := l.Effective()
+	config, err := l.CopyFor(d.path)
 	if err != nil {
 		return nil, err
 	}
