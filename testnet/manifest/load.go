@@ -23,36 +23,79 @@ type Loaded struct {
 	// samePeers is true for a combination that changes nothing on which the groups and the schedule depend, so that
 	// they need no second check.
 	samePeers bool
+	// baseInvalid is true if the manifest is valid only with a combination applied.
+	baseInvalid bool
 }
 
 // Load reads a manifest and validates every combination of its cases and sweep. The error lists all problems with
 // their positions. Warnings are in Document.
 func Load(sources settings.Sources) (*Loaded, error) {
 	sources.Version = Version
-	m := Default()
-	l := &Loaded{Manifest: m, Document: settings.Load(m, sources), sources: sources}
+	l := decode(sources)
 	l.complete()
 	l.checkChoices()
 	if err := l.Document.Err(); err != nil {
+		// Cases and sweep may supply what the other keys need, such as the recipe that reads an option.
+		if varied := decode(sources); varied.hasValidChoices() {
+			return varied, varied.checkWithoutBase()
+		}
 		return l, err
 	}
+	return l, l.checkCombinations()
+}
+
+// decode reads the sources and applies only the checks of the schema.
+func decode(sources settings.Sources) *Loaded {
+	m := Default()
+	return &Loaded{Manifest: m, Document: settings.Load(m, sources), sources: sources}
+}
+
+// hasValidChoices reports whether a decoded manifest has cases or a sweep, and no error so far.
+func (l *Loaded) hasValidChoices() bool {
+	l.checkChoices()
+	return l.Document.Err() == nil && len(l.axes()) > 0
+}
+
+// checkCombinations returns the problems of the first invalid combination.
+func (l *Loaded) checkCombinations() error {
 	for _, c := range l.combinationsToCheck() {
 		if err := l.with(c).Document.Err(); err != nil {
-			return l, err
+			return err
 		}
 	}
-	return l, nil
+	return nil
+}
+
+// checkWithoutBase checks a manifest that is valid only with a combination applied. The first combination supplies its
+// graph and warnings.
+func (l *Loaded) checkWithoutBase() error {
+	l.baseInvalid = true
+	l.fillDefaults()
+	first := l.with(product(l.axes())[0])
+	if err := first.Document.Err(); err != nil {
+		return err
+	}
+	l.graph = first.graph
+	for _, w := range first.Document.Warnings() {
+		l.Document.Warn(w.Path, w.ID, w.What, w.Hint)
+	}
+	return l.checkCombinations()
 }
 
 // complete finishes the decoding of one combination and records its problems in the document.
 func (l *Loaded) complete() {
+	l.fillDefaults()
+	l.graph = l.check()
+}
+
+// fillDefaults sets the values that follow from others.
+func (l *Loaded) fillDefaults() {
 	m := l.Manifest
 	m.Output.Dir = settings.ExpandHome(m.Output.Dir)
 	m.applyRedirects()
 	if !l.Document.Has("topology.seed") {
 		m.Topology.Seed = m.Seed
 	}
-	l.graph = l.check()
 }
 
 // combinationsToCheck returns every combination with the first tuning candidate, and the first combination with every
@@ -77,7 +120,7 @@ func (l *Loaded) combinationsToCheck() []combination {
 func (l *Loaded) with(c combination) *Loaded {
 	m, overrides := Default(), c.overrides()
 	other := &Loaded{Manifest: m, Document: l.Document.With(m, overrides), sources: l.sources}
-	other.samePeers = m.Train.Share == l.Train.Share && m.Train.Stop.Time == l.Train.Stop.Time &&
+	other.samePeers = !l.baseInvalid && m.Train.Share == l.Train.Share && m.Train.Stop.Time == l.Train.Stop.Time &&
 		!slices.ContainsFunc(overrides, func(o settings.Override) bool { return !strings.HasPrefix(o.Path, "train") })
 	other.complete()
 	return other
@@ -98,7 +141,8 @@ func (l *Loaded) WithPeers(count int) (*Loaded, error) {
 	return other, nil
 }
 
-// Graph returns the manifest's graph, before cases and sweep are applied.
+// Graph returns the manifest's graph, before cases and sweep are applied. If the manifest is invalid without
+// them, it is the graph of the first combination.
 func (l *Loaded) Graph() *topology.Graph { return l.graph }
 
 // Effective returns the manifest as YAML, including the defaults that apply to its runtime.
