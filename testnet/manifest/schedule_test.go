@@ -120,3 +120,30 @@ func TestScheduleRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestFinishAndRewindAreRefused(t *testing.T) {
+	t.Parallel()
+	const (
+		base   = "{version: 1, name: n, peers: {count: 2}, train: {stop: {time: 5s}}}"
+		finish = "{at: 1s, do: finish, peers: 0}"
+	)
+	rewind := func(n string) string { return "{at: 1s, do: kill, peers: 0, restart_after: 1s, rewind: " + n + "}" }
+	for _, c := range []struct{ runtime, entry, want string }{
+		{"virtual", finish, ""},
+		{"inproc", finish, "schedule.0.do: runtime inproc cannot make a peer finish; use runtime: virtual, or do: leave"},
+		{"process", finish, "schedule.0.do: runtime process cannot make a peer finish"},
+		{"virtual", rewind("100"), ""},
+		{"process", rewind("0"), ""},
+		{"inproc", rewind("1"), "schedule.0.rewind: runtime inproc cannot rewind a peer; use runtime: virtual"},
+		{"process", rewind("1"), "schedule.0.rewind: runtime process cannot rewind a peer"},
+		{"virtual", rewind("-1"), "schedule.0.rewind: -1 must be at least 0"},
+		{"virtual", rewind("101"), "schedule.0.rewind: 101 must be at most 100"},
+		{"virtual", "{at: 1s, do: kill, peers: 0, rewind: 1}", "schedule.0.rewind: no peer restarts from a checkpoint"},
+		{"virtual", rewind("1, fresh: true"), "schedule.0.rewind: no peer restarts from a checkpoint"},
+	} {
+		_, err := load(t, base, "runtime="+c.runtime, "schedule=["+c.entry+"]")
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s under %s: got %v, want %q", c.entry, c.runtime, err, c.want)
+		}
+	}
+}
