@@ -115,7 +115,7 @@ func (m *Mesh) filterNeighbour(remote identity.Record) (*wire.Refuse, []byte) {
 func (m *Mesh) onFrames(stream *transport.Stream, remote identity.Record) {
 	l := m.link(stream.Peer())
 	if l == nil || !m.admission.Allow(l.id, m.admission.Limits.Links) || !m.queue.awaitCapacity() ||
-		m.admission.Banned(l.id) { // a banned peer keeps its connection until it has been told the reason
+		m.admission.Banned(l.id) { // the ban may have begun since the handshake, while awaitCapacity blocked
 		stream.Reset()
 		return
 	}

@@ -4,7 +4,7 @@
 //
 //  1. Gater refuses banned peers and bounds the connections that await a handshake (gater.go, pending.go).
 //  2. On every stream, both sides prove the run key and check the allow list (authenticate.go), then compare their
-//     hellos (handshake.go).
+//     hellos (handshake.go). A peer that was banned after it connected gets no answer.
 //  3. Rate limits apply to an admitted peer (ratelimit.go), and invalid packets lead to a ban (bans.go).
 //
 // Start with Controller. Every protocol gets its streams from Controller.Serve and Controller.OpenStream.

@@ -48,11 +48,17 @@ func (c *Controller) initiate(s *transport.Stream) (identity.Record, error) {
 	return identity.Record{}, transport.Unexpected(packet)
 }
 
+// errBanned ends the handshake of a banned peer, whose connection stays open until it has been sent the reason.
+var errBanned = errors.New("the peer is banned")
+
 // respond runs the handshake on an inbound stream and returns the peer's record.
 func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Record, error) {
 	hello, err := c.authenticateInbound(s)
 	if err != nil {
 		return identity.Record{}, err
+	}
+	if c.Banned(s.Peer()) {
+		return identity.Record{}, errBanned
 	}
 	local := c.Hello()
 	differs := wire.Compare(local, hello)
