@@ -40,6 +40,7 @@ var allAdvice = map[string]advice{
 		"The neighbours leave the peer out of most mixes, so its data hardly count.",
 		"If the peer is only slow, use a recipe that also averages with slow peers, such as auto.",
 	},
+	"W127": {"The script's loss is NaN or infinite.", "Check the script's data, or lower its learning rate."},
 }
 
 func adviceFor(id string) advice {

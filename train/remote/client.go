@@ -112,6 +112,7 @@ func (c *Client) Tensor(i int) []byte {
 // steps, and signals that the initial parameters are ready.
 func (c *Client) Turn(steps int, loss float64) (Answer, error) {
 	m := Message{Kind: "step", Steps: &steps, Loss: finite(loss)}
+	m.LossNotFinite = steps > 0 && m.Loss == nil
 	if steps == 0 {
 		m.Blob = c.exportParams()
 	}

@@ -41,6 +41,8 @@ type link struct {
 type Step struct {
 	Steps int
 	Loss  *float64 // of the last batch; nil if it was not reported, or not finite
+	// LossNotFinite means that the loss of at least one of the steps was NaN or infinite.
+	LossNotFinite bool
 	// Last means that the loop has ended. The agent may use this turn like any other and ends it with Finish, or with
 	// Go, after which the client sends bye. A client takes this turn if it trains in place, or if Config.Result is set.
 	Last bool
@@ -54,6 +56,7 @@ func (s *Step) add(other Step) {
 	s.Steps += other.Steps
 	s.Last, s.Abort = other.Last, other.Abort
 	s.Batches, s.Split = cmp.Or(other.Batches, s.Batches), cmp.Or(other.Split, s.Split)
+	s.LossNotFinite = s.LossNotFinite || other.LossNotFinite
 	if other.Loss != nil {
 		s.Loss = other.Loss
 	}
@@ -134,7 +137,10 @@ func (l *link) onStep(m Message) (answered bool, err error) {
 
 // step converts a step message to a Step.
 func (m Message) step() Step {
-	s := Step{Steps: 1, Loss: m.Loss, Last: m.Last, Abort: m.Last && m.Abort, Batches: m.Batches, Split: m.Split}
+	s := Step{
+		Steps: 1, Loss: m.Loss, LossNotFinite: m.LossNotFinite, Last: m.Last, Abort: m.Last && m.Abort,
+		Batches: m.Batches, Split: m.Split,
+	}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)
 	}

@@ -46,6 +46,8 @@ type Message struct {
 	Done   bool               `json:"done,omitempty"`
 	Given  bool               `json:"given,omitempty"` // the parameters are in the memory
 
+	LossNotFinite bool `json:"loss_not_finite,omitempty"` // step: Loss is omitted because it is NaN or infinite
+
 	Run     string  `json:"run,omitempty"`
 	Peer    string  `json:"peer,omitempty"`
 	Name    string  `json:"name,omitempty"`

@@ -26,6 +26,8 @@ type progress struct {
 	lastMix  consensus.Mixed
 	pass     consensus.Pass // zero unless the data are shared in shards
 	lastEval time.Time      // when an evaluation was last printed
+
+	lossNotFinite bool // the warning about it is raised
 }
 
 // interval accumulates the work since the last progress line.
@@ -48,6 +50,14 @@ func (r *Reporter) Block(done worker.Result) {
 	if !done.NoLoss {
 		r.loss += float64(done.Loss) * float64(done.Steps)
 		r.lossSteps += done.Steps
+	}
+	switch {
+	case done.LossNotFinite:
+		r.lossNotFinite = true
+		r.WarnLimited("W127", "trainer", "the script's loss is NaN or infinite; check its data, or lower its learning rate")
+	case r.lossNotFinite && !done.NoLoss:
+		r.lossNotFinite = false
+		r.Meter.ClearWarning("W127")
 	}
 }
 

@@ -228,6 +228,7 @@ func (e *External) count(r *Result, done remote.Step) {
 	if e.script != nil {
 		e.script.MarkTrained()
 	}
+	r.LossNotFinite = r.LossNotFinite || done.LossNotFinite
 	if done.Loss != nil {
 		e.loss, r.reportedLoss = float32(*done.Loss), true
 	}

@@ -74,6 +74,7 @@ type Result struct {
 	Lost      bool          // in place: the block did not run, because the parameters are gone
 
 	Batches, Split uint32 // see remote.Step
+	LossNotFinite  bool   // see remote.Step
 	reportedLoss   bool
 }
 
