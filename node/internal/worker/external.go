@@ -278,11 +278,14 @@ func (e *External) finish() {
 	close(e.done)
 }
 
-// A step has stalled once it exceeds both stallFactor times the longest earlier step and minStall.
-const (
-	stallFactor = 10
-	minStall    = time.Minute
-)
+// stallAfter returns the time after which a step has stalled, given the longest earlier step. The first step gets more
+// time, because it may compile the model or load data.
+func stallAfter(longest time.Duration) time.Duration {
+	if longest == 0 {
+		return time.Minute
+	}
+	return max(20*time.Second, 10*longest)
+}
 
 // CheckStall returns a warning if the current step has stalled, or "". A trainer that exceeds a non-zero timeout is
 // disconnected and its script restarted.
@@ -301,7 +304,7 @@ func (e *External) CheckStall(timeout time.Duration) string {
 			e.script.Restart()
 		}
 		return text + ": disconnected after worker.timeout"
-	case busy > max(minStall, stallFactor*longest):
+	case busy > stallAfter(longest):
 		return text + "; worker.timeout can end it"
 	}
 	return ""
