@@ -7,10 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/logname"
 )
 
 // rotatingFile is a file that is closed and renamed with a number when it exceeds a size. It is not safe for concurrent
@@ -92,54 +91,22 @@ func (r *rotatingFile) write(lines []byte) error {
 // rotate closes the current file, numbers it and deletes old ones. Windows neither renames nor deletes a file that any
 // process has open. The file then grows beyond the limit, or the old one stays, until a later call succeeds.
 func (r *rotatingFile) rotate() {
-	closed, err := r.closedFiles()
+	closed, err := logname.List(r.path)
 	if err != nil {
 		return
 	}
 	next := 1
 	if len(closed) > 0 {
-		next = r.number(closed[len(closed)-1]) + 1
+		next = closed[len(closed)-1] + 1
 	}
 	_ = r.file.Close() // writes are not buffered, so no line is lost
 	r.file = nil
-	if r.rename(r.path, r.numbered(next)) != nil {
+	if r.rename(r.path, logname.Rotated(r.path, next)) != nil {
 		return
 	}
 	for ; r.keep > 0 && len(closed) >= r.keep; closed = closed[1:] {
-		_ = os.Remove(closed[0])
+		_ = os.Remove(logname.Rotated(r.path, closed[0]))
 	}
-}
-
-func (r *rotatingFile) numbered(n int) string {
-	ext := filepath.Ext(r.path)
-	return fmt.Sprintf("%s.%04d%s", strings.TrimSuffix(r.path, ext), n, ext)
-}
-
-// number reads the number in the name of a closed file; 0 for other files.
-func (r *rotatingFile) number(path string) int {
-	ext := filepath.Ext(r.path)
-	digits := strings.TrimPrefix(path, strings.TrimSuffix(r.path, ext)+".")
-	n, err := strconv.Atoi(strings.TrimSuffix(digits, ext))
-	if err != nil || r.numbered(n) != path {
-		return 0
-	}
-	return n
-}
-
-// closedFiles lists the numbered files, oldest first.
-func (r *rotatingFile) closedFiles() ([]string, error) {
-	entries, err := os.ReadDir(filepath.Dir(r.path))
-	if err != nil {
-		return nil, err
-	}
-	var closed []string
-	for _, entry := range entries {
-		if path := filepath.Join(filepath.Dir(r.path), entry.Name()); r.number(path) > 0 {
-			closed = append(closed, path)
-		}
-	}
-	slices.SortFunc(closed, func(a, b string) int { return r.number(a) - r.number(b) })
-	return closed, nil
 }
 
 func (r *rotatingFile) close() error {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/starling-ml/starling/internal/logname"
 	"github.com/starling-ml/starling/testnet/eventlog"
 )
 
@@ -41,8 +42,8 @@ func (e *Exporter) Find(path string) error {
 	}
 	for _, log := range logs {
 		for _, file := range log.Files {
-			if file != path {
-				file = currentFile(file)
+			if current, n := logname.Parse(file); file != path && file == logname.Rotated(current, n) {
+				file = current
 			}
 			if file, err = filepath.Abs(file); err != nil {
 				return err

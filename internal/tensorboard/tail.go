@@ -2,45 +2,15 @@ package tensorboard
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 
+	"github.com/starling-ml/starling/internal/logname"
 	"github.com/starling-ml/starling/testnet/eventlog"
 )
-
-// rotatedName matches a file name such as events.0001.jsonl.
-var rotatedName = regexp.MustCompile(`^(.+)\.\d{4,}(\.[^.]+)?$`)
-
-// currentFile returns the path that a log file had before it was rotated.
-func currentFile(path string) string {
-	dir, name := filepath.Split(path)
-	if m := rotatedName.FindStringSubmatch(name); m != nil {
-		return dir + m[1] + m[2]
-	}
-	return path
-}
-
-// rotatedFiles lists the rotated files of a log, oldest first.
-func rotatedFiles(current string) ([]string, error) {
-	entries, err := os.ReadDir(filepath.Dir(current))
-	var files []string
-	for _, entry := range entries {
-		path := filepath.Join(filepath.Dir(current), entry.Name())
-		if path != current && currentFile(path) == current {
-			files = append(files, path)
-		}
-	}
-	slices.SortFunc(files, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
-	return files, err
-}
 
 // tail reads an event log as it grows. It keeps no file open between reads, which on Windows would prevent rotation.
 type tail struct {
@@ -60,11 +30,12 @@ func (t *tail) read(each func(eventlog.Line) error) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	files, err := rotatedFiles(t.path)
+	numbers, err := logname.List(t.path)
 	if err != nil {
 		return ignoreMissing(err)
 	}
-	for _, path := range files {
+	for _, n := range numbers {
+		path := logname.Rotated(t.path, n)
 		if t.rotated[path] {
 			continue
 		}

@@ -90,7 +90,7 @@ var baseRules = map[string]importRule{
 		why: "bytes are decoded without a network, so that they can be fuzzed",
 	},
 	"observe": {
-		may:    []string{"consensus", "internal/charset", "internal/disk"},
+		may:    []string{"consensus", "internal/charset", "internal/disk", "internal/logname"},
 		others: []string{"go.uber.org/zap", "github.com/prometheus/"},
 		why:    "logs and metrics must not be able to change a run",
 	},
@@ -119,6 +119,7 @@ var baseRules = map[string]importRule{
 	"internal/disk":        {why: "checkpoints, keys and logs meet the same limits of file systems"},
 	"internal/doctest":     {why: "the documentation is tested against the binary"},
 	"internal/hint":        {why: "every package that suggests a command formats it the same way"},
+	"internal/logname":     {why: "the writer and the readers of an event log must agree on the names of its files"},
 	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
 	"internal/subprocess":  {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/testkit":     {why: "the tests of every package may use it, so it imports none of them"},
@@ -132,7 +133,7 @@ var baseRules = map[string]importRule{
 		why: "an invitation is decoded without a network or a file, so that it can be fuzzed",
 	},
 	"internal/tensorboard": {
-		may:    []string{"observe", "testnet/eventlog"},
+		may:    []string{"observe", "testnet/eventlog", "internal/logname"},
 		others: []string{"google.golang.org/protobuf/encoding/protowire"},
 		why:    "an export reads only event logs, and encodes its few messages without generated code",
 	},

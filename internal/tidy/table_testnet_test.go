@@ -56,6 +56,7 @@ var testnetRules = map[string]importRule{
 		why: "an adversary only transforms events and effects, so it behaves the same in every runtime",
 	},
 	"testnet/eventlog": {
+		may: []string{"internal/logname"},
 		why: "logs of any version are read by their format alone",
 	},
 	"testnet/report": {

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/starling-ml/starling/internal/logname"
 )
 
 // Log is the event log of one peer or of a whole network: its current file and the rotated ones.
@@ -80,11 +82,8 @@ func runOf(folder string) string {
 
 // number returns the position of a rotated file in its log. The current file is the last.
 func number(path string) int {
-	middle := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), logPrefix), ".jsonl")
-	if n, err := strconv.Atoi(middle); err == nil {
-		return n
-	}
-	return int(^uint(0) >> 1)
+	_, n := logname.Parse(path)
+	return cmp.Or(n, math.MaxInt)
 }
 
 // Read calls each for every event of the log, from the oldest file to the newest. onTorn is called for each file in
