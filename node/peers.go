@@ -47,15 +47,19 @@ func (n *Node) ownRow(up []gossip.Neighbour) observe.PeerState {
 	if errors.Is(*n.ready.Load(), errJoining) {
 		row.Status = "joining"
 	}
-	measured := row.Links
+	measured, paths := map[string]observe.LinkState{}, map[consensus.Peer]gossip.Path{}
+	for _, link := range row.Links {
+		measured[link.Peer] = link
+	}
+	for _, link := range up {
+		paths[link.Peer] = link.Path
+	}
 	row.Links = nil
 	for _, peer := range *n.sharedNeighbours.Load() {
-		link := observe.LinkState{Peer: string(peer)}
-		if at := slices.IndexFunc(measured, func(l observe.LinkState) bool { return l.Peer == link.Peer }); at >= 0 {
-			link = measured[at]
-		}
-		if at := slices.IndexFunc(up, func(l gossip.Neighbour) bool { return l.Peer == peer }); at >= 0 && link.Up {
-			link.Path = string(up[at].Path) // it changes without an event
+		link := measured[string(peer)]
+		link.Peer = string(peer)
+		if path, ok := paths[peer]; ok && link.Up {
+			link.Path = string(path) // it changes without an event
 		}
 		row.Links = append(row.Links, link)
 	}
