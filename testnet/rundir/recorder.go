@@ -54,16 +54,8 @@ func (r *Recorder) Observe(at consensus.Time, self consensus.Peer, ev consensus.
 	if l == nil {
 		return
 	}
-	l.event(at, ev, r.frame)
-	for _, effect := range effects {
-		if _, ok := effect.(consensus.Train); ok {
-			l.began = at
-		}
-		if p, ok := effect.(consensus.Published); ok && p.Bytes > 0 {
-			l.sent, l.fragments = l.sent+uint64(p.Bytes), true
-		}
-		l.meter.Effect(at, effect, 0)
-	}
+	l.countTraffic(ev, effects, r.frame)
+	l.meter.Observe(at, ev, effects)
 	if time.Since(r.flushed) >= flushInterval {
 		for _, l := range r.byPeer {
 			l.flush()
@@ -92,9 +84,7 @@ type eventLog struct {
 	file      *os.File
 	out       *bufio.Writer
 	stream    *observe.Stream
-	meter     *observe.Meter
-	began     consensus.Time // start of the current block
-	steps     uint64
+	meter     *Probe
 	sent      uint64 // bytes
 	received  uint64
 	fragments bool // publishes report their own size
@@ -111,7 +101,7 @@ func openLog(p *plan.Plan, folder string, source observe.Source) (*eventLog, err
 	}
 	l := &eventLog{file: file, out: bufio.NewWriter(file)}
 	l.stream = observe.NewStream(l.out, source, p.Events)
-	l.meter = observe.NewMeter(observe.MeterConfig{Source: source, Sink: l.stream})
+	l.meter = NewProbe(observe.NewMeter(observe.MeterConfig{Source: source, Sink: l.stream}), 0)
 	l.meter.Emit(0, observe.RunStart{
 		ConfigHash: p.Hash, Version: build.Read().Version, Seed: p.Seed,
 		Recipe: p.Options.Recipe, Topology: p.Kind,
@@ -119,13 +109,9 @@ func openLog(p *plan.Plan, folder string, source observe.Source) (*eventLog, err
 	return l, nil
 }
 
-// event logs the inputs of a machine: completed steps, traffic and link changes.
-func (l *eventLog) event(at consensus.Time, ev consensus.Event, frame int) {
+// countTraffic counts the bytes that an event and its effects send and receive.
+func (l *eventLog) countTraffic(ev consensus.Event, effects []consensus.Effect, frame int) {
 	switch e := ev.(type) {
-	case consensus.Trained:
-		l.steps += uint64(e.Steps)
-		took := observe.Seconds(consensus.Duration(at - l.began))
-		l.meter.Emit(at, observe.Step{Step: l.steps, Steps: e.Steps, Loss: observe.Number(e.Loss), Compute: took})
 	case consensus.Sent:
 		if !l.fragments {
 			l.sent += uint64(frame)
@@ -139,10 +125,11 @@ func (l *eventLog) event(at consensus.Time, ev consensus.Event, frame int) {
 			l.received += uint64(frame)
 			l.meter.Traffic(l.sent, l.received)
 		}
-	case consensus.Joined:
-		l.meter.Emit(at, observe.Link{Up: true, Peer: string(e.Peer)})
-	case consensus.Left:
-		l.meter.Emit(at, observe.Link{Peer: string(e.Peer)})
+	}
+	for _, effect := range effects {
+		if p, ok := effect.(consensus.Published); ok && p.Bytes > 0 {
+			l.sent, l.fragments = l.sent+uint64(p.Bytes), true
+		}
 	}
 }
 
@@ -156,7 +143,7 @@ func (l *eventLog) close(at consensus.Time, cause error) error {
 		reason = cause.Error()
 	}
 	l.meter.Flush(at)
-	l.meter.Emit(at, observe.RunEnd{Reason: reason, Steps: l.steps})
+	l.meter.Emit(at, observe.RunEnd{Reason: reason, Steps: l.meter.steps})
 	for _, err := range []error{l.stream.Err(), l.out.Flush(), l.file.Close()} {
 		if err != nil {
 			return fmt.Errorf("write an event log: %w", err)

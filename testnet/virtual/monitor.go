@@ -7,6 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet/plan"
+	"github.com/starling-ml/starling/testnet/rundir"
 )
 
 // advance runs the network up to a time. With a monitor it stops at intervals to poll it and to apply orders, which
@@ -27,12 +28,6 @@ func (r *simulation) advance(ctx context.Context, until consensus.Time) {
 		}
 	}
 	r.network.Run(until)
-}
-
-// probe measures one peer for the monitor.
-type probe struct {
-	*observe.Meter
-	began consensus.Time // start of the current block
 }
 
 // sample returns the state of the peers. Measuring starts at the first call, so a run that no page shows has no cost.
@@ -56,7 +51,7 @@ func (r *simulation) sample(bool) []plan.PeerSample {
 
 // startProbes assumes that the links between the running peers are up.
 func (r *simulation) startProbes(running []consensus.Peer) {
-	r.probes = map[consensus.Peer]*probe{}
+	r.probes = map[consensus.Peer]*rundir.Probe{}
 	for _, name := range running {
 		r.probe(name)
 	}
@@ -71,30 +66,11 @@ func (r *simulation) startProbes(running []consensus.Peer) {
 	}
 }
 
-func (r *simulation) probe(name consensus.Peer) *probe {
+func (r *simulation) probe(name consensus.Peer) *rundir.Probe {
 	if r.probes[name] == nil {
 		meter := observe.NewMeter(observe.MeterConfig{Source: observe.Source{Peer: string(name)}})
 		meter.Emit(r.network.Now(), observe.RunStart{})
-		r.probes[name] = &probe{Meter: meter, began: r.network.Now()}
+		r.probes[name] = rundir.NewProbe(meter, r.network.Now())
 	}
 	return r.probes[name]
-}
-
-// observe measures an event of the peer and its effects.
-func (p *probe) observe(at consensus.Time, ev consensus.Event, effects []consensus.Effect) {
-	switch e := ev.(type) {
-	case consensus.Trained:
-		took := observe.Seconds(consensus.Duration(at - p.began))
-		p.Emit(at, observe.Step{Steps: e.Steps, Loss: observe.Number(e.Loss), Compute: took})
-	case consensus.Joined:
-		p.Emit(at, observe.Link{Up: true, Peer: string(e.Peer)})
-	case consensus.Left:
-		p.Emit(at, observe.Link{Peer: string(e.Peer)})
-	}
-	for _, effect := range effects {
-		if _, ok := effect.(consensus.Train); ok {
-			p.began = at
-		}
-		p.Effect(at, effect, 0)
-	}
 }

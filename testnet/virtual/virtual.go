@@ -68,7 +68,7 @@ type simulation struct {
 	// cancelled is checked at every event, because evaluations can be minutes apart.
 	cancelled func() error
 
-	probes   map[consensus.Peer]*probe // nil until the monitor reads the peers
+	probes   map[consensus.Peer]*rundir.Probe // nil until the monitor reads the peers
 	nextPoll consensus.Time
 	orders   int // taken so far
 }
@@ -146,7 +146,7 @@ func (r *simulation) observe(
 	r.tally.Observe(at, self, ev, effects)
 	r.recorder.Observe(at, self, ev, effects)
 	if r.probes != nil {
-		r.probe(self).observe(at, ev, effects)
+		r.probe(self).Observe(at, ev, effects)
 	}
 	most := r.plan.Stop.Steps
 	if most > 0 && r.tally.MostSteps() >= most || r.cancelled() != nil {
