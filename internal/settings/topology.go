@@ -49,8 +49,8 @@ type GraphKind string
 // Choices lists the graphs.
 func (GraphKind) Choices() []string { return append(topology.Kinds(), "edges", "file") }
 
-// kind returns Graph, or infers it from the other fields.
-func (t Topology) kind() string {
+// Kind returns Graph, or infers it from the other fields.
+func (t Topology) Kind() string {
 	switch {
 	case t.Graph != "":
 		return string(t.Graph)
@@ -113,7 +113,7 @@ func (t Topology) build(n int) (*topology.Graph, error) {
 
 // base returns the graph before add_edges.
 func (t Topology) base(n int) (*topology.Graph, error) {
-	if t.kind() == "file" {
+	if t.Kind() == "file" {
 		return t.read()
 	}
 	edges := slices.Clone(t.Edges)
@@ -123,7 +123,7 @@ func (t Topology) base(n int) (*topology.Graph, error) {
 		}
 	}
 	return topology.Generate(topology.Spec{
-		Graph: t.kind(), N: n, Degree: t.Degree, Clusters: t.Clusters, Rewire: t.Rewire, Seed: t.Seed, Edges: edges,
+		Graph: t.Kind(), N: n, Degree: t.Degree, Clusters: t.Clusters, Rewire: t.Rewire, Seed: t.Seed, Edges: edges,
 	})
 }
 
@@ -196,7 +196,7 @@ func (t Topology) read() (*topology.Graph, error) {
 // Check returns the graph, or reports why it cannot be built and returns nil. Train.Check reports a schedule that does
 // not fit the graph.
 func (t Topology) Check(d *Document, path string, n int, s Schedule) *topology.Graph {
-	switch kind := t.kind(); kind {
+	switch kind := t.Kind(); kind {
 	case "random-regular", "small-world", "circulant":
 	default:
 		if t.Degree > 0 {

@@ -243,12 +243,9 @@ func Load(sources settings.Sources) (*Config, *settings.Document, error) {
 	sources.Version = Version
 	c := Default()
 	d := settings.Load(c, sources)
-	switch { // the default graph must not hide a file or edges
-	case d.Has("topology.graph"):
-	case c.Topology.File != "":
-		c.Topology.Graph = "file"
-	case c.Topology.Edges != nil:
-		c.Topology.Graph = "edges"
+	if !d.Has("topology.graph") {
+		c.Topology.Graph = "" // the default graph must not hide a file or edges
+		c.Topology.Graph = settings.GraphKind(c.Topology.Kind())
 	}
 	c.check(d)
 	if c.Name == "" {
