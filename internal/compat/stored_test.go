@@ -31,6 +31,7 @@ var peers = []struct {
 	{first, "mesh-pulse", "a", 246, "accuracy", 0.9416666666666667},
 	{first, "mesh-sgp", "a", 245, "accuracy", 0.9194444444444444},
 	{second, "csv", "agent", 2000, "accuracy", 0.9666666666666667},
+	{second, "mesh-anchored", "a", 1300, "accuracy", 0.9388888888888889},
 	{second, "mesh-auto", "a", 300, "accuracy", 0.9361111111111111},
 	{second, "mesh-outlasted", "a", 300, "accuracy", 0.95},
 	{second, "mesh-trickle", "a", 300, "accuracy", 0.9472222222222222},
@@ -108,6 +109,25 @@ func TestCheckpointsResume(t *testing.T) {
 				t.Errorf("the fingerprint of the run key is not 4b71-9de6:\n%s", log)
 			}
 		})
+	}
+}
+
+// The stored peer has only half of the classes, and has outlasted the neighbour with the others.
+func TestAnchorResumes(t *testing.T) {
+	t.Parallel()
+	dir := stored(t, second, "mesh-anchored")
+	run(t, agent(t, dir, "up", "-f", "a.yaml", "--set=train.stop.steps=1600", "--set=checkpoint.keep=2"))
+	type retention struct {
+		Together, Anchored int
+		Survival           float64
+	}
+	want := decode[retention](t, read(t, dir, "a.checkpoints", "ckpt-00001300", "retention.json"))
+	want.Anchored += 300
+	if got := decode[retention](t, read(t, dir, "a.checkpoints", "ckpt-00001600", "retention.json")); got != want {
+		t.Errorf("retention.json has %+v, want %+v", got, want)
+	}
+	if got := score(t, dir, "a", "a.checkpoints/ckpt-00001600", "accuracy"); got < 0.9 {
+		t.Errorf("the accuracy fell to %v", got)
 	}
 }
 
