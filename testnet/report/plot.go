@@ -92,6 +92,7 @@ func (l *lines) plot() (*chart, error) {
 	l.ys.apply(&p.Y, l.logarithmic)
 	if l.reference != 0 && l.reference > p.Y.Min && l.reference < p.Y.Max {
 		p.Add(target(l.reference))
+		p.legend = append(p.legend, entry{name: "target " + figure(l.reference), style: ruleStyle})
 	}
 	p.Add(faults(l.events))
 	return p, nil
@@ -137,16 +138,15 @@ func (l *line) add(p *chart) (*plotter.Line, error) {
 
 var ruleStyle = draw.LineStyle{Color: grey, Width: vg.Points(0.8), Dashes: []vg.Length{3, 3}}
 
-// target is a horizontal line at the value that a run should reach.
+// target is a horizontal line at the value that a run should reach. Its label is in the legend, where no curve can
+// cross it.
 type target float64
 
 // Plot implements plot.Plotter.
 func (t target) Plot(c draw.Canvas, p *plot.Plot) {
 	_, y := p.Transforms(&c)
-	style, at := p.X.Tick.Label, y(float64(t))
-	style.Color, style.XAlign, style.YAlign = grey, draw.XLeft, draw.YBottom
+	at := y(float64(t))
 	c.StrokeLine2(ruleStyle, c.Min.X, at, c.Max.X, at)
-	c.FillText(style, vg.Point{X: c.Min.X + 4, Y: at + 2}, "target "+figure(float64(t)))
 }
 
 // faults are vertical lines at the scheduled actions, in the order of time.
