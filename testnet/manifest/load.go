@@ -149,7 +149,7 @@ func (l *Loaded) Graph() *topology.Graph { return l.graph }
 func (l *Loaded) Effective() (string, error) {
 	var text strings.Builder
 	m, defaults := *l.Manifest, Default()
-	m.Redirect = nil // a pointer, so that Write omits it even if a source sets it
+	m.Redirect = nil                   // a pointer, so that Write omits it even if a source sets it
 	if m.Runtime != plan.VirtualTime { // links are real
 		m.Peers.Defaults.Link, defaults.Peers.Defaults.Link = settings.Link{}, settings.Link{}
 	}

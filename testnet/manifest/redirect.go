@@ -46,7 +46,7 @@ func (l *Loaded) CopyFor(folder string) (string, error) {
 	}
 	stored := readCopy([]byte(effective))
 	if stored.Document.Err() != nil {
-		return effective, nil // it is larger than a manifest may be, so it is only a record
+		return effective, nil //nolint:nilerr // it is larger than a manifest may be, so it is only a record
 	}
 	redirects := redirectsFor(folder, stored.allInputs(), l.allInputs())
 	if redirects == nil {
