@@ -189,3 +189,17 @@ func TestAResumedPeerDoesNotRepeatItsHandover(t *testing.T) {
 		}
 	}
 }
+
+// A neighbour whose script attaches again must stay in the average, as it does at the other neighbours.
+func TestANewLinkDoesNotChangeTheFinalAverage(t *testing.T) {
+	p := trained(t, Limits{})
+	p.receiveFinal("a", 3)
+	p.do(consensus.Finish{})
+	p.acknowledge()
+	p.do(consensus.Joined{Peer: "a"})
+	p.do(consensus.Joined{Peer: "new"})
+	p.receiveFinal("c", 8)
+	if expect(p, consensus.Averaged{Finished: 2}); p.Params()[0] != 4 {
+		t.Errorf("the final model is %v, want 4", p.Params())
+	}
+}

@@ -120,7 +120,9 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster
 		m.forward(ev)
 	case consensus.Joined:
-		m.neighbours.add(e.Peer)
+		if !m.NeedsLinks() { // the participants of a final average are fixed when the peer begins to end
+			m.neighbours.add(e.Peer)
+		}
 		m.forward(ev)
 	case consensus.Left:
 		m.handleLeft(e)
