@@ -14,6 +14,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/starling-ml/starling/consensus"
@@ -32,6 +33,17 @@ type Config struct {
 	OwnInitial bool
 	// Large keeps the vectors that measure drift out of checkpoints, unless training is anchored.
 	Large bool
+}
+
+func (c Config) checkTensors() error {
+	size := len(c.Params) + c.InPlace
+	for _, t := range c.Tensors {
+		if t.Lo < 0 || t.Lo > t.Hi || t.Hi > size {
+			return fmt.Errorf("peer %q: tensor [%d, %d) is not within the %d parameters: give the ranges of this model",
+				c.Self, t.Lo, t.Hi, size)
+		}
+	}
+	return nil
 }
 
 // Machine is one peer. It is not safe for concurrent use.
@@ -54,7 +66,7 @@ type Machine struct {
 // New returns a machine that starts at the first Wake. With Config.Join, it first fetches the state of the run.
 func New(c Config) (*Machine, error) {
 	recipe, err := consensus.New(c.Config)
-	if err != nil {
+	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
 	}
 	m := wrap(c, recipe)
@@ -68,7 +80,7 @@ func New(c Config) (*Machine, error) {
 func Restore(c Config, s consensus.State) (*Machine, error) {
 	c.Join = false
 	recipe, err := consensus.Restore(c.Config, s)
-	if err != nil {
+	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
 	}
 	m := wrap(c, recipe)

@@ -90,6 +90,9 @@ func (p *peer) wait() consensus.Duration {
 
 // train answers the latest block, in which each step adds 1.
 func (p *peer) train() {
+	if p.block.Params == nil { // none has begun
+		return
+	}
 	x := []float32{p.block.Params[0] + float32(p.block.Steps)}
 	p.now += consensus.Time(consensus.Second / 100)
 	p.do(consensus.Trained{Block: p.block.Block, Steps: p.block.Steps, Params: x})

@@ -125,3 +125,52 @@ func TestPooledDataAreNeverAnchored(t *testing.T) {
 	p.train()
 	p.expectPhase(Training)
 }
+
+func TestTensorsOutsideTheModelAreRefused(t *testing.T) {
+	state, _ := trained(t, Limits{}).Checkpoint()
+	for _, bad := range []vec.Range{{Hi: 2}, {Lo: -1, Hi: 1}, {Lo: 1}} {
+		c := testConfig(t, "dpsgd")
+		c.Tensors = []vec.Range{bad}
+		if _, err := New(c); err == nil {
+			t.Errorf("New accepts %v", bad)
+		}
+		if _, err := Restore(c, state); err == nil {
+			t.Errorf("Restore accepts %v", bad)
+		}
+	}
+}
+
+// Events of the lifecycle may come in any phase. None may panic, and a peer that waits must have a timer.
+func TestEventsInAnyOrder(t *testing.T) {
+	rare := []consensus.Event{
+		consensus.Finish{},
+		consensus.Leaving{},
+		consensus.Restart{},
+		consensus.Restart{},
+		consensus.Refetch{},
+		consensus.StateFetched{Stateless: []consensus.Peer{"a"}},
+		consensus.StateFetched{Snapshot: consensus.Snapshot{Origin: "a", Round: 3, Steps: 12, Params: []float32{1}}},
+	}
+	for _, recipe := range consensus.Recipes() {
+		for seed := range uint64(40) {
+			r, c := rand.New(rand.NewPCG(seed, 1)), testConfig(t, recipe.Name)
+			c.Join, c.OwnInitial, c.Limits.Steps = seed%2 == 0, true, 12*(seed%3)
+			p := start(t, c)
+			for range 150 {
+				if r.IntN(8) == 0 {
+					p.do(rare[r.IntN(len(rare))])
+				} else {
+					p.randomEvent(r)
+				}
+				if p.Phase() == Finishing && p.Wake() == consensus.Never {
+					t.Fatalf("%s, seed %d: the peer is finishing without a timer", recipe.Name, seed)
+				}
+				for _, block := range only[consensus.Train](p) {
+					if block.Steps < 1 || p.Phase() >= Finishing {
+						t.Fatalf("%s, seed %d: the peer is %s and begins %v", recipe.Name, seed, p.Phase(), block)
+					}
+				}
+			}
+		}
+	}
+}
