@@ -58,7 +58,7 @@ func (m *Machine) ownModel() []float32 {
 	if m.ending.keepEstimate {
 		return m.recipe.Params()
 	}
-	return m.guard.Model(m.recipe.Params())
+	return m.Model()
 }
 
 // expect records a message that must be delivered before the peer ends. e may be nil.

@@ -77,17 +77,35 @@ func (m *Machine) Steps() uint64 { return m.recipe.Steps() }
 // Recipe returns the recipe's machine, which the caller must not step. A later Step may replace it.
 func (m *Machine) Recipe() *consensus.Machine { return m.recipe }
 
-// Checkpoint returns what Restore needs, and the peer's best model: under high drift, the moving average of its
-// estimate.
+// State returns what Restore needs.
+func (m *Machine) State() consensus.State {
+	s := m.recipeState()
+	if m.savesGuard() {
+		m.guard.Save(&s)
+	}
+	return s
+}
+
+// Model returns the peer's best model: the final one or, under high drift, the moving average of its estimate.
+func (m *Machine) Model() []float32 {
+	if m.Phase() == Ended {
+		return m.ending.model
+	}
+	return m.guard.Model(m.recipe.Params())
+}
+
+// Checkpoint returns the State and the model to store with it. That is Model, unless Config.Large leaves out the moving
+// average.
 func (m *Machine) Checkpoint() (s consensus.State, model []float32) {
-	s, model = m.recipeState(), m.Params()
-	if m.config.Large && m.config.InPlace == 0 && !m.guard.Anchored() { // a restored peer measures the drift again
-		return s, model
+	if m.savesGuard() {
+		return m.State(), m.Model()
 	}
-	if m.guard.Save(&s); m.Phase() != Ended {
-		model = m.guard.Model(model)
-	}
-	return s, model
+	return m.State(), m.Params()
+}
+
+// savesGuard reports whether a checkpoint has the guard's state. Without it, a restored peer measures the drift again.
+func (m *Machine) savesGuard() bool {
+	return !m.config.Large || m.config.InPlace > 0 || m.guard.Anchored()
 }
 
 // recipeState returns the state of the recipe's machine, with the final model if there is one.

@@ -16,8 +16,7 @@ type checkpoint struct {
 
 // save takes a checkpoint of a peer.
 func (n *Network) save(p *peer) {
-	var saved checkpoint
-	saved.state, _ = p.machine.Checkpoint()
+	saved := checkpoint{state: p.machine.State()}
 	if p.Trainer != nil {
 		var err error
 		if saved.trainer, err = p.Trainer.State(); err != nil {
