@@ -113,7 +113,9 @@ func (l *loop) finish() {
 // never waits for the network, and the neighbours do not wait for the disk.
 func (l *loop) shutDown() (Result, error) {
 	result := l.result
-	result.Params = l.machine.Params()
+	if result.Params = l.machine.Params(); l.hasDiverged() { // the machine has not ended
+		result.Params = l.machine.Model()
+	}
 	awaitMesh := l.leaveMesh()
 	errs := []error{l.err}
 	l.awaitSave()
