@@ -33,7 +33,8 @@ func (n *Network) FinishAll() {
 	}
 }
 
-// Final returns the model with which a peer has finished, or nil if it has not, or has been restarted since.
+// Final returns the model with which a peer has finished. It is nil if the peer has not finished, did so before it had
+// fetched the state of the run, or has been restarted since.
 func (n *Network) Final(name consensus.Peer) []float32 {
 	if p := n.lookup(name); p != nil {
 		return p.final
@@ -70,7 +71,7 @@ func (n *Network) continueEnding(p *peer) {
 		p.awaitsArrivals = true
 	case phase == lifecycle.Ended && !p.leaving:
 		p.leaving = true
-		if p.halted && !p.machine.Fetching() {
+		if p.halted && !p.fetching && !p.machine.Fetching() {
 			p.final = p.machine.Params()
 			n.save(p)
 		}
