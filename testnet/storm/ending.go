@@ -17,13 +17,18 @@ const (
 )
 
 // endingPhase lets all peers finish at different times, and kills one in eight during its ending. Every other peer must
-// end in time, with a usable model.
-func (r *run) endingPhase() {
+// end in time, with a usable model. It returns those models.
+func (r *run) endingPhase() (finals [][]float32) {
 	random, peers := seed.Stream(r.plan.Seed, "ending"), r.network.Running()
 	var survivors []consensus.Peer
+	joining := map[consensus.Peer]bool{} // when told to finish; such a peer has no model to end with
 	for _, name := range peers {
 		at := r.network.Now().Add(endingSpread.Times(random.Float64()))
-		r.network.At(at, func() { r.network.Finish(name) })
+		r.network.At(at, func() {
+			m := r.network.Machine(name)
+			joining[name] = m != nil && m.Phase() == lifecycle.Joining
+			r.network.Finish(name)
+		})
 		if random.IntN(8) == 0 {
 			r.network.At(at.Add(consensus.Second.Times(random.Float64())), func() { r.network.Kill(name) })
 		} else if !r.checker.peers[name].paused {
@@ -37,10 +42,22 @@ func (r *run) endingPhase() {
 				r.checker.failf("endless", "peer %s has not ended at %s", name, formatTime(r.network.Now()))
 			}
 		}
-		if x := r.network.Final(name); !vec.Within(x, maxNorm) {
-			r.checker.failf("final", "peer %s has ended with %v", name, x)
+		if !joining[name] && r.checker.ok() {
+			finals = append(finals, r.finalModel(name))
 		}
 	}
+	return finals
+}
+
+// finalModel returns the model with which a peer has ended, and checks it.
+func (r *run) finalModel(name consensus.Peer) []float32 {
+	x := r.network.Final(name)
+	if len(x) == 0 {
+		r.checker.failf("final", "peer %s has ended without a model", name)
+	} else if !vec.Within(x, maxNorm) {
+		r.checker.failf("final", "peer %s has ended with %v", name, x)
+	}
+	return x
 }
 
 // anchored reports whether a peer that still has neighbours is pulled towards an anchor. The peers then need not agree,

@@ -29,7 +29,7 @@ func (f Finding) String() string { return f.Rule + ": " + f.Text }
 // Report is the result of a run.
 type Report struct {
 	Findings []Finding
-	Hash     string // of all estimates before the peers finish
+	Hash     string // of all estimates after the recovery, and of the final models
 	Events   uint64
 	Longest  time.Duration // longest wait of any peer, counted from the latest fault
 }
@@ -54,8 +54,11 @@ func Run(plan *testnet.Plan, observer sim.Observer) (report Report, err error) {
 	}
 	r.faultPhase()
 	r.recoveryPhase()
-	if r.hash = r.network.Hash(); r.checker.ok() {
-		r.endingPhase()
+	for _, m := range r.network.Live() {
+		r.models = append(r.models, m.Params())
+	}
+	if r.checker.ok() {
+		r.models = append(r.models, r.endingPhase()...)
 	}
 	if r.failed != nil {
 		return report, r.failed
@@ -70,7 +73,7 @@ type run struct {
 	checker  *checker
 	workload workload
 	failed   error
-	hash     string // of the estimates after the recovery
+	models   [][]float32 // see Report.Hash
 }
 
 func (r *run) build() error {
@@ -182,7 +185,7 @@ func (r *run) advance() {
 func (r *run) report() Report {
 	report := Report{Findings: r.checker.findings, Longest: time.Duration(r.checker.longestWait)}
 	if r.network != nil {
-		report.Hash, report.Events = r.hash, r.network.Events()
+		report.Hash, report.Events = sim.Hash(r.models), r.network.Events()
 	}
 	return report
 }
