@@ -27,7 +27,7 @@ var autoRecipe = definition{
 	reads: "local_steps",
 	defaults: func(o *Options) {
 		pulseDefaults(o)
-		setDefault(&o.Codec.Kind, vec.Auto)
+		defaultCodec(o, vec.Auto)
 	},
 	adaptiveSteps: true,
 	traits:        always(Covered | Replicas),
