@@ -32,6 +32,8 @@ var pulseRecipe = definition{
 	advise: func(o Options, w *warnings) {
 		w.add(o.Pulse.NoMidBlock || o.Pulse.Jump || o.Pulse.MaxPieces == 1, "W008 pulse-in-part",
 			"a part of pulse is disabled: this is for ablation studies, and is slower or loses slow peers' data")
+		w.add(o.Codec.Kind == vec.Slim, "W015 slim-misses-target",
+			"codec slim with recipe pulse: simulations with a straggler never reach their target; use codec int8")
 	},
 }
 
