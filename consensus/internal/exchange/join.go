@@ -199,7 +199,7 @@ func (m *Machine) requestParts() {
 			}
 			if p.from == nil && (p.doubted != n || len(donors) == 1) && !m.expected(n, index) {
 				n.requested[index] = m.now
-				m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, ID: m.origin, Index: index})
+				m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, ID: m.claimedOrigin(), Index: index})
 			}
 		}
 	}

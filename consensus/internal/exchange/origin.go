@@ -22,6 +22,15 @@ func (m *Machine) planHashes() {
 	}
 }
 
+// claimedOrigin returns the hash for a fetch. Under a robust rule there is none, because one neighbour's word that the
+// parameters match must not end the join.
+func (m *Machine) claimedOrigin() uint64 {
+	if m.config.Attackers > 0 {
+		return 0
+	}
+	return m.origin
+}
+
 // beganWith reports whether this peer's model is still close to the parameters with the given hash.
 func (m *Machine) beganWith(origin uint64) bool {
 	return origin != 0 && origin == m.origin && m.phase == protocol.PhaseTraining && max(m.round, m.heard) <= minLag
@@ -33,7 +42,7 @@ func (m *Machine) receiveMatch(n *neighbour, f protocol.Fragment) string {
 		return protocol.ReasonNoExchange
 	}
 	delete(n.requested, f.Index)
-	if f.ID == m.origin && m.origin != 0 && m.config.Attackers == 0 {
+	if f.ID != 0 && f.ID == m.claimedOrigin() {
 		m.join.matched = true
 	} else { // it sends a part in response to the next fetch
 		m.origin, n.resumeAt = 0, max(n.resumeAt, m.now.Add(idleInterval))

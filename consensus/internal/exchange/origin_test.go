@@ -69,3 +69,18 @@ func TestAFalseMatchDoesNotEndTheJoin(t *testing.T) {
 		t.Error("an accept with another hash replaced the fetch")
 	}
 }
+
+func TestUnderARobustRuleAFetchHasNoHash(t *testing.T) {
+	w := newNetwork(t, "full", 2, joining, pretrained)
+	p := w.peers[1]
+	p.config.Attackers = 1
+	w.lose = func(_, to *peer, f *protocol.Fragment) bool {
+		if f.Kind == protocol.FragmentFetch && f.ID != 0 || f.Kind == protocol.FragmentAccept && to.AwaitsNeighbours() {
+			t.Errorf("%s receives %v", to.setup.Self, f)
+		}
+		return false
+	}
+	if w.run(3 * second); p.fetchedParts(t) != p.layout.Count {
+		t.Error("the model was not fetched")
+	}
+}
