@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/exchange"
+	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/consensus/shard"
 	"github.com/starling-ml/starling/topology"
 )
@@ -58,9 +59,9 @@ func (c Config) resolve() (Config, error) {
 	if c.Roster == nil {
 		c.Roster = NewRoster(c.Members, c.Slow)
 	}
-	composition, err := Compose(c.Options, nil) // the graph may change, so only the driver checks it
+	options, err := recipe.Resolve(c.Options, nil) // the graph may change, so only the driver checks it
 	err = cmp.Or(err, c.validate())
-	c.Options = composition.Options
+	c.Options = options
 	return c, err
 }
 

@@ -30,6 +30,15 @@ type Warning struct {
 //
 // A message about one option begins or ends with that option's name, by which callers locate it in a file.
 func Compose(given Options, g *topology.Graph) (Composition, error) {
+	o, err := Resolve(given, g)
+	if err != nil {
+		return Composition{}, err
+	}
+	return Composition{Options: o, Warnings: find(o.Recipe).warnings(given, o, g)}, nil
+}
+
+// Resolve is Compose without the warnings, which take most of its time.
+func Resolve(given Options, g *topology.Graph) (Options, error) {
 	given.Recipe = cmp.Or(given.Recipe, registry[0].Name)
 	d := find(given.Recipe)
 	if d == nil {
@@ -37,7 +46,7 @@ func Compose(given Options, g *topology.Graph) (Composition, error) {
 		for _, d := range registry {
 			names = append(names, d.Name)
 		}
-		return Composition{}, fmt.Errorf("recipe %q is unknown: use one of %s", given.Recipe, strings.Join(names, ", "))
+		return Options{}, fmt.Errorf("recipe %q is unknown: use one of %s", given.Recipe, strings.Join(names, ", "))
 	}
 	o := Complete(given)
 	errs := slices.Concat(checkRanges(o), conflicts(o), checkCombinations(o), checkGraph(o, g))
@@ -45,9 +54,9 @@ func Compose(given Options, g *topology.Graph) (Composition, error) {
 		errs = append(errs, d.check(o, g))
 	}
 	if err := errors.Join(errs...); err != nil {
-		return Composition{}, fmt.Errorf("recipe %s: %w", o.Recipe, err)
+		return Options{}, fmt.Errorf("recipe %s: %w", o.Recipe, err)
 	}
-	return Composition{Options: o, Warnings: d.warnings(given, o, g)}, nil
+	return o, nil
 }
 
 // Complete fills in the defaults without validating the options. The recipe must exist.

@@ -44,7 +44,7 @@ const LargeModel = 4_000_000
 func Select(o Options, params int) Options {
 	selected := o
 	selected.Recipe = trickleRecipe.Name
-	if _, err := Compose(selected, nil); err != nil || params < LargeModel || !oneOf(o.Recipe, autoRecipe.Name) {
+	if _, err := Resolve(selected, nil); err != nil || params < LargeModel || !oneOf(o.Recipe, autoRecipe.Name) {
 		return o
 	}
 	return selected
