@@ -221,13 +221,7 @@ func (c *Coder) decodeVersion(l *Link, from protocol.Peer, e protocol.Estimate) 
 
 // Compensate returns the neighbour's parameters shifted by the encoding error of the last frame sent to it. A mix
 // then compares the decoded estimates of both ends, so compression does not move their mean.
-func (l *Link) Compensate(params []float32) []float32 {
-	r := l.Residual()
-	if r.exact == nil {
-		return params
-	}
-	return r.Add(make([]float32, len(params)), params, vec.Range{Hi: len(params)})
-}
+func (l *Link) Compensate(params []float32) []float32 { return l.Residual().AddAll(params) }
 
 // Residual is the encoding error of a frame. The zero value is no error.
 type Residual struct{ decoded, exact []float32 }
@@ -253,6 +247,14 @@ func (r Residual) Add(scratch, params []float32, part vec.Range) []float32 {
 	sum := scratch[:len(params)]
 	vec.MoveInto(sum, params, 1, r.decoded[part.Lo:part.Hi], r.exact[part.Lo:part.Hi])
 	return sum
+}
+
+// AddAll returns params plus the error: a new vector, or params if there is no error.
+func (r Residual) AddAll(params []float32) []float32 {
+	if r.exact == nil {
+		return params
+	}
+	return r.Add(make([]float32, len(params)), params, vec.Range{Hi: len(params)})
 }
 
 // AnyReceived reports whether f is true for a received vector that the link keeps as a base.

@@ -18,11 +18,10 @@ func (x *Mix) addInput(n *Neighbour, params []float32) {
 
 // input returns all of input i, compensated.
 func (x *Mix) input(i int) []float32 {
-	in := x.Inputs[i]
 	if len(x.residuals) == 0 {
-		return in
+		return x.Inputs[i]
 	}
-	return x.residuals[i].Add(make([]float32, len(in)), in, vec.Range{Hi: len(in)})
+	return x.residuals[i].AddAll(x.Inputs[i])
 }
 
 // squaredDistance returns the squared distance from the base to input i.
