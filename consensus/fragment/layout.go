@@ -1,6 +1,6 @@
 // Package fragment reads and changes parameters for recipe trickle, one fragment at a time. The state machine decides
 // what to do and never sees a parameter. A [Store] carries out its tasks on [Parameters] that live elsewhere, and
-// keeps three bytes for every 256 of them. A slow peer also keeps an eighth of a model; see anchor.go.
+// keeps three bytes for every 256 of them. A slow peer also keeps an eighth of a model; see baseline.go.
 //
 // docs/PROTOCOL.md has the formats of an ask, an answer and a part.
 package fragment
