@@ -7,30 +7,30 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-func anchoredPair(t *testing.T) (fast, slow *peer) {
+func pairWithBaseline(t *testing.T) (fast, slow *peer) {
 	t.Helper()
 	fast, slow = pair(t, 256, 1, 1e-3)
 	for range 3 {
 		fast.exchange(slow, 0.5, 4)
 	}
-	if slow.stores[0].anchors[0].blocks == nil || fast.stores[0].anchors[0].blocks != nil {
-		t.Fatal("only the answering peer should have an anchor")
+	if slow.stores[0].baselines[0].groups == nil || fast.stores[0].baselines[0].groups != nil {
+		t.Fatal("only the answering peer should have a baseline")
 	}
 	return fast, slow
 }
 
-func TestAnUnusedAnchorIsFreed(t *testing.T) {
-	fast, slow := anchoredPair(t)
+func TestAnUnusedBaselineIsFreed(t *testing.T) {
+	fast, slow := pairWithBaseline(t)
 	for range maxUnused + 1 {
 		fast.exchange(slow, 0.5, 0)
 	}
-	if slow.stores[0].anchors[0].blocks != nil {
-		t.Error("the anchor remains although no neighbour is faster")
+	if slow.stores[0].baselines[0].groups != nil {
+		t.Error("the baseline remains although no neighbour is faster")
 	}
 }
 
 func TestFetchedValuesDoNotCountAsProgress(t *testing.T) {
-	fast, slow := anchoredPair(t)
+	fast, slow := pairWithBaseline(t)
 	part := fast.run(protocol.Task{Op: protocol.OpRead}).Data
 	slow.run(protocol.Task{Op: protocol.OpWrite, Data: part})
 	before := slices.Clone(fast.x)
@@ -41,7 +41,7 @@ func TestFetchedValuesDoNotCountAsProgress(t *testing.T) {
 }
 
 func TestProgressMadeLongAloneIsNotMultiplied(t *testing.T) {
-	fast, slow := anchoredPair(t)
+	fast, slow := pairWithBaseline(t)
 	for i := range slow.x {
 		slow.x[i] += 0.5
 	}

@@ -173,8 +173,8 @@ func TestGainMultipliesTheProgressOfTheAnsweringPeer(t *testing.T) {
 		for range maxUnused + 1 {
 			fast.exchange(slow, 0.5, 0)
 		}
-		if slow.stores[0].anchors[0].blocks != nil {
-			t.Errorf("gain %v: an unused anchor is kept", gain)
+		if slow.stores[0].baselines[0].groups != nil {
+			t.Errorf("gain %v: an unused baseline is kept", gain)
 		}
 	}
 }

@@ -29,7 +29,7 @@ const (
 func NewLayout(params int) Layout {
 	size := max(min(divideUp(params, 8), smallSize), min(divideUp(params, 32), largeSize),
 		divideUp(params, protocol.MaxFragments), 1)
-	size = blocksIn(size) * vec.LatticeValues
+	size = groupsIn(size) * vec.LatticeValues
 	return Layout{Params: params, Size: size, Count: divideUp(params, size)}
 }
 
@@ -47,9 +47,9 @@ func (l Layout) MaxData(kind protocol.FragmentKind, index int) int {
 	lo, hi := l.Range(index)
 	switch kind {
 	case protocol.FragmentAsk:
-		return blocksIn(hi-lo) * (1 + askBytes)
+		return groupsIn(hi-lo) * (1 + askBytes)
 	case protocol.FragmentAnswer:
-		return blocksIn(hi-lo) * (1 + vec.LatticeBytes)
+		return groupsIn(hi-lo) * (1 + vec.LatticeBytes)
 	case protocol.FragmentPart:
 		return 4 * (hi - lo)
 	default:
@@ -57,6 +57,7 @@ func (l Layout) MaxData(kind protocol.FragmentKind, index int) int {
 	}
 }
 
-func blocksIn(values int) int { return divideUp(values, vec.LatticeValues) }
+// groupsIn counts groups: runs of vec.LatticeValues values that share a scale.
+func groupsIn(values int) int { return divideUp(values, vec.LatticeValues) }
 
 func divideUp(a, b int) int { return (a + b - 1) / b }

@@ -37,19 +37,19 @@ func (s *runner) move(t protocol.Task, x []float32, sign float32) protocol.Outco
 	if decoded > 0 {
 		out.Share = t.Share * factor
 	}
-	for b, r := range s.records {
+	for g, r := range s.records {
 		if r.tag == tagSample || out.Share == 0 {
 			continue
 		}
-		block := s.withProgress(x, b, 1+float32(factor*max(t.Gain-1, 0)))
+		group := s.withProgress(x, g, 1+float32(factor*max(t.Gain-1, 0)))
 		if r.tag == tagDiff {
-			vec.LatticeAdd(block, nibbles(r.body), sign*out.Share*r.scale.step())
+			vec.LatticeAdd(group, nibbles(r.body), sign*out.Share*r.scale.step())
 		}
-		if block == &s.padded || block == &s.scratch {
-			copy(x[b*vec.LatticeValues:], block[:])
+		if group == &s.padded || group == &s.scratch {
+			copy(x[g*vec.LatticeValues:], group[:])
 		}
 	}
-	s.renewAnchor(t, x)
+	s.renewBaseline(t, x)
 	return out
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// scale names the step of a block's code, from 2^-44 to 2^20 in four sizes per octave: the exponent of a float32 and
+// scale names the step of a group's code, from 2^-44 to 2^20 in four sizes per octave: the exponent of a float32 and
 // the first two bits of its fraction. The zero scale is unknown, and asks the neighbour for a sample instead.
 type scale uint8
 
@@ -22,7 +22,7 @@ const (
 	sampleMargin = 5
 	// shrink bounds how fast a step decreases from one exchange to the next.
 	shrink = 0.5
-	// grow is the least factor on the step of a block that did not decode, whose sample may miss the cause.
+	// grow is the least factor on the step of a group that did not decode, whose sample may miss the cause.
 	grow = 2
 )
 
@@ -37,12 +37,12 @@ func scaleFor(step float32) scale {
 // holds reports whether values up to peak are within the range of the code.
 func (s scale) holds(peak float32) bool { return peak < vec.LatticeRange*s.step() }
 
-// afterDecoding returns the next scale of a block whose largest difference was that many steps.
+// afterDecoding returns the next scale of a group whose largest difference was that many steps.
 func (s scale) afterDecoding(largest int32) scale {
 	return scaleFor(s.step() * max(shrink, margin*float32(largest)/maxDifference))
 }
 
-// afterSample returns the next scale of a block whose differences have the given root mean square.
+// afterSample returns the next scale of a group whose differences have the given root mean square.
 func (s scale) afterSample(rms float64) scale {
 	return scaleFor(max(grow*s.step(), float32(sampleMargin*rms/maxDifference)))
 }

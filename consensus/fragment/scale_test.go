@@ -66,7 +66,7 @@ func TestANearNeighbourDoesNotResetScales(t *testing.T) {
 	}
 }
 
-func TestEqualBlocksCostOneByteInAnAnswer(t *testing.T) {
+func TestEqualGroupsCostOneByteInAnAnswer(t *testing.T) {
 	a, b := pair(t, 256, 1, 0)
 	a.exchange(b, 0.5, 0)
 	if got := b.run(moveTask(protocol.OpAnswer, 0, a.ask(0), 0.5)).Data; !slices.Equal(got, []byte{tagEqual}) {

@@ -40,24 +40,24 @@ type Store struct {
 	// [0, n), and waits for them. It does not affect any result.
 	Split func(n int, run func(lo, hi int))
 
-	layout  Layout
-	scales  [protocol.ScaleClasses][]scale // by block: for the next ask, or of the open one
-	classes []int                          // by fragment: of the last ask
-	peaks   []float32                      // by fragment: the largest magnitude, at least 1; 0: not read yet
-	anchors []anchor                       // by fragment
-	access  uint64                         // calls of Run
-	peak    float32                        // the largest of peaks at the start of Run
-	own     runner
+	layout    Layout
+	scales    [protocol.ScaleClasses][]scale // by group: for the next ask, or of the open one
+	classes   []int                          // by fragment: of the last ask
+	peaks     []float32                      // by fragment: the largest magnitude, at least 1; 0: not read yet
+	baselines []baseline                     // by fragment
+	access    uint64                         // calls of Run
+	peak      float32                        // the largest of peaks at the start of Run
+	own       runner
 }
 
 // NewStore returns a store for a model with the given number of parameters.
 func NewStore(params int) *Store {
 	l := NewLayout(params)
 	s := &Store{
-		layout: l, classes: make([]int, l.Count), peaks: make([]float32, l.Count), anchors: make([]anchor, l.Count),
+		layout: l, classes: make([]int, l.Count), peaks: make([]float32, l.Count), baselines: make([]baseline, l.Count),
 	}
 	for class := range s.scales {
-		s.scales[class] = make([]scale, blocksIn(params))
+		s.scales[class] = make([]scale, groupsIn(params))
 	}
 	s.own.Store = s
 	return s

@@ -14,7 +14,7 @@ import (
 type runner struct {
 	*Store
 	lattice  vec.Lattice
-	padded   [vec.LatticeValues]float32 // the last block of the model, if it is short
+	padded   [vec.LatticeValues]float32 // the last group of the model, if it is short
 	scratch  [vec.LatticeValues]float32
 	records  []record
 	progress []progress
@@ -82,7 +82,7 @@ func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
 		x[i] = floatAt(t.Data, i)
 	}
 	s.peaks[t.Index] = max(peak, 1)
-	s.anchors[t.Index] = anchor{}
+	s.baselines[t.Index] = baseline{}
 	for class := range s.scales {
 		clear(s.scalesOf(class, t.Index))
 	}
@@ -91,12 +91,12 @@ func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
 
 func (s *Store) scalesOf(class, index int) []scale {
 	lo, hi := s.layout.Range(index)
-	return s.scales[class][blocksIn(lo):blocksIn(hi)]
+	return s.scales[class][groupsIn(lo):groupsIn(hi)]
 }
 
-// block returns block b of x. A short block is a copy, padded with zeros.
-func (s *runner) block(x []float32, b int) *[vec.LatticeValues]float32 {
-	x = x[b*vec.LatticeValues:]
+// group returns group g of x. A short group is a copy, padded with zeros.
+func (s *runner) group(x []float32, g int) *[vec.LatticeValues]float32 {
+	x = x[g*vec.LatticeValues:]
 	if len(x) >= vec.LatticeValues {
 		return (*[vec.LatticeValues]float32)(x)
 	}

@@ -12,7 +12,7 @@ var produces = map[protocol.Op]protocol.FragmentKind{
 	protocol.OpRead: protocol.FragmentPart,
 }
 
-// access answers an Access under Config.DryParams as a store would if every block decoded.
+// access answers an Access under Config.DryParams as a store would if every group of values decoded.
 func (n *Network) access(p *peer, a consensus.Access) {
 	layout, done := fragment.NewLayout(n.config.DryParams), consensus.Accessed{Number: a.Number}
 	for _, t := range a.Tasks {

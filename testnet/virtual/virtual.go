@@ -58,7 +58,7 @@ type simulation struct {
 	network   *sim.Network
 	tally     *results.Tally
 	recorder  *rundir.Recorder
-	shards    []data.Subset   // by vertex
+	subsets   []data.Subset   // by vertex
 	trainers  []train.Trainer // by vertex, on unpoisoned data
 	attackers map[consensus.Peer]bool
 	readings  []results.Reading
@@ -115,11 +115,11 @@ func (r *simulation) peers() ([]sim.Peer, error) {
 		parts[i] = m.Data
 	}
 	var err error
-	if r.shards, err = r.splitData(parts); err != nil {
+	if r.subsets, err = r.splitData(parts); err != nil {
 		return nil, err
 	}
 	return r.plan.Simulated(func(vertex int) (train.Trainer, error) {
-		trainer, err := r.task.Trainer(r.shards[vertex], r.plan.Seed, r.plan.Members[vertex].Name)
+		trainer, err := r.task.Trainer(r.subsets[vertex], r.plan.Seed, r.plan.Members[vertex].Name)
 		r.trainers = append(r.trainers, trainer)
 		return trainer, err
 	})
@@ -273,7 +273,7 @@ func (r *simulation) setAttack(a plan.Action, name consensus.Peer) error {
 	}
 	trainer := r.trainers[a.Peer]
 	if s, ok := adversary.(attack.DataPoisoner); ok {
-		if trainer, err = r.task.Trainer(s.Learns(r.shards[a.Peer]), r.plan.Seed, string(name)); err != nil {
+		if trainer, err = r.task.Trainer(s.Learns(r.subsets[a.Peer]), r.plan.Seed, string(name)); err != nil {
 			return err
 		}
 	}
