@@ -31,13 +31,8 @@ func twoTrainers(t *testing.T, parts []data.Partition) (digits *task.Task, a, b 
 	return digits, a, b
 }
 
-func tensorsOf(model *task.Task) (tensors []vec.Range) {
-	at := 0
-	for _, t := range model.Tensors() {
-		size := tensor.Spec{Shape: t.Shape}.Size()
-		tensors, at = append(tensors, vec.Range{Lo: at, Hi: at + size}), at+size
-	}
-	return tensors
+func tensorsOf(model *task.Task) []vec.Range {
+	return tensor.NewLayout(tensor.Float32Specs(model.Tensors())).Averaged()
 }
 
 // outlast trains the digits on two peers in lockstep, then on one of them up to step 3000. It returns the scores of

@@ -75,6 +75,7 @@ var baseRules = map[string]importRule{
 		why: "the simulator and the node build a task from the same specification",
 	},
 	"train/tensor": {
+		may: []string{"vec", "train"},
 		why: "checkpoints and trainers of other processes describe tensors alike, and neither needs the other for it",
 	},
 	"train/remote": {

@@ -5,20 +5,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/testnet/results"
-	"github.com/starling-ml/starling/train/task"
-	"github.com/starling-ml/starling/train/tensor"
-	"github.com/starling-ml/starling/vec"
 )
-
-// tensorsOf returns the ranges of a model's tensors in its parameter vector.
-func tensorsOf(t *task.Task) (tensors []vec.Range) {
-	at := 0
-	for _, spec := range t.Tensors() {
-		end := at + tensor.Spec{Shape: spec.Shape}.Size()
-		tensors, at = append(tensors, vec.Range{Lo: at, Hi: end}), end
-	}
-	return tensors
-}
 
 // finish lets the running peers take their final average, and scores the final models of all honest peers.
 func (r *simulation) finish() (*results.Final, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/task"
+	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -91,7 +92,7 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
 		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
-		Keep: p.Checkpoints(), Tensors: tensorsOf(loaded),
+		Keep: p.Checkpoints(), Tensors: tensor.NewLayout(tensor.Float32Specs(loaded.Tensors())).Averaged(),
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err

@@ -3,6 +3,9 @@ package tensor
 import (
 	"math"
 	"slices"
+
+	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Layout gives the positions of a model's tensors in one buffer, and says which of them form the flat parameter vector
@@ -32,6 +35,30 @@ func NewLayout(specs []Spec) Layout {
 		}
 	}
 	return l
+}
+
+// Float32Specs describes the tensors of a Go model: float32 tensors that peers average.
+func Float32Specs(tensors []train.Tensor) []Spec {
+	var specs []Spec
+	for _, t := range tensors {
+		specs = append(specs, Spec{Name: t.Name, Shape: t.Shape, Type: F32})
+	}
+	return specs
+}
+
+// Averaged returns the ranges of the parameter vector that hold its tensors, except counters.
+func (l Layout) Averaged() (tensors []vec.Range) {
+	at := 0
+	for _, s := range l.Specs {
+		if !s.Shared() {
+			continue
+		}
+		if s.Policy != Maximum {
+			tensors = append(tensors, vec.Range{Lo: at, Hi: at + s.Size()})
+		}
+		at += s.Size()
+	}
+	return tensors
 }
 
 // Exact reports whether a buffer can hold any parameter vector without rounding.

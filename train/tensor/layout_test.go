@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/vec"
 )
 
 // model has a tensor of every kind.
@@ -159,5 +162,19 @@ func TestModelsThatCannotBe(t *testing.T) {
 	}
 	if got, want := model()[0].String(), `"w" is [2, 3] F32`; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestAveragedLeavesOutCountersAndFrozenTensors(t *testing.T) {
+	specs := Float32Specs([]train.Tensor{
+		{Name: "weight", Shape: []int{2, 3}},
+		{Name: "frozen", Shape: []int{5}},
+		{Name: "count", Shape: []int{1}},
+		{Name: "bias", Shape: []int{2}},
+	})
+	specs[1].Policy = Frozen
+	specs[2].Type, specs[2].Policy = I64, Maximum
+	if got, want := NewLayout(specs).Averaged(), []vec.Range{{Hi: 6}, {Lo: 7, Hi: 9}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

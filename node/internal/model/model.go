@@ -7,7 +7,6 @@ import (
 
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/tensor"
-	"github.com/starling-ml/starling/vec"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -32,28 +31,7 @@ func New(tensors []train.Tensor, initial []float32, source string) *Model {
 }
 
 // Specs describes tensors as float32 tensors that peers average.
-func Specs(tensors []train.Tensor) []tensor.Spec {
-	var specs []tensor.Spec
-	for _, t := range tensors {
-		specs = append(specs, tensor.Spec{Name: t.Name, Shape: t.Shape, Type: tensor.F32})
-	}
-	return specs
-}
-
-// Averaged returns the ranges of the parameter vector that hold its tensors, except counters.
-func (m *Model) Averaged() (tensors []vec.Range) {
-	at := 0
-	for _, s := range m.Specs {
-		if !s.Shared() {
-			continue
-		}
-		if s.Policy != tensor.Maximum {
-			tensors = append(tensors, vec.Range{Lo: at, Hi: at + s.Size()})
-		}
-		at += s.Size()
-	}
-	return tensors
-}
+func Specs(tensors []train.Tensor) []tensor.Spec { return tensor.Float32Specs(tensors) }
 
 // Signature describes the tensors for the handshake: first the exchanged ones, then the frozen ones. It does
 // not depend on whether a frozen tensor is declared or in the base.
