@@ -145,7 +145,11 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		}
 		m.forward(ev)
 	case consensus.Trained:
-		m.handleTrained(e)
+		if x, constrained := m.guardBlock(e); constrained {
+			e.Params = x
+			ev = e
+		}
+		m.forward(ev)
 	case consensus.Sent:
 		m.ending.settle(e.To, e.Seq)
 		m.forward(ev)
@@ -196,7 +200,9 @@ func (m *Machine) forward(ev consensus.Event) {
 			if reached {
 				continue
 			}
-			effect = m.beginBlock(e)
+			if m.beginBlock(e); m.block.Steps != e.Steps || m.block.Anchoring != e.Anchoring {
+				effect = m.block // allocates, so only if it differs
+			}
 		case consensus.CancelTrain:
 			m.block = consensus.Train{}
 		case consensus.Save:
@@ -222,22 +228,23 @@ func (m *Machine) forward(ev consensus.Event) {
 }
 
 // beginBlock records a block, and shortens it to fit the step limit.
-func (m *Machine) beginBlock(block consensus.Train) consensus.Train {
+func (m *Machine) beginBlock(block consensus.Train) {
 	if limit := m.config.Limits.Steps; limit > 0 {
 		block.Steps = int(min(uint64(block.Steps), limit-m.Steps()))
 	}
 	block.Anchoring = m.guard.Anchoring()
 	m.block = block
-	return block
 }
 
-// handleTrained lets the guard measure or constrain a block before the recipe applies it.
-func (m *Machine) handleTrained(done consensus.Trained) {
-	if m.block.Steps > 0 && done.Block == m.block.Block && len(done.Params) == len(m.block.Params) {
-		done.Params = m.guard.Trained(m.block, done)
-		m.block = consensus.Train{}
+// guardBlock lets the guard measure or constrain a block before the recipe applies it. It returns the block's
+// parameters, and whether they were constrained.
+func (m *Machine) guardBlock(done consensus.Trained) (x []float32, constrained bool) {
+	if m.block.Steps == 0 || done.Block != m.block.Block || len(done.Params) != len(m.block.Params) {
+		return done.Params, false
 	}
-	m.forward(done)
+	x = m.guard.Trained(m.block, done)
+	m.block = consensus.Train{}
+	return x, m.guard.Anchored()
 }
 
 // recipeConfig returns the configuration for a new machine of the recipe, which replaces the current one.

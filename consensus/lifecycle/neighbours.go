@@ -52,11 +52,14 @@ func (n *neighbours) add(peer consensus.Peer) {
 	delete(n.finals, peer)
 }
 
-// training returns the sources of a mix that are still training, until the next call. Some recipes mix an estimate
-// after its sender has left.
+// training returns the fresh sources of a mix that are still training, until the next call. Some recipes mix an
+// estimate after its sender has left.
 func (n *neighbours) training(used []consensus.Source) []consensus.Source {
 	n.scratch = n.scratch[:0]
 	for _, s := range used {
+		if !s.Fresh {
+			continue
+		}
 		if _, ok := n.progress[s.Peer]; ok {
 			n.scratch = append(n.scratch, s)
 		}
