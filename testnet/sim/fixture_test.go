@@ -86,9 +86,6 @@ func (l fixture) build(t testing.TB) *sim.Network {
 	if l.params == nil {
 		l.params = []float32{0}
 	}
-	if l.names == nil {
-		l.names = number
-	}
 	config := sim.Config{
 		Graph: l.graph, Params: l.params, Options: l.options, Seed: l.seed,
 		MixCost: l.mixCost, Silence: l.silence, SaveEvery: l.saves, Observe: l.observer,
@@ -111,6 +108,9 @@ func (l fixture) build(t testing.TB) *sim.Network {
 }
 
 func (l fixture) peer(i int) sim.Peer {
+	if l.names == nil {
+		l.names = number
+	}
 	draw, own := l.laws[i]
 	if !own {
 		draw = l.law
@@ -202,6 +202,14 @@ func mean(n *sim.Network) float64 {
 	sum := 0.0
 	for _, m := range n.Live() {
 		sum += float64(m.Params()[0])
+	}
+	return sum / float64(len(n.Live()))
+}
+
+func meanRounds(n *sim.Network) float64 {
+	sum := 0.0
+	for _, m := range n.Live() {
+		sum += float64(m.Round())
 	}
 	return sum / float64(len(n.Live()))
 }

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
@@ -105,25 +106,67 @@ func (c roundCase) check(t *testing.T) {
 	}
 }
 
-// throughput returns a peer's mean rounds per unit between two times. The first rounds are excluded because the
-// simultaneous start shortens them.
-func throughput(t *testing.T, l fixture, from, to float64) float64 {
-	t.Helper()
-	network := l.run(t, from)
-	before := meanRounds(network)
-	network.Run(consensus.Time(units(to)))
-	return (meanRounds(network) - before) / (to - from)
-}
-
-func meanRounds(n *sim.Network) float64 {
-	sum := 0.0
-	for _, m := range n.Live() {
-		sum += float64(m.Round())
+// neighbourBarrier is a reference model of dpsgd without messages: a peer closes a round when it and all its neighbours
+// have finished that round's step. It draws the same step times as the simulated peers, and returns for each peer how
+// many rounds it has closed by each of the given times.
+func neighbourBarrier(l fixture, times ...float64) [][]uint64 {
+	n := l.graph.N()
+	peers, neighbours, counts := make([]sim.Peer, n), make([][]int, n), make([][]uint64, n)
+	for i := range n {
+		peers[i], neighbours[i], counts[i] = l.peer(i), l.graph.Neighbours(i), make([]uint64, len(times))
 	}
-	return sum / float64(len(n.Live()))
+	closed, finished := make([]consensus.Duration, n), make([]consensus.Duration, n)
+	for slices.Min(closed) <= units(slices.Max(times)) {
+		for i, p := range peers {
+			finished[i] = closed[i] + p.Pace()
+		}
+		for i := range n {
+			closed[i] = finished[i]
+			for _, j := range neighbours[i] {
+				closed[i] = max(closed[i], finished[j])
+			}
+			for k, at := range times {
+				if closed[i] <= units(at) {
+					counts[i][k]++
+				}
+			}
+		}
+	}
+	return counts
 }
 
-// Rounds per unit of time of plain D-PSGD on circulant graphs of 100 peers.
+// throughput returns the mean rounds per unit of the reference model. The first rounds are excluded because the
+// simultaneous start shortens them.
+func throughput(l fixture) float64 {
+	const from, to = 500, 10_500
+	sum := uint64(0)
+	for _, counts := range neighbourBarrier(l, from, to) {
+		sum += counts[1] - counts[0]
+	}
+	return float64(sum) / float64(l.graph.N()) / (to - from)
+}
+
+// checkRoundsMatchReference checks that, at each unit of time, every machine has closed exactly as many rounds as in
+// the reference model.
+func checkRoundsMatchReference(t *testing.T, l fixture, horizon int) {
+	t.Helper()
+	times := make([]float64, horizon)
+	for k := range times {
+		times[k] = float64(k + 1)
+	}
+	want, network := neighbourBarrier(l, times...), l.build(t)
+	for k, at := range times {
+		network.Run(consensus.Time(units(at)))
+		for i, m := range network.Live() {
+			if m.Round() != want[i][k] {
+				t.Fatalf("at time %g peer %d has closed %d rounds, want %d", at, i, m.Round(), want[i][k])
+			}
+		}
+	}
+}
+
+// Rounds per unit of time of plain D-PSGD on circulant graphs of 100 peers. The machines follow the reference model
+// exactly, so the long runs that a precise mean needs use only the model.
 func TestCirculantThroughput(t *testing.T) {
 	testkit.Numerical(t)
 	for _, c := range []struct {
@@ -140,14 +183,13 @@ func TestCirculantThroughput(t *testing.T) {
 			t.Parallel()
 			for degree, want := range c.throughput {
 				l := fixture{graph: circulant(100, degree), law: c.law, options: consensus.Options{Recipe: "dpsgd"}, seed: 2}
-				from, to, tolerance := 500.0, 2500.0, 0.03
-				if degree > 8 { // many messages per round
-					from, to, tolerance = 50, 50+max(200, 8000/float64(degree)), 0.05
-					if c.name == "pareto" { // its longest steps exceed such a window
-						tolerance = 0.12
-					}
+				tolerance := 0.03
+				if degree > 8 && c.name == "pareto" { // a few very long steps dominate the mean
+					tolerance = 0.05
 				}
-				within(t, fmt.Sprint("throughput at degree ", degree), throughput(t, l, from, to), want, tolerance)
+				within(t, fmt.Sprint("throughput at degree ", degree), throughput(l), want, tolerance)
+				rounds := 3 + 200/degree // a round costs the square of the degree
+				checkRoundsMatchReference(t, l, int(float64(rounds)/want))
 			}
 		})
 	}
