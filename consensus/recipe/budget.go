@@ -24,7 +24,7 @@ var budgetRecipe = definition{
 	reads: dpsgdRecipe.reads,
 	defaults: func(o *Options) {
 		setDefault(&o.LocalSteps, longBlock)
-		setDefault(&o.Normalise, o.Share == "")
+		setDefault(&o.Normalise, o.Share == "" && !o.NoNormalise)
 	},
 	traits: dpsgdRecipe.traits,
 	build: func(Options) engine.Policy {

@@ -19,7 +19,7 @@ var localRecipe = definition{
 	defaults: func(o *Options) {
 		quorumDefaults(o)
 		setDefault(&o.LocalSteps, longBlock)
-		setDefault(&o.Normalise, o.Budget > 0 && o.Share == "")
+		setDefault(&o.Normalise, o.Budget > 0 && o.Share == "" && !o.NoNormalise)
 	},
 	traits: quorumTraits,
 	build:  buildQuorum,

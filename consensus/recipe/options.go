@@ -28,6 +28,7 @@ type Options struct {
 
 	Budget      protocol.Duration // duration of a block, instead of LocalSteps
 	Normalise   bool              // scale updates to the median number of steps (FedNova)
+	NoNormalise bool              // do not, even if the recipe does by default; Normalise takes precedence
 	Gamma       float64           // consensus step size
 	RateCap     float64           // adpsgd, noloco, sgp: bound on the weight of a slow peer's update
 	Overlap     int               // sgp: blocks for which a neighbour may be silent

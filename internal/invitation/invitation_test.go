@@ -111,8 +111,9 @@ func TestEveryKeyIsClassified(t *testing.T) {
 		}
 		if typ.Kind() == reflect.Struct {
 			for field := range typ.Fields() {
-				name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
-				walk(strings.Trim(key+"."+name, "."), field.Type, carried)
+				if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); name != "-" {
+					walk(strings.Trim(key+"."+name, "."), field.Type, carried)
+				}
 			}
 			return
 		}

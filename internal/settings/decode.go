@@ -12,6 +12,10 @@ import (
 // Choices is implemented by string types with a fixed set of valid values.
 type Choices interface{ Choices() []string }
 
+// zeroRecorder is a section in which a key that is set to zero differs from an omitted one, although its field is no
+// pointer. It is told of every key that was decoded, and must also be a zeroKeeper.
+type zeroRecorder interface{ decoded(key string) }
+
 // decoder fills structs from the tree and reports mismatches.
 type decoder struct {
 	root   reflect.Type // the top-level type, to suggest where a misplaced key belongs; nil ignores unknown keys
@@ -126,6 +130,9 @@ func (d *decoder) structure(path string, n *node, v reflect.Value) {
 			continue
 		}
 		d.value(join(path, name), e.value, v.FieldByIndex(f.index), f.rules)
+		if s, ok := v.Addr().Interface().(zeroRecorder); ok {
+			s.decoded(name)
+		}
 	}
 	d.missing(path, n, fields)
 }

@@ -54,7 +54,8 @@ type Train struct {
 	Pulse *Pulse `yaml:"pulse,omitempty"`
 	// Budget ends each block after this duration instead of a number of local steps.
 	Budget Duration `yaml:"budget,omitempty"`
-	// Normalise scales a block's update by the usual number of steps divided by the number taken, as in FedNova.
+	// Normalise scales a block's update by the usual number of steps divided by the number taken, as in FedNova. The
+	// default depends on the recipe.
 	Normalise bool `yaml:"normalise,omitempty"`
 	// Gamma is the consensus step size: the fraction of the distance to the average that a mix moves. The default
 	// depends on the recipe.
@@ -88,7 +89,18 @@ type Train struct {
 	Schedule Schedule `yaml:"schedule,omitempty"`
 	// Stop ends training when the first of its conditions is met. By default training continues until interrupted.
 	Stop Stop `yaml:"stop,omitempty"`
+
+	// NoNormalise records that a source has set normalise to false, which overrides the recipe's default.
+	NoNormalise bool `yaml:"-"`
 }
+
+func (t *Train) decoded(key string) {
+	if key == "normalise" {
+		t.NoNormalise = !t.Normalise
+	}
+}
+
+func (t Train) keepsZero(key string) bool { return key == "normalise" && t.NoNormalise }
 
 // Shards configures the leasing of data shards.
 type Shards struct {
@@ -236,7 +248,7 @@ func (t Train) Options() consensus.Options {
 	o.Robust, o.Attackers, o.Share = t.Robust, t.Attackers, t.Share
 	o.Shards, o.Lease = t.Shards.Count, t.Shards.Lease.Core()
 	o.Codec, o.Schedule = t.Codec.core(), topology.ScheduleSpec(t.Schedule)
-	o.Dense = t.Codec.Kind == "dense"
+	o.Dense, o.NoNormalise = t.Codec.Kind == "dense", t.NoNormalise
 	if t.Pulse != nil {
 		o.Pulse = &consensus.PulseOptions{
 			MaxPieces: t.Pulse.MaxPieces, NoMidBlock: t.Pulse.NoMidBlock, Jump: t.Pulse.Jump,

@@ -44,6 +44,7 @@ func write(w io.Writer, config, defaults any, given *node) error {
 // would write it. It reports false for an unknown key.
 func Get(config, defaults any, key string) (any, bool) {
 	v, base := reflect.Indirect(reflect.ValueOf(config)), reflect.Indirect(reflect.ValueOf(defaults))
+	kept := false
 	for name := range strings.SplitSeq(key, ".") {
 		if v.Kind() != reflect.Struct {
 			return nil, false
@@ -53,10 +54,19 @@ func Get(config, defaults any, key string) (any, bool) {
 		if i < 0 {
 			return nil, false
 		}
+		kept = keepsZero(v, name)
 		v, base = v.FieldByIndex(fields[i].index), base.FieldByIndex(fields[i].index)
 	}
 	value, needed := plain(v, base, nil)
-	return literal(value), needed
+	return literal(value), needed || kept
+}
+
+// zeroKeeper is a section that reports which of its zero fields must be written. See zeroRecorder.
+type zeroKeeper interface{ keepsZero(key string) bool }
+
+func keepsZero(section reflect.Value, key string) bool {
+	s, ok := section.Interface().(zeroKeeper)
+	return ok && s.keepsZero(key)
 }
 
 // literal removes what is specific to YAML from a result of plain.
@@ -156,7 +166,8 @@ func plainMap(v reflect.Value) any {
 func plainStruct(v, base reflect.Value, given *node) (any, bool) {
 	fields := yaml.MapSlice{}
 	for _, f := range fieldsOf(v.Type()) {
-		if value, needed := plain(v.FieldByIndex(f.index), base.FieldByIndex(f.index), given.below(f.name)); needed {
+		value, needed := plain(v.FieldByIndex(f.index), base.FieldByIndex(f.index), given.below(f.name))
+		if needed || keepsZero(v, f.name) {
 			fields = append(fields, yaml.MapItem{Key: f.name, Value: value})
 		}
 	}

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -31,6 +33,40 @@ func TestAnExplicitDenseCodecIsKept(t *testing.T) {
 	} {
 		if got := composed(t, train).Codec.Kind; got != want {
 			t.Errorf("%s: the codec is %q, want %q", train, got, want)
+		}
+	}
+}
+
+func TestAnExplicitNormaliseIsKept(t *testing.T) {
+	t.Parallel()
+	for train, want := range map[string]bool{
+		"{recipe: budget}":                              true,
+		"{recipe: budget, normalise: true}":             true,
+		"{recipe: budget, normalise: false}":            false,
+		"{recipe: local, budget: 1s}":                   true,
+		"{recipe: local, budget: 1s, normalise: false}": false,
+	} {
+		if got := composed(t, train).Normalise; got != want {
+			t.Errorf("%s: normalise is %t", train, got)
+		}
+	}
+}
+
+// Testnets write the configurations of their agents, and invitations carry single keys.
+func TestAnExplicitFalseIsPassedOn(t *testing.T) {
+	t.Parallel()
+	for train, want := range map[string]bool{"{recipe: budget}": false, "{recipe: budget, normalise: false}": true} {
+		c, err := load("version: 1\nrun: lab\ntrain: " + train)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if err := settings.Write(&text, c, Default()); err != nil {
+			t.Fatal(err)
+		}
+		_, carried := settings.Get(c, Default(), "train.normalise")
+		if carried != want || strings.Contains(text.String(), "normalise: false") != want {
+			t.Errorf("%s: Get reports %t, and Write gives\n%s", train, carried, &text)
 		}
 	}
 }
