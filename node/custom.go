@@ -34,7 +34,7 @@ func (n *Node) openCustom(m *Model) error {
 }
 
 func (m *Model) validate(c *Config) error {
-	if err := tensor.Check(model.Specs(m.Tensors)); err != nil {
+	if err := tensor.Check(tensor.Float32Specs(m.Tensors)); err != nil {
 		return err
 	}
 	_, canShare := m.Trainer.(train.Sharer)

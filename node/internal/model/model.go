@@ -26,12 +26,10 @@ type Model struct {
 // New returns a float32 model that starts from the same parameters on every peer.
 func New(tensors []train.Tensor, initial []float32, source string) *Model {
 	return &Model{
-		Layout: tensor.NewLayout(Specs(tensors)), Initial: initial, InitialHash: wire.ParamsHash(initial), Source: source,
+		Layout:  tensor.NewLayout(tensor.Float32Specs(tensors)),
+		Initial: initial, InitialHash: wire.ParamsHash(initial), Source: source,
 	}
 }
-
-// Specs describes tensors as float32 tensors that peers average.
-func Specs(tensors []train.Tensor) []tensor.Spec { return tensor.Float32Specs(tensors) }
 
 // Signature describes the tensors for the handshake: first the exchanged ones, then the frozen ones. It does
 // not depend on whether a frozen tensor is declared or in the base.
