@@ -11,8 +11,6 @@ func (l *loop) apply(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.FetchState:
 		l.startFetch()
-	case consensus.Connect:
-		l.joining = false
 	case consensus.Train:
 		if l.trains() {
 			l.beginBlock(e)
@@ -42,6 +40,7 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.stopFor(string(e.Limit))
 	case consensus.Fetched:
 		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())
+	case consensus.Connect: // onFetchResult opens the links, because that steps the machine
 	case consensus.Published, consensus.Mixed, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,
 		consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored:
 	default:

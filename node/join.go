@@ -35,7 +35,7 @@ func (l *loop) onFetchResult(r fetchResult) {
 			ev.Stateless = append(ev.Stateless, m.Peer)
 		}
 	}
-	if l.step(ev); l.joining {
+	if l.step(ev); l.machine.AwaitsState() {
 		return
 	}
 	if !l.machine.Fetching() {

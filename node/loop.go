@@ -93,7 +93,7 @@ func (l *loop) start() {
 		Steps: l.machine.Steps(),
 	})
 	l.report.Start(l.ID(), l.Addrs(), l.HTTP(), l.model)
-	if l.joining {
+	if l.machine.AwaitsState() {
 		l.updateReadiness()
 		l.schedule()
 	} else if l.checkAlreadyFinished(); l.stopReason == "" {
@@ -103,6 +103,9 @@ func (l *loop) start() {
 
 // trains reports whether the peer may begin another block.
 func (l *loop) trains() bool { return l.stopReason == "" && !l.trainerDone }
+
+// idle reports whether the peer has dismissed its trainer, and waits for the script to exit or attach again.
+func (l *loop) idle() bool { return l.machine.Phase() == lifecycle.Ended && l.trains() }
 
 // handleNext waits for one input and handles it.
 func (l *loop) handleNext() {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/topology"
@@ -19,8 +20,6 @@ import (
 type network struct {
 	mesh        *gossip.Mesh
 	members     *members.View
-	joining     bool             // fetching the run's state: no links and no training
-	idle        bool             // after the trainer has ended: no links either
 	neighbours  []consensus.Peer // in the current graph
 	spectralGap func() float64   // of the current graph; takes cubic time in the members, so only a scrape calls it
 
@@ -118,10 +117,10 @@ func (n *Node) rewire() (consensus.Rewired, error) {
 	return rewired, nil
 }
 
-// updateLinks sets the mesh's neighbours. A joining or idle peer has none.
+// updateLinks sets the mesh's neighbours. A peer has none before it has the run's state, and after it has ended.
 func (n *Node) updateLinks() error {
 	neighbours := n.neighbours
-	if n.joining || n.idle {
+	if m := n.machine; m == nil || m.AwaitsState() || m.Phase() == lifecycle.Ended {
 		neighbours = nil
 	}
 	if err := n.mesh.SetNeighbours(n.members.Epoch(), neighbours); err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/wire"
@@ -94,7 +95,8 @@ func (l *loop) onUndelivered(e gossip.Undelivered) {
 
 // onMembersChanged rebuilds the graph and passes it to the machine.
 func (l *loop) onMembersChanged() {
-	if l.machine.NeedsLinks() {
+	// The links stay as they are during a final average, and until the trainer is dismissed or the mesh closes.
+	if l.machine.NeedsLinks() || l.machine.Phase() == lifecycle.Ended && !l.idle() {
 		return
 	}
 	for _, change := range l.members.Changes(l.loggedMembers) {
@@ -109,7 +111,7 @@ func (l *loop) onMembersChanged() {
 		return
 	}
 	l.meter.ClearWarning("W101")
-	if l.joining || l.idle {
+	if l.machine.AwaitsState() || l.idle() {
 		return
 	}
 	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.neighbours))

@@ -136,8 +136,6 @@ func (n *Node) openClock() error {
 }
 
 func (n *Node) openMachine() error {
-	// Testnet peers start together, so only one that opens late needs a state transfer.
-	n.joining = n.config.Testnet == nil || time.Now().After(n.origin)
 	c, err := n.machineConfig()
 	if err != nil {
 		return err
@@ -160,7 +158,9 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 			Slow: rewired.Slow, Params: n.model.Initial,
 			Options: n.config.Train.Options(), Seed: n.config.Train.Seed,
 			Pool: n.pool(),
-			Join: n.joining, SerialCodec: n.model.Large(), Split: cores.Split, Recycle: n.recycle,
+			// Testnet peers start together, so only one that opens late needs a state transfer.
+			Join:        n.config.Testnet == nil || time.Now().After(n.origin),
+			SerialCodec: n.model.Large(), Split: cores.Split, Recycle: n.recycle,
 		},
 		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),

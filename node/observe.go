@@ -78,7 +78,7 @@ func (l *loop) updateReadiness() {
 	switch {
 	case !l.trains():
 		l.ready.Store(&errEnding)
-	case l.joining:
+	case l.machine.AwaitsState():
 		l.ready.Store(&errJoining)
 	case l.machine.Fetching():
 		l.ready.Store(&errJoining)
@@ -154,8 +154,8 @@ func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consens
 func (l *loop) status() report.Status {
 	s := l.Standing()
 	return report.Status{
-		Steps: l.machine.Steps(), Joining: l.joining, Links: s.Links, Status: l.machine.Status(),
-		Unreachable: l.unreachable, Suspects: s.Suspects, Idle: l.idle || !l.trains(),
+		Steps: l.machine.Steps(), Joining: l.machine.AwaitsState(), Links: s.Links, Status: l.machine.Status(),
+		Unreachable: l.unreachable, Suspects: s.Suspects, Idle: l.idle() || !l.trains(),
 		Shared: l.sharedPath, SavingShared: l.sharedDue || l.saving && l.savingShared,
 	}
 }

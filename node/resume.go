@@ -47,7 +47,6 @@ func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
 			n.options.Say("%s", s)
 		}
 		if loaded != nil {
-			n.joining = false
 			n.options.Say("resumed    %s at step %d, round %d", loaded.Name, machine.Steps(), machine.Round())
 		}
 		return machine, err

@@ -126,7 +126,7 @@ func (l *loop) onSaved(r saveResult) {
 	if l.savingShared && r.err == nil {
 		l.sharedPath = filepath.Join(string(l.config.Checkpoint.Dir), r.name)
 	}
-	if wait > 2*l.config.Checkpoint.Every.Std()+time.Second && !l.stretched && l.trains() && !l.idle {
+	if wait > 2*l.config.Checkpoint.Every.Std()+time.Second && !l.stretched && l.trains() && !l.idle() {
 		l.stretched = true
 		l.options.Say("checkpoint the next one is in %s, so that checkpoints pause training for at most 1 %% of the time",
 			wait.Round(time.Second))

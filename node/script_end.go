@@ -5,7 +5,7 @@ import "github.com/starling-ml/starling/consensus"
 // dismissTrainer gives a trainer that has ended normally the final model, and saves a checkpoint. The script may go on
 // to evaluate, fail or attach again, so the run does not end yet. Meanwhile the peer has no links.
 func (l *loop) dismissTrainer() {
-	l.trainerDone, l.idle = false, true
+	l.trainerDone = false
 	l.onMembersChanged()
 	l.awaitSave()
 	l.external.SetPosition(l.machine.Steps(), l.machine.Round(), nil)
@@ -20,12 +20,11 @@ func (l *loop) restart() {
 	if l.stopReason != "" {
 		return
 	}
-	l.idle = false
+	l.step(consensus.Restart{})
 	rewired, err := l.rewire()
 	if err != nil {
 		l.stopReason, l.err = reasonStopped, err
 		return
 	}
-	l.step(consensus.Restart{})
 	l.step(rewired)
 }

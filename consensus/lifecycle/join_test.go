@@ -17,8 +17,11 @@ func joining(t *testing.T, recipe string, ownInitial bool) *peer {
 
 func TestAJoiningPeerAdoptsTheFetchedState(t *testing.T) {
 	p := joining(t, "dpsgd", false)
+	awaited := p.AwaitsState()
 	p.do(consensus.StateFetched{Snapshot: consensus.Snapshot{Steps: 500, Params: []float32{7}}})
-	expect(p, consensus.Connect{})
+	if expect(p, consensus.Connect{}); !awaited || p.AwaitsState() {
+		t.Errorf("AwaitsState is %t before the answer, and %t after it", awaited, p.AwaitsState())
+	}
 	if p.Params()[0] != 7 || p.Steps() != 500 || len(only[consensus.Halt](p)) > 0 {
 		t.Errorf("got %v at step %d, and the effects %v; unconfirmed steps must not halt it", p.Params(), p.Steps(), p.log)
 	}

@@ -34,6 +34,9 @@ func (m *Machine) Phase() Phase {
 	return Training
 }
 
+// AwaitsState reports whether a joining peer has yet to emit Connect.
+func (m *Machine) AwaitsState() bool { return m.join != nil }
+
 // Fetching reports whether fragments of the run's model are still missing. Such parameters must not be saved, even if
 // the peer has ended.
 func (m *Machine) Fetching() bool { return m.fragmented && m.recipe.Expects() }
