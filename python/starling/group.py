@@ -13,19 +13,17 @@ from typing import Any
 
 import torch.distributed
 
-from ._agent import archive
-from ._agent.spans import Span, spans_of
 from ._agent.stream import Stream
 from ._distributed import channel, checks
 from ._distributed.channel import RankLost
+from ._distributed.connection import GroupConnection
 from ._distributed.follower import Arrival, Follower, Outcome
 from ._distributed.local import Holdings
 from ._distributed.remote import Remote
 from ._session.stopping import Stopped
-from .link import Link, Refused
-from .mesh import ONE_MODEL, Data, Mesh
+from .link import Refused
+from .mesh import Data, Mesh
 from .model import Model
-from .state import State
 
 distributed: Any = torch.distributed  # which has no types of its own
 log = logging.getLogger("starling")
@@ -34,7 +32,7 @@ TIMEOUT = 1800.0  # seconds that a rank waits for a call that all ranks must mak
 CLOSE_TIMEOUT = 5.0  # the same where the other rank may never come: to close, after an error and at exit
 EXIT_TIMEOUT = 20.0  # the same for rank 0 at exit, while the others may still save their layers
 COMPARED_STEPS = {3**i for i in range(1, 20)}  # of this process, in which replicas are compared
-FIELDS = ("run", "peer", "name", "seed", "steps", "rounds", "_stopped", "_checked")
+FIELDS = ("run", "peer", "name", "seed", "steps", "rounds")
 
 
 class Group(Mesh):
@@ -52,20 +50,22 @@ class Group(Mesh):
         self._replicated = self._combined.division.replicated
         self._remotes = self._combined.remotes
         self._follower: Follower | None = None
-        self._arrivals: list[Arrival] | None = None  # of the other ranks, during a turn
-        self._changes: list[Span] | None = None  # since the last broadcast; None: the whole model
         self._samples: dict[str, Any] | None = None  # before a step that is compared
         self._turns, self._pushed = 0, False
         if not self._replicated:
             model, parameters = self._combined, "sent" if parameters == "sent" else "copied"
         super().__init__(model, parameters, self._common_socket(socket))
+        join = self._join if self.rank else None
+        self.connection: GroupConnection = GroupConnection(
+            self.session, parameters or model.parameters, self._combined, join
+        )
         self.state._rank = self.rank, self.ranks
         spooled: dict[str, Any] = {}
         for requests, handover in zip(channel.connect(), channel.connect()):
             if self.rank == 0:
                 self._remotes.append(Remote(requests, handover, spooled))
             else:
-                self._follower = Follower((requests, handover), self._holdings, self._sections, self._restore_own)
+                self._follower = Follower((requests, handover), self._holdings, self.session.sections, self._restore_own)
         self._connected = True
 
     def _common_socket(self, socket: str) -> str:
@@ -87,11 +87,11 @@ class Group(Mesh):
                 self._expect("open")
                 super().open()
                 self._release(changed=True)
-            elif self._socket:
+            elif self.session.socket:
                 super().open()
             else:
-                self._attach("")
-        if self._socket:
+                self._join()
+        if self.session.socket:
             atexit.register(self._finish)
         else:
             self._disconnect()
@@ -99,29 +99,29 @@ class Group(Mesh):
 
     def push(self, loss: float | None = None, steps: int = 1) -> None:
         """Do the first half of step, with the mean of the losses that the ranks report."""
-        if not self.active or self._stopped:
+        if not self.active or self.session.stopped:
             return super().push(loss, steps)
         with self._closing_on_error():
             self._holdings.reshard()
-            loss, self._loss = self._loss if loss is None else float(loss), None
-            own = Arrival("step", steps=steps, loss=loss, checked=self._checked, update=self._update())
+            loss, self.session.loss = self.session.loss if loss is None else float(loss), None
+            own = Arrival("step", steps=steps, loss=loss, checked=self.session.checked, update=self._update())
             self.idle, self._pushed = False, True
             if self._follower:
                 self._holdings.model.give()
-                self._before_turn(steps)
+                self.session.before_turn(steps)
                 self._holdings.synchronise()
                 return self._follower.arrive(own)
             arrivals = [own, *self._expect("step")]
             if own.update is not None:
                 checks.check_updates(self._combined.division, [a.update for a in arrivals])
-            self._checked = any(a.checked for a in arrivals)
+            self.session.checked = any(a.checked for a in arrivals)
             losses = [a.loss for a in arrivals if a.loss is not None]
             super().push(sum(losses) / len(losses) if losses else None, max(a.steps for a in arrivals))
 
     def pull(self) -> bool:
         """Take over what the first process got."""
         pushed, self._pushed = self._pushed, False
-        if not pushed or self._closed:
+        if not pushed or self.session.closed:
             return False
         with self._closing_on_error():
             changed = self._follow(self._follower) if self._follower else self._release(super().pull())
@@ -131,7 +131,7 @@ class Group(Mesh):
 
     def close(self, error: BaseException | None = None) -> None:
         """Leave the mesh. All ranks receive the final average, even if only rank 0 calls this."""
-        if self._closed or not self._connected or os.getpid() != self._process:
+        if self.session.closed or not self._connected or self.session.forked:
             return super().close(error)
         try:
             if self._follower:
@@ -145,17 +145,10 @@ class Group(Mesh):
             if error is None:
                 log.warning("the mesh closed without the final average: %s", failure)
         finally:
-            self._waits = True  # if the link is still open, drop it without another turn
+            self.connection.waits = True  # if the link is still open, drop it without another turn
             super().close(error)
         if self._replicated or _failure(error, self.rank):
             self._disconnect()
-
-    def _make_room(self, other: Mesh) -> None:
-        if self.active and self._socket == other._socket:
-            if self._model.tensors != other._model.tensors:
-                raise Refused("model", ONE_MODEL)
-            self._replaced = True
-            self.close()
 
     @contextmanager
     def _closing_on_error(self) -> Iterator[None]:
@@ -171,16 +164,9 @@ class Group(Mesh):
             return None
         return {name: now - self._samples.get(name, now) for name, now in self._holdings.samples().items()}
 
-    def _sections(self) -> list[archive.Section]:
-        if type(self.state) is not State:
-            return []
-        if self._copies is not None:
-            self._copies.follow()
-        return archive.sections(self.state._entries())
-
     def _finish(self) -> None:
         """At exit, keep the shards available until rank 0 has saved what the script changed after close."""
-        if os.getpid() != self._process:
+        if self.session.forked:
             return
         error = getattr(sys, "last_value", None)
         self.close(error)
@@ -188,16 +174,16 @@ class Group(Mesh):
             if self._follower:
                 with suppress(RankLost):
                     self._depart(self._follower, Arrival("exit"), CLOSE_TIMEOUT)
-            elif self._result.path:
+            elif self.session.result.path:
                 self._holdings.reshard()
                 self._gather(EXIT_TIMEOUT)
-                self._result.submit()
+                self.session.result.submit()
         self._disconnect()
 
     def _disconnect(self) -> None:
         self._connected = False
         if not self._replicated:
-            self._result.path = ""
+            self.session.result.path = ""
         if self._follower:
             self._follower.close()
         for remote in self._remotes:
@@ -205,13 +191,12 @@ class Group(Mesh):
 
     # The other ranks.
 
-    def _attach(self, parameters: str) -> None:
-        if self._follower is None:
-            return super()._attach(parameters)
+    def _join(self) -> None:
+        assert self._follower is not None
         self._holdings.synchronise()
         self._follower.arrive(Arrival("open"))
         self._follow(self._follower)
-        if self._closed:  # rank 0 has found that the run is over
+        if self.session.closed:  # rank 0 has found that the run is over
             raise Stopped
 
     def _follow(self, follower: Follower) -> bool:
@@ -228,17 +213,18 @@ class Group(Mesh):
         return outcome.changed
 
     def _adopt(self, outcome: Outcome) -> None:
-        vars(self).update(outcome.fields, data=Data(*outcome.fields["data"]))
+        vars(self).update({name: outcome.fields[name] for name in FIELDS}, data=Data(*outcome.fields["data"]))
+        self.session.stopped, self.session.checked = outcome.fields["stopped"], outcome.fields["checked"]
         if self.peer and not outcome.failure:
-            self._notify()
-            self._after_turn(outcome.changed)
+            self.notify()
+            self.session.after_turn(outcome.changed)
 
     def _close_follower(self, follower: Follower, failure: tuple[str, str] | None) -> None:
         if not failure:
             self._holdings.reshard()
-            self._before_turn(steps=0)
+            self.session.before_turn(steps=0)
             self._holdings.synchronise()
-        arrival = Arrival("close", failure, edited=not failure and self._edited())
+        arrival = Arrival("close", failure, edited=not failure and self.connection.edited())
         self._depart(follower, arrival, CLOSE_TIMEOUT if failure or _exiting() else TIMEOUT)
 
     def _depart(self, follower: Follower, arrival: Arrival, timeout: float) -> None:
@@ -251,23 +237,22 @@ class Group(Mesh):
         self._disconnect()
 
     def _restore_own(self, state: Stream) -> None:
-        if self._copies is not None:
-            self._copies.forget()
-        super()._restore(state)
+        self.session.forget_copies()
+        self.session.restore(state)
 
     # Rank 0.
 
     def _gather(self, timeout: float) -> list[Arrival]:
         """Begin a turn, unless one has begun."""
-        if self._arrivals is None:
+        if self.connection.arrivals is None:
             for remote in self._remotes:
                 remote.send("wait", timeout)
             try:
-                self._arrivals = [remote.arrival() for remote in self._remotes]
+                self.connection.arrivals = [remote.arrival() for remote in self._remotes]
             except BaseException:  # an interrupt has left answers unread
                 self._disconnect()
                 raise
-        return self._arrivals
+        return self.connection.arrivals
 
     def _expect(self, call: str) -> list[Arrival]:
         arrivals = self._gather(TIMEOUT)
@@ -281,13 +266,14 @@ class Group(Mesh):
 
     def _release(self, changed: bool, failure: tuple[str, str] | None = None) -> bool:
         """End a turn."""
-        changed = changed or self._changes != []
+        changed = changed or self.connection.changes != []
         if self._replicated and self._remotes and not failure:
-            self._combined.broadcast(self._changes)
-        self._arrivals, self._changes = None, []
-        fields = {"data": tuple(self.data), **{name: getattr(self, name) for name in FIELDS}}
+            self._combined.broadcast(self.connection.changes)
+        self.connection.arrivals, self.connection.changes = None, []
+        ending = {"stopped": self.session.stopped, "checked": self.session.checked}
+        fields = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
         for remote in self._remotes:
-            remote.send("release", fields, changed, self._closed, failure)
+            remote.send("release", fields, changed, self.session.closed, failure)
         return changed
 
     def _close_leader(self, error: BaseException | None) -> None:
@@ -301,55 +287,11 @@ class Group(Mesh):
                 error = _exception(failure)
             elif not arrival.call and not failure:
                 log.warning("rank %d has not closed the mesh, and receives the final model where it is", remote.rank)
-        if not self._replicated and any(remote.lost for remote in self._remotes) and not self._finished:
+        if not self._replicated and any(remote.lost for remote in self._remotes) and not self.connection.finished:
             log.warning("the steps since the last checkpoint were not saved, because a rank ended with its shards")
-            self._waits = True  # close then leaves the agent's model and state alone
+            self.connection.waits = True  # close then leaves the agent's model and state alone
         super().close(error)
         self._release(False, failure)
-
-    def _edited(self) -> bool:
-        return super()._edited() or any(arrival.edited for arrival in self._arrivals or ())
-
-    def _listen(self, link: Link) -> bool:
-        try:
-            return super()._listen(link)
-        except BaseException:
-            self._changes = None  # the agent may have written spans that it did not report
-            raise
-
-    def _answered(self, body: dict[str, Any], blob: bytes) -> bool:
-        changed = super()._answered(body, blob)
-        if changed and self._changes is not None:
-            self._changes = self._changes + spans_of(body) if self._in_place else None
-        return changed
-
-    def _save(self) -> Stream:
-        if type(self.state) is not State or not self._remotes:
-            return super()._save()
-        if self._replicated and self._copies is not None and self._copies._before:
-            self._combined.broadcast(None)  # the other ranks' optimizers must follow this turn before they are saved
-        for remote in self._remotes:
-            remote.send("save")
-        own = self._sections()
-        return archive.join([own, *(own if r.lost and self._replicated else r.sections() for r in self._remotes)])
-
-    def _restore(self, state: Stream) -> Stream:
-        def forwarded() -> Iterator[Any]:
-            for chunk in state:
-                for remote in self._remotes:
-                    remote.send("chunk", bytes(chunk))
-                yield chunk
-
-        for remote in self._remotes:
-            remote.send("restore", len(state))
-        copy = Stream(len(state), forwarded())
-        try:
-            restored = super()._restore(copy)
-            copy.drain()
-        finally:
-            for remote in self._remotes:
-                remote.send("end")
-        return restored
 
 
 def _exiting() -> bool:

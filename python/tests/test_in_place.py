@@ -138,7 +138,7 @@ def test_the_last_turn_does_not_hang(end: str, tmp_path: pathlib.Path) -> None:
                 mesh.close()
             signal.signal(signal.SIGUSR1, handler)
         else:
-            mesh._link._socket.settimeout(0.05 if end == "silent" else None)
+            mesh.connection.link._socket.settimeout(0.05 if end == "silent" else None)
             mesh.close()
 
 

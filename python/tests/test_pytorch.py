@@ -467,7 +467,7 @@ def test_a_turn_that_is_interrupted(tmp_path: pathlib.Path, monkeypatch: pytest.
         model = nn.Linear(2, 2)
         optimizer = begin(model, at)
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-            patch.setattr(optimizer.mesh._link, "read", lambda *_: signal.raise_signal(signal.SIGINT))
+            patch.setattr(optimizer.mesh.connection.link, "read", lambda *_: signal.raise_signal(signal.SIGINT))
             train(model, optimizer)
         train(model, optimizer)
         assert optimizer.mesh.steps == 2

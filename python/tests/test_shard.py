@@ -37,7 +37,7 @@ def join():
 
 def assign(mesh, index, peers):
     mesh.data = starling.Data([index], peers)
-    mesh._notify()
+    mesh.notify()
 
 
 def read(batches):

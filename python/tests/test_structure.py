@@ -78,15 +78,29 @@ def test_no_subpackage_has_an_import_circle():
     assert list(left) == []
 
 
-def test_only_mesh_and_its_subclass_use_its_private_members():
-    """Types are unknown here, so a mesh is any expression that ends in mesh, Mesh or current."""
+def test_only_mesh_uses_its_private_members():
+    """Types are unknown here, so a mesh or one of its two parts is recognised by the end of the expression."""
+    private = r"([Mm]esh|current|previous|\.session|\.connection)\._[a-z]\w*$"
     uses = [
         f"{module}: {ast.unparse(node)}"
-        for module in SOURCES.keys() - {"mesh", "group"}
+        for module in SOURCES.keys() - {"mesh", "state"}
         for node in ast.walk(TREES[module])
-        if isinstance(node, ast.Attribute) and re.search(r"([Mm]esh|current)\._[a-z]\w*$", ast.unparse(node))
+        if isinstance(node, ast.Attribute) and re.search(private, ast.unparse(node))
     ]
     assert uses == []
+
+
+def private_members(module):
+    """Return the private methods that a module defines, and the private attributes of self that it uses."""
+    nodes = list(ast.walk(TREES[module]))
+    names = {node.name for node in nodes if isinstance(node, ast.FunctionDef)}
+    names |= {node.attr for node in nodes if isinstance(node, ast.Attribute) and ast.unparse(node.value) == "self"}
+    return {name for name in names if re.match("_[a-z]", name)}
+
+
+@pytest.mark.parametrize(("base", "subclass"), [("mesh", "group"), ("_session.connection", "_distributed.connection")])
+def test_a_group_shares_no_private_member_with_its_base_class(base, subclass):
+    assert not private_members(base) & private_members(subclass)
 
 
 def test_only_hooks_inspect_the_interpreter():

@@ -59,6 +59,11 @@ class Copies:
             self._paths |= {path for path, pairs in self._candidates().items() if _close(pairs)}
         self._before = {id(p): local(p).clone() for p, _ in self._copies()}
 
+    @property
+    def pending(self) -> bool:
+        """Whether before_turn has found copies, which must follow the agent's changes."""
+        return bool(self._before)
+
     def follow(self) -> None:
         """Apply what has changed since before_turn or the last call."""
         if not self._turns:

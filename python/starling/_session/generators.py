@@ -14,19 +14,22 @@ from typing import Any
 
 import numpy as np
 
+from .member import Member
+
 log = logging.getLogger("starling")
 
 
 class Generators:
     """The global generators of Python, NumPy and PyTorch."""
 
-    def __init__(self) -> None:
+    def __init__(self, mesh: Member) -> None:
+        self._mesh = mesh
         self._torch: Any = sys.modules.get("torch")
         self._joined = pickle.dumps(self._states())
         self._common: list[Any] | None = None  # the states when training began
         self._seed = 0
 
-    def separate(self, peer: str, steps: int) -> None:
+    def separate(self) -> None:
         """Reseed when training begins, and again if the script has set a seed since."""
         if self._common is None:
             self._common = self._states()
@@ -34,20 +37,20 @@ class Generators:
             return
         # Each seed derives from the generator's own, so that ranks with equal seeds still agree.
         sources = random.getrandbits(32), np.random.bytes(4), self._torch and self._torch.initial_seed()
-        seeds = [zlib.crc32(f"{source!r} {peer} {steps}".encode()) for source in sources]
+        seeds = [zlib.crc32(f"{source!r} {self._mesh.peer} {self._mesh.steps}".encode()) for source in sources]
         random.seed(seeds[0])
         np.random.seed(seeds[1])
         if self._torch is not None:
             self._seed = seeds[2]
             self._torch.manual_seed(self._seed)
 
-    def step(self, peer: str, steps: int) -> None:
+    def step(self) -> None:
         """Separate at the latest after the first step."""
         if self._common is None and self._seeded() and pickle.dumps(self._states()) != self._joined:
             log.warning(
                 "peers with equal seeds drew the same random numbers for the first step; from here on each has its own"
             )
-        self.separate(peer, steps)
+        self.separate()
 
     def restore(self) -> None:
         """Return to the sequence of the script's seed."""

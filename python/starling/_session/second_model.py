@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from ..link import Refused
-from ..model import Model
+from ..state import State
+from .member import Member
 from .result import checksums
-from .watch import Watch
 
 log = logging.getLogger("starling")
 
@@ -26,27 +26,20 @@ SETTLING_STEPS = 8  # of a session, in which a script may load weights, and a st
 class Succession:
     """The relation between the model of a new mesh and that of the process's previous one."""
 
-    def __init__(self, model: Model, watch: Watch, ranks: int) -> None:
+    def __init__(self, previous: Member | None, mesh: Member) -> None:
         self.other_model = self.edited = self._continues = False
         self.keeps_state = False  # the script's optimizers are current, or new on purpose
-        self._model, self._watch, self._ranks = model, watch, ranks
+        self._mesh = mesh
         self._steps, self._warned = 0, False
-
-    def compare(self, previous: Succession) -> bool:
-        """Note whether this model continues one that the process has trained in the same run, and report that."""
-        self._continues = self._same_model(previous)
-        self.other_model = not self._continues
-        return self._continues
-
-    def _same_model(self, previous: Succession) -> bool:
-        """Report whether the models consist of the same tensors, or of equal ones."""
-        with suppress(AttributeError, RuntimeError):  # the previous model may have been taken apart
-            before, now = previous._watch.parts(), self._watch.parts()
-            if len(before) == len(now) and all(a is b for a, b in zip(before, now)):
-                return True
-            if previous._model.tensors == self._model.tensors and self._model.supports_spans and self._ranks == 1:
-                return checksums(previous._model) == checksums(self._model)
-        return False
+        if previous is None or previous.session.address != mesh.session.address or not previous.session.process_trained:
+            return
+        mesh.session.process_trained = True
+        self.other_model = not _same_model(previous, mesh)
+        if not self.other_model:
+            self._continues = True
+            self.edited = previous.connection.edited() or previous.session.result.submit()
+            if type(mesh.state) is type(previous.state) is State:
+                mesh.state._inherit(previous.state)
 
     def check(self, strict: bool) -> None:
         """Refuse another model. A notebook only gets a warning, because rerunning a cell creates the model again."""
@@ -59,22 +52,22 @@ class Succession:
         if strict:
             log.warning("this model continues from the earlier model of the run; to start anew, use --fresh")
 
-    def step(self, steps: int) -> None:
+    def step(self) -> None:
         """Warn, once, if the script has reinitialised its model since the last step."""
         self._steps += 1
-        if self._steps > SETTLING_STEPS and not self._warned and self._watch.was_reset():
+        if self._steps > SETTLING_STEPS and not self._warned and self._mesh.session.watch.was_reset():
             self._warned = True
             log.warning(
                 "the script has reinitialised or replaced its weights after step %d, but other peers mix the earlier "
                 "model back in; for an independent fold or trial, use starling exec --fresh --run NAME",
-                steps,
+                self._mesh.steps,
             )
 
     @contextmanager
     def keeping_edits(self) -> Iterator[None]:
         """Keep values that the script set between two sessions, which attaching would overwrite."""
-        model, kept = self._model, []
-        if self.edited and self._ranks > 1:
+        model, kept = self._mesh.model, []
+        if self.edited and self._mesh.ranks > 1:
             log.warning("the run's weights replace those that the script loaded: load them after joining instead")
         elif self.edited:
             log.warning(
@@ -93,12 +86,12 @@ class Succession:
 
 
 @contextmanager
-def explaining(previous: Model | None, model: Model) -> Iterator[None]:
+def explaining(previous: Member | None, mesh: Member) -> Iterator[None]:
     """Replace the refusal of a model by a more exact one, if the script has only frozen or unfrozen layers."""
     try:
         yield
     except Refused as error:
-        before, now = (getattr(m, "_own", m) for m in (model if previous is None else previous, model))
+        before, now = (getattr(m.model, "_own", m.model) for m in (previous or mesh, mesh))
         if error.code == "model" and type(before) is type(now) and hasattr(before, "check_successor"):
             before.check_successor(now)
         raise
@@ -107,3 +100,14 @@ def explaining(previous: Model | None, model: Model) -> Iterator[None]:
 def interactive() -> bool:
     """Report whether this process is a notebook or a prompt."""
     return hasattr(sys, "ps1")  # IPython sets it too
+
+
+def _same_model(previous: Member, mesh: Member) -> bool:
+    """Report whether the models consist of the same tensors, or of equal ones."""
+    with suppress(AttributeError, RuntimeError):  # the previous model may have been taken apart
+        before, now = previous.session.watch.parts(), mesh.session.watch.parts()
+        if len(before) == len(now) and all(a is b for a, b in zip(before, now)):
+            return True
+        if previous.model.tensors == mesh.model.tensors and mesh.model.supports_spans and mesh.ranks == 1:
+            return checksums(previous.model) == checksums(mesh.model)
+    return False

@@ -13,17 +13,13 @@ class Stopped(SystemExit, KeyboardInterrupt):
 
 
 class Reason:
-    """A text attribute that records that it was read. On the class itself it is empty."""
+    """The attribute Mesh.stopped. It records that it was read; Session.stopped is the same text without that effect."""
 
-    def __init__(self, value: str, read: str) -> None:
-        """Take the names of the owner's attributes that hold the text and the record."""
-        self._value, self._read = value, read
-
-    def __get__(self, instance: Any, owner: Any = None) -> str:
-        if instance is None:
+    def __get__(self, mesh: Any, owner: Any = None) -> str:
+        if mesh is None:
             return ""
-        setattr(instance, self._read, True)
-        return str(getattr(instance, self._value))
+        mesh.session.checked = True
+        return str(mesh.session.stopped)
 
-    def __set__(self, instance: Any, reason: str) -> None:
-        setattr(instance, self._value, reason)
+    def __set__(self, mesh: Any, reason: str) -> None:
+        mesh.session.stopped = reason

@@ -1,0 +1,237 @@
+"""The conversation with the agent, as docs/TRAINER.md describes it: attaching, turns and leaving."""
+
+from __future__ import annotations
+
+import logging
+import math
+import mmap
+import os
+from contextlib import closing, suppress
+from typing import Any
+
+from .._agent.spans import spans_of
+from .._agent.stream import Stream
+from ..link import MAX_BLOB, VERSION, Link, Refused
+from ..model import Model
+from .session import Session
+
+log = logging.getLogger("starling")
+
+
+class Connection:
+    """Sends a session's steps to the agent, and does what the agent asks for.
+
+    A process group overrides attached, attach, edited, listen, answered, save and restore.
+    """
+
+    def __init__(self, session: Session, parameters: str) -> None:
+        """parameters is the preferred way to pass them: shared, copied or sent."""
+        self.session = session
+        self.link: Link | None = None
+        self.waits = False  # the agent has the turn
+        self.in_place = False  # the agent reads and writes spans, not the whole model
+        self.finished = False  # the agent has given the final model
+        self._model, self._parameters = session.model, parameters
+        self._trains = self._closing = self._has_last_turn = False
+
+    @property
+    def attached(self) -> bool:
+        """Whether this session occupies the agent."""
+        return self.link is not None
+
+    def attach(self, silence: float) -> None:
+        """Reach the agent and take its model. After silence seconds without a message, the agent counts as gone."""
+        self._attach(self._parameters, silence)
+
+    def _attach(self, parameters: str, silence: float) -> None:
+        mesh = self.session.mesh
+        tensors = [t._asdict() for t in self._model.tensors]
+        hello = {"software": f"starling-python {self._model}", "pid": os.getpid()}
+        hello.update(getattr(self._model, "describe", dict)())
+        if self._trains:
+            hello["resumed"] = mesh.steps
+        in_place = parameters == "shared" or self._model.supports_spans
+        link = Link.connect(self.session.socket, silence)
+        link.send("attach", version=VERSION, parameters=parameters, tensors=tensors, in_place=in_place, **hello)
+        try:
+            welcome, _ = link.read()
+            self._memory = _memory(welcome)
+        except Refused as error:
+            link.close()
+            if error.code != "memory" or parameters == "sent":
+                raise
+            log.warning("parameters go through the socket, which is slower: %s", error)
+            return self._attach("sent", silence)
+        try:
+            self.session.succession.check(strict="result" in welcome)
+        except Refused as error:
+            with closing(link):
+                link.send("bye", done=False, code=error.code, why="the script has a second model")
+            raise
+        if hasattr(self._model, "introduce"):
+            self._model.introduce(link, welcome)
+        self.session.result.path = welcome.get("result", "") if self._model.supports_spans else ""
+        mesh.run, mesh.peer, mesh.name = (welcome.get(key, "") for key in ("run", "peer", "name"))
+        mesh.seed = welcome.get("seed", 0)
+        self._mode = parameters
+        self.in_place = welcome.get("in_place", False)
+        self._has_last_turn = self.in_place or "result" in welcome
+        offsets = welcome.get("offsets", ())  # none if the memory is a slot; give and take then copy nothing
+        self._model.settle(self._memory, offsets, live=parameters == "shared")
+        self.send_step(link, 0, None)
+        self.listen(link)
+        self.link = link
+
+    def drop(self) -> None:
+        """Close the link without a goodbye."""
+        if self.link is not None:
+            self.link.close()
+        self.link = None
+
+    # A turn.
+
+    def send_step(self, link: Link, steps: int, loss: float | None, **fields: float) -> None:
+        """Give the turn to the agent."""
+        if self._mode == "shared" or self.in_place:
+            self._model.give()
+        if loss is not None and math.isfinite(loss):
+            fields["loss"] = float(loss)
+        self.waits = True
+        link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)
+
+    def listen(self, link: Link) -> bool:
+        """Do what the agent asks for until it gives the turn back. Report whether it has changed the parameters."""
+        while True:
+            body, blob = link.read(max(MAX_BLOB, len(self._memory)), self._offer_state)
+            kind = body.get("kind")
+            if kind in ("go", "changed", "stop"):
+                return self.answered(body, blob)
+            if kind == "give":
+                self._model.give()
+                link.send("given", self._blob())
+            elif kind == "save":
+                self.session.update_copies()
+                link.send("state", self.save())
+            elif kind in ("read", "write"):
+                self._transfer(link, body, blob)
+            elif kind not in ("wait", "restore"):
+                raise Refused("message", f"the agent says {kind!r}: upgrade this package")
+
+    def _transfer(self, link: Link, body: dict[str, Any], blob: bytes) -> None:
+        """Answer a read or write message."""
+        if body["kind"] == "read":
+            for span in spans_of(body):
+                self._model.read_span(span, self._memory)
+            link.send("given", memoryview(self._memory)[: body["bytes"]] if self._mode == "sent" else b"")
+        else:
+            self._memory[: len(blob)] = blob
+            for span in spans_of(body):
+                self._model.write_span(span, self._memory)
+            link.send("taken")
+
+    def answered(self, body: dict[str, Any], blob: bytes) -> bool:
+        """Apply the message that ends the agent's turn, and report whether it has changed the parameters."""
+        self.waits, self._trains = False, True
+        self.session.publish(body)
+        if body["kind"] == "go":
+            return False
+        if blob:
+            self._memory[:] = blob
+        self._model.take()
+        self.finished = body["kind"] == "stop"
+        if self.finished:
+            self.session.result.record()
+        if self.finished and not self._closing:  # after close, optimizers and samplers work as without an agent
+            self.session.stopped = body.get("why") or "stopped"
+            log.warning("the run is over (%s): the model is final", self.session.stopped)
+        return True
+
+    def save(self) -> Stream:
+        """Return the state that the agent keeps in its checkpoints."""
+        return self.session.save()
+
+    def restore(self, state: Stream) -> None:
+        """Load what save has returned."""
+        self.session.restore(state)
+
+    def _offer_state(self, state: Stream) -> None:
+        if self.session.succession.keeps_state:
+            return
+        if self.link is not None or self._closing or not self._trains:  # else what is here is newer
+            self.session.forget_copies()
+            self.restore(state)
+
+    def _blob(self) -> Any:
+        return self._memory if self._mode == "sent" and not self.in_place else b""
+
+    # The end.
+
+    def edited(self) -> bool:
+        """Report whether the script has changed the parameters since the last turn."""
+        return self.session.watch.changed()
+
+    def leave(self, link: Link, error: BaseException | None) -> None:
+        """Take the last turn that suits the way in which training ended, and say goodbye."""
+        session = self.session
+        if not session.stopped and not isinstance(error, Refused):
+            edited = error is None and self.edited()
+            if error is None and not edited and not session.replaced and self._has_last_turn:
+                self._last_turn(link)
+            elif self.in_place and (self._mode != "shared" or edited):
+                return self._abort(link)
+            elif not edited:
+                session.result.record()
+        if not (self._closing and self.finished):
+            session.result.submit()
+        self._say_bye(link, error)
+
+    def _abort(self, link: Link) -> None:
+        """Let the agent save parameters that would end with this process."""
+        self._closing = True
+        try:
+            if self._mode == "shared":
+                with suppress(Refused):
+                    Model.give(self._model)  # also parameters that were replaced, which a subclass refuses
+            link.send("step", steps=0, last=True, abort=True)
+            self.listen(link)
+        except Exception as error:  # noqa: BLE001 (a failed device raises again, which must not hide the first error)
+            log.warning("the steps since the last checkpoint were not saved: %s", error)
+
+    def _last_turn(self, link: Link) -> None:
+        """Let the agent take the final average and write a checkpoint."""
+        self._closing = True
+        try:
+            self._model.give()
+            if self.session.copies is not None:
+                self.session.copies.before_turn()
+            link.send("step", steps=0, last=True)
+            self.session.after_turn(self.listen(link))
+        except (Refused, OSError) as error:
+            self.session.result.path = ""
+            log.warning("the model did not receive the final average: %s", error)
+            if isinstance(error, OSError):
+                raise
+
+    def _say_bye(self, link: Link, error: BaseException | None) -> None:
+        why = {"why": (str(error) or repr(error))[:200]} if error else {}
+        if isinstance(error, Refused):
+            why["code"] = error.code  # it would fail like this again
+        blob = Stream.of() if self._has_last_turn and self.finished else self.save()
+        given = False
+        if error is None and not self.finished and not self.in_place:
+            with suppress(RuntimeError):  # a model that was converted since is not the one of the mesh
+                self._model.give()
+                given = True  # the steps since the last mix count
+                blob = Stream.of(self._blob(), blob)
+        link.send("bye", blob, done=error is None, given=given, **why)
+
+
+def _memory(welcome: dict[str, Any]) -> Any:
+    """Map the memory that is shared with the agent, or make some to send parameters from."""
+    if "path" not in welcome:
+        return bytearray(welcome["bytes"])
+    try:
+        with open(welcome["path"], "r+b") as file:
+            return mmap.mmap(file.fileno(), welcome["bytes"])
+    except OSError as error:  # no common file system, as between containers
+        raise Refused("memory", str(error)) from error

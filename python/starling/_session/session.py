@@ -1,0 +1,124 @@
+"""The script's side of a mesh: what a process records, and what it does before and after the agent's turn."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from .._agent import archive
+from .._agent.stream import Stream
+from .._hooks.signals import Termination
+from ..model import Model
+from ..state import State
+from .generators import Generators
+from .member import Member
+from .result import Result
+from .second_model import Succession
+from .watch import ModuleWatch, watch_of
+
+
+class Session:
+    """The state of one Mesh in one process, from joining to the final model. It sends no messages."""
+
+    def __init__(
+        self,
+        mesh: Member,
+        model: Model,
+        socket: str,
+        agent_can_stop: Callable[[], bool],
+        publish: Callable[[Mapping[str, Any]], None],
+    ) -> None:
+        """agent_can_stop decides whether SIGTERM is deferred. publish shows an answer of the agent to the script."""
+        self.mesh, self.model, self.publish = mesh, model, publish
+        self.address = socket  # of the agent; empty if the script trains alone
+        self.stopped = ""  # why the run is over
+        self.checked = False  # the script reads Mesh.stopped
+        self.loss: float | None = None  # from Mesh.log, for the next step
+        self.closed = False
+        self.replaced = False  # by a later mesh of this process
+        self.process_trained = False  # in this run, also with an earlier mesh
+        self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
+        self.succession = Succession(None, mesh)
+        self.termination = Termination(agent_can_stop)
+        self.copies: Any = None
+        self.fingerprints: Any = None
+        self._process = os.getpid()
+        if socket and isinstance(self.watch, ModuleWatch):
+            from .copies import Copies
+            from .fingerprints import Fingerprints
+
+            self.copies = mesh.state._copies = Copies(self.watch.tensors())
+            self.fingerprints = Fingerprints(self.watch.module, mesh.state)
+
+    @property
+    def socket(self) -> str:
+        """The address of the agent until the mesh is closed, and then empty."""
+        return "" if self.closed else self.address
+
+    @property
+    def active(self) -> bool:
+        """Whether the mesh has joined a run and is not closed."""
+        return bool(self.mesh.peer) and not self.closed
+
+    @property
+    def ended(self) -> bool:
+        """Whether the agent has stopped the run and accepts no other trainer."""
+        return bool(self.stopped and self.result.path)
+
+    @property
+    def forked(self) -> bool:
+        """Whether this process is a fork of the one that joined, such as a worker of a data loader."""
+        return os.getpid() != self._process
+
+    def before_turn(self, steps: int) -> dict[str, int]:
+        """Prepare for the agent's turn, and return more fields for the step message."""
+        if not self.active:
+            return {}
+        if self.copies is not None:
+            self.copies.before_turn()
+        if not steps:
+            return {}
+        self.process_trained = True
+        self.succession.step()
+        self.generators.step()
+        return dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
+
+    def after_turn(self, changed: bool) -> bool:
+        """Take note of the parameters that the agent has left, and return changed."""
+        if changed:
+            self.update_copies()
+        self.watch.mark()
+        if not self.stopped and not self.closed:
+            self.termination.after_turn()
+        return changed
+
+    def update_copies(self) -> None:
+        """Apply the agent's changes to the copies of the parameters that an optimizer keeps."""
+        if self.copies is not None:
+            self.copies.follow()
+
+    def forget_copies(self) -> None:
+        """Prepare for a saved state, which replaces those copies."""
+        if self.copies is not None:
+            self.copies.forget()
+
+    def save(self) -> Stream:
+        """Return the state of this process. A script may replace Mesh.state by any object with save and restore."""
+        state = self.mesh.state
+        return state.stream() if type(state) is State else Stream.of(state.save())
+
+    def sections(self) -> list[archive.Section]:
+        """Return the state of this process as one rank of a group."""
+        if type(self.mesh.state) is not State:
+            return []
+        self.update_copies()
+        return archive.sections(self.mesh.state._entries())
+
+    def restore(self, saved: Stream) -> None:
+        """Load a state into this process."""
+        state = self.mesh.state
+        if type(state) is State:
+            state.restore_from(saved)
+        else:
+            state.restore(saved.read(len(saved)))
