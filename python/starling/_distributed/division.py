@@ -41,9 +41,9 @@ class Piece(NamedTuple):
 class Division:
     """The tensors of the whole model, and the ranks that hold them."""
 
-    def __init__(self, slices: Sequence[Sequence[Slice]]) -> None:
+    def __init__(self, shards: Sequence[Sequence[Slice]]) -> None:
         """Combine the slices of each rank, or refuse them."""
-        self.slices = slices
+        self.slices = self.shards = slices = shards  # shards is the released name
         tensors: dict[str, Tensor] = {}
         self._holders: dict[str, dict[Box, list[int]]] = {}
         for rank, own in enumerate(slices):

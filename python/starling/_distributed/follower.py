@@ -82,17 +82,17 @@ class Follower:
                 raise self._error
             return outcome
 
-    def hand_over(self, arrival: Arrival, slices: Sequence[Slice]) -> None:
+    def hand_over(self, arrival: Arrival, shards: Sequence[Slice]) -> None:
         """Send rank 0 what it will need after this process has exited.
 
         Waiting instead could hang: rank 0 may be in a collective that fails only when this process ends.
         """
         sections = {s.digest: s for s in self._save()} if arrival.call == "close" else {}
-        shapes = [(t.name, t.dtype, shape_of(box)) for t, box, _ in slices]
+        shapes = [(t.name, t.dtype, shape_of(box)) for t, box, _ in shards]
         self._handover.send(tuple(arrival), [(s.digest, s.size) for s in sections.values()], shapes)
         for digest in self._handover.receive():
             self._handover.write(sections[digest].open())
-        for tensor, held, _ in slices:
+        for tensor, held, _ in shards:
             for start in range(0, size_of(held), CHUNK):
                 for box in boxes(shape_of(held), start, min(size_of(held), start + CHUNK)):
                     self._handover.write(self._holdings.read(tensor.name, box))

@@ -79,6 +79,8 @@ class Holdings:
         pairs = zip(self.model.tensors, self._tensors.values())
         return [Slice(declared, box_of(declared.name, t), is_sharded(t)) for declared, t in pairs]
 
+    shards = slices  # the released name
+
     def reshard(self) -> None:
         """Drop the gathered parameters that FSDP2 keeps after a forward pass, which would hide a change."""
         for unit in self._units:
