@@ -14,7 +14,8 @@ type Timing struct {
 
 	denseSend protocol.Duration // Send without a codec
 	minBlock  protocol.Duration
-	slow      bool // this peer is a straggler
+	median    protocol.Duration // the last result of MedianStep
+	slow      bool              // this peer is a straggler
 	scratch   []protocol.Duration
 }
 
@@ -51,7 +52,8 @@ func (m *Machine) MedianStep() protocol.Duration {
 		all = append(all, n.StepTime)
 	}
 	m.timing.scratch = all
-	return health.MedianStep(all)
+	m.timing.median = health.MedianStep(all, m.timing.median)
+	return m.timing.median
 }
 
 // MedianBlock returns the typical duration of a block in the neighbourhood, or 0 if it is unknown.

@@ -74,7 +74,7 @@ func (m *Machine) updateStragglers() {
 	for _, n := range m.neighbours {
 		steps = append(steps, n.stepTime)
 	}
-	median := health.MedianStep(steps)
+	median := health.MedianStep(steps, m.stepTime)
 	if e, changed := health.CheckStraggler(m.config.Self, m.stepTime, median, &m.slow); changed {
 		m.emit(e)
 	}

@@ -2,6 +2,7 @@ package health
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -51,6 +52,27 @@ func TestAStragglerRecoversBelowALowerRatio(t *testing.T) {
 	}{{200, false, false}, {201, true, true}, {150, true, false}, {0, true, false}, {149, false, true}} {
 		if _, changed := CheckStraggler("a", c.step, 100, &slow); slow != c.slow || changed != c.changed {
 			t.Errorf("step time %d: slow is %t and changed is %t", c.step, slow, changed)
+		}
+	}
+}
+
+func TestMedianStepDoesNotDependOnTheGuess(t *testing.T) {
+	for _, c := range []struct {
+		steps []protocol.Duration
+		want  protocol.Duration
+	}{
+		{nil, 0},
+		{[]protocol.Duration{0, -1}, 0},
+		{[]protocol.Duration{0, 0, 0, 2}, 2},
+		{[]protocol.Duration{4, 1, 3}, 3},
+		{[]protocol.Duration{4, 1, 3, 2}, 3},
+		{[]protocol.Duration{2, 2, 4, 4}, 4},
+		{[]protocol.Duration{2, 5, 2, 2, 1}, 2},
+	} {
+		for guess := protocol.Duration(-1); guess <= 6; guess++ {
+			if got := MedianStep(slices.Clone(c.steps), guess); got != c.want {
+				t.Errorf("%v with the guess %d: got %d, want %d", c.steps, guess, got, c.want)
+			}
 		}
 	}
 }

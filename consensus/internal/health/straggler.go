@@ -15,14 +15,28 @@ const (
 	stragglerLeave = 1.5
 )
 
-// MedianStep returns the upper median of the step times that are known, or 0. It reorders steps.
-func MedianStep(steps []protocol.Duration) protocol.Duration {
+// MedianStep returns the upper median of the step times that are known, or 0. It may reorder steps.
+//
+// The result does not depend on guess, but a right guess saves the sort. The previous median is usually right, because
+// the step times change one at a time.
+func MedianStep(steps []protocol.Duration, guess protocol.Duration) protocol.Duration {
 	steps = slices.DeleteFunc(steps, func(d protocol.Duration) bool { return d <= 0 })
 	if len(steps) == 0 {
 		return 0
 	}
+	middle, below, equal := len(steps)/2, 0, 0
+	for _, d := range steps {
+		if d < guess {
+			below++
+		} else if d == guess {
+			equal++
+		}
+	}
+	if below <= middle && middle < below+equal {
+		return guess
+	}
 	slices.Sort(steps)
-	return steps[len(steps)/2]
+	return steps[middle]
 }
 
 // CheckStraggler updates whether a peer is a straggler, and returns the effect if that has changed.
