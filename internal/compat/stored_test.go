@@ -269,10 +269,10 @@ func checkManifestsRun(t *testing.T, release, folder string, least float64) {
 	t.Helper()
 	type summary struct{ Runs []map[string]any }
 	dir := stored(t, release, "testnet")
-	want := decode[summary](t, read(t, dir, folder, "summary.json")).Runs
-	if release == second { // the copy cannot find the graph file until the resumed job has rewritten it
-		run(t, starling(t, dir, "testnet", "run", "net.yaml", "--resume", folder))
+	if release == second { // the stored copy names the graph file by its path relative to the original
+		check(t, os.Link(filepath.Join(dir, "sites.gv"), filepath.Join(dir, folder, "sites.gv")))
 	}
+	want := decode[summary](t, read(t, dir, folder, "summary.json")).Runs
 	for _, manifest := range []string{"net.yaml", folder + "config.yaml"} {
 		got := decode[summary](t, output(t, starling(t, dir, "testnet", "run", manifest, "--json"))).Runs
 		if len(got) != 2 {
