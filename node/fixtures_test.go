@@ -29,7 +29,7 @@ network:
 train:
   recipe: quorum
   eval_every: 0
-checkpoint: {dir: %s, every: 100ms}
+checkpoint: {dir: %s, every: 500ms}
 worker: {compute: {step: 2ms}}
 observe: {http: "127.0.0.1:0", events: {file: %s, level: step}}
 `, name, filepath.Join(dir, "identity.key"), strings.Join(peers, ", "), filepath.Join(dir, "ckpt"),

@@ -132,6 +132,9 @@ func losses(t *testing.T, dir string) [][]float64 {
 	}
 	var lives [][]float64
 	for line := range strings.Lines(string(text)) {
+		if !strings.Contains(line, `"ev":"step"`) && !strings.Contains(line, `"ev":"run.start"`) {
+			continue // decoding all lines would take most of the test's time
+		}
 		var e struct {
 			Ev   string
 			Loss float64
@@ -171,8 +174,7 @@ func TestWholeMeshResumesAfterKill(t *testing.T) {
 	}
 	mesh := life()
 	for _, dir := range dirs {
-		testkit.Eventually(t, "a peer learns", func() bool {
-			lives := losses(t, dir)
+		awaitLosses(t, dir, "a peer learns", func(lives [][]float64) bool {
 			return lives != nil && len(lives[0]) > 10*some && mean(lives[0][len(lives[0])-some:]) < 0.4*mean(lives[0][:some])
 		})
 	}
@@ -183,13 +185,24 @@ func TestWholeMeshResumesAfterKill(t *testing.T) {
 		p.await(t, "joined")
 	}
 	for _, dir := range dirs {
-		testkit.Eventually(t, "a peer trains again", func() bool {
-			return len(losses(t, dir)) == 2 && len(losses(t, dir)[1]) > some
+		lives := awaitLosses(t, dir, "a peer trains again", func(lives [][]float64) bool {
+			return len(lives) == 2 && len(lives[1]) > some
 		})
-		lives := losses(t, dir)
 		// Only the first peer started untrained, at a loss of ln 10.
 		if begun, again := losses(t, dirs[0])[0][0], lives[1][0]; again > begun/2 {
 			t.Errorf("the loss was %.3f at first, and begins again at %.3f", begun, again)
 		}
 	}
+}
+
+// awaitLosses returns the losses in an agent's log as soon as they meet a condition.
+func awaitLosses(t *testing.T, dir, what string, met func([][]float64) bool) (lives [][]float64) {
+	t.Helper()
+	testkit.Retry(t, what, func() error {
+		if lives = losses(t, dir); !met(lives) {
+			return fmt.Errorf("the losses are %.2f", lives)
+		}
+		return nil
+	})
+	return lives
 }

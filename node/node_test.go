@@ -19,7 +19,7 @@ func TestThreePeersWithRestart(t *testing.T) {
 	c := start(open(t, configC))
 	for _, r := range []*running{a, b, c} {
 		testkit.Eventually(t, "two neighbours", func() bool { return len(r.mesh.Stats().Neighbours) == 2 })
-		testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 200 })
+		testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 400 })
 	}
 	saved := c.stop(t)
 	before := a.Estimate().Steps

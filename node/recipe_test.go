@@ -17,6 +17,13 @@ import (
 
 var largeTensor = tensor.Spec{Name: "large", Shape: []int{model.LargeBytes / 4}, Type: tensor.F32}
 
+// largeConfig configures an agent for largeTensor. It saves only when it stops, because each save takes long.
+func largeConfig(t *testing.T, name string, peers ...string) *Config {
+	c := attachConfig(t, name, peers...)
+	c.Checkpoint.Every = settings.Duration(time.Hour)
+	return c
+}
+
 func TestSelectedRecipeIsReported(t *testing.T) {
 	t.Parallel()
 	c := attachConfig(t, "a")
@@ -39,7 +46,7 @@ func TestSelectedRecipeIsReported(t *testing.T) {
 func TestLargeWholeModelCheckpoint(t *testing.T) {
 	t.Parallel()
 	testkit.Slow(t)
-	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, largeTensor)
+	a := startScripted(t, largeConfig(t, "a"), remote.Shared, 1, largeTensor)
 	wait := a.script.runOn()
 	c := attachConfig(t, "b", a.Addrs()...)
 	for range 2 {
@@ -59,10 +66,9 @@ func TestLargeWholeModelCheckpoint(t *testing.T) {
 func TestLargeWholeModelIsAnchored(t *testing.T) {
 	t.Parallel()
 	testkit.Slow(t)
-	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, largeTensor)
+	a := startScripted(t, largeConfig(t, "a"), remote.Shared, 1, largeTensor)
 	wait := a.script.runOn()
-	c := attachConfig(t, "b", a.Addrs()...)
-	c.Checkpoint.Every = settings.Duration(time.Hour)
+	c := largeConfig(t, "b", a.Addrs()...)
 	b := startScripted(t, c, remote.Shared, 1, largeTensor)
 	b.script.stepUntil("mixes", func() bool { return hasMixed(b.running) })
 	a.stop(t)

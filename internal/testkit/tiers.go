@@ -27,7 +27,13 @@ func Numerical(t *testing.T) {
 
 // Overlap lets at least n parallel tests run at a time, unless -parallel is given. The default is the number of cores,
 // which leaves them idle if the tests mostly wait. Call it from TestMain.
+//
+// It does nothing under the race detector. Instrumented agents keep the cores busy even while a test waits, so more
+// tests at once would each last longer and use more processor time in all.
 func Overlap(n int) {
+	if Race {
+		return
+	}
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
