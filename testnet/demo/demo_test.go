@@ -28,8 +28,7 @@ func outcomes(t *testing.T, c demo.Config) []demo.Outcome {
 
 // The story that the demo tells is true: the order of the lanes, not their figures.
 func TestTheStory(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
+	testkit.Numerical(t)
 	c := demo.Default()
 	all := outcomes(t, c)
 	wait, drop, ours := all[0], all[1], all[2]

@@ -254,8 +254,7 @@ func ranked(t *testing.T, change func(*Question)) *Ranking {
 
 // With ideal links and constant steps the full graph is best; with slow uplinks it is not.
 func TestSuggestWeighsMixingAgainstThroughput(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
+	testkit.Numerical(t)
 	free := ranked(t, nil)
 	if best := free.Graphs[0]; best.Graph != "full" || math.Abs(best.Score-1) > 1e-6 {
 		t.Errorf("free links: %+v", best)
@@ -272,6 +271,11 @@ func TestSuggestWeighsMixingAgainstThroughput(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSuggestLimitsTheDegree(t *testing.T) {
+	t.Parallel()
+	testkit.Slow(t)
 	few := ranked(t, func(q *Question) { q.DegreeMax = 3 })
 	for _, c := range few.Graphs {
 		if c.Degree > 3 {

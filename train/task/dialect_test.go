@@ -153,8 +153,7 @@ func (d dialect) save(t *testing.T, s sheet) string {
 
 // TestEveryDialectGivesTheSameModel also checks that the model reads the same rows to predict from.
 func TestEveryDialectGivesTheSameModel(t *testing.T) {
-	testkit.Slow(t)
-	t.Parallel()
+	testkit.Numerical(t)
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
