@@ -27,7 +27,7 @@ var autoRecipe = definition{
 	reads: "local_steps",
 	defaults: func(o *Options) {
 		pulseDefaults(o)
-		defaultCodec(o, vec.Auto)
+		setDefault(&o.Codec.Kind, vec.Auto)
 	},
 	adaptiveSteps: true,
 	traits:        always(Covered | Replicas),

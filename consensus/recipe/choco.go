@@ -23,7 +23,7 @@ var chocoRecipe = definition{
 	defaults: func(o *Options) {
 		quorumDefaults(o)
 		setDefault(&o.Momentum, 0.3)
-		defaultCodec(o, vec.TopK)
+		setDefault(&o.Codec.Kind, vec.TopK)
 	},
 	traits: quorumTraits,
 	build:  buildQuorum,

@@ -84,13 +84,6 @@ func Complete(o Options) Options {
 
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
-// defaultCodec sets a recipe's codec, unless the options ask for dense estimates.
-func defaultCodec(o *Options, kind vec.CodecKind) {
-	if !o.Dense {
-		setDefault(&o.Codec.Kind, kind)
-	}
-}
-
 type warnings []Warning
 
 func (w *warnings) add(applies bool, id, format string, args ...any) {

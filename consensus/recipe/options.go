@@ -42,7 +42,6 @@ type Options struct {
 	Robust      Robust
 	Attackers   int // Byzantine neighbours that Robust tolerates
 	Codec       vec.Codec
-	Dense       bool // send full estimates, even if the recipe has a default codec; Codec.Kind takes precedence
 	Share       Sharing
 	Shards      int                   // with ByShards: the number of shards
 	Lease       protocol.Duration     // with ByShards: time without news after which a lease expires

@@ -138,11 +138,7 @@ func Build(o Options) engine.Policy {
 		Codec: o.Codec, Schedule: o.Schedule, Pooled: o.Share != "", Shards: o.Shards, Lease: o.Lease,
 		Conserves: Traits(o)&Conserved != 0,
 	}
-	if o.Dense && o.Codec.Kind == vec.Dense {
-		// The handshake accepts neighbours that use the recipe's default codec, so their frames must still decode.
-		p.Codec, p.SendDense = Complete(Options{Recipe: o.Recipe}).Codec, true
-	}
-	if p.Codec.Kind != vec.Dense {
+	if o.Codec.Kind != vec.Dense {
 		p.Link = engine.CodecLink()
 	}
 	return p

@@ -142,7 +142,7 @@ func (CodecKind) Choices() []string {
 // Codec configures the compression of estimates.
 type Codec struct {
 	// Kind is the codec: dense sends float32 values, and auto chooses dense or int8 to suit the links. The default is
-	// auto under recipe auto, top-k under choco, and otherwise dense.
+	// dense. Recipes auto and choco replace dense by auto and top-k, even if it is set explicitly.
 	Kind CodecKind `yaml:"kind,omitempty"`
 	// Block is the size of a group of values that share a scale (int8). The default is 256.
 	Block int `yaml:"block,omitempty" jsonschema:"minimum=0"`
@@ -248,7 +248,7 @@ func (t Train) Options() consensus.Options {
 	o.Robust, o.Attackers, o.Share = t.Robust, t.Attackers, t.Share
 	o.Shards, o.Lease = t.Shards.Count, t.Shards.Lease.Core()
 	o.Codec, o.Schedule = t.Codec.core(), topology.ScheduleSpec(t.Schedule)
-	o.Dense, o.NoNormalise = t.Codec.Kind == "dense", t.NoNormalise
+	o.NoNormalise = t.NoNormalise
 	if t.Pulse != nil {
 		o.Pulse = &consensus.PulseOptions{
 			MaxPieces: t.Pulse.MaxPieces, NoMidBlock: t.Pulse.NoMidBlock, Jump: t.Pulse.Jump,

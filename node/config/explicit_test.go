@@ -23,13 +23,12 @@ func composed(t *testing.T, train string) consensus.Options {
 	return composition.Options
 }
 
-func TestAnExplicitDenseCodecIsKept(t *testing.T) {
+// The released manual says that these recipes replace dense, so existing configurations rely on it.
+func TestRecipesReplaceAnExplicitDenseCodec(t *testing.T) {
 	t.Parallel()
 	for train, want := range map[string]vec.CodecKind{
-		"{recipe: auto}":                vec.Auto,
-		"{recipe: auto, codec: dense}":  vec.Dense,
-		"{recipe: choco}":               vec.TopK,
-		"{recipe: choco, codec: dense}": vec.Dense,
+		"{recipe: auto, codec: dense}":  vec.Auto,
+		"{recipe: choco, codec: dense}": vec.TopK,
 	} {
 		if got := composed(t, train).Codec.Kind; got != want {
 			t.Errorf("%s: the codec is %q, want %q", train, got, want)

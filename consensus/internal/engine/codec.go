@@ -41,7 +41,7 @@ func (c *codecLink) encodeLast(m *Machine, n *Neighbour, renumber bool) protocol
 		m.uplink.seq++
 		e.Seq = m.uplink.seq
 	}
-	dense := m.policy.SendDense || m.policy.Codec.Kind == vec.Auto && !n.link.lagging &&
+	dense := m.policy.Codec.Kind == vec.Auto && !n.link.lagging &&
 		float64(m.timing.denseSend) <= maxDenseShare*float64(m.MedianStep())*float64(m.policy.LocalSteps)
 	return c.coder(m).Encode(&n.codec, e, dense)
 }

@@ -37,7 +37,6 @@ type Settings struct {
 	Robust        Robust
 	Attackers     int
 	Codec         vec.Codec
-	SendDense     bool // Codec only decodes
 	Schedule      topology.ScheduleSpec
 	Pooled        bool // data are divided by package shard
 	Shards        int
