@@ -16,7 +16,8 @@ func TestJoiningPeerFetchesState(t *testing.T) {
 	a := startWithConsole(t, agentConfig(t, "lab-pc"), &sa)
 	testkit.Eventually(t, "a good estimate", func() bool {
 		score, err := a.task.Evaluate(a.Estimate().Params)
-		return err == nil && score.Accuracy > 0.85
+		// Earlier, the accuracy can fall by a tenth before the joining peer fetches the state.
+		return err == nil && score.Accuracy > 0.85 && a.Estimate().Steps > 300
 	})
 	before := a.Estimate()
 	config := agentConfig(t, "home-gpu", a.Addrs()...)
