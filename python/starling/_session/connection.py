@@ -96,6 +96,8 @@ class Connection:
             self._model.give()
         if loss is not None and math.isfinite(loss):
             fields["loss"] = float(loss)
+        elif loss is not None:
+            fields["loss_not_finite"] = True
         self.waits = True
         link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)
 
