@@ -59,6 +59,7 @@ func TestPrintedDefaultsAreThoseThatRun(t *testing.T) {
 		}
 		printed.Gamma, want.Gamma = cmp.Or(printed.Gamma, 1), cmp.Or(want.Gamma, 1)
 		printed.Codec, want.Codec = printed.Codec.WithDefaults(), want.Codec.WithDefaults()
+		printed.NoNormalise = false // only records that the key was set; Normalise has the value
 
 		if d := diff.Diff(printed, want); d != "" {
 			t.Errorf("starling recipes %s (-printed +runs):\n%s", r.Name, d)
