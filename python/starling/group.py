@@ -271,7 +271,7 @@ class Group(Mesh):
             self._combined.broadcast(self.connection.changes)
         self.connection.arrivals, self.connection.changes = None, []
         ending = {"stopped": self.session.stopped, "checked": self.session.checked}
-        fields = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
+        fields: dict[str, Any] = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
         for remote in self._remotes:
             remote.send("release", fields, changed, self.session.closed, failure)
         return changed
