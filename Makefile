@@ -8,7 +8,7 @@ FIRST     ?= 1
 SOAK      ?= 1h
 UPLOT     ?= 1.6.32
 
-GOLANGCI_LINT := bin/golangci-lint-v2.12.2
+GOLANGCI_LINT := bin/golangci-lint-v2.15.0
 GOFUMPT       := bin/gofumpt-v0.12.0
 
 .DEFAULT_GOAL := build
