@@ -79,9 +79,7 @@ func redirectsFor(folder string, written, actual []settings.Path) (redirects []R
 
 // readCopy decodes the manifest of a job's folder without checking it. Its paths stay as they are written.
 func readCopy(text []byte) *Loaded {
-	m := Default()
-	sources := settings.Sources{Files: []settings.File{{Name: "-", Text: text}}}
-	return &Loaded{Manifest: m, Document: settings.Load(m, sources)}
+	return decode(settings.Sources{Files: []settings.File{{Name: "-", Text: text}}})
 }
 
 // allInputs lists the inputs under each case, swept value and tuning candidate, and then those of the manifest itself.
