@@ -83,9 +83,10 @@ def test_only_mesh_uses_its_private_members():
     private = r"([Mm]esh|current|previous|\.session|\.connection)\._[a-z]\w*$"
     uses = [
         f"{module}: {ast.unparse(node)}"
-        for module in SOURCES.keys() - {"mesh", "state"}
+        for module in SOURCES.keys() - {"mesh"}
         for node in ast.walk(TREES[module])
         if isinstance(node, ast.Attribute) and re.search(private, ast.unparse(node))
+        if not (module == "state" and ast.unparse(node.value) == "previous")  # which is a State there
     ]
     assert uses == []
 
