@@ -18,10 +18,7 @@ def test_a_step_says_whether_its_loss_is_finite(tmp_path, logged, loss, want):
     def talk(side):
         side.welcome()
         side.turn()
-        body, _ = side.link.read()
-        if body["kind"] == "log":
-            body, _ = side.link.read()
-        side.go()
+        body = side.turn()
         assert {key: value for key, value in body.items() if key.startswith("loss")} == want
         assert "loss_not_finite" not in side.turn()
         side.expect("bye")
