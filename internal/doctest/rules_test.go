@@ -1,8 +1,10 @@
 package doctest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -161,29 +163,56 @@ func (r *reader) goTest(c command) error {
 			names[begin] = value
 		case slices.Contains(ownFlags, flag):
 		case strings.HasPrefix(flag, "-"):
-			custom = append(custom, words[i])
+			custom = append(custom, flag[1:])
 		}
 	}
-	list := exec.Command("go", append([]string{"list", "-f", "{{.Dir}}", "--"}, packages...)...)
-	list.Dir = root()
-	dirs, err := list.Output()
-	if err != nil || len(packages) == 0 {
+	sources, err := testSources(packages)
+	if err != nil {
 		return fmt.Errorf("packages %q: %w", packages, err)
 	}
 	for begin, pattern := range names {
-		if err := declared(strings.Fields(string(dirs)), begin, strings.Trim(pattern, `'"`)); err != nil {
+		if err := declared(sources, begin, strings.Trim(pattern, `'"`)); err != nil {
 			return err
 		}
 	}
-	if len(custom) == 0 {
-		return nil
+	for _, name := range custom {
+		imported := name == "rewrite" && bytes.Contains(sources, []byte(`/datadriven"`))
+		if !imported && !regexp.MustCompile(`\bflag\.\w+\("`+regexp.QuoteMeta(name)+`"`).Match(sources) {
+			return fmt.Errorf("no test defines the flag -%s", name)
+		}
 	}
-	none := append([]string{"go test -vet=off -run '^$'"}, append(packages, custom...)...)
-	return r.shell(root(), strings.Join(none, " "))
+	return nil
+}
+
+// testSources returns the text of all test files in packages such as ./vec and ./consensus/...
+func testSources(packages []string) (sources []byte, err error) {
+	for _, p := range packages {
+		dir, recursive := strings.CutSuffix(p, "/...")
+		top := filepath.Join(root(), dir)
+		if err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case d.IsDir() && path != top && (!recursive || d.Name() == "bin" || d.Name()[0] == '.'):
+				return fs.SkipDir
+			case strings.HasSuffix(path, "_test.go"):
+				text, err := os.ReadFile(path)
+				sources = append(sources, text...)
+				return err
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	if sources == nil {
+		return nil, errors.New("no test files")
+	}
+	return sources, nil
 }
 
 // declared checks that a pattern matches a test, benchmark or fuzz target. It accepts the idioms for none and all.
-func declared(dirs []string, begin, pattern string) error {
+func declared(sources []byte, begin, pattern string) error {
 	if pattern == "^$" || pattern == "." || pattern == "NONE" {
 		return nil
 	}
@@ -191,22 +220,9 @@ func declared(dirs []string, begin, pattern string) error {
 	if err != nil {
 		return err
 	}
-	function := regexp.MustCompile(`(?m)^func (` + begin + `\w*)\(`)
-	for _, dir := range dirs {
-		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
-		if err != nil {
-			return err
-		}
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				return err
-			}
-			for _, m := range function.FindAllSubmatch(text, -1) {
-				if want.Match(m[1]) {
-					return nil
-				}
-			}
+	for _, m := range regexp.MustCompile(`\nfunc (`+begin+`\w*)\(`).FindAllSubmatch(sources, -1) {
+		if want.Match(m[1]) {
+			return nil
 		}
 	}
 	return fmt.Errorf("no %s function matches %q", begin, pattern)
@@ -239,6 +255,7 @@ func TestRules(t *testing.T) {
 	for _, bad := range []string{
 		"go test ./nowhere", "go test ./vec -run TestNothingOfThatName", "make tea", "make fuzz TEA=1m", "false",
 		"git clone elsewhere", "go test", "go test -bench=NoSuch ./vec", "echo x > nowhere/y",
+		"go test ./vec -rewrite", "go test ./consensus -run Survivor",
 	} {
 		if ruleOf(bad).try(r, command{text: bad}) == nil {
 			t.Errorf("no error for %q", bad)
@@ -246,6 +263,7 @@ func TestRules(t *testing.T) {
 	}
 	for _, good := range []string{
 		"go test -count=1 ./vec -bench=. -run '^$' -benchmem", "make fuzz FUZZTIME=1m", "true",
+		"go test ./wire -rewrite", "go test ./consensus/... -run Survivor",
 	} {
 		if err := ruleOf(good).try(r, command{text: good}); err != nil {
 			t.Errorf("%s: %v", good, err)
