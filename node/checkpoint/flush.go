@@ -23,7 +23,7 @@ func (s *Store) writeFile(path string, write func(io.Writer) error) (FileInfo, e
 	if err != nil {
 		return FileInfo{}, err
 	}
-	buffered := bufio.NewWriterSize(file, 256<<10)
+	buffered := bufio.NewWriterSize(file, 64<<10)
 	if err = write(buffered); err == nil {
 		err = buffered.Flush()
 	}
