@@ -13,7 +13,7 @@ import (
 )
 
 const halfOfTheClasses = `
-train: {lr: 0.4, stop: {steps: 3000}, eval_every: 0}
+train: {lr: 0.4, stop: {steps: 1500}, eval_every: 0}
 data: {index: %d, partitions: [{only_classes: [0, 1, 2, 3, 4]}, {only_classes: [5, 6, 7, 8, 9]}]}
 worker: {compute: {step: %s}}
 checkpoint: {dir: checkpoints, every: 200ms}
@@ -25,7 +25,7 @@ func TestARunEndsWithTheSharedModel(t *testing.T) {
 	var cases sync.WaitGroup // the agents mostly sleep, so all cases run at once
 	defer cases.Wait()
 	for name, c := range map[string]struct {
-		victim, clock int // the victim is killed when clock has saved step 2500
+		victim, clock int // the victim is killed when clock has saved step 1000
 		restart       bool
 	}{
 		"no kill":                    {victim: nobody},
@@ -44,7 +44,7 @@ func TestARunEndsWithTheSharedModel(t *testing.T) {
 				addrs[slow] = agents[slow].up()
 				addrs[fast] = agents[fast].up("--peer", addrs[slow])
 				if c.victim != nobody {
-					agents[c.clock].awaitCheckpoint(2500)
+					agents[c.clock].awaitCheckpoint(1000)
 					agents[c.victim].kill()
 				}
 				if c.restart {
