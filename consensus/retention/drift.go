@@ -34,20 +34,9 @@ const (
 	driftLimit = 0.7
 )
 
-// addDifference adds a*(to - from) to dst, which may be from.
-func addDifference(dst []float32, a float32, from, to []float32) {
-	var scratch [1024]float32
-	for lo := 0; lo < len(dst); lo += len(scratch) {
-		hi := min(lo+len(scratch), len(dst))
-		difference := scratch[:hi-lo]
-		vec.Combine(difference, to[lo:hi], -1, from[lo:hi])
-		vec.Combine(dst[lo:hi], dst[lo:hi], a, difference)
-	}
-}
-
 // record adds the update of a block to sum, without the correction that the recipe applied to it.
 func (d *drift) record(job protocol.Train, done protocol.Trained) {
-	addDifference(d.sum, 1, job.Params, done.Params)
+	vec.MoveInto(d.sum, d.sum, 1, job.Params, done.Params)
 	if job.Drift != nil {
 		vec.Axpy(d.sum, -float32(done.Steps), job.Drift)
 	}
@@ -76,7 +65,7 @@ func (d *drift) update(x []float32, peers int) {
 		d.high = d.survival < driftLimit
 		vec.Axpy(d.sum, -rate, d.sum)
 	}
-	addDifference(d.mean, rate, d.mean, x)
+	vec.MoveInto(d.mean, d.mean, rate, d.mean, x)
 }
 
 // moved returns how far the estimate moved along sum, as a fraction of sum. Tensors are weighted by size, not by

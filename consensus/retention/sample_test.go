@@ -20,19 +20,3 @@ func TestASampleMeasuresWhatExchangesLeave(t *testing.T) {
 		}
 	}
 }
-
-func TestAddDifferenceMatchesTheScalarLoop(t *testing.T) {
-	for _, n := range []int{0, 7, 1024, 2500} {
-		got, to, want := make([]float32, n), make([]float32, n), make([]float32, n)
-		for i := range got {
-			got[i], to[i] = 1/float32(i+1), float32(i)/7
-			want[i] = got[i] + float32(0.3*(to[i]-got[i]))
-		}
-		addDifference(got, 0.3, got, to)
-		for i := range got {
-			if got[i] != want[i] {
-				t.Fatalf("value %d of %d is %v, want %v", i, n, got[i], want[i])
-			}
-		}
-	}
-}

@@ -51,7 +51,7 @@ func (a *storedAnchor) pull(lo int, x []float32, tensors []vec.Range, share floa
 				return err
 			}
 			own := x[at-lo:][:len(anchor)]
-			addDifference(own, share, own, anchor)
+			vec.MoveInto(own, own, share, own, anchor)
 		}
 	}
 	return nil
