@@ -180,16 +180,20 @@ func TestIDXLayouts(t *testing.T) {
 // Small sets store scaled values, and large ones pixels.
 func TestImagesReadAlikeAtAnySize(t *testing.T) {
 	t.Parallel()
-	for _, count := range []int{3, 1 << 18} {
+	image := []byte{0, 51, 102, 153, 204, 255, 204, 153, 102, 51, 255} // eight at once, and three more
+	want := []float32{0, 0.2, 0.4, 0.6, 0.8, 1, 0.8, 0.6, 0.4, 0.2, 1}
+	for _, count := range []int{3, 1 << 15} {
 		files := small()
-		files["train-images-idx3-ubyte"] = array(bytes.Repeat([]byte{51, 255}, count), uint32(count), 1, 2)
+		files["train-images-idx3-ubyte"] = array(bytes.Repeat(image, count), uint32(count), 1, 11)
+		files["t10k-images-idx3-ubyte"] = array(image, 1, 1, 11)
+		files["t10k-labels-idx1-ubyte"] = array([]byte{1}, 1)
 		files["train-labels-idx1-ubyte"] = array(bytes.Repeat([]byte{1}, count), uint32(count))
 		split, err := data.IDX(t.Context(), "grey", folder(t, files), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		x := make([]float32, 2)
-		if y := split.Train.Read(count-1, x); y != 1 || !slices.Equal(x, []float32{0.2, 1}) {
+		x := make([]float32, len(image))
+		if y := split.Train.Read(count-1, x); y != 1 || !slices.Equal(x, want) {
 			t.Errorf("the last of %d images is %v with the label %v", count, x, y)
 		}
 	}

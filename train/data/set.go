@@ -41,10 +41,19 @@ func (s *Set) Read(i int, x []float32) float32 {
 		copy(x, s.x[i*width:(i+1)*width])
 		return s.y[i]
 	}
-	for k, p := range s.pixels[i*width : (i+1)*width] {
-		x[k] = s.level[p]
-	}
+	scalePixels(x, s.pixels[i*width:(i+1)*width], &s.level)
 	return s.y[i]
+}
+
+// scalePixels writes the level of each pixel to x. It is unrolled because it would take a fifth of a run on MNIST.
+func scalePixels(x []float32, pixels []byte, level *[256]float32) {
+	for ; len(pixels) >= 8 && len(x) >= 8; x, pixels = x[8:], pixels[8:] {
+		x[0], x[1], x[2], x[3] = level[pixels[0]], level[pixels[1]], level[pixels[2]], level[pixels[3]]
+		x[4], x[5], x[6], x[7] = level[pixels[4]], level[pixels[5]], level[pixels[6]], level[pixels[7]]
+	}
+	for k, p := range pixels {
+		x[k] = level[p]
+	}
 }
 
 // Class returns the index of a class by its name.
