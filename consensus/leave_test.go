@@ -60,6 +60,22 @@ func TestLeavingConservesMass(t *testing.T) {
 	})
 }
 
+// A fast peer halves its mass with every block until its slow neighbour answers. What it hands over is then too small
+// a change of the running sum to be mixed, and no later estimate adds to it.
+func TestLeavingHandsOverATinyMass(t *testing.T) {
+	w := newNetwork(t, ring(2, 1), Options{Recipe: "sgp"}, spread)
+	w.step = jitter(1, map[Peer]float64{"b": 100})
+	w.run(14_000)
+	if left := w.peers["a"].State().Mass; left <= 0 || left > 1e-3 {
+		t.Fatalf("a has the mass %v, want a tiny one", left)
+	}
+	w.feed("a", Leaving{})
+	w.run(15_000)
+	if got := w.peers["b"].State().Mass; math.Abs(got-2) > 1e-12 {
+		t.Errorf("b has the mass %v, want 2", got)
+	}
+}
+
 // After a peer leaves, the trackers sum to the updates of the remaining peers, without a new generation.
 func TestLeavingKeepsTheTrackingInvariant(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {

@@ -144,6 +144,8 @@ func (p *sgp) Decode(m *engine.Machine, n *engine.Neighbour, e protocol.Estimate
 	l.LastRound = m.Round()
 	if mass, _ := l.Take(e); mass.Weight >= minMass && mass.Vector != nil {
 		l.Pending.Add(mass)
+	} else if e.Last {
+		p.weight += mass.Weight // too little to move the estimate
 	}
 	if e.Last {
 		p.absorb(m, l.Pending)

@@ -141,7 +141,8 @@ func (l *Ledger) weightBetween(after, until uint64) float64 {
 	return sum
 }
 
-// Take returns the part of e's sum that was not counted before, or the reason why it counts nothing.
+// Take returns the part of e's sum that was not counted before, or the reason why it counts nothing. If the change
+// of a last estimate is within rounding error, Take returns only its weight, which is a float64.
 func (l *Ledger) Take(e protocol.Estimate) (Delta, string) {
 	if e.Seq <= l.seen {
 		return Delta{}, protocol.ReasonOldEstimate
@@ -159,7 +160,10 @@ func (l *Ledger) Take(e protocol.Estimate) (Delta, string) {
 		added = sum.minus(l.taken[last])
 	}
 	if added.Weight < minChange*added.scale {
-		return Delta{}, "change is within rounding error"
+		if !e.Last {
+			return Delta{}, "change is within rounding error"
+		}
+		added = Delta{Weight: max(added.Weight, 0)}
 	}
 	l.remember(sum)
 	l.seen = e.Seq
