@@ -152,8 +152,9 @@ class Mesh:
 
     def log(self, **values: float) -> None:
         """Show figures in the agent's metrics, events and state. The loss goes with the next step."""
-        finite = {name: float(v) for name, v in values.items() if math.isfinite(v)}
-        self.session.loss = finite.pop("loss", float(values["loss"]) if "loss" in values else self.session.loss)
+        finite = {name: float(v) for name, v in values.items() if math.isfinite(v) and name != "loss"}
+        if "loss" in values:
+            self.session.loss = float(values["loss"])
         if self.connection.link is not None and finite:
             with suppress(OSError):  # the next step will notice
                 self.connection.link.send("log", values=finite)
