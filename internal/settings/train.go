@@ -14,6 +14,11 @@ import (
 type Train struct {
 	// Task selects the data set and the built-in model.
 	Task Task `yaml:"task,omitempty"`
+	// Goal is what more peers are used for. With sooner, the run is one job: peers share a clock that counts the steps
+	// of the script as written, raise their learning rate by a measured gain, and end together with one model. With
+	// better, every peer runs the whole schedule, which reaches a lower loss in the same time. The default is better,
+	// and starling init writes sooner.
+	Goal Goal `yaml:"goal,omitempty" jsonschema:"enum=sooner,enum=better"`
 	// Recipe is the algorithm by which peers wait for and average with their neighbours. The command starling recipes
 	// lists them.
 	Recipe Recipe `yaml:"recipe,omitempty"`
@@ -22,7 +27,7 @@ type Train struct {
 	LocalSteps int `yaml:"local_steps,omitempty" jsonschema:"minimum=0,maximum=1000000"`
 	// LR is the learning rate of a built-in model.
 	LR float64 `yaml:"lr,omitempty" jsonschema:"exclusiveMinimum=0"`
-	// LRSchedule varies the learning rate with the peer's own step count.
+	// LRSchedule varies the learning rate with the peer's own step count or, with goal sooner, with the run's clock.
 	LRSchedule train.Schedule `yaml:"lr_schedule,omitempty"`
 	// Momentum is the SGD momentum of a built-in model.
 	Momentum float64 `yaml:"momentum,omitempty" jsonschema:"minimum=0,exclusiveMaximum=1"`
@@ -101,6 +106,15 @@ func (t *Train) decoded(key string) {
 }
 
 func (t Train) keepsZero(key string) bool { return key == "normalise" && t.NoNormalise }
+
+// Goal is what more peers are used for.
+type Goal string
+
+// Values of Goal. The empty one means Better.
+const (
+	Sooner Goal = "sooner"
+	Better Goal = "better"
+)
 
 // Shards configures the leasing of data shards.
 type Shards struct {
@@ -195,7 +209,7 @@ type Pulse struct {
 type Stop struct {
 	// Time is the time limit, counted from the start of the run.
 	Time Duration `yaml:"time,omitempty"`
-	// Steps is the limit on each peer's local steps.
+	// Steps is the limit on each peer's local steps or, with goal sooner, on the run's clock.
 	Steps int `yaml:"steps,omitempty" jsonschema:"minimum=0"`
 	// Target is the value of a metric at which training ends.
 	Target *Target `yaml:"target,omitempty"`

@@ -10,7 +10,9 @@ var consensusRules = map[string]importRule{
 		pure: true,
 	},
 	"consensus/lifecycle": {
-		may:  []string{"consensus", "consensus/protocol", "consensus/retention", "vec"},
+		may: []string{
+			"consensus", "consensus/protocol", "consensus/retention", "consensus/job", "consensus/fragment", "vec",
+		},
 		why:  "joining and ending use only the public interface of a recipe's machine",
 		pure: true,
 	},
@@ -42,6 +44,11 @@ var consensusRules = map[string]importRule{
 	"consensus/retention": {
 		may:  []string{"consensus/protocol", "consensus/fragment", "vec"},
 		why:  "anchoring is arithmetic on estimates and needs no machine",
+		pure: true,
+	},
+	"consensus/job": {
+		may:  []string{"consensus/protocol", "consensus/fragment", "vec", "internal/seed"},
+		why:  "the run's clock and the gain are arithmetic on reports and need no machine",
 		pure: true,
 	},
 	"consensus/codec": {

@@ -112,6 +112,9 @@ type Train struct {
 	// Initial is the path of a safetensors file or checkpoint to start from. Its content must be the same on every
 	// peer.
 	Initial settings.Path `yaml:"initial,omitempty"`
+	// MinPeers holds the first step until this many peers are ready, this one included. A peer that joins a run in
+	// progress does not wait.
+	MinPeers int `yaml:"min_peers,omitempty" jsonschema:"minimum=0,maximum=4096"`
 	// EvalEvery is the interval between evaluations on the held-out samples. 0 evaluates only at the end.
 	EvalEvery settings.Duration `yaml:"eval_every,omitempty"`
 }

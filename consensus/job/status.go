@@ -1,0 +1,34 @@
+package job
+
+import "github.com/starling-ml/starling/consensus/protocol"
+
+// Status describes the run as one peer sees it.
+type Status struct {
+	Position float64 // the run's clock, in steps of the script as written
+	Total    uint64  // at which the run ends; 0: unknown
+	Follows  bool    // this peer's trainer follows the clock
+	Steps    uint64  // that this peer has trained itself, also before a restart
+
+	Gain     float64 // factor on the learning rate, at least 1
+	Peers    float64 // combined speed of the training peers, in units of the fastest
+	Interval float64 // steps of the fastest peer between two exchanges of the whole model; 0: there was none
+	Averaged bool    // the model has been averaged with a neighbour's, also before a restart
+
+	// Speedup is the time that the fastest peer alone would have needed for the steps that this peer has witnessed,
+	// over the time that they took. It is 0 until it is measured.
+	Speedup   float64
+	Remaining protocol.Duration // estimated; 0: unknown
+
+	Neighbours []NeighbourStatus // sorted by name; includes those that have finished
+}
+
+// NeighbourStatus is what a neighbour last reported.
+type NeighbourStatus struct {
+	Peer     protocol.Peer
+	Steps    uint64 // as Status.Steps
+	Total    uint64
+	Finished bool // it has reached its total
+}
+
+// Done reports whether the clock has reached the total.
+func (s Status) Done() bool { return s.Total > 0 && s.Position >= float64(s.Total) }
