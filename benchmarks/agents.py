@@ -74,7 +74,7 @@ class Agent:
 
     def start(self, script: Sequence[str], others: Sequence[Agent]) -> None:
         """Start the agent, which starts the script."""
-        settings = ["network.discovery.mdns=false", "worker.restarts=0"]
+        settings = ["network.discovery.mdns=false", "worker.restarts=0", "train.goal=better"]
         settings += ["observe.events.file=events", "observe.events.level=step", *self._options.set]
         command = [self._options.binary, "exec", "--listen", self._listen, "--http", ""]
         command += [f"--set={setting}" for setting in settings] + [f"--peer={other.address}" for other in others]

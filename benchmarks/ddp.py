@@ -93,6 +93,8 @@ def run(options: Any, lane: str, folder: pathlib.Path) -> int:
                 "127.0.0.1:0",
                 "--set",
                 "network.discovery.mdns=false",
+                "--set",
+                "train.goal=better",
             ]
             command = ["starling", "exec", *local, *LANES[lane], *address, "--", *command]
         with (home / "log").open("w") as log:

@@ -32,11 +32,16 @@ var dedicated = []struct {
 	{"announce", "network.announce", listFlag("addresses to announce to other peers")},
 	{"peer", "network.peers", listFlag("addresses of peers: host:port or multiaddrs")},
 	{"recipe", "train.recipe", stringFlag("how peers wait and mix")},
+	{"min-peers", "train.min_peers", countFlag("hold the first step until this many peers are ready")},
 	{"http", "observe.http", stringFlag("host:port of the dashboard, metrics and health checks")},
 }
 
 func stringFlag(usage string) func(*pflag.FlagSet, string) {
 	return func(flags *pflag.FlagSet, name string) { flags.String(name, "", usage) }
+}
+
+func countFlag(usage string) func(*pflag.FlagSet, string) {
+	return func(flags *pflag.FlagSet, name string) { flags.Int(name, 0, usage) }
 }
 
 // listFlag defines a flag that may be repeated or hold a comma-separated list. Its value prints as a YAML list.

@@ -55,6 +55,8 @@ func forge(fields string) string {
 func TestTheJoinerGetsTheSharedSettings(t *testing.T) {
 	for _, sections := range []string{
 		"",
+		"train: {goal: sooner, min_peers: 4}",
+		"train: {goal: better}",
 		"train: {recipe: quorum, wait: {quorum: 1, grace: 0.5x, timeout: 2s}, codec: {kind: top-k, keep: 0.1}, " +
 			"lr: 1e-7, seed: 9223372036854775807, lr_schedule: {kind: cosine, steps: 9}, task: {model: mlp-8}, " +
 			"stop: {time: 90m, target: {metric: eval/loss, at_most: 0}}}\ntopology: {graph: circulant, degree: 2}",

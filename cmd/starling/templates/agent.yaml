@@ -27,6 +27,8 @@ topology:
 train:                           # peers must agree on the model and the recipe; lr and batch may differ
   # The built-in digits; or mnist, fashion-mnist, {dataset: csv, path: my.csv, label: price, model: linear}
   task: {dataset: digits, model: mlp-48, batch: 16}
+  goal: sooner                   # more peers finish the run sooner; better: a lower loss in the same time
+  # min_peers: 0                 # hold the first step until this many peers are ready
   recipe: auto                   # how peers wait and mix: starling recipes
   lr: 0.1
   # momentum: 0
