@@ -67,6 +67,16 @@ func (in *inputs) sources(kind string, files []settings.File) settings.Sources {
 	}
 }
 
+// given returns the value of the last --set for a key, or "".
+func (in *inputs) given(key string) string {
+	for _, pair := range slices.Backward(in.set) {
+		if value, ok := strings.CutPrefix(pair, key+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
 // command returns the command line that runs a subcommand with the same files and settings.
 func (in *inputs) command(subcommand ...string) string {
 	if len(in.set) == 0 && slices.Equal(in.files, []string{"agent.yaml"}) {

@@ -33,7 +33,8 @@ type invite struct {
 
 	config *node.Config
 	key    gossip.RunKey
-	notes  []string // for standard error
+	agent  *launchRecord // nil unless the agent of this configuration runs here
+	notes  []string      // for standard error
 }
 
 // newInvite returns `starling invite`.
@@ -44,7 +45,7 @@ func newInvite() *cobra.Command {
 		Long: "Prints a starling join command that holds the run's name, its key, addresses of\n" +
 			"members and the settings that all peers share. With a key it is a secret.\n\n" +
 			"The settings come from agent.yaml, or -f and --set. The addresses come from the\n" +
-			"running agent, which is asked as by starling status, or else from\n" +
+			"running agent, even while its script loads the model, or else from\n" +
 			"network.announce and network.peers.",
 		Example: "  starling invite\n  starling invite --valid 2h --address /dns/lab.example.org/tcp/4001",
 		RunE:    in.run,
@@ -63,7 +64,7 @@ func (in *invite) run(cmd *cobra.Command, args []string) error {
 	if err := in.load(); err != nil {
 		return err
 	}
-	inv, err := invitation.New(in.config, usesScript(in.config))
+	inv, err := invitation.New(in.config, usesScript(in.config) || in.agent != nil && in.agent.Script)
 	if err != nil {
 		return err
 	}
@@ -97,7 +98,8 @@ func parseValidity(text string) (time.Duration, error) {
 	return valid, nil
 }
 
-// load reads the configuration and the run key.
+// load reads the configuration and the run key. The goal and min_peers are those of the running agent, which may have
+// them from its flags, unless --set names them.
 func (in *invite) load() (err error) {
 	in.config, _, err = in.loadAgent(hint.Command("init") + " writes one, or name the agent's configuration with -f")
 	if err != nil {
@@ -105,6 +107,15 @@ func (in *invite) load() (err error) {
 	}
 	if in.key, err = node.LoadRunKey(in.config.Access); err != nil {
 		return usage("%w", err)
+	}
+	if in.agent = readLaunch(in.config); in.agent == nil {
+		return nil
+	}
+	if in.given("train.goal") == "" {
+		in.config.Train.Goal = in.agent.Goal
+	}
+	if in.given("train.min_peers") == "" {
+		in.config.Train.MinPeers = in.agent.MinPeers
 	}
 	return nil
 }
@@ -129,6 +140,11 @@ func usesScript(c *node.Config) bool {
 // entry returns the addresses for the invitation, best first.
 func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 	state, _, askErr := in.askAgent(cmd.Context(), in.config, args)
+	if askErr != nil && len(args) == 0 && in.agent != nil && len(in.agent.Entry) > 0 {
+		state, askErr = in.agent.state(), nil
+		in.note("addresses", "are from the agent's start, because it does not answer, as while its script loads the "+
+			"model;\n%11sa joining peer keeps trying them", "")
+	}
 	addresses := slices.Clone(in.addresses)
 	switch {
 	case askErr == nil:

@@ -216,16 +216,6 @@ func (j *join) supply(local map[string]any, need string) (ok bool, err error) {
 	return true, err
 }
 
-// given returns the value of the last --set for a key, or "".
-func (j *join) given(key string) string {
-	for _, pair := range slices.Backward(j.set) {
-		if value, ok := strings.CutPrefix(pair, key+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
-
 // installKey writes the invitation's run key to access.key_file, or checks that the configuration already has it.
 func (j *join) installKey(c *node.Config) error {
 	inv, path := j.invitation, string(c.Access.KeyFile)

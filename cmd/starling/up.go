@@ -59,6 +59,7 @@ type up struct {
 	script  []string // the command of exec
 
 	unrecorded atomic.Pointer[string] // the HTTP address, if the agent could not record it
+	reached    atomic.Bool            // the agent has had a neighbour
 }
 
 // newUp returns `starling up`.
@@ -120,10 +121,11 @@ func (u *up) run(cmd *cobra.Command) error {
 	paceGC()
 	info := build.Read()
 	say := stderrPrinter(cmd)
+	defer recordLaunch(config)()
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: cmd.Context().Done(),
-		Command: u.commands(cmd.Flags()),
+		Command: u.commands(cmd.Flags()), Watch: u.noticePeer,
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
 	if attaches && node.AgentRuns(err) {
@@ -169,8 +171,9 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
 	if u.require > 0 {
-		go requirePeers(ctx, n, u.require, cancel)
+		go u.requirePeers(ctx, n, cancel)
 	}
+	resumed := n.Estimate().Steps
 	result, err := n.Run(ctx)
 	if cause := context.Cause(ctx); errors.Is(cause, errNoPeer) {
 		return exit{exitNoPeer, fmt.Errorf("%w within %s", errNoPeer, u.require)}
@@ -179,6 +182,10 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 		if err := printJSON(cmd.OutOrStdout(), jsonResult(result)); err != nil {
 			return err
 		}
+	}
+	if err == nil && u.require > 0 && !u.reached.Load() && ctx.Err() == nil && result.Steps > resumed {
+		return exit{exitNoPeer, fmt.Errorf("%w before the run ended, so this peer trained alone: "+
+			"--min-peers 2 holds the first step until another peer is ready", errNoPeer)}
 	}
 	return withExitCode(err)
 }
@@ -207,9 +214,16 @@ func jsonResult(r node.Result) any {
 
 var errNoPeer = errors.New("no peer reached")
 
-// requirePeers cancels the context unless a neighbour appears within the given time.
-func requirePeers(ctx context.Context, n *node.Node, within time.Duration, cancel context.CancelCauseFunc) {
-	deadline := time.After(within)
+// noticePeer records a message to a neighbour, because a short run can end between two polls of requirePeers.
+func (u *up) noticePeer(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
+	if _, ok := effect.(consensus.Send); ok {
+		u.reached.Store(true)
+	}
+}
+
+// requirePeers cancels the context unless a neighbour appears in time.
+func (u *up) requirePeers(ctx context.Context, n *node.Node, cancel context.CancelCauseFunc) {
+	deadline := time.After(u.require)
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	for {
@@ -222,6 +236,7 @@ func requirePeers(ctx context.Context, n *node.Node, within time.Duration, cance
 		case <-ticker.C:
 			for _, p := range n.State().Peers {
 				if p.Neighbour {
+					u.reached.Store(true)
 					return
 				}
 			}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/observe"
+)
+
+// launchRecord tells starling invite how an agent was started. The agent writes it before it waits for its script to
+// load the model, when it does not listen yet, and locks the file for as long as it runs.
+type launchRecord struct {
+	Run      string        `json:"run"`
+	RunKey   string        `json:"run_key"` // fingerprint
+	Recipe   string        `json:"recipe"`
+	Topology string        `json:"topology"`
+	Goal     settings.Goal `json:"goal"`
+	MinPeers int           `json:"min_peers"`
+	Script   bool          `json:"script"`
+	Entry    []string      `json:"entry"` // where the agent will listen, without its peer ID
+}
+
+// state returns the part of the agent's state that an invitation needs.
+func (r launchRecord) state() observe.State {
+	return observe.State{Run: r.Run, RunKey: r.RunKey, Recipe: r.Recipe, Topology: r.Topology, Entry: r.Entry}
+}
+
+func launchPath(c *node.Config) string { return string(c.Identity.KeyFile) + ".launch" }
+
+// recordLaunch writes the record and returns the function that removes it. For a script it first replaces TCP port 0
+// in network.listen with a reserved port. After a failure there is no record, and invite needs the HTTP server.
+func recordLaunch(c *node.Config) (remove func()) {
+	key, err := node.LoadRunKey(c.Access)
+	if err != nil || c.Testnet != nil {
+		return func() {}
+	}
+	file, err := os.OpenFile(launchPath(c), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return func() {}
+	}
+	if errors.Is(checkpoint.Lock(file), checkpoint.ErrLocked) { // the record of another agent
+		_ = file.Close()
+		return func() {}
+	}
+	script := c.Worker.Kind != config.KindBuiltin
+	var held []io.Closer
+	if script {
+		c.Network.Listen, held = reservePorts(c.Network.Listen)
+	}
+	record := launchRecord{
+		Run: c.Run, RunKey: key.Fingerprint(), Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
+		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Script: script, Entry: c.Network.Announce,
+	}
+	if len(record.Entry) == 0 {
+		record.Entry = dialable(c.Network.Listen, interfaceIPs())
+	}
+	if file.Truncate(0) == nil {
+		_ = printJSON(file, record) // readers ignore an incomplete record
+	}
+	return func() {
+		for _, conn := range held {
+			_ = conn.Close()
+		}
+		_ = checkpoint.Unlock(file)
+		_ = os.Remove(file.Name()) // readers ignore a record that is not locked
+	}
+}
+
+// readLaunch returns the record of the running agent, or nil.
+func readLaunch(c *node.Config) *launchRecord {
+	file, err := os.Open(launchPath(c))
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = checkpoint.Unlock(file) }()
+	r := &launchRecord{}
+	if json.NewDecoder(file).Decode(r) != nil || !errors.Is(checkpoint.Lock(file), checkpoint.ErrLocked) {
+		return nil
+	}
+	return r
+}
