@@ -39,6 +39,12 @@ def _trained(model: Any) -> Iterator[Any]:
             yield tensor.data.to_local() if hasattr(tensor, "to_local") else tensor.data
 
 
+def has_finished(mesh: Mesh) -> bool:
+    """Report, before the first step, whether the run is past the end of a trainer that follows its clock."""
+    clock = mesh.session.clock
+    return clock.length > 0 and clock.nothing_left()
+
+
 def skip(mesh: Mesh) -> None:
     """Give the agent its turn without counting a step."""
     mesh.push(steps=0)

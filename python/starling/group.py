@@ -20,6 +20,7 @@ from ._distributed.connection import GroupConnection
 from ._distributed.follower import Arrival, Follower, Outcome
 from ._distributed.local import Holdings
 from ._distributed.remote import Remote
+from ._session.clock import Reading
 from ._session.stopping import Stopped
 from .link import Refused
 from .mesh import Data, Mesh
@@ -99,7 +100,7 @@ class Group(Mesh):
 
     def push(self, loss: float | None = None, steps: int = 1) -> None:
         """Do the first half of step, with the mean of the losses that the ranks report."""
-        if not self.active or self.session.stopped:
+        if not self.active or self.session.stopped or self.session.clock.reading.finished:
             return super().push(loss, steps)
         with self._closing_on_error():
             self._holdings.reshard()
@@ -215,6 +216,7 @@ class Group(Mesh):
     def _adopt(self, outcome: Outcome) -> None:
         vars(self).update({name: outcome.fields[name] for name in FIELDS}, data=Data(*outcome.fields["data"]))
         self.session.stopped, self.session.checked = outcome.fields["stopped"], outcome.fields["checked"]
+        self.session.clock.reading = Reading(*outcome.fields["clock"])
         if self.peer and not outcome.failure:
             self.notify()
             self.session.after_turn(outcome.changed)
@@ -272,6 +274,7 @@ class Group(Mesh):
         self.connection.arrivals, self.connection.changes = None, []
         ending = {"stopped": self.session.stopped, "checked": self.session.checked}
         fields: dict[str, Any] = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
+        fields["clock"] = tuple(self.session.clock.reading)
         for remote in self._remotes:
             remote.send("release", fields, changed, self.session.closed, failure)
         return changed

@@ -12,6 +12,8 @@ except ModuleNotFoundError as error:
 
 from . import _callbacks as callbacks
 from ._hooks import trainer as trainer_hooks
+from ._session import rates
+from ._trainer_clock import TrainerClock, can_follow
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -26,6 +28,8 @@ class MeshCallback(TrainerCallback):
         """Take the options of starling.session."""
         self._options = {"policies": policies, "parameters": parameters, "socket": socket}
         self._overrides: trainer_hooks.Overrides | None = None
+        self._clock: TrainerClock | None = None
+        self._gain = rates.Gain()
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()  # the Trainer has no event for a failed train()
@@ -37,12 +41,25 @@ class MeshCallback(TrainerCallback):
             self._overrides = trainer_hooks.Overrides(trainer)
             self._overrides.record_losses()
             self._declare_split(trainer)
-            if self.mesh.stopped:  # the Trainer would take one step before it reads the flag
-                self._overrides.withhold_batches()
-                control.should_training_stop = True
+        clock = self.mesh.session.clock
+        if clock.reading.clocked and state.max_steps > 0 and can_follow(args, given["optimizer"]):
+            self._clock = TrainerClock(clock, self._overrides, args, state, given)
+        if self._overrides and (self.mesh.stopped or callbacks.has_finished(self.mesh)):
+            self._overrides.withhold_batches()  # the Trainer would take one step before it reads the flag
+            control.should_training_stop = True
 
     def on_epoch_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
-        callbacks.separate(given["train_dataloader"], self.mesh, int(state.epoch or 0))
+        start = self._clock.skipped_at_start if self._clock else 0  # a restarted peer must not repeat its batches
+        callbacks.separate(given["train_dataloader"], self.mesh, int(state.epoch or 0) + start)
+
+    def on_pre_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
+        if self._clock:
+            clock = self.mesh.session.clock
+            clock.rate = rates.rate_of([given["optimizer"]])
+            self._gain.apply(given["optimizer"], clock.reading.gain)
+
+    def on_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
+        self._gain.restore()
 
     def on_step_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         loss = self._overrides.take_loss() if self._overrides else None
@@ -50,6 +67,8 @@ class MeshCallback(TrainerCallback):
             callbacks.skip(self.mesh)
         else:
             self.mesh.step(loss)
+        if self._clock:
+            self._clock.after_step(state, control, loss)
         if self.mesh.stopped:
             control.should_training_stop = True
             if args.save_strategy == "steps":  # the end of the epoch follows, where other strategies save
@@ -59,6 +78,10 @@ class MeshCallback(TrainerCallback):
         elif state.global_step >= state.max_steps:
             self.mesh.close()  # the last evaluation and checkpoint get the final average
 
+    def on_epoch_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
+        if self._clock:
+            self._clock.after_pass(state, control)
+
     def on_log(self, args: Any, state: Any, control: Any, logs: Any = None, **given: Any) -> None:
         if hasattr(self, "mesh"):  # evaluate() may precede train()
             callbacks.report(self.mesh, logs or {})
@@ -66,6 +89,7 @@ class MeshCallback(TrainerCallback):
     def on_train_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()
         self.mesh.close()
+        self.mesh.session.clock.end(early=state.global_step < state.max_steps)
 
     def _declare_split(self, trainer: Any) -> None:
         """Let the agents compare the evaluation sets."""
@@ -77,4 +101,5 @@ class MeshCallback(TrainerCallback):
     def _release(self) -> None:
         if self._overrides:
             self._overrides.release()
-        self._overrides = None
+        self._gain.restore()
+        self._overrides = self._clock = None

@@ -90,6 +90,8 @@ class Mesh:
         if previous is not None and same_agent and previous.session.ended and not interactive():
             log.warning("the run is over (%s): the script ends instead of joining again", previous.session.stopped)
             raise Stopped
+        if previous is not None and same_agent:
+            self.session.clock.origin = previous.session.clock.origin
         self.session.succession = Succession(previous, self)
         try:
             with explaining(previous, self), self.session.succession.keeping_edits():
@@ -123,6 +125,8 @@ class Mesh:
             raise Refused("model", ONE_MODEL)
         if self.session.stopped:
             return self._step_after_stop()
+        if self.session.clock.reading.finished:
+            return None
         fields = self.session.before_turn(steps)
         if self.connection.link is not None and self.connection.waits:  # somebody interrupted that, as in a notebook
             self.connection.drop()
@@ -142,7 +146,10 @@ class Mesh:
         if self.connection.link is None or self.session.stopped:
             return False
         try:
-            return self.session.after_turn(self.connection.listen(self.connection.link))
+            changed = self.session.after_turn(self.connection.listen(self.connection.link))
+            if self.session.clock.reading.finished:
+                self.connection.rest(self.connection.link)
+            return changed
         except OSError as error:
             self._lose(error)
             return False
@@ -174,7 +181,8 @@ class Mesh:
         if self.session.fingerprints is not None:
             self.session.fingerprints.batches.close()
         # A rerun that trains nothing may load "best" weights that are still the initial ones.
-        if link is None or error is not None or self.connection.waits or not self.session.process_trained:
+        lost = link is None and not self.connection.resting
+        if lost or error is not None or self.connection.waits or not self.session.process_trained:
             self.session.result.path = ""
         if link is not None:
             with closing(link), suppress(OSError):  # the agent may be gone already
@@ -200,6 +208,8 @@ class Mesh:
         """Report whether an optimizer may step. After the run it may not, and the script may get Stopped."""
         if self.session.stopped:
             self._interrupt()
+            return False
+        if self.session.clock.reading.finished:
             return False
         self.session.watch.before_step()
         return True
@@ -287,9 +297,11 @@ class Mesh:
 
     def _look(self) -> None:
         """Attach again if the agent is back."""
-        if time.monotonic() < self._looked + PAUSE:
+        if time.monotonic() < self._looked + PAUSE and not self.connection.resting:
             return
         self._looked = time.monotonic()
         with suppress(OSError):
+            resting, self.connection.resting = self.connection.resting, False
             self.connection.attach(SILENCE)
-            log.warning("the agent is back: this trains in the mesh again")
+            if not resting:
+                log.warning("the agent is back: this trains in the mesh again")

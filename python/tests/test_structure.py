@@ -29,6 +29,7 @@ ORDER = [
     "tree",
     "__init__",
     "_callbacks",
+    "_trainer_clock",
     "huggingface",
     "lightning",
 ]

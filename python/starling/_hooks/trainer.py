@@ -1,4 +1,4 @@
-"""Finds the Trainer of Hugging Face on the stack, and replaces two of its methods while it trains.
+"""Finds the Trainer of Hugging Face on the stack, and replaces some of its methods while it trains.
 
 A callback receives neither the Trainer nor the loss of a step, and cannot prevent the first step.
 """
@@ -17,6 +17,7 @@ STACK = Hook(
 )
 LOSS = Hook("read the loss of the Trainer's steps", "the agent gets no loss, so it cannot detect skewed data")
 BATCHES = Hook("keep the Trainer from stepping", "it trains one step although the run is over")
+MEAN = Hook("count skipped steps in the Trainer's mean loss", "the training loss that the Trainer logs is too low")
 
 
 def find(cls: type) -> Any:
@@ -38,6 +39,7 @@ class Overrides:
         self._trainer = trainer
         self._replaced: dict[str, Any] = {}
         self._losses: list[Any] = []
+        self._added = 0.0
 
     def record_losses(self) -> None:
         """Collect the results of training_step, whose sum over the batches of a step is the loss."""
@@ -60,6 +62,29 @@ class Overrides:
                 return float(sum(losses))
             LOSS.fail("the Trainer has not called training_step")
         return None
+
+    def count_from(self, step: int) -> None:
+        """Make the Trainer's means begin at a step, as when it resumes from a checkpoint."""
+        with MEAN.guard():
+            if not hasattr(self._trainer, "_globalstep_last_logged"):
+                MEAN.fail("the Trainer keeps the step of its last log elsewhere")
+            self._trainer._globalstep_last_logged = self._trainer._initial_global_step = step
+
+    def add_loss(self, loss: float) -> None:
+        """Add to the Trainer's sum of losses before it next logs."""
+        self._added += loss
+        if "_maybe_log_save_evaluate" in self._replaced:
+            return
+        with MEAN.guard():
+            log = self._trainer._maybe_log_save_evaluate
+
+            def add_and_log(*args: Any, **options: Any) -> Any:
+                added, self._added = self._added, 0.0
+                with MEAN.guard():
+                    (args[0] if args else options["tr_loss"]).add_(added)
+                return log(*args, **options)
+
+            self._replace("_maybe_log_save_evaluate", add_and_log)
 
     def withhold_batches(self) -> None:
         """Make the current epoch end without a step."""

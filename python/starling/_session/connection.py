@@ -31,6 +31,7 @@ class Connection:
         self.waits = False  # the agent has the turn
         self.in_place = False  # the agent reads and writes spans, not the whole model
         self.finished = False  # the agent has given the final model
+        self.resting = False  # the run's clock has ended the conversation, and another step would attach again
         self._model, self._parameters = session.model, parameters
         self._trains = self._closing = self._has_last_turn = False
 
@@ -73,6 +74,8 @@ class Connection:
         self.session.result.path = welcome.get("result", "") if self._model.supports_spans else ""
         mesh.run, mesh.peer, mesh.name = (welcome.get(key, "") for key in ("run", "peer", "name"))
         mesh.seed = welcome.get("seed", 0)
+        clock = self.session.clock
+        clock.reading = clock.reading._replace(clocked=bool(welcome.get("clocked")))
         self._mode = parameters
         self.in_place = welcome.get("in_place", False)
         self._has_last_turn = self.in_place or "result" in welcome
@@ -87,6 +90,14 @@ class Connection:
         if self.link is not None:
             self.link.close()
         self.link = None
+        self.session.clock.reading = self.session.clock.reading._replace(gain=1.0)
+
+    def rest(self, link: Link) -> None:
+        """Say goodbye when the run has finished. The session stays open for a further loop of the script."""
+        with suppress(OSError):
+            self._say_bye(link, None)
+        self.drop()
+        self.resting = True
 
     # A turn.
 
@@ -98,6 +109,8 @@ class Connection:
             fields["loss"] = float(loss)
         elif loss is not None:
             fields["loss_not_finite"] = True
+        if link is self.link:
+            fields.update(self.session.clock.fields(steps))
         self.waits = True
         link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)
 
@@ -134,6 +147,7 @@ class Connection:
     def answered(self, body: dict[str, Any], blob: bytes) -> bool:
         """Apply the message that ends the agent's turn, and report whether it has changed the parameters."""
         self.waits, self._trains = False, True
+        self.session.clock.read(body)
         self.session.publish(body)
         if body["kind"] == "go":
             return False
@@ -143,7 +157,8 @@ class Connection:
         self.finished = body["kind"] == "stop"
         if self.finished:
             self.session.result.record()
-        if self.finished and not self._closing:  # after close, optimizers and samplers work as without an agent
+        # After close, optimizers and samplers work as without an agent.
+        if self.finished and not self._closing and not self.session.clock.reading.finished:
             self.session.stopped = body.get("why") or "stopped"
             log.warning("the run is over (%s): the model is final", self.session.stopped)
         return True
@@ -206,7 +221,7 @@ class Connection:
             self._model.give()
             if self.session.copies is not None:
                 self.session.copies.before_turn()
-            link.send("step", steps=0, last=True)
+            link.send("step", steps=0, last=True, **self.session.clock.fields(0))
             self.session.after_turn(self.listen(link))
         except (Refused, OSError) as error:
             self.session.result.path = ""

@@ -11,8 +11,10 @@ from .._agent.stream import Stream
 from .._hooks.signals import Termination
 from ..model import Model
 from ..state import State
+from .clock import Clock
 from .generators import Generators
 from .member import Member
+from .rates import rate_of
 from .result import Result
 from .second_model import Succession
 from .watch import ModuleWatch, watch_of
@@ -39,6 +41,7 @@ class Session:
         self.replaced = False  # by a later mesh of this process
         self.process_trained = False  # in this run, also with an earlier mesh
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
+        self.clock = Clock()
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
         self.copies: Any = None
@@ -82,6 +85,8 @@ class Session:
         self.process_trained = True
         self.succession.step()
         self.generators.step()
+        if self.clock.reading.clocked and self.clock.rate is None:
+            self.clock.rate = rate_of(self.parts("param_groups"))
         return dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
 
     def after_turn(self, changed: bool) -> bool:
@@ -92,6 +97,11 @@ class Session:
         if not self.stopped and not self.closed:
             self.termination.after_turn()
         return changed
+
+    def parts(self, attribute: str) -> list[Any]:
+        """Return the objects that the script has added to its state and that have an attribute."""
+        state = self.mesh.state
+        return [part for part in state._parts.values() if hasattr(part, attribute)] if type(state) is State else []
 
     def update_copies(self) -> None:
         """Apply the agent's changes to the copies of the parameters that an optimizer keeps."""

@@ -62,3 +62,20 @@ def test_a_step_without_a_usable_result_has_no_loss(results):
     with warning_of(hooks.LOSS):
         assert all(trainer.training_step(result) is result for result in results)
         assert overrides.take_loss() is None
+
+
+def test_the_loss_of_skipped_steps_is_added_before_the_next_log():
+    trainer = SimpleNamespace(_maybe_log_save_evaluate=float, _globalstep_last_logged=0)
+    overrides, total = hooks.Overrides(trainer), torch.tensor(1.0)
+    with no_warning():
+        overrides.count_from(7)
+        overrides.add_loss(0.5)
+        overrides.add_loss(0.25)
+        assert [trainer._maybe_log_save_evaluate(total) for _ in range(2)] == [1.75, 1.75]
+    assert trainer._globalstep_last_logged == 7
+
+
+@pytest.mark.parametrize("method", ["count_from", "add_loss"])
+def test_a_trainer_that_keeps_its_mean_elsewhere_causes_a_warning(method):
+    with warning_of(hooks.MEAN):
+        getattr(hooks.Overrides(SimpleNamespace()), method)(1)

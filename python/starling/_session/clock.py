@@ -1,0 +1,83 @@
+"""The run's clock as the agent reports it, and the loop of the script that follows it."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+log = logging.getLogger("starling")
+
+ROUNDING = 1e-6  # steps by which a sum of fractions may fall short of a whole number
+
+
+class Reading(NamedTuple):
+    """What the agent has last said about the clock. All ranks of a process group have the same."""
+
+    clocked: bool = False  # the run has a clock
+    position: float = 0.0  # before the next step, in steps of the script as written
+    gain: float = 1.0  # factor on the learning rate of the next step
+    finished: bool = False  # the clock has reached the total, and the model is final
+
+
+class Clock:
+    """Translates between the run's position and the steps of one loop. A loop begins where the previous one ended."""
+
+    def __init__(self) -> None:
+        self.reading = Reading()
+        self.origin = 0  # the run's position at step 0 of the current or the next loop
+        self.length = 0  # of the loop that follows the clock; 0 if there is none
+        self.stride = 1  # iterations of that loop in one optimizer step
+        self.rate: float | None = None  # the script's learning rate in the current step
+        self._total = 0
+
+    @property
+    def step(self) -> int:
+        """The number of the loop's steps that the run has passed."""
+        if self.reading.finished:
+            return self.length
+        return max(0, min(self.length, math.floor(self.reading.position + ROUNDING) - self.origin))
+
+    def begin(self, length: int) -> None:
+        """Start a loop, which must apply the gain."""
+        self.length, self.stride, self._total = length, 1, self.origin + length
+        self.reading = self.reading._replace(finished=False)
+
+    def nothing_left(self) -> bool:
+        """Report whether the run has passed the end of the loop before it began, and tell the user if so."""
+        if self.step < self.length:
+            return False
+        log.warning(
+            "the run has already finished these %d steps, so they are skipped; to train further, raise their number, "
+            "or begin anew with starling exec --fresh",
+            self.length,
+        )
+        return True
+
+    def end(self, early: bool = False) -> None:
+        """End the loop. early says that the script has left it before its last step."""
+        self.origin += self.step if early else self.length
+        self.length, self.stride = 0, 1
+        self.reading = self.reading._replace(gain=1.0, finished=False)
+
+    def read(self, answer: Mapping[str, Any]) -> None:
+        """Take the clock from the message that ends the agent's turn."""
+        if self.reading.clocked:
+            finished = self.length > 0 and answer["kind"] == "stop" and answer.get("why") == "finished"
+            position = max(self.reading.position, answer.get("clock", 0.0))
+            self.reading = Reading(True, position, answer.get("gain", 1.0), finished)
+
+    def fields(self, steps: int) -> dict[str, float]:
+        """Return the clock's fields of a step message."""
+        rate, self.rate = self.rate, None
+        if steps and not self.length:
+            self._total = 0
+        fields: dict[str, float] = {}
+        if self._total:
+            fields["total"] = self._total
+        if self.stride > 1:
+            fields["stride"] = self.stride
+        if steps and rate is not None and math.isfinite(rate):
+            fields["rate"] = rate
+        return fields if self.reading.clocked else {}

@@ -1,0 +1,72 @@
+"""The learning rates of PyTorch's optimizers, and the schedulers that set them."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable
+from typing import Any
+
+
+def rate_of(optimizers: Iterable[Any]) -> float | None:
+    """Return the largest learning rate, or None if there is none."""
+    rates = [group.get("lr") for optimizer in optimizers for group in optimizer.param_groups]
+    return max((float(rate) for rate in rates if rate is not None), default=None)
+
+
+def adjustable(optimizers: Iterable[Any]) -> bool:
+    """Report whether the optimizers take their learning rates from their groups. Adafactor may compute its own."""
+    groups = [group for optimizer in optimizers for group in optimizer.param_groups]
+    return bool(groups) and all(group.get("lr") is not None and not group.get("relative_step") for group in groups)
+
+
+class Gain:
+    """Multiplies learning rates for one optimizer step. Schedulers, logs and checkpoints see the script's own."""
+
+    def __init__(self) -> None:
+        self._saved: list[tuple[dict[str, Any], Any]] = []
+
+    def apply(self, optimizer: Any, gain: float) -> None:
+        """Multiply the rates until restore is called."""
+        self.restore()
+        if gain == 1:
+            return
+        groups = optimizer.param_groups
+        self._saved = [(group, group["lr"].clone() if _is_tensor(group["lr"]) else group["lr"]) for group in groups]
+        for group, rate in self._saved:  # groups may share one tensor
+            _set(group, rate * gain)
+
+    def restore(self) -> None:
+        """Put back the exact values."""
+        saved, self._saved = self._saved, []
+        for group, rate in saved:
+            _set(group, rate)
+
+
+def _is_tensor(rate: Any) -> bool:
+    return hasattr(rate, "copy_")
+
+
+def _set(group: dict[str, Any], rate: Any) -> None:
+    if _is_tensor(group["lr"]):
+        group["lr"].copy_(rate)  # a compiled or captured step refers to this tensor
+    else:
+        group["lr"] = rate
+
+
+def follows_loss(scheduler: Any) -> bool:
+    """Report whether a scheduler reacts to a metric, like ReduceLROnPlateau, instead of counting steps."""
+    return hasattr(getattr(scheduler, "scheduler", scheduler), "patience")
+
+
+def advance(scheduler: Any, steps: int) -> None:
+    """Step a scheduler for steps that this peer has not taken."""
+    if scheduler is not None and not follows_loss(scheduler):
+        for _ in range(steps):
+            scheduler.step()
+
+
+def catch_up(scheduler: Any, steps: int) -> None:
+    """Like advance, before the optimizer's first step, which PyTorch would warn about."""
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", message=r".*lr_scheduler\.step\(\)")
+        advance(scheduler, steps)

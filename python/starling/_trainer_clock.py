@@ -1,0 +1,97 @@
+"""Moves the step count, the schedule and the periodic work of a Hugging Face Trainer along the run's clock."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sized
+from contextlib import suppress
+from typing import Any
+
+from ._hooks.trainer import Overrides
+from ._session import rates
+from ._session.clock import Clock
+
+
+def can_follow(args: Any, optimizer: Any) -> bool:
+    """Report whether the gain would have an effect. Some optimizers update the model during the backward pass."""
+    in_backward = args.deepspeed or any(word in str(args.optim).lower() for word in ("lomo", "layerwise"))
+    return not in_backward and rates.adjustable([optimizer])
+
+
+class TrainerClock:
+    """The clock of one call of train.
+
+    The Trainer reads its data in whole passes, as without a mesh. An epoch of the run may therefore end within a pass.
+    """
+
+    def __init__(self, clock: Clock, overrides: Overrides | None, args: Any, state: Any, given: dict[str, Any]) -> None:
+        """Begin at the run's position."""
+        self._clock, self._overrides, self._args = clock, overrides, args
+        self._scheduler = given["lr_scheduler"]
+        self._per_epoch = 0  # unknown for a stream
+        if isinstance(given["train_dataloader"], Sized):
+            with suppress(TypeError):
+                self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
+        self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
+        clock.begin(state.max_steps)
+        self.skipped_at_start = max(0, clock.step - state.global_step)
+        self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
+        if self._shifted:
+            rates.catch_up(self._scheduler, self.skipped_at_start)
+            state.global_step = clock.step
+            self._set_epoch(state)
+            if overrides:
+                overrides.count_from(state.global_step)
+
+    def after_step(self, state: Any, control: Any, loss: float | None) -> None:
+        """Skip to the run's position, and ask for the work that was due on the way."""
+        before, ends_pass = state.global_step - 1, float(state.epoch).is_integer()
+        skipped = self._clock.step - state.global_step
+        if skipped > 0:
+            rates.advance(self._scheduler, skipped)
+            state.global_step += skipped
+            self._shifted = True
+            if self._overrides and loss is not None and math.isfinite(loss):
+                self._overrides.add_loss(loss * skipped)  # the Trainer divides by the difference of global_step
+        if not self._shifted:
+            return
+        self._set_epoch(state)
+        last = state.global_step >= state.max_steps
+
+        def passed(interval: int) -> bool:
+            return interval > 0 and bool(state.global_step // interval > before // interval)
+
+        args = self._args
+        if args.logging_strategy == "steps" and passed(state.logging_steps):
+            control.should_log = True
+        if (
+            args.eval_strategy == "steps"
+            and (last or passed(state.eval_steps))
+            and args.eval_delay <= state.global_step
+        ):
+            control.should_evaluate = True
+        if args.save_strategy == "steps" and (last or passed(state.save_steps)):
+            control.should_save = True
+        control.should_training_stop |= last
+        self._epoch_due = passed(self._per_epoch)
+        self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop
+        if self._epoch_done:
+            self._request_epoch_work(state, control, True)
+
+    def after_pass(self, state: Any, control: Any) -> None:
+        """Cancel the Trainer's work after a pass over its data, unless an epoch of the run has ended too."""
+        wanted = (self._epoch_due or control.should_training_stop) and not self._epoch_done
+        if self._shifted and self._per_epoch and not wanted:
+            self._request_epoch_work(state, control, False)
+
+    def _request_epoch_work(self, state: Any, control: Any, wanted: bool) -> None:
+        if self._args.logging_strategy == "epoch":
+            control.should_log = wanted
+        if self._args.eval_strategy == "epoch":
+            control.should_evaluate = wanted and self._args.eval_delay <= state.epoch
+        if self._args.save_strategy == "epoch":
+            control.should_save = wanted
+
+    def _set_epoch(self, state: Any) -> None:
+        if self._per_epoch:
+            state.epoch = state.global_step / self._per_epoch

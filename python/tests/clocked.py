@@ -1,0 +1,48 @@
+"""A fake agent whose clock advances by a fixed amount with each step."""
+
+from contextlib import contextmanager
+
+import starling
+from agent import agent
+
+
+class Run:
+    """The state of the fake run, and the step messages that it has received."""
+
+    def __init__(self, advance, start):
+        self.advance, self.clock, self.steps, self.total = advance, start, [], 0
+
+    def talk(self, a):
+        a.welcome(clocked=True, result="")
+        a.turn(clock=self.clock, advance=1, gain=1)
+        while (body := a.link.read()[0])["kind"] != "bye":
+            if body["kind"] == "step":
+                self.answer(a, body)
+
+    def answer(self, a, body):
+        if body["steps"]:
+            self.steps.append(body)
+            self.clock += body.get("stride", 1) * (self.advance if self.total else 1)
+        self.total = body.get("total", 0)
+        gain = self.advance if self.total else 1
+        if body.get("last"):
+            a.go("stop", len(self.steps), why="script", clock=self.clock)
+        elif 0 < self.total <= self.clock:
+            self.clock, self.total = self.total, 0
+            a.go("stop", len(self.steps), why="finished", clock=self.clock, advance=1, gain=1)
+        else:
+            a.go("go", len(self.steps), clock=self.clock, advance=gain, gain=gain)
+
+
+@contextmanager
+def clocked(folder, monkeypatch, advance=1, start=0, attaches=1):
+    """Yield a Run. The first step of a loop advances by 1, because the agent does not know its total before."""
+    run = Run(advance, start)
+    monkeypatch.chdir(folder)
+    monkeypatch.setattr(starling.Mesh, "current", None)
+    with agent(folder, *[run.talk] * attaches) as at, monkeypatch.context() as patch:
+        patch.setenv("STARLING_SOCKET", at)
+        try:
+            yield run
+        finally:
+            starling.Mesh.current.close()

@@ -1,0 +1,89 @@
+"""The Trainer of Hugging Face follows the run's clock."""
+
+import os
+
+import pytest
+import torch
+from clocked import clocked
+from test_huggingface import trainer_of
+from transformers import TrainerCallback
+
+
+class Rates(TrainerCallback):
+    """Records the rate that each step uses, by the run's position."""
+
+    def __init__(self):
+        self.used = {}
+
+    def on_pre_optimizer_step(self, args, state, control, optimizer, **given):
+        self.used[state.global_step] = optimizer.param_groups[0]["lr"]
+
+
+def logged(trainer, key):
+    return [entry["step"] for entry in trainer.state.log_history if key in entry]
+
+
+def test_schedule_gain_and_periodic_work(tmp_path, monkeypatch, caplog):
+    every = {"logging_steps": 5, "eval_strategy": "steps", "eval_steps": 10, "save_steps": 10}
+    with clocked(tmp_path, monkeypatch, advance=3.5) as run:
+        trainer = trainer_of(callbacks=[rates := Rates()], max_steps=24, **every)
+        assert trainer.train().global_step == 24
+    own = {step: 0.05 * (1 - step / 24) for step in (0, 1, 4, 8, 11, 15, 18, 22)}
+    assert rates.used == pytest.approx({step: rate * (3.5 if step else 1) for step, rate in own.items()})
+    assert [body["rate"] for body in run.steps] == pytest.approx(list(own.values()))
+    assert {body["total"] for body in run.steps} == {24}
+    assert logged(trainer, "loss") == [8, 11, 15, 22]
+    assert logged(trainer, "eval_loss") == [11, 22, 24]
+    assert sorted(os.listdir("out")) == ["checkpoint-11", "checkpoint-22", "checkpoint-24"]
+    assert "the run is over" not in caplog.text
+
+
+@pytest.mark.parametrize("start", [0, 13])
+def test_logged_losses_are_means(tmp_path, monkeypatch, start):
+    rows = [{"x": [0.5, 1.0], "labels": [5.0]}] * 128
+    with clocked(tmp_path, monkeypatch, advance=3, start=start) as run:
+        trainer = trainer_of(rows, max_steps=30, learning_rate=0.0, logging_steps=7)
+        mean = trainer.train().training_loss
+    losses = [entry["loss"] for entry in trainer.state.log_history if "loss" in entry]
+    assert losses and [*losses, mean] == pytest.approx([run.steps[0]["loss"]] * (len(losses) + 1), rel=1e-4)
+
+
+def test_epochs_are_those_of_the_run(tmp_path, monkeypatch):
+    every = {"eval_strategy": "epoch", "save_strategy": "epoch", "per_device_train_batch_size": 16}
+    with clocked(tmp_path, monkeypatch, advance=3):
+        trainer = trainer_of(max_steps=-1, num_train_epochs=5, **every)
+        trainer.train()
+    assert (trainer.state.global_step, trainer.state.epoch) == (40, 5)
+    assert logged(trainer, "eval_loss") == [10, 16, 25, 34, 40]
+    assert len(os.listdir("out")) == 5 and len(set(trainer.model.seen[:128])) == 128
+
+
+def test_a_joining_peer_begins_at_the_position_of_the_run(tmp_path, monkeypatch):
+    with clocked(tmp_path, monkeypatch, start=9.5):
+        trainer_of(callbacks=[rates := Rates()], save_steps=4).train()
+    assert rates.used == pytest.approx({step: 0.05 * (1 - step / 12) for step in (9, 10, 11)})
+    assert os.listdir("out") == ["checkpoint-12"]
+
+
+def test_a_finished_trainer_is_skipped_and_the_next_one_continues(tmp_path, monkeypatch, caplog):
+    with clocked(tmp_path, monkeypatch, start=14, attaches=2) as run:
+        trainer = trainer_of(save_strategy="no")
+        assert trainer.train().global_step == 12 and not run.steps
+        assert "already finished these 12 steps" in caplog.text
+        assert trainer.train().global_step == 12
+    assert [body["total"] for body in run.steps] == [24] * 10
+
+
+def test_a_lone_peer_trains_as_without_a_clock(tmp_path, monkeypatch):
+    def train():
+        rows = [{"x": [0.5, 1.0], "labels": [5.0]}] * 20
+        trainer = trainer_of(rows, eval_strategy="epoch", logging_steps=5, warmup_steps=3, save_strategy="no")
+        trainer.train()
+        history = [(entry["step"], entry["epoch"], entry.get("loss")) for entry in trainer.state.log_history]
+        return history, trainer.model.state_dict()
+
+    with clocked(tmp_path, monkeypatch):
+        history, model = train()
+    alone = train()
+    assert history == alone[0]
+    torch.testing.assert_close(model, alone[1], rtol=0, atol=0)
