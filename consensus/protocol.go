@@ -23,6 +23,7 @@ type (
 	Leases      = protocol.Leases
 	Fragment    = protocol.Fragment
 	Lease       = protocol.Lease
+	Progress    = protocol.Progress
 )
 
 // Events, the input of [Machine.Step].
@@ -82,6 +83,11 @@ type (
 	Averaging    = protocol.Averaging
 	Averaged     = protocol.Averaged
 	Ended        = protocol.Ended
+	Clock        = protocol.Clock
+	Course       = protocol.Course
+	Holding      = protocol.Holding
+	Discrepancy  = protocol.Discrepancy
+	Agreed       = protocol.Agreed
 )
 
 // Values of Departure and Limit.

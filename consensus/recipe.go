@@ -72,3 +72,6 @@ func RobustAdvice(suspects int, fragments bool) string {
 	return fmt.Sprintf("check their data and learning rate, or set train.robust: %s and train.attackers: %d "+
 		"(every peer then needs %d neighbours)", advised.Robust, suspects, advised.Least())
 }
+
+// NoGain calls [recipe.NoGain].
+func NoGain(o Options) string { return recipe.NoGain(o) }

@@ -18,6 +18,8 @@ type Up struct {
 	Path Path
 	// Differs lists the settings in which the neighbour differs, with both values. It is usually empty.
 	Differs string
+	// Settings has the settings of its hello that may differ, as key=value words.
+	Settings string
 }
 
 // Down reports that the link to a neighbour has ended.

@@ -40,7 +40,8 @@ func (l *loop) onTrained(r worker.Result) {
 		l.stopReason = reasonDiverged
 		return
 	}
-	if l.trainerDone = r.Last; !r.Last || r.Steps > 0 {
+	if l.trainerDone = l.trainerDone || r.Last; !r.Last || r.Steps > 0 {
+		l.total, l.stepped = r.Course.Total, true
 		l.recordBlock(r)
 		l.step(r.Trained)
 	}

@@ -37,7 +37,13 @@ func (l *loop) apply(effect consensus.Effect) {
 	case consensus.Alone:
 		l.onAlone(e)
 	case consensus.Halt:
-		l.stopFor(string(e.Limit))
+		l.onHalt(e)
+	case consensus.Holding:
+		l.report.Holding(e)
+	case consensus.Discrepancy:
+		l.report.Discrepancy(e)
+	case consensus.Agreed:
+		l.report.Agreed(e)
 	case consensus.Fetched:
 		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())
 	case consensus.Connect: // onFetchResult opens the links, because that steps the machine

@@ -53,7 +53,7 @@ func (n *Node) requiredSettings() string {
 // wire.ModelSetting.
 func (n *Node) advisorySettings() string {
 	t := n.config.Train
-	text := fmt.Sprintf("train.local_steps=%d", max(1, n.recipeOptions().LocalSteps))
+	text := fmt.Sprintf("train.local_steps=%d %s%s", max(1, n.recipeOptions().LocalSteps), goalSetting, n.goal())
 	if n.task != nil {
 		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s", t.LR, t.Task.Batch, n.task.Scaling())
 	}

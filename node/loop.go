@@ -28,10 +28,13 @@ type loop struct {
 
 	frameBytes    int64            // encoded size of the last estimate sent
 	unreachable   int              // announced members that could not be reached
+	stepped       bool             // a block has been completed since the start
 	stalled       bool             // the training script was stuck in a step at the last tick
 	loggedMembers []consensus.Peer // the member list as of the last logged change
 
 	trainerDone     bool   // the trainer waits for the final model
+	finishDue       bool   // the run's clock has reached the script's total, and the final average has not begun
+	total           uint64 // that the script has declared
 	stopReason      string // set to end the run
 	alreadyFinished bool   // the checkpoint met train.stop, so there is nothing new to save
 	result          Result // begun when the worker stops
@@ -70,6 +73,8 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	}
 	for {
 		switch phase := n.machine.Phase(); {
+		case l.finishDue:
+			l.finishJob()
 		case phase == lifecycle.Finishing && l.stopReason != reasonKilled:
 			l.handleNext()
 		case l.stopReason != "" && l.results != nil:
@@ -154,6 +159,9 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 		mixed = mixed || mix
 	}
 	l.storeEstimate()
+	if l.external != nil {
+		l.external.SetClock(l.machine.Position())
+	}
 	if mixed {
 		l.step(consensus.MixTook{Duration: took})
 		return
@@ -203,6 +211,9 @@ func (l *loop) onTick() {
 	l.announce()
 	l.report.Tick(l.status())
 	l.report.Flush(&l.scriptMetrics, l.machine.Steps())
+	if job, ok := l.machine.Job(); ok && l.trains() && l.stepped {
+		l.report.AdviseOnGain(job)
+	}
 	if l.external != nil {
 		text := l.external.CheckStall(l.config.Worker.Timeout.Std())
 		if text != "" {

@@ -55,7 +55,7 @@ func (l *loop) onLinkUp(e gossip.Up) {
 	l.members.SetName(e.Peer, e.Name)
 	l.meter.Emit(l.now(), observe.Link{Up: true, Peer: string(e.Peer), Path: string(e.Path)})
 	l.report.LinkUp(e)
-	l.step(consensus.Joined{Peer: e.Peer})
+	l.step(l.joined(e))
 }
 
 func (l *loop) onLinkDown(e gossip.Down) {

@@ -59,7 +59,7 @@ type Options struct {
 type Node struct {
 	config  *Config
 	options Options
-	origin  time.Time // when the run's clock reads 0
+	origin  time.Time // when the agent's time is 0
 
 	identity
 	network
@@ -122,7 +122,7 @@ func Open(c *Config, o Options) (*Node, error) {
 	return n, nil
 }
 
-// openClock sets the origin of the run's clock.
+// openClock sets the origin of the agent's time.
 func (n *Node) openClock() error {
 	n.origin = time.Now()
 	if t := n.config.Testnet; t != nil && t.StartAt != "" {
@@ -164,6 +164,7 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 		},
 		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),
+		Clock: n.clocked(), MinPeers: n.config.Train.MinPeers,
 	}
 	if n.model.InPlace {
 		c.InPlace = n.model.Params
@@ -236,5 +237,5 @@ func (n *Node) Traffic() (sent, received int64) {
 	return s.SentFrame + s.SentControl, s.ReceivedFrame + s.ReceivedControl
 }
 
-// now reads the run's clock.
+// now returns the time since the origin.
 func (n *Node) now() consensus.Time { return consensus.Time(max(0, time.Since(n.origin))) }

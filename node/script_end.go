@@ -12,7 +12,8 @@ func (l *loop) dismissTrainer() {
 	if l.store != nil && l.machine.Steps() > 0 {
 		l.startSave()
 	}
-	l.external.Dismiss(l.worker, l.machine.Params())
+	job, _ := l.machine.Job()
+	l.external.Dismiss(l.worker, l.machine.Params(), job.Done())
 }
 
 // restart continues the run with a trainer that has attached after dismissTrainer.

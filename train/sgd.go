@@ -50,6 +50,8 @@ type SGD struct {
 	spider   *spider   // nil with the mini-batch estimator
 	batch    Batch
 	grad     []float32
+	follows  bool // Follow has set the rate of the next step
+	rate     float64
 
 	first, count int // the range of samples from which batches are drawn
 	shards       shardReader
@@ -96,6 +98,13 @@ func (s *SGD) Share(p Part) {
 // maxBatchFactor bounds the size of a batch, as a multiple of the configured size.
 const maxBatchFactor = 1024
 
+// Follow implements Follower.
+func (s *SGD) Follow(position, gain float64) float64 {
+	rate := s.config.Rate * s.config.Schedule.Scale(uint64(position))
+	s.follows, s.rate = true, rate*gain
+	return rate
+}
+
 // Step implements Trainer. It allocates nothing after the first call.
 func (s *SGD) Step(params []float32) (float32, error) {
 	if len(params) != len(s.grad) {
@@ -131,7 +140,11 @@ func (s *SGD) draw() int {
 
 // update moves params against the gradient.
 func (s *SGD) update(params []float32) {
-	rate := float32(s.config.Rate * s.config.Schedule.Scale(s.step))
+	if !s.follows {
+		s.rate = s.config.Rate * s.config.Schedule.Scale(s.step)
+	}
+	rate := float32(s.rate)
+	s.follows = false
 	if decay := float32(s.config.Decay); decay > 0 {
 		vec.Axpy(s.grad, decay, params)
 	}

@@ -19,6 +19,14 @@ type Sharer interface {
 	Share(p Part)
 }
 
+// Follower is a Trainer whose schedule can follow the clock of a run.
+type Follower interface {
+	Trainer
+	// Follow sets the position in the schedule for the next step, and a factor on that step's learning rate. It returns
+	// the scheduled rate without the factor.
+	Follow(position, gain float64) (rate float64)
+}
+
 // Part selects the samples on which a block trains. Without Shards, batches are drawn from the range [From, From+Size),
 // in fractions of the data. A batch has Batch times its configured size, and at least one sample.
 type Part struct {

@@ -49,6 +49,8 @@ func (e *encoder) frame(f Format, frame Frame) {
 		e.leases(m.List)
 	case consensus.Fragment:
 		e.fragment(f, m)
+	case consensus.Progress:
+		e.progress(m)
 	default:
 		e.fail(Schema, "message of unknown type %T", m)
 	}
@@ -106,6 +108,8 @@ func (d *decoder) frame(f Format, k kind) Frame {
 		frame.Message = consensus.Leases{Epoch: d.u64(), Pass: d.u64(), List: d.leases()}
 	case kindFragment:
 		frame.Message = d.fragment()
+	case kindProgress:
+		frame.Message = d.progress()
 	}
 	if run != f.Run {
 		d.fail(Token, "frame of run %s, this is run %s", run.Short(), f.Run.Short())

@@ -141,6 +141,7 @@ const (
 	kindSpeed       kind = 6
 	kindLeases      kind = 7
 	kindFragment    kind = 8
+	kindProgress    kind = 9
 	kindHello       kind = 16
 	kindWelcome     kind = 17
 	kindRefuse      kind = 18
@@ -180,6 +181,8 @@ func (f Frame) kind() kind {
 		return kindLeases
 	case consensus.Fragment:
 		return kindFragment
+	case consensus.Progress:
+		return kindProgress
 	}
 	return 0
 }

@@ -35,7 +35,7 @@ func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
 	case protocol.OpCheck:
 		return s.check(t.Index, x, vec.Peak(x))
 	case protocol.OpHash:
-		return protocol.Outcome{Hash: hash(x)}
+		return protocol.Outcome{Hash: Hash(x)}
 	}
 	panic(fmt.Sprintf("fragment: unknown operation %d", t.Op))
 }
@@ -104,8 +104,8 @@ func (s *runner) group(x []float32, g int) *[vec.LatticeValues]float32 {
 	return &s.padded
 }
 
-// hash is FNV-1a over 32-bit words. It tells models apart, and does not resist an attacker.
-func hash(x []float32) uint64 {
+// Hash is FNV-1a over 32-bit words. It tells models apart, and does not resist an attacker.
+func Hash(x []float32) uint64 {
 	sum := uint64(14695981039346656037)
 	for _, v := range x {
 		sum = (sum ^ uint64(math.Float32bits(v))) * 1099511628211

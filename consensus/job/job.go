@@ -1,2 +1,218 @@
-// Package job makes a run one job: its peers share a clock and raise their learning rate, so that they finish sooner.
+// Package job makes a run one job: its peers share a clock that counts the steps of the script as written, and each
+// multiplies its learning rate by the gain with which it advances that clock. The sum of the learning rates is then
+// that of a lone run, and is reached in fewer steps.
+//
+// A [Job] is one peer's part. It is a pure function of its inputs, and package lifecycle drives it. Read clock.go for
+// the clock and its bound on false reports, then gain.go.
 package job
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
+)
+
+// Config configures a Job.
+type Config struct {
+	// Limit ends the run at this position, unless the trainer's total is lower. 0 means no limit.
+	Limit uint64
+	// Gains says that the recipe advances the model at the pace of the fastest peer, which the gain needs.
+	Gains bool
+	// Fragmented says that the recipe exchanges fragments in pairs.
+	Fragmented bool
+	// Attackers is the number of neighbours that a robust rule tolerates.
+	Attackers int
+	// Founder says that the peer starts together with all others, so that none can be ahead of it.
+	Founder bool
+	// Sample holds the parameters whose updates are compared; see SampleOf.
+	Sample []vec.Range
+}
+
+// Job is one peer's view of the run. It is not safe for concurrent use.
+type Job struct {
+	config Config
+	now    protocol.Time
+
+	course     protocol.Course // as the trainer last reported it
+	steps      uint64          // trained by this peer
+	block      protocol.Clock  // of the latest block
+	began      protocol.Time   // of that block
+	neighbours []*neighbour    // the linked ones that have a clock, sorted by name
+	finished   []NeighbourStatus
+	members    int // of the run
+	adjacent   int // neighbours in the graph, linked or not
+
+	clock
+	gain
+	pace
+}
+
+// neighbour is the state of one link.
+type neighbour struct {
+	name    protocol.Peer
+	report  protocol.Progress // Stage is 0 until the first one
+	stepped protocol.Time     // when its steps last changed
+	similarity
+	conflicts
+}
+
+// New returns the Job of a peer that has not trained yet.
+func New(c Config) *Job {
+	j := &Job{config: c}
+	j.trusting, j.sketch = !c.Founder, newSketch(c.Sample)
+	return j
+}
+
+// Restore continues from a checkpoint. One without a clock has reached the position of its steps.
+func (j *Job) Restore(s protocol.State) {
+	saved := protocol.JobState{Position: float64(s.Steps), Steps: s.Steps}
+	if s.Job != nil {
+		saved = *s.Job
+	}
+	j.position, j.steps, j.peakRate = min(max(saved.Position, 0), protocol.MaxPosition), saved.Steps, saved.PeakRate
+	j.averaged, j.alone, j.elapsed = saved.Averaged, saved.Alone, saved.Elapsed
+	j.base, j.trusting, j.restored = j.position, true, true
+}
+
+// State returns what Restore needs.
+func (j *Job) State() *protocol.JobState {
+	return &protocol.JobState{
+		Position: j.position, Steps: j.steps, PeakRate: j.peakRate, Averaged: j.averaged, Alone: j.alone,
+		Elapsed: j.elapsed,
+	}
+}
+
+// Tick sets the time. It precedes the other calls of a step.
+func (j *Job) Tick(now protocol.Time) {
+	if j.now = now; !j.running {
+		j.running, j.origin = true, now
+	}
+}
+
+// Rewire sets the number of members, and of this peer's neighbours in the graph.
+func (j *Job) Rewire(members, adjacent int) { j.members, j.adjacent = members, adjacent }
+
+// Link adds a neighbour.
+func (j *Job) Link(peer protocol.Peer) {
+	j.Unlink(peer)
+	j.finished = slices.DeleteFunc(j.finished, func(s NeighbourStatus) bool { return s.Peer == peer })
+	at, _ := j.search(peer)
+	j.neighbours = slices.Insert(j.neighbours, at, &neighbour{name: peer, similarity: newSimilarity()})
+}
+
+// Unlink removes a neighbour. It returns the ends of its open discrepancies.
+func (j *Job) Unlink(peer protocol.Peer) []protocol.Discrepancy {
+	at, found := j.search(peer)
+	if !found {
+		return nil
+	}
+	n := j.neighbours[at]
+	if s := n.status(); s.Finished && len(j.finished) < j.members+j.adjacent {
+		j.finished = append(j.finished, s)
+	}
+	j.neighbours = slices.Delete(j.neighbours, at, at+1)
+	return n.close(peer)
+}
+
+func (j *Job) search(peer protocol.Peer) (int, bool) {
+	return slices.BinarySearchFunc(j.neighbours, peer, func(n *neighbour, p protocol.Peer) int {
+		return cmp.Compare(n.name, p)
+	})
+}
+
+// Neighbours iterates over the linked neighbours and their latest reports, by name.
+func (j *Job) Neighbours(yield func(protocol.Peer, protocol.Progress) bool) {
+	for _, n := range j.neighbours {
+		if !yield(n.name, n.report) {
+			return
+		}
+	}
+}
+
+// Hear handles a neighbour's report. It returns the discrepancies that have begun or ended, or why it ignored the
+// report.
+func (j *Job) Hear(from protocol.Peer, p protocol.Progress) (changes []protocol.Discrepancy, reason string) {
+	at, found := j.search(from)
+	switch {
+	case !found:
+		return nil, protocol.ReasonNoLink
+	case !Valid(p):
+		return nil, protocol.ReasonMalformed
+	}
+	n := j.neighbours[at]
+	stepped := p.Steps != n.report.Steps
+	if n.report = p; stepped {
+		n.stepped = j.now
+		n.theirStep(j.sketch.latest, p.Sketch)
+	}
+	j.Follow()
+	return j.compare(n), ""
+}
+
+// Valid reports whether all numbers of a report are within their ranges.
+func Valid(p protocol.Progress) bool {
+	within := func(x, limit float64) bool { return x >= 0 && x <= limit } // false for NaN
+	return p.Stage >= protocol.StageWaiting && p.Stage <= protocol.StageAgreeing &&
+		within(p.Position, protocol.MaxPosition) && p.Total <= protocol.MaxPosition &&
+		within(p.Throughput, protocol.MaxPosition) && within(float64(p.Rate), maxRate) && p.StepTime >= 0 &&
+		p.Awaits >= 0 && p.Agreed >= 0 && (len(p.Sketch) == 0 || len(p.Sketch) == protocol.SketchSize)
+}
+
+// Report returns this peer's Progress, without the fields that its phase determines.
+func (j *Job) Report() protocol.Progress {
+	return protocol.Progress{
+		Position: j.position, Total: j.Total(), Follows: j.course.Follows, Restored: j.Restored(),
+		Steps: j.steps, StepTime: protocol.Duration(j.stepTime.value), Throughput: j.throughput(),
+		Rate: float32(j.course.Rate), Sketch: j.sketch.latest,
+	}
+}
+
+// Begin returns the clock for a block of at most the given steps, and how many of them remain before the total.
+func (j *Job) Begin(steps int) (protocol.Clock, int) {
+	g := j.currentGain()
+	j.block, j.began = protocol.Clock{Position: j.position, Advance: g * j.slowness() * j.stride(), Gain: g}, j.now
+	if total := j.Total(); total > 0 {
+		for steps > 1 && j.block.At(steps-1) >= float64(total) {
+			steps = min(steps-1, int((float64(total)-j.position)/j.block.Advance)+1)
+		}
+	}
+	return j.block, max(steps, 1)
+}
+
+// Trained records the block that Begin announced. done.Change must be set if the peer has neighbours.
+func (j *Job) Trained(done protocol.Trained) {
+	if done.Steps == 0 {
+		return
+	}
+	j.course = done.Course
+	j.course.Total = min(j.course.Total, protocol.MaxPosition)
+	if !(j.course.Rate >= 0 && j.course.Rate <= maxRate) {
+		j.course.Rate = 0
+	}
+	j.steps += uint64(done.Steps)
+	j.recordTimes(done)
+	j.recordBlock(done)
+	j.advance(j.block.Position + float64(float64(done.Steps)*j.block.Gain*j.stride()))
+	j.recordSpeedup(done)
+}
+
+// Steps returns the steps that this peer has trained itself.
+func (j *Job) Steps() uint64 { return j.steps }
+
+// Restored reports whether the peer has resumed from a checkpoint, and has not compared its clock with another yet.
+func (j *Job) Restored() bool { return j.restored && j.trusting }
+
+// NewTrainer forgets the schedule of a trainer that has ended.
+func (j *Job) NewTrainer() { j.course, j.lastTrained = protocol.Course{}, 0 }
+
+// Total returns the position at which the run ends, or 0.
+func (j *Job) Total() uint64 {
+	if j.config.Limit == 0 || j.course.Total == 0 {
+		return max(j.config.Limit, j.course.Total)
+	}
+	return min(j.config.Limit, j.course.Total)
+}
+
+func (j *Job) stride() float64 { return float64(max(j.course.Stride, 1)) }

@@ -1,6 +1,11 @@
 package job
 
-import "github.com/starling-ml/starling/consensus/protocol"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
 
 // Status describes the run as one peer sees it.
 type Status struct {
@@ -32,3 +37,31 @@ type NeighbourStatus struct {
 
 // Done reports whether the clock has reached the total.
 func (s Status) Done() bool { return s.Total > 0 && s.Position >= float64(s.Total) }
+
+// Status returns the current status.
+func (j *Job) Status() Status {
+	s := Status{
+		Position: j.position, Total: j.Total(), Follows: j.course.Follows, Steps: j.steps,
+		Gain: max(j.block.Gain, 1), Peers: j.peers(), Interval: j.interval(), Averaged: j.averaged,
+		Neighbours: slices.Clone(j.finished),
+	}
+	if j.elapsed > 0 {
+		s.Speedup = j.alone / j.elapsed
+	}
+	if left := float64(s.Total) - s.Position; left > 0 && j.moved.value > 0 {
+		s.Remaining = protocol.Second.Times(min(left*j.took.value/j.moved.value, maxRemaining))
+	}
+	for _, n := range j.neighbours {
+		s.Neighbours = append(s.Neighbours, n.status())
+	}
+	slices.SortFunc(s.Neighbours, func(a, b NeighbourStatus) int { return cmp.Compare(a.Peer, b.Peer) })
+	return s
+}
+
+// maxRemaining bounds Status.Remaining, in seconds.
+const maxRemaining = 1e9
+
+func (n *neighbour) status() NeighbourStatus {
+	p := &n.report
+	return NeighbourStatus{Peer: n.name, Steps: p.Steps, Total: p.Total, Finished: p.Stage >= protocol.StageAveraging}
+}

@@ -7,10 +7,13 @@ type ending struct {
 	average      bool // the peer takes a final average
 	keepEstimate bool // see consensus.Leaving
 	hurried      bool // Leaving came during the final average, which then waits no longer
+	together     bool // the clock has reached the total, so the neighbours end too
+	began        consensus.Time
 
 	procedure
-	deadline consensus.Time            // of the current wait; Never if only the recipe waits
-	pending  map[consensus.Peer]uint64 // sequence numbers of the last estimates that await delivery
+	agreement *agreement                // follows the procedure if the peers end together
+	deadline  consensus.Time            // of the current wait; Never if only the recipe waits
+	pending   map[consensus.Peer]uint64 // sequence numbers of the last estimates that await delivery
 
 	ended  bool
 	model  []float32 // the result; nil in place
@@ -33,7 +36,10 @@ func (m *Machine) beginEnding(e *ending) {
 	if m.fragmented {
 		e.procedure = &fragmentEnding{}
 	}
-	m.ending, m.join = e, nil
+	m.ending, m.join, e.began = e, nil, m.now
+	if e.together && m.config.Options.Robust == "" && (m.job.Behind() || !m.job.Done()) && m.hasCompany() {
+		e.average = false // its model lacks the end of the run, so it takes that of its neighbours
+	}
 	e.begin(m, e)
 }
 
@@ -46,11 +52,22 @@ func (m *Machine) handleLeaving(ev consensus.Leaving) {
 }
 
 func (m *Machine) continueEnding() {
-	if e := m.ending; !e.ended && e.advance(m, e) {
-		e.ended, e.deadline = true, consensus.Never
-		clear(m.neighbours.finals)
-		m.emit(e.report)
+	e := m.ending
+	if e.ended || e.agreement == nil && !e.advance(m, e) {
+		return
 	}
+	if e.agreement == nil && e.together && !e.hurried && m.config.Options.Robust == "" && m.hasCompany() {
+		e.agreement = newAgreement(m, e)
+	}
+	if e.agreement != nil && !e.agreement.advance(m, e) {
+		return
+	}
+	if e.together && !e.hurried {
+		m.job.Complete()
+	}
+	e.ended, e.deadline = true, consensus.Never
+	clear(m.neighbours.finals)
+	m.emit(e.report)
 }
 
 // ownModel returns the best model that the peer has without a final average.
@@ -92,6 +109,10 @@ func (m *Machine) handleRestart() {
 		panic("lifecycle: cannot restart from the machine's own state: " + err.Error())
 	}
 	m.recipe, m.ending = recipe, nil
+	if m.job != nil {
+		m.job.NewTrainer()
+		m.halted = false
+	}
 }
 
 // fragmentEnding ends recipe trickle, whose own machine takes the final average.
@@ -111,7 +132,10 @@ func (f *fragmentEnding) begin(m *Machine, e *ending) {
 }
 
 func (f *fragmentEnding) advance(m *Machine, e *ending) bool {
-	if m.recipe.Finishing() && !e.hurried {
+	if e.together && m.offered() { // that neighbour no longer exchanges
+		e.average = false
+	}
+	if !e.hurried && (e.average && m.recipe.Finishing() || e.together && m.accessing) {
 		return false
 	}
 	m.forward(consensus.Leaving{})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // wholeEnding ends a recipe that sends whole models. The peer hands over what its recipe conserves, such as the mass
@@ -46,10 +47,7 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 		m.sendFinal(e)
 		w.stage, e.deadline = delivery, m.now.Add(finalTimeout)
 	}
-	if w.stage == delivery && len(e.pending) == 0 {
-		w.stage, e.deadline = collection, min(e.deadline, m.now.Add(finalWait))
-	}
-	if m.now < e.deadline && !e.hurried && (w.stage == delivery || m.expectsFinal()) {
+	if w.waits(m, e) && !e.hurried {
 		return false
 	}
 	finals := map[consensus.Peer][]float32{}
@@ -62,10 +60,31 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 	return true
 }
 
+// waits reports whether a delivery or a final estimate is outstanding. Peers that end together wait for each other as
+// long as their links last, because their final models would otherwise differ.
+func (w *wholeEnding) waits(m *Machine, e *ending) bool {
+	if e.together {
+		e.deadline = m.now.Add(pollInterval)
+		for peer, p := range m.job.Neighbours {
+			_, unsent := e.pending[peer]
+			_, unheard := m.neighbours.progress[peer]
+			if m.endsWith(p) && (unsent || unheard && p.Stage != protocol.StageAgreeing) {
+				return m.now < e.began.Add(agreementTimeout)
+			}
+		}
+		return false
+	}
+	if w.stage == delivery && len(e.pending) == 0 {
+		w.stage, e.deadline = collection, min(e.deadline, m.now.Add(finalWait))
+	}
+	return m.now < e.deadline && (w.stage == delivery || m.expectsFinal())
+}
+
 // sendFinal sends the peer's model to the neighbours that are training or have just finished.
 func (m *Machine) sendFinal(e *ending) {
 	clear(e.pending)
 	final := m.recipe.FinalEstimate(e.model)
+	m.lastSeq = max(m.lastSeq, final.Seq)
 	peers := slices.AppendSeq(slices.Collect(maps.Keys(m.neighbours.progress)), maps.Keys(m.neighbours.finals))
 	slices.Sort(peers)
 	for _, peer := range peers {

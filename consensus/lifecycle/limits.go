@@ -4,7 +4,7 @@ import "github.com/starling-ml/starling/consensus"
 
 // Limits end training. Zero means no limit.
 type Limits struct {
-	Steps uint64 // total local steps in the estimate
+	Steps uint64 // total local steps in the estimate or, with Config.Clock, the position of the clock
 	Time  consensus.Time
 }
 
@@ -14,6 +14,10 @@ func (m *Machine) LimitReached(now consensus.Time) consensus.Limit {
 	switch l := m.config.Limits; {
 	case l.Time > 0 && now >= l.Time:
 		return consensus.TimeLimit
+	case m.job != nil:
+		if m.job.Done() && !m.Fetching() {
+			return consensus.StepLimit
+		}
 	case l.Steps > 0 && m.Steps() >= l.Steps && !m.recipe.Expects():
 		return consensus.StepLimit
 	}

@@ -33,6 +33,10 @@ type Config struct {
 	OwnInitial bool
 	// Large keeps the vectors that measure drift out of checkpoints, unless training is anchored.
 	Large bool
+	// Clock makes the run one job; see package job. Limits.Steps then applies to the run's clock.
+	Clock bool
+	// MinPeers holds the first step until this many peers are ready.
+	MinPeers int
 }
 
 func (c Config) checkTensors() error {
@@ -57,7 +61,11 @@ type Machine struct {
 	effects []consensus.Effect // of the current Step
 
 	join       *join // nil unless the peer has yet to emit Connect
+	start      start
+	job        *clocked // nil without Config.Clock
 	neighbours neighbours
+	lastSeq    uint64          // of the bulk messages sent
+	accessing  bool            // an Access is in flight
 	block      consensus.Train // in flight; Steps is 0 if there is none
 	halted     bool            // Halt was emitted
 	ending     *ending         // nil before Finish or Leaving
@@ -85,12 +93,19 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 	}
 	m := wrap(c, recipe)
 	m.guard.Restore(s, len(c.Params))
+	if m.job != nil {
+		m.job.Restore(s)
+	}
 	return m, nil
 }
 
 func wrap(c Config, recipe *consensus.Machine) *Machine {
 	o := recipe.Options()
 	m := &Machine{config: c, fragmented: o.Fragmented(), recipe: recipe, neighbours: newNeighbours(c.Connected)}
+	if m.start.over = !c.Clock && c.MinPeers <= 1; c.Clock {
+		m.job = newClocked(c, o)
+		m.job.Rewire(len(c.Members), m.degree())
+	}
 	m.config.Params, m.config.Connected = nil, nil
 	m.guard = retention.New(retention.Config{
 		Tensors: c.Tensors, MinPartners: o.Least(), Attackers: o.Attackers, InPlace: c.InPlace > 0,
@@ -108,8 +123,14 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	}
 	clear(m.effects)
 	m.now, m.effects = now, m.effects[:0]
-	m.dispatch(ev)
+	if m.job != nil {
+		m.job.Tick(now)
+	}
+	if m.job == nil || !m.observeEvent(ev) {
+		m.dispatch(ev)
+	}
 	if m.ending == nil {
+		m.continueStart()
 		m.expireFinals()
 	} else {
 		m.continueEnding()
@@ -117,6 +138,9 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	if limit := m.LimitReached(now); limit != "" && !m.halted {
 		m.halted = true
 		m.emit(consensus.Halt{Limit: limit})
+	}
+	if m.job != nil {
+		m.report()
 	}
 	return m.effects
 }
@@ -130,6 +154,9 @@ func (m *Machine) dispatch(ev consensus.Event) {
 	case consensus.Rewired:
 		c := &m.config
 		c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster
+		if m.job != nil {
+			m.job.Rewire(len(c.Members), m.degree())
+		}
 		m.forward(ev)
 	case consensus.Joined:
 		if !m.NeedsLinks() { // the participants of a final average are fixed when the peer begins to end
@@ -139,17 +166,16 @@ func (m *Machine) dispatch(ev consensus.Event) {
 	case consensus.Left:
 		m.handleLeft(e)
 		m.forward(ev)
+	case consensus.Accessed:
+		m.accessing = false
+		m.forward(ev)
 	case consensus.Received:
 		if m.hear(e.From, e.Message) {
 			ev = consensus.Left{Peer: e.From}
 		}
 		m.forward(ev)
 	case consensus.Trained:
-		if x, constrained := m.guardBlock(e); constrained {
-			e.Params = x
-			ev = e
-		}
-		m.forward(ev)
+		m.handleTrained(e)
 	case consensus.Sent:
 		m.ending.settle(e.To, e.Seq)
 		m.forward(ev)
@@ -157,7 +183,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.ending.settle(e.To, e.Seq)
 		m.forward(ev)
 	case consensus.Finish:
-		m.beginEnding(&ending{average: true})
+		m.beginEnding(&ending{average: true, together: m.ending == nil && m.job != nil && m.job.Conclude()})
 	case consensus.Leaving:
 		m.handleLeaving(e)
 	case consensus.Restart:
@@ -175,6 +201,8 @@ func (m *Machine) Wake() consensus.Time {
 		next = min(next, m.ending.deadline)
 	case m.join != nil:
 		next = m.join.fetchAt
+	default:
+		next = min(next, m.start.wake())
 	}
 	if limit := m.config.Limits.Time; limit > 0 && !m.halted {
 		next = min(next, limit)
@@ -200,51 +228,76 @@ func (m *Machine) forward(ev consensus.Event) {
 			if reached {
 				continue
 			}
-			if m.beginBlock(e); m.block.Steps != e.Steps || m.block.Anchoring != e.Anchoring {
+			if !m.start.over {
+				m.start.hold(e, m.now)
+				continue
+			}
+			if m.beginBlock(e); m.job != nil || m.block.Steps != e.Steps || m.block.Anchoring != e.Anchoring {
 				effect = m.block // allocates, so only if it differs
 			}
 		case consensus.CancelTrain:
-			m.block = consensus.Train{}
+			m.block, m.start.held = consensus.Train{}, nil
 		case consensus.Save:
-			if reached { // the final checkpoint follows
+			if reached || !m.start.over { // the final checkpoint follows, or nothing has changed
 				continue
 			}
 		case consensus.Access:
-			e.Anchoring = m.guard.Anchoring()
+			e.Anchoring, m.accessing = m.guard.Anchoring(), true
 			effect = e
-		case consensus.Send:
-			m.ending.expect(e)
-		case consensus.Mixed:
-			m.guard.Mixed(m.neighbours.training(e.Used), m.recipe.Params())
-		case consensus.Diverged:
-			m.guard.Diverged()
-		case consensus.Fetched:
-			if e.Last && e.Done > 0 {
-				m.guard.Joined(m.Steps())
-			}
+		default:
+			m.note(effect)
 		}
 		m.emit(effect)
 	}
 }
 
+// note records an effect of the recipe that passes unchanged.
+func (m *Machine) note(effect consensus.Effect) {
+	switch e := effect.(type) {
+	case consensus.Send:
+		seq, _ := consensus.Bulk(e.Message)
+		m.lastSeq = max(m.lastSeq, seq)
+		m.ending.expect(e)
+	case consensus.Mixed:
+		m.guard.Mixed(m.neighbours.training(e.Used), m.recipe.Params())
+		if m.job != nil && m.start.over {
+			m.job.Mixed(e.Used)
+		}
+	case consensus.Diverged:
+		if m.guard.Diverged(); m.job != nil {
+			m.job.Diverged()
+		}
+	case consensus.Fetched:
+		if e.Last && e.Done > 0 {
+			m.guard.Joined(m.Steps())
+		}
+	}
+}
+
 // beginBlock records a block, and shortens it to fit the step limit.
 func (m *Machine) beginBlock(block consensus.Train) {
-	if limit := m.config.Limits.Steps; limit > 0 {
+	if m.job != nil {
+		m.clockBlock(&block)
+	} else if limit := m.config.Limits.Steps; limit > 0 {
 		block.Steps = int(min(uint64(block.Steps), limit-m.Steps()))
 	}
 	block.Anchoring = m.guard.Anchoring()
 	m.block = block
 }
 
-// guardBlock lets the guard measure or constrain a block before the recipe applies it. It returns the block's
-// parameters, and whether they were constrained.
-func (m *Machine) guardBlock(done consensus.Trained) (x []float32, constrained bool) {
-	if m.block.Steps == 0 || done.Block != m.block.Block || len(done.Params) != len(m.block.Params) {
-		return done.Params, false
+// handleTrained lets the guard measure or constrain a block, and the clock count it, before the recipe applies it.
+func (m *Machine) handleTrained(done consensus.Trained) {
+	if m.block.Steps > 0 && done.Block == m.block.Block && len(done.Params) == len(m.block.Params) {
+		if m.job != nil {
+			m.countBlock(done)
+		}
+		if x := m.guard.Trained(m.block, done); m.guard.Anchored() {
+			done.Params = x
+		}
+		done.Untimed = done.Untimed || done.Block == m.start.delayed
+		m.block = consensus.Train{}
 	}
-	x = m.guard.Trained(m.block, done)
-	m.block = consensus.Train{}
-	return x, m.guard.Anchored()
+	m.forward(done)
 }
 
 // recipeConfig returns the configuration for a new machine of the recipe, which replaces the current one.

@@ -20,6 +20,7 @@ type neighbours struct {
 type progress struct {
 	steps     uint64
 	stepTime  consensus.Duration
+	hasModel  bool // under trickle
 	finishing bool // it has begun a final average of fragments
 }
 
@@ -82,7 +83,7 @@ func (m *Machine) hear(from consensus.Peer, message consensus.Message) (final bo
 	switch e := message.(type) {
 	case consensus.Fragment:
 		if !e.Kind.HasData() { // data may arrive late
-			p = progress{e.Steps, e.StepTime, e.Phase == protocol.PhaseFinishing}
+			p = progress{e.Steps, e.StepTime, e.Phase > protocol.PhaseJoining, e.Phase == protocol.PhaseFinishing}
 		}
 	case consensus.Estimate:
 		p, params, final = progress{steps: e.Steps, stepTime: e.StepTime}, e.Params, e.Final()
@@ -118,6 +119,24 @@ func (m *Machine) degree() int {
 	return 0
 }
 
+// adjacent returns this peer's neighbours in the graph.
+func (m *Machine) adjacent() (peers []consensus.Peer) {
+	if vertex := slices.Index(m.config.Members, m.config.Self); vertex >= 0 {
+		for _, v := range m.config.Graph.Neighbours(vertex) {
+			peers = append(peers, m.config.Members[v])
+		}
+	}
+	return peers
+}
+
+// eccentricity returns the distance in hops to the furthest member, and at least 1.
+func (m *Machine) eccentricity() int {
+	if vertex := slices.Index(m.config.Members, m.config.Self); vertex >= 0 {
+		return max(m.config.Graph.Eccentricity(vertex), 1)
+	}
+	return 1
+}
+
 // expireFinals drops stale final estimates.
 func (m *Machine) expireFinals() {
 	if len(m.neighbours.finals) > 0 {
@@ -132,7 +151,7 @@ func (m *Machine) expireFinals() {
 func (m *Machine) handleLeft(e consensus.Left) {
 	p := m.neighbours.progress[e.Peer]
 	finished := e.Cause != consensus.Banned &&
-		(p.finishing || e.Cause != consensus.Moved && m.config.Limits.near(m.now, p.steps))
+		(p.finishing || e.Cause != consensus.Moved && m.job == nil && m.config.Limits.near(m.now, p.steps))
 	m.removeNeighbour(e.Peer, finished, finished || e.Cause == consensus.Graceful)
 }
 

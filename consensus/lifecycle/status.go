@@ -43,7 +43,9 @@ func (m *Machine) Fetching() bool { return m.fragmented && m.recipe.Expects() }
 
 // NeedsLinks reports whether the peer is waiting for the last estimates on its current links. Until it has ended, the
 // driver must not replace those links because of a new graph.
-func (m *Machine) NeedsLinks() bool { return !m.fragmented && m.Phase() == Finishing }
+func (m *Machine) NeedsLinks() bool {
+	return m.Phase() == Finishing && (!m.fragmented || m.ending.together)
+}
 
 // Status describes a peer's relation to its neighbours.
 type Status struct {
@@ -83,6 +85,9 @@ func (m *Machine) Recipe() *consensus.Machine { return m.recipe }
 // State returns what Restore needs.
 func (m *Machine) State() consensus.State {
 	s := m.recipeState()
+	if m.job != nil {
+		s.Job = m.job.State()
+	}
 	if m.savesGuard() {
 		m.guard.Save(&s)
 	}

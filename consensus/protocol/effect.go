@@ -19,7 +19,10 @@ type Train struct {
 	Drift  []float32 // added to the parameters after every local step; may be nil
 	Share  Share
 
-	Anchoring Anchoring // set by package lifecycle, for a model that is trained in place
+	// Package lifecycle sets these.
+	Anchoring Anchoring   // for a model that is trained in place
+	Clock     Clock       // in a run with a clock
+	Sample    []vec.Range // in place: the parameters whose change Trained must report
 }
 
 // Share is a peer's part of pooled data. With the zero Share, a peer trains on its own data at the normal batch size.

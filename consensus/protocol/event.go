@@ -24,7 +24,10 @@ type Rewired struct {
 }
 
 // Joined reports that the link to a peer is up. It may precede the Rewired that makes the peer a neighbour.
-type Joined struct{ Peer Peer }
+type Joined struct {
+	Peer    Peer
+	NoClock bool // the peer does not keep the run's clock, and must not be sent Progress
+}
 
 // Left reports that the link to a peer is down or its heartbeat has stopped. The machine stops waiting for the peer
 // and drops its replica.
@@ -59,6 +62,10 @@ type Trained struct {
 	Untimed bool // the block's duration is not representative, for example during a trainer's warm-up
 
 	Survival *float64 // in place: the result of retention.InPlace.Trained; may be nil
+
+	// A run with a clock reads these.
+	Course Course
+	Change []float32 // in place: the block's update at the positions of Train.Sample
 }
 
 // Sent reports that an estimate has left the uplink. Over libp2p, the neighbour has acknowledged it.

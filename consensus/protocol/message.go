@@ -1,9 +1,9 @@
 package protocol
 
 // Message is sent from one peer to another. It is one of Estimate, Established, Intent, Degree, Done, Speed,
-// Leases and Fragment.
+// Leases, Fragment and Progress.
 //
-// All but Fragment carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree concern
+// All but the last two carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree concern
 // one edge and are accepted from any epoch. An Established from another epoch closes its round but does not count
 // towards the cycle.
 type Message interface {

@@ -66,7 +66,7 @@ func (f *fields) event() Event {
 	case "rewired":
 		return f.rewired()
 	case "joined":
-		return Joined{Peer: f.peer("peer")}
+		return Joined{Peer: f.peer("peer"), NoClock: f.flag("no-clock")}
 	case "left":
 		return Left{Peer: f.peer("peer"), Cause: Departure(f.uint("cause"))}
 	case "received":
@@ -74,7 +74,7 @@ func (f *fields) event() Event {
 	case "trained":
 		return Trained{
 			Block: f.uint("block"), Params: f.vector("params"), Steps: int(f.int("steps")), Loss: f.float32("loss"),
-			Untimed: f.flag("untimed"),
+			Untimed: f.flag("untimed"), Course: f.course(),
 		}
 	case "sent":
 		return Sent{To: f.peer("to"), Seq: f.uint("seq")}
@@ -150,6 +150,8 @@ func (f *fields) message(word string) Message {
 		}
 	case "fragment":
 		return f.fragment(round)
+	case "progress":
+		return f.progress()
 	case "leases":
 		return Leases{Epoch: epoch, Pass: f.uint("pass"), List: f.leases("list")}
 	}

@@ -37,7 +37,8 @@ type State struct {
 	Division   *DivisionState // pooled data
 	Done, Gone []uint64       // barrier, dybw, aau: by vertex, 1 + the latest round announced
 
-	Retention *RetentionState      `json:"-"` // of package lifecycle; nil if drift is low
+	Job       *JobState            `json:",omitempty"` // of package lifecycle; nil in a run without a clock
+	Retention *RetentionState      `json:"-"`          // of package lifecycle; nil if drift is low
 	Vectors   map[string][]float32 `json:"-"`
 }
 

@@ -13,7 +13,8 @@ func (e Train) String() string {
 	return newLine("train").uint("block", e.Block).int("steps", int64(e.Steps)).vector("params", e.Params).
 		vectorOrNone("drift", e.Drift).float64("from", e.Share.From).float64("share", e.Share.Size).
 		float64("batch", e.Share.Batch).uint("pass", e.Share.Pass).ints("shards", e.Share.Shards).
-		ints("skip", e.Share.Skip).int("of", int64(e.Share.Of)).String()
+		ints("skip", e.Share.Skip).int("of", int64(e.Share.Of)).float64("position", e.Clock.Position).
+		float64("advance", e.Clock.Advance).float64("gain", e.Clock.Gain).String()
 }
 
 func (e CutTrain) String() string { return newLine("cut-train").uint("block", e.Block).String() }
@@ -110,7 +111,9 @@ func (e Rewired) String() string {
 	return l.peers("slow", e.Slow).String()
 }
 
-func (e Joined) String() string { return newLine("joined").peer("peer", e.Peer).String() }
+func (e Joined) String() string {
+	return newLine("joined").peer("peer", e.Peer).flag("no-clock", e.NoClock).String()
+}
 
 func (e Left) String() string {
 	return newLine("left").peer("peer", e.Peer).uint("cause", uint64(e.Cause)).String()
@@ -123,7 +126,7 @@ func (e Received) String() string {
 
 func (e Trained) String() string {
 	return newLine("trained").uint("block", e.Block).int("steps", int64(e.Steps)).
-		float32("loss", e.Loss).flag("untimed", e.Untimed).vector("params", e.Params).String()
+		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).vector("params", e.Params).String()
 }
 
 func (e Sent) String() string { return newLine("sent").peer("to", e.To).uint("seq", e.Seq).String() }

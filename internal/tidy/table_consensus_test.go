@@ -12,6 +12,7 @@ var consensusRules = map[string]importRule{
 	"consensus/lifecycle": {
 		may: []string{
 			"consensus", "consensus/protocol", "consensus/retention", "consensus/job", "consensus/fragment", "vec",
+			"internal/seed",
 		},
 		why:  "joining and ending use only the public interface of a recipe's machine",
 		pure: true,
@@ -47,7 +48,7 @@ var consensusRules = map[string]importRule{
 		pure: true,
 	},
 	"consensus/job": {
-		may:  []string{"consensus/protocol", "consensus/fragment", "vec", "internal/seed"},
+		may:  []string{"consensus/protocol", "vec", "internal/seed"},
 		why:  "the run's clock and the gain are arithmetic on reports and need no machine",
 		pure: true,
 	},

@@ -209,7 +209,7 @@ type Events struct {
 
 // Testnet holds the keys that a testnet sets on the agents it starts.
 type Testnet struct {
-	// StartAt is the time, in RFC 3339 format, at which all peers start training and the run's clock reads 0.
+	// StartAt is the time, in RFC 3339 format, at which all peers start training and the run's time is 0.
 	StartAt string `yaml:"start_at,omitempty"`
 	// Control enables the HTTP routes by which a testnet injects faults into this peer and reads its estimate.
 	Control bool `yaml:"control,omitempty"`

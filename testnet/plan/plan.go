@@ -50,6 +50,9 @@ type Plan struct {
 	Monitor Monitor
 }
 
+// Clocked reports whether the run is one job, with a clock.
+func (p *Plan) Clocked() bool { return p.Train.Goal == settings.Sooner }
+
 // Member is one peer of a plan.
 type Member struct {
 	Name    string
@@ -71,7 +74,7 @@ func (p *Plan) PeerName(vertex int) string {
 // Stop holds the limits and the target of a run.
 type Stop struct {
 	Time  time.Duration
-	Steps uint64 // of the fastest peer; 0: no limit
+	Steps uint64 // of the fastest peer, or of the run's clock; 0: no limit
 	// Metric is "loss", "rmse" or "accuracy" of the average model on the held-out data; empty: no target.
 	Metric string
 	Target float64

@@ -30,6 +30,9 @@ func (p *Plan) Simulated(trainer func(vertex int) (train.Trainer, error)) ([]sim
 			Step: consensus.Duration(m.Step()),
 			Link: linkOf(m.Link),
 		}
+		if p.Clocked() {
+			peers[i].Limits.Steps = p.Stop.Steps
+		}
 	}
 	return peers, nil
 }

@@ -32,7 +32,11 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 		SaveEvery: n.config.SaveEvery,
 	}
 	p.epoch, p.fetching, p.final = v.epoch, config.Join, nil
-	if err := n.load(p, lifecycle.Config{Config: config, Limits: p.Limits, Tensors: n.config.Tensors}); err != nil {
+	c := n.config
+	err := n.load(p, lifecycle.Config{
+		Config: config, Limits: p.Limits, Tensors: c.Tensors, Clock: c.Clock, MinPeers: c.MinPeers,
+	})
+	if err != nil {
 		return fmt.Errorf("peer %s: %w", p.Name, err)
 	}
 	n.after(p, 0, func() { n.step(p, consensus.Wake{}) })

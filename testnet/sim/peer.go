@@ -162,7 +162,11 @@ func (n *Network) finishBlock(p *peer) {
 		if s, ok := p.Trainer.(train.Sharer); ok && t.Share.Batch > 0 {
 			s.Share(train.Part(t.Share))
 		}
-		for range t.Steps {
+		follower, follows := p.Trainer.(train.Follower)
+		for k := range t.Steps {
+			if follows && n.config.Clock {
+				done.Course = consensus.Course{Follows: true, Rate: follower.Follow(t.Clock.At(k), t.Clock.Gain)}
+			}
 			loss, err := p.Trainer.Step(done.Params)
 			if err != nil {
 				n.abortFor(p, fmt.Errorf("local step: %w", err))

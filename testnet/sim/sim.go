@@ -46,6 +46,10 @@ type Config struct {
 	Keep int
 	// Tensors lets a peer that outlasts its neighbours anchor its training. See lifecycle.Config.
 	Tensors []vec.Range
+	// Clock makes the run one job, as train.goal sooner does. Peer.Limits.Steps is then the total of its clock.
+	Clock bool
+	// MinPeers holds each peer's first step until that many are ready.
+	MinPeers int
 	// Filter, if set, returns the effects of a Step that are observed and executed. It may reuse the slice.
 	Filter func(consensus.Peer, []consensus.Effect) []consensus.Effect
 	// Observe is optional.
@@ -233,6 +237,9 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 		p.fetching = false
 		n.join(p)
 	case consensus.Halt:
+		if n.config.Clock && e.Limit == consensus.StepLimit { // the neighbours do not wait for a slow peer's step
+			p.block = nil
+		}
 		n.halt(p)
 	case consensus.Train:
 		if !p.halted {
@@ -259,7 +266,8 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 	case consensus.Mixed:
 		n.chargeMix(p, cmp.Or(e.Passes, float64(len(e.Used))))
 	case consensus.Published, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,
-		consensus.Fetched, consensus.Alone, consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored:
+		consensus.Fetched, consensus.Alone, consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored,
+		consensus.Holding, consensus.Discrepancy, consensus.Agreed:
 		// for observers
 	default:
 		panic(fmt.Sprintf("sim: unknown effect %T", effect))

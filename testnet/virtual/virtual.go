@@ -93,6 +93,7 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
 		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
 		Keep: p.Checkpoints(), Tensors: tensor.NewLayout(tensor.Float32Specs(loaded.Tensors())).Averaged(),
+		Clock: p.Clocked(),
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err
@@ -149,10 +150,18 @@ func (r *simulation) observe(
 	if r.probes != nil {
 		r.probe(self).Observe(at, ev, effects)
 	}
-	most := r.plan.Stop.Steps
-	if most > 0 && r.tally.MostSteps() >= most || r.cancelled() != nil {
+	if r.reachedSteps(self) || r.cancelled() != nil {
 		r.network.Stop()
 	}
+}
+
+// reachedSteps reports whether the run has met its step limit with the last event of a peer.
+func (r *simulation) reachedSteps(self consensus.Peer) bool {
+	limit := r.plan.Stop.Steps
+	if r.plan.Clocked() {
+		return limit > 0 && r.network.Machine(self).Position() >= float64(limit)
+	}
+	return limit > 0 && r.tally.MostSteps() >= limit
 }
 
 // apply logs and applies a scheduled action.

@@ -50,11 +50,21 @@ type Step struct {
 	Abort bool
 	// Batches and Split are fingerprints of the client's data, or 0.
 	Batches, Split uint32
+	// Total is the position of the run's clock at which the client's schedule ends. It is 0 unless the client follows
+	// the clock and applies the gain.
+	Total uint64
+	// Rate is the client's own learning rate in the last step, or 0. Stride is the number of iterations of its loop that
+	// a step covers, or 0 for one.
+	Rate   float64
+	Stride int
 }
 
 func (s *Step) add(other Step) {
 	s.Steps += other.Steps
 	s.Last, s.Abort = other.Last, other.Abort
+	if other.Steps > 0 {
+		s.Total, s.Rate, s.Stride = other.Total, other.Rate, other.Stride
+	}
 	s.Batches, s.Split = cmp.Or(other.Batches, s.Batches), cmp.Or(other.Split, s.Split)
 	s.LossNotFinite = s.LossNotFinite || other.LossNotFinite
 	if other.Loss != nil {
@@ -130,7 +140,7 @@ func (l *link) onStep(m Message) (answered bool, err error) {
 	l.credit--
 	l.began = time.Now()
 	l.ahead.add(m.step())
-	l.last.Step += uint64(m.step().Steps)
+	l.last = l.last.After(m.step().Steps)
 	place := l.last
 	return true, Message{Kind: "go", Place: &place}.Write(l.conn)
 }
@@ -139,7 +149,7 @@ func (l *link) onStep(m Message) (answered bool, err error) {
 func (m Message) step() Step {
 	s := Step{
 		Steps: 1, Loss: m.Loss, LossNotFinite: m.LossNotFinite, Last: m.Last, Abort: m.Last && m.Abort,
-		Batches: m.Batches, Split: m.Split,
+		Batches: m.Batches, Split: m.Split, Total: m.Total, Rate: m.Rate, Stride: min(max(m.Stride, 0), 1<<20),
 	}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)

@@ -34,6 +34,8 @@ type Config struct {
 	Spool string
 	// Result is the path at which a client may leave its final tensors. It also offers a last turn under every recipe.
 	Result string
+	// Clocked says that the run has a clock, which every Place then carries.
+	Clocked bool
 }
 
 // Listener listens on a Unix socket, and accepts one trainer at a time.
@@ -221,7 +223,7 @@ func (l *Listener) welcome(t *Trainer) error {
 		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
 		Export: t.hello.Export, Described: len(t.hello.Base) > 0,
 	}
-	welcome.Result = l.config.Result
+	welcome.Result, welcome.Clocked = l.config.Result, l.config.Clocked
 	if t.slot != nil {
 		welcome.Bytes, welcome.Offsets = slotBytes, nil
 	}

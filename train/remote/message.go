@@ -66,6 +66,11 @@ type Message struct {
 	Batches uint32 `json:"batches,omitempty"` // step: fingerprint of the client's batches
 	Split   uint32 `json:"split,omitempty"`   // step: fingerprint of the client's split of the data
 
+	Clocked bool    `json:"clocked,omitempty"` // welcome: see Config.Clocked
+	Total   uint64  `json:"total,omitempty"`   // step: see Step
+	Rate    float64 `json:"rate,omitempty"`
+	Stride  int     `json:"stride,omitempty"`
+
 	*Place
 
 	Why  string `json:"why,omitempty"`
@@ -82,6 +87,20 @@ type Place struct {
 	Step  uint64 `json:"step"`
 	Round uint64 `json:"round"`
 	Data  *Data  `json:"data,omitempty"` // nil if unchanged
+
+	// A run with a clock sets these for the next step.
+	Clock   *float64 `json:"clock,omitempty"`   // the run's position, in steps of the script as written
+	Advance float64  `json:"advance,omitempty"` // by which the step is expected to move it
+	Gain    float64  `json:"gain,omitempty"`    // factor on the learning rate
+}
+
+// After returns the place after some steps.
+func (p Place) After(steps int) Place {
+	p.Step += uint64(steps)
+	if p.Clock != nil {
+		p.Clock = new(*p.Clock + float64(steps)*p.Advance)
+	}
+	return p
 }
 
 // Data is a peer's part of the pooled data.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/train/tensor"
+	"github.com/starling-ml/starling/vec"
 )
 
 // Open returns the parameters [lo, hi), in place where possible. They are valid until the next call of a method other
@@ -23,6 +24,25 @@ func (t *Trainer) Open(lo, hi int) ([]float32, error) {
 	}
 	t.opened = [2]int{lo, hi}
 	return t.window.Read(buffer, t.spans), nil
+}
+
+// Gather appends the parameters of several ranges to dst, with a single request to the client.
+func (t *Trainer) Gather(dst []float32, ranges []vec.Range) ([]float32, error) {
+	t.opened, t.spans = [2]int{}, t.spans[:0]
+	for _, r := range ranges {
+		if r.Lo < 0 || r.Hi < r.Lo || r.Hi > t.layout.Params {
+			return nil, fmt.Errorf("parameters [%d, %d) are outside a model of %d", r.Lo, r.Hi, t.layout.Params)
+		}
+		t.spans = t.window.AppendSpans(t.spans, r.Lo, r.Hi)
+	}
+	buffer, err := t.load(t.spans)
+	if err != nil {
+		return nil, err
+	}
+	for i := range t.spans {
+		dst = append(dst, t.window.Read(buffer, t.spans[i:i+1])...)
+	}
+	return dst, nil
 }
 
 // Resident reports whether Open returns the parameters [lo, hi) in place. It implements fragment.Resident.

@@ -65,7 +65,9 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.steps, m.blocks, m.loss = m.steps+uint64(done.Steps), m.blocks+1, done.Loss
 	m.failures.Healthy()
-	m.tick()
+	if done.Steps > 0 { // a peer that waits for others to start takes turns without steps
+		m.tick()
+	}
 	if !done.Untimed && done.Steps > 0 {
 		m.recordStep(max(1, m.now.Sub(m.began)/protocol.Duration(done.Steps)))
 	}

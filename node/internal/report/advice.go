@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/settings"
 )
 
 // scalingPeers is the size of a run from which a larger learning rate is advised.
@@ -31,7 +32,7 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 			strings.Join(names, ", "), consensus.RobustAdvice(len(names), r.Options.Fragmented()))
 		r.warn("W115", "suspect", text)
 	}
-	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) {
+	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) && r.Agent.Train.Goal != settings.Sooner {
 		r.peers = peers
 		r.Say("advice     %s", consensus.ScalingAdvice(1, peers))
 	}
@@ -42,6 +43,9 @@ func (r *Reporter) checkRetention(s Status) {
 	text, remedy := "", "start the others again to include their data"
 	if s.Outlasted {
 		remedy = "the others have finished: with the same train.stop.time, all peers end together"
+		if r.Agent.Train.Goal == settings.Sooner {
+			remedy = "the others have finished: peers end together if they follow the run's clock with the same total"
+		}
 	}
 	switch {
 	case s.SavingShared || s.AnchorDue:

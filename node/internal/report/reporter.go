@@ -41,6 +41,7 @@ type Reporter struct {
 	progress
 	connectivity
 	advice
+	jobWarnings
 	fingerprints
 	bursts
 	fetch *fetch // nil unless the model is being fetched

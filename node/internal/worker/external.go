@@ -23,6 +23,7 @@ type External struct {
 	listener    *remote.Listener
 	script      *script.Supervisor // nil unless the agent starts the trainer
 	overlap     bool
+	clocked     bool
 	run         string
 	spool       checkpoint.Spool
 	result      string // see ResultPath
@@ -39,6 +40,7 @@ type External struct {
 	place       atomic.Pointer[remote.Place]   // position of the next block; set by the event loop
 	attached    atomic.Pointer[remote.Trainer] // copy of trainer, for other goroutines to close
 	longestStep atomic.Int64                   // in nanoseconds
+	position    atomic.Uint64                  // bits of the run's clock; set by the event loop
 	diverged    atomic.Bool                    // the trainer must be rolled back before the next block
 
 	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
@@ -46,6 +48,8 @@ type External struct {
 	overlapping   bool            // the trainer is stepping without waiting for the mix
 	loss          float32         // last reported loss
 	warmedUp      bool            // the trainer has completed a block
+	follows       bool            // it follows the run's clock
+	told          float64         // the last position that it was told
 	saved         State           // restored into the next trainer that attaches
 	stateRequests chan chan stateReply
 
@@ -81,7 +85,7 @@ func OpenExternal(
 		return nil, err
 	}
 	e := &External{
-		listener: listener, overlap: c.Overlap, say: listen.Say, cancel: cancel,
+		listener: listener, overlap: c.Overlap, clocked: listen.Clocked, say: listen.Say, cancel: cancel,
 		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace, turnGrace: turnGrace,
 		stateRequests: make(chan chan stateReply, 1), done: make(chan struct{}),
 	}
@@ -161,7 +165,7 @@ func (e *External) SetPosition(step, round uint64, data *remote.Data) {
 
 // attach makes t the current trainer.
 func (e *External) attach(t *remote.Trainer) {
-	e.trainer, e.overlapping, e.warmedUp = t, false, false
+	e.trainer, e.overlapping, e.warmedUp, e.follows, e.told = t, false, false, false, 0
 	e.attached.Store(t)
 	_ = os.Remove(e.result) // an earlier trainer's result, if any, is outdated
 	layout := t.Model()
@@ -200,9 +204,8 @@ var errAborted = errors.New("the training loop ended early")
 
 // step runs the next step of the block that began at place.
 func (e *External) step(place remote.Place, r *Result) error {
-	place.Step += uint64(r.Steps)
 	began := time.Now()
-	if err := e.trainer.Go(place); err != nil {
+	if err := e.trainer.Go(e.current(place.After(r.Steps))); err != nil {
 		return err
 	}
 	done, err := e.trainer.Next()
@@ -228,6 +231,7 @@ func (e *External) count(r *Result, done remote.Step) {
 	if e.script != nil {
 		e.script.MarkTrained()
 	}
+	e.recordCourse(r, done)
 	r.LossNotFinite = r.LossNotFinite || done.LossNotFinite
 	if done.Loss != nil {
 		e.loss, r.reportedLoss = float32(*done.Loss), true
@@ -251,15 +255,20 @@ func (e *External) release() {
 	e.trainer = nil
 }
 
-// Dismiss saves the state of a trainer that has reported Result.Last, and releases it. An Outcome follows when the
-// script exits or another trainer attaches.
-func (e *External) Dismiss(w *Worker, params []float32) {
+// Dismiss saves the state of a trainer that has reported Result.Last or has finished its run, and releases it. An
+// Outcome follows when the script exits or another trainer attaches.
+func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
+	why := script.ReasonDone
+	if finished {
+		why = reasonFinished
+	}
 	w.do(func() Outcome {
+		e.pause()
 		e.serveStateRequest()
 		if whole, ok := e.mode.(*wholeModel); ok {
-			whole.dismiss(params)
+			whole.dismiss(params, why)
 		} else {
-			e.inPlace.dismiss(script.ReasonDone)
+			e.inPlace.dismiss(why)
 		}
 		exit := e.awaitTrainer(w, noBlock)
 		return Outcome{Exit: exit, Attached: exit == nil}
@@ -268,14 +277,19 @@ func (e *External) Dismiss(w *Worker, params []float32) {
 
 // finish pauses the trainer so that the final checkpoint can read its state.
 func (e *External) finish() {
+	e.pause()
+	e.serveStateRequest()
+	close(e.done)
+}
+
+// pause waits for the step of a trainer that runs ahead.
+func (e *External) pause() {
 	if e.trainer != nil && e.overlapping {
 		e.overlapping = false
 		if _, err := e.trainer.Next(); err != nil {
 			e.detach(err)
 		}
 	}
-	e.serveStateRequest()
-	close(e.done)
 }
 
 // stallAfter returns the time after which a step has stalled, given the longest earlier step. The first step gets more
@@ -376,9 +390,9 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 	defer e.limitTurn()()
 	var err error
 	if params == nil {
-		err = e.trainer.Finish(*e.place.Load(), why)
+		err = e.trainer.Finish(e.current(*e.place.Load()), why)
 	} else {
-		err = e.trainer.Stop(*e.place.Load(), params, why)
+		err = e.trainer.Stop(e.current(*e.place.Load()), params, why)
 	}
 	if err != nil {
 		e.say("trainer    %v", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/vec"
 )
 
 // inPlace is the mode in which the trainer's parameters are the only copy in memory. Blocks carry no vectors, and the
@@ -185,13 +186,17 @@ func (p *inPlace) prepare(w *Worker, block uint64) (o Outcome, ok bool) {
 }
 
 func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
-	r, place := Result{Trained: consensus.Trained{Block: job.Block}}, *p.place.Load()
+	r, place := Result{Trained: consensus.Trained{Block: job.Block}}, p.placeOf(job)
+	var before []float32 // job.Sample
 	for began := time.Now(); w.continues(job, r.Steps) && !r.Last; {
 		if o, ok := p.prepare(w, job.Block); !ok {
 			return Result{Trained: consensus.Trained{Block: job.Block}, Lost: o.Lost, Exit: o.Exit}
 		}
 		if r.Steps == 0 && !p.beforeSteps() || w.interrupted(job.Block) {
 			continue
+		}
+		if r.Steps == 0 {
+			before = p.gather(job.Sample)
 		}
 		untouched := !p.stale && !p.warmedUp && r.Steps == 0
 		p.stale = true
@@ -214,12 +219,24 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 	}
 	p.warmedUp = p.warmedUp || r.Steps > 0
 	if p.trainer != nil && r.Steps > 0 && !r.Last {
+		if after := p.gather(job.Sample); len(after) > 0 && len(after) == len(before) {
+			r.Change = vec.Difference(1, before, after)
+		}
 		var err error
 		if r.Survival, err = p.retention.Trained(p.trainer, r.Steps, job.Anchoring); err != nil && !p.trainer.Gone() {
 			p.say("warning    cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
 		}
 	}
 	return r
+}
+
+// gather returns the parameters of a sample, or nil. The trainer's next step reports an error.
+func (p *inPlace) gather(sample []vec.Range) []float32 {
+	if len(sample) == 0 {
+		return nil
+	}
+	values, _ := p.trainer.Gather(nil, sample)
+	return values
 }
 
 // Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.

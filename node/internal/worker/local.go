@@ -37,7 +37,7 @@ func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
 	due := time.Now()
 	for w.continues(job, r.Steps) {
 		began := time.Now()
-		loss, err := l.step(r.Params)
+		loss, err := l.step(&r, job.Clock)
 		if err != nil {
 			r.Err = fmt.Errorf("local step: %w", err)
 			return r
@@ -73,10 +73,14 @@ func (l *Local) share(part consensus.Share) {
 	}
 }
 
-func (l *Local) step(params []float32) (float32, error) {
+// step takes the next step of a block.
+func (l *Local) step(r *Result, clock consensus.Clock) (float32, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.trainer.Step(params)
+	if f, ok := l.trainer.(train.Follower); ok && clock.Gain > 0 {
+		r.Course = consensus.Course{Follows: true, Rate: f.Follow(clock.At(r.Steps), clock.Gain)}
+	}
+	return l.trainer.Step(r.Params)
 }
 
 // SetTrainer replaces the trainer from the next step on.

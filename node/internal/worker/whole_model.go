@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/vec"
 )
@@ -50,12 +49,12 @@ func (e *wholeModel) leave(cause error) {
 }
 
 // dismiss saves the state of a trainer in its last turn, gives it the final parameters and releases it.
-func (e *wholeModel) dismiss(params []float32) {
+func (e *wholeModel) dismiss(params []float32, why string) {
 	if err := e.capture(); err != nil {
 		e.say("trainer    keeping the saved state of step %d: %v", e.saved.Step, err)
 	}
 	if e.trainer != nil {
-		e.stop(params, script.ReasonDone)
+		e.stop(params, why)
 		e.release()
 	}
 }
@@ -85,7 +84,7 @@ func (e *wholeModel) runBlock(w *Worker, job consensus.Train) Result {
 
 // runSteps runs the steps of a block on the attached trainer. The trainer is paused afterwards, unless overlap is on.
 func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
-	t, place := e.trainer, *e.place.Load()
+	t, place := e.trainer, e.placeOf(job)
 	e.latest = nil // until the block is done
 	for w.continues(job, r.Steps) && !r.Last {
 		before := r.Steps
@@ -112,9 +111,8 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	r.Params, e.latest = params, params
 	r.Untimed, e.warmedUp = !e.warmedUp, true // scripts load data and compile in their first steps
 	if e.overlap && !w.halted.Load() && !t.Left() && !r.Last {
-		place.Step += uint64(r.Steps)
 		e.overlapping, e.overlapStart = true, time.Now()
-		return t.RunAhead(place, max(0, job.Steps-1))
+		return t.RunAhead(e.current(place.After(r.Steps)), max(0, job.Steps-1))
 	}
 	return nil
 }

@@ -1,0 +1,183 @@
+package job
+
+import (
+	"math"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// gain holds the measurements from which the gain follows.
+type gain struct {
+	peakRate float64
+	sketch   sketch
+	losses   lossWatch
+
+	averaged bool
+	lastMix  protocol.Time // with a new estimate; 0: there was none since the start
+	// These are sums over the recent exchanges.
+	mixTime, mixWeight, mixAge float64
+	pendingWeight              float64 // of the exchange that counts towards catchUp
+}
+
+var (
+	// driftBudget is the number of steps between two exchanges at which peers at the script's peak learning rate drift
+	// so far apart that a higher rate gains nothing.
+	DriftBudget = 128.0
+	Stale       = 0.0
+	Norm        = 1.0
+	Window      = 1.0
+)
+
+const (
+	// driftOffset is the drift that remains with an exchange after every step, in steps.
+	driftOffset = 4
+	// mixWindow is the number of exchanges over which the interval is averaged.
+	mixWindow = 8
+	// maxRate bounds a learning rate.
+	maxRate = 1e9
+)
+
+// Gain returns the factor on the learning rate, between 1 and peers.
+//
+// peers is the combined speed in units of the fastest peer, and interval the steps between two exchanges. similarity
+// is the cosine between two peers' recent updates: if they make the same progress, more peers add nothing. decay is
+// the learning rate over its highest value so far, which is assumed to be as high as is useful for one machine.
+func Gain(peers, interval, similarity, decay float64) float64 {
+	return gainFor(peers, redundancy(interval, similarity, decay))
+}
+
+// redundancy returns the share of a further peer's work that is useless.
+func redundancy(interval, similarity, decay float64) float64 {
+	return float64(4*similarity*similarity) + decay*(interval+driftOffset)/DriftBudget
+}
+
+func gainFor(peers, redundancy float64) float64 {
+	if redundancy >= 1 {
+		return 1
+	}
+	return max(peers/math.Sqrt(1+float64((float64(peers*peers)-1)*redundancy)), 1)
+}
+
+func (j *Job) currentGain() float64 {
+	if !j.config.Gains || !j.course.Follows || j.lastMix == 0 {
+		return 1
+	}
+	decay := 1.0
+	if j.course.Rate > 0 {
+		decay = j.course.Rate / j.peakRate
+	}
+	interval := j.interval() + Stale*(j.slowness()-1)
+	return gainFor(j.peers(), redundancy(interval, j.similarity(), decay)+j.losses.alarm)
+}
+
+// similarity returns the median over the neighbours, so that one of several cannot raise the gain.
+func (j *Job) similarity() float64 {
+	all := make([]float64, 0, 16)
+	for _, n := range j.neighbours {
+		if n.report.Follows && n.compared {
+			all = append(all, math.Abs(n.cosine))
+		}
+	}
+	if len(all) == 0 {
+		return fullSimilarity
+	}
+	slices.Sort(all)
+	return all[len(all)/2]
+}
+
+// recordBlock updates the measurements that depend on this peer's own training.
+func (j *Job) recordBlock(done protocol.Trained) {
+	j.peakRate = max(j.peakRate, j.course.Rate)
+	j.losses.add(float64(done.Loss), done.Steps)
+	if len(j.neighbours) == 0 {
+		j.sketch.reset()
+		return
+	}
+	steps := float64(done.Steps) * j.slowness()
+	j.sketch.add(done.Change, steps, max(j.interval(), Window))
+	for _, n := range j.neighbours {
+		n.ownStep(j.sketch.latest, n.report.Sketch, steps, j.interval())
+	}
+}
+
+// Diverged makes the gain start again from 1.
+func (j *Job) Diverged() {
+	j.losses.alarm = 1
+	j.sketch.reset()
+}
+
+// Mixed records a mix. Only new estimates count as an exchange.
+func (j *Job) Mixed(used []protocol.Source) {
+	var weight, age, fresh float64
+	for _, s := range used {
+		if s.Fresh && s.Weight > 0 {
+			weight, age, fresh = weight+float64(s.Weight), age+float64(float64(s.Weight)*float64(s.Age)), fresh+1
+		}
+	}
+	if weight == 0 {
+		return
+	}
+	age /= weight
+	if degree := float64(max(len(j.neighbours), len(used))); !j.config.Fragmented || Norm > 1 { // an exact average counts as one exchange
+		weight *= 1 + 1/degree
+	}
+	if j.lastMix != 0 {
+		keep := mixWindow / (mixWindow + weight)
+		j.mixTime = float64(keep*j.mixTime) + float64(j.now.Sub(j.lastMix))
+		j.mixWeight, j.mixAge = float64(keep*j.mixWeight)+weight, float64(keep*j.mixAge)+float64(weight*age)
+	}
+	j.lastMix, j.averaged = max(j.now, 1), true
+	for j.pendingWeight += weight; j.pendingWeight >= 1; j.pendingWeight-- {
+		j.unsettled = max(j.unsettled-1, 0)
+	}
+}
+
+// interval returns the local steps of the fastest peer from one exchange of the whole model to the next, plus the age
+// of the estimates. It is at least 1, and 0 before the second exchange.
+func (j *Job) interval() float64 {
+	if j.mixWeight == 0 || j.stepTime.count == 0 {
+		return 0
+	}
+	step := j.stepTime.value
+	for _, n := range j.neighbours {
+		if p := &n.report; p.Stage == protocol.StageTraining && p.StepTime > 0 {
+			step = min(step, max(float64(p.StepTime), j.stepTime.value/MaxSpeedRatio))
+		}
+	}
+	between := max(j.mixTime/j.mixWeight, float64(j.now.Sub(j.lastMix)))
+	return max((between+j.mixAge/j.mixWeight)/(step*j.stride()), 1)
+}
+
+// lossWatch detects a jump of the training loss, after which the gain falls to 1 and recovers slowly.
+type lossWatch struct {
+	recent, usual, deviation average
+	highest                  float64 // magnitude of usual
+	alarm                    float64 // 1 at a jump; added to the redundancy
+}
+
+const (
+	// recentWindow and usualWindow are the blocks over which the two losses are averaged.
+	recentWindow, usualWindow = 8, 64
+	// The loss has jumped if it has risen by jumpDeviations of its noise and by jumpShare of its highest level. The second
+	// condition ignores the single hard batches of a model that has almost converged.
+	jumpDeviations, jumpShare = 3, 0.1
+	// recovery is the number of steps in which the alarm falls by a factor of e.
+	recovery = 32
+)
+
+func (w *lossWatch) add(loss float64, steps int) {
+	w.alarm *= recovery / float64(recovery+steps)
+	if math.IsNaN(loss) || math.IsInf(loss, 0) {
+		w.alarm = 1
+		return
+	}
+	w.recent.add(loss, recentWindow)
+	rise := w.recent.value - w.usual.value
+	if w.usual.count >= recentWindow && rise > jumpDeviations*w.deviation.value && rise > jumpShare*w.highest {
+		w.alarm = 1
+	}
+	w.usual.add(loss, usualWindow)
+	w.deviation.add(math.Abs(loss-w.recent.value), usualWindow)
+	w.highest = max(w.highest, math.Abs(w.usual.value))
+}

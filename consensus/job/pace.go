@@ -1,0 +1,165 @@
+package job
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// pace measures this peer's speed and the run's. Step times are in nanoseconds per step of the script as written.
+type pace struct {
+	stepTime    average // including waits for neighbours
+	computeTime average // without them
+	lastTrained protocol.Time
+
+	alone, elapsed float64 // see protocol.JobState
+	witnessed      float64 // the position up to which they are counted
+	moved, took    average // the clock's advance in a block, and the time for it
+}
+
+const (
+	// paceWindow is the number of blocks over which times are averaged.
+	paceWindow = 32
+	// maxOutlier bounds a sample relative to the mean, so that a pause does not make a peer slow.
+	maxOutlier = 4
+	// equalRatio is the ratio of step times up to which peers count as equally fast.
+	equalRatio = 1.2
+	// MaxSpeedRatio is how many times faster than the second fastest peer one neighbour is believed to be. Under a robust
+	// rule, the tolerated neighbours are believed to be robustRatio times as fast as the next.
+	MaxSpeedRatio, robustRatio = 64, 1.5
+	// hopDecay lowers a relayed throughput at every hop, so that it expires when its source has left.
+	hopDecay = 0.95
+)
+
+// average is a mean that becomes a moving average after a number of samples.
+type average struct{ value, count float64 }
+
+func (a *average) add(x, window float64) {
+	a.count = min(a.count+1, window)
+	a.value += (x - a.value) / a.count
+}
+
+// addTime adds a duration, bounded by maxOutlier.
+func (a *average) addTime(x float64) {
+	if a.count > 0 {
+		x = min(x, maxOutlier*a.value)
+	}
+	a.add(max(x, 1), paceWindow)
+}
+
+func seconds(nanoseconds float64) float64 { return nanoseconds / float64(protocol.Second) }
+
+func (j *Job) recordTimes(done protocol.Trained) {
+	if steps := float64(done.Steps) * j.stride(); !done.Untimed {
+		j.computeTime.addTime(float64(j.now.Sub(j.began)) / steps)
+		j.stepTime.addTime(float64(j.now.Sub(j.blockStart())) / steps)
+	}
+}
+
+// blockStart returns the end of the previous block, or else the beginning of this one.
+func (j *Job) blockStart() protocol.Time {
+	if j.lastTrained == 0 {
+		return j.began
+	}
+	return j.lastTrained
+}
+
+// recordSpeedup compares the time of a block with what the fastest peer alone would need for the same advance.
+func (j *Job) recordSpeedup(done protocol.Trained) {
+	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), j.position-j.witnessed
+	if j.lastTrained != 0 && !done.Untimed {
+		j.alone += float64(moved * seconds(j.computeTime.value/j.slowness()))
+		j.elapsed += took
+		j.moved.add(moved, 4*paceWindow)
+		j.took.add(took, 4*paceWindow)
+	}
+	j.lastTrained, j.witnessed = j.now, j.position
+}
+
+// stepTimes appends the step times of this peer and of the neighbours that train, shortest first. A neighbour whose
+// step is overdue counts as slower. The shortest is bounded by MaxSpeedRatio.
+func (j *Job) stepTimes(all []float64, followers bool) []float64 {
+	if j.stepTime.count == 0 {
+		return all
+	}
+	all = append(all, j.stepTime.value)
+	for _, n := range j.neighbours {
+		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && (p.Follows || !followers) {
+			overdue := float64(j.now.Sub(n.stepped)) / (maxOutlier * max(j.interval(), 1) * j.stride())
+			all = append(all, max(float64(p.StepTime), overdue))
+		}
+	}
+	slices.Sort(all)
+	doubted, ratio := 1, float64(MaxSpeedRatio)
+	if j.config.Attackers > 0 {
+		doubted, ratio = j.config.Attackers, robustRatio
+	}
+	least := min(all[min(doubted, len(all)-1)]/ratio, j.stepTime.value)
+	for i := range all {
+		all[i] = max(all[i], least)
+	}
+	return all
+}
+
+// reference returns the mean step time of the fastest peers, given the result of stepTimes. The shortest alone would
+// be too short by its noise.
+func reference(times []float64) float64 {
+	var fast average
+	for _, t := range times {
+		if t <= equalRatio*times[0] {
+			fast.add(t, float64(len(times)))
+		}
+	}
+	return fast.value
+}
+
+// slowness returns this peer's step time over that of the fastest peers, or 1 if it is one of them.
+func (j *Job) slowness() float64 {
+	var buffer [16]float64
+	times := j.stepTimes(buffer[:0], false)
+	if len(times) == 0 || j.stepTime.value <= equalRatio*times[0] {
+		return 1
+	}
+	return j.stepTime.value / reference(times)
+}
+
+// reach returns the members for each peer of this neighbourhood, as far as they are within two hops.
+func (j *Job) reach() float64 {
+	return min(max(float64(j.members)/float64(j.adjacent+1), 1), float64(max(j.adjacent, 1)))
+}
+
+// peers returns the combined speed of the peers that follow the clock, in units of the fastest. It is at least 1, and
+// a neighbour adds at most reach.
+func (j *Job) peers() float64 {
+	var buffer [16]float64
+	times := j.stepTimes(buffer[:0], true)
+	if len(times) < 2 {
+		return 1
+	}
+	sum, fastest := 0.0, reference(times)
+	for _, t := range times {
+		sum += fastest / t
+	}
+	return min(sum, float64(len(times))) * j.reach()
+}
+
+// throughput returns the steps per second of all peers, or 0 before this peer has timed a step.
+func (j *Job) throughput() float64 {
+	var buffer [16]float64
+	times := j.stepTimes(buffer[:0], false)
+	if len(times) == 0 {
+		return 0
+	}
+	sum := 0.0
+	for _, t := range times {
+		sum += 1 / seconds(t)
+	}
+	sum *= j.reach()
+	if j.members > j.adjacent+1 && j.config.Attackers == 0 { // a much faster peer may be further away
+		limit := MaxSpeedRatio / seconds(times[min(1, len(times)-1)])
+		for _, n := range j.neighbours {
+			sum = max(sum, min(hopDecay*n.report.Throughput, limit))
+		}
+	}
+	return min(sum, protocol.MaxPosition)
+}

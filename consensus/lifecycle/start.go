@@ -1,0 +1,145 @@
+package lifecycle
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// start holds the first block until enough peers are ready and, in a run with a clock, until the neighbours have said
+// how far the run is. Meanwhile the recipe gets blocks without steps, so that it serves joining peers.
+type start struct {
+	over    bool
+	held    *consensus.Train
+	since   consensus.Time // when the recipe began it
+	contact consensus.Time // when to stop waiting for the neighbours' positions; 0: no block was held yet
+	next    consensus.Time // of the next check
+	idled   bool           // the recipe has had a block without steps
+	delayed uint64         // the block that was held, whose duration says nothing
+	told    consensus.Holding
+}
+
+// pollInterval is the time between two checks of a wait.
+const pollInterval = consensus.Second / 10
+
+func (s *start) hold(block consensus.Train, now consensus.Time) {
+	if s.held, s.since = &block, now; s.contact == 0 {
+		s.contact, s.next = now.Add(job.ContactTimeout), now
+	}
+}
+
+func (s *start) wake() consensus.Time {
+	if s.held == nil {
+		return consensus.Never
+	}
+	return s.next
+}
+
+// continueStart runs after every event.
+func (m *Machine) continueStart() {
+	s := &m.start
+	if s.held == nil {
+		return
+	}
+	holding, polled := m.readiness(), m.now >= s.next
+	if polled {
+		s.next = m.now.Add(pollInterval)
+	}
+	m.tell(holding)
+	switch block := *s.held; {
+	case holding.Ready < holding.Needed:
+		if s.contact = m.now.Add(job.ContactTimeout); polled && (m.fragmented || !s.idled) {
+			s.held, s.idled = nil, true
+			m.forward(consensus.Trained{Block: block.Block, Params: block.Params, Untimed: true})
+		}
+	case m.job != nil && m.now < s.contact && (!m.linkedToAll() || m.awaitsReport()):
+	default:
+		if s.over, s.held = true, nil; m.job != nil {
+			m.job.Begun()
+		}
+		if m.now > s.since {
+			s.delayed = block.Block
+		}
+		if m.LimitReached(m.now) == "" {
+			m.beginBlock(block)
+			m.emit(m.block)
+		}
+	}
+}
+
+// tell emits Holding if it has changed. A peer that never had to wait emits none.
+func (m *Machine) tell(h consensus.Holding) {
+	told := &m.start.told
+	if told.Needed == 0 && h.Ready >= h.Needed ||
+		h.Ready == told.Ready && h.Needed == told.Needed && slices.Equal(h.Missing, told.Missing) {
+		return
+	}
+	*told = h
+	m.emit(h)
+}
+
+// neededPeers returns the number of peers with which the run begins: the highest that this peer or a neighbour asks for.
+func (m *Machine) neededPeers() int {
+	needed := m.config.MinPeers
+	if m.job != nil {
+		for _, p := range m.job.Neighbours {
+			needed = max(needed, p.Awaits)
+		}
+	}
+	return max(needed, 1)
+}
+
+// readiness counts the members that are ready. A neighbour is ready once it is linked and has the model; of the other
+// members, the peer knows only that they have declared theirs. If a neighbour trains, the run has begun.
+func (m *Machine) readiness() consensus.Holding {
+	h := consensus.Holding{Needed: m.neededPeers()}
+	if h.Needed == 1 || m.neighbourTrains() {
+		h.Ready = h.Needed
+		return h
+	}
+	for _, peer := range m.adjacent() {
+		if p, linked := m.neighbours.progress[peer]; !linked || m.fragmented && !p.hasModel {
+			h.Missing = append(h.Missing, peer)
+		}
+	}
+	if h.Ready = min(max(len(m.config.Members), 1)-len(h.Missing), h.Needed); h.Ready == h.Needed {
+		h.Missing = nil
+	}
+	return h
+}
+
+func (m *Machine) neighbourTrains() bool {
+	if m.job == nil {
+		for _, peer := range m.adjacent() {
+			if m.neighbours.progress[peer].stepTime > 0 {
+				return true
+			}
+		}
+		return false
+	}
+	for _, p := range m.job.Neighbours {
+		if p.Stage > protocol.StageWaiting {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Machine) linkedToAll() bool {
+	return !slices.ContainsFunc(m.adjacent(), func(peer consensus.Peer) bool {
+		_, linked := m.neighbours.progress[peer]
+		return !linked
+	})
+}
+
+// awaitsReport reports whether a linked neighbour that has a clock has not sent its position yet.
+func (m *Machine) awaitsReport() bool {
+	for _, p := range m.job.Neighbours {
+		if p.Stage == 0 {
+			return true
+		}
+	}
+	return false
+}

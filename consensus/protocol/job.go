@@ -1,0 +1,151 @@
+package protocol
+
+// This file has the values that only a run with a clock uses. See package job.
+
+// Progress is the message by which neighbours keep the run's clock, measure the gain and agree on the final model. Each
+// replaces the sender's previous one.
+type Progress struct {
+	Stage    Stage
+	Position float64 // the sender's clock
+	Total    uint64  // at which its run ends; 0: unknown
+	Follows  bool    // its trainer follows the clock
+	Restored bool    // it has resumed from a checkpoint and has not compared its clock with a neighbour's yet
+	Awaits   int     // StageWaiting: the number of peers that it waits for
+
+	Steps      uint64   // that the sender has trained itself
+	StepTime   Duration // between two of its steps, including waits; 0: not measured yet
+	Throughput float64  // steps per second of all peers together, as far as it knows
+	Rate       float32  // its script's learning rate before the gain; 0: unknown
+	Sketch     []byte   // of its recent updates: SketchSize signed bytes, or none
+
+	// These describe the sender's final model in StageAgreeing.
+	Source Peer   // the peer that computed it; empty: it has none yet
+	Hash   uint64 // of the model
+	Agreed int    // all peers within this many hops have the same Source
+	Wants  Peer   // the neighbour whose model it requests, if any
+}
+
+// Stage says what the sender of a Progress does. Its values are part of the wire format.
+type Stage uint8
+
+// Values of Stage.
+const (
+	StageWaiting   Stage = iota + 1 // it has not begun to train
+	StageTraining                   // it trains
+	StageAveraging                  // its clock has reached the total, and it takes the final average
+	StageAgreeing                   // it agrees with its neighbours on one final model
+)
+
+const (
+	// SketchSize is the length of Progress.Sketch.
+	SketchSize = 512
+	// MaxPosition bounds the clock. Below it, a float64 resolves a thousandth of a step.
+	MaxPosition = 1 << 40
+)
+
+// Clock tells a trainer where a block begins in the run. It is zero in a run without a clock.
+type Clock struct {
+	Position float64 // before the first step, in steps of the script as written
+	Advance  float64 // expected for each step; at least 1
+	Gain     float64 // factor on the learning rate; at least 1
+}
+
+// At returns the position before a step of the block, counted from 0.
+func (c Clock) At(step int) float64 { return c.Position + float64(float64(step)*c.Advance) }
+
+// Course is what a trainer reports about its schedule after a block.
+type Course struct {
+	Follows bool    // it takes its schedule from the clock and applies the gain
+	Total   uint64  // the position at which its schedule ends; 0: unknown
+	Rate    float64 // its own learning rate in the last step, before the gain; 0: unknown
+	Stride  int     // steps of the script as written that one local step covers; 0: 1
+}
+
+// JobState is the checkpointed state of the run's clock. The JSON names are part of the checkpoint format.
+type JobState struct {
+	Position float64 `json:"position"`
+	Steps    uint64  `json:"steps"`     // trained by this peer
+	PeakRate float64 `json:"peak_rate"` // the highest learning rate so far
+	Averaged bool    `json:"averaged"`  // with any neighbour
+	Alone    float64 `json:"alone"`     // seconds that the fastest peer would have needed for the witnessed steps
+	Elapsed  float64 `json:"elapsed"`   // seconds that they took
+}
+
+// Holding observes that the first step waits for more peers, whenever the figures change.
+type Holding struct {
+	Ready, Needed int    // Ready includes this peer. The wait is over when it equals Needed.
+	Missing       []Peer // members that are not ready
+}
+
+// Discrepancy observes that a neighbour's Progress has begun or ceased to conflict with this peer's.
+type Discrepancy struct {
+	Peer        Peer
+	What        Conflict
+	Own, Theirs float64
+	On          bool
+}
+
+// Conflict is the subject of a Discrepancy.
+type Conflict string
+
+// Values of Conflict.
+const (
+	OtherTotal  Conflict = "total"    // the two runs end at different positions
+	OtherRate   Conflict = "rate"     // the learning rates differ widely
+	TooFarClock Conflict = "position" // its clock is further ahead than the peers' speeds explain
+)
+
+// Agreed observes the end of the agreement on the final model.
+type Agreed struct {
+	Source   Peer // the peer whose final average this peer now holds
+	Complete bool // every neighbour that finished with this peer holds the same model
+}
+
+func (Progress) message()   {}
+func (Holding) effect()     {}
+func (Discrepancy) effect() {}
+func (Agreed) effect()      {}
+
+// String returns the canonical line.
+func (p Progress) String() string {
+	return newLine("progress").int("stage", int64(p.Stage)).float64("position", p.Position).uint("total", p.Total).
+		flag("follows", p.Follows).flag("restored", p.Restored).int("awaits", int64(p.Awaits)).uint("steps", p.Steps).
+		int("step-time", int64(p.StepTime)).float64("throughput", p.Throughput).float32("rate", p.Rate).
+		bytes("sketch", p.Sketch).peer("source", p.Source).uint("hash", p.Hash).int("agreed", int64(p.Agreed)).
+		peer("wants", p.Wants).String()
+}
+
+func (f *fields) progress() Progress {
+	return Progress{
+		Stage: Stage(f.uint("stage")), Position: f.float64("position"), Total: f.uint("total"),
+		Follows: f.flag("follows"), Restored: f.flag("restored"), Awaits: int(f.int("awaits")), Steps: f.uint("steps"),
+		StepTime: Duration(f.int("step-time")), Throughput: f.float64("throughput"), Rate: f.float32("rate"),
+		Sketch: f.bytes("sketch"), Source: f.peer("source"), Hash: f.uint("hash"), Agreed: int(f.int("agreed")),
+		Wants: f.peer("wants"),
+	}
+}
+
+func (l *line) course(c Course) *line {
+	return l.flag("follows", c.Follows).uint("total", c.Total).float64("rate", c.Rate).int("stride", int64(c.Stride))
+}
+
+func (f *fields) course() Course {
+	return Course{Follows: f.flag("follows"), Total: f.uint("total"), Rate: f.float64("rate"), Stride: int(f.int("stride"))}
+}
+
+// String returns the canonical line.
+func (e Holding) String() string {
+	return newLine("holding").int("ready", int64(e.Ready)).int("needed", int64(e.Needed)).
+		peers("missing", e.Missing).String()
+}
+
+// String returns the canonical line.
+func (e Discrepancy) String() string {
+	return newLine("discrepancy").peer("peer", e.Peer).put("what", string(e.What)).float64("own", e.Own).
+		float64("theirs", e.Theirs).flag("on", e.On).String()
+}
+
+// String returns the canonical line.
+func (e Agreed) String() string {
+	return newLine("agreed").peer("source", e.Source).flag("complete", e.Complete).String()
+}

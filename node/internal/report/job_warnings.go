@@ -1,0 +1,106 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// jobWarnings records what has been reported about the run's clock.
+type jobWarnings struct {
+	noClock   map[consensus.Peer]bool
+	conflicts map[protocol.Conflict]int // neighbours with which each is open
+	advised   bool                      // about the gain
+}
+
+// conflictWarnings has the warning for each kind of discrepancy.
+var conflictWarnings = map[protocol.Conflict]string{
+	protocol.OtherTotal: "W130", protocol.OtherRate: "W131", protocol.TooFarClock: "W132",
+}
+
+// Holding shows which peers the first step waits for.
+func (r *Reporter) Holding(h consensus.Holding) {
+	if h.Ready >= h.Needed {
+		r.Say("ready      the run begins")
+		return
+	}
+	var ready, missing []string
+	for _, peer := range r.Members.List() {
+		if name := r.Members.Name(peer); slices.Contains(h.Missing, peer) {
+			missing = append(missing, name+" (connecting)")
+		} else {
+			ready = append(ready, name)
+		}
+	}
+	if unknown := h.Needed - h.Ready - len(missing); unknown > 0 {
+		missing = append(missing, fmt.Sprintf("%d that this peer has not met (%s invites one)", unknown, r.Command("invite")))
+	}
+	r.Say("waiting    for %d peers before the first step; ready: %s; missing: %s", h.Needed,
+		strings.Join(ready, ", "), strings.Join(missing, ", "))
+}
+
+// NoClock warns about a neighbour of an earlier release.
+func (r *Reporter) NoClock(peer consensus.Peer) {
+	if r.noClock[peer] {
+		return
+	}
+	if r.noClock == nil {
+		r.noClock = map[consensus.Peer]bool{}
+	}
+	r.noClock[peer] = true
+	r.warn("W105", "differs", fmt.Sprintf("%s has an earlier release without train.goal (here sooner), so it runs its own "+
+		"schedule and does not shorten the run: upgrade it, and set train.goal to sooner", r.Members.Name(peer)))
+}
+
+// Discrepancy warns about a neighbour whose total, learning rate or clock conflicts with this peer's.
+func (r *Reporter) Discrepancy(d consensus.Discrepancy) {
+	if r.conflicts == nil {
+		r.conflicts = map[protocol.Conflict]int{}
+	}
+	id, name := conflictWarnings[d.What], r.Members.Name(d.Peer)
+	if !d.On {
+		if r.conflicts[d.What]--; r.conflicts[d.What] == 0 {
+			r.Meter.ClearWarning(id)
+		}
+		return
+	}
+	r.conflicts[d.What]++
+	switch d.What {
+	case protocol.OtherTotal:
+		r.warn(id, "differs", fmt.Sprintf("%s trains for %.0f steps and this peer for %.0f, so they do not end together: "+
+			"give both the same number of steps, or the same epochs, rows and batch size", name, d.Theirs, d.Own))
+	case protocol.OtherRate:
+		r.warn(id, "differs", fmt.Sprintf("%s has a learning rate of %.3g and this peer of %.3g, so the data of one count "+
+			"far less: give both the same rate, and a schedule by steps instead of one that follows the loss",
+			name, d.Theirs, d.Own))
+	case protocol.TooFarClock:
+		r.warn(id, "warning", fmt.Sprintf("%s reports step %.0f of the run, and this peer is at %.0f; the peers' speeds do "+
+			"not explain that, so this peer follows slowly: if the report is true, restart this peer", name, d.Theirs, d.Own))
+	}
+}
+
+// Agreed warns if the peers may have ended with different models.
+func (r *Reporter) Agreed(e consensus.Agreed) {
+	if !e.Complete {
+		r.warn("W133", "warning", "the peers have not confirmed one final model, so theirs may differ slightly: "+
+			"export the model on one of them")
+	}
+}
+
+// AdviseOnGain says once why more peers do not shorten the run, if they do not.
+func (r *Reporter) AdviseOnGain(s job.Status) {
+	if r.advised || s.Steps == 0 || len(s.Neighbours) == 0 {
+		return
+	}
+	r.advised = true
+	if why := consensus.NoGain(r.Options); why != "" {
+		r.Say("advice     more peers do not shorten this run, because %s: use recipe auto", why)
+	} else if !s.Follows {
+		r.Say("advice     this loop runs its own schedule, so more peers do not shorten the run: " +
+			"write it as `for step in starling.steps(T)`")
+	}
+}

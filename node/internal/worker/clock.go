@@ -1,0 +1,47 @@
+package worker
+
+import (
+	"math"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/train/remote"
+)
+
+// reasonFinished tells a script that the run's clock has reached its total.
+const reasonFinished = "finished"
+
+// SetClock sets the run's position. It may move on while a block waits for a trainer, or during a long step.
+func (e *External) SetClock(position float64) { e.position.Store(math.Float64bits(position)) }
+
+// placeOf returns the place at which a block begins.
+func (e *External) placeOf(job consensus.Train) remote.Place {
+	place := *e.place.Load()
+	if e.clocked {
+		place.Clock, place.Advance, place.Gain = &job.Clock.Position, job.Clock.Advance, job.Clock.Gain
+	}
+	return place
+}
+
+// current moves a place on to the run's current position. The clock that a trainer sees never decreases.
+func (e *External) current(place remote.Place) remote.Place {
+	if !e.clocked {
+		return place
+	}
+	e.told = max(e.told, math.Float64frombits(e.position.Load()))
+	if place.Clock != nil {
+		e.told = max(e.told, *place.Clock)
+	}
+	place.Clock, place.Advance, place.Gain = new(e.told), max(place.Advance, 1), max(place.Gain, 1)
+	if !e.follows { // the block may have been planned for an earlier trainer
+		place.Gain = 1
+	}
+	return place
+}
+
+// recordCourse adds to a result what the trainer reports about its schedule.
+func (e *External) recordCourse(r *Result, done remote.Step) {
+	if done.Steps > 0 && e.clocked {
+		e.follows = done.Total > 0
+		r.Course = consensus.Course{Follows: e.follows, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
+	}
+}
