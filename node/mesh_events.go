@@ -20,6 +20,7 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 		l.onLinkDown(e)
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
+		l.noteFinished(e)
 		l.step(consensus.Received{From: e.From, Message: e.Message})
 	case gossip.Delivered:
 		l.metrics.CountExchange("sent", "ok")

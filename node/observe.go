@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
@@ -23,6 +26,8 @@ type observers struct {
 	server        *observe.Server       // nil if disabled
 	board         *dashboard.Board      // nil without a server
 	ready         atomic.Pointer[error] // the answer of /readyz
+	trained       atomic.Bool           // this process has completed a step
+	finished      atomic.Bool           // this peer has reached the end of its training
 	counters      counters
 	scriptMetrics report.ScriptMetrics
 }
@@ -121,7 +126,7 @@ func (n *Node) closeObservers() {
 	ctx, cancel := context.WithTimeout(context.Background(), httpCloseTimeout)
 	defer cancel()
 	if n.server != nil {
-		n.board.End("the agent has stopped")
+		n.endDashboard()
 		n.board.Close()
 		if err := n.server.Close(ctx); err != nil {
 			n.options.Say("close the http server: %v", err)
@@ -131,6 +136,27 @@ func (n *Node) closeObservers() {
 		if err := n.log.Close(); err != nil {
 			n.options.Say("%v", err)
 		}
+	}
+}
+
+// endDashboard shows the final state, and stores the page for starling dashboard. An agent that has not trained keeps
+// the page of its previous run.
+func (n *Node) endDashboard() {
+	trained := n.trained.Load()
+	if trained {
+		n.sampleMesh()
+	}
+	if n.finished.Load() {
+		n.board.End("the agent has finished")
+	} else {
+		n.board.End("the agent has stopped")
+	}
+	if !trained || n.store == nil || n.config.Testnet != nil {
+		return
+	}
+	path := filepath.Join(string(n.config.Checkpoint.Dir), dashboard.RecordFile)
+	if err := disk.Replace(path, func(f *os.File) error { return n.board.Save(f) }); err != nil {
+		n.options.Say("dashboard  cannot be opened after this run: %v", err)
 	}
 }
 
@@ -153,9 +179,13 @@ func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consens
 
 func (l *loop) status() report.Status {
 	s := l.Standing()
-	return report.Status{
+	status := report.Status{
 		Steps: l.machine.Steps(), Joining: l.machine.AwaitsState(), Links: s.Links, Status: l.machine.Status(),
 		Unreachable: l.unreachable, Suspects: s.Suspects, Idle: l.idle() || !l.trains(),
 		Shared: l.sharedPath, SavingShared: l.sharedDue || l.saving && l.savingShared,
 	}
+	if j, clocked := l.machine.Job(); clocked {
+		status.Progress = new(report.Progress(j))
+	}
+	return status
 }

@@ -28,15 +28,19 @@ func (n *Node) updateDashboard() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
-		s := n.meter.State(n.now())
-		n.addMembers(&s)
-		n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers})
+		n.sampleMesh()
 		select {
 		case <-tick.C:
 		case <-n.board.Closed():
 			return
 		}
 	}
+}
+
+func (n *Node) sampleMesh() {
+	s := n.meter.State(n.now())
+	n.addMembers(&s)
+	n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers, Progress: s.Progress})
 }
 
 // Row returns this peer's row in the table of peers. It is safe for concurrent use.
@@ -47,6 +51,10 @@ func (n *Node) ownRow(up []gossip.Neighbour) observe.PeerState {
 	if errors.Is(*n.ready.Load(), errJoining) {
 		row.Status = "joining"
 	}
+	if n.finished.Load() {
+		row.Status, row.Links, row.StepRate, row.Waiting = observe.Finished, nil, 0, 0
+		return row
+	}
 	measured, paths := map[string]observe.LinkState{}, map[consensus.Peer]gossip.Path{}
 	for _, link := range row.Links {
 		measured[link.Peer] = link
@@ -56,6 +64,9 @@ func (n *Node) ownRow(up []gossip.Neighbour) observe.PeerState {
 	}
 	row.Links = nil
 	for _, peer := range *n.sharedNeighbours.Load() {
+		if n.meter.HasFinished(string(peer)) {
+			continue
+		}
 		link := measured[string(peer)]
 		link.Peer = string(peer)
 		if path, ok := paths[peer]; ok && link.Up {
@@ -89,7 +100,9 @@ func (n *Node) addMembers(s *observe.State) {
 	}
 	for i := range s.Peers {
 		row := &s.Peers[i]
-		if !alive[row.Peer] {
+		if row.Status == observe.Finished {
+			row.Details = observe.Details{Values: row.Values}
+		} else if !alive[row.Peer] {
 			row.Status, row.Details = "silent", observe.Details{}
 		} else if details, ok := n.mesh.Details(consensus.Peer(row.Peer)); ok {
 			addDetails(&row.Details, details, byShortID)
@@ -139,10 +152,14 @@ func ratio(x float32) observe.Number { return observe.Number(min(max(x, 0), 1)) 
 
 // onSummary records a member's progress.
 func (l *loop) onSummary(e gossip.Heard) {
+	s := e.Summary
+	// The last summary of a finished member may arrive after its departure.
+	if s.State == wire.Stopped && l.members.HasLeft(e.From) {
+		l.meter.SetFinished(string(e.From), s.Name, s.Steps)
+	}
 	if !l.members.Alive(e.From) {
 		return
 	}
-	s := e.Summary
 	l.report.CompareFingerprints(e.From, s.Ages)
 	values := map[string]observe.Number{}
 	for name, value := range map[string]float32{observe.LossValue: s.Loss, observe.DistanceValue: s.Distance} {
@@ -154,14 +171,21 @@ func (l *loop) onSummary(e gossip.Heard) {
 		values[observe.AccuracyValue] = observe.Number(s.Accuracy)
 	}
 	l.meter.UpdatePeer(string(e.From), func(row *observe.PeerState) {
+		// A summary may be older than the final estimate, and released agents never report that they have finished.
+		if row.Status == observe.Finished && s.State == wire.Training && s.Steps <= row.Step {
+			return
+		}
 		row.Waiting, row.Values, row.StepRate = ratio(s.Waiting), values, 0
 		if s.StepTime > 0 && s.Steps > row.Step { // an agent of the first release publishes no rate
 			row.StepRate = (1 - row.Waiting) / observe.Seconds(s.StepTime)
 		}
 		row.Name, row.Step, row.StepTime = cmp.Or(s.Name, row.Name), s.Steps, observe.Seconds(s.StepTime)
-		if s.State == wire.Joining {
+		switch {
+		case s.State == wire.Joining:
 			row.Status = "joining"
-		} else if row.Status != "straggling" {
+		case s.State == wire.Stopped:
+			row.Status = observe.Finished
+		case row.Status != "straggling":
 			row.Status = "training"
 		}
 	})
@@ -169,6 +193,7 @@ func (l *loop) onSummary(e gossip.Heard) {
 
 // announce gossips this peer's progress to all members.
 func (l *loop) announce() {
+	l.updateProgress()
 	own := l.Row()
 	summary := wire.Summary{
 		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
@@ -181,6 +206,9 @@ func (l *loop) announce() {
 	}
 	if l.machine.Phase() == lifecycle.Joining {
 		summary.State = wire.Joining
+	}
+	if own.Status == observe.Finished {
+		summary.State = wire.Stopped // released agents accept this state, and never send it
 	}
 	l.mesh.Announce(summary)
 	if l.config.Observe.PrivateFigures {

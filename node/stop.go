@@ -141,7 +141,7 @@ func (l *loop) shutDown() (Result, error) {
 	if l.hasDiverged() {
 		l.report.Diverged(l.err)
 	} else {
-		l.report.Done(result.Reason, result.Steps, result.Score)
+		l.reportEnd(result)
 	}
 	l.closeObserversInTime()
 	if l.store != nil {

@@ -107,8 +107,8 @@ func TestTableOfTheWholeMesh(t *testing.T) {
 	}
 	text := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
-		"a/a (this agent) training 0 - 50 % 45 % -", "b/b training 0 - 50 % 45 % averaged, relayed",
-		"c/c straggling 0 - 50 % 10 % backup, relayed", "d/d gone",
+		"a/a (this agent) training 0 - - 50 % 45 % -", "b/b training 0 - - 50 % 45 % averaged, relayed",
+		"c/c straggling 0 - - 50 % 10 % backup, relayed", "d/d gone",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, &out)

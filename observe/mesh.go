@@ -8,16 +8,22 @@ const (
 	Paused = "paused" // by a testnet
 )
 
+// Finished is the status and the state of a peer that has reached the end of its training, also after it has left.
+const Finished = "finished"
+
 // MeshRow is a peer as the whole mesh sees it. The terminal and the dashboard both show these rows.
 type MeshRow struct {
 	*PeerState
-	// State is joining, training, straggling, paused, stopped or gone.
+	// State is joining, training, straggling, paused, finished, stopped or gone.
 	State string
 	// Share is the peer's influence: its share in the mixes of the others. The shares of all peers sum to 1. They are
 	// 0 if too few peers report their links. In the state of an agent of the first release, they are the shares in that
 	// agent's own mixes.
 	Share Number
 }
+
+// Absent reports whether the peer is gone or has finished, so that it has no links.
+func (r MeshRow) Absent() bool { return r.State == Gone || r.State == Finished }
 
 // MeshRows combines what the peers report about each other.
 func MeshRows(peers []PeerState) []MeshRow {
@@ -43,7 +49,7 @@ func MeshRows(peers []PeerState) []MeshRow {
 	votes := make([]int, len(peers)) // neighbours that call the peer a straggler, minus those that do not
 	for _, row := range rows {
 		for _, link := range row.Links {
-			if i, known := index[link.Peer]; known && link.Up && row.State != Gone && rows[i].State != Gone {
+			if i, known := index[link.Peer]; known && link.Up && !row.Absent() && !rows[i].Absent() {
 				rows[i].Share += link.Influence
 				total += link.Influence
 				if votes[i]--; link.Straggler {
@@ -68,7 +74,7 @@ func MeshRows(peers []PeerState) []MeshRow {
 // has these measurements in the neighbours' rows.
 func addOwnView(rows []MeshRow) {
 	for i, row := range rows {
-		if !row.Neighbour && !row.Self || row.State == Gone {
+		if !row.Neighbour && !row.Self || row.Absent() {
 			continue
 		}
 		if rows[i].Share = row.Influence; row.Status == "straggling" {
@@ -82,7 +88,7 @@ func addOwnView(rows []MeshRow) {
 func mostReport(rows []MeshRow) bool {
 	mixing, reporting := 0, 0
 	for _, row := range rows {
-		if row.Share > 0 || len(row.Links) > 0 && row.State != Gone {
+		if row.Share > 0 || len(row.Links) > 0 && !row.Absent() {
 			if mixing++; len(row.Links) > 0 {
 				reporting++
 			}

@@ -44,6 +44,7 @@ type Metrics struct {
 	overloaded  prometheus.Gauge
 	spectralGap atomic.Pointer[func() float64]
 	perPeer     *neighbourGauges
+	progress    progressGauges
 }
 
 // BuildInfo holds the labels of starling_build_info.
@@ -89,6 +90,7 @@ func NewMetrics(build BuildInfo) *Metrics {
 		overloaded:  f.gauge("overloaded", "1 when steps take 1.3 times as long as configured."),
 		bytes:       newTrafficCounters(r),
 		perPeer:     newNeighbourGauges(f),
+		progress:    newProgressGauges(f),
 	}
 	m.influence.Set(1)
 	m.SetSpectralGap(func() float64 { return 0 })

@@ -20,6 +20,9 @@ func (s *State) Print(w io.Writer) error {
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "run        %s   recipe %s   topology %s\n", s.Run, s.Recipe, s.Topology)
+	if p := s.Progress; p != nil {
+		fmt.Fprintf(&text, "progress   %s%s   gain %.2f\n", p.Position(), p.Pace(), p.Gain)
+	}
 	fmt.Fprintf(&text, "%-10s step %d%s   %s steps/s, %.0f %% of the time waiting\n",
 		s.Status, s.Step, s.scores(), Figure(float64(own.StepRate), 3), 100*own.Waiting)
 	if s.CheckpointStep > 0 {
@@ -29,7 +32,7 @@ func (s *State) Print(w io.Writer) error {
 		fmt.Fprintf(&text, "warning    %s\n", s.Warning)
 	}
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\nPEER\tSTATE\tSTEP\tTIME/STEP\tWAITING\tINFLUENCE\tLINK\tAGE\tSENT\tROUND TRIP")
+	fmt.Fprintln(table, "\nPEER\tSTATE\tSTEP\tLOSS\tTIME/STEP\tWAITING\tINFLUENCE\tLINK\tAGE\tSENT\tROUND TRIP")
 	links := s.ownLinks()
 	for _, p := range MeshRows(s.Peers) {
 		name, age, sent, trip := p.Name+"/"+ShortID(p.Peer), "-", "-", "-"
@@ -39,8 +42,12 @@ func (s *State) Print(w io.Writer) error {
 		if p.Neighbour {
 			age, sent, trip = seconds(p.Age), Figure(float64(p.SentBytes)/1e6, 3)+" MB", seconds(p.RTT)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%.0f %%\t%s\t%s\t%s\t%s\t%s\n", name, p.State, p.Step, seconds(p.StepTime),
-			100*p.Waiting, percent(p.Share), cmp.Or(links[p.Peer], "-"), age, sent, trip)
+		loss := "-"
+		if value, ok := p.Values[LossValue]; ok {
+			loss = Figure(float64(value), 4)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%.0f %%\t%s\t%s\t%s\t%s\t%s\n", name, p.State, p.Step, loss,
+			seconds(p.StepTime), 100*p.Waiting, percent(p.Share), cmp.Or(links[p.Peer], "-"), age, sent, trip)
 	}
 	if err := table.Flush(); err != nil {
 		return err

@@ -26,7 +26,7 @@ type State struct {
 	Entry    []string `json:"entry,omitempty"` // addresses of members through which a peer can join, best first
 	Degree   int      `json:"degree"`          // neighbours in the current graph, linked or not
 
-	Status     string            `json:"status"` // starting | joining | training | stopped
+	Status     string            `json:"status"` // starting | joining | training | finished | stopped
 	Round      uint64            `json:"round"`
 	Step       uint64            `json:"step"`
 	Loss       Number            `json:"loss"`
@@ -39,6 +39,8 @@ type State struct {
 	Shards     *Pass             `json:"shards,omitempty"`  // progress of the current pass over the pooled data
 	Lost       int               `json:"lost"`
 	Overloaded bool              `json:"overloaded"`
+
+	Progress *Progress `json:"progress,omitempty"` // nil unless train.goal is sooner
 
 	SentBytes     uint64 `json:"sent_bytes"`
 	ReceivedBytes uint64 `json:"recv_bytes"`
@@ -55,7 +57,7 @@ type State struct {
 type PeerState struct {
 	Peer      string   `json:"peer"`
 	Name      string   `json:"name"`
-	Status    string   `json:"status"` // joining | training | straggling | silent | member (no summary yet)
+	Status    string   `json:"status"` // joining | training | straggling | finished | silent | member (no summary)
 	Neighbour bool     `json:"neighbour"`
 	Self      bool     `json:"self"`
 	Step      uint64   `json:"step"`
@@ -113,10 +115,16 @@ func (s *State) add(now consensus.Time, body Body) {
 	case Lost:
 		s.Lost += b.Steps
 	case Straggler:
-		s.Row(b.Peer).Status = map[bool]string{true: "straggling", false: "training"}[b.On]
+		if !s.hasFinished(b.Peer) {
+			s.Row(b.Peer).Status = map[bool]string{true: "straggling", false: "training"}[b.On]
+		}
+	case Link:
+		if b.Up && s.hasFinished(b.Peer) {
+			s.Row(b.Peer).Status = "member"
+		}
 	case Member:
 		if b.Change != "join" {
-			s.Peers = slices.DeleteFunc(s.Peers, func(row PeerState) bool { return row.Peer == b.Peer })
+			s.depart(b.Peer)
 		}
 	case Checkpoint:
 		s.clearWarning(checkpointFailed)

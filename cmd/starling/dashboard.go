@@ -1,19 +1,97 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/live"
 )
 
 // dashboardAddr is where the demo and testnets serve their page. It leaves port 7777 to an agent.
 const dashboardAddr = "127.0.0.1:7778"
+
+// newDashboard returns `starling dashboard`.
+func newDashboard() *cobra.Command {
+	var in inputs
+	var c live.Config
+	cmd := &cobra.Command{
+		Use: "dashboard [DIR]", Short: "open the dashboard of a run, also after it has ended", Args: arguments(0, 1),
+		Long: "An agent stores its dashboard in its folder of checkpoints when it ends. This\n" +
+			"command serves that page until Ctrl-C. It takes the folder from agent.yaml,\n" +
+			"from the configuration given with -f, or from DIR. If the agent of the\n" +
+			"configuration is running, it prints the address of the live page instead.",
+		Example: "  starling dashboard\n  starling dashboard agent.checkpoints",
+	}
+	in.add(cmd)
+	cmd.Flags().StringVar(&c.Addr, "http", dashboardAddr, "address of the dashboard")
+	cmd.Flags().StringVar(&c.PasswordFile, "password-file", "", "file with the dashboard's password, for other machines")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return serveRecord(cmd, args[0], c)
+		}
+		config, _, err := in.loadAgent("name the agent's configuration with -f, or its folder of checkpoints")
+		if err != nil {
+			return err
+		}
+		// Without a record of its address, the agent that answers could be that of another run.
+		if _, recorded := readAddress(config); recorded {
+			if _, addr, err := in.findAgent(cmd.Context(), config); err == nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "dashboard http://%s   served by the running agent\n", addr)
+				return err
+			}
+		}
+		if config.Checkpoint.Dir == "" {
+			return usage("the agent is not running, and stores no dashboard because checkpoint.dir is empty")
+		}
+		return serveRecord(cmd, string(config.Checkpoint.Dir), c)
+	}
+	return cmd
+}
+
+// serveRecord serves the dashboard that an agent has stored in dir, until the command is interrupted.
+func serveRecord(cmd *cobra.Command, dir string, c live.Config) error {
+	path := filepath.Join(dir, dashboard.RecordFile)
+	file, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return usage("%s does not exist: an agent writes it when it ends, unless observe.http is empty", path)
+	}
+	if err != nil {
+		return exit{exitStorage, err}
+	}
+	defer file.Close()
+	server, err := listenForPages(c, cmd.Flags().Changed("http"), func(c live.Config) (*observe.Server, error) {
+		return observe.Listen(observe.ServerConfig{Addr: c.Addr, PasswordFile: c.PasswordFile, Page: dashboard.Page()})
+	})
+	if err != nil {
+		return err
+	}
+	board := dashboard.New(server, nil)
+	err = board.Restore(file)
+	server.Start()
+	defer func() {
+		board.Close()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = server.Close(ctx) // it fails only if a page was too slow
+	}()
+	if err != nil {
+		return usage("%s: %w; the agent replaces the file when it next ends", path, err)
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "dashboard http://%s   the stored run; Ctrl-C stops serving it\n", server.Addr())
+	<-cmd.Context().Done()
+	return nil
+}
 
 // dashboardFlags are the flags of the commands that show a testnet on a dashboard.
 type dashboardFlags struct{ live.Config }
@@ -35,7 +113,7 @@ func (f *dashboardFlags) serve(cmd *cobra.Command) (map[testnet.RuntimeName]test
 		}
 		return all, func() {}, nil
 	}
-	server, err := f.listen(cmd.Flags().Changed("http"))
+	server, err := listenForPages(f.Config, cmd.Flags().Changed("http"), live.Listen)
 	if err != nil && !cmd.Flags().Changed("http") && f.PasswordFile == "" && !f.RealTime {
 		fmt.Fprintf(cmd.ErrOrStderr(), "dashboard none: %v\n", err) // a simulation needs no sockets
 		return all, func() {}, nil
@@ -50,20 +128,19 @@ func (f *dashboardFlags) serve(cmd *cobra.Command) (map[testnet.RuntimeName]test
 	return all, server.Close, nil
 }
 
-// listen starts the server. It falls back to a free port if the default one is in use.
-func (f *dashboardFlags) listen(chosen bool) (*live.Server, error) {
-	if err := observe.CheckAddress(f.Addr, "any"); err != nil {
+// listenForPages starts a server. It falls back to a free port if the default one is in use.
+func listenForPages[S any](c live.Config, chosen bool, listen func(live.Config) (*S, error)) (*S, error) {
+	if err := observe.CheckAddress(c.Addr, "any"); err != nil {
 		return nil, usage("--http %w", err)
 	}
-	if observe.CheckAddress(f.Addr, f.PasswordFile) != nil {
+	if observe.CheckAddress(c.Addr, c.PasswordFile) != nil {
 		return nil, usage("--http %s can be reached from other machines: add --password-file, or listen on 127.0.0.1",
-			f.Addr)
+			c.Addr)
 	}
-	c := f.Config
-	server, err := live.Listen(c)
+	server, err := listen(c)
 	if _, taken := errors.AsType[*net.OpError](err); taken && !chosen {
 		c.Addr = "127.0.0.1:0"
-		server, err = live.Listen(c)
+		server, err = listen(c)
 	}
 	if cause, ok := errors.AsType[*net.OpError](err); ok {
 		return nil, fmt.Errorf("--http: %w; choose another port, or --http \"\" for none", cause)

@@ -27,7 +27,7 @@ Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 func newRoot() *cobra.Command {
 	root := group("starling", "decentralised training that does not wait for stragglers",
 		newDemo(), newTestnet(), newReport(), newEvents(), newEstimate(), newAgent(), newUp(), newStatus(), newExec(),
-		newInit(), newInvite(), newJoin(), newDoctor(),
+		newInit(), newInvite(), newJoin(), newDoctor(), newDashboard(),
 		newModel(), newRecipes(), newTopology(), newConfig(), newVersion())
 	root.Long, root.Version = rootLong, version()
 	root.SetVersionTemplate("{{.Version}}\n")

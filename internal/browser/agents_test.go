@@ -36,7 +36,7 @@ func TestAgents(t *testing.T) {
 		links := page.text("#graph .link.averaged")
 		return unless(strings.Count(links, ": averaged") == 8, links)
 	})
-	page.shows("#peers tbody tr", "^"+regexp.QuoteMeta(hostileName)+` \w+ [\d,]+ .* 0\.\d+$`) // ends with its accuracy
+	page.shows("#peers tbody tr", "^"+regexp.QuoteMeta(hostileName)+` \w+ [\d,]+ [\d.]+ 0\.\d+ `) // loss, accuracy
 	page.shows("#charts .card", `^Held-out accuracy mean 0\.\d+ \(0\.\d+ to [\d.]+\)`)
 	page.changes("#peers tbody td:nth-child(3)")
 	page.changes("#charts .readout")
@@ -60,9 +60,19 @@ func TestAgents(t *testing.T) {
 	page.shows("#connection", "^live$")
 	page.shows("#totals div", "^Peers training 3 of")
 	page.changes("#peers tbody td:nth-child(3)")
+	page.shows("#peers tbody tr", `^a \(this agent\) \w+ [\d,]+ \d`) // it has a loss, so it has trained
 	if events := page.text("#events tbody tr"); strings.Count(events, "run.start") != 1 {
 		t.Errorf("the events of both processes are mixed:\n%s", events)
 	}
 	a.signal(os.Interrupt)
 	page.shows("#connection", "^the agent has stopped$")
+
+	url := start(t, dir, "dashboard", "--http", "127.0.0.1:0").url()
+	stored := load(t, url)
+	stored.checkAtEnd(url)
+	stored.shows("#connection", "^the agent has stopped$")
+	stored.activate("steps on the horizontal axis", " ")
+	stored.activate("Data", "Enter")
+	stored.shows("#charts thead tr", "^step lowest")
+	stored.shows("#charts tbody tr", `^[\d,]+ `)
 }

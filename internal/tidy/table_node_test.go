@@ -55,7 +55,7 @@ var nodeRules = map[string]importRule{
 		may: []string{
 			"consensus", "gossip", "observe", "train", "train/task", "internal/settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
-			"node/internal/worker", "wire", "internal/hint",
+			"node/internal/worker", "wire", "internal/hint", "consensus/job",
 		},
 		why: "console output observes a run and cannot change it",
 	},
@@ -66,7 +66,7 @@ var nodeRules = map[string]importRule{
 	"node": {
 		may: []string{
 			"vec", "topology", "consensus", "consensus/lifecycle", "train", "train/...", "wire", "gossip", "observe", "node/...",
-			"observe/dashboard",
+			"observe/dashboard", "consensus/protocol",
 			"internal/cores", "internal/disk", "internal/hint", "internal/seed", "internal/settings",
 		},
 		others: []string{"go.uber.org/zap"},

@@ -25,6 +25,8 @@ type Run struct {
 type Sample struct {
 	Time  float64 // in seconds, on the run's clock
 	Peers []observe.PeerState
+	// Progress is nil unless the peers share a clock of steps.
+	Progress *observe.Progress
 	// Model holds the scores of the average of all estimates, which only a testnet can compute.
 	Model map[string]observe.Number
 	// ModelTime is when they were measured. The history takes each measurement once.

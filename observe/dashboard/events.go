@@ -51,7 +51,7 @@ func (l *eventLog) compare(at float64, before, after []row) {
 		for _, link := range r.Links {
 			to, listed := current[link.Peer]
 			previous, known := was.linkTo(link.Peer)
-			if !listed || !known || after[to].State == observe.Gone || linkState(previous) == linkState(link) {
+			if !listed || !known || after[to].Absent() || linkState(previous) == linkState(link) {
 				continue
 			}
 			// Both ends report a link, so only the one with the smaller ID adds the event, if it can.
@@ -71,7 +71,9 @@ func (l *eventLog) compare(at float64, before, after []row) {
 func stateChange(before, after string) (kind, text string) {
 	switch {
 	case before == after:
-	case before == observe.Gone:
+	case after == observe.Finished:
+		return "member.finish", "has finished"
+	case before == observe.Gone, before == observe.Finished && after != observe.Gone:
 		return "member.join", "joined"
 	case after == observe.Gone:
 		return "member.leave", "is gone"

@@ -1,6 +1,8 @@
 package dashboard
 
 import (
+	"cmp"
+	"encoding/json"
 	"maps"
 	"math"
 	"slices"
@@ -21,6 +23,8 @@ const (
 // on averages twice as many samples into one point.
 type history struct {
 	times      curve
+	steps      curve  // the run's step at each time
+	step       uint64 // the highest so far
 	charts     map[string]*chart
 	peerCurves int
 	halvings   int
@@ -72,6 +76,8 @@ func (c *curve) from(index int) figures { return slices.Clone(c.points[min(index
 func (h *history) add(s Sample, rows []row) {
 	index := h.advance()
 	h.times.add(index, s.Time)
+	h.step = max(h.step, s.step())
+	h.steps.add(index, float64(h.step))
 	for name, value := range s.Model {
 		if c := h.chart(name, maxCharts); c != nil && (s.ModelTime != h.modelTime || c.model.points == nil) {
 			c.model.add(index, float64(value))
@@ -109,6 +115,17 @@ func (h *history) add(s Sample, rows []row) {
 	}
 }
 
+// step returns the position of the run's clock or, if it has none, the step of the peer that is furthest.
+func (s Sample) step() (step uint64) {
+	if s.Progress != nil {
+		return s.Progress.Step
+	}
+	for i := range s.Peers {
+		step = max(step, s.Peers[i].Step)
+	}
+	return step
+}
+
 // advance returns the index of the point that takes the next sample.
 func (h *history) advance() int {
 	if h.pending > 0 && h.pending < 1<<h.halvings {
@@ -118,6 +135,7 @@ func (h *history) advance() int {
 	if len(h.times.points) == maxPoints {
 		h.halvings++
 		h.times.halve()
+		h.steps.halve()
 		for _, c := range h.charts {
 			for _, one := range slices.AppendSeq([]*curve{&c.mean, &c.low, &c.high, &c.model}, maps.Values(c.peers)) {
 				one.halve()
@@ -166,10 +184,24 @@ func (f figures) MarshalJSON() ([]byte, error) {
 	return append(text, ']'), nil
 }
 
+// UnmarshalJSON implements json.Unmarshaler.
+func (f *figures) UnmarshalJSON(text []byte) error {
+	var values []*figure
+	if err := json.Unmarshal(text, &values); err != nil {
+		return err
+	}
+	*f = make(figures, len(values))
+	for i, value := range values {
+		(*f)[i] = *cmp.Or(value, &none)
+	}
+	return nil
+}
+
 // historyMessage replaces a page's points from an index on. If From is 0, it replaces the whole history.
 type historyMessage struct {
 	From   int                  `json:"from"`
 	Times  figures              `json:"t"`
+	Steps  figures              `json:"steps"`
 	Charts map[string]chartView `json:"charts"`
 }
 
@@ -183,7 +215,10 @@ type chartView struct {
 
 // since returns the points from an index on, with the curves of the given peers.
 func (h *history) since(from int, peers []string) historyMessage {
-	m := historyMessage{From: from, Times: h.times.from(from), Charts: make(map[string]chartView, len(h.charts))}
+	m := historyMessage{
+		From: from, Times: h.times.from(from), Steps: h.steps.from(from),
+		Charts: make(map[string]chartView, len(h.charts)),
+	}
 	for name, c := range h.charts {
 		view := chartView{
 			Mean: c.mean.from(from), Low: c.low.from(from), High: c.high.from(from), Model: c.model.from(from),
@@ -203,12 +238,13 @@ func (h *history) since(from int, peers []string) historyMessage {
 type earlierRun struct {
 	Label  string             `json:"label"`
 	Times  figures            `json:"t"`
+	Steps  figures            `json:"steps"`
 	Curves map[string]figures `json:"curves"`
 }
 
 // modelCurves returns the curves of the average model, if there are any.
 func (h *history) modelCurves(label string) (earlierRun, bool) {
-	run := earlierRun{Label: label, Times: h.times.points, Curves: map[string]figures{}}
+	run := earlierRun{Label: label, Times: h.times.points, Steps: h.steps.points, Curves: map[string]figures{}}
 	for name, c := range h.charts {
 		if len(c.model.points) > 1 {
 			run.Curves[name] = c.model.points

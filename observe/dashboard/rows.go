@@ -31,7 +31,11 @@ func nextRows(before []row, peers []observe.PeerState) (rows []row, forgotten []
 			forgotten = append(forgotten, r.Peer)
 		default:
 			last := &observe.PeerState{Peer: r.Peer, Name: r.Name, Step: r.Step}
-			rows = append(rows, row{MeshRow: observe.MeshRow{PeerState: last, State: observe.Gone}})
+			state := observe.Gone
+			if r.State == observe.Finished {
+				state = r.State
+			}
+			rows = append(rows, row{MeshRow: observe.MeshRow{PeerState: last, State: state}})
 		}
 	}
 	names := make(map[string]int, len(rows))
@@ -48,7 +52,7 @@ func nextRows(before []row, peers []observe.PeerState) (rows []row, forgotten []
 }
 
 // active reports whether the row's measurements are current.
-func (r row) active() bool { return r.State != observe.Gone && r.State != observe.Paused }
+func (r row) active() bool { return !r.Absent() && r.State != observe.Paused }
 
 // figure is a number for the page: it is null unless it is finite.
 type figure float32
@@ -69,6 +73,7 @@ type meshMessage struct {
 	RunID    int               `json:"run_id"`
 	Ended    string            `json:"ended"`
 	Time     float64           `json:"t"`
+	Progress *observe.Progress `json:"progress,omitempty"`
 	Peers    []peerView        `json:"peers"`
 	Model    map[string]figure `json:"model"`
 	Warnings []warningView     `json:"warnings"`
@@ -100,7 +105,7 @@ type linkView struct {
 func (b *Board) mesh() meshMessage {
 	m := meshMessage{
 		Run: b.run, RunID: b.runID, Ended: b.ended, Time: b.sample.Time, Peers: make([]peerView, len(b.rows)),
-		Model: map[string]figure{}, Warnings: warningsOf(b.rows),
+		Model: map[string]figure{}, Warnings: warningsOf(b.rows), Progress: b.sample.Progress,
 	}
 	for name, value := range b.sample.Model {
 		m.Model[name] = figure(value)
@@ -114,8 +119,13 @@ func (b *Board) mesh() meshMessage {
 		for name, value := range r.values {
 			p.Values[name] = figure(value)
 		}
+		if r.State == observe.Finished { // its last values are its result
+			for name, value := range r.Values {
+				p.Values[name] = figure(value)
+			}
+		}
 		for _, l := range r.Links {
-			if to, known := index[l.Peer]; known && to != i && r.State != observe.Gone {
+			if to, known := index[l.Peer]; known && to != i && !r.Absent() && b.rows[to].State != observe.Finished {
 				l.Up = l.Up && b.rows[to].State != observe.Gone // the report may be older
 				p.Links = append(p.Links, linkView{
 					To: to, Role: l.Role(), Path: l.Path,

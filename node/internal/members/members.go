@@ -144,6 +144,9 @@ func (m *View) Name(peer consensus.Peer) string {
 	return name
 }
 
+// GivenName returns the name that a member has announced, or "" if it is unknown.
+func (m *View) GivenName(peer consensus.Peer) string { return m.names[peer] }
+
 // Reroute routes g, a graph over the list, around the pairs that cannot connect.
 func (m *View) Reroute(g *topology.Graph) *topology.Graph {
 	m.detours = 0

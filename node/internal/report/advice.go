@@ -32,6 +32,7 @@ func (r *Reporter) advise(suspects []consensus.Peer) {
 			strings.Join(names, ", "), consensus.RobustAdvice(len(names), r.Options.Fragmented()))
 		r.warn("W115", "suspect", text)
 	}
+	// Under goal sooner, the gain scales the learning rate.
 	if peers := len(r.Members.List()); peers >= max(scalingPeers, 2*r.peers) && r.Agent.Train.Goal != settings.Sooner {
 		r.peers = peers
 		r.Say("advice     %s", consensus.ScalingAdvice(1, peers))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
@@ -26,6 +27,9 @@ type progress struct {
 	lastMix  consensus.Mixed
 	pass     consensus.Pass // zero unless the data are shared in shards
 	lastEval time.Time      // when an evaluation was last printed
+
+	ownSteps uint64 // since the agent started
+	averaged bool   // with another peer, since the agent started
 
 	lossNotFinite bool // the warning about it is raised
 }
@@ -47,6 +51,7 @@ type interval struct {
 func (r *Reporter) Block(done worker.Result) {
 	r.trained += done.Took()
 	r.steps += done.Steps
+	r.ownSteps += uint64(done.Steps)
 	if !done.NoLoss {
 		r.loss += float64(done.Loss) * float64(done.Steps)
 		r.lossSteps += done.Steps
@@ -61,6 +66,9 @@ func (r *Reporter) Block(done worker.Result) {
 	}
 }
 
+// Trained reports whether the peer has completed a step since the agent started.
+func (r *Reporter) Trained() bool { return r.ownSteps > 0 }
+
 // Effect records an effect of the state machine and the time it took to compute.
 func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 	switch e := e.(type) {
@@ -71,6 +79,7 @@ func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 	case consensus.Averaging:
 		r.Say("final      averaging with %d neighbours; Ctrl-C skips it", e.Neighbours)
 	case consensus.Averaged:
+		r.averaged = r.averaged || e.Finished > 0
 		r.Say("final      average with %d finished neighbours; %d still training", e.Finished, e.Training)
 	case consensus.Ended:
 		if e.Unacknowledged > 0 {
@@ -80,6 +89,7 @@ func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 }
 
 func (r *Reporter) recordMix(mix consensus.Mixed, took consensus.Duration) {
+	r.averaged = r.averaged || len(mix.Used) > 0
 	r.mixed += took
 	r.waited += mix.Waited
 	if mix.WaitedFor != "" {
@@ -111,9 +121,25 @@ func (r *Reporter) printProgress(s Status) {
 	if r.Options.Fragmented() {
 		used, all, age = len(r.partners), max(len(r.partners), s.Links), ""
 	}
-	r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", s.Steps, loss, r.stepTime(elapsed), used, all, age,
-		r.slowest()+r.shards())
+	if p := s.Progress; p != nil {
+		r.Say("%s   %smixed with %d of %d%s%s%s", p.Position(), loss, used, all, r.slowest(), p.Pace(), r.shards())
+	} else {
+		r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", s.Steps, loss, r.stepTime(elapsed), used, all, age,
+			r.slowest()+r.shards())
+	}
 	r.interval = interval{start: r.start.Add(elapsed)}
+}
+
+// Progress converts the state of the run's clock for display.
+func Progress(s job.Status) observe.Progress {
+	p := observe.Progress{
+		Step: uint64(s.Position), Total: s.Total, Remaining: observe.Seconds(s.Remaining),
+		Speedup: observe.Number(s.Speedup), Gain: observe.Number(s.Gain),
+	}
+	if s.Done() {
+		p.Step, p.Remaining = s.Total, 0
+	}
+	return p
 }
 
 // shards formats the progress of all peers through the pooled data.

@@ -50,6 +50,7 @@ type Reporter struct {
 // Status is the state of the peer at a tick.
 type Status struct {
 	lifecycle.Status
+	Progress     *observe.Progress // nil unless the run has a clock
 	Steps        uint64
 	Joining      bool
 	Idle         bool             // training has ended

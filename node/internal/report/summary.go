@@ -12,7 +12,6 @@ import (
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/observe"
-	"github.com/starling-ml/starling/train"
 )
 
 // Start prints the peer's identity, addresses and settings.
@@ -69,23 +68,6 @@ func (r *Reporter) Diverged(err error) {
 		r.Say("resume from checkpoint step %d: start this peer again, perhaps with %s", step, remedy)
 	} else {
 		r.Say("look at this peer's data, and try %s", remedy)
-	}
-}
-
-// Done prints the result of a run. s may be nil.
-func (r *Reporter) Done(reason string, steps uint64, s *train.Score) {
-	score := ""
-	switch {
-	case s == nil:
-	case r.Task.Classes() != nil:
-		score = fmt.Sprintf("   accuracy %.3f", s.Accuracy)
-	default:
-		score = "   rmse " + observe.Figure(s.RMSE, 4)
-	}
-	r.Say("done       %s at step %d%s", reason, steps, score)
-	if r.Task != nil && r.Agent.Checkpoint.Dir != "" && r.Agent.Testnet == nil && steps > 0 {
-		r.Say("predict    %s ROWS.csv", r.Command("model", "predict", string(r.Agent.Checkpoint.Dir)))
-		r.Say("resume     %s", r.Command("up"))
 	}
 }
 

@@ -1,10 +1,11 @@
 // One chart for each metric, drawn by uPlot.
 
 import { arrange, colour, find, html, setList, setRows, setText, svg } from "./dom.js";
-import { RATE, WAITING, byRank, clock, figure, formatOf, titleOf } from "./format.js";
+import { RATE, WAITING, byRank, clock, count, figure, formatOf, titleOf } from "./format.js";
 import { selectedPeers, state } from "./state.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
+/** @typedef {import("./state.js").EarlierRun} EarlierRun */
 /** @typedef {{key: string, label: string, colour: string, width: number, dash?: number[]}} Line */
 
 const uPlot = /** @type {any} */ (globalThis).uPlot;
@@ -16,6 +17,22 @@ const TIME_STEPS = [
   0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200,
   ...[1, 2, 6, 12, 24, 48, 120, 240, 480, 1200, 2400, 4800].map((hours) => 3600 * hours),
 ];
+
+/** Distances between step labels. */
+const STEP_STEPS = Array.from({ length: 12 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat();
+
+/** The choices for the horizontal axis. */
+const timeAxis = {
+  title: "time", distances: TIME_STEPS, labels: timeLabels, format: clock, at: (/** @type {number} */ t) => `at ${clock(t)}`,
+  /** @param {EarlierRun?} run */ of: (run) => run?.t ?? state.times,
+};
+const stepAxis = {
+  title: "step", distances: STEP_STEPS, labels: (/** @type {number[]} */ ticks) => ticks.map(count),
+  format: (/** @type {number} */ step) => count(Math.round(step)),
+  at: (/** @type {number} */ step) => `at step ${count(Math.round(step))}`,
+  /** @param {EarlierRun?} run */ of: (run) => run?.steps ?? state.steps,
+};
+const horizontal = () => (find("#by-step").checked ? stepAxis : timeAxis);
 
 /** The charts whose axis starts at zero. @type {Map<string, any>} */
 const ranges = new Map();
@@ -38,7 +55,7 @@ function linesOf(mesh) {
   return lines;
 }
 
-/** Returns a chart's lines and their points on one time axis. @param {string} name @param {Line[]} possible */
+/** Returns a chart's lines and their points on one axis. @param {string} name @param {Line[]} possible */
 function dataOf(name, possible) {
   const curves = state.charts.get(name) ?? new Map();
   const lines = [], tables = [];
@@ -46,9 +63,10 @@ function dataOf(name, possible) {
     const run = line.colour === "earlier" ? state.earlier[Number(line.key.slice(-1))] : null;
     const points = run ? (Object.hasOwn(run.curves, name) ? run.curves[name] : null) : curves.get(line.key);
     if (!points) continue;
-    const times = run?.t ?? state.times;
+    const values = new Map(); // several times can have one step, which takes the last of their values
+    horizontal().of(run).forEach((x, i) => values.set(x, points[i] ?? values.get(x) ?? null));
     lines.push(line);
-    tables.push([times, times.map((_, i) => points[i] ?? null)]);
+    tables.push([[...values.keys()], [...values.values()]]);
   }
   return { lines, data: tables.length > 0 ? uPlot.join(tables) : [[]] };
 }
@@ -100,7 +118,7 @@ class Chart {
     const { lines, data } = dataOf(this.name, possible);
     const positive = (/** @type {number[]} */ points) => points.every((y) => y == null || y > 0);
     logarithmic &&= /loss/.test(this.name) && data.slice(1).every(positive);
-    const look = JSON.stringify([lines, logarithmic, colour("text"), state.mesh?.run_id]);
+    const look = JSON.stringify([lines, logarithmic, horizontal().title, colour("text"), state.mesh?.run_id]);
     this.lines = lines;
     if (look !== this.look) {
       [this.look, this.zoomed] = [look, false];
@@ -139,8 +157,8 @@ class Chart {
       },
       axes: [
         {
-          ...axis, size: 22, space: 64, incrs: TIME_STEPS,
-          values: (/** @type {any[]} */ ...args) => timeLabels(args[1], args[4]),
+          ...axis, size: 22, space: 64, incrs: horizontal().distances,
+          values: (/** @type {any[]} */ ...args) => horizontal().labels(args[1], args[4]),
         },
         {
           ...axis, space: 24, values: (/** @type {any[]} */ ...args) => labels(args[1]),
@@ -168,11 +186,12 @@ class Chart {
   describe(plot) {
     const [times, ...curves] = plot.data;
     const pointed = plot.cursor.idx != null && plot.cursor.idx < times.length;
-    const at = pointed ? plot.cursor.idx : times.lastIndexOf(state.times.at(-1));
-    const parts = pointed ? [`at ${clock(times[at])}`] : [];
+    const at = pointed ? plot.cursor.idx : times.lastIndexOf(horizontal().of(null).at(-1));
+    const parts = pointed ? [horizontal().at(times[at])] : [];
+    const over = state.mesh?.ended || state.mesh?.peers.every((p) => p.state === "finished");
     const valueOf = (/** @type {number} */ line) => { // undefined marks a time of another run
       let i = at;
-      while (i > 0 && (this.sparse() ? curves[line][i] == null : curves[line][i] === undefined)) i--;
+      while (i > 0 && (this.sparse() || (over && !pointed) ? curves[line][i] == null : curves[line][i] === undefined)) i--;
       return curves[line][i];
     };
     this.lines.forEach((line, i) => {
@@ -191,12 +210,12 @@ class Chart {
   /** Lists evenly spaced points, the newest first. @param {any[]} data */
   tabulate([times, ...curves]) {
     const own = this.lines.flatMap((line, i) => (line.colour === "earlier" ? [] : [i]));
-    setList(this.table.rows[0], ["time", ...own.map((i) => (this.lines[i].key === "mean" ? "mean" : this.lines[i].label))],
+    setList(this.table.rows[0], [horizontal().title, ...own.map((i) => (this.lines[i].key === "mean" ? "mean" : this.lines[i].label))],
       (text) => html("th", { class: "number" }, text));
-    const rows = [];
-    for (let i = state.times.length - 1; i >= 0; i -= Math.ceil(state.times.length / DATA_ROWS)) {
-      const at = times.indexOf(state.times[i]);
-      rows.push([clock(state.times[i]), ...own.map((line) => this.format(curves[line][at]))]);
+    const rows = [], xs = [...new Set(horizontal().of(null))];
+    for (let i = xs.length - 1; i >= 0; i -= Math.ceil(xs.length / DATA_ROWS)) {
+      const at = times.indexOf(xs[i]);
+      rows.push([horizontal().format(xs[i]), ...own.map((line) => this.format(curves[line][at]))]);
     }
     setRows(this.table, rows);
   }

@@ -30,6 +30,9 @@ export function clock(s) {
   return hours > 0 ? `${hours} h ${minutes} min` : `${minutes} min ${whole % 60} s`;
 }
 
+/** Formats an estimate, which has no use for fractions of a second. @param {number} s */
+export const timeLeft = (s) => (s <= 59 ? `${Math.ceil(s)} s` : clock(Math.ceil(s)));
+
 // The names of the built-in values.
 export const LOSS = "loss";
 export const ACCURACY = "eval/accuracy";

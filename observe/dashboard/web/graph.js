@@ -19,6 +19,7 @@ const shapes = {
   straggling: "M-9-9h18v18h-18z",
   joining: "M0-10 10 9h-20z",
   paused: "M-8-9h7v18h-7zM1-9h7v18h-7z",
+  finished: "M-11 1l4-4 4 4 10-10 4 4-14 14z",
   gone: "M-10-6l4-4 6 6 6-6 4 4-6 6 6 6-4 4-6-6-6 6-4-4 6-6z",
 };
 

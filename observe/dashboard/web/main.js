@@ -2,7 +2,7 @@
 
 import { drawCharts } from "./charts.js";
 import { find, html, setList, setRows, setText } from "./dom.js";
-import { ACCURACY, LOSS, RATE, RMSE, WAITING, clock, count, figure, percent } from "./format.js";
+import { ACCURACY, LOSS, RATE, RMSE, WAITING, clock, count, figure, percent, timeLeft } from "./format.js";
 import { drawGraph } from "./graph.js";
 import { drawPeers } from "./peers.js";
 import { connect, state } from "./state.js";
@@ -29,22 +29,40 @@ function drawHeader({ run, t }) {
   setText(find("#about"), parts.filter(Boolean).join(" · "));
 }
 
+/** Draws the bar of the run's progress, and returns its totals. @param {Mesh} mesh @returns {string[][]} */
+function drawProgress({ progress, ended }) {
+  const bar = find("#progress");
+  bar.hidden = !progress?.total;
+  if (!progress) return [];
+  const { step, total, remaining_s: remaining, speedup } = progress;
+  const totals = [["Step of the run", count(step)]];
+  if (total) {
+    [bar.max, bar.value] = [total, step];
+    totals[0] = [`Step ${count(step)} of ${count(total)}`, `${Math.floor(100 * step / total)} %`];
+    if (!ended && step < total) totals.push(["Time left", remaining ? timeLeft(remaining) : "-"]);
+  }
+  return [...totals, ["Speed-up", speedup ? `${speedup.toFixed(1)}x` : "-"]];
+}
+
 /** @param {Mesh} mesh */
-function drawTotals({ peers, model }) {
-  const all = (/** @type {string} */ name) => peers.flatMap((p) => p.values[name] ?? []);
+function drawTotals(mesh) {
+  const { peers, model } = mesh;
+  const training = peers.filter((p) => p.state === "training" || p.state === "straggling");
+  const finished = peers.filter((p) => p.state === "finished");
+  const current = training.length > 0 ? peers.filter((p) => p.state !== "finished") : peers;
+  const all = (/** @type {string} */ name) => current.flatMap((p) => p.values[name] ?? []);
   const sum = (/** @type {string} */ name) => all(name).reduce((a, b) => a + b, 0);
   const mean = (/** @type {string} */ name) => (all(name).length > 0 ? sum(name) / all(name).length : null);
-  const training = peers.filter((p) => p.state === "training" || p.state === "straggling");
-  const totals = [
-    ["Peers training", `${training.length} of ${peers.length}`],
-    ["Steps, all peers", count(peers.reduce((steps, p) => steps + p.step, 0))],
-    ["Steps/s, all peers", figure(sum(RATE), 3)],
-    ["Waiting, mean", percent(mean(WAITING))],
-    ["Training loss, mean", figure(mean(LOSS), 3)],
-  ];
+  const totals = [...drawProgress(mesh), ["Training loss, mean", figure(mean(LOSS), 3)]];
   for (const [name, title] of [[ACCURACY, "Accuracy"], [RMSE, "RMSE"]]) {
     if (model[name] != null) totals.push([`${title}, average model`, figure(model[name], 3)]);
     else if (mean(name) != null) totals.push([`${title}, mean`, figure(mean(name), 3)]);
+  }
+  if (finished.length < peers.length) totals.push(["Peers training", `${training.length} of ${peers.length}`]);
+  if (finished.length > 0) totals.push(["Peers finished", `${finished.length} of ${peers.length}`]);
+  if (!mesh.progress) totals.push(["Steps, all peers", count(peers.reduce((steps, p) => steps + p.step, 0))]);
+  if (finished.length < peers.length) {
+    totals.push(["Steps/s, all peers", figure(sum(RATE), 3)], ["Waiting, mean", percent(mean(WAITING))]);
   }
   setList(find("#totals"), totals, ([title, value]) =>
     html("div", { class: "card" }, html("dt", { class: "quiet" }, title), html("dd", {}, value)));
@@ -85,6 +103,6 @@ state.changed = () => {
   if (!scheduled) requestAnimationFrame(draw); // which a hidden tab postpones
   scheduled = true;
 };
-find("#filter").oninput = find("#logarithmic").onchange = state.changed;
+find("#filter").oninput = find("#logarithmic").onchange = find("#by-step").onchange = state.changed;
 matchMedia("(prefers-color-scheme: dark)").onchange = state.changed;
 connect();

@@ -17,12 +17,12 @@ const columns = [
   { title: "Peer", value: (p) => p.name },
   { title: "State", value: (p) => p.state },
   { title: "Step", value: (p) => p.step, format: count },
+  { title: "Loss", value: (p) => p.values[LOSS], format: (x) => figure(x, 3), optional: true },
+  { title: "Accuracy", value: (p) => p.values[ACCURACY], format: (x) => figure(x, 3), optional: true },
   { title: "Time/step", value: (p) => p.step_s || null, format: seconds },
   { title: "Steps/s", value: (p) => p.values[RATE], format: (x) => figure(x, 3) },
   { title: "Waiting", value: (p) => p.values[WAITING], format: percent },
   { title: "Influence", value: (p) => p.influence || null, format: share },
-  { title: "Loss", value: (p) => p.values[LOSS], format: (x) => figure(x, 3), optional: true },
-  { title: "Accuracy", value: (p) => p.values[ACCURACY], format: (x) => figure(x, 3), optional: true },
 ];
 
 /** Keeps the small shares of a large mesh apart. @param {number?} x */

@@ -8,16 +8,18 @@
  * @typedef {{name: string, label?: string, recipe: string, topology: string, virtual?: boolean,
  *   note?: string, actions?: string[]}} Run
  * @typedef {{id: string, what: string, next: string, text?: string, peers: string[]}} Warning
+ * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number}} Progress
  * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
- *   warnings: Warning[]}} Mesh
+ *   warnings: Warning[], progress?: Progress}} Mesh
  * @typedef {{t: number, kind: string, peer: string, text: string}} MeshEvent
- * @typedef {{label: string, t: number[], curves: Record<string, Curve>}} EarlierRun
+ * @typedef {{label: string, t: number[], steps: number[], curves: Record<string, Curve>}} EarlierRun
  */
 
 export const state = {
   /** @type {"connecting" | "live" | "lost" | "suspended"} */ connection: "connecting",
   /** @type {Mesh?} */ mesh: null,
   /** @type {number[]} */ times: [],
+  /** The run's step at each of the times. @type {number[]} */ steps: [],
   /** The curves of each chart: mean, low, high, model, and one for each selected peer's ID. */
   charts: /** @type {Map<string, Map<string, Curve>>} */ (new Map()),
   /** @type {EarlierRun[]} */ earlier: [],
@@ -83,6 +85,7 @@ function apply({ reset, earlier, history, events, mesh }) {
   state.events = state.events.concat(events).slice(-MAX_EVENTS);
   if (history.from === 0) state.charts = new Map();
   state.times = state.times.slice(0, history.from).concat(history.t);
+  state.steps = state.steps.slice(0, history.from).concat(history.steps);
   for (const [name, { peers, ...common }] of Object.entries(history.charts)) {
     const curves = state.charts.get(name) ?? new Map();
     state.charts.set(name, curves);

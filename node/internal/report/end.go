@@ -1,0 +1,128 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train"
+)
+
+// End describes how a run ended.
+type End struct {
+	Reason  string
+	Steps   uint64       // local steps in the estimate
+	Score   *train.Score // nil if it was not measured
+	Job     *job.Status  // nil unless the run has a clock
+	Resumed bool         // the model is that of the checkpoint from which the peer started
+}
+
+// Done prints what the run achieved and where its model is.
+func (r *Reporter) Done(e End) {
+	state := r.Meter.State(r.Now())
+	ownRun := r.Agent.Testnet == nil && e.Steps > 0 // a testnet prints its own results
+	if ownRun {
+		r.printAchievement(e, state.Peers)
+		r.printModel(e.Resumed || state.CheckpointStep == e.Steps)
+	}
+	score := ""
+	switch {
+	case e.Score == nil:
+	case r.Task.Classes() != nil:
+		score = fmt.Sprintf("   accuracy %.3f", e.Score.Accuracy)
+	default:
+		score = "   rmse " + observe.Figure(e.Score.RMSE, 4)
+	}
+	step := e.Steps
+	if e.Job != nil {
+		step = Progress(*e.Job).Step
+	}
+	r.Say("done       %s at step %d%s", e.Reason, step, score)
+	if ownRun && r.Task != nil && r.Agent.Checkpoint.Dir != "" {
+		r.Say("predict    %s ROWS.csv", r.Command("model", "predict", string(r.Agent.Checkpoint.Dir)))
+		if e.Job == nil || !e.Job.Done() {
+			r.Say("resume     %s", r.Command("up"))
+		}
+	}
+}
+
+// printAchievement prints the speed-up and the steps of each peer, or that this peer trained alone.
+func (r *Reporter) printAchievement(e End, rows []observe.PeerState) {
+	switch {
+	case r.ownSteps == 0:
+		return
+	case r.averaged || e.Job != nil && e.Job.Averaged:
+	case e.Job == nil && r.ownSteps < e.Steps: // only the clock records the averages of earlier steps
+		r.Say("result     this peer trained its last %d steps alone: it never averaged them with another peer", r.ownSteps)
+		return
+	default:
+		r.Say("result     this peer trained alone: it never averaged with another peer")
+		return
+	}
+	if j := e.Job; j != nil && j.Speedup > 0 {
+		r.Say("result     %s, speed-up %.1fx over the fastest peer alone", Progress(*j).Position(), j.Speedup)
+	}
+	r.Say("steps      %s", r.stepsPerPeer(e, rows))
+}
+
+// maxListed is the number of other peers whose steps the last lines list.
+const maxListed = 15
+
+// stepsPerPeer lists the steps of this peer and the last known steps of the others, by name. Under the run's clock it
+// lists the neighbours, because only they report the steps that they have trained themselves.
+func (r *Reporter) stepsPerPeer(e End, rows []observe.PeerState) string {
+	own, steps := e.Steps, map[string]uint64{}
+	names, uses := map[string]string{}, map[string]int{r.Agent.Name: 1}
+	for _, row := range rows {
+		if row.Name != row.Peer { // a row has the ID until the name is known
+			names[row.Peer] = row.Name
+		}
+		if e.Job == nil && row.Step > 0 {
+			steps[row.Peer] = row.Step
+		}
+	}
+	if e.Job != nil {
+		own = e.Job.Steps
+		for _, n := range e.Job.Neighbours {
+			peer := string(n.Peer)
+			steps[peer], names[peer] = n.Steps, cmp.Or(names[peer], r.Members.GivenName(n.Peer))
+		}
+	}
+	for peer := range steps {
+		uses[names[peer]]++
+	}
+	var others []string
+	for peer, n := range steps {
+		name := names[peer]
+		if name == "" || uses[name] > 1 {
+			name = strings.TrimPrefix(name+"/"+observe.ShortID(peer), "/")
+		}
+		others = append(others, fmt.Sprintf("%s %d", name, n))
+	}
+	slices.Sort(others)
+	if more := len(others) - maxListed; more > 0 {
+		others = append(others[:maxListed], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(slices.Insert(others, 0, fmt.Sprintf("%s %d (this peer)", r.Agent.Name, own)), ", ")
+}
+
+// printModel prints where the final model is saved, and how to export it.
+func (r *Reporter) printModel(saved bool) {
+	switch dir := string(r.Agent.Checkpoint.Dir); {
+	case dir == "":
+		r.Say("model      in no checkpoint, because checkpoint.dir is empty")
+	case saved:
+		to := "model.safetensors"
+		if described, _ := fs.Glob(os.DirFS(dir), "*/"+checkpoint.ExportFile); described != nil { // the pattern is valid
+			to = "model/" // for from_pretrained
+		}
+		r.Say("model      in %s; to export it: %s", dir, hint.Command("model", "export", dir, to))
+	}
+}

@@ -1,0 +1,43 @@
+package observe
+
+import (
+	"cmp"
+	"slices"
+)
+
+// maxFinished is the number of finished peers above which a departing one loses its row.
+const maxFinished = 256
+
+// SetFinished records that another peer has reached the end of its training after some steps. Its row then stays in the
+// table when it leaves the run.
+func (m *Meter) SetFinished(peer, name string, steps uint64) {
+	m.UpdatePeer(peer, func(row *PeerState) {
+		row.Name, row.Status, row.Step = cmp.Or(name, row.Name), Finished, max(row.Step, steps)
+	})
+}
+
+// depart removes the row of a peer that is no longer a member, unless it has finished.
+func (s *State) depart(peer string) {
+	finished := 0
+	for i := range s.Peers {
+		if s.Peers[i].Status == Finished {
+			finished++
+		}
+	}
+	s.Peers = slices.DeleteFunc(s.Peers, func(row PeerState) bool {
+		return row.Peer == peer && (row.Status != Finished || finished > maxFinished)
+	})
+}
+
+// hasFinished reports whether the table shows a peer as finished.
+func (s *State) hasFinished(peer string) bool {
+	at, found := s.find(peer)
+	return found && s.Peers[at].Status == Finished
+}
+
+// HasFinished reports whether SetFinished was called for a peer, which has not trained or linked again since.
+func (m *Meter) HasFinished(peer string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.hasFinished(peer)
+}

@@ -1,0 +1,90 @@
+package observe
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Progress is the state of a run whose train.goal is sooner. Its steps are those of the script as written.
+type Progress struct {
+	Step      uint64 `json:"step"`                  // the position of the run's clock
+	Total     uint64 `json:"total,omitempty"`       // the position at which the run ends; 0: unknown
+	Remaining Number `json:"remaining_s,omitempty"` // estimated; 0: unknown
+	Speedup   Number `json:"speedup,omitempty"`     // so far, over the fastest peer alone; 0: not measured yet
+	Gain      Number `json:"gain"`                  // the factor on the learning rate
+}
+
+// Position formats the step and the total, as in "step 1200 of 4000 (30 %)". It shows 100 % only at the end.
+func (p Progress) Position() string {
+	if p.Total == 0 {
+		return fmt.Sprintf("step %d", p.Step)
+	}
+	return fmt.Sprintf("step %d of %d (%.0f %%)", p.Step, p.Total, math.Floor(100*float64(p.Step)/float64(p.Total)))
+}
+
+// Pace formats the remaining time and the speed-up, each after three spaces. It omits what is unknown.
+func (p Progress) Pace() string {
+	text := ""
+	if p.Remaining > 0 {
+		text = "   " + timeSpan(float64(p.Remaining)) + " left"
+	}
+	if p.Speedup > 0 {
+		text += fmt.Sprintf("   speed-up %.1fx", p.Speedup)
+	}
+	return text
+}
+
+// timeSpan formats seconds in at most two units.
+func timeSpan(seconds float64) string {
+	const minute, hour, day = 60, 3600, 86400
+	switch s := int64(math.Ceil(seconds)); {
+	case s < minute:
+		return fmt.Sprintf("%d s", s)
+	case s < hour:
+		return fmt.Sprintf("%d min %d s", s/minute, s%minute)
+	case s < day:
+		return fmt.Sprintf("%d h %d min", s/hour, s%hour/minute)
+	default:
+		return fmt.Sprintf("%d d %d h", s/day, s%day/hour)
+	}
+}
+
+// SetProgress records the progress of the run in the state and the metrics.
+func (m *Meter) SetProgress(p Progress) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state.Progress = &p
+	if m.config.Metrics != nil {
+		m.config.Metrics.progress.set(p)
+	}
+}
+
+// progressGauges are vectors without labels, so that a series is absent while its value is unknown.
+type progressGauges struct{ step, total, remaining, speedup, gain *prometheus.GaugeVec }
+
+func newProgressGauges(f factory) progressGauges {
+	return progressGauges{
+		step:      f.gauges("run_step", "Position of the run's clock, in steps of the script as written."),
+		total:     f.gauges("run_total_steps", "Position at which the run ends."),
+		remaining: f.gauges("run_remaining_seconds", "Estimated time until the run ends."),
+		speedup:   f.gauges("run_speedup_ratio", "Time that the fastest peer alone would have needed, over the time taken."),
+		gain:      f.gauges("run_gain_ratio", "Factor on the script's learning rate."),
+	}
+}
+
+func (g progressGauges) set(p Progress) {
+	set := func(gauge *prometheus.GaugeVec, value Number, known bool) {
+		if known {
+			gauge.WithLabelValues().Set(float64(value))
+		} else {
+			gauge.Reset()
+		}
+	}
+	set(g.step, Number(p.Step), true)
+	set(g.total, Number(p.Total), p.Total > 0)
+	set(g.remaining, p.Remaining, p.Remaining > 0 || p.Total > 0 && p.Step >= p.Total)
+	set(g.speedup, p.Speedup, p.Speedup > 0)
+	set(g.gain, p.Gain, true)
+}
