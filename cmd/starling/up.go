@@ -120,8 +120,8 @@ func (u *up) run(cmd *cobra.Command) error {
 	}
 	paceGC()
 	info := build.Read()
-	say := stderrPrinter(cmd)
 	defer recordLaunch(config)()
+	say := agentPrinter(cmd, config)
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: cmd.Context().Done(),

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/node/config"
+)
+
+// eraseBar moves the cursor to the start of its line, and erases that line and those below it.
+const eraseBar = "\r\x1b[J"
+
+// agentPrinter returns the function that prints an agent's lines. A training script may be drawing a progress bar on
+// the same terminal, with the cursor at its end. A line then replaces the bar, which the script draws again below it.
+func agentPrinter(cmd *cobra.Command, c *config.Config) func(format string, args ...any) {
+	say := stderrPrinter(cmd)
+	if c.Worker.Kind == config.KindBuiltin || !isTerminal(cmd.ErrOrStderr()) || os.Getenv("TERM") == "dumb" {
+		return say
+	}
+	return func(format string, args ...any) { say(eraseBar+format, args...) }
+}
