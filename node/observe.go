@@ -27,6 +27,7 @@ type observers struct {
 	board         *dashboard.Board      // nil without a server
 	ready         atomic.Pointer[error] // the answer of /readyz
 	trained       atomic.Bool           // this process has completed a step
+	inherited     atomic.Uint64         // under the run's clock, the steps in the estimate that other peers have trained
 	finished      atomic.Bool           // this peer has reached the end of its training
 	counters      counters
 	scriptMetrics report.ScriptMetrics
@@ -172,6 +173,9 @@ func (l *loop) observe(now consensus.Time, effect consensus.Effect, took consens
 	}
 	l.counters.addEffect(effect)
 	l.report.Effect(effect, took)
+	if _, ended := effect.(consensus.Ended); ended {
+		l.updateProgress() // members may leave before the next tick
+	}
 	if l.options.Watch != nil {
 		l.options.Watch(now, effect, took)
 	}

@@ -48,6 +48,7 @@ func (n *Node) Row() observe.PeerState { return n.ownRow(n.mesh.Stats().Neighbou
 
 func (n *Node) ownRow(up []gossip.Neighbour) observe.PeerState {
 	row := n.meter.Own(n.now())
+	row.Step -= min(row.Step, n.inherited.Load())
 	if errors.Is(*n.ready.Load(), errJoining) {
 		row.Status = "joining"
 	}
@@ -196,7 +197,8 @@ func (l *loop) announce() {
 	l.updateProgress()
 	own := l.Row()
 	summary := wire.Summary{
-		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(), Steps: l.machine.Steps(),
+		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(),
+		Steps:    l.machine.Steps() - l.inherited.Load(),
 		StepTime: consensus.Duration(float64(own.StepTime) * 1e9), Waiting: finite(own.Waiting, 0), Accuracy: -1,
 		Loss: finite(own.Values[observe.LossValue], 0), Distance: finite(own.Values[observe.DistanceValue], 0),
 		Ages: l.report.Fingerprints(),

@@ -3,6 +3,8 @@ package node
 // This file reports how far the run is, and which peers have finished.
 
 import (
+	"slices"
+
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/gossip"
@@ -12,16 +14,17 @@ import (
 
 // updateProgress passes the run's clock, and whether this peer has finished, to the observers.
 func (l *loop) updateProgress() {
-	l.trained.Store(l.report.Trained())
+	l.trained.Store(l.stepped)
 	l.finished.Store(l.hasFinished())
 	s, clocked := l.machine.Job()
 	if !clocked {
 		return
 	}
 	l.meter.SetProgress(report.Progress(s))
+	l.inherited.Store(l.machine.Steps() - min(s.Steps, l.machine.Steps()))
 	for _, n := range s.Neighbours {
 		if n.Finished {
-			l.setFinished(n.Peer, 0)
+			l.setFinished(n.Peer, n.Steps)
 		}
 	}
 }
@@ -39,16 +42,27 @@ func (l *loop) hasFinished() bool {
 
 // noteFinished records that a neighbour has finished, if its message is part of a final average.
 func (l *loop) noteFinished(e gossip.Inbound) {
+	var steps uint64
 	switch m := e.Message.(type) {
 	case consensus.Estimate:
-		if m.Final() {
-			l.setFinished(e.From, m.Steps)
+		if steps = m.Steps; !m.Final() {
+			return
 		}
 	case consensus.Fragment:
-		if !m.Kind.HasData() && m.Phase == protocol.PhaseFinishing {
-			l.setFinished(e.From, m.Steps)
+		if steps = m.Steps; m.Kind.HasData() || m.Phase != protocol.PhaseFinishing {
+			return
+		}
+	default:
+		return
+	}
+	if s, clocked := l.machine.Job(); clocked {
+		for _, n := range s.Neighbours {
+			if n.Peer == e.From {
+				steps = n.Steps // without those that it inherited
+			}
 		}
 	}
+	l.setFinished(e.From, steps)
 }
 
 func (l *loop) setFinished(peer consensus.Peer, steps uint64) {
@@ -61,6 +75,15 @@ func (l *loop) reportEnd(r Result) {
 	end := report.End{Reason: r.Reason, Steps: r.Steps, Score: r.Score, Resumed: l.alreadyFinished}
 	if s, clocked := l.machine.Job(); clocked {
 		end.Job = &s
+	}
+	if end.Job != nil && end.Job.Done() {
+		// The other members stop within a step, but their summaries would come too late for the stored dashboard.
+		for _, row := range l.meter.State(l.now()).Peers {
+			peer := consensus.Peer(row.Peer)
+			if peer != l.ID() && !slices.Contains(l.neighbours, peer) && (l.members.Alive(peer) || l.members.HasLeft(peer)) {
+				l.setFinished(peer, 0)
+			}
+		}
 	}
 	l.report.Done(end)
 }

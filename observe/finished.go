@@ -16,8 +16,12 @@ func (m *Meter) SetFinished(peer, name string, steps uint64) {
 	})
 }
 
-// depart removes the row of a peer that is no longer a member, unless it has finished.
-func (s *State) depart(peer string) {
+// depart removes the row of a peer that is no longer a member, unless it has finished. A peer that leaves in order
+// after the run's clock has reached its total has finished, even if it is no neighbour and has not said so.
+func (s *State) depart(m Member) {
+	if at, found := s.find(m.Peer); found && m.Change == "leave" && s.Progress != nil && s.Progress.Done() {
+		s.Peers[at].Status = Finished
+	}
 	finished := 0
 	for i := range s.Peers {
 		if s.Peers[i].Status == Finished {
@@ -25,7 +29,7 @@ func (s *State) depart(peer string) {
 		}
 	}
 	s.Peers = slices.DeleteFunc(s.Peers, func(row PeerState) bool {
-		return row.Peer == peer && (row.Status != Finished || finished > maxFinished)
+		return row.Peer == m.Peer && (row.Status != Finished || finished > maxFinished)
 	})
 }
 

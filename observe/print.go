@@ -20,13 +20,15 @@ func (s *State) Print(w io.Writer) error {
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "run        %s   recipe %s   topology %s\n", s.Run, s.Recipe, s.Topology)
+	step := "step"
 	if p := s.Progress; p != nil {
+		step = "local step"
 		fmt.Fprintf(&text, "progress   %s%s   gain %.2f\n", p.Position(), p.Pace(), p.Gain)
 	}
-	fmt.Fprintf(&text, "%-10s step %d%s   %s steps/s, %.0f %% of the time waiting\n",
-		s.Status, s.Step, s.scores(), Figure(float64(own.StepRate), 3), 100*own.Waiting)
+	fmt.Fprintf(&text, "%-10s %s %d%s   %s steps/s, %.0f %% of the time waiting\n",
+		s.Status, step, s.Step, s.scores(), Figure(float64(own.StepRate), 3), 100*own.Waiting)
 	if s.CheckpointStep > 0 {
-		fmt.Fprintf(&text, "checkpoint step %d\n", s.CheckpointStep)
+		fmt.Fprintf(&text, "checkpoint %s %d\n", step, s.CheckpointStep)
 	}
 	if s.Warning != "" {
 		fmt.Fprintf(&text, "warning    %s\n", s.Warning)

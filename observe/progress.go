@@ -16,6 +16,9 @@ type Progress struct {
 	Gain      Number `json:"gain"`                  // the factor on the learning rate
 }
 
+// Done reports whether the clock has reached the total.
+func (p Progress) Done() bool { return p.Total > 0 && p.Step >= p.Total }
+
 // Position formats the step and the total, as in "step 1200 of 4000 (30 %)". It shows 100 % only at the end.
 func (p Progress) Position() string {
 	if p.Total == 0 {
@@ -84,7 +87,7 @@ func (g progressGauges) set(p Progress) {
 	}
 	set(g.step, Number(p.Step), true)
 	set(g.total, Number(p.Total), p.Total > 0)
-	set(g.remaining, p.Remaining, p.Remaining > 0 || p.Total > 0 && p.Step >= p.Total)
+	set(g.remaining, p.Remaining, p.Remaining > 0 || p.Done())
 	set(g.speedup, p.Speedup, p.Speedup > 0)
 	set(g.gain, p.Gain, true)
 }

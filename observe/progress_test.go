@@ -64,4 +64,8 @@ func TestAFinishedPeerKeepsItsRowUntilItReturns(t *testing.T) {
 	if meter.Emit(0, Link{Peer: "b", Up: true}); meter.HasFinished("b") {
 		t.Error("a peer that has linked again counts as finished")
 	}
+	meter.SetProgress(Progress{Step: 9, Total: 9})
+	if meter.Emit(0, Member{Change: "leave", Peer: "b"}); !meter.HasFinished("b") {
+		t.Error("a peer that leaves at the end of the run does not count as finished")
+	}
 }

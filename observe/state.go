@@ -124,7 +124,7 @@ func (s *State) add(now consensus.Time, body Body) {
 		}
 	case Member:
 		if b.Change != "join" {
-			s.depart(b.Peer)
+			s.depart(b)
 		}
 	case Checkpoint:
 		s.clearWarning(checkpointFailed)

@@ -75,8 +75,7 @@ func (r *Reporter) printAchievement(e End, rows []observe.PeerState) {
 // maxListed is the number of other peers whose steps the last lines list.
 const maxListed = 15
 
-// stepsPerPeer lists the steps of this peer and the last known steps of the others, by name. Under the run's clock it
-// lists the neighbours, because only they report the steps that they have trained themselves.
+// stepsPerPeer lists the steps of this peer and the last known steps of the others, by name.
 func (r *Reporter) stepsPerPeer(e End, rows []observe.PeerState) string {
 	own, steps := e.Steps, map[string]uint64{}
 	names, uses := map[string]string{}, map[string]int{r.Agent.Name: 1}
@@ -84,7 +83,7 @@ func (r *Reporter) stepsPerPeer(e End, rows []observe.PeerState) string {
 		if row.Name != row.Peer { // a row has the ID until the name is known
 			names[row.Peer] = row.Name
 		}
-		if e.Job == nil && row.Step > 0 {
+		if row.Step > 0 {
 			steps[row.Peer] = row.Step
 		}
 	}

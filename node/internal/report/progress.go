@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
@@ -66,9 +67,6 @@ func (r *Reporter) Block(done worker.Result) {
 	}
 }
 
-// Trained reports whether the peer has completed a step since the agent started.
-func (r *Reporter) Trained() bool { return r.ownSteps > 0 }
-
 // Effect records an effect of the state machine and the time it took to compute.
 func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 	switch e := e.(type) {
@@ -122,7 +120,7 @@ func (r *Reporter) printProgress(s Status) {
 		used, all, age = len(r.partners), max(len(r.partners), s.Links), ""
 	}
 	if p := s.Progress; p != nil {
-		r.Say("%s   %smixed with %d of %d%s%s%s", p.Position(), loss, used, all, r.slowest(), p.Pace(), r.shards())
+		r.Say("%s   %smixed with %d of %d%s%s", p.Position(), loss, used, all, p.Pace(), r.slowest()+r.shards())
 	} else {
 		r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", s.Steps, loss, r.stepTime(elapsed), used, all, age,
 			r.slowest()+r.shards())
@@ -196,11 +194,15 @@ func (r *Reporter) Evaluation(step uint64, s train.Score) {
 		return
 	}
 	r.lastEval = time.Now()
+	at := fmt.Sprintf("step %d", step)
+	if r.Agent != nil && r.Agent.Train.Goal == settings.Sooner {
+		at = "local " + at // the progress lines count the run's steps
+	}
 	if r.Task.Classes() == nil {
-		r.Say("eval       step %d  loss %.4f  rmse %s", step, s.Loss, observe.Figure(s.RMSE, 4))
+		r.Say("eval       %s  loss %.4f  rmse %s", at, s.Loss, observe.Figure(s.RMSE, 4))
 		return
 	}
 	class, recall := s.Worst()
-	r.Say("eval       step %d  accuracy %.3f  loss %.4f  worst class %.2f (%s)",
-		step, s.Accuracy, s.Loss, recall, r.Task.Classes()[class])
+	r.Say("eval       %s  accuracy %.3f  loss %.4f  worst class %.2f (%s)",
+		at, s.Accuracy, s.Loss, recall, r.Task.Classes()[class])
 }
