@@ -205,7 +205,7 @@ func startAgent(t *testing.T, parameters int, peers []string) *node.Node {
 	c.Network.Listen, c.Network.Peers, c.Network.Discovery.MDNS = []string{"/ip4/127.0.0.1/tcp/0"}, peers, false
 	c.Observe.HTTP, c.Observe.PasswordFile, c.Observe.Events.File = "127.0.0.1:0", path("password"), path("events.jsonl")
 	c.Worker.Kind, c.Worker.Socket = "attach", path("socket")
-	c.Train.Goal, c.Train.Stop.Steps = settings.Sooner, 1e9
+	c.Train.Goal, c.Train.Stop.Steps = "sooner", 1e9
 	if err := os.WriteFile(string(c.Observe.PasswordFile), []byte(password+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ var nodeRules = map[string]importRule{
 		may: []string{
 			"consensus", "gossip", "observe", "train", "train/task", "internal/settings", "node/checkpoint",
 			"node/config", "node/internal/members", "node/internal/model", "consensus/lifecycle",
-			"node/internal/worker", "wire", "internal/hint", "consensus/job",
+			"node/internal/worker", "wire", "internal/hint", "consensus/job", "consensus/protocol",
 		},
 		why: "console output observes a run and cannot change it",
 	},

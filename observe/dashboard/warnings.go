@@ -41,6 +41,13 @@ var allAdvice = map[string]advice{
 		"If the peer is only slow, use a recipe that also averages with slow peers, such as auto.",
 	},
 	"W127": {"The script's loss is NaN or infinite.", "Check the script's data, or lower its learning rate."},
+	"W130": {
+		"Peers train for different numbers of steps.",
+		"Give all peers the same number of steps, or the same epochs, rows and batch size.",
+	},
+	"W131": {"The peers' learning rates differ widely.", "Give all peers the same rate, and a schedule by steps."},
+	"W132": {"A neighbour reports an implausible step.", "If its report is true, restart the peer that warns."},
+	"W133": {"The peers have not confirmed one final model.", "Export the model on one of them."},
 }
 
 func adviceFor(id string) advice {

@@ -78,19 +78,21 @@ const maxListed = 15
 // stepsPerPeer lists the steps of this peer and the last known steps of the others, by name.
 func (r *Reporter) stepsPerPeer(e End, rows []observe.PeerState) string {
 	own, steps := e.Steps, map[string]uint64{}
+	exact := map[string]bool{} // the other counts are from summaries, which may be seconds old
 	names, uses := map[string]string{}, map[string]int{r.Agent.Name: 1}
 	for _, row := range rows {
 		if row.Name != row.Peer { // a row has the ID until the name is known
 			names[row.Peer] = row.Name
 		}
 		if row.Step > 0 {
-			steps[row.Peer] = row.Step
+			steps[row.Peer], exact[row.Peer] = row.Step, e.Job == nil && row.Status == observe.Finished
 		}
 	}
 	if e.Job != nil {
 		own = e.Job.Steps
 		for _, n := range e.Job.Neighbours {
 			peer := string(n.Peer)
+			exact[peer] = n.Finished
 			steps[peer], names[peer] = n.Steps, cmp.Or(names[peer], r.Members.GivenName(n.Peer))
 		}
 	}
@@ -102,6 +104,9 @@ func (r *Reporter) stepsPerPeer(e End, rows []observe.PeerState) string {
 		name := names[peer]
 		if name == "" || uses[name] > 1 {
 			name = strings.TrimPrefix(name+"/"+observe.ShortID(peer), "/")
+		}
+		if !exact[peer] {
+			name += " at least"
 		}
 		others = append(others, fmt.Sprintf("%s %d", name, n))
 	}

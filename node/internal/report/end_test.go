@@ -36,11 +36,11 @@ func TestLastLines(t *testing.T) {
 		{
 			End{Steps: 40, Job: &job.Status{
 				Position: 71.5, Total: 70, Steps: 40, Averaged: true, Speedup: 1.8,
-				Neighbours: []job.NeighbourStatus{{Peer: "b", Steps: 38}},
+				Neighbours: []job.NeighbourStatus{{Peer: "b", Steps: 38, Finished: true}, {Peer: "c", Steps: 5}},
 			}},
 			false,
 			"result     step 70 of 70 (100 %), speed-up 1.8x over the fastest peer alone\n" +
-				"steps      a 40 (this peer), bee 38\n" + model + "done       steps at step 70\n",
+				"steps      a 40 (this peer), bee 38, c at least 5\n" + model + "done       steps at step 70\n",
 		},
 	} {
 		var said strings.Builder
