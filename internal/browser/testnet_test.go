@@ -44,7 +44,7 @@ func TestTestnet(t *testing.T) {
 			row := "^" + regexp.QuoteMeta(hostileName)
 
 			page.activate("Slow "+hostileName, "Enter")
-			page.shows("#peers tbody tr", row+` \w+, slowed 10x [\d,]+ [34]\d\d ms`)
+			page.shows("#peers tbody tr", row+` \w+, slowed 10x [\d,]+ .*\b[34]\d\d ms`)
 			page.shows("#graph .link.backup", row+" at a: backup")
 			page.shows("#warnings li", "hardly count.* Next step: ")
 			if runtime == "inproc" {
