@@ -10,6 +10,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from . import _aliases
+from ._loops.ranges import epochs, steps
 from ._session.stopping import Stopped
 from .link import Refused
 from .mesh import Data, Mesh
@@ -30,8 +31,10 @@ __all__ = [
     "Refused",
     "Stopped",
     "Tensor",
+    "epochs",
     "session",
     "shard",
+    "steps",
     "wrap",
 ]
 

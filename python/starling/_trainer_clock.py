@@ -37,7 +37,8 @@ class TrainerClock:
         self.skipped_at_start = max(0, clock.step - state.global_step)
         self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
         if self._shifted:
-            rates.catch_up(self._scheduler, self.skipped_at_start)
+            with rates.quietly():
+                rates.advance(self._scheduler, self.skipped_at_start)
             state.global_step = clock.step
             self._set_epoch(state)
             if overrides:

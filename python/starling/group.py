@@ -214,7 +214,9 @@ class Group(Mesh):
         return outcome.changed
 
     def _adopt(self, outcome: Outcome) -> None:
-        vars(self).update({name: outcome.fields[name] for name in FIELDS}, data=Data(*outcome.fields["data"]))
+        for name in FIELDS:
+            setattr(self, name, outcome.fields[name])
+        self.data = Data(*outcome.fields["data"])
         self.session.stopped, self.session.checked = outcome.fields["stopped"], outcome.fields["checked"]
         self.session.clock.reading = Reading(*outcome.fields["clock"])
         if self.peer and not outcome.failure:

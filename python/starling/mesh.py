@@ -11,10 +11,11 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from types import TracebackType
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, cast
 
 from ._hooks.bytecode import caller_checks
 from ._session.connection import Connection
+from ._session.resuming import StepCount
 from ._session.second_model import Succession, explaining, interactive
 from ._session.session import Session
 from ._session.stopping import Reason, Stopped
@@ -59,7 +60,7 @@ class Mesh:
     run = peer = name = ""
     seed = 0
     rank, ranks = 0, 1  # of this process in a group that is one peer
-    steps = 0  # of this peer in the run, those of earlier lives included
+    steps = cast(int, StepCount())  # of this peer in the run, those of earlier lives included
     rounds = 0  # mixes
     data = Data()
     stopped = Reason()  # why the run is over; empty: it goes on
@@ -125,9 +126,9 @@ class Mesh:
             raise Refused("model", ONE_MODEL)
         if self.session.stopped:
             return self._step_after_stop()
+        fields = self.session.before_turn(steps)
         if self.session.clock.reading.finished:
             return None
-        fields = self.session.before_turn(steps)
         if self.connection.link is not None and self.connection.waits:  # somebody interrupted that, as in a notebook
             self.connection.drop()
             self._looked = -PAUSE
@@ -208,8 +209,6 @@ class Mesh:
         """Report whether an optimizer may step. After the run it may not, and the script may get Stopped."""
         if self.session.stopped:
             self._interrupt()
-            return False
-        if self.session.clock.reading.finished:
             return False
         self.session.watch.before_step()
         return True
@@ -302,6 +301,8 @@ class Mesh:
         self._looked = time.monotonic()
         with suppress(OSError):
             resting, self.connection.resting = self.connection.resting, False
-            self.connection.attach(SILENCE)
+            self.session.succession.edited = resting and self.connection.edited()
+            with self.session.succession.keeping_edits():
+                self.connection.attach(SILENCE)
             if not resting:
                 log.warning("the agent is back: this trains in the mesh again")

@@ -8,7 +8,7 @@ from typing import Any
 
 # What pickles of containers, arrays and tensors call. None of it runs anything of theirs.
 KNOWN = {
-    "builtins": {"set", "frozenset", "slice", "complex", "range", "bytearray"},
+    "builtins": {"int", "set", "frozenset", "slice", "complex", "range", "bytearray"},
     "collections": {"OrderedDict", "Counter", "deque"},
     "_codecs": {"encode"},
     "numpy": {"ndarray", "dtype"},

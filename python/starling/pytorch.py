@@ -68,6 +68,7 @@ def open_apart(mesh: Mesh) -> Mesh:
     if hasattr(torch, "compiler"):  # a compiled function may have the loop's steps
         mesh.__dict__["step"] = torch.compiler.disable(mesh.step)
     loaders.separate(mesh)
+    mesh.session.steps_read = False  # joining has read it
     return mesh
 
 

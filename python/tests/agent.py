@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 from starling.link import Link
 
-WORDS = {"F32": np.float32, "I64": np.int64}
+WORDS = {"F32": np.float32, "F64": np.float64, "I64": np.int64}
 
 
 class Agent:
@@ -39,6 +39,7 @@ class Agent:
         self.memory: Any = np.zeros(size, np.uint8)
         if attach["parameters"] != "sent":
             path = self._folder / "memory"
+            path.unlink(missing_ok=True)  # the parameters may still live in that of an earlier connection
             self.memory.tofile(path)
             self.memory = np.memmap(path, np.uint8, "r+")
             fields["path"] = str(path)

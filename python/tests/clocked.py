@@ -10,11 +10,15 @@ class Run:
     """The state of the fake run, and the step messages that it has received."""
 
     def __init__(self, advance, start):
+        self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
+
+    def count(self):
+        return self.first + len(self.steps)
 
     def talk(self, a):
         a.welcome(clocked=True, result="")
-        a.turn(clock=self.clock, advance=1, gain=1)
+        a.turn(step=self.count(), clock=self.clock, advance=1, gain=1)
         while (body := a.link.read()[0])["kind"] != "bye":
             if body["kind"] == "step":
                 self.answer(a, body)
@@ -26,12 +30,12 @@ class Run:
         self.total = body.get("total", 0)
         gain = self.advance if self.total else 1
         if body.get("last"):
-            a.go("stop", len(self.steps), why="script", clock=self.clock)
+            a.go("stop", self.count(), why="script", clock=self.clock)
         elif 0 < self.total <= self.clock:
             self.clock, self.total = self.total, 0
-            a.go("stop", len(self.steps), why="finished", clock=self.clock, advance=1, gain=1)
+            a.go("stop", self.count(), why="finished", clock=self.clock, advance=1, gain=1)
         else:
-            a.go("go", len(self.steps), clock=self.clock, advance=gain, gain=gain)
+            a.go("go", self.count(), clock=self.clock, advance=gain, gain=gain)
 
 
 @contextmanager

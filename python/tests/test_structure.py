@@ -22,6 +22,7 @@ ORDER = [
     "mesh",
     "sampler",
     "_data",
+    "_loops",
     "_distributed",
     "group",
     "_torch",

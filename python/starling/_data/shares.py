@@ -12,6 +12,7 @@ import logging
 import sys
 import weakref
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from multiprocessing.sharedctypes import RawArray, RawValue
 from typing import Any
 
@@ -35,6 +36,21 @@ def _follow(mesh: Mesh) -> None:
 
 
 Mesh.observers.append(_follow)
+
+
+@contextmanager
+def undivided(mesh: Mesh) -> Iterator[None]:
+    """Give samplers and sharded datasets the length that they have at a lone peer."""
+    shares = [share for share in _shares if isinstance(share, IndexShare) and not share._keeps_length]
+    data, mesh.data = mesh.data, Data()
+    for share in shares:
+        share._keeps_length = True
+    try:
+        yield
+    finally:
+        mesh.data = data
+        for share in shares:
+            share._keeps_length = False
 
 
 def _worker() -> Any:
@@ -170,7 +186,7 @@ class StreamShare(Share):
         super().__init__()
 
     def follow(self, mesh: Mesh) -> None:
-        self._steps.value = mesh.steps
+        self._steps.value = mesh.session.steps
         super().follow(mesh)
 
     def _assign(self, mesh: Mesh) -> None:

@@ -13,6 +13,10 @@ DATASETS = Hook(
     "peers may not be warned of different splits, so give random_split and train_test_split a seed",
 )
 PREPROCESSORS = Hook("find the script's tokenizer", "exports lack it, so call its save_pretrained in the script")
+TRAINING = Hook(
+    "find the script's optimizers and schedulers",
+    "the schedule does not follow the run's clock, so compute the learning rate from the step number",
+)
 
 
 class _Probe:
@@ -32,6 +36,14 @@ def preprocessors(wanted: Callable[[type], bool]) -> list[Any]:
     with PREPROCESSORS.guard():
         probe = _Probe()
         return _select(gc.get_objects(), probe, wanted)
+    return []
+
+
+def training_objects(*classes: type) -> list[Any]:
+    """Return the instances of these classes and of their subclasses."""
+    with TRAINING.guard():
+        probe = _Probe()
+        return _select(gc.get_objects(), probe, lambda cls: issubclass(cls, classes))
     return []
 
 

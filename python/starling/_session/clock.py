@@ -28,7 +28,7 @@ class Clock:
         self.reading = Reading()
         self.origin = 0  # the run's position at step 0 of the current or the next loop
         self.length = 0  # of the loop that follows the clock; 0 if there is none
-        self.stride = 1  # iterations of that loop in one optimizer step
+        self.stride = 1  # iterations of that loop in the current optimizer step; 0 if an earlier step has covered them
         self.rate: float | None = None  # the script's learning rate in the current step
         self._total = 0
 
@@ -76,7 +76,7 @@ class Clock:
         fields: dict[str, float] = {}
         if self._total:
             fields["total"] = self._total
-        if self.stride > 1:
+        if steps and self.stride > 1:
             fields["stride"] = self.stride
         if steps and rate is not None and math.isfinite(rate):
             fields["rate"] = rate

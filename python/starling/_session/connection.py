@@ -110,6 +110,7 @@ class Connection:
         elif loss is not None:
             fields["loss_not_finite"] = True
         if link is self.link:
+            steps = steps if self.session.clock.stride else 0
             fields.update(self.session.clock.fields(steps))
         self.waits = True
         link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)

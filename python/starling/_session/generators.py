@@ -37,7 +37,8 @@ class Generators:
             return
         # Each seed derives from the generator's own, so that ranks with equal seeds still agree.
         sources = random.getrandbits(32), np.random.bytes(4), self._torch and self._torch.initial_seed()
-        seeds = [zlib.crc32(f"{source!r} {self._mesh.peer} {self._mesh.steps}".encode()) for source in sources]
+        steps = self._mesh.session.steps
+        seeds = [zlib.crc32(f"{source!r} {self._mesh.peer} {steps}".encode()) for source in sources]
         random.seed(seeds[0])
         np.random.seed(seeds[1])
         if self._torch is not None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 
@@ -31,22 +32,32 @@ class Gain:
         if gain == 1:
             return
         groups = optimizer.param_groups
-        self._saved = [(group, group["lr"].clone() if _is_tensor(group["lr"]) else group["lr"]) for group in groups]
+        self._saved = [(group, _copy(group["lr"])) for group in groups]
         for group, rate in self._saved:  # groups may share one tensor
-            _set(group, rate * gain)
+            set_rate(group, rate * gain)
 
     def restore(self) -> None:
         """Put back the exact values."""
         saved, self._saved = self._saved, []
         for group, rate in saved:
-            _set(group, rate)
+            set_rate(group, rate)
 
 
 def _is_tensor(rate: Any) -> bool:
     return hasattr(rate, "copy_")
 
 
-def _set(group: dict[str, Any], rate: Any) -> None:
+def _copy(rate: Any) -> Any:
+    return rate.clone() if _is_tensor(rate) else rate
+
+
+def settings_of(group: dict[str, Any]) -> dict[str, Any]:
+    """Copy the settings of a parameter group that a scheduler may change."""
+    return {key: _copy(group[key]) for key in ("lr", "momentum", "betas") if key in group}
+
+
+def set_rate(group: dict[str, Any], rate: Any) -> None:
+    """Set the learning rate of a parameter group."""
     if _is_tensor(group["lr"]):
         group["lr"].copy_(rate)  # a compiled or captured step refers to this tensor
     else:
@@ -65,8 +76,17 @@ def advance(scheduler: Any, steps: int) -> None:
             scheduler.step()
 
 
-def catch_up(scheduler: Any, steps: int) -> None:
-    """Like advance, before the optimizer's first step, which PyTorch would warn about."""
+def count_of(scheduler: Any) -> int:
+    """Return the number of steps that a scheduler has taken. ChainedScheduler leaves the counting to its parts."""
+    scheduler = getattr(scheduler, "scheduler", scheduler)  # accelerate wraps them
+    if hasattr(scheduler, "last_epoch"):
+        return int(scheduler.last_epoch)
+    return max(map(count_of, getattr(scheduler, "_schedulers", ())), default=0)
+
+
+@contextmanager
+def quietly() -> Iterator[None]:
+    """Hide PyTorch's warning about a scheduler that steps before its optimizer has."""
     with warnings.catch_warnings():
         warnings.filterwarnings("ignore", message=r".*lr_scheduler\.step\(\)")
-        advance(scheduler, steps)
+        yield

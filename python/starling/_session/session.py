@@ -16,6 +16,7 @@ from .generators import Generators
 from .member import Member
 from .rates import rate_of
 from .result import Result
+from .resuming import LateSchedules
 from .second_model import Succession
 from .watch import ModuleWatch, watch_of
 
@@ -36,12 +37,16 @@ class Session:
         self.address = socket  # of the agent; empty if the script trains alone
         self.stopped = ""  # why the run is over
         self.checked = False  # the script reads Mesh.stopped
+        self.steps = 0  # of this peer in the run
+        self.steps_read = False  # the script has read Mesh.steps
+        self._late: LateSchedules | None = None
         self.loss: float | None = None  # from Mesh.log, for the next step
         self.closed = False
         self.replaced = False  # by a later mesh of this process
         self.process_trained = False  # in this run, also with an earlier mesh
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
         self.clock = Clock()
+        self.loop: Any = None  # of starling.steps or starling.epochs, while it follows the clock
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
         self.copies: Any = None
@@ -78,15 +83,21 @@ class Session:
         """Prepare for the agent's turn, and return more fields for the step message."""
         if not self.active:
             return {}
+        if self.loop is not None:
+            self.loop.before_turn(steps)
         if self.copies is not None:
             self.copies.before_turn()
         if not steps:
             return {}
+        if self.clock.reading.clocked and self.clock.rate is None:
+            self.clock.rate = rate_of(self.parts("param_groups"))
+        if self._late is not None:
+            self._late.step()
+        elif self.steps_read and not self.process_trained and self.clock.reading.clocked and not self.clock.length:
+            self._late = LateSchedules(self.parts("get_last_lr"), self.steps)
         self.process_trained = True
         self.succession.step()
         self.generators.step()
-        if self.clock.reading.clocked and self.clock.rate is None:
-            self.clock.rate = rate_of(self.parts("param_groups"))
         return dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
 
     def after_turn(self, changed: bool) -> bool:
@@ -94,6 +105,8 @@ class Session:
         if changed:
             self.update_copies()
         self.watch.mark()
+        if self.loop is not None:
+            self.loop.after_turn()
         if not self.stopped and not self.closed:
             self.termination.after_turn()
         return changed
@@ -101,7 +114,8 @@ class Session:
     def parts(self, attribute: str) -> list[Any]:
         """Return the objects that the script has added to its state and that have an attribute."""
         state = self.mesh.state
-        return [part for part in state._parts.values() if hasattr(part, attribute)] if type(state) is State else []
+        parts = state._parts.values() if type(state) is State else ()
+        return [part for part in parts if hasattr(part, attribute)]
 
     def update_copies(self) -> None:
         """Apply the agent's changes to the copies of the parameters that an optimizer keeps."""

@@ -41,10 +41,13 @@ def bind(optimizer: Any, mesh: Mesh) -> None:
 
 
 def _may_step(optimizer: Any) -> bool:
-    return bool(optimizer.mesh.before_step())
+    loop = optimizer.mesh.session.loop
+    return bool(optimizer.mesh.before_step() and (loop is None or loop.before_step(optimizer)))
 
 
 def _report(optimizer: Any, loss: Any) -> None:
+    if optimizer.mesh.session.loop is not None:
+        optimizer.mesh.session.loop.after_step(optimizer)
     if isinstance(loss, torch.Tensor) and loss.numel() == 1:
         loss = loss.item()
     optimizer.mesh.after_step(optimizer, loss if isinstance(loss, float) else None)

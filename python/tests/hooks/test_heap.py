@@ -20,11 +20,12 @@ def test_live_instances_are_found():
     with no_warning():
         assert heap.datasets(Base) == [base]
         assert set(heap.preprocessors(lambda cls: Base in cls.__mro__)) == {base, derived}
+        assert set(heap.training_objects(Base)) == {base, derived}
 
 
 @pytest.mark.parametrize("future", [None, lambda *_: []])
 def test_a_collector_that_lists_nothing_finds_nothing(monkeypatch, future):
     monkeypatch.setattr(gc, "get_referrers", future)
     monkeypatch.setattr(gc, "get_objects", future)
-    with warning_of(heap.DATASETS, heap.PREPROCESSORS):
-        assert heap.datasets(type(monkeypatch)) == heap.preprocessors(lambda _: True) == []
+    with warning_of(heap.DATASETS, heap.PREPROCESSORS, heap.TRAINING):
+        assert heap.datasets(type(monkeypatch)) == heap.preprocessors(lambda _: True) == heap.training_objects() == []

@@ -1,0 +1,93 @@
+"""Applies the gain to the steps of a plain loop, and keeps the model as it is once the run has finished."""
+
+from __future__ import annotations
+
+import weakref
+from typing import Any
+
+from .._hooks import step
+from .._session import rates
+from .._session.watch import ModuleWatch, local
+from ..mesh import Mesh
+
+
+class RateGain:
+    """Multiplies the learning rates of PyTorch's optimizers during their steps."""
+
+    def __init__(self, mesh: Mesh) -> None:
+        self._mesh = mesh
+        self._gain = rates.Gain()
+        self._stepping: Any = None  # the outermost optimizer; it may pass its rates on to an inner one
+
+    def before_step(self, optimizer: Any) -> None:
+        """Raise the rates."""
+        clock = self._mesh.session.clock
+        if self._stepping is None and rates.adjustable([optimizer]):
+            self._stepping = optimizer
+            clock.rate = max(clock.rate or 0.0, rates.rate_of([optimizer]) or 0.0)
+            self._gain.apply(optimizer, clock.reading.gain)
+
+    def after_step(self, optimizer: Any) -> None:
+        """Restore the rates. None stands for any optimizer, whose step may have raised an exception."""
+        if optimizer is None or optimizer is self._stepping:
+            self._gain.restore()
+            self._stepping = None
+
+
+_watched: weakref.WeakSet[Any] = weakref.WeakSet()
+
+
+def watch(optimizer: Any) -> None:
+    """Make an optimizer that starling.wrap did not get report its steps to the current loop."""
+    from .._hooks import wrappers  # imports PyTorch
+
+    if optimizer in _watched:
+        return
+    with wrappers.unwrapped(optimizer) as inner:
+        if "mesh" not in vars(inner) and inner not in _watched:
+            step.replace(inner, _before, _after)
+    _watched.update((optimizer, inner))
+
+
+def _before(optimizer: Any) -> bool:
+    loop = Mesh.current.session.loop if Mesh.current and "mesh" not in vars(optimizer) else None
+    return loop is None or bool(loop.before_step(optimizer))
+
+
+def _after(optimizer: Any, _loss: Any) -> None:
+    if Mesh.current and Mesh.current.session.loop:
+        Mesh.current.session.loop.after_step(optimizer)
+
+
+class Snapshot:
+    """A copy of tensors before a step, with which their change can be scaled. That equals a factor on the rate."""
+
+    def __init__(self, mesh: Mesh, parameters: bool, statistics: bool) -> None:
+        """Copy the trained parameters, the other tensors that a forward pass may change, or both."""
+        self._model, watch = mesh.model, mesh.session.watch
+        self._tensors: list[tuple[Any, Any]] = []  # of PyTorch, each with its copy
+        self._arrays: dict[int, Any] = {}  # copies by index
+        if isinstance(watch, ModuleWatch):
+            buffers = [b for b in watch.module.buffers() if 0 not in b.stride()] if statistics else []
+            self._tensors = [(t, local(t).clone()) for t in [*(watch.tensors() if parameters else ()), *buffers]]
+            return
+        for i, tensor in enumerate(self._model.tensors):
+            trained = tensor.policy in ("average", "keep") and "F" in tensor.dtype
+            if parameters if trained else statistics:
+                self._arrays[i] = self._model.read(i).copy()
+
+    def scale(self, gain: float) -> None:
+        """Multiply the change since the copy. 0 restores the exact values."""
+        for tensor, before in self._tensors:
+            local(tensor).copy_(_scaled(before, local(tensor), gain))
+        for i, before in self._arrays.items():
+            now = self._model.read(i)
+            value = _scaled(before, now, gain)
+            try:
+                self._model.copy(now, value)
+            except (TypeError, ValueError):  # an immutable array
+                self._model.write(i, value)
+
+
+def _scaled(before: Any, now: Any, gain: float) -> Any:
+    return before + (now - before) * gain if gain else before

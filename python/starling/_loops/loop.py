@@ -1,0 +1,164 @@
+"""Chooses the iterations of a plain loop that follows the run's clock."""
+
+from __future__ import annotations
+
+import math
+import sys
+import weakref
+from typing import Any
+
+from .._hooks import heap
+from .._session import rates
+from .._session.watch import ModuleWatch
+from ..mesh import Mesh
+from . import gain
+from .schedules import Schedules
+
+_bases: Any = weakref.WeakKeyDictionary()  # the count of each scheduler at the end of the last loop
+
+
+class Loop:
+    """The iterations 0 to length - 1 of a script. Call upcoming, enter and leave for each, and close at the end.
+
+    The loop learns how many iterations an optimizer step takes, and skips only multiples of that.
+    """
+
+    def __init__(self, mesh: Mesh, length: int, epoch: int = 0) -> None:
+        """Begin at the run's position. epoch is the number of iterations in one, if the loop is over epochs."""
+        self._mesh, self._clock, self._length, self._epoch = mesh, mesh.session.clock, length, epoch
+        if mesh.session.loop is not None:
+            mesh.session.loop.close()
+        optimizers, schedulers = _find(mesh)
+        self._rates = gain.RateGain(mesh) if rates.adjustable(optimizers) else None
+        self._watch(optimizers)
+        self._snapshot: gain.Snapshot | None = None
+        self.stride = 0  # the greatest common divisor of the iterations between optimizer steps; 0 until it is known
+        self._since = 0  # iterations since the last optimizer step, including the current one
+        self._steps, self._stepped = 0, False  # in the loop, and in the current iteration
+        mesh.session.loop = self
+        self._clock.begin(length)
+        if not self._clock.nothing_left() and self._clock.origin:
+            mesh.push(steps=0)  # attaches again if an earlier loop has finished the run
+            mesh.pull()
+        self.position = self._clock.step  # the lowest number that the next iteration can have
+        self.schedules = Schedules(schedulers, _bases, length, epoch)
+        self.schedules.begin(self.position)
+
+    def upcoming(self) -> int | None:
+        """Return the number of the next iteration, or None at the end."""
+        if self.position >= self._length or self._mesh.session.stopped or self._mesh.session.loop is not self:
+            return None
+        if self._clock.reading.finished:
+            return self._length - 1
+        # A loop over steps skips just before an optimizer step, where scripts tend to do their periodic work. A loop
+        # over epochs skips just after one, so that an epoch ends with a whole step.
+        phase = 0 if self._epoch else self.stride - 1
+        if not self.stride or not self.schedules.measured or self._since != phase:
+            return self.position
+        behind = min(self._clock.step + phase, self._length - 1) - self.position
+        return self.position + max(0, behind) // self.stride * self.stride
+
+    def enter(self, number: int) -> int:
+        """Begin the iteration that upcoming has returned, and return how many were skipped."""
+        skipped, self.position = number - self.position, number + 1
+        self.schedules.skip(skipped)
+        self.schedules.enter()
+        self._since += 1
+        self._watch(self._mesh.session.parts("param_groups"))  # the script may have replaced one
+        if self._clock.reading.finished:
+            self._snapshot = gain.Snapshot(self._mesh, parameters=self._rates is None, statistics=True)
+        else:
+            self._copy_parameters()
+        return skipped
+
+    def leave(self) -> None:
+        """End an iteration."""
+        self.after_step(None)
+        self.schedules.leave()
+        if self._clock.reading.finished:
+            self._scale()
+        if self._stepped:
+            if self._steps:  # the first step may have had only a part of its iterations
+                self.stride = math.gcd(self.stride, self._since)
+            self.schedules.stepped(self._since, self.position)
+            self._steps, self._since, self._stepped = self._steps + 1, 0, False
+
+    def close(self) -> None:
+        """End the loop."""
+        if self._mesh.session.loop is self:
+            self.after_step(None)
+            if self._clock.reading.finished:
+                self._scale()
+            self.schedules.end()
+            self._clock.end(early=self.position < self._length)
+            self._mesh.session.loop = None
+
+    # The mesh and the optimizers call these.
+
+    def before_step(self, optimizer: Any) -> bool:
+        """Report whether an optimizer may step, and raise its rates if so."""
+        if self._clock.reading.finished:
+            self._scale()
+            return False
+        if self._rates and self._mesh.active:
+            self._rates.before_step(optimizer)
+        return True
+
+    def after_step(self, optimizer: Any) -> None:
+        """Restore the rates."""
+        if self._rates:
+            self._rates.after_step(optimizer)
+
+    def before_turn(self, steps: int) -> None:
+        """Complete a step. The total counts iterations, so a second step in one iteration must not move the clock."""
+        self._scale()
+        if steps:
+            self._clock.stride, self._stepped = 0 if self._stepped else max(1, self._since), True
+
+    def after_turn(self) -> None:
+        """Prepare for another step in the same iteration."""
+        self._snapshot = None
+        if not self._clock.reading.finished:
+            self._copy_parameters()
+
+    def _copy_parameters(self) -> None:
+        if self._rates is None and self._snapshot is None and self._clock.reading.gain != 1:
+            self._snapshot = gain.Snapshot(self._mesh, parameters=True, statistics=False)
+
+    def _scale(self) -> None:
+        snapshot, self._snapshot = self._snapshot, None
+        if snapshot is None:
+            return
+        if self._clock.reading.finished:
+            snapshot.scale(0)
+            self._mesh.session.watch.mark()
+        else:
+            snapshot.scale(self._clock.reading.gain)
+
+    def _watch(self, optimizers: list[Any]) -> None:
+        for optimizer in optimizers if self._rates else ():
+            gain.watch(optimizer)
+
+
+def _find(mesh: Mesh) -> tuple[list[Any], list[Any]]:
+    """Return the model's optimizers, and those of their schedulers that count steps and are not part of another."""
+    watch = mesh.session.watch
+    if not isinstance(watch, ModuleWatch):
+        return [], []
+    optim, parameters = sys.modules["torch"].optim, set(map(id, watch.parts()))
+    scheduler = getattr(optim.lr_scheduler, "LRScheduler", None) or optim.lr_scheduler._LRScheduler
+    found = heap.training_objects(optim.Optimizer, scheduler)
+    optimizers = mesh.session.parts("param_groups")
+    for each in found:
+        if any(id(p) in parameters for group in getattr(each, "param_groups", ()) for p in group["params"]):
+            optimizers.append(each)
+    groups = {id(group) for optimizer in optimizers for group in optimizer.param_groups}
+    schedulers = [
+        each
+        for each in found
+        if isinstance(each, scheduler)
+        and not rates.follows_loss(each)
+        and any(id(group) in groups for group in getattr(getattr(each, "optimizer", None), "param_groups", ()))
+    ]
+    inner = {id(part) for each in schedulers for part in getattr(each, "_schedulers", ())}
+    return optimizers, [each for each in schedulers if id(each) not in inner]

@@ -1,0 +1,95 @@
+"""Step numbers that also stand for the numbers that the clock has skipped."""
+
+from __future__ import annotations
+
+from numbers import Integral
+from typing import Any
+
+from .._hooks import saving
+
+
+def number(value: int, skipped: int, stride: int = 1) -> int:
+    """Return the number of an iteration that follows some skipped ones."""
+    if not skipped:
+        return value
+    saving.save_as_int(Passed)
+    return Step(value, skipped, stride)
+
+
+class Passed(int):
+    """An integer that is equal to its own value and to those of the skipped iterations. A copy is a plain integer."""
+
+    skipped: int
+
+    def covers(self, value: int) -> bool:
+        """Report whether this or a skipped iteration had a value."""
+        raise NotImplementedError
+
+    def __eq__(self, other: object) -> bool:
+        whole = _whole(other)
+        return int(self) == other if whole is None else self.covers(whole)
+
+    def __ne__(self, other: object) -> bool:
+        equal = self == other
+        return not equal if isinstance(equal, bool) else int(self) != other
+
+    def __hash__(self) -> int:
+        return hash(int(self))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return int, (int(self),)
+
+
+class Step(Passed):
+    """The number of an iteration, or that number plus a constant."""
+
+    stride: int  # iterations in one optimizer step
+
+    def __new__(cls, value: int, skipped: int, stride: int) -> Step:
+        self = super().__new__(cls, value)
+        self.skipped, self.stride = skipped, stride
+        return self
+
+    def covers(self, value: int) -> bool:
+        return 0 <= int(self) - value <= self.skipped
+
+    def __add__(self, other: Any) -> Any:
+        if not isinstance(other, Integral) or isinstance(other, Passed):
+            return int(self) + (int(other) if isinstance(other, Passed) else other)
+        return Step(int(self) + int(other), self.skipped, self.stride)
+
+    __radd__ = __add__
+
+    def __sub__(self, other: Any) -> Any:
+        return self + -int(other) if isinstance(other, Integral) else int(self) - other
+
+    def __mod__(self, other: Any) -> Any:
+        period = _whole(other)
+        # A period that divides the stride selects a phase of gradient accumulation, which skipping has kept.
+        if period is None or period <= 0 or self.stride % period == 0:
+            return int(self) % other
+        return Remainder(int(self) % period, self.skipped, period)
+
+
+class Remainder(Passed):
+    """The result of step % period. It is false if it is equal to 0."""
+
+    period: int
+
+    def __new__(cls, value: int, skipped: int, period: int) -> Remainder:
+        self = super().__new__(cls, value)
+        self.skipped, self.period = skipped, period
+        return self
+
+    def covers(self, value: int) -> bool:
+        return 0 <= value < self.period and (int(self) - value) % self.period <= self.skipped
+
+    def __bool__(self) -> bool:
+        return not self.covers(0)
+
+
+def _whole(value: object) -> int | None:
+    """Return a whole number as an int. Scripts also write intervals as 1e3."""
+    if isinstance(value, Integral) or (isinstance(value, float) and value.is_integer()):
+        return int(value)
+    return None

@@ -1,0 +1,116 @@
+"""The iterables that a script loops over."""
+
+from __future__ import annotations
+
+import logging
+import operator
+import os
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from typing import Any
+
+from .._hooks import batches
+from ..mesh import Mesh
+from .loop import Loop
+from .numbers import number
+from .passes import Passes
+
+log = logging.getLogger("starling")
+
+
+def steps(total: int) -> Numbers:
+    """Return the step numbers of a loop that follows the run's clock, for use in place of range(total).
+
+    The numbers begin at the run's position and end with total - 1. With several peers some are skipped, and tests such
+    as step % 100 == 0 hold if they hold for a skipped number. Join the mesh before the loop begins.
+    """
+    total = _count("steps", total)
+    return Numbers(total, lambda: _steps(total))
+
+
+def epochs(total: int, loader: Any) -> Numbers:
+    """Return the epoch numbers of a loop that follows the run's clock, for use in place of range(total).
+
+    The inner loop over loader ends when the run has reached the end of the epoch. The next one continues with the
+    batches that it has not read.
+    """
+    total = _count("epochs", total)
+    try:
+        len(loader)
+    except TypeError:
+        raise TypeError(
+            f"starling.epochs got a {type(loader).__name__} without a length: pass the DataLoader, or loop over "
+            "starling.steps if it reads a stream"
+        ) from None
+    return Numbers(total, lambda: _epochs(total, loader))
+
+
+class Numbers:
+    """An iterable with a length, for progress bars."""
+
+    def __init__(self, length: int, iterate: Callable[[], Iterator[int]]) -> None:
+        self._length, self._iterate = length, iterate
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[int]:
+        return self._iterate() if self._length else iter(())
+
+
+def _count(what: str, total: Any) -> int:
+    try:
+        return max(0, operator.index(total))
+    except TypeError:
+        raise TypeError(f"starling.{what} got {total!r}: pass the number of {what} as an integer") from None
+
+
+def _joined() -> Mesh | None:
+    """Return the mesh, unless the script trains alone."""
+    mesh = Mesh.current
+    if mesh is not None and mesh.active:
+        return mesh
+    if os.environ.get("STARLING_SOCKET"):
+        log.warning("this loop does not follow the run's clock: call starling.wrap or starling.session before it")
+    return None
+
+
+def _steps(total: int) -> Iterator[int]:
+    mesh = _joined()
+    if mesh is None:
+        yield from range(total)
+    elif not mesh.session.clock.reading.clocked:
+        yield from _own(mesh, total, 1)
+    else:
+        with closing(Loop(mesh, total)) as loop:
+            while (step := loop.upcoming()) is not None:
+                yield number(step, loop.enter(step), loop.stride or 1)
+                loop.leave()
+
+
+def _own(mesh: Mesh, total: int, steps_in_one: int) -> Iterator[int]:
+    """Count this peer's own steps or epochs, in a run without a clock."""
+    clock = mesh.session.clock
+    try:
+        for i in range(max(0, mesh.steps - clock.origin) // steps_in_one, total):
+            if mesh.session.stopped:
+                return
+            yield i
+    finally:
+        clock.origin = min(mesh.steps, clock.origin + total * steps_in_one)
+
+
+def _epochs(total: int, loader: Any) -> Iterator[int]:
+    mesh = _joined()
+    if mesh is None or not len(loader):
+        yield from range(total)
+        return
+    passes = Passes(mesh, loader, total)
+    undo = batches.intercept(loader, passes.iterate) if mesh.session.clock.reading.clocked else None
+    if undo is None:
+        yield from _own(mesh, total, len(loader))
+        return
+    try:
+        yield from passes.epochs()
+    finally:
+        undo()
