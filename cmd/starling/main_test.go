@@ -221,7 +221,9 @@ func TestStatusOfAnAgentThatRuns(t *testing.T) {
 		return out.String(), errs.String(), code
 	}
 	out, errs, code := status(url, "-f", name)
-	for _, want := range []string{"run        lab   recipe auto", "training   step ", "   accuracy 0.", "(this agent)"} {
+	for _, want := range []string{
+		"run        lab   recipe auto", "progress   step ", "training   local step ", "   accuracy 0.", "(this agent)",
+	} {
 		if !strings.Contains(out, want) || code != exitOK {
 			t.Errorf("exit code %d, %s%s\nwant %q", code, out, errs, want)
 		}

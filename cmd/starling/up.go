@@ -120,11 +120,12 @@ func (u *up) run(cmd *cobra.Command) error {
 	}
 	paceGC()
 	info := build.Read()
+	interrupted := cmd.Context().Done() // from here on, an interrupt lets the agent remove its files
 	defer recordLaunch(config)()
 	say := agentPrinter(cmd, config)
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
-		Adversary: adversaries(config), Fresh: u.fresh, Cancel: cmd.Context().Done(),
+		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted,
 		Command: u.commands(cmd.Flags()), Watch: u.noticePeer,
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
