@@ -1,6 +1,7 @@
 # make help lists the targets. Tools are built once into bin/, at the versions that CI uses.
 
 GO        ?= go
+PYTHON    ?= python3
 FUZZTIME  ?= 30s
 BENCHTIME ?= 1s
 SEEDS     ?= 1000
@@ -101,6 +102,10 @@ soak: build ## inject faults into 16 processes for SOAK (1h)
 .PHONY: compare
 compare: ## update the recipe comparison in docs/BENCHMARKS.md (about six minutes; resumable)
 	scripts/compare.sh
+
+.PHONY: speedup
+speedup: build ## measure how much sooner several peers finish, with options in SPEEDUP (hours; resumable)
+	$(PYTHON) benchmarks/speedup.py $(SPEEDUP)
 
 .PHONY: plots
 plots: ## redraw the plots of docs/RECIPES.md

@@ -26,7 +26,7 @@ class Task:
         sequences = tokens.unfold(0, CONTEXT, CONTEXT)[torch.randperm(len(tokens) // CONTEXT)]
         torch.manual_seed(seed)
         self._held_out = sequences[:HELD_OUT]
-        self._train = sequences[HELD_OUT:][torch.randperm(len(sequences) - HELD_OUT)]
+        self.train = sequences[HELD_OUT:][torch.randperm(len(sequences) - HELD_OUT)]
         self.model = AutoModelForCausalLM.from_pretrained(MODEL)
         if method == "lora":
             config = peft.LoraConfig(r=8, lora_alpha=16, target_modules="all-linear", fan_in_fan_out=True)
@@ -41,7 +41,7 @@ class Task:
 
     def step(self, optimizer: Any, lr: float, step: int, peers: Sequence[int]) -> float:
         """Train on the sequences that some peers have at a step, and return the loss."""
-        batch = self._train[[(step * PEERS + peer) % len(self._train) for peer in peers]]
+        batch = self.train[[(step * PEERS + peer) % len(self.train) for peer in peers]]
         loss = self.model(batch, labels=batch).loss
         loss.backward()
         optimizer.param_groups[0]["lr"] = lr

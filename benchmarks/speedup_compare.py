@@ -1,0 +1,89 @@
+"""Compares the arms of speedup.py with one machine."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from statistics import fmean
+from typing import NamedTuple
+
+from speedup_plan import ARMS, EQUAL, TASKS, Result, Trial, target_of
+
+Run = Callable[[Trial], Result]
+DDP_RATES = (1, 2, 4)  # times the tuned rate
+
+
+class Comparison(NamedTuple):
+    """An arm's result for one seed, beside the lone run of that seed."""
+
+    speedup: float
+    lone_loss: float
+    result: Result
+
+
+def ddp(run: Run, lone: Trial, peers: int, rates: Sequence[float]) -> Result:
+    """Return DDP's result at the number of steps at which it reaches the lone loss, with that number interpolated.
+
+    The first schedule has 1/peers of the steps, and selects the rate. It is doubled until it reaches the loss or has
+    all steps.
+    """
+    goal, shortest = run(lone).loss, lone._replace(steps=math.ceil(lone.steps / peers), peers=peers)
+    short = long = min((shortest._replace(lr=lr) for lr in rates), key=lambda trial: run(trial).loss)
+    while run(long).loss > goal and long.steps < lone.steps:
+        short, long = long, long._replace(steps=min(2 * long.steps, lone.steps))
+    above, below = run(short).loss, run(long).loss
+    if not below <= goal < above < math.inf:
+        return run(long)
+    steps = short.steps * (long.steps / short.steps) ** ((above - goal) / (above - below))
+    return Result(goal, [steps] * peers, 0)
+
+
+def compare(run: Run, lone: Trial, arm: str, pace: float, settings: str = "") -> Comparison:
+    """Run an arm and its lone run."""
+    system, peers, alone = ARMS[arm].system, len(ARMS[arm].speeds), run(lone)
+    if system == "starling":
+        result = run(lone._replace(peers=peers, arm=arm, pace=pace, settings=settings))
+        return Comparison((lone.steps * pace + alone.seconds) / result.seconds, alone.loss, result)
+    rates = [lone.lr, *(factor * TASKS[lone.task].lr for factor in DDP_RATES if system == "ddp-best")]
+    result = alone if system == "alone" else ddp(run, lone, peers, rates)
+    return Comparison(lone.steps / result.steps[0], alone.loss, result)
+
+
+def verdict(target: float, speedup: float, excess_loss: float) -> str:
+    if not target:
+        return "-"
+    missed = ["time"] * (speedup < target) + ["loss"] * (not excess_loss <= 0)
+    return f"{target:g}x: " + ("missed in " + " and ".join(missed) if missed else "met")
+
+
+def table(task: str, arms: Mapping[str, Sequence[Comparison]]) -> Iterator[str]:
+    """Yield the lines of a Markdown table with the means over the seeds."""
+    yield "| arm | sooner (range) | steps per peer | held-out loss | minus lone | one model | late steps | target |"
+    yield "|---" * 8 + "|"
+    for arm, seeds in arms.items():
+        speedups, results = [seed.speedup for seed in seeds], [seed.result for seed in seeds]
+        steps = [fmean(peer) for peer in zip(*(result.steps for result in results))]
+        excess, real = fmean(seed.result.loss - seed.lone_loss for seed in seeds), ARMS[arm].system == "starling"
+        cells = [
+            ARMS[arm].title,
+            f"{fmean(speedups):.2f}x ({min(speedups):.2f} to {max(speedups):.2f})",
+            ", ".join(f"{n:.0f}" for n in (steps if len(set(ARMS[arm].speeds)) > 1 else [fmean(steps)])),
+            f"{fmean(result.loss for result in results):.3f}",
+            f"{excess:+.3f}",
+            f"{sum(result.identical for result in results)} of {len(results)}" if real else "-",
+            f"{fmean(result.late for result in results):.0%}" if real else "-",
+            verdict(target_of(task, arm), fmean(speedups), excess),
+        ]
+        yield "| " + " | ".join(cells) + " |"
+
+
+def curves(task: str, arms: Mapping[str, Sequence[Comparison]]) -> dict[str, list[tuple[float, float]]]:
+    """Return the mean speed-up by the number of equal peers, for each system."""
+    lines: dict[str, list[tuple[float, float]]] = {}
+    for name, prefix in ("Starling", "equal"), ("DDP, unchanged rate", "ddp"), ("DDP, best rate", "ddp-best"):
+        points = [(n, fmean(seed.speedup for seed in arms[arm])) for n in EQUAL if (arm := f"{prefix}-{n}") in arms]
+        if points:
+            lines[name] = [(1, 1), *points]
+    if lines and target_of(task, "equal-2"):
+        lines["target"] = [(1, 1), *EQUAL.items()]
+    return lines

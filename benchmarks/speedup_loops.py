@@ -1,0 +1,103 @@
+"""The training loops of speedup.py: speedup_loops.py TRIAL_AS_JSON IMAGES RESULT_FOLDER [PEER]"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import random
+import statistics
+import sys
+import time
+import timeit
+from collections.abc import Sequence
+from pathlib import Path
+from types import MethodType
+from typing import Any
+
+import starling
+import torch
+from finetune import save
+from speedup_plan import ARMS, Result, Trial
+from speedup_tasks import Task, load
+
+
+def generator(trial: Trial, peer: int) -> torch.Generator:
+    """Return the source of a peer's batches, which is the same in every arm."""
+    return torch.Generator().manual_seed(1000 * trial.seed + peer)
+
+
+def train_step(task: Task, trial: Trial, step: int, generators: Sequence[torch.Generator]) -> None:
+    """Train on one batch from each generator."""
+    for group in task.optimizer.param_groups:
+        group["lr"] = trial.lr * task.schedule(step, trial.steps)
+    task.optimizer.zero_grad()
+    task.loss(torch.cat([torch.randint(task.rows, (task.batch,), generator=g) for g in generators])).backward()
+    task.optimizer.step()
+
+
+class Pacer:
+    """Extends an optimizer's steps to a given time, like a loop that waits for a GPU. The agent's turn comes on top."""
+
+    def __init__(self, optimizer: Any) -> None:
+        self.deadline, self.late = 0.0, 0
+        step = optimizer.step
+
+        def paced(_: Any) -> None:
+            step()
+            spare = self.deadline - time.monotonic()
+            self.late += spare < 0
+            time.sleep(max(0, spare))
+
+        optimizer.step = MethodType(paced, optimizer)
+
+
+def sleep_overhead() -> float:
+    """Measure the seconds by which a paced step overshoots."""
+    seconds = 0.005
+    return statistics.median(timeit.repeat(lambda: time.sleep(seconds), number=1, repeat=21)) - seconds
+
+
+def unpaced(task: Task, trial: Trial) -> Result:
+    """Train alone, or as DDP does on the batches of all peers. BatchNorm then sees them all, as SyncBatchNorm does."""
+    generators = [generator(trial, peer) for peer in range(trial.peers)]
+    for step in range(trial.steps):
+        train_step(task, trial, step, generators)
+    with torch.no_grad():
+        return Result(task.held_out_loss(), [trial.steps] * trial.peers, trial.steps * sleep_overhead())
+
+
+def fingerprint(model: Any) -> str:
+    """Hash the parameters and the buffers, except counters."""
+    digest = hashlib.sha256()
+    for tensor in model.state_dict().values():
+        if tensor.is_floating_point():
+            digest.update(tensor.contiguous().numpy())
+    return digest.hexdigest()
+
+
+def mesh_peer(task: Task, trial: Trial, folder: Path, peer: int) -> dict[str, Any]:
+    """Train in real time. Times are comparable between peers, because they share the machine's monotonic clock."""
+    arm, pacer = ARMS[trial.arm], Pacer(task.optimizer)
+    batches, noise, starts = [generator(trial, peer)], random.Random(f"{trial.seed} {peer}"), []
+    starling.wrap(task.optimizer, task.model)
+    for step in starling.steps(trial.steps):
+        starts.append(time.monotonic())
+        pacer.deadline = starts[-1] + trial.pace / arm.speeds[peer] * (1 + noise.uniform(-arm.jitter, arm.jitter))
+        train_step(task, trial, step, batches)
+    ended = time.monotonic()
+    (folder / f"ended-{peer}").touch()
+    while len(list(folder.glob("ended-*"))) < trial.peers:  # scoring would take cores from the peers that still train
+        time.sleep(0.05)
+    measured = {"began": min(starts, default=ended), "ended": ended, "steps": len(starts), "late": pacer.late}
+    with torch.no_grad():
+        return {**measured, "model": fingerprint(task.model), "loss": task.held_out_loss()}
+
+
+def main(settings: str, images: str, results: str, peer: str = "") -> None:
+    trial, folder = Trial(*json.loads(settings)), Path(results)
+    task = load(trial.task, trial.seed, Path(images))
+    save(folder / f"result{peer}.json", mesh_peer(task, trial, folder, int(peer)) if peer else unpaced(task, trial))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

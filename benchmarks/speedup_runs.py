@@ -1,0 +1,74 @@
+"""Runs the trials of speedup.py, and keeps their results."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import agents
+from finetune import save
+from speedup_plan import ARMS, Result, Trial
+
+LOOPS = [sys.executable, str(agents.ROOT / "benchmarks/speedup_loops.py")]
+
+
+def finite(loss: float) -> float:
+    """Return infinity for the loss of a run that diverged, so that losses can be compared."""
+    return math.inf if math.isnan(loss) else loss
+
+
+def run_unpaced(script: list[str], folder: Path) -> Result:
+    done = subprocess.run(script, env=agents.ENVIRONMENT, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise agents.Failed(f"the baseline exited with {done.returncode}: {done.stderr[-2000:]}")
+    result = Result(*json.loads((folder / "result.json").read_text()))
+    return result._replace(loss=finite(result.loss))
+
+
+def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Namespace) -> Result:
+    settings = ["train.goal=sooner", f"train.min_peers={trial.peers}", f"train.recipe={ARMS[trial.arm].recipe}"]
+    settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set]
+    scripts = [[*script, str(peer)] for peer in range(trial.peers)]
+    with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts) as started:
+        agents.watch(started)
+    peers = [json.loads(file.read_text()) for file in sorted(folder.glob("result*.json"))]
+    if len(peers) < trial.peers:
+        raise agents.Failed(f"only {len(peers)} of {trial.peers} peers have a result: see their output with --logs")
+    steps = [peer["steps"] for peer in peers]
+    return Result(
+        loss=max(finite(peer["loss"]) for peer in peers),
+        steps=steps,
+        seconds=max(peer["ended"] for peer in peers) - min(peer["began"] for peer in peers),
+        identical=len({peer["model"] for peer in peers}) == 1,
+        late=sum(peer["late"] for peer in peers) / sum(steps),
+    )
+
+
+class Runs:
+    """Runs each trial once. The results file lets an interrupted benchmark resume."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        self._options = options
+        saved = json.loads(options.results.read_text()) if options.results.exists() else []
+        self._results = {Trial(*trial): Result(*result) for trial, result in saved}
+        self._stale = {trial for trial in self._results if trial.arm and options.again}
+
+    def result(self, trial: Trial) -> Result:
+        """Return the saved result of a trial, or run it."""
+        if trial in self._results and trial not in self._stale:
+            return self._results[trial]
+        print(trial, file=sys.stderr, flush=True)
+        with tempfile.TemporaryDirectory() as name:
+            script, folder = [*LOOPS, json.dumps(trial), str(self._options.images.resolve()), name], Path(name)
+            result = run_mesh(trial, script, folder, self._options) if trial.arm else run_unpaced(script, folder)
+        print(" ", result, file=sys.stderr, flush=True)
+        self._results[trial] = result
+        self._stale.discard(trial)
+        self._options.results.parent.mkdir(parents=True, exist_ok=True)
+        save(self._options.results, list(self._results.items()))
+        return result
