@@ -1,6 +1,7 @@
 """Train a model on many machines without a server: the Python side of Starling.
 
 PyTorch: optimizer = starling.wrap(optimizer, model), and the loop stays as it is. For everything else: session.
+To finish sooner on several machines, loop over steps or epochs instead of range.
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from ._hooks.trainer import Overrides
+from ._loops.numbers import number
 from ._session import rates
 from ._session.clock import Clock
 
@@ -33,7 +34,7 @@ class TrainerClock:
             with suppress(TypeError):
                 self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
         self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
-        clock.begin(state.max_steps)
+        clock.begin(state.max_steps, state.global_step)
         self.skipped_at_start = max(0, clock.step - state.global_step)
         self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
         if self._shifted:
@@ -46,6 +47,7 @@ class TrainerClock:
 
     def after_step(self, state: Any, control: Any, loss: float | None) -> None:
         """Skip to the run's position, and ask for the work that was due on the way."""
+        seen, state.global_step = state.global_step, int(state.global_step)
         before, ends_pass = state.global_step - 1, float(state.epoch).is_integer()
         skipped = self._clock.step - state.global_step
         if skipped > 0:
@@ -60,19 +62,19 @@ class TrainerClock:
         last = state.global_step >= state.max_steps
 
         def passed(interval: int) -> bool:
-            return interval > 0 and bool(state.global_step // interval > before // interval)
+            return bool(interval and interval > 0 and state.global_step // interval > before // interval)
 
-        args = self._args
-        if args.logging_strategy == "steps" and passed(state.logging_steps):
-            control.should_log = True
-        if (
-            args.eval_strategy == "steps"
-            and (last or passed(state.eval_steps))
-            and args.eval_delay <= state.global_step
+        args, may_evaluate = self._args, self._args.eval_delay <= state.global_step
+        for flag, strategy, interval, at_end, allowed in (
+            ("should_log", args.logging_strategy, state.logging_steps, False, True),
+            ("should_evaluate", args.eval_strategy, state.eval_steps, last, may_evaluate),
+            ("should_save", args.save_strategy, state.save_steps, last, True),
         ):
-            control.should_evaluate = True
-        if args.save_strategy == "steps" and (last or passed(state.save_steps)):
-            control.should_save = True
+            due = allowed and (at_end or passed(interval))
+            # The Trainer's own test also holds for the numbers that the previous step has skipped and dealt with.
+            if strategy == "steps" and (due or (interval and seen % interval == 0)):
+                setattr(control, flag, due)
+        state.global_step = number(state.global_step, max(0, skipped))  # for the tests of the script's callbacks
         control.should_training_stop |= last
         self._epoch_due = passed(self._per_epoch)
         self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop

@@ -87,6 +87,7 @@ class MeshCallback(TrainerCallback):
             callbacks.report(self.mesh, logs or {})
 
     def on_train_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
+        state.global_step = int(state.global_step)
         self._release()
         self.mesh.close()
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _callbacks as callbacks
 from ._hooks import fit_loop
+from ._lightning_clock import LightningClock, can_follow
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -41,25 +42,37 @@ class MeshCallback(_Callback):
         self._options = {"policies": policies, "parameters": parameters, "socket": socket}
         self._losses: list[Any] = []
         self._has_gradients = self._partial_epoch = False
+        self._clock: LightningClock | None = None
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the connection when a script copies or pickles its Trainer."""
-        return {name: value for name, value in vars(self).items() if name != "mesh"}
+        return {name: value for name, value in vars(self).items() if name != "mesh"} | {"_clock": None}
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         self.mesh = callbacks.join(module, trainer.optimizers, trainer.global_step > 0, self._options)
         self.steps, self._scale = trainer.global_step, _scale(trainer)
         self._losses, self._partial_epoch = [], False
         restored = trainer.ckpt_path and any(hasattr(loader, "state_dict") for loader in _loaders(trainer))
-        if self._prepare_loaders(trainer) and self.mesh.peer and not restored:
+        changed = self._prepare_loaders(trainer)
+        if self.mesh.session.clock.reading.clocked and can_follow(trainer):
+            self._clock = LightningClock(self.mesh.session.clock, trainer)
+            loader, *others = _loaders(trainer)
+            if not changed and not others and not hasattr(loader, "state_dict"):
+                changed = self._clock.continue_passes(loader)
+        if changed and self.mesh.peer and not restored:
             fit_loop.restart_epoch(trainer)
-        if self.mesh.stopped:
+        if self.mesh.stopped or callbacks.has_finished(self.mesh):
             _stop(trainer)
 
     def on_train_epoch_start(self, trainer: Any, module: Any) -> None:
         self._prepare_loaders(trainer)
 
+    def on_train_batch_start(self, trainer: Any, module: Any, batch: Any, index: int) -> None:
+        self.steps = int(trainer.global_step)  # the clock may have moved it
+
     def on_before_optimizer_step(self, trainer: Any, module: Any, optimizer: Any) -> None:
+        if self._clock:
+            self._clock.before_step(optimizer)
         self._has_gradients |= any(p.grad is not None for group in optimizer.param_groups for p in group["params"])
 
     def on_train_batch_end(self, trainer: Any, module: Any, outputs: Any, batch: Any, index: int) -> None:
@@ -67,7 +80,7 @@ class MeshCallback(_Callback):
         if loss is not None:
             mean = loss.detach().float().mean() if hasattr(loss, "detach") else loss
             self._losses.append(mean * trainer.accumulate_grad_batches)  # Lightning has divided by it
-        if trainer.global_step == self.steps:
+        if int(trainer.global_step) == self.steps:
             return  # gradients accumulate
         if not module.automatic_optimization or self._stepped(trainer):
             self.mesh.step(float(sum(self._losses)) / len(self._losses) if self._losses else None)
@@ -75,13 +88,15 @@ class MeshCallback(_Callback):
                 callbacks.report(self.mesh, trainer.callback_metrics)
         else:
             callbacks.skip(self.mesh)
-        self.steps, self._scale = trainer.global_step, _scale(trainer)
+        last = self._clock is not None and self._clock.after_step()
+        self.steps, self._scale = int(trainer.global_step), _scale(trainer)
         self._losses, self._has_gradients = [], False
         ends_epoch = trainer.is_last_batch or index + 1 == trainer.num_training_batches
+        last |= 0 < trainer.max_steps <= self.steps or ends_epoch and trainer.current_epoch + 1 == trainer.max_epochs
         if self.mesh.stopped:
             self._partial_epoch = not ends_epoch
             _stop(trainer)
-        elif 0 < trainer.max_steps <= self.steps or ends_epoch and trainer.current_epoch + 1 == trainer.max_epochs:
+        elif last:
             self.mesh.close()  # the last validation and checkpoint get the final average
 
     def on_validation_end(self, trainer: Any, module: Any) -> None:
@@ -95,10 +110,17 @@ class MeshCallback(_Callback):
 
     def on_train_end(self, trainer: Any, module: Any) -> None:
         self.mesh.close()
+        self._release()
 
     def on_exception(self, trainer: Any, module: Any, exception: BaseException) -> None:
         if hasattr(self, "mesh"):
             self.mesh.close(exception)
+        self._release()
+
+    def _release(self) -> None:
+        clock, self._clock = self._clock, None
+        if clock:
+            clock.release()
 
     def _stepped(self, trainer: Any) -> bool:
         """Report whether the batch changed the model. Lightning also counts skipped steps."""

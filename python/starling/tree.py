@@ -31,6 +31,7 @@ class Tree(Model):
             tree.value, loss = update(tree.value, batch)
             mesh.step(loss)
 
+    To follow the run's clock, loop over starling.steps, and compute the learning rate from its numbers.
     What a loop needs to continue, such as the state of an optimizer, may be another: mesh.state.add(optimizer=Tree(state)).
     """
 

@@ -23,17 +23,16 @@ PLACEHOLDER = 'echo "script socket $STARLING_SOCKET;"; until [ -e ended ]; do sl
 class Host:
     """A folder in which scripts run one after another, each resuming the agent's checkpoint."""
 
-    def __init__(self, folder: pathlib.Path) -> None:
-        self.folder = folder
+    def __init__(self, folder: pathlib.Path, goal: str = "better") -> None:
+        self.folder, self._goal = folder, goal
         self.peer: Any = None
 
     def start(self, script: Callable[[], Any], stop: int = 1_000_000, beside: Host | None = None) -> None:
         """Start an agent that stops at a step, and the script."""
         limit = f"train.stop.steps={stop}"
         if self.peer is None:
-            self.peer = Peer(
-                self.folder, "sh", "-c", PLACEHOLDER, beside=beside and beside.peer, flags=("--set", limit)
-            )
+            flags = "--set", f"train.goal={self._goal}", "--set", limit
+            self.peer = Peer(self.folder, "sh", "-c", PLACEHOLDER, beside=beside and beside.peer, flags=flags)
         else:
             self.peer._command[self.peer._command.index("--") - 1] = limit
             self.peer.log.unlink()
@@ -86,6 +85,34 @@ def pair(folder: pathlib.Path, script: Callable[[], Any]) -> list[Any]:
         return [a.result(), b.result()]
     finally:
         b.kill()
+
+
+def join_late(folder: pathlib.Path, script: Callable[[Callable[[int], None]], Any], at: int) -> list[Any]:
+    """Run a script on two peers of a run with a clock. The second starts when the first has reached a step.
+
+    The script must call its argument with the number of each step.
+    """
+
+    def pace(step: int) -> None:
+        pathlib.Path("stepped").touch()
+        if step >= at:
+            (folder / "late").touch()
+            time.sleep(0.002 if (folder / "b" / "stepped").exists() else 0.2)
+
+    a, b = Host(folder / "a", "sooner"), Host(folder / "b", "sooner")
+    a.start(lambda: script(pace))
+    try:
+        deadline = time.monotonic() + PATIENCE
+        while not (folder / "late").exists():
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
+        b.start(lambda: script(pace), beside=a)
+        try:
+            return [a.result(), b.result()]
+        finally:
+            b.kill()
+    finally:
+        a.kill()
 
 
 def meet(mesh: Any) -> None:

@@ -32,6 +32,7 @@ ORDER = [
     "_callbacks",
     "_trainer_clock",
     "huggingface",
+    "_lightning_clock",
     "lightning",
 ]
 

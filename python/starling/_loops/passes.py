@@ -14,13 +14,34 @@ from .loop import Loop
 from .numbers import number
 
 
+class Cycle:
+    """Consecutive passes over a loader."""
+
+    def __init__(self) -> None:
+        self._pass: Iterator[Any] = iter(())
+        self._read = 0  # batches of that pass
+
+    def take(self, begin: Callable[[], Iterator[Any]]) -> list[Any]:
+        """Return the next batch, from a new pass if necessary, or none if the loader is empty."""
+        batch = list(islice(self._pass, 1))
+        if not batch:
+            self._pass, self._read = chain(begin()), 0  # a loader may reuse its iterator
+            batch = list(islice(self._pass, 1))
+        self._read += 1
+        return batch
+
+    def end_after(self, size: int) -> None:
+        """Read past the last batch, as a loop does. A sampler may draw numbers there, and workers end."""
+        if self._read == size:
+            self._pass = chain(list(islice(self._pass, 1)), self._pass)
+
+
 class Passes:
     """Cuts consecutive passes over a loader into the epochs of the run."""
 
     def __init__(self, mesh: Mesh, loader: Any, total: int) -> None:
         self._mesh, self._loader, self._total = mesh, loader, total
-        self._pass: Iterator[Any] = iter(())
-        self._read = 0  # batches of that pass
+        self._cycle = Cycle()
         self._begun = self._over = False  # the current epoch
 
     def epochs(self) -> Iterator[int]:
@@ -37,7 +58,7 @@ class Passes:
                 if not self._over:  # the script has left its inner loop, or has none
                     if self._begun:
                         self._loop.leave()
-                    self._pass, self._loop.position = iter(()), (self._epoch + 1) * self._size
+                    self._cycle, self._loop.position = Cycle(), (self._epoch + 1) * self._size
 
     def iterate(self, original: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """Return the batches of the current epoch. An evaluation on the training set gets the whole loader."""
@@ -48,7 +69,7 @@ class Passes:
 
     def _batches(self, original: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         while (upcoming := self._loop.upcoming()) is not None and upcoming // self._size == self._epoch:
-            batch = self._next(original)
+            batch = self._cycle.take(original)
             if not batch:
                 return
             self._begun = True
@@ -56,14 +77,4 @@ class Passes:
             yield batch[0]
             self._loop.leave()
         self._over = True
-        if self._read == self._size:  # a sampler may draw numbers after its last batch, as it does without a mesh
-            self._pass = chain(list(islice(self._pass, 1)), self._pass)
-
-    def _next(self, original: Callable[[], Iterator[Any]]) -> list[Any]:
-        """Return the next batch, from a new pass if necessary, or none if the loader is empty."""
-        batch = list(islice(self._pass, 1))
-        if not batch:
-            self._pass, self._read = chain(original()), 0  # a loader may reuse its iterator
-            batch = list(islice(self._pass, 1))
-        self._read += 1
-        return batch
+        self._cycle.end_after(self._size)

@@ -39,8 +39,9 @@ class Clock:
             return self.length
         return max(0, min(self.length, math.floor(self.reading.position + ROUNDING) - self.origin))
 
-    def begin(self, length: int) -> None:
-        """Start a loop, which must apply the gain."""
+    def begin(self, length: int, resumed: int = 0) -> None:
+        """Start a loop, which must apply the gain. resumed counts the steps that it takes over from an earlier one."""
+        self.origin = max(0, self.origin - resumed)
         self.length, self.stride, self._total = length, 1, self.origin + length
         self.reading = self.reading._replace(finished=False)
 

@@ -25,6 +25,7 @@ class Gain:
 
     def __init__(self) -> None:
         self._saved: list[tuple[dict[str, Any], Any]] = []
+        self._raised: list[Any] = []
 
     def apply(self, optimizer: Any, gain: float) -> None:
         """Multiply the rates until restore is called."""
@@ -35,12 +36,14 @@ class Gain:
         self._saved = [(group, _copy(group["lr"])) for group in groups]
         for group, rate in self._saved:  # groups may share one tensor
             set_rate(group, rate * gain)
+        self._raised = [group["lr"] for group in groups]
 
     def restore(self) -> None:
-        """Put back the exact values."""
+        """Put back the exact values, unless the script has set others since."""
         saved, self._saved = self._saved, []
-        for group, rate in saved:
-            set_rate(group, rate)
+        for (group, rate), raised in zip(saved, self._raised):
+            if group["lr"] is raised:
+                set_rate(group, rate)
 
 
 def _is_tensor(rate: Any) -> bool:

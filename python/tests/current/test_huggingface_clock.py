@@ -5,6 +5,7 @@ import os
 import pytest
 import torch
 from clocked import clocked
+from forked import Host, join_late
 from test_huggingface import trainer_of
 from transformers import TrainerCallback
 
@@ -16,11 +17,11 @@ class Rates(TrainerCallback):
         self.used = {}
 
     def on_pre_optimizer_step(self, args, state, control, optimizer, **given):
-        self.used[state.global_step] = optimizer.param_groups[0]["lr"]
+        self.used[int(state.global_step)] = optimizer.param_groups[0]["lr"]
 
 
 def logged(trainer, key):
-    return [entry["step"] for entry in trainer.state.log_history if key in entry]
+    return [int(entry["step"]) for entry in trainer.state.log_history if key in entry]
 
 
 def test_schedule_gain_and_periodic_work(tmp_path, monkeypatch, caplog):
@@ -46,6 +47,20 @@ def test_logged_losses_are_means(tmp_path, monkeypatch, start):
         mean = trainer.train().training_loss
     losses = [entry["loss"] for entry in trainer.state.log_history if "loss" in entry]
     assert losses and [*losses, mean] == pytest.approx([run.steps[0]["loss"]] * (len(losses) + 1), rel=1e-4)
+
+
+@pytest.mark.parametrize("place", [0, 99])
+def test_a_callback_of_the_script_sees_each_multiple_once(tmp_path, monkeypatch, place):
+    class Periodic(TrainerCallback):
+        def on_step_end(self, args, state, control, **given):
+            if state.global_step % 10 == 0:
+                seen.append(state.global_step // 10)
+
+    with clocked(tmp_path, monkeypatch, advance=3.5):
+        seen, trainer = [], trainer_of(max_steps=48, save_strategy="no")
+        trainer.callback_handler.callbacks.insert(place, Periodic())
+        trainer.train()
+    assert seen == [1, 2, 3, 4]
 
 
 def test_epochs_are_those_of_the_run(tmp_path, monkeypatch):
@@ -87,3 +102,29 @@ def test_a_lone_peer_trains_as_without_a_clock(tmp_path, monkeypatch):
     alone = train()
     assert history == alone[0]
     torch.testing.assert_close(model, alone[1], rtol=0, atol=0)
+
+
+def test_a_restart_continues_the_step_count_and_the_schedule(tmp_path):
+    def script():
+        return trainer_of(callbacks=[rates := Rates()], save_strategy="no").train().global_step, rates.used
+
+    host = Host(tmp_path / "a", "sooner")
+    assert host.run(script, stop=7)[0] == 7
+    assert host.run(script) == (12, pytest.approx({step: 0.05 * (1 - step / 12) for step in range(7, 12)}))
+    assert host.run(script) == (12, {})
+
+
+def test_a_late_peer_continues_the_schedule_and_ends_with_the_other(tmp_path):
+    def script(pace):
+        class Pace(TrainerCallback):
+            def on_step_begin(self, args, state, control, lr_scheduler, **given):
+                rates[int(state.global_step)] = lr_scheduler.get_last_lr()[0]
+                pace(state.global_step)
+
+        rates, trainer = {}, trainer_of(callbacks=[Pace()], max_steps=200, save_strategy="no")
+        return trainer.train().global_step, rates, trainer.model.state_dict()
+
+    a, b = join_late(tmp_path, script, 40)
+    assert a[0] == b[0] == 200 and min(b[1]) >= 30
+    assert b[1] == pytest.approx({step: 0.05 * (1 - step / 200) for step in b[1]})
+    torch.testing.assert_close(a[2], b[2], rtol=0, atol=0)

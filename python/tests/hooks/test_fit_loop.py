@@ -47,3 +47,8 @@ def test_an_unknown_checkpoint_is_not_changed_in_part():
     with warning_of(fit_loop.PROGRESS):
         fit_loop.mark_unfinished(checkpoint)
     assert checkpoint == before
+
+
+def test_without_the_counters_lightning_does_not_follow_the_clock():
+    with warning_of(fit_loop.COUNTERS):
+        assert not fit_loop.has_counters(SimpleNamespace(global_step=0))
