@@ -34,7 +34,7 @@ def main() -> None:
     optimizer = starling.wrap(torch.optim.SGD(head.parameters(), lr=0.1), model)
     loader = DataLoader(train, options.batch, sampler=starling.DistributedSampler(train))
 
-    for epoch in range(options.epochs):
+    for epoch in starling.epochs(options.epochs, loader):
         for images, labels in loader:
             optimizer.zero_grad()
             loss = cross_entropy(model(images), labels)

@@ -57,7 +57,7 @@ def main() -> None:
     optimizer = starling.wrap(optimizer, model)  # the line that joins the mesh
     loader = DataLoader(train, options.batch, sampler=starling.DistributedSampler(train))
 
-    for epoch in range(options.epochs):
+    for epoch in starling.epochs(options.epochs, loader):
         for images, labels in loader:
             optimizer.zero_grad()
             loss = cross_entropy(model(images), labels)

@@ -31,9 +31,7 @@ held_out, train = sequences[:HELD_OUT], sequences[HELD_OUT:]
 
 model = AutoModelForCausalLM.from_pretrained(options.model).train()
 optimizer: Any = starling.wrap(torch.optim.AdamW(model.parameters(), options.lr), model)
-for _ in range(optimizer.mesh.steps, options.steps):
-    if optimizer.mesh.stopped:
-        break
+for _ in starling.steps(options.steps):
     batch = train[torch.randint(len(train), (options.batch,))]
     loss = model(batch, labels=batch).loss
     loss.backward()

@@ -63,17 +63,15 @@ def main() -> None:
 
     model = Transformer(len(letters), options.width)
     optimizer = starling.wrap(torch.optim.AdamW(model.parameters(), 2e-3), model)
-    for step in range(1, options.steps + 1):
+    for step in starling.steps(options.steps):
         optimizer.zero_grad()
         loss = loss_of(*batch(train, options.batch))
         loss.backward()
         optimizer.mesh.log(loss=loss.item())
         optimizer.step()
-        if step % 200 == 0 or step == options.steps or optimizer.mesh.stopped:
+        if (step + 1) % 200 == 0 or step == options.steps - 1 or optimizer.mesh.stopped:
             with torch.no_grad():
-                print(f"step {step}  loss {loss_of(*batch(test, 256)):.3f}", flush=True)
-        if optimizer.mesh.stopped:
-            break
+                print(f"step {step + 1}  loss {loss_of(*batch(test, 256)):.3f}", flush=True)
     print("".join(letters[i] for i in model.write(test[None, :20], 200)[0]))
 
 

@@ -66,7 +66,7 @@ class Peer:
 
 
 def train(folder: pathlib.Path, slows: list[float], *command: object) -> list[Peer]:
-    """Train with one peer for each factor of slowness until the fast ones are done; the others are interrupted."""
+    """Train with one peer for each factor of slowness until the run has finished."""
     peers: list[Peer] = []
     try:
         for i, slow in enumerate(slows):
@@ -75,8 +75,8 @@ def train(folder: pathlib.Path, slows: list[float], *command: object) -> list[Pe
         for peer in peers:
             peer.wait_for(f"members +{len(peers)},")
         (folder / "go").touch()
-        for slow, peer in sorted(zip(slows, peers), key=lambda pair: pair[0]):
-            peer.end(interrupt=slow > 1)
+        for peer in peers:
+            peer.end()
     finally:
         for peer in peers:
             peer.kill()

@@ -18,11 +18,12 @@ wrap = starling.wrap
 
 
 def held(optimizer: Any, model: Any, **options: Any) -> Any:
-    """Wrap an optimizer, and wait for the others with steps that change nothing."""
+    """Wrap an optimizer, and wait for the others with turns that count no step."""
     optimizer = wrap(optimizer, model, **options)
     while not go.exists():
         time.sleep(0.1 * slow)
-        optimizer.mesh.step()
+        optimizer.mesh.push(steps=0)
+        optimizer.mesh.pull()
     step, began = optimizer.step, time.monotonic()
 
     def slowly(_: Any) -> None:

@@ -4,6 +4,7 @@ import copy
 import json
 import math
 import pickle
+from itertools import chain
 
 import numpy as np
 import pytest
@@ -149,6 +150,13 @@ def test_a_second_loop_continues_the_run(tmp_path, monkeypatch, start, attaches,
         model, optimizer = parts()
         trained = [step for total in (4, 3) for step in starling.steps(total) if update(model, optimizer)]
     assert trained == expected and run.steps[-1]["total"] == run.clock == 7
+
+
+def test_steps_before_the_loop_are_not_part_of_it(tmp_path, monkeypatch):
+    with clocked(tmp_path, monkeypatch) as run:
+        model, optimizer = parts()
+        trained = [step for step in chain(range(2), starling.steps(3)) if update(model, optimizer)]
+    assert trained == [0, 1, 0, 1, 2] and run.clock == 5
 
 
 def train(epochs, steps):

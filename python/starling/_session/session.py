@@ -91,6 +91,8 @@ class Session:
             return {}
         if self.clock.reading.clocked and self.clock.rate is None:
             self.clock.rate = rate_of(self.parts("param_groups"))
+        if self.clock.reading.clocked and not self.clock.length and self.watch.changed():
+            self.clock.origin += steps  # a later loop that follows the clock must not lose these steps
         if self._late is not None:
             self._late.step()
         elif self.steps_read and not self.process_trained and self.clock.reading.clocked and not self.clock.length:
