@@ -15,8 +15,8 @@ class Recipe(NamedTuple):
 
 
 TASKS = {
-    "transformer": Recipe("a transformer from scratch", 2048, 6e-3, 0.05),
-    "cnn": Recipe("a CNN with SGD and BatchNorm", 2048, 0.04, 0.04),
+    "transformer": Recipe("a transformer from scratch", 2048, 6e-3, 0.1),
+    "cnn": Recipe("a CNN with SGD and BatchNorm", 2048, 0.04, 0.06),
     "lora": Recipe("distilgpt2 with LoRA", 256, 2e-3, 1.5),
     "full": Recipe("distilgpt2, all parameters", 128, 2e-4, 6.0),
 }
