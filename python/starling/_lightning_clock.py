@@ -21,6 +21,7 @@ def can_follow(trainer: Any) -> bool:
         trainer.lightning_module.automatic_optimization
         and not trainer.strategy.handles_gradient_accumulation
         and rates.adjustable(trainer.optimizers)
+        and "line_search_fn" not in trainer.optimizers[0].param_groups[0]  # LBFGS reads its rate before the callback
         and 0 < trainer.estimated_stepping_batches < math.inf
         and fit_loop.has_counters(trainer)
     )
