@@ -129,7 +129,9 @@ func (l *link) attach(d direction, stream *transport.Stream, remote identity.Rec
 		path := l.mesh.pathOf(s.streams[outbound].Raw.Conn())
 		l.mesh.members.LearnDirect(remote) // a neighbour must be a member before its Up event
 		differs := wire.Differences(l.mesh.config.Hello.Habits, remote.AdvisorySettings)
-		l.mesh.queue.put(Up{Peer: l.peer, Name: s.remote.Name, Path: path, Differs: differs, Settings: remote.AdvisorySettings})
+		l.mesh.queue.put(Up{
+			Peer: l.peer, Name: s.remote.Name, Path: path, Differs: differs, Settings: remote.AdvisorySettings,
+		})
 		l.mesh.host.Log.Info("neighbour up", zap.String("peer", string(l.peer)), zap.String("name", s.remote.Name))
 	}
 	return s

@@ -191,7 +191,8 @@ func (l *loop) onTimer() {
 
 // storeEstimate makes the machine's estimate visible to other goroutines.
 func (n *Node) storeEstimate() {
-	n.estimate.Store(&Estimate{Round: n.machine.Round(), Steps: n.machine.Steps(), Params: n.machine.Params()})
+	m := n.machine
+	n.estimate.Store(&Estimate{Round: m.Round(), Steps: m.Steps(), Params: m.Params(), Position: m.Position()})
 }
 
 // onTick does the periodic work, once a second.

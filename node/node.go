@@ -85,6 +85,8 @@ type Estimate struct {
 	Round  uint64    `json:"round"`
 	Steps  uint64    `json:"steps"`
 	Params []float32 `json:"-"`
+	// Position is the run's clock, with train.goal sooner.
+	Position float64 `json:"position,omitempty"`
 }
 
 // Open loads the data and the newest checkpoint and starts listening. The configuration must come from Load or have

@@ -116,6 +116,7 @@ func (l *loop) shutDown() (Result, error) {
 	if result.Params = l.machine.Params(); l.hasDiverged() { // the machine has not ended
 		result.Params = l.machine.Model()
 	}
+	l.announce()
 	awaitMesh := l.leaveMesh()
 	errs := []error{l.err}
 	l.awaitSave()

@@ -48,12 +48,20 @@ type (
 	Word = settings.Word
 )
 
+// Values of Goal.
+const (
+	Sooner = settings.Sooner
+	Better = settings.Better
+)
+
 // Enumerations.
 type (
 	// Choices lists the valid values of an enumeration.
 	Choices = settings.Choices
 	// Recipe is the type of the key train.recipe.
 	Recipe = settings.Recipe
+	// Goal is the type of the key train.goal.
+	Goal = settings.Goal
 	// Dataset is the type of the key train.task.dataset.
 	Dataset = settings.Dataset
 	// CodecKind is the type of the key train.codec.kind.

@@ -89,7 +89,7 @@ func drawPacket(t *rapid.T, f Format) Packet {
 
 func drawMessage(t *rapid.T, f Format) consensus.Message {
 	epoch, round := drawNumber(t), drawNumber(t)
-	switch rapid.IntRange(0, 8).Draw(t, "message") {
+	switch rapid.IntRange(0, 9).Draw(t, "message") {
 	case 0:
 		return consensus.Established{Epoch: epoch, Cycle: drawNumber(t), Round: round, U: drawPeer(t), V: drawPeer(t)}
 	case 1:
@@ -102,6 +102,12 @@ func drawMessage(t *rapid.T, f Format) consensus.Message {
 		return consensus.Speed{Epoch: epoch, Peer: drawPeer(t), Version: drawNumber(t), StepTime: drawDuration(t)}
 	case 5:
 		return consensus.Leases{Epoch: epoch, Pass: round, List: drawLeases(t)}
+	case 6:
+		return consensus.Progress{
+			Stage: 2, Position: rapid.Float64Min(0).Draw(t, "position"), Total: round, Steps: epoch,
+			StepTime: drawDuration(t), Rate: drawFinite(t), Source: drawPeer(t), Hash: drawNumber(t), Wants: drawPeer(t),
+			Sketch: rapid.SliceOfN(rapid.Byte(), 1, 512).Draw(t, "sketch"),
+		}
 	}
 	e := consensus.Estimate{
 		Epoch: epoch, Round: round, Seq: drawNumber(t), Steps: drawNumber(t), StepTime: drawDuration(t),

@@ -68,7 +68,7 @@ const (
 	Joining State = iota
 	Training
 	Straggling
-	Stopped // its training failed; it neither trains nor publishes
+	Stopped // it has finished; it neither trains nor publishes
 )
 
 // String returns the lower-case name of the state.

@@ -39,6 +39,10 @@ func testPackets() map[string]Packet {
 		"leases": Frame{Message: consensus.Leases{
 			Epoch: 1, Pass: 2, List: []consensus.Lease{{Shard: 3, Issued: 4, Holder: "12D3KooW", Done: 5}, {Shard: 6}},
 		}},
+		"progress": Frame{Message: consensus.Progress{
+			Stage: 4, Position: 1.5, Total: 2, Follows: true, Awaits: 3, Steps: 4, StepTime: 5, Throughput: 6, Rate: 0.5,
+			Gain: 2, Source: "12D3KooW", Hash: 7, Agreed: 8, Wants: "b", Sketch: []byte{9, 10},
+		}},
 		"fragment": Frame{Age: 7, Message: consensus.Fragment{
 			Seq: 1, Kind: 2, ID: 4, Index: 5, Phase: 3, Round: 6, Steps: 7, StepTime: 8, Loss: 0.5, Gain: 2,
 			Behind: true, Share: 0.25,
@@ -116,6 +120,8 @@ func brokenPackets() map[string]Packet {
 		"frame and parameters": Frame{Message: consensus.Estimate{Params: three, Frame: []byte{1}}},
 		"frame too long":       Frame{Message: consensus.Estimate{Frame: make([]byte, 8*3+1024+1)}},
 		"speed of a long name": Frame{Message: consensus.Speed{Peer: consensus.Peer(long)}},
+		"long sketch":          Frame{Message: consensus.Progress{Sketch: make([]byte, 513)}},
+		"negative position":    Frame{Message: consensus.Progress{Position: -1}},
 		"too many leases":      Frame{Message: consensus.Leases{List: make([]consensus.Lease, consensus.MaxLeases+1)}},
 		"shard too high":       Frame{Message: consensus.Leases{List: []consensus.Lease{{Shard: consensus.MaxShards}}}},
 		"peer's name too long": Frame{Message: consensus.Done{Peer: consensus.Peer(long)}},

@@ -19,6 +19,7 @@ func (e *encoder) progress(p consensus.Progress) {
 	e.u64(uint64(p.StepTime))
 	e.weight(p.Throughput)
 	e.f32(p.Rate)
+	e.f32(p.Gain)
 	e.text(string(p.Source), MaxName)
 	e.u64(p.Hash)
 	e.number(p.Agreed, maxDegree, "hops")
@@ -33,8 +34,8 @@ func (d *decoder) progress() consensus.Progress {
 	p := consensus.Progress{
 		Stage: protocol.Stage(d.u8()), Position: d.weight(), Total: d.u64(), Follows: d.bool(), Restored: d.bool(),
 		Awaits: d.number(maxDegree, "awaited peers"), Steps: d.u64(), StepTime: d.duration("step time"),
-		Throughput: d.weight(), Rate: d.f32(), Source: d.peer(), Hash: d.u64(), Agreed: d.number(maxDegree, "hops"),
-		Wants: d.peer(),
+		Throughput: d.weight(), Rate: d.f32(), Gain: d.f32(), Source: d.peer(), Hash: d.u64(),
+		Agreed: d.number(maxDegree, "hops"), Wants: d.peer(),
 	}
 	if n := d.count(protocol.SketchSize, "bytes of a sketch"); n > 0 {
 		p.Sketch = slices.Clone(d.take(n))

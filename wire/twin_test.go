@@ -44,19 +44,11 @@ func twin(f Format, p Packet) []byte {
 			frame(6, p, m.Epoch, string(m.Peer), m.Version, uint64(m.StepTime))
 		case consensus.Leases:
 			frame(7, p, twinLeases(m)...)
+		case consensus.Progress:
+			frame(9, p, twinProgress(m)...)
 		}
 	case Hello:
-		version, number = p.Version, 16
-		fields = []any{
-			p.Software, p.Name, p.RunName, p.Recipe, p.Habits, p.Initial, p.Epoch, uint16(len(p.Member)), p.Member,
-			uint16(len(p.Signature)),
-		}
-		for _, t := range p.Signature {
-			fields = append(fields, t.Name, t.DType, uint16(len(t.Shape)))
-			for _, dim := range t.Shape {
-				fields = append(fields, uint32(dim))
-			}
-		}
+		version, number, fields = p.Version, 16, twinHello(p)
 	case Welcome:
 		number = 17
 	case Refuse:
@@ -91,6 +83,28 @@ func twin(f Format, p Packet) []byte {
 		number, fields = twinState(p)
 	}
 	return twinPacket(version, number, fields)
+}
+
+func twinProgress(m consensus.Progress) []any {
+	return []any{
+		byte(m.Stage), m.Position, m.Total, m.Follows, m.Restored, uint32(m.Awaits), m.Steps, uint64(m.StepTime),
+		m.Throughput, m.Rate, m.Gain, string(m.Source), m.Hash, uint32(m.Agreed), string(m.Wants), uint16(len(m.Sketch)),
+		m.Sketch,
+	}
+}
+
+func twinHello(p Hello) []any {
+	fields := []any{
+		p.Software, p.Name, p.RunName, p.Recipe, p.Habits, p.Initial, p.Epoch, uint16(len(p.Member)), p.Member,
+		uint16(len(p.Signature)),
+	}
+	for _, t := range p.Signature {
+		fields = append(fields, t.Name, t.DType, uint16(len(t.Shape)))
+		for _, dim := range t.Shape {
+			fields = append(fields, uint32(dim))
+		}
+	}
+	return fields
 }
 
 func twinLeases(m consensus.Leases) []any {

@@ -24,6 +24,7 @@ type clock struct {
 	trusting  bool          // the peer does not know yet how far the run is
 	restored  bool          // from a checkpoint
 	contact   protocol.Time // trusting: when to stop waiting for more reports; 0: no neighbour has trained
+	missed    float64       // steps that the clock has taken from neighbours since the last exchange
 	unsettled int           // mixes that the model needs to catch up with a jump of the clock
 }
 
@@ -58,10 +59,20 @@ func (j *Job) Behind() bool { return j.unsettled > 0 }
 // script stops when its next step would pass the total, which for a slow peer is before the clock gets there.
 func (j *Job) Conclude() bool {
 	left := float64(j.Total()) - j.position
-	if j.Total() > 0 && j.course.Follows && left <= slack*j.block.Gain*j.stride() {
+	if j.Total() > 0 && j.course.Follows && left <= slack*j.counted {
 		j.Complete()
 	}
 	return j.Done() || j.Total() > 0 && j.course.Follows && left <= slack*j.block.Advance
+}
+
+// neededAdvance returns the advance per step with which the schedule ends just before the deadline, or 0. A run that
+// stopped in the middle of its schedule would end at a high learning rate.
+func (j *Job) neededAdvance() float64 {
+	if j.config.Deadline == 0 || !j.course.Follows || j.stepTime.count < paceWindow/4 {
+		return 0
+	}
+	steps := float64(j.config.Deadline.Sub(j.now)) / (j.stepTime.value * j.stride())
+	return (float64(j.Total()) - j.position) / max(steps-slack, 1)
 }
 
 // Complete moves the clock to the total.
@@ -133,6 +144,9 @@ func (j *Job) takeFirstPosition(position float64) bool {
 	return true
 }
 
+// ExpectsOthers reports whether the peer has resumed a run that had other peers, and has not heard from any.
+func (j *Job) ExpectsOthers() bool { return j.Restored() && j.averaged && len(j.neighbours) == 0 }
+
 // Begun is called before the first block. A peer that still waits for reports takes the position from those it has.
 func (j *Job) Begun() {
 	if j.contact != 0 {
@@ -164,7 +178,8 @@ func (j *Job) ceiling() float64 {
 }
 
 func (j *Job) jump(to float64) {
-	if to-j.position > max(longJump*float64(j.Total()), minJump*max(j.block.Advance, 1)) {
+	j.missed += max(to-j.position, 0)
+	if j.missed > max(longJump*float64(j.Total()), minJump*max(j.block.Advance, 1)) {
 		j.unsettled = catchUp
 	}
 	j.advance(to)

@@ -37,25 +37,29 @@ func (c *conflict) update(differs bool, needed int) bool {
 
 // compare returns the discrepancies with n that its latest report begins or ends.
 func (j *Job) compare(n *neighbour) (changes []protocol.Discrepancy) {
-	check := func(c *conflict, what protocol.Conflict, own, theirs float64, differs bool, needed int) {
+	check := func(c *conflict, what protocol.Conflict, own, theirs float64, differs bool) {
+		needed := lasting
+		if what == protocol.OtherTotal {
+			needed = 1
+		}
 		if c.update(differs, needed) {
 			changes = append(changes, protocol.Discrepancy{Peer: n.name, What: what, Own: own, Theirs: theirs, On: differs})
 		}
 	}
 	p := &n.report
 	if own := j.Total(); own > 0 && p.Total > 0 {
-		check(&n.total, protocol.OtherTotal, float64(own), float64(p.Total), own != p.Total, 1)
+		check(&n.total, protocol.OtherTotal, float64(own), float64(p.Total), own != p.Total)
 	}
 	// At either end of a schedule the rate changes by a large factor in a few steps, or within a slow peer's step.
 	own, theirs, total := j.course.Rate, float64(p.Rate), float64(j.Total())
 	ends := total > 0 && min(j.position, total-j.position) < float64(edge*total)+float64(4*j.block.Advance)
 	if own > 0 && theirs > 0 && !ends && n.stepped == j.now && j.lastTrained >= n.checked {
 		n.checked = j.now
-		check(&n.rate, protocol.OtherRate, own, theirs, max(own, theirs) >= rateRatio*min(own, theirs), lasting)
+		check(&n.rate, protocol.OtherRate, own, theirs, max(own, theirs) >= rateRatio*min(own, theirs))
 	}
 	if !j.trusting && j.stepTime.count > 0 && !j.Done() {
 		doubted := p.Position > max(j.ceiling(), j.position+float64(minJump*j.block.Advance))
-		check(&n.position, protocol.TooFarClock, j.position, p.Position, doubted, lasting)
+		check(&n.position, protocol.TooFarClock, j.position, p.Position, doubted)
 	}
 	return changes
 }

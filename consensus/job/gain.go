@@ -9,6 +9,7 @@ import (
 
 // gain holds the measurements from which the gain follows.
 type gain struct {
+	allowed  float64 // see allowedGain
 	peakRate float64
 	sketch   sketch
 	losses   lossWatch
@@ -20,16 +21,10 @@ type gain struct {
 	pendingWeight              float64 // of the exchange that counts towards catchUp
 }
 
-var (
+const (
 	// driftBudget is the number of steps between two exchanges at which peers at the script's peak learning rate drift
 	// so far apart that a higher rate gains nothing.
-	DriftBudget = 128.0
-	Stale       = 0.0
-	Norm        = 1.0
-	Window      = 1.0
-)
-
-const (
+	driftBudget = 160
 	// driftOffset is the drift that remains with an exchange after every step, in steps.
 	driftOffset = 4
 	// mixWindow is the number of exchanges over which the interval is averaged.
@@ -38,20 +33,16 @@ const (
 	maxRate = 1e9
 )
 
-// Gain returns the factor on the learning rate, between 1 and peers.
-//
-// peers is the combined speed in units of the fastest peer, and interval the steps between two exchanges. similarity
-// is the cosine between two peers' recent updates: if they make the same progress, more peers add nothing. decay is
-// the learning rate over its highest value so far, which is assumed to be as high as is useful for one machine.
-func Gain(peers, interval, similarity, decay float64) float64 {
-	return gainFor(peers, redundancy(interval, similarity, decay))
-}
-
 // redundancy returns the share of a further peer's work that is useless.
+//
+// interval is the number of steps between two exchanges. similarity is the cosine between two peers' recent updates: if
+// they make the same progress, more peers add nothing. decay is the learning rate over its highest value so far, which
+// is assumed to be as high as is useful for one machine.
 func redundancy(interval, similarity, decay float64) float64 {
-	return float64(4*similarity*similarity) + decay*(interval+driftOffset)/DriftBudget
+	return float64(4*similarity*similarity) + decay*(interval+driftOffset)/driftBudget
 }
 
+// gainFor returns the factor on the learning rate, between 1 and peers, their combined speed in units of the fastest.
 func gainFor(peers, redundancy float64) float64 {
 	if redundancy >= 1 {
 		return 1
@@ -59,28 +50,53 @@ func gainFor(peers, redundancy float64) float64 {
 	return max(peers/math.Sqrt(1+float64((float64(peers*peers)-1)*redundancy)), 1)
 }
 
-func (j *Job) currentGain() float64 {
+// allowedGain returns the gain that this peer's own measurements allow, or 0 if it applies none.
+func (j *Job) allowedGain() float64 {
 	if !j.config.Gains || !j.course.Follows || j.lastMix == 0 {
-		return 1
+		return 0
 	}
 	decay := 1.0
 	if j.course.Rate > 0 {
 		decay = j.course.Rate / j.peakRate
 	}
-	interval := j.interval() + Stale*(j.slowness()-1)
-	return gainFor(j.peers(), redundancy(interval, j.similarity(), decay)+j.losses.alarm)
+	return gainFor(j.peers(), redundancy(j.interval(), j.similarity(), decay)+j.losses.alarm)
 }
 
-// similarity returns the median over the neighbours, so that one of several cannot raise the gain.
-func (j *Job) similarity() float64 {
-	all := make([]float64, 0, 16)
+// sharedGain returns the mean of the allowed gains in the neighbourhood, weighted by speed. The model advances with the
+// mean of the peers' gains and the clock with the highest, so they must be about equal.
+func (j *Job) sharedGain() float64 {
+	if j.allowed == 0 || j.losses.alarm == 1 {
+		return 1
+	}
+	limit := j.peers()
+	if j.config.Attackers > 0 {
+		limit = j.allowed
+	}
+	sum, weights := j.allowed, 1.0
 	for _, n := range j.neighbours {
-		if n.report.Follows && n.compared {
+		if p := &n.report; p.Stage == protocol.StageTraining && p.Gain >= 1 && p.StepTime > 0 {
+			weight := min(j.stepTime.value/j.stepTimeOf(n), j.slowness())
+			sum, weights = sum+float64(weight*min(float64(p.Gain), limit)), weights+weight
+		}
+	}
+	return sum / weights
+}
+
+// similarity returns the median over the neighbours, so that one of several cannot raise the gain. It leaves out those
+// that are much slower than this peer, whose last update is old.
+func (j *Job) similarity() float64 {
+	all, slow := make([]float64, 0, 16), fullSimilarity
+	for _, n := range j.neighbours {
+		switch {
+		case !n.report.Follows || !n.compared:
+		case float64(n.report.StepTime) > maxOutlier*j.stepTime.value:
+			slow = min(slow, math.Abs(n.cosine))
+		default:
 			all = append(all, math.Abs(n.cosine))
 		}
 	}
 	if len(all) == 0 {
-		return fullSimilarity
+		return slow
 	}
 	slices.Sort(all)
 	return all[len(all)/2]
@@ -95,7 +111,7 @@ func (j *Job) recordBlock(done protocol.Trained) {
 		return
 	}
 	steps := float64(done.Steps) * j.slowness()
-	j.sketch.add(done.Change, steps, max(j.interval(), Window))
+	j.sketch.add(done.Change, steps, j.interval())
 	for _, n := range j.neighbours {
 		n.ownStep(j.sketch.latest, n.report.Sketch, steps, j.interval())
 	}
@@ -109,18 +125,18 @@ func (j *Job) Diverged() {
 
 // Mixed records a mix. Only new estimates count as an exchange.
 func (j *Job) Mixed(used []protocol.Source) {
-	var weight, age, fresh float64
+	var weight, age float64
 	for _, s := range used {
 		if s.Fresh && s.Weight > 0 {
-			weight, age, fresh = weight+float64(s.Weight), age+float64(float64(s.Weight)*float64(s.Age)), fresh+1
+			weight, age = weight+float64(s.Weight), age+float64(float64(s.Weight)*float64(s.Age))
 		}
 	}
 	if weight == 0 {
 		return
 	}
 	age /= weight
-	if degree := float64(max(len(j.neighbours), len(used))); !j.config.Fragmented || Norm > 1 { // an exact average counts as one exchange
-		weight *= 1 + 1/degree
+	if !j.config.Fragmented { // an exact average counts as one exchange
+		weight *= 1 + 1/float64(max(len(j.neighbours), len(used)))
 	}
 	if j.lastMix != 0 {
 		keep := mixWindow / (mixWindow + weight)
@@ -129,7 +145,7 @@ func (j *Job) Mixed(used []protocol.Source) {
 	}
 	j.lastMix, j.averaged = max(j.now, 1), true
 	for j.pendingWeight += weight; j.pendingWeight >= 1; j.pendingWeight-- {
-		j.unsettled = max(j.unsettled-1, 0)
+		j.unsettled, j.missed = max(j.unsettled-1, 0), 0
 	}
 }
 

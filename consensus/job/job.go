@@ -18,6 +18,8 @@ import (
 type Config struct {
 	// Limit ends the run at this position, unless the trainer's total is lower. 0 means no limit.
 	Limit uint64
+	// Deadline is the time at which the peer stops, or 0. The clock skips steps if it would not reach the total by then.
+	Deadline protocol.Time
 	// Gains says that the recipe advances the model at the pace of the fastest peer, which the gain needs.
 	Gains bool
 	// Fragmented says that the recipe exchanges fragments in pairs.
@@ -38,6 +40,7 @@ type Job struct {
 	course     protocol.Course // as the trainer last reported it
 	steps      uint64          // trained by this peer
 	block      protocol.Clock  // of the latest block
+	counted    float64         // by which each of its steps moves the clock
 	began      protocol.Time   // of that block
 	neighbours []*neighbour    // the linked ones that have a clock, sorted by name
 	finished   []NeighbourStatus
@@ -51,9 +54,10 @@ type Job struct {
 
 // neighbour is the state of one link.
 type neighbour struct {
-	name    protocol.Peer
-	report  protocol.Progress // Stage is 0 until the first one
-	stepped protocol.Time     // when its steps last changed
+	name      protocol.Peer
+	report    protocol.Progress // Stage is 0 until the first one
+	stepped   protocol.Time     // when its steps last changed
+	perReport uint64            // steps between its last two reports
 	similarity
 	conflicts
 }
@@ -99,7 +103,7 @@ func (j *Job) Link(peer protocol.Peer) {
 	j.Unlink(peer)
 	j.finished = slices.DeleteFunc(j.finished, func(s NeighbourStatus) bool { return s.Peer == peer })
 	at, _ := j.search(peer)
-	j.neighbours = slices.Insert(j.neighbours, at, &neighbour{name: peer, similarity: newSimilarity()})
+	j.neighbours = slices.Insert(j.neighbours, at, &neighbour{name: peer, perReport: 1, similarity: newSimilarity()})
 }
 
 // Unlink removes a neighbour. It returns the ends of its open discrepancies.
@@ -142,9 +146,11 @@ func (j *Job) Hear(from protocol.Peer, p protocol.Progress) (changes []protocol.
 		return nil, protocol.ReasonMalformed
 	}
 	n := j.neighbours[at]
-	stepped := p.Steps != n.report.Steps
-	if n.report = p; stepped {
-		n.stepped = j.now
+	before := n.report
+	if n.report = p; p.Steps != before.Steps {
+		if n.stepped = j.now; before.Stage != 0 && p.Steps > before.Steps {
+			n.perReport = p.Steps - before.Steps
+		}
 		n.theirStep(j.sketch.latest, p.Sketch)
 	}
 	j.Follow()
@@ -157,7 +163,8 @@ func Valid(p protocol.Progress) bool {
 	return p.Stage >= protocol.StageWaiting && p.Stage <= protocol.StageAgreeing &&
 		within(p.Position, protocol.MaxPosition) && p.Total <= protocol.MaxPosition &&
 		within(p.Throughput, protocol.MaxPosition) && within(float64(p.Rate), maxRate) && p.StepTime >= 0 &&
-		p.Awaits >= 0 && p.Agreed >= 0 && (len(p.Sketch) == 0 || len(p.Sketch) == protocol.SketchSize)
+		within(float64(p.Gain), protocol.MaxPosition) && p.Awaits >= 0 && p.Agreed >= 0 &&
+		(len(p.Sketch) == 0 || len(p.Sketch) == protocol.SketchSize)
 }
 
 // Report returns this peer's Progress, without the fields that its phase determines.
@@ -165,14 +172,17 @@ func (j *Job) Report() protocol.Progress {
 	return protocol.Progress{
 		Position: j.position, Total: j.Total(), Follows: j.course.Follows, Restored: j.Restored(),
 		Steps: j.steps, StepTime: protocol.Duration(j.stepTime.value), Throughput: j.throughput(),
-		Rate: float32(j.course.Rate), Sketch: j.sketch.latest,
+		Rate: float32(j.course.Rate), Gain: float32(j.allowed), Sketch: j.sketch.latest,
 	}
 }
 
 // Begin returns the clock for a block of at most the given steps, and how many of them remain before the total.
 func (j *Job) Begin(steps int) (protocol.Clock, int) {
-	g := j.currentGain()
-	j.block, j.began = protocol.Clock{Position: j.position, Advance: g * j.slowness() * j.stride(), Gain: g}, j.now
+	j.allowed = j.allowedGain()
+	g := j.sharedGain()
+	j.counted = max(g*j.stride(), j.neededAdvance())
+	advance := max(g*j.slowness()*j.stride(), j.counted)
+	j.block, j.began = protocol.Clock{Position: j.position, Advance: advance, Gain: g}, j.now
 	if total := j.Total(); total > 0 {
 		for steps > 1 && j.block.At(steps-1) >= float64(total) {
 			steps = min(steps-1, int((float64(total)-j.position)/j.block.Advance)+1)
@@ -194,7 +204,7 @@ func (j *Job) Trained(done protocol.Trained) {
 	j.steps += uint64(done.Steps)
 	j.recordTimes(done)
 	j.recordBlock(done)
-	j.advance(j.block.Position + float64(float64(done.Steps)*j.block.Gain*j.stride()))
+	j.advance(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.block.Gain*j.stride())))
 	j.recordSpeedup(done)
 }
 

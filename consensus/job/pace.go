@@ -27,6 +27,10 @@ const (
 	// MaxSpeedRatio is how many times faster than the second fastest peer one neighbour is believed to be. Under a robust
 	// rule, the tolerated neighbours are believed to be robustRatio times as fast as the next.
 	MaxSpeedRatio, robustRatio = 64, 1.5
+	// slowWorth is the worth of a slower peer's step. The recipe enlarges its updates, which are stale and noisy.
+	slowWorth = 0.75
+	// reportDelay is the time by which a neighbour's report may be late for other reasons than its step.
+	reportDelay = protocol.Second / 50
 	// hopDecay lowers a relayed throughput at every hop, so that it expires when its source has left.
 	hopDecay = 0.95
 )
@@ -76,8 +80,14 @@ func (j *Job) recordSpeedup(done protocol.Trained) {
 	j.lastTrained, j.witnessed = j.now, j.position
 }
 
-// stepTimes appends the step times of this peer and of the neighbours that train, shortest first. A neighbour whose
-// step is overdue counts as slower. The shortest is bounded by MaxSpeedRatio.
+// stepTimeOf returns a neighbour's step time, which grows when its next report is overdue, as while it evaluates.
+func (j *Job) stepTimeOf(n *neighbour) float64 {
+	silent := float64(j.now.Sub(n.stepped) - reportDelay)
+	return max(float64(n.report.StepTime), silent/(maxOutlier*float64(n.perReport)*j.stride()))
+}
+
+// stepTimes appends the step times of this peer and of the neighbours that train, shortest first. The shortest is
+// bounded by MaxSpeedRatio.
 func (j *Job) stepTimes(all []float64, followers bool) []float64 {
 	if j.stepTime.count == 0 {
 		return all
@@ -85,8 +95,7 @@ func (j *Job) stepTimes(all []float64, followers bool) []float64 {
 	all = append(all, j.stepTime.value)
 	for _, n := range j.neighbours {
 		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && (p.Follows || !followers) {
-			overdue := float64(j.now.Sub(n.stepped)) / (maxOutlier * max(j.interval(), 1) * j.stride())
-			all = append(all, max(float64(p.StepTime), overdue))
+			all = append(all, j.stepTimeOf(n))
 		}
 	}
 	slices.Sort(all)
@@ -128,19 +137,23 @@ func (j *Job) reach() float64 {
 	return min(max(float64(j.members)/float64(j.adjacent+1), 1), float64(max(j.adjacent, 1)))
 }
 
-// peers returns the combined speed of the peers that follow the clock, in units of the fastest. It is at least 1, and
-// a neighbour adds at most reach.
+// peers returns the combined speed of the peers that follow the clock, in units of the fastest. Members beyond the
+// neighbours count like the slowest peer of the neighbourhood.
 func (j *Job) peers() float64 {
 	var buffer [16]float64
 	times := j.stepTimes(buffer[:0], true)
 	if len(times) < 2 {
 		return 1
 	}
-	sum, fastest := 0.0, reference(times)
+	sum, worth, fastest := 0.0, 0.0, reference(times)
 	for _, t := range times {
-		sum += fastest / t
+		if worth = fastest / t; t > equalRatio*times[0] {
+			worth *= slowWorth
+		}
+		sum += worth
 	}
-	return min(sum, float64(len(times))) * j.reach()
+	count := float64(len(times))
+	return min(sum, count) + float64((j.reach()-1)*count*worth)
 }
 
 // throughput returns the steps per second of all peers, or 0 before this peer has timed a step.

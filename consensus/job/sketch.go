@@ -130,6 +130,7 @@ func (s *sketch) scales() []float64 {
 type similarity struct {
 	cosine   float64
 	compared bool    // cosine has had a sample
+	steps    float64 // of the fastest peer since then
 	arrival  float64 // the cosine when the neighbour's last sketch arrived
 	arrived  bool    // that was after this peer's last step
 }
@@ -153,15 +154,15 @@ func (s *similarity) theirStep(own, theirs []byte) {
 // ownStep adds a sample after this peer's block. The neighbour's sketch is either from the same step as this peer's
 // new one or from the same as its previous one, so the larger of the two cosines counts.
 func (s *similarity) ownStep(own, theirs []byte, steps, interval float64) {
-	if own == nil || theirs == nil || !s.arrived {
+	if s.steps += steps; own == nil || theirs == nil || !s.arrived {
 		return
 	}
 	sample := cosine(own, theirs)
 	if math.Abs(s.arrival) > math.Abs(sample) {
 		sample = s.arrival
 	}
-	s.cosine += float64((sample - s.cosine) * min(steps/max(similarityWindow, interval), 0.5))
-	s.compared, s.arrived = true, false
+	s.cosine += float64((sample - s.cosine) * s.steps / (s.steps + max(similarityWindow, interval)))
+	s.compared, s.arrived, s.steps = true, false, 0
 }
 
 // cosine returns the cosine between two sketches. It is 1 if either is zero.

@@ -45,10 +45,11 @@ type copier interface {
 	// hash identifies this peer's own final average.
 	hash(m *Machine, e *ending) uint64
 	// request begins to copy the model of a.wants.
-	request(m *Machine, a *agreement)
-	// handle reports whether an event was the copier's. It calls a.adopt once the requested model is in place.
+	request(a *agreement)
+	// handle reports whether an event was the copier's.
 	handle(m *Machine, a *agreement, ev consensus.Event) bool
-	// advance serves the neighbours' requests and continues this peer's. It reports whether the parameters are in use.
+	// advance serves the neighbours' requests and continues this peer's, which ends with a.adopt. It reports whether the
+	// parameters are in use.
 	advance(m *Machine, a *agreement) (busy bool)
 }
 
@@ -57,7 +58,7 @@ type copier interface {
 const agreementTimeout = 600 * consensus.Second
 
 func newAgreement(m *Machine, e *ending) *agreement {
-	a := &agreement{copier: &wholeCopier{sent: map[consensus.Peer]uint64{}}, progress: m.now, radius: m.eccentricity()}
+	a := &agreement{copier: newWholeCopier(), progress: m.now, radius: m.eccentricity()}
 	if m.fragmented {
 		a.copier = newFragmentCopier(m, e)
 	}
@@ -123,7 +124,7 @@ func (a *agreement) choose(m *Machine, e *ending) {
 		a.adopt(m, best)
 	case from != a.wants || best.hash != a.wanted.hash:
 		a.wants, a.wanted = from, best
-		a.copier.request(m, a)
+		a.copier.request(a)
 	default:
 		a.wanted = best
 	}

@@ -59,7 +59,7 @@ func (*fragmentCopier) hash(m *Machine, _ *ending) uint64 {
 func (c *fragmentCopier) window() int { return max(copyWindow/(4*c.layout.Size), 2) }
 
 // request also withdraws this peer's offer, because its model is about to change.
-func (c *fragmentCopier) request(_ *Machine, a *agreement) {
+func (c *fragmentCopier) request(a *agreement) {
 	clear(c.asked)
 	a.source, a.hash, c.next, c.written, c.queue = "", 0, 0, 0, nil
 	for i := range c.open {
@@ -84,10 +84,11 @@ func (c *fragmentCopier) handle(m *Machine, a *agreement, ev consensus.Event) bo
 
 func (c *fragmentCopier) receive(a *agreement, p part, kind protocol.FragmentKind) bool {
 	queued := slices.ContainsFunc(c.queue, func(q part) bool { return q.peer == p.peer && q.index == p.index })
+	wanted := p.peer == a.wants && p.hash == a.wanted.hash
 	switch {
 	case kind == protocol.FragmentFetch && a.source != "" && p.hash == a.hash && !queued:
 		p.data = nil
-	case kind == protocol.FragmentPart && p.peer == a.wants && p.hash == a.wanted.hash && c.asked[p.index] && p.data != nil:
+	case kind == protocol.FragmentPart && wanted && c.asked[p.index] && p.data != nil:
 		c.asked[p.index] = false
 	default:
 		return false

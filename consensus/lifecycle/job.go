@@ -31,7 +31,7 @@ func newClocked(c Config, o consensus.Options) *clocked {
 	sample := job.SampleOf(tensors)
 	j := job.New(job.Config{
 		Limit: c.Limits.Steps, Gains: consensus.NoGain(o) == "", Fragmented: o.Fragmented(), Attackers: o.Attackers,
-		Founder: !c.Join, Sample: sample,
+		Deadline: c.Limits.Time, Founder: !c.Join, Sample: sample,
 	})
 	for _, peer := range c.Connected {
 		j.Link(peer)

@@ -61,7 +61,7 @@ type Machine struct {
 	effects []consensus.Effect // of the current Step
 
 	join       *join // nil unless the peer has yet to emit Connect
-	start      start
+	start      firstStep
 	job        *clocked // nil without Config.Clock
 	neighbours neighbours
 	lastSeq    uint64          // of the bulk messages sent
@@ -73,6 +73,7 @@ type Machine struct {
 
 // New returns a machine that starts at the first Wake. With Config.Join, it first fetches the state of the run.
 func New(c Config) (*Machine, error) {
+	c.Options.Clocked = c.Clock
 	recipe, err := consensus.New(c.Config)
 	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func New(c Config) (*Machine, error) {
 
 // Restore returns a machine that resumes from s at the first Wake. See consensus.Restore.
 func Restore(c Config, s consensus.State) (*Machine, error) {
-	c.Join = false
+	c.Join, c.Options.Clocked = false, c.Clock
 	recipe, err := consensus.Restore(c.Config, s)
 	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
@@ -175,7 +176,10 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		}
 		m.forward(ev)
 	case consensus.Trained:
-		m.handleTrained(e)
+		if done, changed := m.observeBlock(e); changed {
+			ev = done // allocates, so only if it differs
+		}
+		m.forward(ev)
 	case consensus.Sent:
 		m.ending.settle(e.To, e.Seq)
 		m.forward(ev)
@@ -285,19 +289,23 @@ func (m *Machine) beginBlock(block consensus.Train) {
 	m.block = block
 }
 
-// handleTrained lets the guard measure or constrain a block, and the clock count it, before the recipe applies it.
-func (m *Machine) handleTrained(done consensus.Trained) {
-	if m.block.Steps > 0 && done.Block == m.block.Block && len(done.Params) == len(m.block.Params) {
-		if m.job != nil {
-			m.countBlock(done)
-		}
-		if x := m.guard.Trained(m.block, done); m.guard.Anchored() {
-			done.Params = x
-		}
-		done.Untimed = done.Untimed || done.Block == m.start.delayed
-		m.block = consensus.Train{}
+// observeBlock lets the clock count a block, and the guard measure or constrain it, before the recipe applies it. It
+// returns the event for the recipe, and whether that differs.
+func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, changed bool) {
+	if m.block.Steps == 0 || done.Block != m.block.Block || len(done.Params) != len(m.block.Params) {
+		return done, false
 	}
-	m.forward(done)
+	if m.job != nil {
+		m.countBlock(done)
+	}
+	if x := m.guard.Trained(m.block, done); m.guard.Anchored() {
+		done.Params, changed = x, true
+	}
+	if done.Block == m.start.delayed {
+		done.Untimed, changed = true, true
+	}
+	m.block = consensus.Train{}
+	return done, changed
 }
 
 // recipeConfig returns the configuration for a new machine of the recipe, which replaces the current one.

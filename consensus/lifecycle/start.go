@@ -8,9 +8,9 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// start holds the first block until enough peers are ready and, in a run with a clock, until the neighbours have said
-// how far the run is. Meanwhile the recipe gets blocks without steps, so that it serves joining peers.
-type start struct {
+// firstStep holds the first block until enough peers are ready and, in a run with a clock, until the neighbours have
+// said how far the run is. Meanwhile the recipe gets blocks without steps, so that it serves joining peers.
+type firstStep struct {
 	over    bool
 	held    *consensus.Train
 	since   consensus.Time // when the recipe began it
@@ -24,13 +24,13 @@ type start struct {
 // pollInterval is the time between two checks of a wait.
 const pollInterval = consensus.Second / 10
 
-func (s *start) hold(block consensus.Train, now consensus.Time) {
+func (s *firstStep) hold(block consensus.Train, now consensus.Time) {
 	if s.held, s.since = &block, now; s.contact == 0 {
 		s.contact, s.next = now.Add(job.ContactTimeout), now
 	}
 }
 
-func (s *start) wake() consensus.Time {
+func (s *firstStep) wake() consensus.Time {
 	if s.held == nil {
 		return consensus.Never
 	}
@@ -54,7 +54,7 @@ func (m *Machine) continueStart() {
 			s.held, s.idled = nil, true
 			m.forward(consensus.Trained{Block: block.Block, Params: block.Params, Untimed: true})
 		}
-	case m.job != nil && m.now < s.contact && (!m.linkedToAll() || m.awaitsReport()):
+	case m.job != nil && m.now < s.contact && (!m.linkedToAll() || m.awaitsReport() || m.job.ExpectsOthers()):
 	default:
 		if s.over, s.held = true, nil; m.job != nil {
 			m.job.Begun()
@@ -80,7 +80,7 @@ func (m *Machine) tell(h consensus.Holding) {
 	m.emit(h)
 }
 
-// neededPeers returns the number of peers with which the run begins: the highest that this peer or a neighbour asks for.
+// neededPeers returns how many peers begin the run: the highest number that this peer or a neighbour asks for.
 func (m *Machine) neededPeers() int {
 	needed := m.config.MinPeers
 	if m.job != nil {

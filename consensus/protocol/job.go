@@ -16,6 +16,7 @@ type Progress struct {
 	StepTime   Duration // between two of its steps, including waits; 0: not measured yet
 	Throughput float64  // steps per second of all peers together, as far as it knows
 	Rate       float32  // its script's learning rate before the gain; 0: unknown
+	Gain       float32  // that its own measurements allow; 0: it applies none
 	Sketch     []byte   // of its recent updates: SketchSize signed bytes, or none
 
 	// These describe the sender's final model in StageAgreeing.
@@ -111,8 +112,8 @@ func (p Progress) String() string {
 	return newLine("progress").int("stage", int64(p.Stage)).float64("position", p.Position).uint("total", p.Total).
 		flag("follows", p.Follows).flag("restored", p.Restored).int("awaits", int64(p.Awaits)).uint("steps", p.Steps).
 		int("step-time", int64(p.StepTime)).float64("throughput", p.Throughput).float32("rate", p.Rate).
-		bytes("sketch", p.Sketch).peer("source", p.Source).uint("hash", p.Hash).int("agreed", int64(p.Agreed)).
-		peer("wants", p.Wants).String()
+		float32("gain", p.Gain).bytes("sketch", p.Sketch).peer("source", p.Source).uint("hash", p.Hash).
+		int("agreed", int64(p.Agreed)).peer("wants", p.Wants).String()
 }
 
 func (f *fields) progress() Progress {
@@ -120,8 +121,8 @@ func (f *fields) progress() Progress {
 		Stage: Stage(f.uint("stage")), Position: f.float64("position"), Total: f.uint("total"),
 		Follows: f.flag("follows"), Restored: f.flag("restored"), Awaits: int(f.int("awaits")), Steps: f.uint("steps"),
 		StepTime: Duration(f.int("step-time")), Throughput: f.float64("throughput"), Rate: f.float32("rate"),
-		Sketch: f.bytes("sketch"), Source: f.peer("source"), Hash: f.uint("hash"), Agreed: int(f.int("agreed")),
-		Wants: f.peer("wants"),
+		Gain: f.float32("gain"), Sketch: f.bytes("sketch"), Source: f.peer("source"), Hash: f.uint("hash"),
+		Agreed: int(f.int("agreed")), Wants: f.peer("wants"),
 	}
 }
 
@@ -130,7 +131,9 @@ func (l *line) course(c Course) *line {
 }
 
 func (f *fields) course() Course {
-	return Course{Follows: f.flag("follows"), Total: f.uint("total"), Rate: f.float64("rate"), Stride: int(f.int("stride"))}
+	return Course{
+		Follows: f.flag("follows"), Total: f.uint("total"), Rate: f.float64("rate"), Stride: int(f.int("stride")),
+	}
 }
 
 // String returns the canonical line.

@@ -73,7 +73,7 @@ func drawMessage(
 	r *rapid.T, peer *rapid.Generator[Peer], number *rapid.Generator[uint64], vector *rapid.Generator[[]float32],
 ) Message {
 	epoch, round := number.Draw(r, "epoch"), number.Draw(r, "round")
-	switch rapid.IntRange(0, 6).Draw(r, "message") {
+	switch rapid.IntRange(0, 7).Draw(r, "message") {
 	case 0:
 		return Established{
 			Epoch: epoch, Cycle: number.Draw(r, "cycle"), Round: round, U: peer.Draw(r, "u"), V: peer.Draw(r, "v"),
@@ -95,6 +95,11 @@ func drawMessage(
 			return Lease{Shard: n[0], Issued: n[1], Holder: peer.Draw(r, "holder"), Done: n[2]}
 		})
 		return Leases{Epoch: epoch, Pass: round, List: rapid.SliceOfN(lease, 1, 3).Draw(r, "leases")}
+	case 6:
+		return Progress{
+			Stage: StageAgreeing, Position: rapid.Float64().Draw(r, "position"), Total: round, Follows: true, Steps: epoch,
+			Sketch: []byte{1, 2}, Source: peer.Draw(r, "source"), Hash: number.Draw(r, "hash"), Agreed: 2,
+		}
 	}
 	return Estimate{
 		Epoch: epoch, Round: round, Seq: number.Draw(r, "seq"), Steps: number.Draw(r, "steps"),

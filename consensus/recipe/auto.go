@@ -51,6 +51,7 @@ const (
 type auto struct {
 	pacer
 	balance
+	clocked bool // see Options.Clocked
 }
 
 func buildAuto(o Options) engine.Policy {
@@ -63,7 +64,7 @@ func buildAuto(o Options) engine.Policy {
 		}
 		return p.policy(wait)
 	}
-	a := &auto{pacer: pacer{fixedSteps: o.LocalSteps, nextPulse: protocol.Never}}
+	a := &auto{pacer: pacer{fixedSteps: o.LocalSteps, nextPulse: protocol.Never}, clocked: o.Clocked}
 	return engine.Policy{
 		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, StepWindow: stepWindow,
 	}
@@ -131,6 +132,9 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 		beats := float64(m.Timing().Step) * float64(done.Steps) / float64(a.beat)
 		pieces = int(min(beats+0.5, maxGain))
 	}
+	if a.clocked && slownessOf(m, m.Timing().Step, a.reference(m, a.beat)) == 1 {
+		gain = min(gain, 1+a.Lag) // the clock counts all fast peers alike, however their step times vary
+	}
 	gain = min(gain, a.stableGain(done.Steps, pieces))
 	if pieces <= 1 || m.Degree() == 0 {
 		m.Advance(done, float32(gain))
@@ -142,8 +146,11 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 func (*auto) Begin(*engine.Machine) {}
 
 // Poll keeps the fastest peers of a neighbourhood in step, so that they mix estimates of the same round. Slower peers
-// neither wait nor are waited for.
+// neither wait nor are waited for. In a run with a clock no peer waits, because time is what that run saves.
 func (a *auto) Poll(m *engine.Machine) bool {
+	if a.clocked {
+		return true
+	}
 	fast := fastestStep(m, a.beat).Times(slowFrom(m))
 	return m.Timing().Step >= fast || m.Now() >= a.Deadline(m) || !m.Any(func(n *engine.Neighbour) bool {
 		return !n.Fresh() && n.StepTime < fast && m.Age(n) < silentBeats*a.beat
@@ -164,14 +171,21 @@ func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 	terms := append(make([]term, 0, 32), term{1, slownessOf(m, m.Timing().Step, reference)})
 	sources := make([]*engine.Neighbour, 0, 32)
 	for n, weight := range mix.Candidates() {
+		slowness := slownessOf(m, n.StepTime, reference)
+		if a.clocked { // the gain enlarges the noise of its rare updates once more
+			weight *= min(maxGain/slowness, 1)
+		}
 		terms[0].weight -= weight
-		terms, sources = append(terms, term{weight, slownessOf(m, n.StepTime, reference)}), append(sources, n)
+		terms, sources = append(terms, term{weight, slowness}), append(sources, n)
 	}
 	if !m.Any(usesMedian) {
 		boundStaleness(terms)
 	}
 	a.Lag = lagOf(terms)
 	for i, n := range sources {
+		if t := terms[i+1]; a.clocked && t.slowness == 1 && terms[0].slowness == 1 {
+			a.Lag += float64(t.weight * beatsBehind(m, n, a.beat))
+		}
 		mix.AddReplica(n, policy.Damp(terms[i+1].weight, m.Age(n), a.beat))
 	}
 }

@@ -8,6 +8,6 @@ func NoGain(o Options) string {
 	if o.Recipe == "" || oneOf(o.Recipe, autoRecipe.Name, trickleRecipe.Name, dpsgdRecipe.Name) {
 		return ""
 	}
-	return fmt.Sprintf("recipe %s does not advance the average at the pace of the fastest peer, or rescales updates itself",
-		o.Recipe)
+	return fmt.Sprintf("recipe %s does not advance the average at the pace of the fastest peer, "+
+		"or rescales updates itself", o.Recipe)
 }

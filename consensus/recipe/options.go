@@ -46,6 +46,10 @@ type Options struct {
 	Shards      int                   // with ByShards: the number of shards
 	Lease       protocol.Duration     // with ByShards: time without news after which a lease expires
 	Schedule    topology.ScheduleSpec // time-varying topology
+
+	// Clocked says that the run has a clock. Package lifecycle sets it. Under auto no peer then waits, and each enlarges
+	// its updates by the progress that mixing with older estimates undoes.
+	Clocked bool
 }
 
 // Least returns the number of estimates that the robust rule needs in a mix, or 0 without a rule.

@@ -139,7 +139,7 @@ func (s *supervisor) shouldStop() bool {
 		return false
 	}
 	for v := range s.last {
-		if s.total(v).Trained >= limit {
+		if total := s.total(v); total.Trained >= limit || total.Position >= float64(limit) {
 			return true
 		}
 	}

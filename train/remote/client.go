@@ -20,6 +20,10 @@ type Client struct {
 	Welcome Message
 	// Place is the peer's position in the run, as of the last answer.
 	Place Place
+	// Total, if not 0, says that the loop follows the run's clock: it takes its schedule from Place.Clock, multiplies its
+	// learning rate by Place.Gain, and ends at this position. Rate is its own learning rate in the last step, if known.
+	Total uint64
+	Rate  float64
 	// State and Restore save and restore the loop's own state. Either may be nil.
 	State   func() []byte
 	Restore func(state []byte)
@@ -111,7 +115,7 @@ func (c *Client) Tensor(i int) []byte {
 // Turn reports a number of steps and the loss of the last one, and returns the agent's answer. The first turn has 0
 // steps, and signals that the initial parameters are ready.
 func (c *Client) Turn(steps int, loss float64) (Answer, error) {
-	m := Message{Kind: "step", Steps: &steps, Loss: finite(loss)}
+	m := Message{Kind: "step", Steps: &steps, Loss: finite(loss), Total: c.Total, Rate: c.Rate}
 	m.LossNotFinite = steps > 0 && m.Loss == nil
 	if steps == 0 {
 		m.Blob = c.exportParams()

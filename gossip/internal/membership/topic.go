@@ -197,6 +197,9 @@ func (s *Service) TopicPeers() []peer.ID {
 // Leave announces that this peer is shutting down.
 func (s *Service) Leave() {
 	if len(s.TopicPeers()) > 0 {
+		if summary := s.control.summary.Swap(nil); summary != nil { // it may say that this peer has finished
+			s.publish(s.control.topic, *summary)
+		}
 		s.control.announce(true)
 	}
 }

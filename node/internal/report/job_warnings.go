@@ -37,7 +37,7 @@ func (r *Reporter) Holding(h consensus.Holding) {
 		}
 	}
 	if unknown := h.Needed - h.Ready - len(missing); unknown > 0 {
-		missing = append(missing, fmt.Sprintf("%d that this peer has not met (%s invites one)", unknown, r.Command("invite")))
+		missing = append(missing, fmt.Sprintf("%d that this peer has not met", unknown))
 	}
 	r.Say("waiting    for %d peers before the first step; ready: %s; missing: %s", h.Needed,
 		strings.Join(ready, ", "), strings.Join(missing, ", "))
@@ -52,8 +52,8 @@ func (r *Reporter) NoClock(peer consensus.Peer) {
 		r.noClock = map[consensus.Peer]bool{}
 	}
 	r.noClock[peer] = true
-	r.warn("W105", "differs", fmt.Sprintf("%s has an earlier release without train.goal (here sooner), so it runs its own "+
-		"schedule and does not shorten the run: upgrade it, and set train.goal to sooner", r.Members.Name(peer)))
+	r.warn("W105", "differs", fmt.Sprintf("%s has an earlier release without train.goal (here sooner), so it runs its "+
+		"own schedule and does not shorten the run: upgrade it, and set train.goal to sooner", r.Members.Name(peer)))
 }
 
 // Discrepancy warns about a neighbour whose total, learning rate or clock conflicts with this peer's.

@@ -32,8 +32,10 @@ func (e *External) current(place remote.Place) remote.Place {
 		e.told = max(e.told, *place.Clock)
 	}
 	place.Clock, place.Advance, place.Gain = new(e.told), max(place.Advance, 1), max(place.Gain, 1)
-	if !e.follows { // the block may have been planned for an earlier trainer
+	if e.total == 0 { // the block may have been planned for an earlier trainer
 		place.Gain = 1
+	} else {
+		*place.Clock = min(e.told, float64(e.total))
 	}
 	return place
 }
@@ -41,7 +43,7 @@ func (e *External) current(place remote.Place) remote.Place {
 // recordCourse adds to a result what the trainer reports about its schedule.
 func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {
-		e.follows = done.Total > 0
-		r.Course = consensus.Course{Follows: e.follows, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
+		e.total = done.Total
+		r.Course = consensus.Course{Follows: e.total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
 	}
 }

@@ -48,7 +48,7 @@ type External struct {
 	overlapping   bool            // the trainer is stepping without waiting for the mix
 	loss          float32         // last reported loss
 	warmedUp      bool            // the trainer has completed a block
-	follows       bool            // it follows the run's clock
+	total         uint64          // that it has declared; 0: it does not follow the run's clock
 	told          float64         // the last position that it was told
 	saved         State           // restored into the next trainer that attaches
 	stateRequests chan chan stateReply
@@ -165,7 +165,7 @@ func (e *External) SetPosition(step, round uint64, data *remote.Data) {
 
 // attach makes t the current trainer.
 func (e *External) attach(t *remote.Trainer) {
-	e.trainer, e.overlapping, e.warmedUp, e.follows, e.told = t, false, false, false, 0
+	e.trainer, e.overlapping, e.warmedUp, e.total, e.told = t, false, false, 0, 0
 	e.attached.Store(t)
 	_ = os.Remove(e.result) // an earlier trainer's result, if any, is outdated
 	layout := t.Model()

@@ -1,0 +1,157 @@
+package job
+
+import (
+	"math"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+var following = protocol.Course{Follows: true, Total: 10_000, Rate: 0.1}
+
+// among returns a peer that has trained beside neighbours of the given speeds, with an exchange after every step.
+func among(speeds ...float64) *Job {
+	var names []protocol.Peer
+	for i := range speeds {
+		names = append(names, protocol.Peer(rune('a'+i)))
+	}
+	j := founder(names...)
+	for step := range uint64(10) {
+		train(j, following)
+		for i, speed := range speeds {
+			j.Hear(names[i], protocol.Progress{
+				Stage: protocol.StageTraining, Follows: true, Steps: step + 1, StepTime: stepTime.Times(1 / speed),
+				Total: following.Total,
+			})
+		}
+		j.Mixed([]protocol.Source{{Weight: float32(len(speeds)) / float32(len(speeds)+1), Fresh: true}})
+	}
+	return j
+}
+
+func near(got, want float64) bool { return math.Abs(got-want) <= 0.01*math.Abs(want) }
+
+func TestCombinedSpeed(t *testing.T) {
+	for _, c := range []struct {
+		speeds          []float64
+		peers, slowness float64
+	}{
+		{nil, 1, 1},
+		{[]float64{1, 1, 1}, 4, 1},
+		{[]float64{1.05, 0.95}, 3, 1}, // noise makes no peer the only fast one
+		{[]float64{1, 0.5, 0.1}, 2 + slowWorth*0.6, 1},
+		{[]float64{10, 10}, 2 + slowWorth*0.1, 10},
+		{[]float64{1e6}, 1 + slowWorth/MaxSpeedRatio, MaxSpeedRatio},
+		{[]float64{1000, 1000}, 2, 1000},
+	} {
+		if j := among(c.speeds...); !near(j.peers(), c.peers) || !near(j.slowness(), c.slowness) {
+			t.Errorf("%v: %.3f peers, and %.1f times slower", c.speeds, j.peers(), j.slowness())
+		}
+	}
+}
+
+func TestMembersBeyondTheNeighboursCountWithinTwoHops(t *testing.T) {
+	j := among(1, 1)
+	for members, want := range map[int]float64{3: 3, 5: 5, 100: 6} {
+		if j.Rewire(members, 2); !near(j.peers(), want) {
+			t.Errorf("a ring of %d: %.1f peers", members, j.peers())
+		}
+	}
+}
+
+func TestUnseenMembersCountLikeTheSlowestNeighbour(t *testing.T) {
+	j := among(1, 0.1)
+	if j.Rewire(5, 2); !near(j.peers(), 2+3*0.1*slowWorth) {
+		t.Errorf("%.2f peers", j.peers())
+	}
+}
+
+func TestANeighbourThatPausesStopsCounting(t *testing.T) {
+	j := among(1)
+	for range 100 {
+		train(j, following)
+	}
+	if j.peers() > 1.05 || j.interval() < 99 {
+		t.Errorf("%.2f peers, and an interval of %.0f", j.peers(), j.interval())
+	}
+}
+
+func TestOnlyFollowersCount(t *testing.T) {
+	j := among(1, 1)
+	j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Steps: 11, StepTime: stepTime})
+	if !near(j.peers(), 2) {
+		t.Errorf("%.2f peers", j.peers())
+	}
+	train(j, protocol.Course{})
+	if clock, _ := j.Begin(1); clock.Gain != 1 || j.Report().Gain != 0 {
+		t.Errorf("a trainer that does not follow the clock gets %+v", clock)
+	}
+}
+
+func TestTheIntervalIncludesTheAgeOfEstimates(t *testing.T) {
+	j := among(1)
+	for range 200 {
+		for range 4 {
+			train(j, following)
+		}
+		j.Mixed([]protocol.Source{{Weight: 0.5, Fresh: true, Age: 2 * stepTime}})
+	}
+	if !near(j.interval(), 6) {
+		t.Errorf("an interval of %.2f steps", j.interval())
+	}
+}
+
+func TestStatus(t *testing.T) {
+	j := founder("a", "b")
+	for range 100 {
+		train(j, following)
+	}
+	j.Hear("b", protocol.Progress{Stage: protocol.StageAgreeing, Steps: 7, Total: 9})
+	j.Unlink("b")
+	s := j.Status()
+	if s.Position != 100 || s.Steps != 100 || s.Averaged || !near(s.Speedup, 1) ||
+		!near(float64(s.Remaining), 9900*float64(stepTime)) {
+		t.Errorf("%+v", s)
+	}
+	if want := (NeighbourStatus{"b", 7, 9, true}); len(s.Neighbours) != 2 || s.Neighbours[1] != want {
+		t.Errorf("%+v", s.Neighbours)
+	}
+}
+
+func TestALimitAndATotal(t *testing.T) {
+	for _, c := range [][3]uint64{
+		{0, 0, 0}, {5, 0, 5}, {0, 7, 7}, {5, 7, 5}, {9, 7, 7}, {0, 1 << 63, protocol.MaxPosition},
+	} {
+		j := New(Config{Limit: c[0]})
+		if train(j, protocol.Course{Total: c[1], Rate: math.NaN()}); j.Total() != c[2] || !Valid(withStage(j.Report())) {
+			t.Errorf("%v: %v", c, j.Report())
+		}
+	}
+}
+
+func withStage(p protocol.Progress) protocol.Progress {
+	p.Stage = protocol.StageTraining
+	return p
+}
+
+func TestADiscrepancyBeginsOnceAndEnds(t *testing.T) {
+	j := among(1)
+	j.advance(5000)
+	hear := func(rate float32, reports int) (changes []protocol.Discrepancy) {
+		for range reports {
+			train(j, following)
+			more, _ := j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Steps: j.steps, Rate: rate})
+			changes = append(changes, more...)
+		}
+		return changes
+	}
+	if brief := append(hear(0.01, lasting-1), hear(0.05, lasting)...); brief != nil {
+		t.Errorf("a brief or small difference gives %v", brief)
+	}
+	if begun := hear(0.01, 3*lasting); len(begun) != 1 || !begun[0].On || begun[0].What != protocol.OtherRate {
+		t.Errorf("a lasting one gives %v", begun)
+	}
+	if ended := j.Unlink("a"); len(ended) != 1 || ended[0].On {
+		t.Errorf("a departure gives %v", ended)
+	}
+}

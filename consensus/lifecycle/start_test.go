@@ -1,0 +1,117 @@
+package lifecycle_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+)
+
+func TestTheFirstStepWaitsForMinPeers(t *testing.T) {
+	for _, recipe := range []string{"auto", "trickle", "dpsgd", "dybw"} {
+		for _, clock := range []bool{true, false} {
+			r := newRun(t, recipe, 200, equal(3), late(1), late(2), func(r *run) {
+				r.config.MinPeers, r.config.Clock = 3, clock
+			})
+			r.runSteps(400)
+			r.restart(1, true)
+			r.runSteps(800)
+			holding := r.effects["p0"][len(r.effects["p0"])-1].(consensus.Holding)
+			if steps := r.Machine("p0").Steps() + r.Machine("p1").Steps(); steps > 0 || holding.Ready != 2 {
+				t.Fatalf("%s: %d steps with two peers; %v", recipe, steps, holding)
+			}
+			r.restart(2, true)
+			r.runSteps(830)
+			for _, peer := range r.Running() {
+				if steps := r.Machine(peer).Steps(); steps < 10 || steps > 30 {
+					t.Errorf("%s, clock %v: %s has taken %d steps", recipe, clock, peer, steps)
+				}
+			}
+			r.finish()
+		}
+	}
+}
+
+func TestAJoiningOrRestartedPeerContinuesTheRun(t *testing.T) {
+	for _, recipe := range gaining {
+		for _, peers := range []int{2, 4} {
+			last := peers - 1
+			r := newRun(t, recipe, 3000, equal(peers), late(last))
+			b := r.bowls[last]
+			for _, at := range []float64{300, 700} { // it joins, and later resumes from a checkpoint
+				r.runSteps(at)
+				position, steps := r.Machine("p0").Position(), len(b.positions)
+				r.restart(last, false)
+				r.runSteps(at + 100)
+				if first := b.positions[steps]; first < position-10 {
+					t.Errorf("%s, %d peers: its first step is at %.0f, and the run at %.0f", recipe, peers, first, position)
+				}
+				if at == 300 {
+					r.Kill(peerName(last))
+				}
+			}
+			r.finish()
+			r.requireOneModel()
+		}
+	}
+}
+
+func TestAJoiningPeerDoesNotWaitForMinPeers(t *testing.T) {
+	for _, recipe := range gaining {
+		for _, clock := range []bool{true, false} {
+			r := newRun(t, recipe, 2000, equal(3), func(r *run) { r.config.MinPeers, r.config.Clock = 3, clock })
+			r.runSteps(50)
+			r.Kill("p1")
+			r.Kill("p2")
+			r.runSteps(200)
+			r.restart(2, true)
+			before := len(r.bowls[2].positions)
+			if r.runSteps(240); clock && len(r.bowls[2].positions) < before+20 || r.Machine("p2").Steps() < 220 {
+				t.Errorf("%s, clock %v: p2 is at step %d; %v", recipe, clock, r.Machine("p2").Steps(), r.effects["p2"])
+			}
+		}
+	}
+}
+
+func TestHoldingNamesAMemberThatIsNotLinked(t *testing.T) {
+	r := newRun(t, "auto", 100, equal(4), late(3), func(r *run) { r.config.MinPeers = 4 })
+	r.Kill("p2")
+	r.runSteps(100)
+	named := slices.ContainsFunc(r.effects["p0"], func(e consensus.Effect) bool {
+		h := e.(consensus.Holding)
+		return h.Ready == 2 && h.Needed == 4 && slices.Equal(h.Missing, []consensus.Peer{"p2"})
+	})
+	if !named || r.Machine("p0").Steps() > 0 {
+		t.Errorf("%d steps; %v", r.Machine("p0").Steps(), r.effects["p0"])
+	}
+}
+
+func TestARestartedPeerContinuesAloneIfNoOtherReturns(t *testing.T) {
+	r := newRun(t, "auto", 1000, equal(2))
+	r.runSteps(210)
+	position, steps := r.Machine("p0").Position(), len(r.bowls[0].positions)
+	r.Kill("p0")
+	r.Kill("p1")
+	r.runSteps(400)
+	r.restart(0, false)
+	r.finish()
+	// It has lost the steps since its last checkpoint, at most a second.
+	if first := r.bowls[0].positions[steps]; first > position || first < position-2*20 || !r.status["p0"].Done() {
+		t.Errorf("it resumes at %.0f of %.0f, and ends with %+v", first, position, r.status["p0"])
+	}
+}
+
+func TestPeersThatRestartTogetherTakeTheRunsPosition(t *testing.T) {
+	r := newRun(t, "auto", 3000, equal(3))
+	r.runSteps(100)
+	r.Kill("p1")
+	r.Kill("p2")
+	r.runSteps(1000)
+	position, steps := r.Machine("p0").Position(), len(r.bowls[1].positions)
+	r.restart(1, false)
+	r.restart(2, false)
+	r.finish()
+	if r.requireOneModel(); r.bowls[1].positions[steps] < position {
+		t.Errorf("p1 resumes at %.0f, and the run is at %.0f", r.bowls[1].positions[steps], position)
+	}
+}

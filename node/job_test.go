@@ -1,0 +1,141 @@
+package node
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/train"
+	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
+)
+
+func oneJob(c *Config, recipe settings.Recipe, minPeers int) *Config {
+	c.Train.Recipe, c.Train.Goal, c.Train.MinPeers = recipe, settings.Sooner, minPeers
+	return c
+}
+
+func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
+	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
+		t.Run(string(recipe), func(t *testing.T) {
+			t.Parallel()
+			var peers []*running
+			var first console
+			for i, name := range []string{"a", "b", "c"} {
+				c, said := oneJob(agentConfig(t, name), recipe, 0), &console{}
+				c.Train.Stop.Steps, c.Train.Task.Batch, c.Train.LR = 600, 2, 0.02
+				c.Train.LRSchedule = train.Schedule{Kind: "cosine", Steps: 600}
+				c.Worker.Compute.Step.Duration = settings.Duration(10 * time.Millisecond)
+				if i == 0 { // the others learn it from this peer
+					c.Train.MinPeers, said = 3, &first
+				} else {
+					c.Network.Peers = peers[0].Addrs()
+				}
+				peers = append(peers, startWithConsole(t, c, said))
+				first.eventually(t, []string{"missing: 2 that", "missing: 1 that", "the run begins"}[i])
+				if steps := peers[i].Estimate().Steps; i < 2 && steps > 0 {
+					t.Fatalf("%s has taken %d steps before the last peer", name, steps)
+				}
+			}
+			for _, p := range peers {
+				<-p.done
+				check(t, p.err)
+				same := slices.Equal(p.result.Params, peers[0].result.Params)
+				if r := p.result; r.Reason != reasonSteps || r.Steps > 500 || !same {
+					t.Errorf("%s after %d steps; the same model: %v", r.Reason, r.Steps, same)
+				}
+			}
+		})
+	}
+}
+
+// follow runs a script that follows the clock until the agent stops it, and returns the positions that it was told.
+func (s *counter) follow(seed uint64, step time.Duration) (positions []float64, top float64) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	for answer := remote.Go; answer != remote.Stop; {
+		positions, top = append(positions, *s.Place.Clock), max(top, s.Place.Gain)
+		x := s.params()
+		for i := range x {
+			x[i] += float32(s.Place.Gain * random.NormFloat64() / 1024)
+		}
+		tensor.F32.Write(s.Tensor(0), x)
+		time.Sleep(step)
+		var err error
+		if answer, err = s.Turn(1, 1); err != nil {
+			s.t.Error(err)
+			break
+		}
+	}
+	return append(positions, *s.Place.Clock), top
+}
+
+// Two fast scripts and a slow one end with the same parameters, however those reach the agent.
+func TestScriptsFinishOneJobTogether(t *testing.T) {
+	for _, c := range []struct {
+		recipe  settings.Recipe
+		mode    string
+		overlap bool
+	}{
+		{"auto", remote.Shared, false},
+		{"auto", remote.Copied, true},
+		{"trickle", remote.Shared, false},
+		{"trickle", remote.Copied, false},
+	} {
+		t.Run(string(c.recipe)+" "+c.mode, func(t *testing.T) {
+			t.Parallel()
+			const total = 300
+			var addrs []string
+			var scripts sync.WaitGroup
+			agents, models := make([]*running, 3), make([][]float32, 3)
+			for i, step := range []time.Duration{10, 10, 200} {
+				config, opened := oneJob(attachConfig(t, string(rune('a'+i)), addrs...), c.recipe, 3), make(chan *Node)
+				config.Worker.Overlap = c.overlap
+				go func() {
+					n, err := Open(config, Options{Minimal: true, InPlace: true})
+					if err != nil {
+						t.Error(err)
+					}
+					opened <- n
+				}()
+				client, err := remote.Attach(awaitSocket(t, config), c.mode, counterModel)
+				check(t, err)
+				client.Total = total
+				scripts.Go(func() {
+					s := newCounter(t, client, float32(i), counterModel)
+					positions, gain := s.follow(uint64(i), step*time.Millisecond)
+					if models[i] = s.params(); !slices.IsSorted(positions) || positions[len(positions)-1] != total ||
+						len(positions) >= total || i == 0 && gain < 1.2 {
+						t.Errorf("script %d had gains up to %.2f at %.0f", i, gain, positions)
+					}
+				})
+				agents[i] = start(<-opened)
+				addrs = agents[0].Addrs()
+			}
+			scripts.Wait()
+			for i, agent := range agents {
+				if agent.stop(t); !slices.Equal(models[i], models[0]) {
+					t.Errorf("the model of script %d differs", i)
+				}
+			}
+		})
+	}
+}
+
+func TestPeersWithDifferentGoalsTrainTogether(t *testing.T) {
+	var saidA, saidB console
+	a := startWithConsole(t, oneJob(agentConfig(t, "a"), "auto", 0), &saidA)
+	c := agentConfig(t, "b", a.Addrs()...)
+	c.Train.Recipe = "auto"
+	b := startWithConsole(t, c, &saidB)
+	saidA.eventually(t, "b has train.goal better (here sooner)")
+	saidB.eventually(t, "a has train.goal sooner (here better)")
+	saidA.eventually(t, "mixed with 1 of 1")
+	a.stop(t)
+	if b.stop(t); strings.Contains(saidB.text(), "rejected") {
+		t.Error(saidB.text())
+	}
+}
