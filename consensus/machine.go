@@ -9,6 +9,7 @@
 //
 //	recipe           one file per recipe, the registry, options and their validation
 //	internal/exchange  recipe trickle: which fragment to average, with whom and when
+//	job              the run's clock, and the gain on the learning rate
 //	retention        anchors a peer that outlasts its neighbours
 //	fragment         reads and changes parameters for trickle
 //	internal/policy  update rules, wait policies and mix sets that recipes share

@@ -72,8 +72,11 @@ func (j *Job) blockStart() protocol.Time {
 func (j *Job) recordSpeedup(done protocol.Trained) {
 	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), j.position-j.witnessed
 	if j.lastTrained != 0 && !done.Untimed {
-		j.alone += float64(moved * seconds(j.computeTime.value/j.slowness()))
-		j.elapsed += took
+		alone := float64(moved * seconds(j.computeTime.value/j.slowness()))
+		if len(j.neighbours) == 0 {
+			alone = took
+		}
+		j.alone, j.elapsed = j.alone+alone, j.elapsed+took
 		j.moved.add(moved, 4*paceWindow)
 		j.took.add(took, 4*paceWindow)
 	}

@@ -11,6 +11,9 @@
 // neighbours are (neighbours.go). If they leave first, it outlasts them, and package retention anchors its training. At
 // a limit it emits Halt. The driver then sends Finish, or Leaving to end without a final average, and keeps delivering
 // events until the effect Ended (ending.go).
+//
+// The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose peers agree
+// on one final model before they end (agreement.go).
 package lifecycle
 
 import (
