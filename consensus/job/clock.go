@@ -149,7 +149,7 @@ func (j *Job) ExpectsOthers() bool { return j.Restored() && j.averaged && len(j.
 
 // Begun is called before the first block. A peer that still waits for reports takes the position from those it has.
 func (j *Job) Begun() {
-	if j.contact != 0 {
+	if j.trusting && j.contact != 0 {
 		j.contact = j.now
 		j.Follow()
 	}

@@ -82,6 +82,49 @@ func TestTwoWitnessesAreBelieved(t *testing.T) {
 	}
 }
 
+// A peer that began alone takes the position of the run that it then meets, unless it has long been training.
+func TestOnlyANewPeerBelievesItsFirstNeighbour(t *testing.T) {
+	for alone, believes := range map[protocol.Duration]bool{protocol.Second: true, 2 * trustWindow: false} {
+		j := New(Config{})
+		j.Tick(1)
+		for range alone / stepTime {
+			train(j, protocol.Course{Follows: true, Total: 1e6})
+		}
+		j.Rewire(2, 1)
+		j.Link("a")
+		j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Position: 1e6, StepTime: stepTime})
+		if j.Done() != believes {
+			t.Errorf("after %d ns alone, the clock moves to %v", alone, j.Position())
+		}
+	}
+}
+
+func TestANeighbourThatHasNotTrainedIsNoWitness(t *testing.T) {
+	j := New(Config{})
+	j.Rewire(3, 2)
+	j.Link("a")
+	j.Link("b")
+	j.Hear("a", protocol.Progress{Stage: protocol.StageWaiting})
+	if j.Hear("b", protocol.Progress{Stage: protocol.StageTraining, Position: 700}); j.Position() != 700 {
+		t.Errorf("a peer that joins beside another begins at %v", j.Position())
+	}
+}
+
+func TestInvalidReportsChangeNothing(t *testing.T) {
+	j := founder("a")
+	for _, p := range []protocol.Progress{
+		{Position: 5},
+		{Stage: protocol.StageTraining, Position: math.NaN()},
+		{Stage: protocol.StageTraining, Position: 2 * protocol.MaxPosition},
+		{Stage: protocol.StageTraining, Position: 5, Gain: float32(math.Inf(1))},
+		{Stage: protocol.StageTraining, Position: 5, Sketch: []byte{1}},
+	} {
+		if _, reason := j.Hear("a", p); reason != protocol.ReasonMalformed || j.Position() != 0 {
+			t.Errorf("%v: %q, position %v", p, reason, j.Position())
+		}
+	}
+}
+
 func TestTheClockIsCheckpointed(t *testing.T) {
 	j := founder()
 	for range 10 {

@@ -115,3 +115,67 @@ func TestNoiseIsNoJumpOfTheLoss(t *testing.T) {
 		}
 	}
 }
+
+// allowing returns a peer whose own measurements allow a gain of about 2 among three.
+func allowing(attackers int, gains ...float32) *Job {
+	j := among(1, 1)
+	j.config.Attackers = attackers
+	for i, n := range j.neighbours {
+		n.report.Gain, n.cosine, n.compared = gains[i], 0.18, true
+	}
+	return j
+}
+
+func TestPeersShareTheirGains(t *testing.T) {
+	own := allowing(0, 0, 0).allowedGain()
+	for _, c := range []struct {
+		attackers int
+		theirs    []float32
+		want      float64
+	}{
+		{0, []float32{0, 0}, own},
+		{0, []float32{1, 3}, (own + 4) / 3},
+		{0, []float32{1, 1000}, (own + 4) / 3}, // no gain exceeds the number of peers
+		{1, []float32{1, 1000}, (2*own + 1) / 3},
+	} {
+		if clock, _ := allowing(c.attackers, c.theirs...).Begin(1); !near(clock.Gain, c.want) || own < 1.9 {
+			t.Errorf("%+v: %.3f", c, clock.Gain)
+		}
+	}
+}
+
+func TestOneNeighbourCannotLowerTheSimilarity(t *testing.T) {
+	j := allowing(0, 0, 0)
+	if j.neighbours[0].cosine = 0; j.similarity() != 0.18 {
+		t.Errorf("similarity %v", j.similarity())
+	}
+}
+
+func TestTheGainGrowsAsTheScheduleDecays(t *testing.T) {
+	j := allowing(0, 0, 0)
+	atPeak := j.allowedGain()
+	if j.course.Rate /= 100; j.allowedGain() <= atPeak {
+		t.Errorf("%.3f after %.3f", j.allowedGain(), atPeak)
+	}
+}
+
+func TestNoGainAfterADivergence(t *testing.T) {
+	j := allowing(0, 3, 3)
+	j.Diverged()
+	if clock, _ := j.Begin(1); clock.Gain != 1 {
+		t.Errorf("%+v", clock)
+	}
+}
+
+func TestNoGainWithoutExchanges(t *testing.T) {
+	j := allowing(0, 0, 0)
+	for range driftBudget {
+		train(j, following)
+		for _, n := range j.neighbours {
+			n.stepped = j.now
+		}
+	}
+	if clock, _ := j.Begin(1); clock.Gain != 1 || !near(j.peers(), 3) {
+		t.Errorf("%+v among %.1f peers", clock, j.peers())
+	}
+}
