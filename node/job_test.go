@@ -91,7 +91,7 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 			var addrs []string
 			var scripts sync.WaitGroup
 			agents, models := make([]*running, 3), make([][]float32, 3)
-			for i, step := range []time.Duration{10, 10, 200} {
+			for i, step := range []int{10, 10, 200} {
 				config, opened := oneJob(attachConfig(t, string(rune('a'+i)), addrs...), c.recipe, 3), make(chan *Node)
 				config.Worker.Overlap = c.overlap
 				go func() {
@@ -106,7 +106,7 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 				client.Total = total
 				scripts.Go(func() {
 					s := newCounter(t, client, float32(i), counterModel)
-					positions, gain := s.follow(uint64(i), step*time.Millisecond)
+					positions, gain := s.follow(uint64(i), time.Duration(step)*time.Millisecond)
 					if models[i] = s.params(); !slices.IsSorted(positions) || positions[len(positions)-1] != total ||
 						len(positions) >= total || i == 0 && gain < 1.2 {
 						t.Errorf("script %d had gains up to %.2f at %.0f", i, gain, positions)
