@@ -19,6 +19,8 @@ func oneJob(c *Config, recipe settings.Recipe, minPeers int) *Config {
 	return c
 }
 
+// How many steps the peers save depends on how often a loaded machine lets them exchange. Package lifecycle tests that
+// in virtual time.
 func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
 		t.Run(string(recipe), func(t *testing.T) {
@@ -44,8 +46,11 @@ func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 			for _, p := range peers {
 				<-p.done
 				check(t, p.err)
+				if strings.Contains(first.text(), "training without averaging") {
+					t.Error("a peer that waits for others says that it trains")
+				}
 				same := slices.Equal(p.result.Params, peers[0].result.Params)
-				if r := p.result; r.Reason != reasonSteps || r.Steps > 500 || !same {
+				if r := p.result; r.Reason != reasonSteps || r.Steps >= 600 || !same {
 					t.Errorf("%s after %d steps; the same model: %v", r.Reason, r.Steps, same)
 				}
 			}

@@ -51,6 +51,7 @@ func (m *Machine) NeedsLinks() bool {
 type Status struct {
 	Training  int  // linked neighbours that have not finished
 	Partners  int  // those of them with which the peer has mixed
+	Holding   bool // the first step may still wait for Config.MinPeers
 	Alone     bool // there are too few partners to mix with
 	Outlasted bool // a neighbour has finished, and none has joined since
 	Anchored  bool // training is constrained
@@ -62,6 +63,7 @@ func (m *Machine) Status() Status {
 	return Status{
 		Training: len(m.neighbours.progress), Partners: m.guard.Partners(), Alone: m.guard.Alone(),
 		Outlasted: m.neighbours.outlasted, Anchored: m.guard.Anchored(), AnchorDue: m.guard.AnchorDue(),
+		Holding: !m.start.over && m.neededPeers() > 1,
 	}
 }
 

@@ -66,7 +66,7 @@ const isolationDelay = 30 * time.Second
 
 // checkIsolation reports when the peer starts and stops training alone.
 func (r *Reporter) checkIsolation(s Status) {
-	if s.Joining {
+	if s.Joining || s.Holding {
 		return
 	}
 	if s.Links > 0 {
