@@ -11,6 +11,7 @@ from __future__ import annotations
 import atexit
 import functools
 import pathlib
+import shutil
 import socket
 import subprocess
 import sys
@@ -22,14 +23,14 @@ HERE = pathlib.Path(__file__).parent
 @functools.cache
 def python(*modules: str) -> tuple[str, ...]:
     """Return the command that runs a script with starling and these modules imported."""
-    folder = tempfile.TemporaryDirectory()
-    path = f"{folder.name}/socket"
+    folder = tempfile.mkdtemp()  # a TemporaryDirectory would be removed by any fork that drops it
+    path = f"{folder}/socket"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(path)
         listener.listen()
         command = [sys.executable, HERE / "server.py", str(listener.fileno()), "starling", *modules]
         server = subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()])
-    atexit.register(folder.cleanup)
+    atexit.register(shutil.rmtree, folder)
     atexit.register(server.wait)
     atexit.register(server.kill)
     return sys.executable, "-IS", str(HERE / "client.py"), path
