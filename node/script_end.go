@@ -7,6 +7,9 @@ import "github.com/starling-ml/starling/consensus"
 func (l *loop) dismissTrainer() {
 	l.trainerDone = false
 	l.onMembersChanged()
+	if l.saving {
+		l.external.ServeState(l.worker)
+	}
 	l.awaitSave()
 	l.external.SetPosition(l.machine.Steps(), l.machine.Round(), nil)
 	if l.store != nil && l.machine.Steps() > 0 {

@@ -35,6 +35,15 @@ func (e *External) State() func() (State, error) {
 	}
 }
 
+// ServeState answers a pending call of State once the worker is idle. The block that would have done so may have been
+// cancelled before it began.
+func (e *External) ServeState(w *Worker) {
+	select {
+	case w.idleWork <- func() { e.pause(); e.serveStateRequest() }:
+	default: // it is already queued
+	}
+}
+
 // serveStateRequest answers a pending call of State. It may detach the trainer.
 func (e *External) serveStateRequest() {
 	select {
