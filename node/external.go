@@ -52,6 +52,9 @@ func (n *Node) openExternal() error {
 		Source: "the model of the last checkpoint",
 	}
 	n.external.ExpectModel(n.model)
+	if c.Train.MinPeers > 1 { // the others count every member as ready
+		return n.external.AwaitTrainer()
+	}
 	return nil
 }
 
@@ -65,8 +68,8 @@ func socketError(err error) error {
 	return configError{err}
 }
 
-// savedManifest returns the manifest of the newest checkpoint of a script's model, or nil. It lets the peer join the
-// mesh before its trainer attaches.
+// savedManifest returns the manifest of the newest checkpoint of a script's model, or nil. Without train.min_peers, it
+// lets the peer join the mesh before its trainer attaches.
 func (n *Node) savedManifest() (*checkpoint.Manifest, error) {
 	if n.store == nil || n.options.Fresh {
 		return nil, nil

@@ -41,7 +41,7 @@ func (l *loop) joined(e gossip.Up) consensus.Joined {
 func (l *loop) onHalt(e consensus.Halt) {
 	job, _ := l.machine.Job()
 	switch limit := uint64(l.config.Train.Stop.Steps); {
-	case l.external == nil || !job.Done() || limit > 0 && job.Position >= float64(limit) && l.total != limit:
+	case l.external == nil || !job.Done() || limit > 0 && job.Position >= float64(limit) && l.external.Total() != limit:
 		l.stopFor(string(e.Limit))
 	case l.trains():
 		l.trainerDone, l.finishDue = true, true

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -142,5 +143,44 @@ func TestPeersWithDifferentGoalsTrainTogether(t *testing.T) {
 	a.stop(t)
 	if b.stop(t); strings.Contains(saidB.text(), "rejected") {
 		t.Error(saidB.text())
+	}
+}
+
+// A resumed agent knows its model from the checkpoint, but must not count as ready before its script has loaded.
+func TestMinPeersWaitsForTheScriptOfAResumedAgent(t *testing.T) {
+	t.Parallel()
+	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
+		c := oneJob(attachConfig(t, "a"), recipe, 0)
+		a := startScripted(t, c, remote.Shared, 1)
+		a.script.step()
+		a.end(t)
+		saved := savedCounter(t, string(c.Checkpoint.Dir))
+
+		c.Train.MinPeers = 2
+		var said console
+		cancel, opened := make(chan struct{}), make(chan *Node, 1)
+		defer close(cancel)
+		go func() {
+			n, _ := Open(c, Options{Minimal: true, InPlace: true, Say: said.say, Cancel: cancel})
+			said.say("opened")
+			opened <- n
+		}()
+		said.eventually(t, "attaches at")
+		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, counterModel)
+		if check(t, err); strings.Contains(said.text(), "opened") {
+			t.Fatalf("%s: the agent has opened its mesh without a script", recipe)
+		}
+		scripts := make(chan *counter)
+		go func() { scripts <- newCounter(t, client, -5, counterModel) }()
+		resumed := start(<-opened)
+		b := startScripted(t, oneJob(attachConfig(t, "b", resumed.Addrs()...), recipe, 0), remote.Shared, 1)
+		script := <-scripts
+		if script.restored != fmt.Sprint(saved) || script.params()[0] < 1 {
+			t.Errorf("%s: resumed with state %q and parameter %v, want %v", recipe, script.restored, script.params()[0], saved)
+		}
+		wait := script.runOn()
+		b.end(t)
+		resumed.stop(t)
+		wait()
 	}
 }

@@ -92,7 +92,8 @@ type Estimate struct {
 // Open loads the data and the newest checkpoint and starts listening. The configuration must come from Load or have
 // passed Config.Validate. The caller must then call either Run or Close.
 //
-// With a training script and no checkpoint, Open waits until the script has declared its model.
+// With a training script, Open waits until the script has declared its model, unless there is a checkpoint and
+// train.min_peers is at most 1.
 func Open(c *Config, o Options) (*Node, error) {
 	if c == nil {
 		return nil, errors.New("open node: no configuration: pass one from config.Load or config.Default")

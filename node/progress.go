@@ -37,7 +37,7 @@ func (l *loop) hasFinished() bool {
 	case "":
 		return l.trainerDone || l.idle()
 	}
-	return false
+	return l.finished.Load() // an interrupt or a failure of the script after the end does not undo it
 }
 
 // noteFinished records that a neighbour has finished, if its message is part of a final average.

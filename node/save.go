@@ -25,6 +25,8 @@ type saver struct {
 	nextSave   time.Time     // no periodic checkpoint begins before it
 	lastPause  time.Duration // of the last large checkpoint
 	stretched  bool          // the user was told that it exceeds checkpoint.every
+	firstDue   time.Time     // see endsSoon
+	endSaved   bool          // the last checkpoint is that of dismissTrainer, and the peer has not trained since
 
 	// See onAlone.
 	sharedDue, savingShared bool
@@ -47,6 +49,8 @@ const (
 	pauseFactor = 100
 	// maxFirstInterval bounds the interval that follows from a single pause.
 	maxFirstInterval = 15 * time.Minute
+	// pausePerParam is the expected pause before one was measured: a weight and two moments of Adam, at 1 GB/s.
+	pausePerParam = 12 * time.Nanosecond
 )
 
 // intervalAfter returns the least time until the next checkpoint. It goes by the shorter of the last two pauses, so
@@ -85,18 +89,42 @@ func (n *Node) snapshotFormat() snapshot.Format {
 
 // saveAllowed reports whether a periodic checkpoint may begin. If not, the machine asks again after its interval.
 func (l *loop) saveAllowed() bool {
-	return !l.saving && !l.machine.Fetching() && !time.Now().Before(l.nextSave)
+	now := time.Now()
+	if l.saving || l.machine.Fetching() || now.Before(l.nextSave) {
+		return false
+	}
+	if l.external == nil || !l.model.Large() || !l.nextSave.IsZero() {
+		return true
+	}
+	job, _ := l.machine.Job()
+	return job.Total == 0 || !l.endsSoon(now, time.Duration(job.Remaining), l.model.Params)
+}
+
+// endsSoon reports whether the final checkpoint can replace the first periodic one. That is so if the run ends within
+// the interval that would follow the first, so a crash loses no more work than it may at any later time.
+func (s *saver) endsSoon(now time.Time, remaining time.Duration, params int) bool {
+	if s.firstDue.IsZero() {
+		s.firstDue = now.Add(min(pauseFactor*pausePerParam*time.Duration(params), maxFirstInterval))
+	}
+	return now.Add(remaining).Before(s.firstDue)
 }
 
 // startSave writes a checkpoint in the background. None may be in progress.
-func (l *loop) startSave() {
-	if l.savingShared, l.sharedDue = l.sharedDue, false; l.savingShared {
+func (l *loop) startSave() { l.requestSave()() }
+
+// requestSave asks for the state of a checkpoint. The returned function writes it in the background, and must be called
+// once no other checkpoint is in progress.
+func (l *loop) requestSave() (start func()) {
+	shared := l.sharedDue
+	if l.sharedDue = false; shared {
 		l.sharedStep = l.machine.Steps()
 	}
-	l.store.SetRate(saveRate)
 	write := l.prepareSave(l.machine.Checkpoint())
-	l.saving = true
-	go func() { l.saved <- write() }()
+	return func() {
+		l.store.SetRate(saveRate)
+		l.saving, l.savingShared = true, shared
+		go func() { l.saved <- write() }()
+	}
 }
 
 // onAlone begins to keep the shared model, if the machine asks for that.
@@ -120,6 +148,7 @@ func (l *loop) awaitSave() {
 func (l *loop) onSaved(r saveResult) {
 	wait := l.intervalAfter(r.pause)
 	l.saving, l.nextSave = false, time.Now().Add(wait)
+	l.endSaved = l.endSaved && r.err == nil
 	if errors.Is(r.err, worker.ErrLost) {
 		return
 	}
@@ -146,6 +175,10 @@ func (l *loop) finalSave() error {
 	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || l.machine.Fetching() {
 		return nil
 	}
+	if l.endSaved {
+		l.saySaved()
+		return nil
+	}
 	state, params := l.machine.Checkpoint()
 	r := l.prepareSave(state, params)()
 	if errors.Is(r.err, worker.ErrLost) {
@@ -164,8 +197,12 @@ func (l *loop) finalSave() error {
 	case r.err != nil:
 		return fmt.Errorf("%w: %s", ErrStorage, r.event.Error)
 	}
-	l.options.Say("checkpoint step %d saved in %s", state.Steps, l.config.Checkpoint.Dir)
+	l.saySaved()
 	return nil
+}
+
+func (l *loop) saySaved() {
+	l.options.Say("checkpoint step %d saved in %s", l.machine.Steps(), l.config.Checkpoint.Dir)
 }
 
 // prepareSave captures the rest of the peer's state and returns a function that writes the checkpoint. That function

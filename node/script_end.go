@@ -7,16 +7,17 @@ import "github.com/starling-ml/starling/consensus"
 func (l *loop) dismissTrainer() {
 	l.trainerDone = false
 	l.onMembersChanged()
-	if l.saving {
-		l.external.ServeState(l.worker)
-	}
-	l.awaitSave()
 	l.external.SetPosition(l.machine.Steps(), l.machine.Round(), nil)
+	var startSave func()
 	if l.store != nil && l.machine.Steps() > 0 {
-		l.startSave()
+		startSave = l.requestSave()
 	}
 	job, _ := l.machine.Job()
 	l.external.Dismiss(l.worker, l.machine.Params(), job.Done())
+	if l.awaitSave(); startSave != nil { // the script does not wait for either checkpoint to reach the disk
+		startSave()
+		l.endSaved = true
+	}
 }
 
 // restart continues the run with a trainer that has attached after dismissTrainer.
@@ -24,7 +25,9 @@ func (l *loop) restart() {
 	if l.stopReason != "" {
 		return
 	}
+	l.endSaved = false
 	l.step(consensus.Restart{})
+	l.updateProgress()
 	rewired, err := l.rewire()
 	if err != nil {
 		l.stopReason, l.err = reasonStopped, err

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -78,5 +80,54 @@ func TestLargeStateStretchesTheInterval(t *testing.T) {
 	}
 	if a.end(t); saves != 2 {
 		t.Errorf("%d checkpoints, want the first and the final one", saves)
+	}
+}
+
+func TestTheFinalCheckpointReplacesTheFirstInAShortRun(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		params           int
+		after, remaining time.Duration // since the first checkpoint was due, and until the end
+		want             bool
+	}{
+		{80e6, 0, time.Minute, true},
+		{80e6, 0, 2 * time.Minute, false},
+		{80e6, time.Minute, time.Minute, false}, // the run has slowed down
+		{80e6, 2 * time.Minute, 0, false},       // the remaining time is still unknown
+		{5e6, 0, 10 * time.Second, false},
+		{2e9, 0, 16 * time.Minute, false},
+	} {
+		var s saver
+		due := time.Unix(1, 0)
+		if s.endsSoon(due, 0, c.params); s.endsSoon(due.Add(c.after), c.remaining, c.params) != c.want {
+			t.Errorf("wrong answer for %+v", c)
+		}
+	}
+}
+
+// The script gives its state once, and the agent writes it once, although it stops only after the script has ended.
+func TestAFinishedScriptIsSavedOnce(t *testing.T) {
+	t.Parallel()
+	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
+		c := oneJob(attachConfig(t, "a"), recipe, 0)
+		c.Checkpoint.Every = settings.Duration(time.Hour)
+		a, saves := startScripted(t, c, remote.Shared, 1), 0
+		state := a.script.State
+		a.script.Total, a.script.State = 5, func() []byte { saves++; return state() }
+		a.script.runOn()()
+		testkit.Eventually(t, "the checkpoint", func() bool { return a.State().CheckpointStep == 5 })
+		first, err := checkpoint.Find(string(c.Checkpoint.Dir))
+		check(t, err)
+		a.stop(t)
+		last, err := checkpoint.Find(string(c.Checkpoint.Dir))
+		if check(t, err); saves != 1 || !last.Manifest.Saved.Equal(first.Manifest.Saved) || !a.says("step 5 saved")() {
+			t.Errorf("%s: %d states, saved at %s and %s", recipe, saves, first.Manifest.Saved, last.Manifest.Saved)
+		}
+		if x := savedCounter(t, string(c.Checkpoint.Dir)); x != 1+5.0/1024 {
+			t.Errorf("%s: saved the parameter %v", recipe, x)
+		}
+		if status := a.Row().Status; status != observe.Finished {
+			t.Errorf("%s: a peer that is interrupted after it has finished is %s", recipe, status)
+		}
 	}
 }

@@ -13,6 +13,9 @@ const reasonFinished = "finished"
 // SetClock sets the run's position. It may move on while a block waits for a trainer, or during a long step.
 func (e *External) SetClock(position float64) { e.position.Store(math.Float64bits(position)) }
 
+// Total returns the steps that the trainer has declared, or 0 if it does not follow the run's clock.
+func (e *External) Total() uint64 { return e.total.Load() }
+
 // placeOf returns the place at which a block begins.
 func (e *External) placeOf(job consensus.Train) remote.Place {
 	place := *e.place.Load()
@@ -32,10 +35,10 @@ func (e *External) current(place remote.Place) remote.Place {
 		e.told = max(e.told, *place.Clock)
 	}
 	place.Clock, place.Advance, place.Gain = new(e.told), max(place.Advance, 1), max(place.Gain, 1)
-	if e.total == 0 { // the block may have been planned for an earlier trainer
+	if total := e.Total(); total == 0 { // the block may have been planned for an earlier trainer
 		place.Gain = 1
 	} else {
-		*place.Clock = min(e.told, float64(e.total))
+		*place.Clock = min(e.told, float64(total))
 	}
 	return place
 }
@@ -43,7 +46,7 @@ func (e *External) current(place remote.Place) remote.Place {
 // recordCourse adds to a result what the trainer reports about its schedule.
 func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {
-		e.total = done.Total
-		r.Course = consensus.Course{Follows: e.total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
+		e.total.Store(done.Total)
+		r.Course = consensus.Course{Follows: done.Total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
 	}
 }

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -41,14 +40,15 @@ type External struct {
 	attached    atomic.Pointer[remote.Trainer] // copy of trainer, for other goroutines to close
 	longestStep atomic.Int64                   // in nanoseconds
 	position    atomic.Uint64                  // bits of the run's clock; set by the event loop
+	total       atomic.Uint64                  // see Total
 	diverged    atomic.Bool                    // the trainer must be rolled back before the next block
 
 	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
 	trainer       *remote.Trainer // nil while detached
+	early         *remote.Trainer // of AwaitTrainer, until a block needs it
 	overlapping   bool            // the trainer is stepping without waiting for the mix
 	loss          float32         // last reported loss
 	warmedUp      bool            // the trainer has completed a block
-	total         uint64          // that it has declared; 0: it does not follow the run's clock
 	told          float64         // the last position that it was told
 	saved         State           // restored into the next trainer that attaches
 	stateRequests chan chan stateReply
@@ -87,7 +87,7 @@ func OpenExternal(
 	e := &External{
 		listener: listener, overlap: c.Overlap, clocked: listen.Clocked, say: listen.Say, cancel: cancel,
 		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace, turnGrace: turnGrace,
-		stateRequests: make(chan chan stateReply, 1), done: make(chan struct{}),
+		stateRequests: make(chan chan stateReply, maxStateRequests), done: make(chan struct{}),
 	}
 	e.place.Store(&remote.Place{})
 	if c.Kind == config.KindExec {
@@ -136,28 +136,6 @@ func (e *External) ResultPath() string { return e.result }
 // HasParameters reports whether the current parameters can be reached. In place, that needs an attached trainer.
 func (e *External) HasParameters() bool { return e.inPlace == nil || e.attached.Load() != nil }
 
-// AwaitModel waits for the first trainer and returns its model, which later trainers must match.
-func (e *External) AwaitModel() (*model.Model, error) {
-	if e.script != nil {
-		e.script.SetResumed(false)
-		e.say("trainer    %s; the mesh opens once it has declared its model", e.script)
-	}
-	select {
-	case t := <-e.listener.Trainers():
-		e.attach(t)
-		e.setModel(&model.Model{Layout: t.Model(), Identity: t.Identity(), Source: t.String()})
-		return e.model, e.describe()
-	case exit := <-e.script.Exited():
-		if exit.Err == nil {
-			exit.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
-				"as docs/TRAINER.md says", script.ErrFailed, e.script)
-		}
-		return nil, exit.Err
-	case <-e.cancel:
-		return nil, context.Canceled
-	}
-}
-
 // SetPosition sets the step, round and data that the trainer is given next. If data is nil, it stays unchanged.
 func (e *External) SetPosition(step, round uint64, data *remote.Data) {
 	e.place.Store(&remote.Place{Step: step, Round: round, Data: cmp.Or(data, e.place.Load().Data)})
@@ -165,7 +143,8 @@ func (e *External) SetPosition(step, round uint64, data *remote.Data) {
 
 // attach makes t the current trainer.
 func (e *External) attach(t *remote.Trainer) {
-	e.trainer, e.overlapping, e.warmedUp, e.total, e.told = t, false, false, 0, 0
+	e.trainer, e.overlapping, e.warmedUp, e.told = t, false, false, 0
+	e.total.Store(0)
 	e.attached.Store(t)
 	_ = os.Remove(e.result) // an earlier trainer's result, if any, is outdated
 	layout := t.Model()
@@ -179,17 +158,14 @@ func (e *External) attach(t *remote.Trainer) {
 // awaitTrainer blocks until a trainer attaches, the block is interrupted or the script exits for good.
 func (e *External) awaitTrainer(w *Worker, block uint64) *script.Exit {
 	for !w.interrupted(block) {
+		if t := e.early; t != nil {
+			e.early = nil
+			e.attachAndResume(t)
+			return nil
+		}
 		select {
 		case t := <-e.listener.Trainers():
-			e.attach(t)
-			err := e.checkFrozen()
-			if err == nil {
-				err = e.mode.resume()
-			}
-			if err != nil { // it holds nothing worth saving
-				e.say("trainer    %v", err)
-				e.release()
-			}
+			e.attachAndResume(t)
 			return nil
 		case <-w.wake: // may be stale; check again
 		case end := <-e.script.Exited():
@@ -197,6 +173,19 @@ func (e *External) awaitTrainer(w *Worker, block uint64) *script.Exit {
 		}
 	}
 	return nil
+}
+
+// attachAndResume gives t the saved state, or releases it if it cannot continue the run.
+func (e *External) attachAndResume(t *remote.Trainer) {
+	e.attach(t)
+	err := e.checkFrozen()
+	if err == nil {
+		err = e.mode.resume()
+	}
+	if err != nil { // it holds nothing worth saving
+		e.say("trainer    %v", err)
+		e.release()
+	}
 }
 
 // errAborted means that the trainer has taken a last turn with remote.Step.Abort.
@@ -255,8 +244,8 @@ func (e *External) release() {
 	e.trainer = nil
 }
 
-// Dismiss saves the state of a trainer that has reported Result.Last or has finished its run, and releases it. An
-// Outcome follows when the script exits or another trainer attaches.
+// Dismiss saves the state of a trainer that has reported Result.Last or has finished its run, and releases it. It
+// answers earlier calls of State. An Outcome follows when the script exits or another trainer attaches.
 func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
 	why := script.ReasonDone
 	if finished {
@@ -264,12 +253,12 @@ func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
 	}
 	w.do(func() Outcome {
 		e.pause()
-		e.serveStateRequest()
 		if whole, ok := e.mode.(*wholeModel); ok {
 			whole.dismiss(params, why)
 		} else {
 			e.inPlace.dismiss(why)
 		}
+		e.serveStateRequests() // from the state that was just saved
 		exit := e.awaitTrainer(w, noBlock)
 		return Outcome{Exit: exit, Attached: exit == nil}
 	})
@@ -278,7 +267,7 @@ func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
 // finish pauses the trainer so that the final checkpoint can read its state.
 func (e *External) finish() {
 	e.pause()
-	e.serveStateRequest()
+	e.serveStateRequests()
 	close(e.done)
 }
 
@@ -405,6 +394,9 @@ func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
 	if e.inPlace != nil {
 		defer e.inPlace.retention.Reset()
+	}
+	if e.early != nil { // it never got the run's parameters
+		e.trainer, why = e.early, ""
 	}
 	notified := e.trainer != nil && why != "" && e.stop(params, why)
 	if e.trainer != nil && !notified {

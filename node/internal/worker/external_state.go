@@ -26,7 +26,7 @@ func (e *External) State() func() (State, error) {
 	select {
 	case <-e.done: // the worker goroutine has exited
 		defer e.limitTurn()()
-		e.serveStateRequest()
+		e.serveStateRequests()
 	default:
 	}
 	return func() (State, error) {
@@ -35,30 +35,27 @@ func (e *External) State() func() (State, error) {
 	}
 }
 
-// ServeState answers a pending call of State once the worker is idle. The block that would have done so may have been
-// cancelled before it began.
-func (e *External) ServeState(w *Worker) {
-	select {
-	case w.idleWork <- func() { e.pause(); e.serveStateRequest() }:
-	default: // it is already queued
+// maxStateRequests allows for a periodic checkpoint whose block never began, and the final one.
+const maxStateRequests = 2
+
+// serveStateRequests answers the pending calls of State. It may detach the trainer. An idle worker must not call it:
+// the next block may first have to roll the trainer back, or to count the steps that it has run ahead.
+func (e *External) serveStateRequests() {
+	for len(e.stateRequests) > 0 {
+		reply := <-e.stateRequests
+		reply <- e.captureState()
 	}
 }
 
-// serveStateRequest answers a pending call of State. It may detach the trainer.
-func (e *External) serveStateRequest() {
-	select {
-	case reply := <-e.stateRequests:
-		began := time.Now()
-		var r stateReply
-		if r.err = e.mode.capture(); r.err == nil {
-			s := e.saved
-			r.state = State{Step: s.Step, Data: s.Data.Retain(), Tensors: s.Tensors.Retain(), Frozen: s.Frozen.Retain()}
-			r.state.Export = s.Export.Retain()
-		}
-		r.state.Pause = time.Since(began)
-		reply <- r
-	default:
+func (e *External) captureState() (r stateReply) {
+	began := time.Now()
+	if r.err = e.mode.capture(); r.err == nil {
+		s := e.saved
+		r.state = State{Step: s.Step, Data: s.Data.Retain(), Tensors: s.Tensors.Retain(), Frozen: s.Frozen.Retain()}
+		r.state.Export = s.Export.Retain()
 	}
+	r.state.Pause = time.Since(began)
+	return r
 }
 
 // beforeSteps takes the rollback point that serves until the first checkpoint, and answers a pending call of State.
@@ -69,7 +66,7 @@ func (e *External) beforeSteps() bool {
 			e.say("trainer    nothing to roll back to before the first checkpoint: %v", err)
 		}
 	}
-	e.serveStateRequest()
+	e.serveStateRequests()
 	return e.trainer != nil
 }
 

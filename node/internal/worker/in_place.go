@@ -176,7 +176,7 @@ func (p *inPlace) prepare(w *Worker, block uint64) (o Outcome, ok bool) {
 				p.detach(err)
 			}
 		case p.lost:
-			p.serveStateRequest()
+			p.serveStateRequests()
 			p.lost = false
 			return Outcome{Lost: true}, false
 		default:

@@ -4,20 +4,26 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/train/remote"
 )
 
 // A run can finish between a checkpoint's request and the block that would answer it.
-func TestStateIsServedAfterItsBlockWasCancelled(t *testing.T) {
-	e := &External{stateRequests: make(chan chan stateReply, 1), done: make(chan struct{})}
+func TestDismissAnswersTheRequestOfACancelledBlock(t *testing.T) {
+	e := &External{
+		listener: &remote.Listener{}, stateRequests: make(chan chan stateReply, maxStateRequests), done: make(chan struct{}),
+	}
 	e.mode = &wholeModel{External: e}
 	w := New(e)
-	wait := e.State()
+	periodic := e.State()
 	w.Submit(consensus.Train{Block: 1, Steps: 1})
 	w.Cancel(1)
 	go w.Run()
 	defer w.Halt()
-	e.ServeState(w)
-	if _, err := wait(); err != nil {
-		t.Error(err)
+	final := e.State()
+	e.Dismiss(w, nil, true)
+	for _, wait := range []func() (State, error){periodic, final} {
+		if _, err := wait(); err != nil {
+			t.Error(err)
+		}
 	}
 }

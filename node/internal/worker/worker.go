@@ -20,7 +20,6 @@ type Worker struct {
 	results  chan Result
 	tasks    chan func() Outcome // work between two blocks
 	outcomes chan Outcome
-	idleWork chan func()   // the same, without an outcome
 	done     chan struct{} // closed when Run returns
 	wake     chan struct{} // signals a change of cancelled or halted
 
@@ -87,7 +86,6 @@ func New(b Backend) *Worker {
 	return &Worker{
 		Backend: b, jobs: make(chan consensus.Train, 1), results: make(chan Result, 1), wake: make(chan struct{}, 1),
 		tasks: make(chan func() Outcome, 1), outcomes: make(chan Outcome, 1), done: make(chan struct{}),
-		idleWork: make(chan func(), 1),
 	}
 }
 
@@ -100,8 +98,6 @@ func (w *Worker) Run() {
 		select {
 		case task := <-w.tasks:
 			w.outcomes <- task()
-		case work := <-w.idleWork:
-			work()
 		case job, ok := <-w.jobs:
 			if !ok {
 				if len(w.tasks) > 0 {

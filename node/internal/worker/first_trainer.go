@@ -1,0 +1,48 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/train/remote"
+)
+
+// AwaitModel waits for the first trainer and returns its model, which later trainers must match.
+func (e *External) AwaitModel() (*model.Model, error) {
+	if e.script != nil {
+		e.script.SetResumed(false)
+	}
+	t, err := e.awaitFirst()
+	if err != nil {
+		return nil, err
+	}
+	e.attach(t)
+	e.setModel(&model.Model{Layout: t.Model(), Identity: t.Identity(), Source: t.String()})
+	return e.model, e.describe()
+}
+
+// AwaitTrainer waits for the first trainer, after ExpectModel. The first block gives it the state of the checkpoint.
+func (e *External) AwaitTrainer() (err error) {
+	e.early, err = e.awaitFirst()
+	return err
+}
+
+func (e *External) awaitFirst() (*remote.Trainer, error) {
+	if e.script != nil {
+		e.say("trainer    %s; the mesh opens once it has declared its model", e.script)
+	}
+	select {
+	case t := <-e.listener.Trainers():
+		return t, nil
+	case exit := <-e.script.Exited():
+		if exit.Err == nil {
+			exit.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
+				"as docs/TRAINER.md says", script.ErrFailed, e.script)
+		}
+		return nil, exit.Err
+	case <-e.cancel:
+		return nil, context.Canceled
+	}
+}
