@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 
+	manet "github.com/multiformats/go-multiaddr/net"
+
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -58,7 +60,8 @@ func recordLaunch(c *node.Config) (remove func()) {
 		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Script: script, Entry: c.Network.Announce,
 	}
 	if len(record.Entry) == 0 {
-		record.Entry = dialable(c.Network.Listen, interfaceIPs())
+		interfaces, _ := manet.InterfaceMultiaddrs() // without them, only explicit addresses remain
+		record.Entry = dialable(c.Network.Listen, interfaces)
 	}
 	if file.Truncate(0) == nil {
 		_ = printJSON(file, record) // readers ignore an incomplete record

@@ -1,11 +1,14 @@
 package main
 
 import (
-	"net/netip"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 func TestInviteWorksBeforeTheScriptHasLoadedItsModel(t *testing.T) {
@@ -69,9 +72,13 @@ func TestDialable(t *testing.T) {
 		"127.0.0.1 fe80::1": "/ip4/127.0.0.1/tcp/1",
 		"127.0.0.1 ::1 10.0.0.2 192.0.2.7 fd00::1": "/ip4/192.0.2.7/tcp/1 /ip4/10.0.0.2/tcp/1 /ip6/fd00::1/udp/2/quic-v1",
 	} {
-		var ips []netip.Addr
+		var ips []ma.Multiaddr
 		for _, ip := range strings.Fields(interfaces) {
-			ips = append(ips, netip.MustParseAddr(ip))
+			addr, err := manet.FromIP(net.ParseIP(ip))
+			if err != nil {
+				t.Fatal(err)
+			}
+			ips = append(ips, addr)
 		}
 		if got := strings.Join(dialable(listen, ips), " "); got != want {
 			t.Errorf("%s: got %s, want %s", interfaces, got, want)

@@ -112,9 +112,9 @@ var baseRules = map[string]importRule{
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
-			"github.com/vbauerster/mpb/v8",
+			"github.com/vbauerster/mpb/v8", "github.com/multiformats/go-multiaddr",
 		},
-		why: "commands parse arguments and reach libp2p only through other packages",
+		why: "commands parse arguments and addresses, and reach libp2p only through other packages",
 	},
 	"internal/build":       {why: "every package that writes a file records the version"},
 	"internal/compat":      {why: "it has only tests, which compare the program with the released version"},
