@@ -5,32 +5,42 @@ import (
 	"slices"
 )
 
-// maxFinished is the number of finished peers above which a departing one loses its row.
+// maxFinished is the number of finished peers above which one that has left keeps no row.
 const maxFinished = 256
 
 // SetFinished records that another peer has reached the end of its training after some steps. Its row then stays in the
 // table when it leaves the run.
 func (m *Meter) SetFinished(peer, name string, steps uint64) {
-	m.UpdatePeer(peer, func(row *PeerState) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, found := m.state.find(peer); found || m.state.countFinished() < maxFinished {
+		row := m.state.Row(peer)
 		row.Name, row.Status, row.Step = cmp.Or(name, row.Name), Finished, max(row.Step, steps)
-	})
+	}
+}
+
+func (s *State) countFinished() (n int) {
+	for i := range s.Peers {
+		if s.Peers[i].Status == Finished {
+			n++
+		}
+	}
+	return n
 }
 
 // depart removes the row of a peer that is no longer a member, unless it has finished. A peer that leaves in order
 // after the run's clock has reached its total has finished, even if it is no neighbour and has not said so.
 func (s *State) depart(m Member) {
-	if at, found := s.find(m.Peer); found && m.Change == "leave" && s.Progress != nil && s.Progress.Done() {
+	at, found := s.find(m.Peer)
+	if !found {
+		return
+	}
+	if m.Change == "leave" && s.Progress != nil && s.Progress.Done() {
 		s.Peers[at].Status = Finished
 	}
-	finished := 0
-	for i := range s.Peers {
-		if s.Peers[i].Status == Finished {
-			finished++
-		}
+	if s.Peers[at].Status != Finished || s.countFinished() > maxFinished {
+		s.Peers = slices.Delete(s.Peers, at, at+1)
 	}
-	s.Peers = slices.DeleteFunc(s.Peers, func(row PeerState) bool {
-		return row.Peer == m.Peer && (row.Status != Finished || finished > maxFinished)
-	})
 }
 
 // hasFinished reports whether the table shows a peer as finished.
