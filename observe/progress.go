@@ -14,6 +14,10 @@ type Progress struct {
 	Remaining Number `json:"remaining_s,omitempty"` // estimated; 0: unknown
 	Speedup   Number `json:"speedup,omitempty"`     // so far, over the fastest peer alone; 0: not measured yet
 	Gain      Number `json:"gain"`                  // the factor on the learning rate
+
+	// These limit the gain.
+	CombinedSpeed Number `json:"combined_speed,omitempty"` // of the training peers, in units of the fastest
+	Interval      Number `json:"exchange_steps,omitempty"` // steps between two exchanges, with their delay; 0: none yet
 }
 
 // Done reports whether the clock has reached the total.
@@ -35,6 +39,18 @@ func (p Progress) Pace() string {
 	}
 	if p.Speedup > 0 {
 		text += fmt.Sprintf("   speed-up %.1fx", p.Speedup)
+	}
+	return text
+}
+
+// gainWithLimits formats the gain and what is known of the figures that limit it.
+func (p Progress) gainWithLimits() string {
+	text := fmt.Sprintf("%.2f", p.Gain)
+	if p.CombinedSpeed > 0 {
+		text += fmt.Sprintf("   combined speed %.1fx", p.CombinedSpeed)
+	}
+	if p.Interval > 0 {
+		text += fmt.Sprintf("   %.1f steps per exchange", p.Interval)
 	}
 	return text
 }
@@ -65,7 +81,9 @@ func (m *Meter) SetProgress(p Progress) {
 }
 
 // progressGauges are vectors without labels, so that a series is absent while its value is unknown.
-type progressGauges struct{ step, total, remaining, speedup, gain *prometheus.GaugeVec }
+type progressGauges struct {
+	step, total, remaining, speedup, gain, speed, interval *prometheus.GaugeVec
+}
 
 func newProgressGauges(f factory) progressGauges {
 	return progressGauges{
@@ -74,6 +92,8 @@ func newProgressGauges(f factory) progressGauges {
 		remaining: f.gauges("run_remaining_seconds", "Estimated time until the run ends."),
 		speedup:   f.gauges("run_speedup_ratio", "Time that the fastest peer alone would have needed, over the time taken."),
 		gain:      f.gauges("run_gain_ratio", "Factor on the script's learning rate."),
+		speed:     f.gauges("run_combined_speed_ratio", "Speed of all training peers, in units of the fastest."),
+		interval:  f.gauges("run_exchange_steps", "Steps between two exchanges of the model, including their delay."),
 	}
 }
 
@@ -90,4 +110,6 @@ func (g progressGauges) set(p Progress) {
 	set(g.remaining, p.Remaining, p.Remaining > 0 || p.Done())
 	set(g.speedup, p.Speedup, p.Speedup > 0)
 	set(g.gain, p.Gain, true)
+	set(g.speed, p.CombinedSpeed, p.CombinedSpeed > 0)
+	set(g.interval, p.Interval, p.Interval > 0)
 }

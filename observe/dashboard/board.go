@@ -23,7 +23,7 @@ type Run struct {
 
 // Sample is the state of the mesh at one time. The board keeps it, so the caller must not modify it afterwards.
 type Sample struct {
-	Time  float64 // in seconds, on the run's clock
+	Time  float64 // in seconds since the start
 	Peers []observe.PeerState
 	// Progress is nil unless the peers share a clock of steps.
 	Progress *observe.Progress

@@ -133,6 +133,7 @@ func Progress(s job.Status) observe.Progress {
 	p := observe.Progress{
 		Step: uint64(s.Position), Total: s.Total, Remaining: observe.Seconds(s.Remaining),
 		Speedup: observe.Number(s.Speedup), Gain: observe.Number(s.Gain),
+		CombinedSpeed: observe.Number(s.Peers), Interval: observe.Number(s.Interval),
 	}
 	if s.Done() {
 		p.Step, p.Remaining = s.Total, 0

@@ -44,6 +44,19 @@ function drawProgress({ progress, ended }) {
   return [...totals, ["Speed-up", speedup ? `${speedup.toFixed(1)}x` : "-"]];
 }
 
+/** Shows the gain and the figures that limit it, while the run trains. @param {Mesh} mesh */
+function drawGain({ progress, ended }) {
+  const line = find("#gain");
+  line.hidden = !progress || ended !== "" || progress.step === progress.total;
+  if (!progress) return;
+  const { gain, combined_speed: speed, exchange_steps: steps } = progress;
+  setText(line, [
+    `Gain on the learning rate ${gain.toFixed(2)}`,
+    speed && `combined speed ${speed.toFixed(1)}x the fastest peer`,
+    steps && `${steps.toFixed(1)} steps per exchange`,
+  ].filter(Boolean).join(" · "));
+}
+
 /** @param {Mesh} mesh */
 function drawTotals(mesh) {
   const { peers, model } = mesh;
@@ -96,7 +109,7 @@ function draw() {
   if (!mesh?.peers.length) return; // between two runs, the last one stays on the page
   find("#waiting").hidden = true;
   find("#content").hidden = find("#sections").hidden = false;
-  for (const part of [drawHeader, drawTotals, drawWarnings, drawCharts, drawGraph, drawPeers, drawEvents]) part(mesh);
+  for (const part of [drawHeader, drawTotals, drawGain, drawWarnings, drawCharts, drawGraph, drawPeers, drawEvents]) part(mesh);
 }
 
 state.changed = () => {

@@ -8,7 +8,8 @@
  * @typedef {{name: string, label?: string, recipe: string, topology: string, virtual?: boolean,
  *   note?: string, actions?: string[]}} Run
  * @typedef {{id: string, what: string, next: string, text?: string, peers: string[]}} Warning
- * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number}} Progress
+ * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number,
+ *   combined_speed?: number, exchange_steps?: number}} Progress
  * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
  *   warnings: Warning[], progress?: Progress}} Mesh
  * @typedef {{t: number, kind: string, peer: string, text: string}} MeshEvent
