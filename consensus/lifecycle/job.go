@@ -105,7 +105,7 @@ func (m *Machine) report() {
 	j := m.job
 	stage, agreement := m.stage(), m.ending.offer()
 	awaits := 0
-	if stage == protocol.StageWaiting {
+	if stage == protocol.StageWaiting && !m.start.resumes {
 		awaits = m.config.MinPeers
 	}
 	urgent := stage != j.sent.Stage || awaits != j.sent.Awaits || agreement != offerOf(j.sent) ||

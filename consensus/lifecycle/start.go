@@ -12,6 +12,7 @@ import (
 // said how far the run is. Meanwhile the recipe gets blocks without steps, so that it serves joining peers.
 type firstStep struct {
 	over    bool
+	resumes bool // the checkpoint is of a run that has begun, whose other peers may never return
 	held    *consensus.Train
 	since   consensus.Time // when the recipe began it
 	contact consensus.Time // when to stop waiting for the neighbours' positions; 0: no block was held yet
@@ -69,10 +70,10 @@ func (m *Machine) continueStart() {
 	}
 }
 
-// tell emits Holding if it has changed. A peer that never had to wait emits none.
+// tell emits Holding if it has changed. Only a peer that has had to wait reports that all are ready.
 func (m *Machine) tell(h consensus.Holding) {
 	told := &m.start.told
-	if told.Needed == 0 && h.Ready >= h.Needed ||
+	if told.Ready >= told.Needed && h.Ready >= h.Needed ||
 		h.Ready == told.Ready && h.Needed == told.Needed && slices.Equal(h.Missing, told.Missing) {
 		return
 	}
@@ -82,6 +83,9 @@ func (m *Machine) tell(h consensus.Holding) {
 
 // neededPeers returns how many peers begin the run: the highest number that this peer or a neighbour asks for.
 func (m *Machine) neededPeers() int {
+	if m.start.resumes {
+		return 1
+	}
 	needed := m.config.MinPeers
 	if m.job != nil {
 		for _, p := range m.job.Neighbours {

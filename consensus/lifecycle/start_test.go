@@ -73,6 +73,18 @@ func TestAJoiningPeerDoesNotWaitForMinPeers(t *testing.T) {
 	}
 }
 
+func TestARestartedPeerDoesNotWaitForPeersThatAreGone(t *testing.T) {
+	for _, clock := range []bool{true, false} {
+		r := newRun(t, "auto", 500, equal(3), func(r *run) { r.config.MinPeers, r.config.Clock = 3, clock })
+		r.runSteps(50)
+		for i := range 3 {
+			r.Kill(peerName(i))
+		}
+		r.restart(0, false)
+		r.finish()
+	}
+}
+
 func TestHoldingNamesAMemberThatIsNotLinked(t *testing.T) {
 	r := newRun(t, "auto", 100, equal(4), late(3), func(r *run) { r.config.MinPeers = 4 })
 	r.Kill("p2")
