@@ -134,6 +134,24 @@ func TestANeighbourThatNeverEndsIsNotAwaited(t *testing.T) {
 	}
 }
 
+func TestANeighbourWithAnotherTotalGetsTheFinalEstimate(t *testing.T) {
+	arrived := false
+	r := newRun(t, "auto", 300, equal(2), func(r *run) {
+		r.config.FrameBytes = 4 * dimension
+		r.config.Peers[1].Limits.Steps, r.config.Peers[1].Link.Rate = 100, 80e3
+		r.config.Observe = func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
+			received, _ := ev.(consensus.Received)
+			if e, ok := received.Message.(consensus.Estimate); ok && e.Final() && self == "p0" {
+				arrived = true
+			}
+			r.observe(at, self, ev, effects)
+		}
+	})
+	if r.finish(); !arrived {
+		t.Error("p1 has ended without sending its final estimate")
+	}
+}
+
 // poison replaces the parameters in final estimates and parts by huge values.
 type poison struct{}
 

@@ -72,12 +72,24 @@ func (w *wholeEnding) waits(m *Machine, e *ending) bool {
 				return m.now < e.began.Add(agreementTimeout)
 			}
 		}
-		return false
+		return m.now < e.began.Add(finalTimeout) && m.owesFinal(e)
 	}
 	if w.stage == delivery && len(e.pending) == 0 {
 		w.stage, e.deadline = collection, min(e.deadline, m.now.Add(finalWait))
 	}
 	return m.now < e.deadline && (w.stage == delivery || m.expectsFinal())
+}
+
+// owesFinal reports whether the final estimate has yet to reach a neighbour with another total, or without a clock.
+// That neighbour would otherwise take the peer for lost.
+func (m *Machine) owesFinal(e *ending) bool {
+	others := len(e.pending)
+	for peer, p := range m.job.Neighbours {
+		if _, unsent := e.pending[peer]; unsent && p.Total == m.job.Total() {
+			others--
+		}
+	}
+	return others > 0
 }
 
 // sendFinal sends the peer's model to the neighbours that are training or have just finished.
