@@ -324,3 +324,24 @@ func TestProgressCounts(t *testing.T) {
 		t.Errorf("%v, %v", seen, err)
 	}
 }
+
+func TestGoalSoonerFinishesSoonerWithOneModel(t *testing.T) {
+	t.Parallel()
+	const equalPeers = `version: 1
+name: equal
+seed: 42
+peers: {count: 4, defaults: {compute: {step: 40ms, jitter: 10%}, link: {latency: 1ms}}}
+topology: {graph: ring}
+train: {recipe: auto, lr: 0.05, task: {batch: 2}, stop: {steps: 300, time: 60s}}
+output: {keep: none}
+`
+	better, _ := run(t, mustLoad(t, equalPeers, "train.goal=better"))
+	sooner, _ := run(t, mustLoad(t, equalPeers, "train.goal=sooner"))
+	b, s := better.Runs[0], sooner.Runs[0]
+	if s.Time > b.Time/2 {
+		t.Errorf("it takes %.1f s, and %.1f s under goal better", s.Time, b.Time)
+	}
+	if s.Final == nil || s.Final.Distance != 0 || s.Final.Accuracy < 0.85 {
+		t.Errorf("want one model with an accuracy of at least 0.85, got %+v", s.Final)
+	}
+}
