@@ -79,6 +79,9 @@ class LightningClock:
         """Make this step the last one if the run has finished, and report whether it is."""
         left = self._clock.length - int(self._trainer.global_step)
         if self._clock.reading.finished and left > 0:
+            validations = [ahead for ahead in range(left) if "validate" in self._work(ahead)]
+            if validations and validations[-1] < left - 1:
+                self._trainer.should_stop = True  # makes Lightning validate after this step
             self._skip(left, taken=1)
         return self._clock.reading.finished or left <= 0
 

@@ -69,6 +69,12 @@ def test_periodic_work_by_steps(tmp_path, monkeypatch):
     assert sorted(step // 25 for step in saved) == [1, 2, 3] and 75 in saved
 
 
+def test_a_validation_just_before_the_end_is_not_lost(tmp_path, monkeypatch):
+    with clocked(tmp_path, monkeypatch, advance=8):
+        assert fit(model := Scheduled(), max_epochs=1, val_check_interval=19).global_step == 20
+    assert model.validated == [20]
+
+
 def test_a_finished_run_trains_nothing(tmp_path, monkeypatch):
     with clocked(tmp_path, monkeypatch, start=40) as run:
         assert fit(Scheduled(), max_epochs=2).global_step == 40 and not run.steps
