@@ -211,6 +211,24 @@ def test_epochs_end_with_those_of_the_run(tmp_path, monkeypatch, advance, start,
     assert scheduler.last_epoch == (60 if per_step else 6) and run.clock == 60
 
 
+def test_a_look_at_one_batch_is_not_the_inner_loop(tmp_path, monkeypatch):
+    with clocked(tmp_path, monkeypatch) as run:
+        model, optimizer = parts()
+        loader, read = DataLoader(range(4)), []
+        for _ in starling.epochs(2, loader):
+            next(iter(loader))
+            read += [int(batch) for batch in loader if update(model, optimizer)]
+    assert read == [0, 1, 2, 3] * 2 and len(run.steps) == run.clock == 8
+
+
+def test_a_loop_over_another_loader_trains_without_the_clock(tmp_path, monkeypatch, caplog):
+    with clocked(tmp_path, monkeypatch, advance=3) as run:
+        model, optimizer = parts()
+        used = [update(model, optimizer) for _ in starling.epochs(3, DataLoader(range(4))) for _ in range(4)]
+    assert used == pytest.approx([0.1] * 12) and len(run.steps) == 12 and not run.total
+    assert caplog.text.count("give starling.epochs the loader that it reads") == 1
+
+
 def test_an_epoch_has_the_length_of_the_whole_dataset(tmp_path, monkeypatch):
     with clocked(tmp_path, monkeypatch) as run:
         model, optimizer = parts()

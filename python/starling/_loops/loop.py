@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import sys
 import weakref
@@ -13,6 +14,8 @@ from .._session.watch import ModuleWatch
 from ..mesh import Mesh
 from . import gain
 from .schedules import Schedules
+
+log = logging.getLogger("starling")
 
 _bases: Any = weakref.WeakKeyDictionary()  # the count of each scheduler at the end of the last loop
 
@@ -35,6 +38,8 @@ class Loop:
         self.stride = 0  # the greatest common divisor of the iterations between optimizer steps; 0 until it is known
         self._since = 0  # iterations since the last optimizer step, including the current one
         self._steps, self._stepped = 0, False  # in the loop, and in the current iteration
+        self._entered = False  # an iteration has begun
+        self.bypassed = False  # the script trains outside the iterations, so the loop was closed
         mesh.session.loop = self
         self._clock.begin(length)
         if not self._clock.nothing_left() and self._clock.origin:
@@ -63,7 +68,7 @@ class Loop:
         skipped, self.position = number - self.position, number + 1
         self.schedules.skip(skipped)
         self.schedules.enter()
-        self._since += 1
+        self._since, self._entered = self._since + 1, True
         self._watch(self._mesh.session.parts("param_groups"))  # the script may have replaced one
         if self._clock.reading.finished:
             self._snapshot = gain.Snapshot(self._mesh, parameters=self._rates is None, statistics=True)
@@ -82,6 +87,14 @@ class Loop:
                 self.stride = math.gcd(self.stride, self._since)
             self.schedules.stepped(self._since, self.position)
             self._steps, self._since, self._stepped = self._steps + 1, 0, False
+
+    def withdraw(self) -> bool:
+        """Take back the current iteration unless it had an optimizer step, and report whether it was taken back."""
+        if self._stepped:
+            return False
+        self.leave()
+        self.position, self._since = self.position - 1, self._since - 1
+        return True
 
     def close(self) -> None:
         """End the loop."""
@@ -112,7 +125,11 @@ class Loop:
     def before_turn(self, steps: int) -> None:
         """Complete a step. The total counts iterations, so a second step in one iteration must not move the clock."""
         self._scale()
-        if steps:
+        if steps and not self._entered:
+            log.warning("this loop does not follow the run's clock: give starling.epochs the loader that it reads")
+            self.bypassed = True
+            self.close()
+        elif steps:
             self._clock.stride, self._stepped = 0 if self._stepped else max(1, self._since), True
 
     def after_turn(self) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from itertools import chain, islice
+from itertools import chain, islice, takewhile
 from typing import Any
 
 from .._data.shares import undivided
@@ -29,6 +29,11 @@ class Cycle:
             batch = list(islice(self._pass, 1))
         self._read += 1
         return batch
+
+    def drop_new_pass(self) -> None:
+        """Begin again if the last batch was the first of its pass."""
+        if self._read == 1:
+            self._pass = iter(())
 
     def end_after(self, size: int) -> None:
         """Read past the last batch, as a loop does. A sampler may draw numbers there, and workers end."""
@@ -59,6 +64,8 @@ class Passes:
                     if self._begun:
                         self._loop.leave()
                     self._cycle, self._loop.position = Cycle(), (self._epoch + 1) * self._size
+        if self._loop.bypassed:
+            yield from takewhile(lambda _: not self._mesh.session.stopped, range(previous + 1, self._total))
 
     def iterate(self, original: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """Return the batches of the current epoch. An evaluation on the training set gets the whole loader."""
@@ -72,9 +79,16 @@ class Passes:
             batch = self._cycle.take(original)
             if not batch:
                 return
-            self._begun = True
+            epoch, first, self._begun = self._epoch, not self._begun, True
             self._loop.enter(upcoming)
-            yield batch[0]
+            try:
+                yield batch[0]
+            except GeneratorExit:
+                # next(iter(loader)) only looks at a batch, and the script's inner loop is yet to come.
+                if first and epoch == self._epoch and self._mesh.session.loop is self._loop and self._loop.withdraw():
+                    self._begun = False
+                    self._cycle.drop_new_pass()
+                raise
             self._loop.leave()
         self._over = True
         self._cycle.end_after(self._size)
