@@ -173,6 +173,7 @@ func TestMinPeersWaitsForTheScriptOfAResumedAgent(t *testing.T) {
 		scripts := make(chan *counter)
 		go func() { scripts <- newCounter(t, client, -5, counterModel) }()
 		resumed := start(<-opened)
+		said.eventually(t, "ready: a; missing: 1 that")
 		b := startScripted(t, oneJob(attachConfig(t, "b", resumed.Addrs()...), recipe, 0), remote.Shared, 1)
 		script := <-scripts
 		if script.restored != fmt.Sprint(saved) || script.params()[0] < 1 {

@@ -29,6 +29,7 @@ type network struct {
 func (n *Node) openMesh() (err error) {
 	c := n.config
 	n.members = members.New(n.ID(), c.Topology.Members, c.Topology.ForgetAfter.Std())
+	n.members.SetName(n.ID(), c.Name) // a resumed peer prints it before the mesh has listed the members
 	if !slices.Contains(n.members.List(), n.ID()) {
 		return configError{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
 	}
