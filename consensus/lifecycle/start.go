@@ -51,11 +51,14 @@ func (m *Machine) continueStart() {
 	m.tell(holding)
 	switch block := *s.held; {
 	case holding.Ready < holding.Needed:
-		if s.contact = m.now.Add(job.ContactTimeout); polled && (m.fragmented || !s.idled) {
-			s.held, s.idled = nil, true
-			m.forward(consensus.Trained{Block: block.Block, Params: block.Params, Untimed: true})
+		if s.contact = m.now.Add(job.ContactTimeout); polled && (m.fragmented || !s.idled || !m.servesState()) {
+			m.idle()
 		}
 	case m.job != nil && m.now < s.contact && (!m.linkedToAll() || m.awaitsReport() || m.job.ExpectsOthers()):
+		// A member may open its links only when it has this peer's initial model.
+		if polled && m.config.OwnInitial && !m.fragmented && !m.linkedToAll() && !m.servesState() {
+			m.idle()
+		}
 	default:
 		if s.over, s.held = true, nil; m.job != nil {
 			m.job.Begun()
@@ -69,6 +72,19 @@ func (m *Machine) continueStart() {
 		}
 	}
 }
+
+// idle ends the held block without steps.
+func (m *Machine) idle() {
+	block := m.start.held
+	m.start.held, m.start.idled = nil, true
+	m.forward(consensus.Trained{Block: block.Block, Params: block.Params, Untimed: true})
+	if !m.fragmented && !m.servesState() {
+		m.start.next = m.now // a joining peer that finds no state meanwhile may keep its own initial model
+	}
+}
+
+// servesState reports whether the peer has published an estimate after round 0. Joining peers get no other.
+func (m *Machine) servesState() bool { return m.Round() > 1 }
 
 // tell emits Holding if it has changed. Only a peer that has had to wait reports that all are ready.
 func (m *Machine) tell(h consensus.Holding) {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/topology"
 )
 
 func TestTheFirstStepWaitsForMinPeers(t *testing.T) {
@@ -82,6 +84,36 @@ func TestARestartedPeerDoesNotWaitForPeersThatAreGone(t *testing.T) {
 		}
 		r.restart(0, false)
 		r.finish()
+	}
+}
+
+// Scripts initialise their models independently, so a second peer opens no link before it has the model of the first.
+func TestAPeerThatHoldsItsFirstStepServesItsInitialModel(t *testing.T) {
+	graph, err := topology.Generate(topology.Spec{Graph: "full", N: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, recipe := range []string{"auto", "dpsgd"} {
+		for _, minPeers := range []int{0, 2} {
+			m, err := lifecycle.New(lifecycle.Config{
+				Config: consensus.Config{
+					Self: "a", Members: []consensus.Peer{"a", "b"}, Graph: graph, Params: []float32{1, 2}, Join: true,
+					Options: consensus.Options{Recipe: recipe},
+				},
+				Clock: true, OwnInitial: true, MinPeers: minPeers,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.Step(0, consensus.Wake{})
+			m.Step(0, consensus.StateFetched{Stateless: []consensus.Peer{"b"}})
+			for m.Wake() == 0 {
+				m.Step(m.Wake(), consensus.Wake{})
+			}
+			if s := m.Recipe().Snapshots(); len(s) != 1 || s[0].Round == 0 || !slices.Equal(s[0].Params, []float32{1, 2}) {
+				t.Errorf("%s, min_peers %d: it offers %v", recipe, minPeers, s)
+			}
+		}
 	}
 }
 
