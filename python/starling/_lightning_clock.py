@@ -9,6 +9,7 @@ from operator import length_hint
 from typing import Any
 
 from ._hooks import batches, fit_loop
+from ._loops.gain import RateGain
 from ._loops.numbers import number
 from ._loops.passes import Cycle
 from ._session import rates
@@ -37,13 +38,13 @@ class LightningClock:
     def __init__(self, clock: Clock, trainer: Any) -> None:
         """Begin with the run's epoch. The batch follows before the first step, because Lightning resets that count."""
         self._clock, self._trainer = clock, trainer
-        self._gain = rates.Gain()
+        self._gain = RateGain(clock)
         self._batches = 0 if math.isinf(trainer.num_training_batches) else int(trainer.num_training_batches)
         self._begun = False
         clock.begin(int(trainer.estimated_stepping_batches), trainer.global_step)
         self._undo = [
             fit_loop.precede(trainer, "advance", self._before_batch),
-            fit_loop.precede(trainer, "update_lr_schedulers", self._gain.restore),
+            fit_loop.precede(trainer, "update_lr_schedulers", self._gain.after_step),
         ]
         behind = clock.step - trainer.global_step
         if behind > 0 and clock.step == clock.length:
@@ -71,9 +72,8 @@ class LightningClock:
 
     def before_step(self, optimizer: Any) -> None:
         """Apply the gain, until Lightning steps the schedulers."""
-        self._gain.restore()
-        self._clock.rate = rates.rate_of([optimizer])
-        self._gain.apply(optimizer, self._clock.reading.gain)
+        self._gain.after_step()
+        self._gain.before_step(optimizer)
 
     def after_step(self) -> bool:
         """Make this step the last one if the run has finished, and report whether it is."""
@@ -87,7 +87,7 @@ class LightningClock:
 
     def release(self) -> None:
         """Undo the patches, and end the loop."""
-        self._gain.restore()
+        self._gain.after_step()
         for undo in self._undo:
             undo()
         fit_loop.set_step(self._trainer, int(self._trainer.global_step))

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from ._hooks.trainer import Overrides
+from ._loops.gain import RateGain
 from ._loops.numbers import number
 from ._session import rates
 from ._session.clock import Clock
@@ -28,6 +29,7 @@ class TrainerClock:
     def __init__(self, clock: Clock, overrides: Overrides | None, args: Any, state: Any, given: dict[str, Any]) -> None:
         """Begin at the run's position."""
         self._clock, self._overrides, self._args = clock, overrides, args
+        self.gain = RateGain(clock)
         self._scheduler = given["lr_scheduler"]
         self._per_epoch = 0  # unknown for a stream
         if isinstance(given["train_dataloader"], Sized):

@@ -12,7 +12,6 @@ except ModuleNotFoundError as error:
 
 from . import _callbacks as callbacks
 from ._hooks import trainer as trainer_hooks
-from ._session import rates
 from ._trainer_clock import TrainerClock, can_follow
 from .mesh import Mesh
 
@@ -29,7 +28,6 @@ class MeshCallback(TrainerCallback):
         self._options = {"policies": policies, "parameters": parameters, "socket": socket}
         self._overrides: trainer_hooks.Overrides | None = None
         self._clock: TrainerClock | None = None
-        self._gain = rates.Gain()
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()  # the Trainer has no event for a failed train()
@@ -54,12 +52,11 @@ class MeshCallback(TrainerCallback):
 
     def on_pre_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         if self._clock:
-            clock = self.mesh.session.clock
-            clock.rate = rates.rate_of([given["optimizer"]])
-            self._gain.apply(given["optimizer"], clock.reading.gain)
+            self._clock.gain.before_step(given["optimizer"])
 
     def on_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
-        self._gain.restore()
+        if self._clock:
+            self._clock.gain.after_step()
 
     def on_step_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         loss = self._overrides.take_loss() if self._overrides else None
@@ -102,5 +99,6 @@ class MeshCallback(TrainerCallback):
     def _release(self) -> None:
         if self._overrides:
             self._overrides.release()
-        self._gain.restore()
+        if self._clock:
+            self._clock.gain.after_step()
         self._overrides = self._clock = None

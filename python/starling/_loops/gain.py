@@ -1,4 +1,4 @@
-"""Applies the gain to the steps of a plain loop, and keeps the model as it is once the run has finished."""
+"""Applies the gain to optimizer steps, and keeps a plain loop's model as it is once the run has finished."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Any
 
 from .._hooks import step
 from .._session import rates
+from .._session.clock import Clock
 from .._session.watch import ModuleWatch, local
 from ..mesh import Mesh
 
@@ -14,20 +15,20 @@ from ..mesh import Mesh
 class RateGain:
     """Multiplies the learning rates of PyTorch's optimizers during their steps."""
 
-    def __init__(self, mesh: Mesh) -> None:
-        self._mesh = mesh
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
         self._gain = rates.Gain()
         self._stepping: Any = None  # the outermost optimizer; it may pass its rates on to an inner one
 
     def before_step(self, optimizer: Any) -> None:
-        """Raise the rates."""
-        clock = self._mesh.session.clock
+        """Raise the rates, and record the script's own for the agent."""
+        clock = self._clock
         if self._stepping is None and rates.adjustable([optimizer]):
             self._stepping = optimizer
             clock.rate = max(clock.rate or 0.0, rates.rate_of([optimizer]) or 0.0)
             self._gain.apply(optimizer, clock.reading.gain)
 
-    def after_step(self, optimizer: Any) -> None:
+    def after_step(self, optimizer: Any = None) -> None:
         """Restore the rates. None stands for any optimizer, whose step may have raised an exception."""
         if optimizer is None or optimizer is self._stepping:
             self._gain.restore()

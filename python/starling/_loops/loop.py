@@ -32,7 +32,7 @@ class Loop:
         if mesh.session.loop is not None:
             mesh.session.loop.close()
         optimizers, schedulers = _find(mesh)
-        self._rates = gain.RateGain(mesh) if rates.adjustable(optimizers) else None
+        self._rates = gain.RateGain(self._clock) if rates.adjustable(optimizers) else None
         self._watch(optimizers)
         self._snapshot: gain.Snapshot | None = None
         self.stride = 0  # the greatest common divisor of the iterations between optimizer steps; 0 until it is known
