@@ -85,8 +85,9 @@ func (w *Window) InPlace(buffer []byte, spans []Span) []float32 {
 	return floatsOf(buffer[spans[0].At:end])
 }
 
-// Write stores the parameters of spans. An element whose parameter is what Read returns keeps its bits. BF16 and F16
-// are rounded stochastically, so a move of less than one unit in the last place is preserved in expectation.
+// Write stores the parameters of spans. An element whose parameter is what Read returns keeps its bits, except a
+// variance. BF16 and F16 are rounded stochastically, so a move of less than one unit in the last place is preserved in
+// expectation.
 func (w *Window) Write(buffer []byte, spans []Span, x []float32) {
 	if own := w.InPlace(buffer, spans); own != nil && &own[0] == &x[0] {
 		return
@@ -113,10 +114,14 @@ func (w *Window) writeChanged(s Spec, memory []byte, x []float32) {
 		s.read(old[:len(part)], memory[:len(part)*size])
 		changed := differing(&indices, part, old[:])
 		if s.Policy == Variance {
-			for _, i := range changed {
-				squares[i] = part[i] * part[i]
+			for i, v := range part {
+				squares[i] = v * v
 			}
 			part = squares[:len(part)]
+			if size > 2 { // two variances can have one root, and peers with equal parameters must hold equal bits
+				s.Type.Read(old[:len(part)], memory[:len(part)*size])
+				changed = differing(&indices, part, old[:])
+			}
 		}
 		if size == 2 {
 			w.writeHalves(s.Type, memory, part, changed)

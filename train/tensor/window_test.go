@@ -53,12 +53,28 @@ func TestWindowKeepsUnchangedBits(t *testing.T) {
 	l := everyKind()
 	w, buffer := NewWindow(l, 1), make([]byte, l.Bytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(buffer)
+	for i, s := range l.Specs {
+		if s.Policy == Variance {
+			s.Type.Write(l.Of(i, buffer), slices.Repeat([]float32{2.25}, s.Size()))
+		}
+	}
 	before, spans := bytes.Clone(buffer), w.AppendSpans(nil, 0, l.Params)
 	if w.Write(buffer, spans, w.Read(buffer, spans)); !bytes.Equal(buffer, before) {
 		t.Error("writing what was read changed the buffer")
 	}
 	if x := w.Read(buffer, w.AppendSpans(nil, 2, 20)); &x[0] != &floatsOf(buffer)[2] {
 		t.Error("two contiguous F32 tensors were copied")
+	}
+}
+
+func TestEqualDeviationsGiveEqualVariances(t *testing.T) {
+	t.Parallel()
+	l := NewLayout([]Spec{{Shape: []int{2}, Type: F32, Policy: Variance}})
+	w, buffer := NewWindow(l, 1), make([]byte, l.Bytes)
+	F32.Write(l.Of(0, buffer), []float32{1, math.Nextafter32(1, 2)})
+	spans := w.AppendSpans(nil, 0, l.Params)
+	if w.Write(buffer, spans, w.Read(buffer, spans)); !slices.Equal(floatsOf(buffer)[:2], []float32{1, 1}) {
+		t.Errorf("variances %v", floatsOf(buffer)[:2])
 	}
 }
 
