@@ -33,8 +33,9 @@ func (l *loop) onOutcome(o worker.Outcome) {
 // onParametersLost makes the machine fetch the model again, unless the run is ending.
 func (l *loop) onParametersLost() {
 	if l.trains() {
+		l.modelLost = true
 		l.step(consensus.Refetch{})
 	} else {
-		l.step(consensus.Leaving{})
+		l.leaveWithoutModel()
 	}
 }

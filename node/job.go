@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/node/internal/script"
 )
 
 // goalSetting is the key of train.goal among the advisory settings of a hello. Earlier releases do not send it.
@@ -48,9 +50,29 @@ func (l *loop) onHalt(e consensus.Halt) {
 	}
 }
 
-// finishJob takes the final average without waiting for the script's step, so that a slow peer delays no other.
+// finishJob takes the final average without waiting for the script's step, so that a slow peer delays no other. If the
+// model has gone with a script that is starting again, the peer first fetches it, and the neighbours wait.
 func (l *loop) finishJob() {
-	if l.finishDue = false; l.stopReason == "" && l.machine.Phase() < lifecycle.Finishing {
+	switch l.finishDue = false; {
+	case l.stopReason != "" || l.machine.Phase() >= lifecycle.Finishing:
+	case l.modelLost:
+		l.leaveWithoutModel()
+	case !l.external.HasParameters():
+		l.trainerDone = false
+		l.onParametersLost()
+	default:
 		l.finish()
 	}
+}
+
+// errModelLost ends a run in which the script would otherwise take its last checkpoint for the final model.
+var errModelLost = errors.New("the run finished while this peer's script was down, so it has only its last " +
+	"checkpoint: take the model from another peer, or run this command again to train from that checkpoint")
+
+// leaveWithoutModel ends the peer's part in the run after the parameters have gone with the trainer.
+func (l *loop) leaveWithoutModel() {
+	if job, _ := l.machine.Job(); job.Done() && l.stopReason == "" {
+		l.stopReason, l.err = script.ReasonFailed, errModelLost
+	}
+	l.step(consensus.Leaving{})
 }

@@ -103,7 +103,7 @@ func (l *loop) stopTraining() {
 // finish begins the final average, unless the parameters have gone with the trainer.
 func (l *loop) finish() {
 	if l.external != nil && !l.external.HasParameters() {
-		l.step(consensus.Leaving{})
+		l.leaveWithoutModel()
 	} else {
 		l.step(consensus.Finish{})
 	}
@@ -127,7 +127,7 @@ func (l *loop) shutDown() (Result, error) {
 	if e := l.external; e != nil {
 		e.SetPosition(result.Steps, result.Round, nil)
 		why := l.stopReason
-		if result.Params == nil && (l.machine.Fetching() || l.hasDiverged()) {
+		if result.Params == nil && (l.machine.Fetching() || l.hasDiverged() || errors.Is(l.err, errModelLost)) {
 			why = "" // the script holds these parameters, and must not save them as its result
 		}
 		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult())

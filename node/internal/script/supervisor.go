@@ -52,6 +52,9 @@ const NoticeAfter = time.Second
 // ReasonDone is the Exit.Reason of a script that exited successfully.
 const ReasonDone = "trainer done"
 
+// ReasonFailed is the Exit.Reason of a script that has failed for good.
+const ReasonFailed = "trainer failed"
+
 // Bounds of the exponential backoff between restarts.
 const (
 	minBackoff = time.Second
@@ -124,7 +127,7 @@ func (s *Supervisor) run() {
 		incompatible := s.listener != nil && s.listener.Incompatible()
 		permanent := errors.As(err, new(permanentError)) || incompatible || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || permanent {
-			s.exited <- Exit{"trainer failed", fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, &last)}
+			s.exited <- Exit{ReasonFailed, fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, &last)}
 			return
 		}
 		s.say("trainer    %s: %v; it starts again in %s", s, err, backoff)

@@ -1,0 +1,86 @@
+package node
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/train/remote"
+)
+
+// A script that is trained in place holds its peer's only model.
+func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		mode           string
+		neighbourStays bool
+	}{
+		"shared":       {remote.Shared, true},
+		"copied":       {remote.Copied, true},
+		"no neighbour": {remote.Copied, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const total = 60
+			attach := func(config *Config) *remote.Client {
+				client, err := remote.Attach(awaitSocket(t, config), c.mode, counterModel)
+				check(t, err)
+				client.Total = total
+				return client
+			}
+			open := func(config *Config) <-chan *running {
+				opened := make(chan *running, 1)
+				go func() {
+					n, err := Open(oneJob(config, "trickle", 2), Options{Minimal: true, InPlace: true})
+					if err != nil {
+						t.Error(err)
+					}
+					opened <- start(n)
+				}()
+				return opened
+			}
+			var scripts sync.WaitGroup
+			var model []float32
+			first := attachConfig(t, "a")
+			opening, steady := open(first), attach(first)
+			scripts.Go(func() {
+				s := newCounter(t, steady, 1, counterModel)
+				s.follow(1, 10*time.Millisecond)
+				model = s.params()
+			})
+			a := <-opening
+			config := attachConfig(t, "b", a.Addrs()...)
+			opening = open(config)
+			second := attach(config)
+			s := newCounter(t, second, 2, counterModel)
+			for range 8 { // a peer follows a single neighbour only once it has timed its own steps
+				s.step()
+			}
+			check(t, second.Drop())
+			b := <-opening
+			testkit.Eventually(t, "the end of the run", func() bool { return b.Estimate().Position == total })
+			if !c.neighbourStays {
+				socket := awaitSocket(t, config)
+				a.stop(t)
+				if late, err := remote.Attach(socket, c.mode, counterModel); err == nil { // else the agent has failed already
+					if answer, err := late.Turn(0, 1); err == nil {
+						t.Errorf("a script without the model is told %v", answer)
+					}
+				}
+				if <-b.done; !errors.Is(b.err, errModelLost) {
+					t.Errorf("the agent ends with %v", b.err)
+				}
+				scripts.Wait()
+				return
+			}
+			again := newCounter(t, attach(config), 7, counterModel)
+			if scripts.Wait(); !slices.Equal(again.params(), model) || *again.Place.Clock != total {
+				t.Errorf("the script has %v at %v, and the other one %v", again.params()[0], *again.Place.Clock, model[0])
+			}
+			a.stop(t)
+			b.stop(t)
+		})
+	}
+}
