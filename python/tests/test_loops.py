@@ -98,6 +98,18 @@ def test_the_last_iteration_keeps_the_final_model(tmp_path, monkeypatch):
     torch.testing.assert_close(states[29], states[25], rtol=0, atol=0)
 
 
+@pytest.mark.parametrize(("kind", "used"), [("Adam", 0.81), ("AdamW", 0.81), ("Adamax", 0.9)])
+def test_adam_forgets_sooner_under_a_gain(tmp_path, monkeypatch, kind, used):
+    seen, model = [], nn.Linear(2, 1)
+    with clocked(tmp_path, monkeypatch, advance=3):
+        optimizer = starling.wrap(getattr(torch.optim, kind)(model.parameters()), model)
+        for _ in starling.steps(7):
+            model(torch.ones(2)).sum().backward()
+            optimizer.step(lambda: seen.append(optimizer.param_groups[0]["betas"]))
+            assert optimizer.param_groups[0]["betas"] == (0.9, 0.999)
+    assert seen[:2] == [(0.9, 0.999), (pytest.approx(used), 0.999)]
+
+
 def test_a_tensor_rate_is_restored_in_place(tmp_path, monkeypatch):
     with clocked(tmp_path, monkeypatch, advance=3):
         model, optimizer = parts()

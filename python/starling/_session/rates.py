@@ -26,6 +26,7 @@ class Gain:
     def __init__(self) -> None:
         self._saved: list[tuple[dict[str, Any], Any]] = []
         self._raised: list[Any] = []
+        self._betas: list[tuple[dict[str, Any], Any, Any]] = []  # of a group: the script's, and the shortened ones
 
     def apply(self, optimizer: Any, gain: float) -> None:
         """Multiply the rates until restore is called."""
@@ -37,6 +38,16 @@ class Gain:
         for group, rate in self._saved:  # groups may share one tensor
             set_rate(group, rate * gain)
         self._raised = [group["lr"] for group in groups]
+        if _is_adam(optimizer):
+            self._shorten_momentum(groups, gain)
+
+    def _shorten_momentum(self, groups: list[dict[str, Any]], gain: float) -> None:
+        """Each step covers gain steps of the schedule, so Adam's mean gradient would be that many times older."""
+        for group in groups:
+            betas = group["betas"]
+            if not any(map(_is_tensor, (group["lr"], *betas))):  # a compiled step would be compiled again
+                group["betas"] = (betas[0] ** ((1 + gain) / 2), betas[1])
+                self._betas.append((group, betas, group["betas"]))
 
     def restore(self) -> None:
         """Put back the exact values, unless the script has set others since."""
@@ -44,6 +55,16 @@ class Gain:
         for (group, rate), raised in zip(saved, self._raised):
             if group["lr"] is raised:
                 set_rate(group, rate)
+        while self._betas:
+            group, betas, shortened = self._betas.pop()
+            if group["betas"] is shortened:
+                group["betas"] = betas
+
+
+def _is_adam(optimizer: Any) -> bool:
+    """Report whether it is PyTorch's Adam or AdamW. Other optimizers give their betas other meanings."""
+    kind = type(getattr(optimizer, "optimizer", optimizer))  # accelerate wraps them
+    return kind.__module__.startswith("torch.optim.") and kind.__name__ in ("Adam", "AdamW")
 
 
 def _is_tensor(rate: Any) -> bool:
