@@ -35,6 +35,9 @@ type Config struct {
 	Roster *Roster
 	// Join says that the run has already begun. The peer replaces Params by the average of its neighbours' estimates.
 	Join bool
+	// Held says that the driver holds the first block until the neighbours are linked. A peer that joins from the
+	// initial model then does not wait for their estimates too: they may be joining themselves.
+	Held bool
 	// SaveEvery is the minimum time between two Save effects; 0: none are emitted.
 	SaveEvery Duration
 	// MaxAhead bounds the rounds for which one neighbour's messages are buffered; 0: 64.
@@ -73,7 +76,7 @@ func (c Config) engine() engine.Config {
 	return engine.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool,
 		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split, SerialCodec: c.SerialCodec,
-		Recycle: c.Recycle,
+		Recycle: c.Recycle, Held: c.Held,
 	}
 }
 

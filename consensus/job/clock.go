@@ -89,7 +89,6 @@ func (j *Job) advance(to float64) {
 
 // Follow moves the clock towards those of the neighbours.
 func (j *Job) Follow() {
-	j.topSpeed = max(j.topSpeed, j.throughput())
 	var buffer [16]float64
 	claims := j.claims(buffer[:0])
 	if len(claims) == 0 {
@@ -98,6 +97,9 @@ func (j *Job) Follow() {
 	witnesses := max(j.config.Attackers, 1) // besides the one that is furthest ahead
 	if j.trusting && j.takeFirstPosition(claims[min(witnesses, len(claims)-1)]) {
 		return
+	}
+	if claims[0] > j.ceiling() { // a faster neighbour may have joined during this peer's step
+		j.topSpeed = max(j.topSpeed, j.throughput())
 	}
 	to := min(claims[0], j.ceiling())
 	if len(claims) > witnesses {

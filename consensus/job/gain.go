@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -24,9 +25,9 @@ type gain struct {
 const (
 	// driftBudget is the number of steps between two exchanges at which peers at the script's peak learning rate drift
 	// so far apart that a higher rate gains nothing.
-	driftBudget = 160
+	driftBudget = 90
 	// driftOffset is the drift that remains with an exchange after every step, in steps.
-	driftOffset = 4
+	driftOffset = 1
 	// mixWindow is the number of exchanges over which the interval is averaged.
 	mixWindow = 8
 	// maxRate bounds a learning rate.
@@ -39,7 +40,8 @@ const (
 // they make the same progress, more peers add nothing. decay is the learning rate over its highest value so far, which
 // is assumed to be as high as is useful for one machine.
 func redundancy(interval, similarity, decay float64) float64 {
-	return float64(4*similarity*similarity) + decay*(interval+driftOffset)/driftBudget
+	alike := math.Abs(similarity) / fullSimilarity // the cube ignores the noise of small cosines
+	return float64(alike*alike*alike) + decay*(interval+driftOffset)/driftBudget
 }
 
 // gainFor returns the factor on the learning rate, between 1 and peers, their combined speed in units of the fastest.
@@ -51,7 +53,7 @@ func gainFor(peers, redundancy float64) float64 {
 }
 
 // allowedGain returns the gain that this peer's own measurements allow, or 0 if it applies none.
-func (j *Job) allowedGain() float64 {
+func (j *Job) allowedGain(peers float64) float64 {
 	if !j.config.Gains || !j.course.Follows || j.lastMix == 0 {
 		return 0
 	}
@@ -59,61 +61,62 @@ func (j *Job) allowedGain() float64 {
 	if j.course.Rate > 0 {
 		decay = j.course.Rate / j.peakRate
 	}
-	return gainFor(j.peers(), redundancy(j.interval(), j.similarity(), decay)+j.losses.alarm)
+	return gainFor(peers, redundancy(j.interval(), j.Similarity(), decay)+j.losses.alarm)
 }
 
 // sharedGain returns the mean of the allowed gains in the neighbourhood, weighted by speed. The model advances with the
 // mean of the peers' gains and the clock with the highest, so they must be about equal.
-func (j *Job) sharedGain() float64 {
+func (j *Job) sharedGain(peers, slowness float64) float64 {
 	if j.allowed == 0 || j.losses.alarm == 1 {
 		return 1
 	}
-	limit := j.peers()
+	limit := peers
 	if j.config.Attackers > 0 {
 		limit = j.allowed
 	}
 	sum, weights := j.allowed, 1.0
 	for _, n := range j.neighbours {
 		if p := &n.report; p.Stage == protocol.StageTraining && p.Gain >= 1 && p.StepTime > 0 {
-			weight := min(j.stepTime.value/j.stepTimeOf(n), j.slowness())
+			weight := min(j.stepTime.value/j.stepTimeOf(n), slowness)
 			sum, weights = sum+float64(weight*min(float64(p.Gain), limit)), weights+weight
 		}
 	}
 	return sum / weights
 }
 
-// similarity returns the median over the neighbours, so that one of several cannot raise the gain. It leaves out those
-// that are much slower than this peer, whose last update is old.
-func (j *Job) similarity() float64 {
+// Similarity returns the cosine between this peer's recent updates and a neighbour's. It is the median by magnitude, so
+// that one of several neighbours cannot raise the gain. Much slower neighbours count only if there is no other, because
+// their last update is old.
+func (j *Job) Similarity() float64 {
 	all, slow := make([]float64, 0, 16), fullSimilarity
 	for _, n := range j.neighbours {
 		switch {
-		case !n.report.Follows || !n.compared:
-		case float64(n.report.StepTime) > maxOutlier*j.stepTime.value:
-			slow = min(slow, math.Abs(n.cosine))
-		default:
-			all = append(all, math.Abs(n.cosine))
+		case !n.report.Follows || n.covered == 0:
+		case float64(n.report.StepTime) <= maxOutlier*j.stepTime.value:
+			all = append(all, n.cosine)
+		case math.Abs(n.cosine) < math.Abs(slow):
+			slow = n.cosine
 		}
 	}
 	if len(all) == 0 {
 		return slow
 	}
-	slices.Sort(all)
+	slices.SortStableFunc(all, func(a, b float64) int { return cmp.Compare(math.Abs(a), math.Abs(b)) })
 	return all[len(all)/2]
 }
 
 // recordBlock updates the measurements that depend on this peer's own training.
-func (j *Job) recordBlock(done protocol.Trained) {
+func (j *Job) recordBlock(done protocol.Trained, slowness float64) {
 	j.peakRate = max(j.peakRate, j.course.Rate)
 	j.losses.add(float64(done.Loss), done.Steps)
 	if len(j.neighbours) == 0 {
 		j.sketch.reset()
 		return
 	}
-	steps := float64(done.Steps) * j.slowness()
-	j.sketch.add(done.Change, steps, j.interval())
+	steps, interval := float64(done.Steps)*slowness, j.interval()
+	j.sketch.add(done.Change, steps, interval)
 	for _, n := range j.neighbours {
-		n.ownStep(j.sketch.latest, n.report.Sketch, steps, j.interval())
+		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval)
 	}
 }
 

@@ -11,20 +11,20 @@ import (
 )
 
 func TestGain(t *testing.T) {
-	// The values were computed independently, for a drift budget of 128.
-	const rescale = driftBudget / 128.0
+	// The values were computed independently from the formula in docs/SCALING.md.
 	for _, c := range []struct{ peers, interval, similarity, decay, want float64 }{
-		{8, 1, 0, 1, 4.300},
-		{8, 8, 0, 1, 3.044},
-		{8, 8, 0.1, 1, 2.606},
-		{8, 32, 0, 0.25, 3.433},
-		{2.6, 8, 0, 1, 2.095},
+		{8, 1, 0, 1, 5.164},
+		{8, 8, 0, 1, 2.961},
+		{8, 8, 0.1, 1, 2.864},
+		{8, 8, -0.25, 1, 2.054},
+		{8, 32, 0, 0.25, 3.074},
+		{2.6, 8, 0, 1, 2.071},
 		{1, 1, 0, 1, 1},
 		{8, 1, 0.5, 0, 1},
 		{8, 1, -0.5, 0, 1},
 		{8, 1, 0, 0, 8},
 	} {
-		got := gainFor(c.peers, redundancy(c.interval, c.similarity, c.decay*rescale))
+		got := gainFor(c.peers, redundancy(c.interval, c.similarity, c.decay))
 		if math.Abs(got-c.want) > 0.001 {
 			t.Errorf("%+v: %.3f", c, got)
 		}
@@ -121,13 +121,13 @@ func allowing(attackers int, gains ...float32) *Job {
 	j := among(1, 1)
 	j.config.Attackers = attackers
 	for i, n := range j.neighbours {
-		n.report.Gain, n.cosine, n.compared = gains[i], 0.18, true
+		n.report.Gain, n.cosine, n.covered = gains[i], 0.25, 1
 	}
 	return j
 }
 
 func TestPeersShareTheirGains(t *testing.T) {
-	own := allowing(0, 0, 0).allowedGain()
+	own := allowing(0, 0, 0).allowedGain(3)
 	for _, c := range []struct {
 		attackers int
 		theirs    []float32
@@ -146,16 +146,16 @@ func TestPeersShareTheirGains(t *testing.T) {
 
 func TestOneNeighbourCannotLowerTheSimilarity(t *testing.T) {
 	j := allowing(0, 0, 0)
-	if j.neighbours[0].cosine = 0; j.similarity() != 0.18 {
-		t.Errorf("similarity %v", j.similarity())
+	if j.neighbours[0].cosine = 0; j.Similarity() != 0.25 {
+		t.Errorf("similarity %v", j.Similarity())
 	}
 }
 
 func TestTheGainGrowsAsTheScheduleDecays(t *testing.T) {
 	j := allowing(0, 0, 0)
-	atPeak := j.allowedGain()
-	if j.course.Rate /= 100; j.allowedGain() <= atPeak {
-		t.Errorf("%.3f after %.3f", j.allowedGain(), atPeak)
+	atPeak := j.allowedGain(3)
+	if j.course.Rate /= 100; j.allowedGain(3) <= atPeak {
+		t.Errorf("%.3f after %.3f", j.allowedGain(3), atPeak)
 	}
 }
 

@@ -98,12 +98,13 @@ func (j *Job) Tick(now protocol.Time) {
 // Rewire sets the number of members, and of this peer's neighbours in the graph.
 func (j *Job) Rewire(members, adjacent int) { j.members, j.adjacent = members, adjacent }
 
-// Link adds a neighbour.
-func (j *Job) Link(peer protocol.Peer) {
-	j.Unlink(peer)
+// Link adds a neighbour. If it replaces an earlier link, it returns the ends of that link's open discrepancies.
+func (j *Job) Link(peer protocol.Peer) []protocol.Discrepancy {
+	ended := j.Unlink(peer)
 	j.finished = slices.DeleteFunc(j.finished, func(s NeighbourStatus) bool { return s.Peer == peer })
 	at, _ := j.search(peer)
 	j.neighbours = slices.Insert(j.neighbours, at, &neighbour{name: peer, perReport: 1, similarity: newSimilarity()})
+	return ended
 }
 
 // Unlink removes a neighbour. It returns the ends of its open discrepancies.
@@ -142,7 +143,7 @@ func (j *Job) Hear(from protocol.Peer, p protocol.Progress) (changes []protocol.
 	switch {
 	case !found:
 		return nil, protocol.ReasonNoLink
-	case !Valid(p):
+	case !valid(p):
 		return nil, protocol.ReasonMalformed
 	}
 	n := j.neighbours[at]
@@ -157,8 +158,8 @@ func (j *Job) Hear(from protocol.Peer, p protocol.Progress) (changes []protocol.
 	return j.compare(n), ""
 }
 
-// Valid reports whether all numbers of a report are within their ranges.
-func Valid(p protocol.Progress) bool {
+// valid reports whether all numbers of a report are within their ranges.
+func valid(p protocol.Progress) bool {
 	within := func(x, limit float64) bool { return x >= 0 && x <= limit } // false for NaN
 	return p.Stage >= protocol.StageWaiting && p.Stage <= protocol.StageAgreeing &&
 		within(p.Position, protocol.MaxPosition) && p.Total <= protocol.MaxPosition &&
@@ -178,10 +179,11 @@ func (j *Job) Report() protocol.Progress {
 
 // Begin returns the clock for a block of at most the given steps, and how many of them remain before the total.
 func (j *Job) Begin(steps int) (protocol.Clock, int) {
-	j.allowed = j.allowedGain()
-	g := j.sharedGain()
+	peers, slowness := j.peers(), j.slowness()
+	j.allowed = j.allowedGain(peers)
+	g := j.sharedGain(peers, slowness)
 	j.counted = max(g*j.stride(), j.neededAdvance())
-	advance := max(g*j.slowness()*j.stride(), j.counted)
+	advance := max(g*slowness*j.stride(), j.counted)
 	j.block, j.began = protocol.Clock{Position: j.position, Advance: advance, Gain: g}, j.now
 	if total := j.Total(); total > 0 {
 		for steps > 1 && j.block.At(steps-1) >= float64(total) {
@@ -203,9 +205,11 @@ func (j *Job) Trained(done protocol.Trained) {
 	}
 	j.steps += uint64(done.Steps)
 	j.recordTimes(done)
-	j.recordBlock(done)
+	j.topSpeed = max(j.topSpeed, j.throughput())
+	slowness := j.slowness()
+	j.recordBlock(done, slowness)
 	j.advance(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.block.Gain*j.stride())))
-	j.recordSpeedup(done)
+	j.recordSpeedup(done, slowness)
 }
 
 // Steps returns the steps that this peer has trained itself.

@@ -28,7 +28,7 @@ const (
 	// rule, the tolerated neighbours are believed to be robustRatio times as fast as the next.
 	MaxSpeedRatio, robustRatio = 64, 1.5
 	// slowWorth is the worth of a slower peer's step. The recipe enlarges its updates, which are stale and noisy.
-	slowWorth = 0.75
+	slowWorth = 0.9
 	// reportDelay is the time by which a neighbour's report may be late for other reasons than its step.
 	reportDelay = protocol.Second / 50
 	// hopDecay lowers a relayed throughput at every hop, so that it expires when its source has left.
@@ -69,10 +69,11 @@ func (j *Job) blockStart() protocol.Time {
 }
 
 // recordSpeedup compares the time of a block with what the fastest peer alone would need for the same advance.
-func (j *Job) recordSpeedup(done protocol.Trained) {
+func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), j.position-j.witnessed
 	if j.lastTrained != 0 && !done.Untimed {
-		alone := float64(moved * seconds(j.computeTime.value/j.slowness()))
+		alone := float64(moved * seconds(j.computeTime.value/slowness))
+		alone *= min(j.block.Gain*j.stride()/j.counted, 1) // steps skipped for a deadline were not trained sooner
 		if len(j.neighbours) == 0 {
 			alone = took
 		}

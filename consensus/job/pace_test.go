@@ -123,7 +123,7 @@ func TestALimitAndATotal(t *testing.T) {
 		{0, 0, 0}, {5, 0, 5}, {0, 7, 7}, {5, 7, 5}, {9, 7, 7}, {0, 1 << 63, protocol.MaxPosition},
 	} {
 		j := New(Config{Limit: c[0]})
-		if train(j, protocol.Course{Total: c[1], Rate: math.NaN()}); j.Total() != c[2] || !Valid(withStage(j.Report())) {
+		if train(j, protocol.Course{Total: c[1], Rate: math.NaN()}); j.Total() != c[2] || !valid(withStage(j.Report())) {
 			t.Errorf("%v: %v", c, j.Report())
 		}
 	}
@@ -151,6 +151,10 @@ func TestADiscrepancyBeginsOnceAndEnds(t *testing.T) {
 	if begun := hear(0.01, 3*lasting); len(begun) != 1 || !begun[0].On || begun[0].What != protocol.OtherRate {
 		t.Errorf("a lasting one gives %v", begun)
 	}
+	if ended := j.Link("a"); len(ended) != 1 || ended[0].On {
+		t.Errorf("a new link gives %v", ended)
+	}
+	hear(0.01, 3*lasting)
 	if ended := j.Unlink("a"); len(ended) != 1 || ended[0].On {
 		t.Errorf("a departure gives %v", ended)
 	}

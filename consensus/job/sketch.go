@@ -128,16 +128,18 @@ func (s *sketch) scales() []float64 {
 
 // similarity averages the cosine between this peer's updates and a neighbour's.
 type similarity struct {
-	cosine   float64
-	compared bool    // cosine has had a sample
-	steps    float64 // of the fastest peer since then
-	arrival  float64 // the cosine when the neighbour's last sketch arrived
-	arrived  bool    // that was after this peer's last step
+	cosine  float64
+	covered float64 // steps of the fastest peer up to the last sample; 0: there was none
+	steps   float64 // since then
+	arrival float64 // the cosine when the neighbour's last sketch arrived
+	arrived bool    // that was after this peer's last step
 }
 
 const (
 	// fullSimilarity is the cosine from which the gain is 1. A new neighbour starts there.
 	fullSimilarity = 0.5
+	// priorSteps is the weight of that start, in steps.
+	priorSteps = 2
 	// similarityWindow is the least number of steps over which the cosine is averaged.
 	similarityWindow = 16
 )
@@ -161,8 +163,9 @@ func (s *similarity) ownStep(own, theirs []byte, steps, interval float64) {
 	if math.Abs(s.arrival) > math.Abs(sample) {
 		sample = s.arrival
 	}
-	s.cosine += float64((sample - s.cosine) * s.steps / (s.steps + max(similarityWindow, interval)))
-	s.compared, s.arrived, s.steps = true, false, 0
+	window := min(max(similarityWindow, interval), priorSteps+s.covered)
+	s.cosine += float64((sample - s.cosine) * s.steps / (s.steps + window))
+	s.covered, s.arrived, s.steps = s.covered+s.steps, false, 0
 }
 
 // cosine returns the cosine between two sketches. It is 1 if either is zero.

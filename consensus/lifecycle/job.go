@@ -61,7 +61,7 @@ func (m *Machine) observeEvent(ev consensus.Event) (handled bool) {
 	switch e := ev.(type) {
 	case consensus.Joined:
 		if !e.NoClock {
-			m.job.Link(e.Peer)
+			m.emitAll(m.job.Link(e.Peer))
 			m.job.untold = append(m.job.untold, e.Peer)
 		}
 	case consensus.Left:

@@ -75,6 +75,36 @@ func (o odometer) Step(x []float32) (float32, error) {
 	return o.bowl.Step(x[1:])
 }
 
+// With momentum, a gradient that is half a step late makes a rate unstable that is safe on one machine.
+func TestOldEstimatesDoNotMakeMomentumUnstable(t *testing.T) {
+	r := newRun(t, "auto", 300, equal(4), func(r *run) {
+		for i, b := range r.bowls {
+			b.peak, b.noise = 1, 0.01
+			r.config.Peers[i].Trainer = heavyBall{b, make([]float32, dimension)}
+		}
+	})
+	r.runSteps(100)
+	if x := r.Machine("p0").Params()[0]; math.Abs(float64(x)) > 0.1 {
+		t.Errorf("a parameter has moved from 1 to %v, not to 0", x)
+	}
+}
+
+// heavyBall adds a momentum of 0.9 to a bowl.
+type heavyBall struct {
+	*bowl
+	velocity []float32
+}
+
+func (h heavyBall) Step(x []float32) (float32, error) {
+	before := slices.Clone(x)
+	loss, err := h.bowl.Step(x)
+	for i := range x {
+		x[i] += 0.9 * h.velocity[i]
+		h.velocity[i] = x[i] - before[i]
+	}
+	return loss, err
+}
+
 func TestALonePeerTrainsAsTheScriptDoes(t *testing.T) {
 	for _, info := range consensus.Recipes() {
 		r := newRun(t, info.Name, 200, equal(1))

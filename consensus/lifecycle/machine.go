@@ -194,6 +194,9 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.beginEnding(&ending{average: true, together: m.ending == nil && m.job != nil && m.job.Conclude()})
 	case consensus.Leaving:
 		m.handleLeaving(e)
+	case consensus.Refetch:
+		m.halted = m.halted && m.ending != nil // the limit is reached again once the model has arrived
+		m.forward(ev)
 	case consensus.Restart:
 		m.handleRestart()
 	default:
@@ -301,6 +304,7 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 	}
 	if m.job != nil {
 		m.countBlock(done)
+		done.Similarity, changed = m.job.Similarity(), true
 	}
 	if x := m.guard.Trained(m.block, done); m.guard.Anchored() {
 		done.Params, changed = x, true
@@ -315,7 +319,7 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 // recipeConfig returns the configuration for a new machine of the recipe, which replaces the current one.
 func (m *Machine) recipeConfig() consensus.Config {
 	c := m.config.Config
-	c.Params = m.recipe.Params()
+	c.Params, c.Held = m.recipe.Params(), !m.start.over
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -113,6 +114,44 @@ func TestAPeerThatHoldsItsFirstStepServesItsInitialModel(t *testing.T) {
 			if s := m.Recipe().Snapshots(); len(s) != 1 || s[0].Round == 0 || !slices.Equal(s[0].Params, []float32{1, 2}) {
 				t.Errorf("%s, min_peers %d: it offers %v", recipe, minPeers, s)
 			}
+		}
+	}
+}
+
+// Peers that fetch the same initial model must not wait for each other's first estimate while its donor trains.
+func TestPeersThatFetchTheInitialModelBeginAtOnce(t *testing.T) {
+	graph, err := topology.Generate(topology.Spec{Graph: "full", N: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for steps, want := range map[uint64]bool{0: true, 100: false} {
+		m, err := lifecycle.New(lifecycle.Config{
+			Config: consensus.Config{
+				Self: "b", Members: []consensus.Peer{"a", "b", "c"}, Graph: graph, Params: []float32{3, 4}, Join: true,
+				Options: consensus.Options{Recipe: "auto"},
+			},
+			Clock: true, OwnInitial: true, MinPeers: 3,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		waiting, trains := protocol.Progress{Stage: protocol.StageWaiting}, false
+		for _, event := range []consensus.Event{
+			consensus.Wake{},
+			consensus.StateFetched{Snapshot: consensus.Snapshot{Origin: "a", Round: 1, Steps: steps, Params: []float32{1, 2}}},
+			consensus.Wake{},
+			consensus.Joined{Peer: "a"},
+			consensus.Joined{Peer: "c"},
+			consensus.Received{From: "a", Message: waiting},
+			consensus.Received{From: "c", Message: waiting},
+		} {
+			for _, effect := range m.Step(1, event) {
+				block, ok := effect.(consensus.Train)
+				trains = trains || ok && slices.Equal(block.Params, []float32{1, 2})
+			}
+		}
+		if trains != want {
+			t.Errorf("from a model of %d steps, it trains at once: %v", steps, trains)
 		}
 	}
 }

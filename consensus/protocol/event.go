@@ -66,6 +66,9 @@ type Trained struct {
 	// A run with a clock reads these.
 	Course Course
 	Change []float32 // in place: the block's update at the positions of Train.Sample
+
+	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
+	Similarity float64
 }
 
 // Sent reports that an estimate has left the uplink. Over libp2p, the neighbour has acknowledged it.

@@ -51,7 +51,8 @@ const (
 type auto struct {
 	pacer
 	balance
-	clocked bool // see Options.Clocked
+	clocked  bool // see Options.Clocked
+	forecast forecast
 }
 
 func buildAuto(o Options) engine.Policy {
@@ -133,6 +134,7 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 		pieces = int(min(beats+0.5, maxGain))
 	}
 	if a.clocked && slownessOf(m, m.Timing().Step, a.reference(m, a.beat)) == 1 {
+		a.forecast.record(done)
 		gain = min(gain, 1+a.Lag) // the clock counts all fast peers alike, however their step times vary
 	}
 	gain = min(gain, a.stableGain(done.Steps, pieces))
@@ -181,14 +183,17 @@ func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 	if !m.Any(usesMedian) {
 		boundStaleness(terms)
 	}
-	a.Lag = lagOf(terms)
+	behind := 0.0
 	for i, n := range sources {
 		if t := terms[i+1]; a.clocked && t.slowness == 1 && terms[0].slowness == 1 {
-			a.Lag += float64(t.weight * beatsBehind(m, n, a.beat))
+			behind += float64(t.weight * beatsBehind(m, n, a.beat))
 		}
 		mix.AddReplica(n, policy.Damp(terms[i+1].weight, m.Age(n), a.beat))
 	}
+	a.Lag = lagOf(terms) + a.forecast.divide(behind)
 }
+
+func (a *auto) Mixed(m *engine.Machine, _ *engine.Mix) { a.forecast.apply(m) }
 
 func (a *auto) Save(m *engine.Machine, s *protocol.State) {
 	a.pacer.Save(m, s)

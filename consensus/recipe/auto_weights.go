@@ -182,16 +182,3 @@ func lagOf(terms []term) float64 {
 	}
 	return lag / math.Sqrt(max(fast, 1))
 }
-
-// beatsBehind returns how long ago n published its estimate, in beats. Mixing it with weight w undoes w times that many
-// beats of progress, which the run's clock has counted.
-func beatsBehind(m *engine.Machine, n *engine.Neighbour, beat protocol.Duration) float64 {
-	const (
-		transit = 0.7 // of the time to send to all neighbours, on average
-		most    = 1.5 // an older estimate loses weight instead
-	)
-	if beat == 0 {
-		return 0
-	}
-	return min(float64(m.Age(n)+m.Timing().Send.Times(transit))/float64(beat), most)
-}

@@ -64,6 +64,7 @@ type Config struct {
 	Seed       uint64
 	Pool       shard.Pool
 	Join       bool
+	Held       bool
 	SaveEvery  protocol.Duration
 	MaxAhead   int
 	Split      func(n int, run func(lo, hi int))

@@ -75,7 +75,8 @@ func (m *Machine) Joining() bool {
 func (m *Machine) AwaitsNeighbours() bool { return m.startup.stage == bootstrapping && !m.started() }
 
 func (m *Machine) maybeStart() {
-	if m.startup.stage == bootstrapping && m.startup.deadline == 0 {
+	initial := m.config.Held && m.model.steps == 0
+	if m.startup.stage == bootstrapping && m.startup.deadline == 0 && !initial {
 		m.startup.deadline = m.now.Add(BootstrapTimeout)
 	}
 	if m.now >= m.startup.deadline {
