@@ -135,12 +135,12 @@ def start(options: argparse.Namespace, scripts: Sequence[Sequence[str]]) -> Iter
         yield agents
 
 
-def watch(agents: Sequence[Agent], until: Callable[[], bool] = lambda: False) -> None:
-    """Sample memory every 20 ms until a condition holds or all agents have exited."""
+def watch(agents: Sequence[Agent], until: Callable[[], bool] = lambda: False, interval: float = 0.02) -> None:
+    """Sample memory every interval seconds until a condition holds or all agents have exited."""
     while sum(agent.sample() for agent in agents) and not until():
         if memory("meminfo", "MemAvailable") < RESERVE:
             raise Failed("the machine is out of memory: use fewer peers or parameters")
-        time.sleep(0.02)
+        time.sleep(interval)
 
 
 def memory_target(parameters: int) -> float:

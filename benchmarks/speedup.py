@@ -2,13 +2,14 @@
 
 make build && python3 benchmarks/speedup.py [--plots docs/plots]
 
-Starling runs in real time with real agents and paced steps, so leave the machine idle. Its time runs from the first
-step to the last peer's final model. A late step is one that took longer than its pace: the machine is overloaded.
+Starling runs in real time with real agents and paced steps, so leave the machine idle. Several runs share it. A run's
+time is from its first step to the last peer's final model. A late step is one that took longer than its pace: the
+machine is overloaded.
 
-The baselines train unpaced in one process. One machine's time is its steps times the pace, plus the measured overhead
-of pacing. DDP's is the number of steps with which it reaches the lone loss, interpolated between schedules of different
-lengths, times the pace. This favours DDP: it communicates for free, and the length and the best of its rates (the
-script's, and 1, 2 and 4 times the tuned one) are chosen for each seed on the held-out data.
+The baselines train unpaced in one process. One machine's time is its steps times the pace. DDP's is the number of steps
+with which it reaches the lone loss, interpolated between schedules of different lengths, times the pace. This favours
+DDP: it communicates for free, and the length and the best of its rates (the script's, and 1, 2 and 4 times the tuned
+one) are chosen for each seed on the held-out data.
 
 Needs Linux, Go, PyTorch and two cores. The task cnn needs Fashion-MNIST. lora and full need transformers and peft, and
 full needs 2.5 GB of memory per peer.
@@ -18,13 +19,14 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Iterator
 from fractions import Fraction
 from pathlib import Path
 
 import agents
 import plot
-from speedup_compare import Comparison, compare, curves, table
-from speedup_plan import ARMS, EQUAL, TASKS, Trial
+from speedup_compare import Comparison, compare, curves, mesh_trial, table
+from speedup_plan import ARMS, TASKS, Trial
 from speedup_runs import Runs
 
 
@@ -47,7 +49,7 @@ def parse() -> argparse.Namespace:
     add("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")
     add("--steps", type=int, help="of the script, in place of each task's own")
     add("--pace", type=positive, default=1, help="factor on each task's step time")
-    add("--pace-by-peers", action="store_true", help="saves time: shortens the steps of N peers to N/8 of the pace")
+    add("--at-once", type=int, help="peers of all runs that train at the same time, in place of each task's own")
     add("--results", type=Path, default=agents.ROOT / "runs/speedup.json", help="finished runs, which are not repeated")
     add("--again", action="store_true", help="repeat the runs of Starling, as after a change to it")
     add("--plots", type=Path, default=agents.ROOT / "runs", help="a directory for the plots; default: runs")
@@ -61,25 +63,34 @@ def parse() -> argparse.Namespace:
     return options
 
 
-def measure(runs: Runs, task: str, rate: Fraction, options: argparse.Namespace) -> dict[str, list[Comparison]]:
-    """Return the results of the arms for all seeds. An arm with a failed run is reported and left out."""
-    recipe, arms = TASKS[task], {}
-    lone = [Trial(task, options.steps or recipe.steps, float(rate) * recipe.lr, seed) for seed in options.seeds]
-    for arm in options.arms:
-        pace = recipe.pace * float(options.pace) * (len(ARMS[arm].speeds) / max(EQUAL) if options.pace_by_peers else 1)
-        try:
-            arms[arm] = [compare(runs.result, trial, arm, pace, " ".join(options.set)) for trial in lone]
-        except agents.Failed as error:
-            print(f"{task}, {arm}: {error}", file=sys.stderr)
-    return arms
+def lone_trials(task: str, rate: Fraction, options: argparse.Namespace) -> list[Trial]:
+    """Return one machine's run for each seed."""
+    recipe = TASKS[task]
+    return [Trial(task, options.steps or recipe.steps, float(rate) * recipe.lr, seed) for seed in options.seeds]
+
+
+def measure(runs: Runs, task: str, options: argparse.Namespace) -> Iterator[dict[str, list[Comparison]]]:
+    """Yield the results of the arms for all seeds, for each rate. An arm with a failed run is reported and left out."""
+    pace, settings = TASKS[task].pace * float(options.pace), " ".join(options.set)
+    lone = [lone_trials(task, rate, options) for rate in options.rates]
+    real = [arm for arm in options.arms if ARMS[arm].system == "starling"]
+    meshes = [mesh_trial(trial, arm, pace, settings) for trials in lone for trial in trials for arm in real]
+    runs.run_together(meshes, options.at_once or TASKS[task].at_once)
+    for trials in lone:
+        arms = {}
+        for arm in options.arms:
+            try:
+                arms[arm] = [compare(runs.result, trial, arm, pace, settings) for trial in trials]
+            except agents.Failed as error:
+                print(f"{task}, {arm}: {error}", file=sys.stderr)
+        yield arms
 
 
 def main() -> None:
     options = parse()
     runs, failed = Runs(options), 0
     for task in options.tasks:
-        for rate in options.rates:
-            arms = measure(runs, task, rate, options)
+        for rate, arms in zip(options.rates, measure(runs, task, options)):
             failed += len(set(options.arms) - set(arms))
             title = f"{TASKS[task].title}, at {rate} times the tuned rate"
             print(f"\n{title}; {options.steps or TASKS[task].steps} steps\n", *table(task, arms), sep="\n", flush=True)

@@ -38,12 +38,17 @@ def ddp(run: Run, lone: Trial, peers: int, rates: Sequence[float]) -> Result:
     return Result(goal, [steps] * peers, 0)
 
 
+def mesh_trial(lone: Trial, arm: str, pace: float, settings: str) -> Trial:
+    """Return the run of Starling that trains the script of a lone run."""
+    return lone._replace(peers=len(ARMS[arm].speeds), arm=arm, pace=pace, settings=settings)
+
+
 def compare(run: Run, lone: Trial, arm: str, pace: float, settings: str = "") -> Comparison:
     """Run an arm and its lone run."""
     system, peers, alone = ARMS[arm].system, len(ARMS[arm].speeds), run(lone)
     if system == "starling":
-        result = run(lone._replace(peers=peers, arm=arm, pace=pace, settings=settings))
-        return Comparison((lone.steps * pace + alone.seconds) / result.seconds, alone.loss, result)
+        result = run(mesh_trial(lone, arm, pace, settings))
+        return Comparison(lone.steps * pace / result.seconds, alone.loss, result)
     rates = [lone.lr, *(factor * TASKS[lone.task].lr for factor in DDP_RATES if system == "ddp-best")]
     result = alone if system == "alone" else ddp(run, lone, peers, rates)
     return Comparison(lone.steps / result.steps[0], alone.loss, result)

@@ -1,14 +1,11 @@
-"""The training loops of speedup.py: speedup_loops.py TRIAL_AS_JSON IMAGES RESULT_FOLDER [PEER]"""
+"""The training loops of speedup.py."""
 
 from __future__ import annotations
 
 import hashlib
 import json
 import random
-import statistics
-import sys
 import time
-import timeit
 from collections.abc import Sequence
 from pathlib import Path
 from types import MethodType
@@ -18,6 +15,7 @@ import starling
 import torch
 from finetune import save
 from speedup_plan import ARMS, Result, Trial
+from speedup_process import accelerator, when_idle
 from speedup_tasks import Task, load
 
 
@@ -26,13 +24,12 @@ def generator(trial: Trial, peer: int) -> torch.Generator:
     return torch.Generator().manual_seed(1000 * trial.seed + peer)
 
 
-def train_step(task: Task, trial: Trial, step: int, generators: Sequence[torch.Generator]) -> None:
-    """Train on one batch from each generator."""
+def compute_gradient(task: Task, trial: Trial, step: int, generators: Sequence[torch.Generator]) -> None:
+    """Prepare the optimizer's step on one batch from each generator."""
     for group in task.optimizer.param_groups:
         group["lr"] = trial.lr * task.schedule(step, trial.steps)
     task.optimizer.zero_grad()
     task.loss(torch.cat([torch.randint(task.rows, (task.batch,), generator=g) for g in generators])).backward()
-    task.optimizer.step()
 
 
 class Pacer:
@@ -51,19 +48,14 @@ class Pacer:
         optimizer.step = MethodType(paced, optimizer)
 
 
-def sleep_overhead() -> float:
-    """Measure the seconds by which a paced step overshoots."""
-    seconds = 0.005
-    return statistics.median(timeit.repeat(lambda: time.sleep(seconds), number=1, repeat=21)) - seconds
-
-
 def unpaced(task: Task, trial: Trial) -> Result:
     """Train alone, or as DDP does on the batches of all peers. BatchNorm then sees them all, as SyncBatchNorm does."""
     generators = [generator(trial, peer) for peer in range(trial.peers)]
     for step in range(trial.steps):
-        train_step(task, trial, step, generators)
+        compute_gradient(task, trial, step, generators)
+        task.optimizer.step()
     with torch.no_grad():
-        return Result(task.held_out_loss(), [trial.steps] * trial.peers, trial.steps * sleep_overhead())
+        return Result(task.held_out_loss(), [trial.steps] * trial.peers, 0)
 
 
 def fingerprint(model: Any) -> str:
@@ -77,27 +69,28 @@ def fingerprint(model: Any) -> str:
 
 def mesh_peer(task: Task, trial: Trial, folder: Path, peer: int) -> dict[str, Any]:
     """Train in real time. Times are comparable between peers, because they share the machine's monotonic clock."""
-    arm, pacer = ARMS[trial.arm], Pacer(task.optimizer)
+    arm, pacer, device = ARMS[trial.arm], Pacer(task.optimizer), accelerator()
     batches, noise, starts = [generator(trial, peer)], random.Random(f"{trial.seed} {peer}"), []
     starling.wrap(task.optimizer, task.model)
     for step in starling.steps(trial.steps):
         starts.append(time.monotonic())
         pacer.deadline = starts[-1] + trial.pace / arm.speeds[peer] * (1 + noise.uniform(-arm.jitter, arm.jitter))
-        train_step(task, trial, step, batches)
+        device.submit(compute_gradient, task, trial, step, batches).result()
+        task.optimizer.step()
     ended = time.monotonic()
     (folder / f"ended-{peer}").touch()
     while len(list(folder.glob("ended-*"))) < trial.peers:  # scoring would take cores from the peers that still train
         time.sleep(0.05)
+    model = fingerprint(task.model)
     measured = {"began": min(starts, default=ended), "ended": ended, "steps": len(starts), "late": pacer.late}
-    with torch.no_grad():
-        return {**measured, "model": fingerprint(task.model), "loss": task.held_out_loss()}
+    try:
+        (folder / f"scored-{model}").touch(exist_ok=False)
+    except FileExistsError:  # another peer scores the same bits
+        return {**measured, "model": model}
+    return {**measured, "model": model, "loss": when_idle(torch.no_grad()(task.held_out_loss))}
 
 
 def main(settings: str, images: str, results: str, peer: str = "") -> None:
     trial, folder = Trial(*json.loads(settings)), Path(results)
-    task = load(trial.task, trial.seed, Path(images))
+    task = when_idle(lambda: load(trial.task, trial.seed, Path(images)))
     save(folder / f"result{peer}.json", mesh_peer(task, trial, folder, int(peer)) if peer else unpaced(task, trial))
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])

@@ -11,14 +11,15 @@ class Recipe(NamedTuple):
     title: str
     steps: int
     lr: float
-    pace: float  # seconds of a step; eight peers and their agents then fit on two cores
+    pace: float  # seconds of a step
+    at_once: int  # peers of all runs that fit on two cores at that pace, with their agents
 
 
 TASKS = {
-    "transformer": Recipe("a transformer from scratch", 2048, 6e-3, 0.1),
-    "cnn": Recipe("a CNN with SGD and BatchNorm", 2048, 0.04, 0.06),
-    "lora": Recipe("distilgpt2 with LoRA", 256, 2e-3, 1.5),
-    "full": Recipe("distilgpt2, all parameters", 128, 2e-4, 6.0),
+    "transformer": Recipe("a transformer from scratch", 2048, 6e-3, 0.25, 16),
+    "cnn": Recipe("a CNN with SGD and BatchNorm", 2048, 0.04, 0.2, 24),
+    "lora": Recipe("distilgpt2 with LoRA", 256, 2e-3, 1.5, 8),
+    "full": Recipe("distilgpt2, all parameters", 128, 2e-4, 6.0, 8),
 }
 
 
@@ -68,6 +69,6 @@ class Result(NamedTuple):
 
     loss: float  # held out; the highest of all peers
     steps: list[float]  # of each peer
-    seconds: float  # from the first step to the last peer's final model; of an unpaced run, what pacing would add
+    seconds: float  # from the first step to the last peer's final model; 0 for an unpaced run
     identical: bool = True  # all peers ended with the same bits
     late: float = 0  # fraction of the steps that took longer than their pace

@@ -8,13 +8,15 @@ import math
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from pathlib import Path
 
 import agents
 from finetune import save
 from speedup_plan import ARMS, Result, Trial
 
-LOOPS = [sys.executable, str(agents.ROOT / "benchmarks/speedup_loops.py")]
+LOOPS = [sys.executable, str(agents.ROOT / "benchmarks/speedup_process.py")]
 
 
 def finite(loss: float) -> float:
@@ -35,13 +37,13 @@ def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Na
     settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set]
     scripts = [[*script, str(peer)] for peer in range(trial.peers)]
     with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts) as started:
-        agents.watch(started)
+        agents.watch(started, interval=0.5)
     peers = [json.loads(file.read_text()) for file in sorted(folder.glob("result*.json"))]
     if len(peers) < trial.peers:
         raise agents.Failed(f"only {len(peers)} of {trial.peers} peers have a result: see their output with --logs")
     steps = [peer["steps"] for peer in peers]
     return Result(
-        loss=max(finite(peer["loss"]) for peer in peers),
+        loss=max(finite(peer["loss"]) for peer in peers if "loss" in peer),
         steps=steps,
         seconds=max(peer["ended"] for peer in peers) - min(peer["began"] for peer in peers),
         identical=len({peer["model"] for peer in peers}) == 1,
@@ -57,18 +59,45 @@ class Runs:
         saved = json.loads(options.results.read_text()) if options.results.exists() else []
         self._results = {Trial(*trial): Result(*result) for trial, result in saved}
         self._stale = {trial for trial in self._results if trial.arm and options.again}
+        self._failures: dict[Trial, agents.Failed] = {}
 
     def result(self, trial: Trial) -> Result:
         """Return the saved result of a trial, or run it."""
-        if trial in self._results and trial not in self._stale:
-            return self._results[trial]
-        print(trial, file=sys.stderr, flush=True)
+        if trial in self._failures:
+            raise self._failures[trial]
+        if not self._has(trial):
+            self._save(trial, self._run(trial))
+        return self._results[trial]
+
+    def run_together(self, trials: Sequence[Trial], at_once: int) -> None:
+        """Run the trials without a result, as many at a time as have at_once peers between them."""
+        waiting = [trial for trial in dict.fromkeys(trials) if not self._has(trial)]
+        running: dict[Future[Result], Trial] = {}
+        with ThreadPoolExecutor(max(at_once, 1)) as pool:
+            while waiting or running:
+                free = at_once - sum(trial.peers for trial in running.values())
+                if trial := next((trial for trial in waiting if trial.peers <= free or not running), None):
+                    waiting.remove(trial)
+                    running[pool.submit(self._run, trial)] = trial
+                    continue
+                for future in wait(running, return_when=FIRST_COMPLETED).done:
+                    trial = running.pop(future)
+                    try:
+                        self._save(trial, future.result())
+                    except agents.Failed as error:
+                        self._failures[trial] = error
+
+    def _has(self, trial: Trial) -> bool:
+        return trial in self._results and trial not in self._stale
+
+    def _run(self, trial: Trial) -> Result:
         with tempfile.TemporaryDirectory() as name:
             script, folder = [*LOOPS, json.dumps(trial), str(self._options.images.resolve()), name], Path(name)
-            result = run_mesh(trial, script, folder, self._options) if trial.arm else run_unpaced(script, folder)
-        print(" ", result, file=sys.stderr, flush=True)
+            return run_mesh(trial, script, folder, self._options) if trial.arm else run_unpaced(script, folder)
+
+    def _save(self, trial: Trial, result: Result) -> None:
+        print(trial, result, sep="\n  ", file=sys.stderr, flush=True)
         self._results[trial] = result
         self._stale.discard(trial)
         self._options.results.parent.mkdir(parents=True, exist_ok=True)
         save(self._options.results, list(self._results.items()))
-        return result

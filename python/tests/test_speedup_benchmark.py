@@ -1,7 +1,9 @@
 """The comparisons of benchmarks/speedup.py."""
 
+import argparse
 import importlib
 import math
+import threading
 from pathlib import Path
 
 import pytest
@@ -18,9 +20,9 @@ def test_arms_are_compared_at_the_lone_loss(monkeypatch):
     def run(trial):
         if trial.arm:
             loss = {"equal-2": 2.0, "equal-4": 2.5, "uneven": 1.5}[trial.arm]
-            return module.Result(loss, [400, 400, 200, 40][: trial.peers], 52, identical=trial.arm != "uneven")
+            return module.Result(loss, [400, 400, 200, 40][: trial.peers], 51.2, identical=trial.arm != "uneven")
         worth = trial.steps / 1024 * trial.peers**0.5 * trial.lr / lone.lr
-        return module.Result(2 - math.log2(worth) if trial.lr < 3 * lone.lr else math.inf, [trial.steps], 1.6)
+        return module.Result(2 - math.log2(worth) if trial.lr < 3 * lone.lr else math.inf, [trial.steps], 0)
 
     names = ["equal-2", "equal-4", "uneven", "ddp-8", "ddp-best-2", "ddp-best-8"]
     arms = {arm: [module.compare(run, lone, arm, pace=0.1)] for arm in names}
@@ -36,3 +38,30 @@ def test_arms_are_compared_at_the_lone_loss(monkeypatch):
         "| DDP on 8, best rate | 5.66x (5.66 to 5.66) | 181 | 2.000 | +0.000 | - | - | - |",
     ]
     assert module.curves("cnn", arms)["DDP, best rate"] == [(1, 1), (2, 2), (8, pytest.approx(2 * 8**0.5))]
+
+
+@pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
+def test_runs_share_the_machine_and_a_failure_spares_the_others(monkeypatch, tmp_path):
+    monkeypatch.syspath_prepend(str(BENCHMARKS))
+    module = importlib.import_module("speedup_runs")
+    options = argparse.Namespace(results=tmp_path / "results.json", again=False, images=tmp_path)
+    trials = [module.Trial("cnn", 8, 0.1, seed, peers, "arm") for seed, peers in enumerate([2, 2, 8, 3])]
+    together, running, loads = threading.Barrier(2), [], []
+
+    def run_mesh(trial, *_):
+        running.append(trial.peers)
+        loads.append(sum(running))
+        if trial.peers == 2:
+            together.wait(60)
+        running.remove(trial.peers)
+        if trial.peers == 3:
+            raise module.agents.Failed("broken")
+        return module.Result(trial.seed, [8], 1)
+
+    monkeypatch.setattr(module, "run_mesh", run_mesh)
+    runs = module.Runs(options)
+    runs.run_together(trials, at_once=4)
+    with pytest.raises(module.agents.Failed, match="broken"):
+        runs.result(trials[3])
+    assert [module.Runs(options).result(trial).loss for trial in trials[:3]] == [0, 1, 2]
+    assert sorted(loads) == [2, 3, 4, 8]
