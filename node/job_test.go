@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
@@ -20,9 +21,11 @@ func oneJob(c *Config, recipe settings.Recipe, minPeers int) *Config {
 	return c
 }
 
-// How many steps the peers save depends on how often a loaded machine lets them exchange. Package lifecycle tests that
-// in virtual time.
 func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
+	step := 20 * time.Millisecond
+	if testkit.Race { // instrumented agents need 170 ms to exchange the model, and rare exchanges lower the gain
+		step = 50 * time.Millisecond
+	}
 	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
 		t.Run(string(recipe), func(t *testing.T) {
 			t.Parallel()
@@ -32,7 +35,7 @@ func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 				c, said := oneJob(agentConfig(t, name), recipe, 0), &console{}
 				c.Train.Stop.Steps, c.Train.Task.Batch, c.Train.LR = 600, 2, 0.02
 				c.Train.LRSchedule = train.Schedule{Kind: "cosine", Steps: 600}
-				c.Worker.Compute.Step.Duration = settings.Duration(10 * time.Millisecond)
+				c.Worker.Compute.Step.Duration = settings.Duration(step)
 				if i == 0 { // the others learn it from this peer
 					c.Train.MinPeers, said = 3, &first
 				} else {
@@ -51,7 +54,7 @@ func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 					t.Error("a peer that waits for others says that it trains")
 				}
 				same := slices.Equal(p.result.Params, peers[0].result.Params)
-				if r := p.result; r.Reason != reasonSteps || r.Steps >= 600 || !same {
+				if r := p.result; r.Reason != reasonSteps || r.Steps > 500 || !same {
 					t.Errorf("%s after %d steps; the same model: %v", r.Reason, r.Steps, same)
 				}
 			}
