@@ -24,6 +24,27 @@ func (m *Mesh) Addrs() []string {
 	return withID(m.host.ID(), append(slices.DeleteFunc(addrs, manet.IsIPLoopback), local...))
 }
 
+// ExpectedAddrs returns the addresses at which a mesh with this Config.Listen can be dialled once it is open, best first
+// and without an ID. It leaves out addresses that are invalid or have port 0.
+func ExpectedAddrs(listen []string) []string {
+	var listeners []ma.Multiaddr
+	for _, text := range listen {
+		addr, err := ma.NewMultiaddr(text)
+		if err == nil && manet.IsThinWaist(addr) && len(addr) > 1 && addr[1].Value() != "0" {
+			listeners = append(listeners, addr)
+		}
+	}
+	usable, private := transport.OnInterfaces(listeners)
+	if len(usable) == 0 {
+		usable = private
+	}
+	var texts []string
+	for _, addr := range usable {
+		texts = append(texts, addr.String())
+	}
+	return texts
+}
+
 // maxEntries bounds the result of EntryAddrs.
 const maxEntries = 8
 

@@ -6,8 +6,7 @@ import (
 	"io"
 	"os"
 
-	manet "github.com/multiformats/go-multiaddr/net"
-
+	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -60,8 +59,7 @@ func recordLaunch(c *node.Config) (remove func()) {
 		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Script: script, Entry: c.Network.Announce,
 	}
 	if len(record.Entry) == 0 {
-		interfaces, _ := manet.InterfaceMultiaddrs() // without them, only explicit addresses remain
-		record.Entry = dialable(c.Network.Listen, interfaces)
+		record.Entry = gossip.ExpectedAddrs(c.Network.Listen)
 	}
 	if file.Truncate(0) == nil {
 		_ = printJSON(file, record) // readers ignore an incomplete record

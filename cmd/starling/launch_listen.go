@@ -16,7 +16,7 @@ func reservePorts(listen []string) (pinned []string, held []io.Closer) {
 	pinned = slices.Clone(listen)
 	for i, text := range listen {
 		addr, err := ma.NewMultiaddr(text)
-		if err != nil || !hasPortZero(addr) || addr[1].Code() != ma.P_TCP {
+		if err != nil || len(addr) < 2 || addr[1].Code() != ma.P_TCP || addr[1].Value() != "0" {
 			continue
 		}
 		if reserved, ends, err := reservePort(addr[:2]); err == nil { // otherwise the mesh selects one or reports the error
@@ -25,8 +25,6 @@ func reservePorts(listen []string) (pinned []string, held []io.Closer) {
 	}
 	return pinned, held
 }
-
-func hasPortZero(addr ma.Multiaddr) bool { return len(addr) > 1 && addr[1].Value() == "0" }
 
 // reservePort opens a connection to a free port of this machine and closes the listener. While that connection is
 // open, the system does not hand out the port, but a new listener may ask for it, as a restarted server does.
@@ -50,28 +48,3 @@ func reservePort(addr ma.Multiaddr) (reserved ma.Multiaddr, ends []io.Closer, er
 
 // reserveTimeout bounds the wait on a machine whose firewall drops local connections.
 const reserveTimeout = time.Second
-
-// dialable returns the addresses at which listeners with a known port can be dialled, public ones first. A wildcard
-// stands for the addresses of the interfaces, and for loopback only if there are no others.
-func dialable(listen []string, interfaces []ma.Multiaddr) []string {
-	interfaces = slices.DeleteFunc(slices.Clone(interfaces), manet.IsIP6LinkLocal)
-	if others := slices.DeleteFunc(slices.Clone(interfaces), manet.IsIPLoopback); len(others) > 0 {
-		interfaces = others
-	}
-	var public, private []string
-	for _, text := range listen {
-		addr, err := ma.NewMultiaddr(text)
-		if err != nil || !manet.IsThinWaist(addr) || hasPortZero(addr) {
-			continue
-		}
-		resolved, _ := manet.ResolveUnspecifiedAddress(addr, interfaces) // none if no interface has that IP version
-		for _, a := range resolved {
-			if isPublic(a.String()) {
-				public = append(public, a.String())
-			} else {
-				private = append(private, a.String())
-			}
-		}
-	}
-	return append(public, private...)
-}

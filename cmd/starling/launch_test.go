@@ -1,14 +1,10 @@
 package main
 
 import (
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 func TestInviteWorksBeforeTheScriptHasLoadedItsModel(t *testing.T) {
@@ -60,28 +56,6 @@ func TestJoinWritesTheInvitersGoal(t *testing.T) {
 		text := content(t, filepath.Join(to, "agent.yaml"))
 		if !strings.Contains(text, want) || want == "" && strings.Contains(text, "goal") {
 			t.Errorf("want the setting %q in\n%s", want, text)
-		}
-	}
-}
-
-func TestDialable(t *testing.T) {
-	t.Parallel()
-	listen := []string{"/ip4/0.0.0.0/tcp/1", "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/2/quic-v1", "/dns/a/tcp/3", "/"}
-	for interfaces, want := range map[string]string{
-		"":                  "",
-		"127.0.0.1 fe80::1": "/ip4/127.0.0.1/tcp/1",
-		"127.0.0.1 ::1 10.0.0.2 192.0.2.7 fd00::1": "/ip4/192.0.2.7/tcp/1 /ip4/10.0.0.2/tcp/1 /ip6/fd00::1/udp/2/quic-v1",
-	} {
-		var ips []ma.Multiaddr
-		for _, ip := range strings.Fields(interfaces) {
-			addr, err := manet.FromIP(net.ParseIP(ip))
-			if err != nil {
-				t.Fatal(err)
-			}
-			ips = append(ips, addr)
-		}
-		if got := strings.Join(dialable(listen, ips), " "); got != want {
-			t.Errorf("%s: got %s, want %s", interfaces, got, want)
 		}
 	}
 }

@@ -43,7 +43,11 @@ func (a *addresses) Listeners() []ma.Multiaddr {
 // InterfaceAddrs returns the listeners with their wildcards expanded, best first. private holds those of them that
 // only this machine and its containers can use.
 func (a *addresses) InterfaceAddrs() (usable, private []ma.Multiaddr) {
-	listeners := a.Listeners()
+	return OnInterfaces(a.Listeners())
+}
+
+// OnInterfaces is InterfaceAddrs for any listeners. It modifies the slice.
+func OnInterfaces(listeners []ma.Multiaddr) (usable, private []ma.Multiaddr) {
 	if slices.ContainsFunc(listeners, manet.IsIPUnspecified) {
 		usable, private = expand(listeners, localIPs())
 	}
