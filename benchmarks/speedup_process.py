@@ -23,7 +23,8 @@ def accelerator() -> ThreadPoolExecutor:
 
 def when_idle(work: Callable[[], T]) -> T:
     """Do work that is not timed."""
-    with ThreadPoolExecutor(1, initializer=lambda: os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))) as thread:
+    idle = (0, os.SCHED_IDLE, os.sched_param(0))
+    with ThreadPoolExecutor(1, initializer=os.sched_setscheduler, initargs=idle) as thread:
         return thread.submit(work).result()
 
 

@@ -24,8 +24,8 @@ func (m *Mesh) Addrs() []string {
 	return withID(m.host.ID(), append(slices.DeleteFunc(addrs, manet.IsIPLoopback), local...))
 }
 
-// ExpectedAddrs returns the addresses at which a mesh with this Config.Listen can be dialled once it is open, best first
-// and without an ID. It leaves out addresses that are invalid or have port 0.
+// ExpectedAddrs returns the addresses at which a mesh with this Config.Listen can be dialled once it is open, best
+// first and without an ID. It leaves out addresses that are invalid or have port 0.
 func ExpectedAddrs(listen []string) []string {
 	var listeners []ma.Multiaddr
 	for _, text := range listen {
