@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
@@ -21,11 +20,9 @@ func oneJob(c *Config, recipe settings.Recipe, minPeers int) *Config {
 	return c
 }
 
+// Single samples at a high rate keep the peers' updates unlike over the 17 steps that an exchange can take under the
+// race detector.
 func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
-	step := 20 * time.Millisecond
-	if testkit.Race { // instrumented agents need 170 ms to exchange the model, and rare exchanges lower the gain
-		step = 50 * time.Millisecond
-	}
 	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
 		t.Run(string(recipe), func(t *testing.T) {
 			t.Parallel()
@@ -33,9 +30,9 @@ func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 			var first console
 			for i, name := range []string{"a", "b", "c"} {
 				c, said := oneJob(agentConfig(t, name), recipe, 0), &console{}
-				c.Train.Stop.Steps, c.Train.Task.Batch, c.Train.LR = 600, 2, 0.02
+				c.Train.Stop.Steps, c.Train.Task.Batch, c.Train.LR = 600, 1, 0.1
 				c.Train.LRSchedule = train.Schedule{Kind: "cosine", Steps: 600}
-				c.Worker.Compute.Step.Duration = settings.Duration(step)
+				c.Worker.Compute.Step.Duration = settings.Duration(30 * time.Millisecond)
 				if i == 0 { // the others learn it from this peer
 					c.Train.MinPeers, said = 3, &first
 				} else {
