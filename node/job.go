@@ -43,6 +43,8 @@ func (l *loop) joined(e gossip.Up) consensus.Joined {
 func (l *loop) onHalt(e consensus.Halt) {
 	job, _ := l.machine.Job()
 	switch limit := uint64(l.config.Train.Stop.Steps); {
+	case l.modelLost && job.Done():
+		l.finishDue = true
 	case l.external == nil || !job.Done() || limit > 0 && job.Position >= float64(limit) && l.external.Total() != limit:
 		l.stopFor(string(e.Limit))
 	case l.trains():

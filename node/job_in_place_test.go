@@ -23,7 +23,7 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const total = 60
+			const total = 30 // a peer without a timed step follows one neighbour only that far
 			attach := func(config *Config) *remote.Client {
 				client, err := remote.Attach(awaitSocket(t, config), c.mode, counterModel)
 				check(t, err)
@@ -43,22 +43,25 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 			}
 			var scripts sync.WaitGroup
 			var model []float32
+			dropped := make(chan struct{})
 			first := attachConfig(t, "a")
 			opening, steady := open(first), attach(first)
 			scripts.Go(func() {
 				s := newCounter(t, steady, 1, counterModel)
-				s.follow(1, 10*time.Millisecond)
+				<-dropped
+				s.follow(1, time.Millisecond)
 				model = s.params()
 			})
 			a := <-opening
 			config := attachConfig(t, "b", a.Addrs()...)
+			config.Train.Stop.Steps = total
 			opening = open(config)
 			second := attach(config)
 			s := newCounter(t, second, 2, counterModel)
-			for range 8 { // a peer follows a single neighbour only once it has timed its own steps
-				s.step()
-			}
+			s.step()
+			s.step()
 			check(t, second.Drop())
+			close(dropped)
 			b := <-opening
 			testkit.Eventually(t, "the end of the run", func() bool { return b.Estimate().Position == total })
 			if !c.neighbourStays {

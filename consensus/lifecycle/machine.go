@@ -196,6 +196,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.handleLeaving(e)
 	case consensus.Refetch:
 		m.halted = m.halted && m.ending != nil // the limit is reached again once the model has arrived
+		m.accessing = false                    // the access in flight has failed
 		m.forward(ev)
 	case consensus.Restart:
 		m.handleRestart()
