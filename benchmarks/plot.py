@@ -44,7 +44,7 @@ def svg(title: str, x_label: str, curves: Mapping[str, Sequence[Sequence[float]]
         *(text(LEFT - 8, pixel(0, y)[1] + 4, f"{y:g}", "end") for y in ys),
         *(line([pixel(xs[0], y), pixel(xs[-1], y)], "#dddddd", 1) for y in ys),
     ]
-    for i, (name, curve) in enumerate(curves.items()):
+    for i, (name, curve) in reversed(list(enumerate(curves.items()))):  # the first curve is on top
         colour, points, row = COLOURS[i % len(COLOURS)], [pixel(*point) for point in curve], TOP + 8 + 20 * i
         parts += [line(points, colour, 2), line([(RIGHT + 16, row), (RIGHT + 36, row)], colour, 2)]
         parts += [f'<circle cx="{x:.1f}" cy="{y:.1f}" r="2.5" fill="{colour}"/>' for x, y in points]

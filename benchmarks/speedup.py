@@ -92,9 +92,9 @@ def main() -> None:
     for task in options.tasks:
         for rate, arms in zip(options.rates, measure(runs, task, options)):
             failed += len(set(options.arms) - set(arms))
-            title = f"{TASKS[task].title}, at {rate} times the tuned rate"
+            title = f"{TASKS[task].title}, at " + ("the tuned rate" if rate == 1 else f"{rate} times the tuned rate")
             print(f"\n{title}; {options.steps or TASKS[task].steps} steps\n", *table(task, arms), sep="\n", flush=True)
-            if lines := curves(task, arms):
+            if lines := curves(arms):
                 options.plots.mkdir(parents=True, exist_ok=True)
                 name = f"speedup-{task}-{float(rate):.2g}.svg"
                 (options.plots / name).write_text(plot.svg(f"Speed-up: {title}", "peers", lines))

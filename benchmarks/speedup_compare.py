@@ -82,13 +82,11 @@ def table(task: str, arms: Mapping[str, Sequence[Comparison]]) -> Iterator[str]:
         yield "| " + " | ".join(cells) + " |"
 
 
-def curves(task: str, arms: Mapping[str, Sequence[Comparison]]) -> dict[str, list[tuple[float, float]]]:
+def curves(arms: Mapping[str, Sequence[Comparison]]) -> dict[str, list[tuple[float, float]]]:
     """Return the mean speed-up by the number of equal peers, for each system."""
     lines: dict[str, list[tuple[float, float]]] = {}
     for name, prefix in ("Starling", "equal"), ("DDP, unchanged rate", "ddp"), ("DDP, best rate", "ddp-best"):
         points = [(n, fmean(seed.speedup for seed in arms[arm])) for n in EQUAL if (arm := f"{prefix}-{n}") in arms]
         if points:
             lines[name] = [(1, 1), *points]
-    if lines and target_of(task, "equal-2"):
-        lines["target"] = [(1, 1), *EQUAL.items()]
     return lines

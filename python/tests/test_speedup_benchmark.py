@@ -37,7 +37,7 @@ def test_arms_are_compared_at_the_lone_loss(monkeypatch):
         "| DDP on 2, best rate | 2.00x (2.00 to 2.00) | 512 | 1.500 | -0.500 | - | - | - |",
         "| DDP on 8, best rate | 5.66x (5.66 to 5.66) | 181 | 2.000 | +0.000 | - | - | - |",
     ]
-    assert module.curves("cnn", arms)["DDP, best rate"] == [(1, 1), (2, 2), (8, pytest.approx(2 * 8**0.5))]
+    assert module.curves(arms)["DDP, best rate"] == [(1, 1), (2, 2), (8, pytest.approx(2 * 8**0.5))]
 
 
 @pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
