@@ -167,7 +167,7 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 		},
 		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),
-		Clock: n.clocked(), MinPeers: n.config.Train.MinPeers,
+		Body: n.model.Body(), Clock: n.clocked(), MinPeers: n.config.Train.MinPeers,
 	}
 	if n.model.InPlace {
 		c.InPlace = n.model.Params

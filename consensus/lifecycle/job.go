@@ -25,7 +25,10 @@ const (
 
 func newClocked(c Config, o consensus.Options) *clocked {
 	tensors := c.Tensors
-	if tensors == nil {
+	switch {
+	case len(c.Body) > 0:
+		tensors = c.Body
+	case tensors == nil:
 		tensors = []vec.Range{{Hi: len(c.Params) + c.InPlace}}
 	}
 	sample := job.SampleOf(tensors)

@@ -19,6 +19,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/retention"
@@ -32,6 +33,8 @@ type Config struct {
 	// Tensors lists the ranges of the parameter vector that hold tensors other than counters. Without them, training is
 	// never anchored.
 	Tensors []vec.Range
+	// Body lists the Tensors whose updates peers compare for the gain. Empty means all.
+	Body []vec.Range
 	// OwnInitial says that every peer initialises its model independently, as training scripts do.
 	OwnInitial bool
 	// Large keeps the vectors that measure drift out of checkpoints, unless training is anchored.
@@ -44,7 +47,7 @@ type Config struct {
 
 func (c Config) checkTensors() error {
 	size := len(c.Params) + c.InPlace
-	for _, t := range c.Tensors {
+	for _, t := range slices.Concat(c.Tensors, c.Body) {
 		if t.Lo < 0 || t.Lo > t.Hi || t.Hi > size {
 			return fmt.Errorf("peer %q: tensor [%d, %d) is not within the %d parameters: give the ranges of this model",
 				c.Self, t.Lo, t.Hi, size)

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/vec"
 )
 
 func clockedConfig(t *testing.T, connected ...consensus.Peer) Config {
@@ -181,6 +182,20 @@ func TestABlockInPlaceAsksForTheSampleOnlyAmongNeighbours(t *testing.T) {
 		p.now = consensus.Time(job.ContactTimeout)
 		if p.do(consensus.Wake{}); p.block.Steps != 1 || len(p.block.Sample) != len(connected) {
 			t.Errorf("with %v: %v, sample %v", connected, p.block, p.block.Sample)
+		}
+	}
+}
+
+func TestTheSampleComesFromTheBodyIfThereIsOne(t *testing.T) {
+	all := []vec.Range{{Hi: 6}, {Lo: 6, Hi: 8}}
+	for _, c := range []struct{ body, want []vec.Range }{{nil, all}, {all[1:], all[1:]}} {
+		config := clockedConfig(t, "a")
+		config.Params, config.InPlace, config.Options.Recipe = nil, 8, "trickle"
+		config.Tensors, config.Body = all, c.body
+		p := start(t, config)
+		p.now = consensus.Time(job.ContactTimeout)
+		if p.do(consensus.Wake{}); !slices.Equal(p.block.Sample, c.want) {
+			t.Errorf("with the body %v: sample %v, want %v", c.body, p.block.Sample, c.want)
 		}
 	}
 }

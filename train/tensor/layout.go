@@ -47,13 +47,32 @@ func Float32Specs(tensors []train.Tensor) []Spec {
 }
 
 // Averaged returns the ranges of the parameter vector that hold its tensors, except counters.
-func (l Layout) Averaged() (tensors []vec.Range) {
+func (l Layout) Averaged() []vec.Range { return l.averagedExcept(func(Spec) bool { return false }) }
+
+// A matrix has one row per token if it has at least minTokens rows, and tokensPerColumn times as many as columns.
+const minTokens, tokensPerColumn = 8000, 8
+
+// Body is Averaged without the tensors that have an axis of the vocabulary's length: embeddings, and the output layer
+// of a language model. It is empty for a model that has nothing else.
+func (l Layout) Body() []vec.Range {
+	vocabularies := map[int]bool{}
+	for _, s := range l.Specs {
+		if len(s.Shape) == 2 && s.Shape[0] >= max(minTokens, tokensPerColumn*s.Shape[1]) {
+			vocabularies[s.Shape[0]] = true
+		}
+	}
+	return l.averagedExcept(func(s Spec) bool {
+		return slices.ContainsFunc(s.Shape, func(length int) bool { return vocabularies[length] })
+	})
+}
+
+func (l Layout) averagedExcept(excluded func(Spec) bool) (tensors []vec.Range) {
 	at := 0
 	for _, s := range l.Specs {
 		if !s.Shared() {
 			continue
 		}
-		if s.Policy != Maximum {
+		if s.Policy != Maximum && !excluded(s) {
 			tensors = append(tensors, vec.Range{Lo: at, Hi: at + s.Size()})
 		}
 		at += s.Size()

@@ -178,3 +178,30 @@ func TestAveragedLeavesOutCountersAndFrozenTensors(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestBodyLeavesOutTheVocabulary(t *testing.T) {
+	for name, c := range map[string]struct {
+		shapes [][]int
+		body   []int // indices
+	}{
+		"tied embedding":     {[][]int{{50257, 768}, {1024, 768}, {768, 3072}, {3072}}, []int{1, 2, 3}},
+		"output with a bias": {[][]int{{30522, 64}, {256, 64}, {30522, 64}, {30522}}, []int{1}},
+		"transposed output":  {[][]int{{32000, 64}, {64, 256}, {64, 32000}}, []int{1}},
+		"few symbols":        {[][]int{{128, 8}, {32, 8}}, []int{0, 1}},
+		"wide layers":        {[][]int{{11008, 4096}, {128, 9216}}, []int{0, 1}},
+		"nothing else":       {[][]int{{10000, 16}, {20000, 16}}, nil},
+	} {
+		var specs []Spec
+		for _, shape := range c.shapes {
+			specs = append(specs, Spec{Shape: shape, Type: F32})
+		}
+		layout := NewLayout(specs)
+		var want []vec.Range
+		for _, i := range c.body {
+			want = append(want, layout.Averaged()[i])
+		}
+		if got := layout.Body(); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
