@@ -41,7 +41,7 @@ func (l *loop) onTrained(r worker.Result) {
 		return
 	}
 	if l.trainerDone = l.trainerDone || r.Last; !r.Last || r.Steps > 0 {
-		l.stepped, l.modelLost = true, l.modelLost && r.Steps == 0
+		l.stepped = true
 		l.recordBlock(r)
 		l.step(r.Trained)
 	}

@@ -45,7 +45,6 @@ func (l *loop) apply(effect consensus.Effect) {
 	case consensus.Agreed:
 		l.report.Agreed(e)
 	case consensus.Fetched:
-		l.modelLost = l.modelLost && e.Done < e.Of
 		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())
 	case consensus.Connect: // onFetchResult opens the links, because that steps the machine
 	case consensus.Published, consensus.Mixed, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,

@@ -30,10 +30,12 @@ func (l *loop) onOutcome(o worker.Outcome) {
 	}
 }
 
+// hasModel reports whether the parameters belong to the machine's steps and clock, so that they may be saved.
+func (l *loop) hasModel() bool { return !l.machine.Fetching() && !l.machine.ModelLost() }
+
 // onParametersLost makes the machine fetch the model again, unless the run is ending.
 func (l *loop) onParametersLost() {
 	if l.trains() {
-		l.modelLost = true
 		l.step(consensus.Refetch{})
 	} else {
 		l.leaveWithoutModel()

@@ -43,7 +43,7 @@ func (l *loop) joined(e gossip.Up) consensus.Joined {
 func (l *loop) onHalt(e consensus.Halt) {
 	job, _ := l.machine.Job()
 	switch limit := uint64(l.config.Train.Stop.Steps); {
-	case l.modelLost && job.Done():
+	case l.machine.ModelLost() && job.Done():
 		l.finishDue = true
 	case l.external == nil || !job.Done() || limit > 0 && job.Position >= float64(limit) && l.external.Total() != limit:
 		l.stopFor(string(e.Limit))
@@ -57,7 +57,7 @@ func (l *loop) onHalt(e consensus.Halt) {
 func (l *loop) finishJob() {
 	switch l.finishDue = false; {
 	case l.stopReason != "" || l.machine.Phase() >= lifecycle.Finishing:
-	case l.modelLost:
+	case l.machine.ModelLost():
 		l.leaveWithoutModel()
 	case !l.external.HasParameters():
 		l.trainerDone = false

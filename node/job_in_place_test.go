@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train/remote"
 )
 
@@ -74,6 +75,9 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 				}
 				if <-b.done; !errors.Is(b.err, errModelLost) {
 					t.Errorf("the agent ends with %v", b.err)
+				}
+				if tensors, _, err := checkpoint.ReadModel(string(config.Checkpoint.Dir)); err == nil {
+					t.Errorf("the agent has saved %d tensors as the model of a finished run", len(tensors))
 				}
 				scripts.Wait()
 				return

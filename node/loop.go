@@ -34,7 +34,6 @@ type loop struct {
 
 	trainerDone     bool   // the trainer waits for the final model
 	finishDue       bool   // the run's clock has reached the script's total, and the final average has not begun
-	modelLost       bool   // in place: it went with a script, and the peer has neither fetched it nor trained since
 	stopReason      string // set to end the run
 	alreadyFinished bool   // the checkpoint met train.stop, so there is nothing new to save
 	result          Result // begun when the worker stops

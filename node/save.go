@@ -90,7 +90,7 @@ func (n *Node) snapshotFormat() snapshot.Format {
 // saveAllowed reports whether a periodic checkpoint may begin. If not, the machine asks again after its interval.
 func (l *loop) saveAllowed() bool {
 	now := time.Now()
-	if l.saving || l.machine.Fetching() || now.Before(l.nextSave) {
+	if l.saving || !l.hasModel() || now.Before(l.nextSave) {
 		return false
 	}
 	if l.external == nil || !l.model.Large() || !l.nextSave.IsZero() {
@@ -172,7 +172,7 @@ func (l *loop) onSaved(r saveResult) {
 }
 
 func (l *loop) finalSave() error {
-	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || l.machine.Fetching() {
+	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || !l.hasModel() {
 		return nil
 	}
 	if l.endSaved {

@@ -127,7 +127,7 @@ func (l *loop) shutDown() (Result, error) {
 	if e := l.external; e != nil {
 		e.SetPosition(result.Steps, result.Round, nil)
 		why := l.stopReason
-		if result.Params == nil && (l.machine.Fetching() || l.hasDiverged() || errors.Is(l.err, errModelLost)) {
+		if result.Params == nil && (!l.hasModel() || l.hasDiverged() || errors.Is(l.err, errModelLost)) {
 			why = "" // the script holds these parameters, and must not save them as its result
 		}
 		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult())

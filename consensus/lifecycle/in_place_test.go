@@ -59,3 +59,21 @@ func TestTheSharedModelIsKeptOnlyAfterAnOrderlyDeparture(t *testing.T) {
 	p.do(consensus.Left{Peer: "a", Cause: consensus.Graceful})
 	expect(p, consensus.Alone{}) // the final checkpoint follows
 }
+
+func TestAModelStaysLostUntilThePeerTrains(t *testing.T) {
+	p := inPlace(t)
+	if p.ModelLost() {
+		t.Error("the model is lost from the start")
+	}
+	p.do(consensus.Left{Peer: "a"})
+	p.do(consensus.Refetch{})
+	for _, a := range only[consensus.Access](p) {
+		p.do(consensus.Accessed{Number: a.Number, Outcomes: make([]protocol.Outcome, len(a.Tasks))})
+	}
+	if p.Fetching() || !p.ModelLost() {
+		t.Errorf("without a donor: fetching %t, lost %t", p.Fetching(), p.ModelLost())
+	}
+	if p.trainInPlace(); p.ModelLost() {
+		t.Error("the model is lost after a step")
+	}
+}

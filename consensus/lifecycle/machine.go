@@ -73,6 +73,7 @@ type Machine struct {
 	lastSeq    uint64          // of the bulk messages sent
 	accessing  bool            // an Access is in flight
 	block      consensus.Train // in flight; Steps is 0 if there is none
+	lost       bool            // see ModelLost
 	halted     bool            // Halt was emitted
 	ending     *ending         // nil before Finish or Leaving
 }
@@ -183,6 +184,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		}
 		m.forward(ev)
 	case consensus.Trained:
+		m.lost = m.lost && e.Steps == 0
 		if done, changed := m.observeBlock(e); changed {
 			ev = done // allocates, so only if it differs
 		}
@@ -199,7 +201,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.handleLeaving(e)
 	case consensus.Refetch:
 		m.halted = m.halted && m.ending != nil // the limit is reached again once the model has arrived
-		m.accessing = false                    // the access in flight has failed
+		m.accessing, m.lost = false, true      // the access in flight has failed
 		m.forward(ev)
 	case consensus.Restart:
 		m.handleRestart()
@@ -283,6 +285,7 @@ func (m *Machine) note(effect consensus.Effect) {
 			m.job.Diverged()
 		}
 	case consensus.Fetched:
+		m.lost = m.lost && e.Done < e.Of
 		if e.Last && e.Done > 0 {
 			m.guard.Joined(m.Steps())
 		}

@@ -41,6 +41,10 @@ func (m *Machine) AwaitsState() bool { return m.join != nil }
 // the peer has ended.
 func (m *Machine) Fetching() bool { return m.fragmented && m.recipe.Expects() }
 
+// ModelLost reports whether the parameters have gone with a trainer, and the peer has neither fetched them all nor
+// trained since. What a new trainer holds is then older than the peer's steps and clock, and must not be saved.
+func (m *Machine) ModelLost() bool { return m.lost }
+
 // NeedsLinks reports whether the peer is waiting for the last estimates on its current links. Until it has ended, the
 // driver must not replace those links because of a new graph.
 func (m *Machine) NeedsLinks() bool {
