@@ -159,3 +159,15 @@ func TestADiscrepancyBeginsOnceAndEnds(t *testing.T) {
 		t.Errorf("a departure gives %v", ended)
 	}
 }
+
+func TestStepsSkippedForADeadlineAreNoSpeedup(t *testing.T) {
+	j := New(Config{Gains: true, Founder: true, Deadline: protocol.Time(1000 * stepTime)})
+	j.Tick(1)
+	j.Link("a") // which never reports
+	for range 500 {
+		train(j, following)
+	}
+	if s := j.Status(); s.Position < 4000 || !near(s.Speedup, 1) {
+		t.Errorf("at %.0f, the speed-up is %.2f", s.Position, s.Speedup)
+	}
+}
