@@ -84,6 +84,18 @@ def test_gain_schedule_and_last_step(tmp_path, monkeypatch, caplog, join):
     assert (tens, scheduler.last_epoch, caplog.text) == ([11, 22, 29], 30, "")
 
 
+@pytest.mark.parametrize("advance", [1.3, 2, 3.5])
+def test_two_branches_alternate(tmp_path, monkeypatch, advance):
+    with clocked(tmp_path, monkeypatch, advance=advance):
+        model, optimizer = parts("wrap")
+        branches = []
+        for step in starling.steps(60):
+            update(model, optimizer)
+            branches.append((step % 2 == 0, bool(step % 2), (step + 1) % 2 == 1))
+    assert 10 < len(branches) < 55
+    assert branches == [(i % 2 == 0, i % 2 == 1, i % 2 == 0) for i in range(len(branches))]
+
+
 def test_the_last_iteration_keeps_the_final_model(tmp_path, monkeypatch):
     model, states = nn.Sequential(nn.Linear(2, 2), nn.BatchNorm1d(2)), {}
     with clocked(tmp_path, monkeypatch, advance=8):

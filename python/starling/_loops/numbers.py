@@ -8,12 +8,15 @@ from typing import Any
 from .._hooks import saving
 
 
-def number(value: int, skipped: int, stride: int = 1) -> int:
-    """Return the number of an iteration that follows some skipped ones."""
-    if not skipped:
+def number(value: int, skipped: int, stride: int = 1, gaps: int | None = None) -> int:
+    """Return the number of an iteration that follows some skipped ones.
+
+    gaps counts all numbers that the loop has skipped. With it, the number modulo 2 alternates between iterations.
+    """
+    if not skipped and not (gaps or 0) % 2:
         return value
     saving.save_as_int(Passed)
-    return Step(value, skipped, stride)
+    return Step(value, skipped, stride, gaps)
 
 
 class Passed(int):
@@ -44,10 +47,11 @@ class Step(Passed):
     """The number of an iteration, or that number plus a constant."""
 
     stride: int  # iterations in one optimizer step
+    gaps: int | None  # see number
 
-    def __new__(cls, value: int, skipped: int, stride: int) -> Step:
+    def __new__(cls, value: int, skipped: int, stride: int, gaps: int | None) -> Step:
         self = super().__new__(cls, value)
-        self.skipped, self.stride = skipped, stride
+        self.skipped, self.stride, self.gaps = skipped, stride, gaps
         return self
 
     def covers(self, value: int) -> bool:
@@ -56,7 +60,7 @@ class Step(Passed):
     def __add__(self, other: Any) -> Any:
         if not isinstance(other, Integral) or isinstance(other, Passed):
             return int(self) + (int(other) if isinstance(other, Passed) else other)
-        return Step(int(self) + int(other), self.skipped, self.stride)
+        return Step(int(self) + int(other), self.skipped, self.stride, self.gaps)
 
     __radd__ = __add__
 
@@ -68,6 +72,8 @@ class Step(Passed):
         # A period that divides the stride selects a phase of gradient accumulation, which skipping has kept.
         if period is None or period <= 0 or self.stride % period == 0:
             return int(self) % other
+        if period == 2 and self.gaps is not None:  # a skip covers both remainders, so an else branch would never run
+            return (int(self) - self.gaps) % other
         return Remainder(int(self) % period, self.skipped, period)
 
 

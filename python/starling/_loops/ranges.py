@@ -83,8 +83,11 @@ def _steps(total: int) -> Iterator[int]:
         yield from _own(mesh, total, 1)
     else:
         with closing(Loop(mesh, total)) as loop:
+            gaps = 0
             while (step := loop.upcoming()) is not None:
-                yield number(step, loop.enter(step), loop.stride or 1)
+                skipped = loop.enter(step)
+                gaps += skipped
+                yield number(step, skipped, loop.stride or 1, gaps)
                 loop.leave()
 
 
