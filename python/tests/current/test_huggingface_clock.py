@@ -128,3 +128,21 @@ def test_a_late_peer_continues_the_schedule_and_ends_with_the_other(tmp_path):
     assert a[0] == b[0] == 200 and min(b[1]) >= 30
     assert b[1] == pytest.approx({step: 0.05 * (1 - step / 200) for step in b[1]})
     torch.testing.assert_close(a[2], b[2], rtol=0, atol=0)
+
+
+@pytest.mark.parametrize("last_is_best", [False, True])
+def test_a_best_model_of_one_peer_is_announced(tmp_path, caplog, last_is_best):
+    def script(pace):
+        class Pace(TrainerCallback):
+            def on_step_begin(self, args, state, control, **given):
+                pace(state.global_step)
+
+        best = {"load_best_model_at_end": True, "metric_for_best_model": "step", "greater_is_better": last_is_best}
+        trainer = trainer_of(
+            callbacks=[Pace()], max_steps=200, eval_strategy="steps", eval_steps=50, save_steps=50, **best
+        )
+        trainer.evaluate = lambda **_: {"eval_step": int(trainer.state.global_step)}
+        trainer.train()
+        return "the peers' models now differ" in caplog.text
+
+    assert join_late(tmp_path, script, 40) == [not last_is_best] * 2
