@@ -12,6 +12,20 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
+// openInPlace starts a peer of a job of two in the background, because Open waits for the script.
+func openInPlace(t *testing.T, config *Config) <-chan *running {
+	t.Helper()
+	opened := make(chan *running, 1)
+	go func() {
+		n, err := Open(oneJob(config, "trickle", 2), Options{Minimal: true, InPlace: true})
+		if err != nil {
+			t.Error(err)
+		}
+		opened <- start(n)
+	}()
+	return opened
+}
+
 // A script that is trained in place holds its peer's only model.
 func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -31,22 +45,11 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 				client.Total = total
 				return client
 			}
-			open := func(config *Config) <-chan *running {
-				opened := make(chan *running, 1)
-				go func() {
-					n, err := Open(oneJob(config, "trickle", 2), Options{Minimal: true, InPlace: true})
-					if err != nil {
-						t.Error(err)
-					}
-					opened <- start(n)
-				}()
-				return opened
-			}
 			var scripts sync.WaitGroup
 			var model []float32
 			dropped := make(chan struct{})
 			first := attachConfig(t, "a")
-			opening, steady := open(first), attach(first)
+			opening, steady := openInPlace(t, first), attach(first)
 			scripts.Go(func() {
 				s := newCounter(t, steady, 1, counterModel)
 				<-dropped
@@ -56,7 +59,7 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 			a := <-opening
 			config := attachConfig(t, "b", a.Addrs()...)
 			config.Train.Stop.Steps = total
-			opening = open(config)
+			opening = openInPlace(t, config)
 			second := attach(config)
 			s := newCounter(t, second, 2, counterModel)
 			s.step()
