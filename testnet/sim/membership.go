@@ -34,7 +34,7 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 	p.epoch, p.fetching, p.final = v.epoch, config.Join, nil
 	c := n.config
 	err := n.load(p, lifecycle.Config{
-		Config: config, Limits: p.Limits, Tensors: c.Tensors, Clock: c.Clock, MinPeers: c.MinPeers,
+		Config: config, Limits: p.Limits, Tensors: c.Tensors, Body: c.Body, Clock: c.Clock, MinPeers: c.MinPeers,
 	})
 	if err != nil {
 		return fmt.Errorf("peer %s: %w", p.Name, err)

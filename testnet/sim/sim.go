@@ -46,6 +46,8 @@ type Config struct {
 	Keep int
 	// Tensors lets a peer that outlasts its neighbours anchor its training. See lifecycle.Config.
 	Tensors []vec.Range
+	// Body lists the Tensors whose updates peers compare for the gain. Empty means all.
+	Body []vec.Range
 	// Clock makes the run one job, as train.goal sooner does. Peer.Limits.Steps is then the total of its clock.
 	Clock bool
 	// MinPeers holds each peer's first step until that many are ready.

@@ -86,14 +86,14 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 	for i, attacks := range p.Attackers() {
 		r.attackers[consensus.Peer(p.Members[i].Name)] = attacks
 	}
+	layout := tensor.NewLayout(tensor.Float32Specs(loaded.Tensors()))
 	config := sim.Config{
 		Graph: p.Graph, Params: loaded.Initial(p.Seed), Seed: p.Seed,
 		Options:    p.Options,
 		Pool:       consensus.Pool{Samples: loaded.Train().Len(), Batch: loaded.Spec.Batch},
 		FrameBytes: wire.Format{Params: loaded.Size()}.EstimateSize(),
 		MixCost:    p.MixCost, Silence: failureTimeout, SaveEvery: checkpointInterval, Observe: r.observe,
-		Keep: p.Checkpoints(), Tensors: tensor.NewLayout(tensor.Float32Specs(loaded.Tensors())).Averaged(),
-		Clock: p.Clocked(),
+		Keep: p.Checkpoints(), Tensors: layout.Averaged(), Body: layout.Body(), Clock: p.Clocked(),
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err

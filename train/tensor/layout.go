@@ -50,20 +50,20 @@ func Float32Specs(tensors []train.Tensor) []Spec {
 func (l Layout) Averaged() []vec.Range { return l.averagedExcept(func(Spec) bool { return false }) }
 
 // A matrix has one row per token if it has at least minTokens rows, and tokensPerColumn times as many as columns.
-const minTokens, tokensPerColumn = 8000, 8
+// Adapters of wide layers have such shapes too, but in every layer, and so in more than maxTokenMatrices matrices.
+const minTokens, tokensPerColumn, maxTokenMatrices = 8000, 8, 4
 
 // Body is Averaged without the tensors that have an axis of the vocabulary's length: embeddings, and the output layer
 // of a language model. It is empty for a model that has nothing else.
 func (l Layout) Body() []vec.Range {
-	vocabularies := map[int]bool{}
+	tall := map[int]int{} // the number of matrices, by their rows
 	for _, s := range l.Specs {
 		if len(s.Shape) == 2 && s.Shape[0] >= max(minTokens, tokensPerColumn*s.Shape[1]) {
-			vocabularies[s.Shape[0]] = true
+			tall[s.Shape[0]]++
 		}
 	}
-	return l.averagedExcept(func(s Spec) bool {
-		return slices.ContainsFunc(s.Shape, func(length int) bool { return vocabularies[length] })
-	})
+	isVocabulary := func(length int) bool { return tall[length] > 0 && tall[length] <= maxTokenMatrices }
+	return l.averagedExcept(func(s Spec) bool { return slices.ContainsFunc(s.Shape, isVocabulary) })
 }
 
 func (l Layout) averagedExcept(excluded func(Spec) bool) (tensors []vec.Range) {
