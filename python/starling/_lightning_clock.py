@@ -41,6 +41,7 @@ class LightningClock:
         self._gain = RateGain(clock)
         self._batches = 0 if math.isinf(trainer.num_training_batches) else int(trainer.num_training_batches)
         self._begun = False
+        self._gaps = 0  # steps skipped since the first one
         clock.begin(int(trainer.estimated_stepping_batches), trainer.global_step)
         self._undo = [
             fit_loop.precede(trainer, "advance", self._before_batch),
@@ -151,7 +152,9 @@ class LightningClock:
                 self._advance("epoch", done // self._per_epoch, (done + steps) // self._per_epoch)
             epochs, first, end = self._place(steps - taken)
             fit_loop.skip(trainer, steps, epochs, end if taken else first, self._batches)
-        fit_loop.set_step(trainer, number(step + steps, steps + earlier if periodic else 0))
+        skipped = steps if periodic else 0
+        self._gaps += skipped
+        fit_loop.set_step(trainer, number(step + steps, skipped + earlier, gaps=None if taken else self._gaps))
 
     def _advance(self, interval: str, before: int, after: int) -> None:
         for config in self._trainer.lr_scheduler_configs:

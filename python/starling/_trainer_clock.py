@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Sized
 from contextlib import suppress
@@ -12,6 +13,8 @@ from ._loops.gain import RateGain
 from ._loops.numbers import number
 from ._session import rates
 from ._session.clock import Clock
+
+log = logging.getLogger("starling")
 
 
 def can_follow(args: Any, optimizer: Any) -> bool:
@@ -36,6 +39,8 @@ class TrainerClock:
             with suppress(TypeError):
                 self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
         self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
+        self._gaps = 0  # steps skipped since the start
+        self._shared = False  # the run has had other peers
         clock.begin(state.max_steps, state.global_step)
         self.skipped_at_start = max(0, clock.step - state.global_step)
         self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
@@ -47,15 +52,16 @@ class TrainerClock:
             if overrides:
                 overrides.count_from(state.global_step)
 
-    def after_step(self, state: Any, control: Any, loss: float | None) -> None:
+    def after_step(self, state: Any, control: Any, loss: float | None, peers: int) -> None:
         """Skip to the run's position, and ask for the work that was due on the way."""
+        self._shared |= peers > 1
         seen, state.global_step = state.global_step, int(state.global_step)
         before, ends_pass = state.global_step - 1, float(state.epoch).is_integer()
         skipped = self._clock.step - state.global_step
         if skipped > 0:
             rates.advance(self._scheduler, skipped)
             state.global_step += skipped
-            self._shifted = True
+            self._shifted, self._gaps = True, self._gaps + skipped
             if self._overrides and loss is not None and math.isfinite(loss):
                 self._overrides.add_loss(loss * skipped)  # the Trainer divides by the difference of global_step
         if not self._shifted:
@@ -76,7 +82,8 @@ class TrainerClock:
             # The Trainer's own test also holds for the numbers that the previous step has skipped and dealt with.
             if strategy == "steps" and (due or (interval and seen % interval == 0)):
                 setattr(control, flag, due)
-        state.global_step = number(state.global_step, max(0, skipped))  # for the tests of the script's callbacks
+        # The script's callbacks test this number too.
+        state.global_step = number(state.global_step, max(0, skipped), gaps=None if last else self._gaps)
         control.should_training_stop |= last
         self._epoch_due = passed(self._per_epoch)
         self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop
@@ -88,6 +95,16 @@ class TrainerClock:
         wanted = (self._epoch_due or control.should_training_stop) and not self._epoch_done
         if self._shifted and self._per_epoch and not wanted:
             self._request_epoch_work(state, control, False)
+
+    def after_training(self, state: Any) -> None:
+        """Warn if the Trainer has loaded a checkpoint of this peer over the run's final model."""
+        best = state.best_model_checkpoint
+        if self._shared and self._args.load_best_model_at_end and best and not best.endswith(f"-{state.global_step}"):
+            log.warning(
+                "load_best_model_at_end has replaced the run's final model with this peer's %s, so the peers' models "
+                "now differ: use the model of one peer, or turn the option off",
+                best,
+            )
 
     def _request_epoch_work(self, state: Any, control: Any, wanted: bool) -> None:
         if self._args.logging_strategy == "epoch":

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 from typing import Any
 
@@ -18,8 +17,6 @@ from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
 
-log = logging.getLogger("starling")
-
 
 class MeshCallback(TrainerCallback):
     """Mixes the model after each optimizer step. When the agent stops, the Trainer saves a checkpoint and returns."""
@@ -31,7 +28,6 @@ class MeshCallback(TrainerCallback):
         self._options = {"policies": policies, "parameters": parameters, "socket": socket}
         self._overrides: trainer_hooks.Overrides | None = None
         self._clock: TrainerClock | None = None
-        self._shared = False  # the run has had other peers
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()  # the Trainer has no event for a failed train()
@@ -69,8 +65,7 @@ class MeshCallback(TrainerCallback):
         else:
             self.mesh.step(loss)
         if self._clock:
-            self._clock.after_step(state, control, loss)
-        self._shared = self._shared or self.mesh.data.of > 1
+            self._clock.after_step(state, control, loss, self.mesh.data.of)
         if self.mesh.stopped:
             control.should_training_stop = True
             if args.save_strategy == "steps":  # the end of the epoch follows, where other strategies save
@@ -90,8 +85,8 @@ class MeshCallback(TrainerCallback):
 
     def on_train_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         state.global_step = int(state.global_step)
-        if self._clock and self._shared and args.load_best_model_at_end:
-            _warn_of_own_best(state)
+        if self._clock:
+            self._clock.after_training(state)
         self._release()
         self.mesh.close()
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)
@@ -109,13 +104,3 @@ class MeshCallback(TrainerCallback):
         if self._clock:
             self._clock.gain.after_step()
         self._overrides = self._clock = None
-
-
-def _warn_of_own_best(state: Any) -> None:
-    best = state.best_model_checkpoint
-    if best and not best.endswith(f"-{state.global_step}"):
-        log.warning(
-            "load_best_model_at_end has replaced the run's final model with this peer's %s, so the peers' models now "
-            "differ: use the model of one peer, or turn the option off",
-            best,
-        )

@@ -63,6 +63,20 @@ def test_a_callback_of_the_script_sees_each_multiple_once(tmp_path, monkeypatch,
     assert seen == [1, 2, 3, 4]
 
 
+@pytest.mark.parametrize("advance", [2, 3.5])
+def test_two_branches_alternate(tmp_path, monkeypatch, advance):
+    class Alternating(TrainerCallback):
+        def on_step_begin(self, args, state, control, **given):
+            branches.append(state.global_step % 2 == 0)
+
+    branches = []
+    with clocked(tmp_path, monkeypatch, advance=advance):
+        trainer = trainer_of(max_steps=48, save_strategy="no", logging_steps=2, callbacks=[Alternating()])
+        trainer.train()
+    assert 10 < len(branches) < 30 and branches == [i % 2 == 0 for i in range(len(branches))]
+    assert len(logged(trainer, "loss")) >= len(branches) - 1  # every later step passes a multiple of 2
+
+
 def test_epochs_are_those_of_the_run(tmp_path, monkeypatch):
     every = {"eval_strategy": "epoch", "save_strategy": "epoch", "per_device_train_batch_size": 16}
     with clocked(tmp_path, monkeypatch, advance=3):

@@ -69,6 +69,19 @@ def test_periodic_work_by_steps(tmp_path, monkeypatch):
     assert sorted(step // 25 for step in saved) == [1, 2, 3] and 75 in saved
 
 
+@pytest.mark.parametrize("advance", [2, 3.5])
+def test_two_branches_alternate(tmp_path, monkeypatch, advance):
+    class Alternating(Scheduled):
+        def training_step(self, batch, index):
+            branches.append(self.global_step % 2 == 0)
+            return super().training_step(batch, index)
+
+    branches = []
+    with clocked(tmp_path, monkeypatch, advance=advance):
+        fit(Alternating(), max_epochs=3)
+    assert 10 < len(branches) < 40 and branches == [i % 2 == 0 for i in range(len(branches))]
+
+
 def test_a_validation_just_before_the_end_is_not_lost(tmp_path, monkeypatch):
     with clocked(tmp_path, monkeypatch, advance=8):
         assert fit(model := Scheduled(), max_epochs=1, val_check_interval=19).global_step == 20
