@@ -109,19 +109,32 @@ type scriptedPeer struct {
 	said   console
 }
 
+// startInPlace starts an agent in the background, because Open waits for the script. The result waits for Open.
+func startInPlace(t *testing.T, c *Config, say func(string, ...any)) (opened func() *running) {
+	var agent *running
+	cancel, done := make(chan struct{}), make(chan error, 1)
+	t.Cleanup(func() { close(cancel) })
+	go func() {
+		n, err := Open(c, Options{Minimal: true, InPlace: true, Say: say, Cancel: cancel})
+		if err == nil {
+			agent = start(n)
+		}
+		done <- err
+	}()
+	return func() *running {
+		t.Helper()
+		check(t, <-done)
+		return agent
+	}
+}
+
 func startScripted(t *testing.T, c *Config, mode string, value float32, more ...tensor.Spec) *scriptedPeer {
 	t.Helper()
-	p, opened := &scriptedPeer{}, make(chan error, 1)
-	go func() {
-		n, err := Open(c, Options{Minimal: true, InPlace: true, Say: p.said.say})
-		if err == nil {
-			p.running = start(n)
-		}
-		opened <- err
-	}()
+	p := &scriptedPeer{}
+	opened := startInPlace(t, c, p.said.say)
 	t.Cleanup(func() { t.Logf("%s:\n%s", c.Name, p.said.text()) })
 	p.script = attachCounter(t, c, mode, value, more...)
-	check(t, <-opened)
+	p.running = opened()
 	return p
 }
 

@@ -2,7 +2,9 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -11,20 +13,6 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train/remote"
 )
-
-// openInPlace starts a peer of a job of two in the background, because Open waits for the script.
-func openInPlace(t *testing.T, config *Config) <-chan *running {
-	t.Helper()
-	opened := make(chan *running, 1)
-	go func() {
-		n, err := Open(oneJob(config, "trickle", 2), Options{Minimal: true, InPlace: true})
-		if err != nil {
-			t.Error(err)
-		}
-		opened <- start(n)
-	}()
-	return opened
-}
 
 // A script that is trained in place holds its peer's only model.
 func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
@@ -49,24 +37,24 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 			var model []float32
 			dropped := make(chan struct{})
 			first := attachConfig(t, "a")
-			opening, steady := openInPlace(t, first), attach(first)
+			opened, steady := startInPlace(t, oneJob(first, "trickle", 2), nil), attach(first)
 			scripts.Go(func() {
 				s := newCounter(t, steady, 1, counterModel)
 				<-dropped
 				s.follow(1, time.Millisecond)
 				model = s.params()
 			})
-			a := <-opening
+			a := opened()
 			config := attachConfig(t, "b", a.Addrs()...)
 			config.Train.Stop.Steps = total
-			opening = openInPlace(t, config)
+			opened = startInPlace(t, oneJob(config, "trickle", 2), nil)
 			second := attach(config)
 			s := newCounter(t, second, 2, counterModel)
 			s.step()
 			s.step()
 			check(t, second.Drop())
 			close(dropped)
-			b := <-opening
+			b := opened()
 			testkit.Eventually(t, "the end of the run", func() bool { return b.Estimate().Position == total })
 			if !c.neighbourStays {
 				socket := awaitSocket(t, config)
@@ -79,8 +67,8 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 				if <-b.done; !errors.Is(b.err, errModelLost) {
 					t.Errorf("the agent ends with %v", b.err)
 				}
-				if tensors, _, err := checkpoint.ReadModel(string(config.Checkpoint.Dir)); err == nil {
-					t.Errorf("the agent has saved %d tensors as the model of a finished run", len(tensors))
+				if _, err := checkpoint.Find(string(config.Checkpoint.Dir)); !strings.Contains(fmt.Sprint(err), "holds no") {
+					t.Errorf("the agent has saved a checkpoint of a finished run: %v", err)
 				}
 				scripts.Wait()
 				return

@@ -98,15 +98,9 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 			var scripts sync.WaitGroup
 			agents, models := make([]*running, 3), make([][]float32, 3)
 			for i, step := range []int{10, 10, 200} {
-				config, opened := oneJob(attachConfig(t, string(rune('a'+i)), addrs...), c.recipe, 3), make(chan *Node)
+				config := oneJob(attachConfig(t, string(rune('a'+i)), addrs...), c.recipe, 3)
 				config.Worker.Overlap = c.overlap
-				go func() {
-					n, err := Open(config, Options{Minimal: true, InPlace: true})
-					if err != nil {
-						t.Error(err)
-					}
-					opened <- n
-				}()
+				opened := startInPlace(t, config, nil)
 				client, err := remote.Attach(awaitSocket(t, config), c.mode, counterModel)
 				check(t, err)
 				client.Total = total
@@ -118,7 +112,7 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 						t.Errorf("script %d had gains up to %.2f at %.0f", i, gain, positions)
 					}
 				})
-				agents[i] = start(<-opened)
+				agents[i] = opened()
 				addrs = agents[0].Addrs()
 			}
 			scripts.Wait()
