@@ -34,8 +34,10 @@ var gossipRules = map[string]importRule{
 			"consensus", "wire", "internal/charset", "internal/seed",
 			"gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
 		},
-		others: []string{"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap"},
-		why:    "the member list is independent of the neighbour graph and of the model",
+		others: []string{
+			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "google.golang.org/protobuf/",
+		},
+		why: "the member list is independent of the neighbour graph and of the model",
 	},
 	"gossip/internal/reach": {
 		may: []string{

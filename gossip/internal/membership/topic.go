@@ -50,7 +50,13 @@ func routerParams() pubsub.GossipSubParams {
 }
 
 func (s *Service) joinTopic() (*controlTopic, error) {
-	router, err := pubsub.NewGossipSub(s.host.Context(), s.admission.PubsubHost(),
+	name := "starling/1/" + s.host.Format.Run.String()
+	details := name + "/details"
+	host, err := s.newResubscriber(name, details)
+	if err != nil {
+		return nil, fmt.Errorf("start the control topic: %w", err)
+	}
+	router, err := pubsub.NewGossipSub(s.host.Context(), host,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithGossipSubParams(routerParams()),
 		pubsub.WithMaxMessageSize(2*wire.MaxControl),
@@ -60,7 +66,6 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the control topic: %w", err)
 	}
-	name := "starling/1/" + s.host.Format.Run.String()
 	if err := router.RegisterTopicValidator(name, s.filter, pubsub.WithValidatorInline(true)); err != nil {
 		return nil, fmt.Errorf("start the control topic: %w", err)
 	}
@@ -78,7 +83,7 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	if c.events, err = c.topic.EventHandler(); err != nil {
 		return nil, fmt.Errorf("follow the control topic: %w", err)
 	}
-	c.details, err = s.joinDetails(router, name+"/details")
+	c.details, err = s.joinDetails(router, details)
 	return c, err
 }
 
