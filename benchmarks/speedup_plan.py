@@ -18,8 +18,8 @@ class Recipe(NamedTuple):
 TASKS = {
     "transformer": Recipe("a transformer from scratch", 2048, 6e-3, 0.25, 16),
     "cnn": Recipe("a CNN with SGD and BatchNorm", 2048, 0.04, 0.2, 24),
-    "lora": Recipe("distilgpt2 with LoRA", 1024, 2e-3, 1.5, 8),
-    "full": Recipe("distilgpt2, all parameters", 128, 2e-4, 6.0, 8),
+    "lora": Recipe("distilgpt2 with LoRA", 1024, 2e-3, 2.0, 8),
+    "full": Recipe("distilgpt2, all parameters", 128, 2e-4, 6.0, 4),
 }
 
 
