@@ -21,6 +21,7 @@ func TestGenerated(t *testing.T) {
 	for name, sections := range map[string]map[string]string{
 		"docs/RECIPES.md":       {"recipes": recipeReference()},
 		"docs/CONFIGURATION.md": keyReference(readSchema(t, "agent"), readSchema(t, "testnet")),
+		"docs/WARNINGS.md":      {"warnings": warningReference()},
 	} {
 		got := read(t, name)
 		want := got

@@ -96,7 +96,7 @@ var baseRules = map[string]importRule{
 		why:    "logs and metrics must not be able to change a run",
 	},
 	"observe/dashboard": {
-		may: []string{"observe"},
+		may: []string{"observe", "internal/warning"},
 		why: "agents and testnets show the same page, which knows neither",
 	},
 	"internal/browser": {
@@ -125,6 +125,7 @@ var baseRules = map[string]importRule{
 	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
 	"internal/subprocess":  {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/testkit":     {why: "the tests of every package may use it, so it imports none of them"},
+	"internal/warning":     {why: "the dashboard and the manual explain each warning alike", pure: true},
 	"internal/netlab": {
 		may:    []string{"internal/subprocess"},
 		others: []string{"golang.org/x/sys/unix"},

@@ -2,11 +2,7 @@ package dashboard
 
 import (
 	"fmt"
-	"io/fs"
 	"math"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -104,28 +100,6 @@ func TestEqualNamesAreToldApart(t *testing.T) {
 	rows, _ := nextRows(nil, []observe.PeerState{{Peer: "1", Name: "pc"}, {Peer: "2", Name: "pc"}, {Peer: "3", Name: "x"}})
 	if got := []string{rows[0].label, rows[1].label, rows[2].label}; !slices.Equal(got, []string{"pc/1", "pc/2", "x"}) {
 		t.Error(got)
-	}
-}
-
-func TestEveryWarningOfAnAgentHasANextStep(t *testing.T) {
-	t.Parallel()
-	found := 0
-	check := func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		source, err := os.ReadFile(path)
-		for _, match := range regexp.MustCompile(`"(W1\d\d)"`).FindAllSubmatch(source, -1) {
-			if found++; allAdvice[string(match[1])].next == "" {
-				t.Errorf("%s raises %s: add it to allAdvice", path, match[1])
-			}
-		}
-		return err
-	}
-	for _, dir := range []string{"../../node", ".."} {
-		if err := filepath.WalkDir(dir, check); err != nil || found == 0 {
-			t.Fatalf("%d warnings, %v", found, err)
-		}
 	}
 }
 

@@ -61,7 +61,7 @@ func (l *eventLog) compare(at float64, before, after []row) {
 		}
 		for _, w := range r.Warnings {
 			if !slices.ContainsFunc(was.Warnings, func(old observe.Warn) bool { return old.ID == w.ID }) {
-				l.add(at, "warn", r.label, w.ID+": "+cmp.Or(w.Text, adviceFor(w.ID).what))
+				l.add(at, "warn", r.label, w.ID+": "+cmp.Or(w.Text, explain(w.ID).Cause))
 			}
 		}
 	}

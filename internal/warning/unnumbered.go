@@ -1,0 +1,230 @@
+package warning
+
+import "slices"
+
+// Agent returns the agent's warnings that have no number. They appear only in its own output.
+func Agent() []Entry { return slices.Clone(agent) }
+
+// Python returns the warnings that the Python package logs.
+func Python() []Entry { return slices.Clone(python) }
+
+var agent = []Entry{
+	{
+		"cannot anchor training to the shared model", "A peer that trains in place could not save the shared model.",
+		"Free some space in checkpoint.dir.",
+	},
+	{
+		"cannot announce this peer", "The agent could not tell the other members that it is alive.",
+		"If this repeats, restart the agent.",
+	},
+	{
+		"cannot look for peers in the local network", "The machine or container does not allow mDNS.",
+		"Give the address of a member with --peer.",
+	},
+	{
+		"cannot publish", "The agent could not send its figures to the other members' dashboards.",
+		"If this repeats, restart the agent.",
+	},
+	{
+		"cannot read the address book", "The file of network.address_book is damaged or unreadable.",
+		"Delete the file, and give the address of a member with --peer.",
+	},
+	{
+		"cannot record the HTTP address", "Other commands cannot find the running agent.",
+		"Pass the printed address to starling status, doctor and invite.",
+	},
+	{
+		"cannot sync: a power failure", "The file system cannot make a checkpoint durable.",
+		"Put checkpoint.dir on a local disk.",
+	},
+	{
+		"cannot write the address book", "After a restart, the peer will not remember the members.",
+		"Set network.address_book to a writable file.",
+	},
+	{
+		"enlarge it or set worker.memory", "The model does not fit in the shared memory.",
+		"Enlarge that folder, set worker.memory, or use recipe trickle.",
+	},
+	{
+		"has no locks", "A second agent could use the same checkpoint folder unnoticed.",
+		"Give each agent its own checkpoint.dir.",
+	},
+	{
+		"it differs from the invitation", "starling join kept a configuration with other settings.",
+		"Move the file away, and join again.",
+	},
+	{
+		"needs less than one model beside a training script",
+		"The recipe keeps more copies of the model than fit in memory.",
+		"Use recipe trickle, or lower the degree.",
+	},
+	{
+		"old files stay in", "The agent cannot delete an old checkpoint.",
+		"Close the program that reads it, or delete it.",
+	},
+	{
+		"peer banned", "A peer sent too many invalid packets.",
+		"Check that peer's release and machine. The ban ends by itself.",
+	},
+	{
+		"the file system has no permissions", "Other users of the machine can read the keys.",
+		"Keep the keys on another disk.",
+	},
+	{
+		"the invitation is for a built-in model", "starling join got a script, but the run trains a built-in model.",
+		"Join without the script.",
+	},
+}
+
+var python = []Entry{
+	{
+		"and all ranks take the model of rank 0", "The ranks of a process group start with different values.",
+		"Seed all ranks alike. If they hold different layers, give these different names.",
+	},
+	{
+		"call starling.wrap or starling.session before it",
+		"The loop cannot follow the run's clock, because it began before the script joined.",
+		"Move that call above the loop.",
+	},
+	{
+		"cannot be saved, and will start anew", "The state of a registered object cannot be serialised.",
+		"Make its state_dict return only tensors and plain values.",
+	},
+	{
+		"cannot keep the tensors of rank", "A rank ended before it received the final model.",
+		"Call mesh.close() on all ranks.",
+	},
+	{
+		"checkpoints do not hold the frozen base", "The script wrote to a tensor that it does not train.",
+		"If its values change, give it the policy frozen.",
+	},
+	{
+		"does not fit any more",
+		"The script has changed an object since its state was saved, so the object starts anew.",
+		"If that is not intended, undo the change.",
+	},
+	{
+		"exports will lack the tokenizer or processor", "Saving the tokenizer or processor failed.",
+		"Save it in the script.",
+	},
+	{
+		"give starling.epochs the loader that it reads",
+		"The loop cannot follow the run's clock, because it reads another loader.",
+		"Pass that loader to starling.epochs.",
+	},
+	{
+		"has not closed the mesh", "A rank was still running when rank 0 closed the mesh.",
+		"Call mesh.close() on all ranks.",
+	},
+	{
+		"leaving the training loop after step", "The agent is stopping, so the script ends in the middle of its loop.",
+		"To run the code below the loop, break when mesh.stopped is set.",
+	},
+	{
+		"load_best_model_at_end has replaced",
+		"Each peer's Trainer loaded its own best checkpoint, so the final models differ.",
+		"Use the model of one peer, or turn the option off.",
+	},
+	{
+		"lr was edited to", "The restored scheduler overrides a new learning rate.",
+		"To begin anew with that rate, use --fresh.",
+	},
+	{"no agent: this trains alone", "The script was started without an agent.", "Start it with starling exec."},
+	{
+		"no step of this script has reached the mesh",
+		"The script took no step with the optimizer that starling.wrap returned.",
+		"Wrap the optimizer that trains the model.",
+	},
+	{
+		"num_workers differs", "The loader's stream resumes at an inexact position.",
+		"Keep num_workers the same across restarts.",
+	},
+	{
+		"parameters go through the socket", "The script and the agent cannot share memory.",
+		"Run both as the same user, in the same container.",
+	},
+	{
+		"peers with equal seeds drew the same random numbers",
+		"The first step used the same random numbers on all peers; later steps do not.",
+		"If that step matters, seed the script with mesh.peer after joining.",
+	},
+	{
+		"so it does not check that peers have the same one", "The agent is too old to compare frozen bases.",
+		"Upgrade the agent.",
+	},
+	{
+		"starling cannot", "A hook does not work with this version of Python or of a library, so a default applies.",
+		"Upgrade Starling. The page on Python hooks lists the defaults.",
+	},
+	{
+		"starling model export cannot write this model", "The model's save_pretrained failed.",
+		"Save the model in the script.",
+	},
+	{
+		"stays unused, because a process group is one peer", "Several ranks of one process group have an agent.",
+		"To make each machine a peer, unset WORLD_SIZE and create no group across machines.",
+	},
+	{"the agent is back", "The script has attached to a restarted agent.", "No action is needed."},
+	{"the agent is gone", "The agent has stopped or crashed, and the script trains alone.", "Start the agent again."},
+	{
+		"the checkpoint lacks the changes after the last step",
+		"The script changed the model after training, and the agent did not receive the result.",
+		"Save the model in the script.",
+	},
+	{
+		"the data split differs from that before the restart", "Rows that are held out now were trained on.",
+		"Give the split a seed, and start anew with --fresh.",
+	},
+	{
+		"the mesh closed without the final average", "A rank of the process group failed.",
+		"Correct that failure, and start the script again.",
+	},
+	{
+		"the model did not receive the final average", "The script lost its agent while closing.",
+		"Export the model from the agent's checkpoint, or from another peer.",
+	},
+	{
+		"the optimizer trains", "Some trained parameters are not in the model, so they are not exchanged.",
+		"Give Starling one module that holds all of them.",
+	},
+	{
+		"the run has already finished these", "The checkpoint is at or beyond the end of the loop.",
+		"Raise the number of steps, or begin anew with --fresh.",
+	},
+	{
+		"the run is over", "The agent has ended the run, so the model does not change any more.",
+		"To train further, raise the limit in train.stop and start again.",
+	},
+	{
+		"the run's weights replace those that the script loaded",
+		"A process group changed its weights between two sessions.",
+		"Load the weights after joining.",
+	},
+	{
+		"the script changed its weights since the last session", "Other peers may mix the earlier model back in.",
+		"For an independent fold or trial, use --fresh and another --run.",
+	},
+	{
+		"the script has reinitialised or replaced its weights", "Other peers mix the earlier model back in.",
+		"For an independent fold or trial, use --fresh and another --run.",
+	},
+	{
+		"the steps since the last checkpoint were not saved",
+		"The agent or a rank ended before the last checkpoint was written.",
+		"Start the script again; it resumes from the checkpoint before.",
+	},
+	{
+		"this model continues from the earlier model",
+		"The script built a second model, and it received the run's weights.",
+		"To start anew, use --fresh.",
+	},
+	{
+		"was edited:", "An optimizer setting was edited since the checkpoint, and the new value applies.",
+		"If that is not intended, undo the edit.",
+	},
+	{
+		"what was saved beside the parameters cannot be read",
+		"The saved optimizer and other state are damaged, or from another library version, and start anew.",
+		"To keep them, return to the version that saved them.",
+	},
+}
