@@ -2,9 +2,7 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -67,7 +65,7 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 				if <-b.done; !errors.Is(b.err, errModelLost) {
 					t.Errorf("the agent ends with %v", b.err)
 				}
-				if _, err := checkpoint.Find(string(config.Checkpoint.Dir)); !strings.Contains(fmt.Sprint(err), "holds no") {
+				if _, err := checkpoint.Find(string(config.Checkpoint.Dir)); !errors.Is(err, checkpoint.ErrNone) {
 					t.Errorf("the agent has saved a checkpoint of a finished run: %v", err)
 				}
 				scripts.Wait()

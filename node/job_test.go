@@ -152,21 +152,15 @@ func TestMinPeersWaitsForTheScriptOfAResumedAgent(t *testing.T) {
 
 		c.Train.MinPeers = 2
 		var said console
-		cancel, opened := make(chan struct{}), make(chan *Node, 1)
-		defer close(cancel)
-		go func() {
-			n, _ := Open(c, Options{Minimal: true, InPlace: true, Say: said.say, Cancel: cancel})
-			said.say("opened")
-			opened <- n
-		}()
+		opened := startInPlace(t, c, said.say)
 		said.eventually(t, "attaches at")
 		client, err := remote.Attach(awaitSocket(t, c), remote.Shared, counterModel)
-		if check(t, err); strings.Contains(said.text(), "opened") {
+		if check(t, err); strings.Contains(said.text(), "resumed") {
 			t.Fatalf("%s: the agent has opened its mesh without a script", recipe)
 		}
 		scripts := make(chan *counter)
 		go func() { scripts <- newCounter(t, client, -5, counterModel) }()
-		resumed := start(<-opened)
+		resumed := opened()
 		said.eventually(t, "ready: a; missing: 1 that")
 		b := startScripted(t, oneJob(attachConfig(t, "b", resumed.Addrs()...), recipe, 0), remote.Shared, 1)
 		script := <-scripts

@@ -170,6 +170,9 @@ const ModelFile = "model.safetensors"
 // FrozenFile holds the frozen tensors instead, if they are large. The checkpoints of a run share it by hard links.
 const FrozenFile = "frozen.safetensors"
 
+// ErrNone is wrapped by the error for a directory without checkpoints.
+var ErrNone = errors.New("no checkpoint")
+
 // Find returns the checkpoint in dir, or the newest valid one below it. It takes no lock and writes nothing, so it can
 // be used while the peer runs.
 func Find(dir string) (*Loaded, error) {
@@ -190,7 +193,7 @@ func Find(dir string) (*Loaded, error) {
 		reasons = append(reasons, Skipped{name, err.Error()}.String())
 	}
 	if reasons == nil {
-		return nil, fmt.Errorf("%s holds no checkpoint", dir)
+		return nil, fmt.Errorf("%s holds %w", dir, ErrNone)
 	}
 	return nil, errors.New(strings.Join(reasons, "\n"))
 }

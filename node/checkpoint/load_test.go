@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,7 +11,7 @@ import (
 func TestFindReturnsNewestValid(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if _, err := Find(dir); err == nil || err.Error() != dir+" holds no checkpoint" {
+	if _, err := Find(dir); !errors.Is(err, ErrNone) || err.Error() != dir+" holds no checkpoint" {
 		t.Errorf("an empty folder: %v", err)
 	}
 	s, err := Open(dir, 3)
