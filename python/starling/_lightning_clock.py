@@ -10,7 +10,7 @@ from typing import Any
 
 from ._hooks import batches, fit_loop
 from ._loops.gain import RateGain
-from ._loops.numbers import number
+from ._loops.numbers import Numbering
 from ._loops.passes import Cycle
 from ._session import rates
 from ._session.clock import Clock
@@ -41,7 +41,7 @@ class LightningClock:
         self._gain = RateGain(clock)
         self._batches = 0 if math.isinf(trainer.num_training_batches) else int(trainer.num_training_batches)
         self._begun = False
-        self._gaps = 0  # steps skipped since the first one
+        self._numbering = Numbering()
         clock.begin(int(trainer.estimated_stepping_batches), trainer.global_step)
         self._undo = [
             fit_loop.precede(trainer, "advance", self._before_batch),
@@ -153,8 +153,7 @@ class LightningClock:
             epochs, first, end = self._place(steps - taken)
             fit_loop.skip(trainer, steps, epochs, end if taken else first, self._batches)
         skipped = steps if periodic else 0
-        self._gaps += skipped
-        fit_loop.set_step(trainer, number(step + steps, skipped + earlier, gaps=None if taken else self._gaps))
+        fit_loop.set_step(trainer, self._numbering.next(step + steps, skipped + earlier, last=bool(taken)))
 
     def _advance(self, interval: str, before: int, after: int) -> None:
         for config in self._trainer.lr_scheduler_configs:

@@ -10,7 +10,7 @@ from typing import Any
 
 from ._hooks.trainer import Overrides
 from ._loops.gain import RateGain
-from ._loops.numbers import number
+from ._loops.numbers import Numbering
 from ._session import rates
 from ._session.clock import Clock
 
@@ -39,7 +39,7 @@ class TrainerClock:
             with suppress(TypeError):
                 self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
         self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
-        self._gaps = 0  # steps skipped since the start
+        self._numbering = Numbering()
         self._shared = False  # the run has had other peers
         clock.begin(state.max_steps, state.global_step)
         self.skipped_at_start = max(0, clock.step - state.global_step)
@@ -61,7 +61,7 @@ class TrainerClock:
         if skipped > 0:
             rates.advance(self._scheduler, skipped)
             state.global_step += skipped
-            self._shifted, self._gaps = True, self._gaps + skipped
+            self._shifted = True
             if self._overrides and loss is not None and math.isfinite(loss):
                 self._overrides.add_loss(loss * skipped)  # the Trainer divides by the difference of global_step
         if not self._shifted:
@@ -83,7 +83,7 @@ class TrainerClock:
             if strategy == "steps" and (due or (interval and seen % interval == 0)):
                 setattr(control, flag, due)
         # The script's callbacks test this number too.
-        state.global_step = number(state.global_step, max(0, skipped), gaps=None if last else self._gaps)
+        state.global_step = self._numbering.next(state.global_step, max(0, skipped), last=last)
         control.should_training_stop |= last
         self._epoch_due = passed(self._per_epoch)
         self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop

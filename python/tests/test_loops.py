@@ -93,7 +93,8 @@ def test_two_branches_alternate(tmp_path, monkeypatch, advance):
             update(model, optimizer)
             branches.append((step % 2 == 0, bool(step % 2), (step + 1) % 2 == 1))
     assert 10 < len(branches) < 55
-    assert branches == [(i % 2 == 0, i % 2 == 1, i % 2 == 0) for i in range(len(branches))]
+    assert branches[:-1] == [(i % 2 == 0, i % 2 == 1, i % 2 == 0) for i in range(len(branches) - 1)]
+    assert (step + 1) % 2 == 0  # work that is due at the end
 
 
 def test_the_last_iteration_keeps_the_final_model(tmp_path, monkeypatch):

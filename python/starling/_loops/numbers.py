@@ -8,11 +8,20 @@ from typing import Any
 from .._hooks import saving
 
 
-def number(value: int, skipped: int, stride: int = 1, gaps: int | None = None) -> int:
-    """Return the number of an iteration that follows some skipped ones.
+class Numbering:
+    """The numbers of one loop. Modulo 2 they alternate, however many are skipped."""
 
-    gaps counts all numbers that the loop has skipped. With it, the number modulo 2 alternates between iterations.
-    """
+    def __init__(self) -> None:
+        self._gaps = 0
+
+    def next(self, value: int, skipped: int, *, last: bool, stride: int = 1) -> int:
+        """Return the next number. The last does not alternate, so that work that is due at the end happens."""
+        self._gaps += skipped
+        return number(value, skipped, stride, None if last else self._gaps)
+
+
+def number(value: int, skipped: int, stride: int = 1, gaps: int | None = None) -> int:
+    """Return the number of an iteration that follows some skipped ones. gaps counts all that a Numbering skipped."""
     if not skipped and not (gaps or 0) % 2:
         return value
     saving.save_as_int(Passed)

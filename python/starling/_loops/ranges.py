@@ -12,7 +12,7 @@ from typing import Any
 from .._hooks import batches
 from ..mesh import Mesh
 from .loop import Loop
-from .numbers import number
+from .numbers import Numbering
 from .passes import Passes
 
 log = logging.getLogger("starling")
@@ -83,11 +83,9 @@ def _steps(total: int) -> Iterator[int]:
         yield from _own(mesh, total, 1)
     else:
         with closing(Loop(mesh, total)) as loop:
-            gaps = 0
+            numbering = Numbering()
             while (step := loop.upcoming()) is not None:
-                skipped = loop.enter(step)
-                gaps += skipped
-                yield number(step, skipped, loop.stride or 1, gaps)
+                yield numbering.next(step, loop.enter(step), last=step == total - 1, stride=loop.stride or 1)
                 loop.leave()
 
 
