@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/script"
@@ -69,6 +69,7 @@ func (n *Node) openStore() (err error) {
 	if err != nil {
 		return fmt.Errorf("checkpoint.dir: %w", err)
 	}
+	n.store.SetMakeRoom(true) // for the state of a trainer that ends; see startSave
 	n.sayStoreWarnings()
 	return nil
 }
@@ -109,12 +110,22 @@ func (s *saver) endsSoon(now time.Time, remaining time.Duration, params int) boo
 	return now.Add(remaining).Before(s.firstDue)
 }
 
-// startSave writes a checkpoint in the background. None may be in progress.
-func (l *loop) startSave() { l.requestSave()() }
+// startSave writes a checkpoint in the background while training continues. None may be in progress. On a full disk it
+// deletes no older checkpoint: whatever has filled the disk would take that space, and leave none for the last model.
+func (l *loop) startSave() {
+	l.store.SetMakeRoom(false)
+	l.requestState()()
+}
 
-// requestSave asks for the state of a checkpoint. The returned function writes it in the background, and must be called
-// once no other checkpoint is in progress.
+// requestSave is requestState for the last checkpoint of a trainer.
 func (l *loop) requestSave() (start func()) {
+	l.store.SetMakeRoom(true)
+	return l.requestState()
+}
+
+// requestState asks for the state of a checkpoint. The returned function writes it in the background, and must be
+// called once no other checkpoint is in progress.
+func (l *loop) requestState() (start func()) {
 	shared := l.sharedDue
 	if l.sharedDue = false; shared {
 		l.sharedStep = l.machine.Steps()
@@ -146,6 +157,7 @@ func (l *loop) awaitSave() {
 }
 
 func (l *loop) onSaved(r saveResult) {
+	l.store.SetMakeRoom(true)
 	wait := l.intervalAfter(r.pause)
 	l.saving, l.nextSave = false, time.Now().Add(wait)
 	l.endSaved = l.endSaved && r.err == nil
@@ -226,8 +238,8 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 		} else {
 			s := snapshot.Snapshot{Machine: state, Model: params, Trainer: trainer}
 			saved, r.err = format.Save(l.store, manifest, s)
-			l.sayStoreWarnings()
 		}
+		l.sayStoreWarnings()
 		r.name, r.event = saved.Name, observe.Checkpoint{
 			Step: state.Steps, Outcome: "ok", Bytes: saved.Bytes, Took: observe.Number(time.Since(began).Seconds()),
 		}
@@ -260,7 +272,7 @@ func saveHint(err error) string {
 	switch {
 	case errors.Is(err, worker.ErrUnusable):
 		return "the previous checkpoint remains"
-	case strings.Contains(err.Error(), "no space left"):
+	case disk.Full(err):
 		return "training continues; free some space or set checkpoint.dir"
 	}
 	return "training continues; look at checkpoint.dir"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 
 	"github.com/spf13/cobra"
@@ -30,11 +31,13 @@ pass the agent's configuration or the manifest with -f to locate it.
 To evaluate a training script's model, load the output of starling model export.`
 
 // load returns the parameters of the model at a path, and its task with the data for evaluation.
-func (m *model) load(path string) (*task.Task, []float32, error) { return m.open(path, m.taskWithData) }
+func (m *model) load(stderr io.Writer, path string) (*task.Task, []float32, error) {
+	return openModel(stderr, path, m.taskWithData)
+}
 
 // loadForPrediction returns the parameters of the model at a path, and a task that can make predictions.
-func (m *model) loadForPrediction(path string) (*task.Task, []float32, error) {
-	return m.open(path, func(saved *task.Saved) (*task.Task, error) {
+func (m *model) loadForPrediction(stderr io.Writer, path string) (*task.Task, []float32, error) {
+	return openModel(stderr, path, func(saved *task.Saved) (*task.Task, error) {
 		if saved != nil && saved.Scales != nil {
 			return saved.Predictor() // the training data may have changed or moved
 		}
@@ -42,8 +45,27 @@ func (m *model) loadForPrediction(path string) (*task.Task, []float32, error) {
 	})
 }
 
-func (m *model) open(path string, makeTask func(*task.Saved) (*task.Task, error)) (*task.Task, []float32, error) {
-	tensors, notes, err := checkpoint.ReadModel(path)
+// readModel reads the model at a path, and warns if that is not the newest checkpoint.
+func readModel(stderr io.Writer, path string) ([]checkpoint.Tensor, map[string]string, error) {
+	index, err := checkpoint.IndexModel(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	printFallback(stderr, index.Fallback())
+	return index.Tensors()
+}
+
+// printFallback prints the warning about skipped checkpoints, if there is one.
+func printFallback(stderr io.Writer, text string) {
+	if text != "" {
+		fmt.Fprintln(stderr, "warning:", text)
+	}
+}
+
+func openModel(
+	stderr io.Writer, path string, makeTask func(*task.Saved) (*task.Task, error),
+) (*task.Task, []float32, error) {
+	tensors, notes, err := readModel(stderr, path)
 	if err != nil {
 		return nil, nil, exit{exitUsage, err}
 	}

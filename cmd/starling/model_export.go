@@ -34,7 +34,7 @@ func newModelExport() *cobra.Command {
 		case to == "" || filepath.Ext(to) != "" && (err != nil || !info.IsDir()):
 			return usage("%s: end the name with .npz or .safetensors, or with / for a directory", to)
 		}
-		report, err := export(from, to)
+		report, err := export(cmd.ErrOrStderr(), from, to)
 		if err == nil {
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s: %s\n", to, report)
 		}
@@ -43,8 +43,8 @@ func newModelExport() *cobra.Command {
 	return cmd
 }
 
-func exportNPZ(from, to string) (report string, err error) {
-	tensors, notes, err := checkpoint.ReadModel(from)
+func exportNPZ(stderr io.Writer, from, to string) (report string, err error) {
+	tensors, notes, err := readModel(stderr, from)
 	if err != nil {
 		return "", exit{exitUsage, err}
 	}
@@ -62,12 +62,13 @@ func adapterAdvice(e *checkpoint.Export) string {
 		"load_state_dict(strict=False), and call save_pretrained"
 }
 
-func exportSafetensors(from, to string) (report string, err error) {
+func exportSafetensors(stderr io.Writer, from, to string) (report string, err error) {
 	e, err := checkpoint.OpenExport(from)
 	if err != nil {
 		return "", exit{exitUsage, err}
 	}
 	defer e.Close()
+	printFallback(stderr, e.Fallback())
 	file, count := e.Single()
 	report = counted(count, "tensor")
 	switch {
@@ -81,12 +82,13 @@ func exportSafetensors(from, to string) (report string, err error) {
 	return report, writeFile(to, file.Write)
 }
 
-func exportDirectory(from, dir string) (report string, err error) {
+func exportDirectory(stderr io.Writer, from, dir string) (report string, err error) {
 	e, err := checkpoint.OpenExport(from)
 	if err != nil {
 		return "", exit{exitUsage, err}
 	}
 	defer e.Close()
+	printFallback(stderr, e.Fallback())
 	files, err := e.Directory()
 	if err != nil {
 		return "", usage("%s: %w", from, err)

@@ -54,7 +54,8 @@ func adapterCheckpoint(t *testing.T, plan string, names ...string) string {
 func TestExportWritesOnlyDataFilesInItsDirectory(t *testing.T) {
 	root := t.TempDir()
 	bad := []string{"../a.json", root + "/b.json", `..\c.json`, ".d.json", "e.py", "f.bin", "model.safetensors"}
-	report, err := exportDirectory(adapterCheckpoint(t, adapterPlan, append(bad, "config.json")...)+"/", root+"/out")
+	from := adapterCheckpoint(t, adapterPlan, append(bad, "config.json")...)
+	report, err := exportDirectory(io.Discard, from+"/", root+"/out")
 	if err != nil || strings.Count(report, "skipped") != len(bad) {
 		t.Fatal(report, err)
 	}
@@ -73,7 +74,7 @@ func TestExportWritesOnlyDataFilesInItsDirectory(t *testing.T) {
 
 func TestExportRefusals(t *testing.T) {
 	used := t.TempDir()
-	if _, err := exportDirectory(adapterCheckpoint(t, adapterPlan), used); err != nil {
+	if _, err := exportDirectory(io.Discard, adapterCheckpoint(t, adapterPlan), used); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ plan, dir, want string }{
@@ -84,7 +85,7 @@ func TestExportRefusals(t *testing.T) {
 		{`{"weights": {"model.safetensors": {}}}`, used, "of another model"},
 		{adapterPlan, adapterCheckpoint(t, ""), "is a checkpoint"},
 	} {
-		if _, err := exportDirectory(adapterCheckpoint(t, c.plan), c.dir); err == nil ||
+		if _, err := exportDirectory(io.Discard, adapterCheckpoint(t, c.plan), c.dir); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("plan %s: got %v, want %q", c.plan, err, c.want)
 		}
@@ -93,7 +94,7 @@ func TestExportRefusals(t *testing.T) {
 
 func TestAnAdapterInOneFileIsAValidInitialModel(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "one.safetensors")
-	if _, err := exportSafetensors(adapterCheckpoint(t, adapterPlan), path); err != nil {
+	if _, err := exportSafetensors(io.Discard, adapterCheckpoint(t, adapterPlan), path); err != nil {
 		t.Fatal(err)
 	}
 	index, err := checkpoint.IndexModel(path)

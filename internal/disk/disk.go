@@ -16,6 +16,8 @@ const (
 	linuxNotSupported       = syscall.Errno(524) // ENOTSUPP, which some network file systems pass on
 	windowsInvalidFunction  = syscall.Errno(1)
 	windowsSharingViolation = syscall.Errno(32)
+	windowsHandleDiskFull   = syscall.Errno(39)
+	windowsDiskFull         = syscall.Errno(112)
 )
 
 // Unsupported reports whether an error of a sync or lock operation means that the file system lacks that operation.
@@ -23,6 +25,12 @@ func Unsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOLCK) ||
 		runtime.GOOS == "linux" && errors.Is(err, linuxNotSupported) ||
 		runtime.GOOS == "windows" && errors.Is(err, windowsInvalidFunction)
+}
+
+// Full reports whether an error means that the file system has no space left, or that the user's quota is used up.
+func Full(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		runtime.GOOS == "windows" && (errors.Is(err, windowsHandleDiskFull) || errors.Is(err, windowsDiskFull))
 }
 
 // Sync is file.Sync, except that it succeeds if the file cannot be synced at all, such as a pipe.

@@ -27,9 +27,11 @@ type fileSystem struct {
 
 var realFileSystem = fileSystem{lock: Lock, syncDir: (*os.File).Sync, removeAll: os.RemoveAll}
 
-// Warnings returns the limits of the file system that the store has found since the last call. It returns each kind
-// only once, and must not be called during a save.
+// Warnings returns the limits of the file system that the store has found since the last call, each kind only once,
+// and the checkpoints that it has deleted for space. It waits for a save in progress.
 func (s *Store) Warnings() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	pending := s.warnings
 	s.warnings = nil
 	return pending

@@ -41,7 +41,7 @@ func (s *Store) linkFile(path string, f *Staged) (FileInfo, error) {
 	if f.sha256 == "" {
 		info, err := s.flush(path)
 		if err != nil {
-			return info, err
+			return info, unsyncedError{err}
 		}
 		f.sha256 = info.SHA256
 	}

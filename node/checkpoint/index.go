@@ -14,6 +14,7 @@ import (
 
 // Index locates the tensors of a model in safetensors files, so that they can be read with bounded memory.
 type Index struct {
+	files  []*Staged
 	specs  []tensor.Spec
 	byName map[string]location
 	notes  map[string]string
@@ -32,6 +33,7 @@ func NewIndex(files ...*Staged) (*Index, error) {
 		if file == nil {
 			continue
 		}
+		x.files = append(x.files, file)
 		err := file.Read(func(r *io.SectionReader) error {
 			h, err := readHeader(r, r.Size())
 			offset := h.size
@@ -87,6 +89,7 @@ func findModel(path string) ([]*Staged, *Loaded, error) {
 	if files == nil {
 		return nil, nil, fmt.Errorf("checkpoint %s has no %s", found.Name, ModelFile)
 	}
+	files[0].origin = found
 	return appendFile(files, found.dir, found.Manifest, FrozenFile), found, nil
 }
 

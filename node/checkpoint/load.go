@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/starling-ml/starling/internal/hint"
 )
@@ -23,6 +22,8 @@ type Wanted struct{ Run, Peer, Signature, Terms string }
 type Loaded struct {
 	Name     string
 	Manifest Manifest
+	// Fallback is a warning for the user if Find has skipped newer checkpoints, and otherwise empty.
+	Fallback string
 	dir      string
 }
 
@@ -184,28 +185,35 @@ func Find(dir string) (*Loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	var reasons []string
-	for _, name := range names {
+	var skipped []Skipped
+	for _, name := range s.withReplaced(names) {
 		loaded, err := s.load(name)
 		if err == nil {
+			loaded.Fallback = loaded.fallback(skipped)
 			return loaded, nil
 		}
-		reasons = append(reasons, Skipped{name, err.Error()}.String())
+		skipped = append(skipped, Skipped{name, err.Error()})
 	}
-	if reasons == nil {
+	if skipped == nil {
 		return nil, fmt.Errorf("%s holds %w", dir, ErrNone)
 	}
-	return nil, errors.New(strings.Join(reasons, "\n"))
+	return nil, errors.New(joinSkipped(skipped, "\n"))
 }
 
-// ReadModel reads tensors and metadata from a safetensors file, a checkpoint or a directory of checkpoints.
+// ReadModel reads tensors and metadata from a safetensors file, a checkpoint or a directory of checkpoints. To learn
+// whether newer checkpoints were skipped, use IndexModel and Index.Tensors.
 func ReadModel(path string) (tensors []Tensor, notes map[string]string, err error) {
-	files, _, err := findModel(path)
+	x, err := IndexModel(path)
 	if err != nil {
 		return nil, nil, err
 	}
+	return x.Tensors()
+}
+
+// Tensors reads all tensors and metadata into memory.
+func (x *Index) Tensors() (tensors []Tensor, notes map[string]string, err error) {
 	notes = map[string]string{}
-	for _, file := range files {
+	for _, file := range x.files {
 		err := file.Read(func(r *io.SectionReader) error {
 			more, metadata, err := ReadTensors(r, r.Size())
 			if err != nil {

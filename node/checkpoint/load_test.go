@@ -32,12 +32,32 @@ func TestFindReturnsNewestValid(t *testing.T) {
 	if err != nil || found.Manifest.Steps != 1 {
 		t.Errorf("below a folder: %+v, %v", found, err)
 	}
+	const want = "checkpoint ckpt-00000002 was skipped: a does not have the content that was saved (SHA-256 differs); " +
+		"using the older ckpt-00000001, from step 1"
+	if found.Fallback != want {
+		t.Errorf("the warning is %q", found.Fallback)
+	}
 	if found, err = Find(filepath.Join(dir, "ckpt-00000000")); err != nil || found.Manifest.Steps != 0 {
 		t.Errorf("a checkpoint itself: %+v, %v", found, err)
 	}
 	if _, err = Find(newest); err == nil || !strings.Contains(err.Error(), "SHA-256 differs") {
 		t.Errorf("a damaged checkpoint: %v", err)
 	}
+}
+
+func TestFindDuringAReplacement(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := openStore(t, dir, 3)
+	save(t, s, 1)
+	save(t, s, 2)
+	s.fault = func(string) error {
+		if found, err := Find(dir); err != nil || found.Manifest.Steps != 2 || found.Fallback != "" {
+			t.Errorf("found %+v, %v", found, err)
+		}
+		return nil
+	}
+	save(t, s, 2)
 }
 
 func TestFindReportsSkipped(t *testing.T) {

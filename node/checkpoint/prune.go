@@ -69,14 +69,20 @@ func archivedAt(name string) int64 {
 	return stamp
 }
 
+// retired lists the checkpoints that were archived automatically, newest first.
+func (s *Store) retired() ([]string, error) {
+	old, err := s.list(asidePrefix + savedPrefix)
+	old = slices.DeleteFunc(old, func(name string) bool { return !strings.HasSuffix(name, oldSuffix) })
+	slices.SortFunc(old, func(a, b string) int { return cmp.Compare(archivedAt(b), archivedAt(a)) })
+	return old, err
+}
+
 // pruneRetired deletes all but the newest s.keep retired checkpoints.
 func (s *Store) pruneRetired() error {
-	old, err := s.list(asidePrefix + savedPrefix)
+	old, err := s.retired()
 	if err != nil {
 		return err
 	}
-	old = slices.DeleteFunc(old, func(name string) bool { return !strings.HasSuffix(name, oldSuffix) })
-	slices.SortFunc(old, func(a, b string) int { return cmp.Compare(archivedAt(b), archivedAt(a)) })
 	for _, name := range old[min(s.keep, len(old)):] {
 		s.discard(name)
 	}
@@ -95,6 +101,16 @@ func (s *Store) restoreReplaced() error {
 		}
 	}
 	return err
+}
+
+// withReplaced puts a checkpoint whose replacement is incomplete before names. It is the newest one.
+func (s *Store) withReplaced(names []string) []string {
+	replaced, _ := s.list(replacedPrefix) // the caller has just listed the directory
+	replaced = slices.DeleteFunc(replaced, func(name string) bool {
+		original := strings.TrimPrefix(name, replacedPrefix)
+		return len(names) > 0 && newestFirst(original, names[0]) >= 0
+	})
+	return append(replaced, names...)
 }
 
 // prune keeps latest, its most recent predecessors and the protected ones, and deletes the rest. Checkpoints that

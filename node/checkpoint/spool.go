@@ -12,14 +12,17 @@ import (
 
 // Spool stages files that are too large for memory. Staging neither hashes nor syncs, so it runs at the speed of the
 // page cache. The zero Spool uses the directory for temporary files.
-type Spool struct{ dir string }
+type Spool struct {
+	dir   string
+	store *Store // of dir, or nil
+}
 
 // Spool returns a spool whose files enter the checkpoints of s without a copy. s may be nil.
 func (s *Store) Spool() Spool {
 	if s == nil {
 		return Spool{}
 	}
-	return Spool{s.dir}
+	return Spool{s.dir, s}
 }
 
 // Staged is the immutable, reference-counted content of a file. It outlives the checkpoints that contain it. A nil
@@ -29,6 +32,7 @@ type Staged struct {
 	path    string      // empty if content is set
 	content io.ReaderAt // in memory, or an unlinked file
 	sha256  string      // set once the file at path is synced
+	origin  *Loaded     // the checkpoint in which findModel has found it, or nil
 	shares  atomic.Int32
 }
 
@@ -40,8 +44,25 @@ func InMemory(content []byte) *Staged {
 	return &Staged{size: int64(len(content)), content: bytes.NewReader(content)}
 }
 
-// Write stages the output of write.
+// Write stages the output of write. It calls write again each time the store has made room; see Store.SetMakeRoom.
 func (s Spool) Write(write func(io.Writer) error) (*Staged, error) {
+	staged, err := s.writeOnce(write)
+	for err != nil && s.makeRoom(err) {
+		staged, err = s.writeOnce(write)
+	}
+	return staged, err
+}
+
+func (s Spool) makeRoom(failure error) bool {
+	if s.store == nil || !s.store.mayMakeRoom.Load() { // it must not wait for a save then
+		return false
+	}
+	s.store.mu.Lock()
+	defer s.store.mu.Unlock()
+	return s.store.makeRoom(failure)
+}
+
+func (s Spool) writeOnce(write func(io.Writer) error) (*Staged, error) {
 	w := &spoolWriter{dir: s.dir}
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	err := write(buffered)
@@ -74,7 +95,7 @@ func (s Spool) Adopt(l *Loaded, name string) (staged *Staged, err error) {
 		}
 	}
 	err = l.Read(name, func(r io.Reader, _ int64) error {
-		staged, err = s.Write(func(w io.Writer) error {
+		staged, err = s.writeOnce(func(w io.Writer) error {
 			_, err := io.Copy(w, r)
 			return err
 		})

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/starling-ml/starling/internal/disk"
@@ -34,6 +34,10 @@ type Store struct {
 	fs     fileSystem
 	unlock func() error
 	rate   atomic.Int64 // see SetRate
+
+	mayMakeRoom atomic.Bool // see SetMakeRoom
+	// mu is held during a save, because the Spool may make room from another goroutine.
+	mu sync.Mutex
 	// skipped lists the checkpoints that Latest skipped. They do not count towards keep.
 	skipped []string
 	foreign []string // the skipped ones that belong to another run, peer or model
@@ -93,23 +97,21 @@ type Saved struct {
 }
 
 // Save writes a checkpoint, then deletes all but the newest and the best. If writing fails, all earlier checkpoints
-// remain.
+// remain, except as SetMakeRoom allows.
 func (s *Store) Save(m Manifest, files ...File) (Saved, error) { return s.SaveStaged(m, nil, files...) }
 
 // SaveStaged is Save with additional files, by name, from the store's Spool.
 func (s *Store) SaveStaged(m Manifest, staged map[string]*Staged, files ...File) (Saved, error) {
 	m.Version, m.Saved, m.Files = manifestVersion, time.Now().UTC(), map[string]FileInfo{}
 	name := fmt.Sprintf("%s%08d", savedPrefix, m.Steps)
-	temporary, err := os.MkdirTemp(s.dir, savingPrefix)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	total, err := s.create(name, &m, staged, files)
+	for s.makeRoom(err) {
+		total, err = s.create(name, &m, staged, files)
+	}
 	if err != nil {
 		return Saved{}, s.saveError(err, staged, files)
-	}
-	total, err := s.writeAll(temporary, &m, staged, files)
-	if err == nil {
-		err = s.install(temporary, filepath.Join(s.dir, name))
-	}
-	if err != nil {
-		return Saved{}, s.saveError(errors.Join(err, os.RemoveAll(temporary)), staged, files)
 	}
 	delete(s.refused, name) // the name now refers to a new checkpoint
 	s.current = name
@@ -119,9 +121,25 @@ func (s *Store) SaveStaged(m Manifest, staged map[string]*Staged, files ...File)
 	return Saved{name, total}, nil
 }
 
+// create writes and installs a checkpoint, and returns its size.
+func (s *Store) create(name string, m *Manifest, staged map[string]*Staged, files []File) (int64, error) {
+	temporary, err := os.MkdirTemp(s.dir, savingPrefix)
+	if err != nil {
+		return 0, err
+	}
+	total, err := s.writeAll(temporary, m, staged, files)
+	if err == nil {
+		err = s.install(temporary, filepath.Join(s.dir, name))
+	}
+	if err != nil {
+		return 0, errors.Join(err, os.RemoveAll(temporary))
+	}
+	return total, nil
+}
+
 // saveError wraps err, and adds the required space if the disk is full.
 func (s *Store) saveError(err error, staged map[string]*Staged, files []File) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if disk.Full(err) {
 		size := totalSize(files)
 		for _, f := range staged {
 			size += f.Size()
@@ -236,11 +254,12 @@ func (s *Store) names() ([]string, error) {
 			names = append(names, entry.Name())
 		}
 	}
-	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(len(b)-len(a), strings.Compare(b, a)) // names grow after 99,999,999 steps
-	})
+	slices.SortFunc(names, newestFirst)
 	return names, nil
 }
+
+// newestFirst compares the names of checkpoints, which grow after 99,999,999 steps.
+func newestFirst(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(b, a)) }
 
 type counter int64
 
