@@ -31,6 +31,7 @@ func newRoot() *cobra.Command {
 		newModel(), newRecipes(), newTopology(), newConfig(), newVersion())
 	root.Long, root.Version = rootLong, version()
 	root.SetVersionTemplate("{{.Version}}\n")
+	root.PersistentPreRun = outlastOutput
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.PersistentFlags().Bool("no-color", false, "no colours, as with NO_COLOR=1")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {

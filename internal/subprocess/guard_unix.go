@@ -43,14 +43,19 @@ func Guard(child *exec.Cmd, grace time.Duration) (release func(), err error) {
 	}
 	return func() {
 		_ = pipe.Close()
-		done := make(chan struct{})
-		go func() {
-			_ = shell.Wait() // its exit status has no meaning
-			close(done)
-		}()
-		select {
-		case <-done:
-		case <-time.After(releaseTimeout):
-		}
+		awaitShell(shell, releaseTimeout)
 	}, nil
+}
+
+// awaitShell waits for a shell to exit, for a limited time.
+func awaitShell(shell *exec.Cmd, limit time.Duration) {
+	done := make(chan struct{})
+	go func() {
+		_ = shell.Wait() // its exit status has no meaning
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(limit):
+	}
 }

@@ -28,6 +28,9 @@ func SetGroup(*exec.Cmd, Signal) {}
 // Guard does nothing here: a child outlives this process if that is killed.
 func Guard(*exec.Cmd, time.Duration) (release func(), err error) { return func() {}, nil }
 
+// Relay returns out itself here: a child fails to write if that is closed.
+func Relay(out *os.File) (file *os.File, end func()) { return out, func() {} }
+
 // UserSignals delivers nothing, because this system has no such signals.
 func UserSignals() (signals <-chan os.Signal, stop func()) { return nil, func() {} }
 

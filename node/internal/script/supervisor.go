@@ -172,7 +172,9 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 	for name, value := range s.config.Env {
 		command.Env = append(command.Env, name+"="+value)
 	}
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, last
+	stdout, endRelay := subprocess.Relay(os.Stdout)
+	defer endRelay()
+	command.Stdin, command.Stdout, command.Stderr = os.Stdin, stdout, last
 	command.WaitDelay = time.Second // a child process may keep standard error open
 	subprocess.SetGroup(command, subprocess.NoSignal)
 	if err := command.Start(); err != nil {
@@ -304,7 +306,8 @@ func (t *stderrTail) Write(p []byte) (int, error) {
 	defer t.mu.Unlock()
 	t.text = append(t.text, p...)
 	t.text = t.text[max(0, len(t.text)-tailBytes):]
-	return os.Stderr.Write(p)
+	_, _ = os.Stderr.Write(p) // an error would close the script's standard error, and so end the script
+	return len(p), nil
 }
 
 // String formats the last lines as the suffix of an error message, or returns "".
