@@ -21,19 +21,19 @@ import (
 // by repeating its subscriptions.
 type resubscriber struct {
 	host.Host
-	service       *Service
-	subscriptions []byte   // an encoded GossipSub message
-	streams       sync.Map // the *topicStream to each peer.ID
+	spawn         func(func()) bool // runs a function in the background, until shutdown
+	subscriptions []byte            // an encoded GossipSub message
+	streams       sync.Map          // the *topicStream to each peer.ID
 }
 
-func (s *Service) newResubscriber(topics ...string) (*resubscriber, error) {
+func newResubscriber(h host.Host, spawn func(func()) bool, topics ...string) (*resubscriber, error) {
 	var rpc pb.RPC
 	for _, topic := range topics {
 		rpc.Subscriptions = append(rpc.Subscriptions, &pb.RPC_SubOpts{Topicid: &topic, Subscribe: new(true)})
 	}
 	var encoded bytes.Buffer
 	_, err := protodelim.MarshalTo(&encoded, &rpc)
-	return &resubscriber{Host: s.admission.PubsubHost(), service: s, subscriptions: encoded.Bytes()}, err
+	return &resubscriber{Host: h, spawn: spawn, subscriptions: encoded.Bytes()}, err
 }
 
 // NewStream opens GossipSub's stream to a peer.
@@ -52,7 +52,7 @@ func (r *resubscriber) SetStreamHandler(id protocol.ID, serve network.StreamHand
 	r.Host.SetStreamHandler(id, func(in network.Stream) {
 		stored, _ := r.streams.Load(in.Conn().RemotePeer())
 		if out, ok := stored.(*topicStream); ok && !out.due.Swap(true) {
-			r.service.host.Go(out.resubscribe)
+			r.spawn(out.resubscribe)
 		}
 		serve(in)
 	})

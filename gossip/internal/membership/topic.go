@@ -52,9 +52,9 @@ func routerParams() pubsub.GossipSubParams {
 func (s *Service) joinTopic() (*controlTopic, error) {
 	name := "starling/1/" + s.host.Format.Run.String()
 	details := name + "/details"
-	host, err := s.newResubscriber(name, details)
+	host, err := newResubscriber(s.admission.PubsubHost(), s.host.Go, name, details)
 	if err != nil {
-		return nil, fmt.Errorf("start the control topic: %w", err)
+		return nil, fmt.Errorf("encode the subscriptions of the control topic: %w", err)
 	}
 	router, err := pubsub.NewGossipSub(s.host.Context(), host,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
@@ -64,10 +64,10 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 		pubsub.WithRPCLogger(slog.New(slog.DiscardHandler)),
 	)
 	if err != nil {
-		return nil, fmt.Errorf("start the control topic: %w", err)
+		return nil, fmt.Errorf("start GossipSub: %w", err)
 	}
 	if err := router.RegisterTopicValidator(name, s.filter, pubsub.WithValidatorInline(true)); err != nil {
-		return nil, fmt.Errorf("start the control topic: %w", err)
+		return nil, fmt.Errorf("register the filter of the control topic: %w", err)
 	}
 	c := &controlTopic{
 		service:   s,
