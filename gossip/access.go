@@ -17,7 +17,7 @@ import (
 	"github.com/starling-ml/starling/internal/charset"
 )
 
-// Access controls which peers may join a run. The zero value admits every peer with the same model and run name.
+// Access controls which peers may join a run. The zero value admits every peer that knows the run's name.
 type Access struct {
 	// Key is the shared secret of a private run. A peer learns nothing about the run until it proves that it has
 	// the key.

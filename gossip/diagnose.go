@@ -66,14 +66,7 @@ func (m *Mesh) greet(ctx context.Context, info peer.AddrInfo) error {
 	if m.admission.Admitted(info.ID) {
 		return nil
 	}
-	if err := m.host.Dial(ctx, info); err != nil {
-		return err
-	}
-	stream, _, err := m.admission.OpenStream(ctx, info.ID, membership.Protocol)
-	if err == nil {
-		stream.Reset()
-	}
-	return err
+	return m.members.GreetContext(ctx, info)
 }
 
 // targets returns the other members and the contacts. A peer that knows no member adds its address book.

@@ -31,7 +31,7 @@ func TestMismatchIsExplained(t *testing.T) {
 	}{
 		"run": {
 			func(c *Config) { c.Hello.RunName = "other" }, wire.Token,
-			"b trains run other", "and I train other",
+			"does not train run TestMismatchIsExplained/run: give both", "does not train run other: give both",
 		},
 		"model": {
 			func(c *Config) { c.Hello.Signature = wide }, wire.Schema,

@@ -19,7 +19,7 @@ import (
 //	initiator   challenge                      proof, hello
 //	responder               challenge, proof                  hello, welcome
 //
-// In a public run the hello comes first.
+// Without a key the hello comes first; see also NameProtocol.
 
 // authenticateOutbound checks the run key and the allow list as the initiator.
 func (c *Controller) authenticateOutbound(s *transport.Stream) error {
@@ -60,12 +60,10 @@ func (c *Controller) authenticateInbound(s *transport.Stream) (wire.Hello, error
 	switch {
 	case !open && !private:
 		return hello, transport.Unexpected(first)
-	case open && key != nil:
-		return hello, c.refuse(s, keyMissing(id))
-	case private && key == nil:
-		return hello, c.refuse(s, keyMissing(c.host.ID()))
 	case open:
-		return hello, c.refuse(s, c.checkAllowList(id))
+		return hello, c.refuse(s, c.checkKeyless(id))
+	case key == nil:
+		return hello, c.refuse(s, keyMissing(c.host.ID()))
 	}
 	t := transcript{initiator: id, responder: c.host.ID(), initiatorNonce: opening.Nonce, responderNonce: nonce()}
 	if err := s.Send(wire.Challenge{Nonce: t.responderNonce}); err != nil {
@@ -92,6 +90,14 @@ func (c *Controller) expectProof(s *transport.Stream, by role, t transcript) err
 			"%s and %s have different run keys: copy the file of access.key_file from one to the other", s.Peer(), c.host.ID()))
 	}
 	return c.refuse(s, c.checkAllowList(s.Peer()))
+}
+
+// checkKeyless returns a refusal if a peer that offers no run key may not join.
+func (c *Controller) checkKeyless(id peer.ID) *wire.Refuse {
+	if c.config.Key != nil {
+		return keyMissing(id)
+	}
+	return c.checkAllowList(id)
 }
 
 func keyMissing(id peer.ID) *wire.Refuse {

@@ -70,6 +70,7 @@ func New(h *transport.Host, g *Gater, config Config) (*Controller, error) {
 		return nil, err
 	}
 	g.watch(h)
+	c.listen(NameProtocol, c.serveName)
 	return c, nil
 }
 
@@ -97,10 +98,15 @@ type Handler func(*transport.Stream, identity.Record)
 // Serve registers a protocol. handle receives only streams that pass the rate limit, the handshake and filter,
 // which may be nil. It runs in the host's Group.
 func (c *Controller) Serve(id protocol.ID, filter Filter, handle Handler) {
+	c.listen(id, func(s *transport.Stream) { c.serveStream(s, filter, handle) })
+}
+
+// listen runs serve in the host's Group for each stream of a protocol that passes the rate limit.
+func (c *Controller) listen(id protocol.ID, serve func(*transport.Stream)) {
 	c.host.SetStreamHandler(id, func(stream network.Stream) {
 		s := c.host.Wrap(stream)
 		s.Restrict(c.maxHello)
-		if !c.Allow(s.Peer(), c.Limits.Handshakes) || !c.host.Go(func() { c.serveStream(s, filter, handle) }) {
+		if !c.Allow(s.Peer(), c.Limits.Handshakes) || !c.host.Go(func() { serve(s) }) {
 			s.Reset()
 		}
 	})
@@ -120,7 +126,7 @@ func (c *Controller) serveStream(s *transport.Stream, filter Filter, handle Hand
 }
 
 // OpenStream opens a stream to a connected peer, completes the handshake and returns the peer's record. ctx applies
-// only until it returns.
+// only until it returns. The handshake reveals the run, so call CheckName first unless the peer is a member.
 func (c *Controller) OpenStream(
 	ctx context.Context, id peer.ID, to protocol.ID,
 ) (*transport.Stream, identity.Record, error) {

@@ -62,6 +62,12 @@ func (c *Controller) respond(s *transport.Stream, filter Filter) (identity.Recor
 	}
 	local := c.Hello()
 	differs := wire.Compare(local, hello)
+	if c.config.Key == nil && hello.RunName != local.RunName { // the name is empty in a hello of another version
+		if differs.Code == wire.CodeRun {
+			return identity.Record{}, c.refuseRun(s)
+		}
+		local = wire.Hello{Software: local.Software, Name: local.Name} // enough to say which agent needs an upgrade
+	}
 	var remote identity.Record
 	var evidence []byte
 	if differs == nil {

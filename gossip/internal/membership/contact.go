@@ -145,6 +145,18 @@ func (s *Service) wakeContact(id peer.ID) {
 	}
 }
 
+// onlyDiscovered reports whether local discovery found a peer that is not also a configured contact.
+func (s *Service) onlyDiscovered(id peer.ID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.contacts {
+		if c.configured && c.status.ID == id {
+			return false
+		}
+	}
+	return s.contacts[string(id)] != nil
+}
+
 // Contacts returns the status of every contact, in no particular order. A seed has one for each of its addresses, or
 // one without addresses until its name resolves.
 func (s *Service) Contacts() []ContactStatus {

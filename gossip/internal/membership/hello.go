@@ -20,18 +20,26 @@ import (
 const Protocol protocol.ID = "/starling/1/hello"
 
 // connect dials a peer and opens a Protocol stream.
-func (s *Service) connect(info peer.AddrInfo) (*transport.Stream, identity.Record, error) {
-	ctx, cancel := context.WithTimeout(s.host.Context(), 2*s.host.Timing.Handshake)
+func (s *Service) connect(ctx context.Context, info peer.AddrInfo) (*transport.Stream, identity.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*s.host.Timing.Handshake)
 	defer cancel()
 	if err := s.host.Dial(ctx, info); err != nil {
 		return nil, identity.Record{}, err
+	}
+	if !s.table.has(consensus.Peer(info.ID.String())) {
+		if err := s.admission.CheckName(ctx, info.ID, !s.onlyDiscovered(info.ID)); err != nil {
+			return nil, identity.Record{}, err
+		}
 	}
 	return s.admission.OpenStream(ctx, info.ID, Protocol)
 }
 
 // Greet dials a peer and completes a handshake, which admits and verifies both ends.
-func (s *Service) Greet(info peer.AddrInfo) error {
-	stream, _, err := s.connect(info)
+func (s *Service) Greet(info peer.AddrInfo) error { return s.GreetContext(s.host.Context(), info) }
+
+// GreetContext is like Greet, but gives up when ctx ends.
+func (s *Service) GreetContext(ctx context.Context, info peer.AddrInfo) error {
+	stream, _, err := s.connect(ctx, info)
 	if err == nil {
 		stream.Reset()
 	}
@@ -40,7 +48,7 @@ func (s *Service) Greet(info peer.AddrInfo) error {
 
 // join connects to a peer and merges its member list into the table.
 func (s *Service) join(info peer.AddrInfo) error {
-	stream, remote, err := s.connect(info)
+	stream, remote, err := s.connect(s.host.Context(), info)
 	if err != nil {
 		return err
 	}
