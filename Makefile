@@ -43,7 +43,7 @@ race: ## run the tests in random order with the race detector
 
 # The agents of these tests are mostly idle, so all tests run at once.
 .PHONY: networks
-networks: ## test agents behind routers, in network namespaces (needs Linux and root)
+networks: ## test agents behind routers and on lossy links, in network namespaces (needs Linux and root)
 	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m ./internal/netlab
 
 .PHONY: nat-bench

@@ -148,6 +148,20 @@ func (h *Host) Stop(signal syscall.Signal) {
 	}
 }
 
+// Finish waits until the agent exits by itself. It must succeed.
+func (h *Host) Finish() {
+	h.t.Helper()
+	select {
+	case <-h.exited:
+	case <-time.After(h.lab.Patience):
+		h.t.Fatalf("%s: the agent has not finished within %v", h.Name, h.lab.Patience)
+	}
+	state := h.agent.ProcessState
+	if h.agent = nil; !state.Success() {
+		h.t.Fatalf("%s: the agent has ended with %v", h.Name, state)
+	}
+}
+
 // crashed reports whether the agent has exited without a call of Stop.
 func (h *Host) crashed() bool {
 	select {
@@ -185,6 +199,7 @@ func (h *Host) read(name string) []byte {
 // that the lab depends only on the documented JSON.
 type State struct {
 	Round  int
+	Step   int
 	Degree int      // the number of neighbours in the agent's graph
 	Peers  []Member // including the agent itself
 }
@@ -227,6 +242,7 @@ type Event struct {
 	Time         time.Time `json:"ts"`
 	Kind         string    `json:"ev"`
 	Peer         string    `json:"p"`
+	Loss         float64   // of a step
 	Up           bool      // of a link
 	Path, Reason string    // of a link
 	ID, Text     string    // of a warning
