@@ -37,10 +37,10 @@ func newInit() *cobra.Command {
 			"It does not prompt, and never overwrites a file. Several peers on one machine\n" +
 			"need their own files and ports: --port 0 selects a free port.\n" +
 			"With --key the run is private: only peers that have the key file can join or\n" +
-			"inspect it. Only the first peer needs this command: starling invite passes the\n" +
-			"settings and the key to the others. A different key means a different run.",
-		Example: "  starling init digits-lab\n  starling init digits-lab -f b.yaml --port 0\n" +
-			"  starling init digits-lab --key run.key",
+			"inspect it. Without it, anyone who can connect may read and change the model.\n" +
+			"Only the first peer needs this command: starling invite passes the settings and\n" +
+			"the key to the others. A different key means a different run.",
+		Example: "  starling init digits-lab --key run.key\n  starling init digits-lab --key run.key -f b.yaml --port 0",
 	}
 	cmd.Flags().StringVarP(&in.file, "file", "f", "agent.yaml", "file to write")
 	cmd.Flags().Uint16Var(&in.port, "port", 4001, "port to listen on; 0 selects a free port")
@@ -81,10 +81,12 @@ func (in *agentInit) write(cmd *cobra.Command, run string) error {
 	return err
 }
 
-// makeRunKey creates the key of a private run, unless the file exists.
+// makeRunKey creates the key of a private run, unless the file exists. For an open run it prints a notice.
 func (in *agentInit) makeRunKey(cmd *cobra.Command) error {
 	if in.key == "" {
-		return nil
+		_, err := fmt.Fprintln(cmd.OutOrStdout(),
+			"open   anyone who can connect may read and change the model; --key run.key creates a private run")
+		return err
 	}
 	key, created, err := gossip.LoadOrCreateRunKey(in.key)
 	if err != nil {

@@ -10,6 +10,10 @@ func Python() []Entry { return slices.Clone(python) }
 
 var agent = []Entry{
 	{
+		"anyone who can connect may read and change the model", "The run has no key and no allow list.",
+		"Create the run with --key, or set access.key_file.",
+	},
+	{
 		"cannot anchor training to the shared model", "A peer that trains in place could not save the shared model.",
 		"Free some space in checkpoint.dir.",
 	},

@@ -36,16 +36,14 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 	if c.Train.Stop == (settings.Stop{}) && r.Task != nil {
 		r.Say("ends       on Ctrl-C; set train.stop for a limit")
 	}
-	if text := describeAccess(c.Access, r.RunKeyID); text != "" {
-		r.Say("access     %s", text)
-	}
+	r.Say("access     %s", describeAccess(c.Access, r.RunKeyID))
 	if httpAddr != "" {
 		r.Say("status     http://%s   the dashboard; /metrics for Prometheus; in a terminal: %s",
 			httpAddr, r.Command("status"))
 	}
 }
 
-// describeAccess formats the admission rules, or returns "" for an open run.
+// describeAccess formats the admission rules.
 func describeAccess(a config.Access, fingerprint string) string {
 	var rules []string
 	if fingerprint != "" {
@@ -53,6 +51,10 @@ func describeAccess(a config.Access, fingerprint string) string {
 	}
 	if n := len(a.Allow); n > 0 {
 		rules = append(rules, fmt.Sprintf("only the %d peers of access.allow may take part", n))
+	}
+	if len(rules) == 0 {
+		return "open: anyone who can connect may read and change the model; to prevent that, create the run with " +
+			"starling init --key run.key, or set access.key_file"
 	}
 	return strings.Join(rules, "; ")
 }
