@@ -16,22 +16,22 @@ func warningReference() string {
 	var b strings.Builder
 	b.WriteString("\n| warning | from | cause | next step |\n|---|---|---|---|\n")
 	code := regexp.MustCompile(`--[a-z-]+|\b[a-zA-Z]+([._][a-zA-Z]+)+(\(\w*\))?`) // flags, keys and Python names
-	row := func(e warning.Entry, from string) {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", e.Key, from,
+	row := func(e warning.Entry, quote, from string) {
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", quote+e.Key+quote, from,
 			code.ReplaceAllString(e.Cause, "`$0`"), code.ReplaceAllString(e.Next, "`$0`"))
 	}
 	for _, e := range warning.Numbered() {
 		if _, running := warning.Find(e.Key); running {
-			row(e, "run")
+			row(e, "`", "run")
 		} else {
-			row(e, "configuration")
+			row(e, "`", "configuration")
 		}
 	}
 	for _, e := range warning.Agent() {
-		row(e, "agent")
+		row(e, `"`, "agent")
 	}
 	for _, e := range warning.Python() {
-		row(e, "script")
+		row(e, `"`, "script")
 	}
 	return b.String()
 }
