@@ -43,7 +43,7 @@ func (l *Lab) Impair(delay time.Duration, loss float64) {
 		}
 	})
 	l.t.Cleanup(func() {
-		tun.Close()
+		tun.Close() //nolint:errcheck // nothing is buffered
 		running.Wait()
 	})
 }
@@ -69,7 +69,7 @@ func openTUN(name string) (*os.File, error) {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
-		unix.Close(fd)
+		unix.Close(fd) //nolint:errcheck // the first error counts
 		return nil, fmt.Errorf("create the TUN interface %s: %w", name, err)
 	}
 	return os.NewFile(uintptr(fd), path), nil
