@@ -23,6 +23,7 @@ class State:
         self._earlier: dict[str, Any] = {}  # parts of earlier sessions: saved, but never restored
         self._readable: set[str] = set()
         self._rank = 0, 1  # of this process, and the size of its group
+        self.resumed = False  # the agent has sent a saved state
         self._copies: Any = None  # set by the mesh of a PyTorch model
 
     def add(self, **parts: Any) -> None:
@@ -73,6 +74,7 @@ class State:
 
     def restore_from(self, stream: Stream) -> dict[str, archive.Entry]:
         """Restore from a stream, and return what was read."""
+        self.resumed = True
         try:
             self._saved = archive.decode(stream, *self._rank)
         except OSError:  # the connection failed, not the state

@@ -69,6 +69,8 @@ def _joined() -> Mesh | None:
     """Return the mesh, unless the script trains alone."""
     mesh = Mesh.current
     if mesh is not None and mesh.active:
+        if mesh.session.unregistered is not None:
+            mesh.session.unregistered.restore_early()
         return mesh
     if os.environ.get("STARLING_SOCKET"):
         log.warning("this loop does not follow the run's clock: call starling.wrap or starling.session before it")

@@ -51,13 +51,16 @@ class Session:
         self.termination = Termination(agent_can_stop)
         self.copies: Any = None
         self.fingerprints: Any = None
+        self.unregistered: Any = None
         self._process = os.getpid()
         if socket and isinstance(self.watch, ModuleWatch):
             from .copies import Copies
             from .fingerprints import Fingerprints
+            from .unregistered import Unregistered
 
             self.copies = mesh.state._copies = Copies(self.watch.tensors())
             self.fingerprints = Fingerprints(self.watch.module, mesh.state)
+            self.unregistered = Unregistered(self.watch.module, mesh.state)
 
     @property
     def socket(self) -> str:
@@ -97,6 +100,8 @@ class Session:
             self._late.step()
         elif self.steps_read and not self.process_trained and self.clock.reading.clocked and not self.clock.length:
             self._late = LateSchedules(self.parts("get_last_lr"), self.steps)
+        if self.unregistered is not None:
+            self.unregistered.step(steps, follows_clock=self.clock.length > 0)
         self.process_trained = True
         self.succession.step()
         self.generators.step()
@@ -107,6 +112,8 @@ class Session:
         if changed:
             self.update_copies()
         self.watch.mark()
+        if self.unregistered is not None:
+            self.unregistered.after_turn(self.steps, self.process_trained)
         if self.loop is not None:
             self.loop.after_turn()
         if not self.stopped and not self.closed:
@@ -132,13 +139,21 @@ class Session:
     def save(self) -> Stream:
         """Return the state of this process. A script may replace Mesh.state by any object with save and restore."""
         state = self.mesh.state
-        return state.stream() if type(state) is State else Stream.of(state.save())
+        if type(state) is not State:
+            return Stream.of(state.save())
+        self._find_unregistered()
+        return state.stream()
+
+    def _find_unregistered(self) -> None:
+        if self.unregistered is not None:
+            self.unregistered.before_save()
 
     def sections(self) -> list[archive.Section]:
         """Return the state of this process as one rank of a group."""
         if type(self.mesh.state) is not State:
             return []
         self.update_copies()
+        self._find_unregistered()
         return archive.sections(self.mesh.state._entries())
 
     def restore(self, saved: Stream) -> None:

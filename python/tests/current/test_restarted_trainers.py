@@ -1,0 +1,34 @@
+"""A restarted trainer gets a warning only if its schedule starts anew."""
+
+import glob
+
+import pytest
+from restarts import Restarts
+from test_huggingface import trainer_of
+from test_lightning_clock import DATA, Scheduled
+from test_lightning_clock import trainer_of as lightning_trainer_of
+from torch.utils.data import DataLoader
+
+
+def hugging_face(steps, resume):
+    trainer_of(max_steps=steps, save_steps=8).train(resume_from_checkpoint=resume)
+
+
+def lightning(steps, resume):
+    path = glob.glob("checkpoints/*")[0] if resume else None
+    trainer = lightning_trainer_of(max_steps=steps, limit_val_batches=0)
+    trainer.fit(Scheduled("epoch"), DataLoader(DATA), ckpt_path=path)
+
+
+@pytest.mark.parametrize("train", [hugging_face, lightning])
+@pytest.mark.parametrize("resume", [False, True])
+def test_the_warning_names_the_trainers_own_way_to_resume(tmp_path, monkeypatch, caplog, train, resume):
+    run = Restarts(tmp_path, monkeypatch)
+    with run.process():
+        train(8, False)
+    with run.process():
+        train(12, resume)
+    said = [
+        record.getMessage() for record in caplog.records if record.name == "starling" and record.module != "generators"
+    ]
+    assert len(said) == (not resume) and all("the trainer's schedule starts anew: pass" in text for text in said)
