@@ -50,19 +50,27 @@ func Float32Specs(tensors []train.Tensor) []Spec {
 func (l Layout) Averaged() []vec.Range { return l.averagedExcept(func(Spec) bool { return false }) }
 
 // A matrix has one row per token if it has at least minTokens rows, and tokensPerColumn times as many as columns.
-// Adapters of wide layers have such shapes too, but in every layer, and so in more than maxTokenMatrices matrices.
+// Adapters of wide layers have such shapes too, but in every layer, and so in more than maxTokenMatrices matrices. The
+// many tables of a recommender differ from those in that few matrices have as many rows as the tables have columns.
 const minTokens, tokensPerColumn, maxTokenMatrices = 8000, 8, 4
 
 // Body is Averaged without the tensors that have an axis of the vocabulary's length: embeddings, and the output layer
 // of a language model. It is empty for a model that has nothing else.
 func (l Layout) Body() []vec.Range {
-	tall := map[int]int{} // the number of matrices, by their rows
+	all, tall, columns := map[int]int{}, map[int]int{}, map[int]int{} // of matrices, by their rows
 	for _, s := range l.Specs {
-		if len(s.Shape) == 2 && s.Shape[0] >= max(minTokens, tokensPerColumn*s.Shape[1]) {
+		if len(s.Shape) != 2 {
+			continue
+		}
+		if all[s.Shape[0]]++; s.Shape[0] >= max(minTokens, tokensPerColumn*s.Shape[1]) {
 			tall[s.Shape[0]]++
+			columns[s.Shape[0]] = s.Shape[1]
 		}
 	}
-	isVocabulary := func(length int) bool { return tall[length] > 0 && tall[length] <= maxTokenMatrices }
+	isVocabulary := func(length int) bool {
+		adapters := tall[length] > maxTokenMatrices && 2*all[columns[length]] >= tall[length]
+		return tall[length] > 0 && !adapters
+	}
 	return l.averagedExcept(func(s Spec) bool { return slices.ContainsFunc(s.Shape, isVocabulary) })
 }
 

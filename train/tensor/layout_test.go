@@ -190,6 +190,10 @@ func TestBodyLeavesOutTheVocabulary(t *testing.T) {
 		"few symbols":        {[][]int{{128, 8}, {32, 8}}, []int{0, 1}},
 		"wide layers":        {[][]int{{11008, 4096}, {128, 9216}}, []int{0, 1}},
 		"nothing else":       {[][]int{{10000, 16}, {20000, 16}}, nil},
+		"equal tables of a recommender": {
+			append(slices.Repeat([][]int{{100000, 16}}, 5), []int{16, 13}, []int{64, 96}, []int{1, 64}),
+			[]int{5, 6, 7},
+		},
 		"adapters of wide layers, and of the output": {
 			append(slices.Repeat([][]int{{11008, 8}, {11008, 8}, {8, 11008}}, 3), []int{32000, 8}),
 			[]int{0, 1, 2, 3, 4, 5, 6, 7, 8},
