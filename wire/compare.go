@@ -40,8 +40,8 @@ func compareRun(mine, theirs Hello) *Refuse {
 		theirs.Name, theirs.RunName, mine.RunName)
 }
 
-// ModelSetting prefixes the keys in Hello.Habits that must be equal if both peers have them, such as the scale of a
-// LoRA adapter. Hello.Recipe cannot hold them, because peers that lack them would be refused.
+// ModelSetting prefixes the keys in Hello.Habits that must be equal if both peers have them, such as class labels or
+// the scale of a LoRA adapter. Hello.Recipe cannot hold them, because peers that lack them would be refused.
 const ModelSetting = "model."
 
 func compareModelSettings(mine, theirs Hello) *Refuse {
@@ -52,8 +52,11 @@ func compareModelSettings(mine, theirs Hello) *Refuse {
 	if differs == "" {
 		return nil
 	}
-	return NewRefuse(CodeModel, "%s has %s: give the adapters of both the same rank, alpha and target modules",
-		theirs.Name, differs)
+	advice := "the parameters would mean different things, so give both the same, in the same order"
+	if strings.HasPrefix(differs, ModelSetting+"lora_") {
+		advice = "give the adapters of both the same rank, alpha and target modules"
+	}
+	return NewRefuse(CodeModel, "%s has %s: %s", theirs.Name, differs, advice)
 }
 
 func compareModel(mine, theirs Hello) *Refuse {
@@ -61,12 +64,41 @@ func compareModel(mine, theirs Hello) *Refuse {
 	if here == there {
 		return nil
 	}
+	if refuse := compareWithheld(mine, theirs); refuse != nil {
+		return refuse
+	}
 	cause := "" // different classes or columns also change the model
 	if differs := Differences(mine.Recipe, theirs.Recipe); differs != "" {
 		cause = ", which has " + differs
 	}
 	return NewRefuse(CodeModel, "model id %s differs from %s of %s%s: %s",
 		here.Short(), there.Short(), theirs.Name, cause, Diff(mine.Signature, theirs.Signature))
+}
+
+// compareWithheld explains two signatures that differ only because one peer averages buffers that the other does not.
+func compareWithheld(mine, theirs Hello) *Refuse {
+	mine.Name = "this peer"
+	newer, older := mine, theirs
+	if theirs.Signature.withholds() {
+		newer, older = theirs, mine
+	}
+	if !newer.Signature.withholds() || older.Signature.withholds() {
+		return nil
+	}
+	rest, example := newer.Signature[1:], ""
+	for _, t := range older.Signature {
+		if len(rest) > 0 && rest[0].equal(t) {
+			rest = rest[1:]
+		} else if example == "" {
+			example = fmt.Sprintf(" such as %q", t.Name)
+		}
+	}
+	if len(rest) > 0 {
+		return nil
+	}
+	return NewRefuse(CodeModel, "%s averages buffers%s and %s does not: upgrade starling and its Python package "+
+		"on %[1]s; if it resumes a run of an older version, give those buffers the policy average on %[3]s",
+		older.Name, example, newer.Name)
 }
 
 func compareInitial(mine, theirs Hello) *Refuse {

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -63,13 +64,34 @@ func TestDiffAgreesWithHash(t *testing.T) {
 	})
 }
 
+func TestBothEndsExplainWithheldBuffers(t *testing.T) {
+	w, queue := Tensor{Name: "w", Shape: []int{2}}, Tensor{Name: "queue", Shape: []int{4}}
+	older, newer := Hello{Name: "a", Signature: Signature{queue, w}}, Hello{Name: "b", Signature: Signature{Withheld(), w}}
+	other := Hello{Name: "c", Signature: Signature{queue}}
+	for want, got := range map[string]string{
+		`a averages buffers such as "queue" and this peer does not: upgrade`: Compare(newer, older).Text,
+		`this peer averages buffers such as "queue" and b does not: upgrade`: Compare(older, newer).Text,
+		"model id": Compare(newer, other).Text,
+		"upgrade":  Diff(older.Signature, newer.Signature), // what a released agent prints
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := newer.Signature.Params(); got != 2 {
+		t.Errorf("%d parameters, want 2", got)
+	}
+}
+
 func TestModelSettingsMustMatchIfBothHaveThem(t *testing.T) {
-	mine := Hello{Name: "a", Habits: "train.lr=1 model.lora_scale=2"}
+	mine := Hello{Name: "a", Habits: "train.lr=1 model.labels=x,y model.lora_scale=2"}
 	for habits, want := range map[string]string{
 		"train.lr=2":                    "",
 		"train.lr=2 model.lora_scale=2": "",
 		"train.lr=2 model.lora_scale=4": "b has model.lora_scale 4 (here 2): " +
 			"give the adapters of both the same rank, alpha and target modules",
+		"model.labels=y,x model.other=1": "b has model.labels y,x (here x,y): " +
+			"the parameters would mean different things, so give both the same, in the same order",
 	} {
 		theirs, got := Hello{Name: "b", Habits: habits}, ""
 		if r := Compare(mine, theirs); r != nil {

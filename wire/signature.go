@@ -15,6 +15,14 @@ const Float32 = "float32"
 // follows.
 const Frozen = "frozen "
 
+// Withheld returns the entry that begins the signature of a model with buffers that older versions average and this one
+// does not. An older agent prints the name when it refuses the hello, so the name is the advice.
+func Withheld() Tensor { return Tensor{Name: withheldName, DType: Frozen + "none"} }
+
+const withheldName = "(some buffers are no longer averaged: upgrade starling and its Python package)"
+
+func (s Signature) withholds() bool { return len(s) > 0 && s[0].Name == withheldName }
+
 // Tensor is one named tensor of a model.
 type Tensor struct {
 	Name  string

@@ -12,6 +12,8 @@ type Identity struct {
 	Base []Hashed `json:"base,omitempty"`
 	// Settings change the meaning of the parameters, like the scale of a LoRA adapter.
 	Settings map[string]string `json:"settings,omitempty"`
+	// Withholds says that the trainer does not average some buffers that its earlier versions averaged.
+	Withholds bool `json:"withholds,omitempty"`
 }
 
 // Hashed is a tensor that is known by the hash of its values.

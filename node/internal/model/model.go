@@ -35,6 +35,9 @@ func New(tensors []train.Tensor, initial []float32, source string) *Model {
 // not depend on whether a frozen tensor is declared or in the base.
 func (m *Model) Signature() wire.Signature {
 	var s, frozen wire.Signature
+	if m.Withholds {
+		s = append(s, wire.Withheld())
+	}
 	inBase := map[string]bool{}
 	for _, t := range m.Base {
 		inBase[t.Name] = true
