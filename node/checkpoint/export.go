@@ -79,6 +79,7 @@ func (e *Export) load(name string) error {
 	if err != nil {
 		return err
 	}
+	files = withBuffers(files, found)
 	for _, f := range files { // a running agent may delete the checkpoint during the export
 		file, err := os.Open(f.path)
 		if err != nil {
@@ -89,6 +90,7 @@ func (e *Export) load(name string) error {
 	if e.index, err = NewIndex(files...); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+	e.index.specs = slices.DeleteFunc(e.index.specs, func(s tensor.Spec) bool { return hidden(s.Name) })
 	if found == nil || found.Manifest.Files[ExportFile].Bytes == 0 {
 		return nil
 	}

@@ -40,6 +40,9 @@ type Message struct {
 	Export    bool     `json:"export,omitempty"`    // attach: the client has an export message; welcome: it must send it
 	Described bool     `json:"described,omitempty"` // welcome: the agent has read the base
 
+	Copy    []string `json:"copy,omitempty"`    // attach, buffers: see Trainer.Copies and Trainer.SaveBuffers
+	Buffers bool     `json:"buffers,omitempty"` // attach: the client answers collect
+
 	Steps  *int               `json:"steps,omitempty"` // nil: 1
 	Loss   *float64           `json:"loss,omitempty"`
 	Values map[string]float64 `json:"values,omitempty"`

@@ -25,13 +25,18 @@ func (t *Trainer) SaveState(w io.Writer) error {
 
 // RestoreState is Restore for the next size bytes of r. An error of r disconnects the trainer.
 func (t *Trainer) RestoreState(step uint64, r io.Reader, size int64) error {
+	return t.stream(Message{Kind: "restore", Place: &Place{Step: step}}, r, size)
+}
+
+// stream sends a message whose blob is the next size bytes of r.
+func (t *Trainer) stream(m Message, r io.Reader, size int64) error {
 	l := t.link
 	if l.hasEnded() {
 		return t.explain(l.err)
 	}
 	l.setStreaming(true)
 	defer l.setStreaming(false)
-	if err := (Message{Kind: "restore", Place: &Place{Step: step}}).writeFrom(l.conn, r, size); err != nil {
+	if err := m.writeFrom(l.conn, r, size); err != nil {
 		return t.explain(l.end(fmt.Errorf("restore its state: %w", err)))
 	}
 	return nil
@@ -51,6 +56,7 @@ type sink struct {
 	size int64 // required length of the blob, or anySize
 	w    io.Writer
 	err  error
+	copy []string // of the message
 }
 
 const anySize = -1
@@ -91,6 +97,7 @@ func (l *link) read() (Message, error) {
 		if to.size != anySize && size != to.size {
 			return m, refuse(CodeMessage, "%s with a blob of %d bytes: send %d", m.Kind, size, to.size)
 		}
+		to.copy = m.Copy
 		return m, copyBlob(to, l.in, size)
 	}
 	state := int64(0)

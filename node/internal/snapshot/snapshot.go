@@ -58,6 +58,9 @@ func (f Format) Save(store *checkpoint.Store, m checkpoint.Manifest, s Snapshot)
 	if s.Trainer.Export != nil {
 		staged[checkpoint.ExportFile] = s.Trainer.Export
 	}
+	if s.Trainer.Buffers != nil {
+		staged[checkpoint.BuffersFile] = s.Trainer.Buffers
+	}
 	if f.Model.InPlace {
 		staged[modelFile] = s.Trainer.Tensors
 	} else {
@@ -161,11 +164,13 @@ func (f Format) Decode(loaded *checkpoint.Loaded, spool checkpoint.Spool) (s Sna
 	if s.Trainer.Tensors, err = spool.Adopt(loaded, modelFile); err == nil {
 		s.Trainer.Data, err = spool.Adopt(loaded, trainerFile)
 	}
-	if _, ok := loaded.Manifest.Files[checkpoint.FrozenFile]; ok && err == nil {
-		s.Trainer.Frozen, err = spool.Adopt(loaded, checkpoint.FrozenFile)
-	}
-	if _, ok := loaded.Manifest.Files[checkpoint.ExportFile]; ok && err == nil {
-		s.Trainer.Export, err = spool.Adopt(loaded, checkpoint.ExportFile)
+	for name, file := range map[string]**checkpoint.Staged{
+		checkpoint.FrozenFile: &s.Trainer.Frozen, checkpoint.ExportFile: &s.Trainer.Export,
+		checkpoint.BuffersFile: &s.Trainer.Buffers,
+	} {
+		if _, ok := loaded.Manifest.Files[name]; ok && err == nil {
+			*file, err = spool.Adopt(loaded, name)
+		}
 	}
 	if err == nil {
 		err = f.decodeTensors(loaded, &s)

@@ -36,12 +36,17 @@ type External struct {
 	inPlace *inPlace          // the mode, if it is that one
 	initial *checkpoint.Index // of train.initial, or nil
 
-	place       atomic.Pointer[remote.Place]   // position of the next block; set by the event loop
-	attached    atomic.Pointer[remote.Trainer] // copy of trainer, for other goroutines to close
-	longestStep atomic.Int64                   // in nanoseconds
-	position    atomic.Uint64                  // bits of the run's clock; set by the event loop
-	total       atomic.Uint64                  // see Total
-	diverged    atomic.Bool                    // the trainer must be rolled back before the next block
+	place       atomic.Pointer[remote.Place]      // position of the next block; set by the event loop
+	attached    atomic.Pointer[remote.Trainer]    // copy of trainer, for other goroutines to close
+	longestStep atomic.Int64                      // in nanoseconds
+	position    atomic.Uint64                     // bits of the run's clock; set by the event loop
+	total       atomic.Uint64                     // see Total
+	diverged    atomic.Bool                       // the trainer must be rolled back before the next block
+	download    atomic.Pointer[download]          // of the buffers that the trainer must get before the next block
+	settings    atomic.Pointer[map[string]string] // of the model, with those that later trainers have added
+
+	bufferRequests chan bufferRequest
+	statesAsked    int // calls of State; owned by the event loop
 
 	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
 	trainer       *remote.Trainer // nil while detached
@@ -51,6 +56,9 @@ type External struct {
 	warmedUp      bool            // the trainer has completed a block
 	told          float64         // the last position that it was told
 	saved         State           // restored into the next trainer that attaches
+	buffersStaged bool            // saved.Buffers and offered are those of a trainer
+	offered       []string        // the declared tensors that a joining peer may take
+	statesServed  int             // see statesAsked
 	stateRequests chan chan stateReply
 
 	cancel <-chan struct{} // closed when the user interrupts the run
@@ -88,6 +96,7 @@ func OpenExternal(
 		listener: listener, overlap: c.Overlap, clocked: listen.Clocked, say: listen.Say, cancel: cancel,
 		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace, turnGrace: turnGrace,
 		stateRequests: make(chan chan stateReply, maxStateRequests), done: make(chan struct{}),
+		bufferRequests: make(chan bufferRequest, maxBufferRequests),
 	}
 	e.place.Store(&remote.Place{})
 	if c.Kind == config.KindExec {
@@ -111,6 +120,7 @@ func (e *External) ExpectModel(m *model.Model) {
 func (e *External) setModel(m *model.Model) {
 	e.listener.RequireIdentity(m.FullIdentity())
 	e.listener.RequireModel(m.Specs)
+	e.settings.Store(&m.Settings)
 	e.model, e.mode = m, &wholeModel{External: e}
 	if m.InPlace = e.fitsInPlace(m.Params); m.InPlace {
 		e.inPlace = newInPlace(e)
@@ -163,11 +173,13 @@ func (e *External) awaitTrainer(w *Worker, block uint64) *script.Exit {
 			e.attachAndResume(t)
 			return nil
 		}
+		e.serveBufferRequests()
 		select {
 		case t := <-e.listener.Trainers():
 			e.attachAndResume(t)
 			return nil
 		case <-w.wake: // may be stale; check again
+		case <-w.nudged:
 		case end := <-e.script.Exited():
 			return &end
 		}
@@ -185,6 +197,8 @@ func (e *External) attachAndResume(t *remote.Trainer) {
 	if err != nil { // it holds nothing worth saving
 		e.say("trainer    %v", err)
 		e.release()
+	} else {
+		e.addSettings(t.Identity().Settings)
 	}
 }
 
@@ -193,6 +207,7 @@ var errAborted = errors.New("the training loop ended early")
 
 // step runs the next step of the block that began at place.
 func (e *External) step(place remote.Place, r *Result) error {
+	e.serveBufferRequests()
 	began := time.Now()
 	if err := e.trainer.Go(e.current(place.After(r.Steps))); err != nil {
 		return err
@@ -253,6 +268,7 @@ func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
 	}
 	w.do(func() Outcome {
 		e.pause()
+		e.awaitBuffers(w, noBlock)
 		if whole, ok := e.mode.(*wholeModel); ok {
 			whole.dismiss(params, why)
 		} else {
@@ -267,6 +283,8 @@ func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
 // finish pauses the trainer so that the final checkpoint can read its state.
 func (e *External) finish() {
 	e.pause()
+	e.receiveBuffers()
+	e.serveBufferRequests()
 	e.serveStateRequests()
 	close(e.done)
 }
@@ -392,6 +410,7 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 // Close tells the trainer that its model is final, unless why is empty. It then stops the script and closes the socket.
 func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
+	e.download.Swap(nil).discard()
 	if e.inPlace != nil {
 		defer e.inPlace.retention.Reset()
 	}

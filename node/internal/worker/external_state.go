@@ -23,6 +23,7 @@ type stateReply struct {
 func (e *External) State() func() (State, error) {
 	reply := make(chan stateReply, 1)
 	e.stateRequests <- reply
+	e.statesAsked++
 	select {
 	case <-e.done: // the worker goroutine has exited
 		defer e.limitTurn()()
@@ -42,9 +43,14 @@ const maxStateRequests = 2
 // the next block may first have to roll the trainer back, or to count the steps that it has run ahead.
 func (e *External) serveStateRequests() {
 	for len(e.stateRequests) > 0 {
-		reply := <-e.stateRequests
-		reply <- e.captureState()
+		e.serveStateRequest()
 	}
+}
+
+func (e *External) serveStateRequest() {
+	reply := <-e.stateRequests
+	e.statesServed++
+	reply <- e.captureState()
 }
 
 func (e *External) captureState() (r stateReply) {
@@ -52,15 +58,16 @@ func (e *External) captureState() (r stateReply) {
 	if r.err = e.mode.capture(); r.err == nil {
 		s := e.saved
 		r.state = State{Step: s.Step, Data: s.Data.Retain(), Tensors: s.Tensors.Retain(), Frozen: s.Frozen.Retain()}
-		r.state.Export = s.Export.Retain()
+		r.state.Export, r.state.Buffers = s.Export.Retain(), s.Buffers.Retain()
 	}
 	r.state.Pause = time.Since(began)
 	return r
 }
 
-// beforeSteps takes the rollback point that serves until the first checkpoint, and answers a pending call of State.
-// It reports whether the trainer is still attached.
-func (e *External) beforeSteps() bool {
+// beforeSteps awaits a donor's buffers, takes the rollback point that serves until the first checkpoint, and answers a
+// pending call of State. It reports whether the trainer is still attached.
+func (e *External) beforeSteps(w *Worker, block uint64) bool {
+	e.awaitBuffers(w, block)
 	if e.saved.Tensors == nil && !e.warmedUp {
 		if err := e.mode.capture(); err != nil && e.trainer != nil {
 			e.say("trainer    nothing to roll back to before the first checkpoint: %v", err)
@@ -89,6 +96,11 @@ func (e *External) stage(match func(tensor.Spec) bool) error {
 func (e *External) stageTensors(match func(tensor.Spec) bool) error {
 	if err := e.stageExport(); err != nil {
 		return err
+	}
+	if !e.trainer.Gone() {
+		if err := e.stageBuffers(); err != nil {
+			return err
+		}
 	}
 	frozen, sum, err := e.stageFrozen()
 	if err != nil {
@@ -169,10 +181,10 @@ func (e *External) loadTensors(match func(tensor.Spec) bool) (err error) {
 	return nil
 }
 
-// loadOptimizer restores the saved optimizer state, if any.
-func (e *External) loadOptimizer() error {
-	if e.saved.Data.Size() == 0 {
-		return nil
+// loadState restores the saved undeclared buffers and optimizer state, if any.
+func (e *External) loadState() error {
+	if err := e.loadBuffers(); err != nil || e.saved.Data.Size() == 0 {
+		return err
 	}
 	return e.saved.Data.Read(func(r *io.SectionReader) error { return e.trainer.RestoreState(e.saved.Step, r, r.Size()) })
 }

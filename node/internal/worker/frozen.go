@@ -56,6 +56,24 @@ func (e *External) sumFrozen(read model.Tensors) (uint64, error) {
 	return h.Sum64(), nil
 }
 
+// Identity returns the identity for a checkpoint.
+func (e *External) Identity() tensor.Identity {
+	id := e.model.Identity
+	id.Settings = *e.settings.Load()
+	return id
+}
+
+// addSettings adopts the settings of a trainer that has all those of the run. A run that began without some, such as
+// the class labels, compares them with other peers from its next start.
+func (e *External) addSettings(settings map[string]string) {
+	for key := range *e.settings.Load() {
+		if settings[key] == "" {
+			return
+		}
+	}
+	e.settings.Store(&settings)
+}
+
 // checkFrozen compares the frozen tensors of a new trainer with those that the run began with. It refuses the trainer
 // if one differs and there is no saved copy to replace it.
 func (e *External) checkFrozen() error {

@@ -118,7 +118,7 @@ func (p *inPlace) load() error {
 	if err := p.loadTensors(anyTensor); err != nil {
 		return err
 	}
-	if err := p.loadOptimizer(); err != nil {
+	if err := p.loadState(); err != nil {
 		return err
 	}
 	p.diverged.Store(false)
@@ -192,7 +192,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		if o, ok := p.prepare(w, job.Block); !ok {
 			return Result{Trained: consensus.Trained{Block: job.Block}, Lost: o.Lost, Exit: o.Exit}
 		}
-		if r.Steps == 0 && !p.beforeSteps() || w.interrupted(job.Block) {
+		if r.Steps == 0 && !p.beforeSteps(w, job.Block) || w.interrupted(job.Block) {
 			continue
 		}
 		if r.Steps == 0 {

@@ -19,7 +19,7 @@ func (e *wholeModel) begin() ([]float32, error) { return e.trainer.Initial() }
 
 func (e *wholeModel) resume() error {
 	e.latest = nil
-	if err := e.loadOptimizer(); err != nil {
+	if err := e.loadState(); err != nil {
 		return err
 	}
 	return e.loadTensors(notShared)
@@ -70,7 +70,7 @@ func (e *wholeModel) runBlock(w *Worker, job consensus.Train) Result {
 			continue
 		}
 		err := e.loadParams(job, &r)
-		if err == nil && e.beforeSteps() {
+		if err == nil && e.beforeSteps(w, job.Block) {
 			if err = e.runSteps(w, job, &r); err == nil {
 				return r
 			}

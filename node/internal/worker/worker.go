@@ -22,6 +22,7 @@ type Worker struct {
 	outcomes chan Outcome
 	done     chan struct{} // closed when Run returns
 	wake     chan struct{} // signals a change of cancelled or halted
+	nudged   chan struct{} // asks for a call of External.idle
 
 	cancelled atomic.Uint64 // blocks up to this one are abandoned
 	cut       atomic.Uint64 // blocks up to this one end after the current step
@@ -50,6 +51,7 @@ type State struct {
 	Tensors, Frozen *checkpoint.Staged
 	Pause           time.Duration      // for which the capture held up training
 	Export          *checkpoint.Staged // content of checkpoint.ExportFile, or nil
+	Buffers         *checkpoint.Staged // a safetensors file with the buffers that a script does not declare, or nil
 	FrozenSum       uint64             // checksum of Frozen; 0 if unknown
 }
 
@@ -59,6 +61,7 @@ func (s State) Release() {
 	s.Tensors.Release()
 	s.Frozen.Release()
 	s.Export.Release()
+	s.Buffers.Release()
 }
 
 // Result is the outcome of one block.
@@ -86,6 +89,7 @@ func New(b Backend) *Worker {
 	return &Worker{
 		Backend: b, jobs: make(chan consensus.Train, 1), results: make(chan Result, 1), wake: make(chan struct{}, 1),
 		tasks: make(chan func() Outcome, 1), outcomes: make(chan Outcome, 1), done: make(chan struct{}),
+		nudged: make(chan struct{}, 1),
 	}
 }
 
@@ -98,6 +102,10 @@ func (w *Worker) Run() {
 		select {
 		case task := <-w.tasks:
 			w.outcomes <- task()
+		case <-w.nudged:
+			if e, ok := w.Backend.(*External); ok {
+				e.idle()
+			}
 		case job, ok := <-w.jobs:
 			if !ok {
 				if len(w.tasks) > 0 {
@@ -162,6 +170,13 @@ func (w *Worker) Halt() {
 func (w *Worker) notify() {
 	select {
 	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (w *Worker) nudge() {
+	select {
+	case w.nudged <- struct{}{}:
 	default:
 	}
 }
