@@ -11,6 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from . import _aliases
+from ._agent.facts import encode as _encode_facts
 from ._loops.ranges import epochs, steps
 from ._session.stopping import Stopped
 from .link import Refused
@@ -42,21 +43,32 @@ __all__ = [
 _aliases.install()
 
 
-def session(model: Any, *, policies: Mapping[str, str] | None = None, parameters: str = "", socket: str = "") -> Mesh:
+def session(
+    model: Any,
+    *,
+    policies: Mapping[str, str] | None = None,
+    facts: Mapping[str, Any] | None = None,
+    parameters: str = "",
+    socket: str = "",
+) -> Mesh:
     """Join a mesh with a PyTorch module, a dict of NumPy arrays or any Model; call step after optimizer steps.
 
     with starling.session(model) as mesh:
         for batch in data:
             ...
             mesh.step(loss)
+
+    policies and facts are as for wrap.
     """
     if isinstance(model, dict):
         model = Arrays(model, policies)
     if isinstance(model, Model):
+        if facts:
+            model.facts = _encode_facts(facts, model.facts)
         return Mesh(model, parameters, socket).open()
     from .pytorch import Module, mesh_of, open_apart
 
-    return open_apart(mesh_of(Module(model, policies), parameters, socket))
+    return open_apart(mesh_of(Module(model, policies, facts), parameters, socket))
 
 
 def __getattr__(name: str) -> Any:

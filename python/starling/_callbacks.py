@@ -12,6 +12,7 @@ from torch.utils import data
 from . import session
 from ._data.sharding import IndexedView, StreamView, View
 from ._hooks import samplers
+from ._torch.buffers import is_unsaved, slots
 from .mesh import Mesh
 
 
@@ -29,12 +30,15 @@ def join(model: Any, optimizers: Sequence[Any], resumed: bool, options: Mapping[
         optimizer.load_state_dict(state)
     if len(mesh.data.shards) == mesh.data.of and not mesh.stopped:
         for tensor, saved in zip(_trained(model), weights):
-            tensor.copy_(saved)
+            if tensor.shape == saved.shape:  # else the agent has restored a buffer that has grown since
+                tensor.copy_(saved)
     return mesh
 
 
 def _trained(model: Any) -> Iterator[Any]:
-    for tensor in [*(p for p in model.parameters() if p.requires_grad), *model.buffers()]:
+    """Yield the tensors that training changes and a trainer's checkpoint holds."""
+    buffers = [owner._buffers[key] for _, owner, key in slots(model) if not is_unsaved(owner, key)]
+    for tensor in [*(p for p in model.parameters() if p.requires_grad), *buffers]:
         if 0 not in tensor.stride():  # an expanded constant cannot be written
             yield tensor.data.to_local() if hasattr(tensor, "to_local") else tensor.data
 

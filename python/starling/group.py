@@ -109,6 +109,7 @@ class Group(Mesh):
             self.idle, self._pushed = False, True
             if self._follower:
                 self._holdings.model.give()
+                self._holdings.model.before_turn(steps)
                 self.session.before_turn(steps)
                 self._holdings.synchronise()
                 return self._follower.arrive(own)
@@ -220,12 +221,14 @@ class Group(Mesh):
         self.session.stopped, self.session.checked = outcome.fields["stopped"], outcome.fields["checked"]
         self.session.clock.reading = Reading(*outcome.fields["clock"])
         if self.peer and not outcome.failure:
+            self._holdings.model.after_turn(outcome.changed, outcome.fields["final"])
             self.notify()
             self.session.after_turn(outcome.changed)
 
     def _close_follower(self, follower: Follower, failure: tuple[str, str] | None) -> None:
         if not failure:
             self._holdings.reshard()
+            self._holdings.model.before_turn(0)
             self.session.before_turn(steps=0)
             self._holdings.synchronise()
         arrival = Arrival("close", failure, edited=not failure and self.connection.edited())
@@ -276,7 +279,7 @@ class Group(Mesh):
         self.connection.arrivals, self.connection.changes = None, []
         ending = {"stopped": self.session.stopped, "checked": self.session.checked}
         fields: dict[str, Any] = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
-        fields["clock"] = tuple(self.session.clock.reading)
+        fields["clock"], fields["final"] = tuple(self.session.clock.reading), self.connection.finished
         for remote in self._remotes:
             remote.send("release", fields, changed, self.session.closed, failure)
         return changed

@@ -23,16 +23,25 @@ class MeshCallback(TrainerCallback):
 
     mesh: Mesh  # set when training begins
 
-    def __init__(self, *, policies: Mapping[str, str] | None = None, parameters: str = "", socket: str = "") -> None:
+    def __init__(
+        self,
+        *,
+        policies: Mapping[str, str] | None = None,
+        facts: Mapping[str, Any] | None = None,
+        parameters: str = "",
+        socket: str = "",
+    ) -> None:
         """Take the options of starling.session."""
         self._options = {"policies": policies, "parameters": parameters, "socket": socket}
+        self._facts = facts or {}
+        self._keeps_layers = "keep" in (policies or {}).values()  # such as an embedding for this peer's own vocabulary
         self._overrides: trainer_hooks.Overrides | None = None
         self._clock: TrainerClock | None = None
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()  # the Trainer has no event for a failed train()
         resumed = state.global_step > 0
-        self.mesh = callbacks.join(given["model"], [given["optimizer"]], resumed, self._options)
+        self.mesh = callbacks.join(given["model"], [given["optimizer"]], resumed, self._with_vocabulary(given))
         callbacks.adopt_shares(given["train_dataloader"], skips=resumed and not args.ignore_data_skip)
         trainer = trainer_hooks.find(Trainer)
         if trainer is not None:
@@ -90,6 +99,13 @@ class MeshCallback(TrainerCallback):
         self._release()
         self.mesh.close()
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)
+
+    def _with_vocabulary(self, given: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the options with the Trainer's tokenizer as a fact, because the script may have several."""
+        processor = given.get("processing_class", given.get("tokenizer"))
+        tokenizer = getattr(processor, "tokenizer", processor)
+        own = {"vocabulary": tokenizer} if hasattr(tokenizer, "get_vocab") and not self._keeps_layers else {}
+        return {**self._options, "facts": {**own, **self._facts}}
 
     def _declare_split(self, trainer: Any) -> None:
         """Let the agents compare the evaluation sets."""

@@ -37,9 +37,16 @@ class MeshCallback(_Callback):
 
     mesh: Mesh  # set when training begins
 
-    def __init__(self, *, policies: Mapping[str, str] | None = None, parameters: str = "", socket: str = "") -> None:
+    def __init__(
+        self,
+        *,
+        policies: Mapping[str, str] | None = None,
+        facts: Mapping[str, Any] | None = None,
+        parameters: str = "",
+        socket: str = "",
+    ) -> None:
         """Take the options of starling.session."""
-        self._options = {"policies": policies, "parameters": parameters, "socket": socket}
+        self._options = {"policies": policies, "facts": facts, "parameters": parameters, "socket": socket}
         self._losses: list[Any] = []
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None

@@ -152,6 +152,7 @@ class Mesh:
                 self.connection.rest(self.connection.link)
             return changed
         except OSError as error:
+            self.connection.take_unreported()
             self._lose(error)
             return False
         except Refused as error:

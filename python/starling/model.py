@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from . import plain
 from ._agent.spans import Span, pairs
+from ._agent.stream import Stream
 from .link import Link, Refused
 
 DTYPES = {
@@ -20,6 +21,7 @@ DTYPES = {
     "int64": "I64", "int32": "I32", "int16": "I16", "int8": "I8", "uint8": "U8", "bool": "BOOL",
 }  # fmt: skip
 DTYPE_NAMES = {short: name for name, short in DTYPES.items()}
+COPY = "copy"  # the policy keep, except that a joining peer takes the tensor with the model
 
 
 class Tensor(NamedTuple):
@@ -43,8 +45,17 @@ def policy_of(name: str, dtype: str, policies: Mapping[str, str] | None) -> str:
     """Return the policy of the first pattern that a name matches; else numbers with fractions are averaged."""
     for pattern, policy in (policies or {}).items():
         if fnmatchcase(name, pattern):
-            return policy
+            return "keep" if policy == COPY else policy
     return "average" if "F" in dtype else "keep"
+
+
+def copies_of(tensors: Sequence[Tensor], policies: Mapping[str, str] | None) -> list[str]:
+    """Return the names of the kept tensors, except those that the script itself has given the policy keep."""
+
+    def given(name: str) -> str:
+        return next((policy for pattern, policy in (policies or {}).items() if fnmatchcase(name, pattern)), COPY)
+
+    return [t.name for t in tensors if t.policy == "keep" and given(t.name) == COPY]
 
 
 def check_policies(policies: Mapping[str, str] | None, tensors: Sequence[Tensor]) -> None:
@@ -64,10 +75,30 @@ class Model(ABC):
     tensors: list[Tensor]
     parameters = "copied"  # where they live if nobody says otherwise: shared, copied or sent
     supports_spans = False  # read_span and write_span work, so a copied or sent model needs no buffer of its size
+    facts: Mapping[str, str] = {}  # that peers must share, as words
 
     def describe(self) -> dict[str, Any]:
         """Return additional fields for the attach message."""
+        fields = {"copy": self.copies(), "settings": dict(self.facts)}
+        return {key: value for key, value in fields.items() if value}
+
+    def copies(self) -> list[str]:
+        """Return the names of the tensors that are not averaged, but that a joining peer takes with the model."""
+        return []
+
+    def save_buffers(self) -> tuple[Stream, list[str]]:
+        """Answer collect: return a file of undeclared buffers, and the copies that a joining peer may take now."""
+        return Stream.of(), self.copies()
+
+    def load_buffers(self, file: bytes, donor: str, only: Mapping[str, str] | None = None) -> dict[str, str]:
+        """Load such a file. Return the previous hashes of what has changed, which the other ranks pass as only."""
         return {}
+
+    def before_turn(self, steps: int) -> None:
+        """Note that the agent is about to get the turn."""
+
+    def after_turn(self, changed: bool, final: bool) -> None:
+        """Note that the loop has received the agent's changes, if any."""
 
     def introduce(self, link: Link, welcome: dict[str, Any]) -> None:
         """Send what the agent's welcome asks for."""
@@ -85,8 +116,12 @@ class Model(ABC):
             if not self.same(now, place):
                 self._check_shape(i, now)
                 self.copy(place, now)
-                if self._live:
+                if self._live and self._may_move(i, place):
                     self.write(i, place)
+
+    def _may_move(self, i: int, place: Any) -> bool:
+        """Report whether the loop can use a place as tensor i. If not, each turn copies the tensor."""
+        return True
 
     def take(self) -> None:
         """Bring what the agent has changed to the loop."""
@@ -163,9 +198,13 @@ class Arrays(Model):
             dtype = type_of(name, a)
             self.tensors.append(Tensor(name, a.shape, dtype, policy_of(name, dtype, policies)))
         check_policies(policies, self.tensors)
+        self._policies = policies
 
     def __str__(self) -> str:
         return f"numpy {np.__version__}"
+
+    def copies(self) -> list[str]:
+        return copies_of(self.tensors, self._policies)
 
     def view(self, memory: Any, offset: int, tensor: Tensor) -> NDArray[Any]:
         like = self._arrays[tensor.name]

@@ -11,21 +11,24 @@ import re
 import sys
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import torch
 from torch import nn
 
+from ._agent import facts as words
 from ._agent.spans import Span
+from ._agent.stream import Stream
 from ._data import loaders
-from ._torch import base, optimizers, pretrained, ranks
-from ._torch.policies import BASE, IGNORE, Rules, averaging
+from ._torch import base, buffers, invariants, meaning, optimizers, pretrained, ranks
+from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_plain, is_statistic
 from .link import Link, Refused
 from .mesh import Mesh
-from .model import DTYPES, Model, Tensor, check_policies
+from .model import COPY, DTYPES, Model, Tensor, check_policies
 
 log = logging.getLogger("starling")
 OLD_AGENT = "this agent is too old to identify a frozen base by its hash"
+MAX_APART = 1 << 18  # bytes of a tensor that stays outside the shared memory, and is therefore copied in each turn
 Optimizer = TypeVar("Optimizer", bound=torch.optim.Optimizer)
 
 
@@ -34,6 +37,7 @@ def wrap(
     model: nn.Module,
     *,
     policies: Mapping[str, str] | None = None,
+    facts: Mapping[str, Any] | None = None,
     parameters: str = "",
     socket: str = "",
 ) -> Optimizer:
@@ -41,11 +45,14 @@ def wrap(
 
     Returns the same optimizer, with the Mesh as optimizer.mesh. Move the model to its device before. Random numbers are
     this peer's own from the first step on. policies maps patterns of names to average, variance (never negative),
-    maximum (counters), keep (stays at this peer), frozen (starts the same at all peers), base (frozen, and in no
-    checkpoint) or ignore (neither compared nor saved).
+    maximum (counters), keep (stays at this peer), copy (a joining peer takes it, and then keeps its own), frozen
+    (starts the same at all peers), base (frozen, and in no checkpoint) or ignore (neither compared nor saved).
+
+    facts names what gives the parameters their meaning, as in facts={"labels": ["cat", "dog"]}. Peers whose facts
+    differ refuse each other.
     """
     optimizers.check(optimizer, model)
-    mesh = mesh_of(Module(model, policies), parameters, socket)
+    mesh = mesh_of(Module(model, policies, facts), parameters, socket)
     mesh.state.add(optimizer=optimizer)
     open_apart(mesh)
     optimizers.bind(optimizer, mesh)
@@ -119,13 +126,15 @@ class Module(Model):
     """The parameters and buffers of a module, as its state_dict has them.
 
     Trained parameters and buffers with fractions, such as running means, are averaged between peers; counters of
-    batches go to the largest; frozen parameters, masks and other buffers stay here. The frozen base of an adapter is
-    not among the tensors: the agent receives only its hashes.
+    batches go to the largest; frozen parameters, masks and other buffers go only to joining peers, and queues stay
+    here. The frozen base of an adapter is not among the tensors: the agent receives only its hashes.
     """
 
     supports_spans = True
 
-    def __init__(self, module: nn.Module, policies: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, module: nn.Module, policies: Mapping[str, str] | None = None, facts: Mapping[str, Any] | None = None
+    ) -> None:
         ranks.check(module)
         self.tensors = []
         self._module = module
@@ -137,27 +146,55 @@ class Module(Model):
         self._pretrained = pretrained.Pretrained(module)
         self._inferred: list[str] = []
         self._ignored: list[str] = []
+        self._copies: list[str] = []
+        self._withholds = False  # a buffer is kept that earlier versions averaged
+        self._facts = facts
+        words.encode(facts)  # also without an agent, report a mistake
         self._versions: dict[str, int] = {}  # of the base; PyTorch counts changes in place
         self._description: dict[str, Any] | None = None
         self.base: dict[str, torch.Tensor] = {}  # includes the declared frozen tensors, which fixes their order
         rules, found = Rules(module, policies, self._pretrained.adapter_ids()), []
         for name, owner, key in _attributes(module):
             t = getattr(owner, key)
-            policy = rules.given(name, t)
-            if not policy:
-                policy = rules.inferred(name, owner, t)
-                if not isinstance(t, nn.Parameter):
-                    self._inferred.append(name)
+            policy = self._policy(rules, name, owner, key)
             found.append(Tensor(name, tuple(t.shape), DTYPES.get(_short(t.dtype), ""), policy))
             self._add(found[-1], owner, key)
-        check_policies(policies, found)
+        names = {t.name for t in found}
+        check_policies(policies, found + [Tensor(n, (), "", "") for n, _, _ in buffers.slots(module) if n not in names])
         if not self._versions:
             self.base = {}
-        on_cpu = all(self.read(i).device.type == "cpu" for i in range(len(self.tensors)))
-        self.parameters = "shared" if on_cpu else "copied"
+        self._watch_buffers(rules, names - {t.name for t in self.tensors})
+        tensors = [self._tensor(i) for i in range(len(self.tensors))]
+        # The shared memory is row-major, so it cannot hold weights in a layout such as channels_last.
+        strided = sum(t.numel() * t.element_size() for t in tensors if t.requires_grad and not t.is_contiguous())
+        fit = strided <= MAX_APART and all(t.device.type == "cpu" for t in tensors)
+        self.parameters = "shared" if fit else "copied"
 
     def __str__(self) -> str:
         return f"torch {torch.__version__}"
+
+    def _policy(self, rules: Rules, name: str, owner: nn.Module, key: str) -> str:
+        """Return the policy that the agent is told, and note whether joining peers take the tensor."""
+        t = getattr(owner, key)
+        given = rules.given(name, t)
+        policy = given or rules.inferred(name, owner, t)
+        if not given and not isinstance(t, nn.Parameter):
+            self._inferred.append(name)
+            if policy == "average" and defies_averaging(key, owner):
+                policy, self._withholds = "keep", True
+        if policy == COPY or not given and policy in ("keep", "frozen"):
+            self._copies.append(name)
+        return "keep" if policy == COPY else policy
+
+    def _watch_buffers(self, rules: Rules, undeclared: set[str]) -> None:
+        own = [i for i, (owner, key) in enumerate(self._owners) if key in owner._buffers and not is_statistic(key)]
+        own = [i for i in own if is_plain(self._last[i])]
+        small = {i for i in own if self._last[i].numel() * self._last[i].element_size() <= MAX_APART}
+        averaged = {i: self.tensors[i].name for i in own if self.tensors[i].policy == "average"}
+        # What the agent sees of a buffer after the script has resized it.
+        self._stand_ins = {i: self._last[i].detach().clone() for i in small}
+        self._buffers = buffers.Buffers(self._module, rules, self.tensors, undeclared)
+        self._guards = invariants.guards(self.read, averaged)
 
     def _add(self, tensor: Tensor, owner: nn.Module, key: str) -> None:
         name, t = tensor.name, getattr(owner, key)
@@ -178,15 +215,47 @@ class Module(Model):
     def describe(self) -> dict[str, Any]:
         """Return the fields of attach. The first call reads the whole base, and is collective if that is sharded."""
         if self._description is None:
+            own = [self._tensor(i) for i, t in enumerate(self.tensors) if t.policy == "keep"]
+            found = meaning.find(self._module, [t for t in own if isinstance(t, nn.Parameter)])
             fields = {
                 "base": base.describe(self.base, self.chunks, len(self.tensors)),
                 "ignored": self._ignored,
                 "inferred": self._inferred,
-                "settings": pretrained.settings(self._module),
+                "settings": words.encode(self._facts, found | pretrained.settings(self._module)),
+                "copy": self._copies,
+                "buffers": bool(self._buffers),
+                "withholds": self._withholds,
                 "export": bool(self._pretrained),
             }
             self._description = {key: value for key, value in fields.items() if value}
         return self._description
+
+    def copies(self) -> list[str]:
+        return self._copies
+
+    def fixed_copies(self) -> list[str]:
+        """Return the copies that never hold samples."""
+        return [name for name in self._copies if name not in self._buffers.queues]
+
+    def save_buffers(self) -> tuple[Stream, list[str]]:
+        withheld = self._buffers.withheld()
+        return self._buffers.save(), [name for name in self._copies if name not in withheld]
+
+    def load_buffers(self, file: bytes, donor: str, only: Mapping[str, str] | None = None) -> dict[str, str]:
+        return self._buffers.load(file, donor, only)
+
+    def before_turn(self, steps: int) -> None:
+        for guard in self._guards:
+            guard.before_turn()
+        if steps:
+            self._buffers.before_turn()
+
+    def after_turn(self, changed: bool, final: bool) -> None:
+        for guard in self._guards if changed else ():
+            guard.restore()
+        if final:
+            invariants.update_spectral_norms(self._module)
+        self._buffers.after_turn()
 
     def chunks(self, t: torch.Tensor) -> Iterator[torch.Tensor]:
         """Yield the elements of a tensor of the base in row-major order, a few at a time."""
@@ -274,7 +343,15 @@ class Module(Model):
         return self._last[i]
 
     def read(self, i: int) -> torch.Tensor:
-        return self._tensor(i).data
+        now = self._tensor(i).data
+        if i not in self._stand_ins or now.shape == self._stand_ins[i].shape:
+            return now
+        return self._stand_ins[i]
+
+    def _may_move(self, i: int, place: torch.Tensor) -> bool:
+        """Leave a small buffer where it can be resized, and any tensor in its layout."""
+        now = self._tensor(i)
+        return i not in self._stand_ins and (now.stride() == place.stride() or now.dtype != place.dtype)
 
     def write(self, i: int, value: torch.Tensor) -> None:
         now = self._tensor(i)
@@ -290,7 +367,14 @@ class Module(Model):
         return a.data_ptr() == b.data_ptr()
 
     def copy(self, to: torch.Tensor, value: torch.Tensor) -> None:
-        to.copy_(value)
+        for axis, stride in enumerate(to.stride()):
+            if stride == 0 and to.shape == value.shape:  # an expanded tensor has one element for the whole axis
+                to, value = to.narrow(axis, 0, 1), value.narrow(axis, 0, 1)
+        if to.is_inference():
+            with cast(Any, torch).inference_mode():
+                to.copy_(value)
+        else:
+            to.copy_(value)
 
     def dump(self, state: dict[str, Any]) -> bytes:
         file = io.BytesIO()

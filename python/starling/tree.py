@@ -11,7 +11,7 @@ import jax
 import numpy as np
 
 from ._agent.spans import Span
-from .model import Model, Tensor, check_policies, policy_of, type_of
+from .model import Model, Tensor, check_policies, copies_of, policy_of, type_of
 
 # Compiled, so that flattening a leaf does not copy it.
 _slice = jax.jit(lambda leaf, start, size: jax.lax.dynamic_slice(leaf.ravel(), (start,), (size,)), static_argnums=2)
@@ -54,6 +54,9 @@ class Tree(Model):
 
     def __str__(self) -> str:
         return f"jax {jax.__version__}"
+
+    def copies(self) -> list[str]:
+        return copies_of(self.tensors, self._policies)
 
     @property
     def value(self) -> Any:

@@ -17,6 +17,7 @@ from .local import Holdings
 log = logging.getLogger("starling")
 
 TOLERANCE = 0.1  # relative distance between the updates of replicas, which rounding alone stays below
+NAME_LISTS = ("ignored", "inferred", "copy")  # fields of attach
 
 
 def combine(holdings: Holdings) -> Combined:
@@ -31,7 +32,10 @@ def combine(holdings: Holdings) -> Combined:
         if isinstance(own, str):
             raise Refused("model", own)
     division = Division(slices)
-    descriptions, samples = zip(*gather((holdings.model.describe(), holdings.samples())))
+    description = holdings.model.describe()
+    if distributed.get_rank() > 0 and "copy" in description:  # rank 0 cannot see whether a queue here holds samples
+        description = {**description, "copy": getattr(holdings.model, "fixed_copies", holdings.model.copies)()}
+    descriptions, samples = zip(*gather((description, holdings.samples())))
     if difference := _difference(division, samples, 0):
         if not division.replicated:
             raise Refused("model", f"{difference}: give replicas the same initial values; {UNIQUE_NAMES}")
@@ -76,7 +80,8 @@ def _merge(descriptions: Sequence[dict[str, Any]], split: bool) -> dict[str, Any
         return descriptions[0]
     fields = {
         **descriptions[0],
-        **{key: sorted({name for d in descriptions for name in d.get(key, ())}) for key in ("ignored", "inferred")},
+        **{key: sorted({name for d in descriptions for name in d.get(key, ())}) for key in NAME_LISTS},
+        "withholds": any(d.get("withholds") for d in descriptions),
         "base": [base[name] for name in module_order(list(base))],
         "export": False,  # rank 0 can describe only its own layers
     }

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import importlib
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -13,7 +13,7 @@ import torch
 
 from .._agent import archive
 from .._agent.spans import Span
-from .._agent.stream import CHUNK
+from .._agent.stream import CHUNK, Stream
 from .._session.watch import local
 from ..link import Link
 from ..model import DTYPE_NAMES, Model
@@ -46,6 +46,19 @@ class Combined(Model):
 
     def introduce(self, link: Link, welcome: dict[str, Any]) -> None:
         self._own.introduce(link, welcome)
+
+    def save_buffers(self) -> tuple[Stream, list[str]]:
+        file, own = self._own.save_buffers()
+        return file, own + [name for name in self._description.get("copy", ()) if name not in self._holdings.indexes]
+
+    def load_buffers(self, file: bytes, donor: str, only: Mapping[str, str] | None = None) -> dict[str, str]:
+        return self._own.load_buffers(file, donor, only)
+
+    def before_turn(self, steps: int) -> None:
+        self._own.before_turn(steps)
+
+    def after_turn(self, changed: bool, final: bool) -> None:
+        self._own.after_turn(changed, final)
 
     def settle(self, memory: Any, offsets: Sequence[int], live: bool) -> None:
         self._memory = memory

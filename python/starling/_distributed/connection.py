@@ -63,6 +63,11 @@ class GroupConnection(Connection):
         own = self.session.sections()
         return archive.join([own, *(own if r.lost and replicated else r.sections() for r in remotes)])
 
+    def load_buffers(self, file: bytes, donor: str) -> None:
+        previous = self.session.model.load_buffers(file, donor)
+        for remote in self._combined.remotes if previous else ():
+            remote.send("buffers", file, donor, previous)  # a buffer that differs between the ranks stays as it is
+
     def restore(self, state: Stream) -> None:
         remotes = self._combined.remotes
 

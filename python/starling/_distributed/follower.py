@@ -143,6 +143,9 @@ class Follower:
         for name, box, size in pieces:
             self._holdings.write(name, box, self._channel.read(size))
 
+    def _on_buffers(self, file: bytes, donor: str, only: dict[str, str]) -> None:
+        self._holdings.model.load_buffers(file, donor, only)
+
     def _on_save(self) -> None:
         self._sections = self._save()
         self._channel.send(*((s.digest, s.size) for s in self._sections))

@@ -21,7 +21,7 @@ log = logging.getLogger("starling")
 class Connection:
     """Sends a session's steps to the agent, and does what the agent asks for.
 
-    A process group overrides attached, attach, edited, listen, answered, save and restore.
+    A process group overrides attached, attach, edited, listen, answered, save, restore and load_buffers.
     """
 
     def __init__(self, session: Session, parameters: str) -> None:
@@ -105,6 +105,8 @@ class Connection:
         """Give the turn to the agent."""
         if self._mode == "shared" or self.in_place:
             self._model.give()
+        if link is self.link:
+            self._model.before_turn(steps)
         if loss is not None and math.isfinite(loss):
             fields["loss"] = float(loss)
         elif loss is not None:
@@ -128,10 +130,21 @@ class Connection:
             elif kind == "save":
                 self.session.update_copies()
                 link.send("state", self.save())
+            elif kind == "collect":
+                file, copies = self._model.save_buffers()
+                link.send("buffers", file, copy=copies)
+            elif kind == "buffers":
+                if "name" in body or self._takes_saved_state():
+                    self.load_buffers(blob, body.get("name", ""))
             elif kind in ("read", "write"):
                 self._transfer(link, body, blob)
             elif kind not in ("wait", "restore"):
                 raise Refused("message", f"the agent says {kind!r}: upgrade this package")
+
+    def take_unreported(self) -> None:
+        """After a broken turn, give the tensors outside the shared memory the changes that those in it have."""
+        if self._mode == "shared":
+            self._model.take()
 
     def _transfer(self, link: Link, body: dict[str, Any], blob: bytes) -> None:
         """Answer a read or write message."""
@@ -151,6 +164,7 @@ class Connection:
         self.session.clock.read(body)
         self.session.publish(body)
         if body["kind"] == "go":
+            self._model.after_turn(changed=False, final=False)
             return False
         if blob:
             self._memory[:] = blob
@@ -158,6 +172,7 @@ class Connection:
         self.finished = body["kind"] == "stop"
         if self.finished:
             self.session.result.record()
+        self._model.after_turn(changed=True, final=self.finished)  # the result brings its repairs to the checkpoint
         # After close, optimizers and samplers work as without an agent.
         if self.finished and not self._closing and not self.session.clock.reading.finished:
             self.session.stopped = body.get("why") or "stopped"
@@ -172,10 +187,16 @@ class Connection:
         """Load what save has returned."""
         self.session.restore(state)
 
+    def load_buffers(self, file: bytes, donor: str) -> None:
+        """Load the undeclared buffers of a checkpoint, or of the peer donor."""
+        self._model.load_buffers(file, donor)
+
+    def _takes_saved_state(self) -> bool:
+        """Report whether the agent's saved state is newer than that of this process."""
+        return not self.session.succession.keeps_state and (self.link is not None or self._closing or not self._trains)
+
     def _offer_state(self, state: Stream) -> None:
-        if self.session.succession.keeps_state:
-            return
-        if self.link is not None or self._closing or not self._trains:  # else what is here is newer
+        if self._takes_saved_state():
             self.session.forget_copies()
             self.restore(state)
 
@@ -220,6 +241,7 @@ class Connection:
         self._closing = True
         try:
             self._model.give()
+            self._model.before_turn(0)
             if self.session.copies is not None:
                 self.session.copies.before_turn()
             link.send("step", steps=0, last=True, **self.session.clock.fields(0))

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import math
 import os
-import struct
 import zlib
 from collections.abc import Iterator
 from contextlib import suppress
 
+from .._agent.safetensors import header, width
 from .._agent.spans import Span
 from ..model import DTYPE_NAMES, Model
 
@@ -59,17 +58,9 @@ class Result:
         return any(now != DTYPE_NAMES[t.dtype] for now, t in zip(types, self._model.tensors))
 
     def _write(self, indexes: list[int]) -> None:
-        # Larger elements first and a padded header align every tensor to its element size.
-        indexes = sorted(indexes, key=lambda i: -_width(self._model.tensors[i].dtype))
-        entries, end = {}, 0
-        for i in indexes:
-            t = self._model.tensors[i]
-            start, end = end, end + math.prod(t.shape) * _width(t.dtype)
-            entries[t.name] = {"dtype": t.dtype, "shape": t.shape, "data_offsets": [start, end]}
-        header = json.dumps(entries).encode()
-        header += b" " * (-len(header) % 8)
+        indexes = sorted(indexes, key=lambda i: -width(self._model.tensors[i].dtype))
         with open(self.path + ".part", "wb") as file:
-            file.write(struct.pack("<Q", len(header)) + header)
+            file.write(header((t.name, t.shape, t.dtype) for t in (self._model.tensors[i] for i in indexes)))
             for i in indexes:
                 file.writelines(_chunks(self._model, i))
         os.replace(file.name, self.path)
@@ -88,10 +79,6 @@ def _chunks(model: Model, i: int) -> Iterator[bytearray]:
     size = math.prod(model.tensors[i].shape)
     for start in range(0, size, CHUNK):
         span = Span(i, start, min(size, start + CHUNK))
-        chunk = bytearray((span.stop - start) * _width(model.tensors[i].dtype))
+        chunk = bytearray((span.stop - start) * width(model.tensors[i].dtype))
         model.read_span(span, chunk)
         yield chunk
-
-
-def _width(dtype: str) -> int:
-    return 1 if dtype == "BOOL" else int(dtype.lstrip("BFIU")) // 8

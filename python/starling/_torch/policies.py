@@ -24,6 +24,12 @@ _COUNTER = re.compile(
     r"|initted|initiali[sz]ed)(_|$)",
     re.IGNORECASE,
 )
+_FLAG = re.compile(r"^(is|has)_|(^|_)(enabled|ready|done|flag|inited|calibrated)$", re.IGNORECASE)
+_QUEUE = re.compile(
+    r"queue|(^|_)(bank|memory|replay|history|negatives|fifo|(k|v|kv|key|value)_cache)(_|\d|$)", re.IGNORECASE
+)
+_POINTER = re.compile(r"(^|_)(ptr|pointer|cursor)$", re.IGNORECASE)
+_OBSERVERS = {"ObserverBase", "FakeQuantizeBase"}
 _LORA = re.compile(r"(^|[._])lora", re.IGNORECASE)
 
 
@@ -33,6 +39,38 @@ def is_quantised(t: Any) -> bool:
         return False
     packed = hasattr(t, "__tensor_flatten__") or hasattr(t, "quant_state") or hasattr(t, "SCB")
     return bool(packed or t.is_quantized or t.is_floating_point() and t.element_size() == 1)
+
+
+def is_plain(t: Any) -> bool:
+    """Report whether t is a dense tensor of which this process holds all values."""
+    if not isinstance(t, torch.Tensor) or isinstance(t, (nn.UninitializedParameter, nn.UninitializedBuffer)):
+        return False
+    return t.layout == torch.strided and not (t.is_meta or hasattr(t, "device_mesh") or is_quantised(t))
+
+
+def is_statistic(key: str) -> bool:
+    """Report whether a buffer has the name of one of BatchNorm's."""
+    return key.endswith(tuple(_STATISTICS))
+
+
+def is_queue(key: str, owner: nn.Module) -> bool:
+    """Recognise a buffer of recent samples, or its position, by its name or by a pointer beside it."""
+    t = owner._buffers.get(key)
+    if t is None or is_statistic(key):
+        return False
+    if _QUEUE.search(key) or _POINTER.search(key):
+        return True
+    named = any(_QUEUE.search(other) for other in owner._buffers)
+    return t.dim() > 1 and not named and any(_POINTER.search(other) for other in owner._buffers)
+
+
+def defies_averaging(key: str, owner: nn.Module) -> bool:
+    """Recognise queues, flags, the observers of quantisation and the singular vectors of spectral_norm."""
+    t, classes = owner._buffers.get(key), {c.__name__ for c in type(owner).__mro__}
+    if t is None:
+        return False
+    singular = key[-2:] in ("_u", "_v") and ("_SpectralNorm" in classes or key[:-2] + "_orig" in owner._parameters)
+    return bool(singular or classes & _OBSERVERS or is_queue(key, owner) or t.numel() == 1 and _FLAG.search(key))
 
 
 def averaging(names: Iterable[str]) -> str:
@@ -65,7 +103,7 @@ class Rules:
         """Return the policy of the first pattern that applies, or an empty string."""
         for pattern, policy in self._given.items():
             if policy in (BASE, IGNORE):
-                applies = not (t.requires_grad or id(t) in self._adapter or name.endswith(tuple(_STATISTICS)))
+                applies = not (t.requires_grad or id(t) in self._adapter or is_statistic(name))
             else:
                 applies = pattern != "*" or not (_is_frozen(t) or _is_unbounded(t))
             if applies and fnmatchcase(name, pattern):

@@ -8,7 +8,7 @@ import torch
 folder, socket, rank = sys.argv[1], sys.argv[2], int(sys.argv[3])
 torch.distributed.init_process_group("gloo", init_method=f"file://{folder}/group", rank=rank, world_size=2)
 model, average = torch.nn.Linear(3, 2), torch.nn.Linear(600, 600)
-model.weight.data = torch.zeros(3, 2).T  # only the first process makes it contiguous
+model.weight.data = torch.zeros(3, 2).T  # not in the layout of the shared memory
 with starling.session(model, socket=socket) as mesh:
     mesh.state.add(average=average)
     print(average.weight.unique().tolist())
