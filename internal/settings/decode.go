@@ -23,7 +23,8 @@ type decoder struct {
 	warn   func(path, id, what, hint string) // optional
 	keys   *keyIndex                         // of root; built for the first unknown key
 
-	// reuse has lists that are known to decode without a problem. If record is not nil, the decoder adds its lists there.
+	// reuse has lists that are known to decode without a problem. If record is not nil, the decoder adds its lists
+	// there.
 	reuse, record map[*node]reflect.Value
 }
 
@@ -200,7 +201,7 @@ func (d *decoder) list(path string, n *node, v reflect.Value, r rules) {
 		return
 	}
 	if n.spaced && n.at.text != "" && v.Type() == reflect.TypeFor[[]Tree]() && d.warn != nil {
-		d.warn(path, "W011", n.at.text+" is read as two values, although a space follows other commas",
+		d.warn(path, "W016", n.at.text+" is read as two values, although a space follows other commas",
 			"put a space after each comma between values, and write numbers without commas")
 	}
 	r.item = true

@@ -220,7 +220,7 @@ func (t Topology) Check(d *Document, path string, n int, s Schedule) *topology.G
 // of Check.
 func (t Topology) CheckOrder(d *Document, path string, g *topology.Graph) {
 	if g != nil && g.Names() != nil && t.Vertices == nil {
-		d.Warn(join(path, "members"), "W012", "members take the vertices in this order: "+g.ListNames(),
+		d.Warn(join(path, "members"), "W017", "members take the vertices in this order: "+g.ListNames(),
 			"list the names in topology.vertices to confirm or change the order")
 	}
 }
