@@ -27,6 +27,7 @@ func (l *loop) saveScriptResult() error {
 			return nil
 		}
 		err = l.snapshotFormat().Amend(l.store, loaded, changes)
+		l.sayStoreWarnings()
 	}
 	if err != nil {
 		return fmt.Errorf("%w: save what the script changed after its last step: %w; the checkpoint is as it was before",

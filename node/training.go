@@ -140,6 +140,9 @@ func (n *Node) openInitial() error {
 	if err != nil {
 		return configError{fmt.Errorf("train.initial: %w", err)}
 	}
+	if text := index.Fallback(); text != "" {
+		n.options.Say("warning    train.initial: %s", text)
+	}
 	read := func(i int, w io.Writer) error { return index.Copy(n.model.Specs[i], w) }
 	if err = n.checkInitial(index); err == nil {
 		n.model.InitialHash, err = n.model.HashVector(read)
