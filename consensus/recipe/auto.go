@@ -37,6 +37,8 @@ var autoRecipe = definition{
 const (
 	// silentBeats is the number of beats after which a silent neighbour is no longer waited for.
 	silentBeats = 2
+	// pauseBlocks is the length from which a block is a pause, in usual blocks.
+	pauseBlocks = 4
 	// beatsPerMix keeps mixing below a third of a peer's time.
 	beatsPerMix = 3
 	// maxPulses bounds the pulses in one local step, whatever step time a neighbour reports.
@@ -74,7 +76,7 @@ func buildAuto(o Options) engine.Policy {
 // meshStep returns the shortest step time in the mesh, or 0 if none is known.
 func meshStep(m *engine.Machine) protocol.Duration {
 	step := m.Timing().Step
-	for n := range m.Live() {
+	for n := range m.Active() {
 		relayed := protocol.Duration(min(hopPenalty*n.Replica.Weight, float64(health.MaxStepTime)))
 		step = engine.Shorter(step, engine.Shorter(n.StepTime, relayed))
 	}
@@ -155,7 +157,7 @@ func (a *auto) Poll(m *engine.Machine) bool {
 	}
 	fast := fastestStep(m, a.beat).Times(slowFrom(m))
 	return m.Timing().Step >= fast || m.Now() >= a.Deadline(m) || !m.Any(func(n *engine.Neighbour) bool {
-		return !n.Fresh() && n.StepTime < fast && m.Age(n) < silentBeats*a.beat
+		return !n.Fresh() && n.StepTime < fast && m.Age(n) < silentBeats*a.beat && !m.Paused(n)
 	})
 }
 
@@ -167,6 +169,8 @@ func (a *auto) Deadline(m *engine.Machine) protocol.Time {
 	}
 	return m.WaitStart().Add(a.beat / 2)
 }
+
+func (*auto) PauseAfter() float64 { return pauseBlocks }
 
 func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 	reference := a.reference(m, a.beat)

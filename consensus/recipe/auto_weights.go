@@ -64,7 +64,7 @@ func usesMedian(n *engine.Neighbour) bool { return n.Replica.StepTime > 0 && n.R
 // neighbour counts as slower by the factor that damps its weight, because it no longer averages enlarged updates.
 func fastestStep(m *engine.Machine, beat protocol.Duration) protocol.Duration {
 	step := m.Timing().Step
-	for n := range m.Live() {
+	for n := range m.Active() {
 		aged := float64(n.StepTime) / policy.Damp(1, m.Age(n), beat)
 		step = engine.Shorter(step, protocol.Duration(min(aged, float64(health.MaxStepTime))))
 	}
@@ -93,7 +93,7 @@ func (b *balance) reference(m *engine.Machine, beat protocol.Duration) float64 {
 		}
 	}
 	count(m.Timing().Step, b.Loss)
-	for n := range m.Live() {
+	for n := range m.Active() {
 		count(n.StepTime, *lossOf(n))
 	}
 	if fast.count == 0 || slow.count == 0 {

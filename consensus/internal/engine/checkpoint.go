@@ -19,6 +19,9 @@ func (m *Machine) State() protocol.State {
 		Influence: m.influence.own, Influenced: -1, MixPeriod: m.influence.period,
 		Vectors: map[string][]float32{"estimate": m.Params()},
 	}
+	if m.phase == restored {
+		s.Now = m.startup.checkpointTime
+	}
 	if m.influence.counted {
 		s.Influenced = m.influence.lastMix
 	}

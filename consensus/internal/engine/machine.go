@@ -23,6 +23,8 @@ type Machine struct {
 	config Config
 	policy Policy
 
+	pauseAfter float64 // see Pauser; 0: pauses get no special treatment
+
 	now     protocol.Time
 	effects []protocol.Effect // of the current Step
 	sender  protocol.Peer     // of the message in the current Step, if any
@@ -65,6 +67,8 @@ type Config struct {
 	Pool       shard.Pool
 	Join       bool
 	Held       bool
+	Blocks     uint64
+	Transfer   protocol.Duration
 	SaveEvery  protocol.Duration
 	MaxAhead   int
 	Split      func(n int, run func(lo, hi int))
@@ -79,7 +83,7 @@ func build(c Config, p Policy) *Machine {
 		c.Split = func(n int, run func(lo, hi int)) { run(0, n) }
 	}
 	p.LocalSteps, p.Gamma = max(1, p.LocalSteps), cmp.Or(p.Gamma, 1)
-	m := &Machine{config: c, policy: p}
+	m := &Machine{config: c, policy: p, pauseAfter: pauseAfter(p)}
 	m.mix.machine = m
 	m.adopt(c.Params)
 	m.view.rewire(c.Self, c.Membership)
@@ -160,7 +164,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 func (m *Machine) Wake() protocol.Time {
 	switch {
 	case !m.started():
-		return max(m.now, m.startup.deadline)
+		return max(m.now, m.startTime())
 	case m.phase == stopped:
 		return protocol.Never
 	case m.round.republish:

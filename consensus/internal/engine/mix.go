@@ -46,13 +46,13 @@ func (x *Mix) AddReplica(n *Neighbour, weight float64) { x.Add(n, &n.Replica, n.
 // Miss records a live neighbour that has no estimate to mix.
 func (x *Mix) Miss(n *Neighbour) { x.Missing = append(x.Missing, n.Name) }
 
-// Candidates iterates over the live neighbours that have a replica, with their Metropolis weights. It records the
-// other live neighbours as missing, so a mix set uses it once.
+// Candidates iterates over the live neighbours that have a replica and have not paused, with their Metropolis weights.
+// It records the other live neighbours as missing, so a mix set uses it once.
 func (x *Mix) Candidates() iter.Seq2[*Neighbour, float64] {
 	return func(yield func(*Neighbour, float64) bool) {
 		degree := x.machine.Degree()
 		for n := range x.machine.Live() {
-			if n.Replica.Params == nil {
+			if n.Replica.Params == nil || x.machine.spent(n) {
 				x.Miss(n)
 			} else if !yield(n, Metropolis(degree, n.Degree)) {
 				return

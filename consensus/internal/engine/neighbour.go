@@ -24,6 +24,7 @@ type Neighbour struct {
 	expelled   bool // Expel was emitted
 	outliers   int  // consecutive estimates that were too far away
 	influence  float64
+	rhythm     rhythm
 
 	queued, resolved uint64        // newest sequence number handed to the uplink, and newest known to be sent or failed
 	retry            protocol.Time // when to resend the last estimate, or Never

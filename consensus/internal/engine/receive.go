@@ -82,6 +82,7 @@ func (m *Machine) receiveEstimate(n *Neighbour, e protocol.Estimate) (reason str
 		n.oldReplica, n.Replica.Seq, n.Used = false, 0, 0
 	}
 	if e.Seq > n.Replica.Seq {
+		m.recordProgress(n, e)
 		n.Replica, n.Arrived = e, m.now
 		n.Degree, n.StepTime = e.Degree, min(e.StepTime, health.MaxStepTime)
 		m.updateStragglers()

@@ -40,6 +40,9 @@ func (m *Machine) BeginBlock() {
 		m.Emit(protocol.Save{Round: m.Round()})
 	}
 	m.block = Block{Number: m.block.Number + 1, Began: m.now, Start: m.model.params}
+	for _, n := range m.view.neighbours {
+		n.rhythm.sinceOwn = 0
+	}
 	m.block.Requested = m.policy.Rule.Steps(m)
 	train := protocol.Train{Block: m.block.Number, Params: m.model.params, Steps: m.block.Requested}
 	if c, ok := m.policy.Rule.(Corrector); ok {
@@ -76,7 +79,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		panic(fmt.Sprintf("consensus: trainer returned %d parameters for %d", len(done.Params), len(m.model.params)))
 	}
 	took := m.now.Sub(m.block.Began)
-	if done.Untimed {
+	if m.endPause() || done.Untimed {
 		took = 0
 	}
 	m.timing.recordBlock(took, done.Steps, m.policy.StepWindow)

@@ -48,6 +48,7 @@ func Join(c Config, p Policy, s protocol.Snapshot) *Machine {
 	m := build(c, p)
 	m.adopt(s.Params)
 	m.round.number, m.model.steps, m.startup.stage = s.Round, s.Steps, bootstrapping
+	m.block.Number = c.Blocks
 	return m
 }
 
@@ -79,9 +80,19 @@ func (m *Machine) maybeStart() {
 	if m.startup.stage == bootstrapping && m.startup.deadline == 0 && !initial {
 		m.startup.deadline = m.now.Add(BootstrapTimeout)
 	}
-	if m.now >= m.startup.deadline {
+	if m.now >= m.startTime() {
 		m.start()
 	}
+}
+
+// startTime returns when the peer trains without having heard all neighbours. A snapshot that took long to arrive is
+// old, and publishing it would pull the neighbours back. The peer then waits longer for a first estimate.
+func (m *Machine) startTime() protocol.Time {
+	deadline := m.startup.deadline
+	if deadline > 0 && m.Degree() > 0 && len(m.replicas()) == 0 {
+		return deadline.Add(2 * m.config.Transfer)
+	}
+	return deadline
 }
 
 func (m *Machine) start() {

@@ -16,6 +16,7 @@ type Timing struct {
 	minBlock  protocol.Duration
 	median    protocol.Duration // the last result of MedianStep
 	slow      bool              // this peer is a straggler
+	paused    bool              // the last block was a pause
 	scratch   []protocol.Duration
 }
 

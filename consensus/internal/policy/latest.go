@@ -12,6 +12,13 @@ type Latest struct {
 	Damped    bool // apply Damp
 }
 
+// longPause is the engine.Pauser.PauseAfter of the published recipes. It is well above the stragglers that they are
+// designed for.
+const longPause = 32
+
+// PauseAfter implements engine.Pauser.
+func (Latest) PauseAfter() float64 { return longPause }
+
 // Gather implements engine.MixSet.
 func (l Latest) Gather(m *engine.Machine, mix *engine.Mix) {
 	block := m.MedianBlock()

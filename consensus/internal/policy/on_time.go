@@ -9,6 +9,9 @@ type OnTime struct{}
 // lateShare is the part of its weight that an estimate keeps after it has been mixed once.
 const lateShare = 0.125
 
+// PauseAfter implements engine.Pauser.
+func (OnTime) PauseAfter() float64 { return longPause }
+
 // Gather implements engine.MixSet.
 func (OnTime) Gather(m *engine.Machine, mix *engine.Mix) {
 	sources, weights := make([]*engine.Neighbour, 0, 32), make([]float64, 0, 32)
