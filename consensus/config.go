@@ -38,6 +38,10 @@ type Config struct {
 	// Held says that the driver holds the first block until the neighbours are linked. A peer that joins from the
 	// initial model then does not wait for their estimates too: they may be joining themselves.
 	Held bool
+	// Blocks is the number of the last block of a machine that this one replaces after Join.
+	Blocks uint64
+	// Transfer is the time that the snapshot for Join took to arrive. The neighbours' estimates may take as long.
+	Transfer Duration
 	// SaveEvery is the minimum time between two Save effects; 0: none are emitted.
 	SaveEvery Duration
 	// MaxAhead bounds the rounds for which one neighbour's messages are buffered; 0: 64.
@@ -76,7 +80,7 @@ func (c Config) engine() engine.Config {
 	return engine.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool,
 		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split, SerialCodec: c.SerialCodec,
-		Recycle: c.Recycle, Held: c.Held,
+		Recycle: c.Recycle, Held: c.Held, Blocks: c.Blocks, Transfer: c.Transfer,
 	}
 }
 

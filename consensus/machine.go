@@ -9,6 +9,7 @@
 //
 //	recipe           one file per recipe, the registry, options and their validation
 //	internal/exchange  recipe trickle: which fragment to average, with whom and when
+//	lineage          the history of a model, and what happens when two models meet
 //	job              the run's clock, and the gain on the learning rate
 //	retention        anchors a peer that outlasts its neighbours
 //	fragment         reads and changes parameters for trickle
@@ -148,6 +149,12 @@ func (m *Machine) Snapshots() []Snapshot {
 // Finishing reports whether a machine of recipe trickle is still averaging after Finish. That recipe uses neither
 // FinalEstimate nor FinalAverage.
 func (m *Machine) Finishing() bool { return m.exchange != nil && m.exchange.Finishing() }
+
+// Behind reports whether a machine of recipe trickle has missed progress that some fragments have yet to receive.
+func (m *Machine) Behind() bool { return m.exchange != nil && m.exchange.Behind() }
+
+// Serves reports whether a machine of recipe trickle is sending its model to a joining neighbour.
+func (m *Machine) Serves() bool { return m.exchange != nil && m.exchange.Serves() }
 
 // Expects reports whether a machine from Join still waits for its neighbours. Until then, Round and Steps are the
 // unverified values of the snapshot. Under recipe trickle it reports that the model is being fetched.

@@ -24,6 +24,7 @@ type (
 	Fragment    = protocol.Fragment
 	Lease       = protocol.Lease
 	Progress    = protocol.Progress
+	Lineage     = protocol.Lineage
 )
 
 // Events, the input of [Machine.Step].
@@ -88,6 +89,8 @@ type (
 	Holding      = protocol.Holding
 	Discrepancy  = protocol.Discrepancy
 	Agreed       = protocol.Agreed
+	Met          = protocol.Met
+	Stranded     = protocol.Stranded
 )
 
 // Values of Departure and Limit.

@@ -33,10 +33,27 @@ var (
 // attempts without progress. It abandons a donor that is still sending only if another may be faster.
 // Unlike the other methods, it blocks on the network.
 func (m *Mesh) FetchState(ctx context.Context, after uint64) (State, error) {
+	return m.fetch(ctx, after, consensus.FetchState{})
+}
+
+// Fetch is FetchState for the effect of a lifecycle.Machine, which may restrict the donors.
+func (m *Mesh) Fetch(ctx context.Context, want consensus.FetchState) (State, error) {
+	return m.fetch(ctx, 0, want)
+}
+
+// Uploading reports whether a joining peer is downloading a state from this one.
+func (m *Mesh) Uploading() bool { return m.transfer.Uploading() }
+
+// Linger serves joining peers for a peer that has ended, until their downloads are complete or ctx ends. It offers them
+// the given snapshots, and emits no more Wanted.
+func (m *Mesh) Linger(ctx context.Context, final []consensus.Snapshot) { m.transfer.Linger(ctx, final) }
+
+func (m *Mesh) fetch(ctx context.Context, after uint64, want consensus.FetchState) (State, error) {
 	start := time.Now()
 	m.members.AwaitContacts(ctx)
 	state, err := m.transfer.Fetch(ctx, transfer.Request{
-		After: after, Candidates: m.donorCandidates, Alone: func() bool { return m.alone(time.Since(start)) },
+		After: after, Want: want, Candidates: m.donorCandidates,
+		Alone: func() bool { return m.alone(time.Since(start)) },
 	})
 	return State(state), err
 }

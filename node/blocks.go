@@ -41,7 +41,7 @@ func (l *loop) onTrained(r worker.Result) {
 		return
 	}
 	if l.trainerDone = l.trainerDone || r.Last; !r.Last || r.Steps > 0 {
-		l.stepped = true
+		l.stepped, l.nothingNew = true, false
 		l.recordBlock(r)
 		l.step(r.Trained)
 	}
@@ -55,9 +55,6 @@ func (l *loop) recordBlock(r worker.Result) {
 	l.counters.addBlock(r)
 	l.report.Block(r)
 	l.report.AddFingerprints(r.Batches, r.Split)
-	if l.pacedByAuto() {
-		l.report.CheckBursts(r)
-	}
 	loss := observe.Number(r.Loss)
 	if r.NoLoss {
 		loss = observe.Number(math.NaN())
@@ -66,12 +63,6 @@ func (l *loop) recordBlock(r worker.Result) {
 		Step: l.machine.Steps() + uint64(r.Steps), Steps: r.Steps, Loss: loss,
 		Compute: observe.Number(r.Took().Seconds()),
 	})
-}
-
-// pacedByAuto reports whether recipe auto chooses the blocks of a training script that has neighbours.
-func (l *loop) pacedByAuto() bool {
-	c := l.config.Train
-	return l.external != nil && c.Recipe == "auto" && c.LocalSteps <= 1 && l.machine.Status().Training > 0
 }
 
 // onDiverged resets the trainer after the machine has rolled back a diverged block, or ends the run if no retries are

@@ -10,7 +10,7 @@ import (
 func (l *loop) apply(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.FetchState:
-		l.startFetch()
+		l.startFetch(e)
 	case consensus.Train:
 		if l.trains() {
 			l.beginBlock(e)
@@ -36,6 +36,10 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.onDiverged(e)
 	case consensus.Alone:
 		l.onAlone(e)
+	case consensus.Met:
+		l.onMet(e)
+	case consensus.Stranded:
+		l.onStranded()
 	case consensus.Halt:
 		l.onHalt(e)
 	case consensus.Holding:

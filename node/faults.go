@@ -144,7 +144,7 @@ func alter(a *Adversary, ev consensus.Event, effects []consensus.Effect) []conse
 
 // joinSnapshots returns the state offered to joining peers. An adversary alters it as it would an estimate.
 func (l *loop) joinSnapshots() []consensus.Snapshot {
-	all := l.machine.Recipe().Snapshots()
+	all := l.machine.Snapshots()
 	a := l.adversary.Load()
 	if a == nil || *a == nil {
 		return all
@@ -156,7 +156,7 @@ func (l *loop) joinSnapshots() []consensus.Snapshot {
 			send, ok := effect.(consensus.Send)
 			if e, is := send.Message.(consensus.Estimate); ok && is {
 				snapshots = append(snapshots, consensus.Snapshot{
-					Origin: s.Origin, Seq: e.Seq, Round: e.Round, Steps: e.Steps, Params: e.Params,
+					Origin: s.Origin, Seq: e.Seq, Round: e.Round, Steps: e.Steps, Params: e.Params, Lineage: s.Lineage,
 				})
 				break
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/wire"
 )
 
 // goalSetting is the key of train.goal among the advisory settings of a hello. Earlier releases do not send it.
@@ -28,14 +29,15 @@ func (n *Node) goal() settings.Goal {
 
 // joined returns the event for a new link. A neighbour gets the clock's messages only if its hello asks for them.
 func (l *loop) joined(e gossip.Up) consensus.Joined {
+	joined := consensus.Joined{Peer: e.Peer, Compares: wire.HasLineage(e.Settings)}
 	if !l.clocked() {
-		return consensus.Joined{Peer: e.Peer}
+		return joined
 	}
 	if !strings.Contains(e.Settings, goalSetting) {
 		l.report.NoClock(e.Peer)
 	}
-	keeps := slices.Contains(strings.Fields(e.Settings), goalSetting+string(settings.Sooner))
-	return consensus.Joined{Peer: e.Peer, NoClock: !keeps}
+	joined.NoClock = !slices.Contains(strings.Fields(e.Settings), goalSetting+string(settings.Sooner))
+	return joined
 }
 
 // onHalt ends training at a limit. A script whose own total is reached ends as if its loop had: it gets the final model

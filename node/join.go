@@ -17,9 +17,9 @@ type fetchResult struct {
 }
 
 // startFetch asks the other members for the state of the run, in the background.
-func (l *loop) startFetch() {
+func (l *loop) startFetch(want consensus.FetchState) {
 	go func(ctx context.Context) {
-		state, err := l.mesh.FetchState(ctx, 0)
+		state, err := l.mesh.Fetch(ctx, want)
 		l.fetched <- fetchResult{state, err}
 	}(l.ctx)
 }
@@ -50,7 +50,12 @@ func (l *loop) onFetchResult(r fetchResult) {
 func (l *loop) reportFetch(r fetchResult) {
 	switch {
 	case r.err == nil:
-		l.report.Fetched(r.state)
+		if l.report.Fetched(r.state); r.state.Lineage.Final {
+			l.options.Say("state      that peer has finished, and this is its final model")
+		}
+	case l.machine.Steps() > 0:
+		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "failed", Error: r.err.Error()})
+		l.options.Say("state      %v; this peer continues with its own model", r.err)
 	case errors.Is(r.err, gossip.ErrNoState):
 		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "new"})
 	default:

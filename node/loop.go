@@ -18,6 +18,7 @@ type loop struct {
 	report    *report.Reporter
 	evaluator evaluator
 	saver
+	keeper
 
 	ctx       context.Context // of Run
 	interrupt <-chan struct{} // ctx.Done, until the loop has seen it
@@ -132,6 +133,7 @@ func (l *loop) handleNext() {
 		l.onFetchResult(r)
 	case done := <-l.saved:
 		l.onSaved(done)
+		l.startKeep()
 	case <-l.tick.C:
 		l.onTick()
 	}

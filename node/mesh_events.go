@@ -61,9 +61,9 @@ func (l *loop) onLinkUp(e gossip.Up) {
 
 func (l *loop) onLinkDown(e gossip.Down) {
 	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
-	if l.machine.Finished(e.Peer) && e.Reason != gossip.DownBanned {
+	if takes := l.report.Parted(e.Peer); l.machine.Finished(e.Peer) && e.Reason != gossip.DownBanned {
 		l.options.Say("left       %s: finished", l.members.Name(e.Peer))
-	} else if e.Reason != gossip.DownRewired {
+	} else if e.Reason != gossip.DownRewired && !takes {
 		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
 	}
 	l.step(consensus.Left{Peer: e.Peer, Cause: l.departure(e)})

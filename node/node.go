@@ -34,8 +34,8 @@ type Options struct {
 	ConfigHash string
 	// Say prints one line of console output. It may be called concurrently. If nil, nothing is printed.
 	Say func(format string, args ...any)
-	// Command returns the command line that runs a subcommand, such as status, with this agent's configuration. Messages
-	// suggest such commands. If nil, they have no flags.
+	// Command returns the command line that runs a subcommand, such as status, with this agent's configuration.
+	// Messages suggest such commands. If nil, they have no flags.
 	Command func(subcommand ...string) string
 	// Log receives diagnostics. If nil, they are discarded.
 	Log *zap.Logger
@@ -167,7 +167,7 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 		},
 		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),
-		Body: n.model.Body(), Clock: n.clocked(), MinPeers: n.config.Train.MinPeers,
+		Body: n.model.Body(), Clock: n.clocked(), MinPeers: n.config.Train.MinPeers, Lineage: n.newLineage(),
 	}
 	if n.model.InPlace {
 		c.InPlace = n.model.Params

@@ -61,5 +61,8 @@ func (n *Node) restore(c lifecycle.Config, loaded *checkpoint.Loaded) (*lifecycl
 	if err := n.worker.Restore(s.Trainer); err != nil {
 		return nil, err
 	}
+	if s.Machine.Lineage == nil {
+		c.Signs = n.signs(loaded)
+	}
 	return lifecycle.Restore(c, s.Machine)
 }

@@ -14,7 +14,7 @@ func (l *loop) dismissTrainer() {
 	}
 	job, _ := l.machine.Job()
 	l.external.Dismiss(l.worker, l.machine.Params(), job.Done())
-	if l.awaitSave(); startSave != nil { // the script does not wait for either checkpoint to reach the disk
+	if l.awaitSaves(); startSave != nil { // the script does not wait for either checkpoint to reach the disk
 		startSave()
 		l.endSaved = true
 	}

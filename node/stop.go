@@ -119,7 +119,7 @@ func (l *loop) shutDown() (Result, error) {
 	l.announce()
 	awaitMesh := l.leaveMesh()
 	errs := []error{l.err}
-	l.awaitSave()
+	l.awaitSaves()
 	if !l.hasDiverged() && l.stopReason != reasonKilled {
 		result.Score = l.finalScore(result.Params)
 		errs = append(errs, l.finalSave())
@@ -179,12 +179,24 @@ func (n *Node) closeObserversInTime() {
 	})()
 }
 
-// leaveMesh starts closing the mesh, and notifies the neighbours unless the node was killed.
+// leaveMesh starts closing the mesh, and notifies the neighbours unless the node was killed. A peer that has finished
+// first completes its uploads to joining peers.
 func (l *loop) leaveMesh() (wait func() error) {
 	if l.stopReason == reasonKilled {
 		return l.inBackground("the network", l.mesh.Kill)
 	}
-	return l.inBackground("the network", func() error { return l.closeMesh(l.mesh) })
+	closeMesh := func() error { return l.closeMesh(l.mesh) }
+	if l.interrupt == nil || l.err != nil || !l.mesh.Uploading() {
+		return l.inBackground("the network", closeMesh)
+	}
+	l.options.Say("serving    this agent ends when the joining peers have the model; Ctrl-C ends it now")
+	final, closing := l.machine.Snapshots(), make(chan func() error, 1)
+	err := l.updateLinks()
+	go func() {
+		l.mesh.Linger(l.ctx, final)
+		closing <- l.inBackground("the network", closeMesh)
+	}()
+	return func() error { return errors.Join(err, (<-closing)()) }
 }
 
 // stopWorker stops the worker and the evaluator. The completed steps of the current block are applied, so that the

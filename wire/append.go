@@ -128,9 +128,8 @@ func (f Format) limit(k kind) uint64 {
 		return f.maxContents()
 	case kindRange:
 		return f.maxRange()
-	case kindEstablished, kindIntent, kindDegree, kindDone, kindSpeed, kindLeases, kindProgress,
-		kindWelcome, kindRefuse,
-		kindPing, kindPong, kindAck, kindBye, kindChallenge, kindProof, kindAnnounce, kindMember,
+	case kindEstablished, kindIntent, kindDegree, kindDone, kindSpeed, kindLeases, kindProgress, kindLineage,
+		kindWelcome, kindRefuse, kindPing, kindPong, kindAck, kindBye, kindChallenge, kindProof, kindAnnounce, kindMember,
 		kindDetails, kindAsk, kindOffer, kindTake, kindFetch:
 		return MaxControl
 	}

@@ -89,7 +89,7 @@ func drawPacket(t *rapid.T, f Format) Packet {
 
 func drawMessage(t *rapid.T, f Format) consensus.Message {
 	epoch, round := drawNumber(t), drawNumber(t)
-	switch rapid.IntRange(0, 9).Draw(t, "message") {
+	switch rapid.IntRange(0, 10).Draw(t, "message") {
 	case 0:
 		return consensus.Established{Epoch: epoch, Cycle: drawNumber(t), Round: round, U: drawPeer(t), V: drawPeer(t)}
 	case 1:
@@ -107,6 +107,13 @@ func drawMessage(t *rapid.T, f Format) consensus.Message {
 			Stage: 2, Position: rapid.Float64Min(0).Draw(t, "position"), Total: round, Steps: epoch,
 			StepTime: drawDuration(t), Rate: drawFinite(t), Source: drawPeer(t), Hash: drawNumber(t), Wants: drawPeer(t),
 			Sketch: rapid.SliceOfN(rapid.Byte(), 1, 512).Draw(t, "sketch"),
+		}
+	case 7:
+		flags := rapid.SliceOfN(rapid.Bool(), 5, 5).Draw(t, "flags")
+		return consensus.Lineage{
+			ID: epoch, Length: round, Steps: drawNumber(t), Tolerance: drawNumber(t), Signs: drawNumber(t),
+			Rate: rapid.Float64Min(0).Draw(t, "rate"), Position: rapid.Float64Min(0).Draw(t, "position"),
+			Opening: flags[0], Established: flags[1], Solitary: flags[2], Untracked: flags[3], Final: flags[4],
 		}
 	}
 	e := consensus.Estimate{

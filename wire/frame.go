@@ -51,6 +51,8 @@ func (e *encoder) frame(f Format, frame Frame) {
 		e.fragment(f, m)
 	case consensus.Progress:
 		e.progress(m)
+	case consensus.Lineage:
+		e.lineage(m)
 	default:
 		e.fail(Schema, "message of unknown type %T", m)
 	}
@@ -110,6 +112,8 @@ func (d *decoder) frame(f Format, k kind) Frame {
 		frame.Message = d.fragment()
 	case kindProgress:
 		frame.Message = d.progress()
+	case kindLineage:
+		frame.Message = d.lineage()
 	}
 	if run != f.Run {
 		d.fail(Token, "frame of run %s, this is run %s", run.Short(), f.Run.Short())

@@ -142,6 +142,7 @@ const (
 	kindLeases      kind = 7
 	kindFragment    kind = 8
 	kindProgress    kind = 9
+	kindLineage     kind = 10
 	kindHello       kind = 16
 	kindWelcome     kind = 17
 	kindRefuse      kind = 18
@@ -183,6 +184,8 @@ func (f Frame) kind() kind {
 		return kindFragment
 	case consensus.Progress:
 		return kindProgress
+	case consensus.Lineage:
+		return kindLineage
 	}
 	return 0
 }

@@ -43,6 +43,10 @@ func testPackets() map[string]Packet {
 			Stage: 4, Position: 1.5, Total: 2, Follows: true, Awaits: 3, Steps: 4, StepTime: 5, Throughput: 6, Rate: 0.5,
 			Gain: 2, Source: "12D3KooW", Hash: 7, Agreed: 8, Wants: "b", Sketch: []byte{9, 10},
 		}},
+		"lineage": Frame{Message: consensus.Lineage{
+			ID: 1, Length: 2, Steps: 3, Tolerance: 4, Signs: 5, Rate: 6, Position: 7.5, Opening: true, Solitary: true,
+			Final: true,
+		}},
 		"fragment": Frame{Age: 7, Message: consensus.Fragment{
 			Seq: 1, Kind: 2, ID: 4, Index: 5, Phase: 3, Round: 6, Steps: 7, StepTime: 8, Loss: 0.5, Gain: 2,
 			Behind: true, Share: 0.25,

@@ -46,6 +46,9 @@ func twin(f Format, p Packet) []byte {
 			frame(7, p, twinLeases(m)...)
 		case consensus.Progress:
 			frame(9, p, twinProgress(m)...)
+		case consensus.Lineage:
+			frame(10, p, m.ID, m.Length, m.Steps, m.Tolerance, m.Signs, m.Rate, m.Position,
+				m.Opening, m.Established, m.Solitary, m.Untracked, m.Final)
 		}
 	case Hello:
 		version, number, fields = p.Version, 16, twinHello(p)

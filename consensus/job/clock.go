@@ -29,8 +29,8 @@ type clock struct {
 }
 
 const (
-	// slack is the lead, in steps, up to which a peer does not follow a neighbour. With steps of varying length, following
-	// every lead would make the clock faster than any peer.
+	// slack is the lead, in steps, up to which a peer does not follow a neighbour. With steps of varying length,
+	// following every lead would make the clock faster than any peer.
 	slack = 2
 	// ceilingMargin is the factor by which the ceiling rises faster than the throughput.
 	ceilingMargin = 1.25
@@ -144,6 +144,16 @@ func (j *Job) takeFirstPosition(position float64) bool {
 		j.trusting, j.base, j.origin, j.witnessed = false, j.position, j.now, j.position
 	}
 	return true
+}
+
+// Adopt records that the peer has taken the model of a donor whose clock read position. It then takes the position of
+// the first neighbours that it meets, as after its start.
+func (j *Job) Adopt(position float64) {
+	if j.config.Attackers == 0 {
+		j.advance(position)
+	}
+	j.trusting, j.restored, j.contact, j.missed, j.unsettled = true, false, 0, 0, 0
+	j.base, j.origin, j.witnessed = j.position, j.now, j.position
 }
 
 // ExpectsOthers reports whether the peer has resumed a run that had other peers, and has not heard from any.

@@ -101,14 +101,8 @@ func (m *Machine) handleRestart() {
 		m.emit(consensus.Ignored{Reason: consensus.ReasonKnown})
 		return
 	}
-	state, config := m.recipeState(), m.recipeConfig()
-	state.Block++ // the driver knows the last one as cancelled
-	config.Join = false
-	recipe, err := consensus.Restore(config, state)
-	if err != nil {
-		panic("lifecycle: cannot restart from the machine's own state: " + err.Error())
-	}
-	m.recipe, m.ending = recipe, nil
+	m.replaceRecipe(m.recipeState(), false)
+	m.ending = nil
 	if m.job != nil {
 		m.job.NewTrainer()
 		m.halted = false
@@ -132,7 +126,7 @@ func (f *fragmentEnding) begin(m *Machine, e *ending) {
 }
 
 func (f *fragmentEnding) advance(m *Machine, e *ending) bool {
-	if e.together && m.offered() { // that neighbour no longer exchanges
+	if e.together && m.offered() && !m.recipe.Serves() { // that neighbour no longer exchanges
 		e.average = false
 	}
 	if !e.hurried && (e.average && m.recipe.Finishing() || e.together && m.accessing) {

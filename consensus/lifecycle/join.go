@@ -4,12 +4,23 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lineage"
 )
 
-// join is the state of a peer that has not opened its links yet.
+// join is the state of a peer that has no links, because it fetches the state of the run.
 type join struct {
+	want    consensus.FetchState
 	fetchAt consensus.Time // of the next FetchState; Never while one is unanswered
+	began   consensus.Time // of the last one
 	retries int
+}
+
+// fetch is the state of a peer with Config.Lineage that fetches fragments of a model whose lineage it does not have
+// yet.
+type fetch struct {
+	want     consensus.FetchState
+	began    consensus.Time
+	received bool // a part
 }
 
 // Retry policy while another peer initialises the run.
@@ -18,20 +29,54 @@ const (
 	joinRetryInterval = consensus.Second / 4
 )
 
-func (m *Machine) maybeFetch() {
-	if m.now >= m.join.fetchAt {
-		m.join.fetchAt = consensus.Never
-		m.emit(consensus.FetchState{})
-	}
+// beginJoin prepares to fetch a model of the given lineage, or of any if that is 0.
+func (m *Machine) beginJoin(id uint64) {
+	m.join = &join{want: consensus.FetchState{Lineage: id, Majority: m.recipe.Options().Robust != ""}, fetchAt: m.now}
 }
 
-// handleStateFetched adopts the fetched state. Without one, the initial parameters remain.
+// rejoin stops training and fetches a neighbour's model. The peer continues with its own if that fails.
+func (m *Machine) rejoin(id uint64) {
+	m.beginJoin(id)
+	m.closeLinks()
+	if m.block.Steps > 0 {
+		m.emit(consensus.CancelTrain{Block: m.block.Block})
+	}
+	m.block, m.start.held = consensus.Train{}, nil
+	m.replaceRecipe(m.recipe.State(), false)
+}
+
+// replaceRecipe continues from a state with a new machine, which starts at the next Wake.
+func (m *Machine) replaceRecipe(state consensus.State, join bool) {
+	config := m.recipeConfig()
+	state.Block = m.lastBlock + 1 // the driver knows the last one as cancelled
+	config.Join = join
+	recipe, err := consensus.Restore(config, state)
+	if err != nil {
+		panic("lifecycle: cannot continue from the machine's own state: " + err.Error())
+	}
+	m.recipe = recipe
+}
+
+func (m *Machine) maybeFetch() {
+	if m.now < m.join.fetchAt {
+		return
+	}
+	if m.accessing { // its answer must not reach the next machine of the recipe
+		m.join.fetchAt = m.now.Add(pollInterval)
+		return
+	}
+	m.join.fetchAt, m.join.began = consensus.Never, m.now
+	m.emit(m.join.want)
+}
+
+// handleStateFetched adopts the fetched state. Without one, the peer's own parameters remain.
 func (m *Machine) handleStateFetched(e consensus.StateFetched) {
 	switch {
 	case m.join == nil:
 		m.emit(consensus.Ignored{Reason: consensus.ReasonKnown})
 		return
 	case m.fragmented: // the recipe fetches the model over its links
+		m.beginFetch()
 	case e.Snapshot.Params != nil:
 		m.adopt(e.Snapshot)
 	case m.awaitsInitialModel(e.Stateless) && m.join.retries < joinRetries:
@@ -46,16 +91,69 @@ func (m *Machine) handleStateFetched(e consensus.StateFetched) {
 // awaitsInitialModel reports whether another peer must supply the initial model. The average of independently
 // initialised models is useless, so peers that start together all take the model of the lowest name.
 func (m *Machine) awaitsInitialModel(stateless []consensus.Peer) bool {
-	return m.config.OwnInitial && slices.ContainsFunc(stateless, func(p consensus.Peer) bool { return p < m.config.Self })
+	return m.config.OwnInitial && m.join.want.Lineage == 0 &&
+		slices.ContainsFunc(stateless, func(p consensus.Peer) bool { return p < m.config.Self })
 }
 
 // adopt replaces the recipe's machine with one that starts from s.
 func (m *Machine) adopt(s consensus.Snapshot) {
-	recipe, err := consensus.Join(m.recipeConfig(), s)
+	config := m.recipeConfig()
+	config.Blocks, config.Transfer = m.lastBlock, m.now.Sub(m.join.began)
+	recipe, err := consensus.Join(config, s)
 	if err != nil {
 		m.emit(consensus.Ignored{From: s.Origin, Reason: consensus.ReasonWrongLength})
 		return
 	}
-	m.recipe = recipe
-	m.guard.Joined(s.Steps)
+	if m.recipe = recipe; s.Lineage.ID == 0 || !lineage.Valid(s.Lineage) {
+		s.Lineage = consensus.Lineage{}
+	}
+	m.inherit(s.Lineage, m.join.began)
+}
+
+// inherit records that the peer now holds a donor's model. A donor without a lineage is of an earlier release.
+func (m *Machine) inherit(donor consensus.Lineage, began consensus.Time) {
+	m.guard = m.newGuard()
+	m.guard.Joined(m.Steps())
+	if m.job != nil {
+		m.job.Adopt(donor.Position)
+	}
+	if m.meetings == nil {
+		return
+	}
+	if donor.ID == 0 {
+		donor = consensus.Lineage{ID: m.config.Lineage, Length: m.Steps(), Untracked: true}
+	}
+	m.meetings.history = lineage.Inherit(donor, began)
+}
+
+// beginFetch prepares a peer of recipe trickle to open its links and fetch fragments.
+func (m *Machine) beginFetch() {
+	if m.meetings == nil {
+		return
+	}
+	m.fetch, m.meetings.source = &fetch{want: m.join.want, began: m.now}, consensus.Lineage{}
+	if m.join.want.Lineage != 0 {
+		state := m.recipe.State()
+		state.Round = 0
+		m.replaceRecipe(state, true)
+	}
+}
+
+// noteFetched follows the recipe's fetch of fragments.
+func (m *Machine) noteFetched(e consensus.Fetched) {
+	m.lost = m.lost && e.Done < e.Of
+	switch f := m.fetch; {
+	case f == nil:
+		if e.Last && e.Done > 0 {
+			m.guard.Joined(m.Steps())
+		}
+	case !e.Last:
+		f.received = true
+	default:
+		if e.Done == e.Of || e.Matched {
+			m.inherit(m.meetings.source, f.began)
+		}
+		m.fetch, m.undecided = nil, true
+		m.reopen() // before the status which says that the peer has a model
+	}
 }

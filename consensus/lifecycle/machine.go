@@ -1,16 +1,19 @@
 // Package lifecycle runs a peer from joining a run to its final model. A [Machine] wraps the consensus.Machine of a
 // recipe and, like it, is a pure function of state, time and event. Package node and package testnet/sim drive it.
 //
-//	Joining --> Training <--> Outlasting
-//	               |              |
-//	               +--> Finishing <+
-//	                        |
-//	                      Ended --> Training, after Restart
+//	Joining <--> Training <--> Outlasting
+//	                |              |
+//	                +--> Finishing <+
+//	                         |
+//	                       Ended --> Training, after Restart
 //
 // A joining peer emits FetchState, and Connect once it has the answer (join.go). A training peer tracks how far its
 // neighbours are (neighbours.go). If they leave first, it outlasts them, and package retention anchors its training. At
 // a limit it emits Halt. The driver then sends Finish, or Leaving to end without a final average, and keeps delivering
 // events until the effect Ended (ending.go).
+//
+// With Config.Lineage, two neighbours compare their models before they use a link (meeting.go). A peer that gives up
+// its model for the other's joins again.
 //
 // The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose peers agree
 // on one final model before they end (agreement.go).
@@ -22,6 +25,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lineage"
 	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/vec"
 )
@@ -43,6 +47,12 @@ type Config struct {
 	Clock bool
 	// MinPeers holds the first step until this many peers are ready.
 	MinPeers int
+	// Lineage is the identity of the initial parameters; see package lineage. With OwnInitial it must be unique, and
+	// otherwise the same at all peers. It also becomes the lineage of a checkpoint that has none. 0 means that the peer
+	// compares no models, and averages with every neighbour.
+	Lineage uint64
+	// Signs holds the signs of 64 parameters of such a checkpoint, at positions that all peers agree on; 0: unknown.
+	Signs uint64
 }
 
 func (c Config) checkTensors() error {
@@ -67,15 +77,20 @@ type Machine struct {
 	effects []consensus.Effect // of the current Step
 
 	join       *join // nil unless the peer has yet to emit Connect
+	fetch      *fetch
+	meetings   *meetings // nil without Config.Lineage
+	undecided  bool      // the peer has sent new opening reports during this Step
 	start      firstStep
 	job        *clocked // nil without Config.Clock
 	neighbours neighbours
 	lastSeq    uint64          // of the bulk messages sent
 	accessing  bool            // an Access is in flight
 	block      consensus.Train // in flight; Steps is 0 if there is none
-	lost       bool            // see ModelLost
-	halted     bool            // Halt was emitted
-	ending     *ending         // nil before Finish or Leaving
+	blockBegan consensus.Time
+	lastBlock  uint64  // the highest number that the recipe has used
+	lost       bool    // see ModelLost
+	halted     bool    // Halt was emitted
+	ending     *ending // nil before Finish or Leaving
 }
 
 // New returns a machine that starts at the first Wake. With Config.Join, it first fetches the state of the run.
@@ -85,9 +100,9 @@ func New(c Config) (*Machine, error) {
 	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
 	}
-	m := wrap(c, recipe)
+	m := wrap(c, recipe, lineage.Found(c.Lineage))
 	if c.Join {
-		m.join = &join{}
+		m.beginJoin(0)
 	}
 	return m, nil
 }
@@ -99,7 +114,7 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
 	}
-	m := wrap(c, recipe)
+	m := wrap(c, recipe, lineage.Restore(s, c.Lineage, c.Signs))
 	m.guard.Restore(s, len(c.Params))
 	if m.start.resumes = s.Steps > 0; m.job != nil {
 		m.job.Restore(s)
@@ -108,7 +123,7 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 	return m, nil
 }
 
-func wrap(c Config, recipe *consensus.Machine) *Machine {
+func wrap(c Config, recipe *consensus.Machine, history *lineage.History) *Machine {
 	o := recipe.Options()
 	m := &Machine{config: c, fragmented: o.Fragmented(), recipe: recipe, neighbours: newNeighbours(c.Connected)}
 	if m.start.over = !c.Clock && c.MinPeers <= 1; c.Clock {
@@ -116,12 +131,19 @@ func wrap(c Config, recipe *consensus.Machine) *Machine {
 		m.job.Rewire(len(c.Members), m.degree())
 	}
 	m.config.Params, m.config.Connected = nil, nil
-	m.guard = retention.New(retention.Config{
+	if m.guard = m.newGuard(); c.Lineage != 0 {
+		m.meetings = newMeetings(history, c.Connected)
+	}
+	return m
+}
+
+func (m *Machine) newGuard() *retention.Guard {
+	c, o := &m.config, m.recipe.Options()
+	return retention.New(retention.Config{
 		Tensors: c.Tensors, MinPartners: o.Least(), Attackers: o.Attackers, InPlace: c.InPlace > 0,
 		// With pooled data, the remaining peers take over the samples of one that leaves.
 		Disabled: c.Tensors == nil || o.Share != "",
 	})
-	return m
 }
 
 // Step applies an event and returns the effects in order. The slice is valid until the next Step, and now must not
@@ -135,8 +157,12 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	if m.job != nil {
 		m.job.Tick(now)
 	}
-	if m.job == nil || !m.observeEvent(ev) {
-		m.dispatch(ev)
+	if m.meetings == nil || !m.meet(ev) {
+		m.handle(ev)
+	}
+	if m.undecided {
+		m.undecided = false
+		m.decideAll()
 	}
 	if m.ending == nil {
 		m.continueStart()
@@ -151,7 +177,17 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	if m.job != nil {
 		m.report()
 	}
+	if m.meetings != nil {
+		m.update()
+	}
 	return m.effects
+}
+
+// handle passes an event to the clock, and then to the rest of the machine.
+func (m *Machine) handle(ev consensus.Event) {
+	if m.job == nil || !m.observeEvent(ev) {
+		m.dispatch(ev)
+	}
 }
 
 func (m *Machine) dispatch(ev consensus.Event) {
@@ -242,7 +278,7 @@ func (m *Machine) forward(ev consensus.Event) {
 	for _, effect := range effects {
 		switch e := effect.(type) {
 		case consensus.Train:
-			if reached {
+			if m.lastBlock = e.Block; reached {
 				continue
 			}
 			if !m.start.over {
@@ -280,15 +316,15 @@ func (m *Machine) note(effect consensus.Effect) {
 		if m.job != nil && m.start.over {
 			m.job.Mixed(e.Used)
 		}
+		if m.meetings != nil {
+			m.recordMix(e.Used)
+		}
 	case consensus.Diverged:
 		if m.guard.Diverged(); m.job != nil {
 			m.job.Diverged()
 		}
 	case consensus.Fetched:
-		m.lost = m.lost && e.Done < e.Of
-		if e.Last && e.Done > 0 {
-			m.guard.Joined(m.Steps())
-		}
+		m.noteFetched(e)
 	}
 }
 
@@ -300,7 +336,7 @@ func (m *Machine) beginBlock(block consensus.Train) {
 		block.Steps = int(min(uint64(block.Steps), limit-m.Steps()))
 	}
 	block.Anchoring = m.guard.Anchoring()
-	m.block = block
+	m.block, m.blockBegan = block, m.now
 }
 
 // observeBlock lets the clock count a block, and the guard measure or constrain it, before the recipe applies it. It
@@ -318,6 +354,9 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 	}
 	if done.Block == m.start.delayed {
 		done.Untimed, changed = true, true
+	}
+	if m.meetings != nil {
+		m.recordBlock(done)
 	}
 	m.block = consensus.Train{}
 	return done, changed

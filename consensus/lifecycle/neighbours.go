@@ -71,7 +71,7 @@ func (n *neighbours) training(used []consensus.Source) []consensus.Source {
 // Finished reports whether a linked neighbour has sent its final estimate or has begun its final average.
 func (m *Machine) Finished(peer consensus.Peer) bool {
 	p, training := m.neighbours.progress[peer]
-	return !training || p.finishing
+	return (!training || p.finishing) && (m.meetings == nil || m.meetings.with[peer].open())
 }
 
 // hear records a neighbour's progress. It reports whether the message is a final estimate, which the recipe must see
@@ -161,7 +161,7 @@ func (m *Machine) removeNeighbour(peer consensus.Peer, finished, orderly bool) {
 	lead := float64(m.neighbours.progress[peer].steps) / float64(max(1, m.Steps()))
 	m.guard.Left(peer, lead, finished)
 	delete(m.neighbours.progress, peer)
-	if partners > 0 && m.guard.Partners() == 0 {
+	if partners > 0 && m.guard.Partners() == 0 && m.join == nil {
 		m.emit(consensus.Alone{Keep: orderly && m.config.InPlace > 0 && m.ending == nil})
 	}
 }

@@ -58,7 +58,8 @@ type run struct {
 	ended    map[consensus.Peer]consensus.Time
 	status   map[consensus.Peer]job.Status // at the end
 	clocks   map[*lifecycle.Machine]float64
-	effects  map[consensus.Peer][]consensus.Effect // Holding, Discrepancy and Agreed
+	effects  map[consensus.Peer][]consensus.Effect // Holding, Discrepancy, Agreed, Met and Stranded
+	mixes    int                                   // of p0 with a neighbour
 }
 
 func peerName(i int) consensus.Peer { return consensus.Peer(fmt.Sprint("p", i)) }
@@ -115,7 +116,11 @@ func (r *run) observe(at consensus.Time, self consensus.Peer, _ consensus.Event,
 	}
 	r.clocks[m] = m.Position()
 	for _, effect := range effects {
-		switch effect.(type) {
+		switch e := effect.(type) {
+		case consensus.Mixed:
+			if self == "p0" && len(e.Used) > 0 {
+				r.mixes++
+			}
 		case consensus.Halt:
 			if self == "p0" {
 				r.lastStep = at
@@ -123,7 +128,7 @@ func (r *run) observe(at consensus.Time, self consensus.Peer, _ consensus.Event,
 		case consensus.Ended:
 			r.ended[self] = at
 			r.status[self], _ = m.Job()
-		case consensus.Holding, consensus.Discrepancy, consensus.Agreed:
+		case consensus.Holding, consensus.Discrepancy, consensus.Agreed, consensus.Met, consensus.Stranded:
 			r.effects[self] = append(r.effects[self], effect)
 		}
 	}

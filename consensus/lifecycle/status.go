@@ -93,6 +93,10 @@ func (m *Machine) State() consensus.State {
 	s := m.recipeState()
 	if m.job != nil {
 		s.Job = m.job.State()
+		s.Job.Position = m.modelPosition()
+	}
+	if m.meetings != nil {
+		s.Lineage = new(m.meetings.history.State())
 	}
 	if m.savesGuard() {
 		m.guard.Save(&s)

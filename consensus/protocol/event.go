@@ -27,6 +27,8 @@ type Rewired struct {
 type Joined struct {
 	Peer    Peer
 	NoClock bool // the peer does not keep the run's clock, and must not be sent Progress
+	// Compares says that the peer sends a Lineage and expects one.
+	Compares bool
 }
 
 // Left reports that the link to a peer is down or its heartbeat has stopped. The machine stops waiting for the peer

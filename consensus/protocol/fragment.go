@@ -139,6 +139,7 @@ type Fetched struct {
 	From     Peer // the latest donor, if any
 	Done, Of int
 	Last     bool // training begins, even if fragments are missing
+	Matched  bool // with Last: a donor began with the same parameters, so none were sent
 }
 
 func (Fragment) message() {}
@@ -166,7 +167,7 @@ func (a Accessed) String() string { return newLine("accessed").uint("number", a.
 
 func (f Fetched) String() string {
 	return newLine("fetched").peer("from", f.From).int("done", int64(f.Done)).int("of", int64(f.Of)).
-		flag("last", f.Last).String()
+		flag("last", f.Last).flag("matched", f.Matched).String()
 }
 
 func (Refetch) String() string { return "refetch" }

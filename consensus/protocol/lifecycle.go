@@ -2,7 +2,7 @@ package protocol
 
 // This file has the events and effects that only a machine of package lifecycle uses.
 
-// StateFetched answers FetchState.
+// StateFetched answers FetchState. To a machine of recipe trickle that is fetching, it says that no donor will come.
 type StateFetched struct {
 	Snapshot  Snapshot // without Params if there is none, or if the transfer failed
 	Stateless []Peer   // the members that were found, if all of them answered that they have no state yet
@@ -13,8 +13,12 @@ type Restart struct{}
 
 // FetchState requests the state of the run from its other members. The peer has no links meanwhile, because its
 // neighbours would wait for it during the whole transfer. The driver answers with StateFetched once it has found the
-// members, even if none of them offers a state.
-type FetchState struct{}
+// members, even if none of them offers a state. If the peer has links, the driver first closes them, and discards what
+// they have not delivered. It selects the donors with lineage.Choose.
+type FetchState struct {
+	Lineage  uint64 // that the state must have; 0: any
+	Majority bool   // take the lineage of most donors, whatever the others claim
+}
 
 // Connect requests that a joining peer open its links.
 type Connect struct{}
@@ -68,14 +72,14 @@ func (Ended) effect()      {}
 func (e StateFetched) String() string {
 	s := e.Snapshot
 	return newLine("state-fetched").peer("origin", s.Origin).uint("seq", s.Seq).uint("round", s.Round).
-		uint("steps", s.Steps).vectorOrNone("params", s.Params).peers("stateless", e.Stateless).String()
+		uint("steps", s.Steps).vectorOrNone("params", s.Params).lineage(s.Lineage).peers("stateless", e.Stateless).String()
 }
 
 func (f *fields) stateFetched() StateFetched {
 	return StateFetched{
 		Snapshot: Snapshot{
 			Origin: f.peer("origin"), Seq: f.uint("seq"), Round: f.uint("round"), Steps: f.uint("steps"),
-			Params: f.vector("params"),
+			Params: f.vector("params"), Lineage: f.lineage(),
 		},
 		Stateless: f.peers("stateless"),
 	}
@@ -85,7 +89,9 @@ func (f *fields) stateFetched() StateFetched {
 func (Restart) String() string { return "restart" }
 
 // String returns the canonical line.
-func (FetchState) String() string { return "fetch-state" }
+func (e FetchState) String() string {
+	return newLine("fetch-state").uint("lineage", e.Lineage).flag("majority", e.Majority).String()
+}
 
 // String returns the canonical line.
 func (Connect) String() string { return "connect" }

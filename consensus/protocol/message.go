@@ -1,11 +1,11 @@
 package protocol
 
 // Message is sent from one peer to another. It is one of Estimate, Established, Intent, Degree, Done, Speed,
-// Leases, Fragment and Progress.
+// Leases, Fragment, Progress and Lineage.
 //
-// All but the last two carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree concern
-// one edge and are accepted from any epoch. An Established from another epoch closes its round but does not count
-// towards the cycle.
+// All but the last three carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree
+// concern one edge and are accepted from any epoch. An Established from another epoch closes its round but does not
+// count towards the cycle.
 type Message interface {
 	message()
 	String() string

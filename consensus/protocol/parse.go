@@ -66,7 +66,7 @@ func (f *fields) event() Event {
 	case "rewired":
 		return f.rewired()
 	case "joined":
-		return Joined{Peer: f.peer("peer"), NoClock: f.flag("no-clock")}
+		return Joined{Peer: f.peer("peer"), NoClock: f.flag("no-clock"), Compares: f.flag("compares")}
 	case "left":
 		return Left{Peer: f.peer("peer"), Cause: Departure(f.uint("cause"))}
 	case "received":
@@ -152,6 +152,8 @@ func (f *fields) message(word string) Message {
 		return f.fragment(round)
 	case "progress":
 		return f.progress()
+	case "lineage":
+		return f.lineage()
 	case "leases":
 		return Leases{Epoch: epoch, Pass: f.uint("pass"), List: f.leases("list")}
 	}

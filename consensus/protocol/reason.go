@@ -23,6 +23,7 @@ const (
 	ReasonGone          = "this peer has ended"
 	ReasonPoison        = "estimate out of all proportion"
 	ReasonDiverged      = "training diverged"
+	ReasonOtherModel    = "its model is not averaged with this peer's"
 	ReasonJoining       = "newcomer takes its neighbours' average"
 )
 

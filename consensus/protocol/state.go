@@ -38,6 +38,7 @@ type State struct {
 	Done, Gone []uint64       // barrier, dybw, aau: by vertex, 1 + the latest round announced
 
 	Job       *JobState            `json:",omitempty"` // of package lifecycle; nil in a run without a clock
+	Lineage   *LineageState        `json:",omitempty"` // of package lifecycle; nil in checkpoints of earlier releases
 	Retention *RetentionState      `json:"-"`          // of package lifecycle; nil if drift is low
 	Vectors   map[string][]float32 `json:"-"`
 }
@@ -180,4 +181,5 @@ type Snapshot struct {
 	Origin            Peer
 	Seq, Round, Steps uint64
 	Params            []float32
+	Lineage           Lineage // the donor's; no ID: it keeps none
 }

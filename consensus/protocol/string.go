@@ -112,7 +112,7 @@ func (e Rewired) String() string {
 }
 
 func (e Joined) String() string {
-	return newLine("joined").peer("peer", e.Peer).flag("no-clock", e.NoClock).String()
+	return newLine("joined").peer("peer", e.Peer).flag("no-clock", e.NoClock).flag("compares", e.Compares).String()
 }
 
 func (e Left) String() string {

@@ -12,7 +12,7 @@ var consensusRules = map[string]importRule{
 	"consensus/lifecycle": {
 		may: []string{
 			"consensus", "consensus/protocol", "consensus/retention", "consensus/job", "consensus/fragment", "vec",
-			"internal/seed",
+			"consensus/lineage", "internal/seed",
 		},
 		why:  "joining and ending use only the public interface of a recipe's machine",
 		pure: true,
@@ -50,6 +50,11 @@ var consensusRules = map[string]importRule{
 	"consensus/job": {
 		may:  []string{"consensus/protocol", "vec", "internal/seed"},
 		why:  "the run's clock and the gain are arithmetic on reports and need no machine",
+		pure: true,
+	},
+	"consensus/lineage": {
+		may:  []string{"consensus/protocol"},
+		why:  "comparing two models is arithmetic on reports, which donors and simulations share with the lifecycle",
 		pure: true,
 	},
 	"consensus/codec": {

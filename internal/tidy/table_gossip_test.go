@@ -48,6 +48,7 @@ var gossipRules = map[string]importRule{
 	},
 	"gossip/internal/transfer": {
 		may: []string{
+			"consensus/lineage",
 			"consensus", "wire", "gossip/internal/transport", "gossip/internal/identity", "gossip/internal/admission",
 		},
 		others: []string{"github.com/libp2p/"},

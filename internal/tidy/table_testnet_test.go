@@ -70,7 +70,7 @@ var testnetRules = map[string]importRule{
 	"testnet/sim": {
 		may: []string{
 			"consensus", "consensus/fragment", "consensus/protocol", "topology", "train", "wire", "vec", "observe",
-			"consensus/lifecycle", "internal/seed",
+			"consensus/lifecycle", "consensus/lineage", "internal/seed",
 		},
 		why: "a simulation must run without sockets, on the same state machine as a real peer",
 	},

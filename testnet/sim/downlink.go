@@ -19,9 +19,9 @@ func (n *Network) reserveDownlink(to *peer, s consensus.Send) consensus.Duration
 // stall completes a transmission after a wait. Until then, p sends only to other neighbours.
 func (n *Network) stall(p, to *peer, s consensus.Send, wait consensus.Duration) {
 	p.uplink.stalled = append(p.uplink.stalled, s)
-	incarnation := to.incarnation
+	incarnation, resets := to.incarnation, p.uplink.resets
 	n.after(p, wait, func() {
-		if to.incarnation == incarnation {
+		if to.incarnation == incarnation && p.uplink.resets == resets {
 			n.endStall(p, to)
 		}
 	})

@@ -27,6 +27,17 @@ func (n *Network) Slow(name consensus.Peer, factor float64) {
 	p.slow = factor
 }
 
+// Delay lengthens a peer's current block, as when its script evaluates the model. Its links stay up.
+func (n *Network) Delay(name consensus.Peer, by consensus.Duration) {
+	switch p := n.lookup(name); {
+	case p == nil || p.block == nil || by <= 0:
+	case p.paused:
+		p.block.left += by
+	default:
+		n.finishIn(p, p.block.end.Sub(n.now)+by)
+	}
+}
+
 // Pause suspends a peer like SIGSTOP until Resume. Its neighbours declare it dead after Config.Silence.
 func (n *Network) Pause(name consensus.Peer) {
 	p := n.lookup(name)

@@ -31,10 +31,16 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 		Join:      len(p.saved) == 0 && n.now > 0,
 		SaveEvery: n.config.SaveEvery,
 	}
+	c, lineage := n.config, seed.Derive(n.config.Seed, "lineage")
+	if p.Params != nil {
+		config.Params, config.Connected, config.Join = p.Params, nil, len(p.saved) == 0
+		lineage = seed.Derive(lineage+uint64(p.incarnation), string(p.Name))
+	}
 	p.epoch, p.fetching, p.final = v.epoch, config.Join, nil
-	c := n.config
+	p.disconnected = p.disconnected || p.fetching
 	err := n.load(p, lifecycle.Config{
 		Config: config, Limits: p.Limits, Tensors: c.Tensors, Body: c.Body, Clock: c.Clock, MinPeers: c.MinPeers,
+		Lineage: lineage, OwnInitial: p.Params != nil,
 	})
 	if err != nil {
 		return fmt.Errorf("peer %s: %w", p.Name, err)
@@ -43,11 +49,11 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 	return nil
 }
 
-// initialNeighbours returns the neighbours of p that are not late.
+// initialNeighbours returns the neighbours of p that start with it.
 func (n *Network) initialNeighbours(p *peer) []consensus.Peer {
 	var names []consensus.Peer
 	for _, j := range n.config.Graph.Neighbours(p.vertex) {
-		if !n.peers[j].Late {
+		if q := n.peers[j]; !q.Late && q.Params == nil {
 			names = append(names, n.peers[j].Name)
 		}
 	}
@@ -83,8 +89,8 @@ func (n *Network) connect(p, q *peer) {
 		return
 	}
 	wait := max(p.Link.Latency, consensus.Duration(max(p.leftAt, q.leftAt)-n.now)) // Joined must not overtake Left
-	n.after(q, wait, func() { n.step(q, consensus.Joined{Peer: p.Name}) })
-	n.after(p, wait, func() { n.step(p, consensus.Joined{Peer: q.Name}) })
+	n.after(q, wait, func() { n.step(q, consensus.Joined{Peer: p.Name, Compares: true}) })
+	n.after(p, wait, func() { n.step(p, consensus.Joined{Peer: q.Name, Compares: true}) })
 }
 
 // remove takes a silent peer off the member list.

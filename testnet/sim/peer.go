@@ -18,6 +18,9 @@ type Peer struct {
 	Slow bool
 	// Late means that the peer is absent until Network.Restart.
 	Late bool
+	// Params, if set, replace Config.Params: the peer initialises its model independently, as a training script does,
+	// and so joins the run even at time zero.
+	Params []float32
 	// Trainer runs the local steps of a block at the virtual time at which it ends. If nil, only mixing changes the
 	// estimate.
 	Trainer train.Trainer

@@ -234,10 +234,12 @@ func (n *Network) step(p *peer, ev consensus.Event) {
 func (n *Network) execute(p *peer, effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.FetchState:
-		n.fetchState(p)
+		n.fetchState(p, e)
 	case consensus.Connect:
 		p.fetching = false
 		n.join(p)
+	case consensus.Stranded:
+		n.after(p, 0, func() { n.terminate(p, p.Link.Latency) })
 	case consensus.Halt:
 		if n.config.Clock && e.Limit == consensus.StepLimit { // the neighbours do not wait for a slow peer's step
 			p.block = nil
@@ -269,7 +271,7 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 		n.chargeMix(p, cmp.Or(e.Passes, float64(len(e.Used))))
 	case consensus.Published, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,
 		consensus.Fetched, consensus.Alone, consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored,
-		consensus.Holding, consensus.Discrepancy, consensus.Agreed:
+		consensus.Holding, consensus.Discrepancy, consensus.Agreed, consensus.Met:
 		// for observers
 	default:
 		panic(fmt.Sprintf("sim: unknown effect %T", effect))

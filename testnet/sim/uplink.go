@@ -49,6 +49,7 @@ type uplink struct {
 	busy    bool             // one is being transmitted
 	turn    int              // which neighbour is served first in the next publish
 	stalled []consensus.Send // have left the uplink and wait for a downlink; at most one per neighbour
+	resets  int              // times that the peer has closed its links
 }
 
 // stream identifies an ordered channel to a neighbour, for either estimates or control messages.
@@ -123,8 +124,11 @@ func (n *Network) transmit(p *peer) {
 	p.uplink.busy = true
 	to := n.byName[s.To]
 	sending, receiving := n.transmitTime(p.Link.Rate, s), n.reserveDownlink(to, s)
-	incarnation := to.incarnation
+	incarnation, resets := to.incarnation, p.uplink.resets
 	n.after(p, sending, func() {
+		if p.uplink.resets != resets {
+			return
+		}
 		p.uplink.busy = false
 		if receiving > sending && to.incarnation == incarnation {
 			n.stall(p, to, s, receiving-sending)

@@ -75,6 +75,19 @@ func (m *Machine) behind(n *neighbour, index int) bool {
 	return m.missed && m.phase == protocol.PhaseTraining || l.exchanges > 0 && gained < float64(l.rounds)
 }
 
+// Behind reports whether the peer has missed progress that some fragment has not begun to make up for.
+func (m *Machine) Behind() bool { return m.missed || m.unrecovered() > 0 }
+
+// unrecovered returns the most rounds that a fragment has missed without an exchange since.
+func (m *Machine) unrecovered() (rounds uint64) {
+	for i := range m.fragments {
+		if l := &m.fragments[i].lag; l.exchanges == catchUp {
+			rounds = max(rounds, l.rounds)
+		}
+	}
+	return rounds
+}
+
 func (c *clock) remember(n *neighbour) {
 	if c.lastHeard == nil || len(c.lastHeard) >= maxRemembered {
 		c.lastHeard = map[protocol.Peer]uint64{}

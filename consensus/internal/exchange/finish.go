@@ -7,7 +7,10 @@ import (
 )
 
 // finish is the state of the final average.
-type finish struct{ began, progress protocol.Time }
+type finish struct {
+	began, progress protocol.Time
+	parts           int // see noteServed
+}
 
 const (
 	// finalExchanges is how often a fragment is exchanged with finishing neighbours. One exchange with a neighbour that
@@ -15,6 +18,8 @@ const (
 	finalExchanges = 6
 	// minPatience and maxPatience bound the wait for the next exchange.
 	minPatience, maxPatience = 5 * protocol.Second, 60 * protocol.Second
+	// maxFinalCopies bounds how many times over a finishing peer sends its model to joining neighbours.
+	maxFinalCopies = 16
 	// finishTimeout bounds the final average.
 	finishTimeout = 600 * protocol.Second
 )
@@ -28,7 +33,7 @@ func (m *Machine) beginFinish() {
 	}
 	m.cancelBlock()
 	m.recordMissed()
-	m.phase, m.finish = protocol.PhaseFinishing, finish{m.now, m.now}
+	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now}
 	m.announce()
 }
 
@@ -52,14 +57,33 @@ func (m *Machine) patience() protocol.Duration {
 	return min(wait, maxPatience)
 }
 
+func (n *neighbour) joins() bool { return n.phase == protocol.PhaseJoining }
+
+// noteServed records the progress of a joining neighbour's transfer. One that fetches without end cannot hold this
+// peer.
+func (m *Machine) noteServed() {
+	if m.phase == protocol.PhaseFinishing {
+		m.finish.parts++
+	}
+	if m.finish.parts < 2*maxFinalCopies*m.layout.Count { // a part counts when it is read and when it arrives
+		m.served = m.now
+	}
+}
+
+// Serves reports whether a joining neighbour's transfer is making progress.
+func (m *Machine) Serves() bool {
+	return m.served > 0 && m.now.Sub(m.served) < requestTimeout && slices.ContainsFunc(m.neighbours, (*neighbour).joins)
+}
+
 // finished reports whether the final average has ended. The peer also stays for a neighbour that fetches the model.
 func (m *Machine) finished() bool {
+	began := max(m.finish.began, m.served)
 	switch {
-	case m.phase != protocol.PhaseFinishing || m.turn.open():
+	case m.phase != protocol.PhaseFinishing || m.turn.open() || m.Serves():
 		return false
-	case m.now.Sub(m.finish.progress) >= m.patience() || m.now.Sub(m.finish.began) >= finishTimeout:
+	case m.now.Sub(max(m.finish.progress, began)) >= m.patience() || m.now.Sub(began) >= finishTimeout:
 		return true
-	case slices.ContainsFunc(m.neighbours, func(n *neighbour) bool { return n.phase == protocol.PhaseJoining }):
+	case slices.ContainsFunc(m.neighbours, (*neighbour).joins):
 		return false
 	case !slices.ContainsFunc(m.neighbours, (*neighbour).hasModel):
 		return true

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -15,6 +16,8 @@ type join struct {
 	again    bool          // the peer has trained in this run
 	hashed   bool          // Machine.origin is known
 	matched  bool          // a donor began with the same parameters
+	hopeless bool          // no donor is expected
+	stranded bool          // Stranded was emitted
 	progress protocol.Time // of the last part, or the start
 	routed   protocol.Time // when a peer with the model was last within reach, or the start
 }
@@ -23,6 +26,7 @@ type part struct {
 	from    *neighbour // nil: not received
 	data    []byte     // until it is written
 	round   uint64     // of the donor
+	steps   uint64     // of the donor
 	doubted *neighbour // sent implausible values, which another donor should confirm
 }
 
@@ -74,6 +78,15 @@ func (m *Machine) refetch() {
 	m.announce()
 }
 
+// giveUpJoin ends the wait for a donor. The peer continues with its own parameters, unless it has overwritten some.
+func (m *Machine) giveUpJoin() {
+	if m.phase != protocol.PhaseJoining {
+		m.ignore("", protocol.ReasonNotSpoken)
+		return
+	}
+	m.join.hopeless = true
+}
+
 // hops returns the distance to the nearest peer that has the model.
 func (m *Machine) hops() int {
 	if m.phase != protocol.PhaseJoining {
@@ -101,8 +114,13 @@ func (m *Machine) continueJoin() {
 	}
 	j := &m.join
 	// Part of a trained model is useless beside initial values, and would damage a donor that returns.
-	mustComplete := !j.again && j.done > 0 && slices.ContainsFunc(j.parts, func(p part) bool { return p.round > minLag })
-	timedOut := m.now.Sub(j.progress) >= stallTimeout || !routed && m.mayFound()
+	mustComplete := !j.again && j.done > 0 &&
+		(m.steps > 0 || slices.ContainsFunc(j.parts, func(p part) bool { return p.round > minLag }))
+	timedOut := m.now.Sub(j.progress) >= stallTimeout || j.hopeless || !routed && m.mayFound()
+	if mustComplete && !j.stranded && m.now.Sub(j.progress) >= stallTimeout {
+		j.stranded = true
+		m.emit(protocol.Stranded{})
+	}
 	over := j.done == len(j.parts) || j.matched || timedOut && !mustComplete
 	if over && !m.turn.open() && !slices.ContainsFunc(j.parts, func(p part) bool { return p.data != nil }) {
 		m.endJoin()
@@ -133,7 +151,7 @@ func (m *Machine) mayFound() bool {
 
 func (m *Machine) endJoin() {
 	j := &m.join
-	m.emit(protocol.Fetched{Done: j.done, Of: len(j.parts), Last: true})
+	m.emit(protocol.Fetched{Done: j.done, Of: len(j.parts), Last: true, Matched: j.matched})
 	var steps []uint64
 	for _, n := range m.neighbours {
 		clear(n.requested)
@@ -149,7 +167,8 @@ func (m *Machine) endJoin() {
 			m.fragments[i].lag = lag{exchanges: int(min(1+age/minLag, catchUp)), rounds: age, since: m.blocks}
 		}
 		if slices.Sort(steps); !j.again && len(steps) > 0 {
-			m.steps = min(steps[(len(steps)-1)/2], maxAdopted)
+			oldest := slices.MinFunc(j.parts, func(a, b part) int { return cmp.Compare(a.steps, b.steps) })
+			m.steps = min(steps[(len(steps)-1)/2], oldest.steps, maxAdopted)
 		}
 	case j.matched:
 		for i := range m.fragments {
@@ -222,7 +241,7 @@ func (m *Machine) receivePart(n *neighbour, f protocol.Fragment) string {
 	if p.from != nil {
 		return protocol.ReasonKnown
 	}
-	p.from, p.data, p.round, m.origin = n, f.Data, f.Round, 0
+	p.from, p.data, p.round, p.steps, m.origin = n, f.Data, f.Round, f.Steps, 0
 	return ""
 }
 
@@ -287,7 +306,7 @@ func (m *Machine) planReads() {
 		queued[r.from]++
 		m.turn.served = true
 		m.turn.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
-			m.finish.progress = m.now
+			m.noteServed()
 			m.send(r.from, protocol.Fragment{Kind: protocol.FragmentPart, Index: r.index, Data: out.Data})
 		})
 		return true

@@ -62,6 +62,7 @@ type Machine struct {
 	fragments []fragmentState
 	promises  []*promise        // oldest first
 	requests  []request         // of joining neighbours, oldest first
+	served    protocol.Time     // when a part was last read or delivered
 	period    protocol.Duration // mean time between two exchanges of a fragment
 	budget    budget
 	join      join
@@ -108,10 +109,11 @@ func Restore(c Config, s protocol.State) *Machine {
 	return m
 }
 
-// State returns what Restore needs.
+// State returns what Restore needs. Its round is that of the oldest fragment, so a restored peer knows what it lacks.
 func (m *Machine) State() protocol.State {
+	round := m.round - min(m.unrecovered(), m.round)
 	return protocol.State{
-		Now: m.now, Saved: m.lastSave, Epoch: m.membership.Epoch, Round: m.round, Block: m.block, Steps: m.steps,
+		Now: m.now, Saved: m.lastSave, Epoch: m.membership.Epoch, Round: round, Block: m.block, Steps: m.steps,
 		Loss: m.loss, Step: m.stepTime, Join: m.AwaitsNeighbours(), Influenced: -1, Vectors: map[string][]float32{},
 	}
 }
@@ -184,7 +186,9 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	case protocol.Leaving:
 		m.cancelBlock()
 		m.stopped = true
-	case protocol.StateFetched, protocol.Restart:
+	case protocol.StateFetched:
+		m.giveUpJoin()
+	case protocol.Restart:
 		m.ignore("", protocol.ReasonNotSpoken)
 	default:
 		panic(fmt.Sprintf("consensus: unknown event %T", ev))

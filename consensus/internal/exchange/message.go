@@ -115,6 +115,8 @@ func (m *Machine) resolve(to protocol.Peer, seq uint64, arrived bool) {
 	u := n.unsent[at]
 	n.unsent = slices.Delete(n.unsent, at, at+1)
 	switch a := m.fragments[u.index].ask; {
+	case arrived && u.kind == protocol.FragmentPart:
+		m.noteServed()
 	case arrived:
 	case u.kind == protocol.FragmentAnswer:
 		m.send(n, protocol.Fragment{Kind: protocol.FragmentDecline, ID: u.id, Index: u.index})

@@ -31,6 +31,7 @@ type uploadSlots struct {
 	mu      sync.Mutex
 	serving map[peer.ID]bool
 	waiting []waiter // in order of first request
+	granted int      // slots so far
 }
 
 // waiter is a joiner's position in the queue. It lapses unless the joiner retries in time.
@@ -55,7 +56,7 @@ func (u *uploadSlots) acquire(id peer.ID, delay time.Duration, now time.Time) (w
 	}
 	if position < maxJoiners-len(u.serving) {
 		u.waiting = slices.Delete(u.waiting, position, position+1)
-		u.serving[id] = true
+		u.serving[id], u.granted = true, u.granted+1
 		return 0
 	}
 	u.waiting[position].until = now.Add(4 * delay)
@@ -67,6 +68,13 @@ func (u *uploadSlots) release(id peer.ID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.serving, id)
+}
+
+// load returns the number of slots in use, and of those granted so far.
+func (u *uploadSlots) load() (serving, granted int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return len(u.serving), u.granted
 }
 
 // serve handles a Protocol stream.
@@ -100,6 +108,11 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 			Origin: snap.Origin, Seq: snap.Seq, Round: snap.Round, Steps: snap.Steps,
 		})
 	}
+	if len(held) > 0 && held[0].Lineage.ID != 0 && wire.HasLineage(to.AdvisorySettings) {
+		if err := stream.Send(wire.Frame{Message: held[0].Lineage}); err != nil {
+			return err
+		}
+	}
 	if err := stream.Send(offer); err != nil || len(held) == 0 {
 		return err
 	}
@@ -124,7 +137,12 @@ func (s *Service) snapshots(after uint64) []consensus.Snapshot {
 	if s.host.Format.Fragments {
 		return nil
 	}
-	held := s.config.Snapshots()
+	var held []consensus.Snapshot
+	if final := s.final.Load(); final != nil {
+		held = *final
+	} else {
+		held = s.config.Snapshots()
+	}
 	held = slices.DeleteFunc(slices.Clone(held), func(snap consensus.Snapshot) bool { return snap.Round <= after })
 	slices.SortStableFunc(held, func(a, b consensus.Snapshot) int {
 		return cmp.Or(cmp.Compare(b.Round, a.Round), cmp.Compare(b.Steps, a.Steps))

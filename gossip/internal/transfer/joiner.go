@@ -64,7 +64,9 @@ func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 			waits++
 			transport.Sleep(ctx, wait, nil)
 			continue
-		case err == nil || errors.Is(err, ErrNoState):
+		case err == nil:
+			return j.withFinal(state), nil
+		case errors.Is(err, ErrNoState):
 			return state, err
 		case errors.Is(err, errStalled): // at most once per donor
 			continue
@@ -93,15 +95,15 @@ func (j *joiner) advanced() bool {
 func (j *joiner) try() (State, time.Duration, error) {
 	sources, silent := j.collectOffers()
 	defer resetAll(sources)
+	best, donors := chooseSnapshot(j.stalls.preferred(j.choose(sources)), j.download)
+	j.service.fetching.Store(len(donors) > 0) // joiners without a donor must not wait for each other
 	if len(sources) == 0 {
 		if j.Alone() {
 			return State{}, 0, ErrNoState
 		}
 		return State{}, 0, errors.New("nobody answers")
 	}
-	best, donors := chooseSnapshot(j.stalls.preferred(sources), j.download)
 	if len(donors) > 0 {
-		j.service.fetching.Store(true)
 		stop := j.stalls.watch(sources, donors, j.service.host.Timing.Handshake)
 		state, err := j.fetch(best, donors)
 		return state, 0, stop(err)
@@ -155,6 +157,7 @@ func (j *joiner) fetch(snap wire.Snapshot, donors []*source) (State, error) {
 	state := State{
 		Snapshot: consensus.Snapshot{
 			Origin: snap.Origin, Seq: snap.Seq, Round: snap.Round, Steps: snap.Steps, Params: j.download.params,
+			Lineage: donors[0].lineage,
 		},
 		Bytes: 4 * int64(len(j.download.params)), Took: time.Since(start),
 	}

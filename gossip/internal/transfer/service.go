@@ -34,7 +34,8 @@ type Served struct {
 
 // Request describes what Fetch looks for. Its functions are called again for each attempt.
 type Request struct {
-	After      uint64           // only later rounds are wanted
+	After      uint64 // only later rounds are wanted
+	Want       consensus.FetchState
 	Candidates func() []peer.ID // the peers to ask
 	Alone      func() bool      // reports whether the run has no other peer; consulted if none answers
 }
@@ -53,7 +54,8 @@ type Service struct {
 	admission *admission.Controller
 	config    Config
 	slots     uploadSlots
-	fetching  atomic.Bool // this peer is downloading a state itself
+	fetching  atomic.Bool                          // this peer is downloading a state itself
+	final     atomic.Pointer[[]consensus.Snapshot] // replaces Config.Snapshots during Linger
 }
 
 // Start serves Protocol on h.

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lineage"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -18,6 +19,7 @@ type source struct {
 	id       peer.ID
 	stream   *transport.Stream
 	offer    wire.Offer
+	lineage  consensus.Lineage // of the offer; no ID: the donor keeps none
 	contents wire.Contents
 	received int // number of ranges
 }
@@ -98,12 +100,41 @@ func (src *source) open(ctx context.Context, s *Service, after uint64) error {
 		if err := src.stream.Send(wire.Ask{Round: after}); err != nil {
 			return err
 		}
-		src.offer, err = transport.Expect[wire.Offer](src.stream)
+		err := src.readOffer()
 		if s.host.Format.Fragments { // no honest peer has a snapshot, now or later
 			src.offer = wire.Offer{}
 		}
 		return err
 	})
+}
+
+// readOffer reads an offer, and the lineage that may precede it.
+func (src *source) readOffer() (err error) {
+	packet, err := transport.Expect[wire.Packet](src.stream)
+	if frame, ok := packet.(wire.Frame); ok {
+		if src.lineage, ok = frame.Message.(consensus.Lineage); !ok || !lineage.Valid(src.lineage) {
+			return transport.Unexpected(frame)
+		}
+		packet, err = transport.Expect[wire.Packet](src.stream)
+	}
+	offer, ok := packet.(wire.Offer)
+	if src.offer = offer; err == nil && !ok {
+		return transport.Unexpected(packet)
+	}
+	return err
+}
+
+// choose returns the sources that offer a snapshot of the lineage to fetch.
+func (j *joiner) choose(sources []*source) (chosen []*source) {
+	sources = slices.DeleteFunc(slices.Clone(sources), func(src *source) bool { return len(src.offer.Snapshots) == 0 })
+	reports := make([]consensus.Lineage, len(sources))
+	for i, src := range sources {
+		reports[i] = src.lineage
+	}
+	for _, i := range lineage.Choose(reports, j.Want) {
+		chosen = append(chosen, sources[i])
+	}
+	return chosen
 }
 
 // take selects an offered snapshot and reads its hashes.

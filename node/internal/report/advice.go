@@ -53,7 +53,7 @@ func (r *Reporter) checkRetention(s Status) {
 	case s.Anchored && s.Alone:
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " + remedy
 	case s.Anchored:
-		text = "some neighbours have gone; training is anchored to the shared model so as not to forget their data"
+		text = "some neighbours have left; training is anchored to the shared model so as not to forget their data"
 	case s.Partners == 0 && s.Training == 0 && len(r.differences) > 0:
 		text = "training alone, on this peer's data only; " + remedy
 	}

@@ -36,6 +36,7 @@ func (r *Reporter) Fetching(e consensus.Fetched, round, steps uint64) {
 		f.parts[e.From]++
 		return
 	}
+	r.Meter.ClearWarning("W141")
 	switch e.Done {
 	case 0:
 		r.Meter.Emit(r.Now(), observe.StateFetch{Outcome: "new"})
@@ -76,11 +77,12 @@ func (r *Reporter) printFetch(links int) {
 	if f.last.Done == 0 || links == 0 {
 		if time.Since(f.printed) >= minInterval {
 			f.printed = time.Now()
-			r.Say("fetching   waiting for %s", f.awaited())
+			r.warn("W141", "fetching", "waiting for "+f.awaited())
 		}
 		return
 	}
 	f.printed = time.Now()
+	r.Meter.ClearWarning("W141")
 	var names []string
 	for _, donor := range f.donors() {
 		names = append(names, r.Members.Name(donor))

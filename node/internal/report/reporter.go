@@ -43,7 +43,7 @@ type Reporter struct {
 	advice
 	jobWarnings
 	fingerprints
-	bursts
+	meetings
 	fetch *fetch // nil unless the model is being fetched
 }
 
@@ -84,6 +84,7 @@ func (r *Reporter) Tick(s Status) {
 		return
 	}
 	r.checkContacts()
+	s.Links = max(s.Links-len(r.apart), 0)
 	if r.fetch != nil {
 		r.printFetch(s.Links)
 	} else {

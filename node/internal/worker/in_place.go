@@ -250,10 +250,16 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 		o.Lost = true
 		return o
 	}
+	overwrites := slices.ContainsFunc(a.Tasks, func(t protocol.Task) bool { return t.Op == protocol.OpWrite })
+	if overwrites { // a checkpoint that is due is of the model before
+		if p.serveStateRequests(); p.trainer == nil {
+			return Outcome{Lost: true}
+		}
+	}
 	began := time.Now()
 	p.stale = true
 	done, err := p.store.Run(p.retention.Watch(p.trainer, a.Anchoring), a)
-	if slices.ContainsFunc(a.Tasks, func(t protocol.Task) bool { return t.Op == protocol.OpWrite }) {
+	if overwrites {
 		p.retention.Reset()
 	}
 	if err != nil {

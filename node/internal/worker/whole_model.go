@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -13,6 +14,15 @@ type wholeModel struct {
 	*External
 	latest       []float32 // the trainer's parameters after the last block; nil if unknown
 	overlapStart time.Time
+	captureFirst atomic.Bool
+}
+
+// CaptureFirst makes the worker answer the pending calls of State before it gives the trainer new parameters, which are
+// those of another model. In place, it always does so.
+func (e *External) CaptureFirst() {
+	if whole, ok := e.mode.(*wholeModel); ok {
+		whole.captureFirst.Store(true)
+	}
 }
 
 func (e *wholeModel) begin() ([]float32, error) { return e.trainer.Initial() }
@@ -122,6 +132,11 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 func (e *wholeModel) loadParams(job consensus.Train, r *Result) error {
 	if e.diverged.Swap(false) {
 		return e.rollBack(job)
+	}
+	if e.captureFirst.Swap(false) && !e.overlapping {
+		if e.serveStateRequests(); e.trainer == nil {
+			return nil
+		}
 	}
 	alone := e.latest != nil && &e.latest[0] == &job.Params[0] // no mix changed the parameters
 	if e.overlapping {

@@ -1,0 +1,108 @@
+package lifecycle
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lineage"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// This file keeps the history of the peer's model up to date. It is in use with Config.Lineage.
+
+// Lineage describes the peer's model. It has no ID without Config.Lineage, or while the peer fetches its model.
+func (m *Machine) Lineage() consensus.Lineage {
+	if m.meetings == nil || m.join != nil || m.fetch != nil {
+		return consensus.Lineage{}
+	}
+	r := m.meetings.history.Report(m.now, lineage.Situation{
+		Mixes: len(m.neighbours.progress) > 0, Fragmented: m.fragmented,
+		// An attacker could claim any length, and a robust rule leaves out old estimates anyway.
+		Keeps: m.recipe.Options().Robust != "",
+	})
+	r.Steps, r.Position = min(m.Steps(), protocol.MaxLead), m.modelPosition()
+	r.Final = m.Phase() == Ended && (m.ending.average || m.ending.together)
+	return r
+}
+
+func (m *Machine) opening() consensus.Lineage {
+	r := m.Lineage()
+	r.Opening = true
+	return r
+}
+
+// lags reports whether fragments of the model lack progress that the neighbours and the clock already show.
+func (m *Machine) lags() bool { return m.recipe.Behind() && (m.ending == nil || !m.ending.together) }
+
+// modelPosition returns the position of the clock up to which the model is trained.
+func (m *Machine) modelPosition() float64 {
+	if m.meetings != nil && m.lags() {
+		return min(m.Position(), float64(m.meetings.history.State().Length))
+	}
+	return m.Position()
+}
+
+// recordBlock adds a block to the history.
+func (m *Machine) recordBlock(done consensus.Trained) {
+	took := m.now.Sub(m.blockBegan)
+	if done.Untimed {
+		took = 0
+	}
+	m.meetings.history.Trained(m.now, done.Steps, took)
+	m.meetings.history.Reached(m.now, uint64(m.modelPosition()))
+}
+
+// recordMix adds a mix to the history. A neighbour's length follows from its last report and its steps since then.
+func (m *Machine) recordMix(used []consensus.Source) {
+	h := m.meetings.history
+	for _, s := range used {
+		t := m.meetings.with[s.Peer]
+		if !s.Fresh || !t.open() || t.joined.Compares && t.latest.ID == 0 {
+			continue
+		}
+		steps := m.neighbours.progress[s.Peer].steps
+		if h.Mixed(t.latest); !m.lags() {
+			h.Reached(m.now, t.latest.Length+steps-min(t.latest.Steps, steps))
+		}
+	}
+}
+
+// update tells the neighbours what they cannot infer: that the lineage has become established, or that this peer's
+// length has left its steps behind, which matters to peers that are not adjacent to the fastest.
+func (m *Machine) update() {
+	const minChange, changeShare = 16, 16
+	s, told := m.meetings.history.State(), &m.meetings.told
+	inferred := told.Length + m.Steps() - min(told.Steps, m.Steps())
+	due := s.Established != told.Established && m.config.OwnInitial || s.Untracked != told.Untracked ||
+		s.Length > inferred+max(minChange, s.Length/changeShare) && m.degree() < len(m.config.Members)-1
+	if !due || m.join != nil || m.fetch != nil {
+		return
+	}
+	*told = m.Lineage()
+	for _, peer := range m.meetings.peers() {
+		if t := m.meetings.with[peer]; t.open() && t.joined.Compares {
+			m.emit(consensus.Send{To: peer, Message: *told})
+		}
+	}
+}
+
+// Snapshots returns the estimates from which a joining peer can start, each with this peer's Lineage. It returns nil
+// under recipe trickle, whose machines serve joining peers themselves.
+func (m *Machine) Snapshots() []consensus.Snapshot {
+	if m.join != nil || m.fragmented {
+		return nil
+	}
+	all := m.recipe.Snapshots()
+	// A joining peer is offered no estimate of round 0. It needs one only if it has other initial parameters.
+	published := slices.ContainsFunc(all, func(s consensus.Snapshot) bool { return s.Round > 0 })
+	if m.Phase() == Ended || !published && (m.Round() > 0 || m.config.OwnInitial) {
+		own := m.recipe.FinalEstimate(m.Params())
+		all = []consensus.Snapshot{{
+			Origin: m.config.Self, Seq: own.Seq, Round: max(own.Round, 1), Steps: own.Steps, Params: own.Params,
+		}}
+	}
+	for i := range all {
+		all[i].Lineage = m.Lineage()
+	}
+	return all
+}

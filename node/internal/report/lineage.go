@@ -1,0 +1,53 @@
+package report
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// meetings holds the linked neighbours whose models are not averaged with this peer's.
+type meetings struct {
+	apart map[consensus.Peer]protocol.Verdict
+}
+
+// Met explains why a link stays unused. command is the subcommand that runs this agent.
+func (r *Reporter) Met(e consensus.Met, command string) {
+	if r.apart == nil {
+		r.apart = map[consensus.Peer]protocol.Verdict{}
+	}
+	r.apart[e.Peer] = e.Verdict
+	name := r.Members.Name(e.Peer)
+	found := fmt.Sprintf("%s has %s steps of training and this peer has %s", name, withCommas(e.Theirs.Length),
+		withCommas(e.Own.Length))
+	switch {
+	case e.Own.ID != e.Theirs.ID:
+		found += fmt.Sprintf(", in models that began apart (lineage %08x, here %08x)", e.Theirs.ID>>32, e.Own.ID>>32)
+	case e.Own.Solitary && e.Theirs.Solitary:
+		found += ", mostly without each other"
+	}
+	switch e.Verdict {
+	case protocol.Take:
+		r.Say("model      %s: this peer takes the model of %s", found, name)
+	case protocol.Give:
+		r.Say("model      %s: %s takes this peer's model", found, name)
+	default:
+		r.warn("W140", "warning", fmt.Sprintf("%s. They are not averaged, and both train on. To choose, stop all peers of "+
+			"the model that you give up, and start each with %s, which puts its checkpoints aside",
+			found, r.Command(command, "--fresh")))
+	}
+}
+
+// Parted records the end of a link. It reports whether the neighbour closed it to take this peer's model.
+func (r *Reporter) Parted(peer consensus.Peer) bool {
+	verdict := r.apart[peer]
+	delete(r.apart, peer)
+	for _, v := range r.apart {
+		if v == protocol.Unrelated {
+			return verdict == protocol.Give
+		}
+	}
+	r.Meter.ClearWarning("W140")
+	return verdict == protocol.Give
+}

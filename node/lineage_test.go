@@ -1,0 +1,153 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/train/remote"
+)
+
+func inBothFamilies(t *testing.T, test func(t *testing.T, config func(name string) *Config)) {
+	t.Parallel()
+	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
+		t.Run(string(recipe), func(t *testing.T) {
+			t.Parallel()
+			test(t, func(name string) *Config {
+				c := attachConfig(t, name)
+				c.Train.Recipe, c.Checkpoint.Every = recipe, settings.Duration(time.Hour)
+				return c
+			})
+		})
+	}
+}
+
+// trainAlone leaves a checkpoint of a counter that began at value.
+func trainAlone(t *testing.T, c *Config, value float32, steps int) {
+	t.Helper()
+	p := startScripted(t, c, remote.Shared, value)
+	p.script.stepUntil("the steps", func() bool { return p.script.steps >= steps })
+	p.end(t)
+}
+
+func TestANewPeerThatStartedFirstTakesTheTrainedModel(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, config func(string) *Config) {
+		trained, fresh := config("a"), config("b")
+		trainAlone(t, trained, 1, 300)
+		b := startScripted(t, fresh, remote.Shared, -5)
+		b.script.stepUntil("some steps", func() bool { return b.script.steps >= 40 })
+		waitB := b.script.runOn()
+		trained.Network.Peers = b.Addrs()
+		a := startScripted(t, trained, remote.Shared, 0)
+		a.script.stepUntil("the kept checkpoint", func() bool {
+			if x := a.script.params()[0]; x < 1.25 {
+				t.Fatalf("the trained model fell to %v", x)
+			}
+			return b.says("earlier model is in ")() && b.says("state      fetched")()
+		})
+		a.said.eventually(t, ": b takes this peer's model")
+		a.end(t)
+		b.stop(t)
+		waitB()
+		_, kept, _ := strings.Cut(b.said.text(), "earlier model is in ")
+		tensors, _, err := checkpoint.ReadModel(strings.Fields(kept)[0])
+		check(t, err)
+		state, err := os.ReadFile(filepath.Join(strings.Fields(kept)[0], "trainer.bin"))
+		if x := tensors[0].Values[0]; err != nil || x < -5+40.0/1024 || x > -4 || state[0] != '-' {
+			t.Errorf("the kept checkpoint has %v and the optimizer state %s: %v", x, state, err)
+		}
+		if x := b.script.params()[0]; x < 1.25 {
+			t.Errorf("b ends with %v", x)
+		}
+	})
+}
+
+func TestTwoTrainedModelsAreNotAveraged(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, config func(string) *Config) {
+		for _, released := range []bool{false, true} {
+			configs, values := []*Config{config("a"), config("b")}, []float32{1, -5}
+			var peers []*scriptedPeer
+			for i, c := range configs {
+				if trainAlone(t, c, values[i], 300); released {
+					removeLineage(t, c)
+				}
+			}
+			for _, c := range configs {
+				if peers != nil {
+					c.Network.Peers = peers[0].Addrs()
+				}
+				peers = append(peers, startScripted(t, c, remote.Shared, 0))
+			}
+			for i, p := range peers {
+				p.said.eventually(t, "They are not averaged")
+				p.said.eventually(t, "exec --fresh")
+				testkit.Eventually(t, "W140", func() bool { return hasWarning(p.running, "W140") })
+				p.script.stepUntil("more steps", func() bool { return p.script.steps >= 50 })
+				if x := p.script.params()[0] - values[i]; x < 0.3 || x > 0.5 {
+					t.Errorf("released %t: the model of %s has moved by %v", released, p.config.Name, x)
+				}
+			}
+			peers[0].end(t)
+			testkit.Eventually(t, "the end of W140", func() bool { return !hasWarning(peers[1].running, "W140") })
+			peers[1].end(t)
+		}
+	})
+}
+
+func TestReleasedCheckpointsOfOneRunGetOneLineage(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, config func(string) *Config) {
+		ahead, behind := config("a"), config("b")
+		trainAlone(t, ahead, 1, 900)
+		trainAlone(t, behind, 1, 300)
+		removeLineage(t, ahead)
+		removeLineage(t, behind)
+		a := startScripted(t, ahead, remote.Shared, 0)
+		waitA := a.script.runOn()
+		behind.Network.Peers = a.Addrs()
+		b := startScripted(t, behind, remote.Shared, 0)
+		waitB := b.script.runOn()
+		b.said.eventually(t, "state      fetched")
+		b.stop(t)
+		waitB()
+		a.stop(t)
+		waitA()
+		if x, own, theirs := b.script.params()[0], b.machine.Lineage(), a.machine.Lineage(); x < 1.8 || own.ID != theirs.ID {
+			t.Errorf("b ends with %v and %v, a with %v", x, own, theirs)
+		}
+	})
+}
+
+// removeLineage makes the newest checkpoint one of an earlier release.
+func removeLineage(t *testing.T, c *Config) {
+	t.Helper()
+	found, err := checkpoint.Find(string(c.Checkpoint.Dir))
+	check(t, err)
+	var files []checkpoint.File
+	for name := range found.Manifest.Files {
+		content, err := found.ReadAll(name)
+		check(t, err)
+		if name == "machine.json" {
+			content = bytes.Replace(content, []byte(`"Lineage"`), []byte(`"Unknown"`), 1)
+		}
+		files = append(files, checkpoint.Bytes(name, content))
+	}
+	store, err := checkpoint.Open(string(c.Checkpoint.Dir), 1)
+	check(t, err)
+	_, err = store.Save(found.Manifest, files...)
+	check(t, errors.Join(err, store.Close()))
+}
+
+func hasWarning(r *running, id string) bool {
+	return slices.ContainsFunc(r.State().Peers, func(row observe.PeerState) bool {
+		return row.Self && slices.ContainsFunc(row.Warnings, func(w observe.Warn) bool { return w.ID == id })
+	})
+}
