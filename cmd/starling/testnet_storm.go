@@ -13,13 +13,16 @@ import (
 // newTestnetStorm returns `starling testnet storm`.
 func newTestnetStorm() *cobra.Command {
 	var first, count uint64
-	var smallest bool
+	var smallest, meetings bool
 	cmd := &cobra.Command{
 		Use: "storm", Short: "test random networks with random faults", Args: arguments(0, 0),
 		Long: "Generates a network from each seed and runs it in virtual time: a recipe with\n" +
 			"options, slow peers, bad links, kills, pauses and partitions. Checks that no\n" +
 			"peer stalls, leaks memory or fails to reach consensus. Exits with 4 if an\n" +
-			"invariant is violated, and prints the command that repeats the failure.",
+			"invariant is violated, and prints the command that repeats the failure.\n\n" +
+			"With --meetings, each peer begins with its own weights. Peers start in any\n" +
+			"order and return with old checkpoints. Checks that the best model's loss\n" +
+			"never jumps and that no peer waits for ever.",
 		Example: "  starling testnet storm --seeds 5000\n" +
 			"  starling testnet storm --first 1234 --seeds 1 --smallest > found.yaml",
 	}
@@ -27,15 +30,21 @@ func newTestnetStorm() *cobra.Command {
 	cmd.Flags().Uint64Var(&count, "seeds", 100, "number of seeds")
 	cmd.Flags().BoolVar(&smallest, "smallest", false,
 		"print the smallest manifest that violates the same invariant")
+	cmd.Flags().BoolVar(&meetings, "meetings", false, "test models with different histories")
+	cmd.MarkFlagsMutuallyExclusive("smallest", "meetings")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s := &stormLog{
 			cmd: cmd, count: count, next: first, ahead: map[uint64]bool{},
-			started: time.Now(), printed: time.Now(), smallest: smallest,
+			started: time.Now(), printed: time.Now(), smallest: smallest, command: hint.Program() + " testnet storm",
 		}
-		if err := storm.Campaign(cmd.Context(), first, count, s.update); err != nil {
+		campaign := storm.Campaign
+		if meetings {
+			campaign, s.command = storm.Meetings, s.command+" --meetings"
+		}
+		if err := campaign(cmd.Context(), first, count, s.update); err != nil {
 			fmt.Fprintf(cmd.ErrOrStderr(),
-				"storm  stopped after %d seeds, %d broken\n  resume: %s testnet storm --first %d --seeds %d\n",
-				s.done, s.broken, hint.Program(), s.next, first+count-s.next)
+				"storm  stopped after %d seeds, %d broken\n  resume: %s --first %d --seeds %d\n",
+				s.done, s.broken, s.command, s.next, first+count-s.next)
 			return err
 		}
 		return s.end()
@@ -46,6 +55,7 @@ func newTestnetStorm() *cobra.Command {
 // stormLog prints the progress of a campaign.
 type stormLog struct {
 	cmd              *cobra.Command
+	command          string // that runs the same kind of networks
 	count            uint64
 	next             uint64          // the first seed that is not done
 	ahead            map[uint64]bool // later seeds that are done
@@ -66,8 +76,8 @@ func (s *stormLog) update(o storm.Outcome) {
 	if len(o.Findings) > 0 {
 		s.broken++
 		fmt.Fprintf(s.cmd.ErrOrStderr(),
-			"seed %d, %s with %d peers: %s\n  repeat: %s testnet storm --first %d --seeds 1\n",
-			o.Seed, o.Manifest.Train.Recipe, o.Manifest.Peers.Count, o.Findings[0], hint.Program(), o.Seed)
+			"seed %d, %s with %d peers: %s\n  repeat: %s --first %d --seeds 1\n",
+			o.Seed, o.Recipe, o.Peers, o.Findings[0], s.command, o.Seed)
 		s.found = append(s.found, o)
 	}
 	if now := time.Now(); now.Sub(s.printed) > progressInterval {

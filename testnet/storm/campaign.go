@@ -12,7 +12,9 @@ import (
 // Outcome is the manifest and the report of one seed.
 type Outcome struct {
 	Seed     uint64
-	Manifest *testnet.Manifest
+	Manifest *testnet.Manifest // nil for a meeting
+	Recipe   string
+	Peers    int
 	Report
 }
 
@@ -21,6 +23,15 @@ const repeatEvery = 16
 
 // Campaign runs count seeds starting at first, in parallel, and calls report for each. Calls are not concurrent.
 func Campaign(ctx context.Context, first, count uint64, report func(Outcome)) error {
+	return campaign(ctx, Try, first, count, report)
+}
+
+// Meetings is Campaign for networks in which models with different histories meet; see meeting.go.
+func Meetings(ctx context.Context, first, count uint64, report func(Outcome)) error {
+	return campaign(ctx, TryMeeting, first, count, report)
+}
+
+func campaign(ctx context.Context, try func(uint64) (Outcome, error), first, count uint64, report func(Outcome)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Uint64
@@ -29,7 +40,7 @@ func Campaign(ctx context.Context, first, count uint64, report func(Outcome)) er
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < count && ctx.Err() == nil; i = next.Add(1) - 1 {
-				outcome, err := Try(first + i)
+				outcome, err := try(first + i)
 				if err != nil {
 					cancel(err)
 					return
@@ -47,6 +58,7 @@ func Campaign(ctx context.Context, first, count uint64, report func(Outcome)) er
 // Try generates and runs the network of a seed.
 func Try(root uint64) (Outcome, error) {
 	o := Outcome{Seed: root, Manifest: Draw(root)}
+	o.Recipe, o.Peers = string(o.Manifest.Train.Recipe), o.Manifest.Peers.Count
 	plan, err := Load(o.Manifest)
 	if err != nil {
 		return o, err
