@@ -80,8 +80,9 @@ func TestCommands(t *testing.T) {
 
 // notCommands are code spans of pages that only look like commands.
 var notCommands = map[string]string{
-	"starling run":       "bytes that are hashed", // docs/PROTOCOL.md
-	"starling run key 1": "bytes that are hashed", // docs/PROTOCOL.md
+	"starling run":        "bytes that are hashed", // docs/PROTOCOL.md
+	"starling run key 1":  "bytes that are hashed", // docs/PROTOCOL.md
+	"starling run name 1": "bytes that are hashed",
 }
 
 // TestInlineToolCommands checks the go test and make commands in inline code.

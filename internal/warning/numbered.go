@@ -74,7 +74,7 @@ var running = []Entry{
 	{"W120", "Neighbours have left, and their data no longer count.", "Start them again, or stop this peer."},
 	{"W121", "Two peers train on the same batches.", "Use starling.shard(dataset), or seed the script with mesh.peer."},
 	{"W122", "Peers split their data differently.", "Use the same seed for the split on all peers."},
-	{"W123", "The script trains in bursts, and recipe auto loses progress.", "Start all peers with --recipe dpsgd."},
+	{"W123", "The script trains in bursts, and an agent of an earlier release loses progress.", "Upgrade all peers."},
 	{"W124", "A link to a neighbour cannot be opened.", "Run starling doctor on that peer."},
 	{"W125", "The table may have a problem.", "Read the peer's output at start-up, and check the table."},
 	{
@@ -91,7 +91,7 @@ var running = []Entry{
 	{"W133", "The peers have not confirmed one final model.", "Export the model on one of them."},
 	{
 		"W140", "A neighbour has trained a model that began from other initial weights, so the two are not averaged.",
-		"Stop the peer whose model is to be given up, and start it again with --fresh, which keeps its checkpoints.",
+		"Stop all peers of the model that you give up, and start each with --fresh, which keeps its checkpoints.",
 	},
 	{"W141", "The peer waits for the run's model, and no member can send it.", "Start a peer that has the model."},
 }

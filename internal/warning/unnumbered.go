@@ -78,6 +78,14 @@ var agent = []Entry{
 		"the invitation is for a built-in model", "starling join got a script, but the run trains a built-in model.",
 		"Join without the script.",
 	},
+	{
+		"to save the last model", "The disk was full, so the final checkpoint has replaced an older one.",
+		"Free some space before the next run.",
+	},
+	{
+		"using the older", "The newest checkpoint is damaged or unreadable, so the command has read an earlier one.",
+		"If you need the newer model, take it from another peer.",
+	},
 }
 
 var python = []Entry{
@@ -192,6 +200,11 @@ var python = []Entry{
 		"Give Starling one module that holds all of them.",
 	},
 	{
+		"the privacy accountant was not saved",
+		"The script was killed, or its checkpoint has no accountant. Starling has added the missing steps.",
+		"If the noise multiplier changed during those steps, compute epsilon yourself.",
+	},
+	{
 		"the run has already finished these", "The checkpoint is at or beyond the end of the loop.",
 		"Raise the number of steps, or begin anew with --fresh.",
 	},
@@ -216,6 +229,10 @@ var python = []Entry{
 		"the steps since the last checkpoint were not saved",
 		"The agent or a rank ended before the last checkpoint was written.",
 		"Start the script again; it resumes from the checkpoint before.",
+	},
+	{
+		"the weights resume at step", "A scheduler, an optimizer or an average has lost its state in a restart.",
+		"Add the line that the message shows.",
 	},
 	{
 		"this model continues from the earlier model",
