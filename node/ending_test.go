@@ -82,11 +82,24 @@ func TestEndings(t *testing.T) {
 // resumeWithoutTrainer starts a peer that knows its model from a checkpoint and trains when a script attaches.
 func resumeWithoutTrainer(t *testing.T, c *Config, s *console) *running {
 	first := *c
-	first.Network.Peers, first.Train.Stop.Steps = nil, 1
-	loop := trainLoop(t, &first, 1)
-	<-start(open(t, &first)).done
-	<-loop
+	first.Network.Peers, first.Train.Initial = nil, sharedInitial(t)
+	stepOnce(t, &first)
 	return startWithConsole(t, c, s)
+}
+
+// sharedInitial returns a train.initial for vector() with the same values at every call, so that peers have one
+// lineage.
+func sharedInitial(t *testing.T) settings.Path {
+	c := attachConfig(t, "initial")
+	stepOnce(t, c)
+	return c.Checkpoint.Dir
+}
+
+func stepOnce(t *testing.T, c *Config) {
+	c.Train.Stop.Steps = 1
+	loop := trainLoop(t, c, 1)
+	<-start(open(t, c)).done
+	<-loop
 }
 
 func attachTo(t *testing.T, c *Config) *remote.Client {

@@ -414,7 +414,8 @@ func TestInterruptSkipsFinalAverage(t *testing.T) {
 	other, initial := trickleConfig(t, "b"), trickleConfig(t, "initial")
 	startScripted(t, initial, remote.Shared, 1).end(t)
 	c.Train.Initial, other.Train.Initial = initial.Checkpoint.Dir, initial.Checkpoint.Dir // for one lineage
-	startScripted(t, other, remote.Shared, 1).end(t)                                      // with a checkpoint it fetches nothing
+
+	startScripted(t, other, remote.Shared, 1).end(t) // with a checkpoint it fetches nothing
 	a := startScripted(t, c, remote.Copied, 1)
 	other.Network.Peers = a.Addrs()
 	b := startScripted(t, other, remote.Shared, 1)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -33,6 +34,13 @@ func (l *loop) onFetchResult(r fetchResult) {
 	if errors.Is(r.err, gossip.ErrNoState) {
 		for _, m := range members {
 			ev.Stateless = append(ev.Stateless, m.Peer)
+		}
+	}
+	if r.err == nil {
+		l.takeBuffers(r.state.Donors...)
+	} else if l.config.Train.Initial != "" && !l.model.InPlace && l.machine.Steps() == 0 && len(ev.Stateless) > 0 {
+		if first := slices.Min(ev.Stateless); first < l.ID() { // the file lacks the buffers that a script does not save
+			l.takeBuffers(first)
 		}
 	}
 	if l.step(ev); l.machine.AwaitsState() {

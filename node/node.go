@@ -108,7 +108,7 @@ func Open(c *Config, o Options) (*Node, error) {
 	n := &Node{config: c, options: o, closeMesh: (*gossip.Mesh).Close, closeTimeout: closeTimeout}
 	steps := []func() error{
 		n.openIdentity, n.openClock, n.openStore, n.openTraining, n.selectRecipe, n.openInitial,
-		n.openMesh, n.openMachine, n.openObservers,
+		n.openMesh, n.serveBuffers, n.openMachine, n.openObservers,
 	}
 	for _, open := range steps {
 		err := open()

@@ -262,7 +262,7 @@ func (l *loop) manifest(s consensus.State) checkpoint.Manifest {
 		m.Loss = &loss
 	}
 	if l.external != nil {
-		m.Tensors, m.Frozen, m.Identity = l.model.Specs, l.model.Frozen, l.model.Identity
+		m.Tensors, m.Frozen, m.Identity = l.model.Specs, l.model.Frozen, l.external.Identity()
 	}
 	return m
 }

@@ -44,7 +44,13 @@ func newModelExport() *cobra.Command {
 }
 
 func exportNPZ(stderr io.Writer, from, to string) (report string, err error) {
-	tensors, notes, err := readModel(stderr, from)
+	e, err := checkpoint.OpenExport(from)
+	if err != nil {
+		return "", exit{exitUsage, err}
+	}
+	defer e.Close()
+	printFallback(stderr, e.Fallback())
+	tensors, notes, err := e.Tensors()
 	if err != nil {
 		return "", exit{exitUsage, err}
 	}

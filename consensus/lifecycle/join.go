@@ -150,7 +150,7 @@ func (m *Machine) noteFetched(e consensus.Fetched) {
 	case !e.Last:
 		f.received = true
 	default:
-		if e.Done == e.Of || e.Matched {
+		if e.Done == e.Of || e.From != "" {
 			m.inherit(m.meetings.source, f.began)
 		}
 		m.fetch, m.undecided = nil, true

@@ -88,15 +88,20 @@ func (h *History) Reached(now protocol.Time, length uint64) { h.grow(now, length
 
 func (h *History) grow(now protocol.Time, length uint64) {
 	s := &h.state
-	if h.markedAt == 0 {
-		h.markedAt, h.markLength = now, max(length, s.Length)
-	}
 	s.Length = min(max(s.Length, length), protocol.MaxLead)
-	s.Established = s.Established || s.Time >= establishTime && s.Length >= minLead
-	if took := now.Sub(h.markedAt); took >= protocol.Second {
-		h.rate = max(h.rate, float64(s.Length-min(h.markLength, s.Length))/seconds(took))
+	if h.markedAt == 0 {
 		h.markedAt, h.markLength = now, s.Length
 	}
+	s.Established = s.Established || s.Time >= establishTime && s.Length >= minLead
+	if now.Sub(h.markedAt) >= protocol.Second {
+		h.rate = max(h.rate, h.growth(now))
+		h.markedAt, h.markLength = now, s.Length
+	}
+}
+
+// growth returns the growth of the length per second since the mark.
+func (h *History) growth(now protocol.Time) float64 {
+	return float64(h.state.Length-h.markLength) / seconds(max(now.Sub(h.markedAt), 1))
 }
 
 // Situation is what a peer's tolerance depends on besides its history.
@@ -109,8 +114,12 @@ type Situation struct {
 // Report describes the model.
 func (h *History) Report(now protocol.Time, at Situation) protocol.Lineage {
 	s := &h.state
+	rate := h.rate
+	if rate == 0 && h.markedAt > 0 {
+		rate = h.growth(now)
+	}
 	return protocol.Lineage{
-		ID: s.ID, Length: s.Length, Tolerance: h.tolerance(now, at), Rate: min(h.rate, protocol.MaxLead),
+		ID: s.ID, Length: s.Length, Tolerance: h.tolerance(now, at), Rate: min(rate, protocol.MaxLead),
 		Established: s.Established, Solitary: !at.Keeps && s.Alone > max(s.Length/2, minLead),
 		Untracked: s.Untracked, Signs: s.Signs,
 	}
@@ -135,6 +144,9 @@ func (h *History) tolerance(now protocol.Time, at Situation) uint64 {
 	if h.fetched {
 		const margin = 4
 		missed := margin * h.rate * seconds(now.Sub(h.fetchBegan))
+		if s.Length < minLead { // the donor had hardly begun, and did not know its rate
+			missed = Unlimited
+		}
 		lead += uint64(min(missed, Unlimited))
 	}
 	return min(lead, Unlimited-1)

@@ -136,10 +136,9 @@ type Finish struct{}
 
 // Fetched observes the progress of a joining peer, which has Done of Of fragments.
 type Fetched struct {
-	From     Peer // the latest donor, if any
+	From     Peer // the latest donor; with Last, one that began with the same parameters and so sent none
 	Done, Of int
 	Last     bool // training begins, even if fragments are missing
-	Matched  bool // with Last: a donor began with the same parameters, so none were sent
 }
 
 func (Fragment) message() {}
@@ -167,7 +166,7 @@ func (a Accessed) String() string { return newLine("accessed").uint("number", a.
 
 func (f Fetched) String() string {
 	return newLine("fetched").peer("from", f.From).int("done", int64(f.Done)).int("of", int64(f.Of)).
-		flag("last", f.Last).flag("matched", f.Matched).String()
+		flag("last", f.Last).String()
 }
 
 func (Refetch) String() string { return "refetch" }

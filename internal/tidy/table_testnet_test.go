@@ -77,8 +77,7 @@ var testnetRules = map[string]importRule{
 	"testnet/storm": {
 		may: []string{
 			"testnet", "testnet/attack", "testnet/sim", "consensus", "consensus/lifecycle", "topology", "train", "vec",
-			"internal/seed",
-			"internal/settings",
+			"consensus/protocol", "internal/seed", "internal/settings",
 		},
 		why: "testing thousands of networks is only feasible in virtual time",
 	},

@@ -86,12 +86,22 @@ var agent = []Entry{
 		"using the older", "The newest checkpoint is damaged or unreadable, so the command has read an earlier one.",
 		"If you need the newer model, take it from another peer.",
 	},
+	{
+		"the model came without its buffers",
+		"The peer that sent the model has left, or runs an older version.",
+		"Upgrade all peers. If the script draws buffers at random, set the same seed on all.",
+	},
 }
 
 var python = []Entry{
 	{
 		"and all ranks take the model of rank 0", "The ranks of a process group start with different values.",
 		"Seed all ranks alike. If they hold different layers, give these different names.",
+	},
+	{
+		"as in a queue of samples",
+		"Peers average a buffer that each step overwrites.",
+		"Give it the policy keep on all peers, and start anew with --fresh.",
 	},
 	{
 		"call starling.wrap or starling.session before it",
@@ -111,6 +121,11 @@ var python = []Entry{
 		"If its values change, give it the policy frozen.",
 	},
 	{
+		"differ too much for BatchNorm",
+		"Each peer trains with batch statistics that are far from the shared ones.",
+		"Use GroupNorm or LayerNorm, or keep pretrained BatchNorm layers in eval mode.",
+	},
+	{
 		"does not fit any more",
 		"The script has changed an object since its state was saved, so the object starts anew.",
 		"If that is not intended, undo the change.",
@@ -123,6 +138,11 @@ var python = []Entry{
 		"give starling.epochs the loader that it reads",
 		"The loop cannot follow the run's clock, because it reads another loader.",
 		"Pass that loader to starling.epochs.",
+	},
+	{
+		"has changed its shape, and is no longer averaged",
+		"The script has resized a buffer.",
+		"If peers must average it, give it its final shape before the script joins.",
 	},
 	{
 		"has not closed the mesh", "A rank was still running when rank 0 closed the mesh.",
@@ -194,6 +214,11 @@ var python = []Entry{
 	{
 		"the model did not receive the final average", "The script lost its agent while closing.",
 		"Export the model from the agent's checkpoint, or from another peer.",
+	},
+	{
+		"the non-persistent buffer",
+		"The script made other values than those with which the model was trained, and got those.",
+		"If each peer needs its own values, give the buffer the policy keep.",
 	},
 	{
 		"the optimizer trains", "Some trained parameters are not in the model, so they are not exchanged.",

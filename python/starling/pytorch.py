@@ -20,7 +20,7 @@ from ._agent import facts as words
 from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
-from ._torch import base, buffers, invariants, meaning, optimizers, pretrained, ranks
+from ._torch import advice, base, buffers, invariants, meaning, optimizers, pretrained, ranks
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_plain, is_statistic
 from .link import Link, Refused
 from .mesh import Mesh
@@ -193,8 +193,12 @@ class Module(Model):
         averaged = {i: self.tensors[i].name for i in own if self.tensors[i].policy == "average"}
         # What the agent sees of a buffer after the script has resized it.
         self._stand_ins = {i: self._last[i].detach().clone() for i in small}
+        self._resized: set[int] = set()
         self._buffers = buffers.Buffers(self._module, rules, self.tensors, undeclared)
         self._guards = invariants.guards(self.read, averaged)
+        suspects = {i: name for i, name in averaged.items() if name in self._inferred and self._last[i].dim() > 1}
+        self._overwrites = advice.Overwrites(self.read, suspects)
+        self._skew = advice.BatchNormSkew(self._module)
 
     def _add(self, tensor: Tensor, owner: nn.Module, key: str) -> None:
         name, t = tensor.name, getattr(owner, key)
@@ -249,6 +253,8 @@ class Module(Model):
             guard.before_turn()
         if steps:
             self._buffers.before_turn()
+            self._overwrites.before_turn()
+            self._skew.before_turn()
 
     def after_turn(self, changed: bool, final: bool) -> None:
         for guard in self._guards if changed else ():
@@ -256,6 +262,8 @@ class Module(Model):
         if final:
             invariants.update_spectral_norms(self._module)
         self._buffers.after_turn()
+        self._overwrites.after_turn()
+        self._skew.after_turn(changed)
 
     def chunks(self, t: torch.Tensor) -> Iterator[torch.Tensor]:
         """Yield the elements of a tensor of the base in row-major order, a few at a time."""
@@ -346,6 +354,9 @@ class Module(Model):
         now = self._tensor(i).data
         if i not in self._stand_ins or now.shape == self._stand_ins[i].shape:
             return now
+        if i not in self._resized and self.tensors[i].policy != "keep":
+            log.warning('the buffer "%s" has changed its shape, and is no longer averaged', self.tensors[i].name)
+        self._resized.add(i)
         return self._stand_ins[i]
 
     def _may_move(self, i: int, place: torch.Tensor) -> bool:

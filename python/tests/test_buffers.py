@@ -74,12 +74,13 @@ def test_observers_resize_and_are_restored():
         assert t.equal(model[1].weight_fake_quant.state_dict()[name]), name
 
 
-def test_a_resized_buffer_is_no_longer_averaged():
+def test_a_resized_buffer_is_no_longer_averaged(caplog):
     model = holding(table=torch.rand(2, 2))
     module, views = settled(model)
     model.table.resize_(3, 2).fill_(7)
     turn(module, views["table"].zero_)
     assert model.table.tolist() == [[7, 7]] * 3
+    assert '"table" has changed its shape' in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -150,3 +151,31 @@ def test_the_final_model_has_a_spectral_norm_of_one(apply):
     module, views = settled(model)
     turn(module, views[name].normal_, final=True)
     assert torch.linalg.matrix_norm(model.eval()(torch.eye(8)), 2).item() == pytest.approx(1, abs=0.01)
+
+
+@pytest.mark.parametrize(("rate", "warns"), [(1, True), (0.1, False)])
+def test_a_queue_with_an_unusual_name_is_reported(caplog, rate, warns):
+    torch.manual_seed(0)
+    model = holding(recent=torch.randn(64, 16))
+    module, _ = settled(model)
+    for step in range(12):
+        model.recent[step].lerp_(torch.randn(16), rate)
+        turn(module)
+    assert caplog.text.count('policies={"recent": "keep"}') == warns
+
+
+@pytest.mark.parametrize("every", [1, 20])
+@pytest.mark.parametrize(("offset", "warns"), [(1, True), (0, False)])
+def test_batch_norm_with_skewed_data_is_reported(caplog, every, offset, warns):
+    torch.manual_seed(0)
+    model, other = nn.BatchNorm1d(8), nn.BatchNorm1d(8)
+    module, views = settled(model)
+
+    def mix():
+        other.running_mean.copy_(views["running_mean"].lerp_(other.running_mean, 0.5))
+
+    for step in range(300):
+        model(torch.randn(8, 8) + offset)
+        other(torch.randn(8, 8) - offset)
+        turn(module, mix if step % every == 0 else lambda: None)
+    assert caplog.text.count("use GroupNorm or LayerNorm") == warns

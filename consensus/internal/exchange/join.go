@@ -16,6 +16,7 @@ type join struct {
 	again    bool          // the peer has trained in this run
 	hashed   bool          // Machine.origin is known
 	matched  bool          // a donor began with the same parameters
+	twin     protocol.Peer // that donor
 	hopeless bool          // no donor is expected
 	stranded bool          // Stranded was emitted
 	progress protocol.Time // of the last part, or the start
@@ -151,7 +152,7 @@ func (m *Machine) mayFound() bool {
 
 func (m *Machine) endJoin() {
 	j := &m.join
-	m.emit(protocol.Fetched{Done: j.done, Of: len(j.parts), Last: true, Matched: j.matched})
+	m.emit(protocol.Fetched{From: j.twin, Done: j.done, Of: len(j.parts), Last: true})
 	var steps []uint64
 	for _, n := range m.neighbours {
 		clear(n.requested)

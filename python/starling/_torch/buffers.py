@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -16,6 +17,8 @@ from ..model import DTYPE_NAMES, DTYPES, Tensor
 from . import base
 from .policies import IGNORE, Rules, is_plain, is_queue, is_statistic
 from .pretrained import plain_name
+
+log = logging.getLogger("starling")
 
 HIDDEN = "(hidden) "  # prefixes a name in the file if exports must leave it out
 _DERIVED = re.compile(r"inv_freq|_ids$|_cached$|bias$|mask")  # by Hugging Face's models, from their configuration
@@ -102,6 +105,12 @@ class Buffers:
                 t.data.copy_(value)
             else:
                 owner._buffers[key] = value.to(t, copy=True)
+        if differing := [name for name in previous if name in self._constant and only is None]:
+            log.warning(
+                'the non-persistent buffer "%s"%s now has the values of %s, with which the model was trained; to keep '
+                'those of the script, give it the policy keep',
+                differing[0], f" (and {len(differing) - 1} more)" * (len(differing) > 1), donor or "the checkpoint",
+            )  # fmt: skip
         return previous
 
     def _fits(self, name: str, t: torch.Tensor, value: torch.Tensor, fixed: bool) -> bool:
