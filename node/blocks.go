@@ -12,6 +12,7 @@ import (
 
 // beginBlock submits a block to the worker.
 func (l *loop) beginBlock(job consensus.Train) {
+	l.checkLinked()
 	if l.external != nil {
 		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -49,6 +50,7 @@ func (l *loop) onFetchResult(r fetchResult) {
 	if !l.machine.Fetching() {
 		l.reportFetch(r)
 	}
+	l.expectsLink = r.err == nil && r.state.Steps > 0 && !r.state.Lineage.Final || l.machine.Fetching() && len(members) > 1
 	if len(l.members.List()) > 1 {
 		l.onMembersChanged()
 	}
@@ -70,6 +72,19 @@ func (l *loop) reportFetch(r fetchResult) {
 		l.meter.Emit(l.now(), observe.StateFetch{Outcome: "failed", Error: r.err.Error()})
 		l.options.Say("state      %v; starting from the initial parameters", r.err)
 	}
+}
+
+// checkLinked is called before a block. It warns if the peer begins alone although it found the run at its start.
+func (l *loop) checkLinked() {
+	if l.expectsLink && l.machine.Status().Training == 0 {
+		from := "its own initial weights"
+		if steps := l.machine.Steps(); steps > 0 {
+			from = fmt.Sprint("step ", steps)
+		}
+		l.options.Say("warning    the peers that answered at the start have left or do not link, so this peer trains alone "+
+			"from %s; if they have finished, the run's final model is in their checkpoints", from)
+	}
+	l.expectsLink = false
 }
 
 // startTraining marks the peer ready and arms the timer.

@@ -151,3 +151,25 @@ func hasWarning(r *running, id string) bool {
 		return row.Self && slices.ContainsFunc(row.Warnings, func(w observe.Warn) bool { return w.ID == id })
 	})
 }
+
+// The script of the first peer has ended, so its agent has no links.
+func TestALatePeerGetsTheFinalModelOrSaysWhereItIs(t *testing.T) {
+	testkit.Slow(t)
+	inBothFamilies(t, func(t *testing.T, config func(string) *Config) {
+		first, late := config("a"), config("b")
+		a := startScripted(t, first, remote.Shared, 1)
+		a.script.stepUntil("some steps", func() bool { return a.script.steps > 5 })
+		check(t, a.script.Finish())
+		final := a.script.params()[0]
+		check(t, a.script.Close())
+		late.Network.Peers = a.Addrs()
+		b := startScripted(t, late, remote.Shared, -5)
+		if late.Train.Recipe == "trickle" {
+			b.said.eventually(t, "the run's final model is in their checkpoints")
+		} else if b.said.eventually(t, "this is its final model"); b.script.params()[0] != final {
+			t.Errorf("the late peer has %v, the final model is %v", b.script.params()[0], final)
+		}
+		b.end(t)
+		a.stop(t)
+	})
+}

@@ -30,6 +30,7 @@ type loop struct {
 	frameBytes    int64            // encoded size of the last estimate sent
 	unreachable   int              // announced members that could not be reached
 	stepped       bool             // a block has been completed since the start
+	expectsLink   bool             // the peer has found a run to join, and has not begun a block since
 	stalled       bool             // the training script was stuck in a step at the last tick
 	loggedMembers []consensus.Peer // the member list as of the last logged change
 

@@ -79,6 +79,10 @@ var agent = []Entry{
 		"Join without the script.",
 	},
 	{
+		"answered at the start have left", "The run ended, or its peers became unreachable, while this peer joined.",
+		"Take the final model from one of them. If they still run, use starling doctor.",
+	},
+	{
 		"to save the last model", "The disk was full, so the final checkpoint has replaced an older one.",
 		"Free some space before the next run.",
 	},

@@ -56,3 +56,40 @@ func TestTheFinalAverageDoesNotHoldAFastPeerBack(t *testing.T) {
 		}
 	}
 }
+
+func TestAFinishingDonorStaysOnlyWhileATransferAdvances(t *testing.T) {
+	for name, lose := range map[string]func(*protocol.Fragment) bool{
+		"stops asking": func(f *protocol.Fragment) bool { return f.Kind == protocol.FragmentFetch && f.Index > 2 },
+		"asks for ever": func(f *protocol.Fragment) bool {
+			if f.Kind == protocol.FragmentPart && f.Index == 0 { // as if the part had been lost
+				f.Kind, f.Data = protocol.FragmentCancel, nil
+			}
+			return false
+		},
+	} {
+		w := newNetwork(t, "full", 2, func(i int, p *peer) { p.setup.Join = i == 1 })
+		w.lose = func(_, _ *peer, f *protocol.Fragment) bool { return lose(f) }
+		donor := w.peers[0]
+		donor.after(second, protocol.Finish{})
+		if w.run(4 * minPatience); donor.stopped || !donor.Serves() {
+			t.Errorf("the joining peer %s, and the donor has left as early as without a transfer", name)
+		}
+		if w.run(finishTimeout / 2); !donor.stopped {
+			t.Errorf("the joining peer %s, and the donor has not ended", name)
+		}
+	}
+}
+
+func TestAJoinWithoutADonorEndsWhenItIsGivenUp(t *testing.T) {
+	w := newNetwork(t, "full", 2, joining)
+	w.lose = func(_, _ *peer, _ *protocol.Fragment) bool { return true }
+	p := w.peers[1]
+	own := slices.Clone(p.x)
+	p.after(second, protocol.StateFetched{})
+	if w.run(second - ms); !p.AwaitsNeighbours() {
+		t.Fatal("the peer has not waited for a donor")
+	}
+	if w.run(second / 2); p.AwaitsNeighbours() || p.Steps() == 0 || !slices.Equal(p.x, own) {
+		t.Errorf("the peer has taken %d steps, and waits: %t", p.Steps(), p.AwaitsNeighbours())
+	}
+}
