@@ -33,6 +33,9 @@ func (l *loop) onFetchResult(r fetchResult) {
 	l.members.Update(gossip.MembersChanged{Members: members}, time.Now())
 	ev := consensus.StateFetched{Snapshot: r.state.Snapshot}
 	if errors.Is(r.err, gossip.ErrNoState) {
+		if errors.Unwrap(r.err) != nil && l.machine.Steps() == 0 {
+			l.options.Say("state      %v, so the run begins anew", r.err)
+		}
 		for _, m := range members {
 			ev.Stateless = append(ev.Stateless, m.Peer)
 		}

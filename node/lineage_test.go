@@ -15,6 +15,7 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
 )
 
 func inBothFamilies(t *testing.T, test func(t *testing.T, config func(name string) *Config)) {
@@ -153,23 +154,46 @@ func hasWarning(r *running, id string) bool {
 }
 
 // The script of the first peer has ended, so its agent has no links.
-func TestALatePeerGetsTheFinalModelOrSaysWhereItIs(t *testing.T) {
+func TestALatePeerSaysWhereTheFinalModelIs(t *testing.T) {
 	testkit.Slow(t)
-	inBothFamilies(t, func(t *testing.T, config func(string) *Config) {
-		first, late := config("a"), config("b")
-		a := startScripted(t, first, remote.Shared, 1)
-		a.script.stepUntil("some steps", func() bool { return a.script.steps > 5 })
-		check(t, a.script.Finish())
-		final := a.script.params()[0]
-		check(t, a.script.Close())
-		late.Network.Peers = a.Addrs()
-		b := startScripted(t, late, remote.Shared, -5)
-		if late.Train.Recipe == "trickle" {
-			b.said.eventually(t, "the run's final model is in their checkpoints")
-		} else if b.said.eventually(t, "this is its final model"); b.script.params()[0] != final {
-			t.Errorf("the late peer has %v, the final model is %v", b.script.params()[0], final)
-		}
-		b.end(t)
-		a.stop(t)
-	})
+	t.Parallel()
+	a := startScripted(t, trickleConfig(t, "a"), remote.Shared, 1)
+	a.script.step()
+	check(t, a.script.Finish())
+	check(t, a.script.Close())
+	b := startScripted(t, trickleConfig(t, "b", a.Addrs()...), remote.Shared, -5)
+	b.said.eventually(t, "the run's final model is in their checkpoints")
+	b.end(t)
+	a.stop(t)
+}
+
+// The upload limit makes a transfer of the model take longer than the rest of the donor's run.
+func TestADonorStaysUntilTheJoinerHasTheFinalModel(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	model := tensor.Spec{Name: "large", Shape: []int{60_000}, Type: tensor.F32}
+	first := attachConfig(t, "a")
+	first.Train.Stop.Steps, first.Network.UploadLimit = 10, 100e3
+	a := startScripted(t, first, remote.Shared, 1, model)
+	a.script.stepUntil("some steps", func() bool { return a.script.steps > 3 })
+	second := attachConfig(t, "b", a.Addrs()...)
+	second.Train.Stop.Steps = 10
+	var said console
+	opened := startInPlace(t, second, said.say)
+	client, err := remote.Attach(awaitSocket(t, second), remote.Shared, append(slices.Clone(counterModel), model))
+	check(t, err)
+	turned := make(chan error, 1)
+	go func() {
+		_, err := client.Turn(0, 1)
+		turned <- err
+	}()
+	b := opened()
+	testkit.Eventually(t, "the upload", a.mesh.Uploading)
+	a.script.runOn()()
+	<-a.done
+	<-b.done
+	check(t, errors.Join(<-turned, a.err, b.err))
+	if said.eventually(t, "this is its final model"); !slices.Equal(a.result.Params, b.result.Params) {
+		t.Errorf("the donor ends with %v, and the joiner with %v", a.result.Params[0], b.result.Params[0])
+	}
 }

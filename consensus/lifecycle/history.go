@@ -16,7 +16,7 @@ func (m *Machine) Lineage() consensus.Lineage {
 		return consensus.Lineage{}
 	}
 	r := m.meetings.history.Report(m.now, lineage.Situation{
-		Mixes: len(m.neighbours.progress) > 0, Fragmented: m.fragmented,
+		Recovers: len(m.neighbours.progress) > 0 || m.fragmented,
 		// An attacker could claim any length, and a robust rule leaves out old estimates anyway.
 		Keeps: m.recipe.Options().Robust != "",
 	})

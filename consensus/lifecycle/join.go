@@ -29,14 +29,15 @@ const (
 	joinRetryInterval = consensus.Second / 4
 )
 
-// beginJoin prepares to fetch a model of the given lineage, or of any if that is 0.
-func (m *Machine) beginJoin(id uint64) {
-	m.join = &join{want: consensus.FetchState{Lineage: id, Majority: m.recipe.Options().Robust != ""}, fetchAt: m.now}
+// beginJoin prepares to fetch a model like the one in a report, or any model if that has no ID.
+func (m *Machine) beginJoin(like consensus.Lineage) {
+	want := consensus.FetchState{Lineage: like.ID, Length: like.Length, Majority: m.recipe.Options().Robust != ""}
+	m.join = &join{want: want, fetchAt: m.now}
 }
 
 // rejoin stops training and fetches a neighbour's model. The peer continues with its own if that fails.
-func (m *Machine) rejoin(id uint64) {
-	m.beginJoin(id)
+func (m *Machine) rejoin(like consensus.Lineage) {
+	m.beginJoin(like)
 	m.closeLinks()
 	if m.block.Steps > 0 {
 		m.emit(consensus.CancelTrain{Block: m.block.Block})
@@ -131,8 +132,9 @@ func (m *Machine) beginFetch() {
 	if m.meetings == nil {
 		return
 	}
+	again := m.fetch != nil || m.join.want.Lineage != 0
 	m.fetch, m.meetings.source = &fetch{want: m.join.want, began: m.now}, consensus.Lineage{}
-	if m.join.want.Lineage != 0 {
+	if again {
 		state := m.recipe.State()
 		state.Round = 0
 		m.replaceRecipe(state, true)

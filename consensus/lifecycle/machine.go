@@ -102,7 +102,7 @@ func New(c Config) (*Machine, error) {
 	}
 	m := wrap(c, recipe, lineage.Found(c.Lineage))
 	if c.Join {
-		m.beginJoin(0)
+		m.beginJoin(consensus.Lineage{})
 	}
 	return m, nil
 }

@@ -139,14 +139,14 @@ func (m *Machine) decide(peer consensus.Peer, t *meeting) {
 	case t.own.ID == 0 || verdict == protocol.Take && (m.ending != nil || m.halted): // it has nothing to act on
 	case verdict == protocol.Take:
 		m.emit(met)
-		m.rejoin(t.theirs.ID)
+		m.rejoin(t.theirs)
 	default:
 		m.emit(met)
 	}
 }
 
 func (m *Machine) verdictOn(peer consensus.Peer, t *meeting) protocol.Verdict {
-	if t.own.ID == 0 && t.theirs.ID != 0 && t.theirs.ID != m.meetings.source.ID {
+	if t.own.ID == 0 && t.theirs.ID != 0 && !m.donates(t) {
 		return protocol.Unrelated // it fetches from one lineage
 	}
 	verdict := lineage.Compare(t.own, t.theirs, m.config.Self < peer)
@@ -172,11 +172,15 @@ func (m *Machine) witnesses(id uint64) (count int) {
 	return count
 }
 
-// chooseSource selects the lineage from which a joining peer of recipe trickle fetches. It keeps one that has sent a
-// part or still can.
+// donates reports whether a joining peer of recipe trickle fetches over a link.
+func (m *Machine) donates(t *meeting) bool {
+	return m.fetch != nil && t.theirs.ID != 0 && lineage.Donates(t.theirs, m.meetings.source, m.fetch.want.Majority)
+}
+
+// chooseSource selects the lineage from which a joining peer of recipe trickle fetches. It keeps one that has a donor.
 func (m *Machine) chooseSource() {
 	all := m.meetings
-	if m.fetch == nil || m.fetch.received || all.source.ID != 0 && m.witnesses(all.source.ID) > 0 {
+	if m.fetch == nil || m.join != nil || slices.ContainsFunc(slices.Collect(maps.Values(all.with)), m.donates) {
 		return
 	}
 	var reports []consensus.Lineage
@@ -187,6 +191,12 @@ func (m *Machine) chooseSource() {
 				reports = append(reports, r)
 			}
 		}
+	}
+	if m.fetch.received {
+		if len(reports) > 0 && all.source.ID != 0 { // the parts so far are of no use
+			m.rejoin(consensus.Lineage{})
+		}
+		return
 	}
 	all.source = consensus.Lineage{}
 	for _, i := range lineage.Choose(reports, m.fetch.want) {

@@ -87,7 +87,7 @@ func TestAPeerThatTakesAModelOffersNoneAndNumbersItsBlocksOn(t *testing.T) {
 	p.report("a", ahead)
 	expect(p, consensus.CancelTrain{Block: cancelled})
 	p.wait()
-	if expect(p, consensus.FetchState{Lineage: 5}); p.Snapshots() != nil || p.Phase() != Joining {
+	if expect(p, consensus.FetchState{Lineage: 5, Length: 3000}); p.Snapshots() != nil || p.Phase() != Joining {
 		t.Errorf("it is %s, and offers %v", p.Phase(), p.Snapshots())
 	}
 	if state, model := p.Checkpoint(); state.Steps != 1 || state.Lineage.Length != 1 || model[0] == 9 {

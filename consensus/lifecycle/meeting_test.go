@@ -261,3 +261,38 @@ func TestAPeerKeepsItsModelIfTheFetchFails(t *testing.T) {
 		}
 	})
 }
+
+func TestAJoinerStartsOverWhenItsDonorGivesUpTheLineage(t *testing.T) {
+	const size = 2048
+	r := newScripts(t, "trickle", 3, size, slowLinks(size, 400))
+	r.trainAlone(0, 1000)
+	r.restart(1, true)
+	r.runFor(100)
+	r.restart(2, true)
+	r.runFor(150)
+	r.restart(0, false)
+	r.runFor(1500)
+	r.requireModel(2, 0, 1500, 2600)
+}
+
+// The centre p0 of a star is between a peer that is far ahead and its former partner, whose reports arrive first.
+func TestAPeerThatIsBehindDoesNotFetchFromItsFormerPartner(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, recipe string) {
+		r := newScripts(t, recipe, 3, 2, onGraph("star"), func(r *run) { r.config.Peers[1].Link.Latency = stepTime })
+		for i := range 3 {
+			r.restart(i, true)
+			r.runFor(30)
+		}
+		r.Kill("p0")
+		r.Kill("p2")
+		r.runFor(900)
+		r.Side("p1", 1)
+		r.restart(0, false)
+		r.restart(2, false)
+		r.runFor(200)
+		r.Side("p1", 0)
+		r.runFor(300)
+		r.requireModel(2, 0, 1200, 1500)
+		r.requireVerdicts(0, protocol.Take, protocol.Give)
+	})
+}

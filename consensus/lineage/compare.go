@@ -89,6 +89,12 @@ func precedes(a, b protocol.Lineage) bool {
 
 func leads(a, b uint64) bool { return a > b && a-b > max(a/leadShare, minLead) }
 
+// Donates reports whether the sender of r can serve a peer that fetches the model which best describes. With anyLength
+// the peer does not believe the lengths.
+func Donates(r, best protocol.Lineage, anyLength bool) bool {
+	return r.ID == best.ID && (anyLength || !leads(best.Length, r.Length))
+}
+
 // Choose returns the indices of the reports from whose senders a joining peer fetches. They are of one lineage, and
 // none is far behind the others. A report without an ID is from an agent of an earlier release.
 func Choose(reports []protocol.Lineage, want protocol.FetchState) (chosen []int) {
@@ -110,13 +116,12 @@ func Choose(reports []protocol.Lineage, want protocol.FetchState) (chosen []int)
 		}
 	}
 	if want.Lineage != 0 {
-		best = longest[want.Lineage]
-		best.ID = want.Lineage
+		best = protocol.Lineage{ID: want.Lineage, Length: max(longest[want.Lineage].Length, want.Length)}
 	} else if senders[0] > 0 && !best.Established {
 		best = protocol.Lineage{} // what those agents have trained is unknown, and they would average it with any model
 	}
 	for i, r := range reports {
-		if r.ID == best.ID && (want.Majority || !leads(best.Length, r.Length)) {
+		if Donates(r, best, want.Majority) {
 			chosen = append(chosen, i)
 		}
 	}

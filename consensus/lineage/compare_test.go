@@ -113,6 +113,7 @@ func TestChoose(t *testing.T) {
 		"no old checkpoint":      {[]report{young(1, 100), young(1, 3000), young(1, 2990)}, want{}, []int{1, 2}},
 		"the lineage asked for":  {[]report{young(1, 90), established(2, 3000), {}}, want{Lineage: 1}, []int{0}},
 		"none of that lineage":   {[]report{established(2, 3000), {}}, want{Lineage: 1}, nil},
+		"none far enough":        {[]report{young(1, 90)}, want{Lineage: 1, Length: 3000}, nil},
 		"an earlier release":     {[]report{young(1, 90), {}}, want{}, []int{1}},
 		"or a trained lineage":   {[]report{established(1, 90), {}}, want{}, []int{0}},
 		"a majority over a liar": {[]report{liar, young(1, 5), young(1, 500)}, want{Majority: true}, []int{1, 2}},

@@ -106,9 +106,8 @@ func (h *History) growth(now protocol.Time) float64 {
 
 // Situation is what a peer's tolerance depends on besides its history.
 type Situation struct {
-	Mixes      bool // with other neighbours, which keep it close to their length
-	Fragmented bool // its recipe makes up for missed progress by itself, with fewer bits than a fetch
-	Keeps      bool // it takes no model of its own lineage
+	Recovers bool // it makes up for a small lead without a fetch, through its other neighbours or its recipe
+	Keeps    bool // it takes no model of its own lineage
 }
 
 // Report describes the model.
@@ -134,9 +133,7 @@ func (h *History) tolerance(now protocol.Time, at Situation) uint64 {
 	switch {
 	case at.Keeps:
 		return Unlimited
-	case at.Fragmented:
-		lead = max(lead, s.Length)
-	case at.Mixes:
+	case at.Recovers:
 		lead = max(lead, s.Length/leadShare)
 	}
 	// The run went on during the fetch, and would do so during another. A peer that has not trained since then

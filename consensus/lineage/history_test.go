@@ -89,7 +89,7 @@ func TestTolerance(t *testing.T) {
 	}
 	joiner.Trained(now+61*second, 1, protocol.Second)
 	for at, want := range map[Situation]uint64{
-		{}: minLead, {Mixes: true}: 100, {Fragmented: true}: 801, {Keeps: true}: Unlimited,
+		{}: minLead, {Recovers: true}: 100, {Keeps: true}: Unlimited,
 	} {
 		if got := joiner.Report(now+61*second, at).Tolerance; got != want {
 			t.Errorf("%+v: %d, want %d", at, got, want)
@@ -110,7 +110,7 @@ func TestReportsOutOfRangeAreInvalid(t *testing.T) {
 	}
 	h := Inherit(report{ID: 1, Length: Unlimited, Rate: Unlimited}, 0)
 	h.Reached(second, math.MaxUint64)
-	if r := h.Report(protocol.Never, Situation{Fragmented: true}); !Valid(r) {
+	if r := h.Report(protocol.Never, Situation{Recovers: true}); !Valid(r) {
 		t.Errorf("a peer that believed the largest valid numbers reports %v", r)
 	}
 }

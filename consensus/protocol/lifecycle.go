@@ -17,6 +17,7 @@ type Restart struct{}
 // they have not delivered. It selects the donors with lineage.Choose.
 type FetchState struct {
 	Lineage  uint64 // that the state must have; 0: any
+	Length   uint64 // that a donor of that lineage has reported; those far behind it are of no use
 	Majority bool   // take the lineage of most donors, whatever the others claim
 }
 
@@ -90,7 +91,7 @@ func (Restart) String() string { return "restart" }
 
 // String returns the canonical line.
 func (e FetchState) String() string {
-	return newLine("fetch-state").uint("lineage", e.Lineage).flag("majority", e.Majority).String()
+	return newLine("fetch-state").uint("lineage", e.Lineage).uint("length", e.Length).flag("majority", e.Majority).String()
 }
 
 // String returns the canonical line.

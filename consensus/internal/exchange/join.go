@@ -17,6 +17,7 @@ type join struct {
 	hashed   bool          // Machine.origin is known
 	matched  bool          // a donor began with the same parameters
 	twin     protocol.Peer // that donor
+	spoilt   bool          // an earlier fetch has overwritten some parameters
 	hopeless bool          // no donor is expected
 	stranded bool          // Stranded was emitted
 	progress protocol.Time // of the last part, or the start
@@ -115,7 +116,7 @@ func (m *Machine) continueJoin() {
 	}
 	j := &m.join
 	// Part of a trained model is useless beside initial values, and would damage a donor that returns.
-	mustComplete := !j.again && j.done > 0 &&
+	mustComplete := j.spoilt || !j.again && j.done > 0 &&
 		(m.steps > 0 || slices.ContainsFunc(j.parts, func(p part) bool { return p.round > minLag }))
 	timedOut := m.now.Sub(j.progress) >= stallTimeout || j.hopeless || !routed && m.mayFound()
 	if mustComplete && !j.stranded && m.now.Sub(j.progress) >= stallTimeout {

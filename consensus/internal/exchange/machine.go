@@ -103,8 +103,10 @@ func New(c Config) *Machine {
 
 // Restore returns a machine that resumes from s, which may come from any recipe. Exchanges do not survive a restart.
 func Restore(c Config, s protocol.State) *Machine {
+	interrupted := c.Join && s.Join
 	c.Join = c.Join || s.Join
 	m := New(c)
+	m.join.spoilt = interrupted
 	m.round, m.steps, m.loss, m.block = s.Round, s.Steps, s.Loss, max(s.Block, 1)-1
 	return m
 }

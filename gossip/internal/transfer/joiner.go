@@ -115,6 +115,9 @@ func (j *joiner) try() (State, time.Duration, error) {
 		j.silentRetries++
 		return State{}, 0, fmt.Errorf("%d connected peers do not answer", silent)
 	}
+	if j.download != nil {
+		return State{}, 0, fmt.Errorf("the donor has left during the transfer, and %w", ErrNoState)
+	}
 	return State{}, 0, ErrNoState
 }
 
