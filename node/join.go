@@ -18,8 +18,11 @@ type fetchResult struct {
 	err   error
 }
 
-// startFetch asks the other members for the state of the run, in the background.
+// startFetch closes the links, if any, and asks the other members for the state of the run in the background.
 func (l *loop) startFetch(want consensus.FetchState) {
+	if err := l.updateLinks(); err != nil {
+		l.stopReason, l.err = reasonStopped, err
+	}
 	go func(ctx context.Context) {
 		state, err := l.mesh.Fetch(ctx, want)
 		l.fetched <- fetchResult{state, err}

@@ -50,13 +50,7 @@ func (l *loop) onMet(e consensus.Met) {
 		command = "exec"
 	}
 	l.report.Met(e, command)
-	if e.Verdict != protocol.Take {
-		return
-	}
-	if err := l.updateLinks(); err != nil {
-		l.stopReason, l.err = reasonStopped, err
-	}
-	if l.store != nil && l.keepDue == nil && !l.nothingNew {
+	if e.Verdict == protocol.Take && l.store != nil && l.keepDue == nil && !l.nothingNew {
 		l.keepModel(e.Own.ID != e.Theirs.ID || e.Own.Solitary)
 	}
 }

@@ -76,8 +76,8 @@ type Machine struct {
 	now     consensus.Time
 	effects []consensus.Effect // of the current Step
 
-	join       *join // nil unless the peer has yet to emit Connect
-	fetch      *fetch
+	join       *join     // nil unless the peer has yet to emit Connect
+	fetch      *fetch    // nil unless it fetches fragments of another model
 	meetings   *meetings // nil without Config.Lineage
 	undecided  bool      // the peer has sent new opening reports during this Step
 	start      firstStep

@@ -180,7 +180,8 @@ func (m *Machine) donates(t *meeting) bool {
 // chooseSource selects the lineage from which a joining peer of recipe trickle fetches. It keeps one that has a donor.
 func (m *Machine) chooseSource() {
 	all := m.meetings
-	if m.fetch == nil || m.join != nil || slices.ContainsFunc(slices.Collect(maps.Values(all.with)), m.donates) {
+	if m.fetch == nil || m.join != nil || m.ending != nil ||
+		slices.ContainsFunc(slices.Collect(maps.Values(all.with)), m.donates) {
 		return
 	}
 	var reports []consensus.Lineage

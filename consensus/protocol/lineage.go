@@ -43,7 +43,7 @@ const (
 )
 
 // Met observes a comparison after which a link stays unused. With Take, the peer has stopped training, and FetchState
-// follows. The driver keeps a checkpoint of the old model before it answers that.
+// follows. The driver keeps a checkpoint of the old model, which it must capture before any Access overwrites it.
 type Met struct {
 	Peer        Peer
 	Verdict     Verdict
