@@ -22,6 +22,8 @@ func (r *Reporter) Met(e consensus.Met, command string) {
 	found := fmt.Sprintf("%s has %s steps of training and this peer has %s", name, withCommas(e.Theirs.Length),
 		withCommas(e.Own.Length))
 	switch {
+	case e.Own.Untracked && e.Theirs.Untracked && e.Own.ID != e.Theirs.ID && e.Verdict != protocol.Unrelated:
+		found += ", in a run that an earlier release began"
 	case e.Own.ID != e.Theirs.ID:
 		found += fmt.Sprintf(", in models that began apart (lineage %08x, here %08x)", e.Theirs.ID>>32, e.Own.ID>>32)
 	case e.Own.Solitary && e.Theirs.Solitary:
