@@ -11,6 +11,7 @@ import (
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/members"
 	"github.com/starling-ml/starling/node/internal/worker"
+	"github.com/starling-ml/starling/observe"
 )
 
 func TestMeanLossSkipsStepsWithoutOne(t *testing.T) {
@@ -33,7 +34,7 @@ func TestFetchWithoutDonorIsNotReportedAsTraining(t *testing.T) {
 	r := New(Config{
 		Agent: &config.Config{}, Members: members.New("a", nil, time.Minute), Now: func() consensus.Time { return 0 },
 		Say:      func(format string, args ...any) { said += fmt.Sprintf(format, args...) },
-		Unlinked: func() []gossip.Finding { return nil },
+		Unlinked: func() []gossip.Finding { return nil }, Meter: observe.NewMeter(observe.MeterConfig{}),
 	})
 	r.Fetching(consensus.Fetched{From: "b", Done: 9, Of: 32}, 0, 0)
 	r.fetch.printed = time.Time{}
