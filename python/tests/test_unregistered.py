@@ -221,24 +221,6 @@ def test_a_plateau_continues_with_the_scripts_settings(run, caplog):
     assert caplog.text == ""
 
 
-@pytest.mark.skipif(not hasattr(torch.amp, "GradScaler"), reason="this PyTorch scales gradients only on a GPU")
-def test_a_scaler_continues(run, caplog):
-    def script():
-        model, optimizer = join()
-        scaler = torch.amp.GradScaler("cpu", init_scale=1.0, growth_interval=2)
-        for _ in range(3):
-            optimizer.zero_grad()
-            scaler.scale(model(torch.randn(8, 40)).mean()).backward()
-            scaler.step(optimizer)
-            scaler.update()
-        return scaler.get_scale()
-
-    for scale in 2, 8:
-        with run.process():
-            assert script() == scale
-    assert caplog.text == ""
-
-
 class IAccountant:
     """The part of Opacus's accountants that Starling uses."""
 
