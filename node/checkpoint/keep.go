@@ -3,10 +3,8 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/starling-ml/starling/internal/disk"
 )
@@ -14,49 +12,52 @@ import (
 // Keep archives a copy of the checkpoint that was last loaded or saved, and returns the copy's path, or "" if there is
 // no such checkpoint. Unless the copy is permanent, it is pruned like one that could not be used.
 func (s *Store) Keep(permanent bool) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.current == "" {
 		return "", nil
 	}
-	name := fmt.Sprintf("%s%s-%d", asidePrefix, s.current, time.Now().UnixNano())
-	if !permanent {
-		name += oldSuffix
+	suffix := oldSuffix
+	if permanent {
+		suffix = ""
 	}
-	path := filepath.Join(s.dir, name)
-	temporary, err := os.MkdirTemp(s.dir, savingPrefix)
+	path, err := s.archivePath(s.current, suffix)
+	if err == nil {
+		err = s.copyCheckpoint(s.current, path)
+	}
 	if err != nil {
 		return "", fmt.Errorf("keep checkpoint %s: %w", s.current, err)
-	}
-	if err = s.duplicate(filepath.Join(s.dir, s.current), temporary); err == nil {
-		err = disk.Rename(temporary, path)
-	}
-	if err != nil {
-		return "", fmt.Errorf("keep checkpoint %s: %w", s.current, errors.Join(err, os.RemoveAll(temporary)))
 	}
 	return path, s.syncDir(s.dir)
 }
 
-// duplicate gives a directory the files of another. They are never modified, so hard links serve where they exist.
-func (s *Store) duplicate(from, to string) error {
-	files, err := os.ReadDir(from)
-	for _, f := range files {
-		source, target := filepath.Join(from, f.Name()), filepath.Join(to, f.Name())
-		if err == nil && os.Link(source, target) != nil {
-			err = copyFile(source, target)
-		}
+// copyCheckpoint creates a complete copy of a checkpoint at path, or none.
+func (s *Store) copyCheckpoint(name, path string) error {
+	temporary, err := os.MkdirTemp(s.dir, savingPrefix)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, s.syncDir(to))
+	if err = s.duplicate(filepath.Join(s.dir, name), temporary); err == nil {
+		err = disk.Rename(temporary, path)
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(temporary))
+	}
+	return nil
 }
 
-func copyFile(from, to string) error {
-	source, err := os.Open(from)
+// duplicate gives a directory the files of a checkpoint. They are never modified, so the two may share them.
+func (s *Store) duplicate(from, to string) error {
+	m, err := readManifest(from)
 	if err != nil {
 		return err
 	}
-	defer source.Close()
-	target, err := os.Create(to)
-	if err != nil {
+	staged := map[string]*Staged{}
+	for name, info := range m.Files {
+		staged[name] = &Staged{path: filepath.Join(from, name), size: info.Bytes, sha256: info.SHA256}
+	}
+	if _, err := s.writeAll(to, &m, staged, nil); err != nil {
 		return err
 	}
-	_, err = io.Copy(target, source)
-	return errors.Join(err, target.Sync(), target.Close())
+	return s.syncDir(to)
 }

@@ -1,7 +1,6 @@
 package checkpoint
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 )
@@ -30,12 +29,9 @@ func TestKeptCheckpointsOutliveLaterOnes(t *testing.T) {
 	}
 }
 
-func TestKeepCopiesWhereItCannotLink(t *testing.T) {
+func TestADuplicateIsAWholeCheckpoint(t *testing.T) {
 	s, target := openStore(t, t.TempDir(), 1), t.TempDir()
 	saved := save(t, s, 10)
-	if err := os.WriteFile(filepath.Join(target, "model"), nil, 0o600); err != nil { // a link to it fails
-		t.Fatal(err)
-	}
 	if err := s.duplicate(filepath.Join(s.dir, saved.Name), target); err != nil {
 		t.Fatal(err)
 	}

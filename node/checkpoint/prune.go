@@ -44,19 +44,27 @@ func (s *Store) retire(name string) error {
 	return s.archive(name, oldSuffix)
 }
 
-// archive renames a checkpoint. The new name has the time, or a later one if the clock was set back, so that the names
-// sort in the order of archiving.
+// archive renames a checkpoint to its archivePath.
 func (s *Store) archive(name, suffix string) error {
-	archived, err := s.list(asidePrefix)
+	path, err := s.archivePath(name, suffix)
 	if err != nil {
 		return err
+	}
+	return disk.Rename(filepath.Join(s.dir, name), path)
+}
+
+// archivePath returns where to archive a checkpoint. The name has the time, or a later one if the clock was set back,
+// so that the names sort in the order of archiving.
+func (s *Store) archivePath(name, suffix string) (string, error) {
+	archived, err := s.list(asidePrefix)
+	if err != nil {
+		return "", err
 	}
 	stamp := time.Now().UnixNano()
 	for _, other := range archived {
 		stamp = max(stamp, archivedAt(other)+1)
 	}
-	path := filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, stamp, suffix))
-	return disk.Rename(filepath.Join(s.dir, name), path)
+	return filepath.Join(s.dir, fmt.Sprintf("%s%s-%d%s", asidePrefix, name, stamp, suffix)), nil
 }
 
 // archivedAt returns the time in the name of an archived checkpoint, or 0.
