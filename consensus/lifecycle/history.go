@@ -54,14 +54,17 @@ func (m *Machine) recordBlock(done consensus.Trained) {
 
 // recordMix adds a mix to the history. A neighbour's length follows from its last report and its steps since then.
 func (m *Machine) recordMix(used []consensus.Source) {
-	h := m.meetings.history
+	if len(used) == 0 {
+		return
+	}
+	h, lags := m.meetings.history, m.lags()
 	for _, s := range used {
 		t := m.meetings.with[s.Peer]
 		if !s.Fresh || !t.open() || t.joined.Compares && t.latest.ID == 0 {
 			continue
 		}
 		steps := m.neighbours.progress[s.Peer].steps
-		if h.Mixed(t.latest); !m.lags() {
+		if h.Mixed(t.latest); !lags {
 			h.Reached(m.now, t.latest.Length+steps-min(t.latest.Steps, steps))
 		}
 	}

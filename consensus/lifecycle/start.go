@@ -83,7 +83,8 @@ func (m *Machine) idle() {
 	}
 }
 
-// servesState reports whether the peer has published an estimate after round 0. Joining peers get no other.
+// servesState reports whether the peer has published an estimate after round 0, which is what its recipe offers to
+// joining peers.
 func (m *Machine) servesState() bool { return m.Round() > 1 }
 
 // tell emits Holding if it has changed. Only a peer that has had to wait reports that all are ready.

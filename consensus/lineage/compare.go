@@ -6,7 +6,6 @@
 package lineage
 
 import (
-	"cmp"
 	"math/bits"
 
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -98,32 +97,39 @@ func Donates(r, best protocol.Lineage, anyLength bool) bool {
 // Choose returns the indices of the reports from whose senders a joining peer fetches. They are of one lineage, and
 // none is far behind the others. A report without an ID is from an agent of an earlier release.
 func Choose(reports []protocol.Lineage, want protocol.FetchState) (chosen []int) {
-	longest, senders := map[uint64]protocol.Lineage{}, map[uint64]int{}
-	for _, r := range reports {
-		if senders[r.ID]++; r.Length >= longest[r.ID].Length {
-			longest[r.ID] = r
-		}
-	}
-	best := protocol.Lineage{}
-	for _, r := range reports {
-		r = longest[r.ID]
-		more := 0
-		if want.Majority {
-			more = cmp.Compare(senders[r.ID], senders[best.ID])
-		}
-		if want.Lineage == 0 && r.ID != 0 && (best.ID == 0 || more > 0 || more == 0 && precedes(r, best)) {
-			best = r
-		}
-	}
-	if want.Lineage != 0 {
-		best = protocol.Lineage{ID: want.Lineage, Length: max(longest[want.Lineage].Length, want.Length)}
-	} else if senders[0] > 0 && !best.Established {
-		best = protocol.Lineage{} // what those agents have trained is unknown, and they would average it with any model
-	}
+	best := target(reports, want)
 	for i, r := range reports {
 		if Donates(r, best, want.Majority) {
 			chosen = append(chosen, i)
 		}
 	}
 	return chosen
+}
+
+// target describes the model that a joining peer fetches: a lineage, and the greatest length reported for it.
+func target(reports []protocol.Lineage, want protocol.FetchState) (best protocol.Lineage) {
+	longest, senders := map[uint64]protocol.Lineage{}, map[uint64]int{}
+	for _, r := range reports {
+		if senders[r.ID]++; r.Length >= longest[r.ID].Length {
+			longest[r.ID] = r
+		}
+	}
+	if want.Lineage != 0 {
+		return protocol.Lineage{ID: want.Lineage, Length: max(longest[want.Lineage].Length, want.Length)}
+	}
+	replaces := func(a, b protocol.Lineage) bool {
+		if want.Majority && senders[a.ID] != senders[b.ID] {
+			return senders[a.ID] > senders[b.ID]
+		}
+		return precedes(a, b)
+	}
+	for _, r := range reports {
+		if r.ID != 0 && (best.ID == 0 || replaces(longest[r.ID], best)) {
+			best = longest[r.ID]
+		}
+	}
+	if senders[0] > 0 && !best.Established {
+		return protocol.Lineage{} // what those agents have trained is unknown, and they would average it with any model
+	}
+	return best
 }

@@ -15,7 +15,7 @@ const (
 	resumedLength = 200
 )
 
-// History follows the model of one peer. The zero value is that of a peer without a model.
+// History follows the model of one peer.
 type History struct {
 	state protocol.LineageState
 
@@ -39,7 +39,7 @@ func Restore(s protocol.State, id, signs uint64) *History {
 	if s.Lineage != nil && s.Lineage.ID != 0 {
 		h.state = *s.Lineage
 	}
-	h.grow(0, 0)
+	h.Reached(0, 0)
 	h.state.Established = h.state.Established || h.state.Length >= resumedLength
 	return h
 }
@@ -70,7 +70,7 @@ func (h *History) Trained(now protocol.Time, steps int, took protocol.Duration) 
 	if h.state.Time += took; steps > 0 {
 		h.fetched = false
 	}
-	h.grow(now, h.state.Length+uint64(steps))
+	h.Reached(now, h.state.Length+uint64(steps))
 }
 
 // Mixed records a mix with the estimate of a neighbour, of which r is the latest report.
@@ -84,9 +84,7 @@ func (h *History) Mixed(r protocol.Lineage) {
 }
 
 // Reached records that the model holds the training of a neighbour, or of the run's clock, up to the given length.
-func (h *History) Reached(now protocol.Time, length uint64) { h.grow(now, length) }
-
-func (h *History) grow(now protocol.Time, length uint64) {
+func (h *History) Reached(now protocol.Time, length uint64) {
 	s := &h.state
 	s.Length = min(max(s.Length, length), protocol.MaxLead)
 	if h.markedAt == 0 {

@@ -15,14 +15,15 @@ type join struct {
 	done     int
 	again    bool          // the peer has trained in this run
 	hashed   bool          // Machine.origin is known
-	matched  bool          // a donor began with the same parameters
-	twin     protocol.Peer // that donor
+	twin     protocol.Peer // a donor that began with the same parameters, if any
 	spoilt   bool          // an earlier fetch has overwritten some parameters
 	hopeless bool          // no donor is expected
 	stranded bool          // Stranded was emitted
 	progress protocol.Time // of the last part, or the start
 	routed   protocol.Time // when a peer with the model was last within reach, or the start
 }
+
+func (j *join) matched() bool { return j.twin != "" }
 
 type part struct {
 	from    *neighbour // nil: not received
@@ -110,7 +111,7 @@ func (m *Machine) continueJoin() {
 		return
 	}
 	routed := m.hops() < noRoute
-	if routed && !m.join.matched {
+	if routed && !m.join.matched() {
 		m.join.routed = m.now
 		m.requestParts()
 	}
@@ -118,12 +119,13 @@ func (m *Machine) continueJoin() {
 	// Part of a trained model is useless beside initial values, and would damage a donor that returns.
 	mustComplete := j.spoilt || !j.again && j.done > 0 &&
 		(m.steps > 0 || slices.ContainsFunc(j.parts, func(p part) bool { return p.round > minLag }))
-	timedOut := m.now.Sub(j.progress) >= stallTimeout || j.hopeless || !routed && m.mayFound()
-	if mustComplete && !j.stranded && m.now.Sub(j.progress) >= stallTimeout {
+	stalled := m.now.Sub(j.progress) >= stallTimeout
+	timedOut := stalled || j.hopeless || !routed && m.mayFound()
+	if mustComplete && stalled && !j.stranded {
 		j.stranded = true
 		m.emit(protocol.Stranded{})
 	}
-	over := j.done == len(j.parts) || j.matched || timedOut && !mustComplete
+	over := j.done == len(j.parts) || j.matched() || timedOut && !mustComplete
 	if over && !m.turn.open() && !slices.ContainsFunc(j.parts, func(p part) bool { return p.data != nil }) {
 		m.endJoin()
 	}
@@ -172,7 +174,7 @@ func (m *Machine) endJoin() {
 			oldest := slices.MinFunc(j.parts, func(a, b part) int { return cmp.Compare(a.steps, b.steps) })
 			m.steps = min(steps[(len(steps)-1)/2], oldest.steps, maxAdopted)
 		}
-	case j.matched:
+	case j.matched():
 		for i := range m.fragments {
 			m.fragments[i].lag = lag{exchanges: 1, rounds: m.heard, since: m.blocks}
 		}

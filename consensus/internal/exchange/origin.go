@@ -43,7 +43,7 @@ func (m *Machine) receiveMatch(n *neighbour, f protocol.Fragment) string {
 	}
 	delete(n.requested, f.Index)
 	if f.ID != 0 && f.ID == m.claimedOrigin() {
-		m.join.matched, m.join.twin = true, n.name
+		m.join.twin = n.name
 	} else { // it sends a part in response to the next fetch
 		m.origin, n.resumeAt = 0, max(n.resumeAt, m.now.Add(idleInterval))
 	}

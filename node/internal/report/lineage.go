@@ -2,6 +2,8 @@ package report
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -45,11 +47,8 @@ func (r *Reporter) Met(e consensus.Met, command string) {
 func (r *Reporter) Parted(peer consensus.Peer) bool {
 	verdict := r.apart[peer]
 	delete(r.apart, peer)
-	for _, v := range r.apart {
-		if v == protocol.Unrelated {
-			return verdict == protocol.Give
-		}
+	if !slices.Contains(slices.Collect(maps.Values(r.apart)), protocol.Unrelated) {
+		r.Meter.ClearWarning("W140")
 	}
-	r.Meter.ClearWarning("W140")
 	return verdict == protocol.Give
 }
