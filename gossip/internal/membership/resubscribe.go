@@ -24,6 +24,7 @@ type resubscriber struct {
 	spawn         func(func()) bool // runs a function in the background, until shutdown
 	subscriptions []byte            // an encoded GossipSub message
 	streams       sync.Map          // the *topicStream to each peer.ID
+	served        sync.Map          // the latest *servedStream from each peer.ID
 }
 
 func newResubscriber(h host.Host, spawn func(func()) bool, topics ...string) (*resubscriber, error) {
@@ -47,10 +48,25 @@ func (r *resubscriber) NewStream(ctx context.Context, id peer.ID, protocols ...p
 	return out, nil
 }
 
-// SetStreamHandler serves GossipSub's streams from other peers.
+// servedStream is an inbound stream of GossipSub.
+type servedStream struct {
+	network.Stream
+	done chan struct{} // closed when its handler has returned
+}
+
+// SetStreamHandler serves GossipSub's streams from other peers, one at a time for each peer. GossipSub also forgets a
+// peer's subscriptions when an inbound stream ends, and may do so after it has read them from the next stream.
 func (r *resubscriber) SetStreamHandler(id protocol.ID, serve network.StreamHandler) {
 	r.Host.SetStreamHandler(id, func(in network.Stream) {
-		stored, _ := r.streams.Load(in.Conn().RemotePeer())
+		remote, current := in.Conn().RemotePeer(), &servedStream{Stream: in, done: make(chan struct{})}
+		defer close(current.done)
+		defer r.served.CompareAndDelete(remote, current)
+		stored, _ := r.served.Swap(remote, current)
+		if previous, ok := stored.(*servedStream); ok {
+			previous.Reset() //nolint:errcheck // fails only if already broken
+			<-previous.done
+		}
+		stored, _ = r.streams.Load(remote)
 		if out, ok := stored.(*topicStream); ok && !out.due.Swap(true) {
 			r.spawn(out.resubscribe)
 		}
