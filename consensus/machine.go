@@ -153,6 +153,15 @@ func (m *Machine) Finishing() bool { return m.exchange != nil && m.exchange.Fini
 // Behind reports whether a machine of recipe trickle has missed progress that some fragments have yet to receive.
 func (m *Machine) Behind() bool { return m.exchange != nil && m.exchange.Behind() }
 
+// StepTimes returns this peer's step time, and the time in which its neighbourhood's average advances by one step under
+// a recipe with NoGain. Either is 0 if it is unknown.
+func (m *Machine) StepTimes() (own, average Duration) {
+	if m.engine == nil {
+		return 0, 0
+	}
+	return m.engine.Timing().Step, m.engine.AverageStep()
+}
+
 // Serves reports whether a machine of recipe trickle is sending its model to a joining neighbour.
 func (m *Machine) Serves() bool { return m.exchange != nil && m.exchange.Serves() }
 

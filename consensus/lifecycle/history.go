@@ -48,8 +48,22 @@ func (m *Machine) recordBlock(done consensus.Trained) {
 	if done.Untimed {
 		took = 0
 	}
-	m.meetings.history.Trained(m.now, done.Steps, took)
-	m.meetings.history.Reached(m.now, uint64(m.modelPosition()))
+	own, _ := m.recipe.StepTimes()
+	if m.meetings.history.Trained(m.now, done.Steps, m.stepShare(own), took); !m.meetings.heldBack {
+		m.meetings.history.Reached(m.now, uint64(m.modelPosition()))
+	}
+}
+
+// stepShare returns what a step of a peer with the given step time adds to the length. Under most recipes slow peers
+// hold the average back, so that a fast peer's step counts only in part.
+func (m *Machine) stepShare(step consensus.Duration) float64 {
+	if !m.meetings.heldBack {
+		return 1
+	}
+	if _, average := m.recipe.StepTimes(); step > 0 && step < average {
+		return float64(step) / float64(average)
+	}
+	return 1
 }
 
 // recordMix adds a mix to the history. A neighbour's length follows from its last report and its steps since then.
@@ -63,9 +77,12 @@ func (m *Machine) recordMix(used []consensus.Source) {
 		if !s.Fresh || !t.open() || t.joined.Compares && t.latest.ID == 0 {
 			continue
 		}
-		steps := m.neighbours.progress[s.Peer].steps
+		if p := m.neighbours.progress[s.Peer]; p.steps > t.latest.Steps {
+			t.grown += float64(m.stepShare(p.stepTime) * float64(p.steps-t.latest.Steps))
+			t.latest.Steps = p.steps
+		}
 		if h.Mixed(t.latest); !lags {
-			h.Reached(m.now, t.latest.Length+steps-min(t.latest.Steps, steps))
+			h.Reached(m.now, t.latest.Length+uint64(min(t.grown, protocol.MaxLead)))
 		}
 	}
 }

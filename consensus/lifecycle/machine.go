@@ -133,6 +133,7 @@ func wrap(c Config, recipe *consensus.Machine, history *lineage.History) *Machin
 	m.config.Params, m.config.Connected = nil, nil
 	if m.guard = m.newGuard(); c.Lineage != 0 {
 		m.meetings = newMeetings(history, c.Connected)
+		m.meetings.heldBack = consensus.NoGain(o) != ""
 	}
 	return m
 }

@@ -17,13 +17,16 @@ type meetings struct {
 	with    map[consensus.Peer]*meeting
 	source  consensus.Lineage // trickle: of the donors from which the peer fetches; no ID: none is chosen
 	told    consensus.Lineage // the last update sent to all neighbours
+
+	heldBack bool // the recipe lets slow peers hold the average back; see stepShare
 }
 
 // meeting is the state of one link.
 type meeting struct {
 	joined      consensus.Joined // without Peer if only a report has arrived
 	own, theirs consensus.Lineage
-	latest      consensus.Lineage // theirs, or an update
+	latest      consensus.Lineage // theirs, or an update; its Steps are those counted in grown
+	grown       float64           // what the neighbour's steps have added to latest.Length
 	verdict     protocol.Verdict  // empty before theirs has arrived
 	early       []consensus.Message
 }
@@ -100,12 +103,12 @@ func (m *Machine) withhold(e consensus.Received) bool {
 		m.emit(consensus.Ignored{From: e.From, Reason: consensus.ReasonMalformed})
 	case isReport && r.Opening:
 		t = m.meetings.of(e.From)
-		t.theirs, t.latest = r, r
+		t.theirs, t.latest, t.grown = r, r, 0
 		m.chooseSource()
 		m.decide(e.From, t)
 	case isReport:
 		if t != nil && r.ID == t.theirs.ID {
-			t.latest = r
+			t.latest, t.grown = r, 0
 		}
 	case t == nil || t.open():
 		return false

@@ -296,3 +296,21 @@ func TestAPeerThatIsBehindDoesNotFetchFromItsFormerPartner(t *testing.T) {
 		r.requireVerdicts(0, protocol.Take, protocol.Give)
 	})
 }
+
+func TestTheLengthFollowsAModelThatASlowPeerHoldsBack(t *testing.T) {
+	for _, recipe := range []string{"pulse", "cutoff", "auto"} {
+		r := newScripts(t, recipe, 2, 2, func(r *run) {
+			r.config.Peers[1].Pace = func() consensus.Duration { return 4 * stepTime }
+		})
+		r.restart(0, true)
+		r.runFor(10)
+		r.restart(1, true)
+		r.runFor(2000)
+		_, steps := r.founder(0)
+		for _, peer := range r.Running() {
+			if length := float64(r.Machine(peer).Lineage().Length); math.Abs(length-steps) > steps/4 {
+				t.Errorf("%s: the model holds %.0f steps, and %s reports a length of %.0f", recipe, steps, peer, length)
+			}
+		}
+	}
+}

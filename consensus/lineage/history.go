@@ -1,6 +1,8 @@
 package lineage
 
 import (
+	"math"
+
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -18,6 +20,7 @@ const (
 // History follows the model of one peer.
 type History struct {
 	state protocol.LineageState
+	rest  float64 // the fraction of a step that the length lacks
 
 	rate       float64       // see protocol.Lineage.Rate
 	markedAt   protocol.Time // when the measurement of the rate began
@@ -64,13 +67,15 @@ func Valid(r protocol.Lineage) bool {
 // State returns what Restore needs.
 func (h *History) State() protocol.LineageState { return h.state }
 
-// Trained records a block of this peer that took the given time.
-func (h *History) Trained(now protocol.Time, steps int, took protocol.Duration) {
+// Trained records a block of this peer that took the given time. Each of its steps adds share to the length.
+func (h *History) Trained(now protocol.Time, steps int, share float64, took protocol.Duration) {
 	h.state.Alone += uint64(steps)
 	if h.state.Time += took; steps > 0 {
 		h.fetched = false
 	}
-	h.Reached(now, h.state.Length+uint64(steps))
+	whole, rest := math.Modf(h.rest + float64(share*float64(steps)))
+	h.rest = rest
+	h.Reached(now, h.state.Length+uint64(whole))
 }
 
 // Mixed records a mix with the estimate of a neighbour, of which r is the latest report.

@@ -14,7 +14,7 @@ const second = protocol.Time(protocol.Second)
 func train(h *History, steps int, step protocol.Duration) (now protocol.Time) {
 	for range steps {
 		now = now.Add(step)
-		h.Trained(now, 1, step)
+		h.Trained(now, 1, 1, step)
 	}
 	return now
 }
@@ -87,7 +87,7 @@ func TestTolerance(t *testing.T) {
 	if r := joiner.Report(now+60*second, Situation{}); r.Tolerance < 600 {
 		t.Errorf("after a fetch during which the donor took 600 steps, the tolerance is %d", r.Tolerance)
 	}
-	joiner.Trained(now+61*second, 1, protocol.Second)
+	joiner.Trained(now+61*second, 1, 1, protocol.Second)
 	for at, want := range map[Situation]uint64{
 		{}: minLead, {Recovers: true}: 100, {Keeps: true}: Unlimited,
 	} {

@@ -47,7 +47,7 @@ var adpsgdRecipe = definition{
 	},
 	build: func(o Options) engine.Policy {
 		a := &adpsgd{weight: requestWeight, rateCap: o.RateCap}
-		return engine.Policy{Rule: a, Wait: policy.NoWait, Mix: a, Link: a, SkipBusy: true}
+		return engine.Policy{Rule: a, Wait: policy.NoWait, Mix: a, Link: a, SkipBusy: true, MedianPace: true}
 	},
 	advise: func(o Options, w *warnings) {
 		w.add(o.RateCap > 2 && o.LocalSteps > longBlock/2, "W014 long-jumps",

@@ -137,6 +137,7 @@ func (p *pulse) policy(wait *policy.Quorum) engine.Policy {
 	}
 	return engine.Policy{
 		Rule: p, Wait: wait, Mix: policy.Latest{Damped: true}, Replace: true, SkipBusy: true, BypassLagging: true,
+		MedianPace: true,
 	}
 }
 

@@ -25,3 +25,16 @@ func TestMeetingsLoseNoModel(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestRareMeetings(t *testing.T) {
+	for name, root := range map[string]uint64{
+		"pulse, one side of a partition has a slow peer": 2962,
+		"pulse with a clock":                             1874,
+		"cutoff on slow links":                           2754,
+		"backup, a peer has gone far ahead alone":        5288,
+	} {
+		if o, err := TryMeeting(root); err != nil || len(o.Findings) > 0 {
+			t.Errorf("%s (seed %d): %v, error %v", name, root, o.Findings, err)
+		}
+	}
+}

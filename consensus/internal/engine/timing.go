@@ -57,6 +57,21 @@ func (m *Machine) MedianStep() protocol.Duration {
 	return m.timing.median
 }
 
+// AverageStep returns the time in which the average of the neighbourhood advances by one step, or 0 if it is unknown.
+// Slow peers hold the average back, unless the recipe makes up for that.
+func (m *Machine) AverageStep() protocol.Duration {
+	if m.policy.MedianPace || m.policy.Normalise || m.timing.Step == 0 {
+		return m.MedianStep()
+	}
+	peers, rate := 1.0, 1/float64(m.timing.Step)
+	for n := range m.Live() {
+		if n.StepTime > 0 {
+			peers, rate = peers+1, rate+1/float64(n.StepTime)
+		}
+	}
+	return protocol.Duration(peers / rate)
+}
+
 // MedianBlock returns the typical duration of a block in the neighbourhood, or 0 if it is unknown.
 func (m *Machine) MedianBlock() protocol.Duration {
 	median := m.MedianStep()
