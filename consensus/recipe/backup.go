@@ -64,7 +64,8 @@ func (c quorumCloser) TryClose(m *engine.Machine) bool {
 		m.Count(func(n *engine.Neighbour) bool { return n.Inbox.Finished(m.Round()) }) >= c.size(m.Degree())
 }
 
-// SyncRound reports a peer as late if too few neighbours remain in its round for a quorum.
+// SyncRound reports a peer as late if too few neighbours remain in its round for a quorum. A peer is also late if one
+// neighbour has gone far ahead alone, because that neighbour waits for a quorum in its own round.
 func (c quorumCloser) SyncRound(m *engine.Machine) policy.Progress {
 	remaining, latest := 0, m.Round()
 	for n := range m.Live() {
@@ -74,9 +75,8 @@ func (c quorumCloser) SyncRound(m *engine.Machine) policy.Progress {
 			remaining++
 		}
 	}
-	return policy.Progress{
-		Round: latest, Late: remaining < c.size(m.Degree()), Partitioned: latest > m.Round()+uint64(m.MaxAhead()),
-	}
+	partitioned := latest > m.Round()+uint64(m.MaxAhead())
+	return policy.Progress{Round: latest, Late: partitioned || remaining < c.size(m.Degree()), Partitioned: partitioned}
 }
 
 func (quorumCloser) ForceClose(*engine.Machine) {}
