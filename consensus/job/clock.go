@@ -16,6 +16,7 @@ import (
 type clock struct {
 	position float64
 
+	stays    bool // see Stay
 	running  bool
 	origin   protocol.Time // when the clock read base
 	base     float64
@@ -87,11 +88,15 @@ func (j *Job) advance(to float64) {
 	j.position = max(j.position, min(to, limit))
 }
 
+// Stay decides whether the clock ignores those of the neighbours. A peer that may yet continue with its own model must
+// not skip the part of the schedule that only theirs has been through.
+func (j *Job) Stay(stays bool) { j.stays = stays }
+
 // Follow moves the clock towards those of the neighbours.
 func (j *Job) Follow() {
 	var buffer [16]float64
 	claims := j.claims(buffer[:0])
-	if len(claims) == 0 {
+	if len(claims) == 0 || j.stays {
 		return
 	}
 	witnesses := max(j.config.Attackers, 1) // besides the one that is furthest ahead

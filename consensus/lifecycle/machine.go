@@ -156,6 +156,7 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	clear(m.effects)
 	m.now, m.effects = now, m.effects[:0]
 	if m.job != nil {
+		m.job.Stay(m.fetch != nil && !m.fetch.received)
 		m.job.Tick(now)
 	}
 	if m.meetings == nil || !m.meet(ev) {

@@ -259,6 +259,9 @@ func TestAPeerKeepsItsModelIfTheFetchFails(t *testing.T) {
 		if r.requireModel(1, 1, 500, 1400); r.Machine("p1").Lineage().ID != own {
 			t.Error("p1 has the lineage of a model that it never received")
 		}
+		if _, steps := r.founder(1); r.Machine("p1").Position() > steps+32 {
+			t.Errorf("the clock of p1 reads %.0f for a model of %.0f steps", r.Machine("p1").Position(), steps)
+		}
 	})
 }
 

@@ -32,6 +32,7 @@ func TestRareMeetings(t *testing.T) {
 		"pulse with a clock":                             1874,
 		"cutoff on slow links":                           2754,
 		"backup, a peer has gone far ahead alone":        5288,
+		"trickle, the donor stops before the first part": 7174,
 	} {
 		if o, err := TryMeeting(root); err != nil || len(o.Findings) > 0 {
 			t.Errorf("%s (seed %d): %v, error %v", name, root, o.Findings, err)
