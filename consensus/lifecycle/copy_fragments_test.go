@@ -1,6 +1,7 @@
 package lifecycle_test
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/topology"
+	"github.com/starling-ml/starling/vec"
 )
 
 // holder drives a machine whose parameters stay with its trainer, as the agent does for a script. The trainer runs an
@@ -22,6 +24,10 @@ type holder struct {
 	step    consensus.Duration
 	busy    consensus.Time // until the end of its step
 	ended   consensus.Time
+
+	survival  *float64 // that it reports for its updates
+	last      uint64   // the step after which its script evaluates and ends; 0: none
+	evaluates consensus.Duration
 }
 
 // holders is a network of them, in which every event takes a millisecond.
@@ -71,6 +77,11 @@ func (h *holders) step(p *holder, ev consensus.Event) {
 func (h *holders) execute(p *holder, effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.Train:
+		if p.last > 0 && p.machine.Steps() >= p.last {
+			p.busy = h.now.Add(p.evaluates)
+			h.at(p.busy, func() { h.step(p, consensus.Finish{}) })
+			return
+		}
 		p.busy = h.now.Add(p.step)
 		h.at(p.busy, func() { h.step(p, p.train(e)) })
 	case consensus.Access:
@@ -100,10 +111,10 @@ func (h *holders) execute(p *holder, effect consensus.Effect) {
 
 func (p *holder) train(block consensus.Train) consensus.Trained {
 	before := slices.Clone(p.params)
-	rate := p.bowl.Follow(block.Clock.Position, block.Clock.Gain)
+	rate := p.bowl.Follow(block.Clock.Position, max(block.Clock.Gain, 1))
 	loss, _ := p.bowl.Step(p.params)
 	done := consensus.Trained{
-		Block: block.Block, Steps: 1, Loss: loss,
+		Block: block.Block, Steps: 1, Loss: loss, Survival: p.survival,
 		Course: consensus.Course{Follows: true, Total: uint64(p.bowl.total), Rate: rate},
 	}
 	for _, r := range block.Sample {
@@ -115,7 +126,8 @@ func (p *holder) train(block consensus.Train) consensus.Trained {
 }
 
 // runInPlace trains a model of several fragments on a ring, and returns the peers once all have ended.
-func runInPlace(t *testing.T, total float64, speeds ...float64) (peers []*holder) {
+func runInPlace(t *testing.T, total float64, speeds []float64, change ...func(*lifecycle.Config, *holder)) []*holder {
+	var peers []*holder
 	const size = 2048
 	graph, err := topology.Generate(topology.Spec{Graph: "ring", N: len(speeds)})
 	if err != nil {
@@ -136,6 +148,9 @@ func runInPlace(t *testing.T, total float64, speeds ...float64) (peers []*holder
 			name: members[i], params: slices.Repeat([]float32{1}, size), store: fragment.NewStore(size),
 			bowl: &bowl{random: rand.New(rand.NewPCG(1, uint64(i))), total: total, peak: 0.02, noise: 10},
 			step: stepTime.Times(1 / speed),
+		}
+		for _, apply := range change {
+			apply(&c, p)
 		}
 		if p.machine, err = lifecycle.New(c); err != nil {
 			t.Fatal(err)
@@ -161,7 +176,7 @@ func TestModelsThatAreTrainedInPlaceEndAlike(t *testing.T) {
 		{[]float64{0.1, 1, 1, 1, 0.5}, 2},
 	} {
 		const total = 600
-		peers := runInPlace(t, total, c.speeds...)
+		peers := runInPlace(t, total, c.speeds)
 		for _, p := range peers {
 			if sooner := total * float64(stepTime) / float64(p.ended); p.ended == 0 || sooner < c.sooner {
 				t.Errorf("%v: %s ends %.2f times sooner", c.speeds, p.name, sooner)
@@ -169,6 +184,48 @@ func TestModelsThatAreTrainedInPlaceEndAlike(t *testing.T) {
 			if !slices.Equal(p.params, peers[0].params) {
 				t.Errorf("%v: the model of %s differs", c.speeds, p.name)
 			}
+		}
+	}
+}
+
+// endApart lets p0 evaluate for the time of some steps before it ends, while p1 takes those steps. Their data pull the
+// model towards 110 and 90. It returns the means of their final models, less 100.
+func endApart(t *testing.T, pause, survival float64) (means []float64) {
+	peers := runInPlace(t, 1e9, equal(2), func(c *lifecycle.Config, p *holder) {
+		c.Clock, c.Tensors = false, []vec.Range{{Hi: c.InPlace}}
+		p.survival, p.last, p.evaluates = &survival, 400, stepTime.Times(pause)
+		if p.bowl.centre, p.bowl.noise = 110, 1; p.name == "p1" {
+			p.bowl.centre, p.last, p.evaluates = 90, 400+uint64(pause), 0
+		}
+	})
+	for _, p := range peers {
+		if p.ended == 0 {
+			t.Fatalf("%s has not ended", p.name)
+		}
+		sum := 0.0
+		for _, v := range p.params {
+			sum += float64(v)
+		}
+		means = append(means, sum/float64(len(p.params))-100)
+	}
+	return means
+}
+
+func TestTheFinalExchangesRemoveTheDriftOfANeighbourThatTrainedLonger(t *testing.T) {
+	for _, pause := range []float64{0, 10, 40} {
+		if means := endApart(t, pause, 0); max(math.Abs(means[0]), math.Abs(means[1])) > 0.4 { // two steps
+			t.Errorf("after a pause of %v steps the peers end at %.2f, want 0", pause, means)
+		}
+	}
+}
+
+func TestAFinishingPeerDoesNotUndoItsNeighboursProgress(t *testing.T) {
+	for name, c := range map[string]struct{ pause, survival float64 }{
+		"updates do not cancel": {40, 1}, "the pause is long": {200, 0},
+	} {
+		alone := -10 * (1 - math.Pow(0.98, c.pause))
+		if means := endApart(t, c.pause, c.survival); max(means[0], means[1]) > 0.75*alone {
+			t.Errorf("%s: the peers end at %.2f, and p1 had reached %.2f", name, means, alone)
 		}
 	}
 }

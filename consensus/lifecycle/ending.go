@@ -118,7 +118,7 @@ func (f *fragmentEnding) begin(m *Machine, e *ending) {
 	if !e.average {
 		return
 	}
-	m.forward(consensus.Finish{})
+	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts()})
 	neighbours := len(m.neighbours.progress)
 	if f.averages = m.recipe.Finishing() && neighbours > 0; f.averages {
 		m.emit(consensus.Averaging{Neighbours: neighbours})

@@ -132,7 +132,10 @@ type Refetch struct{}
 // Finish is the event that training has ended. It abandons the block in flight. A machine of recipe trickle exchanges
 // every fragment a last time and then stops; see consensus.Machine.Finishing. A machine of package lifecycle takes the
 // final average of any recipe, and then emits Ended.
-type Finish struct{}
+type Finish struct {
+	// Drifts tells a machine of recipe trickle that the peers' updates mostly cancel. Package lifecycle sets it.
+	Drifts bool
+}
 
 // Fetched observes the progress of a joining peer, which has Done of Of fragments.
 type Fetched struct {

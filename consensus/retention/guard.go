@@ -65,6 +65,9 @@ func (r *Guard) Joined(steps uint64) { r.together = steps }
 // Anchored reports whether training is constrained.
 func (r *Guard) Anchored() bool { return r.anchor != nil }
 
+// Drifts reports whether mixing cancels most of this peer's updates, as measured in place.
+func (r *Guard) Drifts() bool { return r.config.InPlace && r.high }
+
 // AnchorDue reports whether the peer is alone and the next block will be the first that is constrained.
 func (r *Guard) AnchorDue() bool { return r.high && r.anchor == nil && r.Alone() }
 

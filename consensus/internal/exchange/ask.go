@@ -178,6 +178,9 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 			n.rtt = rtt
 		}
 		share, gain := m.propose(n)
+		if s, ok := m.driftShare(n, a.index); ok {
+			share, gain = s, 0
+		}
 		m.send(n, protocol.Fragment{
 			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data,
 			Behind: m.behind(n, a.index), Share: share, Gain: gain,
@@ -248,6 +251,9 @@ func (m *Machine) markMet(n *neighbour, index int) {
 		m.period += (m.now.Sub(last) - m.period) / protocol.Duration(4*m.layout.Count)
 	}
 	n.met[index], m.fragments[index].last, m.fragments[index].partner = m.now, m.now, n.name
+	if m.phase == protocol.PhaseTraining {
+		m.fragments[index].round = max(m.round, min(n.round, maxAdopted))
+	}
 }
 
 func (m *Machine) cancelAsk(a *ask) {

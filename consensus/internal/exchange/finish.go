@@ -9,7 +9,8 @@ import (
 // finish is the state of the final average.
 type finish struct {
 	began, progress protocol.Time
-	parts           int // see noteServed
+	parts           int  // see noteServed
+	drifts          bool // see driftShare
 }
 
 const (
@@ -20,6 +21,8 @@ const (
 	minPatience, maxPatience = 5 * protocol.Second, 60 * protocol.Second
 	// maxFinalCopies bounds how many times over a finishing peer sends its model to joining neighbours.
 	maxFinalCopies = 16
+	// driftLead is the inverse of the share of the run up to which a peer's lead may be drift rather than progress.
+	driftLead = 8
 	// finishTimeout bounds the final average.
 	finishTimeout = 600 * protocol.Second
 )
@@ -27,14 +30,26 @@ const (
 // Finishing reports whether the final average is in progress.
 func (m *Machine) Finishing() bool { return m.phase == protocol.PhaseFinishing && !m.stopped }
 
-func (m *Machine) beginFinish() {
+func (m *Machine) beginFinish(drifts bool) {
 	if m.stopped = m.phase == protocol.PhaseJoining || !m.started; m.stopped || m.Finishing() {
 		return
 	}
 	m.cancelBlock()
+	drifts = drifts && m.heard <= m.round+m.round/driftLead
+	m.missed = m.missed && !drifts
 	m.recordMissed()
-	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now}
+	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now, drifts: drifts}
 	m.announce()
+}
+
+// driftShare returns the fraction of the difference by which a finishing peer moves towards n, if their updates mostly
+// cancel. A neighbour that has trained longer since the fragment's last exchange, as when this peer's script evaluates
+// before it ends, has then only moved towards its own data. Weights inverse to the two periods remove that drift.
+func (m *Machine) driftShare(n *neighbour, index int) (share float32, ok bool) {
+	last := m.fragments[index].round
+	own, theirs := m.round-min(last, m.round), n.round-min(last, n.round)
+	ok = m.finish.drifts && own != theirs && max(own, theirs) <= m.round/driftLead
+	return float32(own) / float32(max(own+theirs, 1)), ok
 }
 
 func (m *Machine) countFinal(n *neighbour, f *fragmentState) {
@@ -42,7 +57,7 @@ func (m *Machine) countFinal(n *neighbour, f *fragmentState) {
 		return
 	}
 	f.finals, m.finish.progress = f.finals+1, m.now
-	if n.phase == protocol.PhaseTraining && f.lag.exchanges == 0 {
+	if n.phase == protocol.PhaseTraining && f.lag.exchanges == 0 && !m.finish.drifts {
 		f.finals = finalExchanges
 	} else if len(m.neighbours) == 1 { // a pair needs only to remove the rounding error
 		f.finals++

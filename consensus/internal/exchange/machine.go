@@ -76,6 +76,7 @@ type fragmentState struct {
 	promised int           // promises that have no task yet
 	answers  int           // since the last ask
 	last     protocol.Time // of the last exchange
+	round    uint64        // of the last exchange before the final average
 	partner  protocol.Peer // in the last exchange
 	finals   int           // progress of the final average
 	lag      lag
@@ -184,7 +185,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	case protocol.Refetch:
 		m.refetch()
 	case protocol.Finish:
-		m.beginFinish()
+		m.beginFinish(ev.Drifts)
 	case protocol.Leaving:
 		m.cancelBlock()
 		m.stopped = true

@@ -3,6 +3,7 @@ package exchange
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -58,6 +59,7 @@ func ramp(x, lo, hi, low, high float64) float64 {
 
 // settle returns the fraction of the difference by which this peer moves when it answers p, and its gain.
 func (m *Machine) settle(p *promise) (share, gain float32) {
+	drift, drifts := m.driftShare(p.from, p.index)
 	switch behind := m.behind(p.from, p.index); {
 	case m.config.Attackers > 0: // an attacker proposes whatever gives it weight
 		return 0.5, 0
@@ -65,6 +67,9 @@ func (m *Machine) settle(p *promise) (share, gain float32) {
 		return 1, 0
 	case p.ask.Behind && !behind:
 		return 0, 0
+	case drifts:
+		return drift, 0
+	case p.from.phase == protocol.PhaseFinishing && p.ask.Share < 0.5: // it may have asked by driftShare
 	case m.slowness(p.from) > slowRatio: // a slower peer asks when it finishes, and does not enlarge its progress
 		share, gain = m.propose(p.from)
 		return share / max(gain, 1), 0
