@@ -41,21 +41,23 @@ def type_of(name: str, array: Any) -> str:
     return DTYPES[dtype]
 
 
-def policy_of(name: str, dtype: str, policies: Mapping[str, str] | None) -> str:
+def _choose(name: str, dtype: str, policies: Mapping[str, str] | None) -> str:
     """Return the policy of the first pattern that a name matches; else numbers with fractions are averaged."""
     for pattern, policy in (policies or {}).items():
         if fnmatchcase(name, pattern):
-            return "keep" if policy == COPY else policy
-    return "average" if "F" in dtype else "keep"
+            return policy
+    return "average" if "F" in dtype else COPY
+
+
+def policy_of(name: str, dtype: str, policies: Mapping[str, str] | None) -> str:
+    """Return the policy that the agent is told."""
+    policy = _choose(name, dtype, policies)
+    return "keep" if policy == COPY else policy
 
 
 def copies_of(tensors: Sequence[Tensor], policies: Mapping[str, str] | None) -> list[str]:
-    """Return the names of the kept tensors, except those that the script itself has given the policy keep."""
-
-    def given(name: str) -> str:
-        return next((policy for pattern, policy in (policies or {}).items() if fnmatchcase(name, pattern)), COPY)
-
-    return [t.name for t in tensors if t.policy == "keep" and given(t.name) == COPY]
+    """Return the names of the tensors with the policy copy."""
+    return [t.name for t in tensors if _choose(t.name, t.dtype, policies) == COPY]
 
 
 def check_policies(policies: Mapping[str, str] | None, tensors: Sequence[Tensor]) -> None:
