@@ -15,14 +15,19 @@ class Restarts:
         monkeypatch.chdir(folder)
 
     @contextmanager
-    def process(self, saves=True):
-        """Serve one session. Without saves, its steps count and its state is lost, as after a kill."""
+    def process(self, saves=True, weights=None):
+        """Serve one session. Without saves, its steps count and its state is lost, as after a kill.
+
+        If weights is given, joining sets all parameters to that number.
+        """
 
         def talk(a):
             a.welcome()
             a.expect("step")
             if self.state:
                 a.link.send("restore", self.state, step=self.steps)
+            if weights is not None:
+                a.memory.view("float32")[:] = weights
             a.go(step=self.steps)
             while (message := a.link.read())[0]["kind"] != "bye":
                 if message[0]["kind"] == "step":

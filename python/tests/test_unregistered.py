@@ -62,12 +62,25 @@ class Owner:
         self.ema = copy.deepcopy(model).requires_grad_(False)
 
 
+class ModelEMA(Owner):
+    """The layout of YOLO's average, whose decay grows with the number of updates."""
+
+    def __init__(self, model):
+        super().__init__(model)
+        self.updates = 0
+
+    def update(self, model):
+        follow(self.ema.parameters(), model)
+        self.updates += 1
+
+
 # How to create an average of a model, how to update it, and how to read it.
 AVERAGES = {
     "AveragedModel": (AveragedModel, AveragedModel.update_parameters, lambda a: a.state_dict()),
     "deepcopy": (copy.deepcopy, lambda a, m: follow(a.parameters(), m), lambda a: a.state_dict()),
     "one layer": (lambda m: copy.deepcopy(m[0]), lambda a, m: follow(a.parameters(), m), lambda a: a.state_dict()),
     "attribute": (Owner, lambda a, m: follow(a.ema.parameters(), m), lambda a: a.ema.state_dict()),
+    "counted": (ModelEMA, ModelEMA.update, lambda a: [*a.ema.parameters(), torch.tensor(a.updates)]),
     "shadow_params": (Shadows, Shadows.update, lambda a: [*a.shadow_params, torch.tensor(a.num_updates)]),
     "dict": (lambda m: copy.deepcopy(m.state_dict()), lambda a, m: follow(a.values(), m), lambda a: a),
 }
@@ -92,6 +105,42 @@ def test_an_average_continues(run, caplog, kind):
         first, _ = script(3)
     torch.testing.assert_close(first, last, rtol=0, atol=0)
     assert caplog.text == ""
+
+
+@pytest.mark.parametrize("kind", AVERAGES)
+def test_an_average_of_a_joining_peer_starts_from_the_runs_model(run, caplog, kind):
+    create, update, read = AVERAGES[kind]
+    model = network()
+    other, reference, target = create(model), copy.deepcopy(model), copy.deepcopy(model[0])
+    initial = model[0].weight.detach().clone()
+    with run.process(weights=0.25):
+        optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 0), model)
+        assert target.weight.unique().tolist() == [0.25]
+        for _ in range(3):
+            step(model, optimizer)
+            update(other, model)
+    tensors = read(other).values() if isinstance(read(other), dict) else read(other)
+    assert {value for t in tensors if t.dim() for value in t.unique().tolist()} == {0.25}
+    assert reference[0].weight.equal(initial) and caplog.text == ""
+
+
+def test_a_restart_does_not_renew_a_slow_average(run):
+    def script():
+        torch.manual_seed(0)
+        model = network()
+        slow, first = copy.deepcopy(model), None
+        optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 0), model)
+        for _ in range(3):
+            step(model, optimizer)
+            first = copy.deepcopy(slow.state_dict()) if first is None else first
+            slow[0].weight.data.add_(0.001)
+        return first["0.weight"], slow[0].weight
+
+    with run.process():
+        _, last = script()
+    with run.process(weights=0.25):
+        first, end = script()
+    assert first.equal(last) and torch.allclose(end, last + 0.003, atol=1e-6)
 
 
 def test_an_average_that_is_rebuilt_in_each_step_is_known_by_its_name(run):

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import logging
 import re
+from collections.abc import Iterator
 from typing import Any, ClassVar
 
 import torch
 
+from .._hooks.variables import attributes
 from .watch import sample
 
 log = logging.getLogger("starling")
 
 # Matches the name of a class or a variable that holds an average.
 AVERAGER = re.compile(r"[Aa]verag|(EMA|Ema|(?<![a-z])(avg|ema|shadow|swa))(?![a-z])")
+TARGET = re.compile(r"target", re.IGNORECASE)
+# The attributes in which an averager counts its updates.
+COUNTER = re.compile(r"_?((n|num)_(updates|averaged|models)|updates|(update_)?count(er)?|(optimization_)?step|n|t)")
 MIN_COSINE = 0.5  # between an average and the parameters; gradients and moments have about 0
 
 
@@ -119,9 +124,11 @@ class Copy(Holder):
     therefore takes no space in checkpoints.
     """
 
-    def __init__(self, value: Any, name: str, originals: Originals) -> None:
+    def __init__(self, value: Any, name: str, originals: Originals, owner: Any) -> None:
+        """owner is the object that updates the copy, or None. Its count of updates may set the decay."""
         super().__init__(value)
         self._originals = originals
+        self._fields = attributes(owner)
         self._first = self._samples()
         self._changed = bool(AVERAGER.search(f"{type(value).__name__} {name}"))
 
@@ -132,12 +139,19 @@ class Copy(Holder):
         own = {name: t for (name, t), keep in zip(own.items(), trained) if keep}
         return {**own, **self._originals.foreign(self.value.named_buffers())}
 
-    def has_state(self) -> bool:
+    def is_updated(self) -> bool:
+        """Report whether the script updates the copy."""
         self._changed = self._changed or self.restored or self._samples() != self._first
         return self._changed
 
+    def has_state(self) -> bool:
+        return self.is_updated()
+
     def state(self) -> dict[str, Any]:
-        return {"tensors": {name: t.detach() for name, t in self.tensors().items()}}
+        return {"tensors": {name: t.detach() for name, t in self.tensors().items()}, "counters": self._counters()}
+
+    def _counters(self) -> dict[str, int]:
+        return {key: n for key, n in self._fields.items() if type(n) is int and COUNTER.fullmatch(key)}
 
     def load(self, state: dict[str, Any]) -> None:
         now, saved = self.tensors(), state["tensors"]
@@ -148,6 +162,7 @@ class Copy(Holder):
             raise ValueError("its tensors had other names")
         for name in now.keys() & saved.keys():
             now[name].data.copy_(saved[name])  # autograd must not notice, since a backward pass may be pending
+        self._fields.update({key: n for key, n in state.get("counters", {}).items() if key in self._counters() and n})
 
     def _samples(self) -> bytes:
         tensors = [t for t in self.tensors().values() if t.is_floating_point() and t.dim()]
@@ -157,8 +172,6 @@ class Copy(Holder):
 class Shadow(Copy):
     """A list or dict of tensors that follow the parameters, alone or as the attribute shadow_params of an averager."""
 
-    COUNTERS = ("num_updates", "optimization_step")  # of torch_ema and diffusers
-
     def tensors(self) -> dict[str, Any]:
         parts = getattr(self.value, "shadow_params", self.value)
         return {str(key): t for key, t in (parts.items() if isinstance(parts, dict) else enumerate(parts))}
@@ -166,17 +179,7 @@ class Shadow(Copy):
     def has_state(self) -> bool:
         if self.restored or hasattr(self.value, "shadow_params"):
             return True
-        return super().has_state() and self._originals.resembles(list(self.tensors().values()))
-
-    def state(self) -> dict[str, Any]:
-        counters = {key: getattr(self.value, key) for key in self.COUNTERS if hasattr(self.value, key)}
-        return {**super().state(), "counters": counters}
-
-    def load(self, state: dict[str, Any]) -> None:
-        super().load(state)
-        for key, count in state["counters"].items():
-            if key in self.COUNTERS and None not in (count, getattr(self.value, key, None)):
-                setattr(self.value, key, count)
+        return self.is_updated() and self._originals.resembles(list(self.tensors().values()))
 
 
 class Originals:
@@ -185,13 +188,26 @@ class Originals:
     def __init__(self, model: Any) -> None:
         self.modules = {id(module) for module in model.modules()}
         self._own = {id(t) for t in (*model.parameters(), *model.buffers())}
-        self._layers: dict[Any, list[list[Any]]] = {}
+        self._layers: dict[Any, list[Any]] = {}  # modules, by the shapes of their parameters
         for module in model.modules():
             if parameters := list(module.parameters()):
-                self._layers.setdefault(_shapes(parameters), []).append(parameters)
+                self._layers.setdefault(_shapes(parameters), []).append(module)
         parameters = list(model.parameters())
         trained = [p for p in parameters if p.requires_grad]
         self._lists = {_shapes(each): each for each in (parameters, trained, _persistent(model)) if each}
+
+    def candidates(self, copy: Copy) -> Iterator[list[tuple[Any, Any]]]:
+        """For each part of the model that a copy may be of, yield its tensors, each paired with the original."""
+        if isinstance(copy, Shadow):
+            tensors = list(copy.tensors().values())
+            yield list(zip(tensors, self._lists.get(_shapes(tensors), ())))
+            return
+        own = self.foreign(copy.value.named_parameters())
+        buffers = self.foreign(copy.value.named_buffers())
+        for part in self._layers.get(_shapes(list(own.values())), ()):
+            prefix = next(iter(own)).removesuffix(next(part.named_parameters())[0])
+            pairs = [(buffers.get(prefix + name), t) for name, t in part.named_buffers()]
+            yield [*zip(own.values(), part.parameters()), *(pair for pair in pairs if _are_alike(*pair))]
 
     def foreign(self, named: Any) -> dict[str, Any]:
         """Return the named tensors that are not the model's."""
@@ -203,7 +219,8 @@ class Originals:
 
     def trained(self, copies: list[Any]) -> list[bool]:
         """Report for each of such parameters whether its original is trained."""
-        return [any(p.requires_grad for p in same) for same in zip(*self._layers.get(_shapes(copies), ()))]
+        parts = [part.parameters() for part in self._layers.get(_shapes(copies), ())]
+        return [any(p.requires_grad for p in same) for same in zip(*parts)]
 
     def is_shadow(self, parts: Any) -> bool:
         """Report whether a list or dict has a copy of each parameter, of each trained one, or of the state_dict."""
@@ -225,6 +242,54 @@ class Originals:
         return bool(a @ b > MIN_COSINE * ((a @ a) * (b @ b)).sqrt())
 
 
+class Stale:
+    """Finds the copies that a script has made of its own initial weights, which joining has replaced.
+
+    An average or a target network must start from the run's model instead. A frozen reference model stays as it is.
+    """
+
+    def __init__(self, model: Any) -> None:
+        """Remember the initial weights."""
+        self._parameters = [p for p in model.parameters() if p.requires_grad and _is_plain(p)]
+        self._initial = {id(p): _values(p) for p in self._parameters}
+        self._copies: list[tuple[Copy, list[tuple[Any, Any]]]] = []
+
+    def was_replaced(self) -> bool:
+        """Report whether the model has other weights than its initial ones."""
+        return not all(_values(p).equal(self._initial[id(p)]) for p in self._parameters)
+
+    def add(self, name: str, copy: Copy, originals: Originals) -> None:
+        """Take note of a copy if it is stale. If its name says that it follows the model, renew it at once."""
+        for pairs in originals.candidates(copy):
+            if (trained := self._trained(pairs)) and all(own.equal(initial) for own, initial, _ in trained):
+                if copy.is_updated() or TARGET.search(name):
+                    _renew(pairs)
+                else:
+                    self._copies.append((copy, pairs))
+                return
+
+    def renew_updated(self) -> None:
+        """Renew the copies that the script has begun to move towards the model."""
+        for copy, pairs in self._copies:
+            own, initial, now = map(torch.cat, zip(*self._trained(pairs)))
+            if not own.equal(initial) and (own - initial).norm() < (own - now).norm() and copy.is_updated():
+                _renew(pairs)
+
+    def forget(self) -> None:
+        """Leave the remaining copies as they are."""
+        self._copies, self._parameters, self._initial = [], [], {}
+
+    def _trained(self, pairs: list[tuple[Any, Any]]) -> list[tuple[Any, Any, Any]]:
+        """Return samples of each copy of a trained parameter, and of the original's initial and current values."""
+        return [(_values(t), self._initial[id(p)], _values(p)) for t, p in pairs if id(p) in self._initial]
+
+
+def _renew(pairs: list[tuple[Any, Any]]) -> None:
+    for t, original in pairs:
+        if _are_alike(t, original):
+            t.data.copy_(original.data)
+
+
 def _persistent(model: Any) -> list[Any]:
     """List the tensors of the state_dict without calling it, which is collective for a sharded model."""
     return [
@@ -242,6 +307,10 @@ def _shapes(tensors: list[Any]) -> tuple[Any, ...]:
 def _is_plain(t: Any) -> bool:
     """Report whether an object is a dense tensor with values, all of them in this process."""
     return type(t) in (torch.Tensor, torch.nn.Parameter) and t.layout == torch.strided and not t.is_meta
+
+
+def _are_alike(a: Any, b: Any) -> bool:
+    return _is_plain(a) and _is_plain(b) and a.shape == b.shape and 0 not in a.stride()
 
 
 def _values(t: Any) -> Any:

@@ -10,7 +10,7 @@ import torch
 
 from .._hooks import variables
 from . import rates
-from .holders import Accountant, Copy, Holder, Originals, Plateau, Scaler, Shadow
+from .holders import AVERAGER, Accountant, Copy, Holder, Originals, Plateau, Scaler, Shadow
 
 TRAINERS = ("transformers", "lightning", "pytorch_lightning")
 CONTAINERS = (torch.nn.ModuleDict, torch.nn.ModuleList)
@@ -29,6 +29,7 @@ class Survey:
         self.optimizers: dict[str, Any] = {}
         self._schedulers: dict[str, Any] = {}
         self._modules: dict[str, Any] = {}  # with parameters that are neither the model's nor copies
+        self._averagers: dict[str, Any] = {}
         self._trainer: Any = None
         variables.search(self._visit)
 
@@ -37,6 +38,8 @@ class Survey:
         cls, stored = type(value), variables.attributes(value)
         if issubclass(cls, torch.Tensor):
             return False
+        if AVERAGER.search(f"{cls.__name__} {name.rpartition('.')[2]}") or "shadow_params" in stored:
+            self._averagers.setdefault(name, value)
         if issubclass(cls, torch.nn.Module):
             return self._visit_module(name, value)
         if issubclass(cls, torch.optim.Optimizer):
@@ -71,6 +74,14 @@ class Survey:
             return True
         self._modules.setdefault(name, module)
         return False
+
+    def holder(self, name: str) -> Holder:
+        """Return a new holder of a listed object."""
+        kind, value = self.holders[name]
+        if not issubclass(kind, Copy):
+            return kind(value)
+        owner = self._averagers.get(name.rpartition(".")[0], self._averagers.get(name))
+        return kind(value, name, self._originals, owner)
 
     def is_registered(self, value: Any) -> bool:
         """Report whether the script has added an object to the mesh's state, or something that contains it."""

@@ -7,7 +7,7 @@ from typing import Any
 
 from .._hooks import variables
 from ..state import State
-from .holders import Accountant, Copy, Holder, Originals, Scaler
+from .holders import Accountant, Copy, Holder, Originals, Scaler, Stale
 from .survey import Survey, advice
 
 log = logging.getLogger("starling")
@@ -25,6 +25,7 @@ class Unregistered:
     def __init__(self, model: Any, state: State) -> None:
         self._model, self._state = model, state
         self._originals: Originals | None = None
+        self._stale = Stale(model)
         self._holders: dict[str, Holder] = {}
         self._saved: dict[str, dict[str, Any]] = {}  # of objects that have not been found yet
         self._saved_at = 0  # the peer's step at which that state was saved
@@ -40,6 +41,7 @@ class Unregistered:
         if self._joined:
             return
         self._joined = True
+        self._find_stale()
         earlier = self._state._earlier.get(PART)
         if isinstance(earlier, Unregistered):  # an earlier session of this process
             self._holders, self._steps = earlier._holders, EARLY_STEPS
@@ -48,6 +50,16 @@ class Unregistered:
             self._resumed_at = position
             self._state.add(**{PART: self})
             self.restore_early()
+
+    def _find_stale(self) -> None:
+        with variables.SEARCH.guard():
+            if self._stale.was_replaced():
+                survey, originals = self._survey()
+                for name in survey.holders:
+                    if isinstance(holder := survey.holder(name), Copy):
+                        self._stale.add(name, holder, originals)
+        if self._state.resumed:  # restoring a copy would look like an update
+            self._stale.forget()
 
     def restore_early(self) -> None:
         """Restore the objects that exist before the first step. The loop may use them first, or may take no step."""
@@ -61,7 +73,10 @@ class Unregistered:
         self._steps += 1
         if self._steps & (self._steps - 1):
             return
+        with variables.SEARCH.guard():
+            self._stale.renew_updated()
         if self._steps == 2 * EARLY_STEPS:  # only a warning needs these states now
+            self._stale.forget()
             self._saved = {name: {**saved, "tensors": {}} for name, saved in self._saved.items()}
         survey = self._search()
         if survey and self._resumed_at and self._steps == 1:
@@ -92,21 +107,23 @@ class Unregistered:
 
     def _search(self) -> Survey | None:
         with variables.SEARCH.guard():
-            self._originals = self._originals or Originals(self._model)
-            survey = Survey(self._originals, [part for part in self._state._parts.values() if part is not self])
-            self._update(survey, self._originals)
+            survey, _ = self._survey()
+            self._update(survey)
             return survey
         return None
 
-    def _update(self, survey: Survey, originals: Originals) -> None:
+    def _survey(self) -> tuple[Survey, Originals]:
+        originals = self._originals = self._originals or Originals(self._model)
+        return Survey(originals, [part for part in self._state._parts.values() if part is not self]), originals
+
+    def _update(self, survey: Survey) -> None:
         found = {id(value) for _, value in survey.holders.values()}
         # An object with state stays, because the stack is gone when a script exits.
         self._holders = {name: h for name, h in self._holders.items() if id(h.value) in found or h.has_state()}
         known = {id(holder.value) for holder in self._holders.values()}
-        for name, (kind, value) in survey.holders.items():
+        for name, (_, value) in survey.holders.items():
             if id(value) not in known:
-                holder = kind(value, name, originals) if issubclass(kind, Copy) else kind(value)
-                self._holders[name] = holder
+                holder = self._holders[name] = survey.holder(name)
                 self._restore(name, holder, survey)
         for name, holder in list(self._holders.items()):
             if isinstance(holder, Accountant):  # even a registered one may lack the last steps before a kill
