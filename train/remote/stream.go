@@ -28,7 +28,7 @@ func (t *Trainer) RestoreState(step uint64, r io.Reader, size int64) error {
 	return t.stream(Message{Kind: "restore", Place: &Place{Step: step}}, r, size)
 }
 
-// stream sends a message whose blob is the next size bytes of r.
+// stream sends a message whose blob is the next size bytes of r. An error of r disconnects the trainer.
 func (t *Trainer) stream(m Message, r io.Reader, size int64) error {
 	l := t.link
 	if l.hasEnded() {
@@ -37,7 +37,7 @@ func (t *Trainer) stream(m Message, r io.Reader, size int64) error {
 	l.setStreaming(true)
 	defer l.setStreaming(false)
 	if err := m.writeFrom(l.conn, r, size); err != nil {
-		return t.explain(l.end(fmt.Errorf("restore its state: %w", err)))
+		return t.explain(l.end(fmt.Errorf("send %s: %w", m.Kind, err)))
 	}
 	return nil
 }
