@@ -208,8 +208,16 @@ var python = []Entry{
 		"Save the model in the script.",
 	},
 	{
+		"the data have", "The data lack some of the model's classes, so a peer may number the others differently.",
+		"Number the classes by one list on all peers, and pass it as the fact labels.",
+	},
+	{
 		"the data split differs from that before the restart", "Rows that are held out now were trained on.",
 		"Give the split a seed, and start anew with --fresh.",
+	},
+	{
+		"the fixed tensor", "A tensor that Starling does not copy differs from that with which the model was trained.",
+		"If the script draws it at random, make it a buffer or set a seed. Otherwise give it the policy keep.",
 	},
 	{
 		"the mesh closed without the final average", "A rank of the process group failed.",

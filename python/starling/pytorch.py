@@ -20,7 +20,7 @@ from ._agent import facts as words
 from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
-from ._torch import advice, base, buffers, invariants, meaning, optimizers, pretrained, ranks
+from ._torch import advice, base, buffers, invariants, meaning, optimizers, pretrained, ranks, sketches
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_plain, is_statistic
 from .link import Link, Refused
 from .mesh import Mesh
@@ -160,7 +160,8 @@ class Module(Model):
             found.append(Tensor(name, tuple(t.shape), DTYPES.get(_short(t.dtype), ""), policy))
             self._add(found[-1], owner, key)
         names = {t.name for t in found}
-        check_policies(policies, found + [Tensor(n, (), "", "") for n, _, _ in buffers.slots(module) if n not in names])
+        others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
+        check_policies(policies, found + [Tensor(name, (), "", "") for name in others if name not in names])
         if not self._versions:
             self.base = {}
         self._watch_buffers(rules, names - {t.name for t in self.tensors})
@@ -220,7 +221,7 @@ class Module(Model):
         """Return the fields of attach. The first call reads the whole base, and is collective if that is sharded."""
         if self._description is None:
             own = [self._tensor(i) for i, t in enumerate(self.tensors) if t.policy == "keep"]
-            found = meaning.find(self._module, [t for t in own if isinstance(t, nn.Parameter)])
+            found = meaning.find(self._module, [t for t in own if isinstance(t, nn.Parameter)], self._facts or ())
             fields = {
                 "base": base.describe(self.base, self.chunks, len(self.tensors)),
                 "ignored": self._ignored,

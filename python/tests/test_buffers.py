@@ -17,9 +17,9 @@ def holding(persistent=True, **buffers):
     return model
 
 
-def settled(model):
+def settled(model, policies=None):
     """Return the Module of a model in shared memory, and the agent's views by name."""
-    module = Module(model)
+    module = Module(model, policies)
     memory, offsets = bytearray(4096 * len(module.tensors)), range(0, 4096 * len(module.tensors), 4096)
     module.settle(memory, offsets, live=True)
     module.after_turn(changed=True, final=False)
@@ -91,6 +91,42 @@ def test_a_donor_cannot_reshape_a_constant(value):
     file, _ = Module(holding(persistent=False, features=value, unknown=value.clone())).save_buffers()
     assert Module(model).load_buffers(b"".join(file), "b") == {}
     assert model.features.tolist() == [0] * 4
+
+
+class Features(nn.Linear):
+    """Has a random tensor that is not copied, a table, and a recurrent state."""
+
+    def __init__(self, kind, seed, table=torch.float32):
+        super().__init__(2, 3)
+        self.kind, self.draw = kind, torch.randn(8, 4, generator=torch.Generator().manual_seed(seed)).clone
+        self.table, self.state = torch.arange(5000.0).sin().to(table), torch.randn(4)
+        if kind == "attribute":
+            self.random = self.draw()
+        else:
+            initial = {"complex": self.draw() * 1j, "filled": torch.zeros(8, 4)}.get(kind)
+            self.register_buffer("random", initial, persistent=kind == "added")
+
+    def run(self, module, steps):
+        if self.kind not in ("attribute", "complex"):
+            self.random = self.draw()
+        for _ in range(steps):
+            self.state = torch.randn(4)
+            turn(module)
+
+
+@pytest.mark.parametrize("kind", ["attribute", "complex", "lazy", "added", "filled"])
+@pytest.mark.parametrize(("seed", "policies", "warns"), [(1, None, 1), (0, None, 0), (1, {"random": "keep"}, 0)])
+def test_a_random_tensor_that_is_not_copied_is_compared(caplog, kind, seed, policies, warns):
+    donor, joiner = Features(kind, 0), Features(kind, seed, torch.bfloat16)
+    module = settled(donor)[0]
+    assert module.describe()["buffers"]
+    donor.run(module, 1)
+    file = b"".join(module.save_buffers()[0])
+    module = settled(joiner, policies)[0]
+    module.load_buffers(file, "lab-2")
+    joiner.run(module, 9)
+    assert len(caplog.messages) == warns
+    assert caplog.text.count('the fixed tensor "random" has other values here than in the model of lab-2') == warns
 
 
 def test_the_policy_keep_holds_for_a_non_persistent_buffer():

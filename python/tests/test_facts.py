@@ -3,6 +3,8 @@
 import gc
 import re
 import shutil
+from collections import Counter
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -65,6 +67,40 @@ def test_attributes_of_a_module_are_found():
     model = nn.Sequential(nn.Embedding(3, 4), nn.Linear(4, 2))
     model.classes, model.stoi = ["ham", "spam"], {"b": 0, "a": 1, "c": 2}
     assert facts_of(model, {"rate": 16000}) == {"labels": "ham,spam", "vocabulary": "b,a,c", "rate": "16000"}
+
+
+@pytest.mark.parametrize("name", ["stoi", "word2idx", "char_to_ix", "SRC_VOCAB", "item2id"])
+def test_a_vocabulary_in_a_variable_is_found(name):
+    script = SimpleNamespace(**{name: {"b": 2, "c": 1, "a": 3}}, vocab=Counter("aabbcccd"), doc2id={"x": 0})
+    assert facts_of(nn.Embedding(4, 2)) == {"vocabulary": "c,b,a"}
+    assert facts_of(nn.Embedding(2 + 100 * len(vars(script)), 2)) == {}
+
+
+def test_both_vocabularies_of_a_translation_model_count():
+    model = nn.ModuleList([nn.Embedding(3, 2), nn.Embedding(3, 2)])
+    source_vocab, target_vocab = list("abc"), list("xyz")
+    words = {facts_of(model)["vocabulary"]}
+    for vocab in source_vocab, target_vocab:
+        vocab.reverse()
+        words.add(facts_of(model)["vocabulary"])
+    assert len(words) == 3
+
+
+def test_labels_in_a_variable_are_found():
+    label2id, labels, classes = {"spam": 1, "ham": 0, "eggs": 2}, ["ham", "ham", "spam"], [4, 5, 6]
+    assert facts_of(nn.Linear(len(labels + classes), len(label2id))) == {"labels": "ham,spam,eggs"}
+    id2label = {1: "a", 0: "b"}
+    assert facts_of(nn.Linear(1, len(id2label))) == {"labels": "b,a"}
+
+
+@pytest.mark.parametrize(
+    ("outputs", "given", "warns"),
+    [(13, None, True), (12, None, False), (16, None, False), (1000, None, False), (13, {"labels": None}, False)],
+)
+def test_data_that_lack_a_class_are_reported(caplog, outputs, given, warns):
+    data = Folder(*"abcdefghijkl")
+    facts_of(nn.Linear(2, outputs), given)
+    assert (f"the data have {len(data.class_to_idx)} classes and the model has" in caplog.text) == warns
 
 
 @pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")

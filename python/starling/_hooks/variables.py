@@ -14,7 +14,8 @@ from .hook import Hook
 
 SEARCH = Hook(
     "search the script's variables",
-    "averaged copies, accountants and schedulers start anew after a restart, so register them with mesh.state.add",
+    "averaged copies, accountants and schedulers start anew after a restart, so register them with mesh.state.add, "
+    "and pass labels and vocabularies as facts",
 )
 MAX_DEPTH = 5  # attributes and indexes after a variable
 MAX_ITEMS = 64  # of a container that is searched; a larger one holds data

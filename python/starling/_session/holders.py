@@ -272,7 +272,7 @@ class Stale:
         """Renew the copies that the script has begun to move towards the model."""
         for copy, pairs in self._copies:
             own, initial, now = map(torch.cat, zip(*self._trained(pairs)))
-            if not own.equal(initial) and (own - initial).norm() < (own - now).norm() and copy.is_updated():
+            if not own.equal(initial) and own.dist(initial) < own.dist(now) and copy.is_updated():
                 _renew(pairs)
 
     def forget(self) -> None:

@@ -17,10 +17,12 @@ from ..model import DTYPE_NAMES, DTYPES, Tensor
 from . import base
 from .policies import IGNORE, Rules, is_plain, is_queue, is_statistic
 from .pretrained import plain_name
+from .sketches import Sketches
 
 log = logging.getLogger("starling")
 
 HIDDEN = "(hidden) "  # prefixes a name in the file if exports must leave it out
+SKETCH = "(sketch) "  # follows that prefix if the values only summarise the tensor
 _DERIVED = re.compile(r"inv_freq|_ids$|_cached$|bias$|mask")  # by Hugging Face's models, from their configuration
 _LARGE = 1 << 18  # elements
 
@@ -45,9 +47,10 @@ class Buffers:
         }
         self._untouched = dict(self._constant)
         self._steps = 0
+        self._sketches = Sketches(module, self._is_handled)
 
     def __bool__(self) -> bool:
-        return bool(self._initial)
+        return bool(self._initial or self._sketches)
 
     def before_turn(self) -> None:
         """Drop the constants that a step has changed. To save time it looks only at steps 1, 2, 4 and so on."""
@@ -55,6 +58,7 @@ class Buffers:
             now = self._hashes()
             self._constant = {name: before for name, before in self._constant.items() if now.get(name) == before}
         self._steps += 1
+        self._sketches.step()
 
     def after_turn(self) -> None:
         """Prepare for before_turn."""
@@ -69,7 +73,7 @@ class Buffers:
 
     def save(self) -> Stream:
         """Return a safetensors file."""
-        found = {}
+        found = {HIDDEN + SKETCH + name: sketch for name, sketch in self._sketches.fixed.items()}
         for name, owner, key in self._slots():
             t = owner._buffers[key]
             if not _is_portable(t) or self._shapes.get(name) == tuple(t.shape):
@@ -90,9 +94,12 @@ class Buffers:
         slots, previous = {name: (owner, key) for name, owner, key in self._slots()}, {}
         for (name, shape, dtype), data in safetensors.read(file):
             name = name.removeprefix(HIDDEN)
-            if name not in slots or dtype not in DTYPE_NAMES or not data:
+            if not (name in slots or name.startswith(SKETCH)) or dtype not in DTYPE_NAMES or not data:
                 continue
             value = torch.frombuffer(bytearray(data), dtype=getattr(torch, DTYPE_NAMES[dtype])).view(shape)
+            if name not in slots:
+                self._sketches.expect(name.removeprefix(SKETCH), value.double(), donor or "the checkpoint")
+                continue
             owner, key = slots[name]
             t = owner._buffers[key]
             if not self._fits(name, t, value, fixed=is_unsaved(owner, key)):
@@ -120,6 +127,11 @@ class Buffers:
         if fixed or name in self.queues:
             return name in self._constant and t.shape == value.shape
         return value.numel() >= t.numel() and (t.numel() <= 1 or t.dim() == value.dim())
+
+    def _is_handled(self, name: str) -> bool:
+        """Report whether a tensor needs no sketch."""
+        known = name in self._shapes or name in self._others or name in self._constant or name in self.queues
+        return known or self._given(name) in ("keep", IGNORE)
 
     def _hashes(self) -> dict[str, str]:
         now = {name: owner._buffers[key] for name, owner, key in self._slots() if name in self._constant}

@@ -37,6 +37,12 @@ def test_a_plain_loop_finds_labels_and_the_tokenizer():
     assert "buffers" not in Module(model).describe()
 
 
+def test_the_added_tokens_of_a_bare_tokenizer_count():
+    tokenizer = tokenizers.Tokenizer(tokenizers.models.WordLevel({"a": 0, "b": 1}, "a"))
+    tokenizer.add_tokens(["y", "x"])
+    assert facts_of(torch.nn.Embedding(4, 2)) == {"vocabulary": "a,b,y,x"}
+
+
 def test_lightning_hyperparameters_name_the_labels():
     class Classifier(lightning.LightningModule):
         def __init__(self, class_names):
