@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 import re
 import sys
 import traceback
 from collections import deque
 from collections.abc import Callable, Iterator
-from types import FunctionType, ModuleType
+from types import FrameType, FunctionType, ModuleType
 from typing import Any
 
 from .hook import Hook
@@ -53,9 +54,24 @@ def _scopes() -> Iterator[Any]:
     frames = [frame for frame, _ in traceback.walk_stack(sys._getframe())]
     frames += reversed([frame for frame, _ in traceback.walk_tb(getattr(sys, "last_traceback", None))])
     frames = [frame for frame in frames if not _is_ours(frame.f_globals.get("__name__"))]
-    yield from (frame.f_locals for frame in frames)
+    yield from map(_locals, frames)
     yield from {id(frame.f_globals): frame.f_globals for frame in frames}.values()
     yield vars(sys.modules["__main__"])
+
+
+def _locals(frame: FrameType) -> dict[str, Any]:
+    """Return the variables of a frame.
+
+    Before Python 3.13, a function's frame keeps the dict that f_locals fills, and with it objects that the script
+    deletes later. So empty that dict, unless a debugger or the script, through locals(), uses it.
+    """
+    scope, code = frame.f_locals, frame.f_code
+    unused = sys.getrefcount(scope) == 3 and sys.gettrace() is None  # the frame, scope and the argument refer to it
+    found = dict(scope)
+    if type(scope) is dict and code.co_flags & inspect.CO_OPTIMIZED and unused:
+        for name in *code.co_varnames, *code.co_cellvars, *code.co_freevars:
+            scope.pop(name, None)
+    return found
 
 
 def _is_ours(module: Any) -> bool:

@@ -1,6 +1,7 @@
 """The search of the script's variables."""
 
 import sys
+import weakref
 from types import SimpleNamespace
 
 from defeat import no_warning, warning_of
@@ -47,6 +48,23 @@ def test_the_variables_of_a_failed_script_are_searched(monkeypatch):
     except MemoryError as error:
         monkeypatch.setattr(sys, "last_traceback", error.__traceback__, raising=False)
     assert names() == ["local"]
+
+
+def test_the_search_keeps_no_variable_alive():
+    large = Wanted()
+    reference = weakref.ref(large)
+    assert names() == ["large"]
+    del large
+    assert reference() is None
+
+
+def test_the_result_of_locals_keeps_its_items():
+    def main(rate):
+        settings = locals()
+        names()
+        return settings["rate"], rate
+
+    assert main(0.1) == (0.1, 0.1)
 
 
 def test_a_python_without_frames_finds_nothing(monkeypatch):
