@@ -63,8 +63,8 @@ class _Variables:
                 self.labels.append(names)
         elif _TOKEN_VARIABLE.search(name.lower()):
             self.vocabularies.append(_numbered(value))
-        # The heap has supplied the datasets' labels and the tokenizers.
-        return not _is_source(type(value))
+        # The heap supplies tokenizers and encoders. A configuration may be that of another model.
+        return not _is_source(type(value)) and "id2label" not in variables.attributes(value)
 
 
 def _numbered(value: Any) -> list[Any]:
