@@ -13,6 +13,7 @@ import torch
 from attached import running
 from mesh import Peer
 from starling._agent.facts import encode, word
+from starling._hooks import heap
 from starling.pytorch import Module
 from torch import nn
 
@@ -69,14 +70,20 @@ def test_attributes_of_a_module_are_found():
     assert facts_of(model, {"rate": 16000}) == {"labels": "ham,spam", "vocabulary": "b,a,c", "rate": "16000"}
 
 
+@pytest.fixture
+def only_variables(monkeypatch):
+    """Hide the tokenizers and datasets that other tests have left alive."""
+    monkeypatch.setattr(heap, "preprocessors", lambda wanted: [])
+
+
 @pytest.mark.parametrize("name", ["stoi", "word2idx", "char_to_ix", "SRC_VOCAB", "item2id"])
-def test_a_vocabulary_in_a_variable_is_found(name):
+def test_a_vocabulary_in_a_variable_is_found(only_variables, name):
     script = SimpleNamespace(**{name: {"b": 2, "c": 1, "a": 3}}, vocab=Counter("aabbcccd"), doc2id={"x": 0})
     assert facts_of(nn.Embedding(4, 2)) == {"vocabulary": "c,b,a"}
     assert facts_of(nn.Embedding(2 + 100 * len(vars(script)), 2)) == {}
 
 
-def test_both_vocabularies_of_a_translation_model_count():
+def test_both_vocabularies_of_a_translation_model_count(only_variables):
     model = nn.ModuleList([nn.Embedding(3, 2), nn.Embedding(3, 2)])
     source_vocab, target_vocab = list("abc"), list("xyz")
     words = {facts_of(model)["vocabulary"]}
@@ -86,7 +93,7 @@ def test_both_vocabularies_of_a_translation_model_count():
     assert len(words) == 3
 
 
-def test_labels_in_a_variable_are_found():
+def test_labels_in_a_variable_are_found(only_variables):
     label2id, labels, classes = {"spam": 1, "ham": 0, "eggs": 2}, ["ham", "ham", "spam"], [4, 5, 6]
     assert facts_of(nn.Linear(len(labels + classes), len(label2id))) == {"labels": "ham,spam,eggs"}
     id2label = {1: "a", 0: "b"}
