@@ -334,4 +334,5 @@ def test_an_average_outlasts_a_failure(recipe, tmp_path):
     finally:
         peer.kill()
     assert peer.wait_for(r"averaged (\d+) models") == "60"
+    assert peer.wait_for(r"models of (\d+)") == "60"
     assert "starts anew" not in peer.log.read_text()

@@ -103,6 +103,12 @@ func (t *Trainer) unpack(err error) bool {
 // Left reports whether the trainer has sent bye with its final parameters. Params and Kept then still return them.
 func (t *Trainer) Left() bool { return t.left }
 
+// Intact reports whether the trainer has gone and the last parameters that it provided are retained and finite.
+func (t *Trainer) Intact() bool {
+	notFinite := func(v float32) bool { return v-v != 0 }
+	return t.Gone() && t.Retained() && !slices.ContainsFunc(t.layout.Read(t.memory.buffer, t.base), notFinite)
+}
+
 // receive stores parameters that arrived as a blob.
 func (t *Trainer) receive(blob []byte) error {
 	switch {

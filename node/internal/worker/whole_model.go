@@ -48,8 +48,9 @@ func (e *wholeModel) capture() error {
 	return err
 }
 
+// leave saves the tensors that are not averaged, also after a failure, because the parameters outlast that too.
 func (e *wholeModel) leave(cause error) {
-	if e.trainer.Left() {
+	if e.trainer.Left() || e.warmedUp && !e.diverged.Load() && e.trainer.Intact() {
 		if err := e.stageTensors(notShared); err != nil {
 			e.say("trainer    keeping the saved state of step %d: %v", e.saved.Step, err)
 			return
