@@ -135,7 +135,7 @@ func TestDiff(t *testing.T) {
 		{Signature{b, w}, Signature{b, {Name: "w", Shape: []int{5}}}, `layer 1 "w" is [10, 128] here and [5] there`},
 		{Signature{w, frozen("1")}, Signature{w, frozen("1")}, ""},
 		{Signature{w, frozen("1")}, Signature{w, frozen("2")}, `"body" is frozen and not the same here and there: ` +
-			`start all peers from one file, with the same seed and quantisation, or give it the policy keep or ignore`},
+			`start all peers from one file, with the same seed and quantisation, or give it the policy copy, keep or ignore`},
 		{nil, nil, ""},
 	} {
 		if got := Diff(test.here, test.there); got != test.want {

@@ -115,7 +115,7 @@ func diffTensor(layer int, here, there Tensor) string {
 	}
 	if here.frozen() && there.frozen() {
 		return fmt.Sprintf("%q is frozen and not the same here and there: start all peers from one file, "+
-			"with the same seed and quantisation, or give it the policy keep or ignore", here.Name)
+			"with the same seed and quantisation, or give it the policy copy, keep or ignore", here.Name)
 	}
 	if slices.Equal(here.Shape, there.Shape) {
 		return fmt.Sprintf("layer %d %q is %s here and %s there", layer, here.Name, here.dtype(), there.dtype())
