@@ -30,7 +30,6 @@ const (
 
 // ServeBuffers answers the FetchBuffers of other peers. offer passes the file to send, and may block until ctx ends.
 func (m *Mesh) ServeBuffers(offer func(ctx context.Context, send func(*io.SectionReader) error) error) {
-	slots := make(chan struct{}, maxBufferUploads)
 	m.admission.Serve(buffersProtocol, nil, func(s *transport.Stream, remote identity.Record) {
 		defer s.Close()
 		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
@@ -39,8 +38,8 @@ func (m *Mesh) ServeBuffers(offer func(ctx context.Context, send func(*io.Sectio
 		ctx, cancel := context.WithTimeout(m.host.Context(), buffersPatience+m.host.Timing.Handshake)
 		defer cancel()
 		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
+		case m.bufferUploads <- struct{}{}:
+			defer func() { <-m.bufferUploads }()
 		case <-ctx.Done():
 			return
 		}
@@ -57,6 +56,17 @@ func (m *Mesh) ServeBuffers(offer func(ctx context.Context, send func(*io.Sectio
 			m.host.Log.Info("buffers not sent", zap.String("name", remote.Name), zap.Error(err))
 		}
 	})
+}
+
+// awaitBufferUploads waits for the uploads that are in progress or queued.
+func (m *Mesh) awaitBufferUploads(ctx context.Context) {
+	for range maxBufferUploads {
+		select {
+		case m.bufferUploads <- struct{}{}:
+			defer func() { <-m.bufferUploads }()
+		case <-ctx.Done():
+		}
+	}
 }
 
 // FetchBuffers copies the file that a connected peer offers to w, and returns that peer's name. It refuses a file of

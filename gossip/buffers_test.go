@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -29,5 +30,37 @@ func TestFetchBuffers(t *testing.T) {
 	}
 	if _, err := donor.mesh.FetchBuffers(t.Context(), joiner.id(), 1, &got); err == nil {
 		t.Error("a peer that serves no buffers has answered")
+	}
+}
+
+func TestLingerAwaitsAnUploadOfBuffers(t *testing.T) {
+	t.Parallel()
+	donor, joiner := newPeer(t, "donor", withParams(4)), newPeer(t, "joiner", withParams(4))
+	asked, stateDone, fetched := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	var sent atomic.Bool
+	donor.mesh.ServeBuffers(func(_ context.Context, send func(*io.SectionReader) error) error {
+		close(asked)
+		<-stateDone
+		defer sent.Store(true)
+		return send(io.NewSectionReader(strings.NewReader("buffers"), 0, 7))
+	})
+	connect(t, donor, joiner)
+	go func() {
+		_, err := joiner.mesh.FetchBuffers(t.Context(), donor.id(), 7, io.Discard)
+		fetched <- err
+	}()
+	if <-asked; !donor.mesh.Uploading() {
+		t.Error("the donor does not report the upload")
+	}
+	go func() { // outlasts the wait for uploads of the state
+		donor.mesh.transfer.Linger(t.Context(), nil)
+		donor.mesh.transfer.Linger(t.Context(), nil)
+		close(stateDone)
+	}()
+	if donor.mesh.Linger(t.Context(), nil); !sent.Load() {
+		t.Error("Linger has returned during the upload")
+	}
+	if err := <-fetched; err != nil {
+		t.Error(err)
 	}
 }

@@ -33,7 +33,8 @@ type Mesh struct {
 	events  chan Event
 	leaving chan struct{} // closed by Close, to make the links send a goodbye
 
-	diagnosing chan struct{} // holds a value while Diagnose runs
+	diagnosing    chan struct{} // holds a value while Diagnose runs
+	bufferUploads chan struct{} // holds a value for each upload of ServeBuffers
 
 	// Shared by all links.
 	sendRate                 peakRate
@@ -57,6 +58,7 @@ func Open(c Config) (*Mesh, error) {
 	m := &Mesh{
 		config: c, queue: newEventQueue(), events: make(chan Event), leaving: make(chan struct{}),
 		links: map[peer.ID]*link{}, intakeSlots: make(chan struct{}, maxIntake), diagnosing: make(chan struct{}, 1),
+		bufferUploads: make(chan struct{}, maxBufferUploads),
 	}
 	gater := admission.NewGater(c.Key.id, c.Members, transport.Timing(c.Timing), m.onDuplicate)
 	host := c.transport(gater)

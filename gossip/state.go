@@ -41,12 +41,15 @@ func (m *Mesh) Fetch(ctx context.Context, want consensus.FetchState) (State, err
 	return m.fetch(ctx, 0, want)
 }
 
-// Uploading reports whether a joining peer is downloading a state from this one.
-func (m *Mesh) Uploading() bool { return m.transfer.Uploading() }
+// Uploading reports whether a joining peer is downloading a state or buffers from this one.
+func (m *Mesh) Uploading() bool { return m.transfer.Uploading() || len(m.bufferUploads) > 0 }
 
 // Linger serves joining peers for a peer that has ended, until their downloads are complete or ctx ends. It offers them
 // the given snapshots, and emits no more Wanted.
-func (m *Mesh) Linger(ctx context.Context, final []consensus.Snapshot) { m.transfer.Linger(ctx, final) }
+func (m *Mesh) Linger(ctx context.Context, final []consensus.Snapshot) {
+	m.transfer.Linger(ctx, final)
+	m.awaitBufferUploads(ctx)
+}
 
 func (m *Mesh) fetch(ctx context.Context, after uint64, want consensus.FetchState) (State, error) {
 	start := time.Now()

@@ -39,6 +39,7 @@ type loop struct {
 	stopReason      string // set to end the run
 	alreadyFinished bool   // the checkpoint met train.stop, so there is nothing new to save
 	result          Result // begun when the worker stops
+	releaseBuffers  func() // of worker.External.EndOffers, or nil
 	err             error
 }
 

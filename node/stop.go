@@ -87,6 +87,10 @@ func (l *loop) checkAlreadyFinished() {
 func (l *loop) stopTraining() {
 	l.ready.Store(&errEnding)
 	l.stopWorker()
+	if l.external != nil { // a joining peer asks for the buffers after the parameters, which it may still be fetching
+		joiners := len(l.mesh.Members()) > 1 || l.mesh.Uploading()
+		l.releaseBuffers = l.external.EndOffers(joiners && l.interrupt != nil && l.err == nil)
+	}
 	l.result = Result{Reason: l.stopReason, Round: l.machine.Round(), Steps: l.machine.Steps()}
 	if a := l.counters.read(); a.Asked > 0 {
 		l.result.Late = float64(a.Late) / float64(a.Asked)
@@ -132,7 +136,9 @@ func (l *loop) shutDown() (Result, error) {
 		}
 		errs = append(errs, e.Close(result.Params, why), l.saveScriptResult())
 	}
-	errs = append(errs, awaitMesh())
+	if errs = append(errs, awaitMesh()); l.releaseBuffers != nil {
+		l.releaseBuffers()
+	}
 	l.report.Flush(&l.scriptMetrics, result.Steps)
 	exit := 0
 	if l.err != nil {

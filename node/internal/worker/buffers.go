@@ -50,6 +50,13 @@ type offer struct {
 	err  error
 }
 
+func (o offer) sendTo(send func(*io.SectionReader) error) error {
+	if o.err != nil {
+		return o.err
+	}
+	return o.file.Read(send)
+}
+
 // maxBufferRequests bounds the queue of OfferBuffers.
 const maxBufferRequests = 8
 
@@ -80,17 +87,31 @@ func (e *External) OfferBuffers(ctx context.Context, w *Worker, send func(*io.Se
 			queue = nil
 			w.nudge()
 		case o := <-request.reply:
-			if o.err != nil {
-				return o.err
-			}
 			defer o.file.Release()
-			return o.file.Read(send)
-		case <-e.done:
-			return errors.New("the run has ended")
+			return o.sendTo(send)
+		case <-e.offersEnded:
+			return e.lastOffer.sendTo(send)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// EndOffers fixes the answer to all further calls of OfferBuffers. With keep that is the trainer's last buffers, which
+// stay in the spool until the returned function is called. The event loop calls it once, after the worker has stopped.
+func (e *External) EndOffers(keep bool) (release func()) {
+	e.lastOffer.err = errors.New("the run has ended")
+	if keep && e.canOffer() {
+		defer e.limitTurn()()
+		e.lastOffer.file, e.lastOffer.err = e.stageOffer()
+	}
+	close(e.offersEnded)
+	return e.lastOffer.file.Release
+}
+
+// canOffer reports whether this peer has its own buffers.
+func (e *External) canOffer() bool {
+	return e.download.Load() == nil && (e.trainer != nil || e.buffersStaged)
 }
 
 // idle receives and offers buffers outside a block.
@@ -194,7 +215,7 @@ func (e *External) applyBuffers(file *checkpoint.Staged, donor string) error {
 
 // serveBufferRequests answers the calls of OfferBuffers, unless this peer does not have its own buffers yet.
 func (e *External) serveBufferRequests() {
-	if e.download.Load() != nil || e.trainer == nil && !e.buffersStaged {
+	if !e.canOffer() {
 		return
 	}
 	for range len(e.bufferRequests) {

@@ -131,3 +131,22 @@ func TestDamagedBuffersAreReported(t *testing.T) {
 		t.Errorf("attached: %t, after %q", e.trainer != nil, &said)
 	}
 }
+
+func TestAnEndedWorkerOffersItsLastBuffers(t *testing.T) {
+	for keep, want := range map[bool][]string{true: {"copied[1]"}, false: nil} {
+		e, w := withBuffers(t, &strings.Builder{})
+		take(e, w, ones(t, "copied"))
+		w.Halt()
+		w.Run()
+		release := e.EndOffers(keep)
+		var got []string
+		err := e.OfferBuffers(t.Context(), w, func(r *io.SectionReader) error {
+			file, err := io.ReadAll(r)
+			got = valuesOf(t, checkpoint.InMemory(file))
+			return err
+		})
+		if release(); (err == nil) != keep || !slices.Equal(got, want) {
+			t.Errorf("keep %t: got %v, %v; want %v", keep, got, err, want)
+		}
+	}
+}

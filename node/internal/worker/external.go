@@ -46,6 +46,8 @@ type External struct {
 	settings    atomic.Pointer[map[string]string] // of the model, with those that later trainers have added
 
 	bufferRequests chan bufferRequest
+	offersEnded    chan struct{} // closed by EndOffers, which has then set lastOffer
+	lastOffer      offer
 	statesAsked    int // calls of State; owned by the event loop
 
 	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
@@ -96,7 +98,7 @@ func OpenExternal(
 		listener: listener, overlap: c.Overlap, clocked: listen.Clocked, say: listen.Say, cancel: cancel,
 		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace, turnGrace: turnGrace,
 		stateRequests: make(chan chan stateReply, maxStateRequests), done: make(chan struct{}),
-		bufferRequests: make(chan bufferRequest, maxBufferRequests),
+		bufferRequests: make(chan bufferRequest, maxBufferRequests), offersEnded: make(chan struct{}),
 	}
 	e.place.Store(&remote.Place{})
 	if c.Kind == config.KindExec {
