@@ -24,32 +24,36 @@ func newModelExport() *cobra.Command {
 		Example: "  starling model export agent.checkpoints model.npz\n  starling model export agent.checkpoints tuned/",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		from, to := args[0], args[1]
-		export := exportDirectory
-		switch info, err := os.Stat(to); {
-		case filepath.Ext(to) == ".npz":
-			export = exportNPZ
-		case filepath.Ext(to) == ".safetensors":
-			export = exportSafetensors
-		case to == "" || filepath.Ext(to) != "" && (err != nil || !info.IsDir()):
-			return usage("%s: end the name with .npz or .safetensors, or with / for a directory", to)
-		}
-		report, err := export(cmd.ErrOrStderr(), from, to)
+		report, err := exportModel(cmd.ErrOrStderr(), args[0], args[1])
 		if err == nil {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s: %s\n", to, report)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s: %s\n", args[1], report)
 		}
 		return err
 	}
 	return cmd
 }
 
-func exportNPZ(stderr io.Writer, from, to string) (report string, err error) {
+// exportModel writes a model in the format that the name to implies, and returns a summary.
+func exportModel(stderr io.Writer, from, to string) (report string, err error) {
+	export := exportDirectory
+	switch info, err := os.Stat(to); {
+	case filepath.Ext(to) == ".npz":
+		export = exportNPZ
+	case filepath.Ext(to) == ".safetensors":
+		export = exportSafetensors
+	case to == "" || filepath.Ext(to) != "" && (err != nil || !info.IsDir()):
+		return "", usage("%s: end the name with .npz or .safetensors, or with / for a directory", to)
+	}
 	e, err := checkpoint.OpenExport(from)
 	if err != nil {
 		return "", exit{exitUsage, err}
 	}
 	defer e.Close()
 	printFallback(stderr, e.Fallback())
+	return export(e, from, to)
+}
+
+func exportNPZ(e *checkpoint.Export, _, to string) (report string, err error) {
 	tensors, notes, err := e.Tensors()
 	if err != nil {
 		return "", exit{exitUsage, err}
@@ -68,13 +72,7 @@ func adapterAdvice(e *checkpoint.Export) string {
 		"load_state_dict(strict=False), and call save_pretrained"
 }
 
-func exportSafetensors(stderr io.Writer, from, to string) (report string, err error) {
-	e, err := checkpoint.OpenExport(from)
-	if err != nil {
-		return "", exit{exitUsage, err}
-	}
-	defer e.Close()
-	printFallback(stderr, e.Fallback())
+func exportSafetensors(e *checkpoint.Export, from, to string) (report string, err error) {
 	file, count := e.Single()
 	report = counted(count, "tensor")
 	switch {
@@ -88,13 +86,7 @@ func exportSafetensors(stderr io.Writer, from, to string) (report string, err er
 	return report, writeFile(to, file.Write)
 }
 
-func exportDirectory(stderr io.Writer, from, dir string) (report string, err error) {
-	e, err := checkpoint.OpenExport(from)
-	if err != nil {
-		return "", exit{exitUsage, err}
-	}
-	defer e.Close()
-	printFallback(stderr, e.Fallback())
+func exportDirectory(e *checkpoint.Export, from, dir string) (report string, err error) {
 	files, err := e.Directory()
 	if err != nil {
 		return "", usage("%s: %w", from, err)
