@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -17,6 +18,7 @@ func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
 			return nil, err
 		} else if count > 0 {
 			n.options.Say("fresh      %d earlier checkpoints were put aside", count)
+			n.options.Say("kept       they are in %s", filepath.Join(string(n.config.Checkpoint.Dir), "aside-*"))
 		}
 	}
 	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String()}
@@ -48,6 +50,9 @@ func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
 		}
 		if loaded != nil {
 			n.options.Say("resumed    %s at step %d, round %d", loaded.Name, machine.Steps(), machine.Round())
+		} else if len(skipped) > 0 {
+			n.options.Say("warning    no checkpoint is usable, so this peer fetches the run's model or begins a new one; "+
+				"the skipped ones stay in %s, and the next checkpoint puts them aside", n.config.Checkpoint.Dir)
 		}
 		return machine, err
 	}

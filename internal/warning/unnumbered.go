@@ -91,6 +91,10 @@ var agent = []Entry{
 		"If you need the newer model, take it from another peer.",
 	},
 	{
+		"no checkpoint is usable", "Every checkpoint is damaged or unreadable, so the peer starts without its model.",
+		"If you can repair one, pass it as train.initial and start with --fresh.",
+	},
+	{
 		"the model came without its buffers",
 		"The peer that sent the model has left, or runs an older version.",
 		"Upgrade all peers. If the script draws buffers at random, set the same seed on all.",

@@ -10,7 +10,8 @@ import (
 )
 
 // Keep archives a copy of the checkpoint that was last loaded or saved, and returns the copy's path, or "" if there is
-// no such checkpoint. Unless the copy is permanent, it is pruned like one that could not be used.
+// no such checkpoint. Unless the copy is permanent, it is pruned like one that could not be used. If the copy
+// fails, the next save puts the checkpoint itself aside.
 func (s *Store) Keep(permanent bool) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -26,6 +27,9 @@ func (s *Store) Keep(permanent bool) (string, error) {
 		err = s.copyCheckpoint(s.current, path)
 	}
 	if err != nil {
+		if s.skipped = append(s.skipped, s.current); permanent {
+			s.precious = append(s.precious, s.current)
+		}
 		return "", fmt.Errorf("keep checkpoint %s: %w", s.current, err)
 	}
 	return path, s.syncDir(s.dir)

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/starling-ml/starling/internal/hint"
 )
@@ -47,7 +48,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 	}
 	var skipped []Skipped
 	var foreign error
-	s.skipped, s.foreign, s.current = nil, nil, ""
+	s.skipped, s.precious, s.current = nil, nil, ""
 	for _, name := range names {
 		loaded, err := s.load(name)
 		if s.refused[name] != nil {
@@ -59,7 +60,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 		}
 		if err := want.check(loaded.Manifest, s.Exec); err != nil {
 			skipped, s.skipped = append(skipped, Skipped{name, "it " + err.Error()}), append(s.skipped, name)
-			s.foreign = append(s.foreign, name)
+			s.precious = append(s.precious, name)
 			if foreign == nil {
 				foreign = fmt.Errorf("checkpoint %s in %s %w", name, s.dir, err)
 			}
@@ -68,6 +69,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 		s.current = name
 		return loaded, skipped, nil
 	}
+	s.precious = slices.Clone(s.skipped) // the cause may be a permission, or the format of a later release
 	return nil, skipped, foreign
 }
 

@@ -36,9 +36,9 @@ func (s *Store) PutAside() (int, error) {
 	return len(names), nil
 }
 
-// retire archives an unusable checkpoint. One that belongs to another run, peer or model is never deleted.
+// retire archives an unusable checkpoint. One that is in s.precious is never deleted.
 func (s *Store) retire(name string) error {
-	if slices.Contains(s.foreign, name) {
+	if slices.Contains(s.precious, name) {
 		return s.archive(name, "")
 	}
 	return s.archive(name, oldSuffix)
@@ -133,10 +133,10 @@ func (s *Store) prune(latest string) error {
 	}
 	at := max(0, slices.Index(names, latest))
 	kept := names[at : at+1 : at+1]
-	for i, name := range names {
+	for i, name := range slices.Backward(names) { // pruneRetired keeps those that were retired last
 		switch {
 		case i > at && !slices.Contains(s.skipped, name):
-			kept = append(kept, name)
+			kept = slices.Insert(kept, 1, name)
 		case i != at:
 			if err := s.retire(name); err != nil {
 				return err

@@ -40,7 +40,9 @@ type Store struct {
 	mu sync.Mutex
 	// skipped lists the checkpoints that Latest skipped. They do not count towards keep.
 	skipped []string
-	foreign []string // the skipped ones that belong to another run, peer or model
+	// precious lists the skipped ones that are never deleted: those of another run, peer or model, all of them if none
+	// was usable, and those that Keep could not copy.
+	precious []string
 	// current is the checkpoint last loaded or saved. A save at the same step replaces it.
 	current string
 	// refused holds the arguments of Refuse.
@@ -114,6 +116,8 @@ func (s *Store) SaveStaged(m Manifest, staged map[string]*Staged, files ...File)
 		return Saved{}, s.saveError(err, staged, files)
 	}
 	delete(s.refused, name) // the name now refers to a new checkpoint
+	isName := func(other string) bool { return other == name }
+	s.skipped, s.precious = slices.DeleteFunc(s.skipped, isName), slices.DeleteFunc(s.precious, isName)
 	s.current = name
 	if err := s.prune(name); err != nil {
 		return Saved{}, s.saveError(err, staged, files)
@@ -217,7 +221,7 @@ func (s *Store) install(temporary, final string) error {
 	}
 	before, name := "", filepath.Base(final)
 	if _, err := os.Lstat(final); err == nil {
-		if name == s.current {
+		if name == s.current && !slices.Contains(s.skipped, name) {
 			before = replacedPrefix + name
 			s.discard(before) // an earlier replacement may have left it
 			err = disk.Rename(final, filepath.Join(s.dir, before))
