@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/internal/testkit"
@@ -195,4 +196,31 @@ func runInMountNamespace(t *testing.T) {
 	if err := again.Wait(); err != nil {
 		t.Errorf("%v\n%s", err, out.String())
 	}
+}
+
+// The disk has room for the model, but not for the estimates of the neighbour as well.
+func TestTheLastModelIsSavedWithoutItsLinksOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	if os.Getenv(smallDisk) == "" {
+		runInMountNamespace(t)
+		return
+	}
+	body := tensor.Spec{Name: "body", Shape: []int{100_000}, Type: tensor.F32}
+	a := startScripted(t, attachConfig(t, "a"), remote.Shared, 1, body)
+	waitA := a.script.runOn()
+	c := attachConfig(t, "b", a.Addrs()...)
+	dir, _ := fullDisk(t, "1500k", 0)
+	c.Checkpoint.Dir, c.Checkpoint.Every = settings.Path(dir), settings.Duration(time.Hour)
+	b := startScripted(t, c, remote.Shared, 1, body)
+	b.script.stepUntil("a link", b.says("joined     a"))
+	until := b.script.steps + 100
+	b.script.stepUntil("some averages", func() bool { return b.script.steps > until })
+	want := b.end(t).Params[0]
+	a.stop(t)
+	waitA()
+	c.Network.Peers = nil
+	if b = startScripted(t, c, remote.Shared, 0, body); b.script.params()[0] != want {
+		t.Errorf("resumed with %v, want %v", b.script.params()[0], want)
+	}
+	b.end(t)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/capacity"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/node/internal/snapshot"
@@ -184,7 +185,12 @@ func (l *loop) onSaved(r saveResult) {
 }
 
 func (l *loop) finalSave() error {
-	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished || !l.hasModel() {
+	if l.store == nil || l.machine.Steps() == 0 || l.alreadyFinished {
+		return nil
+	}
+	if !l.hasModel() {
+		l.options.Say("checkpoint none at step %d: this peer does not have the whole model; earlier checkpoints remain",
+			l.machine.Steps())
 		return nil
 	}
 	if l.endSaved {
@@ -221,9 +227,6 @@ func (l *loop) saySaved() {
 // may wait for the trainer and the disk, and may run on any goroutine.
 func (l *loop) prepareSave(state consensus.State, params []float32) func() saveResult {
 	format, manifest := l.snapshotFormat(), l.manifest(state)
-	if l.model.Large() {
-		snapshot.Trim(state)
-	}
 	trainerState := l.worker.State()
 	return func() (r saveResult) {
 		began := time.Now()
@@ -236,6 +239,9 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 		if err != nil {
 			r.err = fmt.Errorf("checkpoint failed: %w", err)
 		} else {
+			if format.Model.Large() || l.spaceIsShort(state) {
+				snapshot.Trim(state)
+			}
 			s := snapshot.Snapshot{Machine: state, Model: params, Trainer: trainer}
 			saved, r.err = format.Save(l.store, manifest, s)
 		}
@@ -248,6 +254,12 @@ func (l *loop) prepareSave(state consensus.State, params []float32) func() saveR
 		}
 		return r
 	}
+}
+
+// spaceIsShort reports whether the disk may be too full for a checkpoint with all vectors of s.
+func (n *Node) spaceIsShort(s consensus.State) bool {
+	const smallFiles = 64 << 10
+	return capacity.Space(string(n.config.Checkpoint.Dir)) < 4*int64(n.model.Params)*int64(len(s.Vectors)+1)+smallFiles
 }
 
 func (l *loop) manifest(s consensus.State) checkpoint.Manifest {
