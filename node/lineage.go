@@ -45,11 +45,7 @@ type keeper struct {
 
 // onMet reports a link that stays unused, and keeps the model if the peer gives it up.
 func (l *loop) onMet(e consensus.Met) {
-	command := "up"
-	if l.external != nil {
-		command = "exec"
-	}
-	l.report.Met(e, command)
+	l.report.Met(e)
 	if e.Verdict == protocol.Take && l.store != nil && l.keepDue == nil && !l.nothingNew {
 		l.keepModel(e.Own.ID != e.Theirs.ID || e.Own.Solitary)
 	}
@@ -59,7 +55,7 @@ func (l *loop) onMet(e consensus.Met) {
 func (l *loop) keepModel(permanent bool) {
 	keep := func() {
 		if path, err := l.store.Keep(permanent); err != nil {
-			l.options.Say("kept       no copy of the earlier model: %v; look at checkpoint.dir", err)
+			l.options.Say("kept       no copy of the earlier model: %v; the next checkpoint puts that one aside", err)
 		} else if path != "" {
 			l.options.Say("kept       this peer's earlier model is in %s", path)
 		}

@@ -90,12 +90,13 @@ func TestTwoTrainedModelsAreNotAveraged(t *testing.T) {
 			}
 			for i, p := range peers {
 				p.said.eventually(t, "They are not averaged")
-				p.said.eventually(t, "exec --fresh")
+				p.said.eventually(t, "up --fresh")
 				testkit.Eventually(t, "W140", func() bool { return hasWarning(p.running, "W140") })
 				p.script.stepUntil("more steps", func() bool { return p.script.steps >= 50 })
 				if x := p.script.params()[0] - values[i]; x < 0.3 || x > 0.5 {
 					t.Errorf("released %t: the model of %s has moved by %v", released, p.config.Name, x)
 				}
+				p.said.eventually(t, "puts its checkpoints aside (W140)")
 			}
 			peers[0].end(t)
 			testkit.Eventually(t, "the end of W140", func() bool { return !hasWarning(peers[1].running, "W140") })

@@ -106,9 +106,7 @@ func (l *loop) onMembersChanged() {
 	l.loggedMembers = l.members.List()
 	r, err := l.rewire()
 	if err != nil {
-		if l.meter.Warn(l.now(), "W101", err.Error()) {
-			l.options.Say("topology   %v; keeping the previous graph", err)
-		}
+		l.report.WarnLimited("W101", "topology", err.Error()+"; keeping the previous graph")
 		return
 	}
 	l.meter.ClearWarning("W101")

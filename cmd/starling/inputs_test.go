@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/invitation"
 	"github.com/starling-ml/starling/internal/settings"
 )
@@ -29,6 +32,21 @@ func TestInvitationSavedByWindows(t *testing.T) {
 	} {
 		if inv, err := new(join).readInvitation(strings.NewReader(text)); err != nil || inv.Run != "lab" {
 			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestTheCommandThatStartsAnAgentAgainHasItsScript(t *testing.T) {
+	t.Parallel()
+	for want, script := range map[string][]string{
+		hint.Command("up", "--fresh"):                                   nil,
+		hint.Command("exec", "--fresh", "--", "python3", "my train.py"): {"python3", "my train.py"},
+	} {
+		u, cmd := &up{script: script}, &cobra.Command{}
+		u.flags(cmd)
+		u.files = []string{"agent.yaml"}
+		if got := u.commands(cmd.Flags())("up", "--fresh"); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

@@ -140,13 +140,17 @@ func (u *up) run(cmd *cobra.Command) error {
 }
 
 // commands returns the function that formats commands for this agent. Only those that start it again repeat the
-// dedicated flags: the others ask the running agent or read its checkpoints.
+// dedicated flags: the others ask the running agent or read its checkpoints. If the command line names a script,
+// up stands for exec with that script.
 func (u *up) commands(flags *pflag.FlagSet) func(...string) string {
 	again := inputs{files: u.files, set: slices.Clone(u.set)}
 	for _, o := range overrides(flags) {
 		again.set = append(again.set, o.Path+"="+o.Value)
 	}
 	return func(subcommand ...string) string {
+		if subcommand[0] == "up" && u.script != nil {
+			return hint.WithScript(again.command(slices.Concat([]string{"exec"}, subcommand[1:])...), u.script)
+		}
 		switch subcommand[0] {
 		case "up", "exec":
 			return again.command(subcommand...)

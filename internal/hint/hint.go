@@ -24,6 +24,9 @@ func CommandIn(dir string, args ...string) string {
 	return "cd " + Quote(dir) + " && " + join(elsewhere, args)
 }
 
+// WithScript appends the command of a training script to a command line.
+func WithScript(line string, script []string) string { return join(line+" --", script) }
+
 func join(line string, args []string) string {
 	for _, arg := range args {
 		line += " " + Quote(arg)

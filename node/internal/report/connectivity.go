@@ -20,6 +20,7 @@ type connectivity struct {
 
 	differences map[consensus.Peer]string // the differing settings of every peer that was ever linked
 	relayed     map[consensus.Peer]bool   // neighbours whose link was last reported as relayed
+	sharers     map[consensus.Peer]bool   // past and present neighbours that have shared the model that this peer holds
 	rejections  map[string]time.Time      // when each message was printed; zero if it is queued
 }
 
@@ -30,7 +31,7 @@ func (r *Reporter) LinkUp(e gossip.Up) {
 	if known {
 		again = " again"
 	}
-	r.differences[e.Peer], r.contactsSettled = e.Differs, true
+	r.differences[e.Peer], r.sharers[e.Peer], r.contactsSettled = e.Differs, true, true
 	r.Say("joined     %s%s (%s)", name, again, e.Path)
 	if delete(r.relayed, e.Peer); e.Path == gossip.Relayed {
 		r.relayed[e.Peer] = true

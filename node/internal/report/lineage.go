@@ -14,12 +14,13 @@ type meetings struct {
 	apart map[consensus.Peer]protocol.Verdict
 }
 
-// Met explains why a link stays unused. command is the subcommand that runs this agent.
-func (r *Reporter) Met(e consensus.Met, command string) {
+// Met explains why a link stays unused.
+func (r *Reporter) Met(e consensus.Met) {
 	if r.apart == nil {
 		r.apart = map[consensus.Peer]protocol.Verdict{}
 	}
 	r.apart[e.Peer] = e.Verdict
+	delete(r.sharers, e.Peer)
 	name := r.Members.Name(e.Peer)
 	found := fmt.Sprintf("%s has %s steps of training and this peer has %s", name, withCommas(e.Theirs.Length),
 		withCommas(e.Own.Length))
@@ -33,13 +34,14 @@ func (r *Reporter) Met(e consensus.Met, command string) {
 	}
 	switch e.Verdict {
 	case protocol.Take:
+		clear(r.sharers)
 		r.Say("model      %s: this peer takes the model of %s", found, name)
 	case protocol.Give:
 		r.Say("model      %s: %s takes this peer's model", found, name)
 	default:
-		r.warn("W140", "warning", fmt.Sprintf("%s. They are not averaged, and both train on. To choose, stop all peers of "+
-			"the model that you give up, and start each with %s, which puts its checkpoints aside",
-			found, r.Command(command, "--fresh")))
+		r.warn("W140", "warning", found+". They are not averaged, and both train on. To choose, stop all peers of "+
+			"the model that you give up, and start each with --fresh, which puts its checkpoints aside")
+		r.Say("choose     to give up this peer's model: %s", r.Command("up", "--fresh"))
 	}
 }
 

@@ -68,7 +68,7 @@ func New(c Config) *Reporter {
 	}
 	return &Reporter{Config: c, connectivity: connectivity{
 		differences: map[consensus.Peer]string{}, rejections: map[string]time.Time{},
-		relayed: map[consensus.Peer]bool{},
+		relayed: map[consensus.Peer]bool{}, sharers: map[consensus.Peer]bool{},
 	}}
 }
 
@@ -103,15 +103,18 @@ func (r *Reporter) Tick(s Status) {
 // WarnLimited raises a recurring warning, and prints it only as often as the meter logs it.
 func (r *Reporter) WarnLimited(id, label, text string) {
 	if r.Meter.Warn(r.Now(), id, text) {
-		r.Say("%-10s %s", label, text)
+		r.sayWarning(id, label, text)
 	}
 }
 
 // warn raises a warning and prints it.
 func (r *Reporter) warn(id, label, text string) {
 	r.Meter.Warn(r.Now(), id, text)
-	r.Say("%-10s %s", label, text)
+	r.sayWarning(id, label, text)
 }
+
+// sayWarning prints a warning with the number under which docs/WARNINGS.md lists it.
+func (r *Reporter) sayWarning(id, label, text string) { r.Say("%-10s %s (%s)", label, text, id) }
 
 // debouncer follows a condition, but ignores changes that last less than minInterval.
 type debouncer struct {

@@ -196,7 +196,7 @@ func TestUnlinkedWarning(t *testing.T) {
 	t.Parallel()
 	r, out := newReporter(0)
 	b := []gossip.Finding{{Peer: "b", Name: "bob", Cause: "no relay", Next: "start one"}}
-	const line = "unlinked   cannot link to bob: no relay; start one (starling doctor)\n"
+	const line = "unlinked   cannot link to bob: no relay; start one (starling doctor) (W124)\n"
 	for i, step := range []struct {
 		unlinked []gossip.Finding
 		lines    int
