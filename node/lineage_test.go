@@ -97,6 +97,9 @@ func TestTwoTrainedModelsAreNotAveraged(t *testing.T) {
 					t.Errorf("released %t: the model of %s has moved by %v", released, p.config.Name, x)
 				}
 				p.said.eventually(t, "puts its checkpoints aside (W140)")
+				if hasWarning(p.running, "W103") {
+					t.Errorf("%s is told to find a neighbour", p.config.Name)
+				}
 			}
 			peers[0].end(t)
 			testkit.Eventually(t, "the end of W140", func() bool { return !hasWarning(peers[1].running, "W140") })

@@ -92,7 +92,7 @@ var agent = []Entry{
 	},
 	{
 		"no checkpoint is usable", "Every checkpoint is damaged or unreadable, so the peer starts without its model.",
-		"If you can repair one, pass it as train.initial and start with --fresh.",
+		"If you can repair one, stop the peer, and rename it so that it is the only ckpt-* in its folder.",
 	},
 	{
 		"the model came without its buffers",

@@ -67,7 +67,7 @@ const isolationDelay = 30 * time.Second
 
 // checkIsolation reports when the peer starts and stops training alone.
 func (r *Reporter) checkIsolation(s Status) {
-	if s.Joining || s.Holding {
+	if s.Joining || s.Holding || s.Links == 0 && r.meetsUnrelated() { // W140 explains the last case
 		return
 	}
 	if s.Links > 0 {

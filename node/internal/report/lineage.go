@@ -19,6 +19,7 @@ func (r *Reporter) Met(e consensus.Met) {
 	if r.apart == nil {
 		r.apart = map[consensus.Peer]protocol.Verdict{}
 	}
+	known := r.meetsUnrelated()
 	r.apart[e.Peer] = e.Verdict
 	delete(r.sharers, e.Peer)
 	name := r.Members.Name(e.Peer)
@@ -41,7 +42,9 @@ func (r *Reporter) Met(e consensus.Met) {
 	default:
 		r.warn("W140", "warning", found+". They are not averaged, and both train on. To choose, stop all peers of "+
 			"the model that you give up, and start each with --fresh, which puts its checkpoints aside")
-		r.Say("choose     to give up this peer's model: %s", r.Command("up", "--fresh"))
+		if r.Meter.ClearWarning("W103"); !known {
+			r.Say("choose     to give up this peer's model: %s", r.Command("up", "--fresh"))
+		}
 	}
 }
 
@@ -49,8 +52,14 @@ func (r *Reporter) Met(e consensus.Met) {
 func (r *Reporter) Parted(peer consensus.Peer) bool {
 	verdict := r.apart[peer]
 	delete(r.apart, peer)
-	if !slices.Contains(slices.Collect(maps.Values(r.apart)), protocol.Unrelated) {
+	if !r.meetsUnrelated() {
 		r.Meter.ClearWarning("W140")
+		r.isolationWarned = r.isolationWarned && verdict != protocol.Unrelated // W103 may apply again
 	}
 	return verdict == protocol.Give
+}
+
+// meetsUnrelated reports whether a neighbour has another trained model.
+func (m *meetings) meetsUnrelated() bool {
+	return slices.Contains(slices.Collect(maps.Values(m.apart)), protocol.Unrelated)
 }

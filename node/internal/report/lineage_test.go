@@ -25,3 +25,25 @@ func TestOnlyNeighboursWithTheSameModelAreMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestAPeerThatMeetsAnotherModelIsNotToldToFindNeighbours(t *testing.T) {
+	t.Parallel()
+	r, out := newReporter(0)
+	expect := func(want string) {
+		t.Helper()
+		r.checkIsolation(Status{})
+		if got := r.Meter.State(0).Warning; !strings.Contains(got, want) {
+			t.Errorf("the warning is %q, want %q", got, want)
+		}
+	}
+	expect("alone")
+	for _, peer := range []consensus.Peer{"b", "c"} {
+		r.Met(consensus.Met{Peer: peer, Verdict: protocol.Unrelated})
+		expect("not averaged")
+	}
+	r.Parted("b")
+	r.Parted("c")
+	if expect("alone"); strings.Count(out.String(), "up --fresh") != 1 {
+		t.Errorf("printed\n%s", out)
+	}
+}
