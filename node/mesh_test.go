@@ -116,8 +116,8 @@ func TestDifferingSettingsWarnOnce(t *testing.T) {
 	cb := agentConfig(t, "b", a.Addrs()...)
 	cb.Train.LR, cb.Train.Task.Batch, cb.Train.LocalSteps = 0.1, 8, 3
 	b := startWithConsole(t, cb, &sb)
-	sa.eventually(t, "differs    b has train.local_steps 3 (here 1), train.lr 0.1 (here 0.05)\n")
-	sb.eventually(t, "differs    a has train.local_steps 1 (here 3), train.lr 0.05 (here 0.1)\n")
+	sa.eventually(t, "differs    b has train.local_steps 3 (here 1), train.lr 0.1 (here 0.05) (W105)\n")
+	sb.eventually(t, "differs    a has train.local_steps 1 (here 3), train.lr 0.05 (here 0.1) (W105)\n")
 	before := a.Estimate().Round
 	testkit.Eventually(t, "rounds", func() bool { return a.Estimate().Round > before+5 })
 	b.stop(t)
