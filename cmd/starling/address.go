@@ -68,6 +68,9 @@ func hasFixedPort(addr string) bool {
 func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (observe.State, string, error) {
 	if len(args) > 0 {
 		addr, _, _ := strings.Cut(strings.TrimPrefix(args[0], "http://"), "/") // accept the URL that the agent prints
+		if addr == "" {
+			return observe.State{}, "", usage("%s: give the host:port that the agent prints in the line status", args[0])
+		}
 		state, err := observe.Ask(ctx, addr, passwordFile(c))
 		if errors.Is(err, observe.ErrNoAgent) {
 			err = fmt.Errorf("%w: a running agent prints its address in the line status", err)

@@ -50,3 +50,11 @@ func TestTheCommandThatStartsAnAgentAgainHasItsScript(t *testing.T) {
 		}
 	}
 }
+
+func TestAMultiaddrIsNotTheAddressOfAnAgent(t *testing.T) {
+	t.Parallel()
+	_, _, err := new(inputs).askAgent(t.Context(), nil, []string{"/ip4/127.0.0.1/tcp/4001"})
+	if err == nil || !strings.Contains(err.Error(), "give the host:port") {
+		t.Errorf("got %v", err)
+	}
+}
