@@ -82,7 +82,7 @@ def open_apart(mesh: Mesh) -> Mesh:
 def leave(mesh: Mesh) -> None:
     """Say goodbye at the end of a script."""
     error = getattr(sys, "last_value", None)
-    if mesh.idle and error is None:
+    if mesh.idle and error is None and not mesh.session.clock.skipped:
         log.warning(
             "no step of this script has reached the mesh: it has trained none, or with another optimizer than that which "
             "starling.wrap got"

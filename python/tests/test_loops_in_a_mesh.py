@@ -7,7 +7,7 @@ import pytest
 import starling
 import torch
 from agent import agent
-from clocked import Run
+from clocked import Run, clocked
 from forked import Host, join_late
 from mesh import PATIENCE
 from test_loops import linear, parts, train, update
@@ -68,3 +68,12 @@ def test_all_ranks_get_the_same_steps_and_gain(tmp_path, monkeypatch):
         for each in ranks:
             each.join(PATIENCE)
     assert [each.exitcode for each in ranks] == [0, 0]
+
+
+def test_a_loop_that_the_run_has_passed_gets_one_warning(tmp_path, monkeypatch, caplog):
+    with clocked(tmp_path, monkeypatch, start=14):
+        model = torch.nn.Linear(4, 1)
+        optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 0.1), model)
+        assert not list(starling.steps(12))
+        starling.pytorch.leave(optimizer.mesh)
+    assert [r.message.partition(",")[0] for r in caplog.records] == ["the run has already finished these 12 steps"]

@@ -30,6 +30,7 @@ class Clock:
         self.length = 0  # of the loop that follows the clock; 0 if there is none
         self.stride = 1  # iterations of that loop in the current optimizer step; 0 if an earlier step has covered them
         self.rate: float | None = None  # the script's learning rate in the current step
+        self.skipped = False  # the run had passed the end of a loop before that began
         self._total = 0
 
     @property
@@ -49,6 +50,7 @@ class Clock:
         """Report whether the run has passed the end of the loop before it began, and tell the user if so."""
         if self.step < self.length:
             return False
+        self.skipped = True
         log.warning(
             "the run has already finished these %d steps, so they are skipped; to train further, raise their number, "
             "or begin anew with starling exec --fresh",
