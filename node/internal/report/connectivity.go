@@ -85,7 +85,7 @@ func (r *Reporter) checkIsolation(s Status) {
 		const text = "alone; training without averaging until a neighbour joins"
 		r.isolationWarned = true
 		r.Meter.Warn(r.Now(), "W103", text)
-		r.Say("step %-6d %s", s.Steps, text)
+		r.sayWarning("W103", fmt.Sprintf("step %-5d", s.Steps), text)
 	}
 }
 
