@@ -69,6 +69,28 @@ func TestAScriptSavesAfterItsOutputIsClosed(t *testing.T) {
 	}
 }
 
+func TestAnAgentSavesWhileNothingReadsItsOutput(t *testing.T) {
+	t.Parallel()
+	reader, writer := openPipe(t)
+	defer reader.Close()
+	size, err := unix.FcntlInt(writer.Fd(), unix.F_GETPIPE_SZ, 0)
+	if err == nil {
+		_, err = writer.Write(make([]byte, size))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, args := scripted(t)
+	agent := startWithOutput(t, writer, append([]string{"up"}, args[1:slices.Index(args, "--")]...)...)
+	appears(t, filepath.Join(dir, "*", "ckpt-*"))
+	if err := agent.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := agent.Wait(); err != nil {
+		t.Errorf("the agent ended with %v", err)
+	}
+}
+
 func TestAScriptSeesTheTerminal(t *testing.T) {
 	t.Parallel()
 	screen, terminal := openTerminal(t)

@@ -1,9 +1,8 @@
 package main
 
 import (
+	"fmt"
 	"os"
-
-	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/node/config"
 )
@@ -13,9 +12,9 @@ const eraseBar = "\r\x1b[J"
 
 // agentPrinter returns the function that prints an agent's lines. A training script may be drawing a progress bar on
 // the same terminal, with the cursor at its end. A line then replaces the bar, which the script draws again below it.
-func agentPrinter(cmd *cobra.Command, c *config.Config) func(format string, args ...any) {
-	say := stderrPrinter(cmd)
-	if c.Worker.Kind == config.KindBuiltin || !isTerminal(cmd.ErrOrStderr()) || os.Getenv("TERM") == "dumb" {
+func agentPrinter(out *agentOutput, c *config.Config) func(format string, args ...any) {
+	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	if c.Worker.Kind == config.KindBuiltin || !out.terminal || os.Getenv("TERM") == "dumb" {
 		return say
 	}
 	return func(format string, args ...any) { say(eraseBar+format, args...) }

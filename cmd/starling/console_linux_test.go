@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-ml/starling/node/config"
@@ -38,18 +37,15 @@ func openTerminal(t *testing.T) (screen, terminal *os.File) {
 func TestAnAgentsLineReplacesAProgressBar(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	screen, terminal := openTerminal(t)
-	var cmd cobra.Command
 	c := config.Default()
 	c.Worker.Kind = "exec"
-	cmd.SetErr(terminal)
 	fmt.Fprint(terminal, "\r50%|##  |")
-	agentPrinter(&cmd, c)("step %d", 7)
+	agentPrinter(newAgentOutput(terminal), c)("step %d", 7)
 	if got, err := bufio.NewReader(screen).ReadString('\n'); got != "\r50%|##  |\r\x1b[Jstep 7\r\n" {
 		t.Errorf("the terminal got %q, %v", got, err)
 	}
 	var log strings.Builder
-	cmd.SetErr(&log)
-	if agentPrinter(&cmd, c)("step %d", 7); log.String() != "step 7\n" {
+	if agentPrinter(newAgentOutput(&log), c)("step %d", 7); log.String() != "step 7\n" {
 		t.Errorf("the log got %q", &log)
 	}
 }

@@ -1,14 +1,12 @@
 package main
 
 import (
-	"io"
-
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
 
 // newLogger returns a logger that writes text to a terminal, and JSON elsewhere.
-func newLogger(w io.Writer, level string) (*zap.Logger, error) {
+func newLogger(w *agentOutput, level string) (*zap.Logger, error) {
 	parsed, err := zapcore.ParseLevel(level)
 	if err != nil {
 		return nil, notOneOf(level, []string{"debug", "info", "warn", "error"})
@@ -16,7 +14,7 @@ func newLogger(w io.Writer, level string) (*zap.Logger, error) {
 	format := zap.NewProductionEncoderConfig()
 	format.EncodeTime = zapcore.RFC3339NanoTimeEncoder
 	encoder := zapcore.NewJSONEncoder(format)
-	if isTerminal(w) {
+	if w.terminal {
 		encoder = zapcore.NewConsoleEncoder(format)
 	}
 	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), parsed)), nil

@@ -114,7 +114,9 @@ func (u *up) run(cmd *cobra.Command) error {
 	if u.script != nil {
 		config.Worker.Kind, config.Worker.Command = "exec", u.script
 	}
-	log, err := newLogger(cmd.ErrOrStderr(), u.log)
+	out := newAgentOutput(cmd.ErrOrStderr())
+	defer out.flush(cmd.Context())
+	log, err := newLogger(out, u.log)
 	if err != nil {
 		return err
 	}
@@ -122,7 +124,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	info := build.Read()
 	interrupted := cmd.Context().Done() // from here on, an interrupt lets the agent remove its files
 	defer recordLaunch(config)()
-	say := agentPrinter(cmd, config)
+	say := agentPrinter(out, config)
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted,
