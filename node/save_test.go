@@ -7,9 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
@@ -72,7 +70,8 @@ func reopened(t *testing.T, c *Config) (steps uint64, text string) {
 
 func TestResumeSkipsDamagedCheckpoint(t *testing.T) {
 	c := soloConfig(t)
-	c.Checkpoint.Every = settings.Duration(time.Millisecond)
+	c.Train.Stop.Steps = 20
+	runToEnd(t, c)
 	c.Train.Stop.Steps = 40
 	result, _, _ := runToEnd(t, c)
 	newest, err := filepath.Glob(filepath.Join(string(c.Checkpoint.Dir), "ckpt-*"))
