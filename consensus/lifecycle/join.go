@@ -13,6 +13,18 @@ type join struct {
 	fetchAt consensus.Time // of the next FetchState; Never while one is unanswered
 	began   consensus.Time // of the last one
 	retries int
+	giver   consensus.Peer // has yet to confirm this peer's report, if any
+}
+
+// confirmTimeout bounds the wait for that confirmation.
+const confirmTimeout = consensus.Second
+
+// confirm handles a neighbour's update, with which it confirms that it has received this peer's report. FetchState
+// closes the links, and could otherwise discard the report that tells the neighbour why.
+func (j *join) confirm(from consensus.Peer, now consensus.Time) {
+	if from == j.giver {
+		j.giver, j.fetchAt = "", now
+	}
 }
 
 // fetch is the state of a peer with Config.Lineage that fetches fragments of a model whose lineage it does not have
@@ -66,7 +78,7 @@ func (m *Machine) maybeFetch() {
 		m.join.fetchAt = m.now.Add(pollInterval)
 		return
 	}
-	m.join.fetchAt, m.join.began = consensus.Never, m.now
+	m.join.fetchAt, m.join.began, m.join.giver = consensus.Never, m.now, ""
 	m.emit(m.join.want)
 }
 

@@ -72,6 +72,9 @@ func (m *Machine) meet(ev consensus.Event) bool {
 		}
 		return !open
 	case consensus.Received:
+		if r, isReport := e.Message.(consensus.Lineage); isReport && !r.Opening && m.join != nil {
+			m.join.confirm(e.From, m.now)
+		}
 		return m.join != nil || m.withhold(e)
 	}
 	return false
@@ -143,6 +146,10 @@ func (m *Machine) decide(peer consensus.Peer, t *meeting) {
 	case verdict == protocol.Take:
 		m.emit(met)
 		m.rejoin(t.theirs)
+		m.join.giver, m.join.fetchAt = peer, m.now.Add(confirmTimeout)
+	case verdict == protocol.Give:
+		m.emit(met)
+		m.emit(consensus.Send{To: peer, Message: m.Lineage()}) // see join.confirm
 	default:
 		m.emit(met)
 	}

@@ -131,3 +131,21 @@ func TestAPeerOffersItsModelBeforeItHasPublished(t *testing.T) {
 		}
 	}
 }
+
+func TestAPeerClosesItsLinksOnlyOnceItsReportHasArrived(t *testing.T) {
+	giver := comparing(t)
+	giver.report("a", consensus.Lineage{ID: 6})
+	sends := only[consensus.Send](giver)
+	if len(sends) != 1 {
+		t.Fatalf("the peer that keeps its model sent %v", sends)
+	}
+	p := comparing(t)
+	p.report("a", consensus.Lineage{ID: 4})
+	if p.do(consensus.Received{From: "c", Message: sends[0].Message}); p.Wake() != p.now.Add(confirmTimeout) {
+		t.Errorf("without a confirmation it fetches after %v", p.Wake().Sub(p.now))
+	}
+	p.do(consensus.Received{From: "a", Message: sends[0].Message})
+	if p.do(consensus.Wake{}); len(only[consensus.FetchState](p)) != 1 {
+		t.Errorf("after the confirmation: %v", p.log)
+	}
+}
