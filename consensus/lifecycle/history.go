@@ -48,19 +48,22 @@ func (m *Machine) recordBlock(done consensus.Trained) {
 	if done.Untimed {
 		took = 0
 	}
-	own, _ := m.recipe.StepTimes()
-	if m.meetings.history.Trained(m.now, done.Steps, m.stepShare(own), took); !m.meetings.heldBack {
+	if m.meetings.history.Trained(m.now, done.Steps, stepShare(m.stepTimes()), took); !m.meetings.heldBack {
 		m.meetings.history.Reached(m.now, uint64(m.modelPosition()))
 	}
 }
 
-// stepShare returns what a step of a peer with the given step time adds to the length. Under most recipes slow peers
-// hold the average back, so that a fast peer's step counts only in part.
-func (m *Machine) stepShare(step consensus.Duration) float64 {
+// stepTimes returns the recipe's StepTimes if slow peers hold its average back, and otherwise zeros.
+func (m *Machine) stepTimes() (own, average consensus.Duration) {
 	if !m.meetings.heldBack {
-		return 1
+		return 0, 0
 	}
-	if _, average := m.recipe.StepTimes(); step > 0 && step < average {
+	return m.recipe.StepTimes()
+}
+
+// stepShare returns what a peer's step adds to the length. It counts only in part if the average advances more slowly.
+func stepShare(step, average consensus.Duration) float64 {
+	if step > 0 && step < average {
 		return float64(step) / float64(average)
 	}
 	return 1
@@ -72,13 +75,14 @@ func (m *Machine) recordMix(used []consensus.Source) {
 		return
 	}
 	h, lags := m.meetings.history, m.lags()
+	_, average := m.stepTimes()
 	for _, s := range used {
 		t := m.meetings.with[s.Peer]
 		if !s.Fresh || !t.open() || t.joined.Compares && t.latest.ID == 0 {
 			continue
 		}
 		if p := m.neighbours.progress[s.Peer]; p.steps > t.latest.Steps {
-			t.grown += float64(m.stepShare(p.stepTime) * float64(p.steps-t.latest.Steps))
+			t.grown += float64(stepShare(p.stepTime, average) * float64(p.steps-t.latest.Steps))
 			t.latest.Steps = p.steps
 		}
 		if h.Mixed(t.latest); !lags {

@@ -18,7 +18,7 @@ type meetings struct {
 	source  consensus.Lineage // trickle: of the donors from which the peer fetches; no ID: none is chosen
 	told    consensus.Lineage // the last update sent to all neighbours
 
-	heldBack bool // the recipe lets slow peers hold the average back; see stepShare
+	heldBack bool // the recipe lets slow peers hold the average back; see stepTimes
 }
 
 // meeting is the state of one link.
