@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 
 	"github.com/starling-ml/starling/node/config"
@@ -13,7 +12,7 @@ const eraseBar = "\r\x1b[J"
 // agentPrinter returns the function that prints an agent's lines. A training script may be drawing a progress bar on
 // the same terminal, with the cursor at its end. A line then replaces the bar, which the script draws again below it.
 func agentPrinter(out *agentOutput, c *config.Config) func(format string, args ...any) {
-	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	say := linePrinter(out)
 	if c.Worker.Kind == config.KindBuiltin || !out.terminal || os.Getenv("TERM") == "dumb" {
 		return say
 	}

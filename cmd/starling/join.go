@@ -62,7 +62,7 @@ func newJoin() *cobra.Command {
 }
 
 func (j *join) join(cmd *cobra.Command, args []string) (err error) {
-	j.say = stderrPrinter(cmd)
+	j.say = linePrinter(cmd.ErrOrStderr())
 	if dash := cmd.ArgsLenAtDash(); dash >= 0 && dash < len(args) {
 		args, j.script = args[:dash], args[dash:]
 	}

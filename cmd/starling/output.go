@@ -22,9 +22,9 @@ func printJSON(w io.Writer, object any) error {
 	return encoder.Encode(object)
 }
 
-// stderrPrinter returns a function that prints a formatted line on the command's standard error.
-func stderrPrinter(cmd *cobra.Command) func(format string, args ...any) {
-	return func(format string, args ...any) { fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
+// linePrinter returns a function that prints a formatted line.
+func linePrinter(w io.Writer) func(format string, args ...any) {
+	return func(format string, args ...any) { fmt.Fprintf(w, format+"\n", args...) }
 }
 
 // palette styles text for terminals. Style never carries information that the text lacks.

@@ -105,8 +105,7 @@ func (t *Trainer) Left() bool { return t.left }
 
 // Intact reports whether the trainer has gone and the last parameters that it provided are retained and finite.
 func (t *Trainer) Intact() bool {
-	notFinite := func(v float32) bool { return v-v != 0 }
-	return t.Gone() && t.Retained() && !slices.ContainsFunc(t.layout.Read(t.memory.buffer, t.base), notFinite)
+	return t.Gone() && t.Retained() && vec.Finite(t.layout.Read(t.memory.buffer, t.base))
 }
 
 // receive stores parameters that arrived as a blob.

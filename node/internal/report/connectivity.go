@@ -82,10 +82,8 @@ func (r *Reporter) checkIsolation(s Status) {
 		r.isolatedSince = time.Now()
 	}
 	if !r.isolationWarned && (len(r.Members.List()) == 1 || time.Since(r.isolatedSince) >= isolationDelay) {
-		const text = "alone; training without averaging until a neighbour joins"
 		r.isolationWarned = true
-		r.Meter.Warn(r.Now(), "W103", text)
-		r.sayWarning("W103", fmt.Sprintf("step %-5d", s.Steps), text)
+		r.warn("W103", fmt.Sprintf("step %-5d", s.Steps), "alone; training without averaging until a neighbour joins")
 	}
 }
 
