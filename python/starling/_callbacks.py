@@ -55,10 +55,30 @@ def skip(mesh: Mesh) -> None:
     mesh.pull()
 
 
+class Overflows:
+    """Finds the steps that a gradient scaler has cancelled, after which it lowers its scale."""
+
+    def __init__(self, scaler: Any, model: Any, mesh: Mesh) -> None:
+        """scaler may be None."""
+        self._scaler, self._late = scaler if mesh.active else None, mesh.session.late
+        self._one = torch.ones((), device=next(model.parameters()).device) if self._scaler else None
+        self._scale = self._scaler and self._scaler.scale(self._one)  # get_scale would wait for the device
+
+    def skipped(self, known: bool) -> bool:
+        """Report whether the step since the last call was cancelled, which the trainer may already know.
+
+        If only a device knows, the result is False, and the mesh corrects its count later.
+        """
+        if not self._scaler:
+            return known
+        before, self._scale = self._scale, self._scaler.scale(self._one)
+        return known or self._late.is_skipped(self._scale < before)
+
+
 def report(mesh: Mesh, figures: Mapping[str, Any]) -> None:
     """Log the scalars among a trainer's figures. The loss is reported with its step instead."""
     scalars = {
-        name: float(value)
+        name: value
         for name, value in figures.items()
         if name != "loss" and (isinstance(value, Real) or isinstance(value, torch.Tensor) and value.numel() == 1)
     }

@@ -52,7 +52,7 @@ class TrainerClock:
             if overrides:
                 overrides.count_from(state.global_step)
 
-    def after_step(self, state: Any, control: Any, loss: float | None, peers: int) -> None:
+    def after_step(self, state: Any, control: Any, loss: Any, peers: int) -> None:
         """Skip to the run's position, and ask for the work that was due on the way."""
         self._shared |= peers > 1
         seen, state.global_step = state.global_step, int(state.global_step)
@@ -62,8 +62,8 @@ class TrainerClock:
             rates.advance(self._scheduler, skipped)
             state.global_step += skipped
             self._shifted = True
-            if self._overrides and loss is not None and math.isfinite(loss):
-                self._overrides.add_loss(loss * skipped)  # the Trainer divides by the difference of global_step
+            if self._overrides and loss is not None:  # the Trainer divides by the difference of global_step
+                self._overrides.add_loss(loss.nan_to_num(0, 0, 0) * skipped)
         if not self._shifted:
             return
         self._set_epoch(state)

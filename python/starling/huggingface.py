@@ -42,6 +42,7 @@ class MeshCallback(TrainerCallback):
         self._release()  # the Trainer has no event for a failed train()
         resumed = state.global_step > 0
         self.mesh = callbacks.join(given["model"], [given["optimizer"]], resumed, self._with_vocabulary(given))
+        self._overflows = callbacks.Overflows(getattr(given["optimizer"], "scaler", None), given["model"], self.mesh)
         callbacks.adopt_shares(given["train_dataloader"], skips=resumed and not args.ignore_data_skip)
         trainer = trainer_hooks.find(Trainer)
         if trainer is not None:
@@ -69,7 +70,7 @@ class MeshCallback(TrainerCallback):
 
     def on_step_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         loss = self._overrides.take_loss() if self._overrides else None
-        if getattr(given["optimizer"], "step_was_skipped", False):
+        if self._overflows.skipped(getattr(given["optimizer"], "step_was_skipped", False)):  # never true if fused
             callbacks.skip(self.mesh)
         else:
             self.mesh.step(loss)

@@ -53,11 +53,13 @@ class MeshCallback(_Callback):
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the connection when a script copies or pickles its Trainer."""
-        return {name: value for name, value in vars(self).items() if name != "mesh"} | {"_clock": None}
+        kept = {name: value for name, value in vars(self).items() if name not in ("mesh", "_overflows")}
+        return kept | {"_clock": None}
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         self.mesh = callbacks.join(module, trainer.optimizers, trainer.global_step > 0, self._options)
-        self.steps, self._scale = trainer.global_step, _scale(trainer)
+        self.steps = trainer.global_step
+        self._overflows = callbacks.Overflows(getattr(trainer.precision_plugin, "scaler", None), module, self.mesh)
         self._losses, self._partial_epoch = [], False
         restored = trainer.ckpt_path and any(hasattr(loader, "state_dict") for loader in _loaders(trainer))
         changed = self._prepare_loaders(trainer)
@@ -89,14 +91,15 @@ class MeshCallback(_Callback):
             self._losses.append(mean * trainer.accumulate_grad_batches)  # Lightning has divided by it
         if int(trainer.global_step) == self.steps:
             return  # gradients accumulate
-        if not module.automatic_optimization or self._stepped(trainer):
-            self.mesh.step(float(sum(self._losses)) / len(self._losses) if self._losses else None)
+        # Lightning also counts skipped steps.
+        if not module.automatic_optimization or not self._overflows.skipped(not self._has_gradients):
+            self.mesh.step(sum(self._losses) / len(self._losses) if self._losses else None)
             if self.mesh.peer and trainer.log_every_n_steps and self.mesh.steps % trainer.log_every_n_steps == 0:
                 callbacks.report(self.mesh, trainer.callback_metrics)
         else:
             callbacks.skip(self.mesh)
         last = self._clock is not None and self._clock.after_step()
-        self.steps, self._scale = int(trainer.global_step), _scale(trainer)
+        self.steps = int(trainer.global_step)
         self._losses, self._has_gradients = [], False
         ends_epoch = trainer.is_last_batch or index + 1 == trainer.num_training_batches
         last |= 0 < trainer.max_steps <= self.steps or ends_epoch and trainer.current_epoch + 1 == trainer.max_epochs
@@ -129,11 +132,6 @@ class MeshCallback(_Callback):
         if clock:
             clock.release()
 
-    def _stepped(self, trainer: Any) -> bool:
-        """Report whether the batch changed the model. Lightning also counts skipped steps."""
-        # A scaler lowers its scale when it skips a step.
-        return self._has_gradients and _scale(trainer) >= self._scale
-
     def _prepare_loaders(self, trainer: Any) -> bool:
         changed = False
         for loader in _loaders(trainer):
@@ -153,11 +151,6 @@ def _flatten(loaders: Any) -> Iterator[Any]:
             yield from _flatten(part)
     else:
         yield loaders
-
-
-def _scale(trainer: Any) -> float:
-    scaler = getattr(trainer.precision_plugin, "scaler", None)
-    return float(scaler.get_scale()) if scaler else 1.0
 
 
 def _stop(trainer: Any) -> None:

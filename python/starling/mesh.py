@@ -161,12 +161,13 @@ class Mesh:
 
     def log(self, **values: float) -> None:
         """Show figures in the agent's metrics, events and state. The loss goes with the next step."""
-        finite = {name: float(v) for name, v in values.items() if math.isfinite(v) and name != "loss"}
         if "loss" in values:
-            self.session.loss = float(values["loss"])
-        if self.connection.link is not None and finite:
+            self.session.loss = self.session.late.hold(values.pop("loss"))
+        if self.connection.link is not None:
+            for name, value in values.items():
+                self.session.late.add_figure(name, value)
             with suppress(OSError):  # the next step will notice
-                self.connection.link.send("log", values=finite)
+                self.connection.send_figures(self.connection.link)
 
     def close(self, error: BaseException | None = None) -> None:
         """Say goodbye; error is what training ended with.
@@ -216,7 +217,8 @@ class Mesh:
 
     def after_step(self, optimizer: Any, loss: float | None = None) -> bool:
         """Like step, but count the step only if it has changed the parameters. A loss from log takes precedence."""
-        if self.active and self.session.watch.skipped(optimizer):
+        overflow = getattr(optimizer, "found_inf", None)  # GradScaler tells a fused optimizer of it
+        if self.active and (self.session.late.is_skipped(overflow) or self.session.watch.skipped(optimizer)):
             self.push(steps=0)  # the agent still gets its turn, so that it can stop the script
             return self.pull()
         return self.step(loss if self.session.loss is None else None)

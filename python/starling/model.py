@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pickle
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, MutableMapping, Sequence
+from collections.abc import Iterable, Mapping, MutableMapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
@@ -113,13 +113,18 @@ class Model(ABC):
 
     def give(self) -> None:
         """Bring to its place what is not there, such as a tensor that the loop has replaced by another."""
-        for i, place in enumerate(self._places):
-            now = self.read(i)
-            if not self.same(now, place):
-                self._check_shape(i, now)
-                self.copy(place, now)
-                if self._live and self._may_move(i, place):
-                    self.write(i, place)
+        apart = self._apart()
+        for i, now, _ in apart:
+            self._check_shape(i, now)
+        self.copy_out((place, now) for _, now, place in apart)
+        for i, _, place in apart if self._live else ():
+            if self._may_move(i, place):
+                self.write(i, place)
+
+    def _apart(self) -> list[tuple[int, Any, Any]]:
+        """List the index, the tensor and the place of each tensor that is not in its place."""
+        found = ((i, self.read(i), place) for i, place in enumerate(self._places))
+        return [(i, now, place) for i, now, place in found if not self.same(now, place)]
 
     def _may_move(self, i: int, place: Any) -> bool:
         """Report whether the loop can use a place as tensor i. If not, each turn copies the tensor."""
@@ -127,20 +132,29 @@ class Model(ABC):
 
     def take(self) -> None:
         """Bring what the agent has changed to the loop."""
-        for i, place in enumerate(self._places):
-            now = self.read(i)
-            if not self.same(now, place):
-                self.copy(now, place)
+        self.copy_in((now, place) for _, now, place in self._apart())
+
+    def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        """Copy the spans of one message to the slot."""
+        for span in spans:
+            self.read_span(span, slot)
+
+    def write_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        """Copy the spans of one message from the slot."""
+        for span in spans:
+            self.write_span(span, slot)
 
     def read_span(self, span: Span, slot: Any) -> None:
         """Copy a span from its tensor to the slot."""
-        for view, place in pairs(self._tensor_of(span), span, self._slot_view(span, slot)):
-            self.copy(place, view)
+        self.copy_out((place, view) for view, place in self._pairs([span], slot))
 
     def write_span(self, span: Span, slot: Any) -> None:
         """Copy a span from the slot to its tensor."""
-        for view, place in pairs(self._tensor_of(span), span, self._slot_view(span, slot)):
-            self.copy(view, place)
+        self.copy_in(self._pairs([span], slot))
+
+    def _pairs(self, spans: Sequence[Span], slot: Any) -> list[tuple[Any, Any]]:
+        """List the views that make up spans, each with its part of the slot."""
+        return [pair for span in spans for pair in pairs(self._tensor_of(span), span, self._slot_view(span, slot))]
 
     def _slot_view(self, span: Span, slot: Any) -> Any:
         return np.frombuffer(slot, DTYPE_NAMES[self.tensors[span.tensor].dtype], span.stop - span.start, span.at)
@@ -178,6 +192,16 @@ class Model(ABC):
     def copy(self, to: Any, value: Any) -> None:
         """Copy the elements of a tensor."""
         to[...] = value
+
+    def copy_out(self, copies: Iterable[tuple[Any, Any]]) -> None:
+        """Copy tensors of the loop to the agent's memory. Each pair is a target and its source."""
+        for to, value in copies:
+            self.copy(to, value)
+
+    def copy_in(self, copies: Iterable[tuple[Any, Any]]) -> None:
+        """Copy from the agent's memory to tensors of the loop."""
+        for to, value in copies:
+            self.copy(to, value)
 
     def dump(self, state: dict[str, Any]) -> bytes:
         """Write the state of whatever helps to train."""

@@ -10,7 +10,7 @@ import pickle
 import re
 import sys
 import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar, cast
 
 import torch
@@ -20,6 +20,7 @@ from ._agent import facts as words
 from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
+from ._devices.transfers import Transfers, is_queued
 from ._torch import advice, base, buffers, invariants, meaning, optimizers, pretrained, ranks, sketches
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_plain, is_statistic
 from .link import Link, Refused
@@ -170,6 +171,8 @@ class Module(Model):
         strided = sum(t.numel() * t.element_size() for t in tensors if t.requires_grad and not t.is_contiguous())
         fit = strided <= MAX_APART and all(t.device.type == "cpu" for t in tensors)
         self.parameters = "shared" if fit else "copied"
+        self._transfers = Transfers()
+        self.transfers = self._transfers if any(map(is_queued, tensors)) else None
 
     def __str__(self) -> str:
         return f"torch {torch.__version__}"
@@ -231,6 +234,7 @@ class Module(Model):
                 "buffers": bool(self._buffers),
                 "withholds": self._withholds,
                 "export": bool(self._pretrained),
+                "asynchronous": self.transfers is not None,
             }
             self._description = {key: value for key, value in fields.items() if value}
         return self._description
@@ -379,14 +383,37 @@ class Module(Model):
         return a.data_ptr() == b.data_ptr()
 
     def copy(self, to: torch.Tensor, value: torch.Tensor) -> None:
-        for axis, stride in enumerate(to.stride()):
-            if stride == 0 and to.shape == value.shape:  # an expanded tensor has one element for the whole axis
-                to, value = to.narrow(axis, 0, 1), value.narrow(axis, 0, 1)
+        to, value = _writable(to, value)
         if to.is_inference():
             with cast(Any, torch).inference_mode():
                 to.copy_(value)
         else:
             to.copy_(value)
+
+    def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        self.copy_out((place, view) for view, place in self._pairs(spans, slot))
+
+    def write_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        self.copy_in(self._pairs(spans, slot))
+
+    def copy_out(self, copies: Iterable[tuple[Any, Any]]) -> None:
+        together = []
+        for to, value in copies:
+            if is_queued(value) and not to.is_inference():
+                together.append((to, value))
+            else:
+                self.copy(to, value)
+        if together:  # otherwise the deferred values can wait
+            self._transfers.read(together)
+
+    def copy_in(self, copies: Iterable[tuple[Any, Any]]) -> None:
+        together = []
+        for to, value in copies:
+            if is_queued(to) and not to.is_inference():
+                together.append(_writable(to, value))
+            else:
+                self.copy(to, value)
+        self._transfers.write(together)
 
     def dump(self, state: dict[str, Any]) -> bytes:
         file = io.BytesIO()
@@ -405,6 +432,14 @@ def _attributes(module: nn.Module) -> Iterator[tuple[str, nn.Module, str]]:
             if name in saved and id(t) not in seen and t.numel() > 0:
                 seen.add(id(t))  # tied tensors are one
                 yield name, owner, key
+
+
+def _writable(to: torch.Tensor, value: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor]:
+    """Narrow a copy to an expanded tensor, which has one element for a whole axis."""
+    for axis, stride in enumerate(to.stride()):
+        if stride == 0 and to.shape == value.shape:
+            to, value = to.narrow(axis, 0, 1), value.narrow(axis, 0, 1)
+    return to, value
 
 
 def _version(t: torch.Tensor) -> int:

@@ -15,6 +15,7 @@ ORDER = [
     "_hooks",
     "plain",
     "_agent",
+    "_devices",
     "link",
     "model",
     "state",

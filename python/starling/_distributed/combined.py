@@ -37,6 +37,7 @@ class Combined(Model):
         self._holdings, self._description = holdings, description
         self._own: Model = holdings.model
         self._module = getattr(self._own, "_module", None)
+        self.transfers = getattr(self._own, "transfers", None)
 
     def __str__(self) -> str:
         return f"{self._own}, {len(self.division.slices)} ranks"

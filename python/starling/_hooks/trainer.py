@@ -39,7 +39,7 @@ class Overrides:
         self._trainer = trainer
         self._replaced: dict[str, Any] = {}
         self._losses: list[Any] = []
-        self._added = 0.0
+        self._added: Any = 0.0
 
     def record_losses(self) -> None:
         """Collect the results of training_step, whose sum over the batches of a step is the loss."""
@@ -54,12 +54,12 @@ class Overrides:
 
             self._replace("training_step", record)
 
-    def take_loss(self) -> float | None:
-        """Return the loss of the step that has just ended."""
+    def take_loss(self) -> Any:
+        """Return the loss of the step that has just ended as a tensor, or None."""
         losses, self._losses = self._losses, []
         with LOSS.guard():
             if losses:
-                return float(sum(losses))
+                return sum(losses).float()
             LOSS.fail("the Trainer has not called training_step")
         return None
 
@@ -70,9 +70,9 @@ class Overrides:
                 MEAN.fail("the Trainer keeps the step of its last log elsewhere")
             self._trainer._globalstep_last_logged = self._trainer._initial_global_step = step
 
-    def add_loss(self, loss: float) -> None:
+    def add_loss(self, loss: Any) -> None:
         """Add to the Trainer's sum of losses before it next logs."""
-        self._added += loss
+        self._added = self._added + loss
         if "_maybe_log_save_evaluate" in self._replaced:
             return
         with MEAN.guard():

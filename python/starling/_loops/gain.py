@@ -25,7 +25,7 @@ class RateGain:
         clock = self._clock
         if self._stepping is None and rates.adjustable([optimizer]):
             self._stepping = optimizer
-            clock.rate = max(clock.rate or 0.0, rates.rate_of([optimizer]) or 0.0)
+            clock.rate = max(clock.rate or 0.0, clock.rates.largest([optimizer]) or 0.0)
             self._gain.apply(optimizer, clock.reading.gain)
 
     def after_step(self, optimizer: Any = None) -> None:

@@ -7,6 +7,8 @@ import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from .rates import Rates
+
 log = logging.getLogger("starling")
 
 ROUNDING = 1e-6  # steps by which a sum of fractions may fall short of a whole number
@@ -24,7 +26,8 @@ class Reading(NamedTuple):
 class Clock:
     """Translates between the run's position and the steps of one loop. A loop begins where the previous one ended."""
 
-    def __init__(self) -> None:
+    def __init__(self, rates: Rates) -> None:
+        self.rates = rates
         self.reading = Reading()
         self.origin = 0  # the run's position at step 0 of the current or the next loop
         self.length = 0  # of the loop that follows the clock; 0 if there is none

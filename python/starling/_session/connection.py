@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import math
 import mmap
 import os
 from contextlib import closing, suppress
@@ -33,7 +32,7 @@ class Connection:
         self.finished = False  # the agent has given the final model
         self.resting = False  # the run's clock has ended the conversation, and another step would attach again
         self._model, self._parameters = session.model, parameters
-        self._trains = self._closing = self._has_last_turn = False
+        self._trains = self._closing = self._has_last_turn = self._takes_late_loss = False
 
     @property
     def attached(self) -> bool:
@@ -79,6 +78,7 @@ class Connection:
         self._mode = parameters
         self.in_place = welcome.get("in_place", False)
         self._has_last_turn = self.in_place or "result" in welcome
+        self._takes_late_loss = welcome.get("asynchronous", False)
         offsets = welcome.get("offsets", ())  # none if the memory is a slot; give and take then copy nothing
         self._model.settle(self._memory, offsets, live=parameters == "shared")
         self.send_step(link, 0, None)
@@ -101,21 +101,31 @@ class Connection:
 
     # A turn.
 
-    def send_step(self, link: Link, steps: int, loss: float | None, **fields: float) -> None:
+    def send_step(self, link: Link, steps: int, loss: Any, **fields: float) -> None:
         """Give the turn to the agent."""
         if self._mode == "shared" or self.in_place:
             self._model.give()
         if link is self.link:
             self._model.before_turn(steps)
-        if loss is not None and math.isfinite(loss):
-            fields["loss"] = float(loss)
-        elif loss is not None:
-            fields["loss_not_finite"] = True
+        self.session.late.add_loss(loss)
+        fields.update(self.session.late.take_loss())
+        self.send_figures(link)
         if link is self.link:
-            steps = steps if self.session.clock.stride else 0
+            steps = self.session.late.discount(steps) if self.session.clock.stride else 0
             fields.update(self.session.clock.fields(steps))
         self.waits = True
         link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)
+
+    def send_figures(self, link: Link) -> None:
+        """Send the figures of Mesh.log that have reached the host."""
+        if figures := self.session.late.take_figures():
+            link.send("log", values=figures)
+
+    def _send_given(self, link: Link, blob: Any) -> None:
+        """Answer give or read, with what the copy has brought from the device."""
+        late = self.session.late
+        self.send_figures(link)
+        link.send("given", blob, **late.take_waited(), **(late.take_loss() if self._takes_late_loss else {}))
 
     def listen(self, link: Link) -> bool:
         """Do what the agent asks for until it gives the turn back. Report whether it has changed the parameters."""
@@ -126,7 +136,7 @@ class Connection:
                 return self.answered(body, blob)
             if kind == "give":
                 self._model.give()
-                link.send("given", self._blob())
+                self._send_given(link, self._blob())
             elif kind == "save":
                 self.session.update_copies()
                 link.send("state", self.save())
@@ -149,13 +159,11 @@ class Connection:
     def _transfer(self, link: Link, body: dict[str, Any], blob: bytes) -> None:
         """Answer a read or write message."""
         if body["kind"] == "read":
-            for span in spans_of(body):
-                self._model.read_span(span, self._memory)
-            link.send("given", memoryview(self._memory)[: body["bytes"]] if self._mode == "sent" else b"")
+            self._model.read_spans(spans_of(body), self._memory)
+            self._send_given(link, memoryview(self._memory)[: body["bytes"]] if self._mode == "sent" else b"")
         else:
             self._memory[: len(blob)] = blob
-            for span in spans_of(body):
-                self._model.write_span(span, self._memory)
+            self._model.write_spans(spans_of(body), self._memory)
             link.send("taken")
 
     def answered(self, body: dict[str, Any], blob: bytes) -> bool:

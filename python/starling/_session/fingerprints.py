@@ -10,6 +10,7 @@ import torch
 
 from .._hooks import dynamo
 from ..state import State
+from .late import Late
 from .splits import Split
 from .watch import sample
 
@@ -20,8 +21,8 @@ STARTS = {1, *(4**i for i in range(2, 9))}  # steps of this process after which 
 class Fingerprints:
     """The fingerprints that go with step messages."""
 
-    def __init__(self, module: Any, state: State) -> None:
-        self.batches = Batches(module)
+    def __init__(self, module: Any, state: State, late: Late | None = None) -> None:
+        self.batches = Batches(module, late)
         self.datasets: list[Any] = []  # a trainer's training and evaluation sets
         self._state = state
         self._split: Split | None = None
@@ -40,24 +41,33 @@ class Fingerprints:
 class Batches:
     """Samples the input of the model's first layer in a few steps."""
 
-    def __init__(self, module: Any) -> None:
+    def __init__(self, module: Any, late: Late | None = None) -> None:
+        self._late = late or Late(None)
+        self._fingerprint = 0  # of a complete window, until step returns it
         self._layers = {id(m) for m in module.modules() if m._parameters}
         self._steps = 0
-        self._inputs: dict[int, bytes] = {}
+        self._inputs: dict[int, Any] = {}
         self._hook: Any = None
 
     def step(self) -> int:
-        """Count a step. Return a fingerprint if it completes a window, and otherwise 0."""
+        """Count a step. Return the fingerprint of a window once it is complete and on the host, and otherwise 0."""
         self._steps += 1
         if self._steps in STARTS and not dynamo.compiles():  # a hook would make it compile again
             # A hook on the model itself would be copied and pickled with it.
             self._hook = torch.nn.modules.module.register_module_forward_pre_hook(self._record)
-        if self._steps - WINDOW not in STARTS:
-            return 0
-        inputs, self._inputs = list(self._inputs.values()), {}
-        self.close()
-        # A constant input, such as positions, says nothing about the data.
-        return zlib.crc32(b"".join(inputs)) if len(set(inputs)) > 1 else 0
+        if self._steps - WINDOW in STARTS:
+            inputs, self._inputs = list(self._inputs.values()), {}
+            self.close()
+            if inputs:
+                flat = torch.cat([t.to(inputs[0].device) for t in inputs])
+                self._late.tensor("batches", flat, lambda host: self._hash(host.split([len(t) for t in inputs])))
+        fingerprint, self._fingerprint = self._fingerprint, 0
+        return fingerprint
+
+    def _hash(self, samples: Any) -> None:
+        inputs = [t.numpy().tobytes() for t in samples]
+        if len(set(inputs)) > 1:  # a constant input, such as positions, says nothing about the data
+            self._fingerprint = zlib.crc32(b"".join(inputs))
 
     def close(self) -> None:
         """End the current window."""
@@ -67,4 +77,4 @@ class Batches:
     def _record(self, layer: Any, inputs: Any) -> None:
         if self._steps not in self._inputs and id(layer) in self._layers and torch.is_grad_enabled():
             with suppress(Exception):  # the input may be anything, and training must not fail here
-                self._inputs[self._steps] = sample(inputs[0]).float().cpu().numpy().tobytes()
+                self._inputs[self._steps] = sample(inputs[0]).float()

@@ -5,13 +5,28 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
+from .late import Late
 
-def rate_of(optimizers: Iterable[Any]) -> float | None:
-    """Return the largest learning rate, or None if there is none."""
-    rates = [group.get("lr") for optimizer in optimizers for group in optimizer.param_groups]
-    return max((float(rate) for rate in rates if rate is not None), default=None)
+
+class Rates:
+    """Reads learning rates. Of one that is a tensor on a device, it knows the value at the last copy of parameters."""
+
+    def __init__(self, late: Late) -> None:
+        self._late = late
+        self._known: dict[tuple[int, int], Any] = {}  # by optimizer and group
+
+    def largest(self, optimizers: Iterable[Any]) -> float | None:
+        """Return the largest learning rate, or None if there is none."""
+        keys = []
+        for optimizer in optimizers:
+            for i, group in enumerate(optimizer.param_groups):
+                if group.get("lr") is not None:
+                    keys.append(key := (id(optimizer), i))
+                    self._late.tensor(("rate", key), group["lr"], partial(self._known.__setitem__, key))
+        return max((float(self._known[key]) for key in keys if key in self._known), default=None)
 
 
 def adjustable(optimizers: Iterable[Any]) -> bool:

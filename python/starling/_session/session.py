@@ -13,8 +13,9 @@ from ..model import Model
 from ..state import State
 from .clock import Clock
 from .generators import Generators
+from .late import Late
 from .member import Member
-from .rates import rate_of
+from .rates import Rates
 from .result import Result
 from .resuming import LateSchedules
 from .second_model import Succession
@@ -40,12 +41,13 @@ class Session:
         self.steps = 0  # of this peer in the run
         self.steps_read = False  # the script has read Mesh.steps
         self._late: LateSchedules | None = None
-        self.loss: float | None = None  # from Mesh.log, for the next step
+        self.late = Late(model)
+        self.loss: Any = None  # from Mesh.log, for the next step
         self.closed = False
         self.replaced = False  # by a later mesh of this process
         self.process_trained = False  # in this run, also with an earlier mesh
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
-        self.clock = Clock()
+        self.clock = Clock(Rates(self.late))
         self.loop: Any = None  # of starling.steps or starling.epochs, while it follows the clock
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
@@ -59,7 +61,7 @@ class Session:
             from .unregistered import Unregistered
 
             self.copies = mesh.state._copies = Copies(self.watch.tensors())
-            self.fingerprints = Fingerprints(self.watch.module, mesh.state)
+            self.fingerprints = Fingerprints(self.watch.module, mesh.state, self.late)
             self.unregistered = Unregistered(self.watch.module, mesh.state)
 
     @property
@@ -93,7 +95,7 @@ class Session:
         if not steps:
             return {}
         if self.clock.reading.clocked and self.clock.rate is None:
-            self.clock.rate = rate_of(self.parts("param_groups"))
+            self.clock.rate = self.clock.rates.largest(self.parts("param_groups"))
         if self.clock.reading.clocked and not self.clock.length and self.watch.changed():
             self.clock.origin += steps  # a later loop that follows the clock must not lose these steps
         if self._late is not None:

@@ -114,8 +114,6 @@ class ModuleWatch(Watch):
             self._routine = self._written()
 
     def skipped(self, optimizer: Any) -> bool:
-        if getattr(optimizer, "found_inf", None):  # GradScaler tells a fused optimizer of an overflow
-            return True
         gradients = [p.grad for group in optimizer.param_groups for p in group["params"] if p.grad is not None]
         if not gradients:
             return not self.updated()

@@ -48,6 +48,5 @@ def _may_step(optimizer: Any) -> bool:
 def _report(optimizer: Any, loss: Any) -> None:
     if optimizer.mesh.session.loop is not None:
         optimizer.mesh.session.loop.after_step(optimizer)
-    if isinstance(loss, torch.Tensor) and loss.numel() == 1:
-        loss = loss.item()
-    optimizer.mesh.after_step(optimizer, loss if isinstance(loss, float) else None)
+    is_number = isinstance(loss, float) or isinstance(loss, torch.Tensor) and loss.numel() == 1
+    optimizer.mesh.after_step(optimizer, loss if is_number else None)
