@@ -69,12 +69,18 @@ func (m *Machine) settle(p *promise) (share, gain float32) {
 		return 0, 0
 	case drifts:
 		return drift, 0
-	case p.from.phase == protocol.PhaseFinishing && p.ask.Share < 0.5: // it may have asked by driftShare
+	case p.asksByDrift():
 	case m.slowness(p.from) > slowRatio: // a slower peer asks when it finishes, and does not enlarge its progress
 		share, gain = m.propose(p.from)
 		return share / max(gain, 1), 0
 	}
 	return 1 - p.ask.Share, min(p.ask.Gain, float32(m.config.RateCap))
+}
+
+// asksByDrift reports whether the share of an ask may come from driftShare, and so must be granted. The ask has no flag
+// for that, because released agents refuse a message with an unknown one.
+func (p *promise) asksByDrift() bool {
+	return p.from.phase == protocol.PhaseFinishing && p.ask.Share < 0.5
 }
 
 // losses compares a neighbour's training loss with this peer's over the same time.
