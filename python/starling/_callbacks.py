@@ -77,7 +77,7 @@ class Overflows:
 
 def report(mesh: Mesh, figures: Mapping[str, Any]) -> None:
     """Log the scalars among a trainer's figures. The loss is reported with its step instead."""
-    scalars = {
+    scalars: dict[str, Any] = {
         name: value
         for name, value in figures.items()
         if name != "loss" and (isinstance(value, Real) or isinstance(value, torch.Tensor) and value.numel() == 1)

@@ -132,7 +132,7 @@ def _join(tensors: list[torch.Tensor]) -> torch.Tensor:
     return parts[0] if len(parts) == 1 else torch.cat(parts)
 
 
-def _split(flat: torch.Tensor, batch: list[Pair]) -> Iterator[torch.Tensor]:
+def _split(flat: Any, batch: list[Pair]) -> Iterator[torch.Tensor]:
     """Yield a view of the bytes for each pair of a batch."""
     for (host, _), part in zip(batch, flat.split([_size(host) for host, _ in batch])):
         yield part.view(host.dtype).view(host.shape)
