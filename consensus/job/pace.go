@@ -55,8 +55,8 @@ func seconds(nanoseconds float64) float64 { return nanoseconds / float64(protoco
 
 func (j *Job) recordTimes(done protocol.Trained) {
 	if steps := float64(done.Steps) * j.stride(); !done.Untimed {
-		j.computeTime.addTime(float64(j.now.Sub(j.began)) / steps)
-		j.stepTime.addTime(float64(j.now.Sub(j.blockStart())) / steps)
+		j.computeTime.addTime(float64(j.now.Sub(j.began)+done.Device.Queued) / steps)
+		j.stepTime.addTime(float64(j.now.Sub(j.blockStart())+done.Device.Queued-done.Device.Waited) / steps)
 	}
 }
 

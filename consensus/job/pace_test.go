@@ -171,3 +171,21 @@ func TestStepsSkippedForADeadlineAreNoSpeedup(t *testing.T) {
 		t.Errorf("at %.0f, the speed-up is %.2f", s.Position, s.Speedup)
 	}
 }
+
+func TestTheWaitForADeviceIsSpreadOverItsSteps(t *testing.T) {
+	const period, launch = 16, stepTime / 10
+	j := founder()
+	for step := range 20 * period {
+		device := protocol.Device{Asynchronous: true, Queued: stepTime - launch}
+		if step > 0 && step%period == 0 {
+			device.Waited = period * device.Queued
+		}
+		j.Tick(j.now.Add(device.Waited))
+		j.Begin(1)
+		j.Tick(j.now.Add(launch))
+		j.Trained(protocol.Trained{Steps: 1, Loss: 1, Device: device})
+	}
+	if want := float64(stepTime); !near(j.stepTime.value, want) || !near(j.computeTime.value, want) {
+		t.Errorf("got %v with waits and %v without, want %v", j.stepTime.value, j.computeTime.value, want)
+	}
+}

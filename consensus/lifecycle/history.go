@@ -44,7 +44,7 @@ func (m *Machine) modelPosition() float64 {
 
 // recordBlock adds a block to the history.
 func (m *Machine) recordBlock(done consensus.Trained) {
-	took := m.now.Sub(m.blockBegan)
+	took := m.now.Sub(m.blockBegan) + done.Device.Queued
 	if done.Untimed {
 		took = 0
 	}

@@ -63,6 +63,8 @@ type Trained struct {
 	Loss    float32
 	Untimed bool // the block's duration is not representative, for example during a trainer's warm-up
 
+	Device Device // in place, if the trainer's steps run on after they were reported
+
 	Survival *float64 // in place: the result of retention.InPlace.Trained; may be nil
 
 	// A run with a clock reads these.
@@ -71,6 +73,14 @@ type Trained struct {
 
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
+}
+
+// Device corrects the duration of a block on an accelerator. A trainer reports a step when it has launched the kernels,
+// and waits for them only in the next turn that reads parameters.
+type Device struct {
+	Asynchronous bool     // the trainer is such a one
+	Queued       Duration // estimates the part of this block's work that a later turn waits for
+	Waited       Duration // for the work of earlier blocks, since the previous one ended
 }
 
 // Sent reports that an estimate has left the uplink. Over libp2p, the neighbour has acknowledged it.

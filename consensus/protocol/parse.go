@@ -74,7 +74,7 @@ func (f *fields) event() Event {
 	case "trained":
 		return Trained{
 			Block: f.uint("block"), Params: f.vector("params"), Steps: int(f.int("steps")), Loss: f.float32("loss"),
-			Untimed: f.flag("untimed"), Course: f.course(),
+			Untimed: f.flag("untimed"), Course: f.course(), Device: f.device(),
 		}
 	case "sent":
 		return Sent{To: f.peer("to"), Seq: f.uint("seq")}
@@ -231,6 +231,12 @@ func (f *fields) bytes(key string) []byte {
 		f.fail("%s: %q is not hexadecimal", key, value)
 	}
 	return b
+}
+
+func (f *fields) device() Device {
+	return Device{
+		Asynchronous: f.flag("asynchronous"), Queued: Duration(f.int("queued")), Waited: Duration(f.int("waited")),
+	}
 }
 
 func (f *fields) flag(key string) bool {

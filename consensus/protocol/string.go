@@ -126,7 +126,9 @@ func (e Received) String() string {
 
 func (e Trained) String() string {
 	return newLine("trained").uint("block", e.Block).int("steps", int64(e.Steps)).
-		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).vector("params", e.Params).String()
+		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).
+		flag("asynchronous", e.Device.Asynchronous).int("queued", int64(e.Device.Queued)).
+		int("waited", int64(e.Device.Waited)).vector("params", e.Params).String()
 }
 
 func (e Sent) String() string { return newLine("sent").peer("to", e.To).uint("seq", e.Seq).String() }

@@ -32,6 +32,7 @@ func drawEvent(r *rapid.T) Event {
 		return Trained{
 			Block: number.Draw(r, "block"), Params: vector.Draw(r, "params"), Steps: rapid.Int().Draw(r, "steps"),
 			Loss: rapid.Float32Range(-1, 9).Draw(r, "loss"), Untimed: rapid.Bool().Draw(r, "untimed"),
+			Device: rapid.Make[Device]().Draw(r, "device"),
 		}
 	case 4:
 		return Sent{To: peer.Draw(r, "to"), Seq: number.Draw(r, "seq")}

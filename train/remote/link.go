@@ -28,6 +28,8 @@ type link struct {
 	spooled   *os.File             // that state; it belongs to the goroutine that calls next
 	stopped   atomic.Bool          // the client was sent stop, so its state is not needed
 
+	late late // it belongs to the goroutine that calls next
+
 	mu        sync.Mutex
 	streaming bool      // a message is being written without the lock
 	agentTurn bool      // it is the agent's turn
@@ -194,6 +196,7 @@ func (l *link) next() (Message, Step, error) {
 	defer l.mu.Unlock()
 	done := l.ahead
 	l.ahead = Step{}
+	done.add(l.late.takeLoss())
 	done.add(m.step())
 	return m, done, nil
 }
@@ -240,6 +243,9 @@ func (l *link) ask(request Message, answer string) ([]byte, error) {
 	}
 	if m.Kind != answer {
 		return nil, l.end(refuse(CodeMessage, "%.20q in answer to %s: send %s", m.Kind, request.Kind, answer))
+	}
+	if m.Kind == "given" {
+		l.late.add(m)
 	}
 	return m.Blob, nil
 }

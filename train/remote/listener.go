@@ -223,9 +223,9 @@ func (l *Listener) welcome(t *Trainer) error {
 		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
 		Export: t.hello.Export, Described: len(t.hello.Base) > 0,
 	}
-	welcome.Result, welcome.Clocked = l.config.Result, l.config.Clocked
+	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	if t.slot != nil {
-		welcome.Bytes, welcome.Offsets = slotBytes, nil
+		welcome.Bytes, welcome.Offsets = t.slot.size, nil
 	}
 	if err := t.link.send(welcome); err != nil {
 		return t.link.end(err)
@@ -281,7 +281,8 @@ func (l *Listener) admit(t *Trainer) error {
 func (l *Listener) allocate(t *Trainer) error {
 	size := t.layout.Bytes
 	if t.inPlace && t.hello.Parameters != Shared {
-		size, t.slot = slotBytes, &slot{link: t.link, layout: t.layout}
+		t.slot = newSlot(t)
+		size = t.slot.size
 	}
 	if t.hello.Parameters == Sent {
 		if t.slot == nil {

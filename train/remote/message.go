@@ -51,6 +51,9 @@ type Message struct {
 
 	LossNotFinite bool `json:"loss_not_finite,omitempty"` // step: Loss is omitted because it is NaN or infinite
 
+	Asynchronous bool    `json:"asynchronous,omitempty"` // attach: see Trainer.Asynchronous; welcome: the agent knows it
+	Waited       float64 `json:"waited,omitempty"`       // given: seconds that the copy waited for the device's steps
+
 	Run     string  `json:"run,omitempty"`
 	Peer    string  `json:"peer,omitempty"`
 	Name    string  `json:"name,omitempty"`

@@ -17,8 +17,8 @@ func (t *Trainer) Open(lo, hi int) ([]float32, error) {
 	if lo < 0 || hi < lo || hi > t.layout.Params {
 		return nil, fmt.Errorf("parameters [%d, %d) are outside a model of %d", lo, hi, t.layout.Params)
 	}
-	t.opened, t.spans = [2]int{}, t.window.AppendSpans(t.spans[:0], lo, hi)
-	buffer, err := t.load(t.spans)
+	t.opened = [2]int{}
+	buffer, err := t.loadRange(vec.Range{Lo: lo, Hi: hi})
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +63,11 @@ func (t *Trainer) Commit(lo int, x []float32) error {
 			return fmt.Errorf("parameters [%d, %d) are not open: call Open first", lo, hi)
 		}
 		return t.store(t.window.AppendSpans(nil, lo, hi))
+	}
+	if t.batch.holds(vec.Range{Lo: lo, Hi: lo + len(x)}) {
+		t.window.Write(t.slot.packed, t.spans, x)
+		t.batch.changed[vec.Range{Lo: lo, Hi: lo + len(x)}] = true
+		return nil
 	}
 	buffer, err := t.locate(t.spans)
 	if err != nil {

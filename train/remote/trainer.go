@@ -41,6 +41,7 @@ type Trainer struct {
 	opened  [2]int        // the range of the last Open
 	spans   []tensor.Span // of that range
 	written []tensor.Span // in this turn, if inPlace
+	batch   batch
 }
 
 // Model returns the tensors that the trainer declared.

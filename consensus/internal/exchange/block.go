@@ -19,6 +19,7 @@ type training struct {
 	stepTime protocol.Duration
 	timed    int // blocks averaged in stepTime
 	slow     bool
+	onDevice bool // a turn with tasks waits for an accelerator
 
 	failures health.Failures
 
@@ -64,12 +65,13 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		return
 	}
 	m.steps, m.blocks, m.loss = m.steps+uint64(done.Steps), m.blocks+1, done.Loss
+	m.onDevice = done.Device.Asynchronous
 	m.failures.Healthy()
 	if done.Steps > 0 { // a peer that waits for others to start takes turns without steps
 		m.tick()
 	}
 	if !done.Untimed && done.Steps > 0 {
-		m.recordStep(max(1, m.now.Sub(m.began)/protocol.Duration(done.Steps)))
+		m.recordStep(max(1, (m.now.Sub(m.began)+done.Device.Queued)/protocol.Duration(done.Steps)))
 	}
 	m.followLoss()
 	for _, n := range m.neighbours {

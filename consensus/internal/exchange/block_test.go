@@ -109,3 +109,26 @@ func TestVectorModeDiscardsADivergedBlock(t *testing.T) {
 		}
 	}
 }
+
+func TestTheStepTimeIncludesTheWorkOfADevice(t *testing.T) {
+	s := newScript(t)
+	for range 10 * stepWindow {
+		s.at = s.at.Add(scriptStep)
+		s.do(protocol.Trained{Block: s.block, Steps: 1, Device: protocol.Device{Queued: 4 * scriptStep}})
+	}
+	within(t, "relative step time", float64(s.State().Step)/float64(scriptStep), 4.99, 5)
+}
+
+func TestALonePeerSeldomWaitsForItsDevice(t *testing.T) {
+	for asynchronous, want := range map[bool]int{false: 4 * deviceCheckPeriod, true: 4} {
+		s, checks := newScript(t), 0
+		for range 4 * deviceCheckPeriod {
+			s.at = s.at.Add(scriptStep)
+			s.do(protocol.Trained{Block: s.block, Steps: 1, Device: protocol.Device{Asynchronous: asynchronous}})
+			checks += len(only[protocol.Access](s.log))
+		}
+		if checks != want {
+			t.Errorf("asynchronous %t: got %d checks, want %d", asynchronous, checks, want)
+		}
+	}
+}

@@ -71,14 +71,21 @@ func (m *Machine) plan() {
 	}
 }
 
-// maxUnchecked is the number of blocks for which a peer with neighbours relies on exchanges to find a divergence.
-const maxUnchecked = 64
+const (
+	// maxUnchecked is the number of blocks for which a peer with neighbours relies on exchanges to find a divergence.
+	maxUnchecked = 64
+	// deviceCheckPeriod is the number of blocks between two checks on an accelerator, which each of them leaves idle.
+	deviceCheckPeriod = 16
+)
 
 // planCheck checks the fragments in rotation while no other task reads them.
 func (m *Machine) planCheck() {
 	if m.turn.open() {
 		m.lastBusy = m.blocks
-	} else if m.turn.afterBlock && (len(m.neighbours) == 0 || m.blocks > m.lastBusy+maxUnchecked) && m.budget.takeAsk() {
+		return
+	}
+	unchecked := len(m.neighbours) == 0 || m.blocks > m.lastBusy+maxUnchecked
+	if m.turn.afterBlock && unchecked && (!m.onDevice || m.blocks%deviceCheckPeriod == 1) && m.budget.takeAsk() {
 		index := int(m.turn.number % uint64(m.layout.Count))
 		m.turn.add(protocol.Task{Op: protocol.OpCheck, Index: index}, func(protocol.Outcome) {})
 	}

@@ -238,6 +238,10 @@ func (e *External) count(r *Result, done remote.Step) {
 		e.script.MarkTrained()
 	}
 	e.recordCourse(r, done)
+	e.recordLoss(r, done)
+}
+
+func (e *External) recordLoss(r *Result, done remote.Step) {
 	r.LossNotFinite = r.LossNotFinite || done.LossNotFinite
 	if done.Loss != nil {
 		e.loss, r.reportedLoss = float32(*done.Loss), true

@@ -27,6 +27,7 @@ type inPlace struct {
 
 	unsaved   error // why the last parameters of a trainer that has gone were not saved
 	retention *retention.InPlace
+	device    device
 }
 
 // Errors of State for a model that is trained in place.
@@ -100,7 +101,7 @@ func (p *inPlace) check() error {
 }
 
 func (p *inPlace) resume() error {
-	p.unsaved = nil
+	p.unsaved, p.device = nil, device{}
 	if step, ok := p.trainer.Resumed(); ok && step >= p.saved.Step && p.check() == nil {
 		p.say("trainer    keeps its own parameters and optimizer state, which are newer than the saved ones")
 		p.stale = true
@@ -123,6 +124,7 @@ func (p *inPlace) load() error {
 	}
 	p.diverged.Store(false)
 	p.retention.Reset()
+	p.device.sampled = nil
 	p.store, p.stale = newStore(p.model.Params), p.saved.Tensors == nil
 	return nil
 }
@@ -198,6 +200,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		if r.Steps == 0 {
 			before = p.gather(job.Sample)
 		}
+		p.device.beforeStep(p.trainer, &r)
 		untouched := !p.stale && !p.warmedUp && r.Steps == 0
 		p.stale = true
 		if err := p.step(place, &r); err != nil {
@@ -222,17 +225,21 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		if after := p.gather(job.Sample); len(after) > 0 && len(after) == len(before) {
 			r.Change = vec.Difference(1, before, after)
 		}
+		if p.trainer.Asynchronous() {
+			p.device.endBlock(&r, job.Sample)
+		}
 		var err error
-		if r.Survival, err = p.retention.Trained(p.trainer, r.Steps, job.Anchoring); err != nil && !p.trainer.Gone() {
+		if r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring); err != nil && !p.trainer.Gone() {
 			p.say("warning    cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
 		}
 	}
 	return r
 }
 
-// gather returns the parameters of a sample, or nil. The trainer's next step reports an error.
+// gather returns the parameters of a sample, or nil; see device for an asynchronous trainer. The trainer's next step
+// reports an error.
 func (p *inPlace) gather(sample []vec.Range) []float32 {
-	if len(sample) == 0 {
+	if len(sample) == 0 || p.trainer.Asynchronous() {
 		return nil
 	}
 	values, _ := p.trainer.Gather(nil, sample)
@@ -257,15 +264,33 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 		}
 	}
 	began := time.Now()
+	_, before := p.trainer.Waits()
 	p.stale = true
-	done, err := p.store.Run(p.retention.Watch(p.trainer, a.Anchoring), a)
+	done, err := p.run(a)
 	if overwrites {
 		p.retention.Reset()
 	}
+	_, after := p.trainer.Waits()
 	if err != nil {
 		p.detach(err)
 	}
-	return Outcome{Accessed: done, Tasks: a.Tasks, Took: time.Since(began), Lost: err != nil}
+	return Outcome{Accessed: done, Tasks: a.Tasks, Took: max(time.Since(began)-(after-before), 0), Lost: err != nil}
+}
+
+// run carries out the tasks of a turn, with as few requests to the trainer as possible.
+func (p *inPlace) run(a consensus.Access) (done consensus.Accessed, err error) {
+	ranges, layout := slices.Clone(p.device.sample), fragment.NewLayout(p.model.Params)
+	for _, task := range a.Tasks {
+		lo, hi := layout.Range(task.Index)
+		ranges = append(ranges, vec.Range{Lo: lo, Hi: hi})
+	}
+	err = p.trainer.Batch(ranges, func() (err error) {
+		if err = p.device.readSample(p.trainer); err == nil {
+			done, err = p.store.Run(p.retention.Watch(p.device.watch(p.trainer), a.Anchoring), a)
+		}
+		return err
+	})
+	return done, err
 }
 
 // dismiss saves the state of a trainer in its last turn, and releases it.

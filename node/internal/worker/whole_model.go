@@ -115,10 +115,14 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	if w.interrupted(job.Block) && !w.halted.Load() {
 		return nil // cancelled: discard the result
 	}
+	_, before := t.Waits()
 	params, err := t.Params()
 	if err != nil {
 		return err
 	}
+	_, after := t.Waits()
+	r.Busy += after - before
+	e.recordLoss(r, t.TakeLoss())
 	r.Params, e.latest = params, params
 	r.Untimed, e.warmedUp = !e.warmedUp, true // scripts load data and compile in their first steps
 	if e.overlap && !w.halted.Load() && !t.Left() && !r.Last {
