@@ -66,9 +66,9 @@ def session(
         if facts:
             model.facts = _encode_facts(facts, model.facts)
         return Mesh(model, parameters, socket).open()
-    from .pytorch import Module, mesh_of, open_apart
+    from .pytorch import join
 
-    return open_apart(mesh_of(Module(model, policies, facts), parameters, socket))
+    return join(model, policies, facts, parameters, socket)
 
 
 def __getattr__(name: str) -> Any:

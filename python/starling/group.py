@@ -127,6 +127,8 @@ class Group(Mesh):
             return False
         with self._closing_on_error():
             changed = self._follow(self._follower) if self._follower else self._release(super().pull())
+            if changed and self.ranks > 1:
+                self.session.after_mix()
             self._turns += 1
             self._samples = self._holdings.samples() if self._turns + 1 in COMPARED_STEPS else None
         return changed

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, NamedTuple, cast
 
 from ._hooks.bytecode import caller_checks
 from ._session.connection import Connection
+from ._session.processes import importing_main
 from ._session.resuming import StepCount
 from ._session.second_model import Succession, explaining, interactive
 from ._session.session import Session
@@ -32,6 +33,10 @@ ONE_MODEL = (
     "another model or optimizer of this process is in the mesh: to train several, give starling.session one module with "
     "all of them, such as torch.nn.ModuleDict, and call step of its mesh after theirs; to leave with one, call close of "
     "its mesh"
+)
+CAPTURED = (
+    "this step is being captured in a CUDA graph, whose replays would never reach the mesh: use starling.session and "
+    "mesh.state.add(optimizer=optimizer) instead of starling.wrap, and call mesh.step() after each replay, outside it"
 )
 
 
@@ -69,7 +74,7 @@ class Mesh:
     def __init__(self, model: Model, parameters: str = "", socket: str = "") -> None:
         """Join the mesh of the agent at socket, by default $STARLING_SOCKET; without one, train alone."""
         self.state = State(model)
-        socket = socket or os.environ.get("STARLING_SOCKET", "")
+        socket = "" if importing_main() else socket or os.environ.get("STARLING_SOCKET", "")
         # These two are the interface for Group and for the package's other parts. Scripts do not use them.
         self.session: Session = Session(self, model, socket, self._agent_can_stop, self._publish)
         self.connection = Connection(self.session, parameters or model.parameters)
@@ -85,7 +90,8 @@ class Mesh:
         """Attach to the agent, if there is one."""
         previous, self._previous = self._previous, None
         if not self.session.socket:
-            log.warning("no agent: this trains alone; to join a mesh: starling exec -- python3 train.py")
+            if not importing_main():
+                log.warning("no agent: this trains alone; to join a mesh: starling exec -- python3 train.py")
             return self
         same_agent = previous is not None and previous.session.address == self.session.address
         if previous is not None and same_agent and previous.session.ended and not interactive():
@@ -126,7 +132,13 @@ class Mesh:
             raise Refused("model", ONE_MODEL)
         if self.session.stopped:
             return self._step_after_stop()
-        fields = self.session.before_turn(steps)
+        if self.active and self.session.late.is_capturing():
+            raise Refused("model", CAPTURED)
+        try:
+            fields = self.session.before_turn(steps)
+        except Refused as error:
+            self.close(error)
+            raise
         if self.session.clock.reading.finished:
             return None
         if self.connection.link is not None and self.connection.waits:  # somebody interrupted that, as in a notebook
@@ -150,6 +162,8 @@ class Mesh:
             changed = self.session.after_turn(self.connection.listen(self.connection.link))
             if self.session.clock.reading.finished:
                 self.connection.rest(self.connection.link)
+            elif changed and self.ranks == 1:
+                self.session.after_mix()
             return changed
         except OSError as error:
             self.connection.take_unreported()

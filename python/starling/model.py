@@ -88,6 +88,10 @@ class Model(ABC):
         """Return the names of the tensors that are not averaged, but that a joining peer takes with the model."""
         return []
 
+    def averaged_parameters(self) -> dict[str, Any]:
+        """Return the PyTorch parameters of this process that are trained and averaged, by name."""
+        return {}
+
     def save_buffers(self) -> tuple[Stream, list[str]]:
         """Answer collect: return a file of undeclared buffers, and the copies that a joining peer may take now."""
         return Stream.of(), self.copies()

@@ -21,7 +21,7 @@ from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
 from ._devices.transfers import Transfers, is_queued
-from ._torch import advice, base, buffers, invariants, meaning, optimizers, pretrained, ranks, sketches
+from ._torch import advice, base, buffers, invariants, meaning, names, offloaded, optimizers, pretrained, ranks, sketches
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_plain, is_statistic
 from .link import Link, Refused
 from .mesh import Mesh
@@ -53,12 +53,34 @@ def wrap(
     differ refuse each other.
     """
     optimizers.check(optimizer, model)
-    mesh = mesh_of(Module(model, policies, facts), parameters, socket)
-    mesh.state.add(optimizer=optimizer)
-    open_apart(mesh)
+    mesh = join(model, policies, facts, parameters, socket, optimizer=optimizer)
     optimizers.bind(optimizer, mesh)
     atexit.register(_leave_at_exit, weakref.ref(mesh))
     return optimizer
+
+
+def join(
+    module: nn.Module,
+    policies: Mapping[str, str] | None,
+    facts: Mapping[str, Any] | None,
+    parameters: str,
+    socket: str,
+    **state: Any,
+) -> Mesh:
+    """Open a mesh that saves the given state. A run whose tensors have the names of wrappers keeps those names."""
+
+    def attempt(wrapped: bool) -> Mesh:
+        mesh = mesh_of(Module(module, policies, facts, wrapped_names=wrapped), parameters, socket)
+        mesh.state.add(**state)
+        return open_apart(mesh)
+
+    wrapped = names.need_wrappers(module, policies)
+    try:
+        return attempt(wrapped)
+    except Refused as error:
+        if wrapped or error.code != "model" or not re.search(r'[".]module\.', str(error)) or not names.differ(module):
+            raise
+    return attempt(True)
 
 
 def open_apart(mesh: Mesh) -> Mesh:
@@ -134,13 +156,22 @@ class Module(Model):
     supports_spans = True
 
     def __init__(
-        self, module: nn.Module, policies: Mapping[str, str] | None = None, facts: Mapping[str, Any] | None = None
+        self,
+        module: nn.Module,
+        policies: Mapping[str, str] | None = None,
+        facts: Mapping[str, Any] | None = None,
+        *,
+        wrapped_names: bool = False,
     ) -> None:
         ranks.check(module)
         self.tensors = []
         self._module = module
         self._modules = list(module.modules())
         self._known = self._parts()
+        self._unwrap = names.as_released if wrapped_names else names.unwrapped
+        self._named = module = self._unwrap(module)  # whose names the agent is told
+        self._offloaded = offloaded.loaders(module)
+        self._loaders: dict[int, Callable[[], Any]] = {}  # of those, by the id of the tensor in the base
         self._owners: list[tuple[nn.Module, str]] = []
         self._frozen: dict[str, torch.Tensor] = {}
         self._last: list[torch.Tensor] = []
@@ -160,19 +191,19 @@ class Module(Model):
             policy = self._policy(rules, name, owner, key)
             found.append(Tensor(name, tuple(t.shape), DTYPES.get(_short(t.dtype), ""), policy))
             self._add(found[-1], owner, key)
-        names = {t.name for t in found}
+        listed = {t.name for t in found}
         others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
-        check_policies(policies, found + [Tensor(name, (), "", "") for name in others if name not in names])
+        check_policies(policies, found + [Tensor(name, (), "", "") for name in others if name not in listed])
         if not self._versions:
             self.base = {}
-        self._watch_buffers(rules, names - {t.name for t in self.tensors})
         tensors = [self._tensor(i) for i in range(len(self.tensors))]
+        self._transfers = Transfers(t.device for t in tensors)
+        self.transfers = self._transfers if any(map(is_queued, tensors)) else None
+        self._watch_buffers(rules, listed - {t.name for t in self.tensors})
         # The shared memory is row-major, so it cannot hold weights in a layout such as channels_last.
         strided = sum(t.numel() * t.element_size() for t in tensors if t.requires_grad and not t.is_contiguous())
         fit = strided <= MAX_APART and all(t.device.type == "cpu" for t in tensors)
         self.parameters = "shared" if fit else "copied"
-        self._transfers = Transfers()
-        self.transfers = self._transfers if any(map(is_queued, tensors)) else None
 
     def __str__(self) -> str:
         return f"torch {torch.__version__}"
@@ -181,6 +212,8 @@ class Module(Model):
         """Return the policy that the agent is told, and note whether joining peers take the tensor."""
         t = getattr(owner, key)
         given = rules.given(name, t)
+        if name in self._offloaded:
+            return self._offloaded_policy(name, t, given)
         policy = given or rules.inferred(name, owner, t)
         if not given and not isinstance(t, nn.Parameter):
             self._inferred.append(name)
@@ -190,6 +223,16 @@ class Module(Model):
             self._copies.append(name)
         return "keep" if policy == COPY else policy
 
+    def _offloaded_policy(self, name: str, t: torch.Tensor, given: str) -> str:
+        if t.requires_grad:
+            raise Refused(
+                "model",
+                f'"{name}" is trained, but device_map has offloaded it, and accelerate discards its updates: freeze '
+                "that layer, or keep it on a device",
+            )
+        self._loaders[id(t)] = self._offloaded[name]
+        return IGNORE if given == IGNORE or ".original_module." in name else BASE
+
     def _watch_buffers(self, rules: Rules, undeclared: set[str]) -> None:
         own = [i for i, (owner, key) in enumerate(self._owners) if key in owner._buffers and not is_statistic(key)]
         own = [i for i in own if is_plain(self._last[i])]
@@ -198,11 +241,11 @@ class Module(Model):
         # What the agent sees of a buffer after the script has resized it.
         self._stand_ins = {i: self._last[i].detach().clone() for i in small}
         self._resized: set[int] = set()
-        self._buffers = buffers.Buffers(self._module, rules, self.tensors, undeclared)
+        self._buffers = buffers.Buffers(self._named, rules, self.tensors, undeclared)
         self._guards = invariants.guards(self.read, averaged)
         suspects = {i: name for i, name in averaged.items() if name in self._inferred and self._last[i].dim() > 1}
         self._overwrites = advice.Overwrites(self.read, suspects)
-        self._skew = advice.BatchNormSkew(self._module)
+        self._skew = advice.BatchNormSkew(self._named, self._transfers)
 
     def _add(self, tensor: Tensor, owner: nn.Module, key: str) -> None:
         name, t = tensor.name, getattr(owner, key)
@@ -224,12 +267,12 @@ class Module(Model):
         """Return the fields of attach. The first call reads the whole base, and is collective if that is sharded."""
         if self._description is None:
             own = [self._tensor(i) for i, t in enumerate(self.tensors) if t.policy == "keep"]
-            found = meaning.find(self._module, [t for t in own if isinstance(t, nn.Parameter)], self._facts or ())
+            found = meaning.find(self._named, [t for t in own if isinstance(t, nn.Parameter)], self._facts or ())
             fields = {
                 "base": base.describe(self.base, self.chunks, len(self.tensors)),
                 "ignored": self._ignored,
                 "inferred": self._inferred,
-                "settings": words.encode(self._facts, found | pretrained.settings(self._module)),
+                "settings": words.encode(self._facts, found | pretrained.settings(self._named)),
                 "copy": self._copies,
                 "buffers": bool(self._buffers),
                 "withholds": self._withholds,
@@ -245,6 +288,10 @@ class Module(Model):
     def fixed_copies(self) -> list[str]:
         """Return the copies that never hold samples."""
         return [name for name in self._copies if name not in self._buffers.queues]
+
+    def averaged_parameters(self) -> dict[str, Any]:
+        found = ((t.name, self._tensor(i)) for i, t in enumerate(self.tensors) if t.policy == "average")
+        return {name: p for name, p in found if p.requires_grad}
 
     def save_buffers(self) -> tuple[Stream, list[str]]:
         withheld = self._buffers.withheld()
@@ -272,7 +319,7 @@ class Module(Model):
 
     def chunks(self, t: torch.Tensor) -> Iterator[torch.Tensor]:
         """Yield the elements of a tensor of the base in row-major order, a few at a time."""
-        return base.chunks(t)
+        return base.chunks(self._loaders[id(t)]() if id(t) in self._loaders else t)
 
     def introduce(self, link: Link, welcome: dict[str, Any]) -> None:
         if welcome.get("export"):
@@ -330,9 +377,10 @@ class Module(Model):
     def _check_tensors(self) -> None:
         """Refuse a module with a parameter that starling did not get. Others may come and go."""
         got = set(map(id, self._known))
-        for name, owner, key in _attributes(self._module):
+        for name, owner, key in _attributes(self._unwrap(self._module)):
             t = getattr(owner, key)
-            if isinstance(t, nn.Parameter) and id(t) not in got:
+            # accelerate replaces an offloaded parameter in each forward pass, and unties it.
+            if isinstance(t, nn.Parameter) and id(t) not in got and not t.is_meta and name not in self._offloaded:
                 raise Refused(
                     "model",
                     f'"{name}" is another parameter than the one that starling got, and other peers would never learn of '
@@ -423,8 +471,6 @@ class Module(Model):
 
 def _attributes(module: nn.Module) -> Iterator[tuple[str, nn.Module, str]]:
     """List the names of all tensors, and the submodules and attributes that they are."""
-    if isinstance(module, nn.parallel.DistributedDataParallel):
-        module = module.module
     saved, seen = set(map(pretrained.plain_name, module.state_dict())), set()
     for prefix, owner in module.named_modules():
         for key, t in [*owner.named_parameters(recurse=False), *owner.named_buffers(recurse=False)]:

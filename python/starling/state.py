@@ -8,9 +8,13 @@ from typing import Any
 from ._agent import archive
 from ._agent.stream import Stream
 from ._agent.zero import Partition
+from ._devices.places import places_of, put_back
+from ._devices.settings import assign, copy_of
 from .model import Model
 
 log = logging.getLogger("starling")
+
+PLACES = "devices of "  # precedes the key of the entry whose tensors it places
 
 
 class State:
@@ -58,11 +62,14 @@ class State:
         state = dict(self._saved)
         for name, part in {**self._earlier, **self._parts}.items():
             try:
-                entry = archive.Entry.of(part.state_dict(), self._model)
+                values = part.state_dict()
+                entry = archive.Entry.of(values, self._model)
                 if name not in self._readable:
                     entry.load(self._model)
                     self._readable.add(name)
                 state[_key(name, part)] = entry
+                if places := places_of(values):
+                    state[PLACES + _key(name, part)] = archive.Entry.of({"places": places}, self._model)
             except Exception as error:  # each library has its own
                 log.warning("the %s cannot be saved, and will start anew after a restart: %s", name, error)
                 del (self._parts if name in self._parts else self._earlier)[name]
@@ -89,9 +96,14 @@ class State:
         for name, part in self._parts.items():
             if _key(name, part) in self._saved:
                 try:
-                    _continue(part, self._saved.pop(_key(name, part)).load(self._model))
+                    _continue(part, self._take(_key(name, part)))
                 except Exception as error:
                     log.warning("what was saved of the %s does not fit any more, and it starts anew: %s", name, error)
+
+    def _take(self, key: str) -> Any:
+        """Remove a saved state, and return it with its tensors on their devices."""
+        entry, places = self._saved.pop(key), self._saved.pop(PLACES + key, None)
+        return put_back(entry.load(self._model), places.load(self._model)["places"] if places else [], self._model)
 
 
 def _continue(part: Any, state: dict[str, Any]) -> None:
@@ -104,11 +116,15 @@ def _continue(part: Any, state: dict[str, Any]) -> None:
         if "initial_lr" in {**now, **group}:
             group.pop("initial_lr", None)
             group.update(now)
+        for key, own in now.items():
+            if hasattr(own, "copy_") and key in group:
+                loaded, group[key] = group[key], own
+                assign(group, key, loaded)
     if not hasattr(scheduler, "get_last_lr"):
         return
     for group, rate in zip(scheduler.optimizer.param_groups, scheduler.get_last_lr()):
         if "initial_lr" in group:
-            group["lr"] = rate
+            assign(group, "lr", rate)
     if planned != getattr(scheduler, "base_lrs", None):
         why = "the scheduler that was saved goes on; starling exec --fresh begins anew"
         log.warning("lr was edited to %s and is still %s: %s", planned, scheduler.base_lrs, why)
@@ -120,7 +136,7 @@ class Settings:
     def __init__(self, optimizer: Any) -> None:
         """Take note of the settings before a saved state replaces them."""
         self._optimizer = optimizer
-        self._given = [{k: v for k, v in group.items() if k != "params"} for group in optimizer.param_groups]
+        self._given = [{k: copy_of(v) for k, v in group.items() if k != "params"} for group in optimizer.param_groups]
 
     def state_dict(self) -> dict[str, Any]:
         """Return them."""
@@ -132,7 +148,7 @@ class Settings:
             for key, value in given.items():
                 if key in then and then[key] != value and group[key] != value:
                     log.warning("%s was edited: %s now, and %s until here", key, value, group[key])
-                    group[key] = value
+                    assign(group, key, value)
 
 
 def _key(name: str, part: Any) -> str:

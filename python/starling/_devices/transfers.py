@@ -22,7 +22,9 @@ def is_queued(value: Any) -> bool:
 class Transfers:
     """The copies of one process. Reading waits once for each device and BATCH, and writing once at most."""
 
-    def __init__(self) -> None:
+    def __init__(self, devices: Iterable[torch.device] = ()) -> None:
+        """devices are those of the model."""
+        self._backends = [getattr(torch, kind, None) for kind in {device.type for device in devices}]
         self._waited = 0.0
         self._deferred: dict[Hashable, tuple[torch.Tensor, Callable[[torch.Tensor], None]]] = {}
         self._unpinned = {"mps"}  # types of devices; Apple's GPUs share their memory with the host
@@ -76,6 +78,10 @@ class Transfers:
         """Return the seconds for which reads have waited for earlier work since the last call."""
         waited, self._waited = self._waited, 0.0
         return waited
+
+    def is_capturing(self) -> bool:
+        """Report whether a graph is being captured, which allows no copy to the host."""
+        return any(getattr(backend, "is_current_stream_capturing", bool)() for backend in self._backends)
 
     def _staging(self, device: torch.device, size: int) -> tuple[torch.Tensor, bool]:
         """Return new bytes on the host, and whether they are pinned. Their address is aligned, as Metal demands."""

@@ -48,6 +48,9 @@ class Combined(Model):
     def introduce(self, link: Link, welcome: dict[str, Any]) -> None:
         self._own.introduce(link, welcome)
 
+    def averaged_parameters(self) -> dict[str, Any]:
+        return self._own.averaged_parameters()
+
     def save_buffers(self) -> tuple[Stream, list[str]]:
         file, own = self._own.save_buffers()
         return file, own + [name for name in self._description.get("copy", ()) if name not in self._holdings.indexes]

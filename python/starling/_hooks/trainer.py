@@ -59,7 +59,7 @@ class Overrides:
         losses, self._losses = self._losses, []
         with LOSS.guard():
             if losses:
-                return sum(losses).float()
+                return sum(losses).float().reshape(())
             LOSS.fail("the Trainer has not called training_step")
         return None
 

@@ -17,6 +17,8 @@ from .schedules import Schedules
 
 log = logging.getLogger("starling")
 
+MAX_UNSEEN = 24  # steps; a gradient scaler skips up to 16 in a row as it lowers its initial scale
+
 _bases: Any = weakref.WeakKeyDictionary()  # the count of each scheduler at the end of the last loop
 
 
@@ -39,6 +41,7 @@ class Loop:
         self._since = 0  # iterations since the last optimizer step, including the current one
         self._steps, self._stepped = 0, False  # in the loop, and in the current iteration
         self._entered = False  # an iteration has begun
+        self._unseen = 0  # consecutive steps in which no optimizer's step method ran
         self.bypassed = False  # the script trains outside the iterations, so the loop was closed
         mesh.session.loop = self
         self._clock.begin(length)
@@ -113,6 +116,7 @@ class Loop:
         if self._clock.reading.finished:
             self._scale()
             return False
+        self._unseen = 0
         if self._rates and self._mesh.active:
             self._rates.before_step(optimizer)
         return True
@@ -125,6 +129,9 @@ class Loop:
     def before_turn(self, steps: int) -> None:
         """Complete a step. The total counts iterations, so a second step in one iteration must not move the clock."""
         self._scale()
+        self._unseen += steps
+        if self._unseen > MAX_UNSEEN:  # as when a CUDA graph is replayed: the gain must then scale the change itself
+            self._rates = None
         if steps and not self._entered:
             log.warning("this loop does not follow the run's clock: give starling.epochs the loader that it reads")
             self.bypassed = True

@@ -11,6 +11,7 @@ from collections import deque
 from fractions import Fraction
 from typing import Any
 
+from .._devices.settings import assign
 from .._session import rates
 
 WINDOWS = 3  # optimizer steps in each of which a scheduler must have moved to count as per-step
@@ -80,7 +81,7 @@ class Schedules:
         for each in fresh:
             for group in each.scheduler.optimizer.param_groups:
                 if group["lr"] < 0:  # the guess has passed the end of a linear decay
-                    rates.set_rate(group, 0.0)
+                    assign(group, "lr", 0.0)
 
     def enter(self) -> None:
         """Note that the script begins an iteration."""
@@ -116,7 +117,7 @@ class Schedules:
         for scheduler, state, groups in self._before_guess:
             scheduler.load_state_dict(state)
             for group, settings in zip(scheduler.optimizer.param_groups, groups):
-                rates.set_rate(group, settings.pop("lr"))
+                assign(group, "lr", settings.pop("lr"))
                 group.update(settings)
         self._before_guess = []
         epochs = Fraction(position - 1, self._epoch) if self._epoch else Fraction(0)

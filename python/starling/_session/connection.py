@@ -228,6 +228,9 @@ class Connection:
                 return self._abort(link)
             elif not edited:
                 session.result.record()
+        if error is None and not self.finished:
+            session.late.flush()
+            self.send_figures(link)
         if not (self._closing and self.finished):
             session.result.submit()
         self._say_bye(link, error)
@@ -250,8 +253,7 @@ class Connection:
         try:
             self._model.give()
             self._model.before_turn(0)
-            if self.session.copies is not None:
-                self.session.copies.before_turn()
+            self.session.prepare_parameters()
             link.send("step", steps=0, last=True, **self.session.clock.fields(0))
             self.session.after_turn(self.listen(link))
         except (Refused, OSError) as error:

@@ -10,29 +10,32 @@ import pickle
 import random
 import sys
 import zlib
+from contextlib import nullcontext, suppress
 from typing import Any
 
 import numpy as np
 
 from .member import Member
+from .watch import ModuleWatch
 
 log = logging.getLogger("starling")
 
 
 class Generators:
-    """The global generators of Python, NumPy and PyTorch."""
+    """The global generators of Python, NumPy and PyTorch, and those of the model's devices."""
 
     def __init__(self, mesh: Member) -> None:
         self._mesh = mesh
         self._torch: Any = sys.modules.get("torch")
         self._joined = pickle.dumps(self._states())
         self._common: list[Any] | None = None  # the states when training began
+        self._common_devices: list[tuple[Any, Any]] = []
         self._seed = 0
 
     def separate(self) -> None:
         """Reseed when training begins, and again if the script has set a seed since."""
         if self._common is None:
-            self._common = self._states()
+            self._common, self._common_devices = self._states(), self._device_states()
         elif self._torch is None or self._torch.initial_seed() == self._seed:
             return
         # Each seed derives from the generator's own, so that ranks with equal seeds still agree.
@@ -42,8 +45,12 @@ class Generators:
         random.seed(seeds[0])
         np.random.seed(seeds[1])
         if self._torch is not None:
-            self._seed = seeds[2]
+            self._seed, devices = seeds[2], self._device_states()
             self._torch.manual_seed(self._seed)
+            for device, state in devices:  # ranks may have seeded their devices differently
+                backend = getattr(self._torch, device.type)
+                with backend.device(device) if hasattr(backend, "device") else nullcontext():
+                    backend.manual_seed(zlib.crc32(state.numpy().tobytes(), self._seed))
 
     def step(self) -> None:
         """Separate at the latest after the first step."""
@@ -62,10 +69,20 @@ class Generators:
         np.random.set_state(common[1])
         if self._torch is not None:
             self._torch.set_rng_state(self._torch.from_numpy(common[2]))
+        for device, state in self._common_devices:
+            with suppress(RuntimeError):  # a device that has failed must not hide the script's error
+                getattr(self._torch, device.type).set_rng_state(state, device)
 
     def _seeded(self) -> bool:
         """Guess whether the script set seeds. PyTorch's automatic seed has more than 32 bits."""
         return self._torch is None or bool(self._torch.initial_seed() < 1 << 32)
+
+    def _device_states(self) -> list[tuple[Any, Any]]:
+        """Return the devices of the model, each with the state of its generator."""
+        watch = self._mesh.session.watch
+        devices = {p.device for p in watch.parts()} if isinstance(watch, ModuleWatch) else set()
+        backends = ((device, getattr(self._torch, device.type, None)) for device in devices if device.type != "cpu")
+        return [(device, each.get_rng_state(device)) for device, each in backends if hasattr(each, "get_rng_state")]
 
     def _states(self) -> list[Any]:
         states = [random.getstate(), np.random.get_state()]

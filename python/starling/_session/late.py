@@ -75,6 +75,10 @@ class Late:
         waited = 0 if self.transfers is None else self.transfers.take_waited()
         return {"waited": waited} if waited else {}
 
+    def is_capturing(self) -> bool:
+        """Report whether a device records the calls of this thread as a graph, instead of running them."""
+        return self.transfers is not None and bool(self.transfers.is_capturing())
+
     def flush(self) -> None:
         """Wait for all values."""
         if self.transfers is not None:

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
+from .._devices.settings import assign, copy_of, is_tensor
 from .late import Late
 
 
@@ -49,9 +50,9 @@ class Gain:
         if gain == 1:
             return
         groups = optimizer.param_groups
-        self._saved = [(group, _copy(group["lr"])) for group in groups]
+        self._saved = [(group, copy_of(group["lr"])) for group in groups]
         for group, rate in self._saved:  # groups may share one tensor
-            set_rate(group, rate * gain)
+            assign(group, "lr", rate * gain)
         self._raised = [group["lr"] for group in groups]
         if _is_adam(optimizer):
             self._shorten_momentum(groups, gain)
@@ -60,7 +61,7 @@ class Gain:
         """Each step covers gain steps of the schedule, so Adam's mean gradient would be that many times older."""
         for group in groups:
             betas = group["betas"]
-            if not any(map(_is_tensor, (group["lr"], *betas))):  # a compiled step would be compiled again
+            if not any(map(is_tensor, (group["lr"], *betas))):  # a compiled step would be compiled again
                 group["betas"] = (betas[0] ** ((1 + gain) / 2), betas[1])
                 self._betas.append((group, betas, group["betas"]))
 
@@ -69,7 +70,7 @@ class Gain:
         saved, self._saved = self._saved, []
         for (group, rate), raised in zip(saved, self._raised):
             if group["lr"] is raised:
-                set_rate(group, rate)
+                assign(group, "lr", rate)
         while self._betas:
             group, betas, shortened = self._betas.pop()
             if group["betas"] is shortened:
@@ -82,25 +83,9 @@ def _is_adam(optimizer: Any) -> bool:
     return kind.__module__.startswith("torch.optim.") and kind.__name__ in ("Adam", "AdamW")
 
 
-def _is_tensor(rate: Any) -> bool:
-    return hasattr(rate, "copy_")
-
-
-def _copy(rate: Any) -> Any:
-    return rate.clone() if _is_tensor(rate) else rate
-
-
 def settings_of(group: dict[str, Any]) -> dict[str, Any]:
     """Copy the settings of a parameter group that a scheduler may change."""
-    return {key: _copy(group[key]) for key in ("lr", "momentum", "betas") if key in group}
-
-
-def set_rate(group: dict[str, Any], rate: Any) -> None:
-    """Set the learning rate of a parameter group."""
-    if _is_tensor(group["lr"]):
-        group["lr"].copy_(rate)  # a compiled or captured step refers to this tensor
-    else:
-        group["lr"] = rate
+    return {key: copy_of(group[key]) for key in ("lr", "momentum", "betas") if key in group}
 
 
 def follows_loss(scheduler: Any) -> bool:

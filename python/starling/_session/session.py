@@ -54,15 +54,18 @@ class Session:
         self.copies: Any = None
         self.fingerprints: Any = None
         self.unregistered: Any = None
+        self._lasting: Any = None
         self._process = os.getpid()
         if socket and isinstance(self.watch, ModuleWatch):
             from .copies import Copies
             from .fingerprints import Fingerprints
+            from .lasting import Lasting
             from .unregistered import Unregistered
 
             self.copies = mesh.state._copies = Copies(self.watch.tensors())
             self.fingerprints = Fingerprints(self.watch.module, mesh.state, self.late)
             self.unregistered = Unregistered(self.watch.module, mesh.state)
+            self._lasting = Lasting(model.averaged_parameters(), self.late)
 
     @property
     def socket(self) -> str:
@@ -90,10 +93,11 @@ class Session:
             return {}
         if self.loop is not None:
             self.loop.before_turn(steps)
-        if self.copies is not None:
-            self.copies.before_turn()
+        self.prepare_parameters()
         if not steps:
             return {}
+        if self._lasting is not None:
+            self._lasting.check(has_optimizer=bool(self.parts("param_groups")))
         if self.clock.reading.clocked and self.clock.rate is None:
             self.clock.rate = self.clock.rates.largest(self.parts("param_groups"))
         if self.clock.reading.clocked and not self.clock.length and self.watch.changed():
@@ -108,6 +112,22 @@ class Session:
         self.succession.step()
         self.generators.step()
         return dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
+
+    def prepare_parameters(self) -> None:
+        """Let the copies of the parameters follow from here on, and remove the patterns of after_mix."""
+        if self.copies is not None:
+            self.copies.before_turn()
+            if self._lasting.before_turn():
+                self.copies.follow()
+
+    def after_mix(self) -> None:
+        """Check that the next step keeps the mix. In a process group, all ranks must have the mix by now."""
+        goes_on = self.active and not self.stopped and not self.clock.reading.finished
+        if self._lasting is not None and goes_on and self._lasting.after_mix():
+            self.copies.follow()
+            self.watch.mark()
+            if self.loop is not None:
+                self.loop.after_turn()
 
     def after_turn(self, changed: bool) -> bool:
         """Take note of the parameters that the agent has left, and return changed."""

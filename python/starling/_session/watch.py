@@ -22,10 +22,19 @@ def local(tensor: Any) -> Any:
 
 def sample(tensor: Any) -> Any:
     """Copy evenly spaced elements of a PyTorch tensor, without waiting for its device."""
+    return sampled(tensor).clone()
+
+
+def sampled(tensor: Any) -> Any:
+    """Return a view of those elements."""
     tensor = local(tensor)
     while not tensor.is_contiguous() and tensor.dim() > 1:
         tensor = tensor[0]
-    return tensor.reshape(-1)[:: tensor.numel() // SAMPLE | 1].clone()
+    return tensor.reshape(-1)[:: tensor.numel() // SAMPLE | 1]
+
+
+def _equal(a: Any, b: Any) -> bool:
+    return not (a.is_meta or b.is_meta) and bool(local(a).cpu().equal(local(b).cpu()))
 
 
 def watch_of(model: Model) -> Watch:
@@ -101,9 +110,17 @@ class ModuleWatch(Watch):
     def _take(self) -> Any:
         return [p._version for p in self._trained], [sample(p) for p in self._sampled], self._buffer_versions()
 
-    def _buffer_versions(self) -> list[tuple[int, int]]:
+    def _buffer_versions(self) -> list[tuple[Any, int]]:
         buffers = (owner.get(key) for owner, key in self._buffers)
-        return [(id(b), b._version) for b in buffers if b is not None and not b.is_inference()]
+        return [(b, b._version) for b in buffers if b is not None and not b.is_inference()]
+
+    def _buffers_changed(self) -> bool:
+        """Compare a buffer by its values if it was replaced, as it is when the script moves the model."""
+        marked, current = self._marks[2], self._buffer_versions()
+        return len(marked) != len(current) or any(
+            old._version != version or not (new is old or new.dtype == old.dtype and _equal(old, new))
+            for (old, version), (new, _) in zip(marked, current)
+        )
 
     def _written(self) -> set[int]:
         return {id(p) for p, version in zip(self._trained, self._marks[0]) if p._version != version}
@@ -149,7 +166,7 @@ class ModuleWatch(Watch):
         if self._marks is None:
             return False
         replaced = set(map(id, self._trained)) - set(map(id, self.module.parameters()))
-        return bool(replaced) or self._marks[2] != self._buffer_versions() or self.updated()
+        return bool(replaced) or self._buffers_changed() or self.updated()
 
     def updated(self) -> bool:
         """Report whether a parameter was changed in place."""

@@ -9,6 +9,7 @@ from typing import Any
 import torch
 from torch import nn
 
+from .._devices.transfers import Transfers
 from .policies import is_plain
 from .pretrained import plain_name
 
@@ -55,7 +56,8 @@ class BatchNormSkew:
     Each step moves a running mean by the momentum times that distance, and the mixes move it back.
     """
 
-    def __init__(self, module: nn.Module) -> None:
+    def __init__(self, module: nn.Module, transfers: Transfers) -> None:
+        self._transfers = transfers
         layers: list[Any] = [
             (plain_name(name + ".").rstrip("."), m)
             for name, m in module.named_modules()
@@ -82,7 +84,14 @@ class BatchNormSkew:
         self._before = {}
         if not self._steps or self._steps % WINDOW:
             return
-        skews = {name: self._skew(name) for name, mixes in self._mixes.items() if mixes >= MIN_MIXES}
+        if names := list(self._mixes):
+            figures = [torch.stack([self._mixes[name].float(), self._skew(name)]) for name in names]
+            together = torch.stack([t.to(figures[0].device) for t in figures])
+            self._transfers.defer(self, together, lambda host: self._judge(dict(zip(names, host.tolist()))))
+
+    def _judge(self, figures: Mapping[str, list[float]]) -> None:
+        """End the window. figures holds the number of mixes and the skew of each layer."""
+        skews = {name: skew for name, (mixes, skew) in figures.items() if mixes >= MIN_MIXES}
         if not skews:  # extend the window, as for the rare exchanges of a large model
             return
         skewed = {name for name, skew in skews.items() if skew > MAX_SKEW}
@@ -96,8 +105,8 @@ class BatchNormSkew:
             )  # fmt: skip
         self._skewed, self._shifts, self._mixes, self._steps = skewed, {}, {}, 0
 
-    def _skew(self, name: str) -> float:
+    def _skew(self, name: str) -> Any:
         layer = self._layers[name]
         # Between rare mixes the running mean covers the whole distance, and each mix undoes that once.
-        distance = self._shifts[name] / min(layer.momentum * self._steps, float(self._mixes[name]))
-        return float((distance.square() / (layer.running_var + layer.eps)).mean().sqrt())
+        distance = self._shifts[name] / self._mixes[name].float().clamp(max=layer.momentum * self._steps)
+        return (distance.square() / (layer.running_var + layer.eps)).mean().sqrt().float()

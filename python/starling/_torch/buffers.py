@@ -150,8 +150,6 @@ class Buffers:
 
 def slots(module: nn.Module) -> Iterator[tuple[str, Any, str]]:
     """List all buffers of a module, including empty and non-persistent ones. A tied buffer appears once."""
-    if isinstance(module, nn.parallel.DistributedDataParallel):
-        module = module.module
     seen = set()
     for prefix, owner in module.named_modules():
         for key, t in owner._buffers.items():

@@ -71,8 +71,6 @@ class Sketches:
 
 def candidates(module: nn.Module) -> Iterator[tuple[str, Any]]:
     """List the tensors that are plain attributes, and all buffers, also those that are None."""
-    if isinstance(module, nn.parallel.DistributedDataParallel):
-        module = module.module
     for prefix, owner in module.named_modules():
         if type(owner).__module__.startswith(("torch.", "transformers", "diffusers.", "peft.")) and prefix:
             continue  # these libraries derive such tensors from parameters or from a configuration
