@@ -25,6 +25,7 @@ def join(model: Any, optimizers: Sequence[Any], resumed: bool, options: Mapping[
     states = [optimizer.state_dict() for optimizer in optimizers] if resumed else []
     weights = [tensor.to("cpu", copy=True) for tensor in _trained(model)] if resumed else []
     mesh = session(model, **options)
+    mesh.session.optimized = True
     mesh.state.add(**{f"optimizer {i + 1}" if i else "optimizer": each for i, each in enumerate(optimizers)})
     for optimizer, state in zip(optimizers, states):
         optimizer.load_state_dict(state)

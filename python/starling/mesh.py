@@ -226,6 +226,7 @@ class Mesh:
         if self.session.stopped:
             self._interrupt()
             return False
+        self.session.optimized = True
         self.session.watch.before_step()
         return True
 

@@ -53,7 +53,9 @@ func TestABatchChangesWhatSingleCallsWould(t *testing.T) {
 		{Name: "a", Shape: []int{part + 3}, Type: tensor.BF16},
 		{Name: "b", Shape: []int{3*part - 3}, Type: tensor.F32},
 	}
-	parts := []vec.Range{{Lo: 0, Hi: 7}, {Lo: 7, Hi: part + 9}, {Lo: part + 9, Hi: 4*part - 1}, {Lo: 4*part - 1, Hi: 4 * part}}
+	parts := []vec.Range{
+		{Lo: 0, Hi: 7}, {Lo: 7, Hi: part + 9}, {Lo: part + 9, Hi: 4*part - 1}, {Lo: 4*part - 1, Hi: 4 * part},
+	}
 	everyClient(t, model, func(t *testing.T, p pair) {
 		t.Helper()
 		random, want := rand.New(rand.NewPCG(seed, 0)), make([]float32, 4*part)

@@ -79,7 +79,11 @@ func (p *inPlace) unusable() (string, error) {
 	for i := range tasks {
 		tasks[i] = protocol.Task{Op: protocol.OpCheck, Index: i}
 	}
-	done, err := p.store.Run(p.trainer, consensus.Access{Tasks: tasks})
+	var done consensus.Accessed
+	err := p.trainer.Batch(p.rangesOf(tasks), func() (err error) {
+		done, err = p.store.Run(p.trainer, consensus.Access{Tasks: tasks})
+		return err
+	})
 	for _, out := range done.Outcomes {
 		if out.Fault != 0 {
 			return p.model.Name(out.At), err
@@ -229,7 +233,8 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 			p.device.endBlock(&r, job.Sample)
 		}
 		var err error
-		if r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring); err != nil && !p.trainer.Gone() {
+		r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring)
+		if err != nil && !p.trainer.Gone() {
 			p.say("warning    cannot anchor training to the shared model: %v; check the space in checkpoint.dir", err)
 		}
 	}
@@ -279,18 +284,22 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 
 // run carries out the tasks of a turn, with as few requests to the trainer as possible.
 func (p *inPlace) run(a consensus.Access) (done consensus.Accessed, err error) {
-	ranges, layout := slices.Clone(p.device.sample), fragment.NewLayout(p.model.Params)
-	for _, task := range a.Tasks {
-		lo, hi := layout.Range(task.Index)
-		ranges = append(ranges, vec.Range{Lo: lo, Hi: hi})
-	}
-	err = p.trainer.Batch(ranges, func() (err error) {
+	err = p.trainer.Batch(slices.Concat(p.device.sample, p.rangesOf(a.Tasks)), func() (err error) {
 		if err = p.device.readSample(p.trainer); err == nil {
 			done, err = p.store.Run(p.retention.Watch(p.device.watch(p.trainer), a.Anchoring), a)
 		}
 		return err
 	})
 	return done, err
+}
+
+// rangesOf returns the parameters that each task opens.
+func (p *inPlace) rangesOf(tasks []protocol.Task) []vec.Range {
+	ranges, layout := make([]vec.Range, len(tasks)), fragment.NewLayout(p.model.Params)
+	for i, task := range tasks {
+		ranges[i].Lo, ranges[i].Hi = layout.Range(task.Index)
+	}
+	return ranges
 }
 
 // dismiss saves the state of a trainer in its last turn, and releases it.

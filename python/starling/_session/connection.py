@@ -222,6 +222,8 @@ class Connection:
         session = self.session
         if not session.stopped and not isinstance(error, Refused):
             edited = error is None and self.edited()
+            if error is None and not edited:
+                session.remove_patterns()
             if error is None and not edited and not session.replaced and self._has_last_turn:
                 self._last_turn(link)
             elif self.in_place and (self._mode != "shared" or edited):

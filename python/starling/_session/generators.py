@@ -81,7 +81,9 @@ class Generators:
         """Return the devices of the model, each with the state of its generator."""
         watch = self._mesh.session.watch
         devices = {p.device for p in watch.parts()} if isinstance(watch, ModuleWatch) else set()
-        backends = ((device, getattr(self._torch, device.type, None)) for device in devices if device.type != "cpu")
+        backends: Any = (
+            (device, getattr(self._torch, device.type, None)) for device in devices if device.type != "cpu"
+        )
         return [(device, each.get_rng_state(device)) for device, each in backends if hasattr(each, "get_rng_state")]
 
     def _states(self) -> list[Any]:

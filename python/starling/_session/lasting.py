@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from functools import partial
 from typing import Any
 
 import torch
@@ -31,10 +30,9 @@ SIZE = 4  # of a pattern, relative to the step before
 MAX_NOISE = 0.125  # standard error of the share of a pattern that remains
 MAX_LOST = 0.25  # remaining share up to which a pattern is lost
 
-UNDONE = (
-    'each step overwrites what a mix has changed in "{}", so this peer trains alone. If the optimizer has master '
-    "weights, give it to mesh.state.add; if starling still does not find them, train the model's own parameters with "
-    "torch.autocast"
+WAY = (
+    "if the optimizer has master weights, give it to mesh.state.add; if starling still does not find them, train the "
+    "model's own parameters with torch.autocast"
 )
 
 
@@ -47,42 +45,42 @@ class Lasting:
         self._probes = [_Probe(name, p) for name, p in large[:: len(large) // TENSORS + 1]]
         self._late = late
         self._mixes = 0
-        self._measuring = False
-        self._undone: _Probe | None = None
+        self.measuring = False  # the model may have patterns
 
     def after_mix(self) -> bool:
         """Add the patterns if they are due, and report whether they were."""
         self._mixes += 1
-        self._measuring = self._mixes in MIXES
-        for probe in self._probes if self._measuring else ():
+        self.measuring = self._mixes in MIXES
+        for probe in self._probes if self.measuring else ():
             probe.begin(self._mixes, with_pattern=self._mixes - 1 in MIXES)
-        return self._measuring
+        return self.measuring
 
     def before_turn(self) -> bool:
         """Remove the patterns, if there are any, and report whether there were."""
-        measuring, self._measuring = self._measuring, False
+        measuring, self.measuring = self.measuring, False
         for probe in self._probes if measuring else ():
-            self._late.tensor(probe, probe.end(), partial(self._judge, probe))
+            self._late.tensor(probe, probe.end(), probe.judge)
         return measuring
 
-    def check(self, has_optimizer: bool) -> None:
-        """Refuse training that undoes the mixes. A script without gradients may set its parameters on purpose."""
-        probe, self._undone = self._undone, None
-        if probe is not None and (has_optimizer or probe.parameter.grad is not None):
-            raise Refused("model", UNDONE.format(probe.name))
-        if probe is not None:
-            log.warning(UNDONE.format(probe.name))
+    def check(self, optimized: bool) -> None:
+        """Refuse an optimizer that undoes the mixes. optimized says that the steps are known to be an optimizer's.
 
-    def _judge(self, probe: _Probe, losses: Any) -> None:
-        if int(losses) >= LOSSES and not any(each.reported for each in self._probes):
-            self._undone, probe.reported = probe, True
+        A script may also compute parameters anew on purpose, by least squares for example. That gets a warning.
+        """
+        undone = [probe for probe in self._probes if probe.undone]
+        if not undone:
+            return
+        name, most, self._probes = undone[0].name, 2 * len(undone) > len(self._probes), []
+        if most and (optimized or undone[0].parameter.grad is not None):
+            raise Refused("model", f'each step overwrites the mix of "{name}", so this peer trains alone: {WAY}')
+        log.warning('each step overwrites the mix of "%s", which is therefore not averaged: %s', name, WAY)
 
 
 class _Probe:
     """The sampled elements of one parameter."""
 
     def __init__(self, name: str, parameter: Any) -> None:
-        self.name, self.parameter, self.reported = name, parameter, False
+        self.name, self.parameter, self.undone = name, parameter, False
         self._mixed: Any = None  # the elements without the pattern
         self._pattern: Any = None
         self._step: Any = None  # their last change
@@ -116,3 +114,7 @@ class _Probe:
         lost = (share.abs() < MAX_LOST) & (noise < MAX_NOISE)
         self._losses = (self._losses + lost).masked_fill(kept, -1)
         return self._losses
+
+    def judge(self, losses: Any) -> None:
+        """Take the result of end, once it is on the host."""
+        self.undone = int(losses) >= LOSSES

@@ -7,6 +7,7 @@ import logging
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from typing import Any
 
 from ..link import Refused
 from ..state import State
@@ -31,6 +32,7 @@ class Succession:
         self.keeps_state = False  # the script's optimizers are current, or new on purpose
         self._mesh = mesh
         self._steps, self._warned = 0, False
+        self._reset_at: Any = None  # on a device: the last step after which the model was reset, or 0
         if previous is None or previous.session.address != mesh.session.address or not previous.session.process_trained:
             return
         mesh.session.process_trained = True
@@ -55,12 +57,23 @@ class Succession:
     def step(self) -> None:
         """Warn, once, if the script has reinitialised its model since the last step."""
         self._steps += 1
-        if self._steps > SETTLING_STEPS and not self._warned and self._mesh.session.watch.was_reset():
+        session = self._mesh.session
+        if self._steps <= SETTLING_STEPS or self._warned:
+            return
+        if session.watch.was_reset():
+            self._warn(session.steps)
+        elif (reset := session.watch.reset_on_device()) is not None:
+            step = reset * session.steps
+            self._reset_at = step if self._reset_at is None else step.maximum(self._reset_at.to(step.device))
+            session.late.tensor("reset", self._reset_at, self._warn)
+
+    def _warn(self, step: Any) -> None:
+        if step and not self._warned:
             self._warned = True
             log.warning(
                 "the script has reinitialised or replaced its weights after step %d, but other peers mix the earlier "
                 "model back in; for an independent fold or trial, use starling exec --fresh --run NAME",
-                self._mesh.steps,
+                step,
             )
 
     @contextmanager

@@ -43,6 +43,7 @@ class Session:
         self._late: LateSchedules | None = None
         self.late = Late(model)
         self.loss: Any = None  # from Mesh.log, for the next step
+        self.optimized = False  # an optimizer or a trainer reports the steps
         self.closed = False
         self.replaced = False  # by a later mesh of this process
         self.process_trained = False  # in this run, also with an earlier mesh
@@ -97,10 +98,11 @@ class Session:
         if not steps:
             return {}
         if self._lasting is not None:
-            self._lasting.check(has_optimizer=bool(self.parts("param_groups")))
+            self._lasting.check(self.optimized)
         if self.clock.reading.clocked and self.clock.rate is None:
             self.clock.rate = self.clock.rates.largest(self.parts("param_groups"))
-        if self.clock.reading.clocked and not self.clock.length and self.watch.changed():
+        on_device = self.late.transfers is not None  # a comparison would wait for it
+        if self.clock.reading.clocked and not self.clock.length and (on_device or self.watch.changed()):
             self.clock.origin += steps  # a later loop that follows the clock must not lose these steps
         if self._late is not None:
             self._late.step()
@@ -119,6 +121,11 @@ class Session:
             self.copies.before_turn()
             if self._lasting.before_turn():
                 self.copies.follow()
+
+    def remove_patterns(self) -> None:
+        """Remove them when no further step follows."""
+        if self._lasting is not None and self._lasting.measuring:
+            self.prepare_parameters()
 
     def after_mix(self) -> None:
         """Check that the next step keeps the mix. In a process group, all ranks must have the mix by now."""

@@ -33,6 +33,15 @@ def sampled(tensor: Any) -> Any:
     return tensor.reshape(-1)[:: tensor.numel() // SAMPLE | 1]
 
 
+def _is_matrix(parameter: Any, its_sample: Any) -> bool:
+    return bool(parameter.dim() > 1 and len(its_sample) > SAMPLE // 4)
+
+
+def _is_reset(before: Any, now: Any) -> Any:
+    move, size = now - before, before @ before
+    return (move @ move > RESET_DISTANCE**2 * size) & (now @ now < RESET_GROWTH**2 * size)
+
+
 def _equal(a: Any, b: Any) -> bool:
     return not (a.is_meta or b.is_meta) and bool(local(a).cpu().equal(local(b).cpu()))
 
@@ -76,6 +85,10 @@ class Watch:
     def was_reset(self) -> bool:
         """Report whether a weight matrix has lost its resemblance to that of the last mark."""
         return False
+
+    def reset_on_device(self) -> Any:
+        """Return the same as a tensor for one matrix on a device, which was_reset does not wait for. It may be None."""
+        return None
 
     def _take(self) -> Any:
         return [
@@ -150,13 +163,17 @@ class ModuleWatch(Watch):
     def was_reset(self) -> bool:
         fresh, self._fresh = self._fresh, {}
         for before, p in self._marked():
-            # A comparison on another device would wait for it, so it needs a write between the steps as evidence.
-            if p.dim() > 1 and len(before) > SAMPLE // 4 and (p.device.type == "cpu" or id(p) in self._routine):
-                a, b = (x.float().cpu().numpy() for x in (before, fresh[id(p)] if id(p) in fresh else sample(p)))
-                move, size = b - a, a @ a
-                if move @ move > RESET_DISTANCE**2 * size and b @ b < RESET_GROWTH**2 * size:
+            if _is_matrix(p, before) and p.device.type == "cpu":
+                now = fresh[id(p)] if id(p) in fresh else sample(p)
+                if _is_reset(before.float().cpu().numpy(), now.float().numpy()):
                     return True
         return False
+
+    def reset_on_device(self) -> Any:
+        for before, p in self._marked():
+            if _is_matrix(p, before) and p.device.type != "cpu":
+                return _is_reset(before.to(p.device).float(), sampled(p).float())
+        return None
 
     def _marked(self) -> Iterator[tuple[Any, Any]]:
         """Yield the samples of the last mark, each with its parameter."""

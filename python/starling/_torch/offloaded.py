@@ -13,7 +13,7 @@ from .pretrained import plain_name
 
 def loaders(module: nn.Module) -> dict[str, Callable[[], Any]]:
     """Return a function that loads each such tensor, by name. The module itself has only its shape."""
-    found = {}
+    found: dict[str, Callable[[], Any]] = {}
     for prefix, owner in module.named_modules():
         outer = getattr(owner, "_hf_hook", None)
         for hook in getattr(outer, "hooks", [outer]):
