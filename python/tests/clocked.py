@@ -17,7 +17,7 @@ class Run:
         return self.first + len(self.steps)
 
     def talk(self, a):
-        a.welcome(clocked=True, result="")
+        self.copied = a.welcome(clocked=True, result="")["parameters"] == "copied"
         a.turn(step=self.count(), clock=self.clock, advance=1, gain=1)
         while (body := a.link.read()[0])["kind"] != "bye":
             if body["kind"] == "step":
@@ -29,9 +29,13 @@ class Run:
             self.clock += body.get("stride", 1) * (self.advance if self.total else 1)
         self.total = body.get("total", 0)
         gain = self.advance if self.total else 1
+        finished = 0 < self.total <= self.clock
+        if self.copied and (finished or body.get("last")):
+            a.link.send("give")
+            a.expect("given")
         if body.get("last"):
             a.go("stop", self.count(), why="script", clock=self.clock)
-        elif 0 < self.total <= self.clock:
+        elif finished:
             self.clock, self.total = self.total, 0
             a.go("stop", self.count(), why="finished", clock=self.clock, advance=1, gain=1)
         else:

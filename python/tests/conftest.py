@@ -12,3 +12,4 @@ os.environ["HF_HUB_OFFLINE"] = "1"  # no downloads and no telemetry
 
 LIBRARIES = {"test_tree.py": ["jax"], "current": ["accelerate", "datasets", "lightning", "peft", "transformers", "trl"]}
 collect_ignore = [path for path, libraries in LIBRARIES.items() if not all(map(find_spec, libraries))]
+collect_ignore.append("devices")  # registering a device changes all of PyTorch, so they get a process of their own

@@ -180,6 +180,8 @@ def _run(op, *arguments, **options):
         return original if original.shape == value.shape else _adopt(value, original)
 
     arguments, options = _pytree.tree_map(lower, (arguments, options))
+    if name in ("remainder", "fmod"):  # the dispatcher has turned a tensor of one number into the number
+        arguments = arguments[0], torch.as_tensor(arguments[1], device="cpu")
     if name in READS or name == "index" and any(i is not None and i.dtype == torch.bool for i in arguments[1]):
         stream.wait()
     if torch.Tag.nondeterministic_seeded not in op.tags:
@@ -205,7 +207,9 @@ def _convolution_backward(gradient, x, weight, *geometry):
 
 
 def _replace_functions():
-    """Add what only a backend in C++ could register: pinned memory, and copies of storages."""
+    """Add what only a backend in C++ could register: pinned memory, an allocator, and copies of storages."""
+    import torch.utils._device
+
     empty, deepcopy, reduce = torch.empty, torch.Tensor.__deepcopy__, torch.Tensor.__reduce_ex__
 
     def pinning_empty(*size, pin_memory=False, **options):
@@ -216,7 +220,9 @@ def _replace_functions():
             pinned.add(t.untyped_storage())
         return t
 
+    torch.utils._device._device_constructors()  # set_default_device recognises the original, which this call caches
     torch.empty = pinning_empty
+    torch.accelerator.empty_cache = lambda: None
     torch.Tensor.__deepcopy__ = lambda t, memo: (
         _adopt(copy.deepcopy(host_view(t))).requires_grad_(t.requires_grad) if is_on_device(t) else deepcopy(t, memo)
     )

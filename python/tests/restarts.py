@@ -28,7 +28,7 @@ class Restarts:
                 a.link.send("restore", self.state, step=self.steps)
             if weights is not None:
                 a.memory.view("float32")[:] = weights
-            a.go(step=self.steps)
+            a.go("go" if weights is None else "changed", self.steps)
             while (message := a.link.read())[0]["kind"] != "bye":
                 if message[0]["kind"] == "step":
                     self.steps += message[0]["steps"]

@@ -307,3 +307,15 @@ def test_a_loop_from_mesh_steps_gets_no_gain_but_the_schedule(tmp_path, monkeypa
                 scheduler.step()
     assert scheduler.last_epoch == count and not any("total" in body for body in run.steps)
     assert [body["rate"] for body in run.steps] == pytest.approx(used)
+
+
+def test_steps_that_no_optimizer_reports_get_the_gain(tmp_path, monkeypatch):
+    """The replay of a CUDA graph runs no Python."""
+    with clocked(tmp_path, monkeypatch, advance=2):
+        (model, _optimizer), moves = parts("session"), []
+        for _ in starling.steps(100):
+            before = model.weight.item()
+            model.weight.data += 1
+            starling.Mesh.current.step()
+            moves.append(model.weight.item() - before)
+    assert moves[30:40] == [2] * 10

@@ -23,6 +23,8 @@ HERE = pathlib.Path(__file__).parent
 @functools.cache
 def python(*modules: str) -> tuple[str, ...]:
     """Return the command that runs a script with starling and these modules imported."""
+    if "torch" in modules and "on_device" in sys.modules:
+        modules += ("on_device",)
     folder = tempfile.mkdtemp()  # a TemporaryDirectory would be removed by any fork that drops it
     path = f"{folder}/socket"
     with socket.socket(socket.AF_UNIX) as listener:

@@ -78,6 +78,7 @@ def exit_early():
 
 status = 1  # of an uncaught exception
 atexit.register(exit_early)
+sys.path.append(os.path.dirname(sys.path[0]))  # for the modules of the tests
 for module in sys.argv[2:]:
     importlib.import_module(module)
 gc.freeze()  # a collection in a fork would copy all of the memory

@@ -1,0 +1,26 @@
+"""Runs tests on the software device: PYTHONPATH=python/tests pytest -p on_device
+
+It becomes PyTorch's default device, in the tests and in the scripts that they start through module preload.
+"""
+
+import device
+import pytest
+import torch
+
+ON_THE_CPU = (
+    # These need the parameters in the memory that is shared with the agent.
+    "shared",
+    "test_other_layers",
+    "test_what_is_replaced_moves_back",
+    # As with CUDA, a process cannot fork for training after its own backward pass, and later tests of this file do.
+    "test_loops_in_a_mesh.py::test_a_lone_peer",
+)
+
+if device.AVAILABLE:
+    torch.set_default_device(device.NAME)
+
+
+def pytest_collection_modifyitems(items):
+    items[:] = [item for item in items if not any(word in item.nodeid for word in ON_THE_CPU)]
+    for item in items:
+        item.add_marker(pytest.mark.skipif(not device.AVAILABLE, reason=device.UNAVAILABLE))
