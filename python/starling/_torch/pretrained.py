@@ -1,6 +1,6 @@
-"""Describes the transformers and peft models in a module, for `starling model export`.
+"""Describes the transformers, peft and sentence-transformers models in a module, for `starling model export`.
 
-Neither library is imported unless the script has imported it.
+None of these libraries is imported unless the script has imported it.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ import torch
 from torch import nn
 
 from .._hooks import heap
+from . import sentences
 
 log = logging.getLogger("starling")
 
@@ -45,8 +46,9 @@ class Pretrained:
     def __init__(self, module: nn.Module) -> None:
         self._models = dict(_find(module, ""))
         self._adapters = {
-            (path, name): _adapter_tensors(model, name)
-            for path, model in self._models.items()
+            (model, name): _adapter_tensors(model, name)
+            for outer in self._models.values()
+            for model in _transformers(outer)
             for name in getattr(model, "peft_config", ())
         }
 
@@ -71,18 +73,13 @@ class Pretrained:
         files: dict[Path, Tensors] = {}
         for path, model in self._models.items():
             folder = root / path if len(self._models) > 1 else root
-            adapters = list(getattr(model, "peft_config", ()))
-            for name in adapters:
-                tensors = self._adapters[path, name]
-                if tensors is None:
-                    raise ValueError(f'peft computes the tensors of adapter "{name}" when it saves them')
-                place = folder if name == "default" or len(adapters) == 1 else folder / name
-                _save_adapter_config(model, name, place)
-                files[place / "adapter_model.safetensors"] = {**self._beside_adapter(model, names), **tensors}
-            if not adapters:
-                _save_config(model, folder)
-                files[folder / "model.safetensors"] = _model_tensors(model)
-            _save_preprocessors(model, folder)
+            if not sentences.is_model(model):
+                files |= self._save_model(model, folder, names)
+                _save_preprocessors(model, folder)
+                continue
+            for place, part in sentences.save(model, folder, list(_transformers(model))):
+                own = _is_transformer(part)
+                files |= self._save_model(part, place, names) if own else {place / sentences.WEIGHTS: _state(part)}
         for tensors in files.values():
             for name, t in tensors.items():
                 if id(t) not in names:
@@ -91,6 +88,21 @@ class Pretrained:
             file.relative_to(root).as_posix(): {name: names[id(t)] for name, t in tensors.items()}
             for file, tensors in files.items()
         }
+
+    def _save_model(self, model: Any, folder: Path, names: Mapping[int, str]) -> dict[Path, Tensors]:
+        """Write the configuration of a model or of its adapters, and return the tensors of each weights file."""
+        adapters, files = list(getattr(model, "peft_config", ())), {}
+        for name in adapters:
+            tensors = self._adapters[model, name]
+            if tensors is None:
+                raise ValueError(f'peft computes the tensors of adapter "{name}" when it saves them')
+            place = folder if name == "default" or len(adapters) == 1 else folder / name
+            _save_adapter_config(model, name, place)
+            files[place / "adapter_model.safetensors"] = {**self._beside_adapter(model, names), **tensors}
+        if not adapters:
+            _save_config(model, folder)
+            files[folder / "model.safetensors"] = _model_tensors(model)
+        return files
 
     def _beside_adapter(self, model: Any, names: Mapping[int, str]) -> Tensors:
         """Return unfrozen layers and running statistics of the base, which peft loads but does not save."""
@@ -125,8 +137,21 @@ def _is_a(kind: type, names: set[str]) -> bool:
     return any(c.__name__ in names and c.__module__.startswith(("transformers.", "peft.")) for c in kind.__mro__)
 
 
+def _is_transformer(module: nn.Module) -> bool:
+    return _is_a(type(module), {"PreTrainedModel", "PeftModel"}) or "peft_config" in vars(module)
+
+
+def _transformers(module: nn.Module) -> Iterator[Any]:
+    """Yield the outermost transformers and peft models, trained or not."""
+    if _is_transformer(module):
+        yield module
+    else:
+        for child in module.children():
+            yield from _transformers(child)
+
+
 def _find(module: nn.Module, path: str) -> Iterator[tuple[str, Any]]:
-    if not _is_a(type(module), {"PreTrainedModel", "PeftModel"}) and "peft_config" not in vars(module):
+    if not _is_transformer(module) and not sentences.is_model(module):
         for name, child in module.named_children():
             yield from _find(child, f"{path}{name}.")
     elif any(p.requires_grad for p in module.parameters()):
