@@ -20,11 +20,14 @@ func newModelExport() *cobra.Command {
 		Long: "MODEL is a folder of checkpoints, one checkpoint, or a safetensors file. FILE\n" +
 			"ends in .npz for numpy.load, or in .safetensors. DIR/ receives what\n" +
 			"from_pretrained reads: a transformers model or a peft adapter, with its\n" +
-			"configuration and tokenizer.",
-		Example: "  starling model export agent.checkpoints model.npz\n  starling model export agent.checkpoints tuned/",
+			"configuration and tokenizer, and the other modules of a sentence-transformers\n" +
+			"model. starling.keras.load_weights reads all three.",
+		Example: "  starling model export agent.checkpoints model.npz\n  starling model export agent.checkpoints tuned/\n" +
+			"  starling model export --average ema agent.checkpoints ema.safetensors",
 	}
+	average := cmd.Flags().String("average", "", "write the averaged model (EMA) that the script saved as `NAME`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		report, err := exportModel(cmd.ErrOrStderr(), args[0], args[1])
+		report, err := exportModel(cmd.ErrOrStderr(), args[0], args[1], *average)
 		if err == nil {
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s: %s\n", args[1], report)
 		}
@@ -33,8 +36,9 @@ func newModelExport() *cobra.Command {
 	return cmd
 }
 
-// exportModel writes a model in the format that the name to implies, and returns a summary.
-func exportModel(stderr io.Writer, from, to string) (report string, err error) {
+// exportModel writes a model in the format that the name to implies, and returns a summary. average names the
+// averaged copy to write instead of the trained weights, or is empty.
+func exportModel(stderr io.Writer, from, to, average string) (report string, err error) {
 	export := exportDirectory
 	switch info, err := os.Stat(to); {
 	case filepath.Ext(to) == ".npz":
@@ -50,7 +54,24 @@ func exportModel(stderr io.Writer, from, to string) (report string, err error) {
 	}
 	defer e.Close()
 	printFallback(stderr, e.Fallback())
-	return export(e, from, to)
+	note, err := chooseWeights(e, average)
+	if err != nil {
+		return "", usage("%s: %w", from, err)
+	}
+	report, err = export(e, from, to)
+	return report + note, err
+}
+
+// chooseWeights selects an average, if it is named, and returns a note on which weights the export has.
+func chooseWeights(e *checkpoint.Export, average string) (note string, err error) {
+	if average != "" {
+		replaced, all, err := e.UseAverage(average)
+		return fmt.Sprintf("\nnote   the average %q has %d of the model's %s", average, replaced, counted(all, "tensor")), err
+	}
+	if names := e.Averages(); len(names) > 0 {
+		return fmt.Sprintf("\nnote   these are the trained weights; for their average, add --average %q", names[0]), nil
+	}
+	return "", nil
 }
 
 func exportNPZ(e *checkpoint.Export, _, to string) (report string, err error) {

@@ -55,7 +55,7 @@ func TestExportWritesOnlyDataFilesInItsDirectory(t *testing.T) {
 	root := t.TempDir()
 	bad := []string{"../a.json", root + "/b.json", `..\c.json`, ".d.json", "e.py", "f.bin", "model.safetensors"}
 	from := adapterCheckpoint(t, adapterPlan, append(bad, "config.json")...)
-	report, err := exportModel(io.Discard, from+"/", root+"/out")
+	report, err := exportModel(io.Discard, from+"/", root+"/out", "")
 	if err != nil || strings.Count(report, "skipped") != len(bad) {
 		t.Fatal(report, err)
 	}
@@ -74,7 +74,7 @@ func TestExportWritesOnlyDataFilesInItsDirectory(t *testing.T) {
 
 func TestExportRefusals(t *testing.T) {
 	used := t.TempDir()
-	if _, err := exportModel(io.Discard, adapterCheckpoint(t, adapterPlan), used); err != nil {
+	if _, err := exportModel(io.Discard, adapterCheckpoint(t, adapterPlan), used, ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ plan, dir, want string }{
@@ -85,7 +85,7 @@ func TestExportRefusals(t *testing.T) {
 		{`{"weights": {"model.safetensors": {}}}`, used, "of another model"},
 		{adapterPlan, adapterCheckpoint(t, ""), "is a checkpoint"},
 	} {
-		if _, err := exportModel(io.Discard, adapterCheckpoint(t, c.plan), c.dir); err == nil ||
+		if _, err := exportModel(io.Discard, adapterCheckpoint(t, c.plan), c.dir, ""); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("plan %s: got %v, want %q", c.plan, err, c.want)
 		}
@@ -94,7 +94,7 @@ func TestExportRefusals(t *testing.T) {
 
 func TestAnAdapterInOneFileIsAValidInitialModel(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "one.safetensors")
-	if _, err := exportModel(io.Discard, adapterCheckpoint(t, adapterPlan), path); err != nil {
+	if _, err := exportModel(io.Discard, adapterCheckpoint(t, adapterPlan), path, ""); err != nil {
 		t.Fatal(err)
 	}
 	index, err := checkpoint.IndexModel(path)

@@ -24,12 +24,16 @@ func withBuffers(files []*Staged, l *Loaded) []*Staged {
 // Tensors reads the tensors and metadata of the model into memory.
 func (e *Export) Tensors() ([]Tensor, map[string]string, error) {
 	tensors, notes, err := e.index.Tensors()
+	if err != nil {
+		return nil, nil, err
+	}
 	seen := map[string]bool{}
-	return slices.DeleteFunc(tensors, func(t Tensor) bool {
+	tensors = slices.DeleteFunc(tensors, func(t Tensor) bool {
 		outdated := seen[t.Name]
 		seen[t.Name] = true
 		return outdated || hidden(t.Name)
-	}), notes, err
+	})
+	return tensors, notes, e.readAveraged(tensors)
 }
 
 // Specs returns the tensors in the order of the files.

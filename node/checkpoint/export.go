@@ -49,12 +49,14 @@ func exportable(name string) bool {
 // Export converts a model to the files that other programs read. It holds no tensor in memory.
 type Export struct {
 	index *Index
+	state *Staged // of the training script; nil if there is none
 	open  []*os.File
 	plan  struct {
 		Weights map[string]map[string]string `json:"weights"` // by file and exported name: the name in the checkpoint
 		Error   string                       `json:"error"`   // why the script could not make a plan
 	}
-	files []File
+	files    []File
+	averaged map[string]bool // the tensors that UseAverage has replaced
 	// Skipped lists the files of the archive whose names are not those of data files.
 	Skipped []string
 }
@@ -80,7 +82,15 @@ func (e *Export) load(name string) error {
 		return err
 	}
 	files = withBuffers(files, found)
-	for _, f := range files { // a running agent may delete the checkpoint during the export
+	if found != nil {
+		if state := appendFile(nil, found.dir, found.Manifest, stateFile); state != nil {
+			e.state = state[0]
+		}
+	}
+	for _, f := range append(slices.Clip(files), e.state) { // a running agent may delete the checkpoint during the export
+		if f == nil {
+			continue
+		}
 		file, err := os.Open(f.path)
 		if err != nil {
 			return err

@@ -6,6 +6,8 @@ a pickle of {key: skeleton}, which version 0.1.0 writes for all state. Module pl
 
 The state of a process group is GROUP, the length of an index, the index, and sections. A section is an archive of one
 entry, stored once for all ranks that have it. The index is a pickle of (ranks, [(size, [rank, ...]), ...]).
+
+Either ends with a catalog if it holds averaged models. Earlier versions ignore that.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ from __future__ import annotations
 import copy
 import functools
 import hashlib
+import itertools
 import math
 import pickle
 import sys
@@ -23,6 +26,7 @@ from typing import Any, NamedTuple, Protocol
 import numpy as np
 
 from .. import plain
+from . import catalog
 from .spans import views
 from .stream import CHUNK, Stream
 
@@ -46,21 +50,26 @@ class Entry(NamedTuple):
 
     skeleton: bytes
     arrays: list[Any]
+    averages: catalog.Averages | None = None
 
     @classmethod
     def of(cls, state: dict[str, Any], model: Pickles) -> Entry:
-        """Split a state_dict without copying its large arrays."""
+        """Split a state_dict without copying its large arrays. The tensors of an averaged model all count as large."""
         found: dict[int, tuple[int, Any]] = {}
+        averages = {
+            label: {name: found.setdefault(id(t), (len(found), t))[0] for name, t in tensors.items()}
+            for label, tensors in _averages(state, model).items()
+        }
 
         def extract(value: Any) -> Any:
-            if not _is_large(value):
+            if id(value) not in found and not _is_large(value):
                 return value
             index, _ = found.setdefault(id(value), (len(found), value))
             return f"{REFERENCE}{index}"
 
         pack = getattr(model, "pack", None)
         skeleton = model.dump(map_leaves(extract, pack(state) if pack else state))
-        return cls(skeleton, [array for _, array in found.values()])
+        return cls(skeleton, [array for _, array in found.values()], averages)
 
     def load(self, model: Any) -> Any:
         """Return the state_dict."""
@@ -82,6 +91,13 @@ class Section(NamedTuple):
     digest: str
     size: int
     open: Callable[[], Stream]
+    averages: catalog.Catalog | None = None
+
+
+def _averages(state: dict[str, Any], model: Any) -> dict[str, dict[str, Any]]:
+    """Return the averaged models in a state_dict. A rank that lacks some layers has no complete one."""
+    own = getattr(model, "_own", model)
+    return dict(own.averages(state)) if hasattr(own, "averages") and len(own.tensors) == len(model.tensors) else {}
 
 
 def layout_of(state: Any) -> str | None:
@@ -96,7 +112,7 @@ def sections(entries: dict[str, Entry]) -> list[Section]:
         stream, sha = functools.partial(encode, {key: entry}), hashlib.sha256()
         for chunk in stream():
             sha.update(chunk)
-        found.append(Section(sha.hexdigest(), len(stream()), stream))
+        found.append(Section(sha.hexdigest(), len(stream()), stream, _catalog({key: entry})))
     return found
 
 
@@ -109,7 +125,10 @@ def join(ranks: Sequence[Sequence[Section]]) -> Stream:
     if not distinct:
         return Stream.of()
     index = pickle.dumps((len(ranks), [(section.size, holders) for section, holders in distinct.values()]))
-    return Stream.of(GROUP, len(index).to_bytes(8, "little"), index, *(s.open() for s, _ in distinct.values()))
+    head, parts = GROUP + len(index).to_bytes(8, "little") + index, [section for section, _ in distinct.values()]
+    starts = itertools.accumulate((section.size for section in parts), initial=len(head))
+    averages = [each for s, start in zip(parts, starts) for each in catalog.shifted(s.averages or [], start)]
+    return Stream.of(head, *(section.open() for section in parts), catalog.encode(averages))
 
 
 def _sections_of(stream: Stream, rank: int, ranks: int) -> Iterator[Stream]:
@@ -126,10 +145,24 @@ def encode(entries: dict[str, Entry]) -> Stream:
     arrays = [array for entry in entries.values() for array in entry.arrays]
     if not arrays:
         return Stream.of(pickle.dumps({key: e.skeleton for key, e in entries.items()}) if entries else b"")
+    return Stream.of(_head(entries), *map(_encode_array, arrays), catalog.encode(_catalog(entries)))
+
+
+def _head(entries: dict[str, Entry]) -> bytes:
     index = pickle.dumps(
         {key: (e.skeleton, [(str(a.dtype), tuple(a.shape)) for a in e.arrays]) for key, e in entries.items()}
     )
-    return Stream.of(MAGIC, len(index).to_bytes(8, "little"), index, *map(_encode_array, arrays))
+    return MAGIC + len(index).to_bytes(8, "little") + index
+
+
+def _catalog(entries: dict[str, Entry]) -> catalog.Catalog:
+    found: catalog.Catalog = []
+    at = len(_head(entries))
+    for key, entry in entries.items():
+        sizes = (math.prod(array.shape) * _item_size(array) for array in entry.arrays)
+        *offsets, at = itertools.accumulate(sizes, initial=at)
+        found += catalog.describe(key, entry.averages or {}, entry.arrays, offsets)
+    return found
 
 
 def decode(stream: Stream, rank: int = 0, ranks: int = 1) -> dict[str, Entry]:
@@ -141,10 +174,9 @@ def decode(stream: Stream, rank: int = 0, ranks: int = 1) -> dict[str, Entry]:
         skeletons = plain.loads(b"".join([start, *stream])) if start else {}
         return {key: Entry(skeleton, []) for key, skeleton in skeletons.items()}
     index = plain.loads(stream.read(int.from_bytes(stream.read(8), "little")))
-    return {
-        key: Entry(skeleton, [_decode_array(stream, dtype, shape) for dtype, shape in arrays])
-        for key, (skeleton, arrays) in index.items()
-    }
+    arrays = {key: [_decode_array(stream, *spec) for spec in specs] for key, (_, specs) in index.items()}
+    averages = catalog.decode(stream.read(len(stream)))
+    return {key: Entry(skeleton, arrays[key], averages.get(key)) for key, (skeleton, _) in index.items()}
 
 
 def map_leaves(change: Callable[[Any], Any], value: Any) -> Any:
