@@ -15,6 +15,11 @@ log = logging.getLogger("starling")
 
 def check(optimizer: Any, model: Any) -> None:
     """Refuse an optimizer that does not train the model."""
+    if any(kind.__module__.startswith("keras.") for kind in type(optimizer).__mro__):
+        raise TypeError(
+            "starling.wrap takes a PyTorch optimizer, and this one is of Keras: pass "
+            "callbacks=[starling.keras.MeshCallback()] to model.fit, or use starling.session in a loop of your own"
+        )
     trained = {id(p) for group in optimizer.param_groups for p in group["params"]}
     others = trained - {id(p) for p in model.parameters()}
     if others == trained:

@@ -31,6 +31,9 @@ _QUEUE = re.compile(
 _POINTER = re.compile(r"(^|_)(ptr|pointer|cursor)$", re.IGNORECASE)
 _OBSERVERS = {"ObserverBase", "FakeQuantizeBase"}
 _LORA = re.compile(r"(^|[._])lora", re.IGNORECASE)
+# Keras holds its statistics and the states of its random generators as parameters without gradients.
+_KERAS_POLICIES = {"moving_mean": "average", "moving_variance": "variance", "seed_generator_state": IGNORE}
+_KERAS = re.compile(rf"_torch_params\..*/({'|'.join(_KERAS_POLICIES)})$")
 
 
 def is_quantised(t: Any) -> bool:
@@ -51,6 +54,11 @@ def is_plain(t: Any) -> bool:
 def is_statistic(key: str) -> bool:
     """Report whether a buffer has the name of one of BatchNorm's."""
     return key.endswith(tuple(_STATISTICS))
+
+
+def is_keras_state(name: str) -> bool:
+    """Report whether a parameter is one that Keras uses like a buffer."""
+    return bool(_KERAS.search(name))
 
 
 def is_queue(key: str, owner: nn.Module) -> bool:
@@ -117,6 +125,8 @@ class Rules:
             return "keep" if _is_unbounded(t) else "average"
         if is_quantised(t):
             return BASE
+        if keras := _KERAS.search(name):
+            return _KERAS_POLICIES[keras[1]]
         if owner in self._adapted and id(t) not in self._adapter and not _LORA.search(name):
             if ".original_module." in name:  # peft trains a copy instead; the original of a new head is random
                 return IGNORE
