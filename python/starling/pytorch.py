@@ -21,8 +21,21 @@ from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
 from ._devices.transfers import Transfers, is_queued
-from ._torch import advice, base, buffers, invariants, meaning, names, offloaded, optimizers, pretrained, ranks, sketches
-from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_plain, is_statistic
+from ._torch import (
+    advice,
+    averages,
+    base,
+    buffers,
+    invariants,
+    meaning,
+    names,
+    offloaded,
+    optimizers,
+    pretrained,
+    ranks,
+    sketches,
+)
+from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_keras_state, is_plain, is_statistic
 from .link import Link, Refused
 from .mesh import Mesh
 from .model import COPY, DTYPES, Model, Tensor, check_policies
@@ -215,7 +228,7 @@ class Module(Model):
         if name in self._offloaded:
             return self._offloaded_policy(name, t, given)
         policy = given or rules.inferred(name, owner, t)
-        if not given and not isinstance(t, nn.Parameter):
+        if not given and (not isinstance(t, nn.Parameter) or is_keras_state(name)):
             self._inferred.append(name)
             if policy == "average" and defies_averaging(key, owner):
                 policy, self._withholds = "keep", True
@@ -320,6 +333,10 @@ class Module(Model):
     def chunks(self, t: torch.Tensor) -> Iterator[torch.Tensor]:
         """Yield the elements of a tensor of the base in row-major order, a few at a time."""
         return base.chunks(self._loaders[id(t)]() if id(t) in self._loaders else t)
+
+    def averages(self, state: Any) -> dict[str, dict[str, torch.Tensor]]:
+        """Return the averaged copies of the model in a saved state, which exports can use."""
+        return averages.find(self._module, {t.name: self._tensor(i) for i, t in enumerate(self.tensors)}, state)
 
     def introduce(self, link: Link, welcome: dict[str, Any]) -> None:
         if welcome.get("export"):
