@@ -276,6 +276,10 @@ var python = []Entry{
 		"Add the line that the message shows.",
 	},
 	{
+		"this fit takes all its steps", "Starling cannot move the epochs or the learning rate of this Keras model.",
+		"Pass steps_per_epoch if the data have no length. Otherwise use train.goal: better.",
+	},
+	{
 		"this model continues from the earlier model",
 		"The script built a second model, and it received the run's weights.",
 		"To start anew, use --fresh.",

@@ -22,6 +22,16 @@ _update = jax.jit(
 )
 
 
+def read_range(leaf: Any, span: Span) -> Any:
+    """Return the elements of a span, on the device of the array."""
+    return _slice(leaf, span.start, span.stop - span.start)
+
+
+def write_range(leaf: Any, span: Span, values: Any) -> Any:
+    """Return a copy of an array with other elements in a span."""
+    return _update(leaf, span.start, values)
+
+
 class Tree(Model):
     """A pytree of arrays. Arrays of JAX are never written, so a mix makes others: read value after every step.
 
@@ -88,11 +98,11 @@ class Tree(Model):
         self._leaves[i] = jax.numpy.array(value)
 
     def read_span(self, span: Span, slot: Any) -> None:
-        self._slot_view(span, slot)[...] = _slice(self._tensor_of(span), span.start, span.stop - span.start)
+        self._slot_view(span, slot)[...] = read_range(self._tensor_of(span), span)
 
     def write_span(self, span: Span, slot: Any) -> None:
         values = self._slot_view(span, slot).copy()  # JAX may read its argument after the slot has been reused
-        self._leaves[span.tensor] = _update(self._tensor_of(span), span.start, values).block_until_ready()
+        self._leaves[span.tensor] = write_range(self._tensor_of(span), span, values).block_until_ready()
 
     def take(self) -> None:
         for i, place in enumerate(self._places):

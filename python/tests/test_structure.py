@@ -35,6 +35,8 @@ ORDER = [
     "huggingface",
     "_lightning_clock",
     "lightning",
+    "_keras",
+    "keras",
 ]
 
 SOURCES = {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in sorted(PACKAGE.rglob("*.py"))}
