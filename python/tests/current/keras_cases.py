@@ -13,6 +13,7 @@ from clocked import clocked
 from defeat import no_warning
 from keras import layers
 from mesh import Peer
+from restarts import Restarts
 from starling._agent.spans import Span
 from starling._keras.variables import Variables
 from starling.keras import MeshCallback, load_weights
@@ -329,6 +330,23 @@ def test_spans_move_only_their_elements(dtype):
     assert slot == values.tobytes()
 
 
+def test_an_edited_rate_overrides_the_saved_one(tmp_path, monkeypatch, caplog):
+    restarts, rates = Restarts(tmp_path, monkeypatch), []
+    halving = keras.callbacks.LearningRateScheduler(lambda _, rate: rate / 2)
+    for epochs, given in enumerate([1.0, 1.0, 8.0], 1):
+        with restarts.process():
+            model = Slope(keras.optimizers.SGD(given))
+            rates += fit(model, MeshCallback(), halving, epochs=epochs).history["learning_rate"]
+    assert rates == [0.5, 0.25, 4] and caplog.text.count("learning_rate was edited") == 1
+
+
+def test_tensorflow_is_refused(monkeypatch):
+    callback = MeshCallback(socket="unused")
+    monkeypatch.setattr(keras.backend, "backend", lambda: "tensorflow")
+    with pytest.raises(starling.Refused, match="set KERAS_BACKEND"):
+        callback.on_train_begin()
+
+
 def test_wrap_names_the_callback():
     model = network()
     with pytest.raises(TypeError, match="starling.keras.MeshCallback"):
@@ -350,3 +368,18 @@ if os.environ["KERAS_BACKEND"] == "torch":
         policies = {t.name.rpartition("/")[2]: t.policy for t in optimizer.mesh.model.tensors}
         trained = dict.fromkeys(["kernel", "bias", "gamma", "beta", "moving_mean"], "average")
         assert policies == {**trained, "moving_variance": "variance"} and manifest(peer)["steps"] == 3
+
+    def test_an_optimizer_that_its_first_step_builds_resumes(tmp_path, monkeypatch):
+        class Own(Slope):
+            def train_step(self, data):
+                self.second.apply([keras.ops.ones(())], [self.w])
+                return {}
+
+        restarts = Restarts(tmp_path, monkeypatch)
+        for _ in range(2):
+            model = Own("sgd")
+            model.second = keras.optimizers.Adam()
+            with restarts.process():
+                fit(model, MeshCallback())
+        assert restarts.steps == 8
+        assert int(model.second.iterations) == 7, "the saved state replaces that of the first step"
