@@ -203,6 +203,7 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 		Key: c.Key.private, Software: c.Hello.Software,
 		Format: wire.Format{
 			Run: wire.RunHash(c.Hello.RunName), Signature: model.Hash(), Params: model.Params(), Fragments: c.Fragments,
+			AnySignature: c.Hello.HasHalfHash(),
 		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
 		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal, Relay: c.traverses(),

@@ -55,6 +55,9 @@ func (n *Node) advisorySettings() string {
 	t := n.config.Train
 	text := fmt.Sprintf("train.local_steps=%d %s%s", max(1, n.recipeOptions().LocalSteps), goalSetting, n.goal())
 	text += " " + wire.KeepsLineage
+	if n.model.HalfHash != "" {
+		text += " " + wire.HalfHash(n.model.HalfHash, n.model.IsHalf)
+	}
 	if n.task != nil {
 		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s", t.LR, t.Task.Batch, n.task.Scaling())
 	}

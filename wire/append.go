@@ -19,6 +19,8 @@ type Format struct {
 	Params    int // length of the parameter vector: bounds what a decoder allocates
 	// Fragments allows the data of consensus.Fragment messages, and refuses estimates and state transfers.
 	Fragments bool
+	// AnySignature allows frames with another Signature, because the handshake admits some; see Hello.HasHalfHash.
+	AnySignature bool
 }
 
 // Append encodes p and appends it to dst. It fails if p exceeds the decoder's limits.

@@ -67,6 +67,9 @@ func compareModel(mine, theirs Hello) *Refuse {
 	if refuse := compareWithheld(mine, theirs); refuse != nil {
 		return refuse
 	}
+	if refuse, applies := compareRounded(mine, theirs); applies {
+		return refuse
+	}
 	cause := "" // different classes or columns also change the model
 	if differs := Differences(mine.Recipe, theirs.Recipe); differs != "" {
 		cause = ", which has " + differs

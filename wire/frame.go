@@ -118,7 +118,7 @@ func (d *decoder) frame(f Format, k kind) Frame {
 	if run != f.Run {
 		d.fail(Token, "frame of run %s, this is run %s", run.Short(), f.Run.Short())
 	}
-	if signature != f.Signature {
+	if signature != f.Signature && !f.AnySignature {
 		d.fail(Schema, "frame of model %s, the run's model is %s", signature.Short(), f.Signature.Short())
 	}
 	return frame

@@ -283,6 +283,7 @@ class Module(Model):
             found = meaning.find(self._named, [t for t in own if isinstance(t, nn.Parameter)], self._facts or ())
             fields = {
                 "base": base.describe(self.base, self.chunks, len(self.tensors)),
+                **base.describe_half(self.base, self.chunks),
                 "ignored": self._ignored,
                 "inferred": self._inferred,
                 "settings": words.encode(self._facts, found | pretrained.settings(self._named)),

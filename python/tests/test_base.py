@@ -49,6 +49,19 @@ def test_hashes() -> None:
     assert before != base.describe({"x": x, "y": torch.tensor(1)}, base.chunks, base.MAX_LISTED)
 
 
+def test_the_hash_of_a_float16_copy() -> None:
+    def half(t: torch.Tensor) -> tuple[str, bool]:
+        fields = base.describe_half({"x": t, "n": torch.arange(3)}, base.chunks)
+        return fields["half_hash"], fields["is_half"]
+
+    x = torch.randn(700, 400, generator=torch.Generator().manual_seed(0)).T
+    want, _ = half(x)
+    assert [half(t) for t in (x.contiguous(), x.half())] == [(want, False), (want, True)]
+    assert half(x.bfloat16())[0] == half(x.bfloat16().half())[0]
+    x[-1] += 1
+    assert half(x)[0] != want
+
+
 @needs_agent
 @pytest.mark.slow
 def test_a_base_may_be_declared_or_hashed(tmp_path: pathlib.Path) -> None:

@@ -10,6 +10,9 @@ import (
 type Identity struct {
 	// Base lists frozen tensors that only the trainer holds. It may also list declared ones, to fix their order.
 	Base []Hashed `json:"base,omitempty"`
+	// HalfHash identifies the float16 copy of the base, whose hashes differ. IsHalf says that the trainer holds that copy.
+	HalfHash string `json:"half_hash,omitempty"`
+	IsHalf   bool   `json:"is_half,omitempty"`
 	// Settings change the meaning of the parameters, like the scale of a LoRA adapter.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Withholds says that the trainer does not average some buffers that its earlier versions averaged.
@@ -31,6 +34,7 @@ const (
 
 var (
 	hashPattern  = regexp.MustCompile(`^[0-9a-f]{32}$`)
+	halfPattern  = regexp.MustCompile(`^[0-9a-f]{16}$`)
 	keyPattern   = regexp.MustCompile(`^\w+$`)
 	valuePattern = regexp.MustCompile(`^[!-~]+$`)
 )
@@ -52,6 +56,9 @@ func (id Identity) Validate(declared []Spec) error {
 			return fmt.Errorf("base: tensor %q has the hash %.40q: use 32 lower-case hexadecimal digits", t.Name, t.Hash)
 		}
 		seen[t.Name] = true
+	}
+	if id.HalfHash != "" && !halfPattern.MatchString(id.HalfHash) {
+		return fmt.Errorf("half_hash is %.40q: use 16 lower-case hexadecimal digits", id.HalfHash)
 	}
 	size := 0
 	for key, value := range id.Settings {

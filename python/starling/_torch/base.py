@@ -13,6 +13,7 @@ import torch
 from .._agent.spans import views
 
 CHUNK = 1 << 18  # elements that are converted at a time
+STRIDE = 17  # between the elements in the hash of the float16 copy, which reads the base a second time
 MAX_LISTED = 3000  # tensors of a model that fit in a handshake, with long names
 MAX_ELEMENTS = 2**31 - 1
 
@@ -44,6 +45,20 @@ def digest(parts: Iterator[torch.Tensor]) -> str:
         values = flat.to(torch.bfloat16) if rounds else flat.view(torch.uint8)
         sha.update(values.float().numpy().astype("<f4", copy=False))
     return sha.hexdigest()[:32]
+
+
+def describe_half(tensors: Mapping[str, Any], read: Chunks) -> dict[str, Any]:
+    """Return the fields of attach by which a float16 copy of a base is recognised. It has been rounded twice."""
+    sha = hashlib.sha256()
+    for t in tensors.values():
+        start = 0
+        for part in read(t):
+            values, start = part.reshape(-1)[start::STRIDE].cpu(), (start - part.numel()) % STRIDE
+            if values.is_floating_point() and values.element_size() > 1:
+                values = values.half().bfloat16()
+            sha.update(values.float().numpy().astype("<f4"))
+    is_half = any(t.dtype == torch.float16 for t in tensors.values())
+    return {"half_hash": sha.hexdigest()[:16], "is_half": is_half} if tensors else {}
 
 
 def describe(tensors: Mapping[str, Any], read: Chunks, declared: int) -> list[dict[str, Any]]:

@@ -6,6 +6,7 @@ import pathlib
 from contextlib import ExitStack
 
 import peft
+import pytest
 import torch
 import transformers
 from attached import export, manifest
@@ -13,7 +14,8 @@ from mesh import SCRIPTS, Peer
 from preload import python
 
 
-def test_two_peers_train_one_adapter(tmp_path: pathlib.Path) -> None:
+@pytest.mark.parametrize("dtype", ["bfloat16", "float16"])
+def test_two_peers_train_one_adapter(tmp_path: pathlib.Path, dtype: str) -> None:
     torch.manual_seed(0)
     sizes = {"hidden_size": 32, "intermediate_size": 32, "num_hidden_layers": 1, "num_attention_heads": 2}
     config = transformers.LlamaConfig(vocab_size=16, initializer_range=0.2, **sizes)
@@ -22,7 +24,7 @@ def test_two_peers_train_one_adapter(tmp_path: pathlib.Path) -> None:
     with ExitStack() as cleanup:
         a = Peer(tmp_path / "a", *script, 0, "float32")
         cleanup.callback(a.kill)
-        b = Peer(tmp_path / "b", *script, 1, "bfloat16", beside=a)
+        b = Peer(tmp_path / "b", *script, 1, dtype, beside=a)
         cleanup.callback(b.kill)
         for peer in (a, b):
             peer.wait_for("(?m)^learned both halves")
