@@ -139,6 +139,10 @@ var python = []Entry{
 		"If that is not intended, undo the change.",
 	},
 	{
+		"each step overwrites the mix", "The script computes a parameter from a copy, or anew, so mixes do not last.",
+		"Register the optimizer that holds the master weights, or train the model's own parameters.",
+	},
+	{
 		"exports will lack the tokenizer or processor", "Saving the tokenizer or processor failed.",
 		"Save it in the script.",
 	},

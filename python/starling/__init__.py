@@ -66,6 +66,8 @@ def session(
         if facts:
             model.facts = _encode_facts(facts, model.facts)
         return Mesh(model, parameters, socket).open()
+    if hasattr(model, "train_step") and not hasattr(model, "named_modules"):
+        raise TypeError("this is a Keras model: pass callbacks=[starling.keras.MeshCallback()] to its method fit")
     from .pytorch import join
 
     return join(model, policies, facts, parameters, socket)

@@ -28,9 +28,10 @@ def mixing(folder, pull=0.5):
 
     def talk(a):
         a.welcome()
-        a.turn()
+        a.expect("step")
         values = a.memory.view("float32")
         initial = values.copy()
+        a.go()
         while a.link.read()[0]["kind"] != "bye":
             a.link.send("give")
             a.expect("given")
@@ -68,6 +69,8 @@ def test_hidden_master_weights_are_refused(tmp_path, wraps, noise):
 @pytest.mark.parametrize("noise", [0, 1])  # without noise, each step exactly undoes the mix before it
 @pytest.mark.parametrize("kind", [torch.optim.SGD, torch.optim.Adam, torch.optim.RMSprop])
 def test_an_ordinary_optimizer_trains_as_without_the_check(tmp_path, caplog, kind, noise):
+    """One gradient is computed with the pattern. That may move the result by a few percent of the first step."""
+    first_step = 1e-2 if kind is torch.optim.RMSprop else 1e-3
     model, reference = network(), network()
     initial = [p.detach().clone() for p in model.parameters()]
     with mixing(tmp_path) as at, starling.wrap(optimizer := kind(model.parameters(), 1e-3), model, socket=at).mesh:
@@ -78,8 +81,7 @@ def test_an_ordinary_optimizer_trains_as_without_the_check(tmp_path, caplog, kin
             p.data.lerp_(start, 0.5)
 
     train(reference, kind(reference.parameters(), 1e-3), 70, noise, after=mix)
-    # One gradient is computed with the pattern, which may change the result by a part of one step.
-    torch.testing.assert_close(list(model.parameters()), list(reference.parameters()), rtol=0, atol=1e-3 / 4)
+    torch.testing.assert_close(list(model.parameters()), list(reference.parameters()), rtol=0, atol=first_step / 50)
     assert "overwrites" not in caplog.text
 
 
