@@ -180,8 +180,6 @@ def _run(op, *arguments, **options):
         return original if original.shape == value.shape else _adopt(value, original)
 
     arguments, options = _pytree.tree_map(lower, (arguments, options))
-    if name in ("remainder", "fmod"):  # the dispatcher has turned a tensor of one number into the number
-        arguments = arguments[0], torch.as_tensor(arguments[1], device="cpu")
     if name in READS or name == "index" and any(i is not None and i.dtype == torch.bool for i in arguments[1]):
         stream.wait()
     if torch.Tag.nondeterministic_seeded not in op.tags:

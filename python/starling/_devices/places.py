@@ -11,7 +11,7 @@ from .._agent.archive import map_leaves
 def places_of(state: Any) -> list[str]:
     """Return the device of each tensor of a state_dict, or nothing if all are on the host."""
     places: list[str] = []
-    map_leaves(lambda value: places.append(str(value.device)) if _is_tensor(value) else None, state)
+    map_leaves(lambda value: places.append(str(value.device)) if _is_tensor(value) else None, _unplaced(state))
     return places if set(places) - {"cpu", "meta"} else []
 
 
@@ -29,7 +29,17 @@ def put_back(state: Any, places: list[str], model: Any) -> Any:
             moved[id(value)] = value.to(place if place in used else used[0])
         return moved[id(value)]
 
-    return map_leaves(move, state) if used else state
+    if not used:
+        return state
+    placed = map_leaves(move, rest := _unplaced(state))
+    return placed if rest is state else {**state, **placed}
+
+
+def _unplaced(state: Any) -> Any:
+    """Leave out what PyTorch's optimizers move by themselves. Some versions would copy it on the device."""
+    if isinstance(state, dict) and "param_groups" in state:
+        return {key: value for key, value in state.items() if key not in ("state", "param_groups")}
+    return state
 
 
 def _is_tensor(value: Any) -> bool:

@@ -68,7 +68,9 @@ class Generators:
         random.setstate(common[0])
         np.random.set_state(common[1])
         if self._torch is not None:
-            self._torch.set_rng_state(self._torch.from_numpy(common[2]))
+            state = self._torch.from_numpy(common[2])
+            self._torch.manual_seed(self._torch.Generator().set_state(state).initial_seed())  # for all devices
+            self._torch.set_rng_state(state)
         for device, state in self._common_devices:
             with suppress(RuntimeError):  # a device that has failed must not hide the script's error
                 getattr(self._torch, device.type).set_rng_state(state, device)

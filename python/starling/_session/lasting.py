@@ -93,10 +93,10 @@ class _Probe:
         if self._losses is None or self._losses.device != now.device:
             self._losses, self._step = torch.zeros((), dtype=torch.int64, device=now.device), None
         if with_pattern and self._step is not None:
-            moved, i = self._step != 0, torch.arange(len(now), device=now.device)
+            moved, i = self._step != 0, torch.arange(len(now), dtype=torch.float32, device=now.device)
             size = SIZE * (self._step.square().sum() / moved.sum()).sqrt()
             wanted = moved & (moved.sum() >= MIN_MOVED) & (self._losses >= 0) & size.isfinite()
-            signs = ((i + mix).square() * 37 % 127 % 2 * 2 - 1).float()
+            signs = (i + mix).square().sin().sign()
             now.copy_(torch.where(wanted, (now + size * signs).to(now.dtype), now))
         self._pattern = (now - self._mixed).nan_to_num(0, 0, 0)
 
