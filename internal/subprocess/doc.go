@@ -1,2 +1,3 @@
-// Package subprocess starts children that end with this process, and signals them together with their descendants.
+// Package subprocess starts children that end with this process, signals them together with their descendants, and
+// shares the terminal with them.
 package subprocess

@@ -14,6 +14,7 @@ import (
 const watch = `trap '' HUP INT TERM
 read -r nothing
 kill -s TERM -- "-$1" || exit 0
+kill -s CONT -- "-$1"
 while [ "$2" -gt 0 ]; do
 	sleep 1
 	kill -s 0 -- "-$1" || exit 0

@@ -10,7 +10,7 @@ import (
 
 // copyOrDiscard is a shell script that copies its input to its output. Once a write has failed it discards the input,
 // except that it tries a regular file again, whose disk may have been full.
-const copyOrDiscard = `trap '' HUP INT TERM PIPE XFSZ
+const copyOrDiscard = `trap '' HUP INT TERM PIPE TTOU XFSZ
 until cat; do
 	[ -f /dev/fd/1 ] || exec cat >/dev/null
 	read -r lost || exit

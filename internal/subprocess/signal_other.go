@@ -31,11 +31,29 @@ func Guard(*exec.Cmd, time.Duration) (release func(), err error) { return func()
 // Relay returns out itself here: a child fails to write if that is closed.
 func Relay(out *os.File) (file *os.File, end func()) { return out, func() {} }
 
+// Terminal has no task here: a child can use the console at any time.
+type Terminal struct{}
+
+// ShareTerminal returns nil here.
+func ShareTerminal(*exec.Cmd, func()) (*Terminal, error) { return nil, nil } //nolint:nilnil // nothing to share
+
+// Reclaim does nothing here.
+func (*Terminal) Reclaim() {}
+
+// Lent returns zero here.
+func (*Terminal) Lent() time.Time { return time.Time{} }
+
+// Close reports false here.
+func (*Terminal) Close() (interrupted bool) { return false }
+
 // UserSignals delivers nothing, because this system has no such signals.
 func UserSignals() (signals <-chan os.Signal, stop func()) { return nil, func() {} }
 
 // Terminated reports false: this system has no SIGTERM.
 func Terminated(error) bool { return false }
+
+// End kills a child.
+func End(child *exec.Cmd, sig Signal) error { return Send(child, sig) }
 
 // Send kills a child. This system can neither request an orderly exit nor pause a process.
 func Send(child *exec.Cmd, sig Signal) error {

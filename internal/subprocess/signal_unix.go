@@ -41,6 +41,13 @@ func Terminated(err error) bool {
 	return ok && status.Signaled() && status.Signal() == Terminate || exit.ExitCode() == 128+int(Terminate)
 }
 
+// End sends a signal that ends a child, and continues the child so that it acts on it even if it was stopped.
+func End(child *exec.Cmd, sig Signal) error {
+	err := Send(child, sig)
+	_ = Send(child, Continue) // macOS refuses a signal to a group that has just ended
+	return err
+}
+
 // Send sends a signal to the process group of a child. It does nothing if the child has ended.
 func Send(child *exec.Cmd, sig Signal) error {
 	err := syscall.Kill(-child.Process.Pid, sig)

@@ -123,9 +123,12 @@ var baseRules = map[string]importRule{
 	"internal/hint":        {why: "every package that suggests a command formats it the same way"},
 	"internal/logname":     {why: "the writer and the readers of an event log must agree on the names of its files"},
 	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
-	"internal/subprocess":  {why: "testnets start peers and agents start training scripts by the same few system calls"},
 	"internal/testkit":     {why: "the tests of every package may use it, so it imports none of them"},
 	"internal/warning":     {why: "the dashboard and the manual explain each warning alike", pure: true},
+	"internal/subprocess": {
+		others: []string{"golang.org/x/sys/unix", "golang.org/x/term"},
+		why:    "testnets start peers and agents start training scripts by the same few system calls",
+	},
 	"internal/netlab": {
 		may:    []string{"internal/subprocess"},
 		others: []string{"golang.org/x/sys/unix"},

@@ -35,6 +35,9 @@ type Supervisor struct {
 	notified    bool            // the script knows that the run is over; set before stopping is closed
 	abort       <-chan struct{} // cuts the wait for the script short; set with notified
 	done        chan struct{}   // closed once the last process has exited
+
+	terminal    atomic.Pointer[subprocess.Terminal] // of the latest process; nil without a terminal
+	interrupted bool                                // Ctrl-C reached that process; owned by run
 }
 
 // Exit describes why a script will not be started again.
@@ -101,6 +104,7 @@ func (s *Supervisor) SetResumed(resumes bool) {
 // run restarts the script until it succeeds, exhausts its restarts or is stopped. A run longer than maxBackoff resets
 // the count. A script that never trained, declared the wrong model or cannot be executed is not restarted.
 func (s *Supervisor) run() {
+	s.explainLauncher()
 	backoff, failures := minBackoff, 0
 	for {
 		var last stderrTail
@@ -141,14 +145,15 @@ func (s *Supervisor) run() {
 }
 
 // endsWithTheRun reports whether a script has failed during shutdown. systemd and Slurm send SIGTERM to all processes
-// in no fixed order, so after that signal it waits briefly for the shutdown to begin.
+// in no fixed order, and Ctrl-C at a prompt reaches the script first. After those signals it waits briefly for the
+// shutdown to begin.
 func (s *Supervisor) endsWithTheRun(err error) bool {
 	select {
 	case <-s.ending:
 		return true
 	default:
 	}
-	if !subprocess.Terminated(err) {
+	if !subprocess.Terminated(err) && !s.interrupted {
 		return false
 	}
 	select {
@@ -185,6 +190,7 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 	} else {
 		s.say("trainer    %s and its children may outlive this agent: %v", s, err)
 	}
+	defer s.shareTerminal(command)()
 	exited := make(chan error, 1)
 	go func() {
 		err := command.Wait()
@@ -198,7 +204,11 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 		case err := <-exited:
 			return err
 		case <-s.restart:
-			return errors.Join(errors.New("a step took longer than worker.timeout"), s.terminate(command, exited))
+			cause := "a step took longer than worker.timeout"
+			if !s.terminal.Load().Lent().IsZero() {
+				cause += ", perhaps at a prompt: it read the terminal"
+			}
+			return errors.Join(errors.New(cause), s.terminate(command, exited))
 		case m := <-s.signals:
 			_ = command.Process.Signal(m) // it may have just exited
 		case <-s.stopping:
@@ -209,7 +219,7 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 
 // terminate ends a hung script.
 func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
-	err := subprocess.Send(command, subprocess.Terminate)
+	err := subprocess.End(command, subprocess.Terminate)
 	select {
 	case <-exited: //nolint:errcheck // the exit status only reflects the signal
 	case <-s.stopping:
@@ -244,7 +254,7 @@ func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
 			abort = nil
 		}
 		wait = killGrace
-		if err := subprocess.Send(command, sig); err != nil {
+		if err := subprocess.End(command, sig); err != nil {
 			return err
 		}
 	}
@@ -266,8 +276,11 @@ func (s *Supervisor) Exited() <-chan Exit {
 	return s.exited
 }
 
-// MarkTrained records that the script has completed a step.
-func (s *Supervisor) MarkTrained() { s.trained.Store(true) }
+// MarkTrained records that the script has completed a step. Ctrl-C then reaches only the agent again.
+func (s *Supervisor) MarkTrained() {
+	s.trained.Store(true)
+	s.terminal.Load().Reclaim()
+}
 
 // Restart terminates a hung script, which counts as a failure.
 func (s *Supervisor) Restart() {
