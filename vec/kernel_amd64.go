@@ -8,6 +8,8 @@ import "golang.org/x/sys/cpu"
 
 var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && cpu.X86.HasBMI1
 
+const hasSSE = true
+
 // The kernels check no bounds. Those over vectors need a positive multiple of turnValues, and no matrix may be empty.
 
 //go:noescape

@@ -4,6 +4,8 @@ package vec
 
 var hasAVX2 = false
 
+const hasSSE = false
+
 const noAVX2 = "vec: kernel called without AVX2"
 
 func encodeAVX2(*[2 * LatticeValues]byte, *nibbles, *values, float32) (_, _ uint32) { panic(noAVX2) }

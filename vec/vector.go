@@ -20,11 +20,11 @@ func Axpy(dst []float32, a float32, x []float32) {
 	if a == 0 {
 		return
 	}
-	if hasAVX2 {
+	if hasAVX2 || !hasSSE {
 		Combine(dst, dst, a, x)
 		return
 	}
-	// On amd64 gonum uses SSE, and rounds the product before it adds.
+	// On amd64 gonum uses SSE, and rounds the product before it adds. Elsewhere the compiler may fuse its loop.
 	blas32.Axpy(a, blas32.Vector{N: len(x), Data: x, Inc: 1}, blas32.Vector{N: len(dst), Data: dst, Inc: 1})
 }
 
