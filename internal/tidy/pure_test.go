@@ -6,8 +6,10 @@ import (
 	"go/ast"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -132,21 +134,40 @@ func TestPurityCatches(t *testing.T) {
 // drawings are files of the pure packages whose numbers are looked at and never exchanged.
 var drawings = []string{"topology/place.go"}
 
-// TestNothingIsFused compiles the packages whose bits count for a processor that can fuse x*y+z, and looks
+// exactProducts are the differences in which the product scales random bits by a power of two. That does not round, so
+// fusing changes nothing.
+var exactProducts = regexp.MustCompile(`1 ?- ?(r\.Float64|uniform)\(|rng\.Float64\(\) - 0\.5`)
+
+// TestNothingIsFused compiles the packages whose bits count for processors that can fuse x*y+z, and looks
 // at the instructions: a fused product rounds once instead of twice, so the same seed would give other
-// bits than on a processor that cannot.
+// bits than on a processor that cannot. Only arm64 also fuses differences. There the pure packages count,
+// on which peers must agree, whereas simulations are promised to repeat only on amd64.
 func TestNothingIsFused(t *testing.T) {
 	t.Parallel()
 	testkit.Slow(t)
+	for arch, others := range map[string][]string{"amd64": replayed, "arm64": nil} {
+		for _, place := range fused(listAssembly(t, arch, others)) {
+			file, number, _ := strings.Cut(place, ":")
+			if !slices.Contains(drawings, file) && !exactProducts.MatchString(sourceLine(t, file, number)) {
+				t.Errorf("%s: the compiler for %s fuses a product and a sum: convert the product, as in float64(x*y) + z",
+					place, arch)
+			}
+		}
+	}
+}
+
+// listAssembly returns the instructions of the pure packages and some others.
+func listAssembly(t *testing.T, arch string, others []string) []byte {
+	t.Helper()
 	args := []string{"build", "-gcflags=-S"}
 	for _, name := range sortedPackages() {
-		if table[name].pure || slices.Contains(replayed, name) {
+		if table[name].pure || slices.Contains(others, name) {
 			args = append(args, "./"+name)
 		}
 	}
 	compile := exec.CommandContext(t.Context(), "go", args...)
 	compile.Dir = root()
-	compile.Env = append(os.Environ(), "GOARCH=amd64", "GOAMD64=v3")
+	compile.Env = append(os.Environ(), "GOARCH="+arch, "GOAMD64=v3")
 	listing, err := compile.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, tail(listing))
@@ -154,16 +175,22 @@ func TestNothingIsFused(t *testing.T) {
 	if !bytes.Contains(listing, []byte("vec/mix.go:")) {
 		t.Fatal("the listing does not show vec")
 	}
-	for _, place := range fused(listing) {
-		if !slices.ContainsFunc(drawings, func(file string) bool { return strings.HasPrefix(place, file) }) {
-			t.Errorf("%s: the compiler fuses a product and a sum: convert the product, as in float64(x*y) + z", place)
-		}
+	return listing
+}
+
+func sourceLine(t *testing.T, file, number string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root(), file))
+	if err != nil {
+		t.Fatal(err)
 	}
+	n, _ := strconv.Atoi(number) // fused has matched digits
+	return strings.Split(string(text), "\n")[n-1]
 }
 
 // fused returns the lines of our sources that became a fused instruction.
 func fused(listing []byte) []string {
-	instruction := regexp.MustCompile(`\(([^()\s]+\.go:\d+)\)\tVFN?M(?:ADD|SUB)\d+`)
+	instruction := regexp.MustCompile(`\(([^()\s]+\.go:\d+)\)\tV?FN?M(?:ADD|SUB)\d*[SDP]`)
 	var places []string
 	for _, m := range instruction.FindAllSubmatch(listing, -1) {
 		place := string(m[1])
@@ -184,8 +211,10 @@ func TestFusedCatches(t *testing.T) {
 	t.Parallel()
 	const listing = "\t0x0046 00070 (/src/vec/dot.go:40)\tVFMADD231SD\tX2, X3, X0\n" +
 		"\t0x0046 00070 (/mod/gonum@v1/vec/x.go:7)\tVFNMADD231SD\tX2, X3, X0\n" +
-		"\t0x0046 00070 (/src/vec/dot.go:41)\tADDSD\tX2, X3\n"
-	if got := fused([]byte(listing)); !slices.Equal(got, []string{"vec/dot.go:40"}) {
+		"\t0x0046 00070 (/src/vec/dot.go:41)\tADDSD\tX2, X3\n" +
+		"\t0x0046 00070 (/src/vec/dot.go:42)\tFMSUBS\tF0, F1, F2, F0\n" +
+		"\t0x0046 00070 (/src/vec/dot.go:43)\tMSUB\tR0, R1, R2, R0\n"
+	if got := fused([]byte(listing)); !slices.Equal(got, []string{"vec/dot.go:40", "vec/dot.go:42"}) {
 		t.Errorf("found %v", got)
 	}
 }
