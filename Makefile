@@ -24,7 +24,7 @@ build: ## build bin/starling
 
 .PHONY: release
 release: ## cross-compile into bin/release
-	for system in linux/amd64 linux/arm64 darwin/arm64 windows/amd64; do \
+	for system in linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64; do \
 	  GOOS=$${system%/*} GOARCH=$${system#*/} CGO_ENABLED=0 \
 	  $(GO) build -trimpath -o bin/release/$${system%/*}-$${system#*/}/ ./cmd/starling || exit; \
 	done
