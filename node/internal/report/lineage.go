@@ -40,8 +40,10 @@ func (r *Reporter) Met(e consensus.Met) {
 	case protocol.Give:
 		r.Say("model      %s: %s takes this peer's model", found, name)
 	default:
-		r.warn("W140", "warning", found+". They are not averaged, and both train on. To choose, stop all peers of "+
-			"the model that you give up, and start each with --fresh, which puts its checkpoints aside")
+		found += ". They are not averaged, and both train on"
+		r.Meter.Warn(r.Now(), "W140", found) // the dashboard adds the next step from package warning
+		r.sayWarning("W140", "warning", found+". To choose, stop all peers of the model that you give up, and start "+
+			"each with --fresh, which puts its checkpoints aside")
 		if r.Meter.ClearWarning("W103"); !known {
 			r.Say("choose     to give up this peer's model: %s", r.Command("up", "--fresh"))
 		}

@@ -47,3 +47,16 @@ func TestAPeerThatMeetsAnotherModelIsNotToldToFindNeighbours(t *testing.T) {
 		t.Errorf("printed\n%s", out)
 	}
 }
+
+// The dashboard adds the next step to the text of a warning.
+func TestOnlyTheConsoleLineOfW140HasTheNextStep(t *testing.T) {
+	t.Parallel()
+	r, out := newReporter(0)
+	r.Met(consensus.Met{Peer: "b", Verdict: protocol.Unrelated})
+	if text := r.Meter.State(0).Warning; !strings.Contains(text, "not averaged") || strings.Contains(text, "--fresh") {
+		t.Errorf("the warning is %q", text)
+	}
+	if !strings.Contains(out.String(), "both train on. To choose, stop all peers of the model that you give up") {
+		t.Errorf("printed\n%s", out)
+	}
+}
