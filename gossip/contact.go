@@ -152,6 +152,9 @@ func (c Config) contacts() (others []peer.AddrInfo, seeds []membership.Seed, own
 }
 
 // mdnsService returns the name under which peers of the run find each other, or "" if mDNS is off.
+//
+// The name has 17 characters, two more than RFC 6763 allows. Released agents ask for exactly this name, and a second
+// one would double the multicast traffic. Each agent has its own responder, which accepts it.
 func (c Config) mdnsService() string {
 	if !c.MDNS {
 		return ""

@@ -180,14 +180,27 @@ func listen(h host.Host, addrs []string) error {
 
 func anyIPv6(addr ma.Multiaddr) bool { return ipOf(addr) == netip.IPv6Unspecified() }
 
+// Winsock has its own error codes, which no other system uses.
+const (
+	wsaEACCES        syscall.Errno = 10013
+	wsaEADDRINUSE    syscall.Errno = 10048
+	wsaEADDRNOTAVAIL syscall.Errno = 10049
+)
+
 // explainListen adds advice to common listen errors.
 func explainListen(err error) error {
+	// Some transports keep only the text of an error, which depends on the system.
+	is := func(code syscall.Errno) bool {
+		return errors.Is(err, code) || strings.Contains(err.Error(), code.Error())
+	}
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), "address already in use"):
+	case is(syscall.EADDRINUSE) || is(wsaEADDRINUSE):
 		return fmt.Errorf("%w: use another port, or port 0 for any", ErrInUse)
-	case errors.Is(err, syscall.EACCES) || strings.Contains(err.Error(), "permission denied"):
+	case is(syscall.EACCES):
 		return errors.New("not permitted: use a port above 1023")
-	case strings.Contains(err.Error(), "cannot assign requested address"):
+	case is(wsaEACCES):
+		return errors.New("not permitted: use a port that netsh interface ipv4 show excludedportrange tcp does not list")
+	case is(syscall.EADDRNOTAVAIL) || is(wsaEADDRNOTAVAIL):
 		return errors.New("this machine has no such address: use 0.0.0.0 for all")
 	}
 	return err
