@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -67,14 +68,20 @@ func Open(c Config) (*Listener, error) {
 	if err := checkIdle(c.Socket); err != nil {
 		return nil, err
 	}
-	// Create the socket in a private folder, and move it only after restricting its permissions.
-	private, err := os.MkdirTemp(filepath.Dir(c.Socket), ".s")
-	if err != nil {
+	// Create the socket in a private folder, and move it only after restricting its permissions. The folder's name
+	// is short, so that this path is no longer than the default one.
+	folder := filepath.Dir(c.Socket)
+	private := filepath.Join(folder, "."+rand.Text()[:6])
+	if err := os.Mkdir(private, 0o700); err != nil {
 		return nil, fmt.Errorf("socket %s: %w", c.Socket, err)
 	}
 	defer os.Remove(private)
 	created := filepath.Join(private, "s")
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: created, Net: "unix"})
+	if excess := len(created) - maxSocket; err != nil && excess > 0 {
+		return nil, fmt.Errorf("socket %s: its folder's path has %d characters, and may have at most %d: set worker.socket",
+			c.Socket, len(folder), len(folder)-excess)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("socket %s: %w: its file system may not support sockets: set worker.socket", c.Socket, err)
 	}
