@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs one agent per task, up to ten on a node. Submit it from a folder on a shared file system that holds agent.yaml
-# and run.key. See docs/CLUSTERS.md.
+# Runs one agent per task, up to ten on a node. Submit it from a folder on a shared file system that holds agent.yaml,
+# run.key and alone.sh. See docs/CLUSTERS.md.
 #
 #   sbatch starling.sbatch                    trains the task in agent.yaml
 #   sbatch starling.sbatch python3 train.py   runs a training script
@@ -20,6 +20,7 @@ export SLURM_TIME_FORMAT=standard
 command=up
 if (($# > 0)); then
   command="exec"
+  set -- bash alone.sh "$@"
 fi
 
 # A port is this prefix followed by the task's index on its node, so jobs that share a node rarely collide.
@@ -29,6 +30,7 @@ peers=$(scontrol show hostnames "$SLURM_JOB_NODELIST" | sed "s/\$/:${PORT_PREFIX
 for ((task = 0; task < SLURM_NTASKS; task++)); do
   mkdir -p "peers/$task"
 done
+touch peers/started
 
 # Slurm sends USR1 before the time limit. A requeue alone would leave the agents only KillWait to save, so the script
 # stops them first.
@@ -64,6 +66,14 @@ observe:
 YAML
 status=0
 wait $! || status=$?
+
+# A script writes through the links of alone.sh if its output existed before. Datasets are too large to search deeper.
+changed=$(find . -maxdepth 3 \( -path ./peers -o -name '.?*' -o -name __pycache__ \) -prune -o \
+  -type f -newer peers/started ! -name 'slurm-*.out' -print | head) || true
+if [[ $command == exec && -n $changed ]]; then
+  echo "These files are shared by all peers and changed during the job. If they are outputs, name them in PEER_OUTPUTS:"
+  echo "$changed"
+fi
 
 # In a partition with GraceTime, pre-emption first stops only the agents. They exit with 0, and Slurm would record
 # the job as completed.

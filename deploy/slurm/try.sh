@@ -41,7 +41,7 @@ prepare_files() { # starling
   mount -t tmpfs tmpfs /sys/fs/cgroup # keeps slurmd out of the machine's cgroups
   mkdir -p "$work"/{bin,state,job} /run/munge
   install "$1" "$work/bin/starling"
-  install -m 644 "$(dirname "$0")/starling.sbatch" "$work/job"
+  install -m 644 "$(dirname "$0")"/{starling.sbatch,alone.sh} "$work/job"
   chown nobody "$work/job"
   cd "$work/job"
   printf '127.0.0.1 localhost\n192.0.2.100 head\n' >"$work/hosts"
