@@ -155,6 +155,8 @@ slurmctld -V
 user starling init trial --key run.key &>/dev/null
 # Without periodic checkpoints, an agent can only resume from the one that it saved when it was stopped.
 export STARLING_CHECKPOINT__EVERY=1h STARLING_WORKER__COMPUTE__STEP=20ms
+# With a common clock, the last line of an agent would give the run's step, and not that of its checkpoint.
+export STARLING_TRAIN__GOAL=better
 
 submit
 scontrol requeue "$job"
