@@ -76,7 +76,7 @@ func uniformCDF(t, jitter float64) float64 {
 
 // traceCDF is the inverse of quantileAt.
 func traceCDF(q []Quantile, t float64) float64 {
-	t *= mean(q)
+	t = float64(t * mean(q))
 	for i := len(q) - 1; i > 0; i-- {
 		low, high := q[i-1], q[i]
 		switch {
