@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 
+	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/config"
 )
 
@@ -16,5 +17,11 @@ func agentPrinter(out *agentOutput, c *config.Config) func(format string, args .
 	if c.Worker.Kind == config.KindBuiltin || !out.terminal || os.Getenv("TERM") == "dumb" {
 		return say
 	}
-	return func(format string, args ...any) { say(eraseBar+format, args...) }
+	return func(format string, args ...any) {
+		if subprocess.InBackground() { // the unfinished line may be the prompt of the script or of a shell
+			say(format, args...)
+		} else {
+			say(eraseBar+format, args...)
+		}
+	}
 }

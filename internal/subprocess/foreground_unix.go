@@ -151,6 +151,9 @@ func (t *Terminal) isBackground(group int) bool {
 	return err == nil && foreground != group
 }
 
+// InBackground reports whether a child or another job has the terminal that is this process's standard error.
+func InBackground() bool { return (&Terminal{tty: os.Stderr}).isBackground(syscall.Getpgrp()) }
+
 // passOn sends a signal to the group of this process, which would have got it from the terminal but for lend.
 func (t *Terminal) passOn(sig syscall.Signal) {
 	t.mu.Lock()

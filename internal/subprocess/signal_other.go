@@ -37,6 +37,9 @@ type Terminal struct{}
 // ShareTerminal returns nil here.
 func ShareTerminal(*exec.Cmd, func()) (*Terminal, error) { return nil, nil } //nolint:nilnil // nothing to share
 
+// InBackground reports false here.
+func InBackground() bool { return false }
+
 // Reclaim does nothing here.
 func (*Terminal) Reclaim() {}
 

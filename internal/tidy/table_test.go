@@ -108,7 +108,7 @@ var baseRules = map[string]importRule{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
 			"internal/invitation", "internal/charset", "internal/spreadsheet", "internal/hint", "internal/tensorboard",
-			"observe/dashboard",
+			"observe/dashboard", "internal/subprocess",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",

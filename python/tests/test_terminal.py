@@ -187,5 +187,6 @@ def test_ctrl_z_at_a_prompt_suspends_the_job(shell):
 def test_the_agent_names_a_prompt_as_the_cause_of_a_wait(shell):
     shell.start(ASK, "worker.timeout=6s", "worker.restarts=0")
     shell.expect(r"\r\n.*it may wait for your answer")
+    assert "name? \r\x1b[J" not in shell.text  # no progress line has erased the prompt
     shell.expect("worker.timeout, perhaps at a prompt")
     assert shell.status() == 6

@@ -332,7 +332,7 @@ func (e *External) CheckStall(timeout time.Duration) string {
 		}
 		return text + ": disconnected after worker.timeout"
 	case busy > stallAfter(longest):
-		return text + "; worker.timeout can end it"
+		return text + "; unless it waits for input, worker.timeout can end it"
 	}
 	return ""
 }
