@@ -1,7 +1,8 @@
 """Makes the parameter copies of an optimizer follow mixes.
 
 Lookahead, schedule-free optimizers and those with master weights compute the next parameters from a copy, which would
-undo every mix. They have no common interface, so copies are recognised by their values.
+undo every mix. They have no common interface, so copies are recognised by their values. Module masters has
+those of DeepSpeed.
 """
 
 from __future__ import annotations
@@ -12,7 +13,10 @@ from typing import Any
 
 import torch
 
+from .._agent import zero
+from .._devices.host import fetch
 from ..link import Refused
+from .masters import Masters
 from .watch import local, sample
 
 Path = tuple[str, ...]  # attributes and keys from the optimizer to a tensor, without those that select the parameter
@@ -30,33 +34,43 @@ class Copies:
         self._parameters = {id(p): p for p in parameters}
         self._initial = {id(p): sample(p) for p in parameters}  # before the agent replaces them
         self._optimizers: dict[str, Any] = {}
+        self._unrelated: set[str] = set()  # optimizers that train neither the parameters nor copies of them
         self._paths: set[Path] = set()
         self._before: dict[int, Any] = {}
         self._turns = 0
+        self.masters = Masters(parameters)
 
     def add(self, name: str, optimizer: Any) -> None:
         """Search an optimizer from now on, unless it is one of PyTorch's on the model's own parameters."""
+        optimizer = zero.unwrapped(optimizer)
+        if zero.is_deepspeed(optimizer):
+            return self.masters.add(name, optimizer)
         if "ftrl" in type(optimizer).__name__.lower():
             why = "FTRL computes the parameters from its own sums, which would undo every mix: use Adagrad"
             raise Refused("model", why)
         foreign = any(id(p) not in self._parameters and p.requires_grad for p in _trained(optimizer))
-        if foreign or not type(optimizer).__module__.startswith("torch.optim."):
+        if foreign or not _is_pytorchs(optimizer):
             self._optimizers[name] = optimizer
+            self._unrelated.discard(name)
             self.refresh()
 
     def refresh(self) -> None:
         """Update copies that still hold the script's initial values, which joining has replaced."""
-        for pairs in self._candidates().values():
-            initial = [(self._initial[id(p)], sample(copy)) for p, copy in pairs]
+        families = list(self._candidates().values())
+        samples = _on_host([[(self._initial[id(p)], sample(copy)) for p, copy in pairs] for pairs in families])
+        stale: Pairs = []
+        for pairs, initial in zip(families, samples):
             if all(a.to(b).equal(b) for a, b in initial) and any(a.unique().numel() > 1 for a, _ in initial):
-                for p, copy in pairs:
-                    local(copy).copy_(local(p).reshape(local(copy).shape))
+                stale += pairs
+        for (_, copy), value in zip(stale, _beside([(local(p), copy) for p, copy in stale])):
+            local(copy).copy_(value.reshape(local(copy).shape))
 
     def before_turn(self) -> None:
         """Remember the parameters that have copies."""
         self._turns += 1
-        if self._optimizers and (self._turns <= SEARCH_STEPS or self._turns & (self._turns - 1) == 0):
-            self._paths |= {path for path, pairs in self._candidates().items() if _close(pairs)}
+        if self._turns <= SEARCH_STEPS or self._turns & (self._turns - 1) == 0:
+            self.masters.check()
+            self._search()
         self._before = {id(p): local(p).clone() for p, _ in self._copies()}
 
     @property
@@ -66,19 +80,27 @@ class Copies:
 
     def follow(self) -> None:
         """Apply what has changed since before_turn or the last call."""
+        self.masters.follow()
         if not self._turns:
             self.refresh()
         if not self._before:
             return
-        for p, copy in self._copies():
+        pairs = self._copies()
+        values = _beside([(value, copy) for p, copy in pairs for value in (local(p), self._before[id(p)])])
+        for (_, copy), now, before in zip(pairs, values[::2], values[1::2]):
             to = local(copy)
-            to += (local(p).to(to) - self._before[id(p)].to(to)).reshape(to.shape)
+            to += (now.to(to) - before.to(to)).reshape(to.shape)
         for key, before in self._before.items():
             before.copy_(local(self._parameters[key]))
 
     def forget(self) -> None:
         """Drop the pending changes, because the optimizer's state is being restored."""
         self._before = {}
+
+    def _search(self) -> None:
+        new = {path: pairs for path, pairs in self._candidates().items() if path not in self._paths}
+        samples = [[(sample(local(p).flatten()), sample(local(c).flatten())) for p, c in each] for each in new.values()]
+        self._paths |= {path for path, each in zip(new, _on_host(samples)) if _close(each)}
 
     def _copies(self) -> Pairs:
         found = self._candidates() if self._paths else {}
@@ -95,18 +117,22 @@ class Copies:
             for path, family in families.items():
                 pairs = _match(family, own) or _match(family, list(self._parameters.values()))
                 found[path] = [(p, c) for p, c in pairs if local(c).data_ptr() != local(p).data_ptr()]
-            if not own and not any(found[path] for path in families) and _mirrors(optimizer, self._initial):
+            unmatched = not own and not any(found[path] for path in families)
+            if unmatched and name not in self._unrelated and _mirrors(optimizer, self._initial):
                 raise Refused(
                     "model",
                     f"the {name} trains copies of the parameters in an order that starling cannot follow, which would "
                     "undo every mix: create them in the order of model.parameters(), or use torch.autocast",
                 )
+            if unmatched:
+                self._unrelated.add(name)
         return found
 
     def _walk(self, value: Any, path: Path, owner: Any) -> Iterator[tuple[Path, Any, Any]]:
         """Yield the floating-point tensors below value, each with the parameter under which it is stored, if any."""
         if isinstance(value, torch.Tensor):
-            if value.is_floating_point() and not value.is_sparse and id(value) not in self._parameters:
+            has_values = value.is_floating_point() and not value.is_sparse and not value.is_meta
+            if has_values and id(value) not in self._parameters:
                 yield path, owner, value
         elif len(path) > MAX_DEPTH:
             return
@@ -121,6 +147,23 @@ class Copies:
                 yield from self._walk(item, (*path, ""), owner)
         elif hasattr(value, "param_groups"):
             yield from self._walk(vars(value), path, owner)
+
+
+def _is_pytorchs(optimizer: Any) -> bool:
+    inner = getattr(optimizer, "optim", optimizer) if hasattr(optimizer, "consolidate_state_dict") else optimizer
+    return type(inner).__module__.startswith("torch.optim.")
+
+
+def _on_host(families: list[Pairs]) -> list[Pairs]:
+    """Copy pairs of tensors to the host with one wait."""
+    tensors = iter(fetch([t for pairs in families for pair in pairs for t in pair]))
+    return [[(next(tensors), next(tensors)) for _ in pairs] for pairs in families]
+
+
+def _beside(pairs: Pairs) -> list[Any]:
+    """Return the first tensor of each pair, on the host if the second is there. It waits at most once."""
+    offloaded = iter(fetch([value for value, copy in pairs if local(copy).device.type == "cpu"]))
+    return [next(offloaded) if local(copy).device.type == "cpu" else value for value, copy in pairs]
 
 
 def _trained(optimizer: Any) -> list[Any]:
@@ -139,15 +182,16 @@ def _match(family: Pairs, parameters: list[Any]) -> Pairs:
 
 def _mirrors(optimizer: Any, initial: dict[int, Any]) -> bool:
     """Report whether an optimizer's parameters were copied from the model's initial ones."""
-    known = {tuple(x.tolist()) for x in initial.values() if x.unique().numel() > 1}
-    return any(tuple(sample(p).tolist()) in known for p in _trained(optimizer))
+    samples = fetch([*initial.values(), *map(sample, _trained(optimizer))])
+    known = {tuple(x.tolist()) for x in samples[: len(initial)] if x.unique().numel() > 1}
+    return any(tuple(x.tolist()) in known for x in samples[len(initial) :])
 
 
-def _close(pairs: Pairs) -> bool:
-    """Report whether the tensors resemble their parameters. Constant ones, such as new biases, have no weight."""
+def _close(samples: Pairs) -> bool:
+    """Report whether tensors resemble their parameters. Constant ones, such as new biases, have no weight."""
     distance = spread = 0.0
-    for p, copy in pairs:
-        a, b = sample(local(p).flatten()).float().cpu(), sample(local(copy).flatten()).float().cpu()
+    for of_parameter, of_copy in samples:
+        a, b = of_parameter.float(), of_copy.float()
         distance += float((a - b).square().sum())
         spread += float((a - a.mean()).square().sum())
     return distance < MAX_DISTANCE**2 * spread

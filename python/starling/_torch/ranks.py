@@ -7,6 +7,7 @@ from typing import Any
 
 from torch import distributed
 
+from .._session.masters import is_partitioned
 from ..link import Refused
 from ..mesh import Mesh
 from ..model import Model
@@ -21,13 +22,17 @@ def check(module: Any) -> None:
             reason = f'DeepSpeed ZeRO-3 partitions "{name}"'
         elif getattr(p, "_is_flat_param", False) or getattr(p, "_fsdp_flattened", False):
             reason = f'FullyShardedDataParallel (FSDP1) flattens "{name}"'
+        elif getattr(p, "allreduce", True) is False and getattr(p, "group_name", "ep_size_1") != "ep_size_1":
+            reason = f'the expert parallelism of DeepSpeed gives each rank another "{name}"'
+        elif getattr(p, "ds_is_replaced_module", False):
+            reason = f'the tensor parallelism of DeepSpeed divides "{name}"'
         elif hasattr(p, "local_shards"):
             reason = f'"{name}" is a ShardedTensor'
     if reason:
         raise Refused(
             "model",
             f"{reason}, so starling cannot tell which elements a rank holds: use torch.distributed.fsdp.fully_shard "
-            "(FSDP2) or DistributedDataParallel",
+            "(FSDP2), DistributedDataParallel, or the data parallelism of DeepSpeed with ZeRO stage 0, 1 or 2",
         )
 
 
@@ -36,6 +41,9 @@ def mesh_of(model: Model, parameters: str, socket: str) -> Mesh:
     if distributed.is_available() and distributed.is_initialized():
         from ..group import Group
 
+        module = getattr(model, "_module", None)
+        if parameters != "sent" and module is not None and any(map(is_partitioned, module.parameters())):
+            parameters = "copied"  # DeepSpeed updates its flat vector, so the parameters must remain views of that
         return Group(model, parameters, socket)
     if int(os.environ.get("WORLD_SIZE", "1")) > 1:
         raise RuntimeError(
