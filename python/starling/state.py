@@ -7,7 +7,7 @@ from typing import Any
 
 from ._agent import archive
 from ._agent.stream import Stream
-from ._agent.zero import Partition
+from ._agent.zero import saved_as
 from ._devices.places import places_of, put_back
 from ._devices.settings import assign, copy_of
 from .model import Model
@@ -33,12 +33,14 @@ class State:
     def add(self, **parts: Any) -> None:
         """Save these too from now on, and let them continue if they were saved before."""
         for name, part in parts.items():
-            self._parts[name] = Partition(part) if hasattr(part, "consolidate_state_dict") else part
+            self._parts[name] = saved_as(part)
             if hasattr(part, "param_groups"):
                 self._parts[f"settings of {name}"] = Settings(part)
                 if self._copies is not None:
                     self._copies.add(name, part)
         self._reconcile()
+        if self._copies is not None:
+            self._copies.masters.follow(parts)  # saved masters may be older than the model
 
     def _inherit(self, previous: State) -> None:
         """Keep saving what the previous session of this model saved, until a part of the same name replaces it."""
