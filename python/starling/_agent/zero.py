@@ -111,4 +111,5 @@ class MasterPartition:
             scaler.update(state["scaler"])
 
     def _dynamic_scaler(self) -> dict[str, Any]:
-        return vars(self.whole.loss_scaler) if getattr(self.whole, "dynamic_loss_scale", False) else {}
+        scaler: object = self.whole.loss_scaler if getattr(self.whole, "dynamic_loss_scale", False) else None
+        return vars(scaler) if scaler else {}

@@ -182,7 +182,7 @@ def _match(family: Pairs, parameters: list[Any]) -> Pairs:
 
 def _mirrors(optimizer: Any, initial: dict[int, Any]) -> bool:
     """Report whether an optimizer's parameters were copied from the model's initial ones."""
-    samples = fetch([*initial.values(), *map(sample, _trained(optimizer))])
+    samples: list[Any] = fetch([*initial.values(), *map(sample, _trained(optimizer))])
     known = {tuple(x.tolist()) for x in samples[: len(initial)] if x.unique().numel() > 1}
     return any(tuple(x.tolist()) in known for x in samples[len(initial) :])
 
