@@ -23,7 +23,8 @@ Chunks = Callable[[Any], Iterator[torch.Tensor]]
 def chunks(t: Any) -> Iterator[torch.Tensor]:
     """Yield the elements of t in row-major order. Of a quantised tensor, yield the packed values and the scales."""
     if hasattr(t, "device_mesh"):
-        yield from chunks(t.full_tensor())
+        offloaded = t.device.type != t.device_mesh.device_type  # NCCL cannot gather shards on the host
+        yield from chunks((t.to(t.device_mesh.device_type) if offloaded else t).full_tensor())
     elif hasattr(t, "__tensor_flatten__"):  # torchao, quanto
         for name in t.__tensor_flatten__()[0]:
             yield from chunks(getattr(t, name))
