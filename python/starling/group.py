@@ -7,6 +7,7 @@ import logging
 import os
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -17,7 +18,7 @@ from ._agent.stream import Stream
 from ._distributed import channel, checks
 from ._distributed.channel import RankLost
 from ._distributed.connection import GroupConnection
-from ._distributed.follower import Arrival, Follower, Outcome
+from ._distributed.follower import GRACE, Arrival, Follower, Outcome, Postponed
 from ._distributed.local import Holdings
 from ._distributed.remote import Remote
 from ._session.clock import Reading
@@ -47,22 +48,29 @@ class Group(Mesh):
         """Make the mesh of this process of the default group of torch.distributed."""
         self.rank, self.ranks = distributed.get_rank(), distributed.get_world_size()
         self._holdings = Holdings(model)
-        self._combined = checks.combine(self._holdings)
+        with self._holdings.as_script():  # collectives of objects use the current device
+            self._combined = checks.combine(self._holdings)
+            socket = self._common_socket(socket)
         self._replicated = self._combined.division.replicated
         self._remotes = self._combined.remotes
         self._follower: Follower | None = None
         self._samples: dict[str, Any] | None = None  # before a step that is compared
         self._turns, self._pushed = 0, False
+        self._loss: float | None = None  # of this rank, once it is on the host
+        self._postponed = self._at_exit = False
         if not self._replicated:
             model, parameters = self._combined, "sent" if parameters == "sent" else "copied"
-        super().__init__(model, parameters, self._common_socket(socket))
+        super().__init__(model, parameters, socket)
         join = self._join if self.rank else None
         self.connection: GroupConnection = GroupConnection(
             self.session, parameters or model.parameters, self._combined, join
         )
         self.state._rank = self.rank, self.ranks
         spooled: dict[str, Any] = {}
-        for requests, handover in zip(channel.connect(), channel.connect()):
+        with self._holdings.as_script():
+            channels = list(zip(channel.connect(), channel.connect()))
+        for requests, handover in channels:
+            requests.patience = handover.patience = TIMEOUT + GRACE
             if self.rank == 0:
                 self._remotes.append(Remote(requests, handover, spooled))
             else:
@@ -104,18 +112,18 @@ class Group(Mesh):
             return super().push(loss, steps)
         with self._closing_on_error():
             self._holdings.reshard()
-            loss, self.session.loss = self.session.loss if loss is None else float(loss), None
-            own = Arrival("step", steps=steps, loss=loss, checked=self.session.checked, update=self._update())
+            loss, self.session.loss = self.session.loss if loss is None else loss, None
+            own = Arrival("step", steps=steps, loss=self._known_loss(loss), checked=self.session.checked)
             self.idle, self._pushed = False, True
             if self._follower:
+                own = own._replace(update=self._update())
                 self._holdings.model.give()
                 self._holdings.model.before_turn(steps)
                 self.session.before_turn(steps)
-                self._holdings.synchronise()
                 return self._follower.arrive(own)
             arrivals = [own, *self._expect("step")]
-            if own.update is not None:
-                checks.check_updates(self._combined.division, [a.update for a in arrivals])
+            if (update := self._update()) is not None:  # only now can no collective block the device
+                checks.check_updates(self._combined.division, [update, *(a.update for a in arrivals[1:])])
             self.session.checked = any(a.checked for a in arrivals)
             losses = [a.loss for a in arrivals if a.loss is not None]
             super().push(sum(losses) / len(losses) if losses else None, max(a.steps for a in arrivals))
@@ -130,18 +138,26 @@ class Group(Mesh):
             if changed and self.ranks > 1:
                 self.session.after_mix()
             self._turns += 1
-            self._samples = self._holdings.samples() if self._turns + 1 in COMPARED_STEPS else None
+            self._samples = self._holdings.marks() if self._turns + 1 in COMPARED_STEPS else None
         return changed
 
     def close(self, error: BaseException | None = None) -> None:
         """Leave the mesh. All ranks receive the final average, even if only rank 0 calls this."""
         if self.session.closed or not self._connected or self.session.forked:
             return super().close(error)
+        with suppress(Postponed):
+            self._close_all(error)
+
+    def _close_all(self, error: BaseException | None) -> None:
+        postponed = False
         try:
             if self._follower:
                 self._close_follower(self._follower, _failure(error, self.rank))
             else:
                 self._close_leader(error)
+        except Postponed:
+            postponed = True
+            raise
         except BaseException as failure:
             self._disconnect()
             if not isinstance(failure, RankLost):
@@ -149,8 +165,9 @@ class Group(Mesh):
             if error is None:
                 log.warning("the mesh closed without the final average: %s", failure)
         finally:
-            self.connection.waits = True  # if the link is still open, drop it without another turn
-            super().close(error)
+            if not postponed:
+                self.connection.waits = True  # if the link is still open, drop it without another turn
+                super().close(error)
         if self._replicated or _failure(error, self.rank):
             self._disconnect()
 
@@ -164,15 +181,23 @@ class Group(Mesh):
             raise
 
     def _update(self) -> dict[str, Any] | None:
-        if self._samples is None:
-            return None
-        return {name: now - self._samples.get(name, now) for name, now in self._holdings.samples().items()}
+        return None if self._samples is None else self._holdings.samples(since=self._samples)
+
+    def _known_loss(self, loss: Any) -> float | None:
+        """Return the loss, or if it is on a device, that of the previous step if an exchange has fetched it."""
+        if loss is not None:
+            self.session.late.tensor("loss of the rank", loss, lambda value: setattr(self, "_loss", float(value)))
+        known, self._loss = self._loss, None
+        return known
+
+    def _may_postpone(self) -> bool:
+        return not (self._at_exit or _exiting() or self.session.replaced)
 
     def _finish(self) -> None:
         """At exit, keep the shards available until rank 0 has saved what the script changed after close."""
         if self.session.forked:
             return
-        error = getattr(sys, "last_value", None)
+        error, self._at_exit = getattr(sys, "last_value", None), True
         self.close(error)
         if self._connected and error is None:
             if self._follower:
@@ -180,7 +205,7 @@ class Group(Mesh):
                     self._depart(self._follower, Arrival("exit"), CLOSE_TIMEOUT)
             elif self.session.result.path:
                 self._holdings.reshard()
-                self._gather(EXIT_TIMEOUT)
+                self._probe(self._gather(EXIT_TIMEOUT))
                 self.session.result.submit()
         self._disconnect()
 
@@ -197,7 +222,6 @@ class Group(Mesh):
 
     def _join(self) -> None:
         assert self._follower is not None
-        self._holdings.synchronise()
         self._follower.arrive(Arrival("open"))
         self._follow(self._follower)
         if self.session.closed:  # rank 0 has found that the run is over
@@ -224,21 +248,26 @@ class Group(Mesh):
         self.session.clock.reading = Reading(*outcome.fields["clock"])
         if self.peer and not outcome.failure:
             self._holdings.model.after_turn(outcome.changed, outcome.fields["final"])
+            if outcome.fields["fetched"] and not outcome.closed:
+                self.session.late.flush()  # all ranks report the loss of the same step
             self.notify()
             self.session.after_turn(outcome.changed)
 
     def _close_follower(self, follower: Follower, failure: tuple[str, str] | None) -> None:
+        edited = False
         if not failure:
             self._holdings.reshard()
+            edited = self.connection.edited()  # before_turn may change the parameters too
             self._holdings.model.before_turn(0)
             self.session.before_turn(steps=0)
-            self._holdings.synchronise()
-        arrival = Arrival("close", failure, edited=not failure and self.connection.edited())
+            if not edited:
+                self.session.watch.mark()
+        arrival = Arrival("close", failure, edited=edited)
         self._depart(follower, arrival, CLOSE_TIMEOUT if failure or _exiting() else TIMEOUT)
 
     def _depart(self, follower: Follower, arrival: Arrival, timeout: float) -> None:
         follower.arrive(arrival)
-        outcome = follower.outcome(timeout)
+        outcome = follower.outcome(timeout, may_postpone=not arrival.failure and self._may_postpone())
         if outcome is not None:
             return self._adopt(outcome)
         if not arrival.failure:
@@ -256,12 +285,25 @@ class Group(Mesh):
         if self.connection.arrivals is None:
             for remote in self._remotes:
                 remote.send("wait", timeout)
+            deadline = time.monotonic() + timeout + GRACE
             try:
-                self.connection.arrivals = [remote.arrival() for remote in self._remotes]
+                self.connection.arrivals = [remote.arrival(_left(deadline)) for remote in self._remotes]
             except BaseException:  # an interrupt has left answers unread
                 self._disconnect()
                 raise
         return self.connection.arrivals
+
+    def _probe(self, arrivals: list[Arrival], failed: bool = False) -> bool:
+        """Find the ranks whose devices a collective may block, and report whether that of rank 0 is free."""
+        if not failed and all(arrival.call for arrival in arrivals):
+            return True
+        for remote in self._remotes:
+            remote.send("ready", EXIT_TIMEOUT)
+        deadline = time.monotonic() + EXIT_TIMEOUT + GRACE
+        idle = self._holdings.becomes_idle(EXIT_TIMEOUT)
+        for remote in self._remotes:
+            remote.readiness(_left(deadline))
+        return idle
 
     def _expect(self, call: str) -> list[Arrival]:
         arrivals = self._gather(TIMEOUT)
@@ -282,26 +324,62 @@ class Group(Mesh):
         ending = {"stopped": self.session.stopped, "checked": self.session.checked}
         fields: dict[str, Any] = {"data": tuple(self.data), **ending, **{name: getattr(self, name) for name in FIELDS}}
         fields["clock"], fields["final"] = tuple(self.session.clock.reading), self.connection.finished
+        fields["fetched"] = self._loss is not None or changed
         for remote in self._remotes:
             remote.send("release", fields, changed, self.session.closed, failure)
         return changed
 
     def _close_leader(self, error: BaseException | None) -> None:
         failure = _failure(error, 0)
+        if not failure and self._postponed and self._may_postpone():
+            raise Postponed
         if not failure:
             self._holdings.reshard()
-        arrivals = self._gather(EXIT_TIMEOUT if _exiting() and not failure else CLOSE_TIMEOUT)
+        needs_all = _exiting() or not self._replicated and self._holdings.devices
+        arrivals = self._gather(EXIT_TIMEOUT if needs_all and not failure else CLOSE_TIMEOUT)
         for remote, arrival in zip(self._remotes, arrivals):
             if arrival.failure and not (remote.lost and (self._replicated or failure)):
                 failure = arrival.failure
                 error = _exception(failure)
-            elif not arrival.call and not failure:
-                log.warning("rank %d has not closed the mesh, and receives the final model where it is", remote.rank)
-        if not self._replicated and any(remote.lost for remote in self._remotes) and not self.connection.finished:
-            log.warning("the steps since the last checkpoint were not saved, because a rank ended with its shards")
+        self._holdings.synchronise()
+        idle = self._probe(arrivals, failed=bool(failure))
+        if not failure:
+            self._deal_with_absent(arrivals)
+        complete = self._replicated or all(remote.readable for remote in self._remotes)
+        if not idle or not complete and not self.connection.finished:
+            why = "a rank has ended with its shards, or is in a collective" if idle else "rank 0's device is blocked"
+            log.warning("the steps since the last checkpoint were not saved, because %s", why)
             self.connection.waits = True  # close then leaves the agent's model and state alone
         super().close(error)
+        if not idle:
+            self.connection.changes = []
         self._release(False, failure)
+        for remote in self._remotes:
+            if remote.blocked and self._replicated and not failure:
+                remote.send("ready", 0)  # the answer shows that the model is in its device's queue
+                remote.readiness(CLOSE_TIMEOUT)
+
+    def _deal_with_absent(self, arrivals: list[Arrival]) -> None:
+        """Warn of ranks that are elsewhere. If their shards are out of reach, leave the mesh open until all exit."""
+        for remote, arrival in zip(self._remotes, arrivals):
+            if remote.blocked and not self._replicated and not self.connection.finished and self._may_postpone():
+                log.warning(
+                    "rank %d has not closed the mesh, and its device may be in a collective: the final average is "
+                    "taken only when the script ends; call mesh.close() on all ranks", remote.rank,
+                )  # fmt: skip
+                self._postponed, self.connection.arrivals = True, None
+                for each in self._remotes:
+                    each.send("postpone")
+                raise Postponed
+        for remote, arrival in zip(self._remotes, arrivals):
+            if remote.silent:
+                log.warning("rank %d has not closed the mesh, and does not answer", remote.rank)
+            elif not arrival.call and (self._replicated or remote.readable):
+                log.warning("rank %d has not closed the mesh, and receives the final model where it is", remote.rank)
+
+
+def _left(deadline: float) -> float:
+    return max(deadline - time.monotonic(), 0.1)
 
 
 def _exiting() -> bool:

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import pathlib
 import re
 import shutil
+import time
 
 import pytest
 import starling
 import torch
+from agent import Agent, agent
+from rank_forks import at_ranks
 from rank_runs import check, check_average, finish, restart, start
+from starling import group
+from starling._distributed import channel, connection, follower
 
 pytestmark = [
     pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH"),
@@ -61,6 +67,59 @@ def test_a_failure_ends_all_ranks(tmp_path: pathlib.Path, run: str, message: str
     output = finish(start(tmp_path / "a", run, "train.recipe=trickle"))
     assert re.search(message, output)
     assert re.search(r"exit codes \[[^0]+\]", output)
+
+
+@pytest.mark.parametrize(
+    ("run", "message"),
+    [
+        ("split 3 4 freezes", r"(?s)(RankLost: rank 2 of this peer has not answered for 1 s.*){2}"),
+        ("split 2 4 first-freezes", "RankLost: rank 0 of this peer has not answered for 2 s"),
+        ("split 2 4 freezes-in-turn", "rank 1 of this peer has not answered for 1 s"),
+        ("ddp 2 4 freezes-at-the-end", "rank 1 has not closed the mesh, and does not answer"),
+    ],
+)
+def test_a_stopped_rank_is_named(tmp_path: pathlib.Path, run: str, message: str) -> None:
+    output = finish(start(tmp_path / "a", run, "train.recipe=trickle"))
+    assert re.search(message, output)
+    assert "exit codes" in output
+
+
+def test_a_turn_may_last_while_the_agent_talks(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def talk(a: Agent) -> None:
+        a.welcome()
+        a.expect("step")
+        for _ in range(30):
+            time.sleep(0.1)
+            a.link.send("wait")
+        a.go(step=7)
+        a.expect("bye")
+
+    def script(_: int) -> int:
+        with starling.session(torch.nn.Linear(2, 2), socket=at) as mesh:
+            return mesh.steps
+
+    for module, name in (group, "TIMEOUT"), (group, "GRACE"), (follower, "GRACE"):
+        monkeypatch.setattr(module, name, 0.8)
+    monkeypatch.setattr(connection, "PULSE", 0.05)
+    with agent(tmp_path, talk) as at:
+        assert at_ranks(2, script) == [7, 7]
+
+
+def test_a_rank_that_never_joins_is_named() -> None:
+    def script(rank: int) -> None:
+        if rank == 0:
+            with pytest.raises(channel.RankLost, match="rank 1 has not joined the mesh: call starling at all ranks"):
+                starling.session(torch.nn.Linear(2, 2))
+
+    at_ranks(2, script)
+
+
+def test_ranks_connect_on_a_system_without_fork() -> None:
+    def script(rank: int) -> int:
+        del os.register_at_fork
+        return starling.session(torch.nn.Linear(2, 2)).rank
+
+    assert at_ranks(2, script) == [0, 1]
 
 
 def test_world_size_without_a_group_names_both_ways_out(monkeypatch: pytest.MonkeyPatch) -> None:

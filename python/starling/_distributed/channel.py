@@ -22,6 +22,7 @@ from .._agent.stream import CHUNK, Stream
 distributed: Any = torch.distributed
 CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT = 60.0, 10.0  # seconds
 TOKEN = 16  # bytes
+PATIENCE = -1.0  # as a timeout: that of the channel
 
 
 class RankLost(RuntimeError):
@@ -32,32 +33,35 @@ class Channel:
     """Carries values and raw bytes to and from one rank."""
 
     def __init__(self, connection: socket.socket, rank: int) -> None:
-        connection.settimeout(None)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self._socket, self.rank = connection, rank
-        os.register_at_fork(after_in_child=connection.close)  # a DataLoader worker must not keep it open
+        self.patience: float = CONNECT_TIMEOUT  # seconds for which the other rank may neither send nor take a byte
+        self.silent = False  # it has exceeded a timeout
+        self._loss = f"rank {rank} of this peer has ended: see its output for the cause"
+        if hasattr(os, "register_at_fork"):  # Windows has no fork
+            os.register_at_fork(after_in_child=connection.close)  # a DataLoader worker must not keep it open
 
     def send(self, *values: Any) -> None:
         """Send numbers, strings, containers and arrays."""
         body = pickle.dumps(values)
         self.write(len(body).to_bytes(8, "little") + body)
 
-    def receive(self) -> Any:
-        """Return the values of one send."""
-        return plain.loads(self.read(int.from_bytes(self.read(8), "little")))
+    def receive(self, timeout: float | None = PATIENCE) -> Any:
+        """Return the values of one send, which must begin within timeout. None is for threads that nothing awaits."""
+        return plain.loads(self.read(int.from_bytes(self.read(8, timeout), "little")))
 
     def write(self, data: Any) -> None:
         """Send a buffer of bytes or a Stream."""
-        with self._guard():
+        with self._guard(self.patience):
             for chunk in Stream.of(data):
                 self._socket.sendall(chunk)
 
-    def read(self, size: int) -> Any:
+    def read(self, size: int, timeout: float | None = PATIENCE) -> Any:
         """Return exactly size bytes, in a writable buffer."""
         data = bytearray(size)
         left = memoryview(data)
-        with self._guard():
+        with self._guard(self.patience if timeout == PATIENCE else timeout):
             while left:
                 count = self._socket.recv_into(left)
                 if count == 0:
@@ -76,21 +80,50 @@ class Channel:
         self._socket.close()
 
     @contextmanager
-    def _guard(self) -> Iterator[None]:
+    def _guard(self, timeout: float | None) -> Iterator[None]:
         try:
+            self._socket.settimeout(timeout)
             yield
         except BaseException as error:
             self.close()  # a message is incomplete
+            if isinstance(error, socket.timeout):
+                self.silent, self._loss = True, silence(self.rank, timeout or 0)
             if isinstance(error, OSError):
-                raise RankLost(f"rank {self.rank} of this peer has ended: see its output for the cause") from None
+                raise RankLost(self._loss) from None
             raise
+
+
+def silence(rank: int, seconds: float) -> str:
+    """Return the message for a rank that does not answer."""
+    return (
+        f"rank {rank} of this peer has not answered for {seconds:.0f} s: check whether its process is stopped or stuck"
+    )
 
 
 def gather(value: Any) -> list[Any]:
     """Return the value of each rank. This is a collective of the default process group."""
     values = [None] * distributed.get_world_size()
-    distributed.all_gather_object(values, value)
+    with _attendance():
+        distributed.all_gather_object(values, value)
     return values
+
+
+@contextmanager
+def _attendance() -> Iterator[None]:
+    """Name a rank that is missing from a collective. The timeout of the process group bounds the wait."""
+    rank, ranks, number = distributed.get_rank(), distributed.get_world_size(), 0
+    with suppress(AttributeError, RuntimeError):
+        store = distributed.distributed_c10d._get_default_store()
+        number = store.add(f"starling {rank}", 1)
+    try:
+        yield
+    except RuntimeError as error:
+        missing = []
+        with suppress(RuntimeError):  # the store may have ended with rank 0
+            missing = [other for other in range(ranks) if number and store.add(f"starling {other}", 0) < number]
+        if missing:
+            raise RankLost(f"rank {missing[0]} has not joined the mesh: call starling at all ranks ({error})") from None
+        raise
 
 
 def connect() -> list[Channel]:
@@ -119,7 +152,10 @@ def _accept(host: str, ranks: int) -> list[Channel]:
         gather((listener.getsockname()[1], tokens))
         waiting = {token: rank for rank, token in tokens.items()}
         while waiting:
-            connection, _ = listener.accept()
+            try:
+                connection, _ = listener.accept()
+            except socket.timeout:
+                raise OSError(f"rank {min(waiting.values())} has not connected in {CONNECT_TIMEOUT:.0f} s") from None
             connection.settimeout(HANDSHAKE_TIMEOUT)
             try:
                 channels.append(Channel(connection, waiting.pop(connection.recv(TOKEN))))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import importlib
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -18,7 +18,7 @@ from .._session.watch import local
 from ..link import Link
 from ..model import DTYPE_NAMES, Model
 from .division import Division, Piece
-from .local import Holdings, is_sharded, raw_type, split_dimensions
+from .local import Holdings, batches, is_sharded, raw_type, split_dimensions
 from .remote import Remote
 
 SLICE = "\0starling shard "  # followed by the slice's index; checkpoints hold this text and the key "shards"
@@ -77,20 +77,31 @@ class Combined(Model):
         self._write(self._pieces(self._spans, self._memory))
 
     def read_span(self, span: Span, slot: Any) -> None:
-        self._read(self._pieces([span], slot))
+        self.read_spans([span], slot)
 
     def write_span(self, span: Span, slot: Any) -> None:
-        self._write(self._pieces([span], slot))
+        self.write_spans([span], slot)
+
+    def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        self._read(self._pieces(spans, slot))
+
+    def write_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        self._write(self._pieces(spans, slot))
 
     def broadcast(self, spans: Iterable[Span] | None) -> None:
         """Copy spans of a replicated model, or all of it, from rank 0 to the other ranks."""
-        for span in [Span(i, 0, math.prod(t.shape)) for i, t in enumerate(self.tensors)] if spans is None else spans:
+        if spans is None:
+            spans = [Span(i, 0, math.prod(t.shape)) for i, t in enumerate(self.tensors)]
+        for pieces in batches(self._new_pieces(spans), lambda piece: int(piece.place.nbytes)):
+            self._read(pieces)
+            for remote in self.remotes:
+                remote.write(pieces)
+
+    def _new_pieces(self, spans: Iterable[Span]) -> Iterator[Piece]:
+        for span in spans:
             for start in range(span.start, span.stop, CHUNK):
                 flat = np.empty(min(CHUNK, span.stop - start), raw_type(self.tensors[span.tensor].dtype))
-                pieces = list(self.division.pieces(span.tensor, start, flat))
-                self._read(pieces)
-                for remote in self.remotes:
-                    remote.write(pieces)
+                yield from self.division.pieces(span.tensor, start, flat)
 
     def _pieces(self, spans: Iterable[Span], memory: Any) -> list[Piece]:
         pieces: list[Piece] = []
@@ -101,9 +112,9 @@ class Combined(Model):
         return pieces
 
     def _read(self, pieces: list[Piece]) -> None:
-        for p in pieces:
-            if p.ranks[0] == 0:
-                p.fill(self._holdings.read(p.name, p.box))
+        own = [p for p in pieces if p.ranks[0] == 0]
+        for p, data in zip(own, self._holdings.read_all((p.name, p.box) for p in own)):
+            p.fill(data)
         for remote in self.remotes:
             if own := [p for p in pieces if p.ranks[0] == remote.rank]:
                 remote.read(own)
@@ -112,9 +123,7 @@ class Combined(Model):
         for remote in self.remotes:
             if own := [p for p in pieces if remote.rank in p.ranks]:
                 remote.write(own)
-        for p in pieces:
-            if p.ranks[0] == 0:
-                self._holdings.write(p.name, p.box, archive.bytes_of(p.place))
+        self._holdings.write_all((p.name, p.box, archive.bytes_of(p.place)) for p in pieces if p.ranks[0] == 0)
 
     def view(self, memory: Any, offset: int, tensor: Any) -> Any:
         return np.frombuffer(memory, raw_type(tensor.dtype), math.prod(tensor.shape), offset).reshape(tensor.shape)
@@ -160,8 +169,11 @@ class Combined(Model):
             own, ranks, dimensions, shape, stride = packed["shards"][int(value[len(SLICE) :])]
             placements = [api.Replicate() if d is None else api.Shard(d) for d in dimensions]
             mesh = meshes[repr(ranks)]
-            return api.DTensor.from_local(
-                own, mesh, placements, run_check=False, shape=torch.Size(shape), stride=stride
-            )
+            device = self._holdings.device_of(mesh)
+            with self._holdings.as_script():  # from_local moves a shard from the host to the current device
+                whole = api.DTensor.from_local(
+                    own.to(device), mesh, placements, run_check=False, shape=torch.Size(shape), stride=stride
+                )
+            return whole.to(device)  # the state of offloaded parameters must not accumulate on that device
 
         return archive.map_leaves(insert, packed["state"])

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, cast
 
 from .._agent import archive
 from .._agent.spans import Span, spans_of
@@ -14,6 +15,28 @@ from ..link import Link
 from ..state import State
 from .combined import Combined
 from .follower import Arrival
+from .remote import Remote
+
+PULSE = 1.0  # seconds between two signs of life to the other ranks, during a long turn
+
+
+class RelayingLink:
+    """A link that tells the other ranks that the agent still talks to rank 0. Joining may take hours."""
+
+    def __init__(self, link: Link, remotes: list[Remote]) -> None:
+        self._link, self._remotes, self._told = link, remotes, time.monotonic()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._link, name)
+
+    def read(self, *arguments: Any) -> tuple[dict[str, Any], bytes]:
+        """Return the agent's next message."""
+        message = self._link.read(*arguments)
+        if time.monotonic() > self._told + PULSE:
+            self._told = time.monotonic()
+            for remote in self._remotes:
+                remote.send("alive")
+        return message
 
 
 class GroupConnection(Connection):
@@ -41,7 +64,7 @@ class GroupConnection(Connection):
 
     def listen(self, link: Link) -> bool:
         try:
-            return super().listen(link)
+            return super().listen(cast(Link, RelayingLink(link, self._combined.remotes)))
         except BaseException:
             self.changes = None  # the agent may have written spans that it did not report
             raise
@@ -58,18 +81,21 @@ class GroupConnection(Connection):
             return super().save()
         if replicated and copies is not None and copies.pending:
             self._combined.broadcast(None)  # the other ranks' optimizers must follow this turn before they are saved
-        for remote in remotes:
+        for remote in self._readable():
             remote.send("save")
         own = self.session.sections()
-        return archive.join([own, *(own if r.lost and replicated else r.sections() for r in remotes)])
+        return archive.join([own, *(own if not r.readable and replicated else r.sections() for r in remotes)])
+
+    def _readable(self) -> list[Remote]:
+        return [remote for remote in self._combined.remotes if remote.readable]
 
     def load_buffers(self, file: bytes, donor: str) -> None:
         previous = self.session.model.load_buffers(file, donor)
-        for remote in self._combined.remotes if previous else ():
+        for remote in self._readable() if previous else ():
             remote.send("buffers", file, donor, previous)  # a buffer that differs between the ranks stays as it is
 
     def restore(self, state: Stream) -> None:
-        remotes = self._combined.remotes
+        remotes = self._readable()
 
         def forwarded() -> Iterator[Any]:
             for chunk in state:

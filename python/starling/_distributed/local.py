@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import sys
-from typing import Any
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any, TypeVar
 
 import numpy as np
 import torch
 
 from .._agent.archive import bytes_of
+from .._devices import transfers
+from .._devices.host import fetch
 from .._session.watch import local, sample
 from ..link import Refused
 from ..model import DTYPE_NAMES
 from .division import Box, Slice, cut, size_of, whole
+
+T = TypeVar("T")
 
 
 def is_sharded(value: Any) -> bool:
@@ -53,6 +60,34 @@ def raw_type(dtype: str) -> Any:
     return np.dtype(f"u{2 if dtype == 'BF16' else np.dtype(DTYPE_NAMES[dtype]).itemsize}")
 
 
+def batches(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
+    """Group items, in their order, into as many bytes as one copy moves."""
+    batch: list[T] = []
+    total = 0
+    for item in items:
+        if batch and total + size(item) > transfers.BATCH:
+            yield batch
+            batch, total = [], 0
+        batch.append(item)
+        total += size(item)
+    if batch:
+        yield batch
+
+
+def own_devices(tensors: Iterable[Any]) -> list[Any]:
+    """Return this rank's device of each type: the current one, unless only others of that type hold tensors."""
+    held: dict[str, list[Any]] = {}
+    for t in tensors:
+        held.setdefault(local(t).device.type, []).append(local(t).device)
+        if is_sharded(t):  # FSDP2 may keep all shards on the host
+            held.setdefault(t.device_mesh.device_type, [])
+    devices = []
+    for kind in sorted(held.keys() - {"cpu", "meta"}):
+        current = torch.device(kind, getattr(getattr(torch, kind, None), "current_device", int)())
+        devices.append(current if current in held[kind] or not held[kind] else held[kind][0])
+    return devices
+
+
 class Holdings:
     """Reads and writes this rank's elements without any collective."""
 
@@ -64,7 +99,10 @@ class Holdings:
         self.meshes = {t.device_mesh for t in self._tensors.values() if is_sharded(t)}
         unit: Any = getattr(sys.modules.get("torch.distributed.fsdp"), "FSDPModule", ())
         self._units = [m for m in getattr(model, "_modules", ()) if isinstance(m, unit)]
-        self._on_devices = {t.device: name for name, t in self._tensors.items() if local(t).numel()}
+        self.devices = own_devices(self._tensors.values())
+        self._queues = {local(t).device for t in self._tensors.values() if transfers.is_queued(local(t))}
+        self._queues.update(self.devices)
+        self._streams: list[Any] = []
         model.settle(b"", (), live=False)  # give then only checks the model
 
     def slices(self) -> list[Slice]:
@@ -86,25 +124,75 @@ class Holdings:
         for unit in self._units:
             unit.reshard()
 
-    def synchronise(self) -> None:
-        """Wait for this thread's work on each device, because another thread may use another stream."""
-        for device, name in self._on_devices.items():
-            if device.type != "cpu":
-                sample(self._local(name)).cpu()
+    def device_of(self, mesh: Any) -> Any:
+        """Return where this rank keeps its shards of a device mesh."""
+        return next(local(t).device for t in self._tensors.values() if is_sharded(t) and t.device_mesh == mesh)
 
-    def samples(self) -> dict[str, Any]:
-        """Return a few elements of each trained tensor. They do not depend on its strides."""
+    def synchronise(self) -> None:
+        """Note the streams of this thread, so that work in as_script follows its own without a wait."""
+        modules = ((getattr(torch, device.type, None), device) for device in self._queues)
+        self._streams = [(m, m.current_stream(device)) for m, device in modules if m and hasattr(m, "current_stream")]
+
+    @contextmanager
+    def as_script(self) -> Iterator[None]:
+        """Use the streams that synchronise has noted, and this rank's device. A new thread would use device 0."""
+        with ExitStack() as stack:
+            for module, stream in self._streams:
+                stack.enter_context(module.stream(stream))
+            for device in self.devices:
+                if select := getattr(getattr(torch, device.type, None), "device", None):
+                    stack.enter_context(select(device.index))
+            yield
+
+    def becomes_idle(self, timeout: float) -> bool:
+        """Report whether the devices finish their work in time. A collective that lacks a rank never finishes."""
+        idle = threading.Event()
+
+        def wait() -> None:
+            with suppress(RuntimeError), self.as_script():  # a device that has failed raises its error again
+                fetch([torch.zeros(1, device=device) for device in self._queues])
+                idle.set()
+
+        thread = threading.Thread(target=wait, name="starling", daemon=True)
+        thread.start()
+        thread.join(timeout if self._queues else None)
+        return idle.is_set()
+
+    def marks(self) -> dict[str, Any]:
+        """Return a few elements of each trained tensor, on its device. They do not depend on its strides."""
         names = [t.name for t in self.model.tensors if t.policy != "keep" and self._tensors[t.name].requires_grad]
-        return {name: sample(self._local(name).flatten()).cpu().double().numpy() for name in names}
+        return {name: sample(self._local(name).flatten()) for name in names}
+
+    def samples(self, since: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Return the marks as arrays, or how they have changed since earlier ones. It waits once."""
+        now = self.marks()
+        earlier = [] if since is None else [since.get(name, t) for name, t in now.items()]
+        arrays = [t.double().numpy() for t in fetch([*now.values(), *earlier])]
+        return {name: arrays[i] - arrays[len(now) + i] if earlier else arrays[i] for i, name in enumerate(now)}
 
     def read(self, name: str, box: Box) -> memoryview:
         """Return the bytes of a box of a slice, in the declared type."""
-        return bytes_of(cut(self._local(name), box).to(self._type(name)))
+        return next(self.read_all([(name, box)]))
 
     def write(self, name: str, box: Box, data: Any) -> None:
         """Overwrite a box of a slice."""
-        target = cut(self._local(name), box)
-        target.copy_(torch.frombuffer(data, dtype=self._type(name)).view(target.shape))
+        self.write_all([(name, box, data)])
+
+    def read_all(self, pieces: Iterable[tuple[str, Box]]) -> Iterator[memoryview]:
+        """Yield the bytes of many boxes, with one wait for each batch."""
+        views = ((cut(self._local(name), box), self._type(name)) for name, box in pieces)
+        for batch in batches(views, lambda each: int(each[0].numel() * each[0].element_size())):
+            queued = [transfers.is_queued(view) for view, _ in batch]
+            hosts = [torch.empty(v.shape, dtype=t, device="cpu") if q else v for (v, t), q in zip(batch, queued)]
+            if any(queued):
+                self.model.copy_out((host, view) for host, (view, _) in zip(hosts, batch) if host is not view)
+            yield from (bytes_of(host.to(dtype)) for host, (_, dtype) in zip(hosts, batch))
+
+    def write_all(self, pieces: Iterable[tuple[str, Box, Any]]) -> None:
+        """Overwrite many boxes, with at most one wait for each batch."""
+        for batch in batches(pieces, lambda piece: len(piece[2])):
+            targets = [(cut(self._local(name), box), self._type(name), data) for name, box, data in batch]
+            self.model.copy_in((to, torch.frombuffer(data, dtype=t).view(to.shape)) for to, t, data in targets)
 
     def _type(self, name: str) -> Any:
         return getattr(torch, DTYPE_NAMES[self.model.tensors[self.indexes[name]].dtype])

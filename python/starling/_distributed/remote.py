@@ -15,7 +15,7 @@ import numpy as np
 
 from .._agent.archive import Section, bytes_of
 from .._agent.stream import Stream
-from .channel import Channel, RankLost
+from .channel import PATIENCE, Channel, RankLost
 from .division import Piece, cut
 from .follower import Arrival
 from .local import raw_type
@@ -29,6 +29,7 @@ class Remote:
     def __init__(self, channel: Channel, handover: Channel, spooled: dict[str, Any]) -> None:
         """spooled holds the sections of state that any rank has handed over, by digest."""
         self.rank, self.lost = channel.rank, False
+        self.blocked = False  # its device may be in a collective during this turn, so it must not be asked for tensors
         self._channel, self._handover, self._spooled = channel, handover, spooled
         self._unread = Stream.of()
         self._left: Arrival | None = None
@@ -44,22 +45,44 @@ class Remote:
             unread.drain()  # the agent may have failed in the middle of a section
             self._channel.send(request, *arguments)
 
-    def arrival(self) -> Arrival:
+    @property
+    def silent(self) -> bool:
+        """Whether it was lost because it did not answer."""
+        return self._channel.silent
+
+    @property
+    def readable(self) -> bool:
+        """Whether it can give its tensors and its state."""
+        return not self.lost and not self.blocked
+
+    def arrival(self, timeout: float = PATIENCE) -> Arrival:
         """Return the answer to "wait"."""
+        self.blocked = False
         try:
-            return Arrival(*self._channel.receive())
+            return Arrival(*self._channel.receive(timeout))
         except RankLost as error:
+            self._thread.join(0 if self.silent else self._handover.patience)
+            self._handover.close()
             self._thread.join()
             self.lost = self._left is None
             return self._left or Arrival("exit", ("", str(error)))
 
+    def readiness(self, timeout: float) -> None:
+        """Take the answer to "ready". After an error, the answer to an earlier request may come instead."""
+        try:
+            self.blocked = self._channel.receive(timeout) != (True,)
+        except RankLost:
+            self.lost = self._left is None
+
     def sections(self) -> list[Section]:
         """Return the answer to "save"."""
+        self._check_readable()
         listed = self._listed if self._left else self._channel.receive()
         return [Section(digest, size, functools.partial(self._section, digest, size)) for digest, size in listed]
 
     def read(self, pieces: Sequence[Piece]) -> None:
         """Fill the places of pieces."""
+        self._check_readable()
         self.send("read", [(p.name, p.box) for p in pieces])
         for p in pieces:
             p.fill(bytes_of(cut(self._slices[p.name], p.box)) if self._left else self._channel.read(p.place.nbytes))
@@ -82,6 +105,10 @@ class Remote:
         self._left, self._slices = None, {}
         self._spooled.clear()
 
+    def _check_readable(self) -> None:
+        if self.blocked:
+            raise RankLost(f"rank {self.rank} has not closed the mesh, and its device may be in a collective")
+
     def _section(self, digest: str, size: int) -> Stream:
         def chunks() -> Iterator[Any]:
             if not self._left:
@@ -98,7 +125,7 @@ class Remote:
     def _receive_handover(self) -> None:
         try:
             with closing(self._handover), suppress(RankLost):
-                arrival, self._listed, shapes = self._handover.receive()
+                arrival, self._listed, shapes = self._handover.receive(timeout=None)
                 claimed = {key: size for key, size in self._listed if self._spooled.setdefault(key, self) is self}
                 self._handover.send(*claimed)
                 for digest, size in claimed.items():

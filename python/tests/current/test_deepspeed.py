@@ -8,6 +8,7 @@ import time
 os.environ["DS_ACCELERATOR"] = "cpu"
 
 import deepspeed
+import device
 import pytest
 import starling
 import torch
@@ -15,11 +16,11 @@ from accelerate import DistributedType, PartialState
 from agent import agent
 from forked import Host
 from mesh import PATIENCE
-from rank_forks import at_ranks
+from rank_forks import at_ranks, everywhere
 from starling._session import masters
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET, ROWS, Model
-from torch import distributed, nn
+from torch import nn
 from transformers import Trainer, TrainerCallback, TrainingArguments
 
 RATE = 1 / 64
@@ -37,6 +38,7 @@ def without_extensions(monkeypatch):
     monkeypatch.setattr(sys.modules["deepspeed.comm.torch"], "build_shm_op", lambda: None)
     monkeypatch.setattr(type(deepspeed.get_accelerator()), "is_fp16_supported", lambda _: True)
     monkeypatch.setenv("TORCHDYNAMO_DISABLE", "1")
+    monkeypatch.setattr(device.backend, "is_available", lambda: False)  # the Trainer would choose it
     # Without a GPU, accelerate would take each of DeepSpeed's ranks for the only one.
     monkeypatch.setattr(PartialState, "_prepare_backend", lambda *_: ("gloo", DistributedType.MULTI_CPU))
 
@@ -85,12 +87,6 @@ def move(engine, sign):
     output = engine(torch.ones(1, 41, dtype=engine.module[0].weight.dtype))
     engine.backward(0 * output.sum() - sign * sum(p.float().sum() for p in engine.parameters()))
     engine.step()
-
-
-def everywhere(true):
-    flag = torch.tensor(int(true))
-    distributed.all_reduce(flag, distributed.ReduceOp.MIN)
-    return bool(flag)
 
 
 def pull_apart(options, peer):
