@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import time
+import types
 
 import pytest
 import starling
@@ -15,6 +16,7 @@ from agent import Agent, agent
 from rank_forks import at_ranks
 from rank_runs import check, check_average, finish, restart, start
 from starling import group
+from starling._agent.zero import Partition
 from starling._distributed import channel, connection, follower
 
 pytestmark = [
@@ -126,6 +128,19 @@ def test_world_size_without_a_group_names_both_ways_out(monkeypatch: pytest.Monk
     monkeypatch.setenv("WORLD_SIZE", "2")
     with pytest.raises(RuntimeError, match=r"init_process_group.*unset it: .*env -u WORLD_SIZE"):
         starling.session(torch.nn.Linear(2, 2))
+
+
+def test_tensor_parallelism_of_deepspeed_is_refused() -> None:
+    model = torch.nn.Linear(2, 2)
+    model.weight.ds_is_replaced_module = True
+    with pytest.raises(starling.Refused, match='tensor parallelism of DeepSpeed divides "weight"'):
+        starling.session(model)
+
+
+def test_a_rank_does_not_load_the_partition_of_rank_0() -> None:
+    partition = Partition(types.SimpleNamespace(rank=1, world_size=2))
+    with pytest.raises(ValueError, match="rank 1 had not closed the mesh when it was saved"):
+        partition.load_state_dict({"rank": (0, 2), "local": {}})
 
 
 def test_parameters_of_zero_3_are_refused() -> None:

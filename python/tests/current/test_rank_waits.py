@@ -5,6 +5,7 @@ import pathlib
 import time
 
 import device
+import numpy as np
 import pytest
 import starling
 import torch
@@ -75,6 +76,35 @@ def test_only_a_mix_waits_and_it_brings_the_mean_loss(tmp_path, layout):
         assert 1 <= own.pop(5) <= 2
         assert own == [int(number in COMPARED_STEPS) for number in range(1, 11) if number != 6]
     assert losses == [None] * 6 + [6.25] + [None] * 3
+
+
+@pytest.mark.parametrize("layout", ["replicas", "shards"])
+def test_spans_of_many_tensors_reach_all_ranks_with_two_waits(tmp_path, layout):
+    spans = [{"tensor": 2 * i, "start": 3, "count": 30, "at": 120 * i} for i in range(20)]  # across both shards
+
+    def talk(a):
+        a.expect("attach")
+        a.link.send("welcome", peer="p", bytes=2400, in_place=True)
+        a.turn()
+        a.expect("step")
+        a.link.send("read", spans=spans, bytes=2400)
+        doubled = 2 * np.frombuffer(a.expect("given")[1], np.float32)
+        a.link.send("write", doubled.tobytes(), spans=spans, bytes=2400)
+        a.expect("taken")
+        a.go("changed", 1, spans=spans)
+        a.turn("stop", 1)
+        a.expect("bye")
+
+    def script(_):
+        model, want = network(layout), torch.stack([m.weight.detach().cpu() for m in network("replicas")]) + 0.001
+        want.view(20, 36)[:, 3:33] *= 2
+        with starling.session(model, parameters="sent", socket=at) as mesh:
+            assert 1 <= len(step(mesh, model, 1.0)) <= 2
+        weights = [m.weight.full_tensor() if layout == "shards" else m.weight for m in model]
+        torch.testing.assert_close(torch.stack(weights).detach().cpu(), want)
+
+    with agent(tmp_path, talk) as at:
+        at_ranks(2, script, NAME)
 
 
 @pytest.mark.parametrize("recipe", ["dpsgd", "trickle"])

@@ -33,7 +33,7 @@ def test_every_ending_saves_all_ranks(tmp_path, recipe, runs):
 
 
 def test_peers_with_different_layouts_average(tmp_path):
-    check_average(tmp_path, "trickle", "split 2", "ddp 2")
+    check_average(tmp_path, "dpsgd", "split 2", "ddp 2")
 
 
 @pytest.mark.parametrize(
