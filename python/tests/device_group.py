@@ -95,8 +95,6 @@ def _gather_into_tensor(t, size, group):
 
 functional = torch.library.Library("_c10d_functional", "IMPL", "PrivateUse1")
 functional.impl("all_gather_into_tensor", _gather_into_tensor)
-kernels = torch.library.Library("aten", "IMPL", "PrivateUse1")  # the fallback would get a number in place of a tensor
-kernels.impl("remainder.Scalar", lambda t, other: t - t.div(other, rounding_mode="floor") * other)
 selection = Selection()
 device.backend.Stream = device.backend.Event = Ordered
 device.backend.current_stream = lambda *_: selection.stream

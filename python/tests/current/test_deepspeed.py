@@ -8,7 +8,6 @@ import time
 os.environ["DS_ACCELERATOR"] = "cpu"
 
 import deepspeed
-import device
 import pytest
 import starling
 import torch
@@ -38,7 +37,6 @@ def without_extensions(monkeypatch):
     monkeypatch.setattr(sys.modules["deepspeed.comm.torch"], "build_shm_op", lambda: None)
     monkeypatch.setattr(type(deepspeed.get_accelerator()), "is_fp16_supported", lambda _: True)
     monkeypatch.setenv("TORCHDYNAMO_DISABLE", "1")
-    monkeypatch.setattr(device.backend, "is_available", lambda: False)  # the Trainer would choose it
     # Without a GPU, accelerate would take each of DeepSpeed's ranks for the only one.
     monkeypatch.setattr(PartialState, "_prepare_backend", lambda *_: ("gloo", DistributedType.MULTI_CPU))
 
