@@ -88,21 +88,22 @@ def move(engine, sign):
 
 
 def pull_apart(options, peer):
-    """Move all weights up and down, and check that each step begins with the weights that the mesh has left."""
+    """Pull all weights to this peer's side, and check that each step begins with the weights that the mesh has left."""
     model = network(seed=peer)
     engine, own = engine_of(options, model), values(model)
     mixed, deadline = 0.0, time.monotonic() + PATIENCE
     with starling.session(model) as mesh:
         mesh.state.add(optimizer=engine.optimizer)
-        joined, sign = (values(model) - own).abs().mean(), 1 - 2 * peer
+        joined = (values(model) - own).abs().mean()
         while not everywhere(all(os.path.exists(f"../{name}/mixed") for name in "ab")):
             assert time.monotonic() < deadline
-            before, sign = values(model), -sign
-            move(engine, sign * (2 + 2 * peer))
-            torch.testing.assert_close(values(model), before + sign * (2 + 2 * peer) * RATE, rtol=0.01, atol=0.004)
+            before = values(model)
+            sign = 2 if before.mean() < 0.5 - peer else -2
+            move(engine, sign)
+            torch.testing.assert_close(values(model), before + sign * RATE, rtol=0.01, atol=0.004)
             before = values(model)
             mesh.step()
-            mixed += (values(model) - before).abs().mean()
+            mixed += (values(model) - before).abs().mean() * (mesh.data.of == 2)
             pathlib.Path("mixed" if mixed > 0.1 else "stepped").touch()
             time.sleep(0.005)
     return float(joined), values(model)
