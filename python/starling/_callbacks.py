@@ -10,6 +10,7 @@ import torch
 from torch.utils import data
 
 from . import session
+from ._agent.zero import saved_as
 from ._data.sharding import IndexedView, StreamView, View
 from ._hooks import samplers
 from ._torch.buffers import is_unsaved, slots
@@ -22,17 +23,19 @@ def join(model: Any, optimizers: Sequence[Any], resumed: bool, options: Mapping[
     That checkpoint matches the trainer's step count, so it overrides the agent's. The exception is the model of a peer
     with neighbours, which must not undo their progress.
     """
-    states = [optimizer.state_dict() for optimizer in optimizers] if resumed else []
+    parts = [saved_as(optimizer) for optimizer in optimizers] if resumed else []
+    states = [part.state_dict() for part in parts]
     weights = [tensor.to("cpu", copy=True) for tensor in _trained(model)] if resumed else []
     mesh = session(model, **options)
     mesh.session.optimized = True
     mesh.state.add(**{f"optimizer {i + 1}" if i else "optimizer": each for i, each in enumerate(optimizers)})
-    for optimizer, state in zip(optimizers, states):
-        optimizer.load_state_dict(state)
+    for part, state in zip(parts, states):
+        part.load_state_dict(state)
     if len(mesh.data.shards) == mesh.data.of and not mesh.stopped:
         for tensor, saved in zip(_trained(model), weights):
             if tensor.shape == saved.shape:  # else the agent has restored a buffer that has grown since
                 tensor.copy_(saved)
+    mesh.session.update_copies()  # master weights must have the values that the model has now
     return mesh
 
 

@@ -322,5 +322,6 @@ class Mesh:
             self.session.succession.edited = resting and self.connection.edited()
             with self.session.succession.keeping_edits():
                 self.connection.attach(SILENCE)
+            self.session.update_copies()  # the next turn may report no change
             if not resting:
                 log.warning("the agent is back: this trains in the mesh again")

@@ -8,6 +8,7 @@ from typing import Any
 
 from .._agent import archive
 from .._agent.stream import Stream
+from .._agent.zero import MasterPartition
 from .._hooks.signals import Termination
 from ..model import Model
 from ..state import State
@@ -153,7 +154,7 @@ class Session:
         """Return the objects that the script has added to its state and that have an attribute."""
         state = self.mesh.state
         parts = state._parts.values() if type(state) is State else ()
-        return [part for part in parts if hasattr(part, attribute)]
+        return [part.whole if isinstance(part, MasterPartition) else part for part in parts if hasattr(part, attribute)]
 
     def update_copies(self) -> None:
         """Apply the agent's changes to the copies of the parameters that an optimizer keeps."""

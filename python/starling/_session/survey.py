@@ -8,6 +8,7 @@ from typing import Any
 
 import torch
 
+from .._agent import zero
 from .._hooks import variables
 from . import rates
 from .holders import AVERAGER, Accountant, Copy, Holder, Originals, Plateau, Scaler, Shadow
@@ -42,7 +43,7 @@ class Survey:
             self._averagers.setdefault(name, value)
         if issubclass(cls, torch.nn.Module):
             return self._visit_module(name, value)
-        if issubclass(cls, torch.optim.Optimizer):
+        if issubclass(cls, torch.optim.Optimizer) or zero.is_deepspeed(value):  # whose masters are no averages
             self.optimizers.setdefault(name, value)
         elif self._originals.is_shadow(stored.get("shadow_params", value)):
             self.holders.setdefault(name, (Shadow, value))

@@ -15,7 +15,8 @@ _PARALLEL = nn.parallel.DistributedDataParallel, nn.DataParallel
 
 def unwrapped(module: Any) -> Any:
     """Return the module without wrappers at any depth. A layer that contains one is replaced by a shallow copy."""
-    inner = module._modules.get("module" if isinstance(module, _PARALLEL) else "_orig_mod")
+    parallel = isinstance(module, _PARALLEL) or type(module).__name__ == "DeepSpeedEngine"
+    inner = module._modules.get("module" if parallel else "_orig_mod")
     if inner is not None:
         return unwrapped(inner)
     children = {key: child if child is None else unwrapped(child) for key, child in module._modules.items()}

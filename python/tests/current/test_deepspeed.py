@@ -153,7 +153,7 @@ def train(options, steps, rank):
 
 @pytest.mark.parametrize(
     ("recipe", "ranks", "options"),
-    [("trickle", 2, "zero2 fp16 dynamic groups"), ("dpsgd", 2, "wide bf16"), ("dpsgd", 1, "unfused fp16 groups")],
+    [("trickle", 2, "zero2 fp16 dynamic groups"), ("dpsgd", 2, "wide bf16"), ("dpsgd", 1, "unfused fp16 dynamic")],
 )
 def test_a_restart_continues_exactly(tmp_path, monkeypatch, recipe, ranks, options):
     monkeypatch.setenv("STARLING_TRAIN__RECIPE", recipe)
@@ -226,6 +226,69 @@ def test_the_trainer_keeps_mixes(tmp_path, monkeypatch, ranks):
         results = at_ranks(ranks, script)
     for seen in results:
         assert [round(float(each.mean()) / 10) for each in seen] == [2, 3, 4, 5, 6, 7]
+
+
+def test_the_trainer_resumes_its_own_checkpoint(tmp_path):
+    def script(resume):
+        trainer = trainer_of([], 2, save_steps=3)
+        trainer.train(resume)
+        return values(trainer.model)
+
+    host = Host(tmp_path / "a")
+    first = host.run(lambda: at_ranks(2, lambda _: script(None)))
+    again = host.run(lambda: at_ranks(2, lambda _: script("out/checkpoint-3")))  # older than the agent's
+    torch.testing.assert_close(again, first)
+
+
+def test_an_engine_has_the_names_of_its_model_and_gets_the_gain(tmp_path):
+    def talk(a):
+        assert a.welcome(clocked=True)["tensors"][0]["name"] == "0.weight"
+        position = 0
+        while a.link.read()[0]["kind"] == "step":
+            a.go(step=position, clock=position, advance=1, gain=2)
+            position += 1
+
+    def script(_):
+        engine = engine_of("zero2 groups", network())
+        before = values(engine)
+        with starling.session(engine, socket=at) as mesh:
+            mesh.state.add(optimizer=engine.optimizer)
+            for _ in starling.steps(4):
+                move(engine, 1)
+                mesh.step()
+        return values(engine) - before
+
+    with agent(tmp_path, talk) as at:
+        [moved] = at_ranks(1, script)
+    torch.testing.assert_close(moved, torch.full_like(moved, 8 * RATE))
+
+
+def test_masters_take_the_model_of_an_agent_that_is_back(tmp_path, monkeypatch):
+    def leave(a):
+        a.welcome()
+        a.turn()
+
+    def come_back(a):
+        a.welcome()
+        a.expect("step")
+        a.tensor("1.bias")[:] = 7
+        a.go("changed")
+        while a.link.read()[0]["kind"] == "step":
+            a.go()
+
+    def script(_):
+        model = network()
+        engine = engine_of("zero2", model)
+        with starling.session(model, socket=at) as mesh:
+            mesh.state.add(optimizer=engine.optimizer)
+            for _ in range(4):
+                move(engine, 0)
+                mesh.step()
+        return model[1].bias.tolist()
+
+    monkeypatch.setattr(sys.modules["starling.mesh"], "PAUSE", 0)
+    with agent(tmp_path, leave, come_back) as at:
+        assert at_ranks(1, script) == [[7, 7, 7]]
 
 
 def refusal(case):
