@@ -10,14 +10,13 @@ import pickle
 import re
 import sys
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar, cast
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, TypeVar
 
 import torch
 from torch import nn
 
 from ._agent import facts as words
-from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
 from ._devices.transfers import Transfers, is_queued
@@ -35,10 +34,11 @@ from ._torch import (
     ranks,
     sketches,
 )
+from ._torch.elements import Elements, type_name
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_keras_state, is_plain, is_statistic
 from .link import Link, Refused
 from .mesh import Mesh
-from .model import COPY, DTYPES, Model, Tensor, check_policies
+from .model import COPY, DTYPES, Tensor, check_policies
 
 log = logging.getLogger("starling")
 OLD_AGENT = "this agent is too old to identify a frozen base by its hash"
@@ -158,15 +158,13 @@ def tensor_from(dtype: str, shape: Sequence[int], memory: bytes) -> torch.Tensor
     return torch.frombuffer(bytearray(memory), dtype=kind).reshape(shape)
 
 
-class Module(Model):
+class Module(Elements):
     """The parameters and buffers of a module, as its state_dict has them.
 
     Trained parameters and buffers with fractions, such as running means, are averaged between peers; counters of
     batches go to the largest; frozen parameters, masks and other buffers go only to joining peers, and queues stay
     here. The frozen base of an adapter is not among the tensors: the agent receives only its hashes.
     """
-
-    supports_spans = True
 
     def __init__(
         self,
@@ -185,9 +183,9 @@ class Module(Model):
         self._named = module = self._unwrap(module)  # whose names the agent is told
         self._offloaded = offloaded.loaders(module)
         self._loaders: dict[int, Callable[[], Any]] = {}  # of those, by the id of the tensor in the base
-        self._owners: list[tuple[nn.Module, str]] = []
+        self._owners = []
         self._frozen: dict[str, torch.Tensor] = {}
-        self._last: list[torch.Tensor] = []
+        self._last = []
         self._pretrained = pretrained.Pretrained(module)
         self._inferred: list[str] = []
         self._ignored: list[str] = []
@@ -202,7 +200,7 @@ class Module(Model):
         for name, owner, key in _attributes(module):
             t = getattr(owner, key)
             policy = self._policy(rules, name, owner, key)
-            found.append(Tensor(name, tuple(t.shape), DTYPES.get(_short(t.dtype), ""), policy))
+            found.append(Tensor(name, tuple(t.shape), DTYPES.get(type_name(t.dtype), ""), policy))
             self._add(found[-1], owner, key)
         listed = {t.name for t in found}
         others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
@@ -251,9 +249,8 @@ class Module(Model):
         own = [i for i in own if is_plain(self._last[i])]
         small = {i for i in own if self._last[i].numel() * self._last[i].element_size() <= MAX_APART}
         averaged = {i: self.tensors[i].name for i in own if self.tensors[i].policy == "average"}
-        # What the agent sees of a buffer after the script has resized it.
         self._stand_ins = {i: self._last[i].detach().clone() for i in small}
-        self._resized: set[int] = set()
+        self._resized = set()
         self._buffers = buffers.Buffers(self._named, rules, self.tensors, undeclared)
         self._guards = invariants.guards(self.read, averaged)
         suspects = {i: name for i, name in averaged.items() if name in self._inferred and self._last[i].dim() > 1}
@@ -405,82 +402,6 @@ class Module(Model):
                     "it: make the optimizer and call starling below the line that replaces or adds it, not above",
                 )
 
-    def view(self, memory: Any, offset: int, tensor: Tensor) -> torch.Tensor:
-        dtype = getattr(torch, next(name for name, short in DTYPES.items() if short == tensor.dtype))
-        size = torch.Size(tensor.shape)
-        return torch.frombuffer(memory, dtype=dtype, count=size.numel(), offset=offset).view(size)
-
-    def _slot_view(self, span: Span, slot: Any) -> torch.Tensor:
-        return self.view(slot, span.at, self.tensors[span.tensor]._replace(shape=(span.stop - span.start,)))
-
-    def _tensor(self, i: int) -> torch.Tensor:
-        """Return tensor i. Pruning and parametrisation move a parameter, and leave a computed tensor at its name."""
-        owner, key = self._owners[i]
-        now = owner._parameters.get(key, owner._buffers.get(key))
-        if now is not None:
-            self._last[i] = now
-        return self._last[i]
-
-    def read(self, i: int) -> torch.Tensor:
-        now = self._tensor(i).data
-        if i not in self._stand_ins or now.shape == self._stand_ins[i].shape:
-            return now
-        if i not in self._resized and self.tensors[i].policy != "keep":
-            log.warning('the buffer "%s" has changed its shape, and is no longer averaged', self.tensors[i].name)
-        self._resized.add(i)
-        return self._stand_ins[i]
-
-    def _may_move(self, i: int, place: torch.Tensor) -> bool:
-        """Leave a small buffer where it can be resized, and any tensor in its layout."""
-        now = self._tensor(i)
-        return i not in self._stand_ins and (now.stride() == place.stride() or now.dtype != place.dtype)
-
-    def write(self, i: int, value: torch.Tensor) -> None:
-        now = self._tensor(i)
-        if now.device != value.device or now.dtype != value.dtype:
-            raise Refused(
-                "model",
-                f'"{self.tensors[i].name}" is {_short(now.dtype)} on {now.device} now: move and convert the model before '
-                "starling gets it, not after",
-            )
-        now.data = value
-
-    def same(self, a: torch.Tensor, b: torch.Tensor) -> bool:
-        return a.data_ptr() == b.data_ptr()
-
-    def copy(self, to: torch.Tensor, value: torch.Tensor) -> None:
-        to, value = _writable(to, value)
-        if to.is_inference():
-            with cast(Any, torch).inference_mode():
-                to.copy_(value)
-        else:
-            to.copy_(value)
-
-    def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
-        self.copy_out((place, view) for view, place in self._pairs(spans, slot))
-
-    def write_spans(self, spans: Sequence[Span], slot: Any) -> None:
-        self.copy_in(self._pairs(spans, slot))
-
-    def copy_out(self, copies: Iterable[tuple[Any, Any]]) -> None:
-        together = []
-        for to, value in copies:
-            if is_queued(value) and not to.is_inference():
-                together.append((to, value))
-            else:
-                self.copy(to, value)
-        if together:  # otherwise the deferred values can wait
-            self._transfers.read(together)
-
-    def copy_in(self, copies: Iterable[tuple[Any, Any]]) -> None:
-        together = []
-        for to, value in copies:
-            if is_queued(to) and not to.is_inference():
-                together.append(_writable(to, value))
-            else:
-                self.copy(to, value)
-        self._transfers.write(together)
-
     def dump(self, state: dict[str, Any]) -> bytes:
         file = io.BytesIO()
         Pickler(file).dump(state)
@@ -498,17 +419,5 @@ def _attributes(module: nn.Module) -> Iterator[tuple[str, nn.Module, str]]:
                 yield name, owner, key
 
 
-def _writable(to: torch.Tensor, value: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor]:
-    """Narrow a copy to an expanded tensor, which has one element for a whole axis."""
-    for axis, stride in enumerate(to.stride()):
-        if stride == 0 and to.shape == value.shape:
-            to, value = to.narrow(axis, 0, 1), value.narrow(axis, 0, 1)
-    return to, value
-
-
 def _version(t: torch.Tensor) -> int:
     return 0 if t.is_inference() else int(t._version)
-
-
-def _short(dtype: torch.dtype) -> str:
-    return str(dtype).replace("torch.", "")
