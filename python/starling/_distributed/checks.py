@@ -83,6 +83,8 @@ def _merge(descriptions: Sequence[dict[str, Any]], split: bool) -> dict[str, Any
         **{key: sorted({name for d in descriptions for name in d.get(key, ())}) for key in NAME_LISTS},
         "withholds": any(d.get("withholds") for d in descriptions),
         "base": [base[name] for name in module_order(list(base))],
-        "export": False,  # rank 0 can describe only its own layers
+        # Rank 0 can describe only its own layers.
+        "export": False,
+        "half_hash": "",
     }
     return {key: value for key, value in fields.items() if value}
