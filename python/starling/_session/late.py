@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -23,14 +24,16 @@ class Late:
 
     def tensor(self, key: Any, value: Any, then: Callable[[Any], None]) -> None:
         """Call then with a value on the host, now or later. A later value with the same key replaces it."""
-        if self.is_late(value):
-            self.transfers.defer(key, value, then)
+        if not hasattr(value, "detach"):
+            then(value)
+        elif self.is_late(value):
+            self.transfers.defer(key, _plain(value), then)
         else:
-            then(value.detach().cpu() if hasattr(value, "detach") else value)
+            then(_plain(value).cpu())
 
     def hold(self, value: Any) -> Any:
         """Copy a number without reading it."""
-        return value.detach().clone() if hasattr(value, "detach") else float(value)
+        return _plain(value).clone() if hasattr(value, "detach") else float(value)
 
     def add_loss(self, loss: Any) -> None:
         """Set the attribute loss, now or later."""
@@ -83,3 +86,9 @@ class Late:
         """Wait for all values."""
         if self.transfers is not None:
             self.transfers.flush()
+
+
+def _plain(tensor: Any) -> Any:
+    """Return an ordinary tensor outside autograd. A gradient norm under FSDP2, for example, is a DTensor."""
+    whole = tensor.detach().full_tensor() if hasattr(tensor, "device_mesh") else tensor.detach()
+    return whole.as_subclass(sys.modules["torch"].Tensor) if hasattr(whole, "as_subclass") else whole

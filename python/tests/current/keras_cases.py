@@ -353,6 +353,13 @@ def test_wrap_names_the_callback():
         starling.wrap(model.optimizer, model)
 
 
+if os.environ["KERAS_BACKEND"] == "jax":
+
+    def test_a_session_names_the_callback():
+        with pytest.raises(TypeError, match="starling.keras.MeshCallback"):
+            starling.session(network())
+
+
 if os.environ["KERAS_BACKEND"] == "torch":
 
     def test_a_plain_loop(tmp_path):
