@@ -4,6 +4,7 @@ from contextlib import contextmanager, nullcontext
 
 import device
 import lightning
+import peft
 import pytest
 import starling
 import starling.huggingface
@@ -109,6 +110,22 @@ def test_a_training_loop_waits_only_in_its_mixes(join):
     assert run.values("values") == [("log", {"accuracy": -i}) for i in (*mixes, 112)]
     assert run.steps() == 112 - 3
     assert len(run.values("batches")) == 3  # the windows after steps 1, 16 and 64
+
+
+def test_lora_on_a_language_model(join):
+    sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2}
+    base = transformers.LlamaForCausalLM(transformers.LlamaConfig(vocab_size=16, **sizes))
+    model = peft.get_peft_model(base, peft.LoraConfig(target_modules="all-linear")).to("gpu")
+    optimizer = torch.optim.AdamW([p for p in model.parameters() if p.requires_grad], foreach=False)
+
+    def step(_):
+        tokens = torch.randint(16, (2, 4), device="gpu")
+        model(tokens, labels=tokens).loss.backward()
+        optimizer.step()
+
+    with join(3, 6):
+        starling.wrap(optimizer, model)
+        assert counts(9, step) == {3: 1, 6: 1}
 
 
 def test_a_released_agent_gets_the_loss_with_the_next_step(join):
