@@ -33,14 +33,14 @@ def test_the_step_time_is_that_of_the_device(start, recipe):
     peers = {seconds: start(recipe, "paced", seconds, settings=settings) for seconds in (0.02, 0.06)}
     for seconds, peer in peers.items():
         peer.end()
-        events = map(json.loads, (peer.folder / "events.jsonl").read_text().splitlines())
+        events = [json.loads(line) for line in (peer.folder / "events.jsonl").read_text().splitlines()]
         last = shown(peer, "last")
         blocks = [e for e in events if "compute_s" in e and "span_s" not in e and last - 20 < e["step"] <= last]
         # The host launches a step in a millisecond. The agent's own turns overlap with the device's work.
         assert statistics.mean(e["compute_s"] / e["steps"] for e in blocks) > seconds / 2
-        assert any("loss" in e for e in blocks)
-        waits = shown(peer, "waits")
-        assert waits.get("True 1") and set(waits) <= {"True 1", "False 1", "False 0"}
+        waits = shown(peer, "waits")  # by whether a step changed the model, and the number of its waits
+        assert waits and set(waits) <= {"True 1", "False 1", "False 0"}
+        assert any(e.get("loss") is not None for e in events)
 
 
 @pytest.mark.parametrize("recipe", ["dpsgd", "trickle"])

@@ -5,6 +5,7 @@ import pathlib
 import sys
 import time
 from collections import Counter
+from types import SimpleNamespace
 
 import device
 import starling
@@ -27,14 +28,18 @@ def paced(seconds):
     """Each step keeps the device busy, but the host not. The script never waits."""
     model = nn.Sequential(*(nn.Linear(32, 32) for _ in range(4))).to("gpu")
     mesh, waits = starling.session(model), Counter()
+    saves = []  # a checkpoint copies each tensor by itself
+    mesh.state.add(witness=SimpleNamespace(state_dict=lambda: saves.append(True) or {}))
     meet(mesh)
     for _ in range(40):
+        saves.clear()
         time.sleep(max(0, device.stream.idle_at - time.monotonic() - 2 * float(seconds)))  # a queue is finite
         device.queue(float(seconds))
         model[0].bias.data.add_(float(seconds) / 100)
         with device.counted() as counted:
             changed = mesh.step(model[0].bias.data[0])
-        waits[f"{changed} {len(counted)}"] += 1
+        if not saves:
+            waits[f"{changed} {len(counted)}"] += 1
     show("waits", waits)
     show("last", mesh.steps)
     meet(mesh, "measured")  # when a neighbour finishes, the agent reads the whole model
