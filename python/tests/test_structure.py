@@ -37,6 +37,7 @@ ORDER = [
     "lightning",
     "_keras",
     "keras",
+    "_selftest",
 ]
 
 SOURCES = {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in sorted(PACKAGE.rglob("*.py"))}

@@ -1,0 +1,1 @@
+"""The work of starling selftest, which runs this package with python -m."""
