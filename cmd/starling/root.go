@@ -19,6 +19,7 @@ peers do not stall the run, and their data still count.
   starling invite           print an invitation for other machines
   starling join             accept an invitation and start training
   starling doctor           explain which peers can be reached, and why not
+  starling selftest         check that training works on this machine's devices
 
 Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 4 an expectation failed, 5 storage, 6 worker failed, 130 interrupted.`
@@ -27,7 +28,7 @@ Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 func newRoot() *cobra.Command {
 	root := group("starling", "decentralised training that does not wait for stragglers",
 		newDemo(), newTestnet(), newReport(), newEvents(), newEstimate(), newAgent(), newUp(), newStatus(), newExec(),
-		newInit(), newInvite(), newJoin(), newDoctor(), newDashboard(),
+		newInit(), newInvite(), newJoin(), newDoctor(), newSelftest(), newDashboard(),
 		newModel(), newRecipes(), newTopology(), newConfig(), newVersion())
 	root.Long, root.Version = rootLong, version()
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -50,6 +50,10 @@ var rules = []rule{
 		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 	{
+		regexp.MustCompile(`^starling selftest\b`), "needs PyTorch, and python/tests runs it: flags must exist",
+		func(r *reader, c command) error { return r.checkUsage(c.text) },
+	},
+	{
 		regexp.MustCompile(`^starling status\b`), "needs a running agent: flags must exist",
 		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
