@@ -185,6 +185,33 @@ func (t *Trainer) eachRange(visit func(lo int, x []float32) bool) error {
 	return nil
 }
 
+// SettleVariances stores each variance as the square of its parameter, which is its root. Two variances can have one
+// root, so a peer that has only given its parameters to others would otherwise end with other bits than they do.
+func (t *Trainer) SettleVariances() error {
+	var ranges []vec.Range
+	lo := 0
+	for _, s := range t.layout.Specs {
+		if s.Policy == tensor.Variance {
+			ranges = append(ranges, vec.Range{Lo: lo, Hi: lo + s.Size()})
+		}
+		if s.Shared() {
+			lo += s.Size()
+		}
+	}
+	return t.Batch(ranges, func() error {
+		for _, r := range ranges {
+			x, err := t.Open(r.Lo, r.Hi)
+			if err == nil {
+				err = t.Commit(r.Lo, x)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // Kept returns the tensors that are not averaged.
 func (t *Trainer) Kept() ([]byte, error) {
 	var kept bytes.Buffer

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -327,6 +328,29 @@ func TestResidentRangesStayOpen(t *testing.T) {
 		p.beginTurn(t)
 		if got, err := p.Open(0, 8); err != nil || got[1] != 2 || got[5] != 3 {
 			t.Errorf("the next turn has %v, error %v", got, err)
+		}
+	})
+}
+
+func TestVariancesWithOneRootSettleOnTheSameBits(t *testing.T) {
+	model := []tensor.Spec{
+		{Name: "k", Shape: []int{3}, Type: tensor.F32, Policy: tensor.Frozen},
+		{Name: "w", Shape: []int{2}, Type: tensor.F32},
+		{Name: "v", Shape: []int{2}, Type: tensor.F32, Policy: tensor.Variance},
+	}
+	near := []float32{1, math.Nextafter32(1, 2)}
+	everyClient(t, model, func(t *testing.T, p pair) {
+		t.Helper()
+		tensor.F32.Write(p.client.Tensor(1), near)
+		tensor.F32.Write(p.client.Tensor(2), near)
+		p.beginTurn(t)
+		check(t, p.SettleVariances())
+		p.endTurn(t)
+		weights, variances := make([]float32, 2), make([]float32, 2)
+		tensor.F32.Read(weights, p.client.Tensor(1))
+		tensor.F32.Read(variances, p.client.Tensor(2))
+		if !slices.Equal(weights, near) || !slices.Equal(variances, []float32{1, 1}) {
+			t.Errorf("got the weights %v and the variances %v, want %v and [1 1]", weights, variances, near)
 		}
 	})
 }

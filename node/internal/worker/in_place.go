@@ -14,6 +14,7 @@ import (
 	"github.com/starling-ml/starling/internal/cores"
 	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
+	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -304,6 +305,11 @@ func (p *inPlace) rangesOf(tasks []protocol.Task) []vec.Range {
 
 // dismiss saves the state of a trainer in its last turn, and releases it.
 func (p *inPlace) dismiss(why string) {
+	hasVariances := slices.ContainsFunc(p.model.Specs, func(s tensor.Spec) bool { return s.Policy == tensor.Variance })
+	if why == reasonFinished && hasVariances && p.warmedUp && p.trainer != nil { // the peers have agreed on one model
+		p.stale = true
+		_ = p.trainer.SettleVariances() // capture reports a trainer that has gone
+	}
 	if p.unsaved = p.capture(); p.unsaved != nil {
 		p.say("trainer    its last state is not kept: %v", p.unsaved)
 	}
