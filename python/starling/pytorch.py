@@ -5,18 +5,18 @@ from __future__ import annotations
 import atexit
 import io
 import logging
-import operator
 import pickle
 import re
 import sys
 import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 import torch
 from torch import nn
 
 from ._agent import facts as words
+from ._agent.spans import Span
 from ._agent.stream import Stream
 from ._data import loaders
 from ._devices.transfers import Transfers, is_queued
@@ -25,6 +25,7 @@ from ._torch import (
     averages,
     base,
     buffers,
+    elements,
     invariants,
     meaning,
     names,
@@ -34,11 +35,11 @@ from ._torch import (
     ranks,
     sketches,
 )
-from ._torch.elements import Elements, type_name
 from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, is_keras_state, is_plain, is_statistic
+from ._torch.structure import Structure, attributes
 from .link import Link, Refused
 from .mesh import Mesh
-from .model import COPY, DTYPES, Tensor, check_policies
+from .model import COPY, DTYPES, Model, Tensor, check_policies
 
 log = logging.getLogger("starling")
 OLD_AGENT = "this agent is too old to identify a frozen base by its hash"
@@ -158,13 +159,15 @@ def tensor_from(dtype: str, shape: Sequence[int], memory: bytes) -> torch.Tensor
     return torch.frombuffer(bytearray(memory), dtype=kind).reshape(shape)
 
 
-class Module(Elements):
+class Module(Model):
     """The parameters and buffers of a module, as its state_dict has them.
 
     Trained parameters and buffers with fractions, such as running means, are averaged between peers; counters of
     batches go to the largest; frozen parameters, masks and other buffers go only to joining peers, and queues stay
     here. The frozen base of an adapter is not among the tensors: the agent receives only its hashes.
     """
+
+    supports_spans = True
 
     def __init__(
         self,
@@ -177,15 +180,14 @@ class Module(Elements):
         ranks.check(module)
         self.tensors = []
         self._module = module
-        self._modules = list(module.modules())
-        self._known = self._parts()
-        self._unwrap = names.as_released if wrapped_names else names.unwrapped
-        self._named = module = self._unwrap(module)  # whose names the agent is told
+        unwrap = names.as_released if wrapped_names else names.unwrapped
+        self._named = module = unwrap(module)  # whose names the agent is told
         self._offloaded = offloaded.loaders(module)
+        self._structure = Structure(self._module, unwrap, self._offloaded)
         self._loaders: dict[int, Callable[[], Any]] = {}  # of those, by the id of the tensor in the base
-        self._owners = []
+        self._owners: list[tuple[nn.Module, str]] = []
         self._frozen: dict[str, torch.Tensor] = {}
-        self._last = []
+        self._last: list[torch.Tensor] = []
         self._pretrained = pretrained.Pretrained(module)
         self._inferred: list[str] = []
         self._ignored: list[str] = []
@@ -197,10 +199,10 @@ class Module(Elements):
         self._description: dict[str, Any] | None = None
         self.base: dict[str, torch.Tensor] = {}  # includes the declared frozen tensors, which fixes their order
         rules, found = Rules(module, policies, self._pretrained.adapter_ids()), []
-        for name, owner, key in _attributes(module):
+        for name, owner, key in attributes(module):
             t = getattr(owner, key)
             policy = self._policy(rules, name, owner, key)
-            found.append(Tensor(name, tuple(t.shape), DTYPES.get(type_name(t.dtype), ""), policy))
+            found.append(Tensor(name, tuple(t.shape), DTYPES.get(_short(t.dtype), ""), policy))
             self._add(found[-1], owner, key)
         listed = {t.name for t in found}
         others = dict.fromkeys(name for name, *_ in (*buffers.slots(module), *sketches.candidates(module)))
@@ -249,8 +251,9 @@ class Module(Elements):
         own = [i for i in own if is_plain(self._last[i])]
         small = {i for i in own if self._last[i].numel() * self._last[i].element_size() <= MAX_APART}
         averaged = {i: self.tensors[i].name for i in own if self.tensors[i].policy == "average"}
+        # What the agent sees of a buffer after the script has resized it.
         self._stand_ins = {i: self._last[i].detach().clone() for i in small}
-        self._resized = set()
+        self._resized: set[int] = set()
         self._buffers = buffers.Buffers(self._named, rules, self.tensors, undeclared)
         self._guards = invariants.guards(self.read, averaged)
         suspects = {i: name for i, name in averaged.items() if name in self._inferred and self._last[i].dim() > 1}
@@ -345,11 +348,7 @@ class Module(Elements):
             log.warning("%s, so it does not check that peers have the same one: upgrade starling", OLD_AGENT)
 
     def give(self) -> None:
-        now = self._parts()
-        if len(now) != len(self._known) or not all(map(operator.is_, now, self._known)):
-            self._check_tensors()
-            self._modules = list(self._module.modules())
-            self._known = self._parts()
+        self._structure.check()
         for name, t in self._frozen.items():
             if t.requires_grad:
                 raise Refused(
@@ -385,22 +384,63 @@ class Module(Elements):
                 self._versions = {}
                 return
 
-    def _parts(self) -> list[object]:
-        """List what the module is made of."""
-        return [part for m in self._modules for part in (*m._modules.values(), *m._parameters.values())]
+    def view(self, memory: Any, offset: int, tensor: Tensor) -> torch.Tensor:
+        dtype = getattr(torch, next(name for name, short in DTYPES.items() if short == tensor.dtype))
+        size = torch.Size(tensor.shape)
+        return torch.frombuffer(memory, dtype=dtype, count=size.numel(), offset=offset).view(size)
 
-    def _check_tensors(self) -> None:
-        """Refuse a module with a parameter that starling did not get. Others may come and go."""
-        got = set(map(id, self._known))
-        for name, owner, key in _attributes(self._unwrap(self._module)):
-            t = getattr(owner, key)
-            # accelerate replaces an offloaded parameter in each forward pass, and unties it.
-            if isinstance(t, nn.Parameter) and id(t) not in got and not t.is_meta and name not in self._offloaded:
-                raise Refused(
-                    "model",
-                    f'"{name}" is another parameter than the one that starling got, and other peers would never learn of '
-                    "it: make the optimizer and call starling below the line that replaces or adds it, not above",
-                )
+    def _slot_view(self, span: Span, slot: Any) -> torch.Tensor:
+        return self.view(slot, span.at, self.tensors[span.tensor]._replace(shape=(span.stop - span.start,)))
+
+    def _tensor(self, i: int) -> torch.Tensor:
+        """Return tensor i. Pruning and parametrisation move a parameter, and leave a computed tensor at its name."""
+        owner, key = self._owners[i]
+        now = owner._parameters.get(key, owner._buffers.get(key))
+        if now is not None:
+            self._last[i] = now
+        return self._last[i]
+
+    def read(self, i: int) -> torch.Tensor:
+        now = self._tensor(i).data
+        if i not in self._stand_ins or now.shape == self._stand_ins[i].shape:
+            return now
+        if i not in self._resized and self.tensors[i].policy != "keep":
+            log.warning('the buffer "%s" has changed its shape, and is no longer averaged', self.tensors[i].name)
+        self._resized.add(i)
+        return self._stand_ins[i]
+
+    def _may_move(self, i: int, place: torch.Tensor) -> bool:
+        """Leave a small buffer where it can be resized, and any tensor in its layout."""
+        now = self._tensor(i)
+        return i not in self._stand_ins and (now.stride() == place.stride() or now.dtype != place.dtype)
+
+    def write(self, i: int, value: torch.Tensor) -> None:
+        now = self._tensor(i)
+        if now.device != value.device or now.dtype != value.dtype:
+            raise Refused(
+                "model",
+                f'"{self.tensors[i].name}" is {_short(now.dtype)} on {now.device} now: move and convert the model before '
+                "starling gets it, not after",
+            )
+        now.data = value
+
+    def same(self, a: torch.Tensor, b: torch.Tensor) -> bool:
+        return a.data_ptr() == b.data_ptr()
+
+    def copy(self, to: torch.Tensor, value: torch.Tensor) -> None:
+        elements.copy(to, value)
+
+    def read_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        self.copy_out((place, view) for view, place in self._pairs(spans, slot))
+
+    def write_spans(self, spans: Sequence[Span], slot: Any) -> None:
+        self.copy_in(self._pairs(spans, slot))
+
+    def copy_out(self, copies: Iterable[tuple[Any, Any]]) -> None:
+        elements.copy_out(copies, self._transfers, self.copy)
+
+    def copy_in(self, copies: Iterable[tuple[Any, Any]]) -> None:
+        elements.copy_in(copies, self._transfers, self.copy)
 
     def dump(self, state: dict[str, Any]) -> bytes:
         file = io.BytesIO()
@@ -408,16 +448,9 @@ class Module(Elements):
         return file.getvalue()
 
 
-def _attributes(module: nn.Module) -> Iterator[tuple[str, nn.Module, str]]:
-    """List the names of all tensors, and the submodules and attributes that they are."""
-    saved, seen = set(map(pretrained.plain_name, module.state_dict())), set()
-    for prefix, owner in module.named_modules():
-        for key, t in [*owner.named_parameters(recurse=False), *owner.named_buffers(recurse=False)]:
-            name = pretrained.plain_name(f"{prefix}.{key}" if prefix else key)
-            if name in saved and id(t) not in seen and t.numel() > 0:
-                seen.add(id(t))  # tied tensors are one
-                yield name, owner, key
-
-
 def _version(t: torch.Tensor) -> int:
     return 0 if t.is_inference() else int(t._version)
+
+
+def _short(dtype: torch.dtype) -> str:
+    return str(dtype).replace("torch.", "")

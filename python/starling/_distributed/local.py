@@ -98,7 +98,8 @@ class Holdings:
         self._tensors = {name: self._current(i) for name, i in self.indexes.items()}
         self.meshes = {t.device_mesh for t in self._tensors.values() if is_sharded(t)}
         unit: Any = getattr(sys.modules.get("torch.distributed.fsdp"), "FSDPModule", ())
-        self._units = [m for m in getattr(model, "_modules", ()) if isinstance(m, unit)]
+        layers = model._module.modules() if hasattr(model, "_module") else ()
+        self._units = [m for m in layers if isinstance(m, unit)]
         self.devices = own_devices(self._tensors.values())
         self._queues = {local(t).device for t in self._tensors.values() if transfers.is_queued(local(t))}
         self._queues.update(self.devices)
