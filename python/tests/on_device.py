@@ -8,10 +8,12 @@ import pytest
 import torch
 
 ON_THE_CPU = (
-    # These need the parameters in the memory that is shared with the agent.
-    "shared",
-    "test_other_layers",
-    "test_what_is_replaced_moves_back",
+    "shared",  # the parameters must be in the memory that is shared with the agent
+    # These take long, and would show nothing new.
+    "test_the_advice_for_unfreezing",
+    "test_cross_validation",
+    "test_a_neighbour_that_finishes",
+    "trains_as_without_the_check[RMSprop",
     # As with CUDA, a process cannot fork for training after its own backward pass, and later tests of this file do.
     "test_loops_in_a_mesh.py::test_a_lone_peer",
 )
