@@ -155,8 +155,8 @@ def test_ctrl_c_at_a_prompt_saves_the_run(shell, recipe):
 
 def test_a_restarted_script_reads_with_the_echo_on(shell):
     shell.start(f"{ASK} if os.path.exists('asked') else (open('asked', 'w'), getpass.getpass())")
-    script = int(shell.expect(r"process (\d+)\s"))
-    shell.expect("Password: ")
+    # The prompt goes straight to the terminal, and may overtake the relayed output.
+    script = int(shell.expect(r"(?s)(?=.*Password: ).*?process (\d+)\s"))
     os.kill(script, signal.SIGKILL)
     shell.expect(ASKED)
     shell.type("Ada\n")
