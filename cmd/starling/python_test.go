@@ -20,11 +20,15 @@ func TestPython(t *testing.T) {
 		pytest(t, program, "-m", "not slow")
 		return
 	}
-	// The examples compute, whereas the other tests often wait for processes, so the two run side by side.
-	const examples = "tests/test_mesh.py"
+	// The tests often wait for processes, so two halves run side by side.
+	var half, ignored []string
+	for _, name := range []string{"mesh", "names", "ranks", "selftest", "terminal", "workers"} {
+		file := "tests/test_" + name + ".py"
+		half, ignored = append(half, file), append(ignored, "--ignore="+file)
+	}
 	var both sync.WaitGroup
-	both.Go(func() { pytest(t, program, examples) })
-	both.Go(func() { pytest(t, program, "--ignore", examples) })
+	both.Go(func() { pytest(t, program, half...) })
+	both.Go(func() { pytest(t, program, ignored...) })
 	both.Wait()
 }
 
