@@ -9,7 +9,7 @@ from ._agent import archive
 from ._agent.stream import Stream
 from ._agent.zero import saved_as
 from ._devices.places import places_of, put_back
-from ._devices.settings import assign, copy_of
+from ._devices.settings import assign, copy_of, is_tensor
 from .model import Model
 
 log = logging.getLogger("starling")
@@ -119,7 +119,7 @@ def _continue(part: Any, state: dict[str, Any]) -> None:
             group.pop("initial_lr", None)
             group.update(now)
         for key, own in now.items():
-            if hasattr(own, "copy_") and key in group:
+            if is_tensor(own) and key in group:
                 loaded, group[key] = group[key], own
                 assign(group, key, loaded)
     if not hasattr(scheduler, "get_last_lr"):
