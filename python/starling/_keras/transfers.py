@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import numpy as np
 
-from .._agent.spans import Span, pairs, views
+from .._agent.spans import Span, pairs
 
 Parts = Sequence[tuple[Any, Span, Any]]  # a variable, a span of it, and a flat NumPy array for its elements
 
@@ -38,28 +38,28 @@ class Jax:
 
 
 class Torch:
-    """The spans travel as one tensor of bytes."""
+    """PyTorch is imported only when it is the backend."""
+
+    def __init__(self) -> None:
+        from .._devices.transfers import Transfers
+
+        self._transfers = Transfers()
 
     def read(self, parts: Parts) -> None:
         """Fill the arrays."""
-        import torch
-
-        pieces = [view for v, span, _ in parts for view in views(v.value.detach(), span.start, span.stop)]
-        flat = torch.cat([piece.contiguous().view(-1).view(torch.uint8) for piece in pieces]).cpu().numpy()
-        for (_, _, array), data in zip(parts, np.split(flat, np.cumsum([array.nbytes for _, _, array in parts]))):
-            array.view(np.uint8)[...] = data
+        self._transfers.read((host, view) for view, host in _torch_pairs(parts))
 
     def write(self, parts: Parts) -> None:
         """Change the variables."""
-        import torch
+        self._transfers.write(_torch_pairs(parts))
 
-        parts = sorted(parts, key=lambda part: -int(part[2].itemsize))  # which aligns each to its type
-        flat = torch.from_numpy(np.concatenate([array.view(np.uint8) for _, _, array in parts]))
-        at, flat = 0, flat.to(parts[0][0].value.device)
-        for v, span, array in parts:
-            for view, values in pairs(v.value.detach(), span, flat[at : at + array.nbytes].view(v.value.dtype)):
-                view.copy_(values)
-            at += array.nbytes
+
+def _torch_pairs(parts: Parts) -> Iterator[tuple[Any, Any]]:
+    """Yield views of the variables, each with a tensor that shares the memory of its array."""
+    import torch
+
+    for v, span, array in parts:
+        yield from pairs(v.value.detach(), span, torch.from_numpy(array.view(np.uint8)).view(v.value.dtype))
 
 
 def _is_whole(variable: Any, span: Span) -> bool:
