@@ -282,8 +282,7 @@ class Module(Model):
             own = [self._tensor(i) for i, t in enumerate(self.tensors) if t.policy == "keep"]
             found = meaning.find(self._named, [t for t in own if isinstance(t, nn.Parameter)], self._facts or ())
             fields = {
-                "base": base.describe(self.base, self.chunks, len(self.tensors)),
-                **base.describe_half(self.base, self.chunks),
+                **base.identify(self.base, self.chunks, len(self.tensors)),
                 "ignored": self._ignored,
                 "inferred": self._inferred,
                 "settings": words.encode(self._facts, found | pretrained.settings(self._named)),

@@ -49,9 +49,15 @@ def test_hashes() -> None:
     assert before != base.describe({"x": x, "y": torch.tensor(1)}, base.chunks, base.MAX_LISTED)
 
 
+def test_a_base_is_read_once() -> None:
+    tensors, read = {"x": torch.ones(3), "y": torch.ones(2)}, []
+    base.identify(tensors, lambda t: read.append(len(t)) or base.chunks(t), 0)
+    assert read == [3, 2]
+
+
 def test_the_hash_of_a_float16_copy() -> None:
     def half(t: torch.Tensor) -> tuple[str, bool]:
-        fields = base.describe_half({"x": t, "n": torch.arange(3)}, base.chunks)
+        fields = base.identify({"x": t, "n": torch.arange(3)}, base.chunks, 0)
         return fields["half_hash"], fields["is_half"]
 
     x = torch.randn(700, 400, generator=torch.Generator().manual_seed(0)).T

@@ -13,7 +13,7 @@ import torch
 from .._agent.spans import views
 
 CHUNK = 1 << 18  # elements that are converted at a time
-STRIDE = 17  # between the elements in the hash of the float16 copy, which reads the base a second time
+STRIDE = 17  # between the elements in the hash of the float16 copy
 MAX_LISTED = 3000  # tensors of a model that fit in a handshake, with long names
 MAX_ELEMENTS = 2**31 - 1
 
@@ -48,18 +48,24 @@ def digest(parts: Iterator[torch.Tensor]) -> str:
     return sha.hexdigest()[:32]
 
 
-def describe_half(tensors: Mapping[str, Any], read: Chunks) -> dict[str, Any]:
-    """Return the fields of attach by which a float16 copy of a base is recognised. It has been rounded twice."""
-    sha = hashlib.sha256()
-    for t in tensors.values():
-        start = 0
-        for part in read(t):
-            values, start = part.reshape(-1)[start::STRIDE].cpu(), (start - part.numel()) % STRIDE
-            if values.is_floating_point() and values.element_size() > 1:
-                values = values.half().bfloat16()
-            sha.update(values.float().numpy().astype("<f4"))
+def identify(tensors: Mapping[str, Any], read: Chunks, declared: int) -> dict[str, Any]:
+    """Return the fields of attach by which a base and its float16 copy are recognised. It reads each tensor once."""
+    half = hashlib.sha256()
+    entries = describe(tensors, lambda t: _sampled(read(t), half.update), declared)
     is_half = any(t.dtype == torch.float16 for t in tensors.values())
-    return {"half_hash": sha.hexdigest()[:16], "is_half": is_half} if tensors else {}
+    return {"base": entries, "half_hash": half.hexdigest()[:16], "is_half": is_half} if tensors else {}
+
+
+def _sampled(parts: Iterator[torch.Tensor], update: Callable[[Any], None]) -> Iterator[torch.Tensor]:
+    """Yield the parts on the host, and hash some elements as a float16 copy of them would round to bfloat16."""
+    start = 0
+    for part in parts:
+        flat = part.cpu().reshape(-1)
+        values, start = flat[start::STRIDE], (start - len(flat)) % STRIDE
+        if values.is_floating_point() and values.element_size() > 1:
+            values = values.half().bfloat16()
+        update(values.float().numpy().astype("<f4"))
+        yield flat
 
 
 def describe(tensors: Mapping[str, Any], read: Chunks, declared: int) -> list[dict[str, Any]]:
