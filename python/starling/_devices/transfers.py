@@ -5,18 +5,38 @@ from __future__ import annotations
 import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import Any
+from typing import Any, TypeVar
 
 import torch
 
 BATCH = 64 << 20  # bytes of one copy, which the device must have free
 
+T = TypeVar("T")
 Pair = tuple[torch.Tensor, torch.Tensor]  # a target and its source, of one shape
 
 
 def is_queued(value: Any) -> bool:
     """Report whether a value is a tensor that the host can read only by waiting for a device."""
     return isinstance(value, torch.Tensor) and value.device.type not in ("cpu", "meta")
+
+
+def size_in_bytes(t: torch.Tensor) -> int:
+    """Return the bytes of a tensor's elements."""
+    return t.numel() * t.element_size()
+
+
+def batches(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
+    """Group items, in their order, into as many bytes as one copy moves."""
+    batch: list[T] = []
+    total = 0
+    for item in items:
+        if batch and total + size(item) > BATCH:
+            yield batch
+            batch, total = [], 0
+        batch.append(item)
+        total += size(item)
+    if batch:
+        yield batch
 
 
 class Transfers:
@@ -35,7 +55,7 @@ class Transfers:
         arrived = [torch.empty(t.shape, dtype=t.dtype, device="cpu") for t, _ in deferred]
         everything = [*pairs, *zip(arrived, (t for t, _ in deferred))]
         started: set[torch.device] = set()
-        for device, batch in _batches(everything):
+        for device, batch in _by_device(everything):
             flat = _join([source.to(host.dtype) for host, source in batch])
             staging, _ = self._staging(device, len(flat))
             began = time.perf_counter()
@@ -50,8 +70,8 @@ class Transfers:
 
     def write(self, pairs: Iterable[Pair]) -> None:
         """Copy tensors from the host. The sources may change as soon as this returns."""
-        for device, batch in _batches(((host, target) for target, host in pairs), inward=True):
-            staging, pinned = self._staging(device, sum(_size(host) for host, _ in batch))
+        for device, batch in _by_device(((host, target) for target, host in pairs), inward=True):
+            staging, pinned = self._staging(device, sum(size_in_bytes(host) for host, _ in batch))
             for (host, _), part in zip(batch, _split(staging, batch)):
                 part.copy_(host)
             # PyTorch reuses pinned memory only when the copies from it are complete.
@@ -93,7 +113,7 @@ class Transfers:
         return torch.empty(size, dtype=torch.uint8, device="cpu"), False
 
 
-def _batches(pairs: Iterable[Pair], inward: bool = False) -> Iterator[tuple[torch.device, list[Pair]]]:
+def _by_device(pairs: Iterable[Pair], inward: bool = False) -> Iterator[tuple[torch.device, list[Pair]]]:
     """Group pairs of a tensor on the host and one on a device, and copy those that are on the host alone.
 
     Wider types come first in a batch, so that every tensor is aligned to its type.
@@ -107,21 +127,14 @@ def _batches(pairs: Iterable[Pair], inward: bool = False) -> Iterator[tuple[torc
         else:
             host.copy_(other)
     for device, pieces in by_device.items():
-        batch: list[Pair] = []
-        size = 0
-        for piece in sorted(pieces, key=lambda pair: (-pair[0].element_size(), str(pair[0].dtype))):
-            if size + _size(piece[0]) > BATCH:
-                yield device, batch
-                batch, size = [], 0
-            batch.append(piece)
-            size += _size(piece[0])
-        if batch:
+        pieces.sort(key=lambda pair: (-pair[0].element_size(), str(pair[0].dtype)))
+        for batch in batches(pieces, lambda pair: size_in_bytes(pair[0])):
             yield device, batch
 
 
 def _pieces(host: torch.Tensor, other: torch.Tensor) -> Iterator[Pair]:
     """Halve a pair until its parts fit in a batch."""
-    if _size(host) > BATCH:
+    if size_in_bytes(host) > BATCH:
         axis = next(axis for axis, length in enumerate(host.shape) if length > 1)
         for halves in zip(host.chunk(2, axis), other.chunk(2, axis)):
             yield from _pieces(*halves)
@@ -140,9 +153,5 @@ def _join(tensors: list[torch.Tensor]) -> torch.Tensor:
 
 def _split(flat: Any, batch: list[Pair]) -> Iterator[torch.Tensor]:
     """Yield a view of the bytes for each pair of a batch."""
-    for (host, _), part in zip(batch, flat.split([_size(host) for host, _ in batch])):
+    for (host, _), part in zip(batch, flat.split([size_in_bytes(host) for host, _ in batch])):
         yield part.view(host.dtype).view(host.shape)
-
-
-def _size(t: torch.Tensor) -> int:
-    return t.numel() * t.element_size()

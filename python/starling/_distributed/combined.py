@@ -14,11 +14,12 @@ import torch
 from .._agent import archive
 from .._agent.spans import Span
 from .._agent.stream import CHUNK, Stream
+from .._devices.transfers import batches
 from .._session.watch import local
 from ..link import Link
 from ..model import DTYPE_NAMES, Model
 from .division import Division, Piece
-from .local import Holdings, batches, is_sharded, raw_type, split_dimensions
+from .local import Holdings, is_sharded, raw_type, split_dimensions
 from .remote import Remote
 
 SLICE = "\0starling shard "  # followed by the slice's index; checkpoints hold this text and the key "shards"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import torch
@@ -18,8 +18,6 @@ from .._session.watch import local, sample
 from ..link import Refused
 from ..model import DTYPE_NAMES
 from .division import Box, Slice, cut, size_of, whole
-
-T = TypeVar("T")
 
 
 def is_sharded(value: Any) -> bool:
@@ -58,20 +56,6 @@ def box_of(name: str, tensor: Any) -> Box:
 def raw_type(dtype: str) -> Any:
     """Return a NumPy type with the width of an agent's type. NumPy has no bfloat16."""
     return np.dtype(f"u{2 if dtype == 'BF16' else np.dtype(DTYPE_NAMES[dtype]).itemsize}")
-
-
-def batches(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
-    """Group items, in their order, into as many bytes as one copy moves."""
-    batch: list[T] = []
-    total = 0
-    for item in items:
-        if batch and total + size(item) > transfers.BATCH:
-            yield batch
-            batch, total = [], 0
-        batch.append(item)
-        total += size(item)
-    if batch:
-        yield batch
 
 
 def own_devices(tensors: Iterable[Any]) -> list[Any]:
@@ -182,16 +166,13 @@ class Holdings:
     def read_all(self, pieces: Iterable[tuple[str, Box]]) -> Iterator[memoryview]:
         """Yield the bytes of many boxes, with one wait for each batch."""
         views = ((cut(self._local(name), box), self._type(name)) for name, box in pieces)
-        for batch in batches(views, lambda each: int(each[0].numel() * each[0].element_size())):
-            queued = [transfers.is_queued(view) for view, _ in batch]
-            hosts = [torch.empty(v.shape, dtype=t, device="cpu") if q else v for (v, t), q in zip(batch, queued)]
-            if any(queued):
-                self.model.copy_out((host, view) for host, (view, _) in zip(hosts, batch) if host is not view)
+        for batch in transfers.batches(views, lambda each: transfers.size_in_bytes(each[0])):
+            hosts = fetch([view for view, _ in batch], self.model.copy_out)
             yield from (bytes_of(host.to(dtype)) for host, (_, dtype) in zip(hosts, batch))
 
     def write_all(self, pieces: Iterable[tuple[str, Box, Any]]) -> None:
         """Overwrite many boxes, with at most one wait for each batch."""
-        for batch in batches(pieces, lambda piece: len(piece[2])):
+        for batch in transfers.batches(pieces, lambda piece: len(piece[2])):
             targets = [(cut(self._local(name), box), self._type(name), data) for name, box, data in batch]
             self.model.copy_in((to, torch.frombuffer(data, dtype=t).view(to.shape)) for to, t, data in targets)
 
