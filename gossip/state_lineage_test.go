@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -76,22 +78,29 @@ func TestJoinersDoNotWaitForEachOtherOnceTheDonorHasLeft(t *testing.T) {
 	joiners.Wait()
 }
 
-func TestADonorThatEndsDuringAnUploadServesItsFinalModel(t *testing.T) {
+// With more joiners than upload slots, some find the donor busy when they ask for its final model.
+func TestADonorThatEndsDuringUploadsServesItsFinalModel(t *testing.T) {
 	t.Parallel()
-	const params = wire.RangeSize
-	a := newPeer(t, "a", withLineage(params), func(c *Config) { c.Upload = 4 * params })
+	const params, joiners = wire.RangeSize, 6
+	a := newPeer(t, "a", withLineage(params), func(c *Config) { c.Upload = 16 * params })
 	offerLineage(a, 5, params, consensus.Lineage{ID: 1, Length: 50})
 	final := snapshotOf(a, 6, params)
 	final.Lineage = consensus.Lineage{ID: 1, Length: 60, Final: true}
-	b := newJoiner(t, "b", withLineage(params), a)
-	var donor sync.WaitGroup
-	defer donor.Wait()
-	donor.Go(func() {
-		testkit.Eventually(t, "the upload", a.mesh.Uploading)
-		a.mesh.Linger(t.Context(), []consensus.Snapshot{final})
-		a.mesh.Close()
-	})
-	if state := expectFetch(t, b, final); !state.Lineage.Final {
-		t.Errorf("the state has %v", state.Lineage)
+	var peers []*testPeer
+	for i := range joiners {
+		peers = append(peers, newJoiner(t, fmt.Sprint("joiner-", i), withLineage(params), a))
 	}
+	var fetches sync.WaitGroup
+	defer fetches.Wait()
+	for _, p := range peers {
+		fetches.Go(func() {
+			state, err := p.mesh.FetchState(t.Context(), 0)
+			if err != nil || state.Lineage != final.Lineage || !slices.Equal(state.Params, final.Params) {
+				t.Errorf("%s has round %d with %v: %v", p.mesh.config.Hello.Name, state.Round, state.Lineage, err)
+			}
+		})
+	}
+	testkit.Eventually(t, "an upload", a.mesh.Uploading)
+	a.mesh.Linger(t.Context(), []consensus.Snapshot{final})
+	a.mesh.Close()
 }

@@ -98,6 +98,11 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 		return stream.Send(wire.Offer{Wait: consensus.Duration(delay)})
 	}
 	if wait := s.slots.acquire(to.ID, delay, time.Now()); wait > 0 {
+		if final := s.final.Load(); final != nil { // a joiner with an earlier state waits only for a final model
+			if err := sendLineage(stream, to, *final); err != nil {
+				return err
+			}
+		}
 		return stream.Send(wire.Offer{Wait: consensus.Duration(wait)})
 	}
 	defer s.slots.release(to.ID)
@@ -108,10 +113,8 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 			Origin: snap.Origin, Seq: snap.Seq, Round: snap.Round, Steps: snap.Steps,
 		})
 	}
-	if len(held) > 0 && held[0].Lineage.ID != 0 && wire.HasLineage(to.AdvisorySettings) {
-		if err := stream.Send(wire.Frame{Message: held[0].Lineage}); err != nil {
-			return err
-		}
+	if err := sendLineage(stream, to, held); err != nil {
+		return err
 	}
 	if err := stream.Send(offer); err != nil || len(held) == 0 {
 		return err
@@ -127,6 +130,14 @@ func (s *Service) offer(stream *transport.Stream, to identity.Record) error {
 		return &wire.Error{Reason: wire.Schema, Detail: "the requested snapshot was not offered", Lost: true}
 	}
 	return s.sendRanges(stream, Served{To: to.Peer, Name: to.Name, Snapshot: held[at]})
+}
+
+// sendLineage sends the lineage of the snapshots, if they have one and the joiner can read it.
+func sendLineage(stream *transport.Stream, to identity.Record, held []consensus.Snapshot) error {
+	if len(held) == 0 || held[0].Lineage.ID == 0 || !wire.HasLineage(to.AdvisorySettings) {
+		return nil
+	}
+	return stream.Send(wire.Frame{Message: held[0].Lineage})
 }
 
 // busyDelay returns how long a busy donor asks a joiner to wait.
