@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/internal/testkit"
@@ -65,11 +66,16 @@ type running struct {
 	err    error
 }
 
+// longestRun ends a node that a test would otherwise wait for until the whole package times out.
+const longestRun = 3 * time.Minute
+
 func start(n *Node) *running {
 	ctx, kill := context.WithCancelCause(context.Background())
+	limit := time.AfterFunc(longestRun, func() { kill(ErrKilled) })
 	r := &running{Node: n, kill: kill, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
+		defer limit.Stop()
 		r.result, r.err = n.Run(ctx)
 	}()
 	return r

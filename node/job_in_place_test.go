@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/internal/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train/remote"
@@ -44,7 +45,7 @@ func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
 			})
 			a := opened()
 			config := attachConfig(t, "b", a.Addrs()...)
-			config.Train.Stop.Steps = total
+			config.Train.Stop.Steps, config.Checkpoint.Every = total, settings.Duration(time.Hour)
 			opened = startInPlace(t, oneJob(config, "trickle", 2), nil)
 			second := attach(config)
 			s := newCounter(t, second, 2, counterModel)
