@@ -156,6 +156,8 @@ def _head(entries: dict[str, Entry]) -> bytes:
 
 
 def _catalog(entries: dict[str, Entry]) -> catalog.Catalog:
+    if not any(entry.averages for entry in entries.values()):
+        return []  # without pickling the index again
     found: catalog.Catalog = []
     at = len(_head(entries))
     for key, entry in entries.items():
