@@ -31,7 +31,7 @@ def main() -> None:
     model.load_state_dict(torch.load(options.start, weights_only=True))
     model.requires_grad_(False).eval()
     head = model[-1].requires_grad_(True)
-    optimizer = starling.wrap(torch.optim.SGD(head.parameters(), lr=0.1), model)
+    optimizer = starling.wrap(torch.optim.SGD(head.parameters(), lr=0.02), model)
     loader = DataLoader(train, options.batch, sampler=starling.DistributedSampler(train))
 
     for epoch in starling.epochs(options.epochs, loader):
