@@ -1,5 +1,6 @@
 """Wrappers that run a model on several devices do not change the names of its tensors."""
 
+import gc
 import shutil
 import sys
 
@@ -26,6 +27,7 @@ def group(tmp_path, monkeypatch):
     distributed.init_process_group("gloo", f"file://{tmp_path}/group", rank=0, world_size=1)
     yield
     distributed.destroy_process_group()
+    gc.collect()  # a later fork lacks the threads of gloo, and would crash when it collects the group
 
 
 def network():
