@@ -22,6 +22,24 @@ func TestFinishingPeersEndNearlyEqual(t *testing.T) {
 	}
 }
 
+// An exchange that is under way when a peer finishes lacks that peer's last steps, so it must not be the last one.
+func TestTheLastStepsReachATrainingNeighbour(t *testing.T) {
+	const last = 0.02
+	for at := second; at < second+200*ms; at += 10 * ms {
+		w := newNetwork(t, "full", 2)
+		w.run(at)
+		p, q := w.peers[0], w.peers[1]
+		shift(p.x, last)
+		p.handle(protocol.Finish{})
+		w.until(10*second, "end", func() bool { return p.stopped })
+		var apart float64
+		for i := range p.x {
+			apart += float64(p.x[i]-q.x[i]) / float64(len(p.x))
+		}
+		within(t, fmt.Sprint("share of the last steps that only one peer has, after ", at), apart/last, -0.25, 0.25)
+	}
+}
+
 func TestFinishAlwaysEnds(t *testing.T) {
 	for name, fault := range map[string]func(*peer){
 		"trains on":   func(*peer) {},

@@ -133,7 +133,7 @@ func (m *Machine) exchanged(n *neighbour, index int, a *ask, out protocol.Outcom
 		m.recordDistance(n, index, out)
 	}
 	switch f := &m.fragments[index]; {
-	case decoded && a != nil && a.began < f.lag.at: // the answer predates the missed progress
+	case decoded && a != nil && a.began < max(f.lag.at, m.finish.began): // it predates missed progress or the last steps
 	case decoded:
 		f.lag.exchanges, n.retried[index] = max(f.lag.exchanges-1, 0), false
 		m.countFinal(n, f)
