@@ -139,7 +139,8 @@ def test_the_policy_keep_holds_for_a_non_persistent_buffer():
 @pytest.mark.parametrize("before", [True, False])
 def test_a_layout_survives_joining_and_mixing(before):
     model = nn.Conv2d(3, 4, 2).to(memory_format=torch.channels_last if before else torch.contiguous_format)
-    model.register_buffer("offset", torch.rand(3).expand(2, 3))
+    model.register_buffer("offset", torch.tensor([0.6, 0.0, 0.8]).expand(2, 3))  # unit vectors, which a guard writes
+    model.register_buffer("running_var", torch.rand(3).expand(2, 3))
     module, views = settled(model)
     model.weight.data = model.weight.data.to(memory_format=torch.channels_last)
     want = torch.randn(4, 3, 2, 2)

@@ -14,7 +14,7 @@ Copy = Callable[[torch.Tensor, torch.Tensor], None]
 
 def copy(to: torch.Tensor, value: torch.Tensor) -> None:
     """Copy one tensor, also to one that is expanded or was made in inference mode."""
-    to, value = _writable(to, value)
+    to, value = writable(to, value)
     if to.is_inference():
         with cast(Any, torch).inference_mode():
             to.copy_(value)
@@ -39,13 +39,13 @@ def copy_in(copies: Iterable[Pair], transfers: Transfers, single: Copy) -> None:
     together = []
     for to, value in copies:
         if is_queued(to) and not to.is_inference():
-            together.append(_writable(to, value))
+            together.append(writable(to, value))
         else:
             single(to, value)
     transfers.write(together)
 
 
-def _writable(to: torch.Tensor, value: torch.Tensor) -> Pair:
+def writable(to: torch.Tensor, value: torch.Tensor) -> Pair:
     """Narrow a copy to an expanded tensor, which has one element for a whole axis."""
     for axis, stride in enumerate(to.stride()):
         if stride == 0 and to.shape == value.shape:

@@ -10,6 +10,7 @@ import torch
 from torch import nn
 from torch.nn.functional import normalize
 
+from .elements import writable
 from .policies import is_plain
 
 TOLERANCE = 0.01  # of a unit vector's length, which BF16 stays within
@@ -49,7 +50,7 @@ class UnitVectors:
             if t.shape == before.shape:
                 length = _lengths(t, axis)
                 broken = _is_one(_lengths(before, axis)) & ((length - 1).abs() > TOLERANCE / 100)
-                t.copy_(torch.where(broken, torch.where(length > 0.1, t / length, before.float()), t.float()))
+                _write(t, torch.where(broken, torch.where(length > 0.1, t / length, before.float()), t.float()))
         self._before = {}
 
 
@@ -69,7 +70,7 @@ class Signs:
         """Undo the changes that have crossed zero."""
         for i, before in self._before.items():
             t = self._read(i)
-            t.copy_(torch.where((t < 0) & (before >= 0).all(), before, t))
+            _write(t, torch.where((t < 0) & (before >= 0).all(), before, t))
         self._before = {}
 
 
@@ -103,8 +104,13 @@ class Codebooks:
         """Raise the count of each code that would be much longer."""
         for (i, j, axis), radius in zip(self._pairs, self._radii):
             counts, least = self._read(i), _lengths(self._read(j), axis).squeeze(axis) / (MAX_CODE * radius)
-            counts.copy_(torch.where((radius > 0) & (counts < least), least, counts.float()))
+            _write(counts, torch.where((radius > 0) & (counts < least), least, counts.float()))
         self._radii = []
+
+
+def _write(t: torch.Tensor, value: torch.Tensor) -> None:
+    t, value = writable(t, value)
+    t.copy_(value)
 
 
 def _other_axis(shape: torch.Size, without: torch.Size) -> list[int]:
