@@ -12,7 +12,10 @@ import (
 
 // trainingCommands lists the commands that leave checkpoints or results on disk. They keep running when their output is
 // closed. All other commands then end quietly, as usual in a pipeline.
-var trainingCommands = []string{"starling up", "starling exec", "starling join", "starling testnet run"}
+var trainingCommands = []string{
+	"starling up", "starling exec", "starling join", "starling testnet run", "starling run", "starling run attach",
+	"starling host agent",
+}
 
 // outlastOutput lets a training command go on when nothing reads its output any more.
 func outlastOutput(cmd *cobra.Command, _ []string) {

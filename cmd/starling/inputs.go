@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 )
@@ -44,7 +45,7 @@ func completeFlag(cmd *cobra.Command, flag string, words []string) {
 }
 
 // reserved lists the environment variables that begin with STARLING_ but are not configuration keys.
-var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable}
+var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable, host.SlowVariable}
 
 // read reads the configuration files.
 func (in *inputs) read() ([]settings.File, error) {

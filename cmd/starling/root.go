@@ -13,6 +13,7 @@ its own copy on its own data and averages it with its neighbours' copies. Slow
 peers do not stall the run, and their data still count.
 
   starling demo             run eight peers on this machine, one of them slow
+  starling run              train your script on several machines, over ssh
   starling testnet init     write the manifest of a test network
   starling init             write the configuration of a new run
   starling up               run this machine's peer
@@ -28,7 +29,7 @@ Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 no peer reached,
 func newRoot() *cobra.Command {
 	root := group("starling", "decentralised training that does not wait for stragglers",
 		newDemo(), newTestnet(), newReport(), newEvents(), newEstimate(), newAgent(), newUp(), newStatus(), newExec(),
-		newInit(), newInvite(), newJoin(), newDoctor(), newSelftest(), newDashboard(),
+		newRun(), newHost(), newInit(), newInvite(), newJoin(), newDoctor(), newSelftest(), newDashboard(),
 		newModel(), newRecipes(), newTopology(), newConfig(), newVersion())
 	root.Long, root.Version = rootLong, version()
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -108,7 +108,7 @@ var baseRules = map[string]importRule{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
 			"internal/invitation", "internal/charset", "internal/spreadsheet", "internal/hint", "internal/tensorboard",
-			"observe/dashboard", "internal/subprocess",
+			"observe/dashboard", "internal/subprocess", "internal/launcher", "internal/launcher/host",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -129,6 +129,26 @@ var baseRules = map[string]importRule{
 		others: []string{"golang.org/x/sys/unix", "golang.org/x/term"},
 		why:    "testnets start peers and agents start training scripts by the same few system calls",
 	},
+	"internal/launcher": {
+		may: []string{
+			"internal/launcher/...", "internal/build", "internal/disk", "internal/hint", "internal/settings",
+			"internal/subprocess", "node/checkpoint", "node/config",
+		},
+		why: "the launcher is not a member of the run, so it has no node and no mesh",
+	},
+	"internal/launcher/host": {
+		may: []string{
+			"internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
+			"internal/seed", "node/checkpoint", "observe", "python",
+		},
+		why: "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
+	},
+	"internal/launcher/project": {
+		may:    []string{"node/checkpoint"},
+		others: []string{"github.com/git-pkgs/gitignore"},
+		why:    "selecting files needs no host",
+	},
+	"python": {why: "it only embeds the Python package"},
 	"internal/netlab": {
 		may:    []string{"internal/subprocess"},
 		others: []string{"golang.org/x/sys/unix"},

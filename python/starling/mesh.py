@@ -19,6 +19,7 @@ from ._session.processes import importing_main
 from ._session.resuming import StepCount
 from ._session.second_model import Succession, explaining, interactive
 from ._session.session import Session
+from ._session.slowdown import Slowdown
 from ._session.stopping import Reason, Stopped
 from .link import Refused
 from .model import Model
@@ -79,6 +80,7 @@ class Mesh:
         self.session: Session = Session(self, model, socket, self._agent_can_stop, self._publish)
         self.connection = Connection(self.session, parameters or model.parameters)
         self._looked = 0.0
+        self._slowdown = Slowdown()
         self._previous = Mesh.current
         self._deadline = math.inf
         if Mesh.current is not None:
@@ -134,6 +136,7 @@ class Mesh:
             return self._step_after_stop()
         if self.active and self.session.late.is_capturing():
             raise Refused("model", CAPTURED)
+        self._slowdown.end_step()
         try:
             fields = self.session.before_turn(steps)
         except Refused as error:
@@ -164,6 +167,7 @@ class Mesh:
                 self.connection.rest(self.connection.link)
             elif changed and self.ranks == 1:
                 self.session.after_mix()
+            self._slowdown.begin_step()
             return changed
         except OSError as error:
             self.connection.take_unreported()

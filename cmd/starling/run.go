@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher"
+	"github.com/starling-ml/starling/internal/settings"
+)
+
+const runLong = `Trains one model with your script on several hosts, or with several peers on
+this machine. It copies the agent and the current folder to each host over ssh,
+checks Python and the script's packages there, starts a private run, and shows
+its progress. At the end it writes the final model into the current folder.
+
+The run continues if this terminal closes. Ctrl-C stops it, and the same command
+resumes it. The host localhost is this machine, without ssh.`
+
+// runFlags holds the flags of `starling run`.
+type runFlags struct {
+	hostFlags
+	watchFlags
+	settings              launcher.Settings
+	maxSize               string
+	fresh, resume, detach bool
+}
+
+// newRun returns `starling run`.
+func newRun() *cobra.Command {
+	r := &runFlags{}
+	cmd := &cobra.Command{
+		Use: "run [flags] -- COMMAND [ARGUMENT...]", Short: "train a script on several machines", Long: runLong,
+		Example: "  starling run --hosts gpu1,gpu2,localhost -- python3 train.py\n" +
+			"  starling run --peers 3 --slow peer-3=5 --link 100Mbit -- python3 train.py",
+		Args: scriptArguments, RunE: r.run, SuggestionsMinimumDistance: 2,
+	}
+	flags := cmd.Flags()
+	flags.SetInterspersed(false) // flags after the command are the script's
+	flags.StringSliceVar(&r.hosts, "hosts", nil, "destinations of ssh, separated by commas")
+	r.hostFlags.add(cmd)
+	r.watchFlags.add(cmd)
+	flags.StringVarP(&r.settings.Output, "output", "o", "", "`FILE` or DIR/ for the final model")
+	flags.StringArrayVar(&r.settings.Env, "env", nil, "give the script `NAME=VALUE`, or this shell's value of NAME")
+	flags.StringArrayVar(&r.settings.Set, "set", nil, "set a value on every agent, as in train.stop.time=1h")
+	flags.StringVar(&r.settings.SSHConfig, "ssh-config", "", "`FILE` to use in place of ~/.ssh/config")
+	flags.StringVar(&r.maxSize, "max-size", "1GB", "largest project folder to copy")
+	flags.BoolVar(&r.settings.NoBoot, "no-boot", false, "do not use a host's crontab to rejoin after a reboot")
+	flags.BoolVar(&r.fresh, "fresh", false, "begin a new run in place of this folder's last one")
+	flags.BoolVar(&r.resume, "resume", false, "continue the last run although the command differs")
+	flags.BoolVar(&r.detach, "detach", false, "return as soon as the peers have started")
+	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch())
+	return cmd
+}
+
+// scriptArguments requires a script's command. Without any flag or --, a word is a mistyped subcommand.
+func scriptArguments(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().NFlag() == 0 && cmd.ArgsLenAtDash() < 0 && len(args) == 1 {
+		return knownCommand(cmd, args)
+	}
+	return arguments(1, 1000)(cmd, args)
+}
+
+func (r *runFlags) run(cmd *cobra.Command, args []string) error {
+	intent, err := r.parse(cmd, args)
+	if err != nil {
+		return err
+	}
+	l, err := newLaunched(cmd)
+	if err != nil {
+		return err
+	}
+	listener, err := r.listen(cmd)
+	if err != nil {
+		return err
+	}
+	defer closeListener(listener)
+	pressed := make(chan os.Signal, 1) // a closed terminal also ends the context, but must not stop the run
+	signal.Notify(pressed, os.Interrupt)
+	defer signal.Stop(pressed)
+	if err := cmd.Context().Err(); err != nil {
+		return err
+	}
+	if l.run, err = l.Start(cmd.Context(), r.settings, intent); err != nil {
+		return notStarted(err)
+	}
+	if r.detach {
+		l.Say("next", "%s shows the run and fetches its model", hint.Command("run", "attach"))
+		return nil
+	}
+	err = l.watch(cmd.Context(), listener, "Ctrl-C stops the run; it continues if this terminal closes")
+	if signal.Stop(pressed); !errors.Is(err, context.Canceled) { // Stop waits for a signal that is being delivered
+		return err
+	}
+	if len(pressed) == 0 {
+		l.Say("detached", "the run continues: %s shows it again", hint.Command("run", "attach"))
+		return err
+	}
+	if err := l.stop(context.WithoutCancel(cmd.Context())); err != nil {
+		return err
+	}
+	return exit{code: exitInterrupted}
+}
+
+// notStarted formats the problems of the hosts, one on each line.
+func notStarted(err error) error {
+	if errors.Is(err, context.Canceled) || errors.As(err, new(settings.Problems)) {
+		return err
+	}
+	return usage("no peer was started:\n  %s", printable(strings.ReplaceAll(err.Error(), "\n", "\n  ")))
+}
+
+// parse completes the settings.
+func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Intent, err error) {
+	s := &r.settings
+	var size settings.Bytes
+	if err := size.UnmarshalText([]byte(r.maxSize)); err != nil {
+		return 0, usage("--max-size: %w", err)
+	}
+	s.Command, s.MaxSize = args, int64(size)
+	if s.Peers, err = r.peers(cmd, nil); err != nil {
+		return 0, err
+	}
+	if s.Agents, err = absolutePaths(r.agents); err != nil {
+		return 0, err
+	}
+	if s.SSHConfig != "" {
+		if s.SSHConfig, err = filepath.Abs(s.SSHConfig); err != nil {
+			return 0, err
+		}
+	}
+	for i, pair := range s.Env {
+		name, _, given := strings.Cut(pair, "=")
+		value, set := os.LookupEnv(name)
+		switch {
+		case name == "" || strings.HasPrefix(name, "STARLING_"):
+			return 0, usage("--env %q: name a variable of the script; --set changes the agent's settings", name)
+		case !given && !set:
+			return 0, usage("--env %s: this shell has no such variable: export it, or write %[1]s=VALUE", name)
+		case !given:
+			s.Env[i] += "=" + value
+		}
+	}
+	switch {
+	case r.fresh && r.resume:
+		return 0, usage("--fresh begins a new run and --resume continues the last one: give one of them")
+	case r.fresh:
+		return launcher.Fresh, nil
+	case r.resume:
+		return launcher.Resume, nil
+	}
+	return launcher.Auto, nil
+}
+
+func absolutePaths(names []string) (paths []string, err error) {
+	paths = make([]string, len(names))
+	for i := 0; i < len(names) && err == nil; i++ {
+		paths[i], err = filepath.Abs(names[i])
+	}
+	return paths, err
+}

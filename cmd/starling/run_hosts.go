@@ -1,0 +1,112 @@
+package main
+
+import (
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/charset"
+	"github.com/starling-ml/starling/internal/launcher"
+)
+
+// hostFlags are the flags that describe the hosts of `starling run` and `starling run add`.
+type hostFlags struct {
+	hosts, agents []string
+	file          string
+	slow, link    []string
+}
+
+// hostOptions lists the flags that set an option of every host.
+var hostOptions = [][2]string{
+	{"peers", "start `N` peers on this machine, or on each host; one for each GPU"},
+	{"venv", "`DIR` of the Python or conda environment on the hosts"},
+	{"dir", "`DIR` for Starling's files on the hosts (default ~/.starling)"},
+	{"folder", "train in this `DIR` of the hosts, and do not copy the project"},
+}
+
+// maxHostFile bounds the size of a host file.
+const maxHostFile = 1 << 20
+
+func (f *hostFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.file, "hostfile", "", "`FILE` with a host and its options on each line")
+	for _, option := range hostOptions {
+		flags.String(option[0], "", option[1])
+	}
+	flags.StringArrayVar(&f.slow, "slow", nil, "stretch a peer's steps, as in `peer-2=5`")
+	flags.StringArrayVar(&f.link, "link", nil, "limit a peer's link, as in `peer-2=20Mbit`; without a name, all links")
+	flags.StringArrayVar(&f.agents, "agent", nil, "`FILE` of starling for hosts of another system")
+}
+
+// peers returns a run's peers, followed by those that the flags describe.
+func (f *hostFlags) peers(cmd *cobra.Command, before []launcher.Peer) ([]launcher.Peer, error) {
+	hosts, err := f.list(cmd)
+	if err != nil {
+		return nil, usage("%w", err)
+	}
+	if len(hosts) == 0 {
+		return nil, usage("name the hosts, or a number of peers on this machine; see %s --help", commandLine(cmd))
+	}
+	peers, err := launcher.AddPeers(before, hosts)
+	if err != nil {
+		return nil, usage("%w", err)
+	}
+	for option, values := range map[string][]string{"slow": f.slow, "link": f.link} {
+		for _, value := range values {
+			if err := launcher.SetPeerOption(peers[len(before):], option, value); err != nil {
+				return nil, usage("--%s: %w", option, err)
+			}
+		}
+	}
+	return peers, nil
+}
+
+func (f *hostFlags) list(cmd *cobra.Command) (hosts []launcher.Host, err error) {
+	var h launcher.Host
+	for _, option := range hostOptions {
+		if flag := cmd.Flags().Lookup(option[0]); flag.Changed {
+			if err := h.SetOption(flag.Name, flag.Value.String()); err != nil {
+				return nil, usage("--%w", err)
+			}
+		}
+	}
+	if f.file != "" {
+		text, err := readHostFile(f.file)
+		if err != nil {
+			return nil, err
+		}
+		if hosts, err = launcher.ParseHostFile(f.file, text, h); err != nil {
+			return nil, err
+		}
+	}
+	destinations := f.hosts
+	if len(hosts)+len(destinations) == 0 && h.Count > 0 {
+		destinations = []string{launcher.Local}
+	}
+	for _, destination := range destinations {
+		h.Destination = strings.TrimSpace(destination)
+		hosts = append(hosts, h)
+	}
+	return hosts, nil
+}
+
+func readHostFile(name string) (string, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxHostFile+1))
+	if len(text) > maxHostFile {
+		return "", usage("%s has more than 1 MiB, so it is no host file: write one host on each line", name)
+	}
+	if err == nil {
+		text, err = charset.Decode(text)
+	}
+	if err != nil {
+		return "", usage("%s: %w", name, err)
+	}
+	return string(text), nil
+}

@@ -1,0 +1,174 @@
+package main
+
+// This file has the subcommands of starling run, which act on the run of the current folder.
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher"
+)
+
+// launched is the run of the current folder.
+type launched struct {
+	*launcher.Launcher
+	board *runBoard
+	run   *launcher.Run
+}
+
+// newLaunched returns the launcher of the current folder, without a run.
+func newLaunched(cmd *cobra.Command) (launched, error) {
+	root, err := os.Getwd()
+	board := newRunBoard(cmd.OutOrStdout())
+	l := &launcher.Launcher{Root: root, Say: board.say, CheckOutput: checkDestination}
+	return launched{Launcher: l, board: board}, err
+}
+
+// withRun makes f the action of a command.
+func withRun(cmd *cobra.Command, f func(ctx context.Context, l launched, args []string) error) *cobra.Command {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		l, err := newLaunched(cmd)
+		if err != nil {
+			return err
+		}
+		if l.run, err = l.Load(); err != nil {
+			return usage("%w", err)
+		}
+		return f(cmd.Context(), l, args)
+	}
+	return cmd
+}
+
+// chosen returns the peer that args names, or all peers.
+func (l launched) chosen(args []string) ([]launcher.Peer, error) {
+	if len(args) == 0 {
+		return l.run.Peers, nil
+	}
+	p, err := l.run.Peer(args[0])
+	if err != nil {
+		return nil, usage("%w", err)
+	}
+	return []launcher.Peer{p}, nil
+}
+
+func newRunAttach() *cobra.Command {
+	var flags watchFlags
+	cmd := &cobra.Command{
+		Use: "attach", Short: "show this folder's run again, and fetch its final model", Args: arguments(0, 0),
+		Long: "Shows the run until it ends, and then writes its model. It starts the peer of a\n" +
+			"host that has come back. Ctrl-C ends this command, and the run continues.",
+		Example: "  starling run attach",
+	}
+	flags.add(cmd)
+	return withRun(cmd, func(ctx context.Context, l launched, _ []string) error {
+		listener, err := flags.listen(cmd)
+		if err != nil {
+			return err
+		}
+		defer closeListener(listener)
+		l.Say("attached", "to run %s", l.run.Name)
+		return l.watch(ctx, listener, "Ctrl-C leaves the run running; "+hint.Command("run", "stop")+" stops it")
+	})
+}
+
+func newRunLogs() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "logs [PEER]", Short: "print the output of a peer", Args: arguments(0, 1),
+		Long: "Prints all that a peer's agent and script have printed, by default for the first\n" +
+			"peer. The folder .starling/logs keeps a copy, also for a host that is down.",
+		Example: "  starling run logs gpu2 --follow",
+	}
+	follow := cmd.Flags().BoolP("follow", "f", false, "print new output until the peer ends")
+	return withRun(cmd, func(ctx context.Context, l launched, args []string) error {
+		peers, err := l.chosen(args)
+		if err != nil {
+			return err
+		}
+		return l.Logs(ctx, l.run, peers[0], *follow, cmd.OutOrStdout())
+	})
+}
+
+func newRunAdd() *cobra.Command {
+	var flags hostFlags
+	cmd := &cobra.Command{
+		Use: "add [HOST...]", Short: "add hosts to this folder's run", Args: arguments(0, launcher.MaxPeers),
+		Long: "Checks the hosts and starts their peers, which fetch the model from the others.\n" +
+			"It also starts the run's other peers that are not running. To keep the new hosts\n" +
+			"when you resume the run, add them to its --hosts.",
+		Example: "  starling run add gpu3\n  starling run add --peers 1",
+	}
+	flags.add(cmd)
+	return withRun(cmd, func(ctx context.Context, l launched, args []string) (err error) {
+		if l.run.Ended {
+			return usage("run %s has ended: start a run with all its hosts in --hosts", l.run.Name)
+		}
+		settings := l.run.Settings
+		flags.hosts = args
+		if settings.Peers, err = flags.peers(cmd, settings.Peers); err != nil {
+			return err
+		}
+		agents, err := absolutePaths(flags.agents)
+		if err != nil {
+			return err
+		}
+		settings.Agents = append(settings.Agents, agents...)
+		if _, err := l.Start(ctx, settings, launcher.Resume); err != nil {
+			return notStarted(err)
+		}
+		return nil
+	})
+}
+
+func newRunStop() *cobra.Command {
+	return withRun(&cobra.Command{
+		Use: "stop", Short: "stop this folder's run on all hosts", Args: arguments(0, 0),
+		Long:    "Stops every peer and waits until it has saved a checkpoint. The command that\nstarted the run resumes it.",
+		Example: "  starling run stop",
+	}, func(ctx context.Context, l launched, _ []string) error { return l.stop(ctx) })
+}
+
+func (l launched) stop(ctx context.Context) error {
+	l.Say("stopping", "run %s; each peer saves a checkpoint first", l.run.Name)
+	if err := l.Stop(ctx, l.run); err != nil {
+		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
+	}
+	l.Say("stopped", "%s", resumeAdvice())
+	return nil
+}
+
+func newRunFetch() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "fetch [PEER]", Short: "copy the model of this folder's run to this machine", Args: arguments(0, 1),
+		Long: "Exports the final model, or the newest checkpoint of an unfinished run.\n" +
+			"With --file it copies what the script has written instead, to .starling/files.",
+		Example: "  starling run fetch --output tuned/\n  starling run fetch gpu2 --file results.csv",
+	}
+	output := cmd.Flags().StringP("output", "o", "", "`FILE` or DIR/ for the model, as for starling model export")
+	average := cmd.Flags().String("average", "", "write the averaged model (EMA) that the script saved as `NAME`")
+	files := cmd.Flags().StringArray("file", nil, "`PATH` of a file or folder in the script's folder")
+	return withRun(cmd, func(ctx context.Context, l launched, args []string) error {
+		if len(*files) > 0 && *output+*average != "" {
+			return usage("--output and --average are for the model, which --file does not copy: use two commands")
+		}
+		peers, err := l.chosen(args)
+		if err != nil {
+			return err
+		}
+		views := l.Survey(ctx, l.run, peers)
+		for _, name := range *files {
+			path, err := l.Collect(ctx, l.run, views, name)
+			if err != nil {
+				return err
+			}
+			l.Say("wrote", "%s", path)
+		}
+		if len(*files) > 0 {
+			return nil
+		}
+		return l.Fetch(ctx, l.run, views, *output, *average)
+	})
+}

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"path/filepath"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher"
+	"github.com/starling-ml/starling/observe"
+)
+
+// watchFlags are the flags of the commands that show a launched run.
+type watchFlags struct{ http string }
+
+func (f *watchFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.http, "http", dashboardAddr, `address of the dashboard, or "" for none`)
+}
+
+// listen opens the dashboard's port, or a free one if the default is in use. It returns nil if there is no dashboard.
+func (f *watchFlags) listen(cmd *cobra.Command) (net.Listener, error) {
+	if f.http == "" {
+		return nil, nil
+	}
+	if observe.CheckAddress(f.http, "") != nil {
+		return nil, usage("--http %s: give a port of this machine alone, as in %s", f.http, dashboardAddr)
+	}
+	listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", f.http)
+	if err != nil && !cmd.Flags().Changed("http") {
+		listener, err = new(net.ListenConfig).Listen(cmd.Context(), "tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		return nil, usage("--http: %w; choose another port, or --http \"\" for none", err)
+	}
+	return listener, nil
+}
+
+func closeListener(listener net.Listener) {
+	if listener != nil {
+		_ = listener.Close() // Forward may have closed it
+	}
+}
+
+// watch shows a run until it ends, and then fetches its model. advice says what Ctrl-C does.
+func (l launched) watch(ctx context.Context, listener net.Listener, advice string) error {
+	board, run := l.board, l.run
+	var forwarding sync.WaitGroup
+	defer forwarding.Wait()
+	serving, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if listener != nil {
+		board.say("dashboard", "http://%s", listener.Addr())
+		forwarding.Go(func() { l.Forward(serving, run, listener, board.answering) })
+	}
+	board.say("logs", "%s%c", filepath.Join(launcher.StateDir, "logs"), filepath.Separator)
+	board.say("note", "%s", advice)
+	views, err := l.Follow(ctx, run, board.show)
+	board.end(views)
+	switch {
+	case errors.Is(err, launcher.ErrFailed):
+		return exit{exitWorker, errors.New(printable(err.Error()))}
+	case errors.Is(err, launcher.ErrStopped):
+		return exit{exitFailed, errors.Join(err, errors.New(resumeAdvice()))}
+	case err != nil:
+		return err
+	}
+	return l.Fetch(ctx, run, views, "", "")
+}
+
+func resumeAdvice() string {
+	return "the command that started the run resumes it, and " + hint.Command("run", "fetch") + " exports its checkpoint"
+}

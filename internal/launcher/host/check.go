@@ -1,0 +1,121 @@
+package host
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	_ "embed" // the check in Python
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/internal/hint"
+)
+
+//go:embed check.py
+var checkSource string
+
+// checkTimeout allows for an interpreter on a slow network file system.
+const checkTimeout = 2 * time.Minute
+
+// A Report is the result of a check that has passed.
+type Report struct {
+	Found []string `json:"found"` // as in "Python 3.12.1" and "torch 2.9.0"
+	Notes []string `json:"notes"` // what may still fail
+}
+
+const venvAdvice = "name an environment that has it with --venv"
+
+func (s *server) check(ctx context.Context, script Script) (Report, error) {
+	if len(script.Command) == 0 {
+		return Report{}, errors.New("the command is empty")
+	}
+	if info, err := os.Stat(s.workDir()); err != nil || !info.IsDir() {
+		return Report{}, fmt.Errorf("it has no folder %s: create it there, or correct --folder", s.workDir())
+	}
+	env, gpu, err := s.environment(ctx, script)
+	if err != nil {
+		return Report{}, err
+	}
+	name := script.Command[0]
+	program, found := env.find(name, s.workDir())
+	if !found {
+		return Report{}, fmt.Errorf("it has no program %s in the PATH %s: install it there, or %s",
+			hint.Quote(name), env.get("PATH"), venvAdvice)
+	}
+	report := Report{Notes: []string{hint.Quote(name) + " is not Python, so the script's packages were not checked"}}
+	if python, args := s.interpreter(env, program, script.Command[1:]); python != "" {
+		if report, err = s.checkPython(ctx, env, python, args); err != nil {
+			return Report{}, err
+		}
+	}
+	if gpu != "" {
+		report.Found = append(report.Found, "GPU "+gpu)
+	}
+	return report, nil
+}
+
+// interpreter returns the Python that a program is or names in its first line, and the arguments that may name the
+// script. It returns "" for any other program.
+func (s *server) interpreter(env environment, program string, args []string) (string, []string) {
+	isPython := func(path string) bool { return strings.HasPrefix(filepath.Base(path), "python") }
+	if isPython(program) {
+		return program, args
+	}
+	file, err := os.Open(program)
+	if err != nil {
+		return "", nil
+	}
+	defer file.Close()
+	first, _ := bufio.NewReader(io.LimitReader(file, 1024)).ReadString('\n') // an error leaves no interpreter
+	line, ok := strings.CutPrefix(first, "#!")
+	if strings.HasSuffix(program, ".py") {
+		args = []string{program}
+	}
+	for word := range strings.FieldsSeq(line) {
+		if python, found := env.find(word, s.workDir()); ok && found && isPython(word) {
+			return python, args
+		}
+	}
+	return "", nil
+}
+
+func (s *server) checkPython(ctx context.Context, env environment, python string, args []string) (Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	var result struct {
+		Report
+		Missing []string `json:"missing"`
+		Error   string   `json:"error"`
+	}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, python, append([]string{"-"}, args...)...) //nolint:gosec // the user's command
+	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stderr = s.workDir(), env, strings.NewReader(checkSource), &stderr
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal([]byte(lastLines(string(out), 1)), &result)
+	}
+	switch {
+	case err != nil:
+		return Report{}, fmt.Errorf("%s does not work as Python 3.9 or later (%w: %s): install that there, or %s",
+			python, err, lastLines(stderr.String(), 1), venvAdvice)
+	case result.Error != "":
+		return Report{}, errors.New(result.Error)
+	case len(result.Missing) > 0:
+		return Report{}, fmt.Errorf("%s cannot import %s: install what is missing there, or %s",
+			python, strings.Join(result.Missing, ", "), venvAdvice)
+	}
+	return result.Report, nil
+}
+
+// lastLines returns at most n lines from the end of a text.
+func lastLines(text string, n int) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.Join(lines[max(0, len(lines)-n):], "\n")
+}

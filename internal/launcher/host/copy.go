@@ -1,0 +1,133 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/starling-ml/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/python"
+)
+
+// reserve is the space that must remain free after the copy, for the first checkpoints and the output.
+const reserve = 50e6
+
+func (s *server) listPath() string { return filepath.Join(s.place.Dir, "project.json") }
+
+// plan returns the indexes of the files whose content the host needs. It deletes the copies of files that the project
+// no longer has, and leaves the files that the script has written.
+func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
+	root, err := s.openCopy()
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	var before []project.File
+	_ = readJSON(s.listPath(), &before) // without the list, every file is copied
+	copied, wanted := byPath(before), byPath(files)
+	s.files, s.needed = files, []int{}
+	var size int64
+	for i, f := range files {
+		info, err := root.Lstat(f.Path)
+		if f.Mode.IsRegular() && (copied[f.Path] != f || err != nil || info.Size() != f.Size) {
+			s.needed, size = append(s.needed, i), size+f.Size
+		}
+	}
+	if free, known := freeSpace(s.place.Dir); known && free < size+reserve {
+		return nil, fmt.Errorf("its disk is full: %s has %s free, and the run needs at least %s: %s",
+			s.place.Dir, checkpoint.Size(free), checkpoint.Size(size+reserve), diskAdvice)
+	}
+	for _, f := range slices.Backward(before) {
+		if now, ok := wanted[f.Path]; !ok || now.Mode.Type() != f.Mode.Type() || now.Link != f.Link {
+			_ = root.Remove(f.Path) // a folder stays if the script has written to it
+		}
+	}
+	return s.needed, nil
+}
+
+func byPath(files []project.File) map[string]project.File {
+	index := make(map[string]project.File, len(files))
+	for _, f := range files {
+		index[f.Path] = f
+	}
+	return index
+}
+
+func (s *server) openCopy() (*os.Root, error) {
+	dir := filepath.Join(s.place.Dir, "project")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	return os.OpenRoot(dir)
+}
+
+// put writes the files of the last plan. After a failure it still reads all content, so that the client sees the reply.
+func (s *server) put() error {
+	content := &io.LimitedReader{R: s.in}
+	for _, i := range s.needed {
+		content.N += s.files[i].Size
+	}
+	err := s.writeCopy(content)
+	_, rest := io.Copy(io.Discard, content)
+	return errors.Join(err, rest)
+}
+
+func (s *server) writeCopy(content io.Reader) error {
+	root, err := s.openCopy()
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for i, f := range s.files {
+		_, needed := slices.BinarySearch(s.needed, i)
+		switch {
+		case f.Mode.IsDir():
+			err = root.MkdirAll(f.Path, 0o755)
+		case f.Link != "":
+			_ = root.Remove(f.Path) // Symlink reports what remains
+			err = root.Symlink(f.Link, f.Path)
+		case needed:
+			err = writeCopied(root, f, content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return writeJSON(s.listPath(), s.files)
+}
+
+func writeCopied(root *os.Root, f project.File, content io.Reader) error {
+	_ = root.Remove(f.Path) // it may be read-only; OpenFile reports what remains
+	file, err := root.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.Mode.Perm())
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(file, content, f.Size)
+	return errors.Join(err, file.Close())
+}
+
+// installPackage writes the Python package, and returns the folder for PYTHONPATH. It leaves equal files alone, so
+// that their cached bytecode stays valid.
+func (s *server) installPackage() (string, error) {
+	dir := filepath.Join(s.place.Dir, "python")
+	return dir, fs.WalkDir(python.Source, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		target := filepath.Join(dir, name)
+		if entry.IsDir() {
+			return os.MkdirAll(target, 0o700)
+		}
+		source, err := python.Source.ReadFile(name)
+		if present, _ := os.ReadFile(target); err != nil || present != nil && slices.Equal(present, source) {
+			return err
+		}
+		return os.WriteFile(target, source, 0o600)
+	})
+}

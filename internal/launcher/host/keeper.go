@@ -1,0 +1,163 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/starling-ml/starling/internal/subprocess"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+const (
+	// maxKills is how often the keeper starts an agent again that was killed within steadyAfter of its start.
+	maxKills    = 3
+	steadyAfter = 10 * time.Minute
+	// rejoinWithin is how long a returning peer looks for the others, which may have finished without it.
+	rejoinWithin = 10 * time.Minute
+	// saveGrace is the time that an agent has to save after its keeper was killed.
+	saveGrace = 10 * time.Minute
+	// exitNoPeer is the agent's exit code after --require-peers.
+	exitNoPeer = 3
+)
+
+// Keep runs the agent of a peer until it ends, and records how. It starts a killed agent again. If ctx ends, as when
+// the host shuts down, the agent saves and the peer counts as interrupted. With rejoin the peer returns to a run in
+// progress, and gives up if it finds no other peer.
+func Keep(ctx context.Context, folder string, rejoin bool) error {
+	dir := runDir(folder)
+	lock, err := Acquire(dir.path(lockFile), 2*time.Second) // a status request holds it for a moment
+	if errors.Is(err, checkpoint.ErrLocked) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = checkpoint.Unlock(lock) }()
+	var c command
+	if err := readJSON(dir.path(commandFile), &c); err != nil {
+		return err
+	}
+	r := dir.record()
+	if rejoin && r.Phase != Running {
+		dir.cancelBoot(ctx)
+		return nil
+	}
+	r = record{Phase: Running, Starts: r.Starts + 1, Rejoin: rejoin}
+	if err := writeJSON(dir.path(recordFile), r); err != nil {
+		return err
+	}
+	for kills := 0; r.Phase == Running && ctx.Err() == nil; {
+		began := time.Now()
+		r.Phase, err = dir.runAgent(ctx, c, (rejoin || kills > 0) && !c.Alone)
+		if time.Since(began) > steadyAfter {
+			kills = 0
+		}
+		if kills++; errors.Is(err, errKilled) && kills <= maxKills {
+			r.Phase, err = Running, nil
+			time.Sleep(time.Second) // its script is ending
+		}
+	}
+	if r.Phase == Running || r.Phase == Interrupted {
+		return nil // the record and the crontab stay, so that the peer starts again
+	}
+	if r.Ended = time.Now(); err != nil {
+		r.Error = err.Error()
+	}
+	dir.cancelBoot(context.WithoutCancel(ctx))
+	return writeJSON(dir.path(recordFile), r)
+}
+
+var errKilled = errors.New("the agent was killed repeatedly, perhaps for lack of memory")
+
+func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, error) {
+	if d.stopped() {
+		return Stopped, nil
+	}
+	cmd, closeFiles, err := d.agentCommand(c, rejoin)
+	if err != nil {
+		return Failed, err
+	}
+	defer closeFiles()
+	if err := cmd.Start(); err != nil {
+		return Failed, err
+	}
+	if release, err := subprocess.Guard(cmd, saveGrace); err == nil {
+		defer release()
+	}
+	exited := make(chan struct{})
+	go func() {
+		defer close(exited)
+		_ = cmd.Wait() // the result is in cmd.ProcessState
+	}()
+	for !d.stopped() && ctx.Err() == nil {
+		select {
+		case <-exited:
+			return d.outcome(cmd.ProcessState.ExitCode(), false)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	_ = subprocess.End(cmd, subprocess.Terminate) // it may have just exited
+	<-exited
+	return d.outcome(cmd.ProcessState.ExitCode(), true)
+}
+
+func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles func(), err error) {
+	program, err := os.Executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := errors.Join(remove(d.path(resultFile)), remove(d.addressPath())); err != nil {
+		return nil, nil, err
+	}
+	output, err := d.appendTo(outputFile)
+	if err != nil {
+		return nil, nil, err
+	}
+	printed, err := d.appendTo(printedFile)
+	if err != nil {
+		return nil, nil, errors.Join(err, output.Close())
+	}
+	both := io.MultiWriter(output, printed)
+	args := append([]string{"host", "agent", "--result", d.path(resultFile), "--log", d.path(outputFile)}, c.Flags...)
+	if rejoin {
+		args = append(args, "--require-peers", rejoinWithin.String())
+	}
+	cmd = exec.Command(program, slices.Concat(args, []string{"--"}, c.Script)...) //nolint:gosec,noctx // see runAgent
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.Dir, append(inherited(), c.Env...), both, both
+	cmd.WaitDelay = time.Second // a child of the script may keep the output open
+	subprocess.SetGroup(cmd, subprocess.NoSignal)
+	return cmd, func() { _, _ = output.Close(), printed.Close() }, nil
+}
+
+// outcome interprets the end of an agent. asked says that the keeper has told it to end.
+func (d runDir) outcome(code int, asked bool) (Phase, error) {
+	var result struct{ Reason string }
+	_ = readJSON(d.path(resultFile), &result) // an agent that fails at its start writes none
+	switch {
+	case code == 0 && result.Reason != "" && result.Reason != "stopped":
+		return Finished, nil
+	case d.stopped():
+		return Stopped, nil
+	case asked || code == 0 || code == 130:
+		return Interrupted, nil
+	case code < 0:
+		return Failed, errKilled
+	case code == exitNoPeer:
+		return Failed, errors.New("it has returned, but found no other peer: the run may have ended without it")
+	}
+	return Failed, fmt.Errorf("the agent has ended with code %d; its last lines:\n%s", code, lastLines(d.tail(), 12))
+}
+
+func (d runDir) stopped() bool {
+	_, err := os.Stat(d.path(stopFile))
+	return err == nil
+}
+
+// kept reports whether a keeper runs.
+func (d runDir) kept() bool { return Held(d.path(lockFile)) }

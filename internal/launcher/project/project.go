@@ -1,0 +1,201 @@
+// Package project selects the files of a project folder that starling run copies to its hosts.
+package project
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/git-pkgs/gitignore"
+
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// IgnoreFile is the name of the ignore file that only Starling reads. It overrides the .gitignore beside it.
+const IgnoreFile = ".starlingignore"
+
+// MaxFiles is the largest number of files in a project.
+const MaxFiles = 100_000
+
+// A File is a regular file, a folder or a symbolic link.
+type File struct {
+	Path     string      `json:"path"` // relative, with slashes
+	Mode     fs.FileMode `json:"mode"`
+	Size     int64       `json:"size,omitempty"`
+	Modified int64       `json:"modified,omitempty"` // in Unix nanoseconds
+	Link     string      `json:"link,omitempty"`
+}
+
+// A List is the result of Select.
+type List struct {
+	Files   []File   // each folder precedes its content
+	Bytes   int64    // the total size
+	Ignored []string // what ignore files exclude; a folder ends with a slash
+}
+
+// Count returns the number of files that are not folders.
+func (l *List) Count() (n int) {
+	for _, f := range l.Files {
+		if !f.Mode.IsDir() {
+			n++
+		}
+	}
+	return n
+}
+
+// never lists the names that no host needs.
+var never = []string{".git", ".hg", ".starling", "__pycache__", ".ipynb_checkpoints", ".DS_Store"}
+
+type selection struct {
+	List
+	root    string
+	prefix  string // the path of root in its Git repository
+	matcher *gitignore.Matcher
+	limit   int64
+	except  []string
+}
+
+// Select lists the files below root, except those that ignore files exclude, Python environments, and the relative
+// paths in except. It fails as soon as their size exceeds limit.
+func Select(ctx context.Context, root string, limit int64, except []string) (*List, error) {
+	root, err := filepath.EvalSymlinks(root)
+	if err != nil {
+		return nil, err
+	}
+	s := &selection{root: root, limit: limit, except: except}
+	s.readRepository()
+	if err := s.walk(ctx, "."); err != nil {
+		return nil, err
+	}
+	return &s.List, nil
+}
+
+// readRepository reads the ignore files above the project, if it is a part of a Git repository that Git tracks.
+func (s *selection) readRepository() {
+	s.matcher = gitignore.New("")
+	top := s.root
+	for !exists(filepath.Join(top, ".git")) {
+		if top == filepath.Dir(top) {
+			return
+		}
+		top = filepath.Dir(top)
+	}
+	matcher, prefix := gitignore.New(top), ""
+	for name := range strings.SplitSeq(filepath.ToSlash(s.root[len(top):]), "/") {
+		if prefix != "" {
+			matcher.AddFromFile(filepath.Join(top, prefix, ".gitignore"), prefix)
+		}
+		prefix = path.Join(prefix, name)
+	}
+	if prefix == "" || !matcher.MatchPath(prefix, true) {
+		s.matcher, s.prefix = matcher, prefix
+	}
+}
+
+func (s *selection) walk(ctx context.Context, dir string) error {
+	entries, err := os.ReadDir(filepath.Join(s.root, dir))
+	if err != nil {
+		return fmt.Errorf("%w: list it in %s, or make it readable", err, IgnoreFile)
+	}
+	scope := path.Join(s.prefix, dir)
+	if scope == "." {
+		scope = ""
+	}
+	for _, name := range []string{".gitignore", IgnoreFile} {
+		s.matcher.AddFromFile(filepath.Join(s.root, dir, name), scope)
+	}
+	for _, entry := range entries {
+		if err := cmp.Or(ctx.Err(), s.visit(ctx, path.Join(dir, entry.Name()), entry.IsDir())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
+	full := filepath.Join(s.root, name)
+	switch {
+	case slices.Contains(never, path.Base(name)), slices.Contains(s.except, name):
+		return nil
+	case isDir && (exists(filepath.Join(full, "pyvenv.cfg")) || exists(filepath.Join(full, "conda-meta"))):
+		return nil // an environment holds this machine's paths
+	case s.matcher.MatchPath(path.Join(s.prefix, name), isDir):
+		if isDir {
+			name += "/"
+		}
+		s.Ignored = append(s.Ignored, name)
+		return nil
+	case !utf8.ValidString(name):
+		return fmt.Errorf("the name %q is not UTF-8: rename the file, or list it in %s", name, IgnoreFile)
+	}
+	file, err := s.describe(name)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && file.Mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 {
+		return nil // it has just been deleted, or is a socket, a pipe or a device
+	}
+	if err != nil {
+		return err
+	}
+	s.Files, s.Bytes = append(s.Files, file), s.Bytes+file.Size
+	if err := s.checkLimits(); err != nil || !isDir {
+		return err
+	}
+	return s.walk(ctx, name)
+}
+
+// describe returns a link to a file as that file, so that the copy works on a host without the target. A link to a
+// folder stays a link, because the folder may be large or contain the link.
+func (s *selection) describe(name string) (File, error) {
+	full := filepath.Join(s.root, name)
+	info, err := os.Lstat(full)
+	if err != nil {
+		return File{}, err
+	}
+	file := File{Path: name}
+	if info.Mode()&fs.ModeSymlink != 0 {
+		if target, err := os.Stat(full); err == nil && target.Mode().IsRegular() {
+			info = target
+		} else if file.Link, err = os.Readlink(full); err != nil {
+			return File{}, err
+		}
+	}
+	if file.Mode = info.Mode() & (fs.ModeType | fs.ModePerm); file.Mode.IsRegular() {
+		file.Size, file.Modified = info.Size(), info.ModTime().UnixNano()
+	}
+	return file, nil
+}
+
+func (s *selection) checkLimits() error {
+	if s.Bytes <= s.limit && len(s.Files) <= MaxFiles {
+		return nil
+	}
+	problem, next := fmt.Sprintf("more than %d files", MaxFiles), ""
+	weight := func(File) int64 { return 1 }
+	if s.Bytes > s.limit {
+		problem, next = "more than "+checkpoint.Size(s.limit), ", or raise --max-size"
+		weight = func(f File) int64 { return f.Size }
+	}
+	weights := map[string]int64{}
+	for _, f := range s.Files {
+		top, _, _ := strings.Cut(f.Path, "/")
+		weights[top] += weight(f)
+	}
+	largest := slices.MaxFunc(slices.Sorted(maps.Keys(weights)), func(a, b string) int {
+		return cmp.Compare(weights[a], weights[b])
+	})
+	return fmt.Errorf("the project folder %s holds %s, mostly in %q: list that in %s%s. If the hosts have the "+
+		"project already, name its folder there with --folder", s.root, problem, largest, IgnoreFile, next)
+}
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
+}

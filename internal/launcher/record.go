@@ -1,0 +1,200 @@
+// Package launcher starts a private run on several hosts, follows it and fetches its model. Start at Launcher.Start
+// and Launcher.Follow.
+//
+// The launcher is not a member of the run, and no peer depends on it. It keeps a record of the run in the project
+// folder, from which any later command finds the hosts. Package host does the work on each of them.
+package launcher
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// StateDir is the launcher's folder in a project, and the default folder in the home directory of a host.
+const StateDir = ".starling"
+
+// recordVersion is the version of the record's format.
+const recordVersion = 1
+
+// A Launcher manages the run of one project folder.
+type Launcher struct {
+	Root string // the absolute path of the project folder
+	// Say prints a line for the user. It must be safe for concurrent use.
+	Say func(label, format string, args ...any)
+	// CheckOutput may refuse to write the named files of a model into a folder.
+	CheckOutput func(dir string, names []string) error
+}
+
+// Settings are what the user asks for.
+type Settings struct {
+	Command   []string `json:"command"`
+	Env       []string `json:"env,omitempty"` // NAME=VALUE
+	Set       []string `json:"set,omitempty"` // settings of every agent
+	Output    string   `json:"output,omitempty"`
+	SSHConfig string   `json:"ssh_config,omitempty"`
+	Agents    []string `json:"agents,omitempty"` // programs for hosts of other systems
+	MaxSize   int64    `json:"max_size"`         // of the project folder
+	NoBoot    bool     `json:"no_boot,omitempty"`
+	Peers     []Peer   `json:"peers"`
+}
+
+// A Run is the record of a project's latest run.
+type Run struct {
+	V       int    `json:"v"`
+	Project string `json:"project"` // names the project's folder on the hosts
+	Name    string `json:"name"`
+	Key     string `json:"key"`
+	Settings
+
+	Loopback bool     `json:"loopback,omitempty"` // all peers are on the launcher's machine
+	Stopped  bool     `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
+	Ended    bool     `json:"ended,omitempty"`    // its model was fetched, or it ended without training
+	Written  []string `json:"written,omitempty"`  // the models that it has exported, which it may replace
+
+	steps uint64 // the most that a peer had saved when this process started the run
+}
+
+// A Peer is one agent of a run.
+type Peer struct {
+	Name string `json:"name"`
+	Host
+	Index int `json:"index"` // among the peers of its host
+
+	Program  string        `json:"program,omitempty"` // the agent's path on a host that ssh reaches
+	Endpoint host.Endpoint `json:"endpoint,omitzero"`
+}
+
+// place returns where a peer lives. Its folder has its name, so hosts may share a file system.
+func (r *Run) place(p Peer) host.Place {
+	project := r.Project
+	if p.local() && p.Dir == "" {
+		project = "peers"
+	}
+	return host.Place{Dir: path.Join(p.dir(), project, p.Name), Run: r.Name, Folder: p.Folder, Venv: p.Venv}
+}
+
+// find returns the index of the peer that has the same folder as p, or -1.
+func (r *Run) find(p Peer) int {
+	for i, own := range r.Peers {
+		if own.Name == p.Name && own.Destination == p.Destination && own.Dir == p.Dir {
+			return i
+		}
+	}
+	return -1
+}
+
+// Peer returns the peer with a name.
+func (r *Run) Peer(name string) (Peer, error) { return findPeer(r.Peers, name) }
+
+// ErrNoRun is wrapped by the error for a folder in which no run has started.
+var ErrNoRun = errors.New("no run has started in this folder")
+
+func (l *Launcher) path(names ...string) string {
+	return filepath.Join(append([]string{l.Root, StateDir}, names...)...)
+}
+
+// LogPath returns the file that receives a peer's output.
+func (l *Launcher) LogPath(peer string) string { return l.path("logs", peer+".log") }
+
+// Load reads the record.
+func (l *Launcher) Load() (*Run, error) {
+	name := l.path("run.json")
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: change to the project folder, or see %s", ErrNoRun, hint.Command("run", "--help"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := &Run{}
+	switch err := json.Unmarshal(text, r); {
+	case r.V > recordVersion:
+		return nil, fmt.Errorf("%s has version %d, which this program cannot read: upgrade starling", name, r.V)
+	case err != nil || r.check() != nil:
+		return nil, fmt.Errorf("%s is damaged (%w): restore it, or delete it to start a new run", name,
+			cmp.Or(err, r.check()))
+	}
+	return r, nil
+}
+
+func (r *Run) check() error {
+	if len(r.Peers) == 0 || len(r.Command) == 0 {
+		return errors.New("it has no peers or no command")
+	}
+	names := []string{r.Project, r.Name}
+	for _, p := range r.Peers {
+		names = append(names, p.Name)
+	}
+	for _, name := range names {
+		if name != plainName(name) {
+			return fmt.Errorf("%q is not a name", name)
+		}
+	}
+	return nil
+}
+
+// save writes the record, which holds the run key and the values of variables, for its owner alone.
+func (l *Launcher) save(r *Run) error {
+	return disk.Replace(l.path("run.json"), func(file *os.File) error {
+		_ = file.Chmod(0o600) // some file systems have no modes; the folder is private too
+		encoder := json.NewEncoder(file)
+		encoder.SetIndent("", "  ")
+		return errors.Join(encoder.Encode(r), disk.Sync(file))
+	})
+}
+
+// lock excludes other commands that change the record.
+func (l *Launcher) lock() (unlock func(), err error) {
+	if err := os.MkdirAll(l.path("logs"), 0o700); err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(l.path(".gitignore"), []byte("*\n"), 0o600); err != nil {
+		return nil, err
+	}
+	file, err := host.Acquire(l.path("lock"), lockPatience)
+	if errors.Is(err, checkpoint.ErrLocked) {
+		return nil, errors.New("another command is starting peers for this folder: wait for it, or interrupt it")
+	}
+	if err != nil {
+		return func() {}, nil //nolint:nilerr // a file system without locks leaves this to the user
+	}
+	return func() { _ = checkpoint.Unlock(file) }, nil
+}
+
+// update changes r and its record, unless a new run has replaced that.
+func (l *Launcher) update(r *Run, change func(*Run)) error {
+	change(r)
+	unlock, err := l.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	stored, err := l.Load()
+	if err != nil || stored.Name != r.Name {
+		return err
+	}
+	change(stored)
+	return l.save(stored)
+}
+
+// uniqueName returns the project's name with a random ending.
+func (l *Launcher) uniqueName() string {
+	name := plainName(filepath.Base(l.Root))
+	return name[:min(len(name), 24)] + "-" + strings.ToLower(rand.Text()[:6])
+}
+
+// starting reports whether another command holds the lock.
+func (l *Launcher) starting() bool { return host.Held(l.path("lock")) }

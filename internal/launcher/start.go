@@ -1,0 +1,312 @@
+package launcher
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// lockPatience is how long a command waits for another one to release the record.
+const lockPatience = 5 * time.Second
+
+// An Intent says how a start relates to the folder's last run.
+type Intent int
+
+// The intents.
+const (
+	Auto   Intent = iota // resume if the command is the same
+	Resume               // resume with another command
+	Fresh                // begin a new run
+)
+
+// Start starts the peers that are not running, after it has checked all hosts. If it fails, it has started none.
+func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) (*Run, error) {
+	unlock, err := l.lock()
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	last, err := l.Load()
+	if err != nil && (!errors.Is(err, ErrNoRun) || intent == Resume) {
+		return nil, err
+	}
+	r, err := l.plan(last, settings, intent)
+	if err != nil {
+		return nil, err
+	}
+	s := &startup{Launcher: l, run: r, last: last}
+	defer s.close()
+	for _, step := range []func(context.Context) error{s.selectFiles, s.connect, s.retire, s.check, s.link, s.start} {
+		if err := step(ctx); err != nil {
+			if ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// plan returns the record of the run to start.
+func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, error) {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // it cannot fail
+	r := &Run{V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key)}
+	r.Settings, r.Peers = settings, slices.Clone(settings.Peers)
+	if last == nil {
+		return r, r.checkSettings()
+	}
+	r.Project = last.Project
+	fresh := "--fresh begins a new run"
+	switch shares := slices.ContainsFunc(r.Peers, func(p Peer) bool { return last.find(p) >= 0 }); {
+	case intent == Fresh, intent == Auto && last.Ended && (!shares || !slices.Equal(last.Command, r.Command)):
+		return r, r.checkSettings()
+	case !shares:
+		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: name one of them too; %s",
+			last.Name, last.Peers[0].Name, fresh)
+	case intent == Auto && !slices.Equal(last.Command, r.Command):
+		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+
+			"one; %s", last.Name, strings.TrimPrefix(hint.WithScript("", last.Command), " -- "), fresh)
+	}
+	r.Name, r.Key, r.Written = last.Name, last.Key, last.Written
+	for i, p := range r.Peers {
+		if at := last.find(p); at >= 0 {
+			r.Peers[i].Program, r.Peers[i].Endpoint = last.Peers[at].Program, last.Peers[at].Endpoint
+		}
+	}
+	return r, r.checkSettings()
+}
+
+// A startup holds the state of Start.
+type startup struct {
+	*Launcher
+	run, last *Run // last is nil for the first run in a folder
+	files     *project.List
+	all       []*member
+	idle      []*member // those to start
+}
+
+// A member is a peer during a startup.
+type member struct {
+	*Peer
+	*session // nil if its host does not answer
+	status   host.Status
+	err      error
+}
+
+func (s *startup) resumes() bool { return s.last != nil && s.last.Name == s.run.Name }
+
+func (s *startup) close() {
+	_ = each(s.all, func(m *member) error {
+		if m.session != nil {
+			m.close()
+		}
+		return nil
+	})
+}
+
+// eachIdle calls f for all peers to start, and names the peers in its errors.
+func (s *startup) eachIdle(f func(*member) error) error {
+	return each(s.idle, func(m *member) error { return named(m.Name, m.cause(f(m))) })
+}
+
+func (s *startup) selectFiles(ctx context.Context) (err error) {
+	if err := s.checkOutput(s.run); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" }) {
+		return nil
+	}
+	s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, s.outputs(s.run))
+	return err
+}
+
+// connect opens a session for every peer, and finds those to start. Only a run in progress tolerates a dead host.
+func (s *startup) connect(ctx context.Context) error {
+	byHost := map[[2]string][]*member{}
+	for i := range s.run.Peers {
+		m := &member{Peer: &s.run.Peers[i]}
+		key := [2]string{m.Destination, m.Dir}
+		s.all, byHost[key] = append(s.all, m), append(byHost[key], m)
+	}
+	have, err := findAgents(s.run.Agents)
+	if err != nil {
+		return err
+	}
+	_ = each(s.all, func(m *member) error {
+		if group := byHost[[2]string{m.Destination, m.Dir}]; group[0] == m {
+			s.connectHost(ctx, group, have)
+		}
+		return nil
+	})
+	running, finished := s.any(host.Running), s.any(host.Finished) && !s.last.Ended && !s.last.Stopped
+	var errs []error
+	for _, m := range s.all {
+		s.run.steps = max(s.run.steps, m.status.Saved.Steps)
+		switch {
+		case m.err != nil && (m.Endpoint.ID == "" || !running && !finished):
+			errs = append(errs, named(m.Name, m.err))
+		case m.err != nil, m.status.Phase == host.Running:
+		case finished && (!running || m.status.Phase == host.Finished): // its model waits to be fetched
+		default:
+			s.idle = append(s.idle, m)
+		}
+	}
+	if len(s.idle) < len(s.all) {
+		s.run.steps = 0
+	}
+	return errors.Join(errs...)
+}
+
+func (s *startup) any(phase host.Phase) bool {
+	return s.resumes() && slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase == phase })
+}
+
+// connectHost connects the peers of one host in turn, because sshd limits concurrent logins.
+func (s *startup) connectHost(ctx context.Context, group []*member, have agents) {
+	var program string
+	var err error
+	if !group[0].local() {
+		program, err = s.install(ctx, s.run, group[0].Host, have)
+	}
+	for _, m := range group {
+		if m.err = err; err != nil {
+			continue
+		}
+		m.Program = program
+		if m.session, m.err = s.Launcher.connect(ctx, s.run, *m.Peer); m.err == nil {
+			m.status, m.err = m.Status(host.Offsets{Output: -1, Printed: -1})
+			m.err = m.cause(m.err)
+		}
+	}
+}
+
+// retire stops the peers of the last run that are not part of this one.
+func (s *startup) retire(ctx context.Context) error {
+	if s.last == nil || s.last.Ended {
+		return nil
+	}
+	gone := slices.DeleteFunc(slices.Clone(s.last.Peers), func(p Peer) bool { return s.resumes() && s.run.find(p) >= 0 })
+	if err := s.stopPeers(ctx, s.last, gone); err != nil && ctx.Err() == nil {
+		s.Say("warning", "a peer of run %s could not be stopped: %v", s.last.Name, err)
+	}
+	return ctx.Err()
+}
+
+func (s *startup) script(m *member) host.Script {
+	script := host.Script{Command: s.run.Command, Env: s.run.Env, Slow: m.Slow, Index: m.Index}
+	for _, p := range s.run.Peers {
+		if p.Destination == m.Destination {
+			script.Of++
+		}
+	}
+	return script
+}
+
+// check copies the project to the peers, and checks that they can run the script.
+func (s *startup) check(context.Context) error {
+	if s.files != nil && len(s.idle) > 0 {
+		text := fmt.Sprintf("%d files, %s", s.files.Count(), checkpoint.Size(s.files.Bytes))
+		if s.files.Count() == 1 {
+			text = strings.Replace(text, "files", "file", 1)
+		}
+		if ignored := s.files.Ignored; len(ignored) > 0 {
+			text += "; ignore files leave out " + abridge(ignored)
+		}
+		s.Say("project", "%s", text)
+	}
+	reports := make([]host.Report, len(s.idle))
+	err := s.eachIdle(func(m *member) (err error) {
+		if m.Folder == "" {
+			if _, err := m.Copy(s.Root, s.files.Files); err != nil {
+				return err
+			}
+		}
+		reports[slices.Index(s.idle, m)], err = m.Check(s.script(m))
+		return err
+	})
+	said := map[string]bool{}
+	for i, report := range reports {
+		if len(report.Found) > 0 {
+			s.Say("checked", "%s: %s", s.idle[i].Name, strings.Join(report.Found, ", "))
+		}
+		for _, note := range report.Notes {
+			if !said[note] {
+				said[note] = true
+				s.Say("warning", "%s: %s", s.idle[i].Name, note)
+			}
+		}
+	}
+	return err
+}
+
+// abridge lists the first few of some names.
+func abridge(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}
+
+// start records the run before it starts a peer, so that no peer runs without a record.
+func (s *startup) start(ctx context.Context) error {
+	if !s.resumes() {
+		if err := errors.Join(os.RemoveAll(s.path("logs")), os.Mkdir(s.path("logs"), 0o700)); err != nil {
+			return err
+		}
+	}
+	if err := s.save(s.run); err != nil {
+		return err
+	}
+	here := host.ThisMachine()
+	err := s.eachIdle(func(m *member) error {
+		started, err := m.Start(host.Job{
+			Script: s.script(m), Config: s.run.config(*m.Peer), Set: s.run.Set, RunKey: s.run.Key,
+			AtBoot: !s.run.NoBoot && m.machine != here, Alone: len(s.all) == 1,
+		})
+		if started.NoBoot != "" {
+			s.Say("note", "%s: %s, so after a reboot it waits for %s", m.Name, started.NoBoot,
+				hint.Command("run", "attach"))
+		}
+		return err
+	})
+	if err != nil {
+		var peers []Peer
+		for _, m := range s.idle {
+			peers = append(peers, *m.Peer)
+		}
+		_ = s.stopPeers(context.WithoutCancel(ctx), s.run, peers) // err names the hosts that fail
+		s.run.Ended = !s.resumes()
+		return errors.Join(err, s.save(s.run))
+	}
+	s.announce()
+	return nil
+}
+
+func (s *startup) announce() {
+	var names []string
+	for _, m := range s.idle {
+		names = append(names, m.Name)
+	}
+	switch {
+	case len(s.idle) == 0:
+		s.Say("attached", "to run %s, whose peers keep the files and settings of their start", s.run.Name)
+	case len(s.idle) < len(s.all):
+		s.Say("started", "%s in run %s", abridge(names), s.run.Name)
+	case s.resumes() && s.run.steps > 0:
+		s.Say("resumed", "run %s on %s", s.run.Name, abridge(names))
+	default:
+		s.Say("started", "run %s on %s", s.run.Name, abridge(names))
+	}
+}

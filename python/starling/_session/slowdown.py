@@ -1,0 +1,22 @@
+"""Makes a peer behave like one on a slower machine, for starling run --slow."""
+
+from __future__ import annotations
+
+import os
+import time
+
+
+class Slowdown:
+    """Stretches the script's time between two turns of the agent by the factor in STARLING_SLOWDOWN."""
+
+    def __init__(self) -> None:
+        self._extra = float(os.environ.get("STARLING_SLOWDOWN") or 1) - 1
+        self._began: float | None = None
+
+    def begin_step(self) -> None:
+        self._began = time.perf_counter()
+
+    def end_step(self) -> None:
+        began, self._began = self._began, None
+        if began is not None and self._extra > 0:
+            time.sleep((time.perf_counter() - began) * self._extra)
