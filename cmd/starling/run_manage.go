@@ -97,8 +97,7 @@ func newRunAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add [HOST...]", Short: "add hosts to this folder's run", Args: arguments(0, launcher.MaxPeers),
 		Long: "Checks the hosts and starts their peers, which fetch the model from the others.\n" +
-			"It also starts the run's other peers that are not running. To keep the new hosts\n" +
-			"when you resume the run, add them to its --hosts.",
+			"It also starts the run's other peers that are not running.",
 		Example: "  starling run add gpu3\n  starling run add --peers 1",
 	}
 	flags.add(cmd)

@@ -36,7 +36,7 @@ func (r *Run) config(p Peer) string {
 	if p.Link != "" {
 		network["upload_limit"], network["download_limit"] = p.Link, p.Link
 	}
-	text, _ := json.MarshalIndent(section{ // all values have plain types
+	text, _ := json.MarshalIndent(section{ //nolint:errchkjson // all values have plain types
 		"version": 1, "run": r.Name, "name": p.Name, "network": network,
 		"identity":   section{"key_file": host.IdentityFile},
 		"access":     section{"key_file": host.RunKeyFile},
@@ -62,9 +62,14 @@ func (r *Run) checkSettings() error {
 		}
 	}
 	for _, p := range r.Peers {
+		sources := settings.Sources{Set: r.Set}
+		if p.Link != "" { // so that an error names the option, and not a file that the user has never seen
+			sources.Overrides = []settings.Override{{Origin: "link of " + p.Name, Path: "network.upload_limit", Value: p.Link}}
+		}
+		p.Link = ""
 		alone := &Run{Name: r.Name, Settings: Settings{Peers: []Peer{p}}}
-		file := settings.File{Name: p.Name, Text: []byte(alone.config(p))}
-		if _, _, err := config.Load(settings.Sources{Files: []settings.File{file}, Set: r.Set}); err != nil {
+		sources.Files = []settings.File{{Name: p.Name, Text: []byte(alone.config(p))}}
+		if _, _, err := config.Load(sources); err != nil {
 			return err
 		}
 	}

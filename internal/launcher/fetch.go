@@ -20,7 +20,7 @@ import (
 func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 	views := make([]View, len(peers))
 	_ = each(peers, func(p Peer) error {
-		v := &views[slices.IndexFunc(peers, func(other Peer) bool { return other.Name == p.Name })]
+		v := &views[slices.Index(names(peers), p.Name)]
 		v.Peer, v.Seen = p, true
 		v.Err = l.with(ctx, r, p, func(s *session) (err error) {
 			v.Status, err = s.Status(host.Offsets{Output: -1, Printed: -1})
@@ -106,8 +106,8 @@ func (l *Launcher) noModel(r *Run, views []View) error {
 	if count(views, host.Finished) == 0 {
 		return errors.Join(append(errs, errors.New("no peer that answers has saved a checkpoint yet"))...)
 	}
-	return errors.Join(errors.New("the script has ended without a training step in the run, so there is no model: "+
-		"wrap its optimizer with starling.wrap, or add the callback (docs/TUTORIAL.md)"),
+	return errors.Join(errors.New("the script has ended without a training step, so there is no model: "+
+		hint.Command("run", "logs")+" prints its output"),
 		l.update(r, func(r *Run) { r.Ended = true }))
 }
 

@@ -139,15 +139,15 @@ func over(views []View, stopped bool) bool {
 	})
 }
 
-// tooLate reports whether a peer has returned and trains alone.
+// tooLate reports whether a peer is alone, and has either returned or not yet begun.
 func (v View) tooLate() bool {
-	if !v.Returned || v.State == nil || v.State.Progress != nil && v.State.Progress.Done() {
+	if v.State == nil || v.State.Progress != nil && v.State.Progress.Done() {
 		return false
 	}
-	return len(v.State.Peers) <= 1
+	return len(v.State.Peers) <= 1 && (v.Returned || v.State.Step == 0)
 }
 
-// conclude stops the peers that have returned too late, and returns the error of a run without a final model.
+// conclude stops the peers that have come too late, and returns the error of a run without a final model.
 func (l *Launcher) conclude(ctx context.Context, r *Run, views []View, stopped bool) error {
 	switch {
 	case count(views, host.Finished) > 0:
@@ -254,7 +254,7 @@ func (w *watcher) update(status host.Status, first bool) (rejoin, stop bool) {
 	return false, w.run.Stopped && !w.starting() && (status.Phase == host.Running || status.Phase == host.Interrupted)
 }
 
-// print shows the output of the first running script, and each warning of an agent once.
+// print shows the output and the result of the first running peer, and each warning of an agent once.
 func (w *watcher) print(status host.Status) {
 	name := w.view.Peer.Name
 	shown := w.views[max(0, slices.IndexFunc(w.views, func(v *View) bool {
@@ -266,6 +266,9 @@ func (w *watcher) print(status host.Status) {
 		}
 	}
 	for _, line := range w.output.add(status.Output) {
+		if text, ok := strings.CutPrefix(line, "result     "); ok && shown == w.view {
+			w.Say("result", "%s", text)
+		}
 		text, begins := strings.CutPrefix(line, "warning    ")
 		if begins {
 			w.inWarning, w.warnings[text] = !w.warnings[text], true

@@ -172,7 +172,7 @@ func AddPeers(peers []Peer, hosts []Host) ([]Peer, error) {
 			return nil, fmt.Errorf("%q is not a host: give a destination of ssh, such as gpu1 or ada@192.0.2.7", h.Destination)
 		}
 		for i := range max(h.Count, 1) {
-			p := Peer{Host: h, Index: counts[h.Destination]}
+			p := Peer{Host: h, Index: counts[h.Destination], Added: first > 0}
 			if counts[h.Destination]++; p.Port != 0 {
 				p.Port += i
 			}
@@ -211,15 +211,18 @@ func plainName(text string) string {
 	return cmp.Or(strings.Trim(name[:min(len(name), 48)], ".-"), "unnamed")
 }
 
-func findPeer(peers []Peer, name string) (Peer, error) {
-	var names []string
+func names(peers []Peer) (all []string) {
 	for _, p := range peers {
-		if p.Name == name {
-			return p, nil
-		}
-		names = append(names, p.Name)
+		all = append(all, p.Name)
 	}
-	return Peer{}, fmt.Errorf("the run has no peer %q: its peers are %s", name, strings.Join(names, ", "))
+	return all
+}
+
+func findPeer(peers []Peer, name string) (Peer, error) {
+	if i := slices.Index(names(peers), name); i >= 0 {
+		return peers[i], nil
+	}
+	return Peer{}, fmt.Errorf("the run has no peer %q: its peers are %s", name, strings.Join(names(peers), ", "))
 }
 
 // SetPeerOption sets an option from PEER=VALUE, or from VALUE for all peers.

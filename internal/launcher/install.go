@@ -3,9 +3,12 @@ package launcher
 // This file puts an agent of the launcher's version on a host.
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"debug/buildinfo"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +16,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/starling-ml/starling/internal/build"
 )
@@ -24,10 +28,9 @@ const probeScript = `cd; IFS= read -r dir; IFS= read -r venv; echo; echo "starli
 	`for own in "$venv/bin/starling" "$(command -v starling)" .local/bin/starling; do ` +
 	`[ -x "$own" ] && echo "starling-own $own" && echo "starling-version $("$own" --version)" && break; done; true`
 
-// uploadScript reads a folder and a size, and stores the rest of its input there as the agent.
-const uploadScript = `cd; IFS= read -r dir; read -r size; umask 077; mkdir -p "$dir" && ` +
-	`part=$(mktemp "$dir/part.XXXXXX") && cat > "$part" && [ $(wc -c < "$part") -eq "$size" ] && ` +
-	`chmod 700 "$part" && mv -f "$part" "$dir/starling" && exit; rm -f "$part"; exit 1`
+// uploadScript reads a folder, and stores the rest of its input there as the agent. gzip detects a truncated copy.
+const uploadScript = `cd; IFS= read -r dir; umask 077; mkdir -p "$dir" && part=$(mktemp "$dir/part.XXXXXX") && ` +
+	`gzip -dc > "$part" && chmod 700 "$part" && mv -f "$part" "$dir/starling" && exit; rm -f "$part"; exit 1`
 
 // systems translates the words of uname.
 var systems = strings.NewReplacer(
@@ -36,7 +39,10 @@ var systems = strings.NewReplacer(
 // agents maps a system, such as linux/amd64, to a program on this machine.
 type agents map[string]agent
 
-type agent struct{ file, hash string }
+type agent struct {
+	hash       string
+	compressed func() ([]byte, error) // computed once for all hosts
+}
 
 // findAgents returns this program and the given ones, which take precedence.
 func findAgents(files []string) (agents, error) {
@@ -56,7 +62,7 @@ func findAgents(files []string) (agents, error) {
 		if err != nil {
 			return nil, err
 		}
-		found[system] = agent{file, hash}
+		found[system] = agent{hash, sync.OnceValues(func() ([]byte, error) { return compress(file) })}
 	}
 	return found, nil
 }
@@ -118,7 +124,7 @@ func (l *Launcher) install(ctx context.Context, r *Run, h Host, have agents) (st
 			return program, nil
 		}
 		l.Say("copying", "the agent to %s", h.Destination)
-		return program, r.upload(ctx, h.Destination, a.file, program)
+		return program, r.upload(ctx, h.Destination, a, program)
 	}
 	own, version := strings.Join(found["starling-own"], ""), strings.Join(found["starling-version"], "")
 	if own != "" && slices.Contains(strings.Fields(version), build.Version) {
@@ -135,18 +141,26 @@ func (l *Launcher) install(ctx context.Context, r *Run, h Host, have agents) (st
 		problem, build.Version)
 }
 
-func (r *Run) upload(ctx context.Context, destination, from, to string) error {
-	file, err := os.Open(from)
+func compress(name string) ([]byte, error) {
+	file, err := os.Open(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer file.Close()
-	info, err := file.Stat()
+	var compressed bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&compressed, gzip.BestSpeed) // the level is valid
+	_, err = io.Copy(w, file)
+	err = errors.Join(err, w.Close())
+	return compressed.Bytes(), err
+}
+
+func (r *Run) upload(ctx context.Context, destination string, a agent, program string) error {
+	content, err := a.compressed()
 	if err != nil {
 		return err
 	}
-	cmd := r.ssh(ctx, destination, uploadScript, "-C")
-	cmd.Stdin = io.MultiReader(strings.NewReader(fmt.Sprintf("%s\n%d\n", path.Dir(to), info.Size())), file)
+	cmd := r.ssh(ctx, destination, uploadScript)
+	cmd.Stdin = io.MultiReader(strings.NewReader(strings.TrimSuffix(program, "/starling")+"\n"), bytes.NewReader(content))
 	if err := cmd.Run(); err != nil {
 		return r.explain(cmd, destination, err)
 	}

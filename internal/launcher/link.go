@@ -17,7 +17,7 @@ const maxAddresses = 4
 
 func (s *startup) link(ctx context.Context) error {
 	here := host.ThisMachine()
-	s.run.Loopback = !slices.ContainsFunc(s.all, func(m *member) bool { return m.session == nil || m.machine != here })
+	s.run.Loopback = !slices.ContainsFunc(s.all, func(m *member) bool { return m.err == nil && m.machine != here })
 	switch inProgress := len(s.idle) < len(s.all); {
 	case inProgress && !s.last.Loopback:
 		s.run.Loopback = false

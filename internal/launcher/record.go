@@ -71,7 +71,8 @@ type Run struct {
 type Peer struct {
 	Name string `json:"name"`
 	Host
-	Index int `json:"index"` // among the peers of its host
+	Index int  `json:"index"`           // among the peers of its host
+	Added bool `json:"added,omitempty"` // by starling run add, so the run's command does not name it
 
 	Program  string        `json:"program,omitempty"` // the agent's path on a host that ssh reaches
 	Endpoint host.Endpoint `json:"endpoint,omitzero"`
@@ -134,11 +135,7 @@ func (r *Run) check() error {
 	if len(r.Peers) == 0 || len(r.Command) == 0 {
 		return errors.New("it has no peers or no command")
 	}
-	names := []string{r.Project, r.Name}
-	for _, p := range r.Peers {
-		names = append(names, p.Name)
-	}
-	for _, name := range names {
+	for _, name := range append(names(r.Peers), r.Project, r.Name) {
 		if name != plainName(name) {
 			return fmt.Errorf("%q is not a name", name)
 		}

@@ -2,6 +2,7 @@ package launcher
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -23,8 +24,8 @@ const answerTimeout = time.Minute
 
 // ssh returns the command that runs a script of sh on a host. The script is a constant without single quotes, so that
 // any login shell passes it on unchanged, and it reads its values from standard input.
-func (r *Run) ssh(ctx context.Context, destination, script string, options ...string) *exec.Cmd {
-	return r.sshCommand(ctx, append(options, "--", destination, "exec sh -c '"+script+"'")...)
+func (r *Run) ssh(ctx context.Context, destination, script string) *exec.Cmd {
+	return r.sshCommand(ctx, "--", destination, "exec sh -c '"+script+"'")
 }
 
 func (r *Run) sshCommand(ctx context.Context, args ...string) *exec.Cmd {
@@ -81,11 +82,14 @@ var failures = []struct{ text, problem, next string }{
 	{"Read-only file system", "the agent cannot be written there", "choose another folder with --dir"},
 }
 
+// sshFailed is the exit code of ssh for a failure of its own.
+const sshFailed = 255
+
 // explain returns the error of a command that has ended without its answer.
 func (r *Run) explain(cmd *exec.Cmd, destination string, cause error) error {
 	stderr := fmt.Sprint(cmd.Stderr)
 	if stderr != "" {
-		cause = fmt.Errorf("%s", strings.TrimSpace(stderr[strings.LastIndex(stderr, "\n")+1:]))
+		cause = errors.New(strings.TrimSpace(stderr[strings.LastIndex(stderr, "\n")+1:]))
 	}
 	if destination == Local {
 		return cause
@@ -105,6 +109,9 @@ func (r *Run) explain(cmd *exec.Cmd, destination string, cause error) error {
 		if strings.Contains(stderr, f.text) {
 			return fmt.Errorf("%s (%w): %s", f.problem, cause, strings.Replace(f.next, "SSH", login, 1))
 		}
+	}
+	if code := cmd.ProcessState.ExitCode(); code > 0 && code != sshFailed {
+		return fmt.Errorf("a command has failed there (%w): check that %s gives a shell on Linux or macOS", cause, login)
 	}
 	return fmt.Errorf("it does not answer (%w): check that it is running, and that %s works", cause, login)
 }

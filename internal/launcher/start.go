@@ -2,7 +2,6 @@ package launcher
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -18,16 +17,6 @@ import (
 
 // lockPatience is how long a command waits for another one to release the record.
 const lockPatience = 5 * time.Second
-
-// An Intent says how a start relates to the folder's last run.
-type Intent int
-
-// The intents.
-const (
-	Auto   Intent = iota // resume if the command is the same
-	Resume               // resume with another command
-	Fresh                // begin a new run
-)
 
 // Start starts the peers that are not running, after it has checked all hosts. If it fails, it has started none.
 func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) (*Run, error) {
@@ -55,36 +44,6 @@ func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) 
 		}
 	}
 	return r, nil
-}
-
-// plan returns the record of the run to start.
-func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, error) {
-	key := make([]byte, 32)
-	_, _ = rand.Read(key) // it cannot fail
-	r := &Run{V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key)}
-	r.Settings, r.Peers = settings, slices.Clone(settings.Peers)
-	if last == nil {
-		return r, r.checkSettings()
-	}
-	r.Project = last.Project
-	fresh := "--fresh begins a new run"
-	switch shares := slices.ContainsFunc(r.Peers, func(p Peer) bool { return last.find(p) >= 0 }); {
-	case intent == Fresh, intent == Auto && last.Ended && (!shares || !slices.Equal(last.Command, r.Command)):
-		return r, r.checkSettings()
-	case !shares:
-		return nil, fmt.Errorf("run %s has its model on other peers, such as %s: name one of them too; %s",
-			last.Name, last.Peers[0].Name, fresh)
-	case intent == Auto && !slices.Equal(last.Command, r.Command):
-		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+
-			"one; %s", last.Name, strings.TrimPrefix(hint.WithScript("", last.Command), " -- "), fresh)
-	}
-	r.Name, r.Key, r.Written = last.Name, last.Key, last.Written
-	for i, p := range r.Peers {
-		if at := last.find(p); at >= 0 {
-			r.Peers[i].Program, r.Peers[i].Endpoint = last.Peers[at].Program, last.Peers[at].Endpoint
-		}
-	}
-	return r, r.checkSettings()
 }
 
 // A startup holds the state of Start.
@@ -150,6 +109,9 @@ func (s *startup) connect(ctx context.Context) error {
 		return nil
 	})
 	running, finished := s.any(host.Running), s.any(host.Finished) && !s.last.Ended && !s.last.Stopped
+	if !running && !finished {
+		s.dropDeadAdditions()
+	}
 	var errs []error
 	for _, m := range s.all {
 		s.run.steps = max(s.run.steps, m.status.Saved.Steps)
@@ -166,6 +128,22 @@ func (s *startup) connect(ctx context.Context) error {
 		s.run.steps = 0
 	}
 	return errors.Join(errs...)
+}
+
+// dropDeadAdditions removes the added peers that do not answer, since the user cannot remove them from the command.
+func (s *startup) dropDeadAdditions() {
+	s.all = slices.DeleteFunc(s.all, func(m *member) bool {
+		dead := m.Added && m.Endpoint.ID != "" && m.err != nil
+		if dead {
+			s.Say("warning", "the run continues without %s: %v", m.Name, m.err)
+		}
+		return dead
+	})
+	s.run.Peers = make([]Peer, len(s.all))
+	for i, m := range s.all {
+		s.run.Peers[i] = *m.Peer
+		m.Peer = &s.run.Peers[i]
+	}
 }
 
 func (s *startup) any(phase host.Phase) bool {
@@ -197,6 +175,9 @@ func (s *startup) retire(ctx context.Context) error {
 		return nil
 	}
 	gone := slices.DeleteFunc(slices.Clone(s.last.Peers), func(p Peer) bool { return s.resumes() && s.run.find(p) >= 0 })
+	if len(gone) > 0 && !s.last.Stopped {
+		s.Say("stopping", "%s of run %s", abridge(names(gone)), s.last.Name)
+	}
 	if err := s.stopPeers(ctx, s.last, gone); err != nil && ctx.Err() == nil {
 		s.Say("warning", "a peer of run %s could not be stopped: %v", s.last.Name, err)
 	}
@@ -282,11 +263,7 @@ func (s *startup) start(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		var peers []Peer
-		for _, m := range s.idle {
-			peers = append(peers, *m.Peer)
-		}
-		_ = s.stopPeers(context.WithoutCancel(ctx), s.run, peers) // err names the hosts that fail
+		_ = s.stopPeers(context.WithoutCancel(ctx), s.run, s.idlePeers()) // err names the hosts that fail
 		s.run.Ended = !s.resumes()
 		return errors.Join(err, s.save(s.run))
 	}
@@ -294,11 +271,15 @@ func (s *startup) start(ctx context.Context) error {
 	return nil
 }
 
-func (s *startup) announce() {
-	var names []string
+func (s *startup) idlePeers() (peers []Peer) {
 	for _, m := range s.idle {
-		names = append(names, m.Name)
+		peers = append(peers, *m.Peer)
 	}
+	return peers
+}
+
+func (s *startup) announce() {
+	names := names(s.idlePeers())
 	switch {
 	case len(s.idle) == 0:
 		s.Say("attached", "to run %s, whose peers keep the files and settings of their start", s.run.Name)

@@ -144,7 +144,7 @@ var baseRules = map[string]importRule{
 		why: "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
 	},
 	"internal/launcher/project": {
-		may:    []string{"node/checkpoint"},
+		may:    []string{"internal/charset", "node/checkpoint"},
 		others: []string{"github.com/git-pkgs/gitignore"},
 		why:    "selecting files needs no host",
 	},

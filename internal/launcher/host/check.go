@@ -21,6 +21,9 @@ import (
 //go:embed check.py
 var checkSource string
 
+// runStdin runs the check without the working directory in sys.path, where a file could hide a module that it needs.
+const runStdin = "import sys; sys.path = [p for p in sys.path if p]; exec(sys.stdin.read())"
+
 // checkTimeout allows for an interpreter on a slow network file system.
 const checkTimeout = 2 * time.Minute
 
@@ -95,7 +98,7 @@ func (s *server) checkPython(ctx context.Context, env environment, python string
 		Error   string   `json:"error"`
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, python, append([]string{"-"}, args...)...) //nolint:gosec // the user's command
+	cmd := exec.CommandContext(ctx, python, append([]string{"-c", runStdin}, args...)...) //nolint:gosec // user-given
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stderr = s.workDir(), env, strings.NewReader(checkSource), &stderr
 	out, err := cmd.Output()
 	if err == nil {

@@ -91,7 +91,8 @@ def check(arguments: list[str]) -> dict[str, list[str]]:
         raise CheckError(f"its Python is {platform.python_version()}: name one from 3.9 on with --venv")
     folder, files = entry(arguments)
     packages, text = read_sources(folder, files)
-    sys.path[0] = str(folder)
+    found = list(versions(packages))  # before the project can hide a module
+    sys.path.insert(0, str(folder))
     absent = {name for name in (*packages, "numpy") if name not in sys.modules and not importlib.util.find_spec(name)}
     missing = [f"{name} (for {packages.get(name, 'starling')})" for name in sorted(absent)]
     notes = []
@@ -102,7 +103,7 @@ def check(arguments: list[str]) -> dict[str, list[str]]:
     if missing and "numpy" not in absent and b"sys.path" in text:
         notes.append(f"Python cannot import {', '.join(missing)}, unless the script adds it to sys.path")
         missing = []
-    return {"found": list(versions(packages)), "notes": notes, "missing": missing}
+    return {"found": found, "notes": notes, "missing": missing}
 
 
 if __name__ == "__main__":

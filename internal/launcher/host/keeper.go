@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -79,6 +80,12 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 	if d.stopped() {
 		return Stopped, nil
 	}
+	sockets, err := socketDir()
+	if err != nil {
+		return Failed, err
+	}
+	defer os.RemoveAll(sockets)
+	c.Flags = append(slices.Clip(c.Flags), "--set=worker.socket="+filepath.Join(sockets, "agent.sock"))
 	cmd, closeFiles, err := d.agentCommand(c, rejoin)
 	if err != nil {
 		return Failed, err
@@ -105,6 +112,15 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 	_ = subprocess.End(cmd, subprocess.Terminate) // it may have just exited
 	<-exited
 	return d.outcome(cmd.ProcessState.ExitCode(), true)
+}
+
+// socketDir creates a private folder for the agent's socket, whose path must be shorter than that of the peer's folder
+// may be.
+func socketDir() (string, error) {
+	if dir, err := os.MkdirTemp("/tmp", "starling-"); err == nil {
+		return dir, nil
+	}
+	return os.MkdirTemp("", "starling-")
 }
 
 func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles func(), err error) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/git-pkgs/gitignore"
 
+	"github.com/starling-ml/starling/internal/charset"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -111,13 +112,31 @@ func (s *selection) walk(ctx context.Context, dir string) error {
 		scope = ""
 	}
 	for _, name := range []string{".gitignore", IgnoreFile} {
-		s.matcher.AddFromFile(filepath.Join(s.root, dir, name), scope)
+		if err := s.readIgnoreFile(filepath.Join(s.root, dir, name), scope); err != nil {
+			return err
+		}
 	}
 	for _, entry := range entries {
 		if err := cmp.Or(ctx.Err(), s.visit(ctx, path.Join(dir, entry.Name()), entry.IsDir())); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// readIgnoreFile fails if the file exists and cannot be read, because it may keep a secret from the hosts.
+func (s *selection) readIgnoreFile(name, scope string) error {
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		text, err = charset.Decode(text)
+	}
+	if err != nil {
+		return fmt.Errorf("read the ignore file %s: %w", name, err)
+	}
+	s.matcher.AddPatterns(text, scope)
 	return nil
 }
 

@@ -1,0 +1,306 @@
+//go:build (linux || darwin) && !race
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/starling-ml/starling/internal/launcher"
+	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// lineScript learns the weights 0 to 3. While the file in HOLD exists, the second half of its run is slow.
+const lineScript = `import json, os, sys, time
+import numpy as np
+import starling
+
+json.dump({"args": sys.argv[1:], "env": dict(os.environ), "agent": os.getppid(), "files": sorted(os.listdir())},
+          open("seen.json", "w"))
+if os.environ.get("FAIL_ON", "nobody") in os.getcwd():
+    raise ValueError("no data on this host")
+sleep, pauses = time.sleep, []
+time.sleep = lambda seconds: (pauses.append(seconds), sleep(seconds))
+model, random = {"w": np.zeros(4, np.float32)}, np.random.default_rng()
+with starling.session(model) as mesh:
+    for step in starling.steps(1200):
+        x = random.normal(size=(8, 4))
+        error = x @ (model["w"] - np.arange(4))
+        model["w"] -= 0.008 * (x.T @ error / 8).astype(np.float32)
+        mesh.step(float(error @ error / 8))
+        if step >= 600 and os.path.exists(os.environ["HOLD"]):
+            print("held")
+            time.sleep(0.3)
+print("slowed:", len(pauses) > 100)
+`
+
+// A workplace is a project folder, and programs that come first on the PATH.
+type workplace struct {
+	*testing.T
+	root, bin, python string
+}
+
+func newWorkplace(t *testing.T) *workplace {
+	t.Helper()
+	testkit.Slow(t)
+	t.Parallel()
+	w := &workplace{T: t, root: filepath.Join(t.TempDir(), `my "best" project`), bin: t.TempDir(), python: python(t)}
+	testkit.LocalSSH(t, w.bin)
+	w.write("train.py", lineScript)
+	t.Cleanup(func() {
+		if _, err := os.Stat(filepath.Join(w.root, ".starling/run.json")); err == nil {
+			w.start("stop").Wait()
+		}
+	})
+	return w
+}
+
+func (w *workplace) write(name, text string) {
+	w.Helper()
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(w.root, name)
+	}
+	if os.MkdirAll(filepath.Dir(name), 0o700) != nil || os.WriteFile(name, []byte(text), 0o600) != nil {
+		w.Fatalf("cannot write %s", name)
+	}
+}
+
+func (w *workplace) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(w.root, name))
+	return string(text)
+}
+
+func (w *workplace) hold() string { return filepath.Join(w.bin, "hold") }
+
+// A runCommand is a command of the launcher, with its output in a file.
+type runCommand struct {
+	*exec.Cmd
+	t    *testing.T
+	file string
+}
+
+func (w *workplace) start(args ...string) runCommand {
+	w.Helper()
+	out, err := os.CreateTemp(w.bin, "output")
+	if err != nil {
+		w.Fatal(err)
+	}
+	defer out.Close()
+	c := runCommand{exec.Command("starling", append([]string{"run"}, args...)...), w.T, out.Name()}
+	c.Dir, c.Stdout, c.Stderr = w.root, out, out
+	c.Env = append(os.Environ(), "PATH="+w.bin+":"+os.Getenv("PATH"), "HOLD="+w.hold(), "TOKEN=a secret")
+	if err := c.Start(); err != nil {
+		w.Fatal(err)
+	}
+	w.Cleanup(func() { c.Process.Kill() })
+	return c
+}
+
+func (w *workplace) train(flags string, args ...string) runCommand {
+	w.Helper()
+	return w.start(append(append(strings.Fields(flags), "--http=", "--", w.python, "train.py"), args...)...)
+}
+
+func (c runCommand) output() string {
+	text, _ := os.ReadFile(c.file)
+	return string(text)
+}
+
+func (c runCommand) has(pattern string) error {
+	if !regexp.MustCompile("(?m)" + pattern).MatchString(c.output()) {
+		return fmt.Errorf("no line matches %q in:\n%s", pattern, c.output())
+	}
+	return nil
+}
+
+func (c runCommand) await(pattern string) runCommand {
+	c.t.Helper()
+	testkit.Retry(c.t, c.String(), func() error { return c.has(pattern) })
+	return c
+}
+
+func (c runCommand) finish(code int, patterns ...string) {
+	c.t.Helper()
+	defer time.AfterFunc(testkit.Timeout, func() { c.Process.Kill() }).Stop()
+	if c.Wait(); c.ProcessState.ExitCode() != code {
+		c.t.Fatalf("%s: %v, want code %d:\n%s", c, c.ProcessState, code, c.output())
+	}
+	for _, pattern := range patterns {
+		if err := c.has(pattern); err != nil {
+			c.t.Error(err)
+		}
+	}
+}
+
+type seenByScript struct {
+	Args, Files []string
+	Env         map[string]string
+	Agent       int
+}
+
+// seen fetches what a peer's script has noted at its start.
+func (w *workplace) seen(peer string) (s seenByScript) {
+	w.Helper()
+	w.start("fetch", peer, "--file", "seen.json").finish(0, `^wrote +\.starling/files/`+peer+`/seen.json$`)
+	if err := json.Unmarshal([]byte(w.read(".starling/files/"+peer+"/seen.json")), &s); err != nil {
+		w.Fatal(err)
+	}
+	return s
+}
+
+func (w *workplace) checkLearned(name string) {
+	w.Helper()
+	tensors, _, err := checkpoint.ReadModel(filepath.Join(w.root, name))
+	if err != nil {
+		w.Fatal(err)
+	}
+	for i, weight := range tensors[0].Values {
+		if !(math.Abs(float64(weight)-float64(i)) < 0.05) || len(tensors[0].Values) != 4 {
+			w.Fatalf("%s holds %v, want the numbers from 0 to 3", name, tensors[0].Values)
+		}
+	}
+}
+
+func (w *workplace) checkEnded(peers ...string) {
+	w.Helper()
+	for _, peer := range peers {
+		if pid := w.seen(peer).Agent; syscall.Kill(pid, 0) == nil {
+			w.Errorf("the agent of %s still runs as process %d", peer, pid)
+		}
+	}
+}
+
+func TestRunOnThisMachine(t *testing.T) {
+	w := newWorkplace(t)
+	testkit.WriteProgram(t, filepath.Join(w.bin, "nvidia-smi"), "#!/bin/sh\necho 0; echo 1\n")
+	w.write("model.safetensors", "the user's own")
+	w.write(".gitignore", "*.safetensors\nold/\n")
+	w.write("old/notes", "")
+	const flags = "--peers 2 --slow peer-2=2 --link 8Mbit --env TOKEN --env A=b=c"
+	w.train(flags).finish(0, `^project +2 files, .*leave out model.safetensors, old/$`, `^checked +peer-2: Python 3`,
+		`^result +step 1200 of 1200`, `^model +model-2.safetensors \(1 tensor\), the same on all peers$`)
+	w.checkLearned("model-2.safetensors")
+	if got := w.read("model.safetensors"); got != "the user's own" {
+		t.Errorf("the user's file has become %.20q", got)
+	}
+	for i, slowdown := range []string{"", "2"} {
+		seen := w.seen(fmt.Sprint("peer-", i+1))
+		want := map[string]string{"TOKEN": "a secret", "A": "b=c", "STARLING_SLOWDOWN": slowdown}
+		if _, limited := os.LookupEnv("CUDA_VISIBLE_DEVICES"); !limited {
+			want["CUDA_VISIBLE_DEVICES"] = strconv.Itoa(i)
+		}
+		for name, value := range want {
+			if seen.Env[name] != value {
+				t.Errorf("peer %d has %s=%q, want %q", i+1, name, seen.Env[name], value)
+			}
+		}
+		w.start("logs", fmt.Sprint("peer-", i+1)).finish(0, "^slowed: "+[]string{"False", "True"}[i])
+		if got := strings.Join(seen.Files, " "); got != ".gitignore train.py" {
+			t.Errorf("peer %d has the files %s", i+1, got)
+		}
+	}
+
+	w.train(flags).finish(0, `^resumed `, `^model +model-2.safetensors`, `has trained nothing more: --fresh`)
+	w.train("--peers 1 -o tuned.npz", "--other").finish(0, `^started +run`, `^model +tuned.npz`)
+	w.checkLearned("model-2.safetensors")
+}
+
+func TestRunStopsAndResumes(t *testing.T) {
+	w := newWorkplace(t)
+	w.write(w.hold(), "")
+	first := w.train("--peers 2").await(`^peer-1 +\| held`)
+	first.Process.Signal(syscall.SIGHUP)
+	first.finish(exitInterrupted, `^detached +the run continues`)
+
+	second := w.train("--peers 2").await(`^attached +to run`).await(`^peer-2 +training`)
+	agent := w.seen("peer-2").Agent
+	syscall.Kill(agent, syscall.SIGKILL)
+	testkit.Eventually(t, "the killed agent has rejoined", func() bool {
+		return strings.Count(w.read(".starling/logs/peer-2.log"), "\njoined ") > 1
+	})
+	w.start("add", "--peers", "1").finish(0, `^started +peer-3 in run`)
+	second.await(`^peer-3 +training`)
+	second.Process.Signal(os.Interrupt)
+	second.finish(exitInterrupted, `^stopped +the command that started the run resumes it`)
+	w.checkEnded("peer-1", "peer-2", "peer-3")
+
+	w.start("logs", "peer-3").finish(0, `^held$`, `^done +stopped at step`)
+	w.start("fetch", "-o", "early.safetensors").finish(0, `a checkpoint of peer-\d from before the end of the run$`)
+	w.start("attach", "--http=").finish(exitFailed, `^peer-1 +stopped$`, `the run was stopped`)
+	w.train("--peers 2", "--lr=1").finish(exitUsage, `has another command \(.*train.py\): --resume .*--fresh`)
+	w.train("--hosts elsewhere").finish(exitUsage, `has its model on other peers, such as peer-1`)
+
+	w.train("--peers 2 --resume --detach", "--lr=1").finish(0, `^resumed `, `run attach shows the run`)
+	last := w.start("attach", "--http=").await(`^progress +step ([6-9]\d\d|1\d\d\d) of 1200`)
+	os.Remove(w.hold())
+	last.finish(0, `^finished +peer-1, peer-2, peer-3$`, `the same on all peers$`)
+	w.checkLearned("model.safetensors")
+}
+
+func TestRunEndsIfAScriptFailsAtItsStart(t *testing.T) {
+	w := newWorkplace(t)
+	w.train("--peers 2 --env FAIL_ON=peer-2").finish(exitWorker, `failed: peer-2$`, `ValueError: no data on this host`,
+		`run logs peer-2 prints all its output`)
+	w.checkEnded("peer-1", "peer-2")
+
+	w.write("plain.py", "print('training alone')\n")
+	w.start("--peers=2", "--http=", "--", w.python, "plain.py").finish(exitWorker,
+		`^warning +peer-1: plain.py does not mention starling`, `ended without joining: call starling.wrap`)
+}
+
+func TestRunKeepsTextAsText(t *testing.T) {
+	w := newWorkplace(t)
+	canary := filepath.Join(w.bin, "canary")
+	touch := "$(touch " + canary + ")`touch " + canary + "`"
+	w.write("hosts", fmt.Sprintf("\ufeff# two hosts\r\n-oProxyCommand=x dir=\"-it's a %s\"\r\n\"a; 'b' $(c)\"\r\n", touch))
+	w.write("-rf "+`"'$HOME`, "")
+	args := []string{"two words", "--hosts", `'"`, "", touch, "\n"}
+	w.write(w.hold(), "")
+	run := w.train("--hostfile hosts --env HOLD", args...).await(`^a-b-c +training`).await(`\| held`)
+	for _, peer := range []string{"oProxyCommand-x", "a-b-c"} {
+		seen := w.seen(peer)
+		if fmt.Sprintf("%q", seen.Args) != fmt.Sprintf("%q", args) || seen.Files[0] != `-rf "'$HOME` {
+			t.Errorf("%s has the arguments %q and the files %q", peer, seen.Args, seen.Files)
+		}
+	}
+	run.Process.Kill()
+
+	// A run in progress tolerates a host that does not answer, but a stop must say that the host may still train.
+	down := filepath.Join(w.bin, "homes", "a; 'b' $(c).down")
+	w.write(down, "")
+	again := w.train("--hostfile hosts --env HOLD", args...).await(`^a-b-c +unreachable: .*No route to host`)
+	w.start("stop").finish(exitFailed, `a-b-c: it does not answer`, `repeat .* run stop`)
+	again.finish(exitFailed, `the run was stopped`)
+	os.Remove(down)
+	w.start("stop").finish(0)
+	w.checkEnded("oProxyCommand-x", "a-b-c")
+	if _, err := os.Stat(canary); err == nil {
+		t.Error("a shell has run a name as a command")
+	}
+}
+
+func TestRunOnAnotherSystem(t *testing.T) {
+	w := newWorkplace(t)
+	testkit.WriteProgram(t, filepath.Join(w.bin, "uname"), "#!/bin/sh\necho Linux riscv64\n")
+	old := filepath.Join(w.bin, "homes/far/old env/bin/starling")
+	w.write(old, "")
+	os.Remove(old)
+	testkit.WriteProgram(t, old, "#!/bin/sh\necho starling 0.0.1\n")
+	w.start("--hosts=far", "--venv=~/old env", "--", w.python, "train.py").finish(exitUsage,
+		`far: its system is "linux/riscv64".*its own old env/bin/starling is "starling 0.0.1": install starling-mesh`)
+	w.train("--hosts far").finish(0, `^model +model.safetensors`) // with the starling on the host's PATH
+	if agents, _ := filepath.Glob(filepath.Join(w.bin, "homes/far", launcher.StateDir, "agents/*")); len(agents) > 0 {
+		t.Errorf("the host has received %s", agents)
+	}
+}
