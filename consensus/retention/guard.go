@@ -2,7 +2,7 @@
 // once the neighbours are gone, pulls training towards the shared model, which is called the anchor.
 //
 // A [Guard] decides when to do so, and does the arithmetic if it sees the parameters. Otherwise the driver runs an
-// [InPlace] beside its trainer. Package lifecycle drives the guard; docs/RUNNING.md describes the behaviour.
+// [InPlace] beside its trainer. Package lifecycle drives the guard; docs/reference/ENDING.md describes the behaviour.
 package retention
 
 import (
