@@ -14,7 +14,7 @@ func newEstimate() *cobra.Command {
 		Use: "estimate FILE|NAME", Short: "predict round time and throughput of a manifest, without training",
 		Long: "Simulates the network without training to show how round time and throughput\n" +
 			"change with the number of peers, and where sending takes longer than training.\n" +
-			"docs/TESTNETS.md describes the method and its accuracy.",
+			"docs/reference/SIMULATOR.md describes the method and its accuracy.",
 		Example: "  starling estimate stragglers.yaml --only dpsgd\n" +
 			"  starling estimate stragglers.yaml --set peers.defaults.link.up=8Mbit/s --json",
 		Args: arguments(1, 1),

@@ -19,9 +19,9 @@ var update = flag.Bool("update", false, "rewrite the generated sections of the m
 // -update it writes pages that other tests read.
 func TestGenerated(t *testing.T) {
 	for name, sections := range map[string]map[string]string{
-		"docs/RECIPES.md":       {"recipes": recipeReference()},
-		"docs/CONFIGURATION.md": keyReference(readSchema(t, "agent"), readSchema(t, "testnet")),
-		"docs/WARNINGS.md":      {"warnings": warningReference()},
+		"docs/reference/ALGORITHMS.md": {"recipes": recipeReference()},
+		"docs/CONFIGURATION.md":        keyReference(readSchema(t, "agent"), readSchema(t, "testnet")),
+		"docs/WARNINGS.md":             {"warnings": warningReference()},
 	} {
 		got := read(t, name)
 		want := got
@@ -50,7 +50,7 @@ func recipeReference() string {
 	for _, r := range consensus.Recipes() {
 		fmt.Fprintf(&b, "\n### `%s`\n\n- **Summary:** %s", r.Name, r.Title)
 		if plot := "plots/" + r.Name + ".svg"; exists("docs/" + plot) {
-			fmt.Fprintf(&b, " ([plot](%s))", plot)
+			fmt.Fprintf(&b, " ([plot](../%s))", plot)
 		}
 		fmt.Fprintf(&b, "\n- **Waits:** %s\n- **Mixes:** %s\n- **Equation:** `%s`\n", r.Wait, r.Mix, r.Equation)
 		fmt.Fprintf(&b, "- **Use when:** %s\n- **Avoid when:** %s\n- **Source:** %s\n", r.When, r.WhenNot, r.Source)

@@ -34,6 +34,10 @@ var rules = []rule{
 		(*reader).goTest,
 	},
 	{
+		regexp.MustCompile(`^go run \./examples/simulated$`), "deterministic: the output must match the page",
+		func(r *reader, c command) error { return (&reader{ctx: r.ctx, dir: root()}).exact(c) },
+	},
+	{
 		regexp.MustCompile(`^make \w`), "takes minutes: the target must exist and have help text",
 		(*reader).target,
 	},
