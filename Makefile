@@ -100,7 +100,7 @@ soak: build ## inject faults into 16 processes for SOAK (1h)
 	bin/starling testnet run testnet/soak.yaml --set train.stop.time=$(SOAK)
 
 .PHONY: compare
-compare: ## update the recipe comparison in docs/BENCHMARKS.md (about six minutes; resumable)
+compare: ## update the recipe comparison in docs/reference/RECIPE-BENCHMARKS.md (about six minutes; resumable)
 	scripts/compare.sh
 
 .PHONY: speedup
@@ -108,7 +108,7 @@ speedup: build ## measure how much sooner several peers finish, with options in 
 	$(PYTHON) benchmarks/speedup.py $(SPEEDUP)
 
 .PHONY: plots
-plots: ## redraw the plots of docs/RECIPES.md
+plots: ## redraw the plots of docs/reference/ALGORITHMS.md
 	scripts/recipe-plots.sh
 	$(GO) test ./internal/doctest -run TestGenerated -update
 

@@ -9,7 +9,8 @@ from typing import NamedTuple
 from alternatives_task import PEERS, SCENARIOS, SYSTEMS, capacity
 
 NAMES = {"ddp": "DDP", "starling": "Starling", "hivemind": "hivemind"}
-HEADINGS = ("scenario", "system", "time, s (range)", "to DDP", "to limit", "steps", "MB sent", "CPU, s", "memory, MB")
+TIMES = ("time, s", "fastest", "slowest", "to DDP", "to limit")
+HEADINGS = ("scenario", "system", *TIMES, "steps", "MB sent", "CPU, s", "memory, MB")
 
 
 class Result(NamedTuple):
@@ -52,7 +53,9 @@ def cells(results: Results, system: str, scenario: str) -> list[str]:
     return [
         scenario,
         NAMES[system],
-        f"{bound(runs)}{seconds:.1f} ({min(times):.1f} to {max(times):.1f})",
+        f"{bound(runs)}{seconds:.1f}",
+        f"{min(times):.1f}",
+        f"{max(times):.1f}",
         ratio(runs, ddp),
         ratio(runs, limits(results, scenario)),
         f"{steps:,.0f}",

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Measures the recipe comparison and updates docs/BENCHMARKS.md, in about six minutes on two cores. An interrupted
-# call resumes; delete FOLDER to measure again.
+# Measures the recipe comparison and updates docs/reference/RECIPE-BENCHMARKS.md, in about six minutes on two cores.
+# An interrupted call resumes; delete FOLDER to measure again.
 #
 #   scripts/compare.sh [FOLDER]
 #

@@ -9,7 +9,8 @@ import (
 )
 
 // Runs every attack of byzantine.yaml with a smaller model. Several attacks must harm unprotected peers, and each
-// robust rule must keep accuracy near that without the attack. docs/SECURITY.md has the figures for the full model.
+// robust rule must keep accuracy near that without the attack. docs/reference/RECIPE-BENCHMARKS.md has the figures
+// for the full model.
 func TestRulesHoldAgainstEveryAttack(t *testing.T) {
 	testkit.Numerical(t)
 	l := open(t, "networks/byzantine.yaml", "output.keep=none", "seeds=1", "train.task.model=softmax", "train.lr=0.4",

@@ -35,8 +35,8 @@ def test_table_has_medians_of_ratios_and_marks_runs_that_were_given_up(load):
         ("hivemind", "pauses"): runs(30, 60, 60),
     }
     assert list(module.table(results))[-2:] == [
-        "| straggler | Starling | 8.0 (1.0 to 12.0) | 0.20 | 2.00 | 1,600 | 2 | 3.0 | 4 |",
-        "| pauses | hivemind | ≥ 60.0 (30.0 to 60.0) | - | ≥ 13.35 | 12,000 | 2 | 3.0 | 4 |",
+        "| straggler | Starling | 8.0 | 1.0 | 12.0 | 0.20 | 2.00 | 1,600 | 2 | 3.0 | 4 |",
+        "| pauses | hivemind | ≥ 60.0 | 30.0 | 60.0 | - | ≥ 13.35 | 12,000 | 2 | 3.0 | 4 |",
     ]
 
 

@@ -57,7 +57,7 @@ func scaling() []testnet.Result {
 func copyPage(t *testing.T) (docs, page string) {
 	t.Helper()
 	docs, page = t.TempDir(), readPage(t, "../../docs")
-	if err := os.CopyFS(docs, fstest.MapFS{"BENCHMARKS.md": {Data: []byte(page)}, "plots/speedup.svg": {}}); err != nil {
+	if err := os.CopyFS(docs, fstest.MapFS{pageName: {Data: []byte(page)}, "plots/speedup.svg": {}}); err != nil {
 		t.Fatal(err)
 	}
 	return docs, page
@@ -65,7 +65,7 @@ func copyPage(t *testing.T) (docs, page string) {
 
 func readPage(t *testing.T, docs string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(docs, "BENCHMARKS.md"))
+	text, err := os.ReadFile(filepath.Join(docs, pageName))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,9 @@ func TestTablesAreReplacedInPlace(t *testing.T) {
 	after := readPage(t, docs)
 	for _, row := range []string{
 		"| `quick` | – | – | 3.0 |", "| 32.0 s | 16.0 s | 8.0 s |", "| `quick` | 0.50 | 2.22 |", "| `quick` | -0.100 |",
-		"| `quick` | 1.50 [", "| `quick` | 2.00 [",
+		"| iid: time, s | 2.00 | 1.50 |", "| iid: time, s | 2.00 | 2.00 |", "| iid: fastest seed, s | 1.00 | 0.50 |",
+		"| exclusive: slowest seed, s | 11.00 | 8.50 |", "| iid-10x: time over the limit | 4.44 | 3.33 |",
+		"| dirichlet | 2.00 | 1.00 | 3.00 |",
 	} {
 		if !strings.Contains(after, row) {
 			t.Errorf("no row has %q", row)

@@ -142,10 +142,11 @@ func readable(x float64, format string) string {
 // times are the baseline's times to the target, from which the limits follow.
 func (g grid) times() string {
 	var b strings.Builder
-	b.WriteString("| case | `" + baseline + "`, median [min, max] s |\n|---|---|\n")
+	b.WriteString("| case | `" + baseline + "`, median, s | fastest seed | slowest seed |\n|---|---|---|---|\n")
 	for _, s := range scenes {
 		if s.name == s.even {
-			fmt.Fprintf(&b, "| %s | %s |\n", s.name, g.spread(s.name, baseline))
+			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.name, readable(g.seconds(s, baseline), "%.2f"),
+				readable(g.fastest(s, baseline), "%.2f"), readable(g.slowest(s, baseline), "%.2f"))
 		}
 	}
 	return b.String()
@@ -163,36 +164,49 @@ func (g grid) costs() string {
 	return b.String()
 }
 
-// main returns the table of times and their ratios to the capacity limit, for the main cases only.
+// main returns the table of the main cases, with a row for each figure and a column for each recipe.
 func (g grid) main() string {
 	var b strings.Builder
-	b.WriteString("| recipe | iid, s | iid-10x, s | / limit | exclusive, s | / limit | recall gap |" +
-		" recall gap, equal speeds |\n|---|---|---|---|---|---|---|---|\n")
-	slow := []scene{{"iid-10x", "iid", 8 / 7.1}, {"exclusive", "exclusive-even", 8 / 7.1}}
-	even := scene{"exclusive-even", "exclusive-even", 1}
-	for _, recipe := range g.recipes {
-		fmt.Fprintf(&b, "| `%s` | %s |", recipe, g.spread("iid", recipe))
-		for _, s := range slow {
-			fmt.Fprintf(&b, " %s | %s |", g.spread(s.name, recipe), readable(g.ratio(s, recipe), "%.2f"))
+	fmt.Fprintf(&b, "| figure | `%s` |\n|---|%s\n",
+		strings.Join(g.recipes, "` | `"), strings.Repeat("---|", len(g.recipes)))
+	row := func(s scene, label string, figure func(s scene, recipe string) float64, format string) {
+		fmt.Fprintf(&b, "| %s: %s |", s.name, label)
+		for _, recipe := range g.recipes {
+			fmt.Fprintf(&b, " %s |", readable(figure(s, recipe), format))
 		}
-		fmt.Fprintf(&b, " %s | %s |\n", readable(g.recallGap(slow[1], recipe), "%+.3f"),
-			readable(g.recallGap(even, recipe), "%+.3f"))
+		b.WriteString("\n")
 	}
+	exclusive := scene{"exclusive", "exclusive-even", 8 / 7.1}
+	for _, s := range []scene{{"iid", "iid", 1}, {"iid-10x", "iid", 8 / 7.1}, exclusive} {
+		row(s, "time, s", g.seconds, "%.2f")
+		if len(g.runs[[2]string{s.name, baseline}]) > 1 {
+			row(s, "fastest seed, s", g.fastest, "%.2f")
+			row(s, "slowest seed, s", g.slowest, "%.2f")
+		}
+		if s.name != s.even {
+			row(s, "time over the limit", g.ratio, "%.2f")
+		}
+	}
+	row(exclusive, "recall gap", g.recallGap, "%+.3f")
+	row(scene{name: exclusive.even}, "recall gap", g.recallGap, "%+.3f")
 	return b.String()
 }
 
-// spread formats the median time to the target and its range.
-func (g grid) spread(name, recipe string) string {
-	var all []float64
-	for _, r := range g.runs[[2]string{name, recipe}] {
-		all = append(all, timeToTarget(r))
+// seconds is the median time to the target.
+func (g grid) seconds(s scene, recipe string) float64 { return g.median(s.name, recipe, timeToTarget) }
+
+func (g grid) fastest(s scene, recipe string) float64 {
+	shortest := math.Inf(1)
+	for _, r := range g.runs[[2]string{s.name, recipe}] {
+		shortest = min(shortest, timeToTarget(r))
 	}
-	if len(all) == 0 || math.IsInf(slices.Min(all), 1) {
-		return "–"
+	return shortest
+}
+
+func (g grid) slowest(s scene, recipe string) float64 {
+	longest := math.Inf(-1)
+	for _, r := range g.runs[[2]string{s.name, recipe}] {
+		longest = max(longest, timeToTarget(r))
 	}
-	if len(all) == 1 {
-		return readable(all[0], "%.2f")
-	}
-	return fmt.Sprintf("%s [%s, %s]", readable(g.median(name, recipe, timeToTarget), "%.2f"),
-		readable(slices.Min(all), "%.2f"), readable(slices.Max(all), "%.2f"))
+	return longest
 }

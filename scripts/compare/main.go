@@ -1,5 +1,5 @@
-// Command compare updates the recipe comparison in docs/BENCHMARKS.md, and its plot, from the summaries that
-// scripts/compare.sh collects in a folder. Run it in the repository's root:
+// Command compare updates the recipe comparison in docs/reference/RECIPE-BENCHMARKS.md, and its plot, from the
+// summaries that scripts/compare.sh collects in a folder. Run it in the repository's root:
 //
 //	go run ./scripts/compare FOLDER
 package main
@@ -14,6 +14,9 @@ import (
 
 	"github.com/starling-ml/starling/testnet"
 )
+
+// pageName is the path of the page below the directory docs.
+const pageName = "reference/RECIPE-BENCHMARKS.md"
 
 // marked matches a generated table with its markers. The first marker names the summary file and the table.
 var marked = regexp.MustCompile(`(<!-- compare: (\w+) (\w+) -->\n)(?:\|.*\n|\n)*<!-- end -->`)
@@ -31,7 +34,7 @@ func main() {
 
 // compare replaces the marked tables of the page in the directory docs. Invalid input leaves the page unchanged.
 func compare(folder, docs string) error {
-	path := filepath.Join(docs, "BENCHMARKS.md")
+	path := filepath.Join(docs, pageName)
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("%w; run this in the repository's root", err)

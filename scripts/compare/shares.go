@@ -13,15 +13,14 @@ func (g grid) shares() string {
 	for slow := range 8 {
 		columns = append(columns, scene{name: fmt.Sprintf("%d-of-8", slow)})
 	}
-	seconds := func(s scene, recipe string) float64 { return g.median(s.name, recipe, timeToTarget) }
 	worst := func(recipe string) (longest float64) {
 		for _, s := range columns {
-			longest = max(longest, seconds(s, recipe))
+			longest = max(longest, g.seconds(s, recipe))
 		}
 		return longest
 	}
 	g.recipes = slices.SortedStableFunc(slices.Values(g.recipes), func(a, b string) int {
 		return cmp.Compare(worst(a), worst(b))
 	})
-	return g.table(columns, seconds, "%.1f")
+	return g.table(columns, g.seconds, "%.1f")
 }

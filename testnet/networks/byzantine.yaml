@@ -1,5 +1,6 @@
-# Two of twelve peers attack: every attack against every robust rule, for the table in docs/SECURITY.md. The honest
-# peers have the same step times, data and initial model in all runs, and only they are measured.
+# Two of twelve peers attack: every attack against every robust rule, for the tables in
+# docs/reference/RECIPE-BENCHMARKS.md. The honest peers have the same step times, data and initial model in all runs,
+# and only they are measured.
 #
 #   plain   the default recipe without a rule: trusts every neighbour
 #   clip    clips the estimates that are farthest from the peer's own
