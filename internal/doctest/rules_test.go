@@ -122,6 +122,10 @@ var rules = []rule{
 		"deterministic: the output must match the page",
 		(*reader).exact,
 	},
+	{
+		regexp.MustCompile(`^starling run --hosts `), "needs the user's machines: flags must exist",
+		func(r *reader, c command) error { return r.checkUsage(c.text) },
+	},
 }
 
 // ruleOf returns the rule for a command.
