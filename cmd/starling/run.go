@@ -124,10 +124,7 @@ func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Int
 		return 0, usage("--max-size: %w", err)
 	}
 	s.Command, s.MaxSize = args, int64(size)
-	if s.Peers, err = r.peers(cmd, nil); err != nil {
-		return 0, err
-	}
-	if s.Agents, err = absolutePaths(r.agents); err != nil {
+	if err := r.apply(cmd, s); err != nil {
 		return 0, err
 	}
 	if s.SSHConfig != "" {
@@ -156,12 +153,4 @@ func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Int
 		return launcher.Resume, nil
 	}
 	return launcher.Auto, nil
-}
-
-func absolutePaths(names []string) (paths []string, err error) {
-	paths = make([]string, len(names))
-	for i := 0; i < len(names) && err == nil; i++ {
-		paths[i], err = filepath.Abs(names[i])
-	}
-	return paths, err
 }

@@ -161,7 +161,7 @@ func peerState(v launcher.View) string {
 func peerTable(views []launcher.View) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "PEER\tSTATE\tSTEPS/S\tLOSS\tNEIGHBOURS")
+	fmt.Fprintln(table, "PEER\tSTATE\tSTEP TIME\tLOSS\tNEIGHBOURS")
 	for _, v := range views {
 		state, figures := peerState(v), "\t\t"
 		if v.Phase == host.Absent && v.Err == nil && !v.Seen {
@@ -174,12 +174,22 @@ func peerTable(views []launcher.View) []string {
 					neighbours++
 				}
 			}
-			figures = fmt.Sprintf("%s\t%s\t%d", figure("%.1f", s.StepRate), figure("%.4g", s.Loss), neighbours)
+			figures = fmt.Sprintf("%s\t%s\t%d", stepTime(s.StepTime), figure("%.4g", s.Loss), neighbours)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", v.Peer.Name, printable(state), figures)
 	}
 	_ = table.Flush() // it writes to memory
 	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
+}
+
+func stepTime(seconds observe.Number) string {
+	switch {
+	case !(seconds > 0):
+		return "-"
+	case seconds < 1:
+		return figure("%.1f ms", 1000*seconds)
+	}
+	return figure("%.1f s", seconds)
 }
 
 func figure(format string, n observe.Number) string {

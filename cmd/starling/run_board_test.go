@@ -18,7 +18,7 @@ func TestTableOfLaunchedPeers(t *testing.T) {
 	}
 	views := []launcher.View{
 		running("gpu1", &observe.State{
-			Status: "training", Step: 300, StepRate: 12.34, Loss: 0.123456,
+			Status: "training", Step: 300, StepTime: 0.01234, Loss: 0.123456,
 			Progress: &observe.Progress{Step: 500, Total: 2000, Remaining: 75, Speedup: 1.66},
 			Peers:    []observe.PeerState{{Self: true}, {Neighbour: true}},
 		}),
@@ -27,9 +27,9 @@ func TestTableOfLaunchedPeers(t *testing.T) {
 		{Peer: launcher.Peer{Name: "laptop"}, Seen: true, Err: errors.New("no route")},
 		{Peer: launcher.Peer{Name: "new"}},
 	}
-	const want = `PEER     STATE               STEPS/S   LOSS     NEIGHBOURS
-gpu1     training            12.3      0.1235   1
-gpu2     waiting for peers   0.0       -        0
+	const want = `PEER     STATE               STEP TIME   LOSS     NEIGHBOURS
+gpu1     training            12.3 ms     0.1235   1
+gpu2     waiting for peers   -           -        0
 gpu3     loading
 laptop   unreachable
 new      connecting

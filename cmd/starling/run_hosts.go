@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,38 +41,47 @@ func (f *hostFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.agents, "agent", nil, "`FILE` of starling for hosts of another system")
 }
 
-// peers returns a run's peers, followed by those that the flags describe.
-func (f *hostFlags) peers(cmd *cobra.Command, before []launcher.Peer) ([]launcher.Peer, error) {
-	hosts, err := f.list(cmd)
-	if err != nil {
-		return nil, usage("%w", err)
-	}
-	if len(hosts) == 0 {
-		return nil, usage("name the hosts, or a number of peers on this machine; see %s --help", commandLine(cmd))
-	}
-	peers, err := launcher.AddPeers(before, hosts)
-	if err != nil {
-		return nil, usage("%w", err)
-	}
-	for option, values := range map[string][]string{"slow": f.slow, "link": f.link} {
-		for _, value := range values {
-			if err := launcher.SetPeerOption(peers[len(before):], option, value); err != nil {
-				return nil, usage("--%s: %w", option, err)
-			}
-		}
-	}
-	return peers, nil
-}
-
-func (f *hostFlags) list(cmd *cobra.Command) (hosts []launcher.Host, err error) {
-	var h launcher.Host
+// apply adds the peers and the agents that the flags describe to s.
+func (f *hostFlags) apply(cmd *cobra.Command, s *launcher.Settings) error {
+	h, before := s.Defaults, len(s.Peers)
 	for _, option := range hostOptions {
 		if flag := cmd.Flags().Lookup(option[0]); flag.Changed {
 			if err := h.SetOption(flag.Name, flag.Value.String()); err != nil {
-				return nil, usage("--%w", err)
+				return usage("--%w", err)
 			}
 		}
 	}
+	if before == 0 {
+		s.Defaults = launcher.Host{Venv: h.Venv, Dir: h.Dir, Folder: h.Folder}
+	}
+	hosts, err := f.list(h)
+	if err != nil {
+		return usage("%w", err)
+	}
+	if len(hosts) == 0 {
+		return usage("name the hosts, or a number of peers on this machine; see %s --help", commandLine(cmd))
+	}
+	if s.Peers, err = launcher.AddPeers(s.Peers, hosts); err != nil {
+		return usage("%w", err)
+	}
+	for option, values := range map[string][]string{"slow": f.slow, "link": f.link} {
+		for _, value := range values {
+			if err := launcher.SetPeerOption(s.Peers[before:], option, value); err != nil {
+				return usage("--%s: %w", option, err)
+			}
+		}
+	}
+	for _, name := range f.agents {
+		if name, err = filepath.Abs(name); err != nil {
+			return err
+		}
+		s.Agents = append(s.Agents, name)
+	}
+	return nil
+}
+
+// list returns the hosts of the file and the command line, whose options default to those of h.
+func (f *hostFlags) list(h launcher.Host) (hosts []launcher.Host, err error) {
 	if f.file != "" {
 		text, err := readHostFile(f.file)
 		if err != nil {

@@ -101,20 +101,15 @@ func newRunAdd() *cobra.Command {
 		Example: "  starling run add gpu3\n  starling run add --peers 1",
 	}
 	flags.add(cmd)
-	return withRun(cmd, func(ctx context.Context, l launched, args []string) (err error) {
+	return withRun(cmd, func(ctx context.Context, l launched, args []string) error {
 		if l.run.Ended {
 			return usage("run %s has ended: start a run with all its hosts in --hosts", l.run.Name)
 		}
 		settings := l.run.Settings
 		flags.hosts = args
-		if settings.Peers, err = flags.peers(cmd, settings.Peers); err != nil {
+		if err := flags.apply(cmd, &settings); err != nil {
 			return err
 		}
-		agents, err := absolutePaths(flags.agents)
-		if err != nil {
-			return err
-		}
-		settings.Agents = append(settings.Agents, agents...)
 		if _, err := l.Start(ctx, settings, launcher.Resume); err != nil {
 			return notStarted(err)
 		}

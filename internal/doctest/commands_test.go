@@ -57,7 +57,7 @@ func TestCommands(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		if len(list) == 0 {
+		if len(list) == 0 || p.path == tutorial {
 			continue
 		}
 		t.Run(p.path, func(t *testing.T) {
@@ -80,7 +80,6 @@ func TestCommands(t *testing.T) {
 
 // notCommands are code spans of pages that only look like commands.
 var notCommands = map[string]string{
-	"starling run":        "bytes that are hashed", // docs/PROTOCOL.md
 	"starling run key 1":  "bytes that are hashed", // docs/PROTOCOL.md
 	"starling run name 1": "bytes that are hashed",
 }

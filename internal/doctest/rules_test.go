@@ -123,7 +123,7 @@ var rules = []rule{
 		(*reader).exact,
 	},
 	{
-		regexp.MustCompile(`^starling run --hosts `), "needs the user's machines: flags must exist",
+		regexp.MustCompile(`^starling run `), "needs the user's script, and TestTutorial has one: flags must exist",
 		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 }

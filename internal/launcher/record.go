@@ -48,6 +48,7 @@ type Settings struct {
 	Agents    []string `json:"agents,omitempty"` // programs for hosts of other systems
 	MaxSize   int64    `json:"max_size"`         // of the project folder
 	NoBoot    bool     `json:"no_boot,omitempty"`
+	Defaults  Host     `json:"defaults,omitzero"` // the options from flags, which added hosts get too
 	Peers     []Peer   `json:"peers"`
 }
 

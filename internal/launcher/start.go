@@ -29,7 +29,7 @@ func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) 
 	if err != nil && (!errors.Is(err, ErrNoRun) || intent == Resume) {
 		return nil, err
 	}
-	r, err := l.plan(last, settings, intent)
+	r, err := l.plan(last, localise(ctx, settings), intent)
 	if err != nil {
 		return nil, err
 	}

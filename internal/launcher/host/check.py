@@ -77,13 +77,12 @@ def read_sources(folder: Path, files: list[Path]) -> tuple[dict[str, Path], byte
     return packages, text
 
 
-def versions(packages: dict[str, Path]) -> Iterator[str]:
+def versions() -> Iterator[str]:
     from importlib import metadata  # Python 3.7 lacks it, and must reach the check of the version
 
     yield f"Python {platform.python_version()}"
     for name in SHOWN:
-        if name in packages:
-            yield from (f"{name} {found.version}" for found in list(metadata.distributions(name=name))[:1])
+        yield from (f"{name} {found.version}" for found in list(metadata.distributions(name=name))[:1])
 
 
 def check(arguments: list[str]) -> dict[str, list[str]]:
@@ -91,7 +90,7 @@ def check(arguments: list[str]) -> dict[str, list[str]]:
         raise CheckError(f"its Python is {platform.python_version()}: name one from 3.9 on with --venv")
     folder, files = entry(arguments)
     packages, text = read_sources(folder, files)
-    found = list(versions(packages))  # before the project can hide a module
+    found = list(versions())  # before the project can hide a module
     sys.path.insert(0, str(folder))
     absent = {name for name in (*packages, "numpy") if name not in sys.modules and not importlib.util.find_spec(name)}
     missing = [f"{name} (for {packages.get(name, 'starling')})" for name in sorted(absent)]

@@ -131,7 +131,7 @@ func (s *server) open(_ context.Context, p Place) (_ Machine, err error) {
 		if *path == "" {
 			continue
 		}
-		if *path, err = absolute(*path); err != nil {
+		if *path, err = Absolute(*path); err != nil {
 			return Machine{}, err
 		}
 	}
@@ -142,8 +142,8 @@ func (s *server) open(_ context.Context, p Place) (_ Machine, err error) {
 	return ThisMachine(), nil
 }
 
-// absolute also expands a leading ~, since no shell sees the path.
-func absolute(path string) (string, error) {
+// Absolute is filepath.Abs that also expands a leading ~, since no shell sees the path.
+func Absolute(path string) (string, error) {
 	if path != "~" && !strings.HasPrefix(path, "~/") {
 		return filepath.Abs(path)
 	}
