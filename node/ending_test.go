@@ -21,10 +21,10 @@ func TestEndings(t *testing.T) {
 		reason string
 		final  string // the peer's line on the final average, if any
 	}{
-		{"dpsgd", reasonSteps, "final      average with 0 finished neighbours; 1 still training"},
+		{"dpsgd", reasonSteps, "final      no neighbour has finished, so there is no final average; training"},
 		{"dpsgd", reasonStopped, ""},
 		{"dpsgd", reasonKilled, ""},
-		{"trickle", reasonSteps, "final      averaging with 1 neighbours; Ctrl-C skips it"},
+		{"trickle", reasonSteps, "final      averaging the model with 1 neighbour; Ctrl-C skips this"},
 		{"trickle", reasonStopped, ""},
 		{"trickle", reasonKilled, ""},
 	} {
@@ -69,7 +69,7 @@ func TestEndings(t *testing.T) {
 				}
 			}
 			if c.reason == reasonSteps {
-				saidA.eventually(t, "left       b: finished")
+				saidA.eventually(t, "left       b has finished")
 			} else if saidA.eventually(t, "training alone"); strings.Contains(saidA.text(), "finished") {
 				t.Errorf("the neighbour said\n%s", saidA.text())
 			}

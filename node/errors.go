@@ -17,6 +17,11 @@ type configError struct{ error }
 
 func (m configError) Unwrap() []error { return []error{ErrConfig, m.error} }
 
+// foreignError marks an error as a checkpoint.ErrForeign without changing its text.
+type foreignError struct{ error }
+
+func (foreignError) Unwrap() error { return checkpoint.ErrForeign }
+
 // ErrData is wrapped by the error of Open when the data set cannot be read.
 var ErrData = errors.New("load the data")
 

@@ -75,10 +75,14 @@ func (n *Node) savedManifest() (*checkpoint.Manifest, error) {
 		return nil, nil
 	}
 	loaded, _, err := n.store.Latest(checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID())})
-	if err != nil || loaded == nil || loaded.Manifest.Tensors == nil {
+	if err != nil || loaded == nil {
 		return nil, err
 	}
 	m := &loaded.Manifest
+	if m.Tensors == nil {
+		return nil, foreignError{fmt.Errorf("%s holds a built-in model, which a script cannot continue. To move it "+
+			"aside and train your script, run this once:\n  %s", n.config.Checkpoint.Dir, n.options.Command("up", "--fresh"))}
+	}
 	return m, errors.Join(tensor.Check(m.Tensors), m.Validate(m.Tensors))
 }
 

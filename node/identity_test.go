@@ -90,8 +90,8 @@ func TestDiscoveryHint(t *testing.T) {
 	t.Parallel()
 	testkit.Slow(t)
 	for name, want := range map[string]string{
-		"":        "compare run lonely with what the others print",
-		"run.key": "compare run lonely and run key ",
+		"":        "check that it prints run lonely, or",
+		"run.key": "check that it prints run lonely and run key ",
 	} {
 		c := agentConfig(t, "a")
 		c.Run = "lonely"

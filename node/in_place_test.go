@@ -183,7 +183,7 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		wait := a.script.runOn()
 		c := trickleConfig(t, "b", a.Addrs()...)
 		b := startScripted(t, c, mode, -5)
-		if x := slices.Min(b.script.params()); x < 1 || !b.says(" from a: 12 KB")() {
+		if x := slices.Min(b.script.params()); x < 1 || !b.says(" from a (12 KB")() {
 			t.Errorf("the joining peer starts from %v", x)
 		}
 		b.script.stepUntil("exchanges", func() bool {
@@ -192,7 +192,7 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		check(t, b.script.Finish())
 		final := b.script.params()
 		check(t, b.script.Close())
-		b.said.eventually(t, "final      averaging with 1 neighbours")
+		b.said.eventually(t, "final      averaging the model with 1")
 		testkit.Eventually(t, "the last checkpoint", func() bool { return b.State().CheckpointStep == b.Estimate().Steps })
 
 		a.said.eventually(t, "the shared model is kept in ")
@@ -338,7 +338,7 @@ func TestTrickleWithBuiltinModel(t *testing.T) {
 	if check(t, err); r.Reason != reasonSteps || r.Score.Accuracy < 0.85 {
 		t.Errorf("it ended for %q with the accuracy %v", r.Reason, r.Score.Accuracy)
 	}
-	for _, want := range []string{"state      fetched step", "final      averaging with 1 neighbours"} {
+	for _, want := range []string{"state      fetched the model", "final      averaging the model with 1"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("no %q in:\n%s", want, said)
 		}
@@ -422,7 +422,7 @@ func TestInterruptSkipsFinalAverage(t *testing.T) {
 	a.said.eventually(t, "joined     b")
 	testkit.Eventually(t, "b's status", func() bool { return a.Standing().Links == 1 && heard(t, a.Node) })
 	wait := a.script.runOn()
-	a.said.eventually(t, "Ctrl-C skips it")
+	a.said.eventually(t, "Ctrl-C skips this")
 	r := a.stop(t)
 	wait()
 	if x := savedCounter(t, string(c.Checkpoint.Dir)); r.Reason != reasonSteps || x != a.script.params()[0] {

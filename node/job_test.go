@@ -133,7 +133,7 @@ func TestPeersWithDifferentGoalsTrainTogether(t *testing.T) {
 	b := startWithConsole(t, c, &saidB)
 	saidA.eventually(t, "b has train.goal better (here sooner)")
 	saidB.eventually(t, "a has train.goal sooner (here better)")
-	saidA.eventually(t, "mixed with 1 of 1")
+	saidA.eventually(t, "averaging with 1 neighbour")
 	a.stop(t)
 	if b.stop(t); strings.Contains(saidB.text(), "rejected") {
 		t.Error(saidB.text())

@@ -25,7 +25,7 @@ func TestJoiningPeerFetchesState(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := startWithConsole(t, config, &sb)
-	sb.eventually(t, "state      fetched step ")
+	sb.eventually(t, "state      fetched the model of step ")
 	sb.eventually(t, "joined     lab-pc")
 	if got := b.Estimate(); got.Steps < before.Steps || got.Round < before.Round {
 		t.Errorf("the joiner is at step %d, round %d; the run was at %d, %d",
@@ -34,11 +34,11 @@ func TestJoiningPeerFetchesState(t *testing.T) {
 	if score, err := b.task.Evaluate(b.Estimate().Params); err != nil || score.Accuracy < 0.8 {
 		t.Errorf("the joiner has accuracy %.3f, error %v", score.Accuracy, err)
 	}
-	line := regexp.MustCompile(`state      fetched step [0-9,]+ from lab-pc: 14\.4 KB in [0-9.]+ s, checksum ok`)
+	line := regexp.MustCompile(`state      fetched the model of step [0-9,]+ from lab-pc \(14\.4 KB in [0-9.]+ s\)`)
 	if !line.MatchString(sb.text()) {
 		t.Errorf("output:\n%s", sb.text())
 	}
-	sa.eventually(t, "served     home-gpu with the state of step ")
+	sa.eventually(t, " to home-gpu (14.4 KB in ")
 	for r, kind := range map[*running]string{a: "state.serve", b: "state.fetch"} {
 		r.stop(t)
 		if n := countEvents(t, r.config)[kind]; n != 1 {
@@ -69,7 +69,7 @@ func TestStateTransferBetweenScripts(t *testing.T) {
 	second := attachConfig(t, "b", a.Addrs()...)
 	other := trainLoop(t, second, 10)
 	b := startWithConsole(t, second, &s)
-	s.eventually(t, "state      fetched step ")
+	s.eventually(t, "state      fetched the model of step ")
 	if x := b.Estimate().Params[0]; x < 9 {
 		t.Errorf("the joiner begins with %g", x)
 	}

@@ -62,9 +62,9 @@ func (l *loop) onLinkUp(e gossip.Up) {
 func (l *loop) onLinkDown(e gossip.Down) {
 	l.meter.Emit(l.now(), observe.Link{Peer: string(e.Peer), Reason: string(e.Reason)})
 	if takes := l.report.Parted(e.Peer); l.machine.Finished(e.Peer) && e.Reason != gossip.DownBanned {
-		l.options.Say("left       %s: finished", l.members.Name(e.Peer))
+		l.options.Say("left       %s has finished", l.members.Name(e.Peer))
 	} else if e.Reason != gossip.DownRewired && !takes {
-		l.options.Say("left       %s: %s", l.members.Name(e.Peer), e.Reason)
+		l.report.Left(e)
 	}
 	l.step(consensus.Left{Peer: e.Peer, Cause: l.departure(e)})
 	if e.Reason == gossip.DownLeft && l.members.Leave(e.Peer, time.Now()) {
@@ -113,7 +113,7 @@ func (l *loop) onMembersChanged() {
 	if l.machine.AwaitsState() || l.idle() {
 		return
 	}
-	l.options.Say("members    %d, neighbours %d", len(r.Members), len(l.neighbours))
+	l.report.Rewired(len(r.Members), len(l.neighbours))
 	l.step(r)
 }
 

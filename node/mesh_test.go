@@ -138,7 +138,7 @@ func TestNeighbourDetectsCrash(t *testing.T) {
 	s.eventually(t, "joined     b")
 	b.kill(ErrKilled)
 	<-b.done
-	s.eventually(t, "left       b: lost")
+	s.eventually(t, "left       b has lost its connection")
 	before := a.Estimate().Steps
 	testkit.Eventually(t, "a goes on", func() bool { return a.Estimate().Steps > before+20 })
 	a.stop(t)

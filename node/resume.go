@@ -17,8 +17,8 @@ func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
 		if count, err := n.store.PutAside(); err != nil {
 			return nil, err
 		} else if count > 0 {
-			n.options.Say("fresh      %d earlier checkpoints were put aside", count)
-			n.options.Say("kept       they are in %s", filepath.Join(string(n.config.Checkpoint.Dir), "aside-*"))
+			n.options.Say("fresh      this peer starts anew; its earlier checkpoints are now in %s",
+				filepath.Join(string(n.config.Checkpoint.Dir), "aside-*"))
 		}
 	}
 	want := checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID()), Signature: n.model.Signature().Hash().String()}

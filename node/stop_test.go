@@ -24,7 +24,7 @@ func TestStopAtStepLimit(t *testing.T) {
 	if err != nil || result.Reason != "steps" || result.Steps != 30 || result.Score == nil {
 		t.Errorf("ended with %+v, %v", result, err)
 	}
-	if !strings.Contains(text, "done       steps at step") {
+	if !strings.Contains(text, "done       reached the step limit (train.stop.steps) at step") {
 		t.Errorf("output:\n%s", text)
 	}
 	for _, ev := range []string{"run.start", "step", "eval", "checkpoint", "run.end"} {

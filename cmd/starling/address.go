@@ -85,6 +85,8 @@ func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (
 			if len(c.Worker.Command) == 0 && c.Worker.Kind != config.KindAttach {
 				start = in.command("exec") + " -- COMMAND"
 			}
+		} else if !choosesTask(c) {
+			start = in.command("exec") + " -- COMMAND for your script, or " + start + " for the built-in digits"
 		}
 		err = fmt.Errorf("%w\nif it is not running, start it: %s", err, start)
 	}

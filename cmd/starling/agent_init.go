@@ -34,6 +34,7 @@ func newInit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init [RUN]", Short: "write an agent's configuration and create its identity", Args: arguments(0, 1),
 		Long: "Writes a commented configuration and creates this peer's identity key.\n" +
+			"Then starling exec trains your script, or starling up a built-in model.\n" +
 			"It does not prompt, and never overwrites a file. Several peers on one machine\n" +
 			"need their own files and ports: --port 0 selects a free port.\n" +
 			"With --key the run is private: only peers that have the key file can join or\n" +
@@ -75,11 +76,19 @@ func (in *agentInit) write(cmd *cobra.Command, run string) error {
 	if err != nil {
 		return exit{exitStorage, err}
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote  %s and %s\npeer   %s\nnext   %s\n"+
-		"then   %s\n       prints the line with which another machine joins\n",
-		in.file, keyFile, key.Peer(), hint.Command("up", "-f", in.file), hint.Command("invite", "-f", in.file))
+	command := (&inputs{files: []string{in.file}}).command
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), initReport, in.file, keyFile, key.Peer(), command("exec"), command("invite"))
 	return err
 }
+
+// initReport is the output of starling init: its files, the peer's ID, and the next two commands.
+const initReport = `wrote  %s, the configuration, and %s, this peer's identity
+peer   %s
+next   %s -- python3 train.py
+       trains your script as the first peer of the run
+then   %s
+       in a second terminal, prints the command with which another machine joins
+`
 
 // makeRunKey creates the key of a private run, unless the file exists. For an open run it prints a notice.
 func (in *agentInit) makeRunKey(cmd *cobra.Command) error {
@@ -94,7 +103,7 @@ func (in *agentInit) makeRunKey(cmd *cobra.Command) error {
 	}
 	text := "using  %s, the run's key (%s): every peer needs the same file\n"
 	if created {
-		text = "wrote  %s, a new key (%s): every peer needs a copy. If the run already has a key, use that file instead\n"
+		text = "wrote  %s, the key of a new private run (%s): an invitation passes it to the other peers\n"
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), text, in.key, key.Fingerprint())
 	return err

@@ -98,7 +98,7 @@ func TestAScriptThatHangs(t *testing.T) {
 	agent, _, lines = launch(t, append(slices.Insert(args, 1, "--set", "train.stop.steps=10"), "linger")...)
 	await(t, lines, "to save its model and end; Ctrl-C ends it at once")
 	interrupt(agent)
-	await(t, lines, "done       steps at step 1")
+	await(t, lines, "done       reached the step limit (train.stop.steps) at step 1")
 	if err := agent.Wait(); err != nil {
 		t.Errorf("got %v", err)
 	}

@@ -232,8 +232,11 @@ func (in *invite) explain(inv *invitation.Invitation) {
 		in.note("members", "the run lists its peers: add the ID that starling join --no-start prints to access.allow "+
 			"or topology.members on every peer")
 	}
+	if len(inv.Needs) > 0 {
+		in.note("needs", "on the other machine, add this to the end of the line:")
+	}
 	for _, need := range inv.Needs {
-		in.note("needs", "%s", invitation.Describe(need))
+		in.note("", "%s", invitation.Describe(need))
 	}
 }
 

@@ -84,6 +84,7 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 		j.say("warning    the invitation is for a built-in model: the members reject a script unless they run it too")
 		j.invitation.Needs = append(j.invitation.Needs, invitation.NeedScript)
 	}
+	j.dropUnused(j.invitation)
 	prepare := j.resume
 	if _, err := os.Lstat(j.files[0]); errors.Is(err, fs.ErrNotExist) {
 		prepare = j.create
@@ -134,6 +135,13 @@ func (j *join) readInvitation(in io.Reader) (*invitation.Invitation, error) {
 
 func (j *join) needsScript() bool { return slices.Contains(j.invitation.Needs, invitation.NeedScript) }
 
+// dropUnused removes the settings of a built-in model from the invitation to a script's run.
+func (j *join) dropUnused(inv *invitation.Invitation) {
+	if j.needsScript() {
+		maps.DeleteFunc(inv.Settings, func(key string, _ any) bool { return isBuiltinKey(key) })
+	}
+}
+
 // create writes the run key and the configuration, once both are known to be usable.
 func (j *join) create() (*node.Config, error) {
 	inv, file := j.invitation, j.files[0]
@@ -144,7 +152,11 @@ func (j *join) create() (*node.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := "# Written by starling join. Resume with: starling up -f " + hint.Quote(file) +
+	resume := "up -f " + hint.Quote(file)
+	if local["worker.kind"] == config.KindAttach {
+		resume = "exec -f " + hint.Quote(file) + " -- COMMAND"
+	}
+	text := "# Written by starling join. Resume with: starling " + resume +
 		"\n# All keys: starling config schema agent\n" + inv.Config(local)
 	c, _, err := node.Load(settings.Sources{Files: []settings.File{{Name: file, Text: []byte(text)}}})
 	if err != nil {
@@ -269,6 +281,7 @@ func (j *join) resume() (*node.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.dropUnused(own)
 	j.say("keeping    %s, for run %s", file, c.Run)
 	both := maps.Clone(own.Settings)
 	maps.Copy(both, inv.Settings)

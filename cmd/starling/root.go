@@ -16,7 +16,8 @@ peers do not stall the run, and their data still count.
   starling run              train your script on several machines, over ssh
   starling testnet init     write the manifest of a test network
   starling init             write the configuration of a new run
-  starling up               run this machine's peer
+  starling exec -- COMMAND  train your script as this machine's peer
+  starling up               train a built-in model as this machine's peer
   starling invite           print an invitation for other machines
   starling join             accept an invitation and start training
   starling doctor           explain which peers can be reached, and why not

@@ -69,6 +69,7 @@ func newUp() *cobra.Command {
 		Use: "up", Short: "run this machine's peer until it is stopped", Args: arguments(0, 0),
 		Long: "Runs one peer, which resumes from its last checkpoint, finds its neighbours and\n" +
 			"trains. It starts alone if no peer answers. Without -f it reads agent.yaml.\n" +
+			"Unless that names a script, it trains a built-in model; see starling exec.\n" +
 			"It trains until it reaches train.stop. Ctrl-C notifies the neighbours and saves\n" +
 			"a checkpoint; a second Ctrl-C exits at once.",
 		Example: "  starling up -f agent.yaml\n  starling up --recipe quorum --set train.lr=0.05",
@@ -137,6 +138,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	if err != nil {
 		return withExitCode(err)
 	}
+	u.explainTask(config, say)
 	defer u.recordAddress(config, n, say)()
 	return u.train(cmd, n)
 }

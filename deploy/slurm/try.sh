@@ -175,5 +175,5 @@ STARLING_TRAIN__STOP__STEPS=$((last + 1500)) submit --partition=grace
 preempt
 resumes "pre-emption with GraceTime"
 await "job $job to complete" state_is COMPLETED
-[[ $(grep -cE ': done +steps' "slurm-$job.out") == "${#tasks[@]}" ]] || fail "an agent did not reach train.stop.steps"
+[[ $(grep -cE ': done +reached the step' "slurm-$job.out") == "${#tasks[@]}" ]] || fail "an agent did not reach train.stop.steps"
 echo "ok  train.stop.steps: the job completed"

@@ -39,6 +39,15 @@ func (s Skipped) String() string {
 // ErrForeign is wrapped by the error for a checkpoint of another run, peer or model.
 var ErrForeign = errors.New("foreign checkpoint")
 
+// foreign returns an error that wraps ErrForeign, and has only the given text.
+func foreign(format string, args ...any) error { return foreignError(fmt.Sprintf(format, args...)) }
+
+type foreignError string
+
+func (e foreignError) Error() string { return string(e) }
+
+func (foreignError) Unwrap() error { return ErrForeign }
+
 // Latest returns the newest valid checkpoint that matches want, or nil, and the newer ones that it skipped. If there
 // are valid checkpoints but none matches, it returns ErrForeign rather than risk overwriting another run.
 func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
@@ -47,7 +56,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 		return nil, nil, err
 	}
 	var skipped []Skipped
-	var foreign error
+	var mismatch error
 	s.skipped, s.precious, s.current = nil, nil, ""
 	for _, name := range names {
 		loaded, err := s.load(name)
@@ -61,8 +70,8 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 		if err := want.check(loaded.Manifest, s.Exec); err != nil {
 			skipped, s.skipped = append(skipped, Skipped{name, "it " + err.Error()}), append(s.skipped, name)
 			s.precious = append(s.precious, name)
-			if foreign == nil {
-				foreign = fmt.Errorf("checkpoint %s in %s %w", name, s.dir, err)
+			if mismatch == nil {
+				mismatch = fmt.Errorf("checkpoint %s in %s %w", name, s.dir, err)
 			}
 			continue
 		}
@@ -70,7 +79,7 @@ func (s *Store) Latest(want Wanted) (*Loaded, []Skipped, error) {
 		return loaded, skipped, nil
 	}
 	s.precious = slices.Clone(s.skipped) // the cause may be a permission, or the format of a later release
-	return nil, skipped, foreign
+	return nil, skipped, mismatch
 }
 
 // Refuse makes Latest skip a checkpoint that is intact but could not be restored.
@@ -85,19 +94,19 @@ func (w Wanted) check(m Manifest, exec string) error {
 	const next = "set another checkpoint.dir, or start anew with --fresh"
 	switch {
 	case m.Run != w.Run:
-		return fmt.Errorf("belongs to run %q and this is run %q: %s: %w", m.Run, w.Run, next, ErrForeign)
+		return foreign("belongs to run %q and this is run %q: %s", m.Run, w.Run, next)
 	case m.Peer != w.Peer:
-		return fmt.Errorf("belongs to peer %s and this is peer %s: use its identity.key_file; or %s: %w",
-			m.Peer, w.Peer, next, ErrForeign)
+		return foreign("belongs to peer %s and this is peer %s: use its identity.key_file; or %s",
+			m.Peer, w.Peer, next)
 	case w.Signature != "" && m.Signature != w.Signature && m.Tensors != nil:
-		return fmt.Errorf("holds a training script's model, and this run has no script: resume with "+
-			"%s -- COMMAND; or %s: %w", cmp.Or(exec, hint.Command("exec")), next, ErrForeign)
+		return foreign("holds a training script's model, and this run has no script: resume with "+
+			"%s -- COMMAND; or %s", cmp.Or(exec, hint.Command("exec")), next)
 	case w.Signature != "" && m.Signature != w.Signature:
-		return fmt.Errorf("holds model %s and this run trains model %s: %s: %w",
-			m.Signature, w.Signature, next, ErrForeign)
+		return foreign("holds model %s and this run trains model %s: %s",
+			m.Signature, w.Signature, next)
 	case w.Terms != "" && m.Terms != "" && m.Terms != w.Terms:
-		return fmt.Errorf("has learned %s and this run has %s: give it the same data; or %s: %w",
-			m.Terms, w.Terms, next, ErrForeign)
+		return foreign("has learned %s and this run has %s: give it the same data; or %s",
+			m.Terms, w.Terms, next)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ from ._session.resuming import StepCount
 from ._session.second_model import Succession, explaining, interactive
 from ._session.session import Session
 from ._session.slowdown import Slowdown
-from ._session.stopping import Reason, Stopped
+from ._session.stopping import Reason, Stopped, explain
 from .link import Refused
 from .model import Model
 from .state import State
@@ -97,7 +97,8 @@ class Mesh:
             return self
         same_agent = previous is not None and previous.session.address == self.session.address
         if previous is not None and same_agent and previous.session.ended and not interactive():
-            log.warning("the run is over (%s): the script ends instead of joining again", previous.session.stopped)
+            why = explain(previous.session.stopped)
+            log.warning("the run is over (%s): the script ends instead of joining again", why)
             raise Stopped
         if previous is not None and same_agent:
             self.session.clock.origin = previous.session.clock.origin

@@ -419,7 +419,7 @@ def test_the_end_of_the_run(tmp_path: pathlib.Path, caplog: pytest.LogCaptureFix
         train(model, optimizer)
         assert model.weight.tolist() == final
         assert list(sampler) == []
-        assert "the run is over (steps)" in caplog.text
+        assert "the run is over (it has reached train.stop.steps)" in caplog.text
         optimizer.mesh.log(accuracy=0.5)
         optimizer.mesh.close()
 

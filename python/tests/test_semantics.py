@@ -87,11 +87,11 @@ def disagreeing(start, until):
 @pytest.mark.slow
 def test_close_gives_the_script_the_exported_model(start):
     a, b = disagreeing(start, until="../end")
-    b.wait_for("mixed with 1 of 1")
+    b.wait_for("averaging with 1 neighbour")
     (a.folder.parent / "end").touch()
     for peer in a, b:
         peer.end()
-        peer.wait_for("final +average")
+        peer.wait_for("final +(averaged|no neighbour)")
         assert exported(peer, "w") == shown(peer, "ends")
         assert 1.1 < shown(peer, "ends")[0] < 2.9
 
@@ -200,10 +200,10 @@ def test_reinitialising_within_a_run_is_reported(start, between, warns):
 def test_a_neighbour_that_finishes_is_not_reported_as_lost(start):
     a, b = disagreeing(start, until="end")
     for peer in a, b:
-        peer.wait_for("mixed with 1 of 1")
+        peer.wait_for("averaging with 1 neighbour")
     (a.folder / "end").touch()
     a.end()
-    assert b.wait_for(r"left +\S+: (\w+)") == "finished"
+    assert b.wait_for(r"left +\S+ has (\w+)") == "finished"
     b.wait_for("training alone.*the others have finished")
     assert "start the others again" not in b.log.read_text()
 

@@ -16,5 +16,5 @@ def test_a_worker_that_imports_the_script_does_not_join(tmp_path, method):
         peer.end()
     finally:
         peer.kill()
-    assert peer.wait_for(r"done at step (\d+)") == "3"
+    assert peer.wait_for(r"finished at step (\d+)") == "3"
     assert "no agent" not in peer.log.read_text()

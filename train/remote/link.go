@@ -294,7 +294,7 @@ type Bye struct {
 // Error implements error.
 func (b *Bye) Error() string {
 	if b.Why == "" {
-		return "the trainer said goodbye"
+		return "the script has left its training loop"
 	}
-	return "the trainer said goodbye: " + b.Why
+	return "the script has left its training loop: " + b.Why
 }

@@ -1,4 +1,5 @@
-# One peer of a run:  starling up -f FILE      Check it:  starling config check FILE
+# One peer of a run. Train your script:  starling exec -f FILE -- python3 train.py
+# Check this file:  starling config check FILE
 # Commented-out keys show their defaults. All keys: starling config schema agent
 version: 1
 run: RUN                         # all peers that train together share this name
@@ -24,25 +25,20 @@ topology:
   graph: exponential             # starling topology gen --help lists the graphs
   # degree: 4                    # of random-regular, small-world, circulant
 
-train:                           # peers must agree on the model and the recipe; lr and batch may differ
-  # The built-in digits; or mnist, fashion-mnist, {dataset: csv, path: my.csv, label: price, model: linear}
-  task: {dataset: digits, model: mlp-48, batch: 16}
+train:                           # your script chooses the model, the data and the learning rate
   goal: sooner                   # more peers finish the run sooner; better: a lower loss in the same time
   # min_peers: 0                 # hold the first step until this many peers are ready
   recipe: auto                   # how peers wait and mix: starling recipes
-  lr: 0.1
-  # momentum: 0
   # local_steps: 0               # between two mixes; 0: the recipe decides
-  # seed: 1                      # of the initial parameters and the data's split
-  # eval_every: 5s
-  # stop: {steps: 20000, target: {metric: eval/accuracy, at_least: 0.95}}
+  # seed: 1                      # of the run's random numbers
+  # stop: {steps: 20000}         # or {time: 2h}; default: when the script ends
 
 # data:                          # this peer's part of the data; default: all of it
 #   index: 0
 #   partitions: [{partition: iid}, {partition: iid}]
 
-# worker:                        # a model of your own: starling exec -- python3 train.py, or
-#   kind: exec                   # exec: this agent starts the script; attach: you do; builtin: the task above
+# worker:                        # with this section, starling up runs your script; without it, a built-in model
+#   kind: exec                   # exec: this agent starts the script; attach: you do
 #   command: [python3, train.py]
 
 checkpoint:

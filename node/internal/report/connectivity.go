@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -44,6 +45,25 @@ func (r *Reporter) LinkUp(e gossip.Up) {
 		text += ": set the same train.task.scale_by on both, or each file is scaled by itself"
 	}
 	r.warn("W105", "differs", text)
+}
+
+// departures has the words for the reasons why a link has closed.
+var departures = map[gossip.DownReason]string{
+	gossip.DownLeft:   "has stopped",
+	gossip.DownSilent: "does not answer any more",
+	gossip.DownLost:   "has lost its connection to this peer",
+	gossip.DownBanned: "is banned, because it sent too many invalid packets",
+	gossip.DownFull:   "was disconnected, because it did not receive fast enough",
+}
+
+// Left reports why the link to a neighbour has closed.
+func (r *Reporter) Left(e gossip.Down) {
+	r.Say("left       %s %s", r.Members.Name(e.Peer), cmp.Or(departures[e.Reason], string(e.Reason)))
+}
+
+// Rewired reports the size of the run, and how many of its peers are neighbours.
+func (r *Reporter) Rewired(members, neighbours int) {
+	r.Say("members    %d, including this peer, which has %s", members, counted(neighbours, "neighbour"))
 }
 
 // checkPaths reports the links that have left their relay.
@@ -128,8 +148,8 @@ func discoveryHint(run, fingerprint string) string {
 	if fingerprint != "" {
 		run += " and run key " + fingerprint
 	}
-	return fmt.Sprintf("no peer found yet in the local network; compare run %s with what the others print, "+
-		"or name an address of theirs with --peer: a firewall may be in the way", run)
+	return fmt.Sprintf("alone      no peer found yet in the local network. If one is running, check that it prints "+
+		"run %s, or give its address with --peer, because a firewall may hide it", run)
 }
 
 // dialFailures lists the state of each bootstrap address, or returns "" if any answered. A rejection is reported

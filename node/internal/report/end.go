@@ -24,6 +24,15 @@ type End struct {
 	Resumed bool         // the model is that of the checkpoint from which the peer started
 }
 
+// endings has the words for the values of End.Reason that do not explain themselves.
+var endings = map[string]string{
+	"time":           "reached the time limit (train.stop.time)",
+	"steps":          "reached the step limit (train.stop.steps)",
+	"target":         "reached the target (train.stop.target)",
+	"trainer done":   "the script finished",
+	"trainer failed": "the script failed",
+}
+
 // Done prints what the run achieved and where its model is.
 func (r *Reporter) Done(e End) {
 	state := r.Meter.State(r.Now())
@@ -44,7 +53,7 @@ func (r *Reporter) Done(e End) {
 	if e.Job != nil {
 		step = Progress(*e.Job).Step
 	}
-	r.Say("done       %s at step %d%s", e.Reason, step, score)
+	r.Say("done       %s at step %d%s", cmp.Or(endings[e.Reason], e.Reason), step, score)
 	if ownRun && r.Task != nil && r.Agent.Checkpoint.Dir != "" {
 		r.Say("predict    %s ROWS.csv", r.Command("model", "predict", string(r.Agent.Checkpoint.Dir)))
 		if e.Job == nil || !e.Job.Done() {

@@ -18,21 +18,22 @@ import (
 func TestLastLines(t *testing.T) {
 	t.Parallel()
 	model := "model      in saved; to export it: " + hint.Command("model", "export", "saved", "model.safetensors") + "\n"
+	const done = "done       reached the step limit (train.stop.steps) at step "
 	const alone = "result     this peer trained alone: it never averaged with another peer\n"
 	for _, c := range []struct {
 		end   End
 		mixed bool
 		want  string
 	}{
-		{End{Steps: 40}, false, alone + model + "done       steps at step 40\n"},
-		{End{Steps: 40}, true, "steps      a 40 (this peer), bee 35\n" + model + "done       steps at step 40\n"},
+		{End{Steps: 40}, false, alone + model + done + "40\n"},
+		{End{Steps: 40}, true, "steps      a 40 (this peer), bee 35\n" + model + done + "40\n"},
 		{ // the last checkpoint failed
 			End{Steps: 90},
 			false,
 			"result     this peer trained its last 40 steps alone: it never averaged them with another peer\n" +
-				"done       steps at step 90\n",
+				done + "90\n",
 		},
-		{End{Steps: 40, Job: &job.Status{Position: 40, Speedup: 1}}, false, alone + model + "done       steps at step 40\n"},
+		{End{Steps: 40, Job: &job.Status{Position: 40, Speedup: 1}}, false, alone + model + done + "40\n"},
 		{
 			End{Steps: 40, Job: &job.Status{
 				Position: 71.5, Total: 70, Steps: 40, Averaged: true, Speedup: 1.8,
@@ -40,7 +41,7 @@ func TestLastLines(t *testing.T) {
 			}},
 			false,
 			"result     step 70 of 70 (100 %), speed-up 1.8x over the fastest peer alone\n" +
-				"steps      a 40 (this peer), bee 38, c at least 5\n" + model + "done       steps at step 70\n",
+				"steps      a 40 (this peer), bee 38, c at least 5\n" + model + done + "70\n",
 		},
 	} {
 		var said strings.Builder

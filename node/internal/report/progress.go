@@ -75,15 +75,27 @@ func (r *Reporter) Effect(e consensus.Effect, took consensus.Duration) {
 	case consensus.Mixed:
 		r.recordMix(e, took)
 	case consensus.Averaging:
-		r.Say("final      averaging with %d neighbours; Ctrl-C skips it", e.Neighbours)
+		r.Say("final      averaging the model with %s; Ctrl-C skips this", counted(e.Neighbours, "neighbour"))
 	case consensus.Averaged:
 		r.averaged = r.averaged || e.Finished > 0
-		r.Say("final      average with %d finished neighbours; %d still training", e.Finished, e.Training)
+		r.Say("final      %s", finalAverage(e))
 	case consensus.Ended:
 		if e.Unacknowledged > 0 {
-			r.Say("leaving    %d neighbours did not acknowledge the handover", e.Unacknowledged)
+			r.Say("leaving    %s did not acknowledge the handover", counted(e.Unacknowledged, "neighbour"))
 		}
 	}
+}
+
+// finalAverage says whose models are in the final average.
+func finalAverage(e consensus.Averaged) string {
+	text := "averaged the model with " + counted(e.Finished, "finished neighbour")
+	if e.Finished == 0 {
+		text = "no neighbour has finished, so there is no final average"
+	}
+	if e.Training > 0 {
+		text += fmt.Sprintf("; training continues on %s", counted(e.Training, "neighbour"))
+	}
+	return text
 }
 
 func (r *Reporter) recordMix(mix consensus.Mixed, took consensus.Duration) {
@@ -111,7 +123,7 @@ func (r *Reporter) printProgress(s Status) {
 	if elapsed < printInterval(time.Duration(r.Now())) || r.steps == 0 {
 		return
 	}
-	loss := fmt.Sprintf("loss %.4f  ", r.loss/float64(r.lossSteps))
+	loss := fmt.Sprintf("loss %.4f   ", r.loss/float64(r.lossSteps))
 	if r.lossSteps == 0 {
 		loss = ""
 	}
@@ -120,12 +132,25 @@ func (r *Reporter) printProgress(s Status) {
 		used, all, age = len(r.partners), max(len(r.partners), s.Links), ""
 	}
 	if p := s.Progress; p != nil {
-		r.Say("%s   %smixed with %d of %d%s%s", p.Position(), loss, used, all, p.Pace(), r.slowest()+r.shards())
+		r.Say("%s   %s%s%s%s", p.Position(), loss, partners(used, all, s.Links), p.Pace(), r.slowest()+r.shards())
 	} else {
-		r.Say("step %-6d  %s%s   mixed with %d of %d%s%s", s.Steps, loss, r.stepTime(elapsed), used, all, age,
+		r.Say("step %-6d  %s%s   %s%s%s", s.Steps, loss, r.stepTime(elapsed), partners(used, all, s.Links), age,
 			r.slowest()+r.shards())
 	}
 	r.interval = interval{start: r.start.Add(elapsed)}
+}
+
+// partners says how many of all neighbours the last mix used.
+func partners(used, all, links int) string {
+	switch {
+	case all == 0 && links == 0:
+		return "training alone"
+	case used == 0:
+		return "no neighbour's model has arrived"
+	case used == all:
+		return "averaging with " + counted(all, "neighbour")
+	}
+	return fmt.Sprintf("averaging with %d of %d neighbours", used, all)
 }
 
 // Progress converts the state of the run's clock for display.
@@ -172,10 +197,10 @@ func oldest(m consensus.Mixed) string {
 	for _, s := range m.Used {
 		worst = max(worst, s.Age)
 	}
-	return fmt.Sprintf(", oldest %s", time.Duration(worst).Round(time.Millisecond))
+	return fmt.Sprintf(" (models up to %s old)", time.Duration(worst).Round(time.Millisecond))
 }
 
-// slowest names the neighbour waited for longest, if it caused at least a tenth of the waiting.
+// slowest names the neighbour waited for longest, if that took a noticeable time and a tenth of all waiting.
 func (r *Reporter) slowest() string {
 	var who consensus.Peer
 	for peer, d := range r.waitedFor {
@@ -183,10 +208,11 @@ func (r *Reporter) slowest() string {
 			who = peer
 		}
 	}
-	if who == "" || 10*r.waitedFor[who] < r.waited {
+	waited := time.Duration(r.waitedFor[who]).Round(time.Second / 10)
+	if waited == 0 || 10*r.waitedFor[who] < r.waited {
 		return ""
 	}
-	return fmt.Sprintf(", waited most for %s", r.Members.Name(who))
+	return fmt.Sprintf("   waited %.1f s for %s", waited.Seconds(), r.Members.Name(who))
 }
 
 // Evaluation prints a score. In long runs it prints at most one per interval.
@@ -204,6 +230,6 @@ func (r *Reporter) Evaluation(step uint64, s train.Score) {
 		return
 	}
 	class, recall := s.Worst()
-	r.Say("eval       %s  accuracy %.3f  loss %.4f  worst class %.2f (%s)",
+	r.Say("eval       %s  accuracy %.3f  loss %.4f  lowest recall %.2f (class %s)",
 		at, s.Accuracy, s.Loss, recall, r.Task.Classes()[class])
 }

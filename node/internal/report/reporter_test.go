@@ -39,11 +39,26 @@ func TestStepTimeFormat(t *testing.T) {
 func TestOldestIsAnAge(t *testing.T) {
 	t.Parallel()
 	used := []consensus.Source{{Age: 2e6, Staleness: 9000}, {Age: 40e6, Staleness: -9000}}
-	if got := oldest(consensus.Mixed{Used: used}); got != ", oldest 40ms" {
+	if got := oldest(consensus.Mixed{Used: used}); got != " (models up to 40ms old)" {
 		t.Errorf("got %q", got)
 	}
 	if got := oldest(consensus.Mixed{}); got != "" {
 		t.Errorf("got %q of nobody", got)
+	}
+}
+
+func TestProgressNamesThePartners(t *testing.T) {
+	t.Parallel()
+	for counts, want := range map[[3]int]string{
+		{0, 0, 0}: "training alone",
+		{0, 0, 1}: "no neighbour's model has arrived",
+		{0, 2, 2}: "no neighbour's model has arrived",
+		{1, 1, 1}: "averaging with 1 neighbour",
+		{2, 3, 3}: "averaging with 2 of 3 neighbours",
+	} {
+		if got := partners(counts[0], counts[1], counts[2]); got != want {
+			t.Errorf("used, all and links %v: got %q, want %q", counts, got, want)
+		}
 	}
 }
 

@@ -84,7 +84,7 @@ func (r *Reporter) Fetched(s gossip.State) {
 		e.Donors = append(e.Donors, string(donor))
 		names = append(names, r.Members.Name(donor))
 	}
-	r.Say("state      fetched step %s from %s: %s in %.1f s, checksum ok",
+	r.Say("state      fetched the model of step %s from %s (%s in %.1f s)",
 		withCommas(s.Steps), strings.Join(names, ", "), checkpoint.Size(s.Bytes), s.Took.Seconds())
 	r.Meter.Emit(r.Now(), e)
 }
@@ -94,8 +94,16 @@ func (r *Reporter) Served(e gossip.Served) {
 	r.Meter.Emit(r.Now(), observe.StateServe{
 		Peer: string(e.To), Step: e.Snapshot.Steps, Bytes: e.Bytes, Took: observe.Number(e.Took.Seconds()),
 	})
-	r.Say("served     %s with the state of step %s: %s in %.1f s",
-		e.Name, withCommas(e.Snapshot.Steps), checkpoint.Size(e.Bytes), e.Took.Seconds())
+	r.Say("state      sent the model of step %s to %s (%s in %.1f s)",
+		withCommas(e.Snapshot.Steps), e.Name, checkpoint.Size(e.Bytes), e.Took.Seconds())
+}
+
+// counted formats a count with its noun, as in "1 peer" or "2 peers".
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // withCommas formats n with thousands separators.

@@ -164,7 +164,7 @@ func (e *External) attach(t *remote.Trainer) {
 	if len(layout.Specs) == 1 {
 		tensors = "1 tensor"
 	}
-	e.say("trainer    %s: %d parameters in %s", t, layout.Params, tensors)
+	e.say("trainer    connected with %d parameters in %s (%s)", layout.Params, tensors, t)
 }
 
 // awaitTrainer blocks until a trainer attaches, the block is interrupted or the script exits for good.

@@ -19,7 +19,7 @@ func (e *External) AwaitModel() (*model.Model, error) {
 		return nil, err
 	}
 	e.attach(t)
-	e.setModel(&model.Model{Layout: t.Model(), Identity: t.Identity(), Source: t.String()})
+	e.setModel(&model.Model{Layout: t.Model(), Identity: t.Identity(), Source: "the script's model"})
 	return e.model, e.describe()
 }
 
@@ -31,7 +31,7 @@ func (e *External) AwaitTrainer() (err error) {
 
 func (e *External) awaitFirst() (*remote.Trainer, error) {
 	if e.script != nil {
-		e.say("trainer    %s; the mesh opens once it has declared its model", e.script)
+		e.say("trainer    started %s; this peer joins the run once the script has built its model", e.script)
 	}
 	select {
 	case t := <-e.listener.Trainers():

@@ -13,6 +13,7 @@ from .._agent.stream import Stream
 from ..link import MAX_BLOB, VERSION, Link, Refused
 from ..model import Model
 from .session import Session
+from .stopping import explain
 
 log = logging.getLogger("starling")
 
@@ -184,7 +185,7 @@ class Connection:
         # After close, optimizers and samplers work as without an agent.
         if self.finished and not self._closing and not self.session.clock.reading.finished:
             self.session.stopped = body.get("why") or "stopped"
-            log.warning("the run is over (%s): the model is final", self.session.stopped)
+            log.warning("the run is over (%s): the model is final", explain(self.session.stopped))
         return True
 
     def save(self) -> Stream:

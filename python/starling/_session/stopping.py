@@ -4,6 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
+CAUSES = {
+    "steps": "it has reached train.stop.steps",
+    "time": "it has reached train.stop.time",
+    "stopped": "the agent was stopped",
+}
+
+
+def explain(reason: str) -> str:
+    """Return a value of Mesh.stopped in words."""
+    return CAUSES.get(reason, reason)
+
 
 class Stopped(SystemExit, KeyboardInterrupt):
     """Raised by a step after the run is over, unless the script checks mesh.stopped.

@@ -100,4 +100,4 @@ def test_the_tasks_are_one_peer_with_the_command_of_the_manual(submit, tmp_path)
     [command] = re.findall(r"(?ms)^srun bash -c .*?train\.py$", (ROOT / "docs/CLUSTERS.md").read_text())
     output = submit("-c", command + " 1 2")
     assert json.loads((tmp_path / "seen.json").read_text()) == {"peer": None, "ranks": 2}
-    assert re.findall(r"(?m)^done +trainer done at step (\d+)", output) == ["4"]
+    assert re.findall(r"(?m)^done +the script finished at step (\d+)", output) == ["4"]
