@@ -8,6 +8,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/node/internal/script"
 )
@@ -73,6 +74,9 @@ func (l *loop) setFinished(peer consensus.Peer, steps uint64) {
 func (l *loop) reportEnd(r Result) {
 	l.updateProgress()
 	end := report.End{Reason: r.Reason, Steps: r.Steps, Score: r.Score, Resumed: l.alreadyFinished}
+	if r.Reason == reasonStopped && l.config.Worker.Kind == config.KindAttach && l.hasFinished() {
+		end.Reason = script.ReasonDone // such an agent runs until it is stopped, however its script ends
+	}
 	if s, clocked := l.machine.Job(); clocked {
 		end.Job = &s
 	}

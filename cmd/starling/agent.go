@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newAgent returns `starling agent`, whose only subcommand is another spelling of `starling init`.
+// newAgent returns `starling agent`, whose only visible subcommand is another spelling of `starling init`.
 func newAgent() *cobra.Command {
 	alias := newInit()
 	alias.Example = strings.ReplaceAll(alias.Example, "starling init", "starling agent init")
-	return group("agent", "set up an agent (agent init is the same as init)", alias)
+	return group("agent", "set up an agent (agent init is the same as init)", alias, newEmbed())
 }

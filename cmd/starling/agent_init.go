@@ -26,6 +26,8 @@ type agentInit struct {
 	file string
 	port uint16
 	key  string
+
+	anyHTTP bool // the dashboard selects a free port, even if port is fixed
 }
 
 // newInit returns `starling init`, which is also available as `starling agent init`.
@@ -126,7 +128,7 @@ func (in *agentInit) enableAccess(text string) string {
 // folder.
 func (in *agentInit) text(run, base string) string {
 	port, http := strconv.Itoa(int(in.port)), net.JoinHostPort("127.0.0.1", "0")
-	if in.port != 0 {
+	if in.port != 0 && !in.anyHTTP {
 		http = net.JoinHostPort("127.0.0.1", "7777")
 	}
 	if _, err := strconv.ParseFloat(run, 64); err == nil {

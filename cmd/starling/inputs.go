@@ -45,7 +45,7 @@ func completeFlag(cmd *cobra.Command, flag string, words []string) {
 }
 
 // reserved lists the environment variables that begin with STARLING_ but are not configuration keys.
-var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable, host.SlowVariable}
+var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable, host.SlowVariable, startVariable, joinVariable}
 
 // read reads the configuration files.
 func (in *inputs) read() ([]settings.File, error) {

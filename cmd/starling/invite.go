@@ -158,9 +158,22 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 		addresses = append(addresses, in.config.Network.Announce...)
 		in.note("addresses", "are not from a running agent: %s", strings.ReplaceAll(askErr.Error(), "\n", "; "))
 	}
+	entry, err := in.dialable(addresses)
+	switch {
+	case err != nil || len(entry) > 0:
+		return entry, err
+	case askErr != nil:
+		return nil, fmt.Errorf("no address to invite to: give one with --address, or start the agent first\n%w", askErr)
+	}
+	return nil, errors.New("the agent has no address that another machine can dial: set network.listen, or give one " +
+		"with --address")
+}
+
+// dialable returns this peer's addresses with its ID, followed by those of network.peers.
+func (in *invite) dialable(addresses []string) ([]string, error) {
 	own := len(addresses)
 	var entry []string
-	for i, addr := range append(addresses, in.config.Network.Peers...) {
+	for i, addr := range slices.Concat(addresses, in.config.Network.Peers) {
 		if i < own && strings.HasPrefix(addr, "/") && !strings.Contains(addr, "/p2p/") {
 			key, err := gossip.LoadOrCreateKey(string(in.config.Identity.KeyFile))
 			if err != nil {
@@ -175,14 +188,7 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 			entry = append(entry, addr)
 		}
 	}
-	switch {
-	case len(entry) > 0:
-		return entry, nil
-	case askErr != nil:
-		return nil, fmt.Errorf("no address to invite to: give one with --address, or start the agent first\n%w", askErr)
-	}
-	return nil, errors.New("the agent has no address that another machine can dial: set network.listen, or give one " +
-		"with --address")
+	return entry, nil
 }
 
 // checkAgent refuses to combine an agent's addresses with settings that this agent would reject.

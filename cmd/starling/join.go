@@ -35,6 +35,7 @@ type join struct {
 	up
 	port    uint16
 	noStart bool
+	anyHTTP bool // see agentInit
 
 	invitation *invitation.Invitation
 	say        func(format string, args ...any)
@@ -80,16 +81,7 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 	if j.files[0] == "-" {
 		return usage("-f -: name the file that join should write")
 	}
-	if j.script != nil && !j.needsScript() {
-		j.say("warning    the invitation is for a built-in model: the members reject a script unless they run it too")
-		j.invitation.Needs = append(j.invitation.Needs, invitation.NeedScript)
-	}
-	j.dropUnused(j.invitation)
-	prepare := j.resume
-	if _, err := os.Lstat(j.files[0]); errors.Is(err, fs.ErrNotExist) {
-		prepare = j.create
-	}
-	c, err := prepare()
+	c, err := j.accept(j.script != nil)
 	if err != nil {
 		return err
 	}
@@ -106,6 +98,19 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "peer       %s\nnext       %s\n", key.Peer(), next)
 	return err
+}
+
+// accept writes the configuration for the invitation, or checks the one that exists.
+func (j *join) accept(hasScript bool) (*node.Config, error) {
+	if hasScript && !j.needsScript() {
+		j.say("warning    the invitation is for a built-in model: the members reject a script unless they run it too")
+		j.invitation.Needs = append(j.invitation.Needs, invitation.NeedScript)
+	}
+	j.dropUnused(j.invitation)
+	if _, err := os.Lstat(j.files[0]); errors.Is(err, fs.ErrNotExist) {
+		return j.create()
+	}
+	return j.resume()
 }
 
 // readInvitation reads lines until they hold a whole invitation, so that a user who pastes one need not end the input.
@@ -178,7 +183,7 @@ func (j *join) create() (*node.Config, error) {
 func (j *join) localSettings() (map[string]any, error) {
 	name := filepath.Base(j.files[0])
 	base := strings.TrimSuffix(name, filepath.Ext(name))
-	template := (&agentInit{file: name, port: j.port}).text("join", base)
+	template := (&agentInit{file: name, port: j.port, anyHTTP: j.anyHTTP}).text("join", base)
 	c, _, err := node.Load(settings.Sources{Files: []settings.File{{Name: name, Text: []byte(template)}}})
 	if err != nil {
 		return nil, usage("-f %q: use letters, digits and dashes in the name", j.files[0])

@@ -56,10 +56,7 @@ func recordLaunch(c *node.Config) (remove func()) {
 	}
 	record := launchRecord{
 		Run: c.Run, RunKey: key.Fingerprint(), Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
-		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Script: script, Entry: c.Network.Announce,
-	}
-	if len(record.Entry) == 0 {
-		record.Entry = gossip.ExpectedAddrs(c.Network.Listen)
+		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Script: script, Entry: expectedEntry(c),
 	}
 	if file.Truncate(0) == nil {
 		_ = printJSON(file, record) // readers ignore an incomplete record
@@ -71,6 +68,14 @@ func recordLaunch(c *node.Config) (remove func()) {
 		_ = checkpoint.Unlock(file)
 		_ = os.Remove(file.Name()) // readers ignore a record that is not locked
 	}
+}
+
+// expectedEntry returns the addresses at which the agent will be reached once it listens, without its peer ID.
+func expectedEntry(c *node.Config) []string {
+	if len(c.Network.Announce) > 0 {
+		return c.Network.Announce
+	}
+	return gossip.ExpectedAddrs(c.Network.Listen)
 }
 
 // readLaunch returns the record of the running agent, or nil.

@@ -58,6 +58,10 @@ type up struct {
 	require time.Duration
 	script  []string // the command of exec
 
+	// An embedded agent sets these.
+	launched      func(*node.Config) error // called before the agent opens, once its ports are reserved
+	formatCommand func(...string) string   // replaces commands
+
 	unrecorded atomic.Pointer[string] // the HTTP address, if the agent could not record it
 	reached    atomic.Bool            // the agent has had a neighbour
 }
@@ -125,6 +129,11 @@ func (u *up) run(cmd *cobra.Command) error {
 	info := build.Read()
 	interrupted := cmd.Context().Done() // from here on, an interrupt lets the agent remove its files
 	defer recordLaunch(config)()
+	if u.launched != nil {
+		if err := u.launched(config); err != nil {
+			return err
+		}
+	}
 	say := agentPrinter(out, config)
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
@@ -147,6 +156,9 @@ func (u *up) run(cmd *cobra.Command) error {
 // dedicated flags: the others ask the running agent or read its checkpoints. If the command line names a script,
 // up stands for exec with that script.
 func (u *up) commands(flags *pflag.FlagSet) func(...string) string {
+	if u.formatCommand != nil {
+		return u.formatCommand
+	}
 	again := inputs{files: u.files, set: slices.Clone(u.set)}
 	for _, o := range overrides(flags) {
 		again.set = append(again.set, o.Path+"="+o.Value)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from . import _aliases
 from ._agent.facts import encode as _encode_facts
 from ._loops.ranges import epochs, steps
+from ._session.own_agent import Run, start
 from ._session.stopping import Stopped
 from .link import Refused
 from .mesh import Data, Mesh
@@ -31,11 +32,13 @@ __all__ = [
     "Mesh",
     "Model",
     "Refused",
+    "Run",
     "Stopped",
     "Tensor",
     "epochs",
     "session",
     "shard",
+    "start",
     "steps",
     "wrap",
 ]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import atexit
 import logging
-import os
 import sys
 import threading
 import time
@@ -21,6 +20,7 @@ from ._distributed.connection import GroupConnection
 from ._distributed.follower import GRACE, Arrival, Follower, Outcome, Postponed
 from ._distributed.local import Holdings
 from ._distributed.remote import Remote
+from ._session import own_agent
 from ._session.clock import Reading
 from ._session.stopping import Stopped
 from .link import Refused
@@ -78,7 +78,7 @@ class Group(Mesh):
         self._connected = True
 
     def _common_socket(self, socket: str) -> str:
-        sockets = channel.gather(socket or os.environ.get("STARLING_SOCKET", ""))
+        sockets = channel.gather(socket or own_agent.address())
         if any(sockets) and not sockets[0]:
             raise Refused("system", "rank 0 has no agent: run starling exec on the machine of rank 0")
         if sockets[self.rank] not in ("", sockets[0]):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import os
 from collections.abc import Mapping
 from numbers import Real
 from typing import Any
@@ -19,6 +18,7 @@ from ._hooks import keras_fit
 from ._keras import batches, optimizers, progress, randomness
 from ._keras.exports import load_weights
 from ._keras.variables import Variables, VariableWatch
+from ._session import own_agent
 from .link import Refused
 from .mesh import Mesh
 
@@ -56,7 +56,7 @@ class MeshCallback(keras.callbacks.Callback):
 
     def on_train_begin(self, logs: Any = None) -> None:
         model, self._progress = self.model, None
-        if keras.backend.backend() not in ("jax", "torch") and (self._socket or os.environ.get("STARLING_SOCKET")):
+        if keras.backend.backend() not in ("jax", "torch") and (self._socket or own_agent.requested()):
             raise Refused("model", f"Keras runs on {keras.backend.backend()}: set KERAS_BACKEND to jax or torch")
         obstacle = progress.obstacle(model, self.params.get("steps"))
         iterations = 0 if obstacle else progress.iterations_of(model.optimizer)

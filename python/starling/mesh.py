@@ -5,7 +5,6 @@ from __future__ import annotations
 import atexit
 import logging
 import math
-import os
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -14,6 +13,7 @@ from types import TracebackType
 from typing import Any, ClassVar, NamedTuple, cast
 
 from ._hooks.bytecode import caller_checks
+from ._session import own_agent
 from ._session.connection import Connection
 from ._session.processes import importing_main
 from ._session.resuming import StepCount
@@ -75,7 +75,7 @@ class Mesh:
     def __init__(self, model: Model, parameters: str = "", socket: str = "") -> None:
         """Join the mesh of the agent at socket, by default $STARLING_SOCKET; without one, train alone."""
         self.state = State(model)
-        socket = "" if importing_main() else socket or os.environ.get("STARLING_SOCKET", "")
+        socket = "" if importing_main() else socket or own_agent.address()
         # These two are the interface for Group and for the package's other parts. Scripts do not use them.
         self.session: Session = Session(self, model, socket, self._agent_can_stop, self._publish)
         self.connection = Connection(self.session, parameters or model.parameters)
@@ -93,7 +93,10 @@ class Mesh:
         previous, self._previous = self._previous, None
         if not self.session.socket:
             if not importing_main():
-                log.warning("no agent: this trains alone; to join a mesh: starling exec -- python3 train.py")
+                log.warning(
+                    "no agent: this trains alone; to join a run, call starling.start() first, or run "
+                    "starling exec -- python3 train.py"
+                )
             return self
         same_agent = previous is not None and previous.session.address == self.session.address
         if previous is not None and same_agent and previous.session.ended and not interactive():
@@ -103,15 +106,21 @@ class Mesh:
         if previous is not None and same_agent:
             self.session.clock.origin = previous.session.clock.origin
         self.session.succession = Succession(previous, self)
+        own = own_agent.at(self.session.address)
         try:
             with explaining(previous, self), self.session.succession.keeping_edits():
                 self.connection.attach(SILENCE)
                 self.session.after_turn(changed=True)
             self.idle = not self.session.stopped
-        except Refused:
+        except Refused as error:
             Mesh.current = previous
+            if own is not None:
+                error.args = (own_agent.reword(str(error)),)
             raise
         except OSError as error:
+            if own is not None:
+                why = own.last_words() or error
+                raise ConnectionError(f"the agent has ended, and starling.start starts it again: {why}") from error
             raise ConnectionError(
                 f"no agent at STARLING_SOCKET={self.session.socket} ({error}): start it with starling up, "
                 "or unset STARLING_SOCKET to train alone"
@@ -120,6 +129,8 @@ class Mesh:
             previous.session.result.path = ""
             atexit.unregister(previous._close_at_exit)
         atexit.register(self._close_at_exit)
+        if own is not None:
+            own.leave = self._leave
         self.session.termination.install()
         return self
 
@@ -262,6 +273,13 @@ class Mesh:
         self.close(error)
         if error is None and not self.session.forked:
             self.session.result.submit()
+
+    def _leave(self) -> None:
+        """Hand over everything now, because the agent ends before this process."""
+        self.close()
+        self.session.result.submit()
+        self.session.result.path = ""
+        atexit.unregister(self._close_at_exit)
 
     def _agent_can_stop(self) -> bool:
         """Report whether an agent can still save this script's state and end its loop."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import logging
 import operator
-import os
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from typing import Any
 
 from .._hooks import batches
+from .._session import own_agent
 from ..mesh import Mesh
 from .loop import Loop
 from .numbers import Numbering
@@ -72,7 +72,7 @@ def _joined() -> Mesh | None:
         if mesh.session.unregistered is not None:
             mesh.session.unregistered.restore_early()
         return mesh
-    if os.environ.get("STARLING_SOCKET"):
+    if own_agent.requested():
         log.warning("this loop does not follow the run's clock: call starling.wrap or starling.session before it")
     return None
 

@@ -33,6 +33,7 @@ class Connection:
         self.finished = False  # the agent has given the final model
         self.resting = False  # the run's clock has ended the conversation, and another step would attach again
         self._model, self._parameters = session.model, parameters
+        self._newest: Link | None = None  # also while it attaches
         self._trains = self._closing = self._has_last_turn = self._takes_late_loss = False
 
     @property
@@ -42,7 +43,12 @@ class Connection:
 
     def attach(self, silence: float) -> None:
         """Reach the agent and take its model. After silence seconds without a message, the agent counts as gone."""
-        self._attach(self._parameters, silence)
+        try:
+            self._attach(self._parameters, silence)
+        except KeyboardInterrupt:  # a notebook keeps the traceback, whose link would occupy the agent
+            if self._newest is not None:
+                self._newest.close()
+            raise
 
     def _attach(self, parameters: str, silence: float) -> None:
         mesh = self.session.mesh
@@ -52,7 +58,7 @@ class Connection:
         if self._trains:
             hello["resumed"] = mesh.steps
         in_place = parameters == "shared" or self._model.supports_spans
-        link = Link.connect(self.session.socket, silence)
+        link = self._newest = Link.connect(self.session.socket, silence)
         link.send("attach", version=VERSION, parameters=parameters, tensors=tensors, in_place=in_place, **hello)
         try:
             welcome, _ = link.read()
