@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -109,8 +108,9 @@ func lockIn(folder, name string) (*os.File, error) {
 // fixed, and lies below those that the system hands out to other programs.
 func lastingPort() uint16 {
 	const first, count = 20000, 12000
-	for range 20 {
-		port := first + rand.N[uint16](count)
+	offset := time.Now().UnixMicro() // so that runs that are created one after another get different ports
+	for i := range int64(20) {
+		port := uint16(first + (offset+i)%count)
 		if listener, err := net.Listen("tcp", ":"+strconv.Itoa(int(port))); err == nil && listener.Close() == nil {
 			return port
 		}

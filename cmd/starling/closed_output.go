@@ -13,8 +13,8 @@ import (
 // trainingCommands lists the commands that leave checkpoints or results on disk. They keep running when their output is
 // closed. All other commands then end quietly, as usual in a pipeline.
 var trainingCommands = []string{
-	"starling up", "starling exec", "starling join", "starling agent embed", "starling testnet run", "starling run", "starling run attach",
-	"starling host agent",
+	"starling up", "starling exec", "starling join", "starling testnet run", "starling run", "starling run attach",
+	"starling host agent", "starling agent embed",
 }
 
 // outlastOutput lets a training command go on when nothing reads its output any more.

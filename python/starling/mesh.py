@@ -119,7 +119,7 @@ class Mesh:
             raise
         except OSError as error:
             if own is not None:
-                why = own.last_words() or error
+                why = own.last_words() or str(error)
                 raise ConnectionError(f"the agent has ended, and starling.start starts it again: {why}") from error
             raise ConnectionError(
                 f"no agent at STARLING_SOCKET={self.session.socket} ({error}): start it with starling up, "
@@ -282,9 +282,11 @@ class Mesh:
         atexit.unregister(self._close_at_exit)
 
     def _agent_can_stop(self) -> bool:
-        """Report whether an agent can still save this script's state and end its loop."""
+        """Report, after SIGTERM, whether an agent can still save this script's state and end its loop."""
         if self.session.stopped or not self.active:
             return False
+        if (own := own_agent.at(self.session.address)) is not None:
+            own.release()  # the signal may not reach it, and a container would end it with this process
         return self.rank > 0 or (self.connection.link is not None and not self.connection.link.hung_up())
 
     def _step_after_stop(self) -> None:

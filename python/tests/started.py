@@ -12,7 +12,7 @@ LOOPBACK = {"STARLING_NETWORK__LISTEN": "[/ip4/127.0.0.1/tcp/0]", "STARLING_NETW
 
 
 class Script(Peer):
-    """A script that runs without starling exec, by default starts.py in a session of its own. Its output is a peer's log."""
+    """A script that runs without starling exec, by default starts.py in a session of its own."""
 
     def __init__(self, folder, *arguments, env, command=None):
         self.folder = folder

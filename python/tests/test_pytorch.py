@@ -487,7 +487,7 @@ def test_alone(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
             train(model, optimizer)
     assert torch.equal(wrapped.weight, plain.weight)
     assert [r.message for r in caplog.records if r.levelno >= logging.WARNING] == [
-        "no agent: this trains alone; to join a mesh: starling exec -- python3 train.py"
+        "no agent: this trains alone; to join a run, call starling.start() first, or run starling exec -- python3 train.py"
     ]
 
 

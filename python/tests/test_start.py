@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import sysconfig
@@ -13,8 +14,8 @@ import pytest
 import starling
 from mesh import SCRIPTS, Peer
 from preload import python
-from started import LOOPBACK, Script, agents, await_no_agent, saved_steps
 from starling._session import own_agent
+from started import LOOPBACK, Script, agents, await_no_agent, saved_steps
 
 pytestmark = pytest.mark.slow
 
@@ -81,6 +82,11 @@ def test_ctrl_c_saves(script, tmp_path):
     os.killpg(one.process.pid, signal.SIGINT)
     assert "done       stopped at step 5" in one.output(-signal.SIGINT)
     assert not agents(tmp_path) and saved_steps(tmp_path) == 5
+
+
+def test_sigterm_saves_before_the_script_exits(script, tmp_path):
+    output = script(10**6, "", "os.kill(os.getpid(), 15)", PAUSE="0.001").output()
+    assert not agents(tmp_path) and f"ends with [{saved_steps(tmp_path)}.0," in output
 
 
 def test_the_agent_saves_after_sigkill_although_a_fork_lives_on(script, tmp_path):
@@ -184,6 +190,13 @@ def test_a_failure_after_the_start_reaches_the_script(here):
     starling.start(settings={"train.initial": here / "broken.safetensors"})
     with pytest.raises(ConnectionError, match="the agent has ended, .*broken.safetensors"):
         starling.session({"w": np.zeros(1, np.float32)})
+
+
+def test_a_port_that_is_taken_is_explained(here):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        starling.start(settings={"network.listen": [f"/ip4/127.0.0.1/tcp/{taken.getsockname()[1]}"]})
+        with pytest.raises(ConnectionError, match=r"in use: .* starling.start\(..., port="):
+            starling.session({"w": np.zeros(1, np.float32)})
 
 
 def test_stop_saves_an_open_mesh(here):

@@ -29,7 +29,11 @@ INSTALL = (
     f'{sys.executable} -m pip install "starling-mesh @ git+https://github.com/starling-ml/starling"'
 )
 _UNSHOWN = re.compile(r"(listening|status|wrote|keeping) |trainer +attaches at")  # start prints what matters of them
-_FRESH = re.compile(r"(starling exec )?--fresh( --run NAME)?")
+_ARGUMENTS = {  # of start, for the flags that messages suggest
+    r"(starling exec )?--fresh( --run NAME)?": "starling.start(..., fresh=True)",
+    r"or port 0 for any, as in --listen [^;]+": "as in starling.start(..., port=4002)",
+    r"with --peer\b": "in the setting network.peers",
+}
 
 
 class Request(NamedTuple):
@@ -136,7 +140,7 @@ class Agent:
         return error if found else text if code else "the run is over"
 
     def release(self) -> None:
-        """Close this process's end of the pipe."""
+        """Close this process's end of the pipe. The agent then stops the run."""
         if self._process.stdin is not None:
             self._process.stdin.close()
 
@@ -198,8 +202,9 @@ def start(
         return Run()
     previous = Agent.current if Agent.current is not None and Agent.current.owned else None
     if os.environ.get(SOCKET, "") not in ("", previous and previous.socket):
-        given = {"name": name, "invitation": invitation, "min_peers": min_peers, "fresh": fresh, "port": port}
-        if ignored := [key for key, value in {**given, "folder": folder, "settings": settings}.items() if value]:
+        keys = "name", "invitation", "min_peers", "fresh", "port", "folder", "settings"
+        values = name, invitation, min_peers, fresh, port, folder, settings
+        if ignored := [key for key, value in zip(keys, values) if value]:
             _show(f"ignored    {', '.join(ignored)} of starling.start: this script already has an agent ({SOCKET})")
         return Run()
     request = Request(
@@ -238,8 +243,10 @@ def at(socket: str) -> Agent | None:
 
 
 def reword(text: str) -> str:
-    """Replace the flag --fresh in a message by the argument of start."""
-    return _FRESH.sub("starling.start(..., fresh=True)", text)
+    """Replace the flags in a message by arguments of start."""
+    for flag, argument in _ARGUMENTS.items():
+        text = re.sub(flag, argument, text)
+    return text
 
 
 def _reword_warning(record: logging.LogRecord) -> bool:

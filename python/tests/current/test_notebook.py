@@ -39,7 +39,9 @@ class Notebook:
         def show(message):
             nonlocal shown, when
             content = message["content"]
-            shown += content.get("text", "") + (f"{content['ename']}: {content['evalue']}" if "ename" in content else "")
+            shown += content.get("text", "") + (
+                f"{content['ename']}: {content['evalue']}" if "ename" in content else ""
+            )
             if when and when in shown:
                 when = None
                 then()

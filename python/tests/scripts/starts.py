@@ -20,5 +20,5 @@ with starling.session(model) as mesh:
         time.sleep(float(os.environ.get("PAUSE", "0")))
         mesh.step(1.0)
         if n == 4:
-            exec("\n".join(statements))
+            exec("\n".join(statements))  # noqa: S102 (the test supplies them)
 print(f"ends with {model['w'].tolist()}", flush=True)
