@@ -42,7 +42,7 @@ const loginPath = "/usr/bin:/bin"
 
 const sshdConfig = `HostKey %[1]s/host_key
 AuthorizedKeysFile %[2]s
-SetEnv PATH=%[3]s
+SetEnv PATH=%[3]s TMPDIR=/run
 PidFile none
 StrictModes no
 UsePAM no

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	_ "embed" // the check in Python
@@ -76,8 +75,12 @@ func (s *server) interpreter(env environment, program string, args []string) (st
 		return "", nil
 	}
 	defer file.Close()
-	first, _ := bufio.NewReader(io.LimitReader(file, 1024)).ReadString('\n') // an error leaves no interpreter
+	head, _ := io.ReadAll(io.LimitReader(file, 1024)) // an error leaves no interpreter
+	first, rest, _ := strings.Cut(string(head), "\n")
 	line, ok := strings.CutPrefix(first, "#!")
+	if wrapped, found := strings.CutPrefix(rest, "'''exec' "); found { // as pip and conda write a long path
+		line, _, _ = strings.Cut(strings.ReplaceAll(wrapped, `"`, ""), "\n")
+	}
 	if strings.HasSuffix(program, ".py") {
 		args = []string{program}
 	}

@@ -25,6 +25,7 @@ func TestCheckOfAScript(t *testing.T) {
 	python, _ = exec.LookPath(python)
 	bin := t.TempDir()
 	testkit.WriteProgram(t, bin+"/torchrun", "#!"+python+"\nraise SystemExit('the check has run the program')\n")
+	testkit.WriteProgram(t, bin+"/accelerate", "#!/bin/sh\n'''exec' \""+python+`" "$0" "$@"`+"\n' '''\n")
 	testkit.WriteProgram(t, bin+"/python2", "#!/bin/sh\necho SyntaxError >&2; exit 1\n")
 	const passes, uses = `^\[\] <nil>$`, "import starling\n"
 	for name, c := range map[string]struct {
@@ -43,6 +44,7 @@ func TestCheckOfAScript(t *testing.T) {
 		}},
 		"module":          {"PY -m lib.a", `cannot import no1`, []string{"lib/a.py", "import no1"}},
 		"launcher":        {"torchrun --nproc_per_node 2 a.py", `cannot import no1`, []string{"a.py", "import no1"}},
+		"long path":       {"accelerate launch a.py", `cannot import no1`, []string{"a.py", "import no1"}},
 		"changed path":    {"PY a.py", `^\[.*no1 .*, unless .*\] <nil>`, []string{"a.py", uses + "import no1 # sys.path"}},
 		"no script":       {"PY b.py", `it has no file b.py`, nil},
 		"syntax":          {"PY a.py", `cannot read a.py: .*line 2`, []string{"a.py", "\nif:"}},

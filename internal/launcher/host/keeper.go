@@ -85,7 +85,7 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 		return Failed, err
 	}
 	defer os.RemoveAll(sockets)
-	c.Flags = append(slices.Clip(c.Flags), "--set=worker.socket="+filepath.Join(sockets, "agent.sock"))
+	c.Env = append(slices.Clip(c.Env), "STARLING_WORKER__SOCKET="+filepath.Join(sockets, "agent.sock"))
 	cmd, closeFiles, err := d.agentCommand(c, rejoin)
 	if err != nil {
 		return Failed, err
@@ -117,8 +117,8 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 // socketDir creates a private folder for the agent's socket, whose path must be shorter than that of the peer's folder
 // may be.
 func socketDir() (string, error) {
-	if dir, err := os.MkdirTemp("/tmp", "starling-"); err == nil {
-		return dir, nil
+	if len(os.TempDir()) > 64 {
+		return os.MkdirTemp("/tmp", "starling-")
 	}
 	return os.MkdirTemp("", "starling-")
 }
