@@ -5,27 +5,20 @@ import (
 	"regexp"
 	"runtime"
 	"runtime/debug"
-	"strings"
 )
 
-const (
-	module      = "github.com/starling-ml/starling"
-	development = "0.1.0-dev"
-	maxVersion  = 64 // bytes that a handshake allows
-)
+const module = "github.com/starling-ml/starling"
 
-// Version is the version of the program, without a leading v. It is the value that the linker set, or else the version
-// of the module that the go command recorded, or else a development version.
-var Version = development
+// Version is the version of the program, however it was built. A test keeps it equal to that of the Python package.
+// It is a variable so that the linker can set it.
+var Version = "0.3.0"
 
-func init() {
-	if noted, ok := debug.ReadBuildInfo(); ok && Version == development {
-		Version = moduleVersion(noted)
-	}
-}
+// pseudoVersion matches the time and the revision that end the module version of an untagged commit.
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+|$)`)
 
-// moduleVersion returns the version of this module, which is a dependency in a program that uses it as a library.
-func moduleVersion(noted *debug.BuildInfo) string {
+// moduleRevision returns the revision in the version of this module, which is a dependency in a program that uses it as
+// a library. A build from the module cache has no other record of it.
+func moduleRevision(noted *debug.BuildInfo) string {
 	for _, m := range append([]*debug.Module{&noted.Main}, noted.Deps...) {
 		if m.Path != module {
 			continue
@@ -33,20 +26,9 @@ func moduleVersion(noted *debug.BuildInfo) string {
 		if m.Replace != nil {
 			m = m.Replace
 		}
-		if version, ok := strings.CutPrefix(m.Version, "v"); ok { // go run and -buildvcs=false record "(devel)"
-			return version[:min(len(version), maxVersion)]
+		if found := pseudoVersion.FindStringSubmatch(m.Version); found != nil {
+			return found[1]
 		}
-	}
-	return development
-}
-
-// pseudoVersion matches the time and the revision that end the version of an untagged commit.
-var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+|$)`)
-
-// revisionOf returns the revision in a version. A build from the module cache has no other record of it.
-func revisionOf(version string) string {
-	if m := pseudoVersion.FindStringSubmatch(version); m != nil {
-		return m[1]
 	}
 	return "unknown"
 }
@@ -63,13 +45,12 @@ type Info struct {
 
 // Read returns the build information that the linker recorded.
 func Read() Info {
-	info := Info{
-		Version: Version, Revision: revisionOf(Version), Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,
-	}
+	info := Info{Version: Version, Revision: "unknown", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	noted, ok := debug.ReadBuildInfo()
 	if !ok {
 		return info
 	}
+	info.Revision = moduleRevision(noted)
 	for _, s := range noted.Settings {
 		switch s.Key {
 		case "vcs.revision":

@@ -1,41 +1,51 @@
 package build
 
 import (
+	"os"
 	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
 )
 
-func TestVersionOfTheModule(t *testing.T) {
+func TestThePythonPackageHasTheSameVersion(t *testing.T) {
 	t.Parallel()
+	source, err := os.ReadFile("../../python/starling/__init__.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := `__version__ = "` + Version + `"`; !strings.Contains(string(source), "\n"+want) {
+		t.Errorf("python/starling/__init__.py lacks the line %s", want)
+	}
+}
+
+func TestRevisionOfTheModule(t *testing.T) {
+	t.Parallel()
+	const untagged = "v0.2.1-0.20261201093000-0123456789ab"
 	program := func(version string) debug.BuildInfo {
 		return debug.BuildInfo{Main: debug.Module{Path: module, Version: version}}
 	}
 	library := func(replace *debug.Module) debug.BuildInfo {
 		return debug.BuildInfo{
-			Main: debug.Module{Path: "example.org/lab", Version: "v9.0.0"},
-			Deps: []*debug.Module{{Path: module, Version: "v0.3.0", Replace: replace}},
+			Main: debug.Module{Path: "example.org/lab", Version: "v0.0.0-20260101000000-ffffffffffff"},
+			Deps: []*debug.Module{{Path: module, Version: untagged, Replace: replace}},
 		}
 	}
-	const untagged = "0.2.1-0.20261201093000-0123456789ab"
-	long := "1.0.0-" + strings.Repeat("x", maxVersion)
 	for _, c := range []struct {
-		what              string
-		noted             debug.BuildInfo
-		version, revision string
+		what     string
+		noted    debug.BuildInfo
+		revision string
 	}{
-		{"a tag", program("v0.2.0"), "0.2.0", "unknown"},
-		{"a commit", program("v" + untagged), untagged, "0123456789ab"},
-		{"a changed checkout", program("v" + untagged + "+dirty"), untagged + "+dirty", "0123456789ab"},
-		{"a long tag", program("v" + long), long[:maxVersion], "unknown"},
-		{"go run", program("(devel)"), development, "unknown"},
-		{"no module", debug.BuildInfo{}, development, "unknown"},
-		{"a library", library(nil), "0.3.0", "unknown"},
-		{"a library in a folder", library(&debug.Module{Path: "../starling", Version: "(devel)"}), development, "unknown"},
+		{"a tag", program("v0.2.0"), "unknown"},
+		{"a commit", program(untagged), "0123456789ab"},
+		{"a changed checkout", program(untagged + "+dirty"), "0123456789ab"},
+		{"go run", program("(devel)"), "unknown"},
+		{"no module", debug.BuildInfo{}, "unknown"},
+		{"a library", library(nil), "0123456789ab"},
+		{"a library in a folder", library(&debug.Module{Path: "../starling", Version: "(devel)"}), "unknown"},
 	} {
-		if got := moduleVersion(&c.noted); got != c.version || revisionOf(got) != c.revision {
-			t.Errorf("%s: version %s, revision %s; want %s, %s", c.what, got, revisionOf(got), c.version, c.revision)
+		if got := moduleRevision(&c.noted); got != c.revision {
+			t.Errorf("%s: revision %s, want %s", c.what, got, c.revision)
 		}
 	}
 }

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from ._data.sharding import shard
     from .pytorch import wrap
 
-__version__ = "0.1.0"
+__version__ = "0.3.0"
 __all__ = [
     "Arrays",
     "Data",
