@@ -13,6 +13,9 @@ const module = "github.com/starling-ml/starling"
 // It is a variable so that the linker can set it.
 var Version = "0.3.0"
 
+// Requirement is the argument with which pip installs the program and the Python package together.
+const Requirement = `"starling-mesh @ git+https://` + module + `"`
+
 // pseudoVersion matches the time and the revision that end the module version of an untagged commit.
 var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+|$)`)
 

@@ -10,12 +10,12 @@ import (
 
 func TestThePythonPackageHasTheSameVersion(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("../../python/starling/__init__.py")
+	source, err := os.ReadFile("../../python/starling/_agent/installation.py")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := `__version__ = "` + Version + `"`; !strings.Contains(string(source), "\n"+want) {
-		t.Errorf("python/starling/__init__.py lacks the line %s", want)
+	if want := `VERSION = "` + Version + `"`; !strings.Contains(string(source), "\n"+want) {
+		t.Errorf("python/starling/_agent/installation.py lacks the line %s", want)
 	}
 }
 

@@ -79,7 +79,7 @@ var baseRules = map[string]importRule{
 		why: "checkpoints and trainers of other processes describe tensors alike, and neither needs the other for it",
 	},
 	"train/remote": {
-		may: []string{"vec", "train", "train/tensor"},
+		may: []string{"vec", "train", "train/tensor", "internal/build"},
 		why: "a client of the trainer protocol needs no other package",
 	},
 	"vec/asm": {

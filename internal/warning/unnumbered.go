@@ -71,6 +71,10 @@ var agent = []Entry{
 		"Check that peer's release and machine. The ban ends by itself.",
 	},
 	{
+		"the script's package has version", "The Python package and the agent are from different releases.",
+		"Install starling-mesh, which has both, and start the script with its program.",
+	},
+	{
 		"the file system has no permissions", "Other users of the machine can read the keys.",
 		"Keep the keys on another disk.",
 	},
@@ -157,6 +161,10 @@ var python = []Entry{
 		"If peers must average it, give it its final shape before the script joins.",
 	},
 	{
+		"each provide the package starling", "Two distributions have installed files into the same Python package.",
+		"Uninstall both, and then install starling-mesh again.",
+	},
+	{
 		"has not closed the mesh", "A rank was still running when rank 0 closed the mesh.",
 		"Call mesh.close() on all ranks.",
 	},
@@ -210,6 +218,10 @@ var python = []Entry{
 	},
 	{"the agent is back", "The script has attached to a restarted agent.", "No action is needed."},
 	{"the agent is gone", "The agent has stopped or crashed, and the script trains alone.", "Start the agent again."},
+	{
+		"the agent has version", "The agent and the Python package are from different releases.",
+		"Install starling-mesh, which has both, and start the script with its program.",
+	},
 	{
 		"the checkpoint lacks the changes after the last step",
 		"The script changed the model after training, and the agent did not receive the result.",

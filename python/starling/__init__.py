@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _aliases
 from ._agent.facts import encode as _encode_facts
+from ._agent.installation import VERSION as _VERSION
 from ._loops.ranges import epochs, steps
 from ._session.own_agent import Run, start
 from ._session.stopping import Stopped
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from ._data.sharding import shard
     from .pytorch import wrap
 
-__version__ = "0.3.0"
+__version__ = _VERSION
 __all__ = [
     "Arrays",
     "Data",

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from typing import Any
 
 import numpy as np
+from starling import __version__
 from starling.link import Link
 
 WORDS = {"F32": np.float32, "F64": np.float64, "I64": np.int64}
@@ -43,7 +44,7 @@ class Agent:
             self.memory.tofile(path)
             self.memory = np.memmap(path, np.uint8, "r+")
             fields["path"] = str(path)
-        fields = {"run": "digits", "peer": "p", "name": "lab-pc", "seed": 7, **fields}
+        fields = {"run": "digits", "peer": "p", "name": "lab-pc", "seed": 7, "release": __version__, **fields}
         self.offsets = offsets
         self.link.send("welcome", bytes=size, offsets=offsets, **fields)
         return attach

@@ -31,7 +31,8 @@ class Slot:
         assert attach["in_place"]
         self.agent, self.sent = a, attach["parameters"] == "sent"
         self.memory = np.memmap(folder / "slot", np.float32, "w+", shape=16)
-        a.link.send("welcome", in_place=True, bytes=64, **({} if self.sent else {"path": str(folder / "slot")}))
+        slot = {} if self.sent else {"path": str(folder / "slot")}
+        a.link.send("welcome", in_place=True, bytes=64, release=attach["release"], **slot)
 
     def read(self, start: int, count: int) -> list[float]:
         self.agent.link.send("read", bytes=4 + 4 * count, spans=[span(start, count)])

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
@@ -225,10 +226,13 @@ func (l *Listener) welcome(t *Trainer) error {
 	if err != nil {
 		return t.link.end(err) // the trainer's process may exit as soon as it gets the error
 	}
+	if text := mismatch(&t.hello); text != "" {
+		l.config.Say("warning    %s", text)
+	}
 	welcome := Message{
 		Kind: "welcome", Run: l.config.Run, Peer: l.config.Peer, Name: l.config.Name, Seed: l.config.Seed,
 		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
-		Export: t.hello.Export, Described: len(t.hello.Base) > 0,
+		Export: t.hello.Export, Described: len(t.hello.Base) > 0, Release: build.Version,
 	}
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	if t.slot != nil {

@@ -33,6 +33,7 @@ type Message struct {
 	Tensors    []tensor.Spec `json:"tensors,omitempty"`
 	Software   string        `json:"software,omitempty"`
 	PID        int           `json:"pid,omitempty"`
+	Release    string        `json:"release,omitempty"` // attach: version of the Python package; welcome: of the agent
 
 	tensor.Identity
 	Ignored   []string `json:"ignored,omitempty"`   // attach: tensors that the client has, but neither declares nor hashes

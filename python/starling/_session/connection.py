@@ -8,6 +8,7 @@ import os
 from contextlib import closing, suppress
 from typing import Any
 
+from .._agent import installation
 from .._agent.spans import spans_of
 from .._agent.stream import Stream
 from ..link import MAX_BLOB, VERSION, Link, Refused
@@ -53,7 +54,7 @@ class Connection:
     def _attach(self, parameters: str, silence: float) -> None:
         mesh = self.session.mesh
         tensors = [t._asdict() for t in self._model.tensors]
-        hello = {"software": f"starling-python {self._model}", "pid": os.getpid()}
+        hello = {"software": f"starling-python {self._model}", "pid": os.getpid(), "release": installation.VERSION}
         hello.update(getattr(self._model, "describe", dict)())
         if self._trains:
             hello["resumed"] = mesh.steps
@@ -69,6 +70,7 @@ class Connection:
                 raise
             log.warning("parameters go through the socket, which is slower: %s", error)
             return self._attach("sent", silence)
+        installation.check(str(welcome.get("release", "")))
         try:
             self.session.succession.check(strict="result" in welcome)
         except Refused as error:
