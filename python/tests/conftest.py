@@ -1,9 +1,12 @@
 """Tests this folder's package, and leaves out libraries that are not there; make pytorch-newest installs them all."""
 
+import gc
 import os
 import pathlib
 import sys
 from importlib.util import find_spec
+
+import pytest
 
 ROOT = str(pathlib.Path(__file__).parents[1])
 sys.path.insert(0, ROOT)
@@ -14,3 +17,15 @@ CURRENT = ["deepspeed", "accelerate", "datasets", "jax", "keras", "lightning", "
 LIBRARIES = {"test_tree.py": ["jax"], "current": CURRENT}
 collect_ignore = [path for path, libraries in LIBRARIES.items() if not all(map(find_spec, libraries))]
 collect_ignore.append("devices")  # registering a device changes all of PyTorch, so they get a process of their own
+
+
+@pytest.fixture
+def group(tmp_path, monkeypatch):
+    """Make this process the only rank of a process group."""
+    from torch import distributed
+
+    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo0" if sys.platform == "darwin" else "lo")
+    distributed.init_process_group("gloo", (tmp_path / "group").as_uri(), rank=0, world_size=1)
+    yield
+    distributed.destroy_process_group()
+    gc.collect()  # a later fork lacks the threads of gloo, and would crash when it collects the group

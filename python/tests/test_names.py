@@ -1,6 +1,5 @@
 """Wrappers that run a model on several devices do not change the names of its tensors."""
 
-import gc
 import shutil
 import sys
 
@@ -9,7 +8,7 @@ import torch
 from mesh import HERE, SCRIPTS, Peer
 from starling._torch import names
 from starling.pytorch import Module
-from torch import distributed, nn
+from torch import nn
 
 DDP = nn.parallel.DistributedDataParallel
 compiled = getattr(torch, "compile", lambda module: module)
@@ -19,15 +18,6 @@ WRAPPERS = {
     "DDP of compile": lambda m: DDP(compiled(m)),
     "compile of DDP": lambda m: compiled(DDP(m)),
 }
-
-
-@pytest.fixture
-def group(tmp_path, monkeypatch):
-    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
-    distributed.init_process_group("gloo", f"file://{tmp_path}/group", rank=0, world_size=1)
-    yield
-    distributed.destroy_process_group()
-    gc.collect()  # a later fork lacks the threads of gloo, and would crash when it collects the group
 
 
 def network():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pathlib
-import sys
 
 import pytest
 import starling
@@ -27,12 +26,7 @@ def test_a_sharded_base_matches_a_whole_one(tmp_path: pathlib.Path) -> None:
     check_average(tmp_path, "dpsgd", "lora 2", "lora-plain 0")
 
 
-def test_fsdp1_is_refused(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo0" if sys.platform == "darwin" else "lo")
-    torch.distributed.init_process_group("gloo", init_method=(tmp_path / "store").as_uri(), rank=0, world_size=1)
-    try:
-        model = FullyShardedDataParallel(torch.nn.Linear(2, 2), device_id=torch.device("cpu"))
-        with pytest.raises(starling.Refused, match=r"FSDP1.*fully_shard"):
-            starling.session(model)
-    finally:
-        torch.distributed.destroy_process_group()
+def test_fsdp1_is_refused(group: None) -> None:
+    model = FullyShardedDataParallel(torch.nn.Linear(2, 2), device_id=torch.device("cpu"))
+    with pytest.raises(starling.Refused, match=r"FSDP1.*fully_shard"):
+        starling.session(model)
