@@ -8,9 +8,12 @@ SEEDS     ?= 1000
 FIRST     ?= 1
 SOAK      ?= 1h
 UPLOT     ?= 1.6.32
+SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+RELEASE   ?= bin/release
 
 GOLANGCI_LINT := bin/golangci-lint-v2.15.0
 GOFUMPT       := bin/gofumpt-v0.12.0
+HATCHLING     := bin/hatchling-1.27.0
 
 .DEFAULT_GOAL := build
 
@@ -23,11 +26,12 @@ build: ## build bin/starling
 	$(GO) build -o bin/starling ./cmd/starling
 
 .PHONY: release
-release: ## cross-compile into bin/release
-	for system in linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64; do \
+release: $(HATCHLING) ## build programs, wheels, archives and checksums for SYSTEMS into bin/release
+	for system in $(SYSTEMS); do \
 	  GOOS=$${system%/*} GOARCH=$${system#*/} CGO_ENABLED=0 \
-	  $(GO) build -trimpath -o bin/release/$${system%/*}-$${system#*/}/ ./cmd/starling || exit; \
+	  $(GO) build -trimpath -ldflags='-s -w' -o $(RELEASE)/$${system%/*}-$${system#*/}/ ./cmd/starling || exit; \
 	done
+	PYTHONPATH=$(HATCHLING) $(PYTHON) scripts/wheel/release.py $(RELEASE) $(SYSTEMS)
 
 .PHONY: quick
 quick: ## run the quick tests of Go and Python, in about a minute
@@ -144,3 +148,6 @@ $(GOLANGCI_LINT):
 
 $(GOFUMPT):
 	.ci/run tools
+
+$(HATCHLING):
+	$(PYTHON) -m pip install --quiet --only-binary :all: --target $@ hatchling==$(@:bin/hatchling-%=%)
