@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/starling-ml/starling/internal/build"
 )
 
 const (
@@ -19,7 +21,6 @@ const (
 if sys.version_info < (3, 9): print("version"); sys.exit()
 from importlib.util import find_spec
 print(next((m for m in ("torch", "numpy", "starling", "` + selftestPackage + `") if not find_spec(m)), "nothing"))`
-	packageSource = `"starling-ml @ git+https://github.com/starling-ml/starling#subdirectory=python"`
 )
 
 // findPython returns the named Python, or else the first on the PATH, if it can run the self-test in dir.
@@ -68,9 +69,10 @@ func pythonFault(ctx context.Context, python, dir string) string {
 	case "torch":
 		return "has no PyTorch: install the build for your device from https://pytorch.org"
 	case "numpy", "starling":
-		return "lacks the package " + last + ": " + install + packageSource
+		return "lacks the package " + last + ": " + install + build.Requirement
 	case selftestPackage:
-		return "has a package starling without the self-test: " + install + "--force-reinstall --no-deps " + packageSource
+		return "has a package starling without the self-test: " + python + " -m pip uninstall starling-ml, then " +
+			install + "--force-reinstall --no-deps " + build.Requirement
 	}
 	if err != nil {
 		last = strings.TrimSuffix(fmt.Sprintf("%v: %s", err, last), ": ")

@@ -48,8 +48,8 @@ func TestSelftestSaysWhatIsMissing(t *testing.T) {
 	for script, want := range map[string]string{
 		"echo version":               "BIN/python3 is too old: install Python 3.9",
 		"echo warning; echo torch":   "BIN/python3 has no PyTorch: install",
-		"echo starling":              `lacks the package starling: BIN/python3 -m pip install "starling-ml @ git+`,
-		"echo starling._selftest":    "without the self-test: BIN/python3 -m pip install --force-reinstall",
+		"echo starling":              `lacks the package starling: BIN/python3 -m pip install "starling-mesh @ git+`,
+		"echo starling._selftest":    "then BIN/python3 -m pip install --force-reinstall",
 		"exit":                       "does not work as a Python (it prints nothing)",
 		"echo no libpython; exit 99": "does not work as a Python (exit status 99: no libpython)",
 	} {
