@@ -19,6 +19,16 @@ collect_ignore = [path for path, libraries in LIBRARIES.items() if not all(map(f
 collect_ignore.append("devices")  # registering a device changes all of PyTorch, so they get a process of their own
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """Hide the libraries' objects from the garbage collector, which would visit them in each search of the heap."""
+    gc.disable()
+    yield
+    gc.collect()
+    gc.freeze()
+    gc.enable()
+
+
 @pytest.fixture
 def group(tmp_path, monkeypatch):
     """Make this process the only rank of a process group."""

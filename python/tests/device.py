@@ -22,7 +22,7 @@ import weakref
 from contextlib import contextmanager
 
 import torch
-from torch.utils import _pytree, backend_registration
+from torch.utils import backend_registration
 
 AVAILABLE = hasattr(backend_registration, "_setup_privateuseone_for_python_backend")
 UNAVAILABLE = f"PyTorch {torch.__version__} cannot register a device in Python"
@@ -160,6 +160,13 @@ def _own_generator():
         torch.set_rng_state(state)
 
 
+def _map(function, value):
+    """Apply a function to each argument or result of an operation. tree_map takes longer than most kernels."""
+    if isinstance(value, (list, tuple)):
+        return type(value)([_map(function, each) for each in value])
+    return function(value)
+
+
 def _run(op, *arguments, **options):
     """Run any operation with the CPU's kernel."""
     name, originals = op.overloadpacket.__name__, {}
@@ -179,13 +186,13 @@ def _run(op, *arguments, **options):
         original = originals[id(value)][1]
         return original if original.shape == value.shape else _adopt(value, original)
 
-    arguments, options = _pytree.tree_map(lower, (arguments, options))
+    arguments, options = _map(lower, arguments), {key: _map(lower, value) for key, value in options.items()}
     if name in READS or name == "index" and any(i is not None and i.dtype == torch.bool for i in arguments[1]):
         stream.wait()
     if torch.Tag.nondeterministic_seeded not in op.tags:
-        return _pytree.tree_map(lift, op(*arguments, **options))
+        return _map(lift, op(*arguments, **options))
     with _own_generator():
-        return _pytree.tree_map(lift, op(*arguments, **options))
+        return _map(lift, op(*arguments, **options))
 
 
 def _copy(source, target, non_blocking=False):
@@ -242,3 +249,5 @@ def _register():
 
 
 libraries = _register() if AVAILABLE else ()  # PyTorch drops the kernels with these objects
+if AVAILABLE:
+    import torch._dynamo  # or every fork would import it for its first optimizer

@@ -17,7 +17,8 @@ LIBRARIES = ["torch", *(["torch._dynamo", "torch.distributed.fsdp"] if hasattr(t
 
 def start(folder: pathlib.Path, arguments: str, *settings: str, beside: Peer | None = None) -> Peer:
     flags = tuple(f"--set={setting}" for setting in ("worker.restarts=0", *settings))
-    return Peer(folder, *python(*LIBRARIES), HERE / "rank_script.py", *arguments.split(), flags=flags, beside=beside)
+    interpreter = python("peft") if arguments.startswith("lora") else python(*LIBRARIES)
+    return Peer(folder, *interpreter, HERE / "rank_script.py", *arguments.split(), flags=flags, beside=beside)
 
 
 def finish(peer: Peer) -> str:

@@ -79,9 +79,11 @@ def exit_early():
 status = 1  # of an uncaught exception
 atexit.register(exit_early)
 sys.path.append(os.path.dirname(sys.path[0]))  # for the modules of the tests
+gc.disable()  # imports leave little garbage
 for module in sys.argv[2:]:
     importlib.import_module(module)
 gc.freeze()  # a collection in a fork would copy all of the memory
+gc.enable()
 replace(accept(socket.socket(fileno=int(sys.argv[1]))))
 try:
     variables = runpy.run_path(sys.argv[0], run_name="__main__")  # they live until exit, like those of a main module
