@@ -89,12 +89,19 @@ var rules = []rule{
 		},
 	},
 	{
-		regexp.MustCompile(`^pip install "starling-ml\[\w+\] @ git\+\S+#subdirectory=python"$`),
+		regexp.MustCompile(`^pip install ("starling-mesh(\[\w+\])? @ )?git\+\S+$`),
 		"needs the network: the URL must match the module path",
 		func(r *reader, c command) error {
 			_, url, _ := strings.Cut(c.text, "git+")
-			url, _, _ = strings.Cut(url, "#")
+			url, _, _ = strings.Cut(strings.TrimSuffix(url, `"`), "#")
 			return r.shell(root(), `test "https://$(go list -m)" = `+url)
+		},
+	},
+	{
+		regexp.MustCompile(`^(pip install \./starling_mesh|tar xzf starling)-`),
+		"needs a release, which .ci/run installs tests: the version must be the program's",
+		func(r *reader, c command) error {
+			return r.run(`starling version | grep -F "starling ` + strings.Split(c.text, "-")[1] + ` "`)
 		},
 	},
 	{
