@@ -20,16 +20,22 @@ func TestPython(t *testing.T) {
 		pytest(t, program, "-m", "not slow")
 		return
 	}
-	// The tests often wait for processes, so two halves run side by side.
-	var half, ignored []string
-	for _, name := range []string{"mesh", "names", "ranks", "selftest", "terminal", "workers"} {
-		file := "tests/test_" + name + ".py"
-		half, ignored = append(half, file), append(ignored, "--ignore="+file)
+	// The tests often wait for processes, so three parts of about equal duration run side by side.
+	var parts sync.WaitGroup
+	var ignored []string
+	for _, names := range [][]string{
+		{"mesh", "names", "ranks", "selftest", "terminal", "workers"},
+		{"endings", "in_place", "joining_buffers", "precision", "processes", "resume", "semantics"},
+	} {
+		var files []string
+		for _, name := range names {
+			file := "tests/test_" + name + ".py"
+			files, ignored = append(files, file), append(ignored, "--ignore="+file)
+		}
+		parts.Go(func() { pytest(t, program, files...) })
 	}
-	var both sync.WaitGroup
-	both.Go(func() { pytest(t, program, half...) })
-	both.Go(func() { pytest(t, program, ignored...) })
-	both.Wait()
+	parts.Go(func() { pytest(t, program, ignored...) })
+	parts.Wait()
 }
 
 func pytest(t *testing.T, program string, selection ...string) {
