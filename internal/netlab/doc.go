@@ -1,5 +1,6 @@
 // Package netlab runs agents on hosts, behind home routers and across a small internet, all made of Linux network
-// namespaces. It needs root, /dev/net/tun and the programs ip, tc, nft and conntrack.
+// namespaces. It needs root, /dev/net/tun and the programs ip, tc, nft and conntrack. The tests of starling run also
+// need ssh, sshd, cron and Python with NumPy.
 //
 // No namespace has an interface to the machine's own network. Each belongs to one thread of the test process and has
 // no name, so labs can run in parallel, and the kernel removes the namespaces and kills the agents however that

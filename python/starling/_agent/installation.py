@@ -10,7 +10,7 @@ import sys
 log = logging.getLogger("starling")
 
 VERSION = "0.3.0"  # a test keeps it equal to that in internal/build
-_REQUIREMENT = '"starling-mesh @ git+https://github.com/starling-ml/starling"'
+REQUIREMENT = '"starling-mesh @ git+https://github.com/starling-ml/starling"'
 _DISTRIBUTIONS = "starling-mesh", "starling-ml", "starling"  # the last is another project's
 
 
@@ -22,7 +22,7 @@ def check(agent: str) -> None:
     """
     pip = f"{shlex.quote(sys.executable)} -m pip"
     names = _providers()
-    install = f"{pip} install --upgrade {_REQUIREMENT}"
+    install = f"{pip} install --upgrade {REQUIREMENT}"
     if names not in ([], ["starling-mesh"]):  # installing over another distribution would mix their files
         install = f"{pip} uninstall {' '.join(names)}, then {install}"
     if len(names) > 1:

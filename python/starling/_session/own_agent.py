@@ -20,13 +20,14 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from .._agent.installation import REQUIREMENT
 from .processes import importing_main
 
 SOCKET, START, JOIN = "STARLING_SOCKET", "STARLING_START", "STARLING_JOIN"
 DEFAULT_NAME = "my-run"
 INSTALL = (
     "install the wheel of starling-mesh, which contains the agent, or run "
-    f'{sys.executable} -m pip install "starling-mesh @ git+https://github.com/starling-ml/starling"'
+    f"{sys.executable} -m pip install {REQUIREMENT}"
 )
 _UNSHOWN = re.compile(r"(listening|status|wrote|keeping) |trainer +attaches at")  # start prints what matters of them
 _ARGUMENTS = {  # of start, for the flags that messages suggest
