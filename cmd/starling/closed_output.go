@@ -14,7 +14,7 @@ import (
 // closed. All other commands then end quietly, as usual in a pipeline.
 var trainingCommands = []string{
 	"starling up", "starling exec", "starling join", "starling testnet run", "starling run", "starling run attach",
-	"starling host agent", "starling agent embed",
+	"starling host", "starling host agent", "starling agent embed",
 }
 
 // outlastOutput lets a training command go on when nothing reads its output any more.

@@ -43,7 +43,7 @@ func newRun() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.SetInterspersed(false) // flags after the command are the script's
-	flags.StringSliceVar(&r.hosts, "hosts", nil, "destinations of ssh, separated by commas")
+	flags.StringArrayVar(&r.hosts, "hosts", nil, "`LIST` of destinations of ssh, separated by commas")
 	r.hostFlags.add(cmd)
 	r.watchFlags.add(cmd)
 	flags.StringVarP(&r.settings.Output, "output", "o", "", "`FILE` or DIR/ for the final model")

@@ -148,6 +148,8 @@ func peerState(v launcher.View) string {
 		return "not started"
 	case v.Phase != host.Running:
 		return string(v.Phase)
+	case v.Silent && v.Answered:
+		return "busy"
 	case s == nil && !v.Answered:
 		return "loading"
 	case s == nil || s.Status == "stopped" || s.Status == "finished" || s.Progress != nil && s.Progress.Done():

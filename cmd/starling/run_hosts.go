@@ -95,9 +95,11 @@ func (f *hostFlags) list(h launcher.Host) (hosts []launcher.Host, err error) {
 	if len(hosts)+len(destinations) == 0 && h.Count > 0 {
 		destinations = []string{launcher.Local}
 	}
-	for _, destination := range destinations {
-		h.Destination = strings.TrimSpace(destination)
-		hosts = append(hosts, h)
+	for _, list := range destinations {
+		for destination := range strings.SplitSeq(list, ",") {
+			h.Destination = strings.TrimSpace(destination)
+			hosts = append(hosts, h)
+		}
 	}
 	return hosts, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -29,7 +28,8 @@ type View struct {
 	// Answered says that the agent has answered since it started. It does not while its script loads, or at its end.
 	Answered bool
 
-	mayRejoin bool // it was found interrupted on a new connection
+	asked     time.Time // when the launcher began the request that this view answers
+	mayRejoin bool      // it was found interrupted on a new connection
 }
 
 // Errors of Follow for a run that has ended without a final model.
@@ -46,6 +46,8 @@ type follower struct {
 	views    []*View
 	trained  bool            // some peer has taken a step
 	warnings map[string]bool // those that were printed
+	busy     bool            // another command was changing the run at the last snapshot
+	settled  time.Time       // since when none is
 }
 
 // Follow watches a run until no peer trains any more, and returns the peers' last states. It calls show a few times a
@@ -67,7 +69,7 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 		views, stopped, trained := f.snapshot()
 		show(views)
 		switch {
-		case !trained && count(views, host.Failed) > 0 && seen(views): // the others would wait for that peer forever
+		case !trained && cannotBegin(views):
 			cancel()
 			watchers.Wait()
 			return views, errors.Join(failure(views), l.Stop(ctx, r))
@@ -103,14 +105,15 @@ func (f *follower) reload() (added []*View, err error) {
 func (f *follower) snapshot() (views []View, stopped, trained bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, v := range f.views {
-		if f.run.find(v.Peer) >= 0 {
-			views = append(views, *v)
-		}
+	busy := f.starting()
+	if busy || f.busy {
+		f.settled = time.Now()
 	}
-	if f.starting() { // its peers are not yet what the record says
-		for i := range views {
-			views[i].Seen = false
+	f.busy = busy
+	for _, v := range f.views {
+		if view := *v; f.run.find(v.Peer) >= 0 {
+			view.Seen = v.Seen && !v.asked.Before(f.settled) // the other command may have stopped a peer for a moment
+			views = append(views, view)
 		}
 	}
 	return views, f.run.Stopped, f.trained
@@ -127,6 +130,13 @@ func count(views []View, phase host.Phase) (n int) {
 
 func seen(views []View) bool {
 	return !slices.ContainsFunc(views, func(v View) bool { return !v.Seen })
+}
+
+// cannotBegin reports whether a peer has failed, for which the others would wait forever. A host or an agent that does
+// not answer may have begun.
+func cannotBegin(views []View) bool {
+	return seen(views) && count(views, host.Failed) > 0 &&
+		!slices.ContainsFunc(views, func(v View) bool { return v.Err != nil || v.Silent })
 }
 
 // over reports whether there is nothing left to wait for. A host that does not answer may still train, and matters
@@ -175,109 +185,4 @@ func failure(views []View) error {
 	}
 	return fmt.Errorf("%w; failed: %s\n%s: %s\n%s prints all its output", ErrFailed, abridge(names), first.Peer.Name,
 		first.Error, hint.Command("run", "logs", first.Peer.Name))
-}
-
-// A watcher polls one peer.
-type watcher struct {
-	*follower
-	view            *View
-	log             *log
-	output, printed lines
-	inWarning       bool
-}
-
-func (f *follower) watch(ctx context.Context, r *Run, v *View) {
-	w, peer := &watcher{follower: f, view: v, log: f.openLog(v.Peer.Name)}, v.Peer
-	if w.log.next.Output == 0 {
-		w.log.next.Printed = 0
-	}
-	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, maxRedial) {
-		s, err := f.connect(ctx, r, peer)
-		if err == nil {
-			pause, err = time.Second, s.cause(w.poll(ctx, s))
-			s.close()
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		f.mu.Lock()
-		*v = View{Peer: peer, Seen: true, Err: err}
-		f.mu.Unlock()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
-	}
-}
-
-func (w *watcher) poll(ctx context.Context, s *session) error {
-	for first := true; ctx.Err() == nil; first = false {
-		status, err := w.log.poll(s)
-		if err != nil {
-			return err
-		}
-		rejoin, stop := w.update(status, first)
-		switch {
-		case stop:
-			err = s.Stop()
-		case rejoin:
-			err = s.Rejoin()
-		}
-		if err != nil {
-			return err
-		}
-		if !status.More {
-			time.Sleep(pollInterval)
-		}
-	}
-	return nil
-}
-
-// update prints the peer's news, stores its status, and decides whether to start or stop it.
-func (w *watcher) update(status host.Status, first bool) (rejoin, stop bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.print(status)
-	v := w.view
-	v.Status, v.Seen, v.Err = status, true, nil
-	v.Answered = status.State != nil || v.Answered && status.Phase == host.Running
-	v.mayRejoin = (first || v.mayRejoin) && status.Phase == host.Interrupted && !w.run.Stopped
-	w.trained = w.trained || status.Saved.Steps > 0 || status.State != nil && status.State.Step > 0
-	var views []View
-	for _, other := range w.views {
-		views = append(views, *other)
-	}
-	if v.mayRejoin && seen(views) {
-		v.mayRejoin = count(views, host.Finished) == 0
-		return v.mayRejoin, false
-	}
-	return false, w.run.Stopped && !w.starting() && (status.Phase == host.Running || status.Phase == host.Interrupted)
-}
-
-// print shows the output and the result of the first running peer, and each warning of an agent once.
-func (w *watcher) print(status host.Status) {
-	name := w.view.Peer.Name
-	shown := w.views[max(0, slices.IndexFunc(w.views, func(v *View) bool {
-		return !v.Seen || v.Phase == host.Running || v.Phase == host.Finished
-	}))]
-	for _, line := range w.printed.add(status.Printed) {
-		if shown == w.view && status.Phase != host.Failed {
-			w.Say(name, "| %s", line)
-		}
-	}
-	for _, line := range w.output.add(status.Output) {
-		if text, ok := strings.CutPrefix(line, "result     "); ok && shown == w.view {
-			w.Say("result", "%s", text)
-		}
-		text, begins := strings.CutPrefix(line, "warning    ")
-		if begins {
-			w.inWarning, w.warnings[text] = !w.warnings[text], true
-		}
-		switch w.inWarning = w.inWarning && (begins || strings.HasPrefix(line, "           ")); {
-		case w.inWarning && begins:
-			w.Say("warning", "%s: %s", name, text)
-		case w.inWarning:
-			w.Say("", "%s", strings.TrimSpace(line))
-		}
-	}
 }

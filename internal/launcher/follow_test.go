@@ -130,3 +130,45 @@ func TestWhichModelIsFetched(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailureStopsOnlyARunThatHasSurelyNotBegun(t *testing.T) {
+	t.Parallel()
+	silent := view(host.Running)
+	silent.Silent = true
+	for name, c := range map[string]struct {
+		other View
+		want  bool
+	}{
+		"loading": {view(host.Running), true}, "silent agent": {other: silent}, "not asked": {},
+		"silent host": {other: View{Seen: true, Err: errors.New("no route")}},
+	} {
+		if got := cannotBegin([]View{view(host.Failed), c.other}); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestAPeerThatAnotherCommandRestartsDoesNotEndTheRun(t *testing.T) {
+	t.Parallel()
+	stopped := view(host.Stopped)
+	f := &follower{Launcher: &Launcher{Root: t.TempDir()}, run: &Run{}, views: []*View{&stopped}}
+	f.run.Peers = []Peer{stopped.Peer}
+	isOver := func() bool {
+		views, _, _ := f.snapshot()
+		return over(views, false)
+	}
+	unlock, err := f.lock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if isOver() {
+		t.Error("the run is over while the other command works")
+	}
+	stopped.asked = time.Now()
+	if unlock(); isOver() || isOver() {
+		t.Error("an answer from before the restart has ended the run")
+	}
+	if stopped.asked = time.Now(); !isOver() {
+		t.Error("a new answer does not count")
+	}
+}

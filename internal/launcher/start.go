@@ -86,8 +86,20 @@ func (s *startup) selectFiles(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" }) {
 		return nil
 	}
+	leaves := slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" && !p.local() })
+	if leaves && isHome(s.Root) {
+		return fmt.Errorf("%s is your home directory, whose private files would go to the hosts: move the script to a "+
+			"folder of its own, and run the command there", s.Root)
+	}
 	s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, s.outputs(s.run))
 	return err
+}
+
+func isHome(dir string) bool {
+	name, _ := os.UserHomeDir() // Stat fails if that does
+	home, homeErr := os.Stat(name)
+	info, err := os.Stat(dir)
+	return homeErr == nil && err == nil && os.SameFile(home, info)
 }
 
 // connect opens a session for every peer, and finds those to start. Only a run in progress tolerates a dead host.

@@ -46,6 +46,7 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 	if err != nil {
 		return started, err
 	}
+	dir.cancelBoot(ctx) // of an interrupted start
 	c := command{
 		Dir: s.workDir(), Env: env, Flags: []string{"--file", dir.path(ConfigFile)}, Script: job.Script.Command,
 		AtBoot: job.AtBoot, Alone: job.Alone,

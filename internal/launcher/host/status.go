@@ -51,6 +51,8 @@ type Status struct {
 	Ended time.Time      `json:"ended,omitzero"`
 	State *observe.State `json:"state,omitempty"` // nil unless the agent answers
 	Saved Saved          `json:"saved,omitzero"`  // zero without a checkpoint
+	// Silent says that the agent has an HTTP server, which has not answered.
+	Silent bool `json:"silent,omitempty"`
 	// Returned says that the peer was last started after an interruption.
 	Returned bool `json:"returned,omitempty"`
 
@@ -75,7 +77,10 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	status := Status{Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: dir.saved(), Returned: r.Rejoin}
 	switch {
 	case kept && r.Phase == Running:
-		status.State = dir.ask(ctx)
+		if a := dir.httpAddress(); a.HTTP != "" {
+			status.State = a.ask(ctx)
+			status.Silent = status.State == nil
+		}
 	case r.Phase == Running && dir.stopped():
 		status.Phase = Stopped
 	case r.Phase == Running:
@@ -100,11 +105,7 @@ func (d runDir) httpAddress() (a address) {
 	return a
 }
 
-func (d runDir) ask(ctx context.Context) *observe.State {
-	a := d.httpAddress()
-	if a.HTTP == "" {
-		return nil
-	}
+func (a address) ask(ctx context.Context) *observe.State {
 	state, err := observe.Ask(ctx, a.HTTP, "")
 	if err != nil || state.Peer != a.Peer {
 		return nil

@@ -54,7 +54,7 @@ func (l *List) Count() (n int) {
 }
 
 // never lists the names that no host needs.
-var never = []string{".git", ".hg", ".starling", "__pycache__", ".ipynb_checkpoints", ".DS_Store"}
+var never = []string{".git", ".hg", ".ssh", ".starling", "__pycache__", ".ipynb_checkpoints", ".DS_Store"}
 
 type selection struct {
 	List
