@@ -35,6 +35,8 @@ class AgentHook(BuildHookInterface):
         if given := os.environ.get("STARLING_WHEEL_AGENT"):
             agent = pathlib.Path(self._folder.name, "starling")
             shutil.copyfile(given, agent)
+            if (notices := pathlib.Path(given).with_name("NOTICES")).is_file():
+                build_data["extra_metadata"][str(notices)] = notices.name
         else:
             agent = compile_agent(pathlib.Path(self._folder.name))
         agent.chmod(0o755)

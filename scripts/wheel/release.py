@@ -10,6 +10,8 @@ import hashlib
 import io
 import os
 import pathlib
+import re
+import subprocess
 import sys
 import tarfile
 import zipfile
@@ -18,6 +20,7 @@ from hatchling.builders.wheel import WheelBuilder
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TIME = 1580601600  # of all files, as in the wheels
+NOTICE = re.compile(r"(?i)((un)?licen[cs]e|copying|notice)(?!.*\.go$)")
 
 
 def write_tar(path: pathlib.Path, files: dict[pathlib.Path, int]) -> None:
@@ -38,17 +41,44 @@ def write_zip(path: pathlib.Path, files: list[pathlib.Path]) -> None:
             archive.writestr(zipfile.ZipInfo(file.name), file.read_bytes(), zipfile.ZIP_DEFLATED)
 
 
+def write_notices(path: pathlib.Path, target: str) -> None:
+    """Collect the licences of Go and of the modules in the program for a target, which ask to accompany it."""
+    system, _, arch = target.partition("-")
+    env = {**os.environ, "GOOS": system, "GOARCH": arch, "CGO_ENABLED": "0"}
+
+    def go(*arguments: str) -> str:
+        return subprocess.run(
+            ["go", *arguments], cwd=ROOT, env=env, check=True, stdout=subprocess.PIPE, text=True
+        ).stdout
+
+    each = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}\n{{end}}{{end}}"
+    folders = dict(
+        line.split(" ", 1) for line in go("list", "-deps", "-f", each, "./cmd/starling").splitlines() if line
+    )
+    folders["Go"] = go("env", "GOROOT").strip()
+    folders["uPlot"] = str(ROOT / "observe/dashboard/web/uplot")
+    with path.open("w", encoding="utf-8") as out:
+        for name, folder in sorted(folders.items()):
+            files = sorted(f for f in pathlib.Path(folder).iterdir() if f.is_file() and NOTICE.match(f.name))
+            if not files:
+                sys.exit(f"{folder} has no licence file: add the terms of {name} to scripts/wheel/release.py")
+            for file in files:
+                out.write(f"==== {name}: {file.name}\n\n{file.read_text(encoding='utf-8', errors='replace')}\n")
+
+
 def pack(folder: pathlib.Path, target: str) -> list[pathlib.Path]:
     """Write the archive for a target such as linux-amd64, and its wheel unless it is Windows."""
     builder = WheelBuilder(str(ROOT))
     name = f"starling-{builder.metadata.version}-{target}"
+    notices = folder / target / "NOTICES"
+    write_notices(notices, target)
     if target.startswith("windows"):  # Python has no Unix sockets there
-        write_zip(folder / f"{name}.zip", [folder / target / "starling.exe", ROOT / "LICENSE"])
+        write_zip(folder / f"{name}.zip", [folder / target / "starling.exe", ROOT / "LICENSE", notices])
         return [folder / f"{name}.zip"]
     program = folder / target / "starling"
     os.environ["STARLING_WHEEL_AGENT"] = str(program)
     (wheel,) = builder.build(directory=str(folder), versions=["standard"])
-    write_tar(folder / f"{name}.tar.gz", {program: 0o755, ROOT / "LICENSE": 0o644})
+    write_tar(folder / f"{name}.tar.gz", {program: 0o755, ROOT / "LICENSE": 0o644, notices: 0o644})
     return [folder / f"{name}.tar.gz", pathlib.Path(wheel)]
 
 

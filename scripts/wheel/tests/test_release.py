@@ -40,6 +40,7 @@ def test_a_wheel_has_the_program_that_its_tag_names(release, system, tmp_path):
         assert system_of(wheel.read(program), tmp_path) == system
         tags = re.findall(r"Tag: py3-none-(.*)", wheel.read(f"{prefix}.dist-info/WHEEL").decode())
         assert tags == platforms.split(".")
+        assert b"==== Go: LICENSE" in wheel.read(f"{prefix}.dist-info/extra_metadata/NOTICES")
         package = ROOT / "python" / "starling"
         sources = {str(p.relative_to(package.parent)) for p in [*package.rglob("*.py"), package / "py.typed"]}
         assert {name for name in wheel.namelist() if name.startswith("starling/")} == sources
@@ -50,7 +51,9 @@ def test_an_archive_has_the_program_and_the_licence(release, system, tmp_path):
     (path,) = release.glob(f"starling-*-{system.replace('/', '-')}.*")
     shutil.unpack_archive(path, tmp_path)
     program = tmp_path / ("starling.exe" if "windows" in system else "starling")
-    assert set(tmp_path.iterdir()) == {program, tmp_path / "LICENSE"}
+    assert set(tmp_path.iterdir()) == {program, tmp_path / "LICENSE", tmp_path / "NOTICES"}
+    for part in "Go", "uPlot", "github.com/libp2p/go-libp2p":
+        assert f"==== {part}: LICENSE" in (tmp_path / "NOTICES").read_text()
     assert "windows" in system or os.access(program, os.X_OK)
     assert system_of(program.read_bytes(), tmp_path) == system
 
