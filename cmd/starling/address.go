@@ -86,7 +86,7 @@ func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (
 				start = in.command("exec") + " -- COMMAND"
 			}
 		} else if !choosesTask(c) {
-			start = in.command("exec") + " -- COMMAND for your script, or " + start + " for the built-in digits"
+			start = in.command("exec") + " -- COMMAND\nor, for the built-in digits: " + start
 		}
 		err = fmt.Errorf("%w\nif it is not running, start it: %s", err, start)
 	}

@@ -115,7 +115,8 @@ func TestPastedHintsOfAnAgent(t *testing.T) {
 			s := newShell(t)
 			made := s.run(typed+" init lab --port 0 -f "+file, exitOK, "")
 			absent := s.run(typed+" status -f "+file, exitFailed, "none has recorded its address")
-			up := s.hint(made, "up") + " --recipe quorum --set worker.compute.step=5ms --set 'name=my pc'" +
+			s.run(strings.Replace(s.hint(made, "exec"), "python3", "no-python", 1), exitWorker, "no-python")
+			up := s.hint(absent, "up") + " --recipe quorum --set worker.compute.step=5ms --set 'name=my pc'" +
 				" --set train.eval_every=50ms"
 			agent, line, lines := s.start(up, "status ")
 			s.run(s.hint(line, "status"), exitOK, "my pc")
