@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/launcher/project"
@@ -177,6 +178,9 @@ func (s *startup) connectHost(ctx context.Context, group []*member, have agents)
 		if m.session, m.err = s.Launcher.connect(ctx, s.run, *m.Peer); m.err == nil {
 			m.status, m.err = m.Status(host.Offsets{Output: -1, Printed: -1})
 			m.err = m.cause(m.err)
+		}
+		if m.err == nil && m.machine.Version != build.Version {
+			m.err = fmt.Errorf("the agent from --agent has version %s: give one of %s", m.machine.Version, build.Version)
 		}
 	}
 }

@@ -139,7 +139,7 @@ var baseRules = map[string]importRule{
 	"internal/launcher/host": {
 		may: []string{
 			"internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
-			"internal/seed", "node/checkpoint", "observe", "python",
+			"internal/build", "internal/seed", "node/checkpoint", "observe", "python",
 		},
 		why: "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
 	},

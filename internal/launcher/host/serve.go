@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/launcher/project"
 )
@@ -117,13 +118,14 @@ func apply[Request, Reply any](ctx context.Context, m message, f func(context.Co
 type Machine struct {
 	// Identity is equal for two connections to one machine.
 	Identity string `json:"identity"`
+	Version  string `json:"version"` // of the program that serves
 }
 
 // ThisMachine describes the machine of this process.
 func ThisMachine() Machine {
 	name, _ := os.Hostname()         // the addresses suffice
 	addrs, _ := net.InterfaceAddrs() // the name suffices
-	return Machine{Identity: fmt.Sprint(name, addrs)}
+	return Machine{Identity: fmt.Sprint(name, addrs), Version: build.Version}
 }
 
 func (s *server) open(_ context.Context, p Place) (_ Machine, err error) {
