@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/launcher/project"
@@ -101,88 +100,6 @@ func isHome(dir string) bool {
 	home, homeErr := os.Stat(name)
 	info, err := os.Stat(dir)
 	return homeErr == nil && err == nil && os.SameFile(home, info)
-}
-
-// connect opens a session for every peer, and finds those to start. Only a run in progress tolerates a dead host.
-func (s *startup) connect(ctx context.Context) error {
-	byHost := map[[2]string][]*member{}
-	for i := range s.run.Peers {
-		m := &member{Peer: &s.run.Peers[i]}
-		key := [2]string{m.Destination, m.Dir}
-		s.all, byHost[key] = append(s.all, m), append(byHost[key], m)
-	}
-	have, err := findAgents(s.run.Agents)
-	if err != nil {
-		return err
-	}
-	_ = each(s.all, func(m *member) error {
-		if group := byHost[[2]string{m.Destination, m.Dir}]; group[0] == m {
-			s.connectHost(ctx, group, have)
-		}
-		return nil
-	})
-	running, finished := s.any(host.Running), s.any(host.Finished) && !s.last.Ended && !s.last.Stopped
-	if !running && !finished {
-		s.dropDeadAdditions()
-	}
-	var errs []error
-	for _, m := range s.all {
-		s.run.steps = max(s.run.steps, m.status.Saved.Steps)
-		switch {
-		case m.err != nil && (m.Endpoint.ID == "" || !running && !finished):
-			errs = append(errs, named(m.Name, m.err))
-		case m.err != nil, m.status.Phase == host.Running:
-		case finished && (!running || m.status.Phase == host.Finished): // its model waits to be fetched
-		default:
-			s.idle = append(s.idle, m)
-		}
-	}
-	if len(s.idle) < len(s.all) {
-		s.run.steps = 0
-	}
-	return errors.Join(errs...)
-}
-
-// dropDeadAdditions removes the added peers that do not answer, since the user cannot remove them from the command.
-func (s *startup) dropDeadAdditions() {
-	s.all = slices.DeleteFunc(s.all, func(m *member) bool {
-		dead := m.Added && m.Endpoint.ID != "" && m.err != nil
-		if dead {
-			s.Say("warning", "the run continues without %s: %v", m.Name, m.err)
-		}
-		return dead
-	})
-	s.run.Peers = make([]Peer, len(s.all))
-	for i, m := range s.all {
-		s.run.Peers[i] = *m.Peer
-		m.Peer = &s.run.Peers[i]
-	}
-}
-
-func (s *startup) any(phase host.Phase) bool {
-	return s.resumes() && slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase == phase })
-}
-
-// connectHost connects the peers of one host in turn, because sshd limits concurrent logins.
-func (s *startup) connectHost(ctx context.Context, group []*member, have agents) {
-	var program string
-	var err error
-	if !group[0].local() {
-		program, err = s.install(ctx, s.run, group[0].Host, have)
-	}
-	for _, m := range group {
-		if m.err = err; err != nil {
-			continue
-		}
-		m.Program = program
-		if m.session, m.err = s.Launcher.connect(ctx, s.run, *m.Peer); m.err == nil {
-			m.status, m.err = m.Status(host.Offsets{Output: -1, Printed: -1})
-			m.err = m.cause(m.err)
-		}
-		if m.err == nil && m.machine.Version != build.Version {
-			m.err = fmt.Errorf("the agent from --agent has version %s: give one of %s", m.machine.Version, build.Version)
-		}
-	}
 }
 
 // retire stops the peers of the last run that are not part of this one.

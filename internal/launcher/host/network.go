@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -154,26 +153,3 @@ func answers(ctx context.Context, addr, id string) bool {
 	_, err = io.ReadFull(conn, got)
 	return err == nil && string(got) == id
 }
-
-func (s *server) tunnel(ctx context.Context) error {
-	addr := s.place.runDir().httpAddress()
-	if addr.HTTP == "" {
-		return errors.New("the agent is not running")
-	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.HTTP)
-	if err != nil {
-		return err
-	}
-	s.then = func() error {
-		go func() {
-			_, _ = io.Copy(conn, s.in) // either end may close the connection
-			_ = conn.Close()
-		}()
-		_, _ = io.Copy(s.out, conn)
-		return errTunnelClosed
-	}
-	return nil
-}
-
-// errTunnelClosed ends Serve.
-var errTunnelClosed = errors.New("the tunnel is closed")

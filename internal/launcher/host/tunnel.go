@@ -1,0 +1,31 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+)
+
+func (s *server) tunnel(ctx context.Context) error {
+	addr := s.place.runDir().httpAddress()
+	if addr.HTTP == "" {
+		return errors.New("the agent is not running")
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.HTTP)
+	if err != nil {
+		return err
+	}
+	s.then = func() error {
+		go func() {
+			_, _ = io.Copy(conn, s.in) // either end may close the connection
+			_ = conn.Close()
+		}()
+		_, _ = io.Copy(s.out, conn)
+		return errTunnelClosed
+	}
+	return nil
+}
+
+// errTunnelClosed ends Serve.
+var errTunnelClosed = errors.New("the tunnel is closed")
