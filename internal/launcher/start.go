@@ -127,6 +127,9 @@ func (s *startup) script(m *member) host.Script {
 	return script
 }
 
+// noticeableCopy is the size from which a copy may take long enough that the user wonders which host is slow.
+const noticeableCopy = 10e6
+
 // check copies the project to the peers, and checks that they can run the script.
 func (s *startup) check(context.Context) error {
 	if s.files != nil && len(s.idle) > 0 {
@@ -142,8 +145,12 @@ func (s *startup) check(context.Context) error {
 	reports := make([]host.Report, len(s.idle))
 	err := s.eachIdle(func(m *member) (err error) {
 		if m.Folder == "" {
-			if _, err := m.Copy(s.Root, s.files.Files); err != nil {
+			sent, err := m.Copy(s.Root, s.files.Files)
+			if err != nil {
 				return err
+			}
+			if sent >= noticeableCopy {
+				s.Say("copied", "%s to %s", checkpoint.Size(sent), m.Name)
 			}
 		}
 		reports[slices.Index(s.idle, m)], err = m.Check(s.script(m))
