@@ -165,8 +165,11 @@ func TestAPeerThatAnotherCommandRestartsDoesNotEndTheRun(t *testing.T) {
 		t.Error("the run is over while the other command works")
 	}
 	stopped.asked = time.Now()
-	if unlock(); isOver() || isOver() {
-		t.Error("an answer from before the restart has ended the run")
+	unlock()
+	for range 2 {
+		if isOver() {
+			t.Error("an answer from before the restart has ended the run")
+		}
 	}
 	if stopped.asked = time.Now(); !isOver() {
 		t.Error("a new answer does not count")
