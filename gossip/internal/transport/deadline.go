@@ -3,6 +3,8 @@ package transport
 import (
 	"slices"
 	"time"
+
+	"github.com/quic-go/quic-go"
 )
 
 // Clock returns the monotonic time in nanoseconds. Unlike a time.Time, it can be stored atomically.
@@ -35,6 +37,9 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 		if s.socket != nil && IsTimeout(err) {
 			s.socket.lastBulk.Store(max(s.socket.lastBulk.Load(), s.socket.lastAck()))
 		}
+		if IsTimeout(err) {
+			s.queued.check(s.idleTimeout)
+		}
 		// A connection that has timed out also returns a timeout error, before the deadline. Retrying would spin.
 		now, slack := Clock(), int64(timerSlack)
 		if !IsTimeout(err) || now < s.readUntil-slack || now-s.lastSign() >= int64(s.idleTimeout)-slack {
@@ -47,11 +52,33 @@ func (s *deadlineReader) Read(b []byte) (int, error) {
 // lastSign returns the Clock value from which the idle timeout counts. yamux delivers whole frames of 64 KiB in
 // order, so on a slow path the stream can be silent while its connection is busy. That counts for up to Timing.Stall.
 func (s *deadlineReader) lastSign() int64 {
-	last := s.activity.last()
-	if s.socket == nil {
+	last, busy := s.activity.last(), s.queued.heard
+	if s.socket != nil {
+		busy = s.socket.lastBulk.Load()
+	} else if busy == 0 { // in virtual time, Clock is negative
 		return last
 	}
-	return max(last, min(s.socket.lastBulk.Load(), last+int64(s.host.Timing.Stall)))
+	return max(last, min(busy, last+int64(s.host.Timing.Stall)))
+}
+
+// queuedPath notices that a QUIC peer is alive although it sends no data. If this peer's uplink has a long queue, the
+// other waits for the acknowledgements in that queue, and can itself send only acknowledgements.
+type queuedPath struct {
+	stats    func() quic.ConnectionStats // nil for any other transport
+	received uint64                      // bytes at the last check
+	heard    int64                       // the Clock value of the last check that found more; 0 if none has
+}
+
+// check counts new packets as a sign of life, but only if the round trip is long enough to explain a timeout.
+func (p *queuedPath) check(timeout time.Duration) {
+	if p.stats == nil {
+		return
+	}
+	stats := p.stats()
+	if stats.BytesReceived != p.received && max(stats.LatestRTT, stats.SmoothedRTT) >= timeout/4 {
+		p.heard = Clock()
+	}
+	p.received = stats.BytesReceived
 }
 
 // deadlineWriter applies the write timeout and the upload limit.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/quic-go/quic-go"
 
 	"github.com/starling-ml/starling/wire"
 )
@@ -19,6 +20,7 @@ type Stream struct {
 
 	host         *Host
 	socket       *batchSocket // of the connection on which the stream began; nil for QUIC
+	queued       queuedPath
 	reader       *wire.Reader
 	writer       *wire.Writer
 	activity     *Activity
@@ -33,6 +35,9 @@ type Stream struct {
 func (h *Host) Wrap(raw network.Stream) *Stream {
 	s := &Stream{Raw: raw, host: h, activity: NewActivity()}
 	raw.Conn().As(&s.socket)
+	if datagrams := (*quic.Conn)(nil); !s.Relayed() && raw.Conn().As(&datagrams) {
+		s.queued.stats = datagrams.ConnectionStats
+	}
 	if s.Relayed() {
 		s.Raw = newMovable(raw, h.Timing.Handshake)
 	}
