@@ -39,9 +39,10 @@ var systems = strings.NewReplacer(
 // agents maps a system, such as linux/amd64, to a program on this machine.
 type agents map[string]agent
 
+// An agent reads its file once for all hosts, and only if one of them needs that.
 type agent struct {
-	hash       string
-	compressed func() ([]byte, error) // computed once for all hosts
+	hash       func() (string, error)
+	compressed func() ([]byte, error)
 }
 
 // findAgents returns this program and the given ones, which take precedence.
@@ -58,11 +59,10 @@ func findAgents(files []string) (agents, error) {
 				return nil, fmt.Errorf("--agent: %w: give the program starling from a release's archive", err)
 			}
 		}
-		hash, err := hashFile(file)
-		if err != nil {
-			return nil, err
+		found[system] = agent{
+			hash:       sync.OnceValues(func() (string, error) { return hashFile(file) }),
+			compressed: sync.OnceValues(func() ([]byte, error) { return compress(file) }),
 		}
-		found[system] = agent{hash, sync.OnceValues(func() ([]byte, error) { return compress(file) })}
 	}
 	return found, nil
 }
@@ -119,7 +119,11 @@ func (l *Launcher) install(ctx context.Context, r *Run, h Host, have agents) (st
 	}
 	system := systems.Replace(strings.Join(found["starling-system"], ""))
 	if a, ok := have[system]; ok {
-		program := dir + "/" + a.hash + "/starling"
+		hash, err := a.hash()
+		if err != nil {
+			return "", err
+		}
+		program := dir + "/" + hash + "/starling"
 		if slices.Contains(found["starling-agent"], program) {
 			return program, nil
 		}

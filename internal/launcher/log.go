@@ -18,7 +18,7 @@ type log struct {
 }
 
 func (l *Launcher) openLog(peer string) *log {
-	g := &log{path: l.LogPath(peer), next: host.Offsets{Printed: -1}}
+	g := &log{path: l.path("logs", peer+".log"), next: host.Offsets{Printed: -1}}
 	if info, err := os.Stat(g.path); err == nil {
 		g.next.Output = info.Size()
 	}

@@ -17,7 +17,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -108,9 +107,6 @@ func (l *Launcher) path(names ...string) string {
 	return filepath.Join(append([]string{l.Root, StateDir}, names...)...)
 }
 
-// LogPath returns the file that receives a peer's output.
-func (l *Launcher) LogPath(peer string) string { return l.path("logs", peer+".log") }
-
 // Load reads the record.
 func (l *Launcher) Load() (*Run, error) {
 	name := l.path("run.json")
@@ -146,12 +142,11 @@ func (r *Run) check() error {
 
 // save writes the record, which holds the run key and the values of variables, for its owner alone.
 func (l *Launcher) save(r *Run) error {
-	return disk.Replace(l.path("run.json"), func(file *os.File) error {
-		_ = file.Chmod(0o600) // some file systems have no modes; the folder is private too
-		encoder := json.NewEncoder(file)
-		encoder.SetIndent("", "  ")
-		return errors.Join(encoder.Encode(r), disk.Sync(file))
-	})
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return host.WritePrivate(l.path("run.json"), append(text, '\n'))
 }
 
 // lock excludes other commands that change the record.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/subprocess"
 )
 
@@ -75,8 +76,8 @@ var failures = []struct{ text, problem, next string }{
 	},
 	{"Host key verification failed", "its host key is not known", "run SSH once, and check the fingerprint"},
 	{"Permission denied (", "it refuses the login", "set up a key with ssh-copy-id, so that SSH asks for no password"},
-	{"No space left", "its disk is full", "free some space, or choose a folder on another disk with --dir"},
-	{"quota exceeded", "its disk is full", "free some space, or choose a folder on another disk with --dir"},
+	{"No space left", "its disk is full", host.DiskAdvice},
+	{"quota exceeded", "its disk is full", host.DiskAdvice},
 	{"GLIBC_", "its C library is too old for this agent", "install the wheel, whose agent is static"},
 	{"Permission denied", "the agent cannot be written or run there", "choose another folder with --dir"},
 	{"Read-only file system", "the agent cannot be written there", "choose another folder with --dir"},

@@ -77,15 +77,18 @@ func (w *watcher) update(status host.Status, first bool) (rejoin, stop bool) {
 	v.Answered = status.State != nil || v.Answered && status.Phase == host.Running
 	v.mayRejoin = (first || v.mayRejoin) && status.Phase == host.Interrupted && !w.run.Stopped
 	w.trained = w.trained || status.Saved.Steps > 0 || status.State != nil && status.State.Step > 0
+	if !v.mayRejoin {
+		return false, w.run.Stopped && (status.Phase == host.Running || status.Phase == host.Interrupted) && !w.starting()
+	}
 	var views []View
 	for _, other := range w.views {
 		views = append(views, *other)
 	}
-	if v.mayRejoin && seen(views) {
-		v.mayRejoin = count(views, host.Finished) == 0
-		return v.mayRejoin, false
+	if !seen(views) {
+		return false, false
 	}
-	return false, w.run.Stopped && !w.starting() && (status.Phase == host.Running || status.Phase == host.Interrupted)
+	v.mayRejoin = count(views, host.Finished) == 0
+	return v.mayRejoin, false
 }
 
 // print shows the output and the result of the first running peer, and each warning of an agent once.

@@ -41,7 +41,7 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	}
 	if free, known := freeSpace(s.place.Dir); known && free < size+reserve {
 		return nil, fmt.Errorf("its disk is full: %s has %s free, and the run needs at least %s: %s",
-			s.place.Dir, checkpoint.Size(free), checkpoint.Size(size+reserve), diskAdvice)
+			s.place.Dir, checkpoint.Size(free), checkpoint.Size(size+reserve), DiskAdvice)
 	}
 	for _, f := range slices.Backward(before) {
 		if now, ok := wanted[f.Path]; !ok || now.Mode.Type() != f.Mode.Type() || now.Link != f.Link {

@@ -53,7 +53,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		var reply message
 		body, err := s.handle(ctx, request)
 		if disk.Full(err) {
-			err = fmt.Errorf("its disk is full (%w): %s", err, diskAdvice)
+			err = fmt.Errorf("its disk is full (%w): %s", err, DiskAdvice)
 		}
 		if err != nil {
 			reply.Error, body = err.Error(), nil
@@ -67,7 +67,8 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 }
 
-const diskAdvice = "free some space, or choose a folder on another disk with --dir"
+// DiskAdvice is the next step for a host whose disk is full.
+const DiskAdvice = "free some space, or choose a folder on another disk with --dir"
 
 func (s *server) handle(ctx context.Context, m message) (any, error) {
 	if s.place.Dir == "" && m.Op != opOpen {
@@ -163,11 +164,11 @@ func writeJSON(name string, value any) error {
 	if err != nil {
 		return err
 	}
-	return writePrivate(name, text)
+	return WritePrivate(name, text)
 }
 
-// writePrivate replaces a file with one that only its owner can read.
-func writePrivate(name string, content []byte) error {
+// WritePrivate replaces a file with one that only its owner can read.
+func WritePrivate(name string, content []byte) error {
 	return disk.Replace(name, func(file *os.File) error {
 		_ = file.Chmod(0o600) // some file systems have no modes; the folder is private too
 		_, err := file.Write(content)

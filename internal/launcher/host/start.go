@@ -58,7 +58,7 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 		c.Flags = append(c.Flags, "--set="+pair)
 	}
 	if err := errors.Join(
-		writePrivate(dir.path(ConfigFile), []byte(job.Config)), writePrivate(dir.path(RunKeyFile), []byte(job.RunKey)),
+		WritePrivate(dir.path(ConfigFile), []byte(job.Config)), WritePrivate(dir.path(RunKeyFile), []byte(job.RunKey)),
 		writeJSON(dir.path(commandFile), c), remove(dir.path(stopFile)),
 	); err != nil {
 		return started, err
