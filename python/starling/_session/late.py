@@ -60,7 +60,7 @@ class Late:
         """Report whether a gradient scaler has cancelled a step. If only the device knows, discount does so later."""
         if not self.is_late(overflow):
             return bool(overflow)
-        self._overflows = overflow.ne(0).sum() + (0 if self._overflows is None else self._overflows)
+        self._overflows = overflow.ne(0).sum() + (0 if self._overflows is None else self._overflows.to(overflow.device))
         self.tensor("overflows", self._overflows, self._count_overflows)
         return False
 

@@ -35,7 +35,8 @@ class Overwrites:
         """Clear the buffers that the step has not overwritten."""
         for i, before in self._before.items():
             now: Any = self._read(i).float()
-            if not (now - before).norm() > 0.5 * now[now != before].norm():
+            change = now - before.to(now.device)  # the script may have moved the model
+            if not change.norm() > 0.5 * now[change != 0].norm():
                 del self._names[i]
         self._steps, self._before = self._steps + bool(self._before), {}
         while self._steps == OVERWRITES and self._names:
@@ -79,13 +80,13 @@ class BatchNormSkew:
         """Add what a mix has changed, and warn once if two windows in a row were skewed."""
         for name, before in self._before.items() if changed else ():
             shift = (self._layers[name].running_mean - before).float()
-            self._shifts[name] = self._shifts.get(name, 0) + shift
-            self._mixes[name] = self._mixes.get(name, 0) + shift.any()
+            self._shifts[name] = _add(shift, self._shifts.get(name))
+            self._mixes[name] = _add(shift.any().float(), self._mixes.get(name))
         self._before = {}
         if not self._steps or self._steps % WINDOW:
             return
         if names := list(self._mixes):
-            figures = [torch.stack([self._mixes[name].float(), self._skew(name)]) for name in names]
+            figures = [torch.stack([self._mixes[name], self._skew(name)]) for name in names]
             together = torch.stack([t.to(figures[0].device) for t in figures])
             self._transfers.defer(self, together, lambda host: self._judge(dict(zip(names, host.tolist()))))
 
@@ -108,5 +109,10 @@ class BatchNormSkew:
     def _skew(self, name: str) -> Any:
         layer = self._layers[name]
         # Between rare mixes the running mean covers the whole distance, and each mix undoes that once.
-        distance = self._shifts[name] / self._mixes[name].float().clamp(max=layer.momentum * self._steps)
-        return (distance.square() / (layer.running_var + layer.eps)).mean().sqrt().float()
+        distance = self._shifts[name] / self._mixes[name].clamp(max=layer.momentum * self._steps)
+        return (distance.square() / (layer.running_var.to(distance.device) + layer.eps)).mean().sqrt().float()
+
+
+def _add(now: torch.Tensor, earlier: torch.Tensor | None) -> torch.Tensor:
+    """Add an earlier sum, which is on another device if the script has moved the model since."""
+    return now if earlier is None else now + earlier.to(now.device)

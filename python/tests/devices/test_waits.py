@@ -112,6 +112,24 @@ def test_a_training_loop_waits_only_in_its_mixes(join):
     assert len(run.values("batches")) == 3  # the windows after steps 1, 16 and 64
 
 
+@pytest.mark.parametrize("moved_after", [3, 95, 100])
+def test_the_checks_of_buffers_follow_a_model_to_the_host(join, moved_after):
+    model = nn.Sequential(nn.Linear(4, 8), nn.BatchNorm1d(8))
+    model.register_buffer("recent", torch.ones(2, 2))
+    model.to("gpu")
+    with join(2, 50, 98, 101) as run:  # too few mixes to end a window of the check for BatchNorm
+        mesh = starling.session(model)
+        for i in range(1, 101):
+            model(torch.randn(8, 4, device=model.recent.device))
+            model.recent.fill_(2 * (-1) ** i)
+            mesh.step()
+            if i == moved_after:
+                model.cpu()
+        mesh.push(steps=0)
+        assert mesh.pull()
+    assert run.steps() == 100
+
+
 def test_lora_on_a_language_model(join):
     sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2}
     base = transformers.LlamaForCausalLM(transformers.LlamaConfig(vocab_size=16, **sizes))
