@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,34 +11,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-ml/starling/internal/address"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/observe"
 )
 
-// addressRecord is the content of the file in which a running agent records its HTTP address. A killed agent leaves
-// the file behind, so readers compare Peer with the agent that answers.
-type addressRecord struct {
-	HTTP string `json:"http"`
-	Peer string `json:"peer"`
-}
-
-// addressPath returns the path of the record. It is named after the identity key, which one agent at a time can use.
-func addressPath(c *node.Config) string { return string(c.Identity.KeyFile) + ".address" }
-
-// readAddress returns the record of an agent, and whether there is a valid one.
-func readAddress(c *node.Config) (r addressRecord, ok bool) {
-	text, err := os.ReadFile(addressPath(c))
-	if err != nil || json.Unmarshal(text, &r) != nil || r.HTTP == "" {
-		return addressRecord{}, false
-	}
-	return r, true
-}
+// addressPath returns the path of the file in which a running agent records its HTTP address.
+func addressPath(c *node.Config) string { return address.Path(string(c.Identity.KeyFile)) }
 
 // recordAddress writes the record of an open node and returns the function that removes it. The agent also runs if
 // the key's folder is read-only.
 func (u *up) recordAddress(c *node.Config, n *node.Node, say func(string, ...any)) (remove func()) {
-	path, own := addressPath(c), addressRecord{HTTP: n.HTTP(), Peer: string(n.ID())}
+	path, own := addressPath(c), address.Record{HTTP: n.HTTP(), Peer: string(n.ID())}
 	if own.HTTP == "" || c.Testnet != nil {
 		_ = os.Remove(path) // an earlier agent may have left one
 		return func() {}
@@ -52,7 +36,7 @@ func (u *up) recordAddress(c *node.Config, n *node.Node, say func(string, ...any
 		say("warning    cannot record the HTTP address: %v; pass %s to status, doctor and invite", err, own.HTTP)
 	}
 	return func() {
-		if r, _ := readAddress(c); r == own { // another agent may have replaced the record
+		if r, _ := address.Read(path); r == own { // another agent may have replaced the record
 			_ = os.Remove(path) // readers detect a stale record
 		}
 	}
@@ -97,15 +81,15 @@ func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (
 func (in *inputs) findAgent(ctx context.Context, c *node.Config) (observe.State, string, error) {
 	configured, fixed := c.Observe.HTTP, hasFixedPort(c.Observe.HTTP)
 	typed := fixed && slices.Contains(in.set, "observe.http="+configured)
-	record, recorded := readAddress(c)
+	record, recorded := address.Read(addressPath(c))
 	switch {
 	case recorded && !typed:
-		state, err := record.ask(ctx, record.HTTP, c)
+		state, err := record.Ask(ctx, passwordFile(c))
 		if err == nil || ctx.Err() != nil {
 			return state, record.HTTP, err
 		}
 		if fixed && configured != record.HTTP { // an agent that writes no record may have started since
-			if state, err := record.ask(ctx, configured, c); err == nil {
+			if state, err := (address.Record{HTTP: configured, Peer: record.Peer}).Ask(ctx, passwordFile(c)); err == nil {
 				return state, configured, nil
 			}
 		}
@@ -124,15 +108,6 @@ func (in *inputs) findAgent(ctx context.Context, c *node.Config) (observe.State,
 
 // errNoServer means that the agent is configured without an HTTP server.
 var errNoServer = errors.New("the agent cannot be asked")
-
-// ask fetches the state at addr, which must be that of the recorded peer.
-func (r addressRecord) ask(ctx context.Context, addr string, c *node.Config) (observe.State, error) {
-	state, err := observe.Ask(ctx, addr, passwordFile(c))
-	if err == nil && state.Peer != r.Peer {
-		return observe.State{}, fmt.Errorf("another agent now serves at %s", addr)
-	}
-	return state, err
-}
 
 // staleAddress explains why the agent of a record did not answer.
 func staleAddress(path, addr string, cause error) error {

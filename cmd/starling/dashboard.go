@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/address"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/testnet"
@@ -45,7 +46,7 @@ func newDashboard() *cobra.Command {
 			return err
 		}
 		// Without a record of its address, the agent that answers could be that of another run.
-		if _, recorded := readAddress(config); recorded {
+		if _, recorded := address.Read(addressPath(config)); recorded {
 			if _, addr, err := in.findAgent(cmd.Context(), config); err == nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "dashboard http://%s   served by the running agent\n", addr)
 				return err
@@ -128,7 +129,16 @@ func (f *dashboardFlags) serve(cmd *cobra.Command) (map[testnet.RuntimeName]test
 	return all, server.Close, nil
 }
 
-// listenForPages starts a server. It falls back to a free port if the default one is in use.
+// listenOrMove calls listen, and again with a free port if addr is in use and the user has not chosen it.
+func listenOrMove[S any](addr string, chosen bool, listen func(addr string) (S, error)) (S, error) {
+	server, err := listen(addr)
+	if _, taken := errors.AsType[*net.OpError](err); taken && !chosen {
+		return listen("127.0.0.1:0")
+	}
+	return server, err
+}
+
+// listenForPages checks the flags of a server and starts it.
 func listenForPages[S any](c live.Config, chosen bool, listen func(live.Config) (*S, error)) (*S, error) {
 	if err := observe.CheckAddress(c.Addr, "any"); err != nil {
 		return nil, usage("--http %w", err)
@@ -137,11 +147,10 @@ func listenForPages[S any](c live.Config, chosen bool, listen func(live.Config) 
 		return nil, usage("--http %s can be reached from other machines: add --password-file, or listen on 127.0.0.1",
 			c.Addr)
 	}
-	server, err := listen(c)
-	if _, taken := errors.AsType[*net.OpError](err); taken && !chosen {
-		c.Addr = "127.0.0.1:0"
-		server, err = listen(c)
-	}
+	server, err := listenOrMove(c.Addr, chosen, func(addr string) (*S, error) {
+		c.Addr = addr
+		return listen(c)
+	})
 	if cause, ok := errors.AsType[*net.OpError](err); ok {
 		return nil, fmt.Errorf("--http: %w; choose another port, or --http \"\" for none", cause)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // TestPython runs the tests of python/ with this program; with -short, only those that are not marked slow. PYTHON
@@ -55,24 +57,5 @@ func pytest(t *testing.T, program string, selection ...string) {
 
 func python(t *testing.T) string {
 	t.Helper()
-	// Importing PyTorch would take a second.
-	const needs = "import importlib.util as u, numpy, pytest; assert u.find_spec('torch'), 'no module named torch'"
-	named := os.Getenv("PYTHON")
-	if named != "" {
-		if out, err := exec.Command(named, "-c", needs).CombinedOutput(); err != nil {
-			t.Fatalf("PYTHON=%s: %v\n%s", named, err, out)
-		}
-		return named
-	}
-	var lacks []string
-	for _, program := range []string{"python3", "/usr/bin/python3"} {
-		out, err := exec.Command(program, "-c", needs).CombinedOutput()
-		if err == nil {
-			return program
-		}
-		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		lacks = append(lacks, program+": "+lines[len(lines)-1]+" ("+err.Error()+")")
-	}
-	t.Skipf("no Python with NumPy, PyTorch and pytest:\n%s", strings.Join(lacks, "\n"))
-	return ""
+	return testkit.Python(t, "numpy", "torch", "pytest")
 }

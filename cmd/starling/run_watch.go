@@ -29,10 +29,9 @@ func (f *watchFlags) listen(cmd *cobra.Command) (net.Listener, error) {
 	if observe.CheckAddress(f.http, "") != nil {
 		return nil, usage("--http %s: give a port of this machine alone, as in %s", f.http, dashboardAddr)
 	}
-	listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", f.http)
-	if err != nil && !cmd.Flags().Changed("http") {
-		listener, err = new(net.ListenConfig).Listen(cmd.Context(), "tcp", "127.0.0.1:0")
-	}
+	listener, err := listenOrMove(f.http, cmd.Flags().Changed("http"), func(addr string) (net.Listener, error) {
+		return new(net.ListenConfig).Listen(cmd.Context(), "tcp", addr)
+	})
 	if err != nil {
 		return nil, usage("--http: %w; choose another port, or --http \"\" for none", err)
 	}

@@ -119,21 +119,6 @@ func recorded(t *testing.T, name string) string {
 
 func lines(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }
 
-// python returns an interpreter that has the module, or skips the test. With PYTHON set, it never skips.
-func python(t *testing.T, module string) string {
-	t.Helper()
-	if named := os.Getenv("PYTHON"); named != "" {
-		return named
-	}
-	for _, name := range []string{"python3", "/usr/bin/python3"} {
-		if command(t, ".", name, "-c", "import "+module).Run() == nil {
-			return name
-		}
-	}
-	t.Skipf("no Python with %s", module)
-	return ""
-}
-
 // pythonEnv returns the environment in which Python imports the package under test.
 func pythonEnv(t *testing.T) []string {
 	t.Helper()

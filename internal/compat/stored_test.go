@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/internal/testkit"
 )
 
 // peers are the stored agents that trained a built-in model, with the score of the released version.
@@ -137,7 +139,7 @@ func TestPyTorchCheckpointResumes(t *testing.T) {
 	here, err := os.Getwd()
 	check(t, err)
 	cmd := agent(t, dir, "exec", "--set=observe.events.file=resumed.jsonl", "--",
-		python(t, "torch"), "-B", filepath.Join(here, "testdata", "resume.py"))
+		testkit.Python(t, "torch"), "-B", filepath.Join(here, "testdata", "resume.py"))
 	cmd.Env = pythonEnv(t)
 	type state struct {
 		Mesh, Optimizer, Scheduler, Batches int
@@ -161,7 +163,7 @@ func checkScriptResumes(t *testing.T, interpreter, name, want string) {
 
 func TestInPlaceCheckpointResumes(t *testing.T) {
 	t.Parallel()
-	checkScriptResumes(t, python(t, "torch"), "torch-in-place", "BEGINS 100 0.00323")
+	checkScriptResumes(t, testkit.Python(t, "torch"), "torch-in-place", "BEGINS 100 0.00323")
 }
 
 func TestAdapterCheckpointResumes(t *testing.T) {

@@ -113,7 +113,7 @@ func TestRecipes(t *testing.T) {
 
 func TestPythonNames(t *testing.T) {
 	t.Parallel()
-	names := command(t, ".", python(t, "ast"), "testdata/names.py", root+"/python/starling")
+	names := command(t, ".", testkit.Python(t, "ast"), "testdata/names.py", root+"/python/starling")
 	checkSurface(t, lines(output(t, names)), "python")
 }
 
@@ -121,7 +121,7 @@ func TestPythonNames(t *testing.T) {
 func TestPythonModulesImport(t *testing.T) {
 	t.Parallel()
 	modules := lines(read(t, "testdata", second, "python-modules.txt"))
-	cmd := command(t, ".", python(t, "torch"), append([]string{"-B", "testdata/imports.py"}, modules...)...)
+	cmd := command(t, ".", testkit.Python(t, "torch"), append([]string{"-B", "testdata/imports.py"}, modules...)...)
 	cmd.Env = pythonEnv(t)
 	run(t, cmd)
 }

@@ -3,7 +3,6 @@ package doctest
 import (
 	"cmp"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -31,7 +30,8 @@ func TestTutorial(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.LocalSSH(t, bin)
-	testkit.WriteProgram(t, filepath.Join(bin, "python3"), "#!/bin/sh\nexec '"+pythonWithTorch(t)+"' \"$@\"\n")
+	python := testkit.Python(t, "numpy", "torch")
+	testkit.WriteProgram(t, filepath.Join(bin, "python3"), "#!/bin/sh\nexec '"+python+"' \"$@\"\n")
 	setting := "export PATH='" + bin + "':$PATH OMP_NUM_THREADS=1; "
 	for _, m := range block.FindAllStringSubmatch(read(t, tutorial), -1) {
 		if m[1] != "console" {
@@ -51,21 +51,6 @@ func TestTutorial(t *testing.T) {
 			checkSample(t, c, out)
 		}
 	}
-}
-
-func pythonWithTorch(t *testing.T) string {
-	t.Helper()
-	if named := os.Getenv("PYTHON"); named != "" {
-		return named
-	}
-	for _, name := range []string{"python3", "/usr/bin/python3"} {
-		const probe = "import importlib.util as u, numpy, sys; assert u.find_spec('torch'); print(sys.executable)"
-		if out, err := exec.Command(name, "-c", probe).Output(); err == nil {
-			return strings.TrimSpace(string(out))
-		}
-	}
-	t.Skip("no Python with NumPy and PyTorch")
-	return ""
 }
 
 // edit saves a script under the name in its first line, or applies a diff to train.py.

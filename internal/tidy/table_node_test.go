@@ -24,7 +24,7 @@ var nodeRules = map[string]importRule{
 		may: []string{"gossip", "observe", "wire", "internal/settings"},
 		why: "a configuration can be loaded and validated without opening a node",
 	},
-	"node/internal/capacity": {why: "it only asks the operating system"},
+	"node/internal/capacity": {may: []string{"internal/disk"}, why: "it only asks the operating system"},
 	"node/internal/members": {
 		may: []string{"consensus", "gossip", "observe", "topology"},
 		why: "the member list depends only on the reports of the mesh",

@@ -108,7 +108,7 @@ var baseRules = map[string]importRule{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "gossip", "internal/build", "internal/disk", "internal/seed", "internal/settings",
 			"internal/invitation", "internal/charset", "internal/spreadsheet", "internal/hint", "internal/tensorboard",
-			"observe/dashboard", "internal/subprocess", "internal/launcher", "internal/launcher/host",
+			"observe/dashboard", "internal/subprocess", "internal/launcher", "internal/launcher/host", "internal/address",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -116,6 +116,7 @@ var baseRules = map[string]importRule{
 		},
 		why: "commands parse arguments and addresses, and reach libp2p only through other packages",
 	},
+	"internal/address":     {may: []string{"observe"}, why: "commands and the launcher find a running agent alike"},
 	"internal/build":       {why: "every package that writes a file records the version"},
 	"internal/compat":      {why: "it has only tests, which compare the program with the released version"},
 	"internal/disk":        {why: "checkpoints, keys and logs meet the same limits of file systems"},
@@ -139,7 +140,7 @@ var baseRules = map[string]importRule{
 	"internal/launcher/host": {
 		may: []string{
 			"internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
-			"internal/build", "internal/seed", "node/checkpoint", "observe", "python",
+			"internal/address", "internal/build", "internal/seed", "node/checkpoint", "observe", "python",
 		},
 		why: "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
 	},

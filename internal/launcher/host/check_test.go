@@ -3,10 +3,8 @@
 package host
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -18,11 +16,7 @@ import (
 func TestCheckOfAScript(t *testing.T) {
 	t.Parallel()
 	testkit.Slow(t)
-	python := cmp.Or(os.Getenv("PYTHON"), "python3")
-	if err := exec.Command(python, "-c", "import numpy").Run(); err != nil && os.Getenv("PYTHON") == "" {
-		t.Skip("no Python with NumPy")
-	}
-	python, _ = exec.LookPath(python)
+	python := testkit.Python(t, "numpy")
 	bin := t.TempDir()
 	testkit.WriteProgram(t, bin+"/torchrun", "#!"+python+"\nraise SystemExit('the check has run the program')\n")
 	testkit.WriteProgram(t, bin+"/accelerate", "#!/bin/sh\n'''exec' \""+python+`" "$0" "$@"`+"\n' '''\n")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/python"
@@ -39,7 +40,7 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 			s.needed, size = append(s.needed, i), size+f.Size
 		}
 	}
-	if free, known := freeSpace(s.place.Dir); known && free < size+reserve {
+	if free, known := disk.Free(s.place.Dir); known && free < size+reserve {
 		return nil, fmt.Errorf("its disk is full: %s has %s free, and the run needs at least %s: %s",
 			s.place.Dir, checkpoint.Size(free), checkpoint.Size(size+reserve), DiskAdvice)
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-ml/starling/internal/address"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 )
@@ -77,9 +78,11 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	status := Status{Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: dir.saved(), Returned: r.Rejoin}
 	switch {
 	case kept && r.Phase == Running:
-		if a := dir.httpAddress(); a.HTTP != "" {
-			status.State = a.ask(ctx)
-			status.Silent = status.State == nil
+		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
+			state, err := recorded.Ask(ctx, "")
+			if status.Silent = err != nil; err == nil {
+				status.State = &state
+			}
 		}
 	case r.Phase == Running && dir.stopped():
 		status.Phase = Stopped
@@ -92,26 +95,7 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	return status, nil
 }
 
-// address is the record of its HTTP address that an agent writes beside its key.
-type address struct {
-	HTTP string `json:"http"`
-	Peer string `json:"peer"`
-}
-
-func (d runDir) addressPath() string { return d.path(IdentityFile + ".address") }
-
-func (d runDir) httpAddress() (a address) {
-	_ = readJSON(d.addressPath(), &a) // there is none until the script has declared its model
-	return a
-}
-
-func (a address) ask(ctx context.Context) *observe.State {
-	state, err := observe.Ask(ctx, a.HTTP, "")
-	if err != nil || state.Peer != a.Peer {
-		return nil
-	}
-	return &state
-}
+func (d runDir) addressPath() string { return address.Path(d.path(IdentityFile)) }
 
 // saved reads the newest manifest without verifying the checkpoint, which would read all of it.
 func (d runDir) saved() (newest Saved) {

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"io"
 	"net"
+
+	"github.com/starling-ml/starling/internal/address"
 )
 
 func (s *server) tunnel(ctx context.Context) error {
-	addr := s.place.runDir().httpAddress()
-	if addr.HTTP == "" {
+	addr, ok := address.Read(s.place.runDir().addressPath())
+	if !ok {
 		return errors.New("the agent is not running")
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.HTTP)
