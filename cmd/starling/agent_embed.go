@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 )
 
@@ -24,6 +26,9 @@ const (
 	startVariable = "STARLING_START"
 	joinVariable  = "STARLING_JOIN"
 )
+
+// embeddedRun is the name of a new run to which the script gives none.
+const embeddedRun = "my-run"
 
 // embeddedValidity is how long the invitation of an embedded agent is valid, as by default with starling invite.
 const embeddedValidity = 7 * 24 * time.Hour
@@ -132,12 +137,25 @@ func (w bothWriters) Write(text []byte) (int, error) {
 // initRun writes the files of a new private run, unless the folder has a configuration.
 func (e *embedded) initRun(run string) error {
 	if _, err := os.Lstat(e.files[0]); err == nil {
-		return nil
+		return e.checkName(run)
 	}
 	quiet := &cobra.Command{}
 	quiet.SetOut(io.Discard)
 	in := agentInit{file: e.files[0], port: e.port, key: filepath.Join(e.folder, "run.key"), anyHTTP: true}
-	return in.write(quiet, run)
+	return in.write(quiet, cmp.Or(run, embeddedRun))
+}
+
+// checkName refuses the folder of another run than the one that the script has named.
+func (e *embedded) checkName(run string) error {
+	text, err := os.ReadFile(e.files[0])
+	if err != nil {
+		return err
+	}
+	c, _, err := node.Load(settings.Sources{Files: []settings.File{{Name: e.files[0], Text: text}}})
+	if err == nil && run != "" && run != c.Run { // the agent reports an invalid file when it loads it
+		return usage("%s holds the run %s, not %s: give each run its own folder", e.folder, c.Run, run)
+	}
+	return nil
 }
 
 // pythonCommand formats the commands that messages suggest. Python starts this agent again, not the shell.

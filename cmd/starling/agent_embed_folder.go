@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -19,7 +20,7 @@ import (
 )
 
 // unsafeInName matches the characters of a run's name that the name of its folder leaves out.
-var unsafeInName = regexp.MustCompile(`[^\w-]+`)
+var unsafeInName = regexp.MustCompile(`^\.+|[^\w.-]+`)
 
 // folderName returns the default folder. That of an invitation depends on its key, because runs may share a name.
 func (e *embedded) folderName(run string) string {
@@ -39,7 +40,10 @@ func (e *embedded) folderName(run string) string {
 func (e *embedded) claimFolder(ctx context.Context, run string) (release func(), err error) {
 	numbered := e.folder == "" && e.invitation != nil
 	if e.folder == "" {
-		e.folder = e.folderName(run)
+		e.folder = e.folderName(cmp.Or(run, embeddedRun))
+	}
+	if e.folder, err = filepath.Abs(e.folder); err != nil { // messages must hold after the script changes its directory
+		return nil, err
 	}
 	owner, err := lockIn(e.folder, "owner.lock")
 	for first, n := e.folder, 2; numbered && errors.Is(err, checkpoint.ErrLocked); n++ {

@@ -213,6 +213,25 @@ def test_stop_saves_an_open_mesh(here):
         assert again["w"][0] == 1
 
 
+def test_a_run_never_resumes_one_of_another_name(here):
+    first, folder = starling.start("lr0.1").folder, starling.start("lr0_1").folder
+    assert first != folder
+    with pytest.raises(RuntimeError, match="holds the run lr0_1, not other: give each run its own folder"):
+        starling.start("other", folder=folder)
+    assert starling.start(folder=folder).name == "lr0_1"
+
+
+def test_the_run_stays_when_the_directory_changes(here, capsys):
+    run = starling.start("lab")
+    (here / "data").mkdir()
+    os.chdir("data")
+    assert starling.start("lab") is run
+    with starling.session({"w": np.zeros(1, np.float32)}) as mesh:
+        mesh.step()
+    run.stop()
+    assert f"model export {here}/.starling/start/lab/agent.checkpoints" in capsys.readouterr().err
+
+
 def test_the_agent_beside_the_interpreter_comes_first(here, monkeypatch):
     real = shutil.which("starling")
     monkeypatch.setattr(sysconfig, "get_path", lambda *_: str(here))

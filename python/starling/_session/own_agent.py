@@ -24,7 +24,6 @@ from .._agent.installation import REQUIREMENT
 from .processes import importing_main
 
 SOCKET, START, JOIN = "STARLING_SOCKET", "STARLING_START", "STARLING_JOIN"
-DEFAULT_NAME = "my-run"
 INSTALL = (
     "install the wheel of starling-mesh, which contains the agent, or run "
     f"{sys.executable} -m pip install {REQUIREMENT}"
@@ -43,7 +42,6 @@ class Request(NamedTuple):
     name: str
     invitation: str
     flags: tuple[str, ...]
-    directory: str
 
 
 class Run:
@@ -54,7 +52,7 @@ class Run:
         self.name: str = reply.get("run", "")
         self.invitation: str = reply.get("invitation", "")  # holds the run key
         self.dashboard: str = reply.get("dashboard", "")  # answers once the model has joined the run
-        self.folder: str = os.path.abspath(reply["folder"]) if reply else ""  # has the keys, checkpoints and log
+        self.folder: str = reply.get("folder", "")  # has the keys, checkpoints and log
         self._stop = stop
 
     def stop(self) -> None:
@@ -197,7 +195,8 @@ def start(
     keys of the agent's configuration, as in {"train.stop.time": "2h"}. $STARLING_JOIN supplies a missing invitation,
     and $STARLING_START a missing name.
 
-    A second call with the same arguments keeps the agent. If $STARLING_SOCKET names an agent, none is started.
+    A second call with the same arguments keeps the agent, even from another working directory. If $STARLING_SOCKET
+    names an agent, none is started.
     """
     if importing_main() or _is_later_rank():
         return Run()
@@ -209,10 +208,9 @@ def start(
             _show(f"ignored    {', '.join(ignored)} of starling.start: this script already has an agent ({SOCKET})")
         return Run()
     request = Request(
-        _checked_name(name or os.environ.get(START) or DEFAULT_NAME),
+        _checked_name(name or os.environ.get(START, "")),
         "".join((invitation or os.environ.get(JOIN, "")).split()),
         _flags(min_peers, port, os.fspath(folder), settings or {}),
-        os.getcwd(),
     )
     if previous is not None and previous.running and previous.request == request and not fresh:
         agent = previous
@@ -268,7 +266,7 @@ def _launch(request: Request, fresh: bool) -> Agent:
 
 def _checked_name(name: str) -> str:
     """Keep an invitation, even a damaged one, out of the command line and of the error."""
-    if not re.fullmatch(r"\w[\w.-]{0,63}", name, re.ASCII):
+    if name and not re.fullmatch(r"\w[\w.-]{0,63}", name, re.ASCII):
         raise ValueError(
             "a run's name has up to 64 letters, digits, dots and dashes; to join a run, call "
             f"starling.start(invitation=...) or set {JOIN}"
@@ -284,7 +282,8 @@ def _flags(min_peers: int, port: int, folder: str, settings: Mapping[str, Any]) 
         hosts, transports = ("/ip4/0.0.0.0", "/ip6/::"), (f"/tcp/{port}", f"/udp/{port}/quic-v1")
         values["network.listen"] = [host + transport for host in hosts for transport in transports]
     texts = {key: v if isinstance(v, str) else json.dumps(v, default=os.fspath) for key, v in values.items()}
-    return f"--folder={os.path.expanduser(folder)}", *(f"--set={key}={text}" for key, text in texts.items())
+    folder = folder and os.path.abspath(os.path.expanduser(folder))
+    return f"--folder={folder}", *(f"--set={key}={text}" for key, text in texts.items())
 
 
 def _is_later_rank() -> bool:
