@@ -12,7 +12,7 @@ import urllib.request
 import numpy as np
 import pytest
 import starling
-from mesh import SCRIPTS, Peer
+from mesh import PATIENCE, SCRIPTS, Peer
 from preload import python
 from starling._session import own_agent
 from started import LOOPBACK, Script, agents, await_no_agent, saved_steps
@@ -211,6 +211,21 @@ def test_stop_saves_an_open_mesh(here):
     starling.start(folder="my run")
     with starling.session(again := {"w": np.zeros(1, np.float32)}):
         assert again["w"][0] == 1
+
+
+def test_a_child_shares_the_agent_unless_it_asks_for_another_run(here):
+    def child(arguments, **env):
+        code = f"import starling; {arguments}; print(starling._session.own_agent.address())"
+        command = [sys.executable, "-c", code]
+        return subprocess.check_output(command, env={**os.environ, **env}, text=True, timeout=PATIENCE).strip()
+
+    os.environ["STARLING_START"] = "overridden"
+    run = starling.start("lab")
+    parent = own_agent.address()
+    assert child("pass") == child("starling.start('lab')") == parent
+    assert child("starling.start('other')") not in ("", parent)
+    assert child("pass", STARLING_JOIN=run.invitation) not in ("", parent)
+    assert len(os.listdir(here / ".starling/start")) == 3
 
 
 def test_a_run_never_resumes_one_of_another_name(here):

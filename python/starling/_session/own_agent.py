@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import hashlib
 import json
 import logging
 import os
@@ -71,7 +72,7 @@ class Agent:
 
     def __init__(self, request: Request, fresh: bool) -> None:
         self.request, self.run = request, Run()
-        self.socket = _socket_path()
+        self.socket = _socket_path(request)
         self.leave: Callable[[], None] | None = None  # closes the mesh that is attached
         self._owner, self._public = os.getpid(), False
         self._lines: deque[str] = deque(maxlen=12)
@@ -196,9 +197,12 @@ def start(
     and $STARLING_START a missing name.
 
     A second call with the same arguments keeps the agent, even from another working directory. If $STARLING_SOCKET
-    names an agent, none is started.
+    names an agent, none is started, unless a parent process has started that one with another name or invitation.
     """
-    if importing_main() or _is_later_rank():
+    if importing_main():
+        return Run()
+    _disinherit(name, invitation)
+    if _is_later_rank():
         return Run()
     previous = Agent.current if Agent.current is not None and Agent.current.owned else None
     if os.environ.get(SOCKET, "") not in ("", previous and previous.socket):
@@ -207,11 +211,8 @@ def start(
         if ignored := [key for key, value in zip(keys, values) if value]:
             _show(f"ignored    {', '.join(ignored)} of starling.start: this script already has an agent ({SOCKET})")
         return Run()
-    request = Request(
-        _checked_name(name or os.environ.get(START, "")),
-        "".join((invitation or os.environ.get(JOIN, "")).split()),
-        _flags(min_peers, port, os.fspath(folder), settings or {}),
-    )
+    name, invitation = _with_environment(name, invitation)
+    request = Request(_checked_name(name), invitation, _flags(min_peers, port, os.fspath(folder), settings or {}))
     if previous is not None and previous.running and previous.request == request and not fresh:
         agent = previous
     else:
@@ -230,6 +231,7 @@ def requested() -> bool:
 
 def address() -> str:
     """Return the socket of this process's agent, or nothing. It starts the agent that the environment asks for."""
+    _disinherit("", "")
     if requested() and not os.environ.get(SOCKET):
         start()
     return os.environ.get(SOCKET, "")
@@ -262,6 +264,26 @@ def _launch(request: Request, fresh: bool) -> Agent:
         agent.end()
         raise
     return agent
+
+
+def _with_environment(name: str, invitation: str) -> tuple[str, str]:
+    """Return the name and the invitation, each from its variable if it is missing."""
+    return name or os.environ.get(START, ""), "".join((invitation or os.environ.get(JOIN, "")).split())
+
+
+def _tag(name: str, invitation: str) -> str:
+    """Return a digest of the run that a process asks for."""
+    name, invitation = _with_environment(name, invitation)
+    return hashlib.sha256((invitation or name).encode(errors="replace")).hexdigest()[:6]
+
+
+def _disinherit(name: str, invitation: str) -> None:
+    """Forget the agent of a parent process if this one asks for another run, or for a peer of its own."""
+    socket = os.environ.get(SOCKET, "")
+    tags = re.fullmatch(r"starling-(\w{6})-(\w{6})-\w{12}\.sock", os.path.basename(socket))
+    asks = any(_with_environment(name, invitation))
+    if tags and asks and at(socket) is None and _tag(name, invitation) not in tags.groups():
+        del os.environ[SOCKET]
 
 
 def _checked_name(name: str) -> str:
@@ -306,10 +328,14 @@ def _find_program() -> str:
     return program
 
 
-def _socket_path() -> str:
-    """Return a short path on a local disk. The run's folder may be too deep for a socket, or on a network drive."""
+def _socket_path(request: Request) -> str:
+    """Return a short path on a local disk. The run's folder may be too deep for a socket, or on a network drive.
+
+    The name tells child processes which run the arguments have asked for, and which one the variables.
+    """
+    name = f"starling-{_tag(request.name, request.invitation)}-{_tag('', '')}-{secrets.token_hex(6)}.sock"
     folder = tempfile.gettempdir()
-    return os.path.join(folder if len(os.fsencode(folder)) < 70 else "/tmp", f"starling-{secrets.token_hex(8)}.sock")
+    return os.path.join(folder if len(os.fsencode(folder)) < 60 else "/tmp", name)
 
 
 def _show(text: str) -> None:
