@@ -120,6 +120,19 @@ def test_workers_neither_start_nor_end_an_agent(script, tmp_path):
     assert saved_steps(tmp_path, "lab") == 1
 
 
+def test_a_forked_process_saves_before_it_ends(script, tmp_path):
+    code = (
+        "import multiprocessing, numpy, starling\n"
+        "def train():\n"
+        "    starling.session({'w': numpy.zeros(1, 'f')}).step()\n"
+        "trial = multiprocessing.get_context('fork').Process(target=train)\n"
+        "trial.start(), trial.join()\n"
+    )
+    output = script(command=[sys.executable, "-c", code], STARLING_START="lab").output()
+    assert "the script finished at step 1" in output
+    assert not agents(tmp_path) and saved_steps(tmp_path, "lab") == 1
+
+
 @pytest.mark.parametrize("env", [{}, {"STARLING_START": "group"}])
 def test_a_process_group_has_one_agent(script, tmp_path, env):
     command = [*python("torch"), SCRIPTS / "starts_ranks.py"]

@@ -6,6 +6,7 @@ import atexit
 import hashlib
 import json
 import logging
+import multiprocessing.util
 import os
 import re
 import secrets
@@ -263,6 +264,8 @@ def _launch(request: Request, fresh: bool) -> Agent:
     except BaseException:
         agent.end()
         raise
+    if multiprocessing.parent_process() is not None and multiprocessing.get_start_method() != "spawn":
+        multiprocessing.util.Finalize(None, agent.stop, exitpriority=0)  # a forked process skips atexit
     return agent
 
 
