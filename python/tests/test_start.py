@@ -274,3 +274,15 @@ def test_the_agent_beside_the_interpreter_comes_first(here, monkeypatch):
         starling.start()
     old.symlink_to(real)
     assert starling.start().name == "my-run"
+
+
+def test_the_agent_of_the_distribution_comes_before_any_other(here, monkeypatch):
+    for folder in "user/bin", "user/site/starling_mesh-0.3.0.dist-info":
+        (here / folder).mkdir(parents=True)
+    (here / folder / "RECORD").write_text("../bin/starling,,\n")
+    (here / "user/bin/starling").symlink_to(shutil.which("starling"))
+    (here / "starling").symlink_to(shutil.which("false"))
+    monkeypatch.syspath_prepend(here / "user/site")
+    monkeypatch.setattr(sysconfig, "get_path", lambda *_: str(here))
+    os.environ["PATH"] = str(here)
+    assert starling.start().name == "my-run"

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import functools
 import logging
+import os
 import shlex
+import shutil
 import sys
+from contextlib import suppress
 
 log = logging.getLogger("starling")
 
@@ -40,6 +43,17 @@ def check(agent: str) -> None:
         VERSION,
         advice,
     )
+
+
+def installed_agent() -> str:
+    """Return the program that was installed with starling-mesh, or nothing."""
+    from importlib import metadata
+
+    with suppress(ImportError, OSError, ValueError):  # not installed, or with damaged metadata
+        for file in metadata.files("starling-mesh") or ():
+            if file.name == "starling" and (program := shutil.which(str(file.locate()))):
+                return os.path.realpath(program)
+    return ""
 
 
 def _providers() -> list[str]:

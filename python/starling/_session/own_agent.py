@@ -22,7 +22,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from .._agent.installation import REQUIREMENT
+from .._agent.installation import REQUIREMENT, installed_agent
 from .processes import importing_main
 
 SOCKET, START, JOIN = "STARLING_SOCKET", "STARLING_START", "STARLING_JOIN"
@@ -320,14 +320,13 @@ def _is_later_rank() -> bool:
 
 
 def _find_program() -> str:
-    """Return the agent that was installed with this interpreter's packages, or else the one on the PATH."""
+    """Return the agent that was installed with the package, or else one beside the interpreter or on the PATH."""
     if os.name != "posix":
         raise RuntimeError("Python has no unix sockets here: on Windows, run the script in WSL")
-    schemes = [scheme for scheme in ("osx_framework_user", "posix_user") if scheme in sysconfig.get_scheme_names()]
-    folders = [sysconfig.get_path("scripts"), *(sysconfig.get_path("scripts", scheme) for scheme in schemes)]
-    program = shutil.which("starling", path=os.pathsep.join([*folders, *os.get_exec_path()]))
+    scripts = sysconfig.get_path("scripts")
+    program = installed_agent() or shutil.which("starling", path=os.pathsep.join([scripts, *os.get_exec_path()]))
     if program is None:
-        raise FileNotFoundError(f"the program starling is neither in {folders[0]} nor on the PATH: {INSTALL}")
+        raise FileNotFoundError(f"the program starling is neither in {scripts} nor on the PATH: {INSTALL}")
     return program
 
 
