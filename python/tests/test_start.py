@@ -8,6 +8,7 @@ import subprocess
 import sys
 import sysconfig
 import urllib.request
+from datetime import timedelta
 
 import numpy as np
 import pytest
@@ -185,9 +186,11 @@ def here(tmp_path, monkeypatch):
     [
         ({"name": "starling1-" + "a" * 400}, ValueError, r"^a run's name .* starling.start\(invitation=...\)[^1]*$"),
         ({"name": "../up"}, ValueError, "a run's name"),
-        ({"invitation": "hello"}, RuntimeError, "did not start: that is not an invitation"),
-        ({"invitation": "starling1-aea2"}, RuntimeError, "the invitation is truncated"),
+        ({"invitation": "hello"}, RuntimeError, "did not start: that is not an invitation: paste all"),
+        ({"invitation": "starling1-aea2"}, RuntimeError, "the invitation is truncated.*: copy the whole line$"),
         ({"min_peers": -1}, RuntimeError, "train.min_peers"),
+        ({"min_peers": np.int64(-1)}, RuntimeError, "train.min_peers"),
+        ({"settings": {"train.stop.time": timedelta(hours=2)}}, RuntimeError, "train.stop.time"),
         ({"settings": {"train.recipee": "auto"}}, RuntimeError, "recipee"),
         ({"folder": "/dev/null/run"}, RuntimeError, "a folder that it can write"),
     ],
@@ -239,6 +242,20 @@ def test_a_child_shares_the_agent_unless_it_asks_for_another_run(here):
     assert child("starling.start('other')") not in ("", parent)
     assert child("pass", STARLING_JOIN=run.invitation) not in ("", parent)
     assert len(os.listdir(here / ".starling/start")) == 3
+
+
+def test_the_printed_line_is_an_invitation(here, capsys):
+    invitation = starling.start("lab").invitation
+    os.environ["STARLING_JOIN"] = capsys.readouterr().err.split("keep it private:\n")[1].splitlines()[0]
+    assert starling.start().name == "lab"
+    with pytest.raises(RuntimeError, match="other text follows the invitation: remove it$"):
+        starling.start(invitation=invitation * 2)
+
+
+def test_a_later_rank_without_a_group_learns_why_it_has_no_agent(here, capsys):
+    os.environ.update(RANK="1", WORLD_SIZE="2", STARLING_START="lab")
+    with starling.session({"w": np.zeros(1, np.float32)}) as mesh:
+        assert not mesh.active and "RANK=1 but no process group" in capsys.readouterr().err
 
 
 def test_a_run_never_resumes_one_of_another_name(here):

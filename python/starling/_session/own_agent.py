@@ -35,6 +35,9 @@ _ARGUMENTS = {  # of start, for the flags that messages suggest
     r"(starling exec )?--fresh( --run NAME)?": "starling.start(..., fresh=True)",
     r"or port 0 for any, as in --listen [^;]+": "as in starling.start(..., port=4002)",
     r"with --peer\b": "in the setting network.peers",
+    r"; if it has line breaks, repeat the command with - in its place and paste it there": "",
+    r", or put -- before a training command": "",
+    r"run starling invite on a member, and paste the whole line": "paste all of the one that a member has printed",
 }
 
 
@@ -235,6 +238,11 @@ def address() -> str:
     _disinherit("", "")
     if requested() and not os.environ.get(SOCKET):
         start()
+    if not os.environ.get(SOCKET) and _is_later_rank() and _group_rank() is None:
+        _show(
+            f"warning    only rank 0 starts an agent, and this process has RANK={os.environ['RANK']} but no process "
+            "group: call init_process_group first, or unset RANK to make it a peer of its own"
+        )
     return os.environ.get(SOCKET, "")
 
 
@@ -271,7 +279,9 @@ def _launch(request: Request, fresh: bool) -> Agent:
 
 def _with_environment(name: str, invitation: str) -> tuple[str, str]:
     """Return the name and the invitation, each from its variable if it is missing."""
-    return name or os.environ.get(START, ""), "".join((invitation or os.environ.get(JOIN, "")).split())
+    invitation = "".join((invitation or os.environ.get(JOIN, "")).split())
+    printed = re.fullmatch(r'starling\.start\(invitation="(.+)"\)', invitation)  # the whole line of introduce
+    return name or os.environ.get(START, ""), printed[1] if printed else invitation
 
 
 def _tag(name: str, invitation: str) -> str:
@@ -306,16 +316,28 @@ def _flags(min_peers: int, port: int, folder: str, settings: Mapping[str, Any]) 
     if port:
         hosts, transports = ("/ip4/0.0.0.0", "/ip6/::"), (f"/tcp/{port}", f"/udp/{port}/quic-v1")
         values["network.listen"] = [host + transport for host in hosts for transport in transports]
-    texts = {key: v if isinstance(v, str) else json.dumps(v, default=os.fspath) for key, v in values.items()}
+    texts = {key: v if isinstance(v, str) else json.dumps(v, default=_plain) for key, v in values.items()}
     folder = folder and os.path.abspath(os.path.expanduser(folder))
     return f"--folder={folder}", *(f"--set={key}={text}" for key, text in texts.items())
 
 
-def _is_later_rank() -> bool:
-    """Report whether this process is in a group whose rank 0 has the agent."""
+def _plain(value: Any) -> Any:
+    """Convert a NumPy value. Any other becomes text, so that the agent names the key if it does not fit."""
+    return value.tolist() if hasattr(value, "tolist") else str(value)
+
+
+def _group_rank() -> int | None:
+    """Return this process's rank, or None if it is in no process group."""
     distributed = sys.modules.get("torch.distributed")
     if distributed is not None and distributed.is_available() and distributed.is_initialized():
-        return bool(distributed.get_rank())
+        return int(distributed.get_rank())
+    return None
+
+
+def _is_later_rank() -> bool:
+    """Report whether this process is in a group whose rank 0 has the agent."""
+    if (rank := _group_rank()) is not None:
+        return rank > 0
     return os.environ.get("WORLD_SIZE", "1") != "1" and os.environ.get("RANK", "0") != "0"
 
 
