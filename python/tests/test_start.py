@@ -244,6 +244,11 @@ def test_a_child_shares_the_agent_unless_it_asks_for_another_run(here):
     assert len(os.listdir(here / ".starling/start")) == 3
 
 
+def test_a_second_model_is_sent_to_a_run_of_its_own(script):
+    second = "mesh.close(); starling.session({'w': np.zeros(4, np.float32)})"
+    assert "once for each, with a new name in starling.start." in script(6, "", second).output(1)
+
+
 def test_the_printed_line_is_an_invitation(here, capsys):
     invitation = starling.start("lab").invitation
     os.environ["STARLING_JOIN"] = capsys.readouterr().err.split("keep it private:\n")[1].splitlines()[0]

@@ -32,7 +32,8 @@ INSTALL = (
 )
 _UNSHOWN = re.compile(r"(listening|status|wrote|keeping) |trainer +attaches at")  # start prints what matters of them
 _ARGUMENTS = {  # of start, for the flags that messages suggest
-    r"(starling exec )?--fresh( --run NAME)?": "starling.start(..., fresh=True)",
+    r"starling exec --fresh --run NAME": "a new name in starling.start",
+    r"(starling exec )?--fresh": "starling.start(..., fresh=True)",
     r"or port 0 for any, as in --listen [^;]+": "as in starling.start(..., port=4002)",
     r"with --peer\b": "in the setting network.peers",
     r"; if it has line breaks, repeat the command with - in its place and paste it there": "",
