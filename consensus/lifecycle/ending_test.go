@@ -41,6 +41,32 @@ func TestTheFinalAverageHasNeighboursThatFinishBeforeAndAfter(t *testing.T) {
 	expect(p, consensus.Ignored{Reason: consensus.ReasonGone})
 }
 
+func TestAResumedPeerPassesOnOnlyItsFinalModel(t *testing.T) {
+	p := trained(t, Limits{})
+	p.round(1)
+	p.receiveFinal("a", 3)
+	p.receiveFinal("c", 8)
+	p.do(consensus.Finish{})
+	p.acknowledge()
+	p.expectPhase(Ended)
+	resumed, err := Restore(testConfig(t, "dpsgd"), p.State())
+	if err != nil {
+		t.Fatal(err)
+	}
+	final := p.Params()[0]
+	if offers := resumed.Snapshots(); len(offers) != 1 || offers[0].Params[0] != final {
+		t.Errorf("it offers %v, want %v", offers, final)
+	}
+	for _, ev := range []consensus.Event{consensus.Wake{}, consensus.Left{Peer: "a"}, consensus.Joined{Peer: "a"}} {
+		for _, effect := range resumed.Step(p.now, ev) {
+			send, _ := effect.(consensus.Send)
+			if e, ok := send.Message.(consensus.Estimate); ok && e.Params[0] != final {
+				t.Errorf("it sends %v to %s, want %v", e.Params, send.To, final)
+			}
+		}
+	}
+}
+
 func TestAPeerWaitsOnlyForNeighboursNearTheLimit(t *testing.T) {
 	for stepTime, want := range map[consensus.Duration]consensus.Duration{finalWait + 1: 0, finalWait: finalWait} {
 		p := trained(t, Limits{Steps: 1})

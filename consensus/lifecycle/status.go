@@ -1,6 +1,12 @@
 package lifecycle
 
-import "github.com/starling-ml/starling/consensus"
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus"
+)
 
 // Phase is a part of a peer's life.
 type Phase int
@@ -129,8 +135,12 @@ func (m *Machine) savesGuard() bool {
 // recipeState returns the state of the recipe's machine, with the final model if there is one.
 func (m *Machine) recipeState() consensus.State {
 	s := m.recipe.State()
-	if m.Phase() == Ended {
+	if m.Phase() == Ended && !slices.Equal(m.ending.model, m.recipe.Params()) {
 		s.SetVector("estimate", m.ending.model)
+		// These estimates predate the final average. A resumed peer would pass them to a joining one.
+		maps.DeleteFunc(s.Vectors, func(name string, _ []float32) bool {
+			return name == "last" || strings.HasPrefix(name, "replica/")
+		})
 	}
 	return s
 }
