@@ -57,6 +57,7 @@ type Run struct {
 	Project string `json:"project"` // names the project's folder on the hosts
 	Name    string `json:"name"`
 	Key     string `json:"key"`
+	Root    string `json:"root"` // the project folder in which the record was last written
 	Settings
 
 	Loopback bool     `json:"loopback,omitempty"` // all peers are on the launcher's machine
@@ -107,8 +108,29 @@ func (l *Launcher) path(names ...string) string {
 	return filepath.Join(append([]string{l.Root, StateDir}, names...)...)
 }
 
-// Load reads the record.
+// errCopied is wrapped by the error for a record that was copied along with its project.
+var errCopied = errors.New("this folder is a copy")
+
+// Load reads the record. It refuses that of a copied project, whose commands would act on the original's peers.
 func (l *Launcher) Load() (*Run, error) {
+	r, err := l.read()
+	if err != nil || sameFile(l.path(), filepath.Join(r.Root, StateDir)) {
+		return r, err
+	}
+	if original, err := (&Launcher{Root: r.Root}).read(); err == nil && original.Project == r.Project {
+		return nil, fmt.Errorf("%w of %s, to which run %s belongs: give the command there, or begin a separate run "+
+			"here with --fresh", errCopied, r.Root, r.Name)
+	}
+	return r, nil // the project was moved
+}
+
+func sameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, err := os.Stat(b)
+	return firstErr == nil && err == nil && os.SameFile(first, second)
+}
+
+func (l *Launcher) read() (*Run, error) {
 	name := l.path("run.json")
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -142,6 +164,7 @@ func (r *Run) check() error {
 
 // save writes the record, which holds the run key and the values of variables, for its owner alone.
 func (l *Launcher) save(r *Run) error {
+	r.Root = l.Root
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err

@@ -26,7 +26,8 @@ func (l *Launcher) Start(ctx context.Context, settings Settings, intent Intent) 
 	}
 	defer unlock()
 	last, err := l.Load()
-	if err != nil && (!errors.Is(err, ErrNoRun) || intent == Resume) {
+	first := errors.Is(err, ErrNoRun) && intent != Resume || errors.Is(err, errCopied) && intent == Fresh
+	if err != nil && !first {
 		return nil, err
 	}
 	r, err := l.plan(last, localise(ctx, settings), intent)
@@ -87,19 +88,12 @@ func (s *startup) selectFiles(ctx context.Context) (err error) {
 		return nil
 	}
 	leaves := slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" && !p.local() })
-	if leaves && isHome(s.Root) {
+	if home, _ := os.UserHomeDir(); leaves && sameFile(home, s.Root) { // no file has an empty name
 		return fmt.Errorf("%s is your home directory, whose private files would go to the hosts: move the script to a "+
 			"folder of its own, and run the command there", s.Root)
 	}
 	s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, s.outputs(s.run))
 	return err
-}
-
-func isHome(dir string) bool {
-	name, _ := os.UserHomeDir() // Stat fails if that does
-	home, homeErr := os.Stat(name)
-	info, err := os.Stat(dir)
-	return homeErr == nil && err == nil && os.SameFile(home, info)
 }
 
 // retire stops the peers of the last run that are not part of this one.
