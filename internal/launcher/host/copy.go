@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/launcher/project"
@@ -22,7 +23,8 @@ const reserve = 50e6
 func (s *server) listPath() string { return filepath.Join(s.place.Dir, "project.json") }
 
 // plan returns the indexes of the files whose content the host needs. It deletes the copies of files that the project
-// no longer has, and leaves the files that the script has written.
+// no longer has, and leaves the files that the script has written. Only a new run restores a copy that the script has
+// changed.
 func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	root, err := s.openCopy()
 	if err != nil {
@@ -34,10 +36,11 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	copied, wanted := byPath(before), byPath(files)
 	s.files, s.needed = files, []int{}
 	var size int64
+	resumes, present := s.place.runDir().record().Starts > 0, slices.Clone(files)
 	for i, f := range files {
-		info, err := root.Lstat(f.Path)
-		if f.Mode.IsRegular() && (copied[f.Path] != f || err != nil || info.Size() != f.Size) {
+		if f.Mode.IsRegular() && (copied[f.Path] != f || !keeps(root, f, resumes)) {
 			s.needed, size = append(s.needed, i), size+f.Size
+			present[i].Size = -1 // so that the next plan distrusts it if this copy is interrupted
 		}
 	}
 	if free, known := disk.Free(s.place.Dir); known && free < size+reserve {
@@ -49,7 +52,19 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 			_ = root.Remove(f.Path) // a folder stays if the script has written to it
 		}
 	}
-	return s.needed, nil
+	return s.needed, writeJSON(s.listPath(), present)
+}
+
+// keeps reports whether the copy of an unchanged file may stay.
+func keeps(root *os.Root, f project.File, resumes bool) bool {
+	info, err := root.Lstat(f.Path)
+	if err != nil {
+		return false
+	}
+	if info.ModTime().Unix() != time.Unix(0, f.Modified).Unix() { // some file systems store only seconds
+		return resumes
+	}
+	return info.Size() == f.Size
 }
 
 func byPath(files []project.File) map[string]project.File {
@@ -87,6 +102,9 @@ func (s *server) writeCopy(content io.Reader) error {
 	defer root.Close()
 	for i, f := range s.files {
 		_, needed := slices.BinarySearch(s.needed, i)
+		if needed || !f.Mode.IsRegular() {
+			makeRoom(root, f)
+		}
 		switch {
 		case f.Mode.IsDir():
 			err = root.MkdirAll(f.Path, 0o755)
@@ -103,6 +121,13 @@ func (s *server) writeCopy(content io.Reader) error {
 	return writeJSON(s.listPath(), s.files)
 }
 
+// makeRoom renames what the script has written if a folder replaces a file, or the reverse.
+func makeRoom(root *os.Root, f project.File) {
+	if info, err := root.Lstat(f.Path); err == nil && info.IsDir() != f.Mode.IsDir() {
+		_ = root.Rename(f.Path, fmt.Sprintf("%s.old-%d", f.Path, time.Now().Unix())) // the caller reports what remains
+	}
+}
+
 func writeCopied(root *os.Root, f project.File, content io.Reader) error {
 	_ = root.Remove(f.Path) // it may be read-only; OpenFile reports what remains
 	file, err := root.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.Mode.Perm())
@@ -110,7 +135,9 @@ func writeCopied(root *os.Root, f project.File, content io.Reader) error {
 		return err
 	}
 	_, err = io.CopyN(file, content, f.Size)
-	return errors.Join(err, file.Close())
+	err = errors.Join(err, file.Close())
+	_ = root.Chtimes(f.Path, time.Time{}, time.Unix(0, f.Modified)) // without it a new run copies the file again
+	return err
 }
 
 // installPackage writes the Python package, and returns the folder for PYTHONPATH. It leaves equal files alone, so
