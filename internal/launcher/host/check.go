@@ -57,6 +57,7 @@ func (s *server) check(ctx context.Context, script Script) (Report, error) {
 			return Report{}, err
 		}
 	}
+	report.Notes = append(report.Notes, s.brokenLinks()...)
 	if gpu != "" {
 		report.Found = append(report.Found, "GPU "+gpu)
 	}

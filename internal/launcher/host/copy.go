@@ -77,10 +77,34 @@ func byPath(files []project.File) map[string]project.File {
 
 func (s *server) openCopy() (*os.Root, error) {
 	dir := filepath.Join(s.place.Dir, "project")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := s.create(dir); err != nil {
 		return nil, err
 	}
 	return os.OpenRoot(dir)
+}
+
+// create makes a folder in that of the peer. With --dir that may be inside the project, so an ignore file keeps its
+// keys and checkpoints out of Git and out of later copies.
+func (s *server) create(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(s.place.Dir, ".gitignore"), []byte("*\n"), 0o600)
+}
+
+// brokenLinks describes the copied links whose targets this host lacks.
+func (s *server) brokenLinks() (notes []string) {
+	for _, f := range s.files {
+		if f.Link == "" {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(s.workDir(), f.Path)); err != nil {
+			notes = append(notes, fmt.Sprintf("the link %s leads to %s, which it lacks: put that there, or move it "+
+				"into the project", f.Path, f.Link))
+		}
+	}
+	const most = 3
+	return notes[:min(len(notes), most)]
 }
 
 // put writes the files of the last plan. After a failure it still reads all content, so that the client sees the reply.
@@ -144,6 +168,9 @@ func writeCopied(root *os.Root, f project.File, content io.Reader) error {
 // that their cached bytecode stays valid.
 func (s *server) installPackage() (string, error) {
 	dir := filepath.Join(s.place.Dir, "python")
+	if err := s.create(dir); err != nil {
+		return "", err
+	}
 	return dir, fs.WalkDir(python.Source, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err

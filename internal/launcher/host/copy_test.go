@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,5 +73,40 @@ func TestCopyRenamesWhatIsInItsWay(t *testing.T) {
 	got := regexp.MustCompile(`-\d+`).ReplaceAllString(contents(t, c), "")
 	if want := "a=4 a.old/cache=1 b.old/cache=2 c/x=5 c.old=3 "; got != want {
 		t.Errorf("the copy holds %s, want %s", got, want)
+	}
+}
+
+func TestLinksToFoldersWorkInTheCopy(t *testing.T) {
+	t.Parallel()
+	c, place := connect(t)
+	dir, _ := filepath.EvalSymlinks(t.TempDir())
+	root := dir + "/root"
+	write(t, dir, "data/x", "outside", "root/own/x", "inside")
+	if err := errors.Join(os.Symlink("../data", root+"/out"), os.Symlink(root+"/own", root+"/in"),
+		os.Symlink(dir+"/absent", root+"/broken")); err != nil {
+		t.Fatal(err)
+	}
+	copyFolder(t, c, root)
+	os.RemoveAll(root)
+	for name, want := range map[string]string{"out/x": "outside", "in/x": "inside"} {
+		if got, err := os.ReadFile(filepath.Join(place.Dir, "project", name)); string(got) != want {
+			t.Errorf("%s holds %q, %v", name, got, err)
+		}
+	}
+	report, err := c.Check(Script{Command: []string{"sh"}})
+	if err != nil || len(report.Notes) != 2 || !strings.HasPrefix(report.Notes[1], "the link broken leads to") {
+		t.Errorf("got %q, %v", report.Notes, err)
+	}
+}
+
+func TestAPeersFolderInsideTheProjectIsNotCopied(t *testing.T) {
+	t.Parallel()
+	c, place := connect(t)
+	root := filepath.Dir(place.Dir)
+	write(t, root, "train.py", "")
+	copyFolder(t, c, root)
+	write(t, string(place.runDir()), RunKeyFile, "secret")
+	if copyFolder(t, c, root); contents(t, c) != "train.py= " {
+		t.Errorf("the copy holds %s", contents(t, c))
 	}
 }

@@ -182,7 +182,7 @@ func (s *selection) describe(name string) (File, error) {
 	if info.Mode()&fs.ModeSymlink != 0 {
 		if target, err := os.Stat(full); err == nil && target.Mode().IsRegular() {
 			info = target
-		} else if file.Link, err = os.Readlink(full); err != nil {
+		} else if file.Link, err = s.target(name); err != nil {
 			return File{}, err
 		}
 	}
@@ -190,6 +190,22 @@ func (s *selection) describe(name string) (File, error) {
 		file.Size, file.Modified = info.Size(), info.ModTime().UnixNano()
 	}
 	return file, nil
+}
+
+// target returns the target of a link, in a form that works in a copy: relative inside the project, absolute outside.
+func (s *selection) target(name string) (string, error) {
+	full := filepath.Join(s.root, name)
+	target, err := os.Readlink(full)
+	if err != nil {
+		return "", err
+	}
+	if !filepath.IsAbs(target) {
+		target = filepath.Join(filepath.Dir(full), target)
+	}
+	if inside, err := filepath.Rel(s.root, target); err == nil && filepath.IsLocal(inside) {
+		return filepath.Rel(filepath.Dir(full), target)
+	}
+	return target, nil
 }
 
 func (s *selection) checkLimits() error {
