@@ -163,6 +163,6 @@ func newRunFetch() *cobra.Command {
 		if len(*files) > 0 {
 			return nil
 		}
-		return l.Fetch(ctx, l.run, views, *output, *average)
+		return l.Fetch(ctx, l.run, views, launcher.Wanted{Output: *output, Average: *average, OnePeer: len(args) > 0})
 	})
 }

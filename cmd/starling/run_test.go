@@ -243,8 +243,12 @@ func TestRunStopsAndResumes(t *testing.T) {
 
 	w.train("--peers 2 --resume --detach", "--lr=1").finish(0, `^resumed `, `run attach shows the run`)
 	last := w.start("attach", "--http=").await(`^progress +step ([6-9]\d\d|1\d\d\d) of 1200`)
+	w.start("fetch").finish(0, `^model +model.safetensors .* from before the end`)
+	other := w.start("attach", "--http=")
 	os.Remove(w.hold())
-	last.finish(0, `^finished +peer-1, peer-2, peer-3$`, `the same on all peers$`)
+	for _, c := range []runCommand{last, other} {
+		c.finish(0, `^finished +peer-1, peer-2, peer-3$`, `^model +model.safetensors .*the same on all peers$`)
+	}
 	w.checkLearned("model.safetensors")
 }
 

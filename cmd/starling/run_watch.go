@@ -67,7 +67,7 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	case err != nil:
 		return err
 	}
-	return l.Fetch(ctx, run, views, "", "")
+	return l.Fetch(ctx, run, views, launcher.Wanted{})
 }
 
 func resumeAdvice() string {

@@ -58,10 +58,31 @@ func sharing(views []View, v View) (names []string) {
 	return names
 }
 
-// Fetch exports the best model of the peers in views to the run's output, or to output if that is not empty.
-func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, output, average string) error {
-	output = cmp.Or(output, r.Output)
-	kind, err := outputKind(output)
+// Wanted describes an export. Its zero value asks for the run's result.
+type Wanted struct {
+	Output  string // in place of the run's output
+	Average string // as for starling model export
+	OnePeer bool   // the user has chosen the peer
+}
+
+// outputName returns the name for the model of a peer. Any model but the run's result gets a name of its own.
+func (l *Launcher) outputName(r *Run, from View, want Wanted, d host.Delivery) string {
+	base := "model"
+	if want.OnePeer || r.Final != "" && r.Final != from.Saved.Hash {
+		base += "-" + from.Peer.Name
+	}
+	if want.Average != "" {
+		base += "-" + plainName(want.Average)
+	}
+	if base == "model" {
+		want.Output = cmp.Or(want.Output, r.Output)
+	}
+	return cmp.Or(want.Output, l.freeName(r, base, d))
+}
+
+// Fetch exports the best model of the peers in views.
+func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted) error {
+	kind, err := outputKind(cmp.Or(want.Output, r.Output))
 	if err != nil {
 		return err
 	}
@@ -69,24 +90,35 @@ func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, output, aver
 	if len(ranked) == 0 {
 		return l.noModel(r, views)
 	}
+	unlock, err := l.lockOutput(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	var errs []error
 	for _, v := range ranked {
 		if v.Phase != host.Finished && ranked[0].Phase == host.Finished {
 			break
 		}
-		var written, report string
+		var written string
+		var model host.Delivery
 		err := l.with(ctx, r, v.Peer, func(s *session) error {
-			return s.Export(host.Format{Kind: kind, Average: average}, func(d host.Delivery, content io.Reader) error {
-				written, report = cmp.Or(output, l.freeName(r, d.Kind)), d.Report
+			return s.Export(host.Format{Kind: kind, Average: want.Average}, func(d host.Delivery, content io.Reader) error {
+				written, model = l.outputName(r, v, want, d), d
 				return l.storeModel(written, d, content)
 			})
 		})
 		if errs = append(errs, err); err == nil {
-			l.reportModel(r, views, v, written, report)
+			l.reportModel(r, views, v, written, model.Report)
 			return l.update(r, func(r *Run) {
-				r.Ended = r.Ended || v.Phase == host.Finished && count(views, host.Running) == 0 && len(views) == len(r.Peers)
-				if !slices.Contains(r.Written, written) {
-					r.Written = append(r.Written, written)
+				if v.Phase == host.Finished && count(views, host.Running) == 0 && len(views) == len(r.Peers) {
+					r.Ended, r.Final = true, cmp.Or(r.Final, v.Saved.Hash)
+				}
+				if r.Written == nil {
+					r.Written = map[string]string{}
+				}
+				for _, name := range modelFiles(written, model) {
+					r.Written[name] = l.stamp(name)
 				}
 			})
 		}
@@ -124,10 +156,12 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 	}
 	for _, v := range views {
 		switch {
+		case from.Phase != host.Finished && v.Err != nil:
+			l.Say("warning", "a later model may be on %v", v.Err)
 		case from.Phase != host.Finished || slices.Contains(same, v.Peer.Name):
 		case v.Phase == host.Finished:
 			l.Say("warning", "%s has finished with a different model: %s exports it", v.Peer.Name,
-				hint.Command("run", "fetch", v.Peer.Name, "--output", "other.safetensors"))
+				hint.Command("run", "fetch", v.Peer.Name))
 		default:
 			l.Say("warning", "%s has not finished, so its data count only until it left", v.Peer.Name)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // outputKind returns the host.Format.Kind that the name of an output implies.
@@ -49,27 +50,72 @@ func (l *Launcher) resolve(name string) string {
 	return filepath.Join(l.Root, name)
 }
 
-// outputs returns the models that a run has written, relative to the project. No host needs them, whereas the model
-// of an earlier run may be the script's input.
+// stamp returns a text that changes when a file does, or "" if there is no such file.
+func (l *Launcher) stamp(name string) string {
+	info, err := os.Lstat(l.resolve(name))
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprint(info.Size(), info.ModTime().UnixNano(), info.Mode().Type())
+}
+
+// owns reports whether a run has exported a file, and nobody has changed it since.
+func (l *Launcher) owns(r *Run, name string) bool {
+	return r.Written[name] != "" && r.Written[name] == l.stamp(name)
+}
+
+// outputs returns the files that a run owns, relative to the project. No host needs them, whereas the model of an
+// earlier run may be the script's input.
 func (l *Launcher) outputs(r *Run) (names []string) {
-	for _, output := range r.Written {
-		if name, err := filepath.Rel(l.Root, l.resolve(output)); err == nil {
+	for output := range r.Written {
+		if name, err := filepath.Rel(l.Root, l.resolve(output)); err == nil && l.owns(r, output) {
 			names = append(names, filepath.ToSlash(name))
 		}
 	}
 	return names
 }
 
-// freeName returns the default name of a model. It never replaces a file that this run has not written.
-func (l *Launcher) freeName(r *Run, kind string) string {
-	name := "model" + kind
-	for n := 2; !slices.Contains(r.Written, name); n++ {
-		if _, err := os.Lstat(l.resolve(name)); err != nil {
+// modelFiles returns the files that a model has under a name.
+func modelFiles(output string, d host.Delivery) (names []string) {
+	if d.Kind != "/" {
+		return []string{filepath.Clean(output)}
+	}
+	for _, f := range d.Files {
+		names = append(names, filepath.Join(output, f.Path))
+	}
+	return names
+}
+
+// freeName returns a name for a model that begins with base. It never replaces a file that the run does not own.
+func (l *Launcher) freeName(r *Run, base string, d host.Delivery) string {
+	owned := func(name string) bool { return l.owns(r, name) }
+	foreign := func(name string) bool { return !owned(name) && l.stamp(name) != "" }
+	name := base + d.Kind
+	for n := 2; l.stamp(name) != ""; n++ {
+		if files := modelFiles(name, d); slices.ContainsFunc(files, owned) && !slices.ContainsFunc(files, foreign) {
 			break
 		}
-		name = fmt.Sprintf("model-%d%s", n, kind)
+		name = fmt.Sprintf("%s-%d%s", base, n, d.Kind)
 	}
 	return name
+}
+
+// lockOutput waits until no other command writes a model, and then reads what such commands have recorded.
+func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err error) {
+	file, err := host.Acquire(l.path("output.lock"), pollInterval)
+	for errors.Is(err, checkpoint.ErrLocked) {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		file, err = host.Acquire(l.path("output.lock"), pollInterval)
+	}
+	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
+		r.Written, r.Final, r.Peers = stored.Written, stored.Final, stored.Peers
+	}
+	if err != nil {
+		return func() {}, nil //nolint:nilerr // a file system without locks leaves this to the user
+	}
+	return func() { _ = checkpoint.Unlock(file) }, nil
 }
 
 func (l *Launcher) storeModel(output string, d host.Delivery, content io.Reader) error {

@@ -34,7 +34,8 @@ func TestWhichStartResumes(t *testing.T) {
 		{before: "a", now: "a", command: "new", intent: Resume, want: "resumes on a"},
 		{before: "a", now: "a", command: "new", ended: true, want: "begins on a"},
 	} {
-		last := &Run{Project: "p", Name: "r", Key: "k", Ended: c.ended, Stopped: true, Written: []string{"model.npz"}}
+		last := &Run{Project: "p", Name: "r", Key: "k", Ended: c.ended, Stopped: true}
+		last.Written = map[string]string{"model.npz": "1"}
 		last.Command, last.Peers = []string{"python3", ""}, peers(c.before)
 		r, err := (&Launcher{Root: "/x"}).plan(last, Settings{Command: []string{"python3", c.command}, Peers: peers(c.now)},
 			c.intent)

@@ -60,10 +60,13 @@ type Run struct {
 	Root    string `json:"root"` // the project folder in which the record was last written
 	Settings
 
-	Loopback bool     `json:"loopback,omitempty"` // all peers are on the launcher's machine
-	Stopped  bool     `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
-	Ended    bool     `json:"ended,omitempty"`    // its model was fetched, or it ended without training
-	Written  []string `json:"written,omitempty"`  // the models that it has exported, which it may replace
+	Loopback bool   `json:"loopback,omitempty"` // all peers are on the launcher's machine
+	Stopped  bool   `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
+	Ended    bool   `json:"ended,omitempty"`    // its model was fetched, or it ended without training
+	Final    string `json:"final,omitempty"`    // the hash of that model
+
+	// Written has the stamp of each file that the run has exported. The run may replace a file that still has it.
+	Written map[string]string `json:"exported,omitempty"`
 
 	steps uint64 // the most that a peer had saved when this process started the run
 }
