@@ -308,3 +308,17 @@ func TestRunOnAnotherSystem(t *testing.T) {
 		t.Errorf("the host has received %s", agents)
 	}
 }
+
+func TestRunEndsIfItsFolderMoves(t *testing.T) {
+	w := newWorkplace(t)
+	w.write(w.hold(), "")
+	first := w.train("--peers 1").await(`\| held`)
+	first.Process.Signal(syscall.SIGHUP)
+	first.finish(exitInterrupted)
+	if err := os.Rename(w.root, w.root+"2"); err != nil {
+		t.Fatal(err)
+	}
+	w.root += "2"
+	w.start("attach", "--http=").finish(exitWorker, `localhost: its folder was moved while it trained`)
+	w.checkEnded("localhost")
+}

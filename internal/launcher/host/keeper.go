@@ -2,9 +2,11 @@ package host
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,6 +42,11 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		return err
 	}
 	defer func() { _ = checkpoint.Unlock(lock) }()
+	root, err := os.OpenRoot(folder) // which follows the folder if the user moves it
+	if err != nil {
+		return err
+	}
+	defer root.Close()
 	var c command
 	if err := readJSON(dir.path(commandFile), &c); err != nil {
 		return err
@@ -64,6 +71,10 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 			time.Sleep(time.Second) // its script is ending
 		}
 	}
+	if dir.gone() {
+		text, _ := json.Marshal(record{Phase: Failed, Starts: r.Starts, Error: goneAdvice}) //nolint:errchkjson // plain
+		return root.WriteFile(recordFile, text, 0o600)
+	}
 	if r.Phase == Running || r.Phase == Interrupted {
 		return nil // the record and the crontab stay, so that the peer starts again
 	}
@@ -72,6 +83,14 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 	}
 	dir.cancelBoot(context.WithoutCancel(ctx))
 	return writeJSON(dir.path(recordFile), r)
+}
+
+const goneAdvice = "its folder was moved while it trained, so it could not save: stop a run before you move the project"
+
+// gone reports whether the peer's folder was moved or deleted. Its agent could then neither save nor be stopped.
+func (d runDir) gone() bool {
+	_, err := os.Stat(d.path(commandFile))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 var errKilled = errors.New("the agent was killed repeatedly, perhaps for lack of memory")
@@ -102,7 +121,7 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 		defer close(exited)
 		_ = cmd.Wait() // the result is in cmd.ProcessState
 	}()
-	for !d.stopped() && ctx.Err() == nil {
+	for !d.stopped() && !d.gone() && ctx.Err() == nil {
 		select {
 		case <-exited:
 			return d.outcome(cmd.ProcessState.ExitCode(), false)
