@@ -35,6 +35,8 @@ time.sleep = lambda seconds: (pauses.append(seconds), sleep(seconds))
 model, random = {"w": np.zeros(4, np.float32)}, np.random.default_rng()
 with starling.session(model) as mesh:
     for step in starling.steps(1200):
+        if os.environ.get("LEAVE_ON", "nobody") in os.getcwd() and step > 5:
+            break
         x = random.normal(size=(8, 4))
         error = x @ (model["w"] - np.arange(4))
         model["w"] -= 0.008 * (x.T @ error / 8).astype(np.float32)
@@ -321,4 +323,16 @@ func TestRunEndsIfItsFolderMoves(t *testing.T) {
 	w.root += "2"
 	w.start("attach", "--http=").finish(exitWorker, `localhost: its folder was moved while it trained`)
 	w.checkEnded("localhost")
+}
+
+func TestRunPassesOverAScriptThatEndsEarly(t *testing.T) {
+	w := newWorkplace(t)
+	w.write(w.hold(), "")
+	run := w.train("--peers 2 --env LEAVE_ON=peer-1").await(`^peer-1 +\| slowed`)
+	testkit.Eventually(t, "peer-1 has ended", func() bool {
+		return strings.Contains(w.read(".starling/logs/peer-1.log"), "\ndone ")
+	})
+	os.Remove(w.hold())
+	run.finish(0, `^model +model.safetensors .*, from peer-2$`, `peer-1 has finished with a different model`)
+	w.start("fetch", "peer-1").finish(0, `^model +model-peer-1.safetensors`, `before the last step, at step \d+ of 1200`)
 }

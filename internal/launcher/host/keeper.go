@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
@@ -81,8 +82,22 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 	if r.Ended = time.Now(); err != nil {
 		r.Error = err.Error()
 	}
+	if r.Phase == Finished {
+		r.Early = earlyEnd(dir.tail())
+	}
 	dir.cancelBoot(context.WithoutCancel(ctx))
 	return writeJSON(dir.path(recordFile), r)
+}
+
+var resultLine = regexp.MustCompile(`(?m)^result +(step \d+ of \d+ \((\d+) %\))`)
+
+// earlyEnd returns the position in an agent's last result, unless that is the end of the run.
+func earlyEnd(output string) string {
+	all := resultLine.FindAllStringSubmatch(output, -1)
+	if len(all) == 0 || len(all[len(all)-1][2]) > len("99") {
+		return ""
+	}
+	return all[len(all)-1][1]
 }
 
 const goneAdvice = "its folder was moved while it trained, so it could not save: stop a run before you move the project"
