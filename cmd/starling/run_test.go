@@ -226,6 +226,7 @@ func TestRunStopsAndResumes(t *testing.T) {
 	first.finish(exitInterrupted, `^detached +the run continues`)
 
 	second := w.train("--peers 2").await(`^attached +to run`).await(`^peer-2 +training`)
+	w.train("--peers 2 --resume", "--lr=1").finish(exitUsage, `still training with another command`)
 	agent := w.seen("peer-2").Agent
 	syscall.Kill(agent, syscall.SIGKILL)
 	testkit.Eventually(t, "the killed agent has rejoined", func() bool {
@@ -335,4 +336,14 @@ func TestRunPassesOverAScriptThatEndsEarly(t *testing.T) {
 	os.Remove(w.hold())
 	run.finish(0, `^model +model.safetensors .*, from peer-2$`, `peer-1 has finished with a different model`)
 	w.start("fetch", "peer-1").finish(0, `^model +model-peer-1.safetensors`, `before the last step, at step \d+ of 1200`)
+}
+
+func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {
+	w := newWorkplace(t)
+	w.train("--peers 1 --detach").finish(0)
+	w.start("logs", "--follow").finish(0, `^done `)
+	w.train("--peers 1 --resume", "--more").finish(0, `^resumed `)
+	if got := w.seen("localhost").Args; len(got) != 1 {
+		t.Errorf("the script has last run with the arguments %q", got)
+	}
 }

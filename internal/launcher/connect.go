@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 )
 
@@ -31,6 +32,12 @@ func (s *startup) connect(ctx context.Context) error {
 		return nil
 	})
 	running, finished := s.any(host.Running), s.any(host.Finished) && !s.last.Ended && !s.last.Stopped
+	if s.resumes() && !slices.Equal(s.last.Command, s.run.Command) {
+		if finished = false; running {
+			return fmt.Errorf("run %s is still training with another command: end it first with %s", s.run.Name,
+				hint.Command("run", "stop"))
+		}
+	}
 	if !running && !finished {
 		s.dropDeadAdditions()
 	}
