@@ -26,8 +26,8 @@ const lineScript = `import json, os, sys, time
 import numpy as np
 import starling
 
-json.dump({"args": sys.argv[1:], "env": dict(os.environ), "agent": os.getppid(), "files": sorted(os.listdir())},
-          open("seen.json", "w"))
+json.dump({"args": sys.argv[1:], "env": dict(os.environ), "agent": os.getppid(), "files": sorted(os.listdir()),
+           "package": starling.__file__}, open("seen.json", "w"))
 if os.environ.get("FAIL_ON", "nobody") in os.getcwd():
     raise ValueError("no data on this host")
 sleep, pauses = time.sleep, []
@@ -57,7 +57,7 @@ func newWorkplace(t *testing.T) *workplace {
 	t.Helper()
 	testkit.Slow(t)
 	t.Parallel()
-	w := &workplace{T: t, root: filepath.Join(t.TempDir(), `my "best" project`), bin: t.TempDir(), python: python(t)}
+	w := &workplace{T: t, root: filepath.Join(t.TempDir(), `my "best": project`), bin: t.TempDir(), python: python(t)}
 	testkit.LocalSSH(t, w.bin)
 	w.write("train.py", lineScript)
 	t.Cleanup(func() {
@@ -149,6 +149,7 @@ type seenByScript struct {
 	Args, Files []string
 	Env         map[string]string
 	Agent       int
+	Package     string
 }
 
 // seen fetches what a peer's script has noted at its start.
@@ -206,6 +207,9 @@ func TestRunOnThisMachine(t *testing.T) {
 			if seen.Env[name] != value {
 				t.Errorf("peer %d has %s=%q, want %q", i+1, name, seen.Env[name], value)
 			}
+		}
+		if !strings.Contains(seen.Package, "/.starling/peers/") {
+			t.Errorf("peer %d has imported %s", i+1, seen.Package)
 		}
 		w.start("logs", fmt.Sprint("peer-", i+1)).finish(0, "^slowed: "+[]string{"False", "True"}[i])
 		if got := strings.Join(seen.Files, " "); got != ".gitignore train.py" {

@@ -65,6 +65,9 @@ func (s *server) environment(ctx context.Context, script Script) (env environmen
 	if err != nil {
 		return nil, "", err
 	}
+	if relative, err := filepath.Rel(s.workDir(), dir); err == nil && strings.ContainsRune(dir, os.PathListSeparator) {
+		dir = relative // PYTHONPATH has no way to quote a colon
+	}
 	env.prepend("PYTHONPATH", dir)
 	if script.Slow > 1 {
 		env.set(SlowVariable, strconv.FormatFloat(script.Slow, 'g', -1, 64))
