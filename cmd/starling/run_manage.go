@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -128,7 +127,7 @@ func newRunStop() *cobra.Command {
 func (l launched) stop(ctx context.Context) error {
 	l.Say("stopping", "run %s; each peer saves a checkpoint first", l.run.Name)
 	if err := l.Stop(ctx, l.run); err != nil {
-		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
+		return err
 	}
 	l.Say("stopped", "%s", resumeAdvice())
 	return nil

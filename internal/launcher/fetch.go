@@ -85,7 +85,7 @@ func (l *Launcher) outputName(r *Run, from View, want Wanted, d host.Delivery) s
 // Fetch exports the best model of the peers in views.
 func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted) error {
 	kind, err := outputKind(cmp.Or(want.Output, r.Output))
-	if err != nil {
+	if err = cmp.Or(err, l.checkOutput(want.Output)); err != nil {
 		return err
 	}
 	ranked := rank(views)

@@ -28,19 +28,26 @@ func outputKind(output string) (string, error) {
 }
 
 // checkOutput refuses an output that could not be written after the training.
-func (l *Launcher) checkOutput(r *Run) error {
-	kind, err := outputKind(r.Output)
-	if err != nil || r.Output == "" {
+func (l *Launcher) checkOutput(output string) error {
+	kind, err := outputKind(output)
+	if err != nil || output == "" {
 		return err
 	}
-	name := l.resolve(r.Output)
-	if info, err := os.Stat(filepath.Dir(name)); err != nil || !info.IsDir() {
-		return fmt.Errorf("--output %s: there is no folder %s: create it", r.Output, filepath.Dir(name))
+	name := l.resolve(output)
+	dir := filepath.Dir(name)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return fmt.Errorf("--output %s: there is no folder %s: create it", output, dir)
 	}
 	if info, err := os.Stat(name); err == nil && info.IsDir() != (kind == "/") {
-		return fmt.Errorf("--output %s exists, and is not what its name says: choose another name", r.Output)
+		return fmt.Errorf("--output %s exists, and is not what its name says: choose another name", output)
+	} else if err == nil && info.IsDir() {
+		dir = name
 	}
-	return nil
+	trial, err := os.MkdirTemp(dir, StateDir)
+	if err != nil {
+		return fmt.Errorf("--output %s: %s cannot be written (%w): choose another folder", output, dir, errors.Unwrap(err))
+	}
+	return os.Remove(trial)
 }
 
 func (l *Launcher) resolve(name string) string {

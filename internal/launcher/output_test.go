@@ -3,7 +3,9 @@ package launcher
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/starling-ml/starling/internal/launcher/host"
@@ -49,4 +51,19 @@ func TestAnExportReplacesOnlyItsOwnEarlierVersion(t *testing.T) {
 	check("final", Wanted{OnePeer: true}, file, "model-gpu1.npz")
 	check("final", Wanted{Average: "ema"}, file, "model-ema.npz")
 	check("stale", Wanted{Output: "x.npz"}, file, "x.npz")
+}
+
+func TestAnOutputThatCannotBeWrittenIsRefusedFirst(t *testing.T) {
+	t.Parallel()
+	l := &Launcher{Root: t.TempDir()}
+	outputs := []string{"absent/x.npz"}
+	if runtime.GOOS == "linux" { // where not even root can write
+		outputs = append(outputs, "/proc/x.npz", "/proc/")
+	}
+	for _, output := range outputs {
+		err := l.Fetch(t.Context(), &Run{}, nil, Wanted{Output: output})
+		if err == nil || !strings.HasPrefix(err.Error(), "--output "+output) {
+			t.Errorf("%s: got %v", output, err)
+		}
+	}
 }

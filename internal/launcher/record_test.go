@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -33,5 +34,13 @@ func TestARunFollowsAMovedProjectButNotACopy(t *testing.T) {
 	}
 	if _, err := copied.Load(); err != nil {
 		t.Errorf("after a move: %v", err)
+	}
+}
+
+func TestAStopThatCannotBeRecordedSaysSo(t *testing.T) {
+	t.Parallel()
+	err := (&Launcher{Root: t.TempDir()}).Stop(t.Context(), &Run{})
+	if err == nil || !strings.HasPrefix(err.Error(), "no peer was stopped") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -81,7 +81,7 @@ func (s *startup) eachIdle(f func(*member) error) error {
 }
 
 func (s *startup) selectFiles(ctx context.Context) (err error) {
-	if err := s.checkOutput(s.run); err != nil {
+	if err := s.checkOutput(s.run.Output); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" }) {

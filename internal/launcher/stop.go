@@ -2,16 +2,18 @@ package launcher
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 )
 
 // Stop stops all peers of a run and waits until they have saved. Its error names the hosts that it could not reach.
 func (l *Launcher) Stop(ctx context.Context, r *Run) error {
 	if err := l.update(r, func(r *Run) { r.Stopped = true }); err != nil {
-		return err
+		return fmt.Errorf("no peer was stopped: %w", err)
 	}
 	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
 		r.Peers = stored.Peers // another command may have added some
@@ -24,8 +26,11 @@ func (l *Launcher) Stop(ctx context.Context, r *Run) error {
 		}
 		return err
 	})
-	if err != nil || trained.Load() {
-		return err
+	if err != nil {
+		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
+	}
+	if trained.Load() {
+		return nil
 	}
 	return l.update(r, func(r *Run) { r.Ended = true })
 }

@@ -48,8 +48,7 @@ func (s *server) check(ctx context.Context, script Script) (Report, error) {
 	name := script.Command[0]
 	program, found := env.find(name, s.workDir())
 	if !found {
-		return Report{}, fmt.Errorf("it has no program %s in the PATH %s: install it there, or %s",
-			hint.Quote(name), env.get("PATH"), venvAdvice)
+		return Report{}, noProgram(name, env)
 	}
 	report := Report{Notes: []string{hint.Quote(name) + " is not Python, so the script's packages were not checked"}}
 	if python, args := s.interpreter(env, program, script.Command[1:]); python != "" {
@@ -62,6 +61,20 @@ func (s *server) check(ctx context.Context, script Script) (Report, error) {
 		report.Found = append(report.Found, "GPU "+gpu)
 	}
 	return report, nil
+}
+
+// noProgram returns the error for a command whose first word is not a program.
+func noProgram(name string, env environment) error {
+	problem := "it has no program " + hint.Quote(name)
+	switch {
+	case strings.Contains(name, "="):
+		return fmt.Errorf("%s: give the script a variable with --env", problem)
+	case strings.Contains(name, " "):
+		return fmt.Errorf("%s: write the command after -- without quotes around it", problem)
+	case strings.HasSuffix(name, ".py"):
+		return fmt.Errorf("%s: begin the command with python3", problem)
+	}
+	return fmt.Errorf("%s in the PATH %s: install it there, or %s", problem, env.get("PATH"), venvAdvice)
 }
 
 // interpreter returns the Python that a program is or names in its first line, and the arguments that may name the

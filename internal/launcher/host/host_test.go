@@ -269,3 +269,16 @@ func TestCrontabThatCannotBeReadIsNotWritten(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAMistypedCommandGetsItsOwnAdvice(t *testing.T) {
+	t.Parallel()
+	c, _ := connect(t)
+	copyFolder(t, c, t.TempDir())
+	for name, want := range map[string]string{
+		"LR=1": "--env", "python3 train.py": "without quotes", "train.py": "with python3", "pythn": "--venv",
+	} {
+		if _, err := c.Check(Script{Command: []string{name}}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", name, err, want)
+		}
+	}
+}
