@@ -350,4 +350,11 @@ func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {
 	if got := w.seen("localhost").Args; len(got) != 1 {
 		t.Errorf("the script has last run with the arguments %q", got)
 	}
+
+	// After a start that fails, the earlier model must not pass for a new result.
+	configs, _ := filepath.Glob(filepath.Join(filepath.Dir(w.root), "*/.starling/peers/*/*/agent.yaml"))
+	w.write(configs[0]+".part/obstacle", "")
+	w.train("--peers 1", "--more").finish(exitUsage, `no peer was started`)
+	os.RemoveAll(configs[0] + ".part")
+	w.train("--peers 1", "--more").finish(0, `^resumed `)
 }

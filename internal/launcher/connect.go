@@ -31,12 +31,11 @@ func (s *startup) connect(ctx context.Context) error {
 		}
 		return nil
 	})
-	running, finished := s.any(host.Running), s.any(host.Finished) && !s.last.Ended && !s.last.Stopped
-	if s.resumes() && !slices.Equal(s.last.Command, s.run.Command) {
-		if finished = false; running {
-			return fmt.Errorf("run %s is still training with another command: end it first with %s", s.run.Name,
-				hint.Command("run", "stop"))
-		}
+	running := s.resumes() && slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase == host.Running })
+	finished := slices.ContainsFunc(s.all, s.awaitsFetch)
+	if running && !slices.Equal(s.last.Command, s.run.Command) {
+		return fmt.Errorf("run %s is still training with another command: end it first with %s", s.run.Name,
+			hint.Command("run", "stop"))
 	}
 	if !running && !finished {
 		s.dropDeadAdditions()
@@ -48,7 +47,7 @@ func (s *startup) connect(ctx context.Context) error {
 		case m.err != nil && (m.Endpoint.ID == "" || !running && !finished):
 			errs = append(errs, named(m.Name, m.err))
 		case m.err != nil, m.status.Phase == host.Running:
-		case finished && (!running || m.status.Phase == host.Finished): // its model waits to be fetched
+		case finished && !running, s.awaitsFetch(m):
 		default:
 			s.idle = append(s.idle, m)
 		}
@@ -75,8 +74,10 @@ func (s *startup) dropDeadAdditions() {
 	}
 }
 
-func (s *startup) any(phase host.Phase) bool {
-	return s.resumes() && slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase == phase })
+// awaitsFetch reports whether a peer has the result of this command. One that was left out of the last start has not.
+func (s *startup) awaitsFetch(m *member) bool {
+	return s.resumes() && m.status.Phase == host.Finished && !s.last.Ended && !s.last.Stopped &&
+		s.last.find(*m.Peer) >= 0 && slices.Equal(s.last.Command, s.run.Command)
 }
 
 // connectHost connects the peers of one host in turn, because sshd limits concurrent logins.

@@ -3,6 +3,8 @@ package launcher
 import (
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/launcher/host"
 )
 
 func TestWhichStartResumes(t *testing.T) {
@@ -51,6 +53,17 @@ func TestWhichStartResumes(t *testing.T) {
 		}
 		if got != c.want && (err == nil || !strings.Contains(got, c.want)) {
 			t.Errorf("%+v: got %q from %+v", c, got, r)
+		}
+	}
+}
+
+func TestAPeerThatWasLeftOutHasNoResult(t *testing.T) {
+	t.Parallel()
+	last := &Run{Settings: Settings{Peers: []Peer{{Name: "kept"}}}}
+	for name, want := range map[string]bool{"kept": true, "returning": false} {
+		m := &member{Peer: &Peer{Name: name}, status: host.Status{Phase: host.Finished}}
+		if got := (&startup{run: &Run{}, last: last}).awaitsFetch(m); got != want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

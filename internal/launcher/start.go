@@ -199,6 +199,7 @@ func (s *startup) start(ctx context.Context) error {
 	if err != nil {
 		_ = s.stopPeers(context.WithoutCancel(ctx), s.run, s.idlePeers()) // err names the hosts that fail
 		s.run.Ended = !s.resumes()
+		s.run.Stopped = len(s.idle) == len(s.all) // or the next start would fetch what they had finished before
 		return errors.Join(err, s.save(s.run))
 	}
 	s.announce()
