@@ -21,6 +21,8 @@ type Result struct {
 	Params []float32    // nil with Options.InPlace
 	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
 	Late float64
+	// StepsLeft is the number of steps by which the run's clock was short of its total. It is 0 without a total.
+	StepsLeft uint64
 }
 
 // Values of Result.Reason. Package script has two more.
@@ -119,6 +121,9 @@ func (l *loop) shutDown() (Result, error) {
 	result := l.result
 	if result.Params = l.machine.Params(); l.hasDiverged() { // the machine has not ended
 		result.Params = l.machine.Model()
+	}
+	if s, _ := l.machine.Job(); s.Total > 0 && !s.Done() {
+		result.StepsLeft = s.Total - uint64(s.Position)
 	}
 	l.announce()
 	awaitMesh := l.leaveMesh()

@@ -339,7 +339,7 @@ func TestRunPassesOverAScriptThatEndsEarly(t *testing.T) {
 	})
 	os.Remove(w.hold())
 	run.finish(0, `^model +model.safetensors .*, from peer-2$`, `peer-1 has finished with a different model`)
-	w.start("fetch", "peer-1").finish(0, `^model +model-peer-1.safetensors`, `before the last step, at step \d+ of 1200`)
+	w.start("fetch", "peer-1").finish(0, `^model +model-peer-1.safetensors`, `with \d+ of the run's steps left`)
 }
 
 func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {

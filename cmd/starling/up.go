@@ -218,10 +218,11 @@ func jsonResult(r node.Result) any {
 		Reason   string   `json:"reason"`
 		Round    uint64   `json:"round"`
 		Steps    uint64   `json:"steps"`
+		Left     uint64   `json:"steps_left,omitempty"`
 		Loss     *float64 `json:"loss,omitempty"`
 		Accuracy *float64 `json:"accuracy,omitempty"`
 		RMSE     *float64 `json:"rmse,omitempty"`
-	}{V: 1, Reason: r.Reason, Round: r.Round, Steps: r.Steps}
+	}{V: 1, Reason: r.Reason, Round: r.Round, Steps: r.Steps, Left: r.StepsLeft}
 	if s := r.Score; s != nil {
 		out.Loss = finite(s.Loss)
 		if s.Recall != nil {

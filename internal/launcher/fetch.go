@@ -29,7 +29,7 @@ func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 }
 
 // rank orders the peers that have a checkpoint, best first: finished ones, then by the number of peers with the same
-// model, then those that have reached the run's last step. Of the rest the earliest comes first, because a later one
+// model, then by how close they came to the run's last step. Of the rest the earliest comes first, because a later one
 // may have trained on alone.
 func rank(views []View) []View {
 	ranked := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Saved.Steps == 0 })
@@ -39,7 +39,7 @@ func rank(views []View) []View {
 			return 0
 		case aDone && bDone:
 			return cmp.Or(cmp.Compare(len(sharing(views, b)), len(sharing(views, a))),
-				cmp.Compare(min(len(a.Early), 1), min(len(b.Early), 1)), a.Ended.Compare(b.Ended))
+				cmp.Compare(a.StepsLeft, b.StepsLeft), a.Ended.Compare(b.Ended))
 		case aDone:
 			return -1
 		case bDone:
@@ -153,8 +153,8 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 	default:
 		l.Say("model", "%s (%s), from %s", written, report, abridge(same))
 	}
-	if from.Early != "" {
-		l.Say("note", "%s has finished before the last step, at %s", from.Peer.Name, from.Early)
+	if from.StepsLeft > 0 {
+		l.Say("note", "%s has finished with %d of the run's steps left", from.Peer.Name, from.StepsLeft)
 	}
 	for note := range strings.Lines(notes) {
 		l.Say("note", "%s", strings.TrimSpace(strings.TrimPrefix(note, "note")))

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
@@ -82,22 +81,8 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 	if r.Ended = time.Now(); err != nil {
 		r.Error = err.Error()
 	}
-	if r.Phase == Finished {
-		r.Early = earlyEnd(dir.tail())
-	}
 	dir.cancelBoot(context.WithoutCancel(ctx))
 	return writeJSON(dir.path(recordFile), r)
-}
-
-var resultLine = regexp.MustCompile(`(?m)^result +(step \d+ of \d+ \((\d+) %\))`)
-
-// earlyEnd returns the position in an agent's last result, unless that is the end of the run.
-func earlyEnd(output string) string {
-	all := resultLine.FindAllStringSubmatch(output, -1)
-	if len(all) == 0 || len(all[len(all)-1][2]) > len("99") {
-		return ""
-	}
-	return all[len(all)-1][1]
 }
 
 const goneAdvice = "its folder was moved while it trained, so it could not save: stop a run before you move the project"
@@ -185,11 +170,20 @@ func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles 
 	return cmd, func() { _, _ = output.Close(), printed.Close() }, nil
 }
 
+// result is what an agent writes at its end.
+type result struct {
+	Reason    string `json:"reason"`
+	StepsLeft uint64 `json:"steps_left"`
+}
+
+func (d runDir) result() (r result) {
+	_ = readJSON(d.path(resultFile), &r) // an agent that fails at its start writes none
+	return r
+}
+
 // outcome interprets the end of an agent. asked says that the keeper has told it to end.
 func (d runDir) outcome(code int, asked bool) (Phase, error) {
-	var result struct{ Reason string }
-	_ = readJSON(d.path(resultFile), &result) // an agent that fails at its start writes none
-	switch {
+	switch result := d.result(); {
 	case code == 0 && result.Reason != "" && result.Reason != "stopped":
 		return Finished, nil
 	case d.stopped():

@@ -32,7 +32,6 @@ type record struct {
 	Rejoin bool      `json:"rejoin,omitempty"`
 	Error  string    `json:"error,omitempty"`
 	Ended  time.Time `json:"ended,omitzero"`
-	Early  string    `json:"early,omitempty"`
 }
 
 func (d runDir) record() (r record) {
@@ -53,8 +52,8 @@ type Status struct {
 	Ended time.Time      `json:"ended,omitzero"`
 	State *observe.State `json:"state,omitempty"` // nil unless the agent answers
 	Saved Saved          `json:"saved,omitzero"`  // zero without a checkpoint
-	// Early is the run's position, as in "step 5 of 50 (10 %)", if the peer has finished before the last step.
-	Early string `json:"early,omitempty"`
+	// StepsLeft is positive if the peer has finished before the run's last step.
+	StepsLeft uint64 `json:"steps_left,omitempty"`
 	// Silent says that the agent has an HTTP server, which has not answered.
 	Silent bool `json:"silent,omitempty"`
 	// Returned says that the peer was last started after an interruption.
@@ -78,10 +77,10 @@ const maxOutput = 1 << 20
 func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	dir := s.place.runDir()
 	kept, r := dir.kept(), dir.record() // in this order, because a keeper writes its record before it ends
-	status := Status{
-		Phase: r.Phase, Error: r.Error, Ended: r.Ended, Early: r.Early, Saved: dir.saved(), Returned: r.Rejoin,
-	}
+	status := Status{Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: dir.saved(), Returned: r.Rejoin}
 	switch {
+	case r.Phase == Finished:
+		status.StepsLeft = dir.result().StepsLeft
 	case kept && r.Phase == Running:
 		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
 			state, err := recorded.Ask(ctx, "")
