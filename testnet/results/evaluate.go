@@ -34,6 +34,7 @@ func Evaluate(r *Result, t *task.Task, estimates [][]float32) error {
 	if len(estimates) == 0 {
 		r.AccuracyMin, loss = 0, math.NaN()
 	}
+	r.Accuracy = max(r.Accuracy, r.AccuracyMin) // the sum of equal shares may round down
 	r.Loss = observe.Number(loss)
 	r.Distance = observe.Number(consensusDistance(estimates))
 	r.ModelHash = sim.Hash(estimates)

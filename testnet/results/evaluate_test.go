@@ -1,6 +1,25 @@
 package results
 
-import "testing"
+import (
+	"slices"
+	"testing"
+
+	"github.com/starling-ml/starling/train/task"
+)
+
+func TestTheMeanAccuracyOfEqualModelsIsNotBelowTheLowest(t *testing.T) {
+	digits, err := task.Load(t.Context(), task.Spec{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for peers := 1; peers <= 12; peers++ {
+		var r Result
+		err := Evaluate(&r, digits, slices.Repeat([][]float32{digits.Initial(uint64(peers))}, peers))
+		if err != nil || r.Accuracy < r.AccuracyMin || r.Accuracy == 0 {
+			t.Errorf("%d peers: mean %v, lowest %v, error %v", peers, r.Accuracy, r.AccuracyMin, err)
+		}
+	}
+}
 
 func TestAverage(t *testing.T) {
 	for _, size := range []int{0, 1, 512, 1300} {
