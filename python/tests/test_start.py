@@ -50,7 +50,8 @@ def test_a_script_saves_before_it_exits_and_resumes(script, tmp_path):
 
 
 def test_a_second_script_joins_by_a_variable(script, tmp_path):
-    first = script(40, "'lab', min_peers=2", PAUSE="0.005")
+    together = {"MEET": str(tmp_path / "met"), "PAUSE": "0.01"}
+    first = script(40, "'lab', min_peers=2", **together)
     invitation = first.wait_for(INVITATION)
     first.wait_for("waiting +for 2 peers")
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -58,7 +59,7 @@ def test_a_second_script_joins_by_a_variable(script, tmp_path):
         assert page.status == 200
     assert "another process is training in" in script(1, "'lab'").output(1)
 
-    second = script(40, "-", HANG.replace("600", "0.3"), STARLING_JOIN=f"starling join {invitation}\n", PAUSE="0.01")
+    second = script(40, "-", HANG.replace("600", "0.3"), STARLING_JOIN=f"starling join {invitation}\n", **together)
     second.wait_for("hangs")
     lines = agents(tmp_path).values()
     assert len(lines) == 2 and not any("starling1" in line for line in lines)
@@ -152,14 +153,15 @@ def test_exec_supplies_the_agent(tmp_path):
 
 
 def test_an_invitation_works_for_the_command_line(script, tmp_path):
-    first = script(20, "min_peers=2")
+    together = {"MEET": str(tmp_path / "met"), "PAUSE": "0.02"}
+    first = script(20, "min_peers=2", **together)
     (tmp_path / "b").mkdir()
     join = ["starling", "join", "-", "--port", "0", "--", *python(), SCRIPTS / "starts.py", "20", "-"]
     joined = subprocess.run(
         join,
         input=first.wait_for(INVITATION),
         cwd=tmp_path / "b",
-        env={**os.environ, **LOOPBACK},
+        env={**os.environ, **LOOPBACK, **together},
         capture_output=True,
         text=True,
         check=True,
