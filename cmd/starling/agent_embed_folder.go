@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/launcher"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
@@ -94,7 +95,7 @@ func lockIn(folder, name string) (*os.File, error) {
 		if err := os.MkdirAll(folder, 0o700); err != nil {
 			return nil, fmt.Errorf("%w: give starling.start a folder that it can write", err)
 		}
-		if err := os.WriteFile(filepath.Join(folder, ".gitignore"), []byte("*\n"), 0o600); err != nil {
+		if err := disk.HideFromGit(folder); err != nil {
 			return nil, err
 		}
 	}

@@ -63,6 +63,11 @@ func Replace(path string, write func(*os.File) error) error {
 	return err
 }
 
+// HideFromGit makes Git, and the launcher's copy of a project, ignore all files in a folder.
+func HideFromGit(dir string) error {
+	return os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600)
+}
+
 func inUse(err error) bool {
 	return runtime.GOOS == "windows" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, windowsSharingViolation))
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // outputKind returns the host.Format.Kind that the name of an output implies.
@@ -109,20 +108,15 @@ func (l *Launcher) freeName(r *Run, base string, d host.Delivery) string {
 
 // lockOutput waits until no other command writes a model, and then reads what such commands have recorded.
 func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err error) {
-	file, err := host.Acquire(l.path("output.lock"), pollInterval)
-	for errors.Is(err, checkpoint.ErrLocked) {
-		if ctx.Err() != nil {
+	for locked := false; !locked; {
+		if unlock, locked = l.tryLock("output.lock", pollInterval); !locked && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		file, err = host.Acquire(l.path("output.lock"), pollInterval)
 	}
 	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
 		r.Written, r.Final, r.Peers = stored.Written, stored.Final, stored.Peers
 	}
-	if err != nil {
-		return func() {}, nil //nolint:nilerr // a file system without locks leaves this to the user
-	}
-	return func() { _ = checkpoint.Unlock(file) }, nil
+	return unlock, nil
 }
 
 func (l *Launcher) storeModel(output string, d host.Delivery, content io.Reader) error {

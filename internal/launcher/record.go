@@ -16,7 +16,9 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -180,17 +182,23 @@ func (l *Launcher) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(l.path("logs"), 0o700); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(l.path(".gitignore"), []byte("*\n"), 0o600); err != nil {
+	if err := disk.HideFromGit(l.path()); err != nil {
 		return nil, err
 	}
-	file, err := host.Acquire(l.path("lock"), lockPatience)
-	if errors.Is(err, checkpoint.ErrLocked) {
+	unlock, ok := l.tryLock("lock", lockPatience)
+	if !ok {
 		return nil, errors.New("another command is starting peers for this folder: wait for it, or interrupt it")
 	}
+	return unlock, nil
+}
+
+// tryLock locks a file of the launcher, unless another command holds it for longer than patience.
+func (l *Launcher) tryLock(name string, patience time.Duration) (unlock func(), ok bool) {
+	file, err := host.Acquire(l.path(name), patience)
 	if err != nil {
-		return func() {}, nil //nolint:nilerr // a file system without locks leaves this to the user
+		return func() {}, !errors.Is(err, checkpoint.ErrLocked) // a file system without locks leaves this to the user
 	}
-	return func() { _ = checkpoint.Unlock(file) }, nil
+	return func() { _ = checkpoint.Unlock(file) }, true
 }
 
 // update changes r and its record, unless a new run has replaced that.

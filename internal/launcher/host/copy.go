@@ -89,7 +89,7 @@ func (s *server) create(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(s.place.Dir, ".gitignore"), []byte("*\n"), 0o600)
+	return disk.HideFromGit(s.place.Dir)
 }
 
 // brokenLinks describes the copied links whose targets this host lacks.
