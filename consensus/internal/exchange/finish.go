@@ -52,12 +52,14 @@ func (m *Machine) driftShare(n *neighbour, index int) (share float32, ok bool) {
 	return float32(own) / float32(max(own+theirs, 1)), ok
 }
 
-func (m *Machine) countFinal(n *neighbour, f *fragmentState) {
+// countFinal records an exchange of the final average. asked says that this peer began it. A neighbour's ask may predate
+// its last steps, so answering one does not suffice.
+func (m *Machine) countFinal(n *neighbour, f *fragmentState, asked bool) {
 	if m.phase != protocol.PhaseFinishing || f.finals >= finalExchanges {
 		return
 	}
 	f.finals, m.finish.progress = f.finals+1, m.now
-	if n.phase == protocol.PhaseTraining && f.lag.exchanges == 0 && !m.finish.drifts {
+	if asked && n.phase == protocol.PhaseTraining && f.lag.exchanges == 0 && !m.finish.drifts {
 		f.finals = finalExchanges
 	} else if len(m.neighbours) == 1 { // a pair needs only to remove the rounding error
 		f.finals++

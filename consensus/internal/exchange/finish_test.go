@@ -111,3 +111,15 @@ func TestAJoinWithoutADonorEndsWhenItIsGivenUp(t *testing.T) {
 		t.Errorf("the peer has taken %d steps, and waits: %t", p.Steps(), p.AwaitsNeighbours())
 	}
 }
+
+func TestAnsweringATrainingNeighbourDoesNotEndTheFinalAverage(t *testing.T) {
+	s := newScript(t, 1)
+	s.tell(s.names[0], protocol.Fragment{Kind: protocol.FragmentOffer, ID: 1})
+	s.expect(protocol.FragmentAccept)
+	s.tell(s.names[0], protocol.Fragment{Kind: protocol.FragmentAsk, ID: 1, Share: 0.5})
+	s.do(protocol.Finish{})
+	s.expect(protocol.FragmentAnswer)
+	if finals := s.fragments[0].finals; finals == 0 || finals >= finalExchanges { // the ask may predate its last steps
+		t.Errorf("the answer counts as %d of %d exchanges", finals, finalExchanges)
+	}
+}

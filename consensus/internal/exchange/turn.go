@@ -136,7 +136,7 @@ func (m *Machine) exchanged(n *neighbour, index int, a *ask, out protocol.Outcom
 	case decoded && a != nil && a.began < max(f.lag.at, m.finish.began): // it predates missed progress or the last steps
 	case decoded:
 		f.lag.exchanges, n.retried[index] = max(f.lag.exchanges-1, 0), false
-		m.countFinal(n, f)
+		m.countFinal(n, f, a != nil)
 	case a != nil: // it has only found the scales, so the same pair is due once more
 		if n.retried[index] = !n.retried[index]; n.retried[index] {
 			n.met[index] = -1
