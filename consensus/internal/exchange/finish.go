@@ -52,8 +52,8 @@ func (m *Machine) driftShare(n *neighbour, index int) (share float32, ok bool) {
 	return float32(own) / float32(max(own+theirs, 1)), ok
 }
 
-// countFinal records an exchange of the final average. asked says that this peer began it. A neighbour's ask may predate
-// its last steps, so answering one does not suffice.
+// countFinal records an exchange of the final average. asked says that this peer began it. A neighbour's ask may
+// predate its last steps, so answering one does not suffice.
 func (m *Machine) countFinal(n *neighbour, f *fragmentState, asked bool) {
 	if m.phase != protocol.PhaseFinishing || f.finals >= finalExchanges {
 		return
