@@ -107,3 +107,13 @@ func cannotProtect(path string, createPrivate func(dir, pattern string) (*os.Fil
 	info, err := probe.Stat()
 	return err == nil && Exposed(info)
 }
+
+// Same reports whether two paths name one file that exists.
+func Same(a, b string) bool {
+	first, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Stat(b)
+	return err == nil && os.SameFile(first, second)
+}

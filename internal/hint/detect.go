@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+
+	"github.com/starling-ml/starling/internal/disk"
 )
 
 // Detect finds out how the user can start this program again. Function main must call it directly, before it starts a
@@ -57,13 +59,13 @@ func (p process) program() string {
 // startedBy reports whether a shell resolves word to this executable.
 func (p process) startedBy(word string) bool {
 	path, err := exec.LookPath(word)
-	return err == nil && sameFile(path, p.executable)
+	return err == nil && disk.Same(path, p.executable)
 }
 
 // goRun returns the go command that builds and runs the same source.
 func (p process) goRun() string {
 	command := "go run "
-	if p.shellDir != "" && p.dir != "" && !sameFile(p.shellDir, p.dir) {
+	if p.shellDir != "" && p.dir != "" && !disk.Same(p.shellDir, p.dir) {
 		command = "go -C " + Quote(p.dir) + " run "
 	}
 	if main := p.build.Main; main.Sum != "" { // from the module cache
@@ -80,13 +82,4 @@ func (p process) goRun() string {
 		path = "./" + path
 	}
 	return command + Quote(filepath.ToSlash(path))
-}
-
-func sameFile(a, b string) bool {
-	first, err := os.Stat(a)
-	if err != nil {
-		return false
-	}
-	second, err := os.Stat(b)
-	return err == nil && os.SameFile(first, second)
 }

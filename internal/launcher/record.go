@@ -119,7 +119,7 @@ var errCopied = errors.New("this folder is a copy")
 // Load reads the record. It refuses that of a copied project, whose commands would act on the original's peers.
 func (l *Launcher) Load() (*Run, error) {
 	r, err := l.read()
-	if err != nil || sameFile(l.path(), filepath.Join(r.Root, StateDir)) {
+	if err != nil || disk.Same(l.path(), filepath.Join(r.Root, StateDir)) {
 		return r, err
 	}
 	if original, err := (&Launcher{Root: r.Root}).read(); err == nil && original.Project == r.Project {
@@ -127,12 +127,6 @@ func (l *Launcher) Load() (*Run, error) {
 			"here with --fresh", errCopied, r.Root, r.Name)
 	}
 	return r, nil // the project was moved
-}
-
-func sameFile(a, b string) bool {
-	first, firstErr := os.Stat(a)
-	second, err := os.Stat(b)
-	return firstErr == nil && err == nil && os.SameFile(first, second)
 }
 
 func (l *Launcher) read() (*Run, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/launcher/project"
@@ -88,7 +89,7 @@ func (s *startup) selectFiles(ctx context.Context) (err error) {
 		return nil
 	}
 	leaves := slices.ContainsFunc(s.run.Peers, func(p Peer) bool { return p.Folder == "" && !p.local() })
-	if home, _ := os.UserHomeDir(); leaves && sameFile(home, s.Root) { // no file has an empty name
+	if home, _ := os.UserHomeDir(); leaves && disk.Same(home, s.Root) { // no file has an empty name
 		return fmt.Errorf("%s is your home directory, whose private files would go to the hosts: move the script to a "+
 			"folder of its own, and run the command there", s.Root)
 	}

@@ -121,7 +121,7 @@ var baseRules = map[string]importRule{
 	"internal/compat":      {why: "it has only tests, which compare the program with the released version"},
 	"internal/disk":        {why: "checkpoints, keys and logs meet the same limits of file systems"},
 	"internal/doctest":     {why: "the documentation is tested against the binary"},
-	"internal/hint":        {why: "every package that suggests a command formats it the same way"},
+	"internal/hint":        {may: []string{"internal/disk"}, why: "all packages suggest commands in the same way"},
 	"internal/logname":     {why: "the writer and the readers of an event log must agree on the names of its files"},
 	"internal/spreadsheet": {why: "predictions and reports protect users' text alike"},
 	"internal/testkit":     {why: "the tests of every package may use it, so it imports none of them"},
