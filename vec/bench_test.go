@@ -68,6 +68,7 @@ func codecKernels(dst, x, base []float32) []timedKernel {
 	halves, levels := AppendBF16(nil, x), AppendInt8(nil, x, base, 256)
 	var l Lattice
 	codes, diff := make([]nibbles, len(x)/LatticeValues), make([]nibbles, len(x)/LatticeValues)
+	narrow := make([][NarrowBytes]byte, len(codes))
 	groups := func(x []float32, run func(i int, group *values)) func() {
 		return func() {
 			for i := range codes {
@@ -82,6 +83,14 @@ func codecKernels(dst, x, base []float32) []timedKernel {
 		{"int8-decode", 5, 4, func() { decodeInt8(dst, base, levels, 256) }},
 		{"4bit-encode", 4, 0.5, groups(x, func(i int, group *values) { l.Encode(&codes[i], group, 4) })},
 		{"4bit-compare", 4.5, 0.5, groups(base, func(i int, group *values) { l.Diff(&diff[i], &codes[i], group, 4) })},
+		{"3bit-encode", 4, 0.4, groups(x, func(i int, group *values) {
+			l.Encode(&codes[i], group, 4)
+			l.Narrow(&narrow[i], &codes[i])
+		})},
+		{"3bit-compare", 4.4, 0.5, groups(base, func(i int, group *values) {
+			l.Widen(&codes[0], &narrow[i], group, 4)
+			l.Diff(&diff[i], &codes[0], group, 4)
+		})},
 		{"4bit-add", 4.5, 4, groups(dst, func(i int, group *values) { LatticeAdd(group, &diff[i], 0.001) })},
 	}
 }

@@ -1,6 +1,9 @@
 package vec
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Sizes and limits of the lattice code.
 const (
@@ -52,4 +55,20 @@ func LatticeMeasure(diff *[LatticeBytes]byte) (s LatticeStats) {
 // LatticeAdd adds factor times the differences that Diff wrote to x.
 func LatticeAdd(x *[LatticeValues]float32, diff *[LatticeBytes]byte, factor float32) {
 	addNibbles(x, diff, factor)
+}
+
+// Decode writes the sender's values as it has rounded them, given y. The step must be a power of two. The result is
+// valid if Sum equals the sender's.
+func (l *Lattice) Decode(x *[LatticeValues]float32, codes *[LatticeBytes]byte, y *[LatticeValues]float32,
+	step float32,
+) LatticeStats {
+	for w := range uint(latticeWords) {
+		from, to, word := lane(y, w), lane(x, w), binary.LittleEndian.Uint32(codes[4*w:])
+		for j := range uint(8) {
+			own := math.Float32bits(float32(from[8*j]/step) + roundShift)
+			to[8*j] = (math.Float32frombits(own+uint32(lowNibble(word>>(4*j)-own))) - roundShift) * step
+		}
+	}
+	var unused nibbles
+	return l.Encode(&unused, x, 1/step)
 }
