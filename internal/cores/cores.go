@@ -4,6 +4,7 @@ package cores
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // leastValues is the shortest range that is worth waking another core.
@@ -23,4 +24,23 @@ func Split(n int, run func(lo, hi int)) {
 	}
 	run((parts-1)*size, n)
 	others.Wait()
+}
+
+// Each calls run for each i below n, and waits. A core that is free takes the next i, so one that another process keeps
+// busy does not delay the end. Cores are numbered from 0, below n.
+func Each(n int, run func(core, i int)) {
+	var next atomic.Int64
+	var calls sync.WaitGroup
+	calls.Add(n)
+	work := func(core int) {
+		for i := int(next.Add(1) - 1); i < n; i = int(next.Add(1) - 1) {
+			run(core, i)
+			calls.Done()
+		}
+	}
+	for core := 1; core < min(n, runtime.GOMAXPROCS(0)); core++ {
+		go work(core)
+	}
+	work(0)
+	calls.Wait()
 }

@@ -27,3 +27,17 @@ func TestSplitCoversEachValueOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestEachGivesEveryCallItsOwnCore(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
+	for _, n := range []int{0, 1, 3, 1000} {
+		seen, calls := make([]int, n), make([]int, n) // the race detector sees a core that two calls share
+		Each(n, func(core, i int) {
+			seen[i]++
+			calls[core]++
+		})
+		if wrong := slices.IndexFunc(seen, func(times int) bool { return times != 1 }); wrong >= 0 {
+			t.Errorf("of %d calls, number %d ran %d times", n, wrong, seen[wrong])
+		}
+	}
+}
