@@ -39,6 +39,9 @@ func (s *Store) linkFile(path string, f *Staged) (FileInfo, error) {
 		return s.writeFile(path, f.copyTo)
 	}
 	if f.sha256 == "" {
+		if err := os.Truncate(path, f.size); err != nil {
+			return FileInfo{}, err
+		}
 		info, err := s.flush(path)
 		if err != nil {
 			return info, unsyncedError{err}

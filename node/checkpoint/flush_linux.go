@@ -10,3 +10,6 @@ import (
 func startWriteback(file *os.File, offset, n int64) {
 	_ = unix.SyncFileRange(int(file.Fd()), offset, n, unix.SYNC_FILE_RANGE_WRITE) // Sync reports a failure
 }
+
+// allocate gives an empty file blocks for size bytes, without writing them.
+func allocate(file *os.File, size int64) error { return unix.Fallocate(int(file.Fd()), 0, 0, size) }

@@ -13,8 +13,9 @@ import (
 // Spool stages files that are too large for memory. Staging neither hashes nor syncs, so it runs at the speed of the
 // page cache. The zero Spool uses the directory for temporary files.
 type Spool struct {
-	dir   string
-	store *Store // of dir, or nil
+	dir      string
+	store    *Store    // of dir, or nil
+	reserved *Reserved // see Into
 }
 
 // Spool returns a spool whose files enter the checkpoints of s without a copy. s may be nil.
@@ -22,14 +23,14 @@ func (s *Store) Spool() Spool {
 	if s == nil {
 		return Spool{}
 	}
-	return Spool{s.dir, s}
+	return Spool{dir: s.dir, store: s}
 }
 
 // Staged is the immutable, reference-counted content of a file. It outlives the checkpoints that contain it. A nil
 // Staged is empty.
 type Staged struct {
 	size    int64
-	path    string      // empty if content is set
+	path    string      // empty if content is set; the file may be longer than size until it is synced
 	content io.ReaderAt // in memory, or an unlinked file
 	sha256  string      // set once the file at path is synced
 	origin  *Loaded     // the checkpoint in which findModel has found it, or nil
@@ -63,7 +64,7 @@ func (s Spool) makeRoom(failure error) bool {
 }
 
 func (s Spool) writeOnce(write func(io.Writer) error) (*Staged, error) {
-	w := &spoolWriter{dir: s.dir}
+	w := &spoolWriter{spool: s}
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	err := write(buffered)
 	if err == nil {
@@ -106,7 +107,7 @@ func (s Spool) Adopt(l *Loaded, name string) (staged *Staged, err error) {
 
 // spoolWriter writes to memory, and to a file once the content exceeds maxInMemory.
 type spoolWriter struct {
-	dir      string
+	spool    Spool
 	head     []byte
 	file     *os.File
 	unlinked bool
@@ -120,9 +121,9 @@ func (w *spoolWriter) Write(p []byte) (n int, err error) {
 		return len(p), nil
 	}
 	if w.file == nil {
-		if w.file, w.err = os.CreateTemp(w.dir, savingPrefix); w.err == nil {
+		if w.file, w.err = w.spool.create(); w.err == nil {
 			// Open cleans up a store after a kill, but nothing cleans up the directory for temporary files.
-			w.unlinked = w.dir == "" && os.Remove(w.file.Name()) == nil
+			w.unlinked = w.spool.dir == "" && os.Remove(w.file.Name()) == nil
 			_, w.err = w.file.Write(w.head)
 		}
 	}
