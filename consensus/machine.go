@@ -26,6 +26,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/exchange"
 	"github.com/starling-ml/starling/consensus/recipe"
@@ -164,6 +165,24 @@ func (m *Machine) StepTimes() (own, average Duration) {
 
 // Serves reports whether a machine of recipe trickle is sending its model to a joining neighbour.
 func (m *Machine) Serves() bool { return m.exchange != nil && m.exchange.Serves() }
+
+// CopyTime returns the seconds in which a machine of recipe trickle would send its model to all neighbours in float32.
+// It is 0 if that is unknown.
+func (m *Machine) CopyTime() float64 {
+	if m.exchange == nil {
+		return 0
+	}
+	return m.exchange.CopyTime()
+}
+
+// Store returns the store of a machine of recipe trickle that has the parameters, or nil. The caller may use it once
+// the machine has stopped.
+func (m *Machine) Store() *fragment.Store {
+	if v, ok := m.core.(*exchange.Vector); ok {
+		return v.Store()
+	}
+	return nil
+}
 
 // Expects reports whether a machine from Join still waits for its neighbours. Until then, Round and Steps are the
 // unverified values of the snapshot. Under recipe trickle it reports that the model is being fetched.

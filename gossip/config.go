@@ -25,6 +25,8 @@ type Config struct {
 	// Fragments is set if the run exchanges consensus.Fragment messages. The mesh then refuses estimates, and neither
 	// serves nor fetches a state. Otherwise it refuses fragments with data.
 	Fragments bool
+	// ReuseSent gives the Data of each fragment that is sent to the mesh, which overwrites it; see Mesh.Buffer.
+	ReuseSent bool
 	// Listen lists the multiaddrs to listen on. If it is empty, this peer only dials.
 	Listen []string
 	// Announce replaces the advertised addresses, for a peer behind a forwarded port.

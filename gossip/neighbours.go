@@ -86,6 +86,9 @@ func (m *Mesh) Send(to consensus.Peer, message consensus.Message, replace bool) 
 // optional. Call it at most once per message, after the last use of the data.
 func (m *Mesh) Recycle(data []byte) { m.host.Buffers.Put(data) }
 
+// Buffer returns an empty buffer with room for n bytes, which may have been recycled. It is safe for concurrent use.
+func (m *Mesh) Buffer(n int) []byte { return m.host.Buffers.Get(n) }
+
 // RecycleEstimate is like Recycle for the Params and the Frame of a received estimate. It suits
 // consensus.Config.Recycle.
 func (m *Mesh) RecycleEstimate(e consensus.Estimate) { m.host.Buffers.PutEstimate(e) }

@@ -95,14 +95,15 @@ func (s *session) throttle(m *meter, bytes int) {
 // requests counts, by kind, the fragments with data that this peer has requested on a link and not yet received.
 type requests struct {
 	mu   sync.Mutex
-	open [protocol.FragmentPart + 1]int
+	open [protocol.FragmentMissing + 1]int
 }
 
 // requestedBy maps the kind of a request to the kind of its reply.
 var requestedBy = map[protocol.FragmentKind]protocol.FragmentKind{
-	protocol.FragmentAccept: protocol.FragmentAsk,
-	protocol.FragmentAsk:    protocol.FragmentAnswer,
-	protocol.FragmentFetch:  protocol.FragmentPart,
+	protocol.FragmentAccept:  protocol.FragmentAsk,
+	protocol.FragmentAsk:     protocol.FragmentAnswer,
+	protocol.FragmentFetch:   protocol.FragmentPart,
+	protocol.FragmentMissing: protocol.FragmentPart,
 }
 
 // add records a sent message if it is a request. The count is capped, because some requests get no reply.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -78,6 +79,9 @@ func (s *session) flush(stream *transport.Stream, take func() (outgoing, bool), 
 		s.requests.add(out.message)
 		n, err := stream.SendSized(out.frame())
 		sent.send(n, time.Now())
+		if f, ok := out.message.(consensus.Fragment); ok && s.link.mesh.config.ReuseSent {
+			s.link.mesh.Recycle(f.Data)
+		}
 		if unsendable, ok := errors.AsType[*wire.Error](err); ok {
 			s.onEncodeError(out, unsendable)
 			continue

@@ -16,9 +16,7 @@ func (l *loop) beginBlock(job consensus.Train) {
 	if l.external != nil {
 		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))
 	}
-	if l.sharedDue && !l.saving {
-		l.startSave()
-	}
+	l.saveBeforeBlock()
 	l.worker.Submit(job)
 }
 

@@ -27,9 +27,7 @@ func (l *loop) apply(effect consensus.Effect) {
 		}
 		l.mesh.Send(e.To, e.Message, e.Replace)
 	case consensus.Save:
-		if l.trains() && l.saveAllowed() {
-			l.startSave()
-		}
+		l.onSaveDue()
 	case consensus.Expel:
 		l.expel(e)
 	case consensus.Diverged:

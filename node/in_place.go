@@ -2,14 +2,27 @@ package node
 
 import (
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/node/internal/worker"
 )
 
 // access passes the tasks of a turn to the worker. It drops them if the trainer has ended without a last turn.
 func (l *loop) access(a consensus.Access) {
-	if l.trains() || l.external.HasParameters() {
+	if a.Overlaps {
+		l.overlapTasks, l.overlapped = a.Tasks, l.external.Overlap(l.worker, a)
+	} else if l.trains() || l.external.HasParameters() {
 		l.external.Access(l.worker, a)
 	}
+}
+
+// onOverlapped handles the result of an Access during a block.
+func (l *loop) onOverlapped(done consensus.Accessed) {
+	for i, t := range l.overlapTasks {
+		if done.Outcomes[i].Fault != protocol.FaultBusy { // or else the turn needs the data
+			l.mesh.Recycle(t.Data)
+		}
+	}
+	l.step(done)
 }
 
 // onOutcome handles the result of an Access or of dismissTrainer.

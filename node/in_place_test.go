@@ -110,12 +110,16 @@ type scriptedPeer struct {
 }
 
 // startInPlace starts an agent in the background, because Open waits for the script. The result waits for Open.
-func startInPlace(t *testing.T, c *Config, say func(string, ...any)) (opened func() *running) {
+func startInPlace(t *testing.T, c *Config, say func(string, ...any), change ...func(*Options)) func() *running {
 	var agent *running
 	cancel, done := make(chan struct{}), make(chan error, 1)
 	t.Cleanup(func() { close(cancel) })
 	go func() {
-		n, err := Open(c, Options{Minimal: true, InPlace: true, Say: say, Cancel: cancel})
+		options := Options{Minimal: true, InPlace: true, Say: say, Cancel: cancel}
+		for _, apply := range change {
+			apply(&options)
+		}
+		n, err := Open(c, options)
 		if err == nil {
 			agent = start(n)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/node/internal/report"
 	"github.com/starling-ml/starling/node/internal/worker"
 	"github.com/starling-ml/starling/observe"
@@ -26,6 +27,9 @@ type loop struct {
 	tick      *time.Ticker
 	fetched   chan fetchResult
 	results   <-chan worker.Result // nil once the worker has stopped
+
+	overlapped   <-chan consensus.Accessed // for the last Access with Overlaps
+	overlapTasks []protocol.Task           // of that Access
 
 	frameBytes    int64            // encoded size of the last estimate sent
 	unreachable   int              // announced members that could not be reached
@@ -68,6 +72,9 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	l := newLoop(ctx, n)
 	defer l.timer.Stop()
 	defer l.tick.Stop()
+	if n.model.InPlace {
+		n.external.SetAlloc(n.mesh.Buffer)
+	}
 	go n.worker.Run()
 	l.start()
 	if n.board != nil {
@@ -125,6 +132,8 @@ func (l *loop) handleNext() {
 		l.onTimer()
 	case o := <-l.worker.Outcomes():
 		l.onOutcome(o)
+	case done := <-l.overlapped:
+		l.onOverlapped(done)
 	case r := <-l.results:
 		l.onTrained(r)
 	case ev := <-l.mesh.Events():

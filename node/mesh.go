@@ -50,6 +50,7 @@ func (n *Node) openMesh() (err error) {
 	}
 	mesh.Members = len(n.config.Topology.Members)
 	mesh.Degree = n.maxDegree()
+	mesh.ReuseSent = n.model.InPlace
 	// A testnet configures every neighbour's address, so it needs no membership gossip.
 	mesh.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
 	if c.Testnet == nil {

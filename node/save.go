@@ -22,12 +22,13 @@ import (
 type saver struct {
 	saved      chan saveResult
 	saving     bool
-	saveFailed bool          // the last attempt failed
-	nextSave   time.Time     // no periodic checkpoint begins before it
-	lastPause  time.Duration // of the last large checkpoint
-	stretched  bool          // the user was told that it exceeds checkpoint.every
-	firstDue   time.Time     // see endsSoon
-	endSaved   bool          // the last checkpoint is that of dismissTrainer, and the peer has not trained since
+	reserved   <-chan struct{} // closed when the files of the next checkpoint are ready; nil unless one is due
+	saveFailed bool            // the last attempt failed
+	nextSave   time.Time       // no periodic checkpoint begins before it
+	lastPause  time.Duration   // of the last large checkpoint
+	stretched  bool            // the user was told that it exceeds checkpoint.every
+	firstDue   time.Time       // see endsSoon
+	endSaved   bool            // the last checkpoint is that of dismissTrainer, and the peer has not trained since
 
 	// See onAlone.
 	sharedDue, savingShared bool
@@ -47,11 +48,11 @@ const (
 	// saveRate bounds the bytes per second that a periodic checkpoint hashes and writes to the disk.
 	saveRate = 200e6
 	// pauseFactor is the least ratio of the time between two large checkpoints to the pause that one causes.
-	pauseFactor = 100
+	pauseFactor = 200
 	// maxFirstInterval bounds the interval that follows from a single pause.
 	maxFirstInterval = 15 * time.Minute
-	// pausePerParam is the expected pause before one was measured: a weight and two moments of Adam, at 1 GB/s.
-	pausePerParam = 12 * time.Nanosecond
+	// pausePerParam is the expected pause before one was measured: a weight and two moments of Adam, at 2 GB/s.
+	pausePerParam = 6 * time.Nanosecond
 )
 
 // intervalAfter returns the least time until the next checkpoint. It goes by the shorter of the last two pauses, so
@@ -92,7 +93,7 @@ func (n *Node) snapshotFormat() snapshot.Format {
 // saveAllowed reports whether a periodic checkpoint may begin. If not, the machine asks again after its interval.
 func (l *loop) saveAllowed() bool {
 	now := time.Now()
-	if l.saving || !l.hasModel() || now.Before(l.nextSave) {
+	if l.saving || l.reserved != nil || !l.hasModel() || now.Before(l.nextSave) {
 		return false
 	}
 	if l.external == nil || !l.model.Large() || !l.nextSave.IsZero() {
@@ -109,6 +110,30 @@ func (s *saver) endsSoon(now time.Time, remaining time.Duration, params int) boo
 		s.firstDue = now.Add(min(pauseFactor*pausePerParam*time.Duration(params), maxFirstInterval))
 	}
 	return now.Add(remaining).Before(s.firstDue)
+}
+
+// onSaveDue starts a periodic checkpoint. For a large model that is trained in place, it first prepares the files.
+func (l *loop) onSaveDue() {
+	switch {
+	case !l.trains() || !l.saveAllowed():
+	case l.model.InPlace && l.model.Large():
+		l.reserved = l.external.Reserve()
+	default:
+		l.startSave()
+	}
+}
+
+// saveBeforeBlock starts a checkpoint that waits for the beginning of a block.
+func (l *loop) saveBeforeBlock() {
+	due := l.sharedDue
+	select {
+	case <-l.reserved:
+		l.reserved, due = nil, due || l.hasModel()
+	default:
+	}
+	if due && !l.saving {
+		l.startSave()
+	}
 }
 
 // startSave writes a checkpoint in the background while training continues. None may be in progress. On a full disk it
@@ -170,7 +195,7 @@ func (l *loop) onSaved(r saveResult) {
 	}
 	if wait > 2*l.config.Checkpoint.Every.Std()+time.Second && !l.stretched && l.trains() && !l.idle() {
 		l.stretched = true
-		l.options.Say("checkpoint the next one is in %s, so that checkpoints pause training for at most 1 %% of the time",
+		l.options.Say("checkpoint the next one is in %s, so that checkpoints pause training for at most 0.5 %% of the time",
 			wait.Round(time.Second))
 	}
 	done := r.event

@@ -52,9 +52,9 @@ func TestOneLongPauseDoesNotStopCheckpoints(t *testing.T) {
 	var s saver
 	for i, c := range []struct{ pause, want time.Duration }{
 		{time.Hour, 15 * time.Minute},
-		{3 * time.Second, 5 * time.Minute},
-		{time.Hour, 5 * time.Minute},
-		{36 * time.Second, time.Hour},
+		{3 * time.Second, 10 * time.Minute},
+		{time.Hour, 10 * time.Minute},
+		{18 * time.Second, time.Hour},
 		{0, 0},
 	} {
 		if got := s.intervalAfter(c.pause); got != c.want {

@@ -25,7 +25,7 @@ type Format struct {
 
 // Append encodes p and appends it to dst. It fails if p exceeds the decoder's limits.
 func (f Format) Append(dst []byte, p Packet) ([]byte, error) {
-	at := len(dst)
+	at, p := len(dst), new(huffman).compress(p)
 	dst, err := f.appendHead(dst, p)
 	if err != nil {
 		return dst[:at], err

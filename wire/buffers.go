@@ -52,8 +52,8 @@ func (b Buffers) PutEstimate(e consensus.Estimate) {
 	}
 }
 
-// get returns an empty buffer with room for n bytes.
-func (b Buffers) get(n int) []byte {
+// Get returns an empty buffer with room for n bytes.
+func (b Buffers) Get(n int) []byte {
 	if data := b.take(n); data != nil {
 		return data
 	}

@@ -88,7 +88,7 @@ func TestBuffersAreCollected(t *testing.T) {
 		free.Put(bytes.Repeat([]byte{1}, minReused))
 	}
 	runtime.GC()
-	if free.get(minReused)[:1][0] != 0 {
+	if free.Get(minReused)[:1][0] != 0 {
 		t.Error("a free buffer survived a collection")
 	}
 }

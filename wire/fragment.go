@@ -7,7 +7,7 @@ import (
 )
 
 // fragmentMeta is the length of a fragment message's body without its data: the fields of every frame; kind, phase
-// and behind; seq, id, round, steps and step time; index, loss, gain and share. The data follow.
+// and flags; seq, id, round, steps and step time; index, loss, gain and share. The data follow.
 const fragmentMeta = 2*16 + 9 + 3 + 5*8 + 4*4
 
 func (e *encoder) fragment(f Format, m consensus.Fragment) {
@@ -24,22 +24,48 @@ func (e *encoder) fragment(f Format, m consensus.Fragment) {
 	e.u64(uint64(m.StepTime))
 	e.f32(m.Loss)
 	e.f32(m.Gain)
-	e.bool(m.Behind)
+	e.u8(flagsOf(m))
 	e.f32(m.Share)
 }
 
 func (d *decoder) fragment() consensus.Fragment {
-	return consensus.Fragment{
+	m := consensus.Fragment{
 		Seq: d.u64(), Kind: protocol.FragmentKind(d.u8()), ID: d.u64(), Index: d.number(maxDegree, "index"),
 		Phase: protocol.Phase(d.u8()), Round: d.u64(), Steps: d.u64(), StepTime: d.duration("step time"),
-		Loss: d.f32(), Gain: d.f32(), Behind: d.bool(), Share: d.f32(),
+		Loss: d.f32(), Gain: d.f32(),
 	}
+	flags := d.u8()
+	if m.Behind, m.Compact = flags&flagBehind != 0, flags&flagCompact != 0; m.Kind == protocol.FragmentStatus {
+		m.Behind, m.Compact = false, m.Behind
+	}
+	if flags != flagsOf(m) {
+		d.fail(Schema, "fragment message of kind %d with unknown flags %#x", m.Kind, flags)
+	}
+	m.Share = d.f32()
+	return m
+}
+
+// Flags of a fragment message. Released agents refuse flagCompact, and ignore flagBehind in a status. A status
+// therefore uses that to say that its sender accepts flagCompact.
+const flagBehind, flagCompact = 1, 2
+
+func flagsOf(m consensus.Fragment) (flags uint8) {
+	if m.Kind == protocol.FragmentStatus {
+		m.Behind, m.Compact = m.Compact, false
+	}
+	if m.Behind {
+		flags |= flagBehind
+	}
+	if m.Compact {
+		flags |= flagCompact
+	}
+	return flags
 }
 
 // checkFragment validates the fields of m and the length of its data. Package fragment checks their content.
 func (f Format) checkFragment(m consensus.Fragment, length int) *Error {
-	switch limit := f.maxData(m.Kind, m.Index); {
-	case m.Kind < protocol.FragmentStatus || m.Kind > protocol.FragmentPart:
+	switch limit := f.maxData(m); {
+	case m.Kind < protocol.FragmentStatus || m.Kind > protocol.FragmentMissing:
 		return refused(Schema, "fragment message of unknown kind %d", m.Kind)
 	case m.Phase < protocol.PhaseJoining || m.Phase > protocol.PhaseFinishing:
 		return refused(Schema, "fragment message with unknown phase %d", m.Phase)
@@ -53,16 +79,16 @@ func (f Format) checkFragment(m consensus.Fragment, length int) *Error {
 	return nil
 }
 
-func (f Format) maxData(k protocol.FragmentKind, index int) int {
+func (f Format) maxData(m consensus.Fragment) int {
 	if !f.Fragments || f.Params < 1 {
 		return 0
 	}
-	return fragment.NewLayout(f.Params).MaxData(k, index)
+	return fragment.NewLayout(f.Params).MaxLength(m)
 }
 
-// maxFragment returns the largest body of a fragment message. An ask exceeds a part only in a tiny model.
+// maxFragment returns the largest body of a fragment message. That is a patch.
 func (f Format) maxFragment() uint64 {
-	return fragmentMeta + uint64(max(f.maxData(protocol.FragmentPart, 0), f.maxData(protocol.FragmentAsk, 0)))
+	return fragmentMeta + uint64(f.maxData(consensus.Fragment{Kind: protocol.FragmentPart, Compact: true}))
 }
 
 // excludes reports whether k carries a whole model although the run exchanges fragments.
@@ -84,8 +110,10 @@ func (r *Reader) fragment(length int) (Packet, error) {
 	}
 	if d.err != nil {
 		err = r.skip(rest)
+	} else if isCompressed(m) {
+		r.huffman.coded, err = r.extend(r.huffman.coded[:0], rest)
 	} else if rest > 0 {
-		m.Data, err = r.extend(r.free.get(rest), rest)
+		m.Data, err = r.extend(r.room(m, rest), rest)
 	}
 	if err == nil {
 		err = r.checksum()
@@ -93,10 +121,25 @@ func (r *Reader) fragment(length int) (Packet, error) {
 	if err != nil {
 		return nil, err
 	}
+	if d.err == nil && isCompressed(m) {
+		limit := r.format.maxData(m)
+		m.Data, d.err = r.huffman.expand(r.room(m, min(maxExpansion*rest, limit)), r.huffman.coded, limit)
+		m.Compact = false
+	}
 	if d.err != nil {
 		d.err.Seq = m.Seq
 		return nil, d.err
 	}
 	frame.Message = m
 	return frame, nil
+}
+
+// room returns a buffer for length bytes of m. Asks and answers of about the full length get one size, so that any of
+// their buffers can be reused for the next.
+func (r *Reader) room(m consensus.Fragment, length int) []byte {
+	full := r.format.maxData(consensus.Fragment{Kind: protocol.FragmentAsk})
+	if m.Kind <= protocol.FragmentAnswer && length > full/2 {
+		length = full
+	}
+	return r.free.Get(length)
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
+const flagsAt = headerSize + fragmentMeta - 5
+
 // fullFragment returns a message with the longest valid data.
 func fullFragment(f Format, k protocol.FragmentKind, index int) consensus.Fragment {
 	m := consensus.Fragment{Kind: k, Seq: 9, Index: index, Phase: protocol.PhaseTraining}
@@ -49,7 +51,7 @@ func decodeCounting(f Format, b []byte) (int, error) {
 func TestFragmentLengths(t *testing.T) {
 	for _, params := range []int{1, 257, 10_000_001} {
 		f := Format{Params: params, Fragments: true}
-		for k := protocol.FragmentStatus; k <= protocol.FragmentPart; k++ {
+		for k := protocol.FragmentStatus; k <= protocol.FragmentMissing; k++ {
 			for _, index := range []int{0, fragment.NewLayout(params).Count - 1} {
 				m := fullFragment(f, k, index)
 				b := mustAppend(t, f, m)
@@ -84,6 +86,7 @@ func TestBadFragmentsAreSkipped(t *testing.T) {
 		"index":         {kindAt + 9, 200, Size},
 		"phase":         {kindAt + 13, 4, Schema},
 		"gain":          {kindAt + 45, 0x3f, Schema},
+		"flags":         {flagsAt, 4, Schema},
 		"share":         {headerSize + fragmentMeta - 2, 0xff, NaN},
 	} {
 		b := mustAppend(t, f, m)
@@ -133,9 +136,12 @@ func TestTrickleMismatchIsExplained(t *testing.T) {
 
 func FuzzFragment(f *testing.F) {
 	format := Format{Params: 300, Fragments: true}
-	for k := protocol.FragmentStatus; k <= protocol.FragmentPart; k++ {
-		b := mustAppend(f, format, fullFragment(format, k, 1))
-		f.Add(b[headerSize : len(b)-checksumSize])
+	for k := protocol.FragmentStatus; k <= protocol.FragmentMissing; k++ {
+		m := fullFragment(format, k, 1)
+		for _, m.Compact = range []bool{false, true} {
+			b := mustAppend(f, format, m)
+			f.Add(b[headerSize : len(b)-checksumSize])
+		}
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		b := seal(append(packetHeader(kindFragment, len(body)), body...))
@@ -146,9 +152,11 @@ func FuzzFragment(f *testing.F) {
 			t.Fatal(err)
 		}
 		m := packet.(Frame).Message.(consensus.Fragment)
-		if len(m.Data) > fragment.NewLayout(format.Params).MaxData(m.Kind, m.Index) {
+		if len(m.Data) > fragment.NewLayout(format.Params).MaxLength(m) {
 			t.Fatalf("accepted %v", m)
 		}
-		checkCanonical(t, format, packet, b)
+		if m.Kind != protocol.FragmentAnswer || b[flagsAt]&flagCompact == 0 { // a compressor has choices
+			checkCanonical(t, format, packet, b)
+		}
 	})
 }

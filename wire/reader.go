@@ -14,6 +14,7 @@ import (
 // Reader reads packets from a stream. It buffers at most one chunk in addition to the packet that it returns, and never
 // allocates more than the largest valid packet of the run's model, whatever length a peer claims.
 type Reader struct {
+	huffman        huffman
 	in             io.Reader
 	format         Format
 	free           Buffers

@@ -9,9 +9,10 @@ import (
 // Writer writes packets to a stream. It writes estimates in chunks, so that the caller can renew a deadline for each
 // write, and no payload is copied whole.
 type Writer struct {
-	out    io.Writer
-	format Format
-	buffer []byte
+	out     io.Writer
+	format  Format
+	buffer  []byte
+	huffman huffman
 }
 
 // NewWriter returns a writer of packets of one format.
@@ -21,6 +22,7 @@ func NewWriter(out io.Writer, f Format) *Writer {
 
 // Write writes one packet and returns its length in bytes. An *Error means that nothing was written.
 func (w *Writer) Write(p Packet) (int, error) {
+	p = w.huffman.compress(p)
 	buffer, err := w.format.appendHead(w.buffer[:0], p)
 	w.buffer = buffer
 	if err != nil {

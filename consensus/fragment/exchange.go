@@ -9,16 +9,23 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// An ask has, for each group, its scale and then askBytes unless the scale is zero. An answer has one of these tags
-// for each group, and then the bytes that the tag names.
+// An ask has, for each group, its scale and then askBytes or narrowAskBytes unless the scale is zero. An answer has one
+// of these tags for each group, and then the bytes that the tag names.
 const (
 	tagSample = iota // the group did not decode: samples values in float32
 	tagEqual         // all differences are zero: nothing
 	tagDiff          // vec.LatticeBytes of differences
 
-	askBytes = 4 + vec.LatticeBytes // checksum and codes
-	samples  = 8
+	askBytes       = 4 + vec.LatticeBytes // checksum and codes
+	narrowAskBytes = 4 + vec.NarrowBytes
+	samples        = 8
 )
+
+// lastAsk is how a fragment was last encoded.
+type lastAsk struct {
+	class  int
+	narrow bool
+}
 
 // record is one group of a message.
 type record struct {
@@ -29,24 +36,34 @@ type record struct {
 	squares float64 // sum of the squared differences; an estimate with tagSample
 }
 
-// split divides data into one record per group, and reports whether the length is right. size returns the length of
-// the body that follows a first byte, or -1.
-func (s *runner) split(data []byte, groups int, size func(first byte) int) bool {
+// bodySizes gives the length of the body that follows each first byte of a record, or -1.
+type bodySizes [256]int16
+
+func sizesOf(others int16, first ...int16) *bodySizes {
+	sizes := bodySizes(slices.Repeat([]int16{others}, len(bodySizes{})))
+	copy(sizes[:], first)
+	return &sizes
+}
+
+var (
+	askSizes    = map[bool]*bodySizes{false: sizesOf(askBytes, 0), true: sizesOf(narrowAskBytes, 0)} // by Task.Compact
+	answerSizes = sizesOf(-1, 4*samples, 0, vec.LatticeBytes)
+)
+
+// split divides data into one record per group, and reports whether the length is right.
+func (s *runner) split(data []byte, groups int, sizes *bodySizes) bool {
 	s.records = slices.Grow(s.records[:0], groups)
 	for len(data) > 0 && len(s.records) < groups {
-		n := size(data[0])
+		n := int(sizes[data[0]])
 		if n < 0 || n >= len(data) {
 			return false
 		}
-		s.records, data = append(s.records, record{tag: data[0], body: data[1 : 1+n]}), data[1+n:]
+		// The inner loop's addresses do not depend on the data, so the processor overlaps its cache misses.
+		for n < len(data) && len(s.records) < groups && int(sizes[data[0]]) == n {
+			s.records, data = append(s.records, record{tag: data[0], body: data[1 : 1+n]}), data[1+n:]
+		}
 	}
 	return len(data) == 0 && len(s.records) == groups
-}
-
-func askSize(first byte) int { return min(int(first), 1) * askBytes }
-
-func answerSize(tag byte) int {
-	return [...]int{tagSample: 4 * samples, tagEqual: 0, tagDiff: vec.LatticeBytes, -1}[min(tag, tagDiff+1)]
 }
 
 func nibbles(b []byte) *[vec.LatticeBytes]byte { return (*[vec.LatticeBytes]byte)(b) }
@@ -59,23 +76,26 @@ func sampleAt(x []float32, g, i int) int {
 }
 
 func (s *runner) encode(t protocol.Task, x []float32) protocol.Outcome {
-	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAsk, t.Index)), float32(0)
+	data, peak := s.buffer(), float32(0)
 	scales := s.scalesOf(t.Class, t.Index)
-	s.classes[t.Index] = t.Class
+	s.asks[t.Index] = lastAsk{t.Class, t.Compact}
 	for g := range scales {
-		body := data[len(data)+1 : len(data)+1+askBytes]
-		group, c := s.group(x, g), scales[g]
-		stats := s.lattice.Encode(nibbles(body[4:]), group, 1/c.step())
+		group, c := s.group(x, g), scales[g].forAsk(t.Compact)
+		stats := s.lattice.Encode(&s.codes, group, 1/c.step())
 		if c != 0 && !c.holds(stats.Peak) {
-			c = scaleFor(2 * stats.Peak / vec.LatticeRange)
-			stats = s.lattice.Encode(nibbles(body[4:]), group, 1/c.step())
+			scales[g] = scaleFor(2 * stats.Peak / vec.LatticeRange)
+			c = scales[g].forAsk(t.Compact)
+			stats = s.lattice.Encode(&s.codes, group, 1/c.step())
 		}
-		if !c.holds(stats.Peak) {
-			c = 0
+		switch peak = max(peak, stats.Peak); {
+		case c == 0 || !c.holds(stats.Peak):
+			scales[g], data = 0, append(data, 0)
+		case t.Compact:
+			data = binary.LittleEndian.AppendUint32(append(data, byte(c)), stats.Sum)[:len(data)+1+narrowAskBytes]
+			s.lattice.Narrow((*[vec.NarrowBytes]byte)(data[len(data)-vec.NarrowBytes:]), &s.codes)
+		default:
+			data = append(binary.LittleEndian.AppendUint32(append(data, byte(c)), stats.Sum), s.codes[:]...)
 		}
-		binary.LittleEndian.PutUint32(body, stats.Sum)
-		scales[g], peak = c, max(peak, stats.Peak)
-		data = append(data, byte(c))[:len(data)+1+askSize(byte(c))]
 	}
 	out := s.check(t.Index, x, peak)
 	if out.Fault == 0 {
@@ -88,10 +108,10 @@ func (s *runner) encode(t protocol.Task, x []float32) protocol.Outcome {
 const undecodedSquares = 9 * vec.LatticeValues
 
 func (s *runner) answer(t protocol.Task, x []float32) protocol.Outcome {
-	if !s.split(t.Data, groupsIn(len(x)), askSize) {
+	if !s.split(t.Data, groupsIn(len(x)), askSizes[t.Compact]) {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
-	data, peak := make([]byte, 0, s.layout.MaxData(protocol.FragmentAnswer, t.Index)), float32(0)
+	data, peak := s.buffer(), float32(0)
 	s.measureProgress(t, x)
 	if t.Gain > 1 && !s.baselines[t.Index].set() { // progress that is not enlarged holds the faster peer back
 		t.Share = 1 - (1-t.Share)/t.Gain
@@ -99,7 +119,7 @@ func (s *runner) answer(t protocol.Task, x []float32) protocol.Outcome {
 	for g := range s.records {
 		r := &s.records[g]
 		peak = max(peak, s.compare(x, g, max(t.Gain, 1), data[len(data)+1:len(data)+1+vec.LatticeBytes]))
-		data = append(data, r.tag)[:len(data)+1+answerSize(r.tag)]
+		data = append(data, r.tag)[:len(data)+1+int(answerSizes[r.tag])]
 	}
 	if out := s.check(t.Index, x, peak); out.Fault != 0 {
 		return out
@@ -130,8 +150,10 @@ func (s *runner) compare(x []float32, g int, gain float32, body []byte) float32 
 	if r.scale == 0 {
 		stats.Peak = vec.Peak(group[:])
 	} else {
-		stats = s.lattice.Diff(nibbles(body), nibbles(ask[4:]), group, 1/r.scale.step())
-		if r.scale.holds(stats.Peak) && stats.Sum == binary.LittleEndian.Uint32(ask) {
+		inverse := 1 / r.scale.step()
+		codes, complete := s.codesOf(ask[4:], group, inverse)
+		stats = s.lattice.Diff(nibbles(body), codes, group, inverse)
+		if complete && r.scale.holds(stats.Peak) && stats.Sum == binary.LittleEndian.Uint32(ask) {
 			r.tag = tagEqual + byte(min(stats.Largest, 1))
 		} else {
 			stats.Squares = undecodedSquares
@@ -146,6 +168,14 @@ func (s *runner) compare(x []float32, g int, gain float32, body []byte) float32 
 	return stats.Peak
 }
 
+// codesOf returns the 4-bit codes of a group of an ask, and reports whether they could be restored.
+func (s *runner) codesOf(sent []byte, y *[vec.LatticeValues]float32, inverse float32) (*[vec.LatticeBytes]byte, bool) {
+	if len(sent) == vec.LatticeBytes {
+		return nibbles(sent), true
+	}
+	return &s.codes, s.lattice.Widen(&s.codes, (*[vec.NarrowBytes]byte)(sent), y, inverse)
+}
+
 func (r *record) measure(stats vec.LatticeStats) {
 	step := float64(r.scale.step())
 	r.largest, r.squares = stats.Largest, float64(stats.Squares)*step*step
@@ -155,13 +185,14 @@ func (r *record) measure(stats vec.LatticeStats) {
 const trustedLimits = 4
 
 func (s *runner) apply(t protocol.Task, x []float32) protocol.Outcome {
-	scales := s.scalesOf(s.classes[t.Index], t.Index)
-	if !s.split(t.Data, len(scales), answerSize) {
+	ask := s.asks[t.Index]
+	scales := s.scalesOf(ask.class, t.Index)
+	if !s.split(t.Data, len(scales), answerSizes) {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
 	for g := range s.records {
 		r := &s.records[g]
-		r.scale = scales[g]
+		r.scale = scales[g].forAsk(ask.narrow)
 		switch {
 		case r.tag == tagSample && peakOf(r.body) <= math.MaxFloat32:
 			for i := range samples {

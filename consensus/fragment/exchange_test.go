@@ -15,10 +15,11 @@ type peer struct {
 	t      testing.TB
 	x      []float32
 	stores [2]*Store
+	narrow bool // its asks
 }
 
 func newPeer(t testing.TB, x []float32) *peer {
-	return &peer{t, x, [2]*Store{NewStore(len(x)), NewStore(len(x))}}
+	return &peer{t: t, x: x, stores: [2]*Store{NewStore(len(x)), NewStore(len(x))}}
 }
 
 type copying struct {
@@ -58,7 +59,7 @@ func moveTask(op protocol.Op, index int, data []byte, share float32) protocol.Ta
 }
 
 func (p *peer) ask(index int) []byte {
-	return p.run(protocol.Task{Op: protocol.OpEncode, Index: index}).Data
+	return p.run(protocol.Task{Op: protocol.OpEncode, Index: index, Compact: p.narrow}).Data
 }
 
 // exchange lets p ask q about every fragment.
@@ -66,7 +67,7 @@ func (p *peer) exchange(q *peer, share, gain float32) {
 	p.t.Helper()
 	for i := range NewLayout(len(p.x)).Count {
 		task := moveTask(protocol.OpAnswer, i, p.ask(i), 1-share)
-		task.Gain = gain
+		task.Gain, task.Compact = gain, p.narrow
 		answer := q.run(task)
 		if out := p.run(moveTask(protocol.OpApply, i, answer.Data, answer.Rest)); out.Fault != 0 {
 			p.t.Fatalf("fragment %d: fault %d between honest peers", i, out.Fault)
@@ -100,6 +101,7 @@ func TestExchangeKeepsTheMeanAndWidensNoDifference(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		size, share := math.Pow(10, 10*r.Float64()-6), r.Float32()
 		a, b := pair(t, 1+r.IntN(3000), size, 0)
+		a.narrow = seed%2 == 1
 		for round := range 6 {
 			b.x = perturbed(r, b.x, size*math.Pow(10, -2-5*r.Float64()))
 			x, y := slices.Clone(a.x), slices.Clone(b.x)
@@ -126,6 +128,27 @@ func TestPeersConvergeInFewExchanges(t *testing.T) {
 		if left := distance(a.x, b.x) / before; left > 0.08 {
 			t.Errorf("%+v: %.3f of the distance is left", c, left)
 		}
+	}
+}
+
+func TestNarrowAsksConvergeToo(t *testing.T) {
+	a, b := pair(t, 5000, 0.02, 1e-4)
+	a.narrow = true
+	before := distance(a.x, b.x)
+	for range 9 {
+		a.exchange(b, 0.5, 0)
+	}
+	if left := distance(a.x, b.x) / before; left > 0.08 {
+		t.Errorf("%.3f of the distance is left", left)
+	}
+}
+
+func TestNarrowAsksThatGetNoAnswerLeaveTheScales(t *testing.T) {
+	a, b := pair(t, 256, 1, 1e-3)
+	a.exchange(b, 0.5, 0)
+	a.narrow = true
+	if first := a.ask(0); len(first) != 1+narrowAskBytes || !slices.Equal(a.ask(0), first) {
+		t.Errorf("the ask of %d bytes changes when it is repeated", len(first))
 	}
 }
 

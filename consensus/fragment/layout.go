@@ -1,8 +1,9 @@
 // Package fragment reads and changes parameters for recipe trickle, one fragment at a time. The state machine decides
 // what to do and never sees a parameter. A [Store] carries out its tasks on [Parameters] that live elsewhere, and
-// keeps three bytes for every 256 of them. A slow peer also keeps an eighth of a model; see baseline.go.
+// keeps three bytes for every 256 of them. It keeps up to an eighth of a model for moves that wait for the end of a
+// block, and a slow peer keeps as much to measure its progress; see baseline.go.
 //
-// docs/PROTOCOL.md has the formats of an ask, an answer and a part.
+// docs/PROTOCOL.md has the formats of an ask, an answer, a part and a patch.
 package fragment
 
 import (
@@ -52,9 +53,20 @@ func (l Layout) MaxData(kind protocol.FragmentKind, index int) int {
 		return groupsIn(hi-lo) * (1 + vec.LatticeBytes)
 	case protocol.FragmentPart:
 		return 4 * (hi - lo)
+	case protocol.FragmentMissing:
+		return divideUp(groupsIn(hi-lo), 8)
 	default:
 		return 0
 	}
+}
+
+// MaxLength is MaxData for the kind, the index and the encoding of f.
+func (l Layout) MaxLength(f protocol.Fragment) int {
+	n := l.MaxData(f.Kind, f.Index)
+	if f.Compact && f.Kind == protocol.FragmentPart {
+		return groupsIn(n/4) * (1 + exactBytes)
+	}
+	return n
 }
 
 // groupsIn counts groups: runs of vec.LatticeValues values that share a scale.

@@ -24,6 +24,8 @@ const (
 	shrink = 0.5
 	// grow is the least factor on the step of a group that did not decode, whose sample may miss the cause.
 	grow = 2
+	// narrowScales is the number of scales by which narrow codes are coarser, because they reach 5 steps instead of 7.
+	narrowScales = 2
 )
 
 func (s scale) step() float32 { return math.Float32frombits((uint32(s) + scaleBias) << scaleShift) }
@@ -32,6 +34,14 @@ func (s scale) step() float32 { return math.Float32frombits((uint32(s) + scaleBi
 func scaleFor(step float32) scale {
 	rounded := (int64(math.Float32bits(step)) + 1<<scaleShift - 1) >> scaleShift
 	return scale(min(max(rounded-scaleBias, 1), math.MaxUint8))
+}
+
+// forAsk returns the scale of the codes that are sent.
+func (s scale) forAsk(narrow bool) scale {
+	if !narrow || s == 0 {
+		return s
+	}
+	return min(s, math.MaxUint8-narrowScales) + narrowScales
 }
 
 // holds reports whether values up to peak are within the range of the code.

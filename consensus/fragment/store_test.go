@@ -35,17 +35,23 @@ func validTasks(t testing.TB) (*peer, []protocol.Task) {
 	a, b := pair(t, 2100, 1, 0.01)
 	a.exchange(b, 0.5, 0)
 	b.exchange(a, 0.5, 0)
+	b.narrow = true
+	narrow := moveTask(protocol.OpAnswer, 0, b.ask(0), 0.5)
+	narrow.Compact, b.narrow = true, false
 	return a, []protocol.Task{
+		narrow,
 		moveTask(protocol.OpApply, 0, b.run(moveTask(protocol.OpAnswer, 0, a.ask(0), 0)).Data, 0.5),
 		moveTask(protocol.OpAnswer, 0, b.ask(0), 0.5),
 		{Op: protocol.OpWrite, Data: b.run(protocol.Task{Op: protocol.OpRead}).Data},
+		{Op: protocol.OpWrite, Data: b.rounded().patch(0, nil), Compact: true},
+		{Op: protocol.OpRead, Data: []byte{1}, Compact: true},
 	}
 }
 
 func TestOnlyTheExactLengthIsAccepted(t *testing.T) {
 	p, tasks := validTasks(t)
 	for _, task := range tasks {
-		valid, twice := len(task.Data), bytes.Repeat(task.Data, 2)
+		valid, twice := len(task.Data), bytes.Repeat(task.Data, 201)
 		for n := range valid + 200 {
 			task.Data = twice[:n]
 			if out := p.run(task); (out.Fault == protocol.FaultMalformed) != (n != valid) {

@@ -1,7 +1,6 @@
 package fragment
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -16,11 +15,27 @@ type runner struct {
 	lattice  vec.Lattice
 	padded   [vec.LatticeValues]float32 // the last group of the model, if it is short
 	scratch  [vec.LatticeValues]float32
+	codes    [vec.LatticeBytes]byte
 	records  []record
 	progress []progress
 }
 
+// run carries out a task. During a block the trainer may change x at any time, and may hold other values in it for a
+// while. That does not affect the mean that an exchange keeps, but it rules out a baseline and a report of divergence.
 func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
+	if !s.overlaps {
+		return s.dispatch(t, x)
+	}
+	if t.Op == protocol.OpEncode || (t.Op == protocol.OpAnswer || t.Op == protocol.OpApply) && t.Gain <= 1 &&
+		s.baselines[t.Index].groups == nil {
+		if out := s.dispatch(t, x); out.Fault == 0 {
+			return out
+		}
+	}
+	return protocol.Outcome{Fault: protocol.FaultBusy}
+}
+
+func (s *runner) dispatch(t protocol.Task, x []float32) protocol.Outcome {
 	switch t.Op {
 	case protocol.OpEncode:
 		return s.encode(t, x)
@@ -29,7 +44,11 @@ func (s *runner) run(t protocol.Task, x []float32) protocol.Outcome {
 	case protocol.OpApply:
 		return s.apply(t, x)
 	case protocol.OpRead:
-		return s.read(t.Index, x)
+		return s.read(t, x)
+	case protocol.OpMove:
+		return s.moves[t.Index].apply(s, x)
+	case protocol.OpRound:
+		return s.round(t, x)
 	case protocol.OpWrite:
 		return s.write(t, x)
 	case protocol.OpCheck:
@@ -59,36 +78,6 @@ func (s *Store) check(index int, x []float32, peak float32) protocol.Outcome {
 	return protocol.Outcome{Fault: protocol.FaultDiverged, At: lo + max(at, 0)} // with a gain, peak is not in x
 }
 
-func (s *runner) read(index int, x []float32) protocol.Outcome {
-	out := s.check(index, x, vec.Peak(x))
-	if out.Fault == 0 {
-		out.Data = make([]byte, 4*len(x))
-		for i, v := range x {
-			binary.LittleEndian.PutUint32(out.Data[4*i:], math.Float32bits(v))
-		}
-	}
-	return out
-}
-
-func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
-	peak := peakOf(t.Data)
-	switch {
-	case len(t.Data) != 4*len(x) || !(peak <= math.MaxFloat32):
-		return protocol.Outcome{Fault: protocol.FaultMalformed}
-	case t.Limit > 0 && float64(peak) > t.Limit && float64(peak) > t.Limit*float64(vec.Peak(x)):
-		return protocol.Outcome{Fault: protocol.FaultExploded}
-	}
-	for i := range x {
-		x[i] = floatAt(t.Data, i)
-	}
-	s.peaks[t.Index] = max(peak, 1)
-	s.baselines[t.Index] = baseline{}
-	for class := range s.scales {
-		clear(s.scalesOf(class, t.Index))
-	}
-	return protocol.Outcome{Share: 1}
-}
-
 func (s *Store) scalesOf(class, index int) []scale {
 	lo, hi := s.layout.Range(index)
 	return s.scales[class][groupsIn(lo):groupsIn(hi)]
@@ -111,17 +100,4 @@ func Hash(x []float32) uint64 {
 		sum = (sum ^ uint64(math.Float32bits(v))) * 1099511628211
 	}
 	return sum
-}
-
-func floatAt(data []byte, i int) float32 {
-	return math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
-}
-
-// peakOf is vec.Peak for encoded values.
-func peakOf(data []byte) float32 {
-	peak := uint32(0)
-	for ; len(data) >= 4; data = data[4:] {
-		peak = max(peak, binary.LittleEndian.Uint32(data)&math.MaxInt32)
-	}
-	return math.Float32frombits(peak)
 }

@@ -118,7 +118,8 @@ func (f *fragmentEnding) begin(m *Machine, e *ending) {
 	if !e.average {
 		return
 	}
-	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts()})
+	agrees := e.together && m.config.Options.Robust == ""
+	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts(), Agrees: agrees})
 	neighbours := len(m.neighbours.progress)
 	if f.averages = m.recipe.Finishing() && neighbours > 0; f.averages {
 		m.emit(consensus.Averaging{Neighbours: neighbours})

@@ -75,12 +75,13 @@ type Trained struct {
 	Similarity float64
 }
 
-// Device corrects the duration of a block on an accelerator. A trainer reports a step when it has launched the kernels,
-// and waits for them only in the next turn that reads parameters.
+// Device describes where a trainer computes, and corrects the duration of a block on an accelerator. A trainer there
+// reports a step when it has launched the kernels, and waits for them only in the next turn that reads parameters.
 type Device struct {
 	Asynchronous bool     // the trainer is such a one
 	Queued       Duration // estimates the part of this block's work that a later turn waits for
 	Waited       Duration // for the work of earlier blocks, since the previous one ended
+	Readable     bool     // the driver can read the trainer's parameters during a block; see Access.Overlaps
 }
 
 // Sent reports that an estimate has left the uplink. Over libp2p, the neighbour has acknowledged it.

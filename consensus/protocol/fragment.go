@@ -1,5 +1,7 @@
 package protocol
 
+import "github.com/starling-ml/starling/vec"
+
 // Fragment is a message of recipe trickle. An exchange of one fragment is an offer, an accept, an ask and an answer.
 // A joining peer sends a fetch and receives a part.
 //
@@ -21,7 +23,11 @@ type Fragment struct {
 	Behind bool    // ask: the sender's fragment has missed much of the run's progress
 	Share  float32 // fraction of the difference by which the asking peer moves: proposed in an ask, final in an answer
 	Gain   float32 // ask: factor on the receiver's own progress, at least 1; 0: the receiver is not slower
-	Data   []byte  // ask, answer and part; see package fragment
+	Data   []byte  // see package fragment
+
+	// Compact in a status says that the sender accepts compact asks and answers. A compact ask has narrow codes. The link
+	// compresses a compact answer, and delivers it without this flag. A compact part is a patch.
+	Compact bool
 }
 
 // FragmentKind is the type of a Fragment message. Its values are part of the wire format.
@@ -38,10 +44,11 @@ const (
 	FragmentAsk                             // a fragment in 4 bits a value
 	FragmentAnswer                          // the difference in 4 bits a value
 	FragmentPart                            // a fragment in float32
+	FragmentMissing                         // requests the groups of a patch that did not decode
 )
 
 // HasData reports whether messages of this kind carry Data.
-func (k FragmentKind) HasData() bool { return k >= FragmentAsk && k <= FragmentPart }
+func (k FragmentKind) HasData() bool { return k >= FragmentAsk && k <= FragmentMissing }
 
 // Phase says what the sender of a Fragment does. Its values are part of the wire format.
 type Phase uint8
@@ -56,11 +63,14 @@ const (
 // MaxFragments bounds the fragments of a model, and so the messages of each kind that are outstanding on a link.
 const MaxFragments = 256
 
-// Access is an effect that requests work on the parameters. No block is in flight until the driver has run the tasks
-// with a fragment.Store and has answered with Accessed, then MixTook.
+// Access is an effect that requests work on the parameters. The driver runs the tasks with a fragment.Store and answers
+// with Accessed. It passes MixTook after the Mixed that follows. At most one Access is outstanding.
 type Access struct {
 	Number uint64
 	Tasks  []Task
+	// Overlaps says that a block is in flight, which happens only after Device.Readable. The tasks then only read: each
+	// leaves its move to an OpMove. Otherwise no block begins until the driver has answered.
+	Overlaps bool
 
 	Anchoring Anchoring // as in Train
 }
@@ -77,6 +87,10 @@ type Task struct {
 	// magnitude exceeds that multiple of the local one.
 	Limit  float64
 	Robust bool // a difference beyond Limit counts the less the longer it is
+
+	// Compact selects narrow codes for OpEncode and OpAnswer, and patches for OpRead and OpWrite.
+	Compact bool
+	Within  []vec.Range // OpRound: the parameters that may change
 }
 
 // ScaleClasses is the number of values of Task.Class.
@@ -90,10 +104,12 @@ const (
 	OpEncode Op = iota + 1 // returns the data of an ask
 	OpAnswer               // takes the data of an ask, moves the fragment, and returns the data of an answer
 	OpApply                // takes the data of an answer and moves the fragment
-	OpRead                 // returns the data of a part
-	OpWrite                // takes the data of a part and overwrites the fragment
+	OpRead                 // returns the data of a part; for a patch, takes the data of FragmentMissing, if any
+	OpWrite                // takes the data of a part and overwrites the fragment; may return that of FragmentMissing
 	OpCheck                // only checks the fragment for divergence
 	OpHash                 // returns a checksum of the fragment
+	OpMove                 // moves the fragment as its task in an Access with Overlaps has determined
+	OpRound                // rounds the fragment to the steps of its codes, so that a patch can carry it
 )
 
 // Accessed is the event that answers Access, with one outcome per task.
@@ -123,6 +139,7 @@ const (
 	FaultMalformed Fault = iota + 1 // the data have the wrong length or a value that is not finite
 	FaultExploded                   // the neighbour's values are far larger than the local ones
 	FaultDiverged                   // a local value is not finite or has grown out of bounds
+	FaultBusy                       // the task cannot run during a block
 )
 
 // Refetch is the event that the trainer has lost its parameters. It abandons the Train or Access in flight. The
@@ -135,6 +152,8 @@ type Refetch struct{}
 type Finish struct {
 	// Drifts tells a machine of recipe trickle that the peers' updates mostly cancel. Package lifecycle sets it.
 	Drifts bool
+	// Agrees tells it that the peers go on to agree on one model, so a brief average suffices. Package lifecycle sets it.
+	Agrees bool
 }
 
 // Fetched observes the progress of a joining peer, which has Done of Of fragments.
@@ -156,12 +175,13 @@ func (f Fragment) String() string {
 	return newLine("fragment").int("kind", int64(f.Kind)).uint("seq", f.Seq).uint("id", f.ID).
 		int("index", int64(f.Index)).int("phase", int64(f.Phase)).uint("round", f.Round).uint("steps", f.Steps).
 		int("step-time", int64(f.StepTime)).float32("loss", f.Loss).flag("behind", f.Behind).
-		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).String()
+		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).flag("compact", f.Compact).String()
 }
 
 // String returns the canonical line.
 func (a Access) String() string {
-	return newLine("access").uint("number", a.Number).int("tasks", int64(len(a.Tasks))).String()
+	return newLine("access").uint("number", a.Number).int("tasks", int64(len(a.Tasks))).
+		flag("overlaps", a.Overlaps).String()
 }
 
 // String returns a line that omits the outcomes and cannot be parsed.
@@ -181,6 +201,6 @@ func (f *fields) fragment(round uint64) Fragment {
 		Kind: FragmentKind(f.uint("kind")), Seq: f.uint("seq"), ID: f.uint("id"), Index: int(f.int("index")),
 		Phase: Phase(f.uint("phase")), Round: round, Steps: f.uint("steps"), StepTime: Duration(f.int("step-time")),
 		Loss: f.float32("loss"), Behind: f.flag("behind"), Share: f.float32("share"), Gain: f.float32("gain"),
-		Data: f.bytes("data"),
+		Data: f.bytes("data"), Compact: f.flag("compact"),
 	}
 }

@@ -235,6 +235,7 @@ func (f *fields) bytes(key string) []byte {
 
 func (f *fields) device() Device {
 	return Device{
+		Readable:     f.flag("readable"),
 		Asynchronous: f.flag("asynchronous"), Queued: Duration(f.int("queued")), Waited: Duration(f.int("waited")),
 	}
 }

@@ -128,7 +128,7 @@ func (e Trained) String() string {
 	return newLine("trained").uint("block", e.Block).int("steps", int64(e.Steps)).
 		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).
 		flag("asynchronous", e.Device.Asynchronous).int("queued", int64(e.Device.Queued)).
-		int("waited", int64(e.Device.Waited)).vector("params", e.Params).String()
+		int("waited", int64(e.Device.Waited)).flag("readable", e.Device.Readable).vector("params", e.Params).String()
 }
 
 func (e Sent) String() string { return newLine("sent").peer("to", e.To).uint("seq", e.Seq).String() }

@@ -4,7 +4,7 @@ var consensusRules = map[string]importRule{
 	"consensus": {
 		may: []string{
 			"consensus/protocol", "consensus/recipe", "consensus/shard", "consensus/internal/engine", "topology",
-			"consensus/internal/exchange",
+			"consensus/internal/exchange", "consensus/fragment",
 		},
 		why:  "the core is a function of state, time and event, shared by the simulator and the node",
 		pure: true,

@@ -87,8 +87,9 @@ var baseRules = map[string]importRule{
 		why:    "the generator of the kernels is a separate module",
 	},
 	"wire": {
-		may: []string{"consensus", "consensus/fragment", "consensus/protocol", "vec"},
-		why: "bytes are decoded without a network, so that they can be fuzzed",
+		may:    []string{"consensus", "consensus/fragment", "consensus/protocol", "vec"},
+		others: []string{"github.com/klauspost/compress/huff0"},
+		why:    "bytes are decoded without a network, so that they can be fuzzed",
 	},
 	"observe": {
 		may:    []string{"consensus", "internal/charset", "internal/disk", "internal/logname"},

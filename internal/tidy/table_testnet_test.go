@@ -34,7 +34,7 @@ var testnetRules = map[string]importRule{
 	"testnet/rundir": {
 		may: []string{
 			"testnet/manifest", "testnet/plan", "testnet/results", "testnet/internal/naming", "consensus", "topology",
-			"observe", "internal/build", "internal/disk", "internal/hint", "internal/settings",
+			"observe", "internal/build", "internal/disk", "internal/hint", "internal/settings", "wire",
 		},
 		why: "every runtime writes the same folder layout",
 	},

@@ -172,7 +172,7 @@ type Checkpoint struct {
 	// Dir is the directory for checkpoints. An empty value disables them.
 	Dir settings.Path `yaml:"dir,omitempty"`
 	// Every is the minimum interval between checkpoints. A large model is saved less often if checkpoints would
-	// pause training for more than 1 % of the time.
+	// pause training for more than 0.5 % of the time.
 	Every settings.Duration `yaml:"every,omitempty"`
 	// Keep is the number of recent checkpoints to keep, in addition to the one with the lowest loss. With 1, a damaged
 	// checkpoint may leave nothing to resume from.

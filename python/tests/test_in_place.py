@@ -97,6 +97,31 @@ def test_spans_pass_through_the_slot(library: str, order: str, parameters: str, 
     assert not mesh.stopped, "samplers would be empty after close"
 
 
+@pytest.mark.parametrize("file", ["fits", "small", "missing", "fails"])
+def test_a_large_state_goes_to_the_file_of_the_agent(file, tmp_path):
+    path, states = pathlib.Path("/dev/full") if file == "fails" else tmp_path / "state", []
+    if file in ("fits", "small"):
+        path.write_bytes(bytes(8 << 20))
+
+    def talk(a):
+        a.welcome(in_place=True)
+        a.turn()
+        a.expect("step")
+        for request in {}, {"path": str(path), "bytes": (2 if file == "small" else 8) << 20}:
+            a.link.send("save", **request)
+            body, blob = a.expect("state")
+            assert ("bytes" in body) == (file == "fits" and bool(request))
+            states.append(blob or path.read_bytes()[: body["bytes"]])
+        a.go("go", 1)
+        a.turn("stop", 1)
+
+    with agent(tmp_path, talk) as at, starling.session(torch.nn.Linear(2, 2), socket=at) as mesh:
+        mesh.state.add(large=torch.nn.Linear(1024, 1024))
+        mesh.step()
+    assert len(states[0]) > 4 << 20
+    assert states[1] == states[0]
+
+
 def test_the_mapping_is_the_only_copy(tmp_path: pathlib.Path) -> None:
     def talk(a: Agent) -> None:
         a.welcome(in_place=True)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet/plan"
+	"github.com/starling-ml/starling/wire"
 )
 
 // Recorder writes the logs of a simulated run: the journal, and peers/NAME/events.jsonl for each peer. If the plan
@@ -119,7 +120,7 @@ func (l *eventLog) countTraffic(ev consensus.Event, effects []consensus.Effect, 
 		l.meter.Traffic(l.sent, l.received)
 	case consensus.Received:
 		if f, ok := e.Message.(consensus.Fragment); ok {
-			frame = len(f.Data)
+			frame = dataSize(f)
 		}
 		if _, bulk := consensus.Bulk(e.Message); bulk {
 			l.received += uint64(frame)
@@ -127,10 +128,16 @@ func (l *eventLog) countTraffic(ev consensus.Event, effects []consensus.Effect, 
 		}
 	}
 	for _, effect := range effects {
-		if p, ok := effect.(consensus.Published); ok && p.Bytes > 0 {
-			l.sent, l.fragments = l.sent+uint64(p.Bytes), true
+		send, _ := effect.(consensus.Send)
+		if f, ok := send.Message.(consensus.Fragment); ok {
+			l.sent, l.fragments = l.sent+uint64(dataSize(f)), true
 		}
 	}
+}
+
+// dataSize returns the length of the data of f on a link.
+func dataSize(f consensus.Fragment) int {
+	return wire.SentSize(f) - wire.BulkSize(consensus.Fragment{})
 }
 
 // flush writes the buffered events. The buffer keeps an error, and close returns it.

@@ -12,11 +12,17 @@ var produces = map[protocol.Op]protocol.FragmentKind{
 	protocol.OpRead: protocol.FragmentPart,
 }
 
+// compactShare gives the usual size of compact data on a link, relative to other data.
+var compactShare = map[protocol.Op]float64{protocol.OpEncode: 0.79, protocol.OpAnswer: 0.39, protocol.OpRead: 0.13}
+
 // access answers an Access under Config.DryParams as a store would if every group of values decoded.
 func (n *Network) access(p *peer, a consensus.Access) {
 	layout, done := fragment.NewLayout(n.config.DryParams), consensus.Accessed{Number: a.Number}
 	for _, t := range a.Tasks {
 		size := layout.MaxData(produces[t.Op], t.Index)
+		if share, ok := compactShare[t.Op]; ok && t.Compact {
+			size = int(share * float64(size))
+		}
 		if size > len(n.zeros) {
 			n.zeros = make([]byte, size)
 		}

@@ -150,8 +150,10 @@ func (n *Network) transmitTime(rate float64, s consensus.Send) consensus.Duratio
 
 // size returns the wire size of an estimate in bytes. Config.FrameBytes is the size with dense parameters only.
 func (n *Network) size(s consensus.Send) int {
-	if f, ok := s.Message.(consensus.Fragment); ok {
+	if f, ok := s.Message.(consensus.Fragment); ok && n.config.DryParams > 0 { // see access
 		return wire.BulkSize(f)
+	} else if ok {
+		return wire.SentSize(f)
 	}
 	e := s.Message.(consensus.Estimate)
 	if n.config.MessageSize != nil {

@@ -81,3 +81,28 @@ func TestABatchChangesWhatSingleCallsWould(t *testing.T) {
 		}
 	})
 }
+
+func TestRangesOfOneSlotCanBeOpenTogether(t *testing.T) {
+	model := []tensor.Spec{{Name: "w", Shape: []int{30}, Type: tensor.F32}}
+	p := connect(t, Message{Parameters: Copied, Tensors: model, InPlace: true})
+	p.beginTurn(t)
+	check(t, p.Batch([]vec.Range{{Lo: 20, Hi: 30}, {Hi: 10}}, func() error {
+		last, err := p.Open(20, 30)
+		if err != nil || !p.Resident(20, 30) || !p.Resident(0, 10) || p.Resident(10, 20) {
+			t.Fatalf("the wrong ranges are resident; error %v", err)
+		}
+		first, err := p.Open(0, 10)
+		check(t, err)
+		first[0], last[9] = 1, 2
+		check(t, p.Commit(20, last))
+		return p.Commit(0, first)
+	}))
+	if p.Resident(0, 10) {
+		t.Error("a range is resident after its batch")
+	}
+	got, err := p.Params()
+	check(t, err)
+	if p.endTurn(t); got[0] != 1 || got[29] != 2 {
+		t.Errorf("the client has %v", got)
+	}
+}

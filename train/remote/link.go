@@ -181,9 +181,9 @@ func (l *link) revokeCredit() {
 }
 
 // next waits for the agent's turn, and returns what the trainer has done since the previous one.
-func (l *link) next() (Message, Step, error) {
+func (l *link) next(work <-chan func()) (Message, Step, error) {
 	l.revokeCredit()
-	m, open := <-l.messages
+	m, open := l.await(work)
 	switch {
 	case !open:
 		return m, Step{}, l.err
@@ -199,6 +199,18 @@ func (l *link) next() (Message, Step, error) {
 	done.add(l.late.takeLoss())
 	done.add(m.step())
 	return m, done, nil
+}
+
+// await returns the next message, and meanwhile calls the functions that work delivers.
+func (l *link) await(work <-chan func()) (m Message, open bool) {
+	for {
+		select {
+		case m, open = <-l.messages:
+			return m, open
+		case do := <-work:
+			do()
+		}
+	}
 }
 
 // leave ends the link after a bye message, and returns the corresponding *Bye.

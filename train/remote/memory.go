@@ -42,6 +42,7 @@ func newMemory(folder string, size int64, closed <-chan struct{}) (*memory, erro
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%d bytes in %s: %w", size, folder, err), m.unlink())
 	}
+	populate(m.buffer)
 	return m, nil
 }
 

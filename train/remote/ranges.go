@@ -45,12 +45,15 @@ func (t *Trainer) Gather(dst []float32, ranges []vec.Range) ([]float32, error) {
 	return dst, nil
 }
 
-// Resident reports whether Open returns the parameters [lo, hi) in place. It implements fragment.Resident.
+// Resident reports whether Open would now return the parameters [lo, hi) in place. It implements fragment.Resident.
 func (t *Trainer) Resident(lo, hi int) bool { return t.resident(lo, hi) != nil }
 
 // resident returns the memory of the parameters [lo, hi), or nil if Open would copy them.
 func (t *Trainer) resident(lo, hi int) []float32 {
-	if t.slot != nil || lo < 0 || hi > t.layout.Params {
+	if t.slot != nil {
+		return t.window.InPlace(t.slot.packed, t.batch.held[vec.Range{Lo: lo, Hi: hi}])
+	}
+	if lo < 0 || hi > t.layout.Params {
 		return nil
 	}
 	return t.window.InPlace(t.memory.buffer, t.window.AppendSpans(nil, lo, hi))
@@ -61,6 +64,10 @@ func (t *Trainer) Commit(lo int, x []float32) error {
 	if hi := lo + len(x); t.opened != [2]int{lo, hi} {
 		if memory := t.resident(lo, hi); memory == nil || &memory[0] != &x[0] {
 			return fmt.Errorf("parameters [%d, %d) are not open: call Open first", lo, hi)
+		}
+		if t.slot != nil {
+			t.batch.changed[vec.Range{Lo: lo, Hi: hi}] = true
+			return nil
 		}
 		return t.store(t.window.AppendSpans(nil, lo, hi))
 	}

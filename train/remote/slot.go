@@ -19,7 +19,8 @@ type slot struct {
 	layout tensor.Layout
 	size   int64
 	shared []byte // nil: elements travel as blobs
-	packed []byte // the spans in use, which may be longer than size
+	packed []byte // the spans in use, in shared if they fit
+	large  []byte // for spans that do not
 }
 
 func newSlot(t *Trainer) *slot {
@@ -43,9 +44,17 @@ func (s *slot) place(spans []tensor.Span, end int64) int64 {
 // pack places spans and returns a buffer for them.
 func (s *slot) pack(spans []tensor.Span) []byte {
 	end := s.place(spans, 0)
-	s.packed = slices.Grow(s.packed[:0], int(end))[:end]
+	if end <= int64(len(s.shared)) {
+		s.packed = s.shared[:end]
+	} else {
+		s.large = slices.Grow(s.large[:0], int(end))[:end]
+		s.packed = s.large
+	}
 	return s.packed
 }
+
+// isShared reports whether data lie in the shared memory already.
+func (s *slot) isShared(data []byte) bool { return len(s.shared) > 0 && &data[0] == &s.shared[0] }
 
 // transfer calls move for every slotful of the packed buffer in which parts of spans lie, with those parts.
 func (s *slot) transfer(spans []tensor.Span, move func([]tensor.Span, []byte) error) error {
@@ -76,7 +85,9 @@ func (s *slot) read(spans []tensor.Span, data []byte) error {
 		return s.link.askInto(request, &sink{kind: "given", size: request.Bytes, w: bytes.NewBuffer(data[:0])})
 	}
 	err := s.link.askInto(request, &sink{kind: "given"})
-	copy(data, s.shared)
+	if !s.isShared(data) {
+		copy(data, s.shared)
+	}
 	return err
 }
 
@@ -85,6 +96,8 @@ func (s *slot) write(spans []tensor.Span, data []byte) error {
 	if s.shared == nil {
 		request.Blob = data
 	}
-	copy(s.shared, data)
+	if !s.isShared(data) {
+		copy(s.shared, data)
+	}
 	return s.link.askInto(request, &sink{kind: "taken"})
 }

@@ -12,15 +12,25 @@ import (
 // SaveState writes what State would return to w, with no size limit. An error of w leaves the trainer attached. After
 // a Bye that is Spooled, it writes the state of that Bye.
 func (t *Trainer) SaveState(w io.Writer) error {
+	_, err := t.SaveStateAt(w, "", 0)
+	return err
+}
+
+// SaveStateAt is SaveState, but the client may instead write up to room bytes to the start of the file at path, which
+// is faster. It returns their number, or 0 if the state has gone to w.
+func (t *Trainer) SaveStateAt(w io.Writer, path string, room int64) (inFile int64, err error) {
 	if t.link.spooled != nil {
 		_, err := io.Copy(w, io.NewSectionReader(t.link.spooled, 0, math.MaxInt64))
-		return err
+		return 0, err
 	}
 	to := &sink{kind: "state", size: anySize, w: w}
-	if err := t.link.askInto(Message{Kind: "save"}, to); err != nil {
-		return t.explain(err)
+	if err := t.link.askInto(Message{Kind: "save", Path: path, Bytes: room}, to); err != nil {
+		return 0, t.explain(err)
 	}
-	return to.err
+	if to.inFile < 0 || to.inFile > room {
+		return 0, t.link.end(refuse(CodeMessage, "state of %d bytes in a file for %d: send it as the blob", to.inFile, room))
+	}
+	return to.inFile, to.err
 }
 
 // RestoreState is Restore for the next size bytes of r. An error of r disconnects the trainer.
@@ -56,7 +66,10 @@ type sink struct {
 	size int64 // required length of the blob, or anySize
 	w    io.Writer
 	err  error
-	copy []string // of the message
+
+	// These are of the message.
+	copy   []string
+	inFile int64
 }
 
 const anySize = -1
@@ -97,7 +110,7 @@ func (l *link) read() (Message, error) {
 		if to.size != anySize && size != to.size {
 			return m, refuse(CodeMessage, "%s with a blob of %d bytes: send %d", m.Kind, size, to.size)
 		}
-		to.copy = m.Copy
+		to.copy, to.inFile = m.Copy, m.Bytes
 		return m, copyBlob(to, l.in, size)
 	}
 	state := int64(0)

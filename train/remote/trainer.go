@@ -70,8 +70,17 @@ func (t *Trainer) String() string {
 
 // Next waits until the trainer has done a step, and begins the agent's turn. An error of any method means
 // that the trainer is gone.
-func (t *Trainer) Next() (Step, error) {
-	m, done, err := t.link.next()
+func (t *Trainer) Next() (Step, error) { return t.NextWhile(nil) }
+
+// Readable reports whether Open works during a step. The values are then the trainer's own, which it may be changing.
+func (t *Trainer) Readable() bool {
+	return t.inPlace && t.hello.Parameters == Shared && !t.Asynchronous()
+}
+
+// NextWhile is Next, and calls the functions that work delivers while it waits. They may call Readable, and Open if
+// that reports true.
+func (t *Trainer) NextWhile(work <-chan func()) (Step, error) {
+	m, done, err := t.link.next(work)
 	if m.Kind == "bye" {
 		t.left = m.Done && (t.hello.Parameters == Shared || m.Given && t.slot == nil && t.unpack(err))
 		t.fresh = t.left

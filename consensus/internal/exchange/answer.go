@@ -71,7 +71,7 @@ func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
 func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 	for _, p := range m.promises {
 		if p.from == n && p.id == f.ID && p.index == f.Index && p.ask.Data == nil {
-			p.ask = f
+			p.ask, m.turn.due = f, true
 			return ""
 		}
 	}
@@ -81,16 +81,17 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) planAnswers() {
 	m.removePromises(func(p *promise) bool {
 		own := &m.fragments[p.index]
-		if p.ask.Data == nil || own.ask != nil {
+		if p.ask.Data == nil || own.ask != nil || m.held(p.index) {
 			return false
 		}
 		share, gain := m.settle(p)
 		task := m.moveTask(protocol.OpAnswer, p.from, p.index, p.ask.Data, share)
-		task.Gain = gain
-		m.turn.add(task, func(out protocol.Outcome) {
+		task.Gain, task.Compact = gain, p.ask.Compact
+		m.add(task, func(out protocol.Outcome) {
 			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
 			if m.exchanged(p.from, p.index, nil, out) {
 				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, out.Rest, out.Data
+				reply.Compact = m.compacts(p.from)
 			}
 			m.send(p.from, reply)
 		})

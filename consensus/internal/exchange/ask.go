@@ -18,6 +18,7 @@ type ask struct {
 	deadline    protocol.Time
 	data        []byte // of the ask until it is sent, later of the answer
 	share, gain float32
+	compact     bool
 }
 
 type stage int
@@ -108,7 +109,7 @@ func (m *Machine) planAsks() {
 	for i, f := range m.fragments {
 		if f.ask != nil {
 			room--
-		} else if f.promised == 0 && f.finals < finalExchanges && !m.yields(i) {
+		} else if f.promised == 0 && !m.held(i) && !m.averaged(&m.fragments[i]) && !m.yields(i) {
 			if n := m.partnerFor(i, m.justAnswered(i)); n != nil {
 				age := float64(m.now-f.last) + float64(m.now-n.met[i])/float64(len(m.neighbours))
 				if n.retried[i] { // before its sample is stale
@@ -152,7 +153,9 @@ func (m *Machine) justAnswered(index int) []*neighbour {
 func (m *Machine) beginAsk(a *ask) {
 	m.fragments[a.index].ask, m.fragments[a.index].answers = a, 0
 	a.to.asks++
-	m.turn.add(protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: m.classOf(a.to)}, func(out protocol.Outcome) {
+	a.compact = m.compacts(a.to)
+	task := protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: m.classOf(a.to), Compact: a.compact}
+	m.add(task, func(out protocol.Outcome) {
 		if m.fragments[a.index].ask == a {
 			a.data = out.Data
 			m.offer(a)
@@ -182,12 +185,12 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 			share, gain = s, 0
 		}
 		m.send(n, protocol.Fragment{
-			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data,
+			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data, Compact: a.compact,
 			Behind: m.behind(n, a.index), Share: share, Gain: gain,
 		})
 		a.stage, a.data, a.gain = asked, nil, gain
 	case f.Kind == protocol.FragmentAnswer && a.stage == asked:
-		a.stage, a.data, a.share = answered, f.Data, f.Share
+		a.stage, a.data, a.share, m.turn.due = answered, f.Data, f.Share, true
 		m.adjustWindow(n, m.now.Sub(a.began), len(f.Data))
 	case f.Kind == protocol.FragmentDecline && (a.stage == offered || a.stage == asked):
 		m.offerElsewhere(a)
@@ -203,7 +206,8 @@ func (m *Machine) offerElsewhere(a *ask) {
 	}
 	a.declined = append(a.declined, a.to)
 	next := m.partnerFor(a.index, a.declined)
-	if a.stage != offered || next == nil || m.classOf(next) != m.classOf(a.to) || len(a.declined) >= maxOffers {
+	if a.stage != offered || next == nil || m.classOf(next) != m.classOf(a.to) || a.compact && !next.compact ||
+		len(a.declined) >= maxOffers {
 		m.closeAsk(a)
 		return
 	}
@@ -220,7 +224,7 @@ func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) 
 	switch {
 	case took > 3*n.rtt+m.blockTime().Times(0.75+m.slowness(n)):
 		n.window -= 0.25
-	case n.widened < m.layout.Count/4 && m.layout.Count > smallCount:
+	case n.widened < m.layout.Count/4 && m.large:
 		n.window, n.widened = n.window+slowStart, n.widened+1
 	case n.asks >= int(n.window)/2:
 		n.window += 0.5 + float64(bytes)/float64(m.layout.Size)
@@ -231,13 +235,13 @@ func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) 
 func (m *Machine) planApplies() {
 	for i := range m.fragments {
 		a := m.fragments[i].ask
-		if a == nil || a.stage != answered {
+		if a == nil || a.stage != answered || m.held(i) {
 			continue
 		}
 		if m.config.Attackers > 0 {
 			a.share = 0.5
 		}
-		m.turn.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) {
+		m.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) {
 			m.exchanged(a.to, i, a, out)
 		})
 		m.markMet(a.to, i)

@@ -119,7 +119,7 @@ func TestTurnsKeepTheirBudgetAfterOneSlowTurn(t *testing.T) {
 
 func TestTheWindowOfALargeModelOpensWithinThreeRoundTrips(t *testing.T) {
 	s := newScript(t, 4)
-	s.layout = fragment.NewLayout(82_000_000)
+	s.layout, s.large = fragment.NewLayout(82_000_000), true
 	n := s.neighbours[0]
 	roundTrip := func(took protocol.Duration) {
 		n.asks = int(n.window)

@@ -20,6 +20,7 @@ type training struct {
 	timed    int // blocks averaged in stepTime
 	slow     bool
 	onDevice bool // a turn with tasks waits for an accelerator
+	readable bool // the parameters are, during a block
 
 	failures health.Failures
 
@@ -39,6 +40,7 @@ func (m *Machine) blockTime() protocol.Duration {
 
 func (m *Machine) beginBlock() {
 	m.block, m.inFlight, m.began = m.block+1, true, m.now
+	m.turn.due = true
 	if every := m.config.SaveEvery; every > 0 && m.now >= m.lastSave.Add(every) {
 		m.lastSave = m.now
 		m.emit(protocol.Save{Round: m.round})
@@ -65,7 +67,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		return
 	}
 	m.steps, m.blocks, m.loss = m.steps+uint64(done.Steps), m.blocks+1, done.Loss
-	m.onDevice = done.Device.Asynchronous
+	m.onDevice, m.readable = done.Device.Asynchronous, done.Device.Readable
 	m.failures.Healthy()
 	if done.Steps > 0 { // a peer that waits for others to start takes turns without steps
 		m.tick()
@@ -80,10 +82,12 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		}
 	}
 	m.updateStragglers()
-	m.budget.refill(m.blockTime(), m.layout.Count, m.slots())
+	m.budget.refill(m.allowedPause(), m.layout.Count, m.slots())
 	m.expire()
 	m.turn.steps, m.turn.afterBlock = done.Steps, true
-	m.plan()
+	if !m.turn.open() {
+		m.plan()
+	}
 }
 
 func (m *Machine) recordStep(took protocol.Duration) {

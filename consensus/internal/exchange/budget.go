@@ -13,8 +13,9 @@ type budget struct {
 }
 
 const (
-	// pauseShare is the fraction of a block's time that turns may take.
-	pauseShare = 0.02
+	// pauseShare is the fraction of a block's time that turns may take. It is lower if other tasks run during the block,
+	// because they also slow the trainer a little.
+	pauseShare, overlappedShare = 0.025, 0.02
 	// minPause is allowed after any block, however short.
 	minPause = protocol.Second / 1000
 	// maxPeriod is the number of blocks in which a peer may ask about every fragment, whatever that costs.
@@ -33,11 +34,19 @@ func (b *budget) measure(took protocol.Duration) {
 	}
 }
 
-// refill adds the exchanges that one block pays for.
-func (b *budget) refill(block protocol.Duration, fragments, slots int) {
+// allowedPause returns the time that the turn after a block may take.
+func (m *Machine) allowedPause() protocol.Duration {
+	if m.overlaps() {
+		return m.blockTime().Times(overlappedShare)
+	}
+	return m.blockTime().Times(pauseShare)
+}
+
+// refill adds the exchanges that one pause pays for.
+func (b *budget) refill(pause protocol.Duration, fragments, slots int) {
 	rate := float64(slots)
 	if b.time > 0 {
-		affordable := float64(max(block.Times(pauseShare), minPause)) * b.tasks / b.time / tasksPerExchange
+		affordable := float64(max(pause, minPause)) * b.tasks / b.time / tasksPerExchange
 		rate = min(max(affordable, float64(fragments)/maxPeriod), rate)
 	}
 	unused := max(b.asks-float64(4*rate)-1, 0)

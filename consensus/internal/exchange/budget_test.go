@@ -22,7 +22,7 @@ func TestAsksPerBlockFollowTheCostOfATask(t *testing.T) {
 		b, asks := budget{unmeasured: 1}, 0.0
 		b.measure(c.task)
 		for range blocks {
-			b.refill(c.block, fragments, fragments)
+			b.refill(c.block/50, fragments, fragments)
 			for b.takeAsk() {
 				asks++
 			}
@@ -35,7 +35,7 @@ func TestAnIdlePeerSavesUpABoundedBudget(t *testing.T) {
 	b := budget{unmeasured: 1}
 	b.measure(protocol.Second)
 	for range 1000 {
-		b.refill(protocol.Second, 64, 64) // one exchange per block
+		b.refill(protocol.Second/50, 64, 64) // one exchange per block
 	}
 	drain := func(take func() bool) (count float64) {
 		for count < 1e4 && take() {

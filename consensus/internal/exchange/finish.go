@@ -11,12 +11,17 @@ type finish struct {
 	began, progress protocol.Time
 	parts           int  // see noteServed
 	drifts          bool // see driftShare
+	// enough is the time from which minFinals suffice, or Never.
+	enough protocol.Time
 }
 
 const (
 	// finalExchanges is how often a fragment is exchanged with finishing neighbours. One exchange with a neighbour that
 	// still trains suffices, because more would hold that neighbour back.
 	finalExchanges = 6
+	// Peers that go on to agree on one model stop at minFinals once the average has taken finalShare of the run's time,
+	// and at least minPatience. On a slow link, further exchanges would cost more than they gain.
+	minFinals, finalShare = 2, 0.02
 	// minPatience and maxPatience bound the wait for the next exchange.
 	minPatience, maxPatience = 5 * protocol.Second, 60 * protocol.Second
 	// maxFinalCopies bounds how many times over a finishing peer sends its model to joining neighbours.
@@ -30,16 +35,24 @@ const (
 // Finishing reports whether the final average is in progress.
 func (m *Machine) Finishing() bool { return m.phase == protocol.PhaseFinishing && !m.stopped }
 
-func (m *Machine) beginFinish(drifts bool) {
+func (m *Machine) beginFinish(ev protocol.Finish) {
 	if m.stopped = m.phase == protocol.PhaseJoining || !m.started; m.stopped || m.Finishing() {
 		return
 	}
 	m.cancelBlock()
-	drifts = drifts && m.heard <= m.round+m.round/driftLead
+	drifts := ev.Drifts && m.heard <= m.round+m.round/driftLead
 	m.missed = m.missed && !drifts
 	m.recordMissed()
 	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now, drifts: drifts}
+	if m.finish.enough = protocol.Never; ev.Agrees {
+		m.finish.enough = m.now.Add(max(m.now.Sub(m.startedAt).Times(finalShare), minPatience))
+	}
 	m.announce()
+}
+
+// averaged reports whether the final average of a fragment is complete.
+func (m *Machine) averaged(f *fragmentState) bool {
+	return f.finals >= finalExchanges || f.finals >= minFinals && m.now >= m.finish.enough
 }
 
 // driftShare returns the fraction of the difference by which a finishing peer moves towards n, if their updates mostly
@@ -106,5 +119,5 @@ func (m *Machine) finished() bool {
 		return true
 	}
 	return len(m.promises) == 0 && m.queued(protocol.FragmentAnswer) == 0 &&
-		!slices.ContainsFunc(m.fragments, func(f fragmentState) bool { return f.ask != nil || f.finals < finalExchanges })
+		!slices.ContainsFunc(m.fragments, func(f fragmentState) bool { return f.ask != nil || !m.averaged(&f) })
 }

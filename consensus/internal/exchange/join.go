@@ -70,8 +70,8 @@ func (m *Machine) refetch() {
 	m.cancelBlock()
 	m.beginJoin(m.phase != protocol.PhaseJoining || m.join.again)
 	m.turn = turn{number: m.turn.number}
-	for _, f := range m.fragments {
-		if f.ask != nil {
+	for i, f := range m.fragments {
+		if m.fragments[i].held = false; f.ask != nil {
 			m.cancelAsk(f.ask)
 		}
 	}
@@ -260,7 +260,7 @@ func (m *Machine) planWrites() {
 		if p.data = nil; p.doubted == nil {
 			task.Limit = partGrowth
 		}
-		m.turn.add(task, func(out protocol.Outcome) {
+		m.add(task, func(out protocol.Outcome) {
 			switch out.Fault {
 			case 0:
 				j.done, j.progress = j.done+1, m.now
@@ -309,7 +309,7 @@ func (m *Machine) planReads() {
 		room--
 		queued[r.from]++
 		m.turn.served = true
-		m.turn.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
+		m.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
 			m.noteServed()
 			m.send(r.from, protocol.Fragment{Kind: protocol.FragmentPart, Index: r.index, Data: out.Data})
 		})

@@ -14,7 +14,7 @@
 // move, the asking peer uses the fragment in no other exchange, because overlapping exchanges diverge under delay.
 // Of two unequal peers the faster one asks, just before the slower one is due to end its block.
 //
-// Read turn.go first, then ask.go and answer.go.
+// Read turn.go first, then ask.go and answer.go. With a large model, overlap.go moves most work into the blocks.
 package exchange
 
 import (
@@ -47,14 +47,15 @@ type Config struct {
 type Machine struct {
 	config  Config
 	layout  fragment.Layout
+	large   bool // the model has more than smallCount fragments
 	random  *rand.Rand
 	now     protocol.Time
 	effects []protocol.Effect
 
-	started, stopped bool
-	phase            protocol.Phase
-	nextStatus       protocol.Time
-	lastID, lastSeq  uint64
+	started, stopped      bool
+	phase                 protocol.Phase
+	startedAt, nextStatus protocol.Time
+	lastID, lastSeq       uint64
 
 	view
 	training
@@ -80,6 +81,7 @@ type fragmentState struct {
 	partner  protocol.Peer // in the last exchange
 	finals   int           // progress of the final average
 	lag      lag
+	held     bool // see overlap.go
 
 	distance float64 // in the last exchange
 	usual    float64 // the largest recent distance
@@ -91,7 +93,7 @@ func New(c Config) *Machine {
 		config: c, layout: fragment.NewLayout(c.Params), random: seed.Stream(c.Seed, "trickle", string(c.Self)),
 		phase: protocol.PhaseTraining, view: view{linked: map[protocol.Peer]bool{}},
 	}
-	m.fragments = make([]fragmentState, m.layout.Count)
+	m.fragments, m.large = make([]fragmentState, m.layout.Count), m.layout.Count > smallCount
 	for _, name := range c.Connected {
 		m.linked[name] = true
 	}
@@ -185,7 +187,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	case protocol.Refetch:
 		m.refetch()
 	case protocol.Finish:
-		m.beginFinish(ev.Drifts)
+		m.beginFinish(ev)
 	case protocol.Leaving:
 		m.cancelBlock()
 		m.stopped = true
@@ -216,7 +218,7 @@ func (m *Machine) Wake() protocol.Time {
 
 func (m *Machine) handleWake() {
 	if !m.started {
-		m.started, m.lastSave, m.join.progress, m.join.routed = true, m.now, m.now, m.now
+		m.started, m.startedAt, m.lastSave, m.join.progress, m.join.routed = true, m.now, m.now, m.now, m.now
 	}
 	if m.now >= m.nextStatus {
 		m.expire()

@@ -22,7 +22,7 @@ func (m *Machine) receive(from protocol.Peer, message protocol.Message) string {
 	m.hear(n, f)
 	switch f.Kind {
 	case protocol.FragmentStatus:
-		n.hops, n.lastID = min(f.Index, noRoute), f.ID
+		n.hops, n.lastID, n.compact = min(f.Index, noRoute), f.ID, f.Compact
 	case protocol.FragmentOffer:
 		return m.receiveOffer(n, f)
 	case protocol.FragmentAsk:
@@ -77,7 +77,7 @@ func (m *Machine) hear(n *neighbour, f protocol.Fragment) {
 
 func (m *Machine) sendStatus(n *neighbour) {
 	if m.started {
-		m.send(n, protocol.Fragment{Kind: protocol.FragmentStatus, ID: m.lastID, Index: m.hops()})
+		m.send(n, protocol.Fragment{Kind: protocol.FragmentStatus, ID: m.lastID, Index: m.hops(), Compact: true})
 	}
 }
 
@@ -86,6 +86,7 @@ type unsent struct {
 	kind    protocol.FragmentKind
 	seq, id uint64
 	index   int
+	bytes   int
 }
 
 func (m *Machine) send(n *neighbour, f protocol.Fragment) {
@@ -95,8 +96,10 @@ func (m *Machine) send(n *neighbour, f protocol.Fragment) {
 	f.Phase, f.Round, f.Steps, f.StepTime, f.Loss = m.phase, m.round, m.steps, m.stepTime, m.loss
 	if f.Kind.HasData() {
 		m.lastSeq++
-		f.Seq = m.lastSeq
-		n.unsent = append(n.unsent, unsent{f.Kind, f.Seq, f.ID, f.Index})
+		if f.Seq = m.lastSeq; len(n.unsent) == 0 {
+			n.speed.since = m.now.Add(n.rtt)
+		}
+		n.unsent = append(n.unsent, unsent{f.Kind, f.Seq, f.ID, f.Index, len(f.Data)})
 		m.turn.sentBytes += len(f.Data)
 	}
 	m.emit(protocol.Send{To: n.name, Message: f})
@@ -114,6 +117,9 @@ func (m *Machine) resolve(to protocol.Peer, seq uint64, arrived bool) {
 	}
 	u := n.unsent[at]
 	n.unsent = slices.Delete(n.unsent, at, at+1)
+	if arrived {
+		n.speed.record(m.now, u.bytes)
+	}
 	switch a := m.fragments[u.index].ask; {
 	case arrived && u.kind == protocol.FragmentPart:
 		m.noteServed()

@@ -26,6 +26,7 @@ type neighbour struct {
 	stepTime     protocol.Duration
 	blockBegan   protocol.Time // when steps last changed
 	hops         int
+	compact      bool   // it accepts compact asks and answers
 	lastID       uint64 // of its offers
 	heardAt      uint64 // training.blocks at its last message
 
@@ -41,8 +42,9 @@ type neighbour struct {
 	widened  int               // answers that have widened the window by slowStart
 	rtt      protocol.Duration // shortest time from an offer to its accept
 	latency  protocol.Duration // usual time from an offer to its answer
-	timeouts int               // in a row
-	resumeAt protocol.Time     // end of the backoff
+	speed    speed
+	timeouts int           // in a row
+	resumeAt protocol.Time // end of the backoff
 
 	losses    losses
 	slow      bool

@@ -46,6 +46,9 @@ type peer struct {
 	drift          float32 // added to every parameter by a block
 	rate           float64 // of the uplink in bytes per second; 0: unlimited
 	linkFree       protocol.Time
+	busy           bool // every task during a block fails
+	readable       bool // during its blocks
+	released       bool // it does not say that it accepts compact messages
 	deaf           bool // never reads a message with data
 
 	log          []protocol.Effect // without Send
@@ -138,7 +141,8 @@ func (p *peer) handle(ev protocol.Event) []protocol.Effect {
 		p.twin.Step(p.net.now, ev)
 	}
 	effects := slices.Clone(p.Step(p.net.now, ev))
-	if p.started && !p.stopped && p.phase == protocol.PhaseTraining && p.inFlight == p.turn.open() {
+	if p.started && !p.stopped && p.phase == protocol.PhaseTraining && p.inFlight == p.turn.open() &&
+		!(p.inFlight && p.turn.overlapped) {
 		p.net.t.Fatalf("after %v, %s must have either a block or a turn in flight", ev, p.setup.Self)
 	}
 	for _, e := range effects {
@@ -161,12 +165,21 @@ func (p *peer) carryOut(effect protocol.Effect) {
 	case protocol.Train:
 		p.net.after(p.step, func() { p.train(e.Block) })
 	case protocol.Access:
-		done, _ := p.store.Run(fragment.Vector(p.x), e)
+		done := protocol.Accessed{Number: e.Number}
+		if e.Overlaps && p.busy {
+			done.Outcomes = slices.Repeat([]protocol.Outcome{{Fault: protocol.FaultBusy}}, len(e.Tasks))
+		} else {
+			done, _ = p.store.Run(fragment.Vector(p.x), e)
+		}
 		if p.twin != nil {
 			p.handle(done)
 			break
 		}
 		took := p.taskTime * protocol.Duration(len(e.Tasks))
+		if e.Overlaps {
+			p.after(took, done)
+			break
+		}
 		p.paused += took
 		p.after(took, done)
 		p.after(took, protocol.MixTook{Duration: took})
@@ -175,7 +188,7 @@ func (p *peer) carryOut(effect protocol.Effect) {
 }
 
 func (p *peer) train(block uint64) {
-	done := protocol.Trained{Block: block, Steps: 1, Loss: 1}
+	done := protocol.Trained{Block: block, Steps: 1, Loss: 1, Device: protocol.Device{Readable: p.readable}}
 	if p.inFlight && p.block == block {
 		shift(p.x, p.drift)
 	}
@@ -188,6 +201,7 @@ func (p *peer) train(block uint64) {
 
 func (p *peer) transmit(to *peer, f protocol.Fragment) {
 	w, delay := p.net, p.net.latency
+	f.Compact = f.Compact && (f.Kind != protocol.FragmentStatus || !p.released)
 	lost := w.lose != nil && w.lose(p, to, &f)
 	if f.Kind.HasData() {
 		if p.sent += len(f.Data); to.deaf {

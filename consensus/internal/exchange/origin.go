@@ -16,7 +16,7 @@ func (m *Machine) planHashes() {
 		return
 	}
 	for index := range m.layout.Count {
-		m.turn.add(protocol.Task{Op: protocol.OpHash, Index: index}, func(out protocol.Outcome) {
+		m.add(protocol.Task{Op: protocol.OpHash, Index: index}, func(out protocol.Outcome) {
 			m.origin, m.join.hashed = bits.RotateLeft64(m.origin, 1)+out.Hash, true
 		})
 	}

@@ -8,11 +8,14 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// turn is the work on the parameters between two blocks.
+// turn is the work on the parameters between two blocks, and that during the block before; see overlap.go.
 type turn struct {
 	number     uint64
-	tasks      []protocol.Task
-	then       []func(protocol.Outcome) // by task; not empty while an Access is in flight
+	jobs       []job // not empty while an Access is in flight
+	overlapped bool  // that Access
+	later      []job // left by the tasks during the block
+	encoded    int   // fragments during the block
+	due        bool  // there may be a new task for the block
 	afterBlock bool
 	served     bool // a joining peer
 
@@ -24,11 +27,17 @@ type turn struct {
 	suspects     []protocol.Peer
 }
 
-func (t *turn) add(task protocol.Task, then func(protocol.Outcome)) {
-	t.tasks, t.then = append(t.tasks, task), append(t.then, then)
+// job is a task, and what follows from its outcome.
+type job struct {
+	task protocol.Task
+	then func(protocol.Outcome)
 }
 
-func (t *turn) open() bool { return len(t.then) > 0 }
+func (m *Machine) add(task protocol.Task, then func(protocol.Outcome)) {
+	m.turn.jobs, m.fragments[task.Index].held = append(m.turn.jobs, job{task, then}), m.inFlight
+}
+
+func (t *turn) open() bool { return len(t.jobs) > 0 }
 
 // proceed runs after every event. A peer that trains never waits: it begins a block as soon as its turn has ended.
 // The other peers take a turn whenever there is work.
@@ -40,9 +49,12 @@ func (m *Machine) proceed() {
 		m.continueJoin()
 	}
 	switch {
-	case m.inFlight || m.turn.open():
+	case m.turn.open():
 	case m.phase == protocol.PhaseTraining:
-		m.beginBlock()
+		if !m.inFlight {
+			m.beginBlock()
+		}
+		m.planOverlap()
 	default:
 		m.plan()
 		m.stopped = m.finished()
@@ -55,20 +67,31 @@ func (m *Machine) plan() {
 		m.planHashes()
 		m.planWrites()
 	} else {
+		m.planLater()
 		m.planApplies()
 		m.planAnswers()
 		m.planReads()
-		m.planAsks()
+		if !m.overlaps() {
+			m.planAsks()
+		}
 	}
 	m.planCheck()
 	switch {
 	case m.turn.open():
-		m.turn.number++
-		m.emit(protocol.Access{Number: m.turn.number, Tasks: m.turn.tasks})
-		m.turn.tasks = nil
+		m.emitAccess(false)
 	case m.turn.afterBlock:
 		m.report(0)
 	}
+}
+
+func (m *Machine) emitAccess(overlaps bool) {
+	t := &m.turn
+	t.number, t.overlapped = t.number+1, overlaps
+	access := protocol.Access{Number: t.number, Overlaps: overlaps, Tasks: make([]protocol.Task, len(t.jobs))}
+	for i, j := range t.jobs {
+		access.Tasks[i] = j.task
+	}
+	m.emit(access)
 }
 
 const (
@@ -87,20 +110,23 @@ func (m *Machine) planCheck() {
 	unchecked := len(m.neighbours) == 0 || m.blocks > m.lastBusy+maxUnchecked
 	if m.turn.afterBlock && unchecked && (!m.onDevice || m.blocks%deviceCheckPeriod == 1) && m.budget.takeAsk() {
 		index := int(m.turn.number % uint64(m.layout.Count))
-		m.turn.add(protocol.Task{Op: protocol.OpCheck, Index: index}, func(protocol.Outcome) {})
+		m.add(protocol.Task{Op: protocol.OpCheck, Index: index}, func(protocol.Outcome) {})
 	}
 }
 
 func (m *Machine) handleAccessed(done protocol.Accessed) {
-	then := m.turn.then
-	if done.Number != m.turn.number || len(then) == 0 {
+	jobs := m.turn.jobs
+	if done.Number != m.turn.number || len(jobs) == 0 {
 		m.ignore("", protocol.ReasonOldBlock)
 		return
 	}
-	if len(done.Outcomes) != len(then) {
-		panic(fmt.Sprintf("consensus: store returned %d outcomes for %d tasks", len(done.Outcomes), len(then)))
+	if len(done.Outcomes) != len(jobs) {
+		panic(fmt.Sprintf("consensus: store returned %d outcomes for %d tasks", len(done.Outcomes), len(jobs)))
 	}
-	m.turn.then = nil
+	if m.turn.jobs = nil; m.turn.overlapped {
+		m.handleOverlapped(jobs, done.Outcomes)
+		return
+	}
 	for _, out := range done.Outcomes {
 		if out.Fault == protocol.FaultDiverged {
 			m.diverge(protocol.Diverged{What: health.OutOfBounds, At: out.At}, 0)
@@ -109,10 +135,10 @@ func (m *Machine) handleAccessed(done protocol.Accessed) {
 		}
 	}
 	for i, out := range done.Outcomes {
-		then[i](out)
+		jobs[i].then(out)
 	}
 	if m.phase != protocol.PhaseJoining {
-		m.report(len(then))
+		m.report(len(jobs) + m.turn.encoded)
 	}
 }
 

@@ -31,6 +31,9 @@ func NewVector(m *Machine, params []float32) *Vector {
 // Params returns the current estimate.
 func (v *Vector) Params() []float32 { return v.params }
 
+// Store returns the store, for use after the machine has stopped.
+func (v *Vector) Store() *fragment.Store { return v.store }
+
 // State is Machine.State with the estimate.
 func (v *Vector) State() protocol.State {
 	s := v.Machine.State()

@@ -210,7 +210,7 @@ func (e *External) applyBuffers(file *checkpoint.Staged, donor string) error {
 		e.inPlace.stale = true
 		return nil
 	}
-	return e.stageTensors(notShared)
+	return e.stageTensors(e.spool, notShared)
 }
 
 // serveBufferRequests answers the calls of OfferBuffers, unless this peer does not have its own buffers yet.

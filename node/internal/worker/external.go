@@ -29,6 +29,7 @@ type External struct {
 	fitsInPlace func(params int) bool
 	turnGrace   time.Duration // tests shorten it
 	say         func(format string, args ...any)
+	alloc       func(n int) []byte // see SetAlloc
 
 	// These are set once the model is known.
 	model *model.Model
@@ -45,6 +46,7 @@ type External struct {
 	download    atomic.Pointer[download]          // of the buffers that the trainer must get before the next block
 	settings    atomic.Pointer[map[string]string] // of the model, with those that later trainers have added
 
+	reserve        reserve
 	bufferRequests chan bufferRequest
 	offersEnded    chan struct{} // closed by EndOffers, which has then set lastOffer
 	lastOffer      offer
@@ -208,13 +210,13 @@ func (e *External) attachAndResume(t *remote.Trainer) {
 var errAborted = errors.New("the training loop ended early")
 
 // step runs the next step of the block that began at place.
-func (e *External) step(place remote.Place, r *Result) error {
+func (e *External) step(w *Worker, place remote.Place, r *Result) error {
 	e.serveBufferRequests()
 	began := time.Now()
 	if err := e.trainer.Go(e.current(place.After(r.Steps))); err != nil {
 		return err
 	}
-	done, err := e.trainer.Next()
+	done, err := e.trainer.NextWhile(w.overlaps)
 	if err != nil {
 		return err
 	}
@@ -416,6 +418,7 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 // Close tells the trainer that its model is final, unless why is empty. It then stops the script and closes the socket.
 func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
+	defer e.reserve.close()
 	e.download.Swap(nil).discard()
 	if e.inPlace != nil {
 		defer e.inPlace.retention.Reset()

@@ -79,21 +79,48 @@ func (e *External) beforeSteps(w *Worker, block uint64) bool {
 
 // stage replaces the saved state with the trainer's, including the tensors that match. After an error it is unchanged.
 func (e *External) stage(match func(tensor.Spec) bool) error {
-	data, err := e.spool.Write(e.trainer.SaveState)
+	forState, forTensors := e.reserve.swap(nil, nil)
+	data, err := e.stageState(forState)
+	oldData, oldTensors := e.saved.Data, e.saved.Tensors.Retain()
 	if err == nil {
-		err = e.stageTensors(match)
+		err = e.stageTensors(e.spool.Into(forTensors), match)
 	}
-	if err != nil {
-		data.Release()
+	if err == nil {
+		e.saved.Step, e.saved.Data = e.place.Load().Step, data
+		e.reserve.expect(e.saved)
+	} else {
+		oldData = data
+	}
+	clean := func() {
+		oldData.Release()
+		oldTensors.Release()
+		forState.Discard()
+		forTensors.Discard()
+	}
+	if forTensors != nil && err == nil { // there is space, and deleting large files takes time
+		e.reserve.work.Go(clean)
+	} else {
+		clean()
+	}
+	return err
+}
+
+func (e *External) stageState(reserved *checkpoint.Reserved) (*checkpoint.Staged, error) {
+	var inFile int64
+	data, err := e.spool.Into(reserved).Write(func(w io.Writer) (err error) {
+		path, room := reserved.Room()
+		inFile, err = e.trainer.SaveStateAt(w, path, room)
 		return err
+	})
+	if path, _ := reserved.Room(); err == nil && inFile > 0 && path != "" {
+		data.Release()
+		return reserved.Stage(inFile), nil
 	}
-	e.saved.Data.Release()
-	e.saved.Step, e.saved.Data = e.place.Load().Step, data
-	return nil
+	return data, err
 }
 
 // stageTensors replaces the saved tensors.
-func (e *External) stageTensors(match func(tensor.Spec) bool) error {
+func (e *External) stageTensors(spool checkpoint.Spool, match func(tensor.Spec) bool) error {
 	if err := e.stageExport(); err != nil {
 		return err
 	}
@@ -106,7 +133,9 @@ func (e *External) stageTensors(match func(tensor.Spec) bool) error {
 	if err != nil {
 		return err
 	}
-	tensors, err := e.writeTensors(func(s tensor.Spec) bool { return match(s) && (frozen == nil || !isFrozen(s)) })
+	tensors, err := e.writeTensors(spool, func(s tensor.Spec) bool {
+		return match(s) && (frozen == nil || !isFrozen(s))
+	})
 	if err != nil {
 		frozen.Release()
 		return err
@@ -135,7 +164,7 @@ func anyTensor(tensor.Spec) bool   { return true }
 
 // writeTensors stages a safetensors file with the model's tensors that match. It copies a frozen tensor that the
 // trainer does not declare from the saved state.
-func (e *External) writeTensors(match func(tensor.Spec) bool) (*checkpoint.Staged, error) {
+func (e *External) writeTensors(spool checkpoint.Spool, match func(tensor.Spec) bool) (*checkpoint.Staged, error) {
 	saved, err := checkpoint.NewIndex(e.saved.Tensors, e.saved.Frozen)
 	if err != nil {
 		return nil, err
@@ -150,7 +179,7 @@ func (e *External) writeTensors(match func(tensor.Spec) bool) (*checkpoint.Stage
 			specs = append(specs, s)
 		}
 	}
-	return e.spool.Write(func(out io.Writer) error {
+	return spool.Write(func(out io.Writer) error {
 		return checkpoint.StreamTensors(out, specs, model.Metadata(e.run), func(i int, w io.Writer) error {
 			if at, ok := declared[specs[i].Name]; ok {
 				return e.trainer.ReadTensor(at, w)
@@ -222,6 +251,7 @@ func (e *External) SetInitial(tensors *checkpoint.Index) error {
 func (e *External) Restore(s State) error {
 	e.saved.Release()
 	e.saved = s
+	e.reserve.expect(s)
 	return nil
 }
 

@@ -23,7 +23,7 @@ func (e *External) stageFrozen() (*checkpoint.Staged, uint64, error) {
 	if e.saved.Frozen != nil && sum == e.savedFrozenSum() {
 		return e.saved.Frozen.Retain(), sum, nil
 	}
-	file, err := e.writeTensors(isFrozen)
+	file, err := e.writeTensors(e.spool, isFrozen)
 	return file, sum, err
 }
 

@@ -52,20 +52,23 @@ type Outcome struct {
 func newInPlace(e *External) *inPlace {
 	m := e.model
 	return &inPlace{
-		External: e, store: newStore(m.Params),
+		External: e, store: e.newStore(),
 		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: e.spool}),
 	}
 }
 
 // newStore returns a store that uses all cores, which are free because the trainer waits for the end of a turn.
-func newStore(params int) *fragment.Store {
-	store := fragment.NewStore(params)
-	store.Split = cores.Split
+func (e *External) newStore() *fragment.Store {
+	store := fragment.NewStore(e.model.Params)
+	store.Split, store.Each = cores.Split, cores.Each
 	return store
 }
 
+// SetAlloc sets the source of the buffers for asks and answers. It must be called before Worker.Run.
+func (e *External) SetAlloc(alloc func(n int) []byte) { e.alloc = alloc }
+
 func (p *inPlace) begin() ([]float32, error) {
-	p.store, p.stale = newStore(p.model.Params), true
+	p.store, p.stale = p.newStore(), true
 	name, err := p.unusable()
 	if name != "" {
 		err = p.trainer.Refuse(remote.CodeValues, "tensor %q holds a value that is not finite: a run cannot begin with it",
@@ -130,7 +133,7 @@ func (p *inPlace) load() error {
 	p.diverged.Store(false)
 	p.retention.Reset()
 	p.device.sampled = nil
-	p.store, p.stale = newStore(p.model.Params), p.saved.Tensors == nil
+	p.store, p.stale = p.newStore(), p.saved.Tensors == nil
 	return nil
 }
 
@@ -158,7 +161,7 @@ func (p *inPlace) leave(cause error) {
 	}
 	err := p.check()
 	if err == nil {
-		err = p.stageTensors(anyTensor)
+		err = p.stageTensors(p.spool, anyTensor)
 	}
 	if p.unsaved = err; err != nil {
 		p.say("trainer    its last parameters are not kept: %v", err)
@@ -208,7 +211,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		p.device.beforeStep(p.trainer, &r)
 		untouched := !p.stale && !p.warmedUp && r.Steps == 0
 		p.stale = true
-		if err := p.step(place, &r); err != nil {
+		if err := p.step(w, place, &r); err != nil {
 			if r.Last = p.trainer.Left(); untouched && (r.Last || errors.Is(err, errAborted)) {
 				p.stale = false // a trainer that ends before its first step must not replace the saved model
 			}
@@ -233,6 +236,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		if p.trainer.Asynchronous() {
 			p.device.endBlock(&r, job.Sample)
 		}
+		r.Device.Readable = p.trainer.Readable()
 		var err error
 		r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring)
 		if err != nil && !p.trainer.Gone() {
@@ -255,6 +259,40 @@ func (p *inPlace) gather(sample []vec.Range) []float32 {
 // Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.
 func (e *External) Access(w *Worker, a consensus.Access) {
 	w.do(func() Outcome { return e.inPlace.access(w, a) })
+}
+
+// Overlap runs the tasks of an Access with Overlaps while the trainer computes. It abandons those of an earlier call
+// that have not begun. The model must be trained in place.
+func (e *External) Overlap(w *Worker, a consensus.Access) <-chan consensus.Accessed {
+	result := make(chan consensus.Accessed, 1)
+	select {
+	case <-w.overlaps:
+	default:
+	}
+	if w.halted.Load() {
+		result <- busy(a)
+	} else {
+		w.overlaps <- func() { result <- e.inPlace.overlap(a) }
+	}
+	return result
+}
+
+func (p *inPlace) overlap(a consensus.Access) consensus.Accessed {
+	if p.trainer == nil || !p.trainer.Readable() || p.lost || p.diverged.Load() {
+		return busy(a)
+	}
+	p.store.Alloc = p.alloc
+	done, err := p.store.Run(p.trainer, a)
+	if err != nil { // the turn reports it
+		return busy(a)
+	}
+	return done
+}
+
+// busy leaves all tasks of an Access to the turn.
+func busy(a consensus.Access) consensus.Accessed {
+	outcomes := slices.Repeat([]protocol.Outcome{{Fault: protocol.FaultBusy}}, len(a.Tasks))
+	return consensus.Accessed{Number: a.Number, Outcomes: outcomes}
 }
 
 func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
@@ -287,6 +325,7 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 func (p *inPlace) run(a consensus.Access) (done consensus.Accessed, err error) {
 	err = p.trainer.Batch(slices.Concat(p.device.sample, p.rangesOf(a.Tasks)), func() (err error) {
 		if err = p.device.readSample(p.trainer); err == nil {
+			p.store.Alloc = p.alloc
 			done, err = p.store.Run(p.retention.Watch(p.device.watch(p.trainer), a.Anchoring), a)
 		}
 		return err

@@ -51,7 +51,7 @@ func (e *wholeModel) capture() error {
 // leave saves the tensors that are not averaged, also after a failure, because the parameters outlast that too.
 func (e *wholeModel) leave(cause error) {
 	if e.trainer.Left() || e.warmedUp && !e.diverged.Load() && e.trainer.Intact() {
-		if err := e.stageTensors(notShared); err != nil {
+		if err := e.stageTensors(e.spool, notShared); err != nil {
 			e.say("trainer    keeping the saved state of step %d: %v", e.saved.Step, err)
 			return
 		}
@@ -99,7 +99,7 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	e.latest = nil // until the block is done
 	for w.continues(job, r.Steps) && !r.Last {
 		before := r.Steps
-		err := e.step(place, r)
+		err := e.step(w, place, r)
 		if r.Steps > 0 && t.Left() { // keep the steps done so far
 			break
 		}

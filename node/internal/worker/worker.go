@@ -20,6 +20,7 @@ type Worker struct {
 	results  chan Result
 	tasks    chan func() Outcome // work between two blocks
 	outcomes chan Outcome
+	overlaps chan func()   // work during a block
 	done     chan struct{} // closed when Run returns
 	wake     chan struct{} // signals a change of cancelled or halted
 	nudged   chan struct{} // asks for a call of External.idle
@@ -89,7 +90,7 @@ func New(b Backend) *Worker {
 	return &Worker{
 		Backend: b, jobs: make(chan consensus.Train, 1), results: make(chan Result, 1), wake: make(chan struct{}, 1),
 		tasks: make(chan func() Outcome, 1), outcomes: make(chan Outcome, 1), done: make(chan struct{}),
-		nudged: make(chan struct{}, 1),
+		nudged: make(chan struct{}, 1), overlaps: make(chan func(), 1),
 	}
 }
 
@@ -99,7 +100,13 @@ func (w *Worker) Run() {
 	defer close(w.done)
 	defer w.finish()
 	for {
+		overlaps := w.overlaps
+		if len(w.jobs) > 0 { // its block comes first
+			overlaps = nil
+		}
 		select {
+		case work := <-overlaps:
+			work()
 		case task := <-w.tasks:
 			w.outcomes <- task()
 		case <-w.nudged:
@@ -108,6 +115,9 @@ func (w *Worker) Run() {
 			}
 		case job, ok := <-w.jobs:
 			if !ok {
+				if len(w.overlaps) > 0 {
+					(<-w.overlaps)()
+				}
 				if len(w.tasks) > 0 {
 					w.outcomes <- (<-w.tasks)()
 				}

@@ -10,7 +10,7 @@ from typing import Any
 
 from .._agent import installation
 from .._agent.spans import spans_of
-from .._agent.stream import Stream
+from .._agent.stream import CHUNK, Stream
 from ..link import MAX_BLOB, VERSION, Link, Refused
 from ..model import Model
 from .session import Session
@@ -148,7 +148,7 @@ class Connection:
                 self._send_given(link, self._blob())
             elif kind == "save":
                 self.session.update_copies()
-                link.send("state", self.save())
+                self._send_state(link, body)
             elif kind == "collect":
                 file, copies = self._model.save_buffers()
                 link.send("buffers", file, copy=copies)
@@ -159,6 +159,19 @@ class Connection:
                 self._transfer(link, body, blob)
             elif kind not in ("wait", "restore"):
                 raise Refused("message", f"the agent says {kind!r}: upgrade this package")
+
+    def _send_state(self, link: Link, request: dict[str, Any]) -> None:
+        """Answer save. A large state goes straight to the agent's file, if this process can write to that."""
+        state = self.save()
+        if CHUNK < (size := len(state)) <= request.get("bytes", 0):
+            try:
+                with open(request["path"], "r+b") as file:
+                    file.writelines(state)
+            except OSError:  # another user or another container
+                state = state if len(state) == size else self.save()
+            else:
+                return link.send("state", bytes=size)
+        link.send("state", state)
 
     def take_unreported(self) -> None:
         """After a broken turn, give the tensors outside the shared memory the changes that those in it have."""

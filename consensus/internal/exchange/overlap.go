@@ -1,0 +1,67 @@
+package exchange
+
+import "github.com/starling-ml/starling/consensus/protocol"
+
+// If the driver can read the parameters of a large model during a block, the peer encodes and compares them then. Its
+// turn only adds the differences, and so pays for several times as many exchanges.
+//
+// A fragment whose move waits for the turn is held: its values are out of date, so no other task may read it before.
+
+// overlaps reports whether tasks run during blocks. A slow peer measures its progress at the end of its block.
+func (m *Machine) overlaps() bool {
+	if !m.readable || !m.large || m.phase != protocol.PhaseTraining {
+		return false
+	}
+	for _, n := range m.neighbours {
+		if m.slowerThan(n) {
+			return false
+		}
+	}
+	return true
+}
+
+// planOverlap emits the tasks that can run during the block in flight.
+func (m *Machine) planOverlap() {
+	if !m.turn.due || !m.overlaps() {
+		return
+	}
+	m.turn.due = false
+	m.planApplies()
+	m.planAnswers()
+	m.planAsks()
+	if m.turn.open() {
+		m.emitAccess(true)
+	}
+}
+
+// held reports whether a fragment must wait for the turn.
+func (m *Machine) held(index int) bool { return m.inFlight && m.fragments[index].held }
+
+// handleOverlapped takes the outcomes of tasks that ran during a block, and leaves their moves to the turn.
+func (m *Machine) handleOverlapped(jobs []job, outcomes []protocol.Outcome) {
+	for i, j := range jobs {
+		switch {
+		case outcomes[i].Fault == protocol.FaultBusy:
+			m.turn.later = append(m.turn.later, j)
+			continue
+		case j.task.Op == protocol.OpEncode:
+			m.fragments[j.task.Index].held = false
+			m.turn.encoded++
+		default:
+			move := protocol.Task{Op: protocol.OpMove, Index: j.task.Index}
+			m.turn.later = append(m.turn.later, job{move, func(protocol.Outcome) {}})
+		}
+		j.then(outcomes[i])
+	}
+	if m.turn.afterBlock { // the block has ended meanwhile
+		m.plan()
+	}
+}
+
+// planLater begins a turn with what the block has left to it.
+func (m *Machine) planLater() {
+	for _, j := range m.turn.later {
+		m.fragments[j.task.Index].held = false
+	}
+	m.turn.jobs, m.turn.later = m.turn.later, nil
+}

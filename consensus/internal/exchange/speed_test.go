@@ -1,0 +1,55 @@
+package exchange
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+func TestMessagesAreCompactOnlyWhereTheLinkLimitsAndTheReceiverAcceptsThem(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		rate     float64
+		latency  protocol.Duration
+		released bool
+		want     bool
+	}{
+		{"slow link", 1e4, ms, false, true},
+		{"released neighbour", 1e4, ms, true, false},
+		{"fast link", 1e6, ms, false, false},
+		{"distant neighbour", 0, 50 * ms, false, false},
+	} {
+		w := newNetwork(t, "full", 3, learning, func(i int, p *peer) { p.rate, p.released = c.rate, c.released && i == 0 })
+		compact := map[protocol.FragmentKind]bool{}
+		w.latency, w.lose = c.latency, func(_, to *peer, f *protocol.Fragment) bool {
+			compact[f.Kind] = compact[f.Kind] || f.Compact && to == w.peers[0]
+			return false
+		}
+		w.run(20 * second)
+		if compact[protocol.FragmentAsk] != c.want || compact[protocol.FragmentAnswer] != c.want {
+			t.Errorf("%s: compact messages by kind: %v", c.name, compact)
+		}
+		within(t, c.name+": variance", w.variance(), 0, 0.01)
+	}
+}
+
+func TestCopyTimeFollowsTheUplink(t *testing.T) {
+	w := newNetwork(t, "full", 2, learning, func(_ int, p *peer) { p.rate = 2000 })
+	w.run(20 * second)
+	within(t, "seconds", w.peers[0].CopyTime(), 3.8, 4.2)
+}
+
+func TestASlowFinalAverageIsBriefIfThePeersGoOnToAgree(t *testing.T) {
+	var took [2]protocol.Duration
+	for i, agrees := range []bool{false, true} {
+		w := newNetwork(t, "full", 3, learning, func(_ int, p *peer) { p.rate = 500 })
+		w.run(20 * second)
+		began := w.now
+		for _, p := range w.peers {
+			p.handle(protocol.Finish{Agrees: agrees})
+		}
+		w.until(60*second, "end", func() bool { return w.peers[0].stopped })
+		took[i] = w.now.Sub(began)
+	}
+	within(t, "time", float64(took[1])/float64(took[0]), 0.3, 0.7)
+}
