@@ -24,6 +24,9 @@ ENVIRONMENT = {
     "OMP_NUM_THREADS": "1",
     "PYTHONPATH": str(ROOT / "python"),
 }
+# For large PyTorch models. glibc would return the gradients' memory after every step, and the page faults cost more
+# than the step.
+KEEP_HEAP = {"MALLOC_MMAP_MAX_": "0", "MALLOC_TRIM_THRESHOLD_": str(1 << 32), "MALLOC_ARENA_MAX": "1"}
 RESERVE = 500e6  # bytes of available memory below which a run is aborted
 
 
@@ -37,15 +40,16 @@ def memory(file: str, field: str) -> int:
     return 1024 * int(found[1]) if found else 0
 
 
+def program(name: str) -> str:
+    """Parse an option that names a program."""
+    path = shutil.which(name)
+    if path is None:
+        raise argparse.ArgumentTypeError(f"{name} is not a program: run make build")
+    return os.path.abspath(path)
+
+
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that start reads."""
-
-    def program(name: str) -> str:
-        path = shutil.which(name)
-        if path is None:
-            raise argparse.ArgumentTypeError(f"{name} is not a program: run make build")
-        return os.path.abspath(path)
-
     available = memory("meminfo", "MemAvailable") / 1e9
     parser.add_argument("--binary", type=program, default=str(ROOT / "bin/starling"), help="default: bin/starling")
     parser.add_argument("--memory", type=float, default=0.9 * available, help="GB; a process may allocate this / peers")

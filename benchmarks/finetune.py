@@ -192,8 +192,7 @@ def main() -> None:
     if min(options.seconds, options.pace, options.mbit, options.jobs) <= 0:
         parser.error("--seconds, --pace, --mbit and --jobs must be positive")
 
-    # glibc would return the gradients' memory after every step, and the page faults cost more than the step.
-    agents.ENVIRONMENT.update(MALLOC_MMAP_MAX_="0", MALLOC_TRIM_THRESHOLD_=str(1 << 32), TQDM_DISABLE="1")
+    agents.ENVIRONMENT.update(agents.KEEP_HEAP, TQDM_DISABLE="1")
     trials = [trial for method in options.methods for arm in options.arms for trial in trials_of(method, arm, options)]
     with ThreadPoolExecutor(options.jobs) as pool:
         list(pool.map(lambda trial: run(trial, options), [trial for trial in trials if trial.arm != "starling"]))

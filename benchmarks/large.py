@@ -3,7 +3,7 @@
 make build && python3 benchmarks/large.py --parameters 25M 100M 250M --peers 2
 
 Needs Linux, NumPy and Go. Checkpoints go to $TMPDIR, which should be on a disk with room for three per peer.
-Each cell shows the worst peer.
+Each cell shows the worst peer, as the median of some rounds.
 """
 
 from __future__ import annotations
@@ -14,13 +14,26 @@ import math
 import re
 import subprocess
 import sys
-from statistics import mean
+from statistics import mean, median
 
 import agents
 import paced
-from agents import Agent, megabytes
+from agents import Agent
 
 WARM_UP = 6  # steps of the last peer to start, before the measurement begins
+ROWS = {  # with their formats
+    "agent's peak memory": "{:,.0f} MB",
+    "target: half a model + 100 MB": "{:,.0f} MB",
+    "trainer's private memory beyond optimizer state": "{:,.0f} MB",
+    "step time alone": "{:.3f} s",
+    "step time between checkpoints / alone": "{:.3f}",
+    "step time with checkpoints / alone": "{:.3f}",
+    "checkpoints in the timed steps": "{:g}",
+    "steps per exchange of the whole model": "{:.1f}",
+    "checkpoint": "{:,.0f} MB",
+    "checkpoint / (model + optimizer state)": "{:.3f}",
+    "longest pause for a checkpoint": "{:.2f} s",
+}
 
 
 def count(text: str) -> int:
@@ -60,8 +73,8 @@ def exchange_period(peer: Agent, window: range) -> float:
     return len(window) / models if models else math.inf
 
 
-def measure(options: argparse.Namespace, parameters: int) -> dict[str, str]:
-    """Run one model size alone and in a mesh, and return its column of the table."""
+def measure(options: argparse.Namespace, parameters: int) -> dict[str, float]:
+    """Run one model size alone and in a mesh, and return the figures of ROWS."""
     loop = paced.train(paced.Optimizer(paced.new_model(parameters), 0), options.step_time)
     alone = mean(step.seconds for step in itertools.islice(loop, 1, 1 + WARM_UP))
     del loop
@@ -78,19 +91,26 @@ def measure(options: argparse.Namespace, parameters: int) -> dict[str, str]:
     between = max(mean([s.seconds for s in own if not s.saved] or [math.nan]) for own in timed)
     pauses = [s.turn for own in steps for s in own if s.saved]
     state = 4 * parameters * options.moments
-    return {
-        "agent's peak memory": megabytes(max(peer.peak for peer in peers)),
-        "target: half a model + 100 MB": megabytes(agents.memory_target(parameters)),
-        "trainer's private memory beyond optimizer state": megabytes(max(own[-1].private for own in steps) - state),
-        "step time alone": f"{alone:.3f} s",
-        "step time between checkpoints / alone": f"{between / alone:.3f}",
-        "step time with checkpoints / alone": f"{max(mean(s.seconds for s in own) for own in timed) / alone:.3f}",
-        "checkpoints in the timed steps": str(max(sum(s.saved for s in own) for own in timed)),
-        "steps per exchange of the whole model": f"{period:.1f}",
-        "checkpoint": megabytes(checkpoint),
-        "checkpoint / (model + optimizer state)": f"{checkpoint / (4 * parameters + state):.3f}",
-        "longest pause for a checkpoint": f"{max(pauses):.2f} s" if pauses else "-",
-    }
+    figures = [
+        max(peer.peak for peer in peers) / 1e6,
+        agents.memory_target(parameters) / 1e6,
+        (max(own[-1].private for own in steps) - state) / 1e6,
+        alone,
+        between / alone,
+        max(mean(s.seconds for s in own) for own in timed) / alone,
+        max(sum(s.saved for s in own) for own in timed),
+        period,
+        checkpoint / 1e6,
+        checkpoint / (4 * parameters + state),
+        max(pauses, default=math.nan),
+    ]
+    print(*(form.format(figure) for form, figure in zip(ROWS.values(), figures)), sep="; ", file=sys.stderr)
+    return dict(zip(ROWS, figures))
+
+
+def cell(form: str, figures: list[float]) -> str:
+    known = [figure for figure in figures if not math.isnan(figure)]
+    return form.format(median(known)) if known else "-"
 
 
 def measure_links() -> dict[str, str]:
@@ -110,6 +130,7 @@ def main() -> None:
     parser.add_argument("--recipe", default="auto")
     parser.add_argument("--copied", action="store_true", help="hand parameters over as a loop on a GPU does")
     parser.add_argument("--steps", type=count, default=120, help="timed steps")
+    parser.add_argument("--rounds", type=count, default=5, help="runs of each size")
     parser.add_argument("--step-time", type=float, default=0.5, help="seconds")
     parser.add_argument("--moments", type=int, default=2, help="optimizer state in models (default 2, as in AdamW)")
     parser.add_argument("--no-links", action="store_true", help="skip the link benchmark, which ignores --binary")
@@ -122,7 +143,8 @@ def main() -> None:
         heading = f"{parameters / 1e6:g} M"
         print(f"{heading} parameters, {options.peers} peers, recipe {options.recipe}", file=sys.stderr)
         try:
-            columns[heading] = measure(options, parameters)
+            rounds = [measure(options, parameters) for _ in range(options.rounds)]
+            columns[heading] = {name: cell(form, [r[name] for r in rounds]) for name, form in ROWS.items()}
         except agents.Failed as error:
             print(error, file=sys.stderr)
             columns[heading] = {}

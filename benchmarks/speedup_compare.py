@@ -21,21 +21,26 @@ class Comparison(NamedTuple):
     result: Result
 
 
-def ddp(run: Run, lone: Trial, peers: int, rates: Sequence[float]) -> Result:
-    """Return DDP's result at the number of steps at which it reaches the lone loss, with that number interpolated.
+def reach(run: Run, goal: float, first: Trial, most: int) -> Result:
+    """Return the result at the number of steps at which a trial reaches a loss, with that number interpolated.
 
-    The first schedule has 1/peers of the steps, and selects the rate. It is doubled until it reaches the loss or has
-    all steps.
+    The first schedule is doubled until it reaches the loss or has most steps.
     """
-    goal, shortest = run(lone).loss, lone._replace(steps=math.ceil(lone.steps / peers), peers=peers)
-    short = long = min((shortest._replace(lr=lr) for lr in rates), key=lambda trial: run(trial).loss)
-    while run(long).loss > goal and long.steps < lone.steps:
-        short, long = long, long._replace(steps=min(2 * long.steps, lone.steps))
+    short = long = first
+    while run(long).loss > goal and long.steps < most:
+        short, long = long, long._replace(steps=min(2 * long.steps, most))
     above, below = run(short).loss, run(long).loss
     if not below <= goal < above < math.inf:
         return run(long)
     steps = short.steps * (long.steps / short.steps) ** ((above - goal) / (above - below))
-    return Result(goal, [steps] * peers, 0)
+    return Result(goal, [steps] * first.peers, 0)
+
+
+def ddp(run: Run, lone: Trial, peers: int, rates: Sequence[float]) -> Result:
+    """Return DDP's result at the lone loss. The first schedule has 1/peers of the steps, and selects the rate."""
+    shortest = lone._replace(steps=math.ceil(lone.steps / peers), peers=peers)
+    first = min((shortest._replace(lr=lr) for lr in rates), key=lambda trial: run(trial).loss)
+    return reach(run, run(lone).loss, first, lone.steps)
 
 
 def mesh_trial(lone: Trial, arm: str, pace: float, settings: str) -> Trial:

@@ -6,6 +6,7 @@ import hashlib
 import json
 import random
 import time
+from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 from types import MethodType
@@ -48,12 +49,36 @@ class Pacer:
         optimizer.step = MethodType(paced, optimizer)
 
 
+def diloco(task: Task, trial: Trial, generators: Sequence[torch.Generator]) -> None:
+    """Train one peer after the other in each round, and apply their mean progress with the outer optimizer."""
+    trained = task.optimizer.param_groups[0]["params"]
+    shared = [p.detach().clone() for p in trained]
+    outer = torch.optim.SGD(shared, trial.outer_lr, trial.momentum, nesterov=trial.momentum > 0)
+    states: list[Any] = [defaultdict(dict) for _ in generators]
+    for done in range(trial.rounds):
+        for p in shared:
+            p.grad = p.clone()
+        for task.optimizer.state, batches in zip(states, generators):
+            for step in range(done * trial.steps // trial.rounds, (done + 1) * trial.steps // trial.rounds):
+                compute_gradient(task, trial, step, [batches])
+                task.optimizer.step()
+            for p, own in zip(shared, trained):
+                p.grad.sub_(own.data, alpha=1 / trial.peers)
+                own.data.copy_(p)
+        outer.step()
+        for p, own in zip(shared, trained):
+            own.data.copy_(p)
+
+
 def unpaced(task: Task, trial: Trial) -> Result:
     """Train alone, or as DDP does on the batches of all peers. BatchNorm then sees them all, as SyncBatchNorm does."""
     generators = [generator(trial, peer) for peer in range(trial.peers)]
-    for step in range(trial.steps):
-        compute_gradient(task, trial, step, generators)
-        task.optimizer.step()
+    if trial.rounds:
+        diloco(task, trial, generators)
+    else:
+        for step in range(trial.steps):
+            compute_gradient(task, trial, step, generators)
+            task.optimizer.step()
     with torch.no_grad():
         return Result(task.held_out_loss(), [trial.steps] * trial.peers, 0)
 
@@ -83,6 +108,7 @@ def mesh_peer(task: Task, trial: Trial, folder: Path, peer: int) -> dict[str, An
         time.sleep(0.05)
     model = fingerprint(task.model)
     measured = {"began": min(starts, default=ended), "ended": ended, "steps": len(starts), "late": pacer.late}
+    measured["computed"] = max(starts[:-1], default=ended) + trial.pace  # the last iteration follows the final model
     try:
         (folder / f"scored-{model}").touch(exist_ok=False)
     except FileExistsError:  # another peer scores the same bits

@@ -62,6 +62,15 @@ class Trial(NamedTuple):
     arm: str = ""
     pace: float = 0
     settings: str = ""  # of --set, so that runs with other settings are kept apart
+    mbit: float = 0  # each peer's rate in each direction; 0: no limit
+    before: bool = False  # the agents are those of --before
+    # With rounds, the peers of an unpaced run train apart, and DiLoCo's outer optimizer combines them that often.
+    rounds: int = 0
+    outer_lr: float = 1
+    momentum: float = 0
+
+    def link_settings(self) -> list[str]:
+        return [f"network.{way}_limit={self.mbit:g}Mbit" for way in ("upload", "download") if self.mbit]
 
 
 class Result(NamedTuple):
@@ -72,3 +81,5 @@ class Result(NamedTuple):
     seconds: float  # from the first step to the last peer's final model; 0 for an unpaced run
     identical: bool = True  # all peers ended with the same bits
     late: float = 0  # fraction of the steps that took longer than their pace
+    ending: float = 0  # the part of seconds that follows the last step
+    sent: float = 0  # bytes, by the peer that sent most

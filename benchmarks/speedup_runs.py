@@ -34,10 +34,12 @@ def run_unpaced(script: list[str], folder: Path) -> Result:
 
 def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Namespace) -> Result:
     settings = ["train.goal=sooner", f"train.min_peers={trial.peers}", f"train.recipe={ARMS[trial.arm].recipe}"]
-    settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set]
+    settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set, *trial.link_settings()]
+    binary = options.before if trial.before else options.binary
     scripts = [[*script, str(peer)] for peer in range(trial.peers)]
-    with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts) as started:
+    with agents.start(argparse.Namespace(**{**vars(options), "set": settings, "binary": binary}), scripts) as started:
         agents.watch(started, interval=0.5)
+        sent = max(sum(event["sent_bytes"] for event in peer.events("window")) for peer in started)
     peers = [json.loads(file.read_text()) for file in sorted(folder.glob("result*.json"))]
     if len(peers) < trial.peers:
         raise agents.Failed(f"only {len(peers)} of {trial.peers} peers have a result: see their output with --logs")
@@ -48,6 +50,8 @@ def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Na
         seconds=max(peer["ended"] for peer in peers) - min(peer["began"] for peer in peers),
         identical=len({peer["model"] for peer in peers}) == 1,
         late=sum(peer["late"] for peer in peers) / sum(steps),
+        ending=max(peer["ended"] for peer in peers) - max(peer["computed"] for peer in peers),
+        sent=sent,
     )
 
 
@@ -56,8 +60,7 @@ class Runs:
 
     def __init__(self, options: argparse.Namespace) -> None:
         self._options = options
-        saved = json.loads(options.results.read_text()) if options.results.exists() else []
-        self._results = {Trial(*trial): Result(*result) for trial, result in saved}
+        self._results = self._load()
         self._stale = {trial for trial in self._results if trial.arm and options.again}
         self._failures: dict[Trial, agents.Failed] = {}
 
@@ -87,6 +90,10 @@ class Runs:
                     except agents.Failed as error:
                         self._failures[trial] = error
 
+    def _load(self) -> dict[Trial, Result]:
+        saved = json.loads(self._options.results.read_text()) if self._options.results.exists() else []
+        return {Trial(*trial): Result(*result) for trial, result in saved}
+
     def _has(self, trial: Trial) -> bool:
         return trial in self._results and trial not in self._stale
 
@@ -97,7 +104,7 @@ class Runs:
 
     def _save(self, trial: Trial, result: Result) -> None:
         print(trial, result, sep="\n  ", file=sys.stderr, flush=True)
-        self._results[trial] = result
+        self._results = {**self._load(), trial: result}  # another command may have added to the file
         self._stale.discard(trial)
         self._options.results.parent.mkdir(parents=True, exist_ok=True)
         save(self._options.results, list(self._results.items()))

@@ -1,0 +1,148 @@
+"""Measure how much sooner four peers fine-tune all of distilgpt2 on ordinary links, beside DDP and DiLoCo.
+
+make build && python3 benchmarks/links.py [--before OLDER_STARLING]
+
+Starling runs in real time with real agents and paced steps, from the first step to the last peer's final model. The
+baselines train unpaced in one process, and stop exactly at one machine's loss. Their time is computed from the pace and
+an ideal ring all-reduce of 16-bit values, which DDP overlaps completely with its steps. DDP takes its best learning
+rate. DiLoCo's learning rate and outer optimizer are tuned on the first seed, and its rounds for each link.
+
+Needs Linux, Go, PyTorch, transformers, peft, two cores and 12 GB of memory. It takes about four hours, and resumes
+where it stopped.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import fmean
+from typing import NamedTuple
+
+import agents
+from speedup_compare import DDP_RATES, Run, ddp, reach
+from speedup_plan import TASKS, Trial
+from speedup_runs import Runs
+
+PEERS, PARAMETERS = 4, 81_912_576
+SYSTEMS = {"starling": "Starling", "before": "Starling, before", "ddp": "DDP", "diloco": "DiLoCo"}
+ROUNDS = (1, 2, 4, 16)  # of DiLoCo
+OUTER = ((1, 0), (1, 0.5), (0.7, 0.9))  # its outer learning rate and Nesterov momentum
+
+
+class Row(NamedTuple):
+    """A system's result for one link and one seed."""
+
+    seconds: float
+    steps: float
+    excess: float  # loss above one machine's
+    sent: float
+    note: str
+
+
+def all_reduce(mbit: float) -> tuple[float, float]:
+    """Return the bytes that a peer sends in an all-reduce, and the seconds for them."""
+    size = 2 * (PEERS - 1) / PEERS * 2 * PARAMETERS
+    return size, 8 * size / (mbit * 1e6)
+
+
+def starling(run: Run, lone: Trial, mbit: float, options: argparse.Namespace, before: bool) -> Row:
+    mesh = lone._replace(peers=PEERS, arm=f"equal-{PEERS}", pace=options.pace, settings=" ".join(options.set))
+    result = run(mesh._replace(mbit=mbit, before=before))
+    if not result.identical:
+        raise agents.Failed(f"the peers of seed {lone.seed} at {mbit:g} Mbit/s ended with different models")
+    note = f"ending {result.ending:.0f} s, {result.late:.0%} late"
+    return Row(result.seconds, fmean(result.steps), result.loss - run(lone).loss, result.sent, note)
+
+
+def data_parallel(run: Run, lone: Trial, mbit: float, pace: float) -> Row:
+    result, (size, seconds) = ddp(run, lone, PEERS, [factor * lone.lr for factor in DDP_RATES]), all_reduce(mbit)
+    steps = result.steps[0]
+    return Row(steps * max(pace, seconds), steps, result.loss - run(lone).loss, steps * size, "")
+
+
+def diloco(run: Run, lone: Trial, tuned: Trial, mbit: float, pace: float) -> Row:
+    result, (size, seconds) = reach(run, run(lone).loss, tuned._replace(seed=lone.seed), lone.steps), all_reduce(mbit)
+    note = f"{tuned.rounds} rounds, rate {tuned.lr:g}, outer {tuned.outer_lr:g} with momentum {tuned.momentum:g}"
+    steps = result.steps[0]
+    return Row(steps * pace + tuned.rounds * seconds, steps, result.loss - run(lone).loss, tuned.rounds * size, note)
+
+
+def tune_diloco(run: Run, lone: Trial, mbit: float, pace: float) -> Trial:
+    """Return the settings that reach the lone loss soonest. The optimizers are chosen on the shortest schedule."""
+
+    def lowest(trials: Sequence[Trial]) -> Trial:
+        return min(trials, key=lambda trial: run(trial).loss)
+
+    def cost(trial: Trial) -> tuple[bool, float]:
+        row = diloco(run, lone, trial, mbit, pace)
+        return row.excess > 0, row.seconds
+
+    first = lone._replace(steps=lone.steps // PEERS, peers=PEERS, rounds=4)
+    first = lowest([first._replace(lr=factor * lone.lr) for factor in DDP_RATES])
+    options = [[first._replace(rounds=n, outer_lr=lr, momentum=m) for lr, m in OUTER] for n in ROUNDS]
+    return min(map(lowest, options), key=cost)
+
+
+def measure(run: Run, system: str, lones: Sequence[Trial], mbit: float, options: argparse.Namespace) -> list[Row]:
+    if system == "ddp":
+        return [data_parallel(run, lone, mbit, options.pace) for lone in lones]
+    if system == "diloco":
+        tuned = tune_diloco(run, lones[0], mbit, options.pace)
+        return [diloco(run, lone, tuned, mbit, options.pace) for lone in lones]
+    return [starling(run, lone, mbit, options, system == "before") for lone in lones]
+
+
+def cells(rows: Sequence[Row], alone: float) -> list[str]:
+    speedups = [alone / row.seconds for row in rows]
+    return [
+        f"{fmean(speedups):.2f}x ({min(speedups):.2f} to {max(speedups):.2f})",
+        f"{fmean(row.excess for row in rows):+.3f}",
+        f"{fmean(row.steps for row in rows):.0f}",
+        agents.megabytes(fmean(row.sent for row in rows)),
+        "; ".join(dict.fromkeys(row.note for row in rows)),
+    ]
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("--systems", nargs="+", choices=SYSTEMS, default=["starling", "ddp", "diloco"])
+    add("--before", type=agents.program, help="another build of starling, to compare with")
+    add("--mbit", nargs="+", type=float, default=[20, 100, 1000], help="each peer's rate in each direction")
+    add("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")
+    add("--steps", type=int, default=256, help="of the script")
+    add("--pace", type=float, default=2.5, help="seconds for a step; four peers must fit the cores")
+    add("--results", type=Path, default=agents.ROOT / "runs/links.json", help="finished runs, which are not repeated")
+    add("--again", action="store_true", help="repeat the runs of Starling, as after a change to it")
+    agents.add_options(parser)
+    options = parser.parse_args(namespace=argparse.Namespace(images=Path()))
+    if min(options.pace, *options.mbit) <= 0 or options.steps < PEERS * max(ROUNDS):
+        parser.error(f"--pace and --mbit must be positive, and --steps at least {PEERS * max(ROUNDS)}")
+    options.set.insert(0, "checkpoint.every=24h")  # the baselines save none either
+    if options.before:
+        options.systems = list(dict.fromkeys([*options.systems, "before"]))
+    elif "before" in options.systems:
+        parser.error("the system before needs --before")
+    return options
+
+
+def main() -> None:
+    options = parse()
+    agents.ENVIRONMENT.update(agents.KEEP_HEAP, TQDM_DISABLE="1")
+    run, lones = Runs(options).result, [Trial("full", options.steps, TASKS["full"].lr, seed) for seed in options.seeds]
+    print("| Mbit/s | system | sooner (range) | loss minus one machine's | steps | sent by a peer | |")
+    print("|---" * 7 + "|")
+    for mbit in options.mbit:
+        for system in options.systems:
+            row = cells(measure(run, system, lones, mbit, options), options.steps * options.pace)
+            print("|", " | ".join([f"{mbit:g}", SYSTEMS[system], *row]), "|", flush=True)
+    print(f"\nOne machine ends at a held-out loss of {fmean(run(lone).loss for lone in lones):.3f}.")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except agents.Failed as error:
+        sys.exit(str(error))
