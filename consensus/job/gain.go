@@ -52,16 +52,34 @@ func gainFor(peers, redundancy float64) float64 {
 	return max(peers/math.Sqrt(1+float64((float64(peers*peers)-1)*redundancy)), 1)
 }
 
+// GainAt returns the gain that a peer allows for the given measurements. See gainFor and redundancy for their meaning.
+func GainAt(peers, interval, similarity, decay float64) float64 {
+	return gainFor(peers, redundancy(interval, similarity, decay))
+}
+
 // allowedGain returns the gain that this peer's own measurements allow, or 0 if it applies none.
 func (j *Job) allowedGain(peers float64) float64 {
 	if !j.config.Gains || !j.course.Follows || j.lastMix == 0 {
 		return 0
 	}
+	return j.gainWith(peers, j.interval())
+}
+
+func (j *Job) gainWith(peers, interval float64) float64 {
 	decay := 1.0
 	if j.course.Rate > 0 {
 		decay = j.course.Rate / j.peakRate
 	}
-	return gainFor(peers, redundancy(j.interval(), j.Similarity(), decay)+j.losses.alarm)
+	return gainFor(peers, redundancy(interval, j.Similarity(), decay)+j.losses.alarm)
+}
+
+// ExchangeWorth returns the fraction by which the gain would rise if the peers exchanged twice as often.
+func (j *Job) ExchangeWorth() float64 {
+	if j.allowed == 0 {
+		return 0
+	}
+	peers, interval := j.peers(), j.interval()
+	return j.gainWith(peers, interval/2)/j.gainWith(peers, interval) - 1
 }
 
 // sharedGain returns the mean of the allowed gains in the neighbourhood, weighted by speed. The model advances with the

@@ -350,6 +350,9 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 	if m.job != nil {
 		m.countBlock(done)
 		done.Similarity, changed = m.job.Similarity(), true
+		if m.fragmented {
+			done.ExchangeWorth = m.job.ExchangeWorth()
+		}
 	}
 	if x := m.guard.Trained(m.block, done); m.guard.Anchored() {
 		done.Params, changed = x, true

@@ -73,6 +73,9 @@ type Trained struct {
 
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
+	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for
+	// recipe trickle.
+	ExchangeWorth float64
 }
 
 // Device describes where a trainer computes, and corrects the duration of a block on an accelerator. A trainer there

@@ -41,7 +41,7 @@ const (
 	FragmentDecline                         // the sender will not answer an offer or an ask
 	FragmentCancel                          // the sender withdraws its offer or ask; with ID 0, a part was lost
 	FragmentFetch                           // requests a part; ID hashes the sender's initial parameters
-	FragmentAsk                             // a fragment in 4 bits a value
+	FragmentAsk                             // a fragment in 4 bits a value, or in 3
 	FragmentAnswer                          // the difference in 4 bits a value
 	FragmentPart                            // a fragment in float32
 	FragmentMissing                         // requests the groups of a patch that did not decode

@@ -9,9 +9,9 @@ import (
 // trickleRecipe has no policy: package exchange is its state machine.
 var trickleRecipe = definition{
 	RecipeInfo: RecipeInfo{
-		Name: "trickle", Title: "fragments in 4 bits, for large models",
+		Name: "trickle", Title: "fragments in 2 to 4 bits, for large models",
 		Wait: "never",
-		Mix: "one fragment at a time with one neighbour that is ready, as often as the links and 2 % of the " +
+		Mix: "one fragment at a time with one neighbour that is ready, as often as the links and a share of the " +
 			"step time allow; a peer that is c times slower has a weight of up to 1/c, " +
 			"or more if its training loss is higher",
 		Equation: "for one fragment: x_j += (c - 1) D_j; d = Q4(x_j - x_i); x_i += w d; x_j -= (1 - w) d",

@@ -19,8 +19,9 @@ type training struct {
 	stepTime protocol.Duration
 	timed    int // blocks averaged in stepTime
 	slow     bool
-	onDevice bool // a turn with tasks waits for an accelerator
-	readable bool // the parameters are, during a block
+	onDevice bool    // a turn with tasks waits for an accelerator
+	worth    float64 // see protocol.Trained.ExchangeWorth
+	readable bool    // the parameters are, during a block
 
 	failures health.Failures
 
@@ -67,7 +68,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		return
 	}
 	m.steps, m.blocks, m.loss = m.steps+uint64(done.Steps), m.blocks+1, done.Loss
-	m.onDevice, m.readable = done.Device.Asynchronous, done.Device.Readable
+	m.onDevice, m.readable, m.worth = done.Device.Asynchronous, done.Device.Readable, done.ExchangeWorth
 	m.failures.Healthy()
 	if done.Steps > 0 { // a peer that waits for others to start takes turns without steps
 		m.tick()

@@ -16,6 +16,9 @@ const (
 	// pauseShare is the fraction of a block's time that turns may take. It is lower if other tasks run during the block,
 	// because they also slow the trainer a little.
 	pauseShare, overlappedShare = 0.025, 0.02
+	// If that share would stretch an exchange of the model beyond wantedPeriod blocks, turns may take as much as more
+	// exchanges add to the run's gain, up to maxShare.
+	wantedPeriod, maxShare = 6, 0.1
 	// minPause is allowed after any block, however short.
 	minPause = protocol.Second / 1000
 	// maxPeriod is the number of blocks in which a peer may ask about every fragment, whatever that costs.
@@ -36,10 +39,16 @@ func (b *budget) measure(took protocol.Duration) {
 
 // allowedPause returns the time that the turn after a block may take.
 func (m *Machine) allowedPause() protocol.Duration {
+	share, b := pauseShare, &m.budget
 	if m.overlaps() {
-		return m.blockTime().Times(overlappedShare)
+		share = overlappedShare
 	}
-	return m.blockTime().Times(pauseShare)
+	wanted := 0.0
+	if b.tasks > 0 { // the peer asks in half of its exchanges
+		wanted = b.time / b.tasks * tasksPerExchange * float64(m.layout.Count) / 2 / wantedPeriod
+	}
+	paid := min(protocol.Duration(wanted), m.blockTime().Times(min(m.worth, maxShare)))
+	return max(m.blockTime().Times(share), paid)
 }
 
 // refill adds the exchanges that one pause pays for.
