@@ -15,25 +15,31 @@ import (
 // With this tensor, a counter's model has enough fragments for tasks during its steps, and reserves its checkpoints.
 var manyFragments = tensor.Spec{Name: "large", Shape: []int{33 << 18}, Type: tensor.F32}
 
+const swapNotice = "holds other values in its parameters"
+
+// startLarge starts a peer with such a model, which counts its accesses during steps.
+func startLarge(t *testing.T, c *Config, overlaps *atomic.Int64) *scriptedPeer {
+	t.Helper()
+	p := &scriptedPeer{}
+	opened := startInPlace(t, c, p.said.say, func(o *Options) {
+		o.Watch = func(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
+			if a, ok := effect.(consensus.Access); ok && a.Overlaps {
+				overlaps.Add(1)
+			}
+		}
+	})
+	p.script = attachCounter(t, c, remote.Shared, 1, manyFragments)
+	p.running = opened()
+	return p
+}
+
 func TestALargeModelIsComparedDuringStepsAndSavedWhole(t *testing.T) {
 	t.Parallel()
 	var overlaps atomic.Int64
-	watch := func(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
-		if a, ok := effect.(consensus.Access); ok && a.Overlaps {
-			overlaps.Add(1)
-		}
-	}
-	startLarge := func(c *Config) *scriptedPeer {
-		p := &scriptedPeer{}
-		opened := startInPlace(t, c, p.said.say, func(o *Options) { o.Watch = watch })
-		p.script = attachCounter(t, c, remote.Shared, 1, manyFragments)
-		p.running = opened()
-		return p
-	}
 	first := trickleConfig(t, "a")
-	a := startLarge(first)
+	a := startLarge(t, first, &overlaps)
 	wait := a.script.runOn()
-	b := startLarge(trickleConfig(t, "b", a.Addrs()...))
+	b := startLarge(t, trickleConfig(t, "b", a.Addrs()...), &overlaps)
 	b.script.down = true
 	rises := 0 // its own steps only lower the value
 	b.script.stepUntil("exchanges and a checkpoint", func() bool {
@@ -48,7 +54,9 @@ func TestALargeModelIsComparedDuringStepsAndSavedWhole(t *testing.T) {
 		return rises > 0 && overlaps.Load() > 20 && a.State().CheckpointStep > 0
 	})
 	savedCounter(t, string(first.Checkpoint.Dir))
-	b.end(t)
+	if b.end(t); a.says(swapNotice)() || b.says(swapNotice)() {
+		t.Error("a plain script counts as one that swaps its parameters")
+	}
 	a.stop(t)
 	wait()
 	if left, err := filepath.Glob(filepath.Join(string(first.Checkpoint.Dir), ".saving-*")); len(left) > 0 {

@@ -29,6 +29,7 @@ type inPlace struct {
 	unsaved   error // why the last parameters of a trainer that has gone were not saved
 	retention *retention.InPlace
 	device    device
+	swaps     swapWatch
 }
 
 // Errors of State for a model that is trained in place.
@@ -52,7 +53,7 @@ type Outcome struct {
 func newInPlace(e *External) *inPlace {
 	m := e.model
 	return &inPlace{
-		External: e, store: e.newStore(),
+		External: e, store: e.newStore(), swaps: newSwapWatch(m.Params),
 		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: e.spool}),
 	}
 }
@@ -207,6 +208,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		}
 		if r.Steps == 0 {
 			before = p.gather(job.Sample)
+			p.swaps.beginBlock(p.trainer)
 		}
 		p.device.beforeStep(p.trainer, &r)
 		untouched := !p.stale && !p.warmedUp && r.Steps == 0
@@ -236,7 +238,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		if p.trainer.Asynchronous() {
 			p.device.endBlock(&r, job.Sample)
 		}
-		r.Device.Readable = p.trainer.Readable()
+		r.Device.Readable = p.staysReadable()
 		var err error
 		r.Survival, err = p.retention.Trained(p.device.watch(p.trainer), r.Steps, job.Anchoring)
 		if err != nil && !p.trainer.Gone() {
@@ -259,40 +261,6 @@ func (p *inPlace) gather(sample []vec.Range) []float32 {
 // Access queues the tasks of a turn. Their result arrives at Worker.Outcomes. The model must be trained in place.
 func (e *External) Access(w *Worker, a consensus.Access) {
 	w.do(func() Outcome { return e.inPlace.access(w, a) })
-}
-
-// Overlap runs the tasks of an Access with Overlaps while the trainer computes. It abandons those of an earlier call
-// that have not begun. The model must be trained in place.
-func (e *External) Overlap(w *Worker, a consensus.Access) <-chan consensus.Accessed {
-	result := make(chan consensus.Accessed, 1)
-	select {
-	case <-w.overlaps:
-	default:
-	}
-	if w.halted.Load() {
-		result <- busy(a)
-	} else {
-		w.overlaps <- func() { result <- e.inPlace.overlap(a) }
-	}
-	return result
-}
-
-func (p *inPlace) overlap(a consensus.Access) consensus.Accessed {
-	if p.trainer == nil || !p.trainer.Readable() || p.lost || p.diverged.Load() {
-		return busy(a)
-	}
-	p.store.Alloc = p.alloc
-	done, err := p.store.Run(p.trainer, a)
-	if err != nil { // the turn reports it
-		return busy(a)
-	}
-	return done
-}
-
-// busy leaves all tasks of an Access to the turn.
-func busy(a consensus.Access) consensus.Accessed {
-	outcomes := slices.Repeat([]protocol.Outcome{{Fault: protocol.FaultBusy}}, len(a.Tasks))
-	return consensus.Accessed{Number: a.Number, Outcomes: outcomes}
 }
 
 func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {

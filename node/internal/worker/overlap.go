@@ -1,0 +1,52 @@
+package worker
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// Overlap runs the tasks of an Access with Overlaps while the trainer computes. It abandons those of an earlier call
+// that have not begun. The model must be trained in place.
+func (e *External) Overlap(w *Worker, a consensus.Access) <-chan consensus.Accessed {
+	result := make(chan consensus.Accessed, 1)
+	select {
+	case <-w.overlaps:
+	default:
+	}
+	if w.halted.Load() {
+		result <- busy(a)
+	} else {
+		w.overlaps <- func() { result <- e.inPlace.overlap(a) }
+	}
+	return result
+}
+
+func (p *inPlace) overlap(a consensus.Access) consensus.Accessed {
+	if p.trainer == nil || !p.trainer.Readable() || p.lost || p.diverged.Load() {
+		return busy(a)
+	}
+	p.store.Alloc = p.alloc
+	p.swaps.observe(p.trainer)
+	done, err := p.store.Run(p.trainer, a)
+	p.swaps.observe(p.trainer)
+	if err != nil { // the turn reports it
+		return busy(a)
+	}
+	return done
+}
+
+// busy leaves all tasks of an Access to the turn.
+func busy(a consensus.Access) consensus.Accessed {
+	outcomes := slices.Repeat([]protocol.Outcome{{Fault: protocol.FaultBusy}}, len(a.Tasks))
+	return consensus.Accessed{Number: a.Number, Outcomes: outcomes}
+}
+
+// staysReadable ends a block, and reports whether tasks may run during the next.
+func (p *inPlace) staysReadable() bool {
+	if p.swaps.endBlock(p.trainer) {
+		p.say("trainer    holds other values in its parameters during a step, so the agent now reads them only between steps")
+	}
+	return p.trainer.Readable() && !p.swaps.found
+}
