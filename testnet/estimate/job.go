@@ -1,0 +1,158 @@
+package estimate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/topology"
+)
+
+// Job is a training script that follows the run's clock, and the machines that could run it.
+type Job struct {
+	Params   int
+	Steps    int
+	Machines []Machine
+	// Shared says that the scripts train on the CPU, in memory that they share with their agents.
+	Shared bool
+}
+
+// Machine is one of those.
+type Machine struct {
+	Step float64 // seconds
+	Rate float64 // bytes per second in the slower direction; 0: no limit
+}
+
+// Forecast is the estimate for a job on some of its machines. Its JSON names are stable within version 1.
+type Forecast struct {
+	Peers    int     `json:"peers"`
+	Interval float64 `json:"steps_per_exchange"` // as starling status shows it
+	Training float64 `json:"training_s"`
+	Ending   float64 `json:"ending_s"` // the final average, and the copy of the final model
+	Speedup  float64 `json:"speedup"`  // over the fastest machine alone
+}
+
+// These constants summarise package exchange and docs/BENCHMARKS.md. The first three are of a typical model, and cannot
+// be known for another one before it is trained.
+const (
+	// The cosine between two peers' updates begins at firstSimilarity, and approaches lateSimilarity by a factor of e
+	// in similaritySteps.
+	firstSimilarity, lateSimilarity, similaritySteps = 0.35, 0.14, 30
+
+	// A peer sends that many bytes for each value of an exchange, on links from and below slowRate.
+	fastBytes, slowBytes, slowRate = 4.1 / 8, 2.4 / 8, 25e6
+	// linkShare is the part of a link's rate that exchanges use.
+	linkShare = 0.85
+	// These are the seconds of a turn for each value of an exchange.
+	sharedCost, copiedCost = 0.3e-9, 2.5e-9
+	// These are the fewest steps in which a peer exchanges its model.
+	sharedPeriod, copiedPeriod = 1.2, 2
+	// Turns take pauseShare of the time, up to maxShare to keep within wantedPeriod steps, and any share for
+	// longestPeriod.
+	pauseShare, maxShare, wantedPeriod, longestPeriod = 0.025, 0.1, 6, 32
+	// saveCost is the seconds for each parameter that the last checkpoint pauses the script.
+	saveCost = 30e-9
+)
+
+// Forecasts estimates the job on its fastest machine and the next ones, for each number of peers in sizes.
+func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
+	if j.Params < 1 || j.Steps < 1 || slices.ContainsFunc(j.Machines, func(m Machine) bool { return m.Step <= 0 }) {
+		return nil, errors.New("the parameters, the steps and each step time must be above 0")
+	}
+	machines := slices.Clone(j.Machines)
+	slices.SortStableFunc(machines, func(a, b Machine) int { return cmp.Compare(a.Step, b.Step) })
+	var all []Forecast
+	for _, size := range sizes {
+		if size < 2 || size > min(len(machines), MaxPeers) {
+			return nil, fmt.Errorf("%d peers: estimates are of 2 to %d; give another number", size, MaxPeers)
+		}
+		graph, err := topology.Generate(topology.Spec{Graph: "exponential", N: size})
+		if err != nil {
+			return nil, err
+		}
+		j.Machines = machines[:size]
+		all = append(all, j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0))))
+	}
+	return all, nil
+}
+
+func (j Job) fragmented() bool {
+	return consensus.Select(consensus.Options{Recipe: "auto"}, j.Params).Fragmented()
+}
+
+// send returns the seconds in which m sends some bytes for each parameter.
+func (j Job) send(m Machine, bytes float64) float64 {
+	if m.Rate == 0 {
+		return 0
+	}
+	return bytes * float64(j.Params) / m.Rate
+}
+
+// exchange returns the seconds of the link of m for one exchange of all fragments.
+func (j Job) exchange(m Machine) float64 {
+	if m.Rate < slowRate {
+		return j.send(m, slowBytes) / linkShare
+	}
+	return j.send(m, fastBytes) / linkShare
+}
+
+// interval returns the steps of the fastest machine in which m is averaged once, and the share by which its turns
+// lengthen its steps.
+func (j Job) interval(m Machine, degree float64) (steps, pause float64) {
+	fastest := j.Machines[0].Step
+	if !j.fragmented() { // the estimates also age while they are sent
+		return max(m.Step, 2*j.send(m, 4*degree)) / fastest, pauseShare
+	}
+	cost, least := copiedCost*float64(j.Params), copiedPeriod*fastest
+	if j.Shared {
+		cost, least = sharedCost*float64(j.Params), sharedPeriod*fastest
+	}
+	affordable := min(cost/pauseShare, max(cost/maxShare, wantedPeriod*m.Step), longestPeriod*m.Step)
+	period := max(j.exchange(m), affordable, least, m.Step/2)
+	return 2 * period / fastest, max(cost/period, pauseShare) // an exchange moves half of the way
+}
+
+// forecast follows the run's clock through a schedule that decays linearly. j.Machines are sorted.
+func (j Job) forecast(degree, hops float64) Forecast {
+	f, fastest := Forecast{Peers: len(j.Machines)}, j.Machines[0].Step
+	speed, intervals := 0.0, make([]float64, f.Peers)
+	for i, m := range j.Machines {
+		intervals[i], _ = j.interval(m, degree)
+		speed, f.Interval = speed+fastest/m.Step, f.Interval+intervals[i]*fastest/m.Step
+	}
+	f.Interval /= speed
+
+	const stages = 1000
+	steps := 0.0
+	for stage := range stages {
+		similarity := lateSimilarity + (firstSimilarity-lateSimilarity)*math.Exp(-steps/similaritySteps)
+		gain := 0.0
+		for i, m := range j.Machines {
+			gain += job.GainAt(speed, intervals[i], similarity, 1-(float64(stage)+0.5)/stages) * fastest / m.Step / speed
+		}
+		steps += float64(j.Steps) / stages / gain
+	}
+	_, pause := j.interval(j.Machines[0], degree)
+	f.Training = min(steps+f.Interval, float64(j.Steps)) * fastest * (1 + pause) // the first interval has no gain
+	f.Ending = j.ending(f.Training, degree, hops)
+	f.Speedup = float64(j.Steps) * fastest / (f.Training + f.Ending)
+	return f
+}
+
+// ending returns the seconds from the last step to the final model, which the slowest link and step determine.
+func (j Job) ending(training, degree, hops float64) (seconds float64) {
+	copies := degree + 2*(hops-1) // by the source, and by the peers that pass the model on
+	for _, m := range j.Machines {
+		own := j.send(m, 4*(degree+copies))
+		if j.fragmented() { // see the final average in package exchange, and the patches in package lifecycle
+			average := min(max(0.02*training, 5, 2*j.exchange(m)), 6*j.exchange(m)) + j.exchange(m)
+			own = average + min(j.send(m, 4*copies), max(j.send(m, fastBytes*copies), 2))
+		}
+		seconds = max(seconds, own+m.Step)
+	}
+	return seconds + saveCost*float64(j.Params)
+}

@@ -1,0 +1,60 @@
+package estimate
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+func equalMachines(n int, step, mbit float64) []Machine {
+	return slices.Repeat([]Machine{{Step: step, Rate: mbit * 1e6 / 8}}, n)
+}
+
+func speedupOf(t *testing.T, j Job) float64 {
+	t.Helper()
+	f, err := j.Forecasts([]int{len(j.Machines)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f[0].Speedup
+}
+
+// The speed-ups are those of real agents in docs/BENCHMARKS.md.
+func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
+	const distilgpt2, lora, transformer = 81_912_576, 589_824, 70_000
+	uneven := []Machine{{Step: 2.5}, {Step: 0.25}, {Step: 0.5}, {Step: 0.25}}
+	for _, c := range []struct {
+		job      Job
+		measured float64
+	}{
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true}, 1.67},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true}, 2.37},
+		{Job{lora, 1024, equalMachines(2, 2, 0), true}, 1.82},
+		{Job{lora, 1024, equalMachines(4, 2, 0), true}, 3.03},
+		{Job{lora, 1024, equalMachines(8, 2, 0), true}, 4.22},
+		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true}, 1.81},
+		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true}, 3.07},
+		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true}, 4.39},
+		{Job{transformer, 2048, uneven, true}, 2.16},
+	} {
+		got := speedupOf(t, c.job)
+		if t.Logf("%v: %.2fx for %.2fx", c.job, got, c.measured); math.Abs(got/c.measured-1) > 0.2 {
+			t.Errorf("%v: %.2fx, measured %.2fx", c.job, got, c.measured)
+		}
+	}
+}
+
+func TestAForecastNeverFavoursSlowerLinksNorExceedsTheCombinedSpeed(t *testing.T) {
+	for _, params := range []int{1, 1e5, 5e6, 2e9} {
+		for _, n := range []int{2, 5, 64} {
+			last := 0.0
+			for _, mbit := range []float64{0.001, 1, 20, 100, 1000, 0} {
+				got := speedupOf(t, Job{Params: params, Steps: 3000, Machines: equalMachines(n, 0.5, mbit)})
+				if !(got >= last && got < float64(n)) {
+					t.Errorf("%d parameters on %d machines at %v Mbit/s: %v after %v", params, n, mbit, got, last)
+				}
+				last = got
+			}
+		}
+	}
+}
