@@ -25,7 +25,7 @@ type Config struct {
 	// Fragments is set if the run exchanges consensus.Fragment messages. The mesh then refuses estimates, and neither
 	// serves nor fetches a state. Otherwise it refuses fragments with data.
 	Fragments bool
-	// ReuseSent gives the Data of each fragment that is sent to the mesh, which overwrites it; see Mesh.Buffer.
+	// ReuseSent lets the mesh overwrite the Data of a fragment once it has sent it; see Mesh.Buffer.
 	ReuseSent bool
 	// Listen lists the multiaddrs to listen on. If it is empty, this peer only dials.
 	Listen []string

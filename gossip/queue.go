@@ -49,7 +49,8 @@ func (slot quota) weight(in Inbound) int64 {
 	if !slot.bulk {
 		return 0
 	}
-	return int64(min(in.Bytes, maxQueuedBytes))
+	f, _ := in.Message.(consensus.Fragment) // a compact answer has grown
+	return int64(min(max(in.Bytes, cap(f.Data)), maxQueuedBytes))
 }
 
 type item struct {

@@ -3,6 +3,8 @@ package gossip
 import (
 	"testing"
 	"time"
+
+	"github.com/starling-ml/starling/consensus"
 )
 
 func TestQueueReplacesAndSeals(t *testing.T) {
@@ -74,5 +76,12 @@ func TestQueueCapacity(t *testing.T) {
 	q.close()
 	if q.put(Down{}); q.awaitCapacity() {
 		t.Error("a closed queue has room")
+	}
+}
+
+func TestACompactAnswerOccupiesItsDecodedSize(t *testing.T) {
+	in := Inbound{Message: consensus.Fragment{Data: make([]byte, 8000)}, Bytes: 1100}
+	if got := (quota{bulk: true}).weight(in); got != 8000 {
+		t.Errorf("it counts as %d bytes", got)
 	}
 }

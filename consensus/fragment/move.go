@@ -81,7 +81,7 @@ func (s *runner) postpone(index int, share float32) {
 	}
 }
 
-// apply moves x. m is nil if the store has replaced the one that was to move x.
+// apply moves x. m is nil if the driver has replaced the store since the move was determined.
 func (m *laterMove) apply(s *runner, x []float32) protocol.Outcome {
 	if m == nil || len(m.groups) == 0 {
 		return protocol.Outcome{}

@@ -52,11 +52,11 @@ type Store struct {
 	peaks     []float32                      // by fragment: the largest magnitude, at least 1; 0: not read yet
 	baselines []baseline                     // by fragment
 	moves     []*laterMove                   // by fragment; nil: there is none
-	spare     []*laterMove
-	overlaps  bool      // of the current Access
-	access    uint64    // calls of Run
-	peak      float32   // the largest of peaks at the start of Run
-	runners   []*runner // by core
+	spare     []*laterMove                   // for reuse
+	overlaps  bool                           // of the current Access
+	access    uint64                         // calls of Run
+	peak      float32                        // the largest of peaks at the start of Run
+	runners   []*runner                      // by core
 }
 
 // NewStore returns a store for a model with the given number of parameters.

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
@@ -25,6 +26,7 @@ type fragmentCopier struct {
 	asked   []bool // by fragment: requested from agreement.wants and not received
 	next    int    // fragment to request
 	written int
+	largest int // bytes of a part that has arrived
 
 	queue  []part // not begun
 	open   []part // of the Access in flight
@@ -50,8 +52,6 @@ const (
 	// minRounded is the size of the smallest tensor that is rounded. Biases and statistics are smaller, and their values
 	// may differ too much in magnitude to share a step.
 	minRounded = 1 << 14
-	// patchRatio is the size of a part over that of a patch.
-	patchRatio = 8
 )
 
 func newFragmentCopier(m *Machine, e *ending) *fragmentCopier {
@@ -68,18 +68,14 @@ func (*fragmentCopier) hash(m *Machine, _ *ending) uint64 {
 	return seed.Derive(0, string(m.config.Self))
 }
 
-func (c *fragmentCopier) window() int {
-	if c.rounded {
-		return max(patchRatio*copyWindow/(4*c.layout.Size), 2)
-	}
-	return max(copyWindow/(4*c.layout.Size), 2)
-}
+// window returns the number of parts to request ahead. Until one has arrived, it expects them in float32.
+func (c *fragmentCopier) window() int { return max(copyWindow/cmp.Or(c.largest, 4*c.layout.Size), 2) }
 
 // request also withdraws this peer's offer, because its model is about to change.
 func (c *fragmentCopier) request(a *agreement) {
 	clear(c.asked)
 	a.source, a.hash, c.next, c.written, c.queue = "", 0, 0, 0, nil
-	c.rounds, c.rounded = false, false
+	c.rounds, c.rounded, c.largest = false, false, 0
 	for i := range c.open {
 		c.open[i].peer = "" // its outcome no longer counts
 	}
@@ -111,7 +107,7 @@ func (c *fragmentCopier) receive(a *agreement, from consensus.Peer, f consensus.
 		task.Compact, task.Data = true, f.Data
 	case f.Kind == protocol.FragmentPart && from == a.wants && f.ID == a.wanted.hash && c.asked[f.Index] && f.Data != nil:
 		task.Op, task.Data, task.Compact, task.Limit = protocol.OpWrite, f.Data, f.Compact, maxPartGrowth
-		c.asked[f.Index], c.rounded = false, f.Compact
+		c.asked[f.Index], c.rounded, c.largest = false, f.Compact, max(c.largest, len(f.Data))
 	default:
 		return false
 	}

@@ -85,6 +85,7 @@ type Machine struct {
 	neighbours neighbours
 	lastSeq    uint64          // of the bulk messages sent
 	accessing  bool            // an Access is in flight
+	lastAccess uint64          // its number
 	block      consensus.Train // in flight; Steps is 0 if there is none
 	blockBegan consensus.Time
 	lastBlock  uint64  // the highest number that the recipe has used
@@ -214,7 +215,7 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.handleLeft(e)
 		m.forward(ev)
 	case consensus.Accessed:
-		m.accessing = false
+		m.accessing = m.accessing && e.Number != m.lastAccess // the recipe may have abandoned an earlier one
 		m.forward(ev)
 	case consensus.Received:
 		if m.hear(e.From, e.Message) {
@@ -297,7 +298,7 @@ func (m *Machine) forward(ev consensus.Event) {
 				continue
 			}
 		case consensus.Access:
-			e.Anchoring, m.accessing = m.guard.Anchoring(), true
+			e.Anchoring, m.accessing, m.lastAccess = m.guard.Anchoring(), true, e.Number
 			effect = e
 		default:
 			m.note(effect)

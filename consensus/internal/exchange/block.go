@@ -21,7 +21,7 @@ type training struct {
 	slow     bool
 	onDevice bool    // a turn with tasks waits for an accelerator
 	worth    float64 // see protocol.Trained.ExchangeWorth
-	readable bool    // the parameters are, during a block
+	readable bool    // see protocol.Device.Readable
 
 	failures health.Failures
 

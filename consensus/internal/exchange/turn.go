@@ -12,9 +12,9 @@ import (
 type turn struct {
 	number     uint64
 	jobs       []job // not empty while an Access is in flight
-	overlapped bool  // that Access
+	overlapped bool  // that Access has Overlaps
 	later      []job // left by the tasks during the block
-	encoded    int   // fragments during the block
+	encoded    int   // asks that were encoded during the block
 	due        bool  // there may be a new task for the block
 	afterBlock bool
 	served     bool // a joining peer
