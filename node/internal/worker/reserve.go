@@ -14,18 +14,14 @@ type reserve struct {
 
 	mu             sync.Mutex
 	state, tensors *checkpoint.Reserved
-	sizes          [2]int64 // of the last saved state and tensors; the first is 0 until the trainer has taken a step
+	sizes          [2]int64 // of the last saved state and tensors
 }
 
-const (
-	// stateModels is the expected size of a state that has not been saved yet, in models: the two moments of Adam.
-	stateModels = 2
-	// spareBytes allows for headers, and for a state that grows a little.
-	spareBytes = 1 << 20
-)
+// spareBytes allows for headers, and for a state that grows a little.
+const spareBytes = 1 << 20
 
-// Reserve prepares the files for the next call of State while training continues. The channel is closed when it has
-// finished. At most one call may be outstanding.
+// Reserve prepares the files for the next call of State while training continues, in the sizes of the last. The channel
+// is closed when it has finished. At most one call may be outstanding.
 func (e *External) Reserve() <-chan struct{} {
 	r, done := &e.reserve, make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -36,13 +32,10 @@ func (e *External) Reserve() <-chan struct{} {
 		r.mu.Lock()
 		sizes := r.sizes
 		r.mu.Unlock()
-		if sizes[0] == 0 {
-			sizes[0] = stateModels * sizes[1]
-		}
 		var files [2]*checkpoint.Reserved
-		for _, i := range []int{1, 0} {
-			if sizes[i] > spareBytes {
-				files[i] = e.spool.Reserve(ctx, sizes[i]+spareBytes)
+		for i, size := range sizes {
+			if size > spareBytes {
+				files[i] = e.spool.Reserve(ctx, size+spareBytes)
 			}
 		}
 		state, tensors := r.swap(files[0], files[1])
@@ -64,9 +57,7 @@ func (r *reserve) swap(state, tensors *checkpoint.Reserved) (_, _ *checkpoint.Re
 func (r *reserve) expect(s State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.sizes[1] = s.Tensors.Size(); s.Step > 0 {
-		r.sizes[0] = max(s.Data.Size(), 1)
-	}
+	r.sizes = [2]int64{s.Data.Size(), s.Tensors.Size()}
 }
 
 // close deletes the prepared files, and waits for all work in the background.
