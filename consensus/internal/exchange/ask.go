@@ -153,7 +153,8 @@ func (m *Machine) justAnswered(index int) []*neighbour {
 func (m *Machine) beginAsk(a *ask) {
 	m.fragments[a.index].ask, m.fragments[a.index].answers = a, 0
 	a.to.asks++
-	a.compact = m.compacts(a.to)
+	// Narrow codes would leave the peers further apart after a final average that no agreement follows.
+	a.compact = m.compacts(a.to) && (m.phase != protocol.PhaseFinishing || m.finish.enough != protocol.Never)
 	task := protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: m.classOf(a.to), Compact: a.compact}
 	m.add(task, func(out protocol.Outcome) {
 		if m.fragments[a.index].ask == a {

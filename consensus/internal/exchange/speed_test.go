@@ -53,3 +53,23 @@ func TestASlowFinalAverageIsBriefIfThePeersGoOnToAgree(t *testing.T) {
 	}
 	within(t, "time", float64(took[1])/float64(took[0]), 0.3, 0.7)
 }
+
+func TestAFinalAverageHasNarrowCodesOnlyIfThePeersGoOnToAgree(t *testing.T) {
+	for _, agrees := range []bool{false, true} {
+		w := newNetwork(t, "full", 3, learning, func(_ int, p *peer) { p.rate = 1e4 })
+		w.run(5 * second)
+		p := w.peers[0]
+		p.log = nil
+		p.handle(protocol.Finish{Agrees: agrees})
+		w.run(5 * second)
+		narrow := false
+		for _, a := range only[protocol.Access](p.log) {
+			for _, task := range a.Tasks {
+				narrow = narrow || task.Op == protocol.OpEncode && task.Compact
+			}
+		}
+		if narrow != agrees {
+			t.Errorf("the peers agree: %t, and narrow codes are used: %t", agrees, narrow)
+		}
+	}
+}
