@@ -27,6 +27,7 @@ func (m *Machine) receiveOffer(n *neighbour, f protocol.Fragment) string {
 		return protocol.ReasonKnown
 	}
 	n.lastID = f.ID
+	m.noteOffer(n)
 	if !m.accepts(n, f) {
 		m.send(n, protocol.Fragment{Kind: protocol.FragmentDecline, ID: f.ID, Index: f.Index})
 		return ""

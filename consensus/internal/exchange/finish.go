@@ -13,6 +13,8 @@ type finish struct {
 	drifts          bool // see driftShare
 	// enough is the time from which minFinals suffice, or Never.
 	enough protocol.Time
+	// needed is the time until which the peer stays for a finishing neighbour that still asks.
+	needed protocol.Time
 }
 
 const (
@@ -48,6 +50,14 @@ func (m *Machine) beginFinish(ev protocol.Finish) {
 		m.finish.enough = m.now.Add(max(m.now.Sub(m.startedAt).Times(finalShare), minPatience))
 	}
 	m.announce()
+}
+
+// noteOffer keeps a peer with a large model in the final average while n asks. A neighbour that has just joined needs
+// longer than the others, because it has no scales and a narrow window.
+func (m *Machine) noteOffer(n *neighbour) {
+	if m.large && m.finish.enough == protocol.Never && n.phase == protocol.PhaseFinishing {
+		m.finish.needed = m.now.Add(statusInterval)
+	}
 }
 
 // averaged reports whether the final average of a fragment is complete.
@@ -117,6 +127,8 @@ func (m *Machine) finished() bool {
 		return false
 	case !slices.ContainsFunc(m.neighbours, (*neighbour).hasModel):
 		return true
+	case m.now < m.finish.needed:
+		return false
 	}
 	return len(m.promises) == 0 && m.queued(protocol.FragmentAnswer) == 0 &&
 		!slices.ContainsFunc(m.fragments, func(f fragmentState) bool { return f.ask != nil || !m.averaged(&f) })

@@ -73,3 +73,18 @@ func TestAFinalAverageHasNarrowCodesOnlyIfThePeersGoOnToAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestFinishedPeersStayForANeighbourThatStillAsks(t *testing.T) {
+	w := newNetwork(t, "full", 3, learning, func(i int, p *peer) { p.taskTime *= protocol.Duration(1 + 400*(i/2)) })
+	w.run(2 * second)
+	for _, p := range w.peers {
+		p.large = true
+		p.handle(protocol.Finish{})
+	}
+	w.run(20 * second)
+	for i, f := range w.peers[2].fragments {
+		if !w.peers[0].stopped || f.finals < finalExchanges {
+			t.Fatalf("fragment %d of the slow peer has had %d exchanges", i, f.finals)
+		}
+	}
+}
