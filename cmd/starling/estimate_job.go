@@ -39,8 +39,8 @@ func (f *jobFlags) run(cmd *cobra.Command, maxPeers int, asJSON bool) error {
 			return usage("--%s is missing: give --parameters, --steps and --step-time, or the FILE of a manifest", name)
 		}
 	}
-	if maxPeers < 2 || maxPeers > estimate.MaxPeers {
-		return usage("--peers %d: give 2 to %d", maxPeers, estimate.MaxPeers)
+	if err := estimate.CheckPeers(maxPeers); err != nil {
+		return exit{exitUsage, err}
 	}
 	var sizes []int
 	listed := max(len(f.stepTimes), len(f.links))

@@ -94,7 +94,7 @@ func (s *runner) encode(t protocol.Task, x []float32) protocol.Outcome {
 			data = binary.LittleEndian.AppendUint32(append(data, byte(c)), stats.Sum)[:len(data)+1+narrowAskBytes]
 			s.lattice.Narrow((*[vec.NarrowBytes]byte)(data[len(data)-vec.NarrowBytes:]), &s.codes)
 		default:
-			data = append(binary.LittleEndian.AppendUint32(append(data, byte(c)), stats.Sum), s.codes[:]...)
+			data = s.appendCodes(data, c, stats.Sum)
 		}
 	}
 	out := s.check(t.Index, x, peak)
@@ -102,6 +102,11 @@ func (s *runner) encode(t protocol.Task, x []float32) protocol.Outcome {
 		out.Data = data
 	}
 	return out
+}
+
+// appendCodes appends the record of the group that was last encoded.
+func (s *runner) appendCodes(data []byte, c scale, sum uint32) []byte {
+	return append(binary.LittleEndian.AppendUint32(append(data, byte(c)), sum), s.codes[:]...)
 }
 
 // undecodedSquares stands in for the squared differences of a group that did not decode: three steps a value.

@@ -23,16 +23,21 @@ const (
 	smallSize = 1 << 12
 	// largeSize is the preferred size: it fits a processor's cache, and an ask takes 55 ms at 20 Mbit/s.
 	largeSize = 1 << 18
+	// smallCount is the most fragments that a small model has.
+	smallCount = 32
 )
 
 // NewLayout returns the layout of a model with at least one parameter. Small models have 8 to 32 fragments, so that
 // most are free while some are in an exchange.
 func NewLayout(params int) Layout {
-	size := max(min(divideUp(params, 8), smallSize), min(divideUp(params, 32), largeSize),
+	size := max(min(divideUp(params, 8), smallSize), min(divideUp(params, smallCount), largeSize),
 		divideUp(params, protocol.MaxFragments), 1)
 	size = groupsIn(size) * vec.LatticeValues
 	return Layout{Params: params, Size: size, Count: divideUp(params, size)}
 }
+
+// Large reports whether the model has more fragments than a small one, which is from about 8 million parameters.
+func (l Layout) Large() bool { return l.Count > smallCount }
 
 // Range returns the parameters [lo, hi) of a fragment.
 func (l Layout) Range(index int) (lo, hi int) {

@@ -79,7 +79,7 @@ func (s *runner) readPatch(t protocol.Task, x []float32) protocol.Outcome {
 		group := s.group(x, g)
 		if c := exactScale(group); c != 0 && t.Data == nil {
 			stats := s.lattice.Encode(&s.codes, group, 1/c.step())
-			data = append(binary.LittleEndian.AppendUint32(append(data, byte(c)), stats.Sum), s.codes[:]...)
+			data = s.appendCodes(data, c, stats.Sum)
 		} else {
 			data = appendFloats(append(data, tagExact), group[:])
 		}

@@ -27,6 +27,9 @@ type procedure interface {
 	advance(m *Machine, e *ending) bool
 }
 
+// agrees reports whether the peers end with one model. Under a robust rule, no peer takes another's.
+func (m *Machine) agrees() bool { return m.ending.together && m.config.Options.Robust == "" }
+
 func (m *Machine) beginEnding(e *ending) {
 	if m.ending != nil {
 		m.emit(consensus.Ignored{Reason: consensus.ReasonGone})
@@ -37,7 +40,7 @@ func (m *Machine) beginEnding(e *ending) {
 		e.procedure = &fragmentEnding{}
 	}
 	m.ending, m.join, e.began = e, nil, m.now
-	if e.together && m.config.Options.Robust == "" && (m.job.Behind() || !m.job.Done()) && m.hasCompany() {
+	if m.agrees() && (m.job.Behind() || !m.job.Done()) && m.hasCompany() {
 		e.average = false // its model lacks the end of the run, so it takes that of its neighbours
 	}
 	e.begin(m, e)
@@ -56,7 +59,7 @@ func (m *Machine) continueEnding() {
 	if e.ended || e.agreement == nil && !e.advance(m, e) {
 		return
 	}
-	if e.agreement == nil && e.together && !e.hurried && m.config.Options.Robust == "" && m.hasCompany() {
+	if e.agreement == nil && m.agrees() && !e.hurried && m.hasCompany() {
 		e.agreement = newAgreement(m, e)
 	}
 	if e.agreement != nil && !e.agreement.advance(m, e) {
@@ -118,8 +121,7 @@ func (f *fragmentEnding) begin(m *Machine, e *ending) {
 	if !e.average {
 		return
 	}
-	agrees := e.together && m.config.Options.Robust == ""
-	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts(), Agrees: agrees})
+	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts(), Agrees: m.agrees()})
 	neighbours := len(m.neighbours.progress)
 	if f.averages = m.recipe.Finishing() && neighbours > 0; f.averages {
 		m.emit(consensus.Averaging{Neighbours: neighbours})

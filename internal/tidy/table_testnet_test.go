@@ -93,7 +93,7 @@ var testnetRules = map[string]importRule{
 	"testnet/estimate": {
 		may: []string{
 			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
-			"internal/hint", "internal/settings", "consensus/job",
+			"internal/hint", "internal/settings", "consensus/job", "consensus/fragment",
 		},
 		why: "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},

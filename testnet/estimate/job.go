@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/topology"
 )
@@ -36,24 +37,19 @@ type Forecast struct {
 	Speedup  float64 `json:"speedup"`  // over the fastest machine alone
 }
 
-// These constants summarise package exchange and docs/BENCHMARKS.md. The first three are of a typical model, and cannot
+// These constants summarise docs/BENCHMARKS.md. The first three are of a typical model, and cannot
 // be known for another one before it is trained.
 const (
 	// The cosine between two peers' updates begins at firstSimilarity, and approaches lateSimilarity by a factor of e
 	// in similaritySteps.
 	firstSimilarity, lateSimilarity, similaritySteps = 0.35, 0.14, 30
 
-	// A peer sends that many bytes for each value of an exchange, on links from and below slowRate.
-	fastBytes, slowBytes, slowRate = 4.1 / 8, 2.4 / 8, 25e6
+	// A peer sends that many bytes for each value of an exchange, on links from and below fragment.FastRate.
+	fastBytes, slowBytes = 4.1 / 8, 2.4 / 8
 	// linkShare is the part of a link's rate that exchanges use.
 	linkShare = 0.85
-	// These are the seconds of a turn for each value of an exchange.
-	sharedCost, copiedCost = 0.3e-9, 2.5e-9
 	// These are the fewest steps in which a peer exchanges its model.
 	sharedPeriod, copiedPeriod = 1.2, 2
-	// Turns take pauseShare of the time, up to maxShare to keep within wantedPeriod steps, and any share for
-	// longestPeriod.
-	pauseShare, maxShare, wantedPeriod, longestPeriod = 0.025, 0.1, 6, 32
 	// saveCost is the seconds for each parameter that the last checkpoint pauses the script.
 	saveCost = 30e-9
 )
@@ -94,7 +90,7 @@ func (j Job) send(m Machine, bytes float64) float64 {
 
 // exchange returns the seconds of the link of m for one exchange of all fragments.
 func (j Job) exchange(m Machine) float64 {
-	if m.Rate < slowRate {
+	if m.Rate < fragment.FastRate {
 		return j.send(m, slowBytes) / linkShare
 	}
 	return j.send(m, fastBytes) / linkShare
@@ -105,15 +101,16 @@ func (j Job) exchange(m Machine) float64 {
 func (j Job) interval(m Machine, degree float64) (steps, pause float64) {
 	fastest := j.Machines[0].Step
 	if !j.fragmented() { // the estimates also age while they are sent
-		return max(m.Step, 2*j.send(m, 4*degree)) / fastest, pauseShare
+		return max(m.Step, 2*j.send(m, 4*degree)) / fastest, fragment.PauseShare
 	}
-	cost, least := copiedCost*float64(j.Params), copiedPeriod*fastest
+	cost, least := fragment.CopiedCost*float64(j.Params), copiedPeriod*fastest
 	if j.Shared {
-		cost, least = sharedCost*float64(j.Params), sharedPeriod*fastest
+		cost, least = fragment.SharedCost*float64(j.Params), sharedPeriod*fastest
 	}
-	affordable := min(cost/pauseShare, max(cost/maxShare, wantedPeriod*m.Step), longestPeriod*m.Step)
+	hurried := max(cost/fragment.MaxShare, fragment.WantedPeriod*m.Step)
+	affordable := min(cost/fragment.PauseShare, hurried, fragment.MaxPeriod/2*m.Step) // the neighbours ask as often
 	period := max(j.exchange(m), affordable, least, m.Step/2)
-	return 2 * period / fastest, max(cost/period, pauseShare) // an exchange moves half of the way
+	return 2 * period / fastest, max(cost/period, fragment.PauseShare) // an exchange moves half of the way
 }
 
 // forecast follows the run's clock through a schedule that decays linearly. j.Machines are sorted.
@@ -149,7 +146,8 @@ func (j Job) ending(training, degree, hops float64) (seconds float64) {
 	for _, m := range j.Machines {
 		own := j.send(m, 4*(degree+copies))
 		if j.fragmented() { // see the final average in package exchange, and the patches in package lifecycle
-			average := min(max(0.02*training, 5, 2*j.exchange(m)), 6*j.exchange(m)) + j.exchange(m)
+			round := j.exchange(m)
+			average := min(max(fragment.FinalShare*training, 5, fragment.MinFinals*round), fragment.FinalExchanges*round) + round
 			own = average + min(j.send(m, 4*copies), max(j.send(m, fastBytes*copies), 2))
 		}
 		seconds = max(seconds, own+m.Step)

@@ -44,12 +44,20 @@ type Omission struct {
 	Why   string `json:"why"`
 }
 
+// CheckPeers refuses a largest number of peers for which there are no estimates.
+func CheckPeers(most int) error {
+	if most < 2 || most > MaxPeers {
+		return fmt.Errorf("--peers %d: give 2 to %d", most, MaxPeers)
+	}
+	return nil
+}
+
 // Grow estimates every recipe and case of a manifest at its own size and with 4, 8, 16, ... peers up to most. A run
 // whose sweep or case sets peers.count has only that row. A run that cannot be estimated has Growth.Refused set; Grow
 // fails if all do.
 func Grow(l *testnet.Loaded, most int) (*Report, error) {
-	if most < 2 || most > MaxPeers {
-		return nil, fmt.Errorf("--peers %d: give 2 to %d", most, MaxPeers)
+	if err := CheckPeers(most); err != nil {
+		return nil, err
 	}
 	if !l.Document.Has("peers.defaults.compute.step") {
 		return nil, errors.New("peers.defaults.compute.step is not given: an estimate needs to know how long a local " +

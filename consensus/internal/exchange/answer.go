@@ -82,7 +82,7 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) planAnswers() {
 	m.removePromises(func(p *promise) bool {
 		own := &m.fragments[p.index]
-		if p.ask.Data == nil || own.ask != nil || m.held(p.index) {
+		if p.ask.Data == nil || own.ask != nil || m.held(p.index) || m.batchIsFull() {
 			return false
 		}
 		share, gain := m.settle(p)

@@ -33,9 +33,9 @@ const (
 const (
 	// minWindow keeps a link busy while one ask waits for the neighbour's turn.
 	minWindow = 2
-	// slowStart is the growth of the window with each of the first answers, in a model of more than
-	// smallCount fragments. A round trip lasts a whole step of the neighbour.
-	slowStart, smallCount = 4, 32
+	// slowStart is the growth of the window with each of the first answers, in a large model. A round trip lasts a whole
+	// step of the neighbour.
+	slowStart = 4
 	// maxOffers is the number of neighbours to which one encoding is offered.
 	maxOffers = 3
 	// maxHold bounds the blocks for which an ask waits for a straggler, whatever step time that reports.
@@ -122,6 +122,9 @@ func (m *Machine) planAsks() {
 	room = min(room, m.layout.Count-m.queued(protocol.FragmentAsk))
 	slices.SortStableFunc(free, func(a, b candidate) int { return cmp.Compare(b.due, a.due) })
 	for _, c := range free {
+		if m.batchIsFull() {
+			return
+		}
 		n := m.partnerFor(c.index, m.justAnswered(c.index))
 		if n == nil {
 			continue
@@ -154,7 +157,7 @@ func (m *Machine) beginAsk(a *ask) {
 	m.fragments[a.index].ask, m.fragments[a.index].answers = a, 0
 	a.to.asks++
 	// Narrow codes would leave the peers further apart after a final average that no agreement follows.
-	a.compact = m.compacts(a.to) && (m.phase != protocol.PhaseFinishing || m.finish.enough != protocol.Never)
+	a.compact = m.compacts(a.to) && (m.phase != protocol.PhaseFinishing || m.finish.agrees)
 	task := protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: m.classOf(a.to), Compact: a.compact}
 	m.add(task, func(out protocol.Outcome) {
 		if m.fragments[a.index].ask == a {
@@ -236,7 +239,7 @@ func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) 
 func (m *Machine) planApplies() {
 	for i := range m.fragments {
 		a := m.fragments[i].ask
-		if a == nil || a.stage != answered || m.held(i) {
+		if a == nil || a.stage != answered || m.held(i) || m.batchIsFull() {
 			continue
 		}
 		if m.config.Attackers > 0 {

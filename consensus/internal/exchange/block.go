@@ -83,7 +83,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		}
 	}
 	m.updateStragglers()
-	m.budget.refill(m.allowedPause(), m.layout.Count, m.slots())
+	m.budget.refill(m.allowedPause(), m.exchangeCost(), m.layout.Count, m.slots())
 	m.expire()
 	m.turn.steps, m.turn.afterBlock = done.Steps, true
 	if !m.turn.open() {

@@ -1,6 +1,9 @@
 package exchange
 
-import "github.com/starling-ml/starling/consensus/protocol"
+import (
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
 
 // budget bounds the time for which turns pause the trainer. It is two token buckets, counted in exchanges, so that
 // answering cannot keep a peer from asking.
@@ -13,16 +16,11 @@ type budget struct {
 }
 
 const (
-	// pauseShare is the fraction of a block's time that turns may take. It is lower if other tasks run during the block,
-	// because they also slow the trainer a little.
-	pauseShare, overlappedShare = 0.025, 0.02
-	// If that share would stretch an exchange of the model beyond wantedPeriod blocks, turns may take as much as more
-	// exchanges add to the run's gain, up to maxShare.
-	wantedPeriod, maxShare = 6, 0.1
+	// overlappedShare replaces fragment.PauseShare if other tasks run during the block, because they also slow the
+	// trainer a little.
+	overlappedShare = 0.02
 	// minPause is allowed after any block, however short.
 	minPause = protocol.Second / 1000
-	// maxPeriod is the number of blocks in which a peer may ask about every fragment, whatever that costs.
-	maxPeriod = 64
 	// tasksPerExchange counts encoding and applying at one peer, and answering at the other.
 	tasksPerExchange = 3
 )
@@ -39,25 +37,30 @@ func (b *budget) measure(took protocol.Duration) {
 
 // allowedPause returns the time that the turn after a block may take.
 func (m *Machine) allowedPause() protocol.Duration {
-	share, b := pauseShare, &m.budget
+	share := fragment.PauseShare
 	if m.overlaps() {
 		share = overlappedShare
 	}
-	wanted := 0.0
-	if b.tasks > 0 { // the peer asks in half of its exchanges
-		wanted = b.time / b.tasks * tasksPerExchange * float64(m.layout.Count) / 2 / wantedPeriod
-	}
-	paid := min(protocol.Duration(wanted), m.blockTime().Times(min(m.worth, maxShare)))
+	wanted := m.exchangeCost() * float64(m.layout.Count) / 2 / fragment.WantedPeriod // the peer asks in half of them
+	paid := min(protocol.Duration(wanted), m.blockTime().Times(min(m.worth, fragment.MaxShare)))
 	return max(m.blockTime().Times(share), paid)
 }
 
-// refill adds the exchanges that one pause pays for.
-func (b *budget) refill(pause protocol.Duration, fragments, slots int) {
-	rate := float64(slots)
-	if b.time > 0 {
-		affordable := float64(max(pause, minPause)) * b.tasks / b.time / tasksPerExchange
-		rate = min(max(affordable, float64(fragments)/maxPeriod), rate)
+// exchangeCost returns the time that turns take for one exchange. Until that is measured, it is the usual time.
+func (m *Machine) exchangeCost() float64 {
+	if b := m.budget; b.time > 0 {
+		return b.time / b.tasks * tasksPerExchange
 	}
+	cost := fragment.CopiedCost
+	if m.overlaps() {
+		cost = fragment.SharedCost
+	}
+	return cost * float64(m.layout.Size) * float64(protocol.Second)
+}
+
+// refill adds the exchanges that one pause pays for.
+func (b *budget) refill(pause protocol.Duration, cost float64, fragments, slots int) {
+	rate := min(max(float64(max(pause, minPause))/cost, float64(fragments)/fragment.MaxPeriod), float64(slots))
 	unused := max(b.asks-float64(4*rate)-1, 0)
 	b.asks += rate - unused
 	b.answers, b.burst = min(b.answers+float64(1.25*rate)+float64(2*unused), float64(slots)), float64(3*fragments)

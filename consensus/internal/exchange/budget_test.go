@@ -3,6 +3,7 @@ package exchange
 import (
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -16,13 +17,15 @@ func TestAsksPerBlockFollowTheCostOfATask(t *testing.T) {
 		{"not measured", 600 * milli, 0, fragments},
 		{"share of the block", 600 * milli, milli, 4},
 		{"short blocks", milli, milli / 30, 10},
-		{"expensive tasks", 600 * milli, 100 * milli, fragments / maxPeriod},
+		{"expensive tasks", 600 * milli, 100 * milli, fragments / fragment.MaxPeriod},
 		{"cheap tasks", 600 * milli, 1, fragments},
 	} {
-		b, asks := budget{unmeasured: 1}, 0.0
+		m, asks := New(Config{Params: 1000}), 0.0
+		b := &m.budget
+		b.unmeasured = 1
 		b.measure(c.task)
 		for range blocks {
-			b.refill(c.block/50, fragments, fragments)
+			b.refill(c.block/50, m.exchangeCost(), fragments, fragments)
 			for b.takeAsk() {
 				asks++
 			}
@@ -32,10 +35,9 @@ func TestAsksPerBlockFollowTheCostOfATask(t *testing.T) {
 }
 
 func TestAnIdlePeerSavesUpABoundedBudget(t *testing.T) {
-	b := budget{unmeasured: 1}
-	b.measure(protocol.Second)
+	var b budget
 	for range 1000 {
-		b.refill(protocol.Second/50, 64, 64) // one exchange per block
+		b.refill(protocol.Second/50, float64(protocol.Second), 64, 64) // one exchange per block
 	}
 	drain := func(take func() bool) (count float64) {
 		for count < 1e4 && take() {

@@ -3,6 +3,7 @@ package exchange
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -11,7 +12,9 @@ type finish struct {
 	began, progress protocol.Time
 	parts           int  // see noteServed
 	drifts          bool // see driftShare
-	// enough is the time from which minFinals suffice, or Never.
+	agrees          bool // the peers go on to agree on one model
+	// enough is the time from which fragment.MinFinals then suffice. On a slow link, further exchanges would cost more
+	// than they gain.
 	enough protocol.Time
 	// needed is the time until which the peer stays for a finishing neighbour that still asks.
 	needed protocol.Time
@@ -20,10 +23,7 @@ type finish struct {
 const (
 	// finalExchanges is how often a fragment is exchanged with finishing neighbours. One exchange with a neighbour that
 	// still trains suffices, because more would hold that neighbour back.
-	finalExchanges = 6
-	// Peers that go on to agree on one model stop at minFinals once the average has taken finalShare of the run's time,
-	// and at least minPatience. On a slow link, further exchanges would cost more than they gain.
-	minFinals, finalShare = 2, 0.02
+	finalExchanges = fragment.FinalExchanges
 	// minPatience and maxPatience bound the wait for the next exchange.
 	minPatience, maxPatience = 5 * protocol.Second, 60 * protocol.Second
 	// maxFinalCopies bounds how many times over a finishing peer sends its model to joining neighbours.
@@ -45,24 +45,22 @@ func (m *Machine) beginFinish(ev protocol.Finish) {
 	drifts := ev.Drifts && m.heard <= m.round+m.round/driftLead
 	m.missed = m.missed && !drifts
 	m.recordMissed()
-	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now, drifts: drifts}
-	if m.finish.enough = protocol.Never; ev.Agrees {
-		m.finish.enough = m.now.Add(max(m.now.Sub(m.startedAt).Times(finalShare), minPatience))
-	}
+	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now, drifts: drifts, agrees: ev.Agrees}
+	m.finish.enough = m.now.Add(max(m.now.Sub(m.startedAt).Times(fragment.FinalShare), minPatience))
 	m.announce()
 }
 
-// noteOffer keeps a peer with a large model in the final average while n asks. A neighbour that has just joined needs
-// longer than the others, because it has no scales and a narrow window.
+// noteOffer keeps this peer in the final average while n asks. A neighbour that has just joined needs longer than the
+// others, because it has no scales and a narrow window.
 func (m *Machine) noteOffer(n *neighbour) {
-	if m.large && m.finish.enough == protocol.Never && n.phase == protocol.PhaseFinishing {
+	if !m.finish.agrees && n.phase == protocol.PhaseFinishing {
 		m.finish.needed = m.now.Add(statusInterval)
 	}
 }
 
 // averaged reports whether the final average of a fragment is complete.
 func (m *Machine) averaged(f *fragmentState) bool {
-	return f.finals >= finalExchanges || f.finals >= minFinals && m.now >= m.finish.enough
+	return f.finals >= finalExchanges || m.finish.agrees && f.finals >= fragment.MinFinals && m.now >= m.finish.enough
 }
 
 // driftShare returns the fraction of the difference by which a finishing peer moves towards n, if their updates mostly

@@ -47,7 +47,7 @@ type Config struct {
 type Machine struct {
 	config  Config
 	layout  fragment.Layout
-	large   bool // the model has more than smallCount fragments
+	large   bool // see fragment.Layout.Large
 	random  *rand.Rand
 	now     protocol.Time
 	effects []protocol.Effect
@@ -93,7 +93,7 @@ func New(c Config) *Machine {
 		config: c, layout: fragment.NewLayout(c.Params), random: seed.Stream(c.Seed, "trickle", string(c.Self)),
 		phase: protocol.PhaseTraining, view: view{linked: map[protocol.Peer]bool{}},
 	}
-	m.fragments, m.large = make([]fragmentState, m.layout.Count), m.layout.Count > smallCount
+	m.fragments, m.large = make([]fragmentState, m.layout.Count), m.layout.Large()
 	for _, name := range c.Connected {
 		m.linked[name] = true
 	}

@@ -25,14 +25,19 @@ func (m *Machine) planOverlap() {
 	if !m.turn.due || !m.overlaps() {
 		return
 	}
-	m.turn.due = false
 	m.planApplies()
 	m.planAnswers()
 	m.planAsks()
-	if m.turn.open() {
+	if m.turn.due = m.batchIsFull(); m.turn.open() {
 		m.emitAccess(true)
 	}
 }
+
+// maxBatch bounds the values of one Access during a block. If the block ends meanwhile, the trainer waits for it.
+const maxBatch = 1 << 22
+
+// batchIsFull reports whether further tasks must wait for the next Access.
+func (m *Machine) batchIsFull() bool { return m.inFlight && len(m.turn.jobs)*m.layout.Size >= maxBatch }
 
 // held reports whether a fragment must wait for the turn.
 func (m *Machine) held(index int) bool { return m.inFlight && m.fragments[index].held }

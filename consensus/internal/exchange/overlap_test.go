@@ -99,3 +99,30 @@ func TestASlowPeerAndASmallModelRunNoTaskDuringBlocks(t *testing.T) {
 		}
 	}
 }
+
+func TestALargeModelBeginsWithinItsBudgetAndInSmallBatches(t *testing.T) {
+	s := newScript(t, 1)
+	s.config.Params = 500_000_000
+	s.Machine = New(s.config)
+	s.outcome.Decoded = 0 // as in the first exchange of each fragment
+	s.do(protocol.Wake{})
+	s.tell(s.names[0], protocol.Fragment{Kind: protocol.FragmentStatus})
+	s.neighbours[0].window = protocol.MaxFragments
+	encoded := 0
+	for range 10 {
+		s.at = s.at.Add(scriptStep)
+		s.do(protocol.Trained{Block: s.block, Steps: 1, Device: protocol.Device{Readable: true}})
+		for _, a := range only[protocol.Access](s.log) {
+			if a.Overlaps {
+				within(t, "values of a batch", float64((len(a.Tasks)-1)*s.layout.Size), 0, maxBatch)
+			}
+		}
+		s.do(protocol.MixTook{Duration: 1})
+	}
+	for _, f := range s.fragments {
+		if f.ask != nil {
+			encoded++
+		}
+	}
+	within(t, "asks in ten blocks of 100 ms", float64(encoded), 30, 50)
+}

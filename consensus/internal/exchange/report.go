@@ -14,7 +14,8 @@ const influenceWindow = 10
 // report ends a turn of the given number of tasks with Published and Mixed.
 func (m *Machine) report(tasks int) {
 	t, count := &m.turn, float64(m.layout.Count)
-	if m.budget.unmeasured = tasks; t.served { // parts cost far more than exchanges
+	// Parts cost far more than exchanges, and the first exchange of a fragment, which only finds its scales, far less.
+	if m.budget.unmeasured = tasks; t.served || t.ownWeight == 0 && m.budget.time == 0 {
 		m.budget.unmeasured = 0
 	}
 	if t.sentBytes > 0 {

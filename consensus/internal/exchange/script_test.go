@@ -47,10 +47,14 @@ func newScript(t *testing.T, slowness ...float64) *script {
 	return s
 }
 
-// do applies an event and answers an Access. s.log then holds the effects of both.
+// do applies an event and answers each Access. s.log then holds all effects.
 func (s *script) do(ev protocol.Event) {
 	s.log = slices.Clone(s.Step(s.at, ev))
-	for _, access := range only[protocol.Access](s.log) {
+	for i := 0; i < len(s.log); i++ {
+		access, ok := s.log[i].(protocol.Access)
+		if !ok {
+			continue
+		}
 		done := protocol.Accessed{Number: access.Number}
 		for _, task := range access.Tasks {
 			s.outcome.Share, s.outcome.Rest = task.Share, 1-task.Share

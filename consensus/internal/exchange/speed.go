@@ -3,6 +3,7 @@ package exchange
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -12,12 +13,8 @@ type speed struct {
 	bytes, time float64       // decaying sums
 }
 
-const (
-	// speedWindow is the number of messages over which the rate is averaged.
-	speedWindow = 64
-	// fastRate is the rate, in bytes per second, from which compact messages cost more time than they save.
-	fastRate = 25e6
-)
+// speedWindow is the number of messages over which the rate is averaged.
+const speedWindow = 64
 
 // record adds a message that has arrived.
 func (s *speed) record(now protocol.Time, bytes int) {
@@ -40,7 +37,7 @@ func (m *Machine) compacts(n *neighbour) bool {
 	const bytesPerValue = 0.5
 	rate := n.speed.rate()
 	transmit := protocol.Second.Times(bytesPerValue * float64(m.layout.Params) / max(rate, 1))
-	return n.compact && rate < fastRate && transmit > m.blockTime()/4
+	return n.compact && rate < fragment.FastRate && transmit > m.blockTime()/4
 }
 
 // CopyTime returns the seconds in which the model would reach all neighbours in float32, as far as that is known.

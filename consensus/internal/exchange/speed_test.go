@@ -78,7 +78,6 @@ func TestFinishedPeersStayForANeighbourThatStillAsks(t *testing.T) {
 	w := newNetwork(t, "full", 3, learning, func(i int, p *peer) { p.taskTime *= protocol.Duration(1 + 400*(i/2)) })
 	w.run(2 * second)
 	for _, p := range w.peers {
-		p.large = true
 		p.handle(protocol.Finish{})
 	}
 	w.run(20 * second)

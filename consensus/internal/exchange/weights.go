@@ -3,6 +3,7 @@ package exchange
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -96,7 +97,7 @@ func (m *Machine) followLoss() {
 	for _, f := range m.fragments {
 		age += float64(m.now.Sub(f.last))
 	}
-	age = min(age/float64(len(m.fragments))/float64(max(m.blockTime(), 1)), maxPeriod)
+	age = min(age/float64(len(m.fragments))/float64(max(m.blockTime(), 1)), fragment.MaxPeriod)
 	for _, n := range m.neighbours {
 		n.losses.follow(m.loss, max(2*m.slowness(n), m.slowness(n)+age))
 	}

@@ -30,6 +30,7 @@ type inPlace struct {
 	retention *retention.InPlace
 	device    device
 	swaps     swapWatch
+	large     bool // only then do tasks run during blocks
 }
 
 // Errors of State for a model that is trained in place.
@@ -53,7 +54,7 @@ type Outcome struct {
 func newInPlace(e *External) *inPlace {
 	m := e.model
 	return &inPlace{
-		External: e, store: e.newStore(), swaps: newSwapWatch(m.Params),
+		External: e, store: e.newStore(), swaps: newSwapWatch(m.Params), large: fragment.NewLayout(m.Params).Large(),
 		retention: retention.NewInPlace(m.Params, m.Averaged(), &anchorFile{spool: e.spool}),
 	}
 }
@@ -62,6 +63,7 @@ func newInPlace(e *External) *inPlace {
 func (e *External) newStore() *fragment.Store {
 	store := fragment.NewStore(e.model.Params)
 	store.Split, store.Each = cores.Split, cores.Each
+	store.Alloc = func(n int) []byte { return e.alloc(n) }
 	return store
 }
 
@@ -208,7 +210,9 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 		}
 		if r.Steps == 0 {
 			before = p.gather(job.Sample)
-			p.swaps.beginBlock(p.trainer)
+			if p.large {
+				p.swaps.beginBlock(p.trainer)
+			}
 		}
 		p.device.beforeStep(p.trainer, &r)
 		untouched := !p.stale && !p.warmedUp && r.Steps == 0
@@ -293,7 +297,6 @@ func (p *inPlace) access(w *Worker, a consensus.Access) Outcome {
 func (p *inPlace) run(a consensus.Access) (done consensus.Accessed, err error) {
 	err = p.trainer.Batch(slices.Concat(p.device.sample, p.rangesOf(a.Tasks)), func() (err error) {
 		if err = p.device.readSample(p.trainer); err == nil {
-			p.store.Alloc = p.alloc
 			done, err = p.store.Run(p.retention.Watch(p.device.watch(p.trainer), a.Anchoring), a)
 		}
 		return err

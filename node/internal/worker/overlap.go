@@ -27,7 +27,6 @@ func (p *inPlace) overlap(a consensus.Access) consensus.Accessed {
 	if p.trainer == nil || !p.trainer.Readable() || p.lost || p.diverged.Load() {
 		return busy(a)
 	}
-	p.store.Alloc = p.alloc
 	p.swaps.observe(p.trainer)
 	done, err := p.store.Run(p.trainer, a)
 	p.swaps.observe(p.trainer)
