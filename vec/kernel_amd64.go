@@ -6,7 +6,7 @@ import "golang.org/x/sys/cpu"
 
 //go:generate go run -C asm . -out ../kernel_amd64.s -pkg vec
 
-var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && cpu.X86.HasBMI1
+var hasAVX2 = cpu.X86.HasAVX2 && cpu.X86.HasSSE42 && cpu.X86.HasPCLMULQDQ && cpu.X86.HasBMI1
 
 const hasSSE = true
 

@@ -19,8 +19,16 @@ GLOBL lowNibbles<>(SB), RODATA|NOPTR, $4
 DATA magnitudes<>+0(SB)/16, $"\x00\x01\x02\x03\x04\x05\x06\a\b\a\x06\x05\x04\x03\x02\x01"
 GLOBL magnitudes<>(SB), RODATA|NOPTR, $16
 
+DATA carries<>+0(SB)/8, $0x00000000d270f1a2
+DATA carries<>+8(SB)/8, $0x0000000000000000
+DATA carries<>+16(SB)/8, $0x00000000b9e02b86
+DATA carries<>+24(SB)/8, $0x0000000000000000
+DATA carries<>+32(SB)/8, $0x000000000d3b6092
+DATA carries<>+40(SB)/8, $0x0000000000000000
+GLOBL carries<>(SB), RODATA|NOPTR, $48
+
 // func encodeAVX2(high *[512]byte, codes *[128]byte, x *[256]float32, inverse float32) (sum uint32, peak uint32)
-// Requires: AVX, AVX2, MMX+, SSE4.2
+// Requires: AVX, AVX2, MMX+, PCLMULQDQ, SSE4.2
 TEXT ·encodeAVX2(SB), NOSPLIT, $0-40
 	VBROADCASTSS absMask<>+0(SB), Y0
 	VBROADCASTSS roundShift<>+0(SB), Y1
@@ -29,8 +37,7 @@ TEXT ·encodeAVX2(SB), NOSPLIT, $0-40
 	MOVQ         high+0(FP), DX
 	VBROADCASTSS inverse+24(FP), Y2
 	VPXOR        Y3, Y3, Y3
-	MOVL         $0xffffffff, BX
-	MOVL         $0x00000004, SI
+	MOVL         $0x00000004, BX
 
 group:
 	VPXOR        Y4, Y4, Y4
@@ -119,28 +126,93 @@ group:
 	VPBLENDW     $0xaa, Y6, Y5, Y5
 	VMOVDQU      Y5, 96(DX)
 	VMOVDQU      Y4, (AX)
-	CRC32Q       (DX), BX
-	CRC32Q       8(DX), BX
-	CRC32Q       16(DX), BX
-	CRC32Q       24(DX), BX
-	CRC32Q       32(DX), BX
-	CRC32Q       40(DX), BX
-	CRC32Q       48(DX), BX
-	CRC32Q       56(DX), BX
-	CRC32Q       64(DX), BX
-	CRC32Q       72(DX), BX
-	CRC32Q       80(DX), BX
-	CRC32Q       88(DX), BX
-	CRC32Q       96(DX), BX
-	CRC32Q       104(DX), BX
-	CRC32Q       112(DX), BX
-	CRC32Q       120(DX), BX
+	ADDQ         $0x00000080, DX
 	ADDQ         $0x00000100, CX
 	ADDQ         $0x20, AX
-	DECL         SI
+	DECL         BX
 	JNZ          group
-	NOTL         BX
-	MOVL         BX, sum+32(FP)
+	XORL         AX, AX
+	XORL         CX, CX
+	XORL         BX, BX
+	XORL         SI, SI
+	NOTL         AX
+	CRC32Q       -512(DX), AX
+	CRC32Q       -384(DX), CX
+	CRC32Q       -256(DX), BX
+	CRC32Q       -128(DX), SI
+	CRC32Q       -504(DX), AX
+	CRC32Q       -376(DX), CX
+	CRC32Q       -248(DX), BX
+	CRC32Q       -120(DX), SI
+	CRC32Q       -496(DX), AX
+	CRC32Q       -368(DX), CX
+	CRC32Q       -240(DX), BX
+	CRC32Q       -112(DX), SI
+	CRC32Q       -488(DX), AX
+	CRC32Q       -360(DX), CX
+	CRC32Q       -232(DX), BX
+	CRC32Q       -104(DX), SI
+	CRC32Q       -480(DX), AX
+	CRC32Q       -352(DX), CX
+	CRC32Q       -224(DX), BX
+	CRC32Q       -96(DX), SI
+	CRC32Q       -472(DX), AX
+	CRC32Q       -344(DX), CX
+	CRC32Q       -216(DX), BX
+	CRC32Q       -88(DX), SI
+	CRC32Q       -464(DX), AX
+	CRC32Q       -336(DX), CX
+	CRC32Q       -208(DX), BX
+	CRC32Q       -80(DX), SI
+	CRC32Q       -456(DX), AX
+	CRC32Q       -328(DX), CX
+	CRC32Q       -200(DX), BX
+	CRC32Q       -72(DX), SI
+	CRC32Q       -448(DX), AX
+	CRC32Q       -320(DX), CX
+	CRC32Q       -192(DX), BX
+	CRC32Q       -64(DX), SI
+	CRC32Q       -440(DX), AX
+	CRC32Q       -312(DX), CX
+	CRC32Q       -184(DX), BX
+	CRC32Q       -56(DX), SI
+	CRC32Q       -432(DX), AX
+	CRC32Q       -304(DX), CX
+	CRC32Q       -176(DX), BX
+	CRC32Q       -48(DX), SI
+	CRC32Q       -424(DX), AX
+	CRC32Q       -296(DX), CX
+	CRC32Q       -168(DX), BX
+	CRC32Q       -40(DX), SI
+	CRC32Q       -416(DX), AX
+	CRC32Q       -288(DX), CX
+	CRC32Q       -160(DX), BX
+	CRC32Q       -32(DX), SI
+	CRC32Q       -408(DX), AX
+	CRC32Q       -280(DX), CX
+	CRC32Q       -152(DX), BX
+	CRC32Q       -24(DX), SI
+	CRC32Q       -400(DX), AX
+	CRC32Q       -272(DX), CX
+	CRC32Q       -144(DX), BX
+	CRC32Q       -16(DX), SI
+	VMOVQ        -8(DX), X0
+	CRC32Q       -392(DX), AX
+	VMOVQ        AX, X1
+	VPCLMULQDQ   $0x00, carries<>+0(SB), X1, X1
+	VPXOR        X1, X0, X0
+	CRC32Q       -264(DX), CX
+	VMOVQ        CX, X1
+	VPCLMULQDQ   $0x00, carries<>+16(SB), X1, X1
+	VPXOR        X1, X0, X0
+	CRC32Q       -136(DX), BX
+	VMOVQ        BX, X1
+	VPCLMULQDQ   $0x00, carries<>+32(SB), X1, X1
+	VPXOR        X1, X0, X0
+	VMOVQ        X0, AX
+	CRC32Q       AX, SI
+	NOTL         SI
+	MOVL         SI, sum+32(FP)
 	VEXTRACTI128 $0x01, Y3, X0
 	VPMAXUD      X0, X3, X3
 	VPSHUFD      $0x4e, X3, X0
@@ -153,7 +225,7 @@ group:
 	RET
 
 // func diffAVX2(high *[512]byte, diff *[128]byte, codes *[128]byte, x *[256]float32, inverse float32) (sum uint32, peak uint32)
-// Requires: AVX, AVX2, MMX+, SSE4.2
+// Requires: AVX, AVX2, MMX+, PCLMULQDQ, SSE4.2
 TEXT ·diffAVX2(SB), NOSPLIT, $0-48
 	VBROADCASTSS absMask<>+0(SB), Y0
 	VBROADCASTSS roundShift<>+0(SB), Y1
@@ -164,8 +236,7 @@ TEXT ·diffAVX2(SB), NOSPLIT, $0-48
 	MOVQ         high+0(FP), BX
 	VBROADCASTSS inverse+32(FP), Y4
 	VPXOR        Y5, Y5, Y5
-	MOVL         $0xffffffff, SI
-	MOVL         $0x00000004, DI
+	MOVL         $0x00000004, SI
 
 group:
 	VMOVDQU      (AX), Y3
@@ -328,26 +399,91 @@ group:
 	VPBLENDW     $0xaa, Y6, Y7, Y7
 	VMOVDQU      Y7, 96(BX)
 	VMOVDQU      Y3, (CX)
-	CRC32Q       (BX), SI
-	CRC32Q       8(BX), SI
-	CRC32Q       16(BX), SI
-	CRC32Q       24(BX), SI
-	CRC32Q       32(BX), SI
-	CRC32Q       40(BX), SI
-	CRC32Q       48(BX), SI
-	CRC32Q       56(BX), SI
-	CRC32Q       64(BX), SI
-	CRC32Q       72(BX), SI
-	CRC32Q       80(BX), SI
-	CRC32Q       88(BX), SI
-	CRC32Q       96(BX), SI
-	CRC32Q       104(BX), SI
-	CRC32Q       112(BX), SI
-	CRC32Q       120(BX), SI
+	ADDQ         $0x00000080, BX
 	ADDQ         $0x00000100, DX
 	ADDQ         $0x20, CX
-	DECL         DI
+	DECL         SI
 	JNZ          group
+	XORL         AX, AX
+	XORL         CX, CX
+	XORL         DX, DX
+	XORL         SI, SI
+	NOTL         AX
+	CRC32Q       -512(BX), AX
+	CRC32Q       -384(BX), CX
+	CRC32Q       -256(BX), DX
+	CRC32Q       -128(BX), SI
+	CRC32Q       -504(BX), AX
+	CRC32Q       -376(BX), CX
+	CRC32Q       -248(BX), DX
+	CRC32Q       -120(BX), SI
+	CRC32Q       -496(BX), AX
+	CRC32Q       -368(BX), CX
+	CRC32Q       -240(BX), DX
+	CRC32Q       -112(BX), SI
+	CRC32Q       -488(BX), AX
+	CRC32Q       -360(BX), CX
+	CRC32Q       -232(BX), DX
+	CRC32Q       -104(BX), SI
+	CRC32Q       -480(BX), AX
+	CRC32Q       -352(BX), CX
+	CRC32Q       -224(BX), DX
+	CRC32Q       -96(BX), SI
+	CRC32Q       -472(BX), AX
+	CRC32Q       -344(BX), CX
+	CRC32Q       -216(BX), DX
+	CRC32Q       -88(BX), SI
+	CRC32Q       -464(BX), AX
+	CRC32Q       -336(BX), CX
+	CRC32Q       -208(BX), DX
+	CRC32Q       -80(BX), SI
+	CRC32Q       -456(BX), AX
+	CRC32Q       -328(BX), CX
+	CRC32Q       -200(BX), DX
+	CRC32Q       -72(BX), SI
+	CRC32Q       -448(BX), AX
+	CRC32Q       -320(BX), CX
+	CRC32Q       -192(BX), DX
+	CRC32Q       -64(BX), SI
+	CRC32Q       -440(BX), AX
+	CRC32Q       -312(BX), CX
+	CRC32Q       -184(BX), DX
+	CRC32Q       -56(BX), SI
+	CRC32Q       -432(BX), AX
+	CRC32Q       -304(BX), CX
+	CRC32Q       -176(BX), DX
+	CRC32Q       -48(BX), SI
+	CRC32Q       -424(BX), AX
+	CRC32Q       -296(BX), CX
+	CRC32Q       -168(BX), DX
+	CRC32Q       -40(BX), SI
+	CRC32Q       -416(BX), AX
+	CRC32Q       -288(BX), CX
+	CRC32Q       -160(BX), DX
+	CRC32Q       -32(BX), SI
+	CRC32Q       -408(BX), AX
+	CRC32Q       -280(BX), CX
+	CRC32Q       -152(BX), DX
+	CRC32Q       -24(BX), SI
+	CRC32Q       -400(BX), AX
+	CRC32Q       -272(BX), CX
+	CRC32Q       -144(BX), DX
+	CRC32Q       -16(BX), SI
+	VMOVQ        -8(BX), X0
+	CRC32Q       -392(BX), AX
+	VMOVQ        AX, X1
+	VPCLMULQDQ   $0x00, carries<>+0(SB), X1, X1
+	VPXOR        X1, X0, X0
+	CRC32Q       -264(BX), CX
+	VMOVQ        CX, X1
+	VPCLMULQDQ   $0x00, carries<>+16(SB), X1, X1
+	VPXOR        X1, X0, X0
+	CRC32Q       -136(BX), DX
+	VMOVQ        DX, X1
+	VPCLMULQDQ   $0x00, carries<>+32(SB), X1, X1
+	VPXOR        X1, X0, X0
+	VMOVQ        X0, AX
+	CRC32Q       AX, SI
 	NOTL         SI
 	MOVL         SI, sum+40(FP)
 	VEXTRACTI128 $0x01, Y5, X0

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"hash/crc32"
 	"math"
 
 	. "github.com/mmcloughlin/avo/build"
@@ -11,13 +12,18 @@ import (
 // A group has 4 quarters. The 8 vectors of a quarter's values share one vector of nibbles.
 const quarters, quarterVectors = 4, 8
 
-var roundShift, one, lowNibbles, magnitudes Mem
+var roundShift, one, lowNibbles, magnitudes, carries Mem
 
 func lattice() {
 	roundShift = ConstData("roundShift", U32(math.Float32bits(3<<22)))
 	one = ConstData("one", U32(math.Float32bits(1)))
 	lowNibbles = ConstData("lowNibbles", U32(0x0f0f0f0f))
 	magnitudes = ConstData("magnitudes", String([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 7, 6, 5, 4, 3, 2, 1}))
+	carries = GLOBL("carries", RODATA|NOPTR)
+	for q := range quarters - 1 {
+		DATA(16*q, U64(carry(quarterHigh*(quarters-1-q))))
+		DATA(16*q+8, U64(0))
+	}
 	encode()
 	diff()
 	measure()
@@ -55,8 +61,7 @@ func newCoder() coder { return coder{broadcast(absMask), broadcast(roundShift)} 
 // change rounded, which is then checksummed. begin, if not nil, emits the start of a quarter.
 func (c coder) run(out Mem, code func(j int, q, rounded Register) Register, begin func()) {
 	x, high, inverse := pointer("x"), pointer("high"), argument("inverse")
-	sum, peak := GP64(), zero()
-	MOVL(U32(math.MaxUint32), sum.As32())
+	peak := zero()
 	eachQuarter(func() {
 		if begin != nil {
 			begin()
@@ -77,16 +82,54 @@ func (c coder) run(out Mem, code func(j int, q, rounded Register) Register, begi
 			VMOVDQU(even, high.Offset(j/2*vectorBytes))
 		}
 		VMOVDQU(packed, out)
-		for at := 0; at < quarterVectors/2*vectorBytes; at += 8 { // overlaps with the arithmetic of the next quarter
-			CRC32Q(high.Offset(at), sum)
-		}
+		ADDQ(U32(quarterHigh), high.Base)
 		ADDQ(U32(quarterVectors*vectorBytes), x.Base)
 		ADDQ(Imm(vectorBytes), out.Base)
 	})
-	NOTL(sum.As32())
-	Store(sum.As32(), Return("sum"))
+	Store(checksum(high.Offset(-quarters*quarterHigh)), Return("sum"))
 	Store(reduce(VPMAXUD, peak), Return("peak"))
 	leave()
+}
+
+// quarterHigh is the number of checksummed bytes of a quarter.
+const quarterHigh = quarterVectors / 2 * vectorBytes
+
+// checksum emits the CRC-32C of a group. A CRC32 instruction waits three cycles for the one before, so each quarter has
+// a chain of its own. Multiplications then carry the sums of the first three to the end of the group.
+func checksum(high Mem) Register {
+	var sums [quarters]GPVirtual
+	for q := range sums {
+		sums[q] = GP64()
+		XORL(sums[q].As32(), sums[q].As32())
+	}
+	NOTL(sums[0].As32())
+	for at := 0; at < quarterHigh-8; at += 8 {
+		for q, sum := range sums {
+			CRC32Q(high.Offset(q*quarterHigh+at), sum)
+		}
+	}
+	total, product := XMM(), XMM()
+	VMOVQ(high.Offset(quarters*quarterHigh-8), total)
+	for q, sum := range sums[:quarters-1] {
+		CRC32Q(high.Offset((q+1)*quarterHigh-8), sum)
+		VMOVQ(sum, product)
+		VPCLMULQDQ(Imm(0), carries.Offset(16*q), product, product)
+		VPXOR(product, total, total)
+	}
+	last, sum := GP64(), sums[quarters-1]
+	VMOVQ(total, last)
+	CRC32Q(last, sum)
+	NOTL(sum.As32())
+	return sum.As32()
+}
+
+// carry returns the factor that carries a CRC-32C over some bytes. The product and its reduction add 33 to the exponent.
+func carry(bytes int) uint32 {
+	factor := uint32(1 << 31) // x^0
+	for range 8*bytes - 33 {
+		factor = factor>>1 ^ factor&1*crc32.Castagnoli
+	}
+	return factor
 }
 
 func measure() {
