@@ -28,6 +28,11 @@ func TestSelectPrefersTrickleOnlyIfTheOptionsAllow(t *testing.T) {
 			if consensus.Select(o, recipe.LargeModel-1).Fragmented() {
 				t.Errorf("%+v: trickle for a small model", o)
 			}
+			o.Compress = true
+			if consensus.Select(o, recipe.CompressedModel).Fragmented() != want ||
+				consensus.Select(o, recipe.CompressedModel-1).Fragmented() {
+				t.Errorf("%+v: wrong choice at %d parameters", o, recipe.CompressedModel)
+			}
 		}
 	}
 }

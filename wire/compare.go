@@ -128,7 +128,7 @@ func compareRecipe(mine, theirs Hello) *Refuse {
 	}
 	if hasRecipe(mine, RecipeTrickle) && hasRecipe(theirs, "auto") {
 		return NewRefuse(CodeRecipe, "%s (version %s) exchanges whole models and this agent exchanges fragments "+
-			"(recipe trickle): upgrade %[1]s, or set train.recipe to the same recipe, other than auto, on both",
+			"(recipe trickle): give both the same train.compress, upgrade %[1]s, or set one train.recipe other than auto",
 			theirs.Name, theirs.Software)
 	}
 	differs := cmp.Or(Differences(mine.Recipe, theirs.Recipe), fmt.Sprintf("recipe %q", theirs.Recipe))

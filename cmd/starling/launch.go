@@ -23,6 +23,7 @@ type launchRecord struct {
 	Topology string        `json:"topology"`
 	Goal     settings.Goal `json:"goal"`
 	MinPeers int           `json:"min_peers"`
+	Compress bool          `json:"compress"`
 	Script   bool          `json:"script"`
 	Entry    []string      `json:"entry"` // where the agent will listen, without its peer ID
 }
@@ -56,7 +57,8 @@ func recordLaunch(c *node.Config) (remove func()) {
 	}
 	record := launchRecord{
 		Run: c.Run, RunKey: key.Fingerprint(), Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
-		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Script: script, Entry: expectedEntry(c),
+		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Compress: c.Train.Compress,
+		Script: script, Entry: expectedEntry(c),
 	}
 	if file.Truncate(0) == nil {
 		_ = printJSON(file, record) // readers ignore an incomplete record

@@ -27,6 +27,9 @@ var autoRecipe = definition{
 	reads: "local_steps",
 	defaults: func(o *Options) {
 		pulseDefaults(o)
+		if o.Compress {
+			setDefault(&o.Codec.Kind, vec.Int8)
+		}
 		setDefault(&o.Codec.Kind, vec.Auto)
 	},
 	adaptiveSteps: true,

@@ -47,6 +47,10 @@ type Options struct {
 	Lease       protocol.Duration     // with ByShards: time without news after which a lease expires
 	Schedule    topology.ScheduleSpec // time-varying topology
 
+	// Compress makes auto send fewer bytes: fragments from CompressedModel parameters, and below that int8 on every link.
+	// Other recipes ignore it.
+	Compress bool
+
 	// Clocked says that the run has a clock. Package lifecycle sets it. Under auto no peer then waits, and each enlarges
 	// its updates by the progress that mixing with older estimates undoes.
 	Clocked bool

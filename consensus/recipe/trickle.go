@@ -36,16 +36,21 @@ var trickleRecipe = definition{
 	},
 }
 
-// LargeModel is the number of parameters from which Select prefers trickle. docs/reference/RECIPE-BENCHMARKS.md has
-// the measurement.
-const LargeModel = 4_000_000
+// These are the numbers of parameters from which Select prefers trickle, without and with Options.Compress.
+// docs/reference/RECIPE-BENCHMARKS.md has the measurement.
+const (
+	LargeModel      = 4_000_000
+	CompressedModel = 250_000
+)
 
 // Select returns the options with which a model of the given size is trained. Recipe auto becomes trickle for a large
 // model, unless an option needs whole models.
 func Select(o Options, params int) Options {
-	selected := o
-	selected.Recipe = trickleRecipe.Name
-	if _, err := Resolve(selected, nil); err != nil || params < LargeModel || !oneOf(o.Recipe, autoRecipe.Name) {
+	selected, least := o, LargeModel
+	if selected.Recipe = trickleRecipe.Name; o.Compress {
+		least = CompressedModel
+	}
+	if _, err := Resolve(selected, nil); err != nil || params < least || !oneOf(o.Recipe, autoRecipe.Name) {
 		return o
 	}
 	return selected

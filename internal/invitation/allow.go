@@ -24,7 +24,7 @@ var allowed = strings.Fields(`
 	topology.ignore_weights topology.vertices topology.add_named_edges
 	train.task.dataset train.task.label train.task.kind train.task.scale train.task.classes train.task.columns
 	train.task.missing train.task.test_fraction train.task.model train.task.batch
-	train.goal train.min_peers
+	train.goal train.min_peers train.compress
 	train.recipe train.local_steps train.lr train.lr_schedule train.momentum train.weight_decay train.estimator
 	train.wait train.late train.mix train.weights train.static_degrees train.participation
 	train.quasi_global_momentum train.pulse train.budget train.normalise train.gamma train.rate_cap train.overlap

@@ -40,7 +40,7 @@ func (r *Run) config(p Peer) string {
 		"version": 1, "run": r.Name, "name": p.Name, "network": network,
 		"identity":   section{"key_file": host.IdentityFile},
 		"access":     section{"key_file": host.RunKeyFile},
-		"train":      section{"goal": "sooner", "min_peers": len(r.Peers)},
+		"train":      section{"goal": "sooner", "min_peers": len(r.Peers), "compress": r.Compress},
 		"checkpoint": section{"dir": host.CheckpointsDir},
 		"observe":    section{"http": "127.0.0.1:0"},
 	}, "", "  ")

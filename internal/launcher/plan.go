@@ -24,7 +24,7 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // it cannot fail
 	r := &Run{V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key)}
-	r.Settings, r.Peers = settings, slices.Clone(settings.Peers)
+	r.Settings, r.Peers, r.Compress = settings, slices.Clone(settings.Peers), true
 	if last == nil {
 		return r, r.checkSettings()
 	}
@@ -44,7 +44,7 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 		return nil, fmt.Errorf("run %s has not ended, and has another command (%s): --resume continues it with this "+
 			"one; %s", last.Name, strings.TrimPrefix(hint.WithScript("", last.Command), " -- "), fresh)
 	}
-	r.Name, r.Key, r.Written = last.Name, last.Key, last.Written
+	r.Name, r.Key, r.Written, r.Compress = last.Name, last.Key, last.Written, last.Compress
 	for i, p := range r.Peers {
 		if at := last.find(p); at >= 0 {
 			r.Peers[i].Program, r.Peers[i].Endpoint = last.Peers[at].Program, last.Peers[at].Endpoint

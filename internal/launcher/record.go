@@ -62,6 +62,7 @@ type Run struct {
 	Root    string `json:"root"` // the project folder in which the record was last written
 	Settings
 
+	Compress bool   `json:"compress,omitempty"` // train.compress, which stays as the run began
 	Loopback bool   `json:"loopback,omitempty"` // all peers are on the launcher's machine
 	Stopped  bool   `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
 	Ended    bool   `json:"ended,omitempty"`    // its model was fetched, or it ended without training

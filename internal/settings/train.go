@@ -22,6 +22,10 @@ type Train struct {
 	// Recipe is the algorithm by which peers wait for and average with their neighbours. The command starling recipes
 	// lists them.
 	Recipe Recipe `yaml:"recipe,omitempty"`
+	// Compress makes recipe auto send fewer bytes. It exchanges fragments from 250,000 parameters instead of 4 million,
+	// and sends smaller models in int8 on fast links too. It has no effect with another recipe, or if codec.kind is set.
+	// The default is false, and starling init writes true. All peers need the same value.
+	Compress bool `yaml:"compress,omitempty"`
 	// LocalSteps is the number of local steps per block, after which a peer publishes its estimate. The default
 	// depends on the recipe.
 	LocalSteps int `yaml:"local_steps,omitempty" jsonschema:"minimum=0,maximum=1000000"`
@@ -262,7 +266,7 @@ func (t Train) Options() consensus.Options {
 	o.Robust, o.Attackers, o.Share = t.Robust, t.Attackers, t.Share
 	o.Shards, o.Lease = t.Shards.Count, t.Shards.Lease.Core()
 	o.Codec, o.Schedule = t.Codec.core(), topology.ScheduleSpec(t.Schedule)
-	o.NoNormalise = t.NoNormalise
+	o.NoNormalise, o.Compress = t.NoNormalise, t.Compress && t.Codec.Kind == ""
 	if t.Pulse != nil {
 		o.Pulse = &consensus.PulseOptions{
 			MaxPieces: t.Pulse.MaxPieces, NoMidBlock: t.Pulse.NoMidBlock, Jump: t.Pulse.Jump,

@@ -77,7 +77,7 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 }
 
 func (j Job) fragmented() bool {
-	return consensus.Select(consensus.Options{Recipe: "auto"}, j.Params).Fragmented()
+	return consensus.Select(consensus.Options{Recipe: "auto", Compress: true}, j.Params).Fragmented()
 }
 
 // send returns the seconds in which m sends some bytes for each parameter.
@@ -101,7 +101,7 @@ func (j Job) exchange(m Machine) float64 {
 func (j Job) interval(m Machine, degree float64) (steps, pause float64) {
 	fastest := j.Machines[0].Step
 	if !j.fragmented() { // the estimates also age while they are sent
-		return max(m.Step, 2*j.send(m, 4*degree)) / fastest, fragment.PauseShare
+		return max(m.Step, 2*j.send(m, degree)) / fastest, fragment.PauseShare
 	}
 	cost, least := fragment.CopiedCost*float64(j.Params), copiedPeriod*fastest
 	if j.Shared {

@@ -1,5 +1,5 @@
 # The model size from which fragments beat whole models. The five uplinks make sending this model take as many steps
-# as sending 0.25, 1, 2, 4 and 16 M parameters at 100 Mbit/s and 0.5 s a step.
+# as sending 0.06, 0.25, 1, 4 and 16 M parameters at 100 Mbit/s and 0.5 s a step.
 #
 #   starling testnet run testnet/networks/crossover.yaml
 version: 1
@@ -19,6 +19,7 @@ topology: {graph: full}
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
   lr: 0.6
+  compress: true
   stop: {time: 20s, target: {metric: eval/loss, at_most: 0.18}}
 until_target: true
 
@@ -28,9 +29,10 @@ cases:
   - {name: 7-slow, set: {peers.groups: [{name: slow, select: "0-6", compute: {step: 5x}}]}}
   - {name: pair, set: {peers.count: 2, peers.groups: [{name: slow, select: 0, compute: {step: 5x}}]}}
   - {name: exclusive, set: {peers.groups: [{name: slow, select: 0, compute: {step: 5x}, data: {only_classes: [7]}}]}}
+  - {name: skewed, set: {peers.defaults.data: {partition: dirichlet, alpha: 0.3}}}
 
 sweep:
-  peers.defaults.link.up: [36Mbit/s, 9Mbit/s, 4500kbit/s, 2250kbit/s, 560kbit/s]
+  peers.defaults.link.up: [144Mbit/s, 36Mbit/s, 9Mbit/s, 2250kbit/s, 560kbit/s]
   train.recipe: [trickle, auto]
 seeds: 5
 

@@ -29,6 +29,7 @@ train:                           # your script chooses the model, the data and t
   goal: sooner                   # more peers finish the run sooner; better: a lower loss in the same time
   # min_peers: 0                 # hold the first step until this many peers are ready
   recipe: auto                   # how peers wait and mix: starling recipes
+  compress: true                 # auto sends fewer bytes; the same on all peers
   # local_steps: 0               # between two mixes; 0: the recipe decides
   # seed: 1                      # of the run's random numbers
   # stop: {steps: 20000}         # or {time: 2h}; default: when the script ends
