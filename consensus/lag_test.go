@@ -15,6 +15,7 @@ type linkedPeer struct {
 	due      map[Time][]Event
 	sent     map[Peer]int // estimates since run was called
 	encoded  map[Peer]int // those with a frame
+	mixes    map[Peer]int
 	leastMix map[Peer]float32
 }
 
@@ -33,6 +34,7 @@ func newLinkedPeer(t *testing.T, recipe string) *linkedPeer {
 // run continues for a number of blocks. The delays are those of b, c, d and e, in multiples of 10; 0 fails sends.
 func (p *linkedPeer) run(blocks int, delays ...Duration) {
 	p.delays, p.sent, p.encoded = map[Peer]Duration{}, map[Peer]int{}, map[Peer]int{}
+	p.mixes = map[Peer]int{}
 	p.leastMix = map[Peer]float32{"b": 1, "c": 1, "d": 1, "e": 1}
 	for i, delay := range delays {
 		p.delays[peerNames(5)[i+1]] = delay
@@ -70,6 +72,7 @@ func (p *linkedPeer) step(ev Event) {
 			p.encoded[e.To] += min(len(estimate.Frame), 1)
 		case Mixed:
 			for _, used := range e.Used {
+				p.mixes[used.Peer]++
 				p.leastMix[used.Peer] = min(p.leastMix[used.Peer], used.Weight)
 			}
 		}
@@ -99,7 +102,7 @@ func TestALaggingLinkDelaysNoOther(t *testing.T) {
 	}
 }
 
-// Only the lagging link is compressed, and only its neighbour is damped. Both end with the lag.
+// Only the lagging link is compressed, and only its neighbour is mixed as a distant one. Both end with the lag.
 func TestALaggingLinkRecovers(t *testing.T) {
 	p := newLinkedPeer(t, "auto")
 	p.run(30, 10, 10, 10, 5500)
@@ -107,8 +110,8 @@ func TestALaggingLinkRecovers(t *testing.T) {
 	if p.encoded["e"] != p.sent["e"] || p.encoded["b"] != 0 || p.m.State().Send != 10 {
 		t.Errorf("sent %v, of them encoded %v; the send time is %d", p.sent, p.encoded, p.m.State().Send)
 	}
-	if p.leastMix["b"] != 0.2 || p.leastMix["e"] > 0.1 {
-		t.Errorf("the least weights during the lag are %v", p.leastMix)
+	if p.leastMix["b"] != 0.2 || p.leastMix["e"] != 0.4 || p.mixes["e"] != 5 {
+		t.Errorf("during the lag: least weights %v, mixes %v", p.leastMix, p.mixes)
 	}
 	p.run(30, 10, 10, 10, 10)
 	p.run(30, 10, 10, 10, 10)

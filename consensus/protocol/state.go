@@ -69,6 +69,7 @@ type NeighbourState struct {
 	Track            *TrackState  // codecs
 	Ledger           *LedgerState // sgp, gt with running sums
 	Heard            *HeardState  // cutoff, dbw
+	Cycle            *CycleState  `json:",omitempty"` // auto
 }
 
 // LetterState holds a neighbour's messages for one open round.
@@ -97,6 +98,13 @@ type ExchangeState struct {
 type HeardState struct {
 	Last  Time
 	Times []Duration
+}
+
+// CycleState holds the times of a link's cycles. The vectors "past/NAME/0" and "past/NAME/1" belong to it.
+type CycleState struct {
+	Began   Time
+	Last    Duration // length of the previous cycle
+	Distant bool
 }
 
 // GainState is found in older dbw checkpoints. Restore ignores it.

@@ -160,7 +160,8 @@ func (a *auto) Poll(m *engine.Machine) bool {
 	}
 	fast := fastestStep(m, a.beat).Times(slowFrom(m))
 	return m.Timing().Step >= fast || m.Now() >= a.Deadline(m) || !m.Any(func(n *engine.Neighbour) bool {
-		return !n.Fresh() && n.StepTime < fast && m.Age(n) < silentBeats*a.beat && !m.Paused(n)
+		return !n.Fresh() && n.StepTime < fast && m.Age(n) < silentBeats*a.beat && !m.Paused(n) &&
+			!cyclesOf(n).Distant
 	})
 }
 
@@ -176,11 +177,16 @@ func (a *auto) Deadline(m *engine.Machine) protocol.Time {
 func (*auto) PauseAfter() float64 { return pauseBlocks }
 
 func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
+	markDistant(m, a.beat)
 	reference := a.reference(m, a.beat)
 	terms := append(make([]term, 0, 32), term{1, slownessOf(m, m.Timing().Step, reference)})
 	sources := make([]*engine.Neighbour, 0, 32)
 	for n, weight := range mix.Candidates() {
 		slowness := slownessOf(m, n.StepTime, reference)
+		if cyclesOf(n).Distant && slowness == 1 {
+			mixDistant(m, mix, n, weight)
+			continue
+		}
 		if a.clocked { // the gain enlarges the noise of its rare updates once more
 			weight *= min(maxGain/slowness, 1)
 		}
@@ -207,6 +213,7 @@ func (a *auto) Save(m *engine.Machine, s *protocol.State) {
 	s.Balance = protocol.BalanceState(a.balance)
 	for i, n := range m.Neighbours() {
 		s.Neighbours[i].Loss = *lossOf(n)
+		cyclesOf(n).save(s, &s.Neighbours[i])
 	}
 }
 
@@ -215,5 +222,8 @@ func (a *auto) Load(m *engine.Machine, s protocol.State) {
 	a.balance = balance(s.Balance)
 	for n, saved := range m.SavedNeighbours(s) {
 		*lossOf(n) = saved.Loss
+		if n.Live {
+			cyclesOf(n).load(s, saved)
+		}
 	}
 }

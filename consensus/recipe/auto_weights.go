@@ -53,8 +53,14 @@ func smoothLoss(mean float64, loss float32) float64 {
 	return mean + (float64(loss)-mean)/lossWindow
 }
 
+// autoLink is what auto keeps about a neighbour while its link is up.
+type autoLink struct {
+	loss   float64
+	cycles cycles
+}
+
 // lossOf returns the moving average of a neighbour's training loss; 0: it reports none.
-func lossOf(n *engine.Neighbour) *float64 { return engine.PerLink[float64](n) }
+func lossOf(n *engine.Neighbour) *float64 { return &engine.PerLink[autoLink](n).loss }
 
 // usesMedian reports whether n runs auto with equal weights at the median step time, as earlier agents and those with
 // a robust rule do. It would not scale down this peer's enlarged updates, so this peer follows its rule.

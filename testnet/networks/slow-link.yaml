@@ -24,6 +24,7 @@ until_target: true
 cases:
   - {name: none}
   - {name: down, set: {peers.groups: [{name: slow, select: 0, link: {down: 800kbit}}]}}
+  - {name: up, set: {peers.groups: [{name: slow, select: 0, link: {up: 800kbit}}]}}
   - {name: both, set: {peers.groups: [{name: slow, select: 0, link: {up: 800kbit, down: 800kbit}}]}}
   - name: both-skewed
     set:
@@ -33,15 +34,17 @@ cases:
     set: {peers.groups: [{name: slow, select: 0, link: {up: 800kbit, down: 800kbit}, data: {only_classes: [7]}}]}
 
 sweep:
-  train.recipe: [dpsgd, quorum, pulse, auto]
+  train.recipe: [dpsgd, quorum, pulse, trickle, auto]
 seeds: 9
 
 quick:
   sweep: {train.recipe: [auto]}
 
 expect:
-  - {metric: time_to_target_s, recipe: auto, when: case = both, at_most: 2.6}
-  - {metric: time_to_target_s, recipe: auto, when: case = both-skewed, at_most: 5}
+  - {metric: time_to_target_s, recipe: auto, when: case = down, at_most: 1.8}
+  - {metric: time_to_target_s, recipe: auto, when: case = up, at_most: 1.8}
+  - {metric: time_to_target_s, recipe: auto, when: case = both, at_most: 1.9}
+  - {metric: time_to_target_s, recipe: auto, when: case = both-skewed, at_most: 3.5}
   - {metric: recall/7, recipe: auto, when: case = both-owner, at_least: 0.85}
 
 output: {events: none}
