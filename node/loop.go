@@ -146,6 +146,7 @@ func (l *loop) handleNext() {
 		l.onSaved(done)
 		l.startKeep()
 	case <-l.tick.C:
+		alignTicks(l.tick)
 		l.onTick()
 	}
 }

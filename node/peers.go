@@ -31,10 +31,17 @@ func (n *Node) updateDashboard() {
 		n.sampleMesh()
 		select {
 		case <-tick.C:
+			alignTicks(tick)
 		case <-n.board.Closed():
 			return
 		}
 	}
+}
+
+// alignTicks moves the next tick to a whole second, at which the mesh's heartbeats wake the process anyway.
+func alignTicks(tick *time.Ticker) {
+	now := time.Now()
+	tick.Reset(now.Add(time.Second).Round(time.Second).Sub(now))
 }
 
 func (n *Node) sampleMesh() {

@@ -59,7 +59,7 @@ func TestUntilSlot(t *testing.T) {
 	for offset := time.Duration(0); offset < 2*slot; offset += 70 * time.Millisecond {
 		now := time.Unix(1e9, 0).Add(offset)
 		got := untilSlot(now, delay, slot)
-		if end := now.Add(got); (got-delay).Abs() > slot/2 || !end.Equal(end.Truncate(slot)) {
+		if end := now.Add(got); got < delay || got > delay+slot || !end.Equal(end.Truncate(slot)) {
 			t.Errorf("at %v the delay is %v", offset, got)
 		}
 	}

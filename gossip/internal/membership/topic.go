@@ -43,9 +43,10 @@ const silentPeriods = 5
 // routerParams lowers GossipSub's mesh degree from 6, because a peer receives each message once per mesh peer. The
 // upper bound stays, since a peer with few connections depends on those that accept it. Peers outside the mesh still
 // offer missed messages every second.
-func routerParams() pubsub.GossipSubParams {
+func (s *Service) routerParams() pubsub.GossipSubParams {
 	p := pubsub.DefaultGossipSubParams()
-	p.D, p.Dlo, p.Dscore, p.Dout = 4, 3, 2, 1
+	p.D, p.Dlo, p.Dscore, p.Dout, p.Dlazy = 4, 3, 2, 1, 4
+	p.HeartbeatInitialDelay = s.host.UntilTick(p.HeartbeatInterval)
 	return p
 }
 
@@ -58,7 +59,7 @@ func (s *Service) joinTopic() (*controlTopic, error) {
 	}
 	router, err := pubsub.NewGossipSub(s.host.Context(), host,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
-		pubsub.WithGossipSubParams(routerParams()),
+		pubsub.WithGossipSubParams(s.routerParams()),
 		pubsub.WithMaxMessageSize(2*wire.MaxControl),
 		pubsub.WithLogger(slog.New(slog.DiscardHandler)),
 		pubsub.WithRPCLogger(slog.New(slog.DiscardHandler)),
@@ -139,12 +140,12 @@ func (c *controlTopic) publishLoop() {
 }
 
 // slotsPerPeriod is the number of instants in Timing.AnnounceEvery at which routine announcements are published.
-const slotsPerPeriod = 4
+const slotsPerPeriod = 3
 
-// untilSlot adjusts a delay so that it ends at the nearest multiple of slot on the wall clock. Members whose clocks
+// untilSlot lengthens a delay so that it ends at a multiple of slot on the wall clock. Members whose clocks
 // agree then receive several announcements in one wake-up. Nothing else depends on their agreement.
 func untilSlot(now time.Time, delay, slot time.Duration) time.Duration {
-	return now.Add(delay).Round(slot).Sub(now)
+	return now.Add(delay + slot/2).Round(slot).Sub(now)
 }
 
 func (c *controlTopic) jitter(d time.Duration) time.Duration { return d*3/4 + c.upTo(d/2) }

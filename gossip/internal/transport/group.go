@@ -20,7 +20,8 @@ type Group struct {
 
 func newGroup() *Group {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Group{ctx: ctx, cancel: cancel, origin: time.Now()}
+	now := time.Now()
+	return &Group{ctx: ctx, cancel: cancel, origin: now.Add(-time.Duration(now.Nanosecond()))} // stays monotonic
 }
 
 // Context returns the context that Cancel ends.
@@ -37,7 +38,8 @@ func (g *Group) Go(f func()) bool {
 }
 
 // UntilTick returns the time until the next tick of a period. All periods count from one origin, so that periodic work
-// shares a wake-up, which costs an idle process more than the work itself.
+// shares a wake-up, which costs an idle process more than the work itself. The origin is a whole second of the wall
+// clock, so the heartbeats of members whose clocks agree arrive in that wake-up too.
 func (g *Group) UntilTick(period time.Duration) time.Duration {
 	return period - time.Since(g.origin)%period
 }
