@@ -34,6 +34,7 @@ type network struct {
 	bulk         func(from, to Peer) Duration          // extra latency of estimates, which reorders; may be nil
 	latency      func(from, to Peer) Duration          // of a message
 	sending      Duration                              // from a Send until its Sent
+	slow         func(from, to Peer) Duration          // added to latency and sending
 	mixing       func(p Peer) Duration                 // charged to the block in flight, or the next one
 	learn        func(p Peer, x []float32, steps int)  // local steps in place
 	check        func(Peer, *Machine, Event, []Effect) // after every Step
@@ -112,6 +113,7 @@ func newNetwork(t testing.TB, g *topology.Graph, o Options, change func(i int, c
 		step:    func(Peer, uint64) Duration { return 1000 },
 		latency: func(Peer, Peer) Duration { return 10 },
 		sending: 5,
+		slow:    func(Peer, Peer) Duration { return 0 },
 		mixing:  func(Peer) Duration { return 0 },
 		learn:   func(Peer, []float32, int) {},
 		dead:    map[Peer]bool{}, cut: map[[2]Peer]bool{},
@@ -329,8 +331,8 @@ func (w *network) send(from Peer, e Send) {
 		w.at(w.now+Time(w.sending), from, Sent{To: e.To, Seq: estimate.Seq})
 		return
 	}
-	link := [2]Peer{from, e.To}
-	at := max(w.now+Time(w.latency(from, e.To)), w.arrived[link])
+	link, slow := [2]Peer{from, e.To}, w.slow(from, e.To)
+	at := max(w.now+Time(w.latency(from, e.To)+slow), w.arrived[link])
 	if isEstimate && w.bulk != nil {
 		at = w.now + Time(w.latency(from, e.To)+w.bulk(from, e.To)) // small messages may overtake it
 	} else {
@@ -338,7 +340,7 @@ func (w *network) send(from Peer, e Send) {
 	}
 	w.at(at, e.To, Received{From: from, Message: e.Message})
 	if isEstimate {
-		w.at(w.now+Time(w.sending), from, Sent{To: e.To, Seq: estimate.Seq})
+		w.at(w.now+Time(w.sending+slow), from, Sent{To: e.To, Seq: estimate.Seq})
 	}
 }
 

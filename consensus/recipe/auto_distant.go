@@ -71,7 +71,15 @@ func mixDistant(m *engine.Machine, mix *engine.Mix, n *engine.Neighbour, weight 
 	if c.past = [2][]float32{c.past[1], x}; old == nil {
 		c.past[0] = x
 	}
-	mix.Add(n, &e, n.Arrived, min(distantGain*weight, maxDistantWeight))
+	weight = min(distantGain*weight, maxDistantWeight)
+	mix.Add(n, &e, n.Arrived, weight)
+	for other := range m.Live() { // if the move counted as progress, two sites would oscillate
+		for i, y := range cyclesOf(other).past {
+			if y != nil {
+				cyclesOf(other).past[i] = vec.MoveBy(y, float32(weight), x, e.Params)
+			}
+		}
+	}
 }
 
 func (c *cycles) save(s *protocol.State, saved *protocol.NeighbourState) {
