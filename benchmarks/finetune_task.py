@@ -17,17 +17,17 @@ PEERS = 4
 
 
 class Task:
-    """distilgpt2 on Go source. A peer gets the same sequences in every arm, one per step."""
+    """A language model on Go source. A peer gets the same sequences in every arm, one per step."""
 
-    def __init__(self, method: str, seed: int) -> None:
+    def __init__(self, method: str, seed: int, model: str = MODEL) -> None:
         torch.manual_seed(0)
         text = source_text().decode(errors="replace")
-        tokens = torch.tensor(AutoTokenizer.from_pretrained(MODEL)(text, verbose=False).input_ids)
+        tokens = torch.tensor(AutoTokenizer.from_pretrained(model)(text, verbose=False).input_ids)
         sequences = tokens.unfold(0, CONTEXT, CONTEXT)[torch.randperm(len(tokens) // CONTEXT)]
         torch.manual_seed(seed)
         self._held_out = sequences[:HELD_OUT]
         self.train = sequences[HELD_OUT:][torch.randperm(len(sequences) - HELD_OUT)]
-        self.model = AutoModelForCausalLM.from_pretrained(MODEL)
+        self.model = AutoModelForCausalLM.from_pretrained(model).float()
         if method == "lora":
             config = peft.LoraConfig(r=8, lora_alpha=16, target_modules="all-linear", fan_in_fan_out=True)
             self.model = peft.get_peft_model(self.model, config)

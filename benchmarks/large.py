@@ -60,8 +60,8 @@ def advance(peers: list[Agent], steps: int) -> list[int]:
     return counts()
 
 
-def exchange_period(peer: Agent, window: range) -> float:
-    """Return the steps in which a peer averages as many values with its neighbours as the model has."""
+def models_exchanged(peer: Agent, window: range) -> float:
+    """Return the values that a peer has averaged with its neighbours in some steps, in models."""
     fragments = any(event["codec"] == "lattice4" for event in peer.events("publish"))
     step, models = 0, 0.0
     for event in peer.events("step", "mix"):
@@ -70,6 +70,12 @@ def exchange_period(peer: Agent, window: range) -> float:
         elif step - 1 in window:
             # Between equally fast peers, the weights of all fragments add up to 1/2.
             models += sum(2 * used["w"] if fragments else used["fresh"] for used in event["used"])
+    return models
+
+
+def exchange_period(peer: Agent, window: range) -> float:
+    """Return the steps in which a peer averages as many values with its neighbours as the model has."""
+    models = models_exchanged(peer, window)
     return len(window) / models if models else math.inf
 
 
