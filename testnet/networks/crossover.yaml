@@ -1,5 +1,5 @@
 # The model size from which fragments beat whole models. The five uplinks make sending this model take as many steps
-# as sending 0.06, 0.25, 1, 4 and 16 M parameters at 100 Mbit/s and 0.5 s a step.
+# as sending 0.25, 0.5, 1, 4 and 16 M parameters at 100 Mbit/s and 0.5 s a step.
 #
 #   starling testnet run testnet/networks/crossover.yaml
 version: 1
@@ -32,7 +32,7 @@ cases:
   - {name: skewed, set: {peers.defaults.data: {partition: dirichlet, alpha: 0.3}}}
 
 sweep:
-  peers.defaults.link.up: [144Mbit/s, 36Mbit/s, 9Mbit/s, 2250kbit/s, 560kbit/s]
+  peers.defaults.link.up: [36Mbit/s, 18Mbit/s, 9Mbit/s, 2250kbit/s, 560kbit/s]
   train.recipe: [trickle, auto]
 seeds: 5
 
