@@ -131,6 +131,10 @@ func compareRecipe(mine, theirs Hello) *Refuse {
 			"(recipe trickle): give both the same train.compress, upgrade %[1]s, or set one train.recipe other than auto",
 			theirs.Name, theirs.Software)
 	}
+	if hasRecipe(mine, "auto") && hasRecipe(theirs, RecipeTrickle) {
+		return NewRefuse(CodeRecipe, "%s exchanges fragments (recipe trickle) and this agent exchanges whole models: give "+
+			"both the same train.compress and train.recipe", theirs.Name)
+	}
 	differs := cmp.Or(Differences(mine.Recipe, theirs.Recipe), fmt.Sprintf("recipe %q", theirs.Recipe))
 	return NewRefuse(CodeRecipe, "%s has %s: give both the same", theirs.Name, differs)
 }

@@ -129,7 +129,12 @@ func TestTrickleMismatchIsExplained(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	// An agent that has the recipe is not told to upgrade.
-	if got := Compare(other, trickle); got.Text != "new has recipe trickle (here auto): give both the same" {
+	if got := Compare(other, trickle); strings.Contains(got.Text, "upgrade") ||
+		!strings.Contains(got.Text, "give both the same train.compress") {
+		t.Errorf("%+v", got)
+	}
+	other.Recipe = "recipe=pulse mix=x"
+	if got := Compare(other, trickle); got.Text != "new has recipe trickle (here pulse): give both the same" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -82,7 +82,7 @@ type Published struct {
 	MidBlock   bool
 	Codec      vec.CodecKind // empty: dense
 	Skipped    bool          // the uplink was busy or a request was open; Seq is that of the previous publish
-	Bytes      int           // trickle: fragment data sent since the previous publish
+	Bytes      int           // trickle: fragment data sent since the previous publish, before a link compresses it
 }
 
 // Source is one neighbour's part in a mix.

@@ -37,8 +37,8 @@ type Forecast struct {
 	Speedup  float64 `json:"speedup"`  // over the fastest machine alone
 }
 
-// These constants summarise docs/BENCHMARKS.md. The first three are of a typical model, and cannot
-// be known for another one before it is trained.
+// These constants summarise docs/BENCHMARKS.md. The first three are of a typical model, and cannot be known for
+// another one before it is trained.
 const (
 	// The cosine between two peers' updates begins at firstSimilarity, and approaches lateSimilarity by a factor of e
 	// in similaritySteps.
