@@ -40,7 +40,7 @@ var trickleRecipe = definition{
 // docs/reference/RECIPE-BENCHMARKS.md has the measurement.
 const (
 	LargeModel      = 4_000_000
-	CompressedModel = 500_000
+	CompressedModel = 1_000_000
 )
 
 // Select returns the options with which a model of the given size is trained. Recipe auto becomes trickle for a large

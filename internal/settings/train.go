@@ -22,7 +22,7 @@ type Train struct {
 	// Recipe is the algorithm by which peers wait for and average with their neighbours. The command starling recipes
 	// lists them.
 	Recipe Recipe `yaml:"recipe,omitempty"`
-	// Compress makes recipe auto send fewer bytes. It exchanges fragments from 500,000 parameters instead of 4 million,
+	// Compress makes recipe auto send fewer bytes. It exchanges fragments from 1 million parameters instead of 4 million,
 	// and sends smaller models in int8 on fast links too. It has no effect with another recipe, or if codec.kind is set.
 	// The default is false, and starling init writes true. Give all peers the same value.
 	Compress bool `yaml:"compress,omitempty"`

@@ -123,7 +123,7 @@ func checksum(high Mem) Register {
 	return sum.As32()
 }
 
-// carry returns the factor that carries a CRC-32C over some bytes. The product and its reduction add 33 to the exponent.
+// carry returns the factor that carries a CRC-32C over some bytes. The product and its reduction multiply by x^33.
 func carry(bytes int) uint32 {
 	factor := uint32(1 << 31) // x^0
 	for range 8*bytes - 33 {
