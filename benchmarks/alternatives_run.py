@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import multiprocessing
 import os
 import re
@@ -62,6 +63,7 @@ class Peers:
                 os.dup2(log.fileno(), 2)
             task.train(run, rank, self.folder)
 
+        gc.freeze()  # a trainer that walks the heap would copy the pages that all of them share
         for rank in range(PEERS):
             trainer = multiprocessing.get_context("fork").Process(target=train, args=(rank,))
             trainer.start()
