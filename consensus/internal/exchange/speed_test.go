@@ -75,15 +75,21 @@ func TestAFinalAverageHasNarrowCodesOnlyIfThePeersGoOnToAgree(t *testing.T) {
 }
 
 func TestFinishedPeersStayForANeighbourThatStillAsks(t *testing.T) {
-	w := newNetwork(t, "full", 3, learning, func(i int, p *peer) { p.taskTime *= protocol.Duration(1 + 400*(i/2)) })
-	w.run(2 * second)
-	for _, p := range w.peers {
-		p.handle(protocol.Finish{})
-	}
-	w.run(20 * second)
-	for i, f := range w.peers[2].fragments {
-		if !w.peers[0].stopped || f.finals < finalExchanges {
-			t.Fatalf("fragment %d of the slow peer has had %d exchanges", i, f.finals)
+	s := newScript(t, 1)
+	s.neighbours[0].resumeAt = protocol.Never // this peer asks no more
+	s.do(protocol.Finish{})
+	for id := range uint64(4) {
+		for _, kind := range []protocol.FragmentKind{protocol.FragmentOffer, protocol.FragmentCancel} {
+			f := protocol.Fragment{Kind: kind, ID: id + 1, Phase: protocol.PhaseFinishing}
+			s.do(protocol.Received{From: s.names[0], Message: f})
 		}
+		s.fragments[0].finals, s.at = finalExchanges, s.at.Add(statusInterval/2)
+		if s.do(protocol.Wake{}); s.stopped {
+			t.Fatalf("the peer has left after offer %d", id+1)
+		}
+	}
+	s.at = s.at.Add(statusInterval)
+	if s.do(protocol.Wake{}); !s.stopped {
+		t.Error("the peer stays after the last offer")
 	}
 }
