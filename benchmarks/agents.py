@@ -58,6 +58,11 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--logs", type=Path, help="a directory that receives the agents' output and events")
 
 
+def link_limits(mbit: float) -> list[str]:
+    """Return the settings that limit an agent's link in each direction. There are none for 0."""
+    return [f"network.{direction}_limit={mbit:g}Mbit" for direction in ("upload", "download") if mbit]
+
+
 def json_lines(path: Path) -> list[Any]:
     """Return the complete lines of a file that may still be written."""
     return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []

@@ -56,8 +56,7 @@ def main() -> None:
     options = parser.parse_args()
     if min(options.steps, options.pace, options.lr, options.mbit) <= 0:
         parser.error("--steps, --pace, --lr and --mbit must be positive")
-    limits = [f"network.{direction}_limit={options.mbit:g}Mbit" for direction in ("upload", "download")]
-    options.set = ["train.goal=sooner", f"train.min_peers={PEERS}", *limits, *options.set]
+    options.set = ["train.goal=sooner", f"train.min_peers={PEERS}", *agents.link_limits(options.mbit), *options.set]
     agents.ENVIRONMENT.update(agents.KEEP_HEAP, TQDM_DISABLE="1")
     settings = [options.model, str(options.steps), str(options.pace), str(options.lr)]
     with agents.start(options, [[*SCRIPT, *settings, str(peer)] for peer in range(PEERS)]) as peers:

@@ -98,7 +98,7 @@ def folder_of(trial: Trial, options: argparse.Namespace) -> Path:
 
 
 def run_mesh(trial: Trial, options: argparse.Namespace) -> dict[str, Any]:
-    limits = [f"network.{direction}_limit={trial.mbit:g}Mbit" for direction in ("upload", "download")]
+    limits = agents.link_limits(trial.mbit)
     options = argparse.Namespace(**{**vars(options), "set": [*limits, "checkpoint.every=24h", *options.set]})
     with tempfile.TemporaryDirectory() as folder:
         files = [Path(folder, f"{peer}.json") for peer in range(len(ARMS[trial.arm].slowness))]

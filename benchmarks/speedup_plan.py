@@ -69,9 +69,6 @@ class Trial(NamedTuple):
     outer_lr: float = 1
     momentum: float = 0
 
-    def link_settings(self) -> list[str]:
-        return [f"network.{way}_limit={self.mbit:g}Mbit" for way in ("upload", "download") if self.mbit]
-
 
 class Result(NamedTuple):
     """The measurements of a trial."""

@@ -34,7 +34,7 @@ def run_unpaced(script: list[str], folder: Path) -> Result:
 
 def run_mesh(trial: Trial, script: list[str], folder: Path, options: argparse.Namespace) -> Result:
     settings = ["train.goal=sooner", f"train.min_peers={trial.peers}", f"train.recipe={ARMS[trial.arm].recipe}"]
-    settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set, *trial.link_settings()]
+    settings += ["observe.events.level=window", "checkpoint.keep=1", *options.set, *agents.link_limits(trial.mbit)]
     binary = options.before if trial.before else options.binary
     scripts = [[*script, str(peer)] for peer in range(trial.peers)]
     with agents.start(argparse.Namespace(**{**vars(options), "set": settings, "binary": binary}), scripts) as started:
