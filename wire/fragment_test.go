@@ -129,8 +129,9 @@ func TestTrickleMismatchIsExplained(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	// An agent that has the recipe is not told to upgrade.
-	if got := Compare(other, trickle); strings.Contains(got.Text, "upgrade") ||
-		!strings.Contains(got.Text, "give both the same train.compress") {
+	want := "new exchanges fragments (recipe trickle) and this agent exchanges whole models: give both the same " +
+		"train.compress and train.recipe"
+	if got := Compare(other, trickle); got.Text != want {
 		t.Errorf("%+v", got)
 	}
 	other.Recipe = "recipe=pulse mix=x"

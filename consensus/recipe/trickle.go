@@ -46,10 +46,12 @@ const (
 // Select returns the options with which a model of the given size is trained. Recipe auto becomes trickle for a large
 // model, unless an option needs whole models.
 func Select(o Options, params int) Options {
-	selected, least := o, LargeModel
-	if selected.Recipe = trickleRecipe.Name; o.Compress {
+	least := LargeModel
+	if o.Compress {
 		least = CompressedModel
 	}
+	selected := o
+	selected.Recipe = trickleRecipe.Name
 	if _, err := Resolve(selected, nil); err != nil || params < least || !oneOf(o.Recipe, autoRecipe.Name) {
 		return o
 	}
