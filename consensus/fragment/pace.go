@@ -19,7 +19,7 @@ const (
 	// FastRate is the rate, in bytes per second, from which compact messages cost more time than they save.
 	FastRate = 25e6
 
-	// FinalExchanges is how often a final average exchanges each fragment.
+	// FinalExchanges is how often a final average exchanges each fragment with finishing neighbours.
 	FinalExchanges = 6
 	// MinFinals replaces FinalExchanges if the peers go on to agree on one model, once the average has taken FinalShare.
 	MinFinals = 2

@@ -97,6 +97,9 @@ func (m *Machine) partnerFor(index int, except []*neighbour) (best *neighbour) {
 
 // planAsks encodes the fragments that are most overdue, as many as the links and the time budget allow.
 func (m *Machine) planAsks() {
+	if m.batchIsFull() {
+		return
+	}
 	type candidate struct {
 		index int
 		due   float64

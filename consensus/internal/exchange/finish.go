@@ -21,9 +21,6 @@ type finish struct {
 }
 
 const (
-	// finalExchanges is how often a fragment is exchanged with finishing neighbours. One exchange with a neighbour that
-	// still trains suffices, because more would hold that neighbour back.
-	finalExchanges = fragment.FinalExchanges
 	// minPatience and maxPatience bound the wait for the next exchange.
 	minPatience, maxPatience = 5 * protocol.Second, 60 * protocol.Second
 	// maxFinalCopies bounds how many times over a finishing peer sends its model to joining neighbours.
@@ -60,7 +57,8 @@ func (m *Machine) noteOffer(n *neighbour) {
 
 // averaged reports whether the final average of a fragment is complete.
 func (m *Machine) averaged(f *fragmentState) bool {
-	return f.finals >= finalExchanges || m.finish.agrees && f.finals >= fragment.MinFinals && m.now >= m.finish.enough
+	return f.finals >= fragment.FinalExchanges ||
+		m.finish.agrees && f.finals >= fragment.MinFinals && m.now >= m.finish.enough
 }
 
 // driftShare returns the fraction of the difference by which a finishing peer moves towards n, if their updates mostly
@@ -73,15 +71,16 @@ func (m *Machine) driftShare(n *neighbour, index int) (share float32, ok bool) {
 	return float32(own) / float32(max(own+theirs, 1)), ok
 }
 
-// countFinal records an exchange of the final average. asked says that this peer began it. A neighbour's ask may
-// predate its last steps, so answering one does not suffice.
+// countFinal records an exchange of the final average. asked says that this peer began it. One exchange with a
+// neighbour that still trains suffices, because more would hold that neighbour back. That must not be an answer,
+// because the neighbour's ask may predate its last steps.
 func (m *Machine) countFinal(n *neighbour, f *fragmentState, asked bool) {
-	if m.phase != protocol.PhaseFinishing || f.finals >= finalExchanges {
+	if m.phase != protocol.PhaseFinishing || f.finals >= fragment.FinalExchanges {
 		return
 	}
 	f.finals, m.finish.progress = f.finals+1, m.now
 	if asked && n.phase == protocol.PhaseTraining && f.lag.exchanges == 0 && !m.finish.drifts {
-		f.finals = finalExchanges
+		f.finals = fragment.FinalExchanges
 	} else if len(m.neighbours) == 1 { // a pair needs only to remove the rounding error
 		f.finals++
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -119,7 +120,8 @@ func TestAnsweringATrainingNeighbourDoesNotEndTheFinalAverage(t *testing.T) {
 	s.tell(s.names[0], protocol.Fragment{Kind: protocol.FragmentAsk, ID: 1, Share: 0.5})
 	s.do(protocol.Finish{})
 	s.expect(protocol.FragmentAnswer)
-	if finals := s.fragments[0].finals; finals == 0 || finals >= finalExchanges { // the ask may predate its last steps
-		t.Errorf("the answer counts as %d of %d exchanges", finals, finalExchanges)
+	finals := s.fragments[0].finals
+	if finals == 0 || finals >= fragment.FinalExchanges { // the ask may predate its last steps
+		t.Errorf("the answer counts as %d of %d exchanges", finals, fragment.FinalExchanges)
 	}
 }

@@ -3,6 +3,7 @@ package exchange
 import (
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -83,7 +84,7 @@ func TestFinishedPeersStayForANeighbourThatStillAsks(t *testing.T) {
 			f := protocol.Fragment{Kind: kind, ID: id + 1, Phase: protocol.PhaseFinishing}
 			s.do(protocol.Received{From: s.names[0], Message: f})
 		}
-		s.fragments[0].finals, s.at = finalExchanges, s.at.Add(statusInterval/2)
+		s.fragments[0].finals, s.at = fragment.FinalExchanges, s.at.Add(statusInterval/2)
 		if s.do(protocol.Wake{}); s.stopped {
 			t.Fatalf("the peer has left after offer %d", id+1)
 		}
