@@ -97,7 +97,6 @@ func OpenExternal(
 		return nil, err
 	}
 	e := &External{
-		alloc:    func(n int) []byte { return make([]byte, 0, n) },
 		listener: listener, overlap: c.Overlap, clocked: listen.Clocked, say: listen.Say, cancel: cancel,
 		run: listen.Run, spool: spool, result: listen.Result, fitsInPlace: listen.InPlace, turnGrace: turnGrace,
 		stateRequests: make(chan chan stateReply, maxStateRequests), done: make(chan struct{}),

@@ -62,13 +62,13 @@ func newInPlace(e *External) *inPlace {
 // newStore returns a store that uses all cores, which are free because the trainer waits for the end of a turn.
 func (e *External) newStore() *fragment.Store {
 	store := fragment.NewStore(e.model.Params)
-	store.Split, store.Each = cores.Split, cores.Each
-	store.Alloc = func(n int) []byte { return e.alloc(n) }
+	store.Split, store.Each, store.Alloc = cores.Split, cores.Each, e.alloc
 	return store
 }
 
-// SetAlloc sets the source of the buffers for asks and answers. It must be called before Worker.Run.
-func (e *External) SetAlloc(alloc func(n int) []byte) { e.alloc = alloc }
+// SetAlloc sets the source of the buffers for asks and answers. The model must be trained in place, and Worker.Run must
+// not have been called.
+func (e *External) SetAlloc(alloc func(n int) []byte) { e.alloc, e.inPlace.store.Alloc = alloc, alloc }
 
 func (p *inPlace) begin() ([]float32, error) {
 	p.store, p.stale = p.newStore(), true
