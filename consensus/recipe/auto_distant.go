@@ -12,6 +12,9 @@ import (
 // A neighbour is distant if it steps as fast as this peer, but its link needs several beats to carry an estimate each
 // way. Its estimates then lack this peer's recent progress, which every mix with them would partly undo. So this peer
 // mixes it only once in each such cycle, and compares its estimate with an own one of about the same age.
+//
+// A lagging link in the engine is a different case: it is only slow to send, and decides when to publish. A neighbour
+// with a slow uplink is distant although the link to it does not lag.
 
 const (
 	// distantBeats is the shortest cycle of a distant neighbour.
