@@ -21,7 +21,7 @@ from statistics import fmean
 from typing import NamedTuple
 
 import agents
-from speedup_compare import DDP_RATES, Run, ddp, reach
+from speedup_compare import DDP_RATES, Run, ddp, reach_again
 from speedup_plan import TASKS, Trial
 from speedup_runs import Runs
 
@@ -63,9 +63,9 @@ def data_parallel(run: Run, lone: Trial, mbit: float, pace: float) -> Row:
 
 
 def diloco(run: Run, lone: Trial, tuned: Trial, mbit: float, pace: float) -> Row:
-    result, (size, seconds) = reach(run, run(lone).loss, tuned._replace(seed=lone.seed), lone.steps), all_reduce(mbit)
+    result = reach_again(run, run(lone._replace(seed=tuned.seed)).loss, tuned, lone.steps, lone)
     note = f"{tuned.rounds} rounds, rate {tuned.lr:g}, outer {tuned.outer_lr:g} with momentum {tuned.momentum:g}"
-    steps = result.steps[0]
+    steps, (size, seconds) = result.steps[0], all_reduce(mbit)
     return Row(steps * pace + tuned.rounds * seconds, steps, result.loss - run(lone).loss, tuned.rounds * size, note)
 
 

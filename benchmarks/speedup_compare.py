@@ -22,18 +22,43 @@ class Comparison(NamedTuple):
 
 
 def reach(run: Run, goal: float, first: Trial, most: int) -> Result:
-    """Return the result at the number of steps at which a trial reaches a loss, with that number interpolated.
+    """Return the result at the number of steps at which a trial reaches a loss, with that number interpolated."""
+    short, long = bracket(run, goal, first, most)
+    if not run(long).loss <= goal < run(short).loss < math.inf:
+        return run(long)
+    return Result(goal, [steps_at(goal, short, run(short).loss, slope(run, short, long))] * first.peers, 0)
 
-    The first schedule is doubled until it reaches the loss or has most steps.
+
+def reach_again(run: Run, goal: float, first: Trial, most: int, lone: Trial) -> Result:
+    """Repeat reach for the seed and the loss of another lone run, in one trial.
+
+    That trial has the steps that reach found. The slope that reach found corrects them for the trial's loss.
     """
+    known, (short, long) = reach(run, goal, first, most), bracket(run, goal, first, most)
+    if lone.seed == first.seed:
+        return known
+    trial = first._replace(seed=lone.seed, steps=round(known.steps[0]))
+    if known == run(long):  # nothing was interpolated, so the slope is unknown
+        return run(trial)
+    steps = steps_at(run(lone).loss, trial, run(trial).loss, slope(run, short, long))
+    return Result(run(lone).loss, [steps] * first.peers, 0)
+
+
+def bracket(run: Run, goal: float, first: Trial, most: int) -> tuple[Trial, Trial]:
+    """Double a schedule until it reaches a loss or has most steps, and return the last two."""
     short = long = first
     while run(long).loss > goal and long.steps < most:
         short, long = long, long._replace(steps=min(2 * long.steps, most))
-    above, below = run(short).loss, run(long).loss
-    if not below <= goal < above < math.inf:
-        return run(long)
-    steps = short.steps * (long.steps / short.steps) ** ((above - goal) / (above - below))
-    return Result(goal, [steps] * first.peers, 0)
+    return short, long
+
+
+def slope(run: Run, short: Trial, long: Trial) -> float:
+    """Return the fall of the loss with the logarithm of the steps."""
+    return (run(short).loss - run(long).loss) / math.log(long.steps / short.steps)
+
+
+def steps_at(goal: float, trial: Trial, loss: float, fall: float) -> float:
+    return trial.steps * math.exp((loss - goal) / fall)
 
 
 def ddp(run: Run, lone: Trial, peers: int, rates: Sequence[float]) -> Result:

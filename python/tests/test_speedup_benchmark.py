@@ -41,6 +41,24 @@ def test_arms_are_compared_at_the_lone_loss(monkeypatch):
 
 
 @pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
+def test_another_seed_reaches_its_lone_loss_in_one_trial(monkeypatch):
+    monkeypatch.syspath_prepend(str(BENCHMARKS))
+    module = importlib.import_module("speedup_compare")
+    lone, trials = module.Trial("cnn", 256, 0.1, 2), set()
+
+    def run(trial):  # four peers need 100 steps with the first seed, and 110 with the second
+        trials.add(trial)
+        needed = 256 if trial.peers == 1 else 90 + 10 * trial.seed
+        return module.Result(trial.seed - math.log2(trial.steps / needed), [trial.steps] * trial.peers, 0)
+
+    first = lone._replace(steps=64, seed=1, peers=4)
+    result = module.reach_again(run, 1, first, lone.steps, lone)
+    assert (result.loss, result.steps) == (2, pytest.approx([110] * 4))
+    assert [trial.steps for trial in trials if trial.seed == 2 and trial.peers == 4] == [100]
+    assert module.reach_again(run, 1, first, 64, lone).steps == [64] * 4  # the first seed fell short
+
+
+@pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
 def test_runs_share_the_machine_and_a_failure_spares_the_others(monkeypatch, tmp_path):
     monkeypatch.syspath_prepend(str(BENCHMARKS))
     module = importlib.import_module("speedup_runs")
