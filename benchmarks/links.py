@@ -63,9 +63,9 @@ def data_parallel(run: Run, lone: Trial, mbit: float, pace: float) -> Row:
 
 
 def diloco(run: Run, lone: Trial, tuned: Trial, mbit: float, pace: float) -> Row:
-    result = reach_again(run, run(lone._replace(seed=tuned.seed)).loss, tuned, lone.steps, lone)
-    note = f"{tuned.rounds} rounds, rate {tuned.lr:g}, outer {tuned.outer_lr:g} with momentum {tuned.momentum:g}"
-    steps, (size, seconds) = result.steps[0], all_reduce(mbit)
+    result, (size, seconds) = reach_again(run, lone, tuned), all_reduce(mbit)
+    note = f"rounds {tuned.rounds}, rate {tuned.lr:g}, outer {tuned.outer_lr:g} with momentum {tuned.momentum:g}"
+    steps = result.steps[0]
     return Row(steps * pace + tuned.rounds * seconds, steps, result.loss - run(lone).loss, tuned.rounds * size, note)
 
 

@@ -29,12 +29,13 @@ def reach(run: Run, goal: float, first: Trial, most: int) -> Result:
     return Result(goal, [steps_at(goal, short, run(short).loss, slope(run, short, long))] * first.peers, 0)
 
 
-def reach_again(run: Run, goal: float, first: Trial, most: int, lone: Trial) -> Result:
-    """Repeat reach for the seed and the loss of another lone run, in one trial.
+def reach_again(run: Run, lone: Trial, first: Trial) -> Result:
+    """Return the result at the lone loss, in one trial if reach has searched with another seed, that of first.
 
     That trial has the steps that reach found. The slope that reach found corrects them for the trial's loss.
     """
-    known, (short, long) = reach(run, goal, first, most), bracket(run, goal, first, most)
+    goal = run(lone._replace(seed=first.seed)).loss
+    known, (short, long) = reach(run, goal, first, lone.steps), bracket(run, goal, first, lone.steps)
     if lone.seed == first.seed:
         return known
     trial = first._replace(seed=lone.seed, steps=round(known.steps[0]))

@@ -52,10 +52,10 @@ def test_another_seed_reaches_its_lone_loss_in_one_trial(monkeypatch):
         return module.Result(trial.seed - math.log2(trial.steps / needed), [trial.steps] * trial.peers, 0)
 
     first = lone._replace(steps=64, seed=1, peers=4)
-    result = module.reach_again(run, 1, first, lone.steps, lone)
+    result = module.reach_again(run, lone, first)
     assert (result.loss, result.steps) == (2, pytest.approx([110] * 4))
     assert [trial.steps for trial in trials if trial.seed == 2 and trial.peers == 4] == [100]
-    assert module.reach_again(run, 1, first, 64, lone).steps == [64] * 4  # the first seed fell short
+    assert module.reach_again(run, lone, first._replace(steps=128)).steps == [128] * 4  # the slope is unknown
 
 
 @pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")

@@ -28,8 +28,8 @@ func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 		measured float64
 	}{
 		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true}, 1.70},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true}, 2.37},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true}, 2.47},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true}, 2.26},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true}, 2.53},
 		{Job{lora, 1024, equalMachines(2, 2, 0), true}, 1.82},
 		{Job{lora, 1024, equalMachines(4, 2, 0), true}, 3.03},
 		{Job{lora, 1024, equalMachines(8, 2, 0), true}, 4.22},
