@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import runpy
 import sys
 import time
@@ -13,21 +14,23 @@ import torch
 
 factor, seed, sys.argv = float(sys.argv[1]), int(sys.argv[2]), sys.argv[3:]
 wrap, step, began = starling.wrap, starling.Mesh.step, 0.0
+seeds = itertools.count(seed * 1_000_000)  # one for each step
 
 
 def seeded_wrap(*arguments: Any, **options: Any) -> Any:
-    """Replace the seed that starling.wrap derives from the peer's random key."""
+    """Seed the first step."""
     optimizer = wrap(*arguments, **options)
-    torch.manual_seed(seed)
+    torch.manual_seed(next(seeds))
     return optimizer
 
 
 def slow_step(mesh: starling.Mesh, loss: Any = None) -> bool:
-    """Stretch the time since the last turn, then take the next."""
+    """Stretch the time since the last turn, take the next, and replace the seed that it derives from the peer's key."""
     global began
     if began:
         time.sleep((factor - 1) * (time.monotonic() - began))
     changed = step(mesh, loss)
+    torch.manual_seed(next(seeds))
     began = time.monotonic()
     return changed
 

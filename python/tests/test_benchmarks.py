@@ -1,6 +1,9 @@
-"""The arithmetic and the counters of benchmarks/alternatives.py."""
+"""The arithmetic, the counters and the seeds of the benchmarks."""
 
+import argparse
 import importlib
+import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -51,3 +54,30 @@ def test_descendants_include_grandchildren(load):
     with subprocess.Popen(script, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
         grandchild = int(child.stdout.readline())
         assert {child.pid, grandchild} <= load("usage").descendants().keys()
+
+
+DRAWS = """
+import starling, torch
+model = torch.nn.Linear(1, 1)
+optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 0.1), model)
+for _ in starling.steps(3):
+    x = torch.rand(1)
+    print("batch:", x.item())
+    model(x).backward()
+    optimizer.step()
+"""
+
+
+@pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
+def test_a_slowed_peer_draws_the_batches_of_the_lone_run(load, tmp_path):
+    pytest.importorskip("torch")
+    agents, script = load("agents"), tmp_path / "draws.py"
+    script.write_text(DRAWS)
+    command = [sys.executable, str(BENCHMARKS / "slowed.py"), "1", "7", str(script)]
+    options = argparse.Namespace(binary="starling", memory=16, set=[], timeout=120, logs=None)
+    with agents.start(options, [command]) as (peer,):
+        alone = subprocess.check_output(command, env=agents.ENVIRONMENT, text=True)
+        agents.watch([peer])
+        draws = re.findall("batch: .*", peer.log())
+    assert len(set(draws)) == 3
+    assert draws == alone.splitlines()
