@@ -23,10 +23,7 @@ class Comparison(NamedTuple):
 
 def reach(run: Run, goal: float, first: Trial, most: int) -> Result:
     """Return the result at the number of steps at which a trial reaches a loss, with that number interpolated."""
-    short, long = bracket(run, goal, first, most)
-    if not run(long).loss <= goal < run(short).loss < math.inf:
-        return run(long)
-    return Result(goal, [steps_at(goal, short, run(short).loss, slope(run, short, long))] * first.peers, 0)
+    return search(run, goal, first, most)[0]
 
 
 def reach_again(run: Run, lone: Trial, first: Trial) -> Result:
@@ -34,28 +31,27 @@ def reach_again(run: Run, lone: Trial, first: Trial) -> Result:
 
     That trial has the steps that reach found. The slope that reach found corrects them for the trial's loss.
     """
-    goal = run(lone._replace(seed=first.seed)).loss
-    known, (short, long) = reach(run, goal, first, lone.steps), bracket(run, goal, first, lone.steps)
+    known, fall = search(run, run(lone._replace(seed=first.seed)).loss, first, lone.steps)
     if lone.seed == first.seed:
         return known
-    trial = first._replace(seed=lone.seed, steps=round(known.steps[0]))
-    if known == run(long):  # nothing was interpolated, so the slope is unknown
+    goal, trial = run(lone).loss, first._replace(seed=lone.seed, steps=round(known.steps[0]))
+    if fall is None:
         return run(trial)
-    steps = steps_at(run(lone).loss, trial, run(trial).loss, slope(run, short, long))
-    return Result(run(lone).loss, [steps] * first.peers, 0)
+    return Result(goal, [steps_at(goal, trial, run(trial).loss, fall)] * first.peers, 0)
 
 
-def bracket(run: Run, goal: float, first: Trial, most: int) -> tuple[Trial, Trial]:
-    """Double a schedule until it reaches a loss or has most steps, and return the last two."""
+def search(run: Run, goal: float, first: Trial, most: int) -> tuple[Result, float | None]:
+    """Double a schedule until it reaches a loss or has most steps, and interpolate between the last two.
+
+    Also return the fall of the loss with the logarithm of the steps. It is None if the two do not enclose the goal.
+    """
     short = long = first
     while run(long).loss > goal and long.steps < most:
         short, long = long, long._replace(steps=min(2 * long.steps, most))
-    return short, long
-
-
-def slope(run: Run, short: Trial, long: Trial) -> float:
-    """Return the fall of the loss with the logarithm of the steps."""
-    return (run(short).loss - run(long).loss) / math.log(long.steps / short.steps)
+    if not run(long).loss <= goal < run(short).loss < math.inf:
+        return run(long), None
+    fall = (run(short).loss - run(long).loss) / math.log(long.steps / short.steps)
+    return Result(goal, [steps_at(goal, short, run(short).loss, fall)] * first.peers, 0), fall
 
 
 def steps_at(goal: float, trial: Trial, loss: float, fall: float) -> float:

@@ -15,21 +15,21 @@ import (
 // which each neighbour has an estimate in transit beside its replica. The constants are fitted to
 // BenchmarkAgentMemory in cmd/starling.
 func wholeModelCopies(o consensus.Options, neighbours int) int {
-	distant := 0
-	if o.Recipe == "auto" { // two past estimates for each distant neighbour, which at most half of them are
-		distant = 2 * (neighbours / 2)
-	}
+	copies := 9 + 2*neighbours
 	switch {
 	case o.Recipe == "sgp" || o.RunningSums: // a ledger per link
 		return 19 + 12*neighbours
 	case o.Recipe == "gt":
 		return 9 + 8*neighbours
 	case o.Codec.Kind != "" && o.Robust != "": // a mix copies each replica
-		return 12 + 3*neighbours + distant
+		copies = 12 + 3*neighbours
 	case o.Codec.Kind != "":
-		return 12 + 2*neighbours + distant
+		copies = 12 + 2*neighbours
 	}
-	return 9 + 2*neighbours + distant
+	if o.Recipe == "auto" { // two past estimates for each distant neighbour, which at most half of them are
+		copies += 2 * (neighbours / 2)
+	}
+	return copies
 }
 
 // memoryBudget is the memory that was available at start-up.

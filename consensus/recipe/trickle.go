@@ -50,9 +50,12 @@ func Select(o Options, params int) Options {
 	if o.Compress {
 		least = CompressedModel
 	}
+	if params < least || !oneOf(o.Recipe, autoRecipe.Name) {
+		return o
+	}
 	selected := o
 	selected.Recipe = trickleRecipe.Name
-	if _, err := Resolve(selected, nil); err != nil || params < least || !oneOf(o.Recipe, autoRecipe.Name) {
+	if _, err := Resolve(selected, nil); err != nil {
 		return o
 	}
 	return selected
