@@ -54,12 +54,13 @@ def processes_in(folder):
 
 @needs_program
 @pytest.mark.slow
-def test_the_cpu_passes_whatever_the_folder_and_the_environment_hold(temporary, tmp_path, monkeypatch):
+def test_the_cpu_passes_whatever_the_folder_the_environment_and_the_speeds(temporary, tmp_path, monkeypatch):
     for name in "agent.yaml", "torch.py", "json.py":
         (tmp_path / name).write_text("?")
     monkeypatch.setenv("STARLING_TRAIN__RECIPE", "none")
     monkeypatch.setenv("WORLD_SIZE", "2")
-    code, out, err = selftest("--device", "cpu", "--json", cwd=tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(pathlib.Path(__file__).parent / "scripts/slow"), prepend=os.pathsep)
+    code, out, err = selftest("--device", "cpu", "--json", "--import", "slow_peer", cwd=tmp_path)
     assert code == 0, out + err
     report = json.loads(out)
     (cpu,) = report["devices"]

@@ -17,7 +17,7 @@ from .plan import PEERS, Records, Run, Values
 # These bounds are shares of a change that training has made.
 ROUNDING = {"float32": 0.02, "16-bit": 0.15}  # a GPU may multiply float32 values with 10 bits of precision
 NOISE = 0.3  # what trickle may add by quantising
-LEAST = 0.05  # what must arrive under trickle, whose weights depend on the peers' speeds
+LEAST = 0.05  # what must arrive under trickle, whose mean shifts if an exchange times out
 LEFT = 0.75  # of the distance between the peers, after the few exchanges that end a script under trickle
 
 

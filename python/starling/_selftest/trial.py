@@ -55,7 +55,11 @@ class Trial:
 
     def _configure(self, run: Run, peer: str, socket: pathlib.Path) -> None:
         """Write an agent's file. The socket is outside its folder, because such a path must be short."""
-        blocks = {"local_steps": BLOCK} if run in CHECKED else {}
+        train: dict[str, Any] = {"recipe": run.recipe, "min_peers": len(PEERS)}
+        if run in CHECKED:
+            train["local_steps"] = BLOCK
+            if run.recipe == "trickle":  # or a peer that happens to be slower would keep little of its few steps
+                train["weights"] = "constant"
         settings = {
             "version": 1,
             "run": "selftest",
@@ -63,7 +67,7 @@ class Trial:
             "identity": {"key_file": "agent.key"},
             "access": {"key_file": "../../run.key"},
             "network": {"listen": ["/ip4/127.0.0.1/tcp/0"], "discovery": {"mdns": False}, "dead_after": "1m"},
-            "train": {"recipe": run.recipe, "min_peers": len(PEERS), **blocks},
+            "train": train,
             "worker": {"kind": "attach", "socket": str(socket)},
             "checkpoint": {"dir": "checkpoints"},
             "observe": {"http": "", "events": {"file": "events.jsonl", "level": "step"}},
