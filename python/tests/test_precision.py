@@ -17,7 +17,9 @@ pytestmark = [
 
 @pytest.mark.parametrize(("recipe", "parameters"), [("auto", "shared"), ("trickle", "copied")])
 def test_updates_below_the_resolution_of_bfloat16_survive(tmp_path: pathlib.Path, recipe: str, parameters: str) -> None:
-    flags = ("--set", f"train.recipe={recipe}")
+    flags: tuple[str, ...] = ("--set", f"train.recipe={recipe}")
+    if recipe == "trickle":  # the script needs both moves to spread equally fast, whichever peer is slower
+        flags += ("--set", "train.weights=constant")
     peers: list[Peer] = []
     try:
         for dtype in ("float32", "bfloat16"):
