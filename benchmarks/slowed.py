@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import itertools
+import os
 import runpy
 import sys
-import time
 from typing import Any
 from unittest.mock import patch
 
 import starling
 import torch
 
-factor, seed, sys.argv = float(sys.argv[1]), int(sys.argv[2]), sys.argv[3:]
-wrap, step, began = starling.wrap, starling.Mesh.step, 0.0
+os.environ["STARLING_SLOWDOWN"], seed, sys.argv = sys.argv[1], int(sys.argv[2]), sys.argv[3:]
+wrap, step = starling.wrap, starling.Mesh.step
 seeds = itertools.count(seed * 1_000_000)  # one for each step
 
 
@@ -24,16 +24,12 @@ def seeded_wrap(*arguments: Any, **options: Any) -> Any:
     return optimizer
 
 
-def slow_step(mesh: starling.Mesh, loss: Any = None) -> bool:
-    """Stretch the time since the last turn, take the next, and replace the seed that it derives from the peer's key."""
-    global began
-    if began:
-        time.sleep((factor - 1) * (time.monotonic() - began))
+def seeded_step(mesh: starling.Mesh, loss: Any = None) -> bool:
+    """Take a turn, and replace the seed that it derives from the peer's key."""
     changed = step(mesh, loss)
     torch.manual_seed(next(seeds))
-    began = time.monotonic()
     return changed
 
 
-with patch.object(starling.Mesh, "step", slow_step), patch.object(starling, "wrap", seeded_wrap):
+with patch.object(starling.Mesh, "step", seeded_step), patch.object(starling, "wrap", seeded_wrap):
     runpy.run_path(sys.argv[0], run_name="__main__")
