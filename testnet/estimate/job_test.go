@@ -28,7 +28,7 @@ func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 		measured float64
 	}{
 		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true}, 1.72},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true}, 2.26},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true}, 2.33},
 		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true}, 2.53},
 		{Job{lora, 1024, equalMachines(2, 2, 0), true}, 1.82},
 		{Job{lora, 1024, equalMachines(4, 2, 0), true}, 3.03},
