@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/exchange"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/consensus/shard"
 	"github.com/starling-ml/starling/topology"
@@ -26,6 +27,9 @@ type Config struct {
 	Seed uint64
 	// Pool is required with ByShards.
 	Pool Pool
+	// Samples weighs the peers, if [Weigh] has accepted the options. The machine only reads it, and the driver adds a
+	// neighbour before its Joined event.
+	Samples Samples
 	// Connected lists the neighbours that are live from the start. All others need a Joined event.
 	Connected []Peer
 	// Slow lists members known to be slow, the same at every peer. Recipe dybw makes them leaves of its spanning tree.
@@ -61,6 +65,9 @@ type Config struct {
 // Pool describes pooled data: the number of samples, and how many of them a local step uses.
 type Pool = shard.Pool
 
+// Samples holds the number of training samples of each peer.
+type Samples = protocol.Samples
+
 // resolve validates c and fills in its defaults.
 func (c Config) resolve() (Config, error) {
 	if c.Roster == nil {
@@ -80,7 +87,7 @@ func (c Config) engine() engine.Config {
 	return engine.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: c.Params, Seed: c.Seed, Pool: c.Pool,
 		Join: c.Join, SaveEvery: c.SaveEvery, MaxAhead: c.MaxAhead, Split: c.Split, SerialCodec: c.SerialCodec,
-		Recycle: c.Recycle, Held: c.Held, Blocks: c.Blocks, Transfer: c.Transfer,
+		Recycle: c.Recycle, Held: c.Held, Blocks: c.Blocks, Transfer: c.Transfer, Samples: c.Samples,
 	}
 }
 
@@ -88,7 +95,7 @@ func (c Config) exchange() exchange.Config {
 	o := c.Options
 	return exchange.Config{
 		Membership: c.membership(), Self: c.Self, Connected: c.Connected, Params: len(c.Params) + c.InPlace,
-		Seed: c.Seed, Join: c.Join, SaveEvery: c.SaveEvery, Split: c.Split,
+		Seed: c.Seed, Join: c.Join, SaveEvery: c.SaveEvery, Split: c.Split, Samples: c.Samples,
 		LocalSteps: o.LocalSteps, EqualWeights: o.Weights == Constant, RateCap: o.RateCap, Attackers: o.Attackers,
 	}
 }

@@ -54,6 +54,10 @@ func Compose(o Options, g *topology.Graph) (Composition, error) { return recipe.
 // model. A driver that handles Fragment messages calls it before New.
 func Select(o Options, params int) Options { return recipe.Select(o, params) }
 
+// Weigh returns the options for peers that count by Config.Samples, and whether the recipe can do that. Recipe auto
+// becomes weighted. A driver calls it after Select.
+func Weigh(o Options) (Options, bool) { return recipe.Weigh(o) }
+
 // ScalingAdvice tells a user how to change a learning rate that was tuned for a run of from peers when the run has
 // to peers. Averaging enlarges the batch, not the step, so more peers at the same rate save little time.
 func ScalingAdvice(from, to int) string {

@@ -30,6 +30,11 @@ type Config struct {
 	Founder bool
 	// Sample holds the parameters whose updates are compared; see SampleOf.
 	Sample []vec.Range
+	// RoundSteps, unless 0, is the number of steps that the recipe makes every block count for, however short it is.
+	RoundSteps int
+	// Samples holds the weights of Self and its neighbours, or is nil.
+	Samples protocol.Samples
+	Self    protocol.Peer
 }
 
 // Job is one peer's view of the run. It is not safe for concurrent use.
@@ -40,6 +45,7 @@ type Job struct {
 	course     protocol.Course // as the trainer last reported it
 	steps      uint64          // trained by this peer
 	block      protocol.Clock  // of the latest block
+	worth      float64         // of each of its steps, in steps of the script as written
 	counted    float64         // by which each of its steps moves the clock
 	began      protocol.Time   // of that block
 	neighbours []*neighbour    // the linked ones that have a clock, sorted by name
@@ -182,8 +188,11 @@ func (j *Job) Begin(steps int) (protocol.Clock, int) {
 	peers, slowness := j.peers(), j.slowness()
 	j.allowed = j.allowedGain(peers)
 	g := j.sharedGain(peers, slowness)
-	j.counted = max(g*j.stride(), j.neededAdvance())
-	advance := max(g*slowness*j.stride(), j.counted)
+	if j.worth = max(g*j.averagePace(slowness), 1); j.config.RoundSteps > 0 {
+		j.worth, slowness = g*float64(j.config.RoundSteps)/float64(max(steps, 1)), 1
+	}
+	j.counted = max(j.worth*j.stride(), j.neededAdvance())
+	advance := max(j.worth*slowness*j.stride(), j.counted)
 	j.block, j.began = protocol.Clock{Position: j.position, Advance: advance, Gain: g}, j.now
 	if total := j.Total(); total > 0 {
 		for steps > 1 && j.block.At(steps-1) >= float64(total) {
@@ -208,7 +217,7 @@ func (j *Job) Trained(done protocol.Trained) {
 	j.topSpeed = max(j.topSpeed, j.throughput())
 	slowness := j.slowness()
 	j.recordBlock(done, slowness)
-	j.advance(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.block.Gain*j.stride())))
+	j.advance(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.worth*j.stride())))
 	j.recordSpeedup(done, slowness)
 }
 

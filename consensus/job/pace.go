@@ -73,7 +73,7 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), j.position-j.witnessed
 	if j.lastTrained != 0 && !done.Untimed {
 		alone := float64(moved * seconds(j.computeTime.value/slowness))
-		alone *= min(j.block.Gain*j.stride()/j.counted, 1) // steps skipped for a deadline were not trained sooner
+		alone *= min(j.worth*j.stride()/j.counted, 1) // steps skipped for a deadline were not trained sooner
 		if len(j.neighbours) == 0 {
 			alone = took
 		}
@@ -157,7 +157,7 @@ func (j *Job) peers() float64 {
 		sum += worth
 	}
 	count := float64(len(times))
-	return min(sum, count) + float64((j.reach()-1)*count*worth)
+	return min(min(sum, count)+float64((j.reach()-1)*count*worth), j.effectivePeers())
 }
 
 // throughput returns the steps per second of all peers, or 0 before this peer has timed a step.

@@ -34,7 +34,8 @@ func newClocked(c Config, o consensus.Options) *clocked {
 	sample := job.SampleOf(tensors)
 	j := job.New(job.Config{
 		Limit: c.Limits.Steps, Gains: consensus.NoGain(o) == "", Fragmented: o.Fragmented(), Attackers: o.Attackers,
-		Deadline: c.Limits.Time, Founder: !c.Join, Sample: sample,
+		Deadline: c.Limits.Time, Founder: !c.Join, Sample: sample, Self: c.Self, Samples: c.Samples,
+		RoundSteps: o.RoundSteps(),
 	})
 	for _, peer := range c.Connected {
 		j.Link(peer)

@@ -22,6 +22,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
@@ -96,7 +97,7 @@ type Machine struct {
 
 // New returns a machine that starts at the first Wake. With Config.Join, it first fetches the state of the run.
 func New(c Config) (*Machine, error) {
-	c.Options.Clocked = c.Clock
+	c.Options.Clocked, c.Samples = c.Clock, maps.Clone(c.Samples)
 	recipe, err := consensus.New(c.Config)
 	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
@@ -110,7 +111,7 @@ func New(c Config) (*Machine, error) {
 
 // Restore returns a machine that resumes from s at the first Wake. See consensus.Restore.
 func Restore(c Config, s consensus.State) (*Machine, error) {
-	c.Join, c.Options.Clocked = false, c.Clock
+	c.Join, c.Options.Clocked, c.Samples = false, c.Clock, maps.Clone(c.Samples)
 	recipe, err := consensus.Restore(c.Config, s)
 	if err = cmp.Or(err, c.checkTensors()); err != nil {
 		return nil, err
@@ -159,6 +160,9 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	if m.job != nil {
 		m.job.Stay(m.fetch != nil && !m.fetch.received)
 		m.job.Tick(now)
+	}
+	if e, ok := ev.(consensus.Joined); ok {
+		m.noteSamples(e)
 	}
 	if m.meetings == nil || !m.meet(ev) {
 		m.handle(ev)

@@ -165,3 +165,18 @@ func (m *Machine) removeNeighbour(peer consensus.Peer, finished, orderly bool) {
 		m.emit(consensus.Alone{Keep: orderly && m.config.InPlace > 0 && m.ending == nil})
 	}
 }
+
+// maxSampleCounts is the size from which Config.Samples forgets the peers that are no longer members.
+const maxSampleCounts = 1 << 14
+
+// noteSamples records the samples of a new neighbour. They outlast its link, because a final average may need them.
+func (m *Machine) noteSamples(e consensus.Joined) {
+	c := &m.config
+	if c.Samples == nil || e.Samples == 0 {
+		return
+	}
+	if len(c.Samples) >= maxSampleCounts {
+		maps.DeleteFunc(c.Samples, func(p consensus.Peer, _ uint64) bool { return !slices.Contains(c.Members, p) })
+	}
+	c.Samples[e.Peer] = e.Samples
+}

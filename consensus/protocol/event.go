@@ -29,6 +29,8 @@ type Joined struct {
 	NoClock bool // the peer does not keep the run's clock, and must not be sent Progress
 	// Compares says that the peer sends a Lineage and expects one.
 	Compares bool
+	// Samples is the number of its training samples, or 0. Package lifecycle adds it to Config.Samples.
+	Samples uint64
 }
 
 // Left reports that the link to a peer is down or its heartbeat has stopped. The machine stops waiting for the peer

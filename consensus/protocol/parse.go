@@ -66,7 +66,9 @@ func (f *fields) event() Event {
 	case "rewired":
 		return f.rewired()
 	case "joined":
-		return Joined{Peer: f.peer("peer"), NoClock: f.flag("no-clock"), Compares: f.flag("compares")}
+		return Joined{
+			Peer: f.peer("peer"), NoClock: f.flag("no-clock"), Compares: f.flag("compares"), Samples: f.uint("samples"),
+		}
 	case "left":
 		return Left{Peer: f.peer("peer"), Cause: Departure(f.uint("cause"))}
 	case "received":

@@ -112,7 +112,8 @@ func (e Rewired) String() string {
 }
 
 func (e Joined) String() string {
-	return newLine("joined").peer("peer", e.Peer).flag("no-clock", e.NoClock).flag("compares", e.Compares).String()
+	return newLine("joined").peer("peer", e.Peer).flag("no-clock", e.NoClock).flag("compares", e.Compares).
+		uint("samples", e.Samples).String()
 }
 
 func (e Left) String() string {

@@ -19,6 +19,7 @@ import (
 var registry = []*definition{
 	&autoRecipe,
 	&trickleRecipe,
+	&weightedRecipe,
 	&pulseRecipe,
 	&quorumRecipe,
 	&dpsgdRecipe,

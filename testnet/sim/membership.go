@@ -23,6 +23,7 @@ func (n *Network) boot(p *peer, connected []consensus.Peer) error {
 		Slow:      v.slow,
 		Roster:    v.roster,
 		Params:    n.config.Params,
+		Samples:   n.config.Samples,
 		InPlace:   n.config.DryParams,
 		Options:   n.config.Options,
 		Seed:      n.config.Seed,

@@ -28,6 +28,8 @@ type Config struct {
 	Seed    uint64
 	// Pool is the size of the data that all peers have (share: shards).
 	Pool consensus.Pool
+	// Samples weighs the peers; see consensus.Config.
+	Samples consensus.Samples
 	// FrameBytes is the size of one estimate on the wire; 0: four bytes a parameter.
 	FrameBytes int
 	// MessageSize, if set, overrides FrameBytes and returns the wire size of an estimate in bytes. It lets short

@@ -34,14 +34,25 @@ func (m *Machine) FinalAverage(own []float32, finals map[protocol.Peer][]float32
 	maps.Copy(all, finals)
 	all[m.Self()] = own
 	var inputs [][]float32
+	var peers []protocol.Peer
 	for _, peer := range slices.Sorted(maps.Keys(all)) {
 		if x := all[peer]; peer == m.Self() || len(x) == len(own) && vec.Within(x, m.paramLimit()) {
-			inputs = append(inputs, x)
+			inputs, peers = append(inputs, x), append(peers, peer)
 		}
 	}
 	neighbours = len(inputs) - 1
 	if neighbours < max(1, m.MinInputs()) {
 		return own, 0
 	}
-	return m.average(inputs), neighbours
+	if m.Samples() == nil {
+		return m.average(inputs), neighbours
+	}
+	total, weights := 0.0, make([]float32, len(peers))
+	for _, peer := range peers {
+		total += m.Samples().Of(peer)
+	}
+	for i, peer := range peers {
+		weights[i] = float32(m.Samples().Of(peer) / total)
+	}
+	return m.Blend(make([]float32, len(own)), weights, inputs), neighbours
 }

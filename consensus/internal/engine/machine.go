@@ -65,6 +65,7 @@ type Config struct {
 	Params     []float32
 	Seed       uint64
 	Pool       shard.Pool
+	Samples    protocol.Samples
 	Join       bool
 	Held       bool
 	Blocks     uint64
@@ -197,6 +198,9 @@ func (m *Machine) Now() protocol.Time { return m.now }
 
 // Seed returns the seed of the run.
 func (m *Machine) Seed() uint64 { return m.config.Seed }
+
+// Samples returns the samples of this peer and its neighbours.
+func (m *Machine) Samples() protocol.Samples { return m.config.Samples }
 
 // Settings returns the settings of the policy.
 func (m *Machine) Settings() Settings { return m.policy.Settings }

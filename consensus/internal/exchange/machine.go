@@ -33,6 +33,7 @@ type Config struct {
 	Connected  []protocol.Peer
 	Params     int
 	Seed       uint64
+	Samples    protocol.Samples
 	Join       bool
 	SaveEvery  protocol.Duration
 	Split      func(n int, run func(lo, hi int)) // for the store of a Vector

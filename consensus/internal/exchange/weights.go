@@ -31,6 +31,8 @@ const (
 func (m *Machine) propose(n *neighbour) (share, gain float32) {
 	c := m.slowness(n)
 	switch {
+	case m.config.Samples != nil:
+		return m.shareBySamples(n), 0
 	case m.config.EqualWeights || max(c, 1/c) <= slowRatio:
 		return 0.5, 0
 	case c < 1:
@@ -51,6 +53,13 @@ func (m *Machine) propose(n *neighbour) (share, gain float32) {
 	worth = ramp(gap, midGap, maxGap, ramp(gap, minGap, midGap, worth, max(worth, free)), maxGain)
 	weight := max(worth/maxGain, worth/budget-fastPerSlow)
 	return float32(weight / (1 + weight)), float32(max(worth/weight, 1))
+}
+
+// shareBySamples gives each peer a weight of its samples times its step time, so that its data count by their amount
+// alone.
+func (m *Machine) shareBySamples(n *neighbour) float32 {
+	weight := m.slowness(n) * m.config.Samples.Of(n.name) / m.config.Samples.Of(m.config.Self)
+	return float32(weight / (1 + weight))
 }
 
 // ramp interpolates from low to high as x goes from lo to hi, on logarithmic scales.

@@ -13,8 +13,14 @@ var AllPartners Until = func(m *engine.Machine) bool {
 	return !m.Any(func(n *engine.Neighbour) bool { return m.IsPartner(n) && n.Inbox.EstimateFrom(m.Round()) == nil })
 }
 
-// Apply first skips to the round of the partners. They are ahead only if this peer has rejoined or they timed out.
+// Apply adds the update in the round of the partners.
 func (l Lockstep) Apply(m *engine.Machine, done protocol.Trained) {
+	CatchUp(m)
+	l.Plain.Apply(m, done)
+}
+
+// CatchUp skips to the round of the partners. They are ahead only if this peer has rejoined or they timed out.
+func CatchUp(m *engine.Machine) {
 	var latest uint64
 	for n := range m.Live() {
 		if m.IsPartner(n) {
@@ -22,7 +28,6 @@ func (l Lockstep) Apply(m *engine.Machine, done protocol.Trained) {
 		}
 	}
 	m.SkipTo(latest)
-	l.Plain.Apply(m, done)
 }
 
 // Receive stores an estimate for its round.
