@@ -10,12 +10,12 @@ import (
 // Schedule changes the learning rate by a trainer's own step count, so that a straggler's rate follows its own progress
 // and not that of its neighbours. The zero value is constant.
 type Schedule struct {
-	// Kind is constant (the default), step, exponential or cosine.
+	// Kind is constant (the default), step, exponential, cosine or inverse-sqrt.
 	Kind string `json:"kind,omitempty" yaml:"kind,omitempty"`
 	// Warmup is the number of initial steps over which the rate rises linearly from near 0.
 	Warmup int `json:"warmup,omitempty" yaml:"warmup,omitempty"`
 	// Every is the number of steps over which the rate is multiplied by the factor: at once for step, gradually for
-	// exponential.
+	// exponential. Under inverse-sqrt the rate is divided by the square root of 1 + step/every.
 	Every int `json:"every,omitempty"  yaml:"every,omitempty"`
 	// Factor is the decay factor of step and exponential.
 	Factor float64 `json:"factor,omitempty" yaml:"factor,omitempty"`
@@ -26,10 +26,12 @@ type Schedule struct {
 }
 
 // ScheduleKinds lists the values of Schedule.Kind.
-func ScheduleKinds() []string { return []string{"constant", "step", "exponential", "cosine"} }
+func ScheduleKinds() []string {
+	return []string{"constant", "step", "exponential", "cosine", "inverse-sqrt"}
+}
 
 // Validate checks Warmup >= 0; Every >= 1 and 0 < Factor <= 1 for step and exponential; Steps >= 1 and
-// 0 <= Floor <= 1 for cosine.
+// 0 <= Floor <= 1 for cosine; Every >= 1 for inverse-sqrt.
 func (s Schedule) Validate() error {
 	if s.Warmup < 0 {
 		return fmt.Errorf("schedule warmup %d: must be 0 or more steps", s.Warmup)
@@ -50,6 +52,10 @@ func (s Schedule) Validate() error {
 		if !(s.Floor >= 0 && s.Floor <= 1) {
 			return fmt.Errorf("schedule cosine floor %g: must be in 0 to 1", s.Floor)
 		}
+	case "inverse-sqrt":
+		if s.Every < 1 {
+			return fmt.Errorf("schedule %s every %d: must be 1 or more steps", s.Kind, s.Every)
+		}
 	default:
 		return fmt.Errorf("unknown schedule %q: use one of %s", s.Kind, list(ScheduleKinds()))
 	}
@@ -67,6 +73,8 @@ func (s Schedule) Scale(step uint64) float64 {
 	case "cosine":
 		done := min(1, float64(step)/float64(s.Steps))
 		scale = s.Floor + float64((1-s.Floor)*halfCosine(done))
+	case "inverse-sqrt":
+		scale = 1 / math.Sqrt(1+float64(step)/float64(s.Every))
 	}
 	if step < uint64(s.Warmup) {
 		scale *= float64(step+1) / float64(s.Warmup)

@@ -17,6 +17,10 @@ type SGDConfig struct {
 	Momentum float64 // fraction of the previous update that is added to the next
 	Decay    float64 // weight decay: each step shrinks the parameters by the fraction Rate*Decay
 
+	// StepLimit, unless 0, lowers the rate of a step to at most this value over the mean squared length of the batch's
+	// rows, so that outliers cannot make it diverge.
+	StepLimit float64
+
 	Estimator Estimator
 }
 
@@ -144,6 +148,9 @@ func (s *SGD) update(params []float32) {
 		s.rate = s.config.Rate * s.config.Schedule.Scale(s.step)
 	}
 	rate := float32(s.rate)
+	if limit := s.config.StepLimit; limit > 0 {
+		rate = min(rate, float32(limit/s.batch.squaredLength()))
+	}
 	s.follows = false
 	if decay := float32(s.config.Decay); decay > 0 {
 		vec.Axpy(s.grad, decay, params)
@@ -154,6 +161,15 @@ func (s *SGD) update(params []float32) {
 		direction = s.momentum
 	}
 	vec.Axpy(params, -rate, direction)
+}
+
+// squaredLength returns the mean squared length of the rows, with an input of 1 for the bias.
+func (b Batch) squaredLength() float64 {
+	sum := 0.0
+	for _, v := range b.X {
+		sum += float64(float64(v) * float64(v))
+	}
+	return 1 + sum/float64(b.Rows)
 }
 
 // list joins names for an error message.

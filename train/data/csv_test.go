@@ -282,7 +282,7 @@ func TestTableErrorsSayWhere(t *testing.T) {
 		{"a,price\n1,2\nn/a,3\n", `t.csv:3: column "a": "n/a" is no value: fill it in`, number},
 		{"a,price\n1,2\n,3\n", `t.csv:3: column "a": empty cell`, number},
 		{"a,price\n1,2\nNaN,3\n", `t.csv:3: column "a": "NaN" is no value`, number},
-		{"city,price\nBern,3\n", `t.csv:2: column "city": "Bern" is not a number: turn text into numbers, or name`, number},
+		{"a,price\n1,2\nBern,3\n", `t.csv:3: column "a": "Bern" is not a number: turn text into numbers, or name`, number},
 		{"a\tprice\n1,234\t3\n", `t.csv:2: column "a": "1,234" is 1234 with a decimal point and 1.234`, number},
 		{"a;price\n1.5,2;3\n", `t.csv:2: column "a": "1.5,2" is not a number`, number},
 		{"a,price\n1,2\n1,-inf\n", `t.csv:3: column "price": "-inf" is not a finite`, number},

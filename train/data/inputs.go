@@ -2,6 +2,10 @@ package data
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
 
 	"github.com/starling-ml/starling/train/data/internal/table"
 )
@@ -11,7 +15,7 @@ type EmptyRow = table.EmptyRow
 
 // Inputs are the rows for which a model makes predictions.
 type Inputs struct {
-	Rows     [][]float64 // unscaled; a missing value is NaN
+	Rows     [][]float64 // unscaled, with the index of a category; a missing or unknown value is NaN
 	Lines    []int32     // the line of each row in the file
 	Empty    []EmptyRow  // not among Rows
 	Warnings []string
@@ -21,9 +25,11 @@ type Inputs struct {
 }
 
 // ReadInputs reads the columns of a set from a table, with the reader of [CSV], and warns of values that are unlike
-// those of the set. Missing values are errors unless gaps is set.
+// those of the set. Missing numbers are errors unless gaps is set.
 func ReadInputs(ctx context.Context, path string, s *Set, gaps bool, format Format) (*Inputs, error) {
-	read, err := table.Read(ctx, path, table.Request{Format: format, Columns: s.Columns, Gaps: gaps})
+	read, err := table.Read(ctx, path, table.Request{
+		Format: format, Columns: s.Columns, Gaps: gaps, Text: slices.Sorted(maps.Keys(s.Categories)),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -34,10 +40,34 @@ func ReadInputs(ctx context.Context, path string, s *Set, gaps bool, format Form
 	for i := range in.Rows {
 		in.Rows[i] = read.Row(i)
 	}
+	for k := range s.Columns {
+		if s.isText(k) {
+			in.translate(read, k, s.Categories[s.Columns[k]])
+		}
+	}
 	if warning := rangeWarning(read, s); warning != "" {
 		in.Warnings = append(in.Warnings, warning)
 	}
 	return in, nil
+}
+
+// translate replaces the file's indices in a text column by those of the model, and warns of values that it lacks.
+func (in *Inputs) translate(read *table.Table, column int, known []string) {
+	names := read.Categories[column]
+	indices, first, unknown := translate(names, known), "", 0
+	for i, row := range in.Rows {
+		name := names[int(row[column])]
+		if row[column] = indices[int(row[column])]; !math.IsNaN(row[column]) || name == "" || len(known) == 0 {
+			continue
+		}
+		if unknown++; unknown == 1 {
+			first = fmt.Sprintf("%s:%d: column %s: %s", read.Name, in.Lines[i], quote(read.Columns[column]), quote(name))
+		}
+	}
+	if unknown > 0 {
+		in.Warnings = append(in.Warnings, fmt.Sprintf("%s is not one of the model's categories (such values are in %d of %d "+
+			"rows); the prediction rests on the other columns, so check the spelling", first, unknown, len(in.Rows)))
+	}
 }
 
 // ReadRows returns the rows of [ReadInputs] for some columns, in their order.

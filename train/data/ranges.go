@@ -10,27 +10,62 @@ import (
 	"github.com/starling-ml/starling/train/data/internal/table"
 )
 
-// Range is the approximate minimum and maximum of an input. The bounds are rounded to two digits, so that a model file
-// does not reveal the exact values of a row.
+// Range holds the usual values of an input. The bounds are rounded to two digits.
 type Range [2]float64
 
-// ranges returns the range of each input of a table.
-func ranges(t *table.Table) []Range {
-	all := slices.Repeat([]Range{{math.Inf(1), math.Inf(-1)}}, len(t.Columns))
-	for i := range t.Len() {
-		for k, v := range t.Row(i)[:len(all)] {
+// rowsPerTail is the number of values that a column needs for each of the Table.MinRows at one end of its range.
+const rowsPerTail = 5
+
+// bounds returns the range of each input without its extremes: at least Table.MinRows rows lie at or beyond each bound,
+// so that none reveals the value of one row. The range is nil for text, and for a column with few values.
+func (s *Sheet) bounds() []*Range {
+	tail, all := s.config.MinRows, make([]*Range, len(s.read.Columns))
+	lowest, highest, counts := make([][]float64, len(all)), make([][]float64, len(all)), make([]int, len(all))
+	for i := range s.read.Len() {
+		for k, v := range s.read.Row(i)[:len(all)] {
 			if !math.IsNaN(v) {
-				all[k] = Range{min(all[k][0], v), max(all[k][1], v)}
+				lowest[k], highest[k] = keepLowest(lowest[k], v, tail), keepLowest(highest[k], -v, tail)
+				counts[k]++
 			}
 		}
 	}
-	for k, r := range all {
-		all[k] = Range{}
-		if r[0] <= r[1] {
-			all[k] = Range{-roundUp(-r[0]), roundUp(r[1])}
+	for k, n := range counts {
+		if !s.isText(k) && (n >= rowsPerTail*tail || n > 0 && tail == 1) {
+			all[k] = &Range{-roundUp(-lowest[k][tail-1]), roundUp(-highest[k][tail-1])}
 		}
 	}
 	return all
+}
+
+// keepLowest adds v to a sorted list of at most n values.
+func keepLowest(sorted []float64, v float64, n int) []float64 {
+	if len(sorted) == n {
+		if v >= sorted[n-1] {
+			return sorted
+		}
+		sorted = sorted[:n-1]
+	}
+	at, _ := slices.BinarySearch(sorted, v)
+	return slices.Insert(sorted, at, v)
+}
+
+// rangeOf returns the bounds if they are known, and otherwise estimates them from the moments or the scaler.
+func rangeOf(bounds *Range, m Moments, scaler *Scaler) Range {
+	switch {
+	case bounds != nil:
+		return *bounds
+	case m.Count > 0:
+		return Scaler{Mean: m.Mean, Deviation: m.deviation()}.usual()
+	case scaler != nil && *scaler != identity:
+		return scaler.usual()
+	}
+	return Range{}
+}
+
+// usual returns the values within three deviations of the mean.
+func (sc Scaler) usual() Range {
+	const deviations = 3
+	return Range{-roundUp(-sc.Invert(-deviations)), roundUp(sc.Invert(deviations))}
 }
 
 // roundUp returns a number of two significant digits that is at least v.
@@ -47,13 +82,12 @@ func roundUp(v float64) float64 {
 
 // Ranges estimates the ranges of inputs that were scaled to mean 0 and deviation 1. It returns nil if none was scaled.
 func (s Scaling) Ranges() []Range {
-	const deviations = 3
 	if !slices.ContainsFunc(s, func(l Scaler) bool { return l != identity }) {
 		return nil
 	}
 	all := make([]Range, len(s))
 	for k, l := range s {
-		all[k] = Range{-roundUp(-l.Invert(-deviations)), roundUp(l.Invert(deviations))}
+		all[k] = l.usual()
 	}
 	return all
 }
@@ -79,7 +113,7 @@ func rangeWarning(t *table.Table, s *Set) string {
 	first, rows := "", 0
 	for i := range t.Len() {
 		for k, v := range t.Row(i) {
-			if !ranges[k].far(v) {
+			if s.isText(k) || !ranges[k].far(v) {
 				continue
 			}
 			if rows++; rows == 1 {

@@ -1,6 +1,9 @@
 package data
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // Scaler standardises a value: (v - Mean) / Deviation.
 type Scaler struct {
@@ -48,37 +51,44 @@ func repeatScaler(n int, sc Scaler) Scaling {
 	return s
 }
 
-// fit returns the scaling that gives the first columns of n rows mean 0 and deviation 1. A column that is constant up
-// to rounding is only shifted to 0. Missing values are ignored.
-func fit(columns, n int, row func(i int) []float64) Scaling {
-	means, squares, counts := make([]float64, columns), make([]float64, columns), make([]float64, columns)
+// Moments describes the values of a column.
+type Moments struct {
+	Count   int     `json:"count"`
+	Mean    float64 `json:"mean"`
+	Squares float64 `json:"squares"` // sum of the squared differences from Mean
+}
+
+// measure returns the moments of the first columns of n rows. Missing values are ignored.
+func measure(columns, n int, row func(i int) []float64) []Moments {
+	all := make([]Moments, columns)
 	for i := range n {
 		for k, v := range row(i)[:columns] {
 			if !math.IsNaN(v) {
-				means[k] += v
-				counts[k]++
+				all[k].Mean += v
+				all[k].Count++
 			}
 		}
 	}
-	for k := range means {
-		means[k] /= counts[k]
+	for k := range all {
+		all[k].Mean /= float64(max(all[k].Count, 1))
 	}
 	for i := range n {
 		for k, v := range row(i)[:columns] {
-			if d := v - means[k]; !math.IsNaN(d) {
-				squares[k] += float64(d * d)
+			if d := v - all[k].Mean; !math.IsNaN(d) {
+				all[k].Squares += float64(d * d)
 			}
 		}
 	}
-	scalers := repeatScaler(columns, identity)
-	for k, mean := range means {
-		if counts[k] == 0 {
-			continue
-		}
-		scalers[k].Mean = mean
-		if deviation := math.Sqrt(squares[k] / counts[k]); deviation > 1e-9*math.Abs(mean) {
-			scalers[k].Deviation = deviation
-		}
-	}
-	return scalers
+	return all
 }
+
+// deviation returns the standard deviation, or 0 if the values are constant up to rounding.
+func (m Moments) deviation() float64 {
+	if deviation := math.Sqrt(m.Squares / float64(m.Count)); deviation > 1e-9*math.Abs(m.Mean) {
+		return deviation
+	}
+	return 0
+}
+
+// scaler returns the scaler that gives the values mean 0 and deviation 1. It only shifts constant ones.
+func (m Moments) scaler() Scaler { return Scaler{Mean: m.Mean, Deviation: cmp.Or(m.deviation(), 1)} }

@@ -19,29 +19,95 @@ type Set struct {
 	Target  Scaler   // how regression targets were scaled
 	Ranges  []Range  // of the inputs before scaling; nil: unknown
 
+	Categories map[string][]string // of the text columns; see Schema
+
 	Dialect  string   // describes how a table's file differs from plain CSV
 	Warnings []string // about a table's file
 
-	x      []float32    // row-major and scaled; nil if pixels holds the inputs
+	x      []float32 // row-major and scaled, with the index of a category or NaN; nil if pixels holds the inputs
+	widths []int     // by column: the inputs of a text column, or -1; nil without text
+	inputs int       // with text
+	schema Schema
 	pixels []byte       // row-major; takes a quarter of the memory of x
 	level  [256]float32 // scaled values of pixels
 	y      []float32    // class indices or scaled targets
 }
 
+// NewSet returns a set without samples, which encodes rows by a valid schema.
+func NewSet(name string, schema Schema) *Set {
+	s := &Set{
+		Name: name, Columns: schema.Columns, Classes: schema.Classes, Categories: schema.Categories,
+		Scaling: schema.Scales.Inputs, Target: schema.Scales.Target, Ranges: schema.Ranges, inputs: schema.Inputs(),
+		schema: schema,
+	}
+	if len(s.Categories) > 0 {
+		s.widths = slices.Repeat([]int{-1}, len(s.Columns))
+	}
+	for k, column := range s.Columns {
+		if names, text := s.Categories[column]; text {
+			s.widths[k] = len(names)
+		}
+	}
+	return s
+}
+
+// Schema returns the schema of a set from NewSet or from a table.
+func (s *Set) Schema() Schema { return s.schema }
+
 // Len returns the number of samples.
 func (s *Set) Len() int { return len(s.y) }
 
 // Features returns the number of inputs of a sample.
-func (s *Set) Features() int { return len(s.Columns) }
+func (s *Set) Features() int {
+	if s.widths != nil {
+		return s.inputs
+	}
+	return len(s.Columns)
+}
+
+func (s *Set) isText(column int) bool { return s.widths != nil && s.widths[column] >= 0 }
+
+// Encode returns the inputs for a row of [Inputs].
+func (s *Set) Encode(row []float64) []float32 {
+	values := s.Scaling.Apply(row)
+	if s.widths == nil {
+		return values
+	}
+	for k, v := range row {
+		if s.isText(k) {
+			values[k] = float32(v)
+		}
+	}
+	x := make([]float32, s.inputs)
+	s.expand(x, values)
+	return x
+}
+
+// expand writes the inputs for one value of each column. All inputs of a text column are 0 for an unknown category.
+func (s *Set) expand(x, values []float32) {
+	clear(x[:s.inputs])
+	for k, v := range values {
+		width := s.widths[k]
+		if width < 0 {
+			x[0], width = v, 1
+		} else if v >= 0 && v < float32(width) {
+			x[int(v)] = 1
+		}
+		x = x[width:]
+	}
+}
 
 // Read copies the scaled inputs of sample i to x and returns its class index or scaled target.
 func (s *Set) Read(i int, x []float32) float32 {
 	width := len(s.Columns)
-	if s.pixels == nil {
+	switch {
+	case s.widths != nil:
+		s.expand(x, s.x[i*width:(i+1)*width])
+	case s.pixels == nil:
 		copy(x, s.x[i*width:(i+1)*width])
-		return s.y[i]
+	default:
+		scalePixels(x, s.pixels[i*width:(i+1)*width], &s.level)
 	}
-	scalePixels(x, s.pixels[i*width:(i+1)*width], &s.level)
 	return s.y[i]
 }
 
@@ -104,12 +170,14 @@ type Subset struct {
 }
 
 // All returns the subset that holds all samples of a set.
-func All(s *Set) Subset {
-	rows := make([]int32, s.Len())
+func All(s *Set) Subset { return Subset{s, allRows(s.Len())} }
+
+func allRows(n int) []int32 {
+	rows := make([]int32, n)
 	for i := range rows {
 		rows[i] = int32(i)
 	}
-	return Subset{s, rows}
+	return rows
 }
 
 // Len returns the number of samples in the subset.

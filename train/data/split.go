@@ -15,16 +15,21 @@ const splitSeed = 1
 
 // holdOut splits a set by a fixed permutation. It holds out the given fraction of the samples, rounded up.
 func holdOut(s *Set, fraction float64) (Split, error) {
+	train, test, err := holdOutRows(s.Name, s.Len(), fraction)
+	if err != nil {
+		return Split{}, err
+	}
+	return Split{Train: Subset{s, train}, Test: Subset{s, test}}, nil
+}
+
+func holdOutRows(name string, n int, fraction float64) (train, test []int32, err error) {
 	if !(fraction > 0 && fraction < 1) {
-		return Split{}, fmt.Errorf("test fraction %g: must be above 0 and below 1", fraction)
+		return nil, nil, fmt.Errorf("test fraction %g: must be above 0 and below 1", fraction)
 	}
-	all := All(s)
-	test := int(math.Ceil(fraction * float64(s.Len())))
-	if test == 0 || test == s.Len() {
-		return Split{}, fmt.Errorf("data set %s has %d rows: too few to hold out %g of them", s.Name, s.Len(), fraction)
+	rows, held := allRows(n), int(math.Ceil(fraction*float64(n)))
+	if held == 0 || held == n {
+		return nil, nil, fmt.Errorf("data set %s has %d rows: too few to hold out %g of them", name, n, fraction)
 	}
-	seed.Stream(splitSeed, "split").Shuffle(s.Len(), func(i, j int) {
-		all.rows[i], all.rows[j] = all.rows[j], all.rows[i]
-	})
-	return Split{Train: Subset{s, all.rows[test:]}, Test: Subset{s, all.rows[:test]}}, nil
+	seed.Stream(splitSeed, "split").Shuffle(n, func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+	return rows[held:], rows[:held], nil
 }

@@ -16,20 +16,20 @@ var cache struct {
 	splits map[string]weak.Pointer[data.Split]
 }
 
-// load reads the data of a spec. It returns when the context ends, even if a disk or a pipe still blocks the read.
-func load(ctx context.Context, s Spec) (*data.Split, error) {
+// await returns the result of read, or returns when the context ends, even if a disk or a pipe still blocks the read.
+func await[T any](ctx context.Context, read func() (*T, error)) (*T, error) {
 	type result struct {
-		split *data.Split
+		value *T
 		err   error
 	}
 	done := make(chan result, 1)
 	go func() {
-		split, err := read(ctx, s)
-		done <- result{split, err}
+		value, err := read()
+		done <- result{value, err}
 	}()
 	select {
 	case a := <-done:
-		return a.split, a.err
+		return a.value, a.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -59,6 +59,7 @@ func cacheKey(s Spec) string {
 	key := fmt.Sprintf("%q %q %q %q %q %q %q %q %q %g %v",
 		s.Dataset, s.Path, s.Label, s.Kind, s.Scale, s.ScaleBy, s.Classes, s.Columns, s.Missing,
 		s.TestFraction, s.format())
+	key += fmt.Sprintf(" %q %q %q %d", s.Ignore, s.Categorical, s.Categories, s.MinRows)
 	if s.Scales != nil {
 		key += fmt.Sprint(*s.Scales)
 	}

@@ -39,10 +39,10 @@ func (t *Task) Predict(params []float32, rows [][]float64) ([]Prediction, error)
 	model := t.Model()
 	predictions := make([]Prediction, len(rows))
 	for i, row := range rows {
-		if len(row) != set.Features() {
-			return nil, fmt.Errorf("row %d has %d values, the model takes %d", i+1, len(row), set.Features())
+		if len(row) != len(set.Columns) {
+			return nil, fmt.Errorf("row %d has %d values, the model takes %d", i+1, len(row), len(set.Columns))
 		}
-		output := model.Outputs(params, set.Scaling.Apply(row), 1)
+		output := model.Outputs(params, set.Encode(row), 1)
 		if t.Spec.Kind == Regression {
 			predictions[i].Value = set.Target.Invert(output[0])
 			continue

@@ -19,18 +19,42 @@ type Saved struct {
 	Scales  *data.Scales `json:"scales,omitempty"`
 	Missing string       `json:"missing,omitempty"`
 	Ranges  []data.Range `json:"ranges,omitempty"` // absent in the files of older versions
+
+	// See data.Schema for these.
+	Categories map[string][]string `json:"categories,omitempty"`
+	Rows       int                 `json:"rows,omitempty"`
+	Fewest     int                 `json:"fewest,omitempty"`
 }
 
 // Saved describes the model of the task.
 func (t *Task) Saved() Saved {
 	s := Saved{Dataset: t.Spec.Dataset, Model: t.Spec.Model, Kind: t.Spec.Kind}
 	if sources[s.Dataset].table {
-		set := t.split.Train
-		s.Missing, s.Ranges = t.Spec.Missing, set.Ranges
-		s.Label, s.Columns, s.Classes = t.Spec.Label, set.Columns, set.Classes
-		s.Scales = &data.Scales{Inputs: set.Scaling, Target: set.Target}
+		schema := t.Schema()
+		s.Missing, s.Ranges, s.Scales = t.Spec.Missing, schema.Ranges, &schema.Scales
+		s.Label, s.Columns, s.Classes = t.Spec.Label, schema.Columns, schema.Classes
+		s.Categories, s.Rows, s.Fewest = schema.Categories, schema.Rows, schema.Fewest
 	}
 	return s
+}
+
+// Schema returns the schema of a model that was trained on a table.
+func (s Saved) Schema() (data.Schema, error) {
+	if s.Scales == nil || len(s.Scales.Inputs) != len(s.Columns) || (s.Kind == Regression) == (len(s.Classes) > 1) {
+		return data.Schema{}, fmt.Errorf("the model file lists %d columns and %d classes, which contradicts its task",
+			len(s.Columns), len(s.Classes))
+	}
+	schema := data.Schema{
+		Label: s.Label, Columns: s.Columns, Categories: s.Categories, Classes: s.Classes, Scales: *s.Scales,
+		Ranges: s.Ranges, Rows: s.Rows, Fewest: s.Fewest,
+	}
+	if schema.Ranges == nil {
+		schema.Ranges = schema.Scales.Inputs.Ranges()
+	}
+	if err := schema.Validate(); err != nil {
+		return data.Schema{}, fmt.Errorf("the schema in the model file is invalid: %w", err)
+	}
+	return schema, nil
 }
 
 // Of returns spec with the saved model's architecture, columns and scaling, which its data may no longer imply.
@@ -38,7 +62,7 @@ func (s Saved) Of(spec Spec) Spec {
 	spec.Dataset, spec.Model, spec.Kind = s.Dataset, s.Model, s.Kind
 	if s.Scales != nil {
 		spec.Label, spec.Columns, spec.Classes, spec.Scales = s.Label, s.Columns, s.Classes, s.Scales
-		spec.Missing = s.Missing
+		spec.Missing, spec.Categories, spec.Ignore, spec.Categorical = s.Missing, s.Categories, nil, nil
 	}
 	return spec
 }
@@ -49,16 +73,11 @@ func (s Saved) Predictor() (*Task, error) {
 	if err := spec.Validate(); err != nil {
 		return nil, fmt.Errorf("the task description in the model file is invalid: %w", err)
 	}
-	if s.Scales == nil || len(s.Scales.Inputs) != len(s.Columns) || (spec.Kind == Classification) != (len(s.Classes) > 1) {
-		return nil, fmt.Errorf("the model file lists %d columns and %d classes, which contradicts its task",
-			len(s.Columns), len(s.Classes))
+	s.Kind = spec.Kind
+	schema, err := s.Schema()
+	if err != nil {
+		return nil, err
 	}
-	set := &data.Set{
-		Name: s.Dataset, Columns: s.Columns, Classes: s.Classes, Scaling: s.Scales.Inputs, Target: s.Scales.Target,
-		Ranges: s.Ranges,
-	}
-	if set.Ranges == nil {
-		set.Ranges = set.Scaling.Ranges()
-	}
+	set := data.NewSet(s.Dataset, schema)
 	return newTask(spec, &data.Split{Train: data.All(set), Test: data.All(set)})
 }

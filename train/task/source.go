@@ -61,9 +61,14 @@ func readFashion(ctx context.Context, s Spec) (data.Split, error) {
 }
 
 func readCSV(ctx context.Context, s Spec) (data.Split, error) {
-	return data.CSV(ctx, s.Path, data.Table{
-		Label: s.Label, Regression: s.Kind == Regression, Classes: s.Classes, Columns: s.Columns,
+	return data.CSV(ctx, s.Path, s.table())
+}
+
+func (s Spec) table() data.Table {
+	return data.Table{
+		Label: s.Label, Regression: s.Kind == Regression, Classes: s.Classes, Columns: s.Columns, Ignore: s.Ignore,
 		Raw: s.Scale == scaleNone, ScaleBy: s.ScaleBy, Scales: s.Scales, Gaps: s.Missing == missingMean,
+		Categorical: s.Categorical, Categories: s.Categories, MinRows: s.Threshold(),
 		Fraction: s.TestFraction, Format: s.format(),
-	})
+	}
 }

@@ -3,6 +3,7 @@
 package task
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -24,16 +25,23 @@ type Spec struct {
 	Kind string `json:"kind,omitempty" yaml:"kind,omitempty"`
 	// Scale is standard (mean 0, deviation 1 over the training data) or none. It applies only to csv.
 	Scale string `json:"scale,omitempty" yaml:"scale,omitempty"`
-	// ScaleBy is a csv file whose rows determine the scaling instead. Peers with different files need the same ScaleBy
-	// or no scaling, and the same Classes.
+	// ScaleBy is a csv file whose rows determine the scaling instead.
 	ScaleBy string `json:"scale_by,omitempty" yaml:"scale_by,omitempty"`
 	// Scales is the scaling of a saved model, in the order of Columns. If it is nil, Scale determines the scaling.
 	Scales *data.Scales `json:"-" yaml:"-"`
+	// Categories goes with Scales, and has the categories of the saved model's text columns.
+	Categories map[string][]string `json:"-" yaml:"-"`
 	// Classes are the classes of a csv file in order; empty: those of the file, sorted.
 	Classes []string `json:"classes,omitempty" yaml:"classes,omitempty"`
 	// Columns are the input columns of a csv file, in order; empty: all but the label.
 	Columns []string `json:"columns,omitempty" yaml:"columns,omitempty"`
-	// Missing selects how missing values in a csv file are handled: refuse rejects the file; mean replaces an input by
+	// Ignore lists columns that are no inputs, if Columns is empty.
+	Ignore []string `json:"ignore,omitempty" yaml:"ignore,omitempty"`
+	// Categorical lists the columns that hold categories although most of their values are not words.
+	Categorical []string `json:"categorical,omitempty" yaml:"categorical,omitempty"`
+	// MinRows is the fewest rows on which a category, or a statistic that leaves the site, may rest; 0: 10.
+	MinRows int `json:"min_rows,omitempty" yaml:"min_rows,omitempty"`
+	// Missing selects how missing numbers in a csv file are handled: refuse rejects the file; mean replaces an input by
 	// the mean of its column, and skips a row without a label.
 	Missing string `json:"missing,omitempty" yaml:"missing,omitempty"`
 	// Decimal, Encoding and Quote decide what a csv file leaves ambiguous; see data.Format.
@@ -53,6 +61,13 @@ type Spec struct {
 	WeightDecay float64        `json:"weight_decay,omitempty" yaml:"weight_decay,omitempty"`
 
 	Estimator train.Estimator `json:"estimator,omitzero" yaml:"estimator,omitempty"`
+
+	// StepLimit is train.SGDConfig.StepLimit.
+	StepLimit float64 `json:"step_limit,omitempty" yaml:"step_limit,omitempty"`
+	// Tune replaces LR, Schedule, WeightDecay and StepLimit by values that suit a table. TuneSteps is then the length of
+	// the run, or 0.
+	Tune      bool `json:"tune,omitempty" yaml:"tune,omitempty"`
+	TuneSteps int  `json:"tune_steps,omitempty" yaml:"tune_steps,omitempty"`
 }
 
 // Kinds of tasks and scales.
@@ -120,6 +135,12 @@ func (s Spec) Validate() error {
 	case !source.table && (s.Label != "" || len(s.Classes) > 0 || len(s.Columns) > 0):
 		return fmt.Errorf("data set %s comes with its labels: drop label, classes and columns, or use dataset: csv",
 			s.Dataset)
+	case !source.table && len(s.Ignore)+len(s.Categorical) > 0:
+		return fmt.Errorf("data set %s has no named columns: drop ignore and categorical, or use dataset: csv", s.Dataset)
+	case len(s.Columns) > 0 && len(s.Ignore) > 0:
+		return errors.New("ignore has no effect beside columns: list the inputs in columns, or the others in ignore")
+	case s.MinRows < 0:
+		return fmt.Errorf("min_rows %d: must be 1 or more", s.MinRows)
 	case s.Dataset == "digits" && s.Path != "":
 		return fmt.Errorf("data set digits is built in: drop path %s, or use dataset: csv or idx", s.Path)
 	}
@@ -140,7 +161,7 @@ func (s Spec) format() data.Format {
 func (s Spec) sgdConfig() train.SGDConfig {
 	return train.SGDConfig{
 		Batch: s.Batch, Rate: s.LR, Schedule: s.Schedule, Momentum: s.Momentum, Decay: s.WeightDecay,
-		Estimator: s.Estimator,
+		Estimator: s.Estimator, StepLimit: s.StepLimit,
 	}
 }
 

@@ -24,7 +24,7 @@ func Load(ctx context.Context, s Spec) (*Task, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	split, err := load(ctx, s)
+	split, err := await(ctx, func() (*data.Split, error) { return read(ctx, s) })
 	if err != nil {
 		return nil, data.Unusable(err)
 	}
@@ -35,6 +35,9 @@ func newTask(s Spec, split *data.Split) (t *Task, err error) {
 	t = &Task{Spec: s, split: split}
 	if t.hidden, err = s.hidden(); err != nil {
 		return nil, err
+	}
+	if t.Tuned() {
+		t.tune()
 	}
 	if t.size = train.Size(t.Tensors()); t.size > maxSize {
 		return nil, data.Unusable(fmt.Errorf("model %s has %d parameters: a built-in model has at most %d",

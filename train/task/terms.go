@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"unicode"
+
+	"github.com/starling-ml/starling/train/data"
 )
 
 // Terms describes the meaning of the model's inputs and outputs, as key=value pairs. Peers whose terms differ must not
@@ -16,6 +18,9 @@ func (t *Task) Terms() string {
 		terms += fmt.Sprintf(" label=%s columns=%s", asWord(t.Spec.Label), asWord(t.Train().Columns...))
 		if classes := t.Classes(); classes != nil {
 			terms += " classes=" + asWord(classes...)
+		}
+		if categories := t.Train().Categories; len(categories) > 0 {
+			terms += fmt.Sprintf(" categories=(%08x)", checksum(fmt.Sprintf("%+q", categories)))
 		}
 	}
 	return terms
@@ -32,6 +37,15 @@ func (t *Task) Table() string {
 	}
 	return fmt.Sprintf("%s: %s from %s; %d rows, %d more held out", filepath.Base(t.Spec.Path), label,
 		listOrCount(t.Train().Columns, "columns"), t.Train().Len(), t.Test().Len())
+}
+
+// Text lists a table's text columns with their numbers of categories, or returns "" if there are none.
+func (t *Task) Text() string {
+	columns := t.textColumns()
+	for i, name := range columns {
+		columns[i] = fmt.Sprintf("%s (%d)", name, len(t.Train().Categories[name]))
+	}
+	return listOrCount(columns, "columns")
 }
 
 // Dialect describes how the file of a table differs from plain CSV, or returns "" if it does not.
@@ -54,16 +68,17 @@ func listOrCount(names []string, what string) string {
 	}, strings.Join(names, ", "))
 }
 
-// Scaling returns a fingerprint of a table's scaling. Two different files have different ones, unless nothing is
-// scaled.
+// Scaling returns a fingerprint of a table's scaling, or "none" if nothing is scaled.
 func (t *Task) Scaling() string {
-	if !sources[t.Spec.Dataset].table || t.Spec.Scale == scaleNone {
+	set := t.Train()
+	if !t.Spec.IsTable() || set.Scaling.Ranges() == nil && set.Target == (data.Scaler{Deviation: 1}) {
 		return scaleNone
 	}
-	return fmt.Sprintf("%s(%08x)", t.Spec.Scale, checksum(fmt.Sprint(t.Train().Scaling, t.Train().Target)))
+	return fmt.Sprintf("%s(%08x)", scaleStandard, checksum(fmt.Sprint(set.Scaling, set.Target)))
 }
 
-// asWord joins names into a single word. It replaces a long list by its length and a checksum.
+// asWord joins names into a single word. It replaces a list that is long, or has invisible characters, by its length
+// and a checksum.
 func asWord(names ...string) string {
 	const maxLength = 72
 	word := strings.Map(func(r rune) rune {
@@ -72,7 +87,8 @@ func asWord(names ...string) string {
 		}
 		return r
 	}, strings.Join(names, ","))
-	if len(word) > maxLength {
+	invisible := func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }
+	if len(word) > maxLength || strings.ContainsFunc(word, invisible) {
 		return fmt.Sprintf("%d(%08x)", len(names), checksum(strings.Join(names, "\x00")))
 	}
 	return word

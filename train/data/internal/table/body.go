@@ -34,17 +34,32 @@ type body struct {
 	unlabelled      int // rows that are left out for lack of a label
 	firstUnlabelled place
 
+	categories int // in all text columns
+
 	decimals decimals
 	classes  *classes // nil unless the label holds classes
 	numbered int      // rows of a one-column table that start with their number
 	unnamed  place    // the first value in a column without a name, other than the first
 	joined   int      // the line of the first row that has several lines
-	lastText []byte   // the first text of the last row in a column that is not read
+	lastText []byte   // the first text of the last row in a column that is not read as numbers
 	guessed  bool     // the reader has warned of a code page
 }
 
 // readAs makes a second pass.
 func (f *file) readAs(r Request, q quoting) (*body, error) {
+	b, err := f.begin(r, q)
+	if err != nil {
+		return nil, err
+	}
+	b.Values, b.Lines = make([]float64, 0, min(f.rows*b.Width, f.size)), make([]int32, 0, f.rows)
+	if err := b.readRows(); err != nil {
+		return nil, err
+	}
+	return b, b.finish(f)
+}
+
+// begin reads up to the first row.
+func (f *file) begin(r Request, q quoting) (*body, error) {
 	h, err := f.findHeader(r.names(), q)
 	if err != nil {
 		return nil, err
@@ -58,7 +73,6 @@ func (f *file) readAs(r Request, q quoting) (*body, error) {
 		return nil, fmt.Errorf("%s: %d rows of %d columns are more cells than the limit of %d: use a part of it",
 			f.name, f.rows-1, b.Width, MaxCells)
 	}
-	b.Values, b.Lines = make([]float64, 0, min(f.rows*b.Width, f.size)), make([]int32, 0, f.rows)
 	b.decimals.others = make([]otherCells, len(b.names))
 	if r.Label != nil && !r.Label.Regression {
 		b.classes = newClasses(r.Label.Classes)
@@ -74,10 +88,7 @@ func (f *file) readAs(r Request, q quoting) (*body, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
-	if err := b.readRows(); err != nil {
-		return nil, err
-	}
-	return b, b.finish(f)
+	return b, nil
 }
 
 func (b *body) readRows() error {
@@ -203,6 +214,10 @@ func (b *body) value(c *column, label bool) (float64, error) {
 		i, err := b.class(c.index)
 		return float64(i), err
 	}
+	if c.text != nil {
+		i, err := b.category(c)
+		return float64(i), err
+	}
 	if missing(cell) || placeholder(cell) {
 		if c.gap.line == 0 {
 			c.gap = b.place(c.index)
@@ -214,7 +229,8 @@ func (b *body) value(c *column, label bool) (float64, error) {
 	}
 	n := parseNumber(cell)
 	if !n.ok() {
-		return 0, b.wrongAt(b.place(c.index), "%s %s", quote(decode(cell)), b.whyNoNumber(c.index, label))
+		err := b.wrongAt(b.place(c.index), "%s %s", quote(decode(cell)), b.whyNoNumber(c.index, label))
+		return 0, &notNumber{err, b.records.quoting}
 	}
 	if n.currency != 0 && c.sign == 0 {
 		c.sign, c.currency = n.currency, b.place(c.index)

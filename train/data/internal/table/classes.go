@@ -12,8 +12,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxClasses distinguishes a column of classes from one of numbers or free text.
-const maxClasses = 1000
+// MaxClasses distinguishes a column of classes from one of numbers or free text.
+const MaxClasses = 1000
 
 // predictNumbers is the advice for a label that is read as classes but holds amounts.
 const predictNumbers = "to predict a number set train.task.model to linear, or train.task.kind to regression"
@@ -62,8 +62,8 @@ func (b *body) class(column int) (int, error) {
 		return wrong("%s has control characters, such as a line break or a tab: remove them", quote(name))
 	case given:
 		return wrong("%s is not one of the classes %s", quote(name), QuoteSome(c.names))
-	case len(c.names) == maxClasses:
-		return wrong("more than %d different values: %s", maxClasses, predictNumbers)
+	case len(c.names) == MaxClasses:
+		return wrong("more than %d different values: %s", MaxClasses, predictNumbers)
 	default:
 		if err := b.guessName(b.records.line, cell); err != nil {
 			return 0, err
@@ -78,18 +78,16 @@ func (b *body) class(column int) (int, error) {
 
 // sameNumber finds the class 1 for the cell 1.0, which pandas writes for a column that once had a missing value.
 func (c *classes) sameNumber(cell []byte) (int, bool) {
-	whole, fraction, _ := strings.Cut(strings.Replace(string(cell), ",", ".", 1), ".")
-	i, known := c.index[whole]
-	return i, known && (fraction == "0" || fraction == "00")
+	i, known := c.index[Canonical(string(cell))]
+	return i, known
 }
 
 // settleClasses puts the classes in order: as given, by number if all are numbers, or by name.
 func (b *body) settleClasses() error {
 	c, label := b.classes, quote(b.request.Label.Name)
 	switch {
-	case len(c.names) < 2:
-		return fmt.Errorf("%s: column %s has one class, %s: if other peers have more, list all in train.task.classes",
-			b.Name, label, QuoteSome(c.names))
+	case len(c.names) < 2 && !b.request.Label.Partial:
+		return OneClass(b.Name, b.request.Label.Name, c.names)
 	case b.request.Label.Classes != nil:
 		b.Classes = c.names
 		return nil
@@ -98,7 +96,7 @@ func (b *body) settleClasses() error {
 			b.Name, label, len(c.names), b.Len(), predictNumbers)
 	}
 	b.warnOfClasses()
-	b.Classes = sorted(c.names)
+	b.Classes = Sorted(c.names)
 	to := make([]float64, len(c.names))
 	for i, name := range b.Classes {
 		to[c.index[norm.NFC.String(name)]] = float64(i)
@@ -109,6 +107,12 @@ func (b *body) settleClasses() error {
 	return nil
 }
 
+// OneClass returns the error for a table that has nothing to tell apart.
+func OneClass(file, label string, classes []string) error {
+	return fmt.Errorf("%s: column %s has one class, %s: if other peers have more, start together with them "+
+		"(--min-peers), or list all in train.task.classes", file, quote(label), QuoteSome(classes))
+}
+
 // warnOfClasses reports names that are probably not classes of their own.
 func (b *body) warnOfClasses() {
 	const confirm = "or list the classes in train.task.classes"
@@ -117,7 +121,7 @@ func (b *body) warnOfClasses() {
 		if _, signs := c.index["+"]; placeholder([]byte(name)) && !signs {
 			b.warn(c.lines[i], "%s is read as a class; if it means no value, drop these rows, %s", quote(name), confirm)
 		}
-		key := fold(name)
+		key := Fold(name)
 		if n := parseNumber([]byte(name)); n.ok() {
 			key = fmt.Sprint(n.value[slices.Index(n.valid[:], true)])
 		}
@@ -144,8 +148,8 @@ func (c *classes) amounts(rows int) bool {
 	return seldom && len(c.names) > few
 }
 
-// sorted returns names by number, or by name if one is not a number. Checkpoints depend on this order.
-func sorted(names []string) []string {
+// Sorted returns names by number, or by name if one is not a number. Checkpoints depend on this order.
+func Sorted(names []string) []string {
 	byName := slices.Sorted(slices.Values(names))
 	value := make(map[string]float64, len(names))
 	for _, name := range byName {

@@ -18,6 +18,8 @@ type column struct {
 	whole, ambiguous int    // cells without a mark, and those whose value depends on the decimal mark
 	dash             place  // the first "-"
 	values           int    // cells that are not missing
+
+	text *categories // nil if it holds numbers
 }
 
 // locate finds the requested columns in the header.
@@ -43,6 +45,7 @@ func (b *body) locate(f *file) error {
 			return err
 		}
 	}
+	b.markText()
 	for index, name := range b.names {
 		if !read[index] {
 			b.unread = append(b.unread, index)
@@ -72,15 +75,15 @@ func (b *body) match(wanted []string) (at []int, absentName int, err error) {
 		if name != "" && requested[name] {
 			exact[name] = append(exact[name], index)
 		} else if name != "" {
-			similar[fold(name)] = append(similar[fold(name)], index)
+			similar[Fold(name)] = append(similar[Fold(name)], index)
 		}
 	}
 	warned := false
 	for i, name := range wanted {
 		found := exact[name]
 		if found == nil {
-			found = similar[fold(name)]
-			delete(similar, fold(name))
+			found = similar[Fold(name)]
+			delete(similar, Fold(name))
 		}
 		switch {
 		case len(found) == 0:
@@ -96,12 +99,12 @@ func (b *body) match(wanted []string) (at []int, absentName int, err error) {
 	return at, -1, nil
 }
 
-// addRest makes an input of every column that has a name and is not the label.
+// addRest makes an input of every column that has a name, and is neither the label nor ignored.
 func (b *body) addRest(read []bool) error {
 	var inputs []column
-	seen := map[string]bool{}
+	seen, ignored := map[string]bool{}, b.listed(b.request.Ignore, "ignore")
 	for index, name := range b.names {
-		if read[index] || name == "" {
+		if read[index] || name == "" || len(ignored) > 0 && ignored[Fold(name)] {
 			continue
 		}
 		if seen[name] {

@@ -24,8 +24,11 @@ func (b *body) finish(f *file) error {
 		return err
 	}
 	b.warnOfCells()
-	for _, c := range b.inputs() {
-		b.Columns = append(b.Columns, c.name)
+	b.Categories = make([][]string, len(b.inputs()))
+	for i, c := range b.inputs() {
+		if b.Columns = append(b.Columns, c.name); c.text != nil {
+			b.Categories[i] = c.text.names
+		}
 	}
 	b.Dialect = b.dialect(f)
 	return nil
@@ -42,6 +45,9 @@ func (b *body) finishTraining() error {
 			quote(first.column), quote(first.text), b.unlabelled, b.unlabelled+b.Len())
 	}
 	if err := b.checkTotals(); err != nil {
+		return err
+	}
+	if err := b.refuseIdentifiers(); err != nil {
 		return err
 	}
 	if b.request.Columns == nil {

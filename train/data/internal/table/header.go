@@ -41,7 +41,7 @@ var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([\t -/:-@^-` + "`" + `{-~])
 func (f *file) findHeader(names []string, q quoting) (*header, error) {
 	wanted := map[string]bool{}
 	for _, name := range names {
-		wanted[fold(name)] = true
+		wanted[Fold(name)] = true
 	}
 	separators, skip := []byte(",;\t| "), 0
 	if m := separatorLine.FindSubmatch(f.head); m != nil {
@@ -129,7 +129,7 @@ func describe(r *records, wanted map[string]bool) (h *header, numbers int) {
 	found := map[string]bool{}
 	for _, cell := range r.cells {
 		h.cells = append(h.cells, slices.Clone(cell))
-		if name := fold(decode(cell)); wanted[name] {
+		if name := Fold(decode(cell)); wanted[name] {
 			found[name] = true
 		}
 		if parseNumber(cell).ok() {
@@ -142,8 +142,8 @@ func describe(r *records, wanted map[string]bool) (h *header, numbers int) {
 	return h, numbers
 }
 
-// fold returns what the spellings of a name have in common: "Sepal Length", "sepal_length" and R's "Sepal.Length".
-func fold(name string) string {
+// Fold returns what the spellings of a name have in common: "Sepal Length", "sepal_length" and R's "Sepal.Length".
+func Fold(name string) string {
 	words := strings.FieldsFunc(strings.ToLower(norm.NFKC.String(name)), func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || r == '_' || r == '.'
 	})

@@ -86,13 +86,20 @@ func (b *body) whyNoNumber(column int, label bool) string {
 	case dateOrTime.MatchString(text):
 		return "is a date or a time, not a number: format the column as numbers" + b.orLeaveOut(label)
 	case withUnit.MatchString(text):
-		return "is not a number: remove the unit"
+		return "is not a number: remove the unit" + b.orCategories(label)
 	case b.records.line > b.firstRow && !b.records.hasNumber():
 		return "is not a number, nor is any other cell of the row: delete the row if it holds names or a note"
 	case totalWord.MatchString(text):
 		return "is not a number: delete the row if it holds totals"
 	}
-	return "is not a number: turn text into numbers" + b.orLeaveOut(label)
+	return "is not a number: turn text into numbers" + b.orLeaveOut(label) + b.orCategories(label)
+}
+
+func (b *body) orCategories(label bool) string {
+	if label || !b.request.Detect {
+		return ""
+	}
+	return "; if the values are categories, list the column in train.task.categorical"
 }
 
 func (b *body) orLeaveOut(label bool) string {

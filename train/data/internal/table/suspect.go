@@ -26,6 +26,11 @@ func (b *body) noteOthers() {
 			b.unnamed = b.place(column)
 		}
 	}
+	for i := 0; i < len(b.columns) && b.categories > 0 && len(b.lastText) == 0; i++ {
+		if c := &b.columns[i]; c.text != nil {
+			b.lastText = append(b.lastText, b.records.cells[c.index]...)
+		}
+	}
 }
 
 // checkTotals finds a last row whose numbers are the sums of their columns. That can be chance, so the row is refused
@@ -49,6 +54,9 @@ func (b *body) checkTotals() error {
 		}
 	}
 	for i, sum := range total {
+		if b.columns[i].text != nil {
+			continue
+		}
 		if v := b.At(last, i); v != 0 && math.Abs(v-sum) <= rounding*math.Abs(sum) {
 			sums++
 		} else if v != 0 && !math.IsNaN(v) {
@@ -79,6 +87,9 @@ func (b *body) warnOfRowNumbers() {
 	var found []string
 	values := make([]float64, 0, b.Len())
 	for i, c := range b.inputs() {
+		if c.text != nil {
+			continue
+		}
 		if savedIndex.MatchString(c.name) {
 			found = append(found, c.name)
 			continue
@@ -122,7 +133,7 @@ func (b *body) noteNumbering() {
 
 // warnOfCells reports cells that have a second meaning.
 func (b *body) warnOfCells() {
-	if b.numbered > 1 && b.numbered == b.Len() {
+	if b.numbered > 1 && b.numbered == b.Len() && b.categories == 0 {
 		b.warn(b.firstRow, "the row is read as the one number %v; if rows start with a row number, name that column "+
 			"in the header", b.Values[0])
 	}

@@ -1,9 +1,10 @@
-// Package table reads tables of numbers from delimited text, as spreadsheets, pandas and R write it. Training and
-// prediction both use it; start reading at [Read].
+// Package table reads tables of numbers and categories from delimited text, as spreadsheets, pandas and R write it.
+// Training and prediction both use it; start reading at [Read].
 //
 // The reader passes over a file at least twice. The first pass checks the limits and the encoding and stores almost
 // nothing. The names of the requested columns then identify the header and its separator. The second pass reads the
 // rows, whose cells decide the decimal mark. A file whose quotes do not fit one convention is read again with the next.
+// So is one that turns out to have text columns, once a further pass has found them.
 package table
 
 import (
@@ -21,6 +22,11 @@ type Request struct {
 	Columns []string // the inputs in order; nil with a Label: all other columns
 	Gaps    bool     // a missing input is NaN, and a row without a label is left out; otherwise both are errors
 	Label   *Label   // nil if the table has only inputs
+	Ignore  []string // columns that are not among "all other columns"
+	Text    []string // inputs that hold categories
+	Detect  bool     // with a Label: so do those in which most values are words
+
+	detected map[int]bool // by place in the file
 }
 
 // Label describes the column that the model predicts.
@@ -28,6 +34,7 @@ type Label struct {
 	Name       string
 	Regression bool     // it holds numbers, not names of classes
 	Classes    []string // in order; nil: those of the file, sorted
+	Partial    bool     // other tables may add classes, so one is enough
 }
 
 // Table is the content of the requested columns.
@@ -41,6 +48,10 @@ type Table struct {
 	Empty    []EmptyRow // between the header and the last row
 	Dialect  string     // describes how the file differs from plain CSV
 	Warnings []string
+
+	// Categories has an element for each input. It is nil for numbers, and otherwise lists the values in their
+	// Canonical form, with "" for a missing one. Values then holds an index into that list.
+	Categories [][]string
 
 	Separator    byte
 	DecimalComma bool // the cells or the separator show it
@@ -80,7 +91,13 @@ func read(ctx context.Context, name string, content *io.SectionReader, r Request
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return f.read(r)
+	t, err := f.read(r)
+	if text, ok := errors.AsType[*notNumber](err); ok && r.Detect {
+		if r.detected = f.findText(r, text.quoting); len(r.detected) > 0 {
+			return f.read(r)
+		}
+	}
+	return t, err
 }
 
 // read tries the quoting conventions in turn. If none fits, it returns the error of the one that got furthest.

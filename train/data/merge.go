@@ -1,0 +1,240 @@
+package data
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/starling-ml/starling/train/data/internal/table"
+)
+
+// Site is the summary of one site, with the name by which errors refer to it.
+type Site struct {
+	Name string
+	Summary
+}
+
+// Merge returns the schema of several sites, whose summaries must be valid. It has the columns that all sites have, the
+// union of their classes and categories, and the scaling of their pooled rows. What the configuration of one site
+// prescribes applies to all. The result does not depend on the order or the names of the sites.
+func Merge(sites []Site) (Schema, error) {
+	if len(sites) == 0 {
+		return Schema{}, errNoInput
+	}
+	sites = inOrder(sites)
+	schema := Schema{Label: sites[0].Label, Scales: Scales{Target: identity}}
+	var targets []ColumnSummary
+	for _, s := range sites {
+		if table.Fold(s.Label) != table.Fold(schema.Label) || (s.Target == nil) != (sites[0].Target == nil) {
+			return Schema{}, fmt.Errorf("%s predicts %s, and %s predicts %s: give both the same train.task.label and model",
+				sites[0].Name, sites[0].output(), s.Name, s.output())
+		}
+		if schema.Rows += s.Rows; s.Target != nil {
+			targets = append(targets, *s.Target)
+		}
+	}
+	var err error
+	if targets == nil {
+		schema.Classes, err = mergeClasses(sites)
+	} else if schema.Scales.Target, err = mergeScalers(sites, targets); schema.Scales.Target == (Scaler{}) {
+		err = cmp.Or(err, errNoInput)
+	}
+	if err = cmp.Or(err, schema.mergeColumns(sites)); err != nil {
+		return Schema{}, err
+	}
+	return schema, schema.Validate()
+}
+
+// inOrder returns the sites by their rows, the largest first, and then by the rest of their summaries.
+func inOrder(sites []Site) []Site {
+	text := func(s Site) string {
+		encoded, _ := json.Marshal(s.Summary) //nolint:errchkjson // the numbers of a valid summary are finite
+		return string(encoded)
+	}
+	return slices.SortedFunc(slices.Values(sites), func(a, b Site) int {
+		if a.Rows != b.Rows {
+			return cmp.Compare(b.Rows, a.Rows)
+		}
+		return cmp.Compare(text(a), text(b))
+	})
+}
+
+func (s Site) output() string {
+	if s.Target != nil {
+		return "the number " + quote(s.Label)
+	}
+	return "the class " + quote(s.Label)
+}
+
+func quote(name string) string { return table.QuoteSome([]string{name}) }
+
+// listedBy returns the first site whose configuration lists names, or nil. All such sites must list the same.
+func listedBy(sites []Site, key string, list func(Site) []string) (*Site, error) {
+	var found *Site
+	for i, s := range sites {
+		switch {
+		case list(s) == nil:
+		case found == nil:
+			found = &sites[i]
+		case !slices.Equal(list(s), list(*found)):
+			return nil, fmt.Errorf("train.task.%s is %s at %s, and %s at %s: give both the same, or remove it", key,
+				table.QuoteSome(list(*found)), found.Name, table.QuoteSome(list(s)), s.Name)
+		}
+	}
+	return found, nil
+}
+
+func mergeClasses(sites []Site) ([]string, error) {
+	lister, err := listedBy(sites, "classes", func(s Site) []string {
+		if s.ListsClasses {
+			return s.Classes
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	union := map[string]string{} // by canonical name
+	type spelling struct{ class, site string }
+	spellings := map[string]spelling{} // of earlier sites, by folded name
+	for _, s := range sites {
+		listed := map[string]int{}
+		if lister != nil {
+			listed = positions(lister.Classes)
+		}
+		for _, class := range s.Classes {
+			key := table.Canonical(class)
+			if _, ok := find(listed, class); lister != nil && !ok {
+				return nil, fmt.Errorf("%s has the class %s, which train.task.classes of %s lacks: add it there",
+					s.Name, quote(class), lister.Name)
+			}
+			if other, seen := spellings[table.Fold(key)]; seen && union[key] == "" && lister == nil &&
+				!slices.Contains(s.Classes, other.class) {
+				return nil, fmt.Errorf("%s has the class %s, and %s has %s: spell them alike, or list both in "+
+					"train.task.classes", other.site, quote(other.class), s.Name, quote(class))
+			}
+			union[key] = cmp.Or(union[key], class)
+			spellings[table.Fold(key)] = spelling{class, s.Name}
+		}
+	}
+	switch {
+	case lister != nil:
+		return lister.Classes, nil
+	case len(union) < 2:
+		return nil, errors.New("fewer than two classes have enough rows at any site: " +
+			"list the classes in train.task.classes, or lower train.task.min_rows")
+	}
+	return table.Sorted(slices.Collect(maps.Values(union))), nil
+}
+
+// mergeColumns adds the columns that all sites have, in the order of the largest site.
+func (s *Schema) mergeColumns(sites []Site) error {
+	lister, err := listedBy(sites, "columns", func(s Site) []string {
+		if s.ListsColumns {
+			return s.names()
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	names := cmp.Or(lister, &sites[0]).names()
+	places := make([][]int, len(sites))
+	for i, site := range sites {
+		places[i] = matchColumns(names, site.names())
+	}
+	for k, name := range names {
+		var parts []ColumnSummary
+		for i, site := range sites {
+			if at := places[i][k]; at >= 0 {
+				parts = append(parts, site.Columns[at])
+			} else if lister != nil {
+				return fmt.Errorf("%s has no column %s, which train.task.columns of %s lists: add it, or remove it there",
+					site.Name, quote(name), lister.Name)
+			}
+		}
+		if len(parts) == len(sites) {
+			if err := s.addColumn(name, sites, parts); err != nil {
+				return err
+			}
+		}
+	}
+	switch {
+	case s.Columns == nil:
+		return fmt.Errorf("the sites have no column in common; those of %s are %s: name them alike", sites[0].Name,
+			table.QuoteSome(names))
+	case s.Inputs() == 0:
+		return errNoInput
+	}
+	return nil
+}
+
+// addColumn adds a column, given its summary at each site. One whose scaling no site has revealed gets no input.
+func (s *Schema) addColumn(name string, sites []Site, parts []ColumnSummary) error {
+	text := slices.IndexFunc(parts, func(c ColumnSummary) bool { return c.Text })
+	if numbers := slices.IndexFunc(parts, func(c ColumnSummary) bool { return c.Numbers }); text >= 0 && numbers >= 0 {
+		return fmt.Errorf("column %s holds numbers at %s and text at %s: correct it, or list it in "+
+			"train.task.categorical at all sites", quote(name), sites[numbers].Name, sites[text].Name)
+	}
+	scaler, err := mergeScalers(sites, parts)
+	if err != nil {
+		return err
+	}
+	var bounds *Range
+	categories := []string{}
+	for _, c := range parts {
+		if categories = append(categories, c.Categories...); c.Range != nil {
+			known := cmp.Or(bounds, c.Range)
+			bounds = &Range{min(known[0], c.Range[0]), max(known[1], c.Range[1])}
+		}
+	}
+	r := rangeOf(bounds, pool(parts), &scaler)
+	if text >= 0 || scaler == (Scaler{}) {
+		if s.Categories == nil {
+			s.Categories = map[string][]string{}
+		}
+		slices.Sort(categories)
+		s.Categories[name], scaler, r = slices.Compact(categories), identity, Range{}
+	}
+	s.Columns, s.Scales.Inputs, s.Ranges = append(s.Columns, name), append(s.Scales.Inputs, scaler), append(s.Ranges, r)
+	return nil
+}
+
+// mergeScalers returns the prescribed scaler of a column, or else that of the pooled rows, or else the zero Scaler.
+func mergeScalers(sites []Site, parts []ColumnSummary) (Scaler, error) {
+	at := slices.IndexFunc(parts, func(c ColumnSummary) bool { return c.Scaler != nil })
+	if at < 0 {
+		if m := pool(parts); m.Count > 0 {
+			return m.scaler(), nil
+		}
+		return Scaler{}, nil
+	}
+	for i, c := range parts {
+		if c.Scaler != nil && *c.Scaler != *parts[at].Scaler {
+			return Scaler{}, fmt.Errorf("%s and %s scale column %s differently: give both the same train.task.scale and "+
+				"scale_by, or remove these keys", sites[at].Name, sites[i].Name, quote(c.Name))
+		}
+	}
+	return *parts[at].Scaler, nil
+}
+
+// pool returns the moments of the values of all parts together.
+func pool(parts []ColumnSummary) (all Moments) {
+	for _, c := range parts {
+		all.Count += c.Moments.Count
+	}
+	if all.Count == 0 {
+		return all
+	}
+	for _, c := range parts {
+		all.Mean += float64(float64(c.Moments.Count) / float64(all.Count) * c.Moments.Mean)
+	}
+	for _, c := range parts {
+		d := c.Moments.Mean - all.Mean
+		all.Squares += c.Moments.Squares + float64(float64(c.Moments.Count)*float64(d*d))
+	}
+	return all
+}
