@@ -11,6 +11,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"go.uber.org/zap"
 
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/wire"
 )
@@ -54,6 +55,11 @@ type Config struct {
 	// Minimal disables connection and resource management, NAT traversal, and QUIC unless Listen uses it. Use it for
 	// many hosts in one process.
 	Minimal bool
+	// Sites, if set, answers the AskSite of other peers. It may be called concurrently.
+	Sites func(from consensus.Peer, message []byte) []byte
+	// Lobby opens a mesh for a peer that has no model yet. It connects to its contacts and serves only Sites, so it has
+	// no members and no links, and the run does not count it as a member.
+	Lobby bool
 	// Timing holds the timeouts and intervals. Zero fields take their defaults.
 	Timing Timing
 	// Log, if not nil, receives one line for each link change and each rejection.
@@ -116,7 +122,7 @@ func (c Config) Validate() error {
 	if c.Hello.RunName == "" {
 		errs = append(errs, errors.New("the run has no name"))
 	}
-	if c.Hello.Signature.Params() < 1 {
+	if c.Hello.Signature.Params() < 1 && !c.Lobby {
 		errs = append(errs, errors.New("the model signature has no parameters"))
 	}
 	if t.DeadAfter < 2*t.Heartbeat {
@@ -196,7 +202,7 @@ func (t Timing) withDefaults() Timing {
 const LeastBandwidth = 100e3
 
 // traverses reports whether the mesh uses relays and hole punching.
-func (c Config) traverses() bool { return !c.Fixed && !c.Minimal }
+func (c Config) traverses() bool { return !c.Fixed && !c.Minimal && !c.Lobby }
 
 // transport returns the settings of the host.
 func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {

@@ -9,7 +9,7 @@
 //   - Each bulk message (an estimate, or a fragment with data) passed to Send gets exactly one Delivered or
 //     Undelivered. Other messages arrive unless the link goes down. They may overtake bulk messages, but
 //     each of the two kinds stays in order.
-//   - Except for FetchState and Close, no method blocks on the network or on the reader of Events.
+//   - Except for those that say so and Close, no method blocks on the network or on the reader of Events.
 //   - Memory stays bounded if that reader is slow. A neighbour's replaceable estimates replace each other; its other
 //     messages fill a bounded queue and then apply back-pressure to that neighbour.
 //

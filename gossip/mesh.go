@@ -82,19 +82,29 @@ func (m *Mesh) start(gater *admission.Gater) error {
 	}
 	m.admission, err = admission.New(m.host, gater, admission.Config{
 		Hello: c.Hello, Key: (*admission.RunKey)(c.Access.Key.secret), Allow: c.Access.Allow,
-		Signer: signer, Leaving: m.leaving,
+		Signer: signer, Leaving: m.leaving, Lobby: c.Lobby,
 		OnAdmit: m.onAdmit, OnReject: m.onReject, OnBan: m.onBan,
 	})
 	if err != nil {
 		return err
 	}
+	if c.Sites != nil {
+		m.serveSites()
+	}
 	contacts, seeds, own := c.contacts()
-	m.members = membership.New(m.host, m.admission, membership.Config{
-		Signer: signer, Members: c.Members, Fixed: c.Fixed, Contacts: contacts, Seeds: seeds,
+	members := membership.Config{
+		Signer: signer, Members: c.Members, Fixed: c.Fixed || c.Lobby, Contacts: contacts, Seeds: seeds,
 		Book: c.AddressBook, MDNS: c.mdnsService(),
 		Linked: m.linked, OnChange: m.membersChanged, OnAlive: m.onAlive, OnSummary: m.onSummary,
-	})
-	m.prepareTraversal()
+	}
+	if c.Lobby {
+		members.Visit = m.visit
+	}
+	m.members = membership.New(m.host, m.admission, members)
+	if m.prepareTraversal(); c.Lobby {
+		m.host.Go(m.dispatch)
+		return m.members.Start()
+	}
 	m.transfer = transfer.Start(m.host, m.admission, transfer.Config{
 		Snapshots: m.askSnapshots, OnServed: func(s transfer.Served) { m.queue.put(Served(s)) },
 	})

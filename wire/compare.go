@@ -11,7 +11,8 @@ import (
 // names the difference and the next step from the view of mine. Both ends compute the same code.
 func Compare(mine, theirs Hello) *Refuse {
 	for _, check := range []func(mine, theirs Hello) *Refuse{
-		compareProtocol, compareRun, compareModelSettings, compareModel, compareInitial, compareRecipe,
+		compareProtocol, compareRun, compareModelSettings, compareSchema, compareModel, compareInitial, compareBalance,
+		compareRecipe,
 	} {
 		if refuse := check(mine, theirs); refuse != nil {
 			return refuse

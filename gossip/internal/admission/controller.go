@@ -24,6 +24,7 @@ type Config struct {
 	Allow   []consensus.Peer // empty allows every peer
 	Signer  *identity.Signer
 	Leaving <-chan struct{} // once closed, new streams are refused
+	Lobby   bool            // the host serves only early streams; see ServeEarly
 
 	// OnAdmit is called after each handshake that shows that a peer belongs to the run.
 	OnAdmit func(peer.ID)

@@ -7,5 +7,6 @@
 //     hellos (handshake.go). A peer that was banned after it connected gets no answer.
 //  3. Rate limits apply to an admitted peer (ratelimit.go), and invalid packets lead to a ban (bans.go).
 //
-// Start with Controller. Every protocol gets its streams from Controller.Serve and Controller.OpenStream.
+// Start with Controller. Every protocol gets its streams from Controller.Serve and Controller.OpenStream, or, if
+// its peers may not have a model yet, from their counterparts in early.go.
 package admission

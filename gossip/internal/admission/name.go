@@ -73,13 +73,13 @@ func (c *Controller) exchangeNames(s *transport.Stream) error {
 	return err
 }
 
-// answerName runs NameProtocol as the responder. It admits nobody.
-func (c *Controller) answerName(s *transport.Stream) error {
+// answerName compares the names as the responder, unless the peer is refused for another reason. It admits nobody.
+func (c *Controller) answerName(s *transport.Stream, refusal *wire.Refuse) error {
 	proof, err := transport.Expect[wire.Proof](s)
 	if err != nil {
 		return err
 	}
-	if err := c.refuse(s, c.checkKeyless(s.Peer())); err != nil {
+	if err := c.refuse(s, refusal); err != nil {
 		return err
 	}
 	key, t := c.nameKey(), transcript{initiator: s.Peer(), responder: c.host.ID()}
@@ -93,7 +93,7 @@ func (c *Controller) answerName(s *transport.Stream) error {
 func (c *Controller) serveName(s *transport.Stream) {
 	defer s.Close()
 	defer s.ResetAfter(c.host.Timing.Handshake)()
-	if err := c.answerName(s); err != nil {
+	if err := c.answerName(s, c.checkKeyless(s.Peer())); err != nil {
 		c.ReportError(s.Peer(), err)
 	}
 }

@@ -18,18 +18,20 @@ type ContactStatus struct {
 	Seed  string // the address as configured, if it has no peer ID; ID is then empty until a peer answers
 	Tried bool   // false until the first attempt ends
 	Err   error
+
+	Configured bool // and not discovered
 }
 
 // contact is a configured or discovered peer to which the service stays connected, whether or not it is a neighbour.
 type contact struct {
-	status     ContactStatus // guarded by Service.mu
-	configured bool
-	wake       chan struct{} // signalled when a connection opens or closes
-	tried      chan struct{} // closed when the first attempt ends
+	status ContactStatus // guarded by Service.mu
+	wake   chan struct{} // signalled when a connection opens or closes
+	tried  chan struct{} // closed when the first attempt ends
 }
 
 func newContact(status ContactStatus, configured bool) *contact {
-	return &contact{status: status, configured: configured, wake: make(chan struct{}, 1), tried: make(chan struct{})}
+	status.Configured = configured
+	return &contact{status: status, wake: make(chan struct{}, 1), tried: make(chan struct{})}
 }
 
 // AddContact starts maintaining a connection to a discovered peer, or adds addresses to an existing contact.
@@ -45,7 +47,7 @@ func (s *Service) addContact(info peer.AddrInfo, configured bool) {
 		if !s.register(string(info.ID), c, func() { s.maintain(s.host.Context(), c) }) {
 			return
 		}
-	case !c.configured:
+	case !c.status.Configured:
 		c.status.Addrs = info.Addrs
 	}
 	s.host.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.TempAddrTTL)
@@ -76,7 +78,7 @@ var errSelf = errors.New("this peer listens there")
 // maintain joins through a contact, and again whenever the connection is lost, until ctx ends.
 func (s *Service) maintain(ctx context.Context, c *contact) {
 	retry, tag := s.host.NewBackoff(s.status(c).ID), "contact"
-	if c.configured {
+	if s.status(c).Configured {
 		retry, tag = s.host.NewEagerBackoff(s.status(c).ID), transport.WatchContact
 	}
 	for ctx.Err() == nil {
@@ -150,7 +152,7 @@ func (s *Service) onlyDiscovered(id peer.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.contacts {
-		if c.configured && c.status.ID == id {
+		if c.status.Configured && c.status.ID == id {
 			return false
 		}
 	}

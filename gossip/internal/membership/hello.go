@@ -48,6 +48,14 @@ func (s *Service) GreetContext(ctx context.Context, info peer.AddrInfo) error {
 
 // join connects to a peer and merges its member list into the table.
 func (s *Service) join(info peer.AddrInfo) error {
+	if s.config.Visit != nil {
+		ctx, cancel := context.WithTimeout(s.host.Context(), 2*s.host.Timing.Handshake)
+		defer cancel()
+		if err := s.host.Dial(ctx, info); err != nil {
+			return err
+		}
+		return s.config.Visit(ctx, info.ID)
+	}
 	stream, remote, err := s.connect(s.host.Context(), info)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,10 @@ type Config struct {
 	Seeds    []Seed          // addresses through which to join
 	Book     string          // path of the address book; empty: in memory only
 	MDNS     string          // service name for local discovery; empty: off
+
+	// Visit, if set, replaces the exchange of member lists with a contact. It needs Fixed. The service then has no other
+	// members, and takes further contacts from the address book.
+	Visit func(context.Context, peer.ID) error
 
 	// Linked returns the peers whose links are up. They never expire.
 	Linked func() map[consensus.Peer]bool
@@ -75,7 +80,9 @@ func New(h *transport.Host, a *admission.Controller, c Config) *Service {
 // Group.
 func (s *Service) Start() (err error) {
 	s.host.OnConnectionChange(s.wakeContact)
-	s.admission.Serve(Protocol, nil, s.serve)
+	if s.config.Visit == nil {
+		s.admission.Serve(Protocol, nil, s.serve)
+	}
 	if !s.config.Fixed {
 		if s.control, err = s.joinTopic(); err != nil {
 			return err
@@ -96,6 +103,12 @@ func (s *Service) Start() (err error) {
 	}
 	for _, seed := range s.config.Seeds {
 		s.addSeed(seed)
+	}
+	if s.config.Visit != nil && s.config.Book != "" {
+		stored, _ := ReadBook(s.config.Book, s.host.Format.Run) // the mesh that follows reports the error
+		for _, info := range stored {
+			s.HandlePeerFound(info)
+		}
 	}
 	if s.config.MDNS != "" {
 		s.discovering.Store(true)
