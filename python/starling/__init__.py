@@ -19,6 +19,7 @@ from ._session.stopping import Stopped
 from .link import Refused
 from .mesh import Data, Mesh
 from .model import Arrays, Model, Tensor
+from .model import count_samples as _count_samples
 from .sampler import DistributedSampler
 
 if TYPE_CHECKING:
@@ -52,6 +53,7 @@ def session(
     *,
     policies: Mapping[str, str] | None = None,
     facts: Mapping[str, Any] | None = None,
+    samples: int | None = None,
     parameters: str = "",
     socket: str = "",
 ) -> Mesh:
@@ -62,19 +64,20 @@ def session(
             ...
             mesh.step(loss)
 
-    policies and facts are as for wrap.
+    policies, facts and samples are as for wrap.
     """
     if isinstance(model, dict):
         model = Arrays(model, policies)
     if isinstance(model, Model):
         if facts:
             model.facts = _encode_facts(facts, model.facts)
+        model.samples = _count_samples(samples) or model.samples
         return Mesh(model, parameters, socket).open()
     if hasattr(model, "train_step") and not hasattr(model, "named_modules"):
         raise TypeError("this is a Keras model: pass callbacks=[starling.keras.MeshCallback()] to its method fit")
     from .pytorch import join
 
-    return join(model, policies, facts, parameters, socket)
+    return join(model, policies, facts, parameters, socket, samples=samples)
 
 
 def __getattr__(name: str) -> Any:

@@ -28,11 +28,12 @@ class MeshCallback(TrainerCallback):
         *,
         policies: Mapping[str, str] | None = None,
         facts: Mapping[str, Any] | None = None,
+        samples: int | None = None,
         parameters: str = "",
         socket: str = "",
     ) -> None:
         """Take the options of starling.session."""
-        self._options = {"policies": policies, "parameters": parameters, "socket": socket}
+        self._options = {"policies": policies, "samples": samples, "parameters": parameters, "socket": socket}
         self._facts = facts or {}
         self._keeps_layers = "keep" in (policies or {}).values()  # such as an embedding for this peer's own vocabulary
         self._overrides: trainer_hooks.Overrides | None = None

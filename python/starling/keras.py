@@ -21,6 +21,7 @@ from ._keras.variables import Variables, VariableWatch
 from ._session import own_agent
 from .link import Refused
 from .mesh import Mesh
+from .model import count_samples
 
 __all__ = ["MeshCallback", "load_weights"]
 
@@ -43,6 +44,7 @@ class MeshCallback(keras.callbacks.Callback):
         *,
         policies: Mapping[str, str] | None = None,
         facts: Mapping[str, Any] | None = None,
+        samples: int | None = None,
         parameters: str = "",
         socket: str = "",
     ) -> None:
@@ -51,6 +53,7 @@ class MeshCallback(keras.callbacks.Callback):
         if parameters == "shared":
             raise ValueError('a Keras model cannot live in shared memory: use parameters="copied" or "sent"')
         self._policies, self._facts, self._parameters, self._socket = policies, facts, parameters, socket
+        self._samples = count_samples(samples)
         self._progress: progress.Progress | None = None
         self._epoch = self._first_batch = 0
 
@@ -76,6 +79,7 @@ class MeshCallback(keras.callbacks.Callback):
 
     def _join(self, model: Any) -> None:
         variables = Variables(model, self._policies, self._facts)
+        variables.samples = self._samples
         self.mesh = Mesh(variables, self._parameters, self._socket)
         self.mesh.session.watch = VariableWatch(variables)
         parts = optimizers.of(model)

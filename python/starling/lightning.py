@@ -42,11 +42,12 @@ class MeshCallback(_Callback):
         *,
         policies: Mapping[str, str] | None = None,
         facts: Mapping[str, Any] | None = None,
+        samples: int | None = None,
         parameters: str = "",
         socket: str = "",
     ) -> None:
         """Take the options of starling.session."""
-        self._options = {"policies": policies, "facts": facts, "parameters": parameters, "socket": socket}
+        self._options = dict(policies=policies, facts=facts, samples=samples, parameters=parameters, socket=socket)
         self._losses: list[Any] = []
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+import operator
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, MutableMapping, Sequence
 from fnmatch import fnmatchcase
@@ -78,10 +79,11 @@ class Model(ABC):
     parameters = "copied"  # where they live if nobody says otherwise: shared, copied or sent
     supports_spans = False  # read_span and write_span work, so a copied or sent model needs no buffer of its size
     facts: Mapping[str, str] = {}  # that peers must share, as words
+    samples = 0  # of this peer's own training data, by which the run weighs it; 0: not declared
 
     def describe(self) -> dict[str, Any]:
         """Return additional fields for the attach message."""
-        fields = {"copy": self.copies(), "settings": dict(self.facts)}
+        fields = {"copy": self.copies(), "settings": dict(self.facts), "samples": self.samples}
         return {key: value for key, value in fields.items() if value}
 
     def copies(self) -> list[str]:
@@ -245,3 +247,16 @@ class Arrays(Model):
 
     def write(self, i: int, value: NDArray[Any]) -> None:
         self._arrays[self.tensors[i].name] = value
+
+
+def count_samples(samples: Any) -> int:
+    """Return the argument samples of wrap or session as a number, which is 0 for None."""
+    if samples is None:
+        return 0
+    try:
+        count = operator.index(samples)
+    except TypeError:
+        count = 0
+    if count < 1:
+        raise ValueError(f"samples is {samples!r:.40}: pass the number of this peer's training samples, or leave it out")
+    return count

@@ -39,7 +39,7 @@ from ._torch.policies import BASE, IGNORE, Rules, averaging, defies_averaging, i
 from ._torch.structure import Structure, attributes
 from .link import Link, Refused
 from .mesh import Mesh
-from .model import COPY, DTYPES, Model, Tensor, check_policies
+from .model import COPY, DTYPES, Model, Tensor, check_policies, count_samples
 
 log = logging.getLogger("starling")
 OLD_AGENT = "this agent is too old to identify a frozen base by its hash"
@@ -53,6 +53,7 @@ def wrap(
     *,
     policies: Mapping[str, str] | None = None,
     facts: Mapping[str, Any] | None = None,
+    samples: int | None = None,
     parameters: str = "",
     socket: str = "",
 ) -> Optimizer:
@@ -65,9 +66,11 @@ def wrap(
 
     facts names what gives the parameters their meaning, as in facts={"labels": ["cat", "dog"]}. Peers whose facts
     differ refuse each other.
+
+    samples is the size of this peer's own training set. If all peers give it, every sample counts equally.
     """
     optimizers.check(optimizer, model)
-    mesh = join(model, policies, facts, parameters, socket, optimizer=optimizer)
+    mesh = join(model, policies, facts, parameters, socket, samples=samples, optimizer=optimizer)
     optimizers.bind(optimizer, mesh)
     atexit.register(_leave_at_exit, weakref.ref(mesh))
     return optimizer
@@ -79,12 +82,16 @@ def join(
     facts: Mapping[str, Any] | None,
     parameters: str,
     socket: str,
+    *,
+    samples: int | None = None,
     **state: Any,
 ) -> Mesh:
     """Open a mesh that saves the given state. A run whose tensors have the names of wrappers keeps those names."""
 
     def attempt(wrapped: bool) -> Mesh:
-        mesh = mesh_of(Module(module, policies, facts, wrapped_names=wrapped), parameters, socket)
+        model = Module(module, policies, facts, wrapped_names=wrapped)
+        model.samples = count_samples(samples)
+        mesh = mesh_of(model, parameters, socket)
         mesh.state.add(**state)
         return open_apart(mesh)
 
@@ -286,6 +293,7 @@ class Module(Model):
                 "ignored": self._ignored,
                 "inferred": self._inferred,
                 "settings": words.encode(self._facts, found | pretrained.settings(self._named)),
+                "samples": self.samples,
                 "copy": self._copies,
                 "buffers": bool(self._buffers),
                 "withholds": self._withholds,

@@ -13,7 +13,7 @@ sys.path.insert(0, ROOT)
 os.environ["PYTHONPATH"] = ROOT  # of the processes that tests start
 os.environ["HF_HUB_OFFLINE"] = "1"  # no downloads and no telemetry
 
-CURRENT = ["deepspeed", "accelerate", "datasets", "jax", "keras", "lightning", "peft", "sentence_transformers", "transformers", "trl"]
+CURRENT = ["deepspeed", "accelerate", "datasets", "jax", "keras", "lightning", "opacus", "peft", "sentence_transformers", "transformers", "trl"]
 LIBRARIES = {"test_tree.py": ["jax"], "current": CURRENT}
 collect_ignore = [path for path, libraries in LIBRARIES.items() if not all(map(find_spec, libraries))]
 collect_ignore.append("devices")  # registering a device changes all of PyTorch, so they get a process of their own

@@ -23,15 +23,15 @@ PLACEHOLDER = 'echo "script socket $STARLING_SOCKET;"; until [ -e ended ]; do sl
 class Host:
     """A folder in which scripts run one after another, each resuming the agent's checkpoint."""
 
-    def __init__(self, folder: pathlib.Path, goal: str = "better") -> None:
-        self.folder, self._goal = folder, goal
+    def __init__(self, folder: pathlib.Path, goal: str = "better", min_peers: int = 0) -> None:
+        self.folder, self._goal, self._min_peers = folder, goal, min_peers
         self.peer: Any = None
 
     def start(self, script: Callable[[], Any], stop: int = 1_000_000, beside: Host | None = None) -> None:
         """Start an agent that stops at a step, and the script."""
         limit = f"train.stop.steps={stop}"
         if self.peer is None:
-            flags = "--set", f"train.goal={self._goal}", "--set", limit
+            flags = "--set", f"train.goal={self._goal}", "--min-peers", str(self._min_peers), "--set", limit
             self.peer = Peer(self.folder, "sh", "-c", PLACEHOLDER, beside=beside and beside.peer, flags=flags)
         else:
             self.peer._command[self.peer._command.index("--") - 1] = limit

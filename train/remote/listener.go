@@ -233,6 +233,7 @@ func (l *Listener) welcome(t *Trainer) error {
 		Kind: "welcome", Run: l.config.Run, Peer: l.config.Peer, Name: l.config.Name, Seed: l.config.Seed,
 		Bytes: t.layout.Bytes, Offsets: t.layout.Offsets, Path: t.memory.path, InPlace: t.inPlace,
 		Export: t.hello.Export, Described: len(t.hello.Base) > 0, Release: build.Version,
+		Identity: tensor.Identity{Samples: t.hello.Samples},
 	}
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
 	if t.slot != nil {

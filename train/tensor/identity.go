@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Identity is what peers must agree on, apart from the declared tensors.
+// Identity is what a trainer says about its model besides the declared tensors. Peers must agree on all but Samples.
 type Identity struct {
 	// Base lists frozen tensors that only the trainer holds. It may also list declared ones, to fix their order.
 	Base []Hashed `json:"base,omitempty"`
@@ -17,6 +17,8 @@ type Identity struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Withholds says that the trainer does not average some buffers that its earlier versions averaged.
 	Withholds bool `json:"withholds,omitempty"`
+	// Samples is the number of the peer's own training samples, or 0 if the trainer does not declare it.
+	Samples uint64 `json:"samples,omitempty"`
 }
 
 // Hashed is a tensor that is known by the hash of its values.
@@ -30,6 +32,7 @@ type Hashed struct {
 const (
 	maxSettings     = 8
 	maxSettingBytes = 384
+	maxSamples      = 1 << 40
 )
 
 var (
@@ -59,6 +62,9 @@ func (id Identity) Validate(declared []Spec) error {
 	}
 	if id.HalfHash != "" && !halfPattern.MatchString(id.HalfHash) {
 		return fmt.Errorf("half_hash is %.40q: use 16 lower-case hexadecimal digits", id.HalfHash)
+	}
+	if id.Samples > maxSamples {
+		return fmt.Errorf("%d samples: at most %d", id.Samples, uint64(maxSamples))
 	}
 	size := 0
 	for key, value := range id.Settings {

@@ -71,6 +71,8 @@ class Connection:
             log.warning("parameters go through the socket, which is slower: %s", error)
             return self._attach("sent", silence)
         installation.check(str(welcome.get("release", "")))
+        if "samples" in hello and "samples" not in welcome:
+            log.warning("this agent is too old to weigh peers by their samples, so all count equally: upgrade starling")
         try:
             self.session.succession.check(strict="result" in welcome)
         except Refused as error:

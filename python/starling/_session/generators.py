@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import pickle
 import random
+import secrets
 import sys
 import zlib
 from contextlib import nullcontext, suppress
@@ -16,7 +17,7 @@ from typing import Any
 import numpy as np
 
 from .member import Member
-from .watch import ModuleWatch
+from .watch import ModuleWatch, is_private
 
 log = logging.getLogger("starling")
 
@@ -41,7 +42,10 @@ class Generators:
         # Each seed derives from the generator's own, so that ranks with equal seeds still agree.
         sources = random.getrandbits(32), np.random.bytes(4), self._torch and self._torch.initial_seed()
         steps = self._mesh.session.steps
-        seeds = [zlib.crc32(f"{source!r} {self._mesh.peer} {steps}".encode()) for source in sources]
+        peer = self._mesh.peer
+        if is_private(self._mesh.session.watch):  # the other members could otherwise reproduce the noise
+            peer += secrets.token_hex()
+        seeds = [zlib.crc32(f"{source!r} {peer} {steps}".encode()) for source in sources]
         random.seed(seeds[0])
         np.random.seed(seeds[1])
         if self._torch is not None:

@@ -20,7 +20,7 @@ from .rates import Rates
 from .result import Result
 from .resuming import LateSchedules
 from .second_model import Succession
-from .watch import ModuleWatch, watch_of
+from .watch import ModuleWatch, is_private, watch_of
 
 
 class Session:
@@ -65,7 +65,8 @@ class Session:
             from .unregistered import Unregistered
 
             self.copies = mesh.state._copies = Copies(self.watch.tensors())
-            self.fingerprints = Fingerprints(self.watch.module, mesh.state, self.late)
+            if not is_private(self.watch):  # checksums of the data have no noise
+                self.fingerprints = Fingerprints(self.watch.module, mesh.state, self.late)
             self.unregistered = Unregistered(self.watch.module, mesh.state)
             self._lasting = Lasting(model.averaged_parameters(), self.late)
 

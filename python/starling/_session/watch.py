@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -188,3 +189,10 @@ class ModuleWatch(Watch):
     def updated(self) -> bool:
         """Report whether a parameter was changed in place."""
         return self._marks is not None and (not self._written() <= self._routine or self.moved())
+
+
+def is_private(watch: Watch) -> bool:
+    """Report whether Opacus trains the model. Its wrapper gives each trained parameter a gradient for every sample."""
+    if not isinstance(watch, ModuleWatch) or "opacus" not in sys.modules:
+        return False
+    return any(hasattr(p, "grad_sample") for p in watch.module.parameters())
