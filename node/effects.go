@@ -13,7 +13,9 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.startFetch(e)
 	case consensus.Train:
 		if l.trains() {
-			l.beginBlock(e)
+			if l.beginBlock(e); l.scores != nil {
+				l.evaluator.shared = e.Params
+			}
 		}
 	case consensus.Access:
 		l.access(e)

@@ -14,6 +14,8 @@ type evaluator struct {
 	busy     bool
 	lastAt   consensus.Time // when the last periodic evaluation was due
 	lastLoss *float64       // last finite loss, if any
+	shared   []float32      // at a site, the estimate after the last mix, which lacks the bias of its own steps since
+	printDue bool           // the scores of all sites are printed at the next tick, when the others have sent theirs
 }
 
 // evaluation is the score of one estimate.
@@ -30,6 +32,9 @@ func (l *loop) startEvaluation() {
 	}
 	l.evaluator.busy = true
 	e := l.Estimate()
+	if l.evaluator.shared != nil {
+		e.Params = l.evaluator.shared
+	}
 	go func() {
 		s, err := l.task.Evaluate(e.Params)
 		l.evaluator.scores <- evaluation{e.Steps, s, err}
@@ -48,7 +53,8 @@ func (l *loop) onEvaluated(s evaluation) {
 	if loss := s.Loss; !math.IsNaN(loss) && !math.IsInf(loss, 0) {
 		l.evaluator.lastLoss = &loss
 	}
-	l.report.Evaluation(s.steps, s.Score)
+	l.evaluator.printDue = l.report.Evaluation(s.steps, s.Score)
+	l.shareScore(s.Score)
 	if t := l.config.Train.Stop.Target; t != nil && l.config.Testnet == nil {
 		value := l.metricsOf(s.Score)[t.Metric]
 		if (t.AtLeast != nil && value >= *t.AtLeast) || (t.AtMost != nil && value <= *t.AtMost) {

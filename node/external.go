@@ -52,7 +52,8 @@ func (n *Node) openExternal() error {
 		Source: "the model of the last checkpoint",
 	}
 	n.external.ExpectModel(n.model)
-	if c.Train.MinPeers > 1 { // the others count every member as ready
+	// With min_peers the others count every member as ready. The samples may have changed, and the handshake needs them.
+	if c.Train.MinPeers > 1 || saved.Samples > 0 {
 		return n.external.AwaitTrainer()
 	}
 	return nil

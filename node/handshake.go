@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -25,6 +26,8 @@ func (n *Node) requiredSettings() string {
 	o := n.config.Train.Options()
 	if o.Fragmented() {
 		o.Recipe = wire.RecipeTrickle
+	} else if o.Recipe == settings.Weighted {
+		o.Recipe = wire.RecipeWeighted
 	}
 	text := fmt.Sprintf("recipe=%s mix=%s late=%s static=%t graph=%s",
 		o.Recipe, o.Mix, o.Late, o.StaticDegrees, graphID(n.config.Topology))
@@ -45,6 +48,9 @@ func (n *Node) requiredSettings() string {
 		}
 		text += " " + p.name + "=" + value
 	}
+	if n.weight > 0 {
+		text += " " + wire.Balance(string(cmp.Or(n.config.Train.Balance, settings.BySamples)))
+	}
 	return text
 }
 
@@ -55,11 +61,15 @@ func (n *Node) advisorySettings() string {
 	t := n.config.Train
 	text := fmt.Sprintf("train.local_steps=%d %s%s", max(1, n.recipeOptions().LocalSteps), goalSetting, n.goal())
 	text += " " + wire.KeepsLineage
+	if n.weight > 0 {
+		text += " " + wire.Samples(n.weight)
+	}
 	if n.model.HalfHash != "" {
 		text += " " + wire.HalfHash(n.model.HalfHash, n.model.IsHalf)
 	}
 	if n.task != nil {
-		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s", t.LR, t.Task.Batch, n.task.Scaling())
+		text += fmt.Sprintf(" train.lr=%g train.task.batch=%d train.task.scale=%s",
+			n.task.Spec.LR, t.Task.Batch, n.task.Scaling())
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.model.Settings)) {
 		text += " " + wire.ModelSetting + key + "=" + n.model.Settings[key]

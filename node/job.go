@@ -29,7 +29,7 @@ func (n *Node) goal() settings.Goal {
 
 // joined returns the event for a new link. A neighbour gets the clock's messages only if its hello asks for them.
 func (l *loop) joined(e gossip.Up) consensus.Joined {
-	joined := consensus.Joined{Peer: e.Peer, Compares: wire.HasLineage(e.Settings)}
+	joined := consensus.Joined{Peer: e.Peer, Compares: wire.HasLineage(e.Settings), Samples: wire.SamplesOf(e.Settings)}
 	if !l.clocked() {
 		return joined
 	}

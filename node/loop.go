@@ -237,6 +237,12 @@ func (l *loop) onTick() {
 		}
 		l.stalled = text != ""
 	}
+	if l.evaluator.printDue {
+		l.evaluator.printDue = false
+		if scores := l.Scores(); scores != nil && len(scores.Sites) > 1 {
+			l.report.Scores(scores)
+		}
+	}
 	if every := l.config.Train.EvalEvery.Core(); every > 0 && now >= l.evaluator.lastAt+consensus.Time(every) {
 		l.evaluator.lastAt = now
 		l.startEvaluation()

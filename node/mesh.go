@@ -26,37 +26,54 @@ type network struct {
 	sharedNeighbours atomic.Pointer[[]consensus.Peer] // neighbours, for other goroutines
 }
 
-func (n *Node) openMesh() (err error) {
+func (n *Node) openMesh() error {
 	c := n.config
 	n.members = members.New(n.ID(), c.Topology.Members, c.Topology.ForgetAfter.Std())
 	n.members.SetName(n.ID(), c.Name) // a resumed peer prints it before the mesh has listed the members
 	if !slices.Contains(n.members.List(), n.ID()) {
 		return configError{fmt.Errorf("topology.members does not list this peer, %s: add it", n.ID())}
 	}
+	mesh, err := n.meshConfig()
+	if err != nil {
+		return err
+	}
+	n.runKeyID = mesh.Access.Key.Fingerprint()
+	mesh.Hello.Signature, mesh.Hello.Initial = n.model.Signature(), n.model.InitialHash
+	mesh.Hello.Recipe, mesh.Hello.Habits = n.requiredSettings(), n.advisorySettings()
+	mesh.Fragments, mesh.ReuseSent = n.recipeOptions().Fragmented(), n.model.InPlace
+	if n.scores != nil {
+		mesh.Sites = n.scores.Answer
+	}
+	n.mesh, err = gossip.Open(mesh)
+	return explainListen(err)
+}
+
+// meshConfig returns the settings of the mesh that do not depend on the model.
+func (n *Node) meshConfig() (gossip.Config, error) {
+	c := n.config
 	access, err := loadAccess(c.Access)
 	if err != nil {
-		return configError{err}
+		return gossip.Config{}, configError{err}
 	}
-	n.runKeyID = access.Key.Fingerprint()
 	mesh := gossip.Config{
 		Key: n.key, Access: access, Listen: c.Network.Listen, Announce: c.Network.Announce, Peers: c.Network.Peers,
 		MDNS: c.Network.Discovery.MDNS, NoRelay: !c.Network.Relay, RelayLimit: float64(c.Network.RelayLimit),
 		Upload: float64(cmp.Or(c.Network.Upload, c.Network.UploadLimit)), Download: float64(c.Network.DownloadLimit),
-		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log, Fragments: n.recipeOptions().Fragmented(),
-		Hello: wire.Hello{
-			Software: n.options.Version, Name: c.Name, RunName: c.Run, Signature: n.model.Signature(),
-			Initial: n.model.InitialHash, Recipe: n.requiredSettings(), Habits: n.advisorySettings(),
-		},
+		Minimal: n.options.Minimal, Timing: meshTiming(c), Log: n.options.Log,
+		Hello:   wire.Hello{Software: n.options.Version, Name: c.Name, RunName: c.Run},
+		Members: len(c.Topology.Members), Degree: n.maxDegree(),
 	}
-	mesh.Members = len(n.config.Topology.Members)
-	mesh.Degree = n.maxDegree()
-	mesh.ReuseSent = n.model.InPlace
 	// A testnet configures every neighbour's address, so it needs no membership gossip.
 	mesh.Fixed = c.Testnet != nil && len(c.Topology.Members) > 0
 	if c.Testnet == nil {
 		mesh.AddressBook = c.AddressBookPath()
 	}
-	if n.mesh, err = gossip.Open(mesh); errors.Is(err, gossip.ErrInUse) {
+	return mesh, nil
+}
+
+// explainListen adds advice to the error for a port that is in use.
+func explainListen(err error) error {
+	if errors.Is(err, gossip.ErrInUse) {
 		return fmt.Errorf("%w, as in --listen /ip4/0.0.0.0/tcp/0; does another agent run here?", err)
 	}
 	return err

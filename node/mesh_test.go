@@ -3,8 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -192,50 +190,5 @@ func TestShutdownWithUnresponsiveNeighbour(t *testing.T) {
 	}
 	if a.err != nil {
 		t.Error(a.err)
-	}
-}
-
-// Two tables may give models of the same shape whose average is meaningless.
-func TestMismatchedTables(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
-	table := func(c *Config, header string, classes ...string) {
-		text := header + "\n"
-		for i := range 40 {
-			text += fmt.Sprintf("%d,%d,%s\n", i%7, i%5, classes[i%2])
-		}
-		c.Train.Task.Dataset, c.Train.Task.Label = "csv", "kind"
-		path := filepath.Join(t.TempDir(), "table.csv")
-		c.Train.Task.Path = settings.Path(path)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for want, change := range map[string]func(*Config){
-		"b has columns width,height (here height,width): give both the same": func(c *Config) {
-			table(c, "width,height,kind", "cat", "dog")
-		},
-		"b has classes dog,fish (here cat,dog): give both the same": func(c *Config) {
-			table(c, "height,width,kind", "dog", "fish")
-		},
-		" of b, which has classes cat,dog,fish (here cat,dog): layer": func(c *Config) {
-			table(c, "height,width,kind", "dog", "cat")
-			c.Train.Task.Classes = []settings.Word{"cat", "dog", "fish"}
-		},
-		": set the same train.task.scale_by on both": func(c *Config) { // they train together
-			table(c, "height,width,kind", "dog", "cat")
-			c.Train.Task.TestFraction = 0.5
-		},
-	} {
-		var sa console
-		config := agentConfig(t, "a")
-		table(config, "height,width,kind", "cat", "dog")
-		a := startWithConsole(t, config, &sa)
-		config = agentConfig(t, "b", a.Addrs()...)
-		change(config)
-		b := start(open(t, config))
-		sa.eventually(t, want)
-		a.stop(t)
-		b.stop(t)
 	}
 }

@@ -46,8 +46,10 @@ type Options struct {
 	Watch func(now consensus.Time, effect consensus.Effect, took consensus.Duration)
 	// Adversary constructs the adversary for Node.Attack. If nil, Attack fails.
 	Adversary func(kind string, self consensus.Peer, seed uint64) (Adversary, error)
-	// Cancel aborts Open, when closed, while it reads files or waits for a training script.
+	// Cancel aborts Open, when closed, while it reads files or waits for a training script or for other sites.
 	Cancel <-chan struct{}
+	// PeerTimeout, unless 0, makes Open fail with ErrNoPeer if it waits that long for another site without meeting one.
+	PeerTimeout time.Duration
 	// Minimal disables libp2p's connection management, to run many nodes in one process.
 	Minimal bool
 	// InPlace leaves the only copy of the parameters in a training script, if the recipe is trickle. Estimate.Params
@@ -93,7 +95,8 @@ type Estimate struct {
 // passed Config.Validate. The caller must then call either Run or Close.
 //
 // With a training script, Open waits until the script has declared its model, unless there is a checkpoint and
-// train.min_peers is at most 1.
+// train.min_peers is at most 1 and the script declares no samples. With a table and no checkpoint, it waits until the
+// sites have agreed on a schema.
 func Open(c *Config, o Options) (*Node, error) {
 	if c == nil {
 		return nil, errors.New("open node: no configuration: pass one from config.Load or config.Default")
@@ -169,6 +172,9 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),
 		Body: n.model.Body(), Clock: n.clocked(), MinPeers: n.config.Train.MinPeers, Lineage: n.newLineage(),
 	}
+	if n.weight > 0 {
+		c.Samples = consensus.Samples{n.ID(): n.weight}
+	}
 	if n.model.InPlace {
 		c.InPlace = n.model.Params
 	}
@@ -231,6 +237,7 @@ func (n *Node) Estimate() Estimate { return *n.estimate.Load() }
 func (n *Node) State() observe.State {
 	s := n.meter.State(n.now())
 	n.addMeshState(&s)
+	s.Scores = n.Scores()
 	return s
 }
 

@@ -47,7 +47,7 @@ func alignTicks(tick *time.Ticker) {
 func (n *Node) sampleMesh() {
 	s := n.meter.State(n.now())
 	n.addMembers(&s)
-	n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers, Progress: s.Progress})
+	n.board.Update(dashboard.Sample{Time: float64(s.Time), Peers: s.Peers, Progress: s.Progress, Scores: n.Scores()})
 }
 
 // Row returns this peer's row in the table of peers. It is safe for concurrent use.
@@ -203,6 +203,9 @@ func (l *loop) onSummary(e gossip.Heard) {
 func (l *loop) announce() {
 	l.updateProgress()
 	own := l.Row()
+	if l.withholdsScore {
+		maps.DeleteFunc(own.Values, func(name string, _ observe.Number) bool { return strings.HasPrefix(name, "eval/") })
+	}
 	summary := wire.Summary{
 		State: wire.Training, Epoch: l.members.Epoch(), Round: l.machine.Round(),
 		Steps:    l.machine.Steps() - l.inherited.Load(),

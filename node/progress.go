@@ -73,7 +73,7 @@ func (l *loop) setFinished(peer consensus.Peer, steps uint64) {
 // reportEnd prints the last lines of a run that has not diverged.
 func (l *loop) reportEnd(r Result) {
 	l.updateProgress()
-	end := report.End{Reason: r.Reason, Steps: r.Steps, Score: r.Score, Resumed: l.alreadyFinished}
+	end := report.End{Reason: r.Reason, Steps: r.Steps, Score: r.Score, Scores: r.Scores, Resumed: l.alreadyFinished}
 	if r.Reason == reasonStopped && l.config.Worker.Kind == config.KindAttach && l.hasFinished() {
 		end.Reason = script.ReasonDone // such an agent runs until it is stopped, however its script ends
 	}

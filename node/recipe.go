@@ -20,8 +20,33 @@ func (n *Node) selectRecipe() error {
 		n.options.Say("recipe     auto selects %s: with %d parameters (%s), exchanging fragments is faster than "+
 			"exchanging whole models", selected.Recipe, n.model.Params, checkpoint.Size(4*int64(n.model.Params)))
 	}
+	n.selectWeights()
 	n.memory.bytes, n.memory.limit = capacity.Memory(os.DirFS("/"))
 	return nil
+}
+
+// selectWeights sets the peer's weight if the run weighs its peers, and selects a recipe that can.
+func (n *Node) selectWeights() {
+	t, samples := n.config.Train, int(n.model.Samples)
+	if n.task != nil && t.WeighsPeers() && (n.task.Spec.IsTable() || len(n.config.Data.Partitions) > 0) {
+		samples = n.samples
+	}
+	if samples == 0 && t.Balance != settings.ByPeers && t.Recipe != settings.Weighted || t.Share != "" {
+		return
+	}
+	selected, ok := consensus.Weigh(t.Options())
+	if !ok {
+		n.options.Say("warning    recipe %s with these settings does not weigh peers by train.balance or by their samples, "+
+			"so a small site may count as much as a large one; recipe auto does, without train.robust", t.Recipe)
+		return
+	}
+	c := *n.config
+	c.Train.Recipe, n.config = settings.Recipe(selected.Recipe), &c
+	if n.weight = max(t.Balance.Weight(samples), 1); t.Balance == settings.ByPeers {
+		n.options.Say("weights    every peer counts equally (train.balance)")
+	} else if samples > 0 {
+		n.options.Say("weights    every sample counts equally; this peer has %d", samples)
+	}
 }
 
 // recipeOptions returns the options of the recipe with its defaults filled in.

@@ -18,7 +18,9 @@ type Result struct {
 	Round  uint64
 	Steps  uint64
 	Score  *train.Score // on the held-out samples; nil when it could not be measured
-	Params []float32    // nil with Options.InPlace
+	// Scores holds the scores of all sites; it is nil unless the node trains on its own table.
+	Scores *observe.Scores
+	Params []float32 // nil with Options.InPlace
 	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
 	Late float64
 	// StepsLeft is the number of steps by which the run's clock was short of its total. It is 0 without a total.
@@ -126,11 +128,16 @@ func (l *loop) shutDown() (Result, error) {
 		result.StepsLeft = s.Total - uint64(s.Position)
 	}
 	l.announce()
-	awaitMesh := l.leaveMesh()
-	errs := []error{l.err}
-	l.awaitSaves()
-	if !l.hasDiverged() && l.stopReason != reasonKilled {
+	usable := !l.hasDiverged() && l.stopReason != reasonKilled
+	if usable && l.scores != nil { // the other sites need it before the mesh closes
 		result.Score = l.finalScore(result.Params)
+	}
+	awaitMesh := l.leaveMesh(l.shareFinalScore(result))
+	errs := []error{l.err}
+	if l.awaitSaves(); usable {
+		if l.scores == nil {
+			result.Score = l.finalScore(result.Params)
+		}
 		errs = append(errs, l.finalSave())
 	}
 	if e := l.external; e != nil {
@@ -144,6 +151,7 @@ func (l *loop) shutDown() (Result, error) {
 	if errs = append(errs, awaitMesh()); l.releaseBuffers != nil {
 		l.releaseBuffers()
 	}
+	result.Scores = l.finalScores.Load()
 	l.report.Flush(&l.scriptMetrics, result.Steps)
 	exit := 0
 	if l.err != nil {
@@ -191,12 +199,15 @@ func (n *Node) closeObserversInTime() {
 }
 
 // leaveMesh starts closing the mesh, and notifies the neighbours unless the node was killed. A peer that has finished
-// first completes its uploads to joining peers.
-func (l *loop) leaveMesh() (wait func() error) {
+// first completes its uploads to joining peers. last runs just before the mesh closes.
+func (l *loop) leaveMesh(last func()) (wait func() error) {
 	if l.stopReason == reasonKilled {
 		return l.inBackground("the network", l.mesh.Kill)
 	}
-	closeMesh := func() error { return l.closeMesh(l.mesh) }
+	closeMesh := func() error {
+		last()
+		return l.closeMesh(l.mesh)
+	}
 	if l.interrupt == nil || l.err != nil || !l.mesh.Uploading() {
 		return l.inBackground("the network", closeMesh)
 	}

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/node/internal/sites"
 	"github.com/starling-ml/starling/node/internal/worker"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/pace"
@@ -25,10 +28,17 @@ type training struct {
 	local    *worker.Local
 	external *worker.External
 	clock    *pace.Clock // nil if steps run at full speed
+	weight   uint64      // in the average; 0 unless the run weighs its peers
 
 	// These are set only for a built-in model.
-	task   *task.Task
-	honest train.Trainer // trains on the unaltered data; see Attack
+	task    *task.Task
+	honest  train.Trainer // trains on the unaltered data; see Attack
+	samples int           // of this peer
+
+	// These are set only for a site: a peer with a table of its own.
+	scores         *sites.Board
+	withholdsScore bool // also from summaries and details
+	finalScores    atomic.Pointer[observe.Scores]
 }
 
 // openTraining sets up the model and its worker.
@@ -57,6 +67,7 @@ func (n *Node) openBuiltin() error {
 	if err != nil {
 		return fmt.Errorf("partition the data: %w", err)
 	}
+	n.samples = shard.Len()
 	if n.honest, err = n.task.Trainer(shard, n.config.Train.Seed, n.stream()); err != nil {
 		return err
 	}
@@ -91,6 +102,9 @@ func (n *Node) openTask() (err error) {
 		case <-ctx.Done():
 		}
 	}()
+	if n.config.IsSite() {
+		return n.openSite(ctx)
+	}
 	if n.task, err = task.Load(ctx, n.config.Train.Spec()); err != nil {
 		return fmt.Errorf("%w: %w", ErrData, err)
 	}

@@ -27,6 +27,11 @@ func (s *State) Print(w io.Writer) error {
 	}
 	fmt.Fprintf(&text, "%-10s %s %d%s   %s steps/s, %.0f %% of the time waiting\n",
 		s.Status, step, s.Step, s.scores(), Figure(float64(own.StepRate), 3), 100*own.Waiting)
+	if s.Scores != nil {
+		for _, line := range s.Scores.Lines() {
+			fmt.Fprintln(&text, line)
+		}
+	}
 	if s.CheckpointStep > 0 {
 		fmt.Fprintf(&text, "checkpoint %s %d\n", step, s.CheckpointStep)
 	}

@@ -41,6 +41,7 @@ type State struct {
 	Overloaded bool              `json:"overloaded"`
 
 	Progress *Progress `json:"progress,omitempty"` // nil unless train.goal is sooner
+	Scores   *Scores   `json:"scores,omitempty"`   // nil unless the peer trains on its own table
 
 	SentBytes     uint64 `json:"sent_bytes"`
 	ReceivedBytes uint64 `json:"recv_bytes"`

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
@@ -145,8 +146,8 @@ func (in *invite) entry(cmd *cobra.Command, args []string) ([]string, error) {
 	state, _, askErr := in.askAgent(cmd.Context(), in.config, args)
 	if askErr != nil && len(args) == 0 && in.agent != nil && len(in.agent.Entry) > 0 {
 		state, askErr = in.agent.state(), nil
-		in.note("addresses", "are from the agent's start, because it does not answer, as while its script loads the "+
-			"model;\n%11sa joining peer keeps trying them", "")
+		in.note("addresses", "are from the agent's start, because it does not answer, as while it waits for its script or "+
+			"for sites;\n%11sa joining peer keeps trying them", "")
 	}
 	addresses := slices.Clone(in.addresses)
 	switch {
@@ -197,7 +198,7 @@ func (in *invite) dialable(addresses []string) ([]string, error) {
 // checkAgent refuses to combine an agent's addresses with settings that this agent would reject.
 func (in *invite) checkAgent(s observe.State) error {
 	c := in.config
-	if c.Train.Recipe == "auto" && s.Recipe == "trickle" { // selected for a large model
+	if c.Train.Recipe == "auto" && (s.Recipe == "trickle" || s.Recipe == settings.Weighted) { // which auto selects
 		s.Recipe = "auto"
 	}
 	for _, p := range [][3]string{

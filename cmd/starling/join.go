@@ -178,6 +178,9 @@ func (j *join) create() (*node.Config, error) {
 	return c, nil
 }
 
+// minRowsKey is a setting that each site chooses for itself.
+const minRowsKey = "train.task.min_rows"
+
 // localSettings returns what the invitation may not choose: the files and ports that starling init would write, and
 // what the user has supplied.
 func (j *join) localSettings() (map[string]any, error) {
@@ -194,6 +197,9 @@ func (j *join) localSettings() (map[string]any, error) {
 	}
 	if len(j.invitation.Key) > 0 {
 		local["access.key_file"] = base + ".run.key"
+	}
+	if rows, err := strconv.Atoi(j.given(minRowsKey)); err == nil { // a restart must not reveal more than this start
+		local[minRowsKey] = rows
 	}
 	var missing []string
 	for _, need := range j.invitation.Needs {

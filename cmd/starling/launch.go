@@ -15,7 +15,7 @@ import (
 )
 
 // launchRecord tells starling invite how an agent was started. The agent writes it before it waits for its script to
-// load the model, when it does not listen yet, and locks the file for as long as it runs.
+// load the model or for other sites, when it serves no HTTP yet, and locks the file for as long as it runs.
 type launchRecord struct {
 	Run      string        `json:"run"`
 	RunKey   string        `json:"run_key"` // fingerprint
@@ -35,8 +35,9 @@ func (r launchRecord) state() observe.State {
 
 func launchPath(c *node.Config) string { return string(c.Identity.KeyFile) + ".launch" }
 
-// recordLaunch writes the record and returns the function that removes it. For a script it first replaces TCP port 0
-// in network.listen with a reserved port. After a failure there is no record, and invite needs the HTTP server.
+// recordLaunch writes the record and returns the function that removes it. For a script or a site it first replaces
+// TCP port 0 in network.listen with a reserved port. After a failure there is no record, and invite needs the HTTP
+// server.
 func recordLaunch(c *node.Config) (remove func()) {
 	key, err := node.LoadRunKey(c.Access)
 	if err != nil || c.Testnet != nil {
@@ -52,7 +53,7 @@ func recordLaunch(c *node.Config) (remove func()) {
 	}
 	script := c.Worker.Kind != config.KindBuiltin
 	var held []io.Closer
-	if script {
+	if script || c.IsSite() {
 		c.Network.Listen, held = reservePorts(c.Network.Listen)
 	}
 	record := launchRecord{

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet/local"
 )
 
@@ -137,7 +138,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	say := agentPrinter(out, config)
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
-		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted,
+		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted, PeerTimeout: u.require,
 		Command: u.commands(cmd.Flags()), Watch: u.noticePeer,
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
@@ -222,7 +223,9 @@ func jsonResult(r node.Result) any {
 		Loss     *float64 `json:"loss,omitempty"`
 		Accuracy *float64 `json:"accuracy,omitempty"`
 		RMSE     *float64 `json:"rmse,omitempty"`
-	}{V: 1, Reason: r.Reason, Round: r.Round, Steps: r.Steps, Left: r.StepsLeft}
+
+		Scores *observe.Scores `json:"scores,omitempty"`
+	}{V: 1, Reason: r.Reason, Round: r.Round, Steps: r.Steps, Left: r.StepsLeft, Scores: r.Scores}
 	if s := r.Score; s != nil {
 		out.Loss = finite(s.Loss)
 		if s.Recall != nil {
@@ -234,7 +237,7 @@ func jsonResult(r node.Result) any {
 	return out
 }
 
-var errNoPeer = errors.New("no peer reached")
+var errNoPeer = node.ErrNoPeer
 
 // noticePeer records a message to a neighbour, because a short run can end between two polls of requirePeers.
 func (u *up) noticePeer(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
@@ -274,6 +277,8 @@ func withExitCode(err error) error {
 		return nil
 	case errors.Is(err, node.ErrData), errors.Is(err, node.ErrConfig), errors.Is(err, checkpoint.ErrForeign):
 		return exit{exitUsage, err}
+	case errors.Is(err, errNoPeer):
+		return exit{exitNoPeer, err}
 	case errors.Is(err, node.ErrStorage):
 		return exit{exitStorage, err}
 	case errors.Is(err, node.ErrDiverged), errors.Is(err, node.ErrTrainer):

@@ -24,7 +24,8 @@ var allowed = strings.Fields(`
 	topology.ignore_weights topology.vertices topology.add_named_edges
 	train.task.dataset train.task.label train.task.kind train.task.scale train.task.classes train.task.columns
 	train.task.missing train.task.test_fraction train.task.model train.task.batch
-	train.goal train.min_peers train.compress
+	train.task.ignore train.task.categorical
+	train.goal train.min_peers train.compress train.balance train.tune
 	train.recipe train.local_steps train.lr train.lr_schedule train.momentum train.weight_decay train.estimator
 	train.wait train.late train.mix train.weights train.static_degrees train.participation
 	train.quasi_global_momentum train.pulse train.budget train.normalise train.gamma train.rate_cap train.overlap
@@ -69,7 +70,14 @@ var (
 // built-in model trains.
 func New(c *config.Config, script bool) (*Invitation, error) {
 	inv := &Invitation{Run: c.Run}
-	applies := func(key string) bool { return !script || !strings.HasPrefix(key, "train.task.") }
+	spec := c.Train.Spec()
+	tuned := !script && spec.Tune && spec.IsTable()
+	applies := func(key string) bool {
+		if key == "train.tune" || key == "train.lr" { // a learning rate turns tuning off
+			return tuned == (key == "train.tune")
+		}
+		return !script || !strings.HasPrefix(key, "train.task.")
+	}
 	values, defaults := map[string]any{}, config.Default()
 	for _, key := range allowed {
 		if value, ok := settings.Get(c, defaults, key); ok && applies(key) {
@@ -134,7 +142,7 @@ func checkValue(value any, depth int) error {
 	switch v := value.(type) {
 	case bool, json.Number:
 	case string:
-		if !printable(v) {
+		if !printable(strings.Map(dropSpelling, v)) || len(v) > maxString || !utf8.ValidString(v) {
 			return fmt.Errorf("%+.40q is too long or not printable", v)
 		}
 	case []any:
@@ -158,6 +166,15 @@ func checkValue(value any, depth int) error {
 		}
 	}
 	return nil
+}
+
+// dropSpelling drops the invisible characters that the names of columns and classes may need: joiners, direction marks,
+// soft hyphens and spaces without width. Overrides of the direction are not among them.
+func dropSpelling(r rune) rune {
+	if strings.ContainsRune("\u00ad\u061c\u180e\u200b\u200c\u200d\u200e\u200f\u2060", r) {
+		return -1
+	}
+	return r
 }
 
 // printable reports whether text is short and safe to show on a terminal.

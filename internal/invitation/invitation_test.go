@@ -79,6 +79,22 @@ func TestTheJoinerGetsTheSharedSettings(t *testing.T) {
 	}
 }
 
+func TestTheJoinerOfATableKeepsItsNamesAndTuning(t *testing.T) {
+	const task = `task: {dataset: csv, path: allow.go, label: "a\u200cb", ` +
+		`ignore: ["c\u200f"], categorical: [zip]}`
+	for more, tunes := range map[string]bool{"": true, ", lr: 0.1": false} {
+		want, token := invite(t, "train: {tune: true, balance: peers, "+task+more+"}")
+		inv, err := Decode(token)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := load(inv.Config(map[string]any{"train.task.path": "allow.go"}))
+		if err != nil || !reflect.DeepEqual(got.Train, want.Train) || got.Train.Spec().Tune != tunes {
+			t.Errorf("%s gives\n%s%v", more, inv.Config(nil), err)
+		}
+	}
+}
+
 func TestFilesAndCommandsBecomeNeeds(t *testing.T) {
 	const table = "train: {initial: private, task: {dataset: csv, path: allow.go, scale_by: private, label: y}}\n"
 	for sections, want := range map[string]string{
@@ -102,6 +118,7 @@ func TestFilesAndCommandsBecomeNeeds(t *testing.T) {
 func TestEveryKeyIsClassified(t *testing.T) {
 	own := []string{"topology.forget_after", "train.eval_every"}
 	own = append(own, "train.task.decimal", "train.task.encoding", "train.task.quote") // of the peer's own file
+	own = append(own, "train.task.min_rows")                                           // an inviter must not decide what a site reveals
 	var seen []string
 	var walk func(key string, typ reflect.Type, carried bool)
 	walk = func(key string, typ reflect.Type, carried bool) {

@@ -21,17 +21,27 @@ type Task struct {
 	// Kind is classification or regression. The default is regression for the model linear and classification
 	// otherwise.
 	Kind string `yaml:"kind,omitempty" jsonschema:"enum=classification,enum=regression"`
-	// Scale is the scaling of CSV columns: standard (mean 0 and standard deviation 1 over the training rows) or none.
+	// Scale is the scaling of CSV columns: standard (mean 0 and standard deviation 1 over the training rows of the
+	// sites that begin the run) or none.
 	Scale string `yaml:"scale,omitempty" jsonschema:"enum=standard,enum=none"`
-	// ScaleBy is the path of a CSV file from which the scaling is computed instead, so that all peers scale alike. Two
-	// rows, with the minimum and the maximum of each column, are enough.
+	// ScaleBy is the path of a CSV file from which the scaling is computed instead. Two rows, with the minimum and the
+	// maximum of each column of numbers, are enough.
 	ScaleBy Path `yaml:"scale_by,omitempty"`
-	// Classes lists the classes of a CSV file in order. The default is the sorted values of the label column.
+	// Classes lists the classes of a CSV file in order. The default is the values of the label column at the sites that
+	// begin the run, sorted.
 	Classes []Word `yaml:"classes,omitempty"`
 	// Columns lists the CSV columns to use as features, in order. The default is every column that has a name and a
-	// value, except the label.
+	// value at those sites, except the label.
 	Columns []Word `yaml:"columns,omitempty"`
-	// Missing selects how missing values, such as NA, are handled: refuse (the default) rejects the file, and mean
+	// Ignore lists CSV columns that are not used, such as identifiers and free text.
+	Ignore []Word `yaml:"ignore,omitempty"`
+	// Categorical lists CSV columns that hold categories although most of their values are not words, such as postal
+	// codes.
+	Categorical []Word `yaml:"categorical,omitempty"`
+	// MinRows is the fewest rows on which a class, a category or a statistic must rest to leave this site. The default
+	// is 10.
+	MinRows int `yaml:"min_rows,omitempty" jsonschema:"minimum=0,maximum=10000"`
+	// Missing selects how missing numbers, such as NA, are handled: refuse (the default) rejects the file, and mean
 	// substitutes the mean of the column for a feature and leaves out rows without a label.
 	Missing string `yaml:"missing,omitempty" jsonschema:"enum=refuse,enum=mean"`
 	// Decimal is the decimal mark, point or comma, of a CSV file whose cells do not show whether 2.155 is about two or
@@ -63,6 +73,7 @@ func (t Task) spec() task.Spec {
 	return task.Spec{
 		Dataset: string(t.Dataset), Path: string(t.Path), Label: string(t.Label), Kind: t.Kind,
 		Scale: t.Scale, ScaleBy: string(t.ScaleBy), Classes: Words(t.Classes), Columns: Words(t.Columns), Missing: t.Missing,
+		Ignore: Words(t.Ignore), Categorical: Words(t.Categorical), MinRows: t.MinRows,
 		Decimal: t.Decimal, Encoding: t.Encoding, Quote: t.Quote,
 		TestFraction: t.TestFraction, Model: t.Model, Batch: t.Batch,
 	}
@@ -72,7 +83,7 @@ func (t Task) spec() task.Spec {
 var taskKeys = map[string]string{
 	"model": "task.model", "kind": "task.kind", "scale": "task.scale", "missing": "task.missing", "batch": "task.batch",
 	"learning": "lr", "schedule": "lr_schedule", "momentum": "momentum", "weight": "weight_decay",
-	"estimator": "estimator", "encoding": "task.encoding",
+	"estimator": "estimator", "encoding": "task.encoding", "ignore": "task.ignore",
 }
 
 // validate reports an invalid spec at the key that the error names.

@@ -19,6 +19,11 @@ type Train struct {
 	// better, every peer runs the whole schedule, which reaches a lower loss in the same time. The default is better,
 	// and starling init writes sooner.
 	Goal Goal `yaml:"goal,omitempty" jsonschema:"enum=sooner,enum=better"`
+	// Balance says what counts equally in the model, whatever the speed of a peer: samples, or peers. It applies to a
+	// table, to partitions, and to a script that declares its samples, and makes recipe auto select weighted for a small
+	// model. By default a peer counts as the recipe's speed allows, unless its script declares samples. starling init
+	// writes samples. Give all peers the same value.
+	Balance Balance `yaml:"balance,omitempty" jsonschema:"enum=samples,enum=peers"`
 	// Recipe is the algorithm by which peers wait for and average with their neighbours. The command starling recipes
 	// lists them.
 	Recipe Recipe `yaml:"recipe,omitempty"`
@@ -29,6 +34,9 @@ type Train struct {
 	// LocalSteps is the number of local steps per block, after which a peer publishes its estimate. The default
 	// depends on the recipe.
 	LocalSteps int `yaml:"local_steps,omitempty" jsonschema:"minimum=0,maximum=1000000"`
+	// Tune chooses the learning rate, its schedule and the weight decay for a table. Setting lr, lr_schedule, momentum
+	// or weight_decay turns it off. The default is false, and starling init writes true.
+	Tune bool `yaml:"tune,omitempty"`
 	// LR is the learning rate of a built-in model.
 	LR float64 `yaml:"lr,omitempty" jsonschema:"exclusiveMinimum=0"`
 	// LRSchedule varies the learning rate with the peer's own step count or, with goal sooner, with the run's clock.
@@ -119,6 +127,29 @@ const (
 	Sooner Goal = "sooner"
 	Better Goal = "better"
 )
+
+// Balance is what counts equally in the model.
+type Balance string
+
+// Values of Balance.
+const (
+	BySamples Balance = "samples"
+	ByPeers   Balance = "peers"
+)
+
+// Weight returns the weight of a peer with the given samples.
+func (b Balance) Weight(samples int) uint64 {
+	if b == ByPeers {
+		return 1
+	}
+	return uint64(samples)
+}
+
+// Weighted is the recipe that Balance selects.
+const Weighted = "weighted"
+
+// WeighsPeers reports whether the settings ask for weights that do not depend on speed.
+func (t Train) WeighsPeers() bool { return t.Balance != "" || t.Recipe == Weighted }
 
 // Shards configures the leasing of data shards.
 type Shards struct {
@@ -246,6 +277,9 @@ func (t Train) Spec() task.Spec {
 	spec := t.Task.spec()
 	spec.LR, spec.Schedule, spec.Momentum, spec.WeightDecay = t.LR, t.LRSchedule, t.Momentum, t.WeightDecay
 	spec.Estimator = t.Estimator
+	if t.Tune && t.LR == DefaultTrain().LR && t.LRSchedule == (train.Schedule{}) && t.Momentum+t.WeightDecay == 0 {
+		spec.Tune, spec.TuneSteps = true, t.Stop.Steps
+	}
 	return spec
 }
 

@@ -37,6 +37,10 @@ var nodeRules = map[string]importRule{
 		may: []string{"node/config", "train/remote", "internal/subprocess"},
 		why: "supervising a process is independent of what it trains",
 	},
+	"node/internal/sites": {
+		may: []string{"consensus", "gossip", "observe", "train", "train/data", "wire"},
+		why: "sites agree on a schema before there is a model or a state machine",
+	},
 	"node/internal/worker": {
 		may: []string{
 			"consensus", "vec", "train", "train/...", "node/config", "node/internal/model", "node/internal/script",

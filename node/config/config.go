@@ -112,8 +112,8 @@ type Train struct {
 	// Initial is the path of a safetensors file or checkpoint to start from. Its content must be the same on every
 	// peer.
 	Initial settings.Path `yaml:"initial,omitempty"`
-	// MinPeers holds the first step until this many peers are ready, this one included. A peer that joins a run in
-	// progress does not wait.
+	// MinPeers holds the first step until this many peers are ready, this one included. Peers with their own
+	// tables then compute the schema from all of them. A peer that joins a run in progress does not wait.
 	MinPeers int `yaml:"min_peers,omitempty" jsonschema:"minimum=0,maximum=4096"`
 	// EvalEvery is the interval between evaluations on the held-out samples. 0 evaluates only at the end.
 	EvalEvery settings.Duration `yaml:"eval_every,omitempty"`
@@ -189,7 +189,7 @@ type Observe struct {
 	// Hosts lists the accepted values of the Host header, in addition to localhost and IP addresses.
 	Hosts []string `yaml:"hosts,omitempty"`
 	// PrivateFigures keeps the figures of mesh.log and the evaluations, except the accuracy, off the dashboards of other
-	// members.
+	// members. A peer with its own table keeps its whole score.
 	PrivateFigures bool   `yaml:"private_figures,omitempty"`
 	Events         Events `yaml:"events,omitempty"`
 }
@@ -250,11 +250,20 @@ func Load(sources settings.Sources) (*Config, *settings.Document, error) {
 		c.Topology.Graph = "" // the default graph must not hide a file or edges
 		c.Topology.Graph = settings.GraphKind(c.Topology.Kind())
 	}
+	for _, key := range []string{"lr", "lr_schedule", "momentum", "weight_decay"} { // even if it has its default value
+		c.Train.Tune = c.Train.Tune && !d.Has("train."+key)
+	}
 	c.check(d)
 	if c.Name == "" {
 		c.Name, _ = os.Hostname()
 	}
 	return c, d, d.Err()
+}
+
+// IsSite reports whether the peer trains on a table of its own, and so has to agree on a schema with the others.
+func (c *Config) IsSite() bool {
+	return c.Worker.Kind == KindBuiltin && c.Train.Spec().IsTable() && c.Testnet == nil && c.Train.Share == "" &&
+		len(c.Data.Partitions) == 0
 }
 
 // SocketPath returns the path of the socket that training scripts connect to.

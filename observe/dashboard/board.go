@@ -27,6 +27,8 @@ type Sample struct {
 	Peers []observe.PeerState
 	// Progress is nil unless the peers share a clock of steps.
 	Progress *observe.Progress
+	// Scores is nil unless the peers train on their own tables.
+	Scores *observe.Scores
 	// Model holds the scores of the average of all estimates, which only a testnet can compute.
 	Model map[string]observe.Number
 	// ModelTime is when they were measured. The history takes each measurement once.

@@ -74,6 +74,7 @@ type meshMessage struct {
 	Ended    string            `json:"ended"`
 	Time     float64           `json:"t"`
 	Progress *observe.Progress `json:"progress,omitempty"`
+	Scores   *observe.Scores   `json:"scores,omitempty"`
 	Peers    []peerView        `json:"peers"`
 	Model    map[string]figure `json:"model"`
 	Warnings []warningView     `json:"warnings"`
@@ -105,7 +106,7 @@ type linkView struct {
 func (b *Board) mesh() meshMessage {
 	m := meshMessage{
 		Run: b.run, RunID: b.runID, Ended: b.ended, Time: b.sample.Time, Peers: make([]peerView, len(b.rows)),
-		Model: map[string]figure{}, Warnings: warningsOf(b.rows), Progress: b.sample.Progress,
+		Model: map[string]figure{}, Warnings: warningsOf(b.rows), Progress: b.sample.Progress, Scores: b.sample.Scores,
 	}
 	for name, value := range b.sample.Model {
 		m.Model[name] = figure(value)

@@ -81,6 +81,10 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 	}
 	p = new(*p)
 	p.Options = consensus.Select(p.Options, loaded.Size())
+	weighs := false
+	if p.Train.WeighsPeers() {
+		p.Options, weighs = consensus.Weigh(p.Options)
+	}
 	r := &simulation{plan: p, task: loaded, tally: results.NewTally(len(p.Members))}
 	r.attackers = map[consensus.Peer]bool{}
 	for i, attacks := range p.Attackers() {
@@ -97,6 +101,12 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 	}
 	if config.Peers, err = r.peers(); err != nil {
 		return nil, err
+	}
+	if weighs {
+		config.Samples = consensus.Samples{}
+		for i, peer := range config.Peers {
+			config.Samples[peer.Name] = p.Train.Balance.Weight(r.subsets[i].Len())
+		}
 	}
 	if r.network, err = sim.New(config); err != nil {
 		return nil, err

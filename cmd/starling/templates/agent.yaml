@@ -30,6 +30,8 @@ train:                           # your script chooses the model, the data and t
   # min_peers: 0                 # hold the first step until this many peers are ready
   recipe: auto                   # how peers wait and mix: starling recipes
   compress: true                 # auto sends fewer bytes; the same on all peers
+  balance: samples               # every sample counts equally, where a peer's number is known; or peers
+  tune: true                     # for a table, choose the learning rate and its schedule
   # local_steps: 0               # between two mixes; 0: the recipe decides
   # seed: 1                      # of the run's random numbers
   # stop: {steps: 20000}         # or {time: 2h}; default: when the script ends

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -40,11 +39,7 @@ func (r *Reporter) LinkUp(e gossip.Up) {
 	if e.Differs == "" || e.Differs == before {
 		return
 	}
-	text := fmt.Sprintf("%s has %s", name, e.Differs)
-	if strings.Contains(e.Differs, "train.task.scale ") {
-		text += ": set the same train.task.scale_by on both, or each file is scaled by itself"
-	}
-	r.warn("W105", "differs", text)
+	r.warn("W105", "differs", fmt.Sprintf("%s has %s", name, e.Differs))
 }
 
 // departures has the words for the reasons why a link has closed.

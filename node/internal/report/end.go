@@ -18,10 +18,11 @@ import (
 // End describes how a run ended.
 type End struct {
 	Reason  string
-	Steps   uint64       // local steps in the estimate
-	Score   *train.Score // nil if it was not measured
-	Job     *job.Status  // nil unless the run has a clock
-	Resumed bool         // the model is that of the checkpoint from which the peer started
+	Steps   uint64          // local steps in the estimate
+	Score   *train.Score    // nil if it was not measured
+	Scores  *observe.Scores // of all sites, or nil
+	Job     *job.Status     // nil unless the run has a clock
+	Resumed bool            // the model is that of the checkpoint from which the peer started
 }
 
 // endings has the words for the values of End.Reason that do not explain themselves.
@@ -41,6 +42,7 @@ func (r *Reporter) Done(e End) {
 		r.printAchievement(e, state.Peers)
 		r.printModel(e.Resumed || state.CheckpointStep == e.Steps)
 	}
+	r.Scores(e.Scores)
 	score := ""
 	switch {
 	case e.Score == nil:
@@ -48,6 +50,9 @@ func (r *Reporter) Done(e End) {
 		score = fmt.Sprintf("   accuracy %.3f", e.Score.Accuracy)
 	default:
 		score = "   rmse " + observe.Figure(e.Score.RMSE, 4)
+	}
+	if e.Scores != nil && len(e.Scores.Sites) > 1 {
+		score += " at this site"
 	}
 	step := e.Steps
 	if e.Job != nil {

@@ -215,10 +215,10 @@ func (r *Reporter) slowest() string {
 	return fmt.Sprintf("   waited %.1f s for %s", waited.Seconds(), r.Members.Name(who))
 }
 
-// Evaluation prints a score. In long runs it prints at most one per interval.
-func (r *Reporter) Evaluation(step uint64, s train.Score) {
+// Evaluation prints a score. In long runs it prints at most one per interval, and reports whether it did.
+func (r *Reporter) Evaluation(step uint64, s train.Score) bool {
 	if every := printInterval(time.Duration(r.Now())); every > minInterval && time.Since(r.lastEval) < every {
-		return
+		return false
 	}
 	r.lastEval = time.Now()
 	at := fmt.Sprintf("step %d", step)
@@ -227,9 +227,19 @@ func (r *Reporter) Evaluation(step uint64, s train.Score) {
 	}
 	if r.Task.Classes() == nil {
 		r.Say("eval       %s  loss %.4f  rmse %s", at, s.Loss, observe.Figure(s.RMSE, 4))
-		return
+		return true
 	}
 	class, recall := s.Worst()
 	r.Say("eval       %s  accuracy %.3f  loss %.4f  lowest recall %.2f (class %s)",
 		at, s.Accuracy, s.Loss, recall, r.Task.Classes()[class])
+	return true
+}
+
+// Scores prints the held-out scores of all sites, if there are any.
+func (r *Reporter) Scores(s *observe.Scores) {
+	if s != nil {
+		for _, line := range s.Lines() {
+			r.Say("%s", line)
+		}
+	}
 }

@@ -25,6 +25,13 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 		m.Source, m.Params, m.Signature().Hash().Short())
 	if r.Task != nil && r.Task.Table() != "" {
 		r.Say("data       %s", r.Task.Table())
+		if text := r.Task.Text(); text != "" {
+			r.Say("categories %s", text)
+		}
+		if s := r.Task.Spec; r.Task.Tuned() {
+			r.Say("tuned      lr %s, schedule %s, weight decay %s (train.tune)", observe.Figure(s.LR, 2), s.Schedule.Kind,
+				observe.Figure(s.WeightDecay, 2))
+		}
 		if dialect := r.Task.Dialect(); dialect != "" {
 			r.Say("format     %s", dialect)
 		}

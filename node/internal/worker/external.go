@@ -45,6 +45,7 @@ type External struct {
 	diverged    atomic.Bool                       // the trainer must be rolled back before the next block
 	download    atomic.Pointer[download]          // of the buffers that the trainer must get before the next block
 	settings    atomic.Pointer[map[string]string] // of the model, with those that later trainers have added
+	samples     atomic.Uint64                     // that the last trainer has declared
 
 	reserve        reserve
 	bufferRequests chan bufferRequest
@@ -125,6 +126,7 @@ func (e *External) setModel(m *model.Model) {
 	e.listener.RequireIdentity(m.FullIdentity())
 	e.listener.RequireModel(m.Specs)
 	e.settings.Store(&m.Settings)
+	e.samples.Store(m.Samples)
 	e.model, e.mode = m, &wholeModel{External: e}
 	if m.InPlace = e.fitsInPlace(m.Params); m.InPlace {
 		e.inPlace = newInPlace(e)
@@ -203,6 +205,7 @@ func (e *External) attachAndResume(t *remote.Trainer) {
 		e.release()
 	} else {
 		e.addSettings(t.Identity().Settings)
+		e.noteSamples(t.Identity().Samples)
 	}
 }
 

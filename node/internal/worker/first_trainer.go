@@ -25,7 +25,10 @@ func (e *External) AwaitModel() (*model.Model, error) {
 
 // AwaitTrainer waits for the first trainer, after ExpectModel. The first block gives it the state of the checkpoint.
 func (e *External) AwaitTrainer() (err error) {
-	e.early, err = e.awaitFirst()
+	if e.early, err = e.awaitFirst(); err == nil {
+		e.model.Samples = e.early.Identity().Samples
+		e.samples.Store(e.model.Samples)
+	}
 	return err
 }
 

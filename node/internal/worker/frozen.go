@@ -59,7 +59,7 @@ func (e *External) sumFrozen(read model.Tensors) (uint64, error) {
 // Identity returns the identity for a checkpoint.
 func (e *External) Identity() tensor.Identity {
 	id := e.model.Identity
-	id.Settings = *e.settings.Load()
+	id.Settings, id.Samples = *e.settings.Load(), e.samples.Load()
 	return id
 }
 
@@ -72,6 +72,14 @@ func (e *External) addSettings(settings map[string]string) {
 		}
 	}
 	e.settings.Store(&settings)
+}
+
+// noteSamples records the samples of a later trainer for the next start, because the neighbours have the first number.
+func (e *External) noteSamples(samples uint64) {
+	if e.samples.Swap(samples) != samples && samples != e.model.Samples {
+		e.say("warning    the script declares %d samples, and this agent began with %d: the new number counts once the "+
+			"agent has saved a checkpoint and is started again", samples, e.model.Samples)
+	}
 }
 
 // checkFrozen compares the frozen tensors of a new trainer with those that the run began with. It refuses the trainer

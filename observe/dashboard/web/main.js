@@ -5,6 +5,7 @@ import { find, html, setList, setRows, setText } from "./dom.js";
 import { ACCURACY, LOSS, RATE, RMSE, WAITING, clock, count, figure, percent, timeLeft } from "./format.js";
 import { drawGraph } from "./graph.js";
 import { drawPeers } from "./peers.js";
+import { drawScores, mainFigure } from "./scores.js";
 import { connect, state } from "./state.js";
 
 /** @typedef {import("./state.js").Mesh} Mesh */
@@ -67,7 +68,9 @@ function drawTotals(mesh) {
   const sum = (/** @type {string} */ name) => all(name).reduce((a, b) => a + b, 0);
   const mean = (/** @type {string} */ name) => (all(name).length > 0 ? sum(name) / all(name).length : null);
   const totals = [...drawProgress(mesh), ["Training loss, mean", figure(mean(LOSS), 3)]];
-  for (const [name, title] of [[ACCURACY, "Accuracy"], [RMSE, "RMSE"]]) {
+  const pooled = mesh.scores?.rows ? mainFigure(mesh.scores) : null;
+  if (pooled) totals.push([`${pooled[0]}, all sites`, pooled[1]]);
+  for (const [name, title] of pooled ? [] : [[ACCURACY, "Accuracy"], [RMSE, "RMSE"]]) {
     if (model[name] != null) totals.push([`${title}, average model`, figure(model[name], 3)]);
     else if (mean(name) != null) totals.push([`${title}, mean`, figure(mean(name), 3)]);
   }
@@ -109,7 +112,8 @@ function draw() {
   if (!mesh?.peers.length) return; // between two runs, the last one stays on the page
   find("#waiting").hidden = true;
   find("#content").hidden = find("#sections").hidden = false;
-  for (const part of [drawHeader, drawTotals, drawGain, drawWarnings, drawCharts, drawGraph, drawPeers, drawEvents]) part(mesh);
+  const parts = [drawHeader, drawTotals, drawGain, drawWarnings, drawScores, drawCharts, drawGraph, drawPeers, drawEvents];
+  for (const part of parts) part(mesh);
 }
 
 state.changed = () => {

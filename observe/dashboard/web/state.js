@@ -11,7 +11,10 @@
  * @typedef {{step: number, total?: number, remaining_s?: number, speedup?: number, gain: number,
  *   combined_speed?: number, exchange_steps?: number}} Progress
  * @typedef {{run: Run, run_id: number, ended: string, t: number, peers: Peer[], model: Record<string, number?>,
- *   warnings: Warning[], progress?: Progress}} Mesh
+ *   warnings: Warning[], progress?: Progress, scores?: Scores}} Mesh
+ * @typedef {{rows: number, loss?: number, accuracy?: number, rmse?: number}} Score
+ * @typedef {Score & {sites: (Score & {name: string, earlier?: boolean})[],
+ *   classes: {name: string, rows: number, recall: number | null}[]}} Scores
  * @typedef {{t: number, kind: string, peer: string, text: string}} MeshEvent
  * @typedef {{label: string, t: number[], steps: number[], curves: Record<string, Curve>}} EarlierRun
  */

@@ -1,0 +1,144 @@
+package node
+
+// This file gives a peer that trains on its own table the schema of the run.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/node/internal/sites"
+	"github.com/starling-ml/starling/train/data"
+	"github.com/starling-ml/starling/train/task"
+)
+
+// ErrNoPeer is wrapped by the error of Open when the sites for which it waits do not appear in time.
+var ErrNoPeer = sites.ErrNoPeer
+
+// openSite sets up the task with the schema of the checkpoint, or else with that of the other sites.
+func (n *Node) openSite(ctx context.Context) error {
+	saved, resumes := n.savedSchema()
+	site, err := task.OpenSite(ctx, n.config.Train.Spec(), saved)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrData, err)
+	}
+	var founders []consensus.Peer
+	switch {
+	case saved != nil && site.Conflict(site.Rescale(*saved)) == nil: // resume explains a conflict
+		if n.task, err = site.Task(site.Rescale(*saved)); err != nil {
+			return foreignError{fmt.Errorf("the checkpoint in %s has learned from another table: %w; or start anew "+
+				"with --fresh", n.config.Checkpoint.Dir, err)}
+		}
+	case resumes || site.Prescribed():
+		err = n.useSchema(site, nil)
+	default:
+		founders, err = n.agreeOnSchema(ctx, site)
+	}
+	if err != nil {
+		return err
+	}
+	minRows := n.task.Spec.Threshold()
+	offer := sites.Offer(n.task.Schema(), n.config.Name, minRows)
+	if offer.Founders = founders; n.config.Observe.PrivateFigures {
+		minRows = math.MaxInt
+	}
+	n.withholdsScore = n.task.Test().Len() < minRows
+	n.scores = sites.NewBoard(n.ID(), offer, n.task.Classes(), minRows)
+	return nil
+}
+
+// savedSchema returns the schema of the newest checkpoint, if it has one. resumes says that there is a checkpoint, or
+// an error about one, which resume reports.
+func (n *Node) savedSchema() (schema *data.Schema, resumes bool) {
+	if n.store == nil || n.options.Fresh {
+		return nil, false
+	}
+	loaded, _, err := n.store.Latest(checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID())})
+	if loaded == nil {
+		return nil, err != nil
+	}
+	var saved task.Saved
+	_, notes, err := checkpoint.ReadModel(filepath.Join(string(n.config.Checkpoint.Dir), loaded.Name))
+	if err != nil || json.Unmarshal([]byte(notes[checkpoint.TaskNote]), &saved) != nil {
+		return nil, true
+	}
+	if s, err := saved.Schema(); err == nil {
+		schema = &s
+	}
+	return schema, true
+}
+
+// agreeOnSchema waits for the schema, sets up the task, and returns the sites that began the run.
+func (n *Node) agreeOnSchema(ctx context.Context, site *task.Site) ([]consensus.Peer, error) {
+	mesh, err := n.meshConfig()
+	if err != nil {
+		return nil, err
+	}
+	c := new(*n.config)
+	fixed, listen, err := sites.Gather(ctx, sites.Config{
+		Self: sites.Self{
+			Peer: n.ID(), Name: c.Name, Sheet: site.Sheet, MinRows: c.Train.Spec().Threshold(), Needs: c.Train.MinPeers,
+		},
+		Mesh: mesh, AwaitContact: n.clocked(), Timeout: c.Train.Stop.Time.Std(), FirstTimeout: n.options.PeerTimeout,
+		Say: n.options.Say,
+	})
+	switch {
+	case errors.Is(err, sites.ErrTooLarge):
+		n.options.Say("warning    %v: give all sites the same train.task.columns, classes and scale_by", err)
+		return nil, n.useSchema(site, nil)
+	case errors.Is(err, data.ErrUnusable):
+		return nil, fmt.Errorf("%w: %w", ErrData, err)
+	case err != nil:
+		return nil, explainListen(err)
+	}
+	founder := slices.Contains(fixed.Founders, n.ID())
+	if c.Network.Listen = listen; founder && n.clocked() { // the first step waits until their meshes are open
+		c.Train.MinPeers = max(c.Train.MinPeers, len(fixed.Founders))
+	}
+	n.config, n.origin = c, time.Now()
+	if err := n.useSchema(site, fixed); err != nil {
+		return nil, err
+	}
+	switch {
+	case !founder:
+		n.options.Say("schema     adopted from %s", fixed.From)
+	case len(fixed.Founders) > 1:
+		n.options.Say("schema     agreed by %d sites", len(fixed.Founders))
+	default:
+		n.options.Say("schema     from this table alone; later sites adopt it, and --min-peers would wait for them")
+	}
+	return fixed.Founders, nil
+}
+
+// useSchema sets up the task with the schema of the run, or with this site's own if fixed is nil.
+func (n *Node) useSchema(site *task.Site, fixed *sites.Fixed) error {
+	minRows := n.config.Train.Spec().Threshold()
+	schema, err := site.Schema()
+	switch {
+	case fixed == nil:
+	case err == nil && sites.Digest(schema) == fixed.Digest && (fixed.Schema == nil || schema.Fewest > 0):
+	case site.Rows() < minRows:
+		err = fmt.Errorf("the table has %d training rows, and this site reveals nothing that rests on fewer than %d: "+
+			"add rows, or lower train.task.min_rows", site.Rows(), minRows)
+	case fixed.Schema == nil:
+		err = fmt.Errorf("%s began alone and does not reveal its schema, in which a class or a column has fewer rows "+
+			"than its train.task.min_rows: lower that setting there, or start all sites together with --fresh and "+
+			"--min-peers", fixed.From)
+	default:
+		schema, err = *fixed.Schema, nil
+	}
+	if err == nil {
+		n.task, err = site.Task(schema)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrData, err)
+	}
+	return nil
+}
