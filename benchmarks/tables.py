@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import argparse
 import io
-import os
 import socket
 import subprocess
 import tempfile
@@ -23,6 +22,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
+from agents import ROOT, program
 from sklearn import datasets
 from sklearn.compose import make_column_transformer
 from sklearn.linear_model import LinearRegression, LogisticRegression
@@ -30,7 +30,6 @@ from sklearn.neural_network import MLPClassifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
-ROOT = Path(__file__).resolve().parents[1]
 SHARES = (0.72, 0.2, 0.08)  # of the sites' rows
 TEST_SHARE = 0.3  # of the rows, which no site gets
 TIMEOUT = 300  # seconds for one run
@@ -150,7 +149,7 @@ def compare(binary: str, table: Table, seed: int, settings: Sequence[str], root:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("tables", nargs="*", metavar="TABLE", help=f"default: {', '.join(TABLES)}")
-    parser.add_argument("--binary", type=os.path.abspath, default=str(ROOT / "bin/starling"))
+    parser.add_argument("--binary", type=program, default=str(ROOT / "bin/starling"))
     parser.add_argument("--seeds", type=int, default=5)
     parser.add_argument("--steps", type=int, default=20000)
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="configures the agents")

@@ -55,7 +55,7 @@ func newLoop(ctx context.Context, n *Node) *loop {
 		fetched: make(chan fetchResult, 1), results: n.worker.Results(),
 	}
 	l.report = report.New(report.Config{
-		Agent: n.config, Task: n.task, RunKeyID: n.runKeyID, Options: n.recipeOptions(),
+		Agent: n.config, Task: n.task, Doubts: n.doubts, RunKeyID: n.runKeyID, Options: n.recipeOptions(),
 		Members: n.members, Contacts: n.mesh.Contacts, Unlinked: n.mesh.Unlinked,
 		Stats: n.mesh.Stats, Command: n.options.Command,
 		Now: n.now, Meter: n.meter, Say: n.options.Say, ModelBytes: 4 * int64(n.model.Params),

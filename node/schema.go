@@ -29,10 +29,13 @@ func (n *Node) openSite(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrData, err)
 	}
+	if saved != nil {
+		*saved = site.Resume(*saved)
+	}
 	var founders []consensus.Peer
 	switch {
-	case saved != nil && site.Conflict(site.Rescale(*saved)) == nil: // resume explains a conflict
-		if n.task, err = site.Task(site.Rescale(*saved)); err != nil {
+	case saved != nil && site.Conflict(*saved) == nil: // resume explains a conflict
+		if n.task, err = site.Task(*saved); err != nil {
 			return foreignError{fmt.Errorf("the checkpoint in %s has learned from another table: %w; or start anew "+
 				"with --fresh", n.config.Checkpoint.Dir, err)}
 		}
@@ -45,7 +48,7 @@ func (n *Node) openSite(ctx context.Context) error {
 		return err
 	}
 	minRows := n.task.Spec.Threshold()
-	offer := sites.Offer(n.task.Schema(), n.config.Name, minRows)
+	offer := sites.Offer(n.task.Schema(), n.config.Name, site.Sheet)
 	if offer.Founders = founders; n.config.Observe.PrivateFigures {
 		minRows = math.MaxInt
 	}
@@ -82,10 +85,8 @@ func (n *Node) agreeOnSchema(ctx context.Context, site *task.Site) ([]consensus.
 		return nil, err
 	}
 	c := new(*n.config)
-	fixed, listen, err := sites.Gather(ctx, sites.Config{
-		Self: sites.Self{
-			Peer: n.ID(), Name: c.Name, Sheet: site.Sheet, MinRows: c.Train.Spec().Threshold(), Needs: c.Train.MinPeers,
-		},
+	fixed, err := sites.Gather(ctx, sites.Config{
+		Self: sites.Self{Peer: n.ID(), Name: c.Name, Sheet: site.Sheet, Needs: c.Train.MinPeers},
 		Mesh: mesh, AwaitContact: n.clocked(), Timeout: c.Train.Stop.Time.Std(), FirstTimeout: n.options.PeerTimeout,
 		Say: n.options.Say,
 	})
@@ -99,11 +100,11 @@ func (n *Node) agreeOnSchema(ctx context.Context, site *task.Site) ([]consensus.
 		return nil, explainListen(err)
 	}
 	founder := slices.Contains(fixed.Founders, n.ID())
-	if c.Network.Listen = listen; founder && n.clocked() { // the first step waits until their meshes are open
+	if c.Network.Listen = fixed.Listen; founder && n.clocked() { // the first step waits until their meshes are open
 		c.Train.MinPeers = max(c.Train.MinPeers, len(fixed.Founders))
 	}
-	n.config, n.origin = c, time.Now()
-	if err := n.useSchema(site, fixed); err != nil {
+	n.config, n.origin, n.doubts = c, time.Now(), fixed.Doubts
+	if err := n.useSchema(site, fixed.Fixed); err != nil {
 		return nil, err
 	}
 	switch {
@@ -119,18 +120,16 @@ func (n *Node) agreeOnSchema(ctx context.Context, site *task.Site) ([]consensus.
 
 // useSchema sets up the task with the schema of the run, or with this site's own if fixed is nil.
 func (n *Node) useSchema(site *task.Site, fixed *sites.Fixed) error {
-	minRows := n.config.Train.Spec().Threshold()
 	schema, err := site.Schema()
+	small := site.Rows() < n.config.Train.Spec().Threshold()
 	switch {
-	case fixed == nil:
-	case err == nil && sites.Digest(schema) == fixed.Digest && (fixed.Schema == nil || schema.Fewest > 0):
-	case site.Rows() < minRows:
-		err = fmt.Errorf("the table has %d training rows, and this site reveals nothing that rests on fewer than %d: "+
-			"add rows, or lower train.task.min_rows", site.Rows(), minRows)
+	case fixed == nil || slices.Equal(fixed.Founders, []consensus.Peer{n.ID()}):
+	case (fixed.Schema == nil || small) && err == nil && sites.Digest(schema) == fixed.Digest:
+	case small:
+		err = sites.ErrFewRows
 	case fixed.Schema == nil:
-		err = fmt.Errorf("%s began alone and does not reveal its schema, in which a class or a column has fewer rows "+
-			"than its train.task.min_rows: lower that setting there, or start all sites together with --fresh and "+
-			"--min-peers", fixed.From)
+		err = fmt.Errorf("%s began alone and does not reveal its schema, of which a part rests on fewer rows than its "+
+			"train.task.min_rows: lower that setting there, or start all sites together with --fresh and --min-peers", fixed.From)
 	default:
 		schema, err = *fixed.Schema, nil
 	}

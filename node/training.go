@@ -37,7 +37,8 @@ type training struct {
 
 	// These are set only for a site: a peer with a table of its own.
 	scores         *sites.Board
-	withholdsScore bool // also from summaries and details
+	withholdsScore bool     // also from summaries and details
+	doubts         []string // about the tables of the sites that began the run
 	finalScores    atomic.Pointer[observe.Scores]
 }
 

@@ -69,6 +69,8 @@ func (in *inputs) askAgent(ctx context.Context, c *node.Config, args []string) (
 			if len(c.Worker.Command) == 0 && c.Worker.Kind != config.KindAttach {
 				start = in.command("exec") + " -- COMMAND"
 			}
+		} else if c.IsSite() {
+			err = fmt.Errorf("%w\nan agent answers only after the sites have agreed on the schema", err)
 		} else if !choosesTask(c) {
 			start = in.command("exec") + " -- COMMAND\nor, for the built-in digits: " + start
 		}

@@ -68,6 +68,9 @@ func TestCommands(t *testing.T) {
 				if args, ok := strings.CutPrefix(c.text, "go run ./cmd/starling "); ok {
 					c.text = "starling " + args // already built
 				}
+				if p.path == "docs/TABLES.md" && c.text == "starling up" { // the page has the reader edit agent.yaml
+					c.text += " -f agent.yaml -f " + firstYAML(t, p, r.dir) + " --min-peers 1"
+				}
 				began, rule := time.Now(), ruleOf(c.text)
 				if err := rule.try(r, c); err != nil {
 					t.Errorf("%s: %s\n%s\n%v", c.where, c.text, rule.why, err)
@@ -166,4 +169,16 @@ func TestCheckUsage(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
+}
+
+// firstYAML writes the first YAML block of a page to a file in dir, and returns its path.
+func firstYAML(t *testing.T, p page, dir string) string {
+	t.Helper()
+	_, text, _ := strings.Cut(p.text, "```yaml\n")
+	text, _, _ = strings.Cut(text, "```")
+	path := filepath.Join(dir, "page.yaml")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -43,7 +43,8 @@ func newReader(t *testing.T) *reader {
 		}
 	}
 	for name, table := range map[string][]byte{
-		"rows.csv": rows(), "houses.csv": houses(100), "new-houses.csv": []byte("rooms,size\n4,120\n"),
+		"rows.csv": rows(), "houses.csv": houses(100),
+		"new-houses.csv": []byte("rooms,town,size\n4,Bern,120\n"),
 	} {
 		if err := os.WriteFile(filepath.Join(r.dir, name), table, 0o600); err != nil {
 			t.Fatal(err)
@@ -61,12 +62,12 @@ func rows() []byte {
 	return []byte(strings.Join(header, ",") + "\n" + strings.Join(row, ",") + "\n")
 }
 
-// houses returns a table of n prices, with one irrelevant column.
+// houses returns a table of n prices.
 func houses(n int) []byte {
-	table := "name,size,rooms,price\n"
+	table := "town,size,rooms,price\n"
 	for i := range n {
 		size, rooms := 40+i*37%160, 1+i%7
-		table += fmt.Sprintf("H%d,%d,%d,%d\n", i, size, rooms, 2000*size+5000*rooms+i*i%5000)
+		table += fmt.Sprintf("%s,%d,%d,%d\n", []string{"Bern", "Chur"}[i%2], size, rooms, 2000*size+5000*rooms+i*i%5000)
 	}
 	return []byte(table)
 }

@@ -70,7 +70,8 @@ var rules = []rule{
 		func(r *reader, c command) error { return r.run(strings.TrimSuffix(c.text, " --follow")) },
 	},
 	{
-		regexp.MustCompile(`^pip install tensorboard$`), "needs the network: python/tests/current uses the package",
+		regexp.MustCompile(`^pip install (tensorboard|opacus)$`),
+		"needs the network: python/tests/current uses the package",
 		func(*reader, command) error { return nil },
 	},
 	{

@@ -205,6 +205,10 @@ var python = []Entry{
 		"Upgrade the agent.",
 	},
 	{
+		"too old to weigh peers by their samples", "The script declares its samples, and the agent ignores them.",
+		"Upgrade the agent.",
+	},
+	{
 		"starling cannot", "A hook does not work with this version of Python or of a library, so a default applies.",
 		"Upgrade Starling. The page on Python hooks lists the defaults.",
 	},

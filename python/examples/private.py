@@ -90,7 +90,8 @@ def main() -> None:
             record(ledger, planned)
         inputs, classes = next(batches)
         optimizer.zero_grad()
-        cross_entropy(private(inputs), classes).backward()  # the loss has no noise, so it is not logged
+        loss = cross_entropy(private(inputs), classes)  # it has no noise, so it is not logged
+        torch.autograd.backward(loss)
         optimizer.step()
 
     record(ledger, engine.accountant.history)

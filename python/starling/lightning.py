@@ -47,7 +47,8 @@ class MeshCallback(_Callback):
         socket: str = "",
     ) -> None:
         """Take the options of starling.session."""
-        self._options = dict(policies=policies, facts=facts, samples=samples, parameters=parameters, socket=socket)
+        self._options: dict[str, Any] = {"policies": policies, "facts": facts, "samples": samples}
+        self._options.update(parameters=parameters, socket=socket)
         self._losses: list[Any] = []
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None

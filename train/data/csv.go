@@ -61,8 +61,11 @@ type Sheet struct {
 func ReadSheet(ctx context.Context, path string, t Table) (*Sheet, error) {
 	read, err := table.Read(ctx, path, table.Request{
 		Format: t.Format, Columns: t.Columns, Gaps: t.Gaps, Ignore: t.Ignore, Detect: t.Scales == nil,
-		Text:  slices.Concat(t.Categorical, slices.Sorted(maps.Keys(t.Categories))),
-		Label: &table.Label{Name: t.Label, Regression: t.Regression, Classes: t.Classes, Partial: t.Classes == nil},
+		Text: slices.Concat(t.Categorical, slices.Sorted(maps.Keys(t.Categories))),
+		Label: &table.Label{
+			Name: t.Label, Regression: t.Regression, Classes: t.Classes,
+			Partial: t.Classes == nil || t.Scales != nil,
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -134,7 +137,10 @@ func (s *Sheet) Prescribed() bool {
 
 func (s *Sheet) isText(column int) bool { return s.read.Categories[column] != nil }
 
-func (s *Sheet) trainingRow(i int) []float64 { return s.read.Row(int(s.train[i])) }
+// moments returns those of the training rows for each column, and then for the label.
+func (s *Sheet) moments() []Moments {
+	return measure(s.read.Width, len(s.train), func(i int) []float64 { return s.read.Row(int(s.train[i])) })
+}
 
 // tally counts the given rows by the index that a column of categories or classes holds.
 func (s *Sheet) tally(column, values int, rows ...[]int32) []int {

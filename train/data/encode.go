@@ -89,6 +89,7 @@ func (s *Sheet) Split(schema Schema) (Split, error) {
 		return Split{}, err
 	}
 	s.warnOfColumns(set, places)
+	s.warnOfUnits(set, places)
 	indices := make([][]float64, width)
 	for k, name := range schema.Columns {
 		if known, text := schema.Categories[name]; text {
@@ -135,11 +136,12 @@ func (s *Sheet) checkColumns(schema Schema, places []int) error {
 		known, text := schema.Categories[name]
 		switch at := places[k]; {
 		case at < 0:
-			return fmt.Errorf("%s: the model learns from column %s, and this table has %s: add that column, if need be "+
-				"with empty cells and train.task.missing set to mean", file, quote(name), table.QuoteSome(s.read.Columns))
+			return fmt.Errorf("%s: the model learns from column %s, and this table has %s: add that column, "+
+				"with empty cells under train.task.missing: mean if need be, and do not ignore it", file, quote(name), table.QuoteSome(s.read.Columns))
 		case !text && s.isText(at):
-			return fmt.Errorf("%s: column %s holds text, and the model takes numbers there: correct it", file, quote(name))
-		case len(known) > 0 && !s.isText(at) && s.hasNumbers(at):
+			return fmt.Errorf("%s: column %s holds text, and the model takes numbers there: correct it, or remove it from "+
+				"train.task.categorical", file, quote(name))
+		case text && !s.isText(at) && s.hasNumbers(at):
 			return fmt.Errorf("%s: column %s holds numbers, and the model takes the categories %s there: correct it, or "+
 				"list it in train.task.categorical", file, quote(name), table.QuoteSome(known))
 		}
@@ -184,68 +186,8 @@ func (s *Sheet) encodeLabels(set *Set) error {
 	return nil
 }
 
-func (s *Set) warn(format string, args ...any) {
-	s.Warnings = append(s.Warnings, s.Name+": "+fmt.Sprintf(format, args...))
-}
-
-// warnOfColumns reports the columns that the schema lacks.
-func (s *Sheet) warnOfColumns(set *Set, places []int) {
-	others := slices.Clone(s.read.Columns)
-	for _, at := range places {
-		others[at] = ""
-	}
-	if others = slices.DeleteFunc(others, func(name string) bool { return name == "" }); len(others) > 0 {
-		set.warn("column %s is left out, because a site lacked it when the model began; list it in train.task.ignore, "+
-			"or give it to every site and %s", table.QuoteSome(others), startAnew)
-	}
-}
-
-// warnOfCategories reports a text column in which the model cannot use many of the values.
-func (s *Sheet) warnOfCategories(set *Set, k, column int, indices []float64) {
-	const tolerated = 0.1 // share of the rows
-	name, minRows := quote(set.Columns[k]), s.config.MinRows
-	if len(set.Categories[set.Columns[k]]) == 0 {
-		set.warn("column %s is left out, because it has too few rows of numbers or of one category; list it in "+
-			"train.task.ignore, or lower train.task.min_rows", name)
-		return
-	}
-	if !s.isText(column) {
-		return
-	}
-	var frequent []string
-	unknown := 0
-	for i, rows := range s.tally(column, len(indices), s.train) {
-		if value := s.read.Categories[column][i]; math.IsNaN(indices[i]) && value != "" {
-			if unknown += rows; rows >= minRows {
-				frequent = append(frequent, value)
-			}
-		}
-	}
-	switch a, b := twins(set.Categories[set.Columns[k]]); {
-	case frequent != nil:
-		set.warn("column %s: the model has no category %s, and reads it as an unknown value; correct the spelling, or %s",
-			name, table.QuoteSome(frequent), startAnew)
-	case a != b:
-		set.warn("column %s: %s and %s are two categories; spell them alike if they mean the same", name, quote(a), quote(b))
-	case float64(unknown) > tolerated*float64(len(s.train)):
-		set.warn("column %s: %d of %d rows have a category with fewer than %d rows, which the model reads as an unknown "+
-			"value; combine rare values, or lower train.task.min_rows", name, unknown, len(s.train), minRows)
-	}
-}
-
-// twins returns two names that differ only in spelling, or two empty strings.
-func twins(names []string) (a, b string) {
-	seen := map[string]string{}
-	for _, name := range names {
-		if other, ok := seen[table.Fold(name)]; ok {
-			return other, name
-		}
-		seen[table.Fold(name)] = name
-	}
-	return "", ""
-}
-
-// Conflict returns an error if the schema differs from what the configuration lists or prescribes.
+// Conflict returns an error if the schema differs from what the configuration lists or prescribes. The schema may
+// lack listed columns, of which Split warns.
 func (s *Sheet) Conflict(schema Schema) error {
 	t := s.config
 	differs := func(key string, own, theirs []string) error {
@@ -255,11 +197,14 @@ func (s *Sheet) Conflict(schema Schema) error {
 		return fmt.Errorf("train.task.%s is %s, and the model has %s: list the same, or remove the key", key,
 			table.QuoteSome(own), table.QuoteSome(theirs))
 	}
-	errs := []error{differs("columns", t.Columns, schema.Columns)}
+	var errs []error
+	if places := matchColumns(schema.Columns, t.Columns); slices.Contains(places, -1) || !slices.IsSorted(places) {
+		errs = append(errs, differs("columns", t.Columns, schema.Columns))
+	}
 	if !t.Regression {
 		errs = append(errs, differs("classes", t.Classes, schema.Classes))
 	}
-	if own := s.Rescale(schema).Scales; own.Target != schema.Scales.Target ||
+	if own := s.rescale(schema).Scales; own.Target != schema.Scales.Target ||
 		!slices.Equal(own.Inputs, schema.Scales.Inputs) {
 		errs = append(errs, errors.New("train.task.scale or scale_by gives another scaling than the model has: "+
 			"remove these keys"))
@@ -267,8 +212,8 @@ func (s *Sheet) Conflict(schema Schema) error {
 	return first(errs)
 }
 
-// Rescale returns the schema with the scaling that the configuration prescribes, if there is one.
-func (s *Sheet) Rescale(schema Schema) Schema {
+// rescale returns the schema with the scaling that the configuration prescribes, if there is one.
+func (s *Sheet) rescale(schema Schema) Schema {
 	if s.given == nil {
 		return schema
 	}

@@ -57,7 +57,7 @@ func (in *Inputs) translate(read *table.Table, column int, known []string) {
 	indices, first, unknown := translate(names, known), "", 0
 	for i, row := range in.Rows {
 		name := names[int(row[column])]
-		if row[column] = indices[int(row[column])]; !math.IsNaN(row[column]) || name == "" || len(known) == 0 {
+		if row[column] = indices[int(row[column])]; !math.IsNaN(row[column]) || name == "" {
 			continue
 		}
 		if unknown++; unknown == 1 {

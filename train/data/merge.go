@@ -113,8 +113,8 @@ func mergeClasses(sites []Site) ([]string, error) {
 			}
 			if other, seen := spellings[table.Fold(key)]; seen && union[key] == "" && lister == nil &&
 				!slices.Contains(s.Classes, other.class) {
-				return nil, fmt.Errorf("%s has the class %s, and %s has %s: spell them alike, or list both in "+
-					"train.task.classes", other.site, quote(other.class), s.Name, quote(class))
+				return nil, fmt.Errorf("%s has the class %s, and %s has %s: spell them alike; only if they are "+
+					"different classes, list both in train.task.classes", other.site, quote(other.class), s.Name, quote(class))
 			}
 			union[key] = cmp.Or(union[key], class)
 			spellings[table.Fold(key)] = spelling{class, s.Name}
@@ -141,7 +141,7 @@ func (s *Schema) mergeColumns(sites []Site) error {
 	if err != nil {
 		return err
 	}
-	names := cmp.Or(lister, &sites[0]).names()
+	names, common := cmp.Or(lister, &sites[0]).names(), false
 	places := make([][]int, len(sites))
 	for i, site := range sites {
 		places[i] = matchColumns(names, site.names())
@@ -157,50 +157,64 @@ func (s *Schema) mergeColumns(sites []Site) error {
 			}
 		}
 		if len(parts) == len(sites) {
+			common = true
 			if err := s.addColumn(name, sites, parts); err != nil {
 				return err
 			}
 		}
 	}
 	switch {
-	case s.Columns == nil:
+	case !common:
 		return fmt.Errorf("the sites have no column in common; those of %s are %s: name them alike", sites[0].Name,
 			table.QuoteSome(names))
-	case s.Inputs() == 0:
+	case s.Columns == nil:
 		return errNoInput
 	}
 	return nil
 }
 
-// addColumn adds a column, given its summary at each site. One whose scaling no site has revealed gets no input.
+// addColumn adds a column, given its summary at each site, unless no site has revealed a scaling or a category for it.
 func (s *Schema) addColumn(name string, sites []Site, parts []ColumnSummary) error {
 	text := slices.IndexFunc(parts, func(c ColumnSummary) bool { return c.Text })
 	if numbers := slices.IndexFunc(parts, func(c ColumnSummary) bool { return c.Numbers }); text >= 0 && numbers >= 0 {
-		return fmt.Errorf("column %s holds numbers at %s and text at %s: correct it, or list it in "+
-			"train.task.categorical at all sites", quote(name), sites[numbers].Name, sites[text].Name)
+		return fmt.Errorf("column %s holds numbers or truth values at %s, and text at %s: write its values alike; if "+
+			"they are codes, list it in train.task.categorical at all sites", quote(name), sites[numbers].Name,
+			sites[text].Name)
+	}
+	if text >= 0 {
+		categories := []string{}
+		for _, c := range parts {
+			categories = append(categories, c.Categories...)
+		}
+		if slices.Sort(categories); s.add(name, slices.Compact(categories), identity) {
+			s.Ranges = append(s.Ranges, Range{})
+		}
+		return nil
 	}
 	scaler, err := mergeScalers(sites, parts)
-	if err != nil {
-		return err
+	if err == nil && scaler != (Scaler{}) {
+		s.add(name, nil, scaler)
+		s.Ranges = append(s.Ranges, rangeOf(mergeBounds(parts), pool(parts), scaler))
 	}
-	var bounds *Range
-	categories := []string{}
+	return err
+}
+
+// mergeBounds returns the range that covers all parts, or nil if none has bounds.
+func mergeBounds(parts []ColumnSummary) *Range {
+	at := slices.IndexFunc(parts, func(c ColumnSummary) bool { return c.Range != nil })
+	if at < 0 {
+		return nil
+	}
+	all := *parts[at].Range
 	for _, c := range parts {
-		if categories = append(categories, c.Categories...); c.Range != nil {
-			known := cmp.Or(bounds, c.Range)
-			bounds = &Range{min(known[0], c.Range[0]), max(known[1], c.Range[1])}
+		if m := c.Moments; c.Range == nil && m.Count > 0 {
+			c.Range = new(Scaler{Mean: m.Mean, Deviation: m.deviation()}.within(1))
+		}
+		if c.Range != nil {
+			all = Range{min(all[0], c.Range[0]), max(all[1], c.Range[1])}
 		}
 	}
-	r := rangeOf(bounds, pool(parts), &scaler)
-	if text >= 0 || scaler == (Scaler{}) {
-		if s.Categories == nil {
-			s.Categories = map[string][]string{}
-		}
-		slices.Sort(categories)
-		s.Categories[name], scaler, r = slices.Compact(categories), identity, Range{}
-	}
-	s.Columns, s.Scales.Inputs, s.Ranges = append(s.Columns, name), append(s.Scales.Inputs, scaler), append(s.Ranges, r)
-	return nil
+	return &all
 }
 
 // mergeScalers returns the prescribed scaler of a column, or else that of the pooled rows, or else the zero Scaler.

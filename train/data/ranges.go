@@ -49,22 +49,38 @@ func keepLowest(sorted []float64, v float64, n int) []float64 {
 	return slices.Insert(sorted, at, v)
 }
 
+// ranges returns the range of each column of a schema, as far as the site may reveal it.
+func (s *Sheet) ranges(schema Schema, moments []Moments) []Range {
+	all, bounds := make([]Range, len(schema.Columns)), s.bounds()
+	for k, at := range matchColumns(schema.Columns, s.read.Columns) {
+		switch scaler := schema.Scales.Inputs[k]; {
+		case at < 0 || s.isText(at):
+		case moments[at].Count < s.config.MinRows:
+			all[k] = rangeOf(nil, Moments{}, scaler)
+		default:
+			all[k] = rangeOf(bounds[at], moments[at], scaler)
+		}
+	}
+	return all
+}
+
 // rangeOf returns the bounds if they are known, and otherwise estimates them from the moments or the scaler.
-func rangeOf(bounds *Range, m Moments, scaler *Scaler) Range {
+func rangeOf(bounds *Range, m Moments, scaler Scaler) Range {
 	switch {
 	case bounds != nil:
 		return *bounds
 	case m.Count > 0:
-		return Scaler{Mean: m.Mean, Deviation: m.deviation()}.usual()
-	case scaler != nil && *scaler != identity:
-		return scaler.usual()
+		return Scaler{Mean: m.Mean, Deviation: m.deviation()}.within(usualDeviations)
+	case scaler != identity:
+		return scaler.within(usualDeviations)
 	}
 	return Range{}
 }
 
-// usual returns the values within three deviations of the mean.
-func (sc Scaler) usual() Range {
-	const deviations = 3
+const usualDeviations = 3
+
+// within returns the values up to some deviations from the mean.
+func (sc Scaler) within(deviations float32) Range {
 	return Range{-roundUp(-sc.Invert(-deviations)), roundUp(sc.Invert(deviations))}
 }
 
@@ -87,7 +103,7 @@ func (s Scaling) Ranges() []Range {
 	}
 	all := make([]Range, len(s))
 	for k, l := range s {
-		all[k] = l.usual()
+		all[k] = l.within(usualDeviations)
 	}
 	return all
 }

@@ -1,9 +1,11 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -21,9 +23,8 @@ type Schema struct {
 	Scales     Scales              `json:"scales"`
 	Ranges     []Range             `json:"ranges,omitempty"`
 	Rows       int                 `json:"rows,omitempty"` // training rows from which it was computed; 0: unknown
-	// Fewest is the number of rows of the rarest class or of the sparsest column, if that was below Table.MinRows. Only
-	// the schema of a lone site has such parts.
-	Fewest int `json:"fewest,omitempty"`
+	// Alone says that it was computed from this site's table only, and so may hold what the site must not reveal.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // Inputs returns the number of inputs of a model.
@@ -35,58 +36,84 @@ func (s Schema) Inputs() int {
 	return inputs
 }
 
-// Schema returns the schema of a site that is alone.
+// Schema returns the schema of a site that is alone. It has all classes and all columns of numbers, however few their
+// rows, but only the categories that have enough.
 func (s *Sheet) Schema() (Schema, error) {
-	t, width := s.config, len(s.read.Columns)
-	if !t.Regression && len(s.read.Classes) < 2 {
-		return Schema{}, table.OneClass(s.read.Name, t.Label, s.read.Classes)
+	t := s.config
+	schema := Schema{Label: t.Label, Classes: s.read.Classes, Rows: len(s.train), Alone: true}
+	if t.Classes != nil && !t.Regression {
+		schema.Classes = t.Classes
 	}
-	schema := Schema{
-		Label: t.Label, Columns: s.read.Columns, Classes: s.read.Classes, Categories: map[string][]string{},
-		Scales: Scales{Inputs: repeatScaler(width, identity), Target: identity}, Ranges: make([]Range, width),
-		Rows: len(s.train),
+	if len(schema.Classes) == 1 {
+		return Schema{}, table.OneClass(s.read.Name, t.Label, schema.Classes)
 	}
-	restsOn := func(rows int) {
-		if rows > 0 && rows < t.MinRows && (schema.Fewest == 0 || rows < schema.Fewest) {
-			schema.Fewest = rows
-		}
-	}
-	moments, bounds := measure(s.read.Width, len(s.train), s.trainingRow), s.bounds()
+	moments := s.moments()
+	scaler := func(k int) Scaler { return *cmp.Or(s.givenScaler(k), new(moments[k].scaler())) }
 	for k, name := range s.read.Columns {
-		if s.isText(k) {
-			schema.Categories[name] = s.frequent(k)
-			continue
-		}
-		schema.Scales.Inputs[k] = moments[k].scaler()
-		if s.given == nil {
-			restsOn(moments[k].Count)
-		} else if moments[k].Count < t.MinRows {
-			moments[k] = Moments{}
-		}
-		schema.Ranges[k] = rangeOf(bounds[k], moments[k], s.givenScaler(k))
-	}
-	if t.Regression {
-		schema.Scales.Target = moments[width].scaler()
-	}
-	if s.given != nil {
-		schema.Scales = *s.given
-	} else {
-		restsOn(len(s.train))
-	}
-	if t.Classes == nil {
-		for _, rows := range s.classRows() {
-			restsOn(rows)
+		switch {
+		case !s.isText(k):
+			schema.add(name, nil, scaler(k))
+		case t.Scales != nil:
+			schema.add(name, t.Categories[name], identity)
+		default:
+			schema.add(name, s.frequent(k), identity)
 		}
 	}
-	if t.Scales != nil {
-		schema.Categories = t.Categories
-	} else if len(schema.Categories) == 0 {
-		schema.Categories = nil
+	if schema.Scales.Target = identity; t.Regression {
+		schema.Scales.Target = scaler(len(s.read.Columns))
 	}
-	if schema.Inputs() == 0 {
+	if schema.Columns == nil {
 		return Schema{}, fmt.Errorf("%s: %w", s.read.Name, errNoInput)
 	}
+	schema.Ranges = s.ranges(schema, moments)
 	return schema, nil
+}
+
+// add appends a column, which holds numbers if categories is nil. It reports false for a text column without
+// categories, which it leaves out.
+func (s *Schema) add(name string, categories []string, scaler Scaler) bool {
+	if categories != nil {
+		if len(categories) == 0 {
+			return false
+		}
+		if s.Categories == nil {
+			s.Categories = map[string][]string{}
+		}
+		s.Categories[name] = categories
+	}
+	s.Columns, s.Scales.Inputs = append(s.Columns, name), append(s.Scales.Inputs, scaler)
+	return true
+}
+
+// Resume adapts the schema of a checkpoint. A scaling that the configuration prescribes replaces its own. If the site
+// began alone, it also gets the ranges of the current rows, because older versions stored the extremes.
+func (s *Sheet) Resume(schema Schema) Schema {
+	if schema = s.rescale(schema); schema.Alone {
+		schema.Ranges = s.ranges(schema, s.moments())
+	}
+	return schema
+}
+
+// MayReveal reports whether the site may give a schema to others. That of a site that began alone must have enough rows
+// in the table for each of its classes, categories and statistics, unless the configuration sets them.
+func (s *Sheet) MayReveal(schema Schema) bool {
+	if !schema.Alone {
+		return true
+	}
+	summary := s.Summary()
+	covers := func(revealed, names []string) bool {
+		return !slices.ContainsFunc(translate(names, revealed), math.IsNaN)
+	}
+	for k, at := range matchColumns(schema.Columns, s.read.Columns) {
+		if at < 0 {
+			return false
+		}
+		c, scaled := summary.Columns[at], schema.Scales.Inputs[k] != identity
+		if !covers(c.Categories, schema.Categories[schema.Columns[k]]) || scaled && c.Scaler == nil && c.Moments.Count == 0 {
+			return false
+		}
+	}
+	return covers(summary.Classes, schema.Classes) && (summary.Rows > 0 || s.Scaled())
 }
 
 var errNoInput = errors.New("no column has enough rows of numbers or of one category to learn from: " +
@@ -111,13 +138,13 @@ func (s Schema) Validate() error {
 	errs := []error{checkColumns(s.Label, s.Columns), checkClasses(s.Classes), s.Scales.Target.check()}
 	text, total := 0, 0
 	for k, name := range s.Columns {
-		if names, ok := s.Categories[name]; ok {
+		if names := s.Categories[name]; len(names) > 0 {
 			text, total = text+1, total+len(names)
 			errs = append(errs, checkCategories(names, total))
 		}
 		errs = append(errs, s.Scales.Inputs[k].check())
 	}
-	if text != len(s.Categories) || s.Inputs() == 0 || len(s.Classes) == 1 || s.Rows < 0 || s.Fewest < 0 {
+	if text != len(s.Categories) || s.Inputs() == 0 || len(s.Classes) == 1 || s.Rows < 0 {
 		errs = append(errs, errors.New("its columns, categories and classes do not describe a model"))
 	}
 	return first(errs)

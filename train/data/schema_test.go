@@ -150,7 +150,10 @@ func TestWhatRestsOnFewRowsStaysAtTheSite(t *testing.T) {
 		func(t *data.Table) { t.Gaps, t.Categorical = true, []string{"job"} })
 	schema := mustMerge(t, s, other)
 	for _, revealed := range []any{s.Summary(), schema} {
-		text, _ := json.Marshal(revealed)
+		text, err := json.Marshal(revealed)
+		if err != nil {
+			t.Fatal(err)
+		}
 		for _, secret := range []string{"astronaut", "secret", "4321", "987000", "990000"} {
 			if strings.Contains(string(text), secret) {
 				t.Errorf("%s is in %s", secret, text)
@@ -167,12 +170,65 @@ func TestWhatRestsOnFewRowsStaysAtTheSite(t *testing.T) {
 	if n := got.Train.Len() + got.Test.Len(); n != 192 || got.Train.Features() != 3 {
 		t.Errorf("%d rows of %d inputs remain", n, got.Train.Features())
 	}
-	if alone, err := s.Schema(); err != nil || len(alone.Classes) != 3 || alone.Fewest == 0 || alone.Ranges[0][1] > 60 {
+	if alone, err := s.Schema(); err != nil || len(alone.Classes) != 3 || s.MayReveal(alone) || alone.Ranges[0][1] > 60 {
 		t.Errorf("alone the schema is %+v, %v", alone, err)
 	}
 	tiny := sheet(t, rows("a,y", 12, func(i int) string { return fmt.Sprint(i, ",", i) }), regression).Summary()
 	if tiny.Rows != 0 || tiny.Columns[0].Moments.Count != 0 || tiny.Target.Moments.Count != 0 {
 		t.Errorf("9 training rows reveal %+v", tiny)
+	}
+}
+
+func TestTheSchemaOfACheckpointIsCheckedAgainstTheRows(t *testing.T) {
+	t.Parallel()
+	everything := func(t *data.Table) { t.MinRows = 1 }
+	for rare, want := range map[string]bool{"7,red,cat": true, "4321,red,cat": true, "7,gold,cat": false, "7,red,emu": false} {
+		text := site("n,c,y", 0, colours, pets) + strings.Repeat(rare+"\n", 3)
+		saved, err := sheet(t, text, everything).Schema()
+		if err != nil {
+			t.Fatal(err)
+		}
+		now := sheet(t, text)
+		if resumed := now.Resume(saved); now.MayReveal(resumed) != want || resumed.Ranges[0][1] > 10 {
+			t.Errorf("with three rows %s: may reveal %+v: %t", rare, resumed, !want)
+		}
+	}
+}
+
+func TestASavedModelIsEvaluatedWithoutTheRowsThatTrainingLeftOut(t *testing.T) {
+	t.Parallel()
+	text := site("n,c,y", 0, colours, pets) + "7,gold,emu\n"
+	s := sheet(t, text)
+	schema := mustMerge(t, s, sheet(t, site("n,c,y", 3, colours, pets)))
+	got, err := data.CSV(t.Context(), file(t, "t.csv", []byte(text)), data.Table{
+		Label: "y", Fraction: 0.2, MinRows: 10,
+		Columns: schema.Columns, Classes: schema.Classes, Scales: &schema.Scales, Categories: schema.Categories,
+	})
+	if err != nil || !slices.Equal(got.Test.Count(), split(t, s, schema).Test.Count()) || got.Test.Features() != 3 {
+		t.Errorf("got %v, %v", got.Test, err)
+	}
+}
+
+func TestSitesThatCodeTheirValuesDifferently(t *testing.T) {
+	t.Parallel()
+	scaled := func(factor int) string {
+		return rows("n,c,y", 45, func(i int) string { return fmt.Sprint(factor*(20+i%9), ",red,", pick(i, pets...)) })
+	}
+	first := sheet(t, site("n,c,y", 20, colours, pets))
+	for text, want := range map[string]string{
+		site("n,c,y", 90, colours, pets)[:600]:         "",
+		site("n,c,y", 22, colours, []string{"0", "1"}): `has only others`,
+		site("n,c,y", 22, []string{"R", "B"}, pets):    `column "c" holds`,
+		scaled(11): `column "n" has a mean of 2`,
+	} {
+		other := sheet(t, text[:strings.LastIndex(text, "\n")])
+		doubts := data.Doubts([]data.Site{{Name: "a", Summary: first.Summary()}, {Name: "b", Summary: other.Summary()}})
+		if len(doubts) != min(len(want), 1) || want != "" && !strings.Contains(doubts[0], want) {
+			t.Errorf("got %q, want %q", doubts, want)
+		}
+	}
+	if r := mustMerge(t, first, sheet(t, scaled(11))).Ranges[0]; r[1] < 280 {
+		t.Errorf("the range %v does not cover the small site", r)
 	}
 }
 
@@ -228,9 +284,9 @@ func TestSitesThatDoNotFitTogether(t *testing.T) {
 		text         string
 		first, other func(*data.Table)
 	}{
-		`column "c" holds numbers at site1 and text at site0`: {site("n,c,y", 5, []string{"1", "2"}, pets), none, none},
-		"have no column in common":                            {site("m,d,y", 5, colours, pets), none, none},
-		"spell them alike":                                    {site("n,c,y", 5, colours, []string{"Cat"}), none, none},
+		`"c" holds numbers or truth values at site1, and text`: {site("n,c,y", 5, []string{"1", "2"}, pets), none, none},
+		"have no column in common":                             {site("m,d,y", 5, colours, pets), none, none},
+		"spell them alike":                                     {site("n,c,y", 5, colours, []string{"Cat"}), none, none},
 		`site1 predicts the class "z"`: {
 			site("n,c,z", 5, colours, pets), none, func(t *data.Table) { t.Label = "z" },
 		},
@@ -288,7 +344,8 @@ func TestALaterSiteIsToldWhatToDo(t *testing.T) {
 		site("c,n,y", 9, colours, pets):                   `error t.csv: column "n" holds text`,
 		site("n,c,y", 9, []string{"1", "2"}, pets):        `error t.csv: column "c" holds numbers`,
 		site("n,c,y", 9, []string{"red", "green"}, pets):  `warning t.csv: column "c": the model has no category "green"`,
-		extra: `warning t.csv: column "more" is left out`,
+		site("n,c,y", 900, colours, pets):                 `warning t.csv: column "n": 100 of 100 values are far outside`,
+		extra:                                             `warning t.csv: column "more" is left out`,
 	} {
 		got, err := sheet(t, text).Split(schema)
 		said := fmt.Sprint("error ", err)

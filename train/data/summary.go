@@ -36,7 +36,7 @@ func (s *Sheet) Summary() Summary {
 	if len(s.train) >= t.MinRows {
 		summary.Rows = len(s.train)
 	}
-	moments, bounds := measure(s.read.Width, len(s.train), s.trainingRow), s.bounds()
+	moments, bounds := s.moments(), s.bounds()
 	numbers := func(k int, name string) ColumnSummary {
 		c := ColumnSummary{Name: name, Numbers: moments[k].Count > 0, Scaler: s.givenScaler(k)}
 		if c.Scaler == nil && moments[k].Count >= t.MinRows {

@@ -23,7 +23,7 @@ type Saved struct {
 	// See data.Schema for these.
 	Categories map[string][]string `json:"categories,omitempty"`
 	Rows       int                 `json:"rows,omitempty"`
-	Fewest     int                 `json:"fewest,omitempty"`
+	Alone      bool                `json:"alone,omitempty"`
 }
 
 // Saved describes the model of the task.
@@ -33,7 +33,7 @@ func (t *Task) Saved() Saved {
 		schema := t.Schema()
 		s.Missing, s.Ranges, s.Scales = t.Spec.Missing, schema.Ranges, &schema.Scales
 		s.Label, s.Columns, s.Classes = t.Spec.Label, schema.Columns, schema.Classes
-		s.Categories, s.Rows, s.Fewest = schema.Categories, schema.Rows, schema.Fewest
+		s.Categories, s.Rows, s.Alone = schema.Categories, schema.Rows, schema.Alone
 	}
 	return s
 }
@@ -46,7 +46,7 @@ func (s Saved) Schema() (data.Schema, error) {
 	}
 	schema := data.Schema{
 		Label: s.Label, Columns: s.Columns, Categories: s.Categories, Classes: s.Classes, Scales: *s.Scales,
-		Ranges: s.Ranges, Rows: s.Rows, Fewest: s.Fewest,
+		Ranges: s.Ranges, Rows: s.Rows, Alone: s.Alone || s.Rows == 0, // older versions always computed it alone
 	}
 	if schema.Ranges == nil {
 		schema.Ranges = schema.Scales.Inputs.Ranges()

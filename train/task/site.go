@@ -3,7 +3,6 @@ package task
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/starling-ml/starling/train/data"
@@ -33,9 +32,7 @@ func OpenSite(ctx context.Context, s Spec, known *data.Schema) (*Site, error) {
 	}
 	t := s.table()
 	if known != nil {
-		text := maps.Clone(known.Categories)
-		maps.DeleteFunc(text, func(_ string, names []string) bool { return len(names) == 0 }) // these may hold numbers
-		t.Categories = text
+		t.Categories = known.Categories
 	}
 	sheet, err := await(ctx, func() (*data.Sheet, error) { return data.ReadSheet(ctx, s.Path, t) })
 	if err != nil {

@@ -52,7 +52,8 @@ func TestTuningFitsCorrelatedColumnsWithOutliers(t *testing.T) {
 		}
 		return score.RMSE
 	}
-	if plain, limited, open := rmse(false, 0), rmse(true, steps), rmse(true, 0); plain < 10 || !(max(limited, open) < 1.1) {
+	plain, limited, open := rmse(false, 0), rmse(true, steps), rmse(true, 0)
+	if plain < 10 || !(max(limited, open) < 1.1) {
 		t.Errorf("the noise is 1, and the error %v untuned, %v with a step limit and %v without", plain, limited, open)
 	}
 }

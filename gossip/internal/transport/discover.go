@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -18,27 +19,55 @@ import (
 func (h *Host) Discover(ctx context.Context, addrs []ma.Multiaddr) (peer.ID, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.Timing.Handshake)
 	defer cancel()
-	found, results := make(chan peer.ID, len(addrs)), make([]chan error, len(addrs))
-	for i, addr := range addrs {
-		results[i] = make(chan error, 1)
-		go func() {
-			Sleep(ctx, time.Duration(i)*quicDelay, nil)
-			err := h.dialNobody(ctx, addr)
-			if wrong, ok := errors.AsType[sec.ErrPeerIDMismatch](err); ok && wrong.Actual.Validate() == nil {
-				found <- wrong.Actual
-				cancel()
-			}
-			results[i] <- err
-		}()
+	found := make(chan peer.ID, len(addrs))
+	note := func(err error) {
+		if id := actualPeer(err); id != "" {
+			found <- id
+			cancel()
+		}
 	}
-	var errs []error
-	for _, result := range results {
-		errs = append(errs, <-result)
+	var others sync.WaitGroup
+	for i, addr := range addrs[1:] {
+		others.Go(func() {
+			Sleep(ctx, time.Duration(i+1)*quicDelay, nil)
+			note(h.dialNobody(ctx, addr))
+		})
 	}
-	if len(found) == 0 {
-		return "", errs[0]
+	ended := make(chan struct{})
+	go func() {
+		others.Wait()
+		close(ended)
+	}()
+	err := h.retryDial(ctx, addrs[0], h.dialNobody(ctx, addrs[0]), ended)
+	note(err)
+	if <-ended; len(found) == 0 {
+		return "", err
 	}
 	return <-found, nil
+}
+
+// retryDial repeats a failed dialNobody until the dials to the other addresses have ended. QUIC takes seconds to fail,
+// and a peer that starts meanwhile may listen only on TCP.
+func (h *Host) retryDial(ctx context.Context, addr ma.Multiaddr, err error, othersEnded <-chan struct{}) error {
+	for wait := h.Timing.RetryMin; actualPeer(err) == ""; wait *= 2 {
+		select {
+		case <-othersEnded:
+			return err
+		case <-time.After(wait):
+		}
+		if again := h.dialNobody(ctx, addr); ctx.Err() == nil {
+			err = again
+		}
+	}
+	return err
+}
+
+// actualPeer returns the peer that has answered a dialNobody, or "".
+func actualPeer(err error) peer.ID {
+	if wrong, ok := errors.AsType[sec.ErrPeerIDMismatch](err); ok && wrong.Actual.Validate() == nil {
+		return wrong.Actual
+	}
+	return ""
 }
 
 func (h *Host) dialNobody(ctx context.Context, addr ma.Multiaddr) error {

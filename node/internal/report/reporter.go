@@ -19,6 +19,7 @@ import (
 type Config struct {
 	Agent      *config.Config
 	Task       *task.Task        // nil unless the model is built in
+	Doubts     []string          // warnings about the tables of the sites, besides those of Task
 	RunKeyID   string            // fingerprint of the run key, if any
 	Options    consensus.Options // with the defaults of the recipe
 	ModelBytes int64             // of the parameter vector

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,7 +36,7 @@ func (r *Reporter) Start(id consensus.Peer, addrs []string, httpAddr string, m *
 		if dialect := r.Task.Dialect(); dialect != "" {
 			r.Say("format     %s", dialect)
 		}
-		for _, text := range r.Task.Warnings() {
+		for _, text := range slices.Concat(r.Task.Warnings(), r.Doubts) {
 			r.warn("W125", "warning", text)
 		}
 	}

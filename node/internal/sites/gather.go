@@ -52,31 +52,39 @@ type lobby struct {
 	said    map[string]bool
 }
 
-// Gather listens and dials as a mesh would, until the schema is fixed. It also returns the addresses at which it has
-// listened. The caller should open its mesh on them at once, because the other sites dial them again.
-func Gather(ctx context.Context, c Config) (fixed *Fixed, listen []string, err error) {
+// Outcome is the result of Gather.
+type Outcome struct {
+	*Fixed
+	// Listen holds the addresses of the lobby. The caller should open its mesh on them at once, because the other sites
+	// dial them again.
+	Listen []string
+	Doubts []string // see data.Doubts
+}
+
+// Gather listens and dials as a mesh would, until the schema is fixed.
+func Gather(ctx context.Context, c Config) (o Outcome, err error) {
 	l := &lobby{
 		Config: c, began: time.Now(),
 		asking: map[consensus.Peer]bool{}, noSites: map[consensus.Peer]bool{}, said: map[string]bool{},
 	}
 	if l.Gathering, err = NewGathering(c.Self, l.began); err != nil {
-		return nil, nil, err
+		return o, err
 	}
 	c.Mesh.Lobby, c.Mesh.Sites, c.Mesh.Timing.RetryMax = true, l.answer, Quiet/2
 	if l.mesh, err = gossip.Open(c.Mesh); err != nil {
-		return nil, nil, err
+		return o, err
 	}
 	calls, cancel := context.WithCancel(ctx)
-	fixed, err = l.run(calls)
+	o.Fixed, err = l.run(calls)
 	cancel()
-	if l.calls.Wait(); fixed != nil && len(fixed.Founders) > 1 { // the others then begin at the same time
+	if l.calls.Wait(); o.Fixed != nil && len(o.Founders) > 1 { // the others then begin at the same time
 		calls, cancel = context.WithTimeout(ctx, pushTimeout)
 		defer cancel()
 		l.askAll(calls)
 		l.calls.Wait()
 	}
-	listen = l.mesh.Bound()
-	return fixed, listen, errors.Join(err, l.mesh.Kill())
+	o.Listen, o.Doubts = l.mesh.Bound(), l.Doubts(time.Now())
+	return o, errors.Join(err, l.mesh.Kill())
 }
 
 func (l *lobby) run(ctx context.Context) (*Fixed, error) {
@@ -105,7 +113,10 @@ func (l *lobby) run(ctx context.Context) (*Fixed, error) {
 
 // checkReady reports whether enough sites are present, and otherwise says for what this one waits.
 func (l *lobby) checkReady(now time.Time) (ready bool, timeout error) {
-	names, needed := l.Status(now)
+	names, small, needed := l.Status(now)
+	for _, name := range small {
+		l.sayOnce("waiting    %s has fewer rows than its train.task.min_rows, and cannot take part", name)
+	}
 	contacts, waited := l.mesh.Contacts(), now.Sub(l.began)
 	present := len(names) + l.countNoSites(contacts)
 	trying := slices.ContainsFunc(contacts, func(c gossip.Contact) bool { return c.State == gossip.ContactTrying })

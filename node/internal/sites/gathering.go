@@ -44,11 +44,10 @@ type site struct {
 
 // Self describes the local site.
 type Self struct {
-	Peer    consensus.Peer
-	Name    string
-	Sheet   *data.Sheet
-	MinRows int
-	Needs   int // sites that begin the run, at least
+	Peer  consensus.Peer
+	Name  string
+	Sheet *data.Sheet
+	Needs int // sites that begin the run, at least
 }
 
 // Gathering is the state of a site that has no schema yet. It adopts the first schema that it hears of. Until then it
@@ -195,51 +194,90 @@ func (g *Gathering) replace(known, next *site) {
 	g.sites[next.Peer] = next
 }
 
-// Status returns the names of the sites that are present, and how many begin the run.
-func (g *Gathering) Status(now time.Time) (names []string, needed int) {
+// Status returns the names of the sites that can begin the run, those of the sites that have too few rows, and how many
+// are needed.
+func (g *Gathering) Status(now time.Time) (ready, small []string, needed int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, s := range g.present(now) {
-		names, needed = append(names, s.Name), max(needed, s.Needs)
+	present := g.present(now)
+	founders := foundersOf(present)
+	for _, s := range present {
+		if needed = max(needed, s.Needs); slices.Contains(founders, s) {
+			ready = append(ready, s.Name)
+		} else {
+			small = append(small, s.Name)
+		}
 	}
-	slices.Sort(names)
-	return names, needed
+	slices.Sort(ready)
+	return ready, small, needed
 }
+
+// alike reports whether the sites would each have the same schema alone. They then keep that one.
+func alike(sites []*site) bool {
+	return !slices.ContainsFunc(sites, func(s *site) bool {
+		return cmp.Or(s.Own, s.Digest) != cmp.Or(sites[0].Own, sites[0].Digest)
+	})
+}
+
+// foundersOf leaves out the sites that have too few rows to reveal anything.
+func foundersOf(present []*site) []*site {
+	if alike(present) {
+		return present
+	}
+	return slices.DeleteFunc(slices.Clone(present), func(s *site) bool { return s.summary.Rows == 0 })
+}
+
+func summariesOf(sites []*site) []data.Site {
+	all := make([]data.Site, len(sites))
+	for i, s := range sites {
+		all[i] = data.Site{Name: s.Name, Summary: s.summary}
+	}
+	return all
+}
+
+// ErrFewRows is the error for a site that meets others, and has too few rows to train with them.
+var ErrFewRows = errors.New("the table has too few training rows to train with other sites, which would reveal them: " +
+	"add rows, or lower train.task.min_rows")
 
 // Decide returns the schema, or nil while it is open. ready says that enough sites are present. Sites whose tables do
 // not fit together all get the same error.
 func (g *Gathering) Decide(now time.Time, ready bool) (*Fixed, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.fixed != nil || !ready || now.Sub(g.changed) < Quiet {
+	if g.fixed != nil || now.Sub(g.changed) < Quiet {
 		return g.fixed, nil
 	}
-	present := g.present(now)
-	schema, founders, err := g.merge(present)
-	if err == nil && present[0].Peer == g.self.Peer {
-		g.fixed = Offer(schema, g.self.Name, g.self.MinRows)
-		g.fixed.Founders = founders
+	founders := foundersOf(g.present(now))
+	if !slices.Contains(founders, g.sites[g.self.Peer]) {
+		return nil, data.Unusable(ErrFewRows)
+	}
+	if !ready {
+		return nil, nil
+	}
+	schema, err := g.merge(founders)
+	if err == nil && founders[0].Peer == g.self.Peer {
+		g.fixed = Offer(schema, g.self.Name, g.self.Sheet)
+		for _, s := range founders {
+			g.fixed.Founders = append(g.fixed.Founders, s.Peer)
+		}
 	}
 	return g.fixed, data.Unusable(err)
 }
 
-// merge returns the schema of the sites, and those that take part. Sites that would each have the same schema alone
-// keep that one.
-func (g *Gathering) merge(present []*site) (schema data.Schema, founders []consensus.Peer, err error) {
-	alike, first := true, present[0]
-	for _, s := range present {
-		alike = alike && cmp.Or(s.Own, s.Digest) == cmp.Or(first.Own, first.Digest)
+func (g *Gathering) merge(founders []*site) (data.Schema, error) {
+	if alike(founders) {
+		return g.self.Sheet.Schema()
 	}
-	var all []data.Site
-	for _, s := range present {
-		if alike || s.summary.Rows > 0 {
-			all, founders = append(all, data.Site{Name: s.Name, Summary: s.summary}), append(founders, s.Peer)
-		}
-	}
-	if alike {
-		schema, err = g.self.Sheet.Schema()
-	} else if schema, err = data.Merge(all); err != nil {
+	schema, err := data.Merge(summariesOf(founders))
+	if err != nil {
 		err = fmt.Errorf("the sites cannot agree on a schema: %w", err)
 	}
-	return schema, founders, err
+	return schema, err
+}
+
+// Doubts returns the signs that the sites which are present code their values differently.
+func (g *Gathering) Doubts(now time.Time) []string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return data.Doubts(summariesOf(g.present(now)))
 }

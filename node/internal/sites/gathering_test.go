@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -60,7 +61,7 @@ func simulate(t *testing.T, random *rand.Rand, all []*simulated) {
 				}
 			}
 			if up(s) && err == nil {
-				names, needed := s.Status(now)
+				names, _, needed := s.Status(now)
 				s.fixed, err = s.Decide(now, len(names) >= needed)
 			}
 			if err != nil {
@@ -71,7 +72,7 @@ func simulate(t *testing.T, random *rand.Rand, all []*simulated) {
 }
 
 func newSite(name string, s *data.Sheet, needs int) *simulated {
-	return &simulated{Self: Self{Peer: consensus.Peer(name), Name: name, Sheet: s, MinRows: 10, Needs: needs}}
+	return &simulated{Self: Self{Peer: consensus.Peer(name), Name: name, Sheet: s, Needs: needs}}
 }
 
 func TestTheSchemaDoesNotDependOnTheOrderInWhichSitesStart(t *testing.T) {
@@ -144,8 +145,33 @@ func TestEqualTablesKeepTheirOwnSchema(t *testing.T) {
 	if simulate(t, rand.New(rand.NewPCG(1, 0)), all); all[1].fixed.Digest != Digest(own) {
 		t.Errorf("the schema is %+v, want %+v", all[1].fixed, own)
 	}
-	if own.Fewest = 9; Offer(own, "a", 10).Schema != nil || Offer(own, "a", 9).Schema.Fewest != 0 {
-		t.Error("a schema that rests on 9 rows must be offered at a threshold of 9, and without that number")
+	if f := all[1].fixed; f.Schema == nil || f.Schema.Alone {
+		t.Errorf("the offer is %+v", f)
+	}
+}
+
+func TestASiteWithTooFewRowsDoesNotCount(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	var both []*Gathering
+	for i, rows := range []int{100, 8} {
+		g, err := NewGathering(newSite(fmt.Sprint("p", i), sheet(t, i, rows), 2).Self, now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		both = append(both, g)
+	}
+	for i := range 4 {
+		from, to := both[i%2], both[1-i%2]
+		if err := to.Hear(from.self.Peer, from.Message(to.self.Peer, now), now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if ready, small, needed := both[0].Status(now); fmt.Sprint(ready, small, needed) != "[p0] [p1] 2" {
+		t.Errorf("ready: %q; too small: %q; needed: %d", ready, small, needed)
+	}
+	if _, err := both[1].Decide(now.Add(Quiet), false); !errors.Is(err, ErrFewRows) {
+		t.Errorf("the small site gets %v", err)
 	}
 }
 

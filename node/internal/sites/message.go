@@ -102,15 +102,15 @@ func hash(text []byte) string {
 
 // Digest identifies the parts of a schema that give a model its meaning.
 func Digest(s data.Schema) string {
-	s.Ranges, s.Rows, s.Fewest = nil, 0, 0
+	s.Ranges, s.Rows, s.Alone = nil, 0, false
 	return hash(encode(s))
 }
 
 // Offer returns what a site tells those that have no schema yet.
-func Offer(s data.Schema, name string, minRows int) *Fixed {
+func Offer(s data.Schema, name string, sheet *data.Sheet) *Fixed {
 	f := &Fixed{Digest: Digest(s), From: name}
-	if (s.Fewest == 0 || s.Fewest >= minRows) && sizeOf(encode(s)).fits(partShare) {
-		f.Schema, s.Fewest = &s, 0
+	if sheet.MayReveal(s) && sizeOf(encode(s)).fits(partShare) {
+		f.Schema, s.Alone = &s, false
 	}
 	return f
 }

@@ -60,7 +60,7 @@ func (b *body) class(column int) (int, error) {
 		return wrong("%s is the error of a formula: correct it or drop the row", quote(cell))
 	case strings.ContainsFunc(name, unicode.IsControl):
 		return wrong("%s has control characters, such as a line break or a tab: remove them", quote(name))
-	case given:
+	case given && !b.request.Label.Partial:
 		return wrong("%s is not one of the classes %s", quote(name), QuoteSome(c.names))
 	case len(c.names) == MaxClasses:
 		return wrong("more than %d different values: %s", MaxClasses, predictNumbers)

@@ -34,7 +34,7 @@ type Label struct {
 	Name       string
 	Regression bool     // it holds numbers, not names of classes
 	Classes    []string // in order; nil: those of the file, sorted
-	Partial    bool     // other tables may add classes, so one is enough
+	Partial    bool     // the model's classes may differ: one is enough, and the file may add to Classes
 }
 
 // Table is the content of the requested columns.
