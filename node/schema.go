@@ -129,7 +129,8 @@ func (n *Node) useSchema(site *task.Site, fixed *sites.Fixed) error {
 		err = sites.ErrFewRows
 	case fixed.Schema == nil:
 		err = fmt.Errorf("%s began alone and does not reveal its schema, of which a part rests on fewer rows than its "+
-			"train.task.min_rows: lower that setting there, or start all sites together with --fresh and --min-peers", fixed.From)
+			"train.task.min_rows: lower that setting there, or start all sites together with --fresh and --min-peers",
+			fixed.From)
 	default:
 		schema, err = *fixed.Schema, nil
 	}

@@ -154,7 +154,7 @@ func Differences(mine, theirs string) string {
 			all = append(all, fmt.Sprintf("%s %s (here %s)", key, value, here))
 		}
 	}
-	return strings.ReplaceAll(strings.Join(all, ", "), upgradeAdvice, "")
+	return strings.NewReplacer(upgradeAdvice, "", weightsAdvice, "").Replace(strings.Join(all, ", "))
 }
 
 // NewRefuse returns a refusal whose text is truncated to MaxText.

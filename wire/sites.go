@@ -7,7 +7,10 @@ import (
 )
 
 // RecipeWeighted stands for recipe weighted in Hello.Recipe, like RecipeTrickle.
-const RecipeWeighted = "weighted" + upgradeAdvice
+const RecipeWeighted = "weighted" + weightsAdvice
+
+// weightsAdvice differs from upgradeAdvice, which release 0.2.0 removes before it prints a value.
+const weightsAdvice = "[upgrade-starling-on-this-machine]"
 
 const (
 	balanceKey = "balance="
@@ -18,7 +21,7 @@ const (
 )
 
 // Balance returns the word in Hello.Recipe of a peer that is weighed by its samples, or like any other peer.
-func Balance(what string) string { return balanceKey + what + upgradeAdvice }
+func Balance(what string) string { return balanceKey + what + weightsAdvice }
 
 // Samples returns the word in Hello.Habits with the weight of a peer.
 func Samples(n uint64) string { return samplesKey + strconv.FormatUint(min(n, maxSamples), 36) }
@@ -36,7 +39,7 @@ func SamplesOf(habits string) uint64 {
 func valueOf(words, prefix string) string {
 	for word := range strings.FieldsSeq(words) {
 		if value, ok := strings.CutPrefix(word, prefix); ok {
-			return strings.TrimSuffix(value, upgradeAdvice)
+			return strings.TrimSuffix(value, weightsAdvice)
 		}
 	}
 	return ""

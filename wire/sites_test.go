@@ -52,11 +52,11 @@ func TestSitesRefuseAnotherSchemaOrBalance(t *testing.T) {
 	}
 }
 
-// A released agent prints the recipe of a hello as it is.
+// A released agent prints the recipe of a hello, but 0.2.0 removes the advice that it knows.
 func TestTheWeightedRecipeAsksForAnUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, word := range []string{RecipeWeighted, Balance("samples")} {
-		if !strings.Contains(word, "upgrade-starling") || len(strings.Fields(word)) != 1 {
+		if !strings.Contains(word, "upgrade-starling") || strings.Contains(word, upgradeAdvice) {
 			t.Errorf("the word in the hello is %q", word)
 		}
 	}

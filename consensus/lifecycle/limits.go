@@ -32,3 +32,12 @@ func (l Limits) near(now consensus.Time, steps uint64) bool {
 	return l.Steps > 0 && float64(steps) >= nearEnd*float64(l.Steps) ||
 		l.Time > 0 && float64(now) >= nearEnd*float64(l.Time)
 }
+
+// shareTimeLimit ends a peer of recipe weighted whose time is almost over when a neighbour has finished. Its last steps
+// would move it towards its own data, and leave the two with different models.
+func (m *Machine) shareTimeLimit() {
+	l := &m.config.Limits
+	if l.Time > 0 && m.now.Add(finalWait) >= l.Time && m.recipe.Options().RoundSteps() > 0 {
+		l.Time = min(l.Time, max(m.now, 1))
+	}
+}

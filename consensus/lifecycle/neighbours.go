@@ -97,6 +97,7 @@ func (m *Machine) hear(from consensus.Peer, message consensus.Message) (final bo
 	}
 	if final {
 		m.keepFinal(from, params)
+		m.shareTimeLimit()
 		m.removeNeighbour(from, true, true)
 	}
 	return final

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/lifecycle"
 )
 
 // withSamples gives the peers their weights, and gradients without noise that lead each to its own centre.
@@ -91,5 +92,19 @@ func TestTheGainFollowsTheEffectiveNumberOfPeers(t *testing.T) {
 	}
 	if equal, unequal := highest(50, 50, 50, 50), highest(970, 10, 10, 10); equal < 2.5 || unequal > 1.07 {
 		t.Errorf("the gain reaches %.2f with equal samples, and %.2f where one peer has nearly all", equal, unequal)
+	}
+}
+
+// The peers' limits differ by less than the time for which a finished peer waits, but by many steps.
+func TestWeightedPeersWithATimeLimitEndWithOneModel(t *testing.T) {
+	t.Parallel()
+	r := newRun(t, "weighted", 1e6, []float64{100, 100, 100}, func(r *run) {
+		for i := range r.config.Peers {
+			r.config.Peers[i].Limits = lifecycle.Limits{Time: consensus.Time(consensus.Second.Times(1 + 0.2*float64(i)))}
+		}
+	}, withSamples([]uint64{700, 200, 100}, []float32{0, 1, 8}))
+	r.runSteps(200)
+	if got := finalMean(r); math.Abs(got-1) > 0.05 {
+		t.Errorf("the model is at %.3f, want 1", got)
 	}
 }

@@ -137,7 +137,8 @@ func (s *Sheet) checkColumns(schema Schema, places []int) error {
 		switch at := places[k]; {
 		case at < 0:
 			return fmt.Errorf("%s: the model learns from column %s, and this table has %s: add that column, "+
-				"with empty cells under train.task.missing: mean if need be, and do not ignore it", file, quote(name), table.QuoteSome(s.read.Columns))
+				"with empty cells under train.task.missing: mean if need be, and do not ignore it",
+				file, quote(name), table.QuoteSome(s.read.Columns))
 		case !text && s.isText(at):
 			return fmt.Errorf("%s: column %s holds text, and the model takes numbers there: correct it, or remove it from "+
 				"train.task.categorical", file, quote(name))

@@ -182,7 +182,8 @@ func TestWhatRestsOnFewRowsStaysAtTheSite(t *testing.T) {
 func TestTheSchemaOfACheckpointIsCheckedAgainstTheRows(t *testing.T) {
 	t.Parallel()
 	everything := func(t *data.Table) { t.MinRows = 1 }
-	for rare, want := range map[string]bool{"7,red,cat": true, "4321,red,cat": true, "7,gold,cat": false, "7,red,emu": false} {
+	rows := map[string]bool{"7,red,cat": true, "4321,red,cat": true, "7,gold,cat": false, "7,red,emu": false}
+	for rare, want := range rows {
 		text := site("n,c,y", 0, colours, pets) + strings.Repeat(rare+"\n", 3)
 		saved, err := sheet(t, text, everything).Schema()
 		if err != nil {
