@@ -54,6 +54,12 @@ const (
 	Better = settings.Better
 )
 
+// Values of Balance.
+const (
+	BySamples = settings.BySamples
+	ByPeers   = settings.ByPeers
+)
+
 // Enumerations.
 type (
 	// Choices lists the valid values of an enumeration.
@@ -62,6 +68,8 @@ type (
 	Recipe = settings.Recipe
 	// Goal is the type of the key train.goal.
 	Goal = settings.Goal
+	// Balance is the type of the key train.balance.
+	Balance = settings.Balance
 	// Dataset is the type of the key train.task.dataset.
 	Dataset = settings.Dataset
 	// CodecKind is the type of the key train.codec.kind.
