@@ -159,6 +159,9 @@ func savedCounter(t *testing.T, dir string) float32 {
 	check(t, err)
 	state, err := found.ReadAll("trainer.bin")
 	check(t, err)
+	if filepath.Base(dir) != found.Name { // a running agent may have saved a newer one by now
+		dir = filepath.Join(dir, found.Name)
+	}
 	tensors, _, err := checkpoint.ReadModel(dir)
 	check(t, err)
 	x := tensors[0].Values[0]
