@@ -197,8 +197,8 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 	}
 	resumed := n.Estimate().Steps
 	result, err := n.Run(ctx)
-	if cause := context.Cause(ctx); errors.Is(cause, errNoPeer) {
-		return exit{exitNoPeer, fmt.Errorf("%w within %s", errNoPeer, u.require)}
+	if cause := context.Cause(ctx); errors.Is(cause, node.ErrNoPeer) {
+		return exit{exitNoPeer, fmt.Errorf("%w within %s", node.ErrNoPeer, u.require)}
 	}
 	if *u.asJSON {
 		if err := printJSON(cmd.OutOrStdout(), jsonResult(result)); err != nil {
@@ -207,7 +207,7 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 	}
 	if err == nil && u.require > 0 && !u.reached.Load() && ctx.Err() == nil && result.Steps > resumed {
 		return exit{exitNoPeer, fmt.Errorf("%w before the run ended, so this peer trained alone: "+
-			"--min-peers 2 holds the first step until another peer is ready", errNoPeer)}
+			"--min-peers 2 holds the first step until another peer is ready", node.ErrNoPeer)}
 	}
 	return withExitCode(err)
 }
@@ -237,8 +237,6 @@ func jsonResult(r node.Result) any {
 	return out
 }
 
-var errNoPeer = node.ErrNoPeer
-
 // noticePeer records a message to a neighbour, because a short run can end between two polls of requirePeers.
 func (u *up) noticePeer(_ consensus.Time, effect consensus.Effect, _ consensus.Duration) {
 	if _, ok := effect.(consensus.Send); ok {
@@ -256,7 +254,7 @@ func (u *up) requirePeers(ctx context.Context, n *node.Node, cancel context.Canc
 		case <-ctx.Done():
 			return
 		case <-deadline:
-			cancel(errNoPeer)
+			cancel(node.ErrNoPeer)
 			return
 		case <-ticker.C:
 			for _, p := range n.State().Peers {
@@ -277,7 +275,7 @@ func withExitCode(err error) error {
 		return nil
 	case errors.Is(err, node.ErrData), errors.Is(err, node.ErrConfig), errors.Is(err, checkpoint.ErrForeign):
 		return exit{exitUsage, err}
-	case errors.Is(err, errNoPeer):
+	case errors.Is(err, node.ErrNoPeer):
 		return exit{exitNoPeer, err}
 	case errors.Is(err, node.ErrStorage):
 		return exit{exitStorage, err}

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -125,12 +126,8 @@ func (s *Sheet) Split(schema Schema) (Split, error) {
 func (s *Sheet) checkColumns(schema Schema, places []int) error {
 	t, file := s.config, s.read.Name
 	if table.Fold(schema.Label) != table.Fold(t.Label) || t.Regression != (schema.Classes == nil) {
-		what := "the number "
-		if schema.Classes != nil {
-			what = "the class "
-		}
-		return fmt.Errorf("%s: the model predicts %s%s: set train.task.label and model accordingly", file, what,
-			quote(schema.Label))
+		return fmt.Errorf("%s: the model predicts %s: set train.task.label and model accordingly", file,
+			describeOutput(schema.Label, schema.Classes == nil))
 	}
 	for k, name := range schema.Columns {
 		known, text := schema.Categories[name]
@@ -210,7 +207,7 @@ func (s *Sheet) Conflict(schema Schema) error {
 		errs = append(errs, errors.New("train.task.scale or scale_by gives another scaling than the model has: "+
 			"remove these keys"))
 	}
-	return first(errs)
+	return cmp.Or(errs...)
 }
 
 // rescale returns the schema with the scaling that the configuration prescribes, if there is one.

@@ -62,11 +62,14 @@ func inOrder(sites []Site) []Site {
 	})
 }
 
-func (s Site) output() string {
-	if s.Target != nil {
-		return "the number " + quote(s.Label)
+func (s Site) output() string { return describeOutput(s.Label, s.Target != nil) }
+
+// describeOutput names what a model predicts, for an error.
+func describeOutput(label string, regression bool) string {
+	if regression {
+		return "the number " + quote(label)
 	}
-	return "the class " + quote(s.Label)
+	return "the class " + quote(label)
 }
 
 func quote(name string) string { return table.QuoteSome([]string{name}) }

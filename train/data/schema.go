@@ -147,16 +147,7 @@ func (s Schema) Validate() error {
 	if text != len(s.Categories) || s.Inputs() == 0 || len(s.Classes) == 1 || s.Rows < 0 {
 		errs = append(errs, errors.New("its columns, categories and classes do not describe a model"))
 	}
-	return first(errs)
-}
-
-func first(errs []error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }
 
 // maxNameBytes bounds the name of a column or a class that a peer sends.

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"math"
 )
@@ -76,7 +77,7 @@ func (s Summary) Validate() error {
 	if s.Target != nil {
 		errs = append(errs, s.Target.check())
 	}
-	return first(errs)
+	return cmp.Or(errs...)
 }
 
 // maxSiteRows is far above the limit of a table.
