@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/starling-ml/starling/train/data/internal/table"
 )
@@ -55,6 +56,10 @@ type Sheet struct {
 	train, test []int32 // rows
 	given       *Scales // that the configuration prescribes, in the order of the sheet's columns; or nil
 	warnings    []string
+
+	// Each of these reads all rows at its first call. The results must not be modified.
+	moments func() []Moments
+	bounds  func() []*Range
 }
 
 // ReadSheet reads a table and holds out some of its rows.
@@ -72,6 +77,7 @@ func ReadSheet(ctx context.Context, path string, t Table) (*Sheet, error) {
 	}
 	t.MinRows = max(t.MinRows, 1)
 	s := &Sheet{config: t, read: read, warnings: read.Warnings}
+	s.moments, s.bounds = sync.OnceValue(s.findMoments), sync.OnceValue(s.findBounds)
 	if s.train, s.test, err = holdOutRows(read.Name, read.Len(), t.Fraction); err != nil {
 		return nil, err
 	}
@@ -137,8 +143,8 @@ func (s *Sheet) Prescribed() bool {
 
 func (s *Sheet) isText(column int) bool { return s.read.Categories[column] != nil }
 
-// moments returns those of the training rows for each column, and then for the label.
-func (s *Sheet) moments() []Moments {
+// findMoments returns those of the training rows for each column, and then for the label.
+func (s *Sheet) findMoments() []Moments {
 	return measure(s.read.Width, len(s.train), func(i int) []float64 { return s.read.Row(int(s.train[i])) })
 }
 

@@ -10,32 +10,12 @@ import (
 	"github.com/starling-ml/starling/train/data/internal/table"
 )
 
-// matchColumns returns the place of each wanted name among the columns, or -1. A column that is not itself wanted also
-// matches a name in another spelling.
+// matchColumns returns the place of each wanted name among the columns, or -1. Of several spellings it takes the first.
 func matchColumns(wanted, columns []string) []int {
-	places, exact, similar := make([]int, len(wanted)), map[string]int{}, map[string]int{}
-	for k, name := range columns {
-		exact[name] = k
-	}
-	for i, name := range wanted {
-		k, ok := exact[name]
-		if places[i] = k; !ok {
-			places[i] = -1
-		}
-		delete(exact, name)
-	}
-	for k, name := range slices.Backward(columns) {
-		if _, free := exact[name]; free {
-			similar[table.Fold(name)] = k
-		}
-	}
-	for i, name := range wanted {
-		if places[i] >= 0 {
-			continue
-		}
-		if k, ok := similar[table.Fold(name)]; ok {
-			places[i] = k
-			delete(similar, table.Fold(name))
+	places := slices.Repeat([]int{-1}, len(wanted))
+	for i, found := range table.Match(wanted, columns) {
+		if len(found) > 0 {
+			places[i] = found[0]
 		}
 	}
 	return places

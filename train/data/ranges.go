@@ -16,9 +16,9 @@ type Range [2]float64
 // rowsPerTail is the number of values that a column needs for each of the Table.MinRows at one end of its range.
 const rowsPerTail = 5
 
-// bounds returns the range of each input without its extremes: at least Table.MinRows rows lie at or beyond each bound,
-// so that none reveals the value of one row. The range is nil for text, and for a column with few values.
-func (s *Sheet) bounds() []*Range {
+// findBounds returns the range of each input without its extremes: at least Table.MinRows rows lie at or beyond each
+// bound, so that none reveals the value of one row. The range is nil for text, and for a column with few values.
+func (s *Sheet) findBounds() []*Range {
 	tail, all := s.config.MinRows, make([]*Range, len(s.read.Columns))
 	lowest, highest, counts := make([][]float64, len(all)), make([][]float64, len(all)), make([]int, len(all))
 	for i := range s.read.Len() {
@@ -50,8 +50,8 @@ func keepLowest(sorted []float64, v float64, n int) []float64 {
 }
 
 // ranges returns the range of each column of a schema, as far as the site may reveal it.
-func (s *Sheet) ranges(schema Schema, moments []Moments) []Range {
-	all, bounds := make([]Range, len(schema.Columns)), s.bounds()
+func (s *Sheet) ranges(schema Schema) []Range {
+	all, moments, bounds := make([]Range, len(schema.Columns)), s.moments(), s.bounds()
 	for k, at := range matchColumns(schema.Columns, s.read.Columns) {
 		switch scaler := schema.Scales.Inputs[k]; {
 		case at < 0 || s.isText(at):

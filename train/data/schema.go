@@ -65,7 +65,7 @@ func (s *Sheet) Schema() (Schema, error) {
 	if schema.Columns == nil {
 		return Schema{}, fmt.Errorf("%s: %w", s.read.Name, errNoInput)
 	}
-	schema.Ranges = s.ranges(schema, moments)
+	schema.Ranges = s.ranges(schema)
 	return schema, nil
 }
 
@@ -89,7 +89,7 @@ func (s *Schema) add(name string, categories []string, scaler Scaler) bool {
 // began alone, it also gets the ranges of the current rows, because older versions stored the extremes.
 func (s *Sheet) Resume(schema Schema) Schema {
 	if schema = s.rescale(schema); schema.Alone {
-		schema.Ranges = s.ranges(schema, s.moments())
+		schema.Ranges = s.ranges(schema)
 	}
 	return schema
 }

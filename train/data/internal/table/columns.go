@@ -60,8 +60,33 @@ func (b *body) locate(f *file) error {
 	return nil
 }
 
-// match returns the place of each name in the header, or the index of the first name that has none. A column that is
-// not itself requested also matches a name in another spelling.
+// Match returns the places of each wanted name among the columns. A name that no column has matches the columns in
+// another spelling, unless they are wanted themselves or an earlier name has matched them.
+func Match(wanted, columns []string) [][]int {
+	exact, similar := make(map[string][]int, len(wanted)), map[string][]int{}
+	for _, name := range wanted {
+		exact[name] = nil
+	}
+	for index, name := range columns {
+		switch _, requested := exact[name]; {
+		case name == "":
+		case requested:
+			exact[name] = append(exact[name], index)
+		default:
+			similar[Fold(name)] = append(similar[Fold(name)], index)
+		}
+	}
+	places := make([][]int, len(wanted))
+	for i, name := range wanted {
+		if places[i] = exact[name]; places[i] == nil {
+			places[i] = similar[Fold(name)]
+			delete(similar, Fold(name))
+		}
+	}
+	return places
+}
+
+// match returns the place of each name in the header, or the index of the first name that has none.
 func (b *body) match(wanted []string) (at []int, absentName int, err error) {
 	requested := map[string]bool{}
 	for _, name := range wanted {
@@ -70,21 +95,9 @@ func (b *body) match(wanted []string) (at []int, absentName int, err error) {
 		}
 		requested[name] = true
 	}
-	exact, similar := map[string][]int{}, map[string][]int{}
-	for index, name := range b.names {
-		if name != "" && requested[name] {
-			exact[name] = append(exact[name], index)
-		} else if name != "" {
-			similar[Fold(name)] = append(similar[Fold(name)], index)
-		}
-	}
 	warned := false
-	for i, name := range wanted {
-		found := exact[name]
-		if found == nil {
-			found = similar[Fold(name)]
-			delete(similar, Fold(name))
-		}
+	for i, found := range Match(wanted, b.names) {
+		name := wanted[i]
 		switch {
 		case len(found) == 0:
 			return nil, i, nil
