@@ -75,7 +75,7 @@ func (n *Node) savedManifest() (*checkpoint.Manifest, error) {
 	if n.store == nil || n.options.Fresh {
 		return nil, nil
 	}
-	loaded, _, err := n.store.Latest(checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID())})
+	loaded, err := n.newestCheckpoint()
 	if err != nil || loaded == nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (l *loop) saveScriptResult() error {
 	}
 	var loaded *checkpoint.Loaded
 	if err == nil {
-		loaded, _, err = l.store.Latest(checkpoint.Wanted{Run: l.config.Run, Peer: string(l.ID())})
+		loaded, err = l.newestCheckpoint()
 	}
 	if err == nil {
 		if loaded == nil || loaded.Manifest.Steps != l.machine.Steps() {

@@ -58,6 +58,12 @@ func (n *Node) resume(c lifecycle.Config) (*lifecycle.Machine, error) {
 	}
 }
 
+// newestCheckpoint returns this peer's newest intact checkpoint, whatever its model, or nil.
+func (n *Node) newestCheckpoint() (*checkpoint.Loaded, error) {
+	loaded, _, err := n.store.Latest(checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID())})
+	return loaded, err
+}
+
 func (n *Node) restore(c lifecycle.Config, loaded *checkpoint.Loaded) (*lifecycle.Machine, error) {
 	s, err := n.snapshotFormat().Decode(loaded, n.store.Spool())
 	if err != nil {

@@ -63,13 +63,13 @@ func (n *Node) savedSchema() (schema *data.Schema, resumes bool) {
 	if n.store == nil || n.options.Fresh {
 		return nil, false
 	}
-	loaded, _, err := n.store.Latest(checkpoint.Wanted{Run: n.config.Run, Peer: string(n.ID())})
+	loaded, err := n.newestCheckpoint()
 	if loaded == nil {
 		return nil, err != nil
 	}
 	var saved task.Saved
-	_, notes, err := checkpoint.ReadModel(filepath.Join(string(n.config.Checkpoint.Dir), loaded.Name))
-	if err != nil || json.Unmarshal([]byte(notes[checkpoint.TaskNote]), &saved) != nil {
+	model, err := checkpoint.IndexModel(filepath.Join(string(n.config.Checkpoint.Dir), loaded.Name, checkpoint.ModelFile))
+	if err != nil || json.Unmarshal([]byte(model.Note(checkpoint.TaskNote)), &saved) != nil {
 		return nil, true
 	}
 	if s, err := saved.Schema(); err == nil {

@@ -107,6 +107,9 @@ func (x *Index) Spec(name string) (tensor.Spec, bool) {
 	return at.Spec, ok
 }
 
+// Note returns one value of the files' metadata, or "".
+func (x *Index) Note(key string) string { return x.notes[key] }
+
 // Check returns an error that names the first mismatch between the files and a model. Float types may differ.
 func (x *Index) Check(model []tensor.Spec) error { return matchModel(x.specs, model) }
 
