@@ -58,6 +58,9 @@ func Select(o Options, params int) Options { return recipe.Select(o, params) }
 // becomes weighted. A driver calls it after Select.
 func Weigh(o Options) (Options, bool) { return recipe.Weigh(o) }
 
+// Becomes reports whether Select or Weigh can turn the given recipe into the selected one.
+func Becomes(given, selected string) bool { return recipe.Becomes(given, selected) }
+
 // ScalingAdvice tells a user how to change a learning rate that was tuned for a run of from peers when the run has
 // to peers. Averaging enlarges the batch, not the step, so more peers at the same rate save little time.
 func ScalingAdvice(from, to int) string {

@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
@@ -198,8 +198,8 @@ func (in *invite) dialable(addresses []string) ([]string, error) {
 // checkAgent refuses to combine an agent's addresses with settings that this agent would reject.
 func (in *invite) checkAgent(s observe.State) error {
 	c := in.config
-	if c.Train.Recipe == "auto" && (s.Recipe == "trickle" || s.Recipe == settings.Weighted) { // which auto selects
-		s.Recipe = "auto"
+	if given := string(c.Train.Recipe); consensus.Becomes(given, s.Recipe) {
+		s.Recipe = given
 	}
 	for _, p := range [][3]string{
 		{"run", s.Run, c.Run},

@@ -61,5 +61,10 @@ func Select(o Options, params int) Options {
 	return selected
 }
 
+// Becomes reports whether Select or Weigh can turn the given recipe into the selected one.
+func Becomes(given, selected string) bool {
+	return given == autoRecipe.Name && (selected == trickleRecipe.Name || selected == weightedRecipe.Name)
+}
+
 // Fragmented reports whether the recipe exchanges fragments instead of whole models.
 func (o Options) Fragmented() bool { return o.Recipe == trickleRecipe.Name }
