@@ -25,8 +25,11 @@ type clock struct {
 	trusting  bool          // the peer does not know yet how far the run is
 	restored  bool          // from a checkpoint
 	contact   protocol.Time // trusting: when to stop waiting for more reports; 0: no neighbour has trained
-	missed    float64       // steps that the clock has taken from neighbours since the last exchange
 	unsettled int           // mixes that the model needs to catch up with a jump of the clock
+	// missed is the clock's advance since the last exchange, minus what this peer's finished blocks account for. A slower
+	// peer therefore misses nothing while it trains at its usual pace, however rarely it exchanges.
+	missed   float64
+	expected float64 // what the block in flight will account for
 }
 
 const (
@@ -194,10 +197,15 @@ func (j *Job) ceiling() float64 {
 	return j.base + headroom + float64(ceilingMargin*j.topSpeed*seconds(float64(j.now.Sub(j.origin))))
 }
 
-func (j *Job) jump(to float64) {
+// move is advance for progress that the model must keep up with.
+func (j *Job) move(to float64) {
 	j.missed += max(to-j.position, 0)
-	if j.missed > max(longJump*float64(j.Total()), minJump*max(j.block.Advance, 1)) {
+	j.advance(to)
+}
+
+// jump moves the clock to a neighbour's position.
+func (j *Job) jump(to float64) {
+	if j.move(to); j.missed-j.expected > max(longJump*float64(j.Total()), minJump*max(j.block.Advance, 1)) {
 		j.unsettled = catchUp
 	}
-	j.advance(to)
 }

@@ -82,6 +82,28 @@ func TestTwoWitnessesAreBelieved(t *testing.T) {
 	}
 }
 
+func TestOnlyAPauseLeavesASlowerPeerBehind(t *testing.T) {
+	const block, slowness = 32, 2
+	j, fast := founder("a"), protocol.Progress{Stage: protocol.StageTraining, StepTime: stepTime / slowness}
+	run := func(blocks int) {
+		j.Begin(block)
+		for range blocks * block {
+			j.Tick(j.now.Add(stepTime))
+			fast.Position, fast.Steps = fast.Position+slowness, fast.Steps+slowness
+			j.Hear("a", fast)
+		}
+		j.Trained(protocol.Trained{Steps: block, Loss: 1, Course: protocol.Course{Total: 2000}})
+	}
+	for range 20 {
+		if run(1); j.Behind() {
+			t.Fatalf("at its usual pace and without an exchange, it is behind at %v", j.Position())
+		}
+	}
+	if run(4); !j.Behind() {
+		t.Errorf("after a pause it is not behind at %v", j.Position())
+	}
+}
+
 // A peer that began alone takes the position of the run that it then meets, unless it has long been training.
 func TestOnlyANewPeerBelievesItsFirstNeighbour(t *testing.T) {
 	for alone, believes := range map[protocol.Duration]bool{protocol.Second: true, 2 * trustWindow: false} {

@@ -199,7 +199,9 @@ func (j *Job) Begin(steps int) (protocol.Clock, int) {
 			steps = min(steps-1, int((float64(total)-j.position)/j.block.Advance)+1)
 		}
 	}
-	return j.block, max(steps, 1)
+	steps = max(steps, 1)
+	j.expected = float64(float64(steps) * advance)
+	return j.block, steps
 }
 
 // Trained records the block that Begin announced. done.Change must be set if the peer has neighbours.
@@ -217,7 +219,8 @@ func (j *Job) Trained(done protocol.Trained) {
 	j.topSpeed = max(j.topSpeed, j.throughput())
 	slowness := j.slowness()
 	j.recordBlock(done, slowness)
-	j.advance(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.worth*j.stride())))
+	j.move(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.worth*j.stride())))
+	j.missed, j.expected = j.missed-float64(float64(done.Steps)*j.block.Advance), 0
 	j.recordSpeedup(done, slowness)
 }
 

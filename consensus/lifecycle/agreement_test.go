@@ -88,6 +88,22 @@ func TestAPeerThatIsBehindTakesTheFinalModel(t *testing.T) {
 	}
 }
 
+// At a constant rate, each estimate drifts towards its peer's own data between two exchanges.
+func TestASlowerPeerThatExchangesRarelyIsInTheFinalAverage(t *testing.T) {
+	for _, steps := range []int{16, 32, 64} {
+		r := newRun(t, "trickle", 1000, []float64{0.5, 1}, func(r *run) {
+			r.config.MinPeers, r.config.Options.LocalSteps = 2, steps
+			for i, b := range r.bowls {
+				b.total, b.peak, b.noise, b.centre = 1e9, 0.01, 1, float32(2*i-1)
+			}
+		})
+		r.finish()
+		if r.requireOneModel(); math.Sqrt(r.loss()) > 0.12 {
+			t.Errorf("blocks of %d steps: the model is %.3f from the optimum; %v", steps, math.Sqrt(r.loss()), r.agreed("p1"))
+		}
+	}
+}
+
 // TestAPeerDiesDuringTheEnding kills the peer whose model the others would take, at every stage of the ending.
 func TestAPeerDiesDuringTheEnding(t *testing.T) {
 	for _, recipe := range gaining {
