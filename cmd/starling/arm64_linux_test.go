@@ -5,11 +5,15 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
+
+	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // TestAnArm64AgentMixesWithThisOne runs the program in ARM64_STARLING under qemu; .ci/run arm64 builds it. Each agent
-// has half of the classes, so only mixing gives it a high accuracy.
+// has half of the classes, so only mixing gives it a high accuracy. The run has a clock, so both end together with one
+// model, however slow the emulator is.
 func TestAnArm64AgentMixesWithThisOne(t *testing.T) {
 	program := os.Getenv("ARM64_STARLING")
 	if program == "" {
@@ -22,20 +26,22 @@ func TestAnArm64AgentMixesWithThisOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	const sections = `
-train: {recipe: %s, lr: 0.4, stop: {steps: 600}, eval_every: 0}
+train: {recipe: %s, task: {model: %s}, lr: 0.4, goal: sooner, stop: {steps: 1000}, eval_every: 0}
 data: {index: %d, partitions: [{only_classes: [0, 1, 2, 3, 4]}, {only_classes: [5, 6, 7, 8, 9]}]}
 worker: {compute: {step: 10ms}}
 checkpoint: {dir: checkpoints}
 `
 	native := os.Getenv("PATH")
-	for _, recipe := range []string{"auto", "trickle"} {
+	// Under emulation, trickle can afford so few exchanges that hidden layers would drift apart on a slow host.
+	for recipe, model := range map[string]string{"auto": "mlp-48", "trickle": "softmax"} {
 		t.Run(recipe, func(t *testing.T) {
-			arm, amd := newAgentProcess(t, sections, recipe, 0), newAgentProcess(t, sections, recipe, 1)
+			arm, amd := newAgentProcess(t, sections, recipe, model, 0), newAgentProcess(t, sections, recipe, model, 1)
 			t.Setenv("PATH", emulator+string(os.PathListSeparator)+native)
 			address := arm.up("--set", "train.min_peers=2")
 			t.Setenv("PATH", native)
 			amd.up("--peer", address, "--set", "train.min_peers=2")
-			for _, a := range []*agentProcess{arm, amd} {
+			var models [2][]checkpoint.Tensor
+			for i, a := range []*agentProcess{arm, amd} {
 				if a.until("the end", a.ended); !a.cmd.ProcessState.Success() {
 					t.Fatalf("%v\n%s", a.cmd.ProcessState, a.log())
 				}
@@ -43,6 +49,13 @@ checkpoint: {dir: checkpoints}
 				if t.Logf("accuracy %.3f", accuracy); accuracy <= 0.9 {
 					t.Errorf("want more than 0.9:\n%s", a.log())
 				}
+				var err error
+				if models[i], _, err = checkpoint.ReadModel(filepath.Join(a.dir, "model.safetensors")); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !reflect.DeepEqual(models[0], models[1]) {
+				t.Errorf("the final models differ:\n%s\n%s", arm.log(), amd.log())
 			}
 		})
 	}
