@@ -3,6 +3,7 @@ package lifecycle_test
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -60,6 +61,32 @@ func TestEverySampleCountsEquallyAtAnySpeed(t *testing.T) {
 				t.Errorf("the model is at %.4f, want %.4f", got, want)
 			}
 		})
+	}
+}
+
+// At this rate a few steps reach a peer's own optimum, so an enlarged update overshoots it.
+func TestEnlargedUpdatesAreStableOnAnyGraph(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(40) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		peers, graph := 3+random.IntN(6), []string{"full", "ring", "star"}[random.IntN(3)]
+		speeds, samples, centres := equal(peers), make([]uint64, peers), make([]float32, peers)
+		for i := range peers {
+			samples[i], centres[i] = 1<<random.IntN(7), random.Float32()
+			speeds[i] = []float64{1, 0.4, 0.1, 0.1}[random.IntN(4)]
+		}
+		r := newRun(t, "weighted", 640, speeds, onGraph(graph), withSamples(samples, centres), func(r *run) {
+			r.config.MinPeers, r.config.Options.LocalSteps = peers, []int{8, 64}[random.IntN(2)]
+			for _, b := range r.bowls {
+				b.peak, b.total = 0.9, 1e9
+			}
+			r.config.Observe = func(_ consensus.Time, self consensus.Peer, _ consensus.Event, _ []consensus.Effect) {
+				if x := r.Machine(self).Params()[0]; math.Abs(float64(x)) > 20 {
+					t.Fatalf("seed %d, %s, speeds %v, samples %v: %s is at %v", seed, graph, speeds, samples, self, x)
+				}
+			}
+		})
+		r.finish()
 	}
 }
 

@@ -38,6 +38,8 @@ const (
 	weightedSteps = 8
 	// roundSlack is the time by which a block may exceed that of the fastest peer. Shorter differences are noise.
 	roundSlack = 2 * protocol.Second / 1000
+	// maxExcess bounds by how much enlarged updates lengthen the step of a mix. See stableScale.
+	maxExcess = 1 - 1.0/maxGain
 )
 
 // Weigh returns the options for peers that count by their samples, and whether the recipe can do that. Recipe auto
@@ -82,20 +84,46 @@ func nearbySamples(m *engine.Machine) float64 {
 	return sum
 }
 
-// Steps shortens the block of a slow peer. Apply enlarges its update in return, but never so far that it moves the
-// average more than the same steps would move a lone peer.
+// edgeWeight returns the weight of an estimate of n. It uses the sums that both ends have published, so n_i w_ij equals
+// n_j w_ji and a mix keeps the weighted mean. With equal samples the weights are those of Metropolis, and in a full
+// graph one mix gives the exact mean.
+func edgeWeight(m *engine.Machine, n *engine.Neighbour, own float64, e *protocol.Estimate) float64 {
+	return m.Samples().Of(n.Name) / max(own, e.Weight)
+}
+
+// Steps shortens the block of a slow peer, and Apply enlarges its update in return.
 func (w weighted) Steps(m *engine.Machine) int {
-	full, own := m.Settings().LocalSteps, m.Timing().Step
+	full, own := float64(m.Settings().LocalSteps), m.Timing().Step
 	if own == 0 || w.pooled {
-		return full
+		return int(full)
 	}
 	fastest := own
 	for n := range m.Live() {
 		fastest = engine.Shorter(fastest, n.StepTime)
 	}
-	fit := (float64(slowRatio*float64(fastest)*float64(full)) + float64(roundSlack)) / float64(own)
-	share := max(m.Samples().Of(m.Self())/nearbySamples(m), 1.0/maxGain)
-	return int(min(max(fit, math.Ceil(share*float64(full))), float64(full)))
+	round := float64(slowRatio*float64(fastest)*full) + float64(roundSlack)
+	limit := stableScale(m, func(step protocol.Duration) float64 { return full * float64(step) / round })
+	return int(min(max(round/float64(own), math.Ceil(full/limit)), full))
+}
+
+// stableScale returns the largest factor on this peer's update. wanted returns the factor with which a peer of some
+// step time would delay no round. A block may already reach its peer's optimum, so a mix diverges once the factors of
+// its updates, summed by their weights, exceed 2.
+func stableScale(m *engine.Machine, wanted func(protocol.Duration) float64) float64 {
+	excessOf := func(step protocol.Duration, weight float64) float64 {
+		return min(float64(weight*(min(max(wanted(step), 1), maxGain)-1)), 1-weight)
+	}
+	nearby, self, others := nearbySamples(m), 1.0, 0.0
+	for n := range m.Live() {
+		weight := edgeWeight(m, n, nearby, &n.Replica)
+		self, others = self-weight, others+excessOf(n.StepTime, weight)
+	}
+	self = max(self, m.Samples().Of(m.Self())/nearby) // in spite of rounding
+	limit := min(1/self, maxGain)
+	if own := excessOf(m.Timing().Step, self); own+others > maxExcess {
+		limit = min(limit, 1+own*maxExcess/(own+others)/self)
+	}
+	return limit
 }
 
 func (weighted) Apply(m *engine.Machine, done protocol.Trained) {
@@ -109,15 +137,13 @@ func (weighted) Apply(m *engine.Machine, done protocol.Trained) {
 
 func (weighted) Annotate(m *engine.Machine, e *protocol.Estimate) { e.Weight = nearbySamples(m) }
 
-// Gather uses the sums that both ends have published, so n_i w_ij equals n_j w_ji and a mix keeps the weighted mean.
-// With equal samples the weights are those of Metropolis, and in a full graph one mix gives the exact mean.
 func (weighted) Gather(m *engine.Machine, mix *engine.Mix) {
 	own := max(m.Last().Weight, nearbySamples(m))
 	for n := range m.Live() {
 		if e := n.Inbox.EstimateFrom(m.Round()); e == nil {
 			mix.Miss(n)
 		} else {
-			mix.Add(n, e.Estimate, e.Arrived, m.Samples().Of(n.Name)/max(own, e.Estimate.Weight))
+			mix.Add(n, e.Estimate, e.Arrived, edgeWeight(m, n, own, e.Estimate))
 		}
 	}
 }
