@@ -34,14 +34,14 @@ func (n *Node) selectWeights() {
 	if samples == 0 && t.Balance != settings.ByPeers && t.Recipe != settings.Weighted || t.Share != "" {
 		return
 	}
-	selected, ok := consensus.Weigh(t.Options())
+	selected, ok := t.Weigh(t.Options())
 	if !ok {
 		n.options.Say("warning    recipe %s with these settings does not weigh peers by train.balance or by their samples, "+
 			"so a small site may count as much as a large one; recipe auto does, without train.robust", t.Recipe)
 		return
 	}
 	c := *n.config
-	c.Train.Recipe, n.config = settings.Recipe(selected.Recipe), &c
+	c.Train.Recipe, c.Train.LocalSteps, n.config = settings.Recipe(selected.Recipe), selected.LocalSteps, &c
 	if n.weight = max(t.Balance.Weight(samples), 1); t.Balance == settings.ByPeers {
 		n.options.Say("weights    every peer counts equally (train.balance)")
 	} else if samples > 0 {

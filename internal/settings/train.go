@@ -34,8 +34,8 @@ type Train struct {
 	// LocalSteps is the number of local steps per block, after which a peer publishes its estimate. The default
 	// depends on the recipe.
 	LocalSteps int `yaml:"local_steps,omitempty" jsonschema:"minimum=0,maximum=1000000"`
-	// Tune chooses the learning rate, its schedule and the weight decay for a table. Setting lr, lr_schedule, momentum
-	// or weight_decay turns it off. The default is false, and starling init writes true.
+	// Tune chooses the learning rate, its schedule, the weight decay and local_steps for a table. Setting lr,
+	// lr_schedule, momentum or weight_decay turns it off. The default is false, and starling init writes true.
 	Tune bool `yaml:"tune,omitempty"`
 	// LR is the learning rate of a built-in model.
 	LR float64 `yaml:"lr,omitempty" jsonschema:"exclusiveMinimum=0"`
@@ -150,6 +150,17 @@ const Weighted = "weighted"
 
 // WeighsPeers reports whether the settings ask for weights that do not depend on speed.
 func (t Train) WeighsPeers() bool { return t.Balance != "" || t.Recipe == Weighted }
+
+// Weigh is consensus.Weigh, and also chooses the length of a round for a tuned table. Every round waits for the links,
+// and the falling rate removes the drift of long ones.
+func (t Train) Weigh(given consensus.Options) (consensus.Options, bool) {
+	const rounds, shortest, longest = 300, 8, 64
+	o, ok := consensus.Weigh(given)
+	if spec := t.Spec(); o.Recipe == Weighted && o.LocalSteps == 0 && spec.IsTable() && spec.TuneSteps > 0 {
+		o.LocalSteps = min(max(spec.TuneSteps/rounds, shortest), longest)
+	}
+	return o, ok
+}
 
 // Shards configures the leasing of data shards.
 type Shards struct {

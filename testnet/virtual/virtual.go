@@ -83,7 +83,7 @@ func newSimulation(ctx context.Context, p *plan.Plan) (*simulation, error) {
 	p.Options = consensus.Select(p.Options, loaded.Size())
 	weighs := false
 	if p.Train.WeighsPeers() {
-		p.Options, weighs = consensus.Weigh(p.Options)
+		p.Options, weighs = p.Train.Weigh(p.Options)
 	}
 	r := &simulation{plan: p, task: loaded, tally: results.NewTally(len(p.Members))}
 	r.attackers = map[consensus.Peer]bool{}
