@@ -59,11 +59,14 @@ func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
 	}
 }
 
-// follow runs a script that follows the clock until the agent stops it, and returns the positions that it was told.
+// follow runs a script that follows the clock until the agent stops it, and returns the positions that it was told. It
+// reports a falling rate, which allows a gain even if a busy machine makes exchanges rare.
 func (s *counter) follow(seed uint64, step time.Duration) (positions []float64, top float64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for answer := remote.Go; answer != remote.Stop; {
 		positions, top = append(positions, *s.Place.Clock), max(top, s.Place.Gain)
+		left := 1 - *s.Place.Clock/float64(s.Total+1)
+		s.Rate = left * left
 		x := s.params()
 		for i := range x {
 			x[i] += float32(s.Place.Gain * random.NormFloat64() / 1024)
