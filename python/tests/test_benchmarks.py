@@ -62,7 +62,7 @@ model = torch.nn.Linear(1, 1)
 optimizer = starling.wrap(torch.optim.SGD(model.parameters(), 0.1), model)
 for _ in starling.steps(3):
     x = torch.rand(1)
-    print("batch:", x.item())
+    print(f"batch: {x.item()}\\n", end="")  # one write, because the agent shares the log
     model(x).backward()
     optimizer.step()
 """
