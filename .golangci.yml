@@ -1,4 +1,4 @@
-# golangci-lint v2.12.2. Who may import whom, lengths, names and comments are checked by internal/tidy,
+# golangci-lint v2.12.2. Who may import whom, lengths, names and comments are checked by internal/test/tidy,
 # with the reason of each rule; here is what needs types.
 version: "2"
 
@@ -84,7 +84,7 @@ linters:
         - name: unreachable-code
         - name: var-declaration
     staticcheck:
-      checks: ["all", "-ST1000", "-ST1020", "-ST1021", "-ST1022", "-QF*"]   # comments: revive and internal/tidy
+      checks: ["all", "-ST1000", "-ST1020", "-ST1021", "-ST1022", "-QF*"]   # comments: revive and internal/test/tidy
 
   exclusions:
     generated: strict

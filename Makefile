@@ -47,20 +47,20 @@ race: ## run the tests in random order with the race detector
 # The agents of these tests are mostly idle, so all tests run at once.
 .PHONY: networks
 networks: ## test agents behind routers and on lossy links, in network namespaces (needs Linux and root)
-	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m ./internal/netlab
+	$(GO) test -tags netns -vet=off -count 1 -parallel 64 -timeout 5m ./internal/test/netlab
 
 .PHONY: nat-bench
 nat-bench: ## measure paths, throughput and recovery times behind routers (needs Linux and root)
-	$(GO) test -tags netns -run '^$$' -bench NAT -benchtime 1x ./internal/netlab
+	$(GO) test -tags netns -run '^$$' -bench NAT -benchtime 1x ./internal/test/netlab
 
 .PHONY: slurm-test
 slurm-test: build ## test the Slurm batch script on a local cluster (needs Linux, root and Slurm)
 	deploy/slurm/try.sh bin/starling
 
 .PHONY: lint
-lint: ## run golangci-lint, which includes vet, and internal/tidy
+lint: ## run golangci-lint, which includes vet, and internal/test/tidy
 	.ci/run lint
-	$(GO) test ./internal/tidy
+	$(GO) test ./internal/test/tidy
 
 .PHONY: fmt
 fmt: $(GOFUMPT) ## format all code
@@ -112,12 +112,12 @@ speedup: build ## measure how much sooner several peers finish, with options in 
 .PHONY: plots
 plots: ## redraw the plots of docs/reference/ALGORITHMS.md
 	scripts/recipe-plots.sh
-	$(GO) test ./internal/doctest -run TestGenerated -update
+	$(GO) test ./internal/test/doctest -run TestGenerated -update
 
 .PHONY: generate
 generate: ## update the JSON schemas, the expected list of recipes and the generated sections of the manual
 	$(GO) test ./cmd/starling -run 'TestSchemas|TestScripts/^recipes$$' -update
-	$(GO) test ./internal/doctest -run TestGenerated -update
+	$(GO) test ./internal/test/doctest -run TestGenerated -update
 
 .PHONY: uplot
 uplot: ## replace the dashboard's copy of uPlot with version UPLOT from npm

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/recipe"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/topology"
 )
 

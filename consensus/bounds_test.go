@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // A flooding neighbour cannot grow its inbox beyond MaxAhead, and the oldest rounds are kept.

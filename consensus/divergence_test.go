@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/health"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 

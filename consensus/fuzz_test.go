@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/codec"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 

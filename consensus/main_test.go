@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // TestMain gives the property tests a fixed seed and few draws; -rapid.seed=0 -rapid.checks=1000 searches further.

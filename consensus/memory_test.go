@@ -6,7 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/fixture"
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 

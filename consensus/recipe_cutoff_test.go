@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // With occasional slow blocks, cutoff has a much higher throughput than dpsgd. Without them it loses none.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // No peer leads a neighbour by more than gap_max blocks, at any speeds and latencies, even with skipping.

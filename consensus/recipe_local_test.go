@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // uneven is a network of 16 peers with different local optima, three of them four times slower.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 

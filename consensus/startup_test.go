@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // All peers keep training after a join, whether links come up early or late, and even if the snapshot has a forged

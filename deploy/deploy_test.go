@@ -51,7 +51,7 @@ func field[T any](t *testing.T, document, path string) (value T) {
 }
 
 // load returns the configuration that an agent gets from its arguments. It accepts only released flags, which
-// internal/compat keeps in the binary.
+// internal/test/compat keeps in the binary.
 func load(t *testing.T, args []string, files map[string]string, environ ...string) *config.Config {
 	t.Helper()
 	if len(args)%2 != 1 || args[0] != "up" {

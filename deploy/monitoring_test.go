@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/settings"

@@ -21,7 +21,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/bench"
+	"github.com/starling-ml/starling/internal/test/bench"
 	"github.com/starling-ml/starling/wire"
 )
 

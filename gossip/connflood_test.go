@@ -21,7 +21,7 @@ import (
 
 	"github.com/starling-ml/starling/gossip/internal/admission"
 	"github.com/starling-ml/starling/gossip/internal/transport"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // dialRaw connects with a random key, using only TCP, TLS and yamux.

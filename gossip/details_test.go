@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/starling-ml/starling/gossip/internal/transport"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transfer"
 	"github.com/starling-ml/starling/gossip/internal/transport"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/wire"
 )
 

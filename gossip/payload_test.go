@@ -10,7 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/bench"
+	"github.com/starling-ml/starling/internal/test/bench"
 )
 
 // Once the receivers recycle, neither end of a link allocates or copies a payload for a frame, also in a broadcast.

@@ -13,7 +13,7 @@ import (
 	"github.com/marcopolo/simnet"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // inVirtualTime runs a test in a synctest bubble with GOMAXPROCS=1. With more, simultaneous timers can crash the

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
 )
 
 // ConfigVersion is the version of the configuration format.

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train"
 )
 

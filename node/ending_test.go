@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/remote"
 )
 

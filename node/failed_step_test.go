@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // slope adds a constant to the first parameter in every step, until it is told to fail.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/settings"
 )
 
 // agentFile returns the configuration of a loopback agent that trains the digits.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/wire"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 func TestGraphIDDistinguishesTopologies(t *testing.T) {

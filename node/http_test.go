@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 )
 
 func fetch(t *testing.T, n *Node, path string) (int, string) {

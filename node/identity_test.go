@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/wire"
 )
 

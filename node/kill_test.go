@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/settings"
 )
 
 // childVariable tells the test binary to run a node from a folder instead of the tests.

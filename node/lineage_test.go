@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )

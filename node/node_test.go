@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
 )
 
 func TestThreePeersWithRestart(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 )
 
 // A peer that has finished and left stays in its neighbour's table, without a link that is down.

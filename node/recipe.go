@@ -4,9 +4,9 @@ import (
 	"os"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/capacity"
+	"github.com/starling-ml/starling/settings"
 )
 
 // selectRecipe resolves recipe auto once the model's size is known. All that follows reads the selected recipe from

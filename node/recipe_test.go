@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/wire"

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/capacity"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/settings"
 )
 
 // siteConfig configures a site of a new run, with a table whose label is y.

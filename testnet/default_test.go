@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 var (

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 )
 

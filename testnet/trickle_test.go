@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // trickleBed is eight peers on a 2 x 4 torus, which is a cube. Sending the model in float32 takes ten steps.

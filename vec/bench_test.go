@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/bench"
+	"github.com/starling-ml/starling/internal/test/bench"
 )
 
 // timedKernel reads and writes the given number of bytes per value.

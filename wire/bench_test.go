@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/bench"
+	"github.com/starling-ml/starling/internal/test/bench"
 )
 
 // BenchmarkEstimate encodes and decodes estimates. x-copy is the time relative to a copy of the same bytes into a

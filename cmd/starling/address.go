@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-ml/starling/internal/address"
+	"github.com/starling-ml/starling/cmd/starling/internal/address"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/observe"

@@ -16,9 +16,9 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/spf13/cobra"
 
-	"github.com/starling-ml/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/settings"
 )
 
 // Variables with which the Python package starts an agent for a script that does not call starling.start.

@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
 	"github.com/starling-ml/starling/internal/disk"
-	"github.com/starling-ml/starling/internal/launcher"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 

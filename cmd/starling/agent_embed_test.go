@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func TestAnInvitationCannotChooseTheFolder(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/settings"
 )
 
 //go:embed templates/agent.yaml

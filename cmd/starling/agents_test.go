@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // agentProcess is an agent on loopback with a folder of its own.

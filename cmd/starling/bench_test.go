@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/task"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 )
 

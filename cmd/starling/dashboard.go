@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-ml/starling/internal/address"
+	"github.com/starling-ml/starling/cmd/starling/internal/address"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/testnet"

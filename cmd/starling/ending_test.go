@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 const halfOfTheClasses = `

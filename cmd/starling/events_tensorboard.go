@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/tensorboard"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/tensorboard"
 	"github.com/starling-ml/starling/testnet/eventlog"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/subprocess"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )

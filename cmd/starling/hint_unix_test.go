@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // shell runs command lines in a folder with a space in its name. The program is not on its PATH.

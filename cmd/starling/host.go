@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-ml/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 )
 
 // newHost returns `starling host`, which starling run calls on its hosts.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/settings"
 )
 
 // inputs holds the flags that select configuration files and override their values.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 func TestMisplacedKeyKeepsTheKind(t *testing.T) {

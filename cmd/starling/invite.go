@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/invitation"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 const somePeer = "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"

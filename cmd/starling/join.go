@@ -21,13 +21,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/charset"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
 )
 
 // join holds the flags of `starling join`, and the invitation.

@@ -7,11 +7,11 @@ import (
 	"os"
 
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 )
 
 // launchRecord tells starling invite how an agent was started. The agent writes it before it waits for its script to

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 func main() {

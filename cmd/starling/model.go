@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/train/task"
 )

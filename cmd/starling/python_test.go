@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // TestPython runs the tests of python/ with this program; with -short, only those that are not marked slow. PYTHON

@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 // newRecipes returns `starling recipes`.

@@ -8,7 +8,7 @@ import (
 	diff "github.com/google/go-cmp/cmp"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 // printedDefaults reads the defaults that `starling recipes NAME` prints as a configuration. A default in prose, such

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/launcher"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 const runLong = `Trains one model with your script on several hosts, or with several peers on

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/starling-ml/starling/internal/launcher"
-	"github.com/starling-ml/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/observe"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/launcher"
-	"github.com/starling-ml/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
 	"github.com/starling-ml/starling/observe"
 )
 

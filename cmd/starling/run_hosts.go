@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
 	"github.com/starling-ml/starling/internal/charset"
-	"github.com/starling-ml/starling/internal/launcher"
 )
 
 // hostFlags are the flags that describe the hosts of `starling run` and `starling run add`.

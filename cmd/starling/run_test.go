@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/launcher"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 

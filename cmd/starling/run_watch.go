@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/launcher"
 	"github.com/starling-ml/starling/observe"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/invopop/jsonschema"
 	validate "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 )
 
@@ -55,7 +55,7 @@ func schemaOf(t *testing.T, title string, of any) []byte {
 	r := jsonschema.Reflector{
 		FieldNameTag: "yaml", RequiredFromJSONSchemaTags: true, DoNotReference: true, Anonymous: true, Mapper: mapped,
 	}
-	for _, dir := range []string{"internal/settings", "node", "testnet", "train"} {
+	for _, dir := range []string{"settings", "node", "testnet", "train"} {
 		err := r.AddGoComments("github.com/starling-ml/starling", dir, jsonschema.WithFullComment())
 		if err != nil {
 			t.Fatal(err)

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
 )
 
 // builtinKeys lists the settings that only a built-in model reads, apart from most of train.task.

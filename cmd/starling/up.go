@@ -15,10 +15,10 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/build"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/local"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/internal/bench"
 	"github.com/starling-ml/starling/internal/cores"
+	"github.com/starling-ml/starling/internal/test/bench"
 )
 
 // splitInto is a Store.Split with a fixed number of goroutines.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/task"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/vec"

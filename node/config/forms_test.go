@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
 )
 
 func TestShortForms(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/demo"
 )

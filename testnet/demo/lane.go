@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 // Lane is one run of the demo: a recipe and, if the recipe has a choice, its mix set.

@@ -3,7 +3,7 @@ package estimate
 import (
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.RunWithBallast(m) }

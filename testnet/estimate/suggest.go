@@ -12,7 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/topology"
 	"github.com/starling-ml/starling/train/pace"

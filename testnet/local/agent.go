@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/data"
 	"github.com/starling-ml/starling/train/pace"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/launcher/environ"
+	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/train/task"
 )

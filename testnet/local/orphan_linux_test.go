@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // parent starts a child, prints its process id, and waits to be killed.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/starling-ml/starling/internal/launcher/environ"
+	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/subprocess"
 )
 

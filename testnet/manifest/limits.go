@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 // Limits on a manifest. They keep sums of durations from overflowing, and expanded schedules and sweeps in memory.

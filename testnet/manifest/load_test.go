@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/results"

@@ -5,7 +5,7 @@
 package manifest
 
 import (
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/attack"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/results"

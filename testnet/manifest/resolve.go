@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/attack"
 	"github.com/starling-ml/starling/testnet/plan"
 )

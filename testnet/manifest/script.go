@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/starling-ml/starling/internal/hint"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/attack"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/results"

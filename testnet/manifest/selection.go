@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/internal/naming"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 func TestTunedKeyOutsideKeysNamesItsPlace(t *testing.T) {

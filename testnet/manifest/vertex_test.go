@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 )
 
 // loadWithGraph loads a manifest of four peers on a DOT graph. Keys are added to its topology, and group to its groups.

@@ -3,7 +3,7 @@ package networks_test
 import (
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/networks"
 )

@@ -3,7 +3,7 @@ package plan
 import (
 	"time"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/attack"
 )
 

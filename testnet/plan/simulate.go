@@ -3,7 +3,7 @@ package plan
 import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/attack"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/train"

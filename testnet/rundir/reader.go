@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/results"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // The recipes that the study compares.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/bench"
+	"github.com/starling-ml/starling/internal/test/bench"
 	"github.com/starling-ml/starling/testnet/sim"
 )
 

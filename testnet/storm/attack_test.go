@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/attack"
 )

@@ -3,7 +3,7 @@ package storm
 import (
 	"testing"
 
-	"github.com/starling-ml/starling/internal/testkit"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.RunWithBallast(m) }

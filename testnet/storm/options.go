@@ -2,7 +2,7 @@ package storm
 
 import (
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/topology"
 )
 

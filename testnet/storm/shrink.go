@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 )
 

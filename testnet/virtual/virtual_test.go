@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/settings"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/manifest"
 	"github.com/starling-ml/starling/testnet/plan"
 	"github.com/starling-ml/starling/testnet/results"

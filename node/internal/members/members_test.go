@@ -9,8 +9,8 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/topology"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/settings"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/observe"
+	"github.com/starling-ml/starling/settings"
 )
 
 // Start prints the peer's identity, addresses and settings.

@@ -1,0 +1,77 @@
+package launcher
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/settings"
+)
+
+// config returns the agent.yaml of a peer. Its values are JSON, which YAML includes.
+func (r *Run) config(p Peer) string {
+	contacts := []string{}
+	for _, e := range r.contacts(p) {
+		for _, h := range e.Hosts {
+			kind := "dns"
+			if ip := net.ParseIP(h); ip.To4() != nil {
+				kind = "ip4"
+			} else if ip != nil {
+				kind = "ip6"
+			}
+			contacts = append(contacts, fmt.Sprintf("/%s/%s/tcp/%d/p2p/%s", kind, h, e.Port, e.ID))
+			if !r.Loopback {
+				contacts = append(contacts, fmt.Sprintf("/%s/%s/udp/%d/quic-v1/p2p/%s", kind, h, e.Port, e.ID))
+			}
+		}
+	}
+	type section = map[string]any
+	network := section{
+		"listen": host.Listen(p.Endpoint.Port, r.Loopback), "peers": contacts, "discovery": section{"mdns": !r.Loopback},
+	}
+	if p.Link != "" {
+		network["upload_limit"], network["download_limit"] = p.Link, p.Link
+	}
+	text, _ := json.MarshalIndent(section{ //nolint:errchkjson // all values have plain types
+		"version": 1, "run": r.Name, "name": p.Name, "network": network,
+		"identity":   section{"key_file": host.IdentityFile},
+		"access":     section{"key_file": host.RunKeyFile},
+		"train":      section{"goal": "sooner", "min_peers": len(r.Peers), "compress": r.Compress},
+		"checkpoint": section{"dir": host.CheckpointsDir},
+		"observe":    section{"http": "127.0.0.1:0"},
+	}, "", "  ")
+	return "# starling run writes this file at each start.\n" + string(text) + "\n"
+}
+
+// managed lists the settings on which the launcher relies.
+var managed = []string{
+	"run", "name", "identity.key_file", "access.key_file", "network.listen", "network.peers", "worker.kind",
+	"worker.command", "worker.socket", "checkpoint.dir", "observe.http", "observe.password_file",
+}
+
+// checkSettings checks each peer's configuration before any host sees it.
+func (r *Run) checkSettings() error {
+	for _, pair := range r.Set {
+		key, _, _ := strings.Cut(pair, "=")
+		if slices.ContainsFunc(managed, func(own string) bool { return strings.HasPrefix(own+".", key+".") }) {
+			return fmt.Errorf("--set %s: the launcher sets this key or one below it: leave it out", key)
+		}
+	}
+	for _, p := range r.Peers {
+		sources := settings.Sources{Set: r.Set}
+		if p.Link != "" { // so that an error names the option, and not a file that the user has never seen
+			sources.Overrides = []settings.Override{{Origin: "link of " + p.Name, Path: "network.upload_limit", Value: p.Link}}
+		}
+		p.Link = ""
+		alone := &Run{Name: r.Name, Settings: Settings{Peers: []Peer{p}}}
+		sources.Files = []settings.File{{Name: p.Name, Text: []byte(alone.config(p))}}
+		if _, _, err := config.Load(sources); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package launcher
+
+// This file reaches the hosts of a start, and decides which peers to start.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/hint"
+)
+
+// connect opens a session for every peer, and finds those to start. Only a run in progress tolerates a dead host.
+func (s *startup) connect(ctx context.Context) error {
+	byHost := map[[2]string][]*member{}
+	for i := range s.run.Peers {
+		m := &member{Peer: &s.run.Peers[i]}
+		key := [2]string{m.Destination, m.Dir}
+		s.all, byHost[key] = append(s.all, m), append(byHost[key], m)
+	}
+	have, err := findAgents(s.run.Agents)
+	if err != nil {
+		return err
+	}
+	_ = each(s.all, func(m *member) error {
+		if group := byHost[[2]string{m.Destination, m.Dir}]; group[0] == m {
+			s.connectHost(ctx, group, have)
+		}
+		return nil
+	})
+	running := s.resumes() && slices.ContainsFunc(s.all, func(m *member) bool { return m.status.Phase == host.Running })
+	finished := slices.ContainsFunc(s.all, s.awaitsFetch)
+	if running && !slices.Equal(s.last.Command, s.run.Command) {
+		return fmt.Errorf("run %s is still training with another command: end it first with %s", s.run.Name,
+			hint.Command("run", "stop"))
+	}
+	if !running && !finished {
+		s.dropDeadAdditions()
+	}
+	var errs []error
+	for _, m := range s.all {
+		s.run.steps = max(s.run.steps, m.status.Saved.Steps)
+		switch {
+		case m.err != nil && (m.Endpoint.ID == "" || !running && !finished):
+			errs = append(errs, named(m.Name, m.err))
+		case m.err != nil, m.status.Phase == host.Running:
+		case finished && !running, s.awaitsFetch(m):
+		default:
+			s.idle = append(s.idle, m)
+		}
+	}
+	if len(s.idle) < len(s.all) {
+		s.run.steps = 0
+	}
+	return errors.Join(errs...)
+}
+
+// dropDeadAdditions removes the added peers that do not answer, since the user cannot remove them from the command.
+func (s *startup) dropDeadAdditions() {
+	s.all = slices.DeleteFunc(s.all, func(m *member) bool {
+		dead := m.Added && m.Endpoint.ID != "" && m.err != nil
+		if dead {
+			s.Say("warning", "the run continues without %s: %v", m.Name, m.err)
+		}
+		return dead
+	})
+	s.run.Peers = make([]Peer, len(s.all))
+	for i, m := range s.all {
+		s.run.Peers[i] = *m.Peer
+		m.Peer = &s.run.Peers[i]
+	}
+}
+
+// awaitsFetch reports whether a peer has the result of this command. One that was left out of the last start has not.
+func (s *startup) awaitsFetch(m *member) bool {
+	return s.resumes() && m.status.Phase == host.Finished && !s.last.Ended && !s.last.Stopped &&
+		s.last.find(*m.Peer) >= 0 && slices.Equal(s.last.Command, s.run.Command)
+}
+
+// connectHost connects the peers of one host in turn, because sshd limits concurrent logins.
+func (s *startup) connectHost(ctx context.Context, group []*member, have agents) {
+	var program string
+	var err error
+	if !group[0].local() {
+		program, err = s.install(ctx, s.run, group[0].Host, have)
+	}
+	for _, m := range group {
+		if m.err = err; err != nil {
+			continue
+		}
+		m.Program = program
+		if m.session, m.err = s.Launcher.connect(ctx, s.run, *m.Peer); m.err == nil {
+			m.status, m.err = m.Status(host.Offsets{Output: -1, Printed: -1})
+			m.err = m.cause(m.err)
+		}
+		if m.err == nil && m.machine.Version != build.Version {
+			m.err = fmt.Errorf("the agent from --agent has version %s: give one of %s", m.machine.Version, build.Version)
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package launcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/hint"
+)
+
+// Survey asks every peer for its state once.
+func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
+	views := make([]View, len(peers))
+	_ = each(peers, func(p Peer) error {
+		v := &views[slices.Index(names(peers), p.Name)]
+		v.Peer, v.Seen = p, true
+		v.Err = l.with(ctx, r, p, func(s *session) (err error) {
+			v.Status, err = s.Status(host.Offsets{Output: -1, Printed: -1})
+			return err
+		})
+		return nil
+	})
+	return views
+}
+
+// rank orders the peers that have a checkpoint, best first: finished ones, then by the number of peers with the same
+// model, then by how close they came to the run's last step. Of the rest the earliest comes first, because a later one
+// may have trained on alone.
+func rank(views []View) []View {
+	ranked := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Saved.Steps == 0 })
+	slices.SortStableFunc(ranked, func(a, b View) int {
+		switch aDone, bDone := a.Phase == host.Finished, b.Phase == host.Finished; {
+		case aDone && bDone && a.Saved.Hash == b.Saved.Hash:
+			return 0
+		case aDone && bDone:
+			return cmp.Or(cmp.Compare(len(sharing(views, b)), len(sharing(views, a))),
+				cmp.Compare(a.StepsLeft, b.StepsLeft), a.Ended.Compare(b.Ended))
+		case aDone:
+			return -1
+		case bDone:
+			return 1
+		}
+		return cmp.Compare(b.Saved.Steps, a.Saved.Steps)
+	})
+	return ranked
+}
+
+// sharing returns the names of the peers that have the model of v.
+func sharing(views []View, v View) (names []string) {
+	for _, other := range views {
+		if other.Saved.Hash == v.Saved.Hash {
+			names = append(names, other.Peer.Name)
+		}
+	}
+	return names
+}
+
+// Wanted describes an export. Its zero value asks for the run's result.
+type Wanted struct {
+	Output  string // in place of the run's output
+	Average string // as for starling model export
+	OnePeer bool   // the user has chosen the peer
+}
+
+// outputName returns the name for the model of a peer. Any model but the run's result gets a name of its own.
+func (l *Launcher) outputName(r *Run, from View, want Wanted, d host.Delivery) string {
+	base := "model"
+	if want.OnePeer || r.Final != "" && r.Final != from.Saved.Hash {
+		base += "-" + from.Peer.Name
+	}
+	if want.Average != "" {
+		base += "-" + plainName(want.Average)
+	}
+	if base == "model" {
+		want.Output = cmp.Or(want.Output, r.Output)
+	}
+	return cmp.Or(want.Output, l.freeName(r, base, d))
+}
+
+// Fetch exports the best model of the peers in views.
+func (l *Launcher) Fetch(ctx context.Context, r *Run, views []View, want Wanted) error {
+	kind, err := outputKind(cmp.Or(want.Output, r.Output))
+	if err = cmp.Or(err, l.checkOutput(want.Output)); err != nil {
+		return err
+	}
+	ranked := rank(views)
+	if len(ranked) == 0 {
+		return l.noModel(r, views)
+	}
+	unlock, err := l.lockOutput(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	var errs []error
+	for _, v := range ranked {
+		if v.Phase != host.Finished && ranked[0].Phase == host.Finished {
+			break
+		}
+		var written string
+		var model host.Delivery
+		err := l.with(ctx, r, v.Peer, func(s *session) error {
+			return s.Export(host.Format{Kind: kind, Average: want.Average}, func(d host.Delivery, content io.Reader) error {
+				written, model = l.outputName(r, v, want, d), d
+				return l.storeModel(written, d, content)
+			})
+		})
+		if errs = append(errs, err); err == nil {
+			l.reportModel(r, views, v, written, model.Report)
+			return l.update(r, func(r *Run) {
+				if v.Phase == host.Finished && count(views, host.Running) == 0 && len(views) == len(r.Peers) {
+					r.Ended, r.Final = true, cmp.Or(r.Final, v.Saved.Hash)
+				}
+				if r.Written == nil {
+					r.Written = map[string]string{}
+				}
+				for _, name := range modelFiles(written, model) {
+					r.Written[name] = l.stamp(name)
+				}
+			})
+		}
+	}
+	return fmt.Errorf("%w\nthe model stays on the hosts: %s tries again",
+		errors.Join(errs...), hint.Command("run", "fetch"))
+}
+
+func (l *Launcher) noModel(r *Run, views []View) error {
+	var errs []error
+	for _, v := range views {
+		errs = append(errs, v.Err)
+	}
+	if count(views, host.Finished) == 0 {
+		return errors.Join(append(errs, errors.New("no peer that answers has saved a checkpoint yet"))...)
+	}
+	return errors.Join(errors.New("the script has ended without a training step, so there is no model: "+
+		hint.Command("run", "logs")+" prints its output"),
+		l.update(r, func(r *Run) { r.Ended = true }))
+}
+
+func (l *Launcher) reportModel(r *Run, views []View, from View, written, report string) {
+	report, notes, _ := strings.Cut(report, "\n")
+	same := sharing(views, from)
+	switch {
+	case from.Phase != host.Finished:
+		l.Say("model", "%s (%s), a checkpoint of %s from before the end of the run", written, report, from.Peer.Name)
+	case len(same) == len(views) && len(views) > 1:
+		l.Say("model", "%s (%s), the same on all peers", written, report)
+	default:
+		l.Say("model", "%s (%s), from %s", written, report, abridge(same))
+	}
+	if from.StepsLeft > 0 {
+		l.Say("note", "%s has finished with %d of the run's steps left", from.Peer.Name, from.StepsLeft)
+	}
+	for note := range strings.Lines(notes) {
+		l.Say("note", "%s", strings.TrimSpace(strings.TrimPrefix(note, "note")))
+	}
+	for _, v := range views {
+		switch {
+		case from.Phase != host.Finished && v.Err != nil:
+			l.Say("warning", "a later model may be on %v", v.Err)
+		case from.Phase != host.Finished || slices.Contains(same, v.Peer.Name):
+		case v.Phase == host.Finished:
+			l.Say("warning", "%s has finished with a different model: %s exports it", v.Peer.Name,
+				hint.Command("run", "fetch", v.Peer.Name))
+		default:
+			l.Say("warning", "%s has not finished, so its data count only until it left", v.Peer.Name)
+		}
+	}
+	if r.steps > 0 && !slices.ContainsFunc(views, func(v View) bool { return v.Saved.Steps > r.steps }) {
+		l.Say("note", "the run had finished before, and has trained nothing more: --fresh begins a new one")
+	}
+}

@@ -1,0 +1,142 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	_ "embed" // the check in Python
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/internal/environ"
+	"github.com/starling-ml/starling/internal/hint"
+)
+
+//go:embed check.py
+var checkSource string
+
+// runStdin runs the check without the working directory in sys.path, where a file could hide a module that it needs.
+const runStdin = "import sys; sys.path = [p for p in sys.path if p]; exec(sys.stdin.read())"
+
+// checkTimeout allows for an interpreter on a slow network file system.
+const checkTimeout = 2 * time.Minute
+
+// A Report is the result of a check that has passed.
+type Report struct {
+	Found []string `json:"found"` // as in "Python 3.12.1" and "torch 2.9.0"
+	Notes []string `json:"notes"` // what may still fail
+}
+
+const venvAdvice = "name an environment that has it with --venv"
+
+func (s *server) check(ctx context.Context, script Script) (Report, error) {
+	if len(script.Command) == 0 {
+		return Report{}, errors.New("the command is empty")
+	}
+	if info, err := os.Stat(s.workDir()); err != nil || !info.IsDir() {
+		return Report{}, fmt.Errorf("it has no folder %s: create it there, or correct --folder", s.workDir())
+	}
+	env, gpu, err := s.environment(ctx, script)
+	if err != nil {
+		return Report{}, err
+	}
+	name := script.Command[0]
+	program, found := env.Find(name, s.workDir())
+	if !found {
+		return Report{}, noProgram(name, env)
+	}
+	report := Report{Notes: []string{hint.Quote(name) + " is not Python, so the script's packages were not checked"}}
+	if python, args := s.interpreter(env, program, script.Command[1:]); python != "" {
+		if report, err = s.checkPython(ctx, env, python, args); err != nil {
+			return Report{}, err
+		}
+	}
+	report.Notes = append(report.Notes, s.brokenLinks()...)
+	if gpu != "" {
+		report.Found = append(report.Found, "GPU "+gpu)
+	}
+	return report, nil
+}
+
+// noProgram returns the error for a command whose first word is not a program.
+func noProgram(name string, env environ.List) error {
+	problem := "it has no program " + hint.Quote(name)
+	switch {
+	case strings.Contains(name, "="):
+		return fmt.Errorf("%s: give the script a variable with --env", problem)
+	case strings.Contains(name, " "):
+		return fmt.Errorf("%s: write the command after -- without quotes around it", problem)
+	case strings.HasSuffix(name, ".py"):
+		return fmt.Errorf("%s: begin the command with python3", problem)
+	}
+	return fmt.Errorf("%s in the PATH %s: install it there, or %s", problem, env.Get("PATH"), venvAdvice)
+}
+
+// interpreter returns the Python that a program is or names in its first line, and the arguments that may name the
+// script. It returns "" for any other program.
+func (s *server) interpreter(env environ.List, program string, args []string) (string, []string) {
+	isPython := func(path string) bool { return strings.HasPrefix(filepath.Base(path), "python") }
+	if isPython(program) {
+		return program, args
+	}
+	file, err := os.Open(program)
+	if err != nil {
+		return "", nil
+	}
+	defer file.Close()
+	head, _ := io.ReadAll(io.LimitReader(file, 1024)) // an error leaves no interpreter
+	first, rest, _ := strings.Cut(string(head), "\n")
+	line, ok := strings.CutPrefix(first, "#!")
+	if wrapped, found := strings.CutPrefix(rest, "'''exec' "); found { // as pip and conda write a long path
+		line, _, _ = strings.Cut(strings.ReplaceAll(wrapped, `"`, ""), "\n")
+	}
+	if strings.HasSuffix(program, ".py") {
+		args = []string{program}
+	}
+	for word := range strings.FieldsSeq(line) {
+		if python, found := env.Find(word, s.workDir()); ok && found && isPython(word) {
+			return python, args
+		}
+	}
+	return "", nil
+}
+
+func (s *server) checkPython(ctx context.Context, env environ.List, python string, args []string) (Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	var result struct {
+		Report
+		Missing []string `json:"missing"`
+		Error   string   `json:"error"`
+	}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, python, append([]string{"-c", runStdin}, args...)...) //nolint:gosec // user-given
+	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stderr = s.workDir(), env, strings.NewReader(checkSource), &stderr
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal([]byte(lastLines(string(out), 1)), &result)
+	}
+	switch {
+	case err != nil:
+		return Report{}, fmt.Errorf("%s does not work as Python 3.9 or later (%w: %s): install that there, or %s",
+			python, err, lastLines(stderr.String(), 1), venvAdvice)
+	case result.Error != "":
+		return Report{}, errors.New(result.Error)
+	case len(result.Missing) > 0:
+		return Report{}, fmt.Errorf("%s cannot import %s: install what is missing there, or %s",
+			python, strings.Join(result.Missing, ", "), venvAdvice)
+	}
+	return result.Report, nil
+}
+
+// lastLines returns at most n lines from the end of a text.
+func lastLines(text string, n int) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.Join(lines[max(0, len(lines)-n):], "\n")
+}

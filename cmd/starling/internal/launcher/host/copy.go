@@ -1,0 +1,163 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// reserve is the space that must remain free after the copy, for the first checkpoints and the output.
+const reserve = 50e6
+
+func (s *server) listPath() string { return filepath.Join(s.place.Dir, "project.json") }
+
+// plan returns the indexes of the files whose content the host needs. It deletes the copies of files that the project
+// no longer has, and leaves the files that the script has written. Only a new run restores a copy that the script has
+// changed.
+func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
+	root, err := s.openCopy()
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	var before []project.File
+	_ = readJSON(s.listPath(), &before) // without the list, every file is copied
+	copied, wanted := byPath(before), byPath(files)
+	s.files, s.needed = files, []int{}
+	var size int64
+	resumes, present := s.place.runDir().record().Starts > 0, slices.Clone(files)
+	for i, f := range files {
+		if f.Mode.IsRegular() && (copied[f.Path] != f || !keeps(root, f, resumes)) {
+			s.needed, size = append(s.needed, i), size+f.Size
+			present[i].Size = -1 // so that the next plan distrusts it if this copy is interrupted
+		}
+	}
+	if free, known := disk.Free(s.place.Dir); known && free < size+reserve {
+		return nil, fmt.Errorf("its disk is full: %s has %s free, and the run needs at least %s: %s",
+			s.place.Dir, checkpoint.Size(free), checkpoint.Size(size+reserve), DiskAdvice)
+	}
+	for _, f := range slices.Backward(before) {
+		if now, ok := wanted[f.Path]; !ok || now.Mode.Type() != f.Mode.Type() || now.Link != f.Link {
+			_ = root.Remove(f.Path) // a folder stays if the script has written to it
+		}
+	}
+	return s.needed, writeJSON(s.listPath(), present)
+}
+
+// keeps reports whether the copy of an unchanged file may stay.
+func keeps(root *os.Root, f project.File, resumes bool) bool {
+	info, err := root.Lstat(f.Path)
+	if err != nil {
+		return false
+	}
+	if info.ModTime().Unix() != time.Unix(0, f.Modified).Unix() { // some file systems store only seconds
+		return resumes
+	}
+	return info.Size() == f.Size
+}
+
+func byPath(files []project.File) map[string]project.File {
+	index := make(map[string]project.File, len(files))
+	for _, f := range files {
+		index[f.Path] = f
+	}
+	return index
+}
+
+func (s *server) openCopy() (*os.Root, error) {
+	dir := filepath.Join(s.place.Dir, "project")
+	if err := s.create(dir); err != nil {
+		return nil, err
+	}
+	return os.OpenRoot(dir)
+}
+
+// create makes a folder in that of the peer. With --dir that may be inside the project, so an ignore file keeps its
+// keys and checkpoints out of Git and out of later copies.
+func (s *server) create(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return disk.HideFromGit(s.place.Dir)
+}
+
+// brokenLinks describes the copied links whose targets this host lacks.
+func (s *server) brokenLinks() (notes []string) {
+	for _, f := range s.files {
+		if f.Link == "" {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(s.workDir(), f.Path)); err != nil {
+			notes = append(notes, fmt.Sprintf("the link %s leads to %s, which it lacks: put that there, or move it "+
+				"into the project", f.Path, f.Link))
+		}
+	}
+	const most = 3
+	return notes[:min(len(notes), most)]
+}
+
+// put writes the files of the last plan. After a failure it still reads all content, so that the client sees the reply.
+func (s *server) put() error {
+	content := &io.LimitedReader{R: s.in}
+	for _, i := range s.needed {
+		content.N += s.files[i].Size
+	}
+	err := s.writeCopy(content)
+	_, rest := io.Copy(io.Discard, content)
+	return errors.Join(err, rest)
+}
+
+func (s *server) writeCopy(content io.Reader) error {
+	root, err := s.openCopy()
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for i, f := range s.files {
+		_, needed := slices.BinarySearch(s.needed, i)
+		if needed || !f.Mode.IsRegular() {
+			makeRoom(root, f)
+		}
+		switch {
+		case f.Mode.IsDir():
+			err = root.MkdirAll(f.Path, 0o755)
+		case f.Link != "":
+			_ = root.Remove(f.Path) // Symlink reports what remains
+			err = root.Symlink(f.Link, f.Path)
+		case needed:
+			err = writeCopied(root, f, content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return writeJSON(s.listPath(), s.files)
+}
+
+// makeRoom renames what the script has written if a folder replaces a file, or the reverse.
+func makeRoom(root *os.Root, f project.File) {
+	if info, err := root.Lstat(f.Path); err == nil && info.IsDir() != f.Mode.IsDir() {
+		_ = root.Rename(f.Path, fmt.Sprintf("%s.old-%d", f.Path, time.Now().Unix())) // the caller reports what remains
+	}
+}
+
+func writeCopied(root *os.Root, f project.File, content io.Reader) error {
+	_ = root.Remove(f.Path) // it may be read-only; OpenFile reports what remains
+	file, err := root.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.Mode.Perm())
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(file, content, f.Size)
+	err = errors.Join(err, file.Close())
+	_ = root.Chtimes(f.Path, time.Time{}, time.Unix(0, f.Modified)) // without it a new run copies the file again
+	return err
+}

@@ -1,0 +1,199 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/starling-ml/starling/internal/environ"
+	"github.com/starling-ml/starling/internal/subprocess"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+const (
+	// maxKills is how often the keeper starts an agent again that was killed within steadyAfter of its start.
+	maxKills    = 3
+	steadyAfter = 10 * time.Minute
+	// rejoinWithin is how long a returning peer looks for the others, which may have finished without it.
+	rejoinWithin = 10 * time.Minute
+	// saveGrace is the time that an agent has to save after its keeper was killed.
+	saveGrace = 10 * time.Minute
+	// exitNoPeer is the agent's exit code after --require-peers.
+	exitNoPeer = 3
+)
+
+// Keep runs the agent of a peer until it ends, and records how. It starts a killed agent again. If ctx ends, as when
+// the host shuts down, the agent saves and the peer counts as interrupted. With rejoin the peer returns to a run in
+// progress, and gives up if it finds no other peer.
+func Keep(ctx context.Context, folder string, rejoin bool) error {
+	dir := runDir(folder)
+	lock, err := Acquire(dir.path(lockFile), 2*time.Second) // a status request holds it for a moment
+	if errors.Is(err, checkpoint.ErrLocked) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = checkpoint.Unlock(lock) }()
+	root, err := os.OpenRoot(folder) // which follows the folder if the user moves it
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	var c command
+	if err := readJSON(dir.path(commandFile), &c); err != nil {
+		return err
+	}
+	r := dir.record()
+	if rejoin && r.Phase != Running {
+		dir.cancelBoot(ctx)
+		return nil
+	}
+	r = record{Phase: Running, Starts: r.Starts + 1, Rejoin: rejoin}
+	if err := writeJSON(dir.path(recordFile), r); err != nil {
+		return err
+	}
+	for kills := 0; r.Phase == Running && ctx.Err() == nil; {
+		began := time.Now()
+		r.Phase, err = dir.runAgent(ctx, c, (rejoin || kills > 0) && !c.Alone)
+		if time.Since(began) > steadyAfter {
+			kills = 0
+		}
+		if kills++; errors.Is(err, errKilled) && kills <= maxKills {
+			r.Phase, err = Running, nil
+			time.Sleep(time.Second) // its script is ending
+		}
+	}
+	if dir.gone() {
+		text, _ := json.Marshal(record{Phase: Failed, Starts: r.Starts, Error: goneAdvice}) //nolint:errchkjson // plain
+		return root.WriteFile(recordFile, text, 0o600)
+	}
+	if r.Phase == Running || r.Phase == Interrupted {
+		return nil // the record and the crontab stay, so that the peer starts again
+	}
+	if r.Ended = time.Now(); err != nil {
+		r.Error = err.Error()
+	}
+	dir.cancelBoot(context.WithoutCancel(ctx))
+	return writeJSON(dir.path(recordFile), r)
+}
+
+const goneAdvice = "its folder was moved while it trained, so it could not save: stop a run before you move the project"
+
+// gone reports whether the peer's folder was moved or deleted. Its agent could then neither save nor be stopped.
+func (d runDir) gone() bool {
+	_, err := os.Stat(d.path(commandFile))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+var errKilled = errors.New("the agent was killed repeatedly, perhaps for lack of memory")
+
+func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, error) {
+	if d.stopped() {
+		return Stopped, nil
+	}
+	sockets, err := environ.SocketDir()
+	if err != nil {
+		return Failed, err
+	}
+	defer os.RemoveAll(sockets)
+	c.Env = append(slices.Clip(c.Env), "STARLING_WORKER__SOCKET="+filepath.Join(sockets, "agent.sock"))
+	cmd, closeFiles, err := d.agentCommand(c, rejoin)
+	if err != nil {
+		return Failed, err
+	}
+	defer closeFiles()
+	if err := cmd.Start(); err != nil {
+		return Failed, err
+	}
+	if release, err := subprocess.Guard(cmd, saveGrace); err == nil {
+		defer release()
+	}
+	exited := make(chan struct{})
+	go func() {
+		defer close(exited)
+		_ = cmd.Wait() // the result is in cmd.ProcessState
+	}()
+	for !d.stopped() && !d.gone() && ctx.Err() == nil {
+		select {
+		case <-exited:
+			return d.outcome(cmd.ProcessState.ExitCode(), false)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	_ = subprocess.End(cmd, subprocess.Terminate) // it may have just exited
+	<-exited
+	return d.outcome(cmd.ProcessState.ExitCode(), true)
+}
+
+func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles func(), err error) {
+	program, err := os.Executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := errors.Join(remove(d.path(resultFile)), remove(d.addressPath())); err != nil {
+		return nil, nil, err
+	}
+	output, err := d.appendTo(outputFile)
+	if err != nil {
+		return nil, nil, err
+	}
+	printed, err := d.appendTo(printedFile)
+	if err != nil {
+		return nil, nil, errors.Join(err, output.Close())
+	}
+	both := io.MultiWriter(output, printed)
+	args := append([]string{"host", "agent", "--result", d.path(resultFile), "--log", d.path(outputFile)}, c.Flags...)
+	if rejoin {
+		args = append(args, "--require-peers", rejoinWithin.String())
+	}
+	cmd = exec.Command(program, slices.Concat(args, []string{"--"}, c.Script)...) //nolint:gosec,noctx // see runAgent
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.Dir, append(environ.Inherited(), c.Env...), both, both
+	cmd.WaitDelay = time.Second // a child of the script may keep the output open
+	subprocess.SetGroup(cmd, subprocess.NoSignal)
+	return cmd, func() { _, _ = output.Close(), printed.Close() }, nil
+}
+
+// result is what an agent writes at its end.
+type result struct {
+	Reason    string `json:"reason"`
+	StepsLeft uint64 `json:"steps_left"`
+}
+
+func (d runDir) result() (r result) {
+	_ = readJSON(d.path(resultFile), &r) // an agent that fails at its start writes none
+	return r
+}
+
+// outcome interprets the end of an agent. asked says that the keeper has told it to end.
+func (d runDir) outcome(code int, asked bool) (Phase, error) {
+	switch result := d.result(); {
+	case code == 0 && result.Reason != "" && result.Reason != "stopped":
+		return Finished, nil
+	case d.stopped():
+		return Stopped, nil
+	case asked || code == 0 || code == 130:
+		return Interrupted, nil
+	case code < 0:
+		return Failed, errKilled
+	case code == exitNoPeer:
+		return Failed, errors.New("it has returned, but found no other peer: the run may have ended without it")
+	}
+	return Failed, fmt.Errorf("the agent has ended with code %d; its last lines:\n%s", code, lastLines(d.tail(), 12))
+}
+
+func (d runDir) stopped() bool {
+	_, err := os.Stat(d.path(stopFile))
+	return err == nil
+}
+
+// kept reports whether a keeper runs.
+func (d runDir) kept() bool { return Held(d.path(lockFile)) }

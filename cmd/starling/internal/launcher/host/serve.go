@@ -1,0 +1,185 @@
+package host
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/disk"
+)
+
+type server struct {
+	in      *bufio.Reader
+	out     io.Writer
+	program string // the path of this executable
+	place   Place
+
+	files    []project.File // of the last plan
+	needed   []int
+	listener net.Listener
+	then     func() error // runs after the reply, to write what follows it
+}
+
+// Serve answers a Client until in ends.
+func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	s := &server{in: bufio.NewReader(in), out: out, program: program}
+	defer s.release()
+	if _, err := fmt.Fprintf(out, "\n%s\n", Greeting); err != nil {
+		return err
+	}
+	for {
+		request, err := receive(s.in)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		s.then = func() error { return nil }
+		var reply message
+		body, err := s.handle(ctx, request)
+		if disk.Full(err) {
+			err = fmt.Errorf("its disk is full (%w): %s", err, DiskAdvice)
+		}
+		if err != nil {
+			reply.Error, body = err.Error(), nil
+		}
+		if err = cmp.Or(send(out, reply, body), s.then()); errors.Is(err, errTunnelClosed) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// DiskAdvice is the next step for a host whose disk is full.
+const DiskAdvice = "free some space, or choose a folder on another disk with --dir"
+
+func (s *server) handle(ctx context.Context, m message) (any, error) {
+	if s.place.Dir == "" && m.Op != opOpen {
+		return nil, fmt.Errorf("%s before %s", m.Op, opOpen)
+	}
+	switch m.Op {
+	case opOpen:
+		return apply(ctx, m, s.open)
+	case opPlan:
+		return apply(ctx, m, s.plan)
+	case opPut:
+		return nil, s.put()
+	case opCheck:
+		return apply(ctx, m, s.check)
+	case opListen:
+		return apply(ctx, m, s.listen)
+	case opDial:
+		return apply(ctx, m, dial)
+	case opStart:
+		return apply(ctx, m, s.start)
+	case opRejoin:
+		return nil, s.startKeeper(ctx, "--rejoin")
+	case opStop:
+		return nil, s.stop(ctx)
+	case opStatus:
+		return apply(ctx, m, s.status)
+	case opExport:
+		return apply(ctx, m, s.export)
+	case opCollect:
+		return apply(ctx, m, s.collect)
+	case opTunnel:
+		return nil, s.tunnel(ctx)
+	}
+	return nil, fmt.Errorf("unknown operation %q", m.Op)
+}
+
+func apply[Request, Reply any](ctx context.Context, m message, f func(context.Context, Request) (Reply, error)) (
+	any, error,
+) {
+	var request Request
+	if err := json.Unmarshal(m.Body, &request); err != nil {
+		return nil, err
+	}
+	return f(ctx, request)
+}
+
+// A Machine describes a host.
+type Machine struct {
+	// Identity is equal for two connections to one machine.
+	Identity string `json:"identity"`
+	Version  string `json:"version"` // of the program that serves
+}
+
+// ThisMachine describes the machine of this process.
+func ThisMachine() Machine {
+	name, _ := os.Hostname()         // the addresses suffice
+	addrs, _ := net.InterfaceAddrs() // the name suffices
+	return Machine{Identity: fmt.Sprint(name, addrs), Version: build.Version}
+}
+
+func (s *server) open(_ context.Context, p Place) (_ Machine, err error) {
+	for _, path := range []*string{&p.Dir, &p.Folder, &p.Venv} {
+		if *path == "" {
+			continue
+		}
+		if *path, err = Absolute(*path); err != nil {
+			return Machine{}, err
+		}
+	}
+	if p.Dir == "" || !filepath.IsLocal(p.Run) {
+		return Machine{}, fmt.Errorf("invalid folder %q or run %q", p.Dir, p.Run)
+	}
+	s.place = p
+	return ThisMachine(), nil
+}
+
+// Absolute is filepath.Abs that also expands a leading ~, since no shell sees the path.
+func Absolute(path string) (string, error) {
+	if path != "~" && !strings.HasPrefix(path, "~/") {
+		return filepath.Abs(path)
+	}
+	home, err := os.UserHomeDir()
+	return filepath.Join(home, path[1:]), err
+}
+
+// workDir returns the script's working directory.
+func (s *server) workDir() string {
+	return cmp.Or(s.place.Folder, filepath.Join(s.place.Dir, "project"))
+}
+
+func writeJSON(name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return WritePrivate(name, text)
+}
+
+// WritePrivate replaces a file with one that only its owner can read.
+func WritePrivate(name string, content []byte) error {
+	return disk.Replace(name, func(file *os.File) error {
+		_ = file.Chmod(0o600) // some file systems have no modes; the folder is private too
+		_, err := file.Write(content)
+		return errors.Join(err, disk.Sync(file))
+	})
+}
+
+func readJSON(name string, value any) error {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, value)
+}

@@ -1,0 +1,137 @@
+package host
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/address"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/observe"
+)
+
+// A Phase says whether a peer runs, or why not.
+type Phase string
+
+// The phases of a peer.
+const (
+	Absent      Phase = ""            // it has never started
+	Running     Phase = "running"     // its keeper runs
+	Interrupted Phase = "interrupted" // its keeper has ended before the peer, as when the host went down
+	Stopped     Phase = "stopped"     // by the user
+	Finished    Phase = "finished"
+	Failed      Phase = "failed"
+)
+
+// record is what the keeper writes at its start and at the peer's end.
+type record struct {
+	Phase  Phase     `json:"phase"`
+	Starts int       `json:"starts"`
+	Rejoin bool      `json:"rejoin,omitempty"`
+	Error  string    `json:"error,omitempty"`
+	Ended  time.Time `json:"ended,omitzero"`
+}
+
+func (d runDir) record() (r record) {
+	_ = readJSON(d.path(recordFile), &r) // without one the peer is absent
+	return r
+}
+
+// Offsets are positions in a peer's two files of output. A negative one stands for the end of the file.
+type Offsets struct {
+	Output  int64 `json:"output"`  // of the agent and the script
+	Printed int64 `json:"printed"` // of the script alone
+}
+
+// Status is the state of a peer.
+type Status struct {
+	Phase Phase          `json:"phase"`
+	Error string         `json:"error,omitempty"` // why it has failed
+	Ended time.Time      `json:"ended,omitzero"`
+	State *observe.State `json:"state,omitempty"` // nil unless the agent answers
+	Saved Saved          `json:"saved,omitzero"`  // zero without a checkpoint
+	// StepsLeft is positive if the peer has finished before the run's last step.
+	StepsLeft uint64 `json:"steps_left,omitempty"`
+	// Silent says that the agent has an HTTP server, which has not answered.
+	Silent bool `json:"silent,omitempty"`
+	// Returned says that the peer was last started after an interruption.
+	Returned bool `json:"returned,omitempty"`
+
+	Output  []byte  `json:"output,omitempty"`
+	Printed []byte  `json:"printed,omitempty"`
+	Next    Offsets `json:"next"`
+	More    bool    `json:"more,omitempty"` // the output continues at Next
+}
+
+// Saved describes the newest checkpoint of a peer.
+type Saved struct {
+	Steps uint64 `json:"steps"`
+	Hash  string `json:"hash"` // of the model's file
+}
+
+// maxOutput bounds the output in one Status.
+const maxOutput = 1 << 20
+
+func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
+	dir := s.place.runDir()
+	kept, r := dir.kept(), dir.record() // in this order, because a keeper writes its record before it ends
+	status := Status{Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: dir.saved(), Returned: r.Rejoin}
+	switch {
+	case r.Phase == Finished:
+		status.StepsLeft = dir.result().StepsLeft
+	case kept && r.Phase == Running:
+		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
+			state, err := recorded.Ask(ctx, "")
+			if status.Silent = err != nil; err == nil {
+				status.State = &state
+			}
+		}
+	case r.Phase == Running && dir.stopped():
+		status.Phase = Stopped
+	case r.Phase == Running:
+		status.Phase = Interrupted
+	}
+	status.Output, status.Next.Output = readFrom(dir.path(outputFile), from.Output)
+	status.Printed, status.Next.Printed = readFrom(dir.path(printedFile), from.Printed)
+	status.More = len(status.Output) == maxOutput || len(status.Printed) == maxOutput
+	return status, nil
+}
+
+func (d runDir) addressPath() string { return address.Path(d.path(IdentityFile)) }
+
+// saved reads the newest manifest without verifying the checkpoint, which would read all of it.
+func (d runDir) saved() (newest Saved) {
+	entries, _ := os.ReadDir(d.path(CheckpointsDir)) // the agent creates the folder
+	for _, entry := range entries {
+		var m checkpoint.Manifest
+		if is, _ := filepath.Match("ckpt-*", entry.Name()); is &&
+			readJSON(filepath.Join(d.path(CheckpointsDir), entry.Name(), "manifest.json"), &m) == nil &&
+			m.Steps > newest.Steps {
+			newest = Saved{Steps: m.Steps, Hash: m.Files[checkpoint.ModelFile].SHA256}
+		}
+	}
+	return newest
+}
+
+// readFrom returns at most maxOutput bytes of a file, and the offset after them.
+func readFrom(name string, offset int64) (text []byte, next int64) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, max(offset, 0)
+	}
+	defer file.Close()
+	if offset < 0 {
+		offset, _ = file.Seek(0, io.SeekEnd) // 0 after an error
+	}
+	text, _ = io.ReadAll(io.NewSectionReader(file, offset, maxOutput)) // the next request tries again
+	return text, offset + int64(len(text))
+}
+
+// tail returns the end of the peer's output.
+func (d runDir) tail() string {
+	_, size := readFrom(d.path(outputFile), -1)
+	text, _ := readFrom(d.path(outputFile), max(0, size-4096))
+	return string(text)
+}

@@ -1,0 +1,222 @@
+// Package launcher starts a private run on several hosts, follows it and fetches its model. Start at Launcher.Start
+// and Launcher.Follow.
+//
+// The launcher is not a member of the run, and no peer depends on it. It keeps a record of the run in the project
+// folder, from which any later command finds the hosts. Package host does the work on each of them.
+package launcher
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/node/checkpoint"
+)
+
+// StateDir is the launcher's folder in a project, and the default folder in the home directory of a host.
+const StateDir = ".starling"
+
+// recordVersion is the version of the record's format.
+const recordVersion = 1
+
+// A Launcher manages the run of one project folder.
+type Launcher struct {
+	Root string // the absolute path of the project folder
+	// Say prints a line for the user. It must be safe for concurrent use.
+	Say func(label, format string, args ...any)
+	// CheckOutput may refuse to write the named files of a model into a folder.
+	CheckOutput func(dir string, names []string) error
+}
+
+// Settings are what the user asks for.
+type Settings struct {
+	Command   []string `json:"command"`
+	Env       []string `json:"env,omitempty"` // NAME=VALUE
+	Set       []string `json:"set,omitempty"` // settings of every agent
+	Output    string   `json:"output,omitempty"`
+	SSHConfig string   `json:"ssh_config,omitempty"`
+	Agents    []string `json:"agents,omitempty"` // programs for hosts of other systems
+	MaxSize   int64    `json:"max_size"`         // of the project folder
+	NoBoot    bool     `json:"no_boot,omitempty"`
+	Defaults  Host     `json:"defaults,omitzero"` // the options from flags, which added hosts get too
+	Peers     []Peer   `json:"peers"`
+}
+
+// A Run is the record of a project's latest run.
+type Run struct {
+	V       int    `json:"v"`
+	Project string `json:"project"` // names the project's folder on the hosts
+	Name    string `json:"name"`
+	Key     string `json:"key"`
+	Root    string `json:"root"` // the project folder in which the record was last written
+	Settings
+
+	Compress bool   `json:"compress,omitempty"` // train.compress, which stays as the run began
+	Loopback bool   `json:"loopback,omitempty"` // all peers are on the launcher's machine
+	Stopped  bool   `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
+	Ended    bool   `json:"ended,omitempty"`    // its model was fetched, or it ended without training
+	Final    string `json:"final,omitempty"`    // the hash of that model
+
+	// Written has the stamp of each file that the run has exported. The run may replace a file that still has it.
+	Written map[string]string `json:"exported,omitempty"`
+
+	steps uint64 // the most that a peer had saved when this process started the run
+}
+
+// A Peer is one agent of a run.
+type Peer struct {
+	Name string `json:"name"`
+	Host
+	Index int  `json:"index"`           // among the peers of its host
+	Added bool `json:"added,omitempty"` // by starling run add, so the run's command does not name it
+
+	Program  string        `json:"program,omitempty"` // the agent's path on a host that ssh reaches
+	Endpoint host.Endpoint `json:"endpoint,omitzero"`
+}
+
+// place returns where a peer lives. Its folder has its name, so hosts may share a file system.
+func (r *Run) place(p Peer) host.Place {
+	project := r.Project
+	if p.local() && p.Dir == "" {
+		project = "peers"
+	}
+	return host.Place{Dir: path.Join(p.dir(), project, p.Name), Run: r.Name, Folder: p.Folder, Venv: p.Venv}
+}
+
+// find returns the index of the peer that has the same folder as p, or -1.
+func (r *Run) find(p Peer) int {
+	for i, own := range r.Peers {
+		if own.Name == p.Name && own.Destination == p.Destination && own.Dir == p.Dir {
+			return i
+		}
+	}
+	return -1
+}
+
+// Peer returns the peer with a name.
+func (r *Run) Peer(name string) (Peer, error) { return findPeer(r.Peers, name) }
+
+// ErrNoRun is wrapped by the error for a folder in which no run has started.
+var ErrNoRun = errors.New("no run has started in this folder")
+
+func (l *Launcher) path(names ...string) string {
+	return filepath.Join(append([]string{l.Root, StateDir}, names...)...)
+}
+
+// errCopied is wrapped by the error for a record that was copied along with its project.
+var errCopied = errors.New("this folder is a copy")
+
+// Load reads the record. It refuses that of a copied project, whose commands would act on the original's peers.
+func (l *Launcher) Load() (*Run, error) {
+	r, err := l.read()
+	if err != nil || disk.Same(l.path(), filepath.Join(r.Root, StateDir)) {
+		return r, err
+	}
+	if original, err := (&Launcher{Root: r.Root}).read(); err == nil && original.Project == r.Project {
+		return nil, fmt.Errorf("%w of %s, to which run %s belongs: give the command there, or begin a separate run "+
+			"here with --fresh", errCopied, r.Root, r.Name)
+	}
+	return r, nil // the project was moved
+}
+
+func (l *Launcher) read() (*Run, error) {
+	name := l.path("run.json")
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: change to the project folder, or see %s", ErrNoRun, hint.Command("run", "--help"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := &Run{}
+	switch err := json.Unmarshal(text, r); {
+	case r.V > recordVersion:
+		return nil, fmt.Errorf("%s has version %d, which this program cannot read: upgrade starling", name, r.V)
+	case err != nil || r.check() != nil:
+		return nil, fmt.Errorf("%s is damaged (%w): restore it, or delete it to start a new run", name,
+			cmp.Or(err, r.check()))
+	}
+	return r, nil
+}
+
+func (r *Run) check() error {
+	if len(r.Peers) == 0 || len(r.Command) == 0 {
+		return errors.New("it has no peers or no command")
+	}
+	for _, name := range append(names(r.Peers), r.Project, r.Name) {
+		if name != plainName(name) {
+			return fmt.Errorf("%q is not a name", name)
+		}
+	}
+	return nil
+}
+
+// save writes the record, which holds the run key and the values of variables, for its owner alone.
+func (l *Launcher) save(r *Run) error {
+	r.Root = l.Root
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return host.WritePrivate(l.path("run.json"), append(text, '\n'))
+}
+
+// lock excludes other commands that change the record.
+func (l *Launcher) lock() (unlock func(), err error) {
+	if err := os.MkdirAll(l.path("logs"), 0o700); err != nil {
+		return nil, err
+	}
+	if err := disk.HideFromGit(l.path()); err != nil {
+		return nil, err
+	}
+	unlock, ok := l.tryLock("lock", lockPatience)
+	if !ok {
+		return nil, errors.New("another command is starting peers for this folder: wait for it, or interrupt it")
+	}
+	return unlock, nil
+}
+
+// tryLock locks a file of the launcher, unless another command holds it for longer than patience.
+func (l *Launcher) tryLock(name string, patience time.Duration) (unlock func(), ok bool) {
+	file, err := host.Acquire(l.path(name), patience)
+	if err != nil {
+		return func() {}, !errors.Is(err, checkpoint.ErrLocked) // a file system without locks leaves this to the user
+	}
+	return func() { _ = checkpoint.Unlock(file) }, true
+}
+
+// update changes r and its record, unless a new run has replaced that.
+func (l *Launcher) update(r *Run, change func(*Run)) error {
+	change(r)
+	unlock, err := l.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	stored, err := l.Load()
+	if err != nil || stored.Name != r.Name {
+		return err
+	}
+	change(stored)
+	return l.save(stored)
+}
+
+// uniqueName returns the project's name with a random ending.
+func (l *Launcher) uniqueName() string {
+	name := plainName(filepath.Base(l.Root))
+	return name[:min(len(name), 24)] + "-" + strings.ToLower(rand.Text()[:6])
+}
+
+// starting reports whether another command holds the lock.
+func (l *Launcher) starting() bool { return host.Held(l.path("lock")) }

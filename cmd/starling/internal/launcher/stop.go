@@ -1,0 +1,56 @@
+package launcher
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/hint"
+)
+
+// Stop stops all peers of a run and waits until they have saved. Its error names the hosts that it could not reach.
+func (l *Launcher) Stop(ctx context.Context, r *Run) error {
+	if err := l.update(r, func(r *Run) { r.Stopped = true }); err != nil {
+		return fmt.Errorf("no peer was stopped: %w", err)
+	}
+	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
+		r.Peers = stored.Peers // another command may have added some
+	}
+	var trained atomic.Bool
+	err := each(r.Peers, func(p Peer) error {
+		status, err := l.stopPeer(ctx, r, p)
+		if status.Saved.Steps > 0 {
+			trained.Store(true)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w\nthe other peers have stopped; repeat %s when these answer", err, hint.Command("run", "stop"))
+	}
+	if trained.Load() {
+		return nil
+	}
+	return l.update(r, func(r *Run) { r.Ended = true })
+}
+
+func (l *Launcher) stopPeers(ctx context.Context, r *Run, peers []Peer) error {
+	return each(peers, func(p Peer) error {
+		_, err := l.stopPeer(ctx, r, p)
+		return err
+	})
+}
+
+func (l *Launcher) stopPeer(ctx context.Context, r *Run, p Peer) (status host.Status, err error) {
+	err = l.with(ctx, r, p, func(s *session) error {
+		log := l.openLog(p.Name)
+		for err = s.Stop(); err == nil; time.Sleep(pollInterval / 5) {
+			if status, err = log.poll(s); status.Phase != host.Running && !status.More {
+				break
+			}
+		}
+		return err
+	})
+	return status, err
+}
