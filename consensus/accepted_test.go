@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/recipe"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
@@ -158,7 +159,7 @@ func TestSlowPeersDataCount(t *testing.T) {
 // Every accepted composition converges near the optimum of skewed data.
 func TestAcceptedOptionsConverge(t *testing.T) {
 	testkit.Numerical(t)
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		o := Options{Recipe: rapid.SampledFrom(recipeList()).Draw(r, "recipe")}
 		var names []string
 		info, _ := LookupRecipe(o.Recipe)

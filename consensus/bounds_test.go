@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -43,7 +44,7 @@ func TestAnyEventsInAnyOrder(t *testing.T) {
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) {
+			property.Check(t, func(r *rapid.T) {
 				var script []byte
 				for range rapid.IntRange(1, 300).Draw(r, "events") {
 					script = append(script, rapid.Byte().Draw(r, "b"))

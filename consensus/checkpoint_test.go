@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -38,7 +39,7 @@ func TestRestoredMachineContinuesIdentically(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) { continues(t, r, o) })
+			property.Check(t, func(r *rapid.T) { continues(t, r, o) })
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
@@ -200,7 +201,7 @@ func TestSilentLossDoesNotAccumulate(t *testing.T) {
 // Under reported and silent losses, every replica equals what its sender expects the receiver to decode.
 func TestReplicasMatchTheSender(t *testing.T) {
 	kinds := []vec.CodecKind{vec.BF16, vec.Int8, vec.TopK, vec.Slim, vec.Fragment}
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		o := coded(rapid.SampledFrom([]string{"quorum", "pulse", "swift", "dasgd"}).Draw(r, "recipe"),
 			vec.Codec{Kind: rapid.SampledFrom(kinds).Draw(r, "codec")})
 		w := newNetwork(t, ring(4, 1), o, func(_ int, c *Config) { c.Params = make([]float32, 40) })

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -75,7 +76,7 @@ func (d *sampleLog) missed() (pass uint64, sample int, some bool) {
 // While peers crash and rejoin without state, passes keep completing, and each covers every sample.
 func TestEverySampleIsTrainedInEveryPass(t *testing.T) {
 	testkit.Numerical(t)
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		root := rapid.Uint64().Draw(r, "seed")
 		o := Options{
 			Recipe: rapid.SampledFrom([]string{"quorum", "dpsgd", "auto"}).Draw(r, "recipe"), Share: ByShards,

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/internal/ledger"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -50,7 +51,7 @@ func (w *network) eachLive(f func(m *Machine, transit ledger.Delta)) {
 
 // Push-sum loses no mass when a peer leaves, even with messages in transit.
 func TestLeavingConservesMass(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "sgp"})
 		total := 0.0
 		w.eachLive(func(m *Machine, transit ledger.Delta) { total += m.State().Mass + transit.Weight })
@@ -78,7 +79,7 @@ func TestLeavingHandsOverATinyMass(t *testing.T) {
 
 // After a peer leaves, the trackers sum to the updates of the remaining peers, without a new generation.
 func TestLeavingKeepsTheTrackingInvariant(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		w := departure(r, t, Options{Recipe: "gt", RunningSums: true})
 		tracked, updates := 0.0, 0.0
 		w.eachLive(func(m *Machine, transit ledger.Delta) {

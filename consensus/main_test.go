@@ -7,7 +7,7 @@ import (
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
-// TestMain gives the property tests a fixed seed and few draws; -rapid.seed=0 -rapid.checks=1000 searches further.
+// TestMain gives the property tests few draws; -rapid.seed=0 -rapid.checks=1000 searches further.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
@@ -16,7 +16,7 @@ func TestMain(m *testing.M) {
 	if testing.Short() || testkit.Race {
 		checks = "2"
 	}
-	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true", "rapid.seed": "7"} {
+	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true"} {
 		if !given[name] {
 			if err := flag.Set(name, value); err != nil {
 				panic(err)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // mixedOf returns the mix among the effects.
@@ -57,7 +59,7 @@ func TestMixSets(t *testing.T) {
 }
 
 func TestInfluenceMatchesReference(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		root := rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, ring(6, 2), Options{Recipe: "quorum"}, nil)
 		w.step = jitter(root, map[Peer]float64{"d": 5})

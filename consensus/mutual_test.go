@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -19,7 +20,7 @@ func TestHandshakeUnderReordering(t *testing.T) {
 	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) {
+			property.Check(t, func(r *rapid.T) {
 				n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 				w := newNetwork(t, randomGraph(root, n), o, nil)
 				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(1, 6).Draw(r, "slow")})
@@ -152,7 +153,7 @@ func TestStaticDegreesSaveMessages(t *testing.T) {
 // After a crash, connected peers converge on one spanning tree without the crashed peer. Their views may differ
 // briefly.
 func TestPeersAgreeOnTheSpanningTree(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "dybw"}, func(_ int, c *Config) { c.Slow = []Peer{"b"} })
 		trees := map[Peer]*recordedCover{}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
@@ -65,7 +66,7 @@ func TestProgressUnderCrashes(t *testing.T) {
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) { progress(r, t, o) })
+			property.Check(t, func(r *rapid.T) { progress(r, t, o) })
 		})
 	}
 }
@@ -160,7 +161,7 @@ func checkProgressAfter(t *testing.T, schedule func(r *rapid.T, w *network, root
 	for name, o := range variants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) {
+			property.Check(t, func(r *rapid.T) {
 				n, root := rapid.IntRange(2, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 				// Under carry a peer that was cut off trains all rounds that its inbox can hold.
 				w := newNetwork(t, randomGraph(root, n), o, func(_ int, c *Config) { c.MaxAhead = 8 })

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/topology"
 )
@@ -34,7 +35,7 @@ func mean(w *network) []float64 {
 
 // Without training, lockstep recipes compute W^k x0 at any speeds.
 func TestRoundsArePowersOfTheMatrix(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := randomGraph(root, n)
 		for _, recipe := range []string{"dpsgd", "barrier"} {
@@ -102,7 +103,7 @@ func TestWeightsAreSymmetric(t *testing.T) {
 	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) {
+			property.Check(t, func(r *rapid.T) {
 				n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 				w := newNetwork(t, randomGraph(root, n), o, nil)
 				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(1, 6).Draw(r, "slow")})
@@ -177,7 +178,7 @@ func TestMixingKeepsTheMean(t *testing.T) {
 	for name, o := range symmetricVariants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, func(r *rapid.T) {
+			property.Check(t, func(r *rapid.T) {
 				n, root := rapid.IntRange(1, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 				w := newNetwork(t, randomGraph(root, n), o, spread)
 				w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(1, 6).Draw(r, "slow")})
@@ -226,7 +227,7 @@ func renamed(t *testing.T, o Options, names []Peer, root uint64) map[int][]float
 func TestRelabelledPeersPermuteTheResult(t *testing.T) {
 	testkit.Numerical(t)
 	for _, recipe := range []string{"dpsgd", "quorum", "pulse", "backup", "barrier"} {
-		rapid.Check(t, func(r *rapid.T) {
+		property.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 			names := rapid.Permutation(peerNames(n)).Draw(r, "names")
 			o := Options{Recipe: recipe}

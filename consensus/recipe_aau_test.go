@@ -5,6 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/topology"
 )
@@ -44,7 +45,7 @@ func joinNext(g *topology.Graph, part []int, finish []Time) Time {
 
 func TestPathSearchTimes(t *testing.T) {
 	for _, late := range []Late{Abort, Skip} {
-		rapid.Check(t, func(r *rapid.T) {
+		property.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 			g, part := randomGraph(root, n), make([]int, n)
 			for i := range part {
@@ -59,7 +60,7 @@ func TestPathSearchTimes(t *testing.T) {
 
 // Every cycle connects all peers, so each peer is mixed within two cycles.
 func TestPathSearchMixesEveryPeer(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "aau"}, nil)
 		w.step = jitter(root, map[Peer]float64{"b": 5})

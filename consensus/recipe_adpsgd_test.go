@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // As in the paper, both partners end an exchange at their average.
@@ -25,7 +27,7 @@ func TestExchangeAveragesAPair(t *testing.T) {
 
 // The two moves of an exchange cancel under any timing, so only updates move the mean.
 func TestExchangesKeepTheMean(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		o := Options{Recipe: "adpsgd", RateCap: 1, TimeoutFactor: 1000} // no answer is too late
 		w := newNetwork(t, randomGraph(root, n), o, func(i int, c *Config) {
@@ -207,7 +209,7 @@ func TestRateScalingRemovesBias(t *testing.T) {
 
 // Every estimate stays a convex combination of the initial ones, even with concurrent requests.
 func TestExchangesStayInTheConvexHull(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 6).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		recipe := rapid.SampledFrom([]string{"adpsgd", "noloco"}).Draw(r, "recipe")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: recipe, OuterMoment: 1e-9}, func(i int, c *Config) {

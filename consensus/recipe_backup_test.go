@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/internal/policy"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // In Chen et al. 2016 (1604.00981), a round ends with the c-th fastest worker, and late work is discarded. Here c is
@@ -16,7 +17,7 @@ import (
 // On a clique, all peers close a round when the c-th peer finishes.
 func TestBackupRoundsEndAtTheQuorum(t *testing.T) {
 	for _, late := range []Late{Abort, Skip} {
-		rapid.Check(t, func(r *rapid.T) {
+		property.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 			// Below one half, the late peers could form their own quorum.
 			fraction := rapid.Float64Range(0.5, 1).Draw(r, "fraction")

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -127,7 +128,7 @@ func TestCodedFaultsChangeNoModel(t *testing.T) {
 	t.Parallel()
 	const peers = 6
 	full := fullDescent(t, peers, 32)
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		c := CodingOptions{
 			Redundancy: rapid.IntRange(1, 3).Draw(r, "redundancy"), Clusters: rapid.IntRange(1, 2).Draw(r, "clusters"),
 			Partial: rapid.Bool().Draw(r, "partial"),
@@ -266,7 +267,7 @@ func TestClustersFollowStragglersThatMove(t *testing.T) {
 // moment.
 func TestApproximateSumsAgree(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		c := CodingOptions{Partial: true, Coverage: rapid.Float64Range(0.1, 0.9).Draw(r, "coverage")}
 		w, random := newCodedRun(t, 5, c, nil), seed.Stream(rapid.Uint64().Draw(r, "seed"), "delays")
 		w.bulk = func(Peer, Peer) Duration { return Duration(random.IntN(2000)) }

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // With equal speeds and a delay of one block, x' = W x + D. Without training that gives the powers of W one block
 // late, because the initial estimates are published after the first block.
 func TestDaSGDIsOneBlockLate(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := randomGraph(root, n)
 		w := newNetwork(t, g, Options{Recipe: "dasgd"}, spread)

@@ -9,12 +9,13 @@ import (
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // No peer leads a neighbour by more than gap_max blocks, at any speeds and latencies, even with skipping.
 func TestGapIsBounded(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		least := rapid.IntRange(1, 3).Draw(r, "gap min")
 		o := Options{Recipe: "dssp", GapMin: least, GapMax: least + rapid.IntRange(0, 4).Draw(r, "more")}

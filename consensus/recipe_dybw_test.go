@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/topology"
 )
@@ -70,7 +71,7 @@ func useNext(tree []topology.Edge, used map[topology.Edge]bool, finish []Time) T
 
 func TestThresholdTimes(t *testing.T) {
 	for _, late := range []Late{Abort, Skip} {
-		rapid.Check(t, func(r *rapid.T) {
+		property.Check(t, func(r *rapid.T) {
 			n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 			g := randomGraph(root, n)
 			tree, used := topology.SpanningTree(g, func(int) bool { return false }), map[topology.Edge]bool{}
@@ -99,7 +100,7 @@ func (d *thresholds) compare(t *testing.T, r *rapid.T, g *topology.Graph, o Opti
 
 // Under carry, closing times follow the recursion for t_i(k) in the paper's theorem.
 func TestCarryTimes(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g, step := randomGraph(root, n), exponentialSteps(root)
 		tree := topology.SpanningTree(g, func(int) bool { return false })
@@ -122,7 +123,7 @@ func TestCarryTimes(t *testing.T) {
 
 // In every cycle every tree edge is used, so the union of its rounds is connected.
 func TestEveryCycleUsesTheTree(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := randomGraph(root, n)
 		tree := topology.SpanningTree(g, func(int) bool { return false })

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // The outer step is v = a v + b D, x += v. An exchange moves both x and v by b/2 times the difference.
@@ -43,7 +45,7 @@ func TestOuterStepOfAPair(t *testing.T) {
 // Exchanges preserve the means of the slow weights and of the velocities. Without training, the mean of x + a/(1-a) v
 // is therefore constant.
 func TestExchangesKeepTheMeanOfSlowWeights(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		a := rapid.Float64Range(0.1, 0.9).Draw(r, "a")
 		o := Options{Recipe: "noloco", LocalSteps: 2, RateCap: 1, OuterMoment: a}

@@ -8,12 +8,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // Without stragglers pulse is quorum, event for event.
 func TestPulseIsQuorumWithoutStragglers(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		root := rapid.Uint64().Draw(r, "seed")
 		run := func(o Options) []string {
 			w := newNetwork(t, ring(8, 2), o, spread)

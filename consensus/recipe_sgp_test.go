@@ -10,13 +10,14 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/ledger"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
 // The mass at peers and in transit is constant.
 func TestPushSumKeepsItsMass(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "sgp"}, spread)
 		w.step, w.latency = jitter(root, map[Peer]float64{"b": 4}), delays(root, 3000)
@@ -159,7 +160,7 @@ func TestPushSumOverLossyLinks(t *testing.T) {
 // Without training, estimates stay within their initial range, because mass is lost or duplicated only together with
 // its weight.
 func TestPushSumStaysWithinItsRange(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 7).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		o := Options{Recipe: "sgp", Overlap: rapid.IntRange(0, 3).Draw(r, "overlap")}
 		w := newNetwork(t, randomGraph(root, n), o, func(i int, c *Config) { c.Params = []float32{float32(i)} })

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // No peer waits, despite stragglers, crashes and latency.
 func TestSwiftNeverWaits(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(1, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		w := newNetwork(t, randomGraph(root, n), Options{Recipe: "swift"}, nil)
 		w.step = jitter(root, map[Peer]float64{"b": rapid.Float64Range(1, 10).Draw(r, "slow")})

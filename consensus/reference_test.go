@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -50,7 +51,7 @@ func near(r *rapid.T, what string, got, want Time) {
 
 // Closing times follow a max-plus recursion: over the neighbours for dpsgd, over all peers for barrier.
 func TestLocalAndGlobalBarrierTimes(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := randomGraph(root, n)
 		step := exponentialSteps(root)
@@ -166,7 +167,7 @@ func (q *quorumReference) mix(i int) {
 }
 
 func TestQuorumMatchesReference(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		need := rapid.IntRange(1, 3).Draw(r, "quorum")
 		g := randomGraph(root, n)

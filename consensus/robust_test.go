@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/recipe"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/topology"
 )
@@ -184,7 +185,7 @@ func TestRobustRuleExamples(t *testing.T) {
 
 // With at most b attackers in any order, the result stays within the range of the honest values.
 func TestRobustRulesStayInTheHonestRange(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		b := rapid.IntRange(1, 3).Draw(r, "b")
 		value := rapid.Float32Range(-1, 1)
 		honest := rapid.SliceOfN(value, b+1, b+4).Draw(r, "honest")

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -75,7 +76,7 @@ func drawSpec(r *rapid.T, n int) topology.ScheduleSpec {
 
 // Both ends of a pair use the same weight and the mean stays, whatever the schedule and the speeds.
 func TestSchedulesKeepTheMean(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		s := drawSpec(r, n)
 		w := newNetwork(t, pairsOf(t, s, n), Options{Recipe: "dpsgd", Schedule: s}, spread)
@@ -101,7 +102,7 @@ func TestSchedulesKeepTheMean(t *testing.T) {
 
 // No peer deadlocks under crashes, flapping links and membership changes.
 func TestSchedulesMakeProgress(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(3, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		s := drawSpec(r, n)
 		w := newNetwork(t, pairsOf(t, s, n), Options{Recipe: "dpsgd", Schedule: s}, spread)
@@ -142,7 +143,7 @@ func TestSchedulesMakeProgress(t *testing.T) {
 
 // A failed send is retried even if its receiver is no longer a partner.
 func TestSchedulesTolerateLoss(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 8).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		s := drawSpec(r, n)
 		w := newNetwork(t, pairsOf(t, s, n), Options{Recipe: "dpsgd", Schedule: s}, spread)

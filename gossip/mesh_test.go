@@ -312,7 +312,7 @@ func TestRewire(t *testing.T) {
 func TestRandomStartOrder(t *testing.T) {
 	t.Parallel()
 	const n = 8
-	seed := uint64(time.Now().UnixNano())
+	const seed = 1
 	random := rand.New(rand.NewPCG(seed, 0))
 	peers := make([]*testPeer, n)
 	for i := range peers {

@@ -191,8 +191,7 @@ func TestSlowIsNotDead(t *testing.T) {
 
 // Peers start in random order within a second, each with one contact that may not be running yet.
 func TestAnyOrderOfStartGivesOneMesh(t *testing.T) {
-	for range 3 {
-		seed := uint64(time.Now().UnixNano())
+	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			withCluster(t, func(l *cluster) {

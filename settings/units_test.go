@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/settings"
 )
 
@@ -129,7 +130,7 @@ func TestUnitsRefuse(t *testing.T) {
 // Formatted values parse back unchanged and match the schema's pattern.
 func TestUnitsRoundTrip(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		whole := rapid.Int64Range(0, 1<<50).Draw(t, "whole")
 		part := float64(rapid.IntRange(0, 1e6).Draw(t, "part")) / 1000
 		for _, value := range []form{

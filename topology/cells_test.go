@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 func TestCellsOf(t *testing.T) {
@@ -44,7 +46,7 @@ func TestCellsOf(t *testing.T) {
 func TestCellsOfInvertsTheCSVWriter(t *testing.T) {
 	t.Parallel()
 	cell := rapid.StringMatching(`[a"é,;]([a"é,; ]{0,4}[a"é,;])?`)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(cell, 1, 4).Draw(t, "cells")
 		separator := rapid.SampledFrom([]byte(",;\t")).Draw(t, "separator")
 		var line strings.Builder

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -129,7 +130,7 @@ func (d sheet) number(x float64) string {
 
 func TestEverySpreadsheetDialect(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := drawSketch(t)
 		flip := func(what string) bool { return rapid.Bool().Draw(t, what) }
 		d := sheet{
@@ -156,7 +157,7 @@ func TestEverySpreadsheetDialect(t *testing.T) {
 
 func TestEveryPlainEdgeList(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := drawSketch(t)
 		name := func(v int) string {
 			if strings.HasPrefix(s.names[v], "Köln") {
@@ -189,7 +190,7 @@ func TestEveryDOTStyle(t *testing.T) {
 		"edge [weight=%[3]v]\n%[1]q -- %[2]q\n",
 		"subgraph { edge [weight=%[3]v]; %[1]q -- { %[2]q } }\n",
 	})
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := drawSketch(t)
 		text := "graph lab {\nnode [shape=box]\n"
 		for _, e := range s.edges {
@@ -283,7 +284,7 @@ func (s sketch) desktop() any {
 
 func TestEveryJSONForm(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := drawSketch(t)
 		for _, file := range []any{
 			object{"directed": false, "nodes": s.eachNode(s.node), "links": s.eachEdge(s.link)},
@@ -305,7 +306,7 @@ func TestEveryJSONForm(t *testing.T) {
 // A symmetric matrix with an empty diagonal must never be taken for a list of edges.
 func TestMatricesAreNeverEdges(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := drawSketch(t)
 		separator := rapid.SampledFrom([]string{" ", ",", ";", "\t"}).Draw(t, "separator")
 		var rows []string

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // TestRandomGraphsAreTheSameOnEveryMachine pins the graphs that seeds have given so far: peers compute
@@ -42,7 +43,7 @@ func TestRandomGraphsAreTheSameOnEveryMachine(t *testing.T) {
 // TestFromEdgesDoesNotDependOnTheOrder in which a file lists its edges, nor on their direction.
 func TestFromEdgesDoesNotDependOnTheOrder(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g, err := Generate(Spec{Graph: "small-world", N: rapid.IntRange(3, 30).Draw(t, "n"), Seed: 1})
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +85,7 @@ func TestFromEdgesRefuses(t *testing.T) {
 // TestEdgeSetFollowsItsList: what is asked agrees with what is listed after any replacements.
 func TestEdgeSetFollowsItsList(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const n = 9
 		s := newEdgeSet(byOffsets(n, []int{1, 2}))
 		for range 20 {

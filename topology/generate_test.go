@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -55,7 +56,7 @@ func TestOneTwoAndThreePeers(t *testing.T) {
 // TestEveryGraphIsConnectedAndRepeatable draws specs; equal ones give equal graphs.
 func TestEveryGraphIsConnectedAndRepeatable(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := topology.Spec{
 			Graph:  rapid.SampledFrom(topology.Kinds()).Draw(t, "kind"),
 			N:      rapid.IntRange(1, 60).Draw(t, "n"),

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/topology"
 )
@@ -65,7 +66,7 @@ func TestReportOfALargeGraphSaysWhatItDoesNotKnow(t *testing.T) {
 // TestReportAgreesWithPlainCounting on any graph.
 func TestReportAgreesWithPlainCounting(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 16)
 		r := topology.Inspect(g)
 		if r.Peers != g.N() || r.Edges != len(g.Edges()) || r.Components != len(g.Components()) {

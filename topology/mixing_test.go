@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -106,7 +107,7 @@ func TestMixingOverChangingSubsetsReachesTheMean(t *testing.T) {
 // TestRelabelledPeersGiveTheSameReport: names do not matter to what is computed of a graph.
 func TestRelabelledPeersGiveTheSameReport(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 14)
 		names := rapid.Permutation(numbers(g.N())).Draw(t, "names")
 		renamed := topology.New(g.N())
@@ -144,7 +145,7 @@ func numbers(n int) []int {
 // TestAnotherEdgeNeverHurtsConnectivity: parts, bridges' parts and distances can only shrink.
 func TestAnotherEdgeNeverHurtsConnectivity(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 14)
 		before := topology.Inspect(g)
 		if g.N() < 2 {

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -140,7 +141,7 @@ func TestNamesSurviveEveryFormat(t *testing.T) {
 	t.Parallel()
 	pieces := rapid.SampledFrom(append(strings.Split(`a1 ,;|"'\#%/(){}[]<>-.=:é東`, ""), "source", "target", "graph"))
 	name := rapid.Map(rapid.SliceOfN(pieces, 1, 4), func(p []string) string { return strings.Join(p, "") })
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 6)
 		names := rapid.SliceOfNDistinct(name, g.N(), g.N(), rapid.ID).Draw(t, "names")
 		names[0] += "x" // a file orders its vertices by number if all are numbers

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -173,7 +174,7 @@ func TestReadPassesOnTheErrorOfItsReader(t *testing.T) {
 // TestWhatIsWrittenIsRead in every format, for any graph with any weights.
 func TestWhatIsWrittenIsRead(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 20)
 		for _, e := range g.Edges() {
 			if rapid.Bool().Draw(t, "weighted") {

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -120,7 +121,7 @@ func drawSchedule(t *rapid.T, n int) topology.ScheduleSpec {
 // of the schedule's graph, partners come in order, and two schedules agree in whatever order they are asked.
 func TestEveryRoundIsDoublyStochastic(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "n")
 		base := circulantOf(t, n)
 		s := drawSchedule(t, n)
@@ -232,7 +233,7 @@ func TestRandomSchedulesConverge(t *testing.T) {
 // TestMatchingIsMaximal: no edge is left of which both ends are alone, and rounds differ.
 func TestMatchingIsMaximal(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 30)
 		s, links := scheduled(t, topology.ScheduleSpec{Kind: "matching", Seed: rapid.Uint64().Draw(t, "seed")}, g, nil)
 		if links != g {
@@ -279,7 +280,7 @@ func texts(partners []topology.Partner) string {
 // TestGroupsSpreadSlowPeers: sizes and numbers of slow peers differ by one at most, whoever is slow.
 func TestGroupsSpreadSlowPeers(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "n")
 		size := rapid.IntRange(1, 8).Draw(t, "size")
 		slow := make([]bool, n)

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -45,7 +46,7 @@ func TestComponentsByExample(t *testing.T) {
 // than one peer splits for some cut of its edges only if they are removed; the twin is a closure.
 func TestComponentsPartitionThePeers(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 20)
 		of := make([]int, g.N())
 		total := 0
@@ -92,7 +93,7 @@ func closure(g *topology.Graph) [][]bool {
 // TestBridgesAreWhatTheyAreCalled removes every edge in turn.
 func TestBridgesAreWhatTheyAreCalled(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 20)
 		var want []topology.Edge
 		for _, e := range g.Edges() {
@@ -121,7 +122,7 @@ func TestBridgesOfALongPath(t *testing.T) {
 
 func TestSpanningTreeConnectsWithoutACycle(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 20)
 		slow := rapid.SliceOfN(rapid.Bool(), g.N(), g.N()).Draw(t, "slow")
 		tree := topology.SpanningTree(g, func(v int) bool { return slow[v] })
@@ -149,7 +150,7 @@ func TestSpanningTreeConnectsWithoutACycle(t *testing.T) {
 // them has a neighbour among the others.
 func TestSpanningTreeMakesLeavesOfThoseAsked(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(4, 20).Draw(t, "n")
 		g, err := topology.Generate(topology.Spec{Graph: "exponential", N: n})
 		if err != nil {

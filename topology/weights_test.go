@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -40,7 +41,7 @@ func TestStarWeightsByHand(t *testing.T) {
 // while stragglers are left out.
 func TestWeightsAreDoublyStochasticForEveryActiveSubset(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 24)
 		active := map[[2]int]bool{}
 		for _, e := range g.Edges() {
@@ -74,7 +75,7 @@ func TestWeightsAreDoublyStochasticForEveryActiveSubset(t *testing.T) {
 // TestActiveWeightsAreThoseOfTheActiveGraph is the dumb twin: leave the edges out and start anew.
 func TestActiveWeightsAreThoseOfTheActiveGraph(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 16)
 		kept := topology.New(g.N())
 		for _, e := range g.Edges() {
@@ -95,7 +96,7 @@ func TestActiveWeightsAreThoseOfTheActiveGraph(t *testing.T) {
 
 func TestEachEndComputesTheSameWeight(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := drawGraph(t, 16)
 		w := topology.Metropolis(g)
 		for _, e := range g.Edges() {

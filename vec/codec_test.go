@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -25,7 +26,7 @@ func pair(r *rapid.T) (x, base []float32) {
 
 // A value is off by half of the last of its eight digits at most, which is a share of 2^-8.
 func TestBF16KeepsEightDigits(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		x, _ := pair(r)
 		frame := vec.AppendBF16(nil, x)
 		got, err := vec.DecodeBF16(frame, len(x))
@@ -59,7 +60,7 @@ func TestBF16RoundsToEvenAndStaysFinite(t *testing.T) {
 
 // No difference is off by more than half a level, a 254th of the largest one of its group.
 func TestInt8IsWithinHalfALevel(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		x, base := pair(r)
 		group := rapid.IntRange(1, 300).Draw(r, "group")
 		frame := vec.AppendInt8(nil, x, base, group)
@@ -129,7 +130,7 @@ func TestInt8OfEqualAndExtremeValues(t *testing.T) {
 
 // The chosen are what a full sort would choose.
 func TestLargestAgreesWithSorting(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		x, base := pair(r)
 		if rapid.Bool().Draw(r, "ties") {
 			for i := range x {
@@ -162,7 +163,7 @@ func largest(x, base []float32, k int) []uint32 {
 }
 
 func TestIndicesComeBack(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n := rapid.IntRange(1, 5000).Draw(r, "length")
 		indices := rapid.SliceOfNDistinct(rapid.Uint32Range(0, uint32(n-1)), 0, min(n, 50),
 			rapid.ID[uint32]).Draw(r, "indices")

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -14,7 +15,7 @@ func relative(got, want float64) float64 { return math.Abs(got-want) / math.Abs(
 
 func TestExpIsCloseToTheStandardLibrary(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(-700, 700).Draw(t, "x")
 		if e := relative(vec.Exp(x), math.Exp(x)); e > 1e-15 {
 			t.Fatalf("exp(%v) is off by %g", x, e)
@@ -27,7 +28,7 @@ func TestExpIsCloseToTheStandardLibrary(t *testing.T) {
 func TestLogIsCloseToTheStandardLibrary(t *testing.T) {
 	t.Parallel()
 	const smallestNormal = 0x1p-1022
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(smallestNormal, math.MaxFloat64).Draw(t, "x")
 		if want := math.Log(x); want != 0 && relative(vec.Log(x), want) > 1e-15 {
 			t.Fatalf("log(%v) is %v, want %v", x, vec.Log(x), want)

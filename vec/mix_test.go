@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -52,7 +53,7 @@ func TestMixEqualsItsDumbTwin(t *testing.T) {
 
 func TestMixRangeIsTheSameHoweverItIsSplit(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 9000).Draw(t, "n")
 		m := newMixture(n, rapid.IntRange(0, 9).Draw(t, "k"))
 		dst := noise(n, 7) // a reused vector holds anything
@@ -115,7 +116,7 @@ func TestConsensusIsAFixedPoint(t *testing.T) {
 // same amount.
 func TestMixKeepsTheMean(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := vectors(t, 2)
 		w := []float32{rapid.Float32Range(0, 1).Draw(t, "w")}
 		a := vec.Mix(nil, v[0], w, [][]float32{v[1]})

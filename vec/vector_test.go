@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -78,7 +79,7 @@ func TestCloneIsACopy(t *testing.T) {
 
 func TestAxpyEqualsItsDumbTwin(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := vectors(t, 2)
 		a := rapid.Float32Range(-10, 10).Draw(t, "a")
 		want := vec.Clone(v[0])
@@ -112,7 +113,7 @@ func TestDistanceByHand(t *testing.T) {
 // TestDistanceIsExactOnSmallIntegers whatever lane an element falls in.
 func TestDistanceIsExactOnSmallIntegers(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 40).Draw(t, "n")
 		x := rapid.SliceOfN(rapid.Int16(), n, n).Draw(t, "x")
 		y := rapid.SliceOfN(rapid.Int16(), n, n).Draw(t, "y")
@@ -132,7 +133,7 @@ func TestDistanceIsExactOnSmallIntegers(t *testing.T) {
 // 1e77.
 func TestDistanceIsAMetric(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := vectors(t, 3)
 		ab, ba := vec.Distance(v[0], v[1]), vec.Distance(v[1], v[0])
 		if ab != ba {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // TestCompareIsSymmetric draws two hellos that differ in some of the fields: both ends must reach the
 // same code, accept exactly when nothing that matters differs, and write texts that can be sent.
 func TestCompareIsSymmetric(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		mine := drawHello(t)
 		theirs := mine
 		other := drawHello(t)
@@ -53,7 +55,7 @@ func alike[T comparable](a, b T) bool {
 }
 
 func TestDiffAgreesWithHash(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a, b := drawHello(t).Signature, drawHello(t).Signature
 		if rapid.Bool().Draw(t, "prefix") {
 			b = a[:rapid.IntRange(0, len(a)).Draw(t, "length")]

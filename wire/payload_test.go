@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // estimates are the four shapes of a payload in a model of n parameters; the frame is as long as it may
@@ -33,7 +34,7 @@ func estimates(n int) map[string]consensus.Estimate {
 
 // TestSizeOf compares the size that is counted with the bytes that are written.
 func TestSizeOf(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f := drawFormat(t)
 		e, ok := drawMessage(t, f).(consensus.Estimate)
 		if !ok {

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // twin is the encoder written a second time, straight from the tables of docs/PROTOCOL.md: a list of
@@ -175,7 +176,7 @@ func twinField(body *bytes.Buffer, field any) {
 
 // TestTwin compares the encoder with its twin and the decoder with both, on packets of all shapes.
 func TestTwin(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f := drawFormat(t)
 		packet := drawPacket(t, f)
 		want := twin(f, packet)
@@ -193,7 +194,7 @@ func TestTwin(t *testing.T) {
 // TestStream reads whole streams in which some packets are of another run or not finite: the others
 // must come through, in order, and the bad ones must be counted one by one.
 func TestStream(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		f := drawFormat(t)
 		other := f
 		other.Run[15] ^= 1
@@ -243,7 +244,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 }
 
 func TestSwapFloats(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOf(rapid.Float32()).Draw(t, "values")
 		var big, little bytes.Buffer
 		binary.Write(&big, binary.BigEndian, values)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // Merge does not depend on the order of leases or on duplicates.
@@ -15,7 +17,7 @@ func TestLeasesMergeInAnyOrder(t *testing.T) {
 		holder := rapid.SampledFrom([]Peer{"", "a", "b"}).Draw(r, "holder")
 		return Lease{Issued: n.Draw(r, "issued"), Holder: holder, Done: n.Draw(r, "done")}
 	})
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		received := rapid.SliceOfN(lease, 1, 6).Draw(r, "leases")
 		again := append(rapid.Permutation(received).Draw(r, "order"), received[0])
 		var one, other Lease

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -117,7 +118,7 @@ func drawMessage(
 }
 
 func TestEventsRoundTrip(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		ev := drawEvent(r)
 		line := ev.String()
 		if strings.ContainsAny(line, "\n\r\t") {

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -47,7 +48,7 @@ func TestPathSearchJoinsVisitedComponents(t *testing.T) {
 
 // The components are those of the marked edges in any order, and each new edge joins two of them.
 func TestComponentsDoNotDependOnTheOrder(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(2, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		gone := n + 1
 		if rapid.Bool().Draw(r, "one gone") {

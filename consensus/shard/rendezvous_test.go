@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // owners returns the owner of each shard.
@@ -38,7 +39,7 @@ func drawMembers(r *rapid.T) ([]protocol.Peer, map[protocol.Peer]float64) {
 // When a member leaves, is renamed or changes its speed, no shard moves between two other members.
 func TestRendezvousMovesFewShards(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		members, weights := drawMembers(r)
 		before := owners(200, members, weights)
 		changed := members[0]

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // halves are the types of two bytes.
@@ -37,7 +39,7 @@ func TestEveryHalfSurvives(t *testing.T) {
 // No neighbour of the half that a number becomes is nearer to it.
 func TestHalvesAreNearest(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := rapid.Float32Range(-65504, 65504).Draw(t, "v")
 		for name, h := range halves {
 			half := h.narrow(v)

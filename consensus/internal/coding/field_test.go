@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 func TestFieldAgreesWithBigIntegers(t *testing.T) {
@@ -14,7 +16,7 @@ func TestFieldAgreesWithBigIntegers(t *testing.T) {
 	if !order.ProbablyPrime(0) {
 		t.Fatal("the order is not prime")
 	}
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		a, b, c := rapid.Uint32().Draw(r, "a"), rapid.Uint32().Draw(r, "b"), rapid.Uint32().Draw(r, "c")
 		want := new(big.Int).Mul(big.NewInt(int64(a)), big.NewInt(int64(b)))
 		if got := mulAdd(a, b, c); uint64(got) != want.Mod(want.Add(want, big.NewInt(int64(c))), order).Uint64() {
@@ -44,7 +46,7 @@ func TestPrecisionOfUpdates(t *testing.T) {
 }
 
 func TestEveryPartitionIsComputedRedundancyTimes(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		o := Options{
 			Redundancy: rapid.IntRange(1, 8).Draw(r, "redundancy"), Clusters: rapid.IntRange(1, 70).Draw(r, "clusters"),
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // If the estimate moved during a block, the update is added to the moved estimate.
@@ -33,7 +34,7 @@ func TestUpdateIsAddedToAMovedEstimate(t *testing.T) {
 
 // The reference computes the definition in float64.
 func TestMomentumMatchesReference(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		stream := seed.Stream(rapid.Uint64().Draw(r, "seed"), "momentum")
 		beta := rapid.Float64Range(0.1, 0.95).Draw(r, "beta")
 		m := newMachine(5, Settings{Momentum: beta})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus/internal/fixture"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -57,7 +58,7 @@ func TestRewireKeepsRemainingNeighbours(t *testing.T) {
 }
 
 func TestNeighboursAreSorted(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		members := rapid.Permutation(fixture.Names(9)).Draw(r, "members")
 		var v view
 		v.rewire("e", protocol.Rewired{Members: members, Graph: fixture.RandomGraph(rapid.Uint64().Draw(r, "seed"), 9)})

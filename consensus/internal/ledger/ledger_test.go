@@ -9,11 +9,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/property"
 )
 
 // The receiver counts exactly what the sender gave, despite lost and duplicated messages.
 func TestLedgersLoseNothing(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		var sender, receiver Ledger
 		given, taken := 0.0, 0.0
 		for seq := uint64(1); seq <= 60; seq++ {

@@ -6,12 +6,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/topology"
 )
 
 // The reference computes reachability as a fixed point.
 func TestComponentMatchesReference(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n, root := rapid.IntRange(1, 9).Draw(r, "peers"), rapid.Uint64().Draw(r, "seed")
 		g := topology.New(n)
 		stream := seed.Stream(root, "component")

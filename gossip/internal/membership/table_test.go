@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/identity"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -136,7 +137,7 @@ func TestSuspicionIsRefuted(t *testing.T) {
 
 // Tables that merge the same records, in any order and with repeats, have the same members.
 func TestTablesConverge(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var records []identity.Record
 		for range rapid.IntRange(1, 12).Draw(t, "records") {
 			peer := rapid.SampledFrom([]consensus.Peer{"a", "b", "c"}).Draw(t, "peer")

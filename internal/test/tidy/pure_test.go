@@ -144,7 +144,7 @@ var exactProducts = regexp.MustCompile(`1 ?- ?(r\.Float64|uniform)\(|rng\.Float6
 // on which peers must agree, whereas simulations are promised to repeat only on amd64.
 func TestNothingIsFused(t *testing.T) {
 	t.Parallel()
-	testkit.Slow(t)
+	testkit.Processors(t)
 	for arch, others := range map[string][]string{"amd64": replayed, "arm64": nil} {
 		for _, place := range fused(listAssembly(t, arch, others)) {
 			file, number, _ := strings.Cut(place, ":")

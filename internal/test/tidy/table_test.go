@@ -198,5 +198,6 @@ var baseRules = map[string]importRule{
 	"scripts/compare": {
 		may: []string{"testnet"}, others: []string{"gonum.org/v1/plot"}, why: "tables are built from the output of runs",
 	},
-	"internal/test/tidy": {others: []string{"golang.org/x/"}, why: "the rules read the code as text"},
+	"internal/test/property": {others: []string{"pgregory.net/rapid"}, why: "all property tests get one fixed seed"},
+	"internal/test/tidy":     {others: []string{"golang.org/x/"}, why: "the rules read the code as text"},
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/test/property"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/topology"
@@ -144,7 +145,7 @@ func TestNamesOfFormerMembersAreDropped(t *testing.T) {
 
 // Peers that end up with the same members build the same symmetric, connected graph, whatever reports they missed.
 func TestGraphsAgreeUnderChurn(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		kind := rapid.SampledFrom([]settings.GraphKind{"exponential", "ring", "full", "star"}).Draw(r, "graph")
 		all := []consensus.Peer{"a", "b", "c", "d", "e", "f", "g", "h", "i"}
 		now := time.Unix(1000, 0)
