@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func TestFetchBuffers(t *testing.T) {
@@ -34,6 +36,7 @@ func TestFetchBuffers(t *testing.T) {
 }
 
 func TestLingerAwaitsAnUploadOfBuffers(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	donor, joiner := newPeer(t, "donor", withParams(4)), newPeer(t, "joiner", withParams(4))
 	asked, stateDone, fetched := make(chan struct{}), make(chan struct{}), make(chan error, 1)

@@ -164,10 +164,12 @@ func TestMisplacedDataEndsTheLink(t *testing.T) {
 		"fragment among estimates": {false, false, part, wire.Size},
 		"data on control stream":   {true, true, part, wire.Schema},
 		"control on bulk stream":   {true, false, requestFor(part.Kind), wire.Schema},
-		"oversized":                {true, false, testFragment(part.Kind, 1, make([]byte, 1000)), wire.Size},
+		"oversized":                {true, false, testFragment(part.Kind, 1, make([]byte, 100_000)), wire.Size},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newPeer(t, "a", withModel(4, test.fragments))
+			a := newPeer(t, "a", withModel(4, test.fragments), func(c *Config) {
+				c.Timing.DeadAfter = 2 * testTimeout // so that the raw peer's silence does not end the link
+			})
 			stream, control := newRawPeer(t, a).link()
 			if test.control {
 				stream = control

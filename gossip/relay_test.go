@@ -94,8 +94,8 @@ func TestRelayServesOnlyMembers(t *testing.T) {
 }
 
 func TestMembersWithoutRelayAreUnlinked(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	hub := newPeer(t, "hub", traversing, func(c *Config) { c.NoRelay = true })
 	quick := func(c *Config) { c.Listen, c.Peers, c.Timing.Handshake = nil, hub.mesh.Addrs(), 2*time.Second }
 	a, b := newPeer(t, "a", traversing, quick), newPeer(t, "b", traversing, quick)

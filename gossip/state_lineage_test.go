@@ -80,6 +80,7 @@ func TestJoinersDoNotWaitForEachOtherOnceTheDonorHasLeft(t *testing.T) {
 
 // With more joiners than upload slots, some find the donor busy when they ask for its final model.
 func TestADonorThatEndsDuringUploadsServesItsFinalModel(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	const params, joiners = wire.RangeSize, 6
 	a := newPeer(t, "a", withLineage(params), func(c *Config) { c.Upload = 16 * params })

@@ -324,7 +324,7 @@ func TestSlowJoinerIsNotStarved(t *testing.T) {
 
 // The test counts the allocations of both ends while 100 MB are fetched.
 func TestFetchMemory(t *testing.T) {
-	testkit.Large(t)
+	testkit.Process(t)
 	const params = 25_000_000
 	a := newPeer(t, "a", withParams(params))
 	s := snapshotOf(a, 5, params)

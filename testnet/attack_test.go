@@ -12,7 +12,7 @@ import (
 // robust rule must keep accuracy near that without the attack. docs/reference/RECIPE-BENCHMARKS.md has the figures
 // for the full model.
 func TestRulesHoldAgainstEveryAttack(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	l := open(t, "networks/byzantine.yaml", "output.keep=none", "seeds=1", "train.task.model=softmax", "train.lr=0.4",
 		"train.stop.time=4s", "expect=[]")
 	if err := l.Only("alike"); err != nil {

@@ -1,6 +1,7 @@
 package testnet_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,31 +14,54 @@ import (
 	"github.com/starling-ml/starling/testnet"
 )
 
-// printHashes asks TestPrintHashes to print.
-const printHashes = "STARLING_PRINT_HASHES"
+var rewriteHashes = flag.Bool("rewrite", false, "record the hashes in "+recordedHashes)
 
-// The same manifest and seed give the same bits on every amd64 processor, with or without fused multiply-add.
-func TestBitsDoNotDependOnTheProcessor(t *testing.T) {
+const recordedHashes = "testdata/hashes.txt"
+
+// The same manifest and seed give the same bits on every amd64 machine, and so those that were recorded on one.
+func TestBitsAreAsRecorded(t *testing.T) {
 	testkit.Numerical(t)
 	if runtime.GOARCH != "amd64" {
-		t.Skip("compares two levels of amd64")
+		t.Skip("simulations repeat only on amd64")
 	}
-	own, err := exec.CommandContext(t.Context(), "go", "env", "GOAMD64").Output()
+	got := hashes(t)
+	if *rewriteHashes {
+		if err := os.WriteFile(recordedHashes, []byte(got), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(recordedHashes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := "v3" // the first level that fuses
-	if string(own) >= other {
-		other = "v1"
+	if got != string(want) || strings.Count(got, "\n") < 6 {
+		t.Errorf("got\n%s\nwant at least six hashes, equal to\n%s\n"+
+			"If a recipe is meant to change, run go test ./testnet -run %s -rewrite", got, want, t.Name())
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-v", "-run=^TestPrintHashes$", ".")
-	cmd.Env = append(os.Environ(), "GOAMD64="+other, printHashes+"=1")
-	out, err := cmd.CombinedOutput()
-	if strings.Contains(string(out), "microarchitecture support") {
-		t.Skipf("this processor is older than %s", other)
+}
+
+// The bits are the same with and without fused multiply-add, and with and without assembly.
+func TestBitsDoNotDependOnTheProcessor(t *testing.T) {
+	testkit.Processors(t)
+	if runtime.GOARCH != "amd64" {
+		t.Skip("compares two levels of amd64")
 	}
-	if want := hashes(t); err != nil || !strings.Contains(string(out), want) || strings.Count(want, "\n") < 6 {
-		t.Errorf("GOAMD64=%s gives %v and\n%s\nwant at least six hashes, equal to\n%s", other, err, out, want)
+	for _, build := range []struct{ level, tags string }{
+		{"v1", "purego"},
+		{"v3", ""}, // the first level that fuses
+	} {
+		t.Run(build.level, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-v", "-tags="+build.tags,
+				"-run=^TestBitsAreAsRecorded$", ".")
+			cmd.Env = append(os.Environ(), "GOAMD64="+build.level)
+			out, err := cmd.CombinedOutput()
+			if strings.Contains(string(out), "microarchitecture support") {
+				t.Skipf("this processor is older than %s", build.level)
+			}
+			if err != nil || !strings.Contains(string(out), "--- PASS") {
+				t.Errorf("%v:\n%s", err, out)
+			}
+		})
 	}
 }
 
@@ -52,15 +76,8 @@ func hashes(t *testing.T) string {
 			t.Fatal(err)
 		}
 		for _, r := range s.Runs {
-			fmt.Fprintln(&lines, "hash", name, r.Recipe, r.ModelHash, r.Loss)
+			fmt.Fprintln(&lines, name, r.Recipe, r.ModelHash, r.Loss)
 		}
 	}
 	return lines.String()
-}
-
-func TestPrintHashes(t *testing.T) {
-	if os.Getenv(printHashes) == "" {
-		t.Skip("for TestBitsDoNotDependOnTheProcessor")
-	}
-	fmt.Print(hashes(t))
 }

@@ -113,7 +113,7 @@ func (m randomMesh) timeLimits(t *testing.T) map[string]float64 {
 }
 
 func TestTheDefaultIsNeverTheSlowChoice(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for i := range *meshes {
 		m := drawMesh(*firstMesh + i)
 		t.Run(fmt.Sprintf("seed=%d", m.seed), func(t *testing.T) {

@@ -45,7 +45,7 @@ const (
 )
 
 func TestTrickleLosesLittleToFaults(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	base := onBed(t, "loss")
 	const target = "train.stop.target.at_most=0.2"
 	exact := onBed(t, "time_to_target_s", target, freeLinks, "topology.graph=full", "train.recipe=dpsgd",
@@ -78,7 +78,7 @@ func TestTrickleLosesLittleToFaults(t *testing.T) {
 // Only one peer has the digit 7, so without its data the recall of that class is 0. If that peer is ten times slower,
 // the model learns the class later, but nearly as well.
 func TestTrickleKeepsTheDataOfASlowPeer(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	recall := func(step string, set ...string) float64 {
 		owner := fmt.Sprintf("peers.groups=[{name: g, select: 3, compute: {step: %s}, data: {only_classes: [7]}}]", step)
 		return onBed(t, "recall/7", append(set, owner)...)
@@ -99,7 +99,7 @@ func TestTrickleKeepsTheDataOfASlowPeer(t *testing.T) {
 }
 
 func TestTrickleUnderAttack(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	attacked := func(kind string, set ...string) float64 {
 		liar := fmt.Sprintf("peers.groups=[{name: g, select: 3, attack: %s}]", kind)
 		return onBed(t, "accuracy", append(set, liar, "topology.graph=full", "seeds=1")...)

@@ -330,7 +330,7 @@ func TestRunThatSetsPeerCountHasOneRow(t *testing.T) {
 
 // Simulating every copy of the barrier's floods would exceed the limit of work.
 func TestBarrierOnALargeCompleteGraph(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	f := estimateSmall(t, "train.recipe=barrier", "topology.graph=full", "peers.count=128",
 		"peers.defaults.link.up=1000Gbit/s")
 	near(t, "round", f.Round, 0.102, 0.01)

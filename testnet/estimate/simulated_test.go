@@ -146,7 +146,7 @@ var allRows = flag.Bool("all", false, "compare every row of the table instead of
 
 // Each row is compared with a full simulation under one of the laws.
 func TestEstimatesMatchFullSimulations(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for i, c := range table {
 		if !*allRows && i%3 != 0 {
 			continue

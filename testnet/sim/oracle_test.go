@@ -57,7 +57,7 @@ var inf = math.Inf(1)
 
 // IID data, with and without a peer that is ten times slower.
 func TestStudyIID(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	seeds := studySeeds()
 	even := study{options: dpsgd, race: true}.runs(t, seeds)
 	evenPulse := study{options: pulse, race: true}.runs(t, seeds)
@@ -78,13 +78,13 @@ func TestStudyIID(t *testing.T) {
 
 // Splitting an update into pieces diverges without mid-block mixing.
 func TestStudyPiecesNeedPulses(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	between(t, "time without pulses", study{options: noMid, slow: 10, horizon: 250}.runs(t, studySeeds()).time(), inf, inf)
 }
 
 // With random step times, waiting for all neighbours costs the slowest step in every round.
 func TestStudyExponential(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	seeds := studySeeds()
 	all := study{options: dpsgd, law: exponential, race: true}.runs(t, seeds)
 	beats := study{options: pulse, law: exponential, race: true}.runs(t, seeds)
@@ -93,7 +93,7 @@ func TestStudyExponential(t *testing.T) {
 
 // When communication takes five times as long as a step, eight local steps per round are faster.
 func TestStudyLocalSteps(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	eight := dpsgd
 	eight.LocalSteps = 8
 	seeds := studySeeds()
@@ -104,7 +104,7 @@ func TestStudyLocalSteps(t *testing.T) {
 
 // Only the slow peer has one class, so excluding it removes that class from the model.
 func TestStudyExclusiveClass(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	seeds := studySeeds()
 	even := study{excl: true, options: dpsgd}.runs(t, seeds)
 	pieces := study{excl: true, options: pulse, slow: 10}.runs(t, seeds)
@@ -127,7 +127,7 @@ func TestStudyExclusiveClass(t *testing.T) {
 // A peer whose mixing takes most of the mixing interval must not mix mid-block. Pulse then matches quorum and keeps
 // the class.
 func TestStudyStarvation(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	seeds := studySeeds()
 	for _, c := range []study{
 		{slow: 10, mixCost: .10},
@@ -147,7 +147,7 @@ func TestStudyStarvation(t *testing.T) {
 
 // The default matches dpsgd without a straggler, is near the capacity limit with one, and keeps the slow peer's class.
 func TestStudyAuto(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	seeds := seedsOr(10) // at this learning rate a median of three varies by a fifth
 	for _, excl := range []bool{false, true} {
 		even := study{excl: excl, options: dpsgd}.runs(t, seeds)

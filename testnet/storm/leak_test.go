@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/testnet/sim"
 	"github.com/starling-ml/starling/topology"
 )
@@ -32,7 +33,7 @@ func TestFailedRoundsDoNotLeak(t *testing.T) {
 		t.Fatal(err)
 	}
 	rounds := uint64(10_000)
-	if raceEnabled {
+	if testkit.Race {
 		rounds = 2000
 	}
 	early, earlyHeap := sizeAfter(network, 1000)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 var traced = flag.Uint64("meeting", 0, "print the events of the meeting with this seed")
@@ -16,7 +17,7 @@ func TestMeetingsLoseNoModel(t *testing.T) {
 		})
 		t.Fatal(o.Findings)
 	}
-	err := Meetings(t.Context(), 1, 60, func(o Outcome) {
+	err := Meetings(t.Context(), 1, testkit.Scale[uint64](20, 60), func(o Outcome) {
 		for _, f := range o.Findings {
 			t.Errorf("seed %d, %s with %d peers: %s", o.Seed, o.Recipe, o.Peers, f)
 		}

@@ -44,7 +44,7 @@ func TestRegressions(t *testing.T) {
 func TestStorms(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(40)
-	if testing.Short() || raceEnabled { // each of them runs in one goroutine
+	if testing.Short() || testkit.Race { // each of them runs in one goroutine
 		seeds = 10
 	}
 	err := Campaign(t.Context(), 1, seeds, func(o Outcome) {

@@ -15,6 +15,7 @@ import (
 
 // TestAgents follows a ring of four processes on the page of one, which has no link to the opposite peer.
 func TestAgents(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	needBrowser(t)
 	common := "topology: {graph: ring}\ntrain: {eval_every: 1s}\nworker: {compute: {step: 50ms}}"

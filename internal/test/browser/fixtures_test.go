@@ -60,7 +60,6 @@ func missing(t testing.TB, err error) {
 
 func needBrowser(t testing.TB) {
 	t.Helper()
-	testkit.Slow(t)
 	if err := prepare(); errors.Is(err, ErrNotInstalled) {
 		missing(t, err)
 	} else if err != nil {

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 )
@@ -16,6 +17,7 @@ import (
 // TestUnusualRuns gives a page what takes too long to produce with agents: days of history, values that are not finite,
 // hostile names of figures, and a thousand peers.
 func TestUnusualRuns(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	needBrowser(t)
 	server, err := observe.Listen(observe.ServerConfig{Addr: "127.0.0.1:0", Page: dashboard.Page()})

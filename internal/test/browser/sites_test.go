@@ -9,10 +9,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // TestSites reads the scores of three sites, of which one has too few held-out rows to reveal any.
 func TestSites(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	needBrowser(t)
 	const hostileClass = "=<img src=x onerror=alert(1)>"

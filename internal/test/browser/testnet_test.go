@@ -25,6 +25,7 @@ train: {recipe: quorum, mix: fresh, wait: {quorum: 1}, stop: {time: 10m}}
 
 // TestTestnet disturbs a peer from the keyboard, in each runtime.
 func TestTestnet(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	for _, runtime := range []string{"virtual", "inproc", "process"} {
 		t.Run(runtime, func(t *testing.T) {
@@ -70,6 +71,7 @@ func TestTestnet(t *testing.T) {
 // TestDemo checks that the page follows the demo from lane to lane, and keeps the last one after the program has
 // exited.
 func TestDemo(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	needBrowser(t)
 	// The demo does not wait for its page. If a busy machine misses it, the test repeats it with longer lanes.
