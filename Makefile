@@ -102,15 +102,15 @@ soak: build ## inject faults into 16 processes for SOAK (1h)
 	bin/starling testnet run testnet/soak.yaml --set train.stop.time=$(SOAK)
 
 .PHONY: compare
-compare: ## update the recipe comparison in docs/reference/RECIPE-BENCHMARKS.md (about eight minutes; resumable)
+compare: ## update the recipe comparison in docs/lab/RECIPE-BENCHMARKS.md (about eight minutes; resumable)
 	scripts/compare.sh
 
 .PHONY: speedup
 speedup: build ## measure how much sooner several peers finish, with options in SPEEDUP (hours; resumable)
-	$(PYTHON) benchmarks/speedup.py $(SPEEDUP)
+	$(PYTHON) -m benchmarks.speedup $(SPEEDUP)
 
 .PHONY: plots
-plots: ## redraw the plots of docs/reference/ALGORITHMS.md
+plots: ## redraw the plots of docs/lab/ALGORITHMS.md
 	scripts/recipe-plots.sh
 	$(GO) test ./internal/test/doctest -run TestGenerated -update
 

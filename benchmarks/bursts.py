@@ -1,5 +1,7 @@
 """Measures how much progress two peers keep when they step in bursts, as on-policy reinforcement learning does.
 
+make build && python3 -m benchmarks.bursts
+
 Every step adds 1 to the parameters, so one peer alone keeps 100 %.
 """
 
@@ -10,10 +12,10 @@ import random
 import re
 import sys
 import time
-from pathlib import Path
 
-import agents
 import numpy as np
+
+from benchmarks.common import agents
 
 BURST, BURSTS, MARGIN = 16, 60, 10  # steps after a pause; measured bursts; bursts before and after those
 SETTINGS = ["train.recipe=auto", f"train.local_steps={BURST}", "train.recipe=dpsgd", "train.recipe=trickle"]
@@ -37,13 +39,13 @@ def train(seed: int) -> None:
 
 def main() -> None:
     """Print the progress under each setting."""
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser("python3 -m benchmarks.bursts", description=__doc__)
     agents.add_options(parser)
     parser.add_argument("--peer", type=int, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.peer is not None:
         return train(options.peer)
-    scripts = [[sys.executable, str(Path(__file__).resolve()), f"--peer={i}"] for i in range(2)]
+    scripts = [[sys.executable, "-m", "benchmarks.bursts", f"--peer={i}"] for i in range(2)]
     common, kept = options.set, {}
     for setting in SETTINGS:
         options.set = [*common, setting]

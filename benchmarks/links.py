@@ -1,6 +1,6 @@
 """Measure how much sooner four peers fine-tune all of distilgpt2 on ordinary links, beside DDP and DiLoCo.
 
-make build && python3 benchmarks/links.py [--before OLDER_STARLING]
+make build && python3 -m benchmarks.links [--before OLDER_STARLING]
 
 Starling runs in real time with real agents and paced steps, from the first step to the last peer's final model. The
 baselines train unpaced in one process, and stop exactly at one machine's loss. Their time is computed from the pace and
@@ -20,10 +20,11 @@ from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
 
-import agents
-from speedup_compare import DDP_RATES, Run, ddp, reach_again
-from speedup_plan import TASKS, Trial
-from speedup_runs import Runs
+from benchmarks import ROOT
+from benchmarks.common import agents
+from benchmarks.speedup.compare import DDP_RATES, Run, ddp, reach_again
+from benchmarks.speedup.plan import TASKS, Trial
+from benchmarks.speedup.runs import Runs
 
 PEERS, PARAMETERS = 4, 81_912_576
 SYSTEMS = {"starling": "Starling", "before": "Starling, before", "ddp": "DDP", "diloco": "DiLoCo"}
@@ -106,7 +107,9 @@ def cells(rows: Sequence[Row], alone: float) -> list[str]:
 
 
 def parse() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        "python3 -m benchmarks.links", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     add = parser.add_argument
     add("--systems", nargs="+", choices=SYSTEMS, default=["starling", "ddp", "diloco"])
     add("--before", type=agents.program, help="another build of starling, to compare with")
@@ -114,7 +117,7 @@ def parse() -> argparse.Namespace:
     add("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")
     add("--steps", type=int, default=256, help="of the script")
     add("--pace", type=float, default=2.5, help="seconds for a step; four peers must fit the cores")
-    add("--results", type=Path, default=agents.ROOT / "runs/links.json", help="finished runs, which are not repeated")
+    add("--results", type=Path, default=ROOT / "runs/links.json", help="finished runs, which are not repeated")
     add("--again", action="store_true", help="repeat the runs of Starling, as after a change to it")
     agents.add_options(parser)
     options = parser.parse_args(namespace=argparse.Namespace(images=Path()))

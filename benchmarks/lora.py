@@ -1,6 +1,6 @@
 """Measure what averaging LoRA's factors separately costs, against FFA-LoRA and FedEx-LoRA.
 
-python3 benchmarks/lora.py
+python3 -m benchmarks.lora
 
 Four simulated peers adapt the last block of distilgpt2, each to another Go package, and average in lockstep. The input
 of that block is computed once, and the softmax covers only the tokens that occur, so a run takes seconds. Needs Go,
@@ -105,7 +105,9 @@ class Task:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        "python3 -m benchmarks.lora", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--intervals", type=int, nargs="+", default=[4, 32], help="steps between averages")
     parser.add_argument("--seeds", type=int, default=3, help="the first also selects the learning rate")
     options = parser.parse_args()

@@ -1,7 +1,7 @@
 """Compares three sites, each with a part of a public table, with scikit-learn on the pooled rows.
 
 pip install scikit-learn pandas plotnine
-python3 benchmarks/tables.py
+python3 -m benchmarks.tables
 
 The tables come from those packages; docs/BENCHMARKS.md credits them.
 """
@@ -22,13 +22,15 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
-from agents import ROOT, program
 from sklearn import datasets
 from sklearn.compose import make_column_transformer
 from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.neural_network import MLPClassifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
+
+from benchmarks import ROOT
+from benchmarks.common.agents import program
 
 SHARES = (0.72, 0.2, 0.08)  # of the sites' rows
 TEST_SHARE = 0.3  # of the rows, which no site gets
@@ -147,7 +149,7 @@ def compare(binary: str, table: Table, seed: int, settings: Sequence[str], root:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser("python3 -m benchmarks.tables", description=__doc__.splitlines()[0])
     parser.add_argument("tables", nargs="*", metavar="TABLE", help=f"default: {', '.join(TABLES)}")
     parser.add_argument("--binary", type=program, default=str(ROOT / "bin/starling"))
     parser.add_argument("--seeds", type=int, default=5)

@@ -16,17 +16,17 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux" or not BENCHMARKS.exists
 
 @pytest.fixture
 def load(monkeypatch):
-    monkeypatch.syspath_prepend(str(BENCHMARKS))
-    return importlib.import_module
+    monkeypatch.syspath_prepend(str(BENCHMARKS.parent))
+    return lambda name: importlib.import_module(f"benchmarks.{name}")
 
 
 @pytest.mark.parametrize("scenario, want", [("equal", 1), ("straggler", 3.1 / 4), ("pauses", 1 / 1.45)])
 def test_capacity(load, scenario, want):
-    assert load("alternatives_task").capacity(scenario, 0.02) == pytest.approx(want)
+    assert load("alternatives.task").capacity(scenario, 0.02) == pytest.approx(want)
 
 
 def test_table_has_medians_of_ratios_and_marks_runs_that_were_given_up(load):
-    module = load("alternatives_table")
+    module = load("alternatives.table")
 
     def runs(*times):
         return {seed: module.Result(t < 60, t, int(200 * t), 2e6, 3, 4e6) for seed, t in enumerate(times)}
@@ -44,7 +44,7 @@ def test_table_has_medians_of_ratios_and_marks_runs_that_were_given_up(load):
 
 
 def test_counters_are_interpolated(load):
-    usage = load("usage")
+    usage = load("alternatives.usage")
     samples = [usage.Usage(10, 1, 100), usage.Usage(12, 2, 300), usage.Usage(14, 6, 400)]
     assert usage.between(samples, 10, 13) == (3, 3, 250)
 
@@ -53,7 +53,7 @@ def test_descendants_include_grandchildren(load):
     script = ["sh", "-c", "sh -c 'echo $$; read x'; true"]
     with subprocess.Popen(script, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
         grandchild = int(child.stdout.readline())
-        assert {child.pid, grandchild} <= load("usage").descendants().keys()
+        assert {child.pid, grandchild} <= load("alternatives.usage").descendants().keys()
 
 
 DRAWS = """
@@ -71,9 +71,9 @@ for _ in starling.steps(3):
 @pytest.mark.skipif(not shutil.which("starling"), reason="the program starling is not on the PATH")
 def test_a_slowed_peer_draws_the_batches_of_the_lone_run(load, tmp_path):
     pytest.importorskip("torch")
-    agents, script = load("agents"), tmp_path / "draws.py"
+    agents, script = load("common.agents"), tmp_path / "draws.py"
     script.write_text(DRAWS)
-    command = [sys.executable, str(BENCHMARKS / "slowed.py"), "1", "7", str(script)]
+    command = [sys.executable, "-m", "benchmarks.distilgpt2.slowed", "1", "7", str(script)]
     options = argparse.Namespace(binary="starling", memory=16, set=[], timeout=120, logs=None)
     with agents.start(options, [command]) as (peer,):
         alone = subprocess.check_output(command, env=agents.ENVIRONMENT, text=True)

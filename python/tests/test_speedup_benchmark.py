@@ -1,4 +1,4 @@
-"""The comparisons of benchmarks/speedup.py."""
+"""The comparisons of benchmarks.speedup."""
 
 import argparse
 import importlib
@@ -13,8 +13,8 @@ BENCHMARKS = Path(__file__).resolve().parents[2] / "benchmarks"
 
 @pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
 def test_arms_are_compared_at_the_lone_loss(monkeypatch):
-    monkeypatch.syspath_prepend(str(BENCHMARKS))
-    module = importlib.import_module("speedup_compare")
+    monkeypatch.syspath_prepend(str(BENCHMARKS.parent))
+    module = importlib.import_module("benchmarks.speedup.compare")
     lone = module.Trial("cnn", 1024, module.TASKS["cnn"].lr, 1)
 
     def run(trial):
@@ -42,8 +42,8 @@ def test_arms_are_compared_at_the_lone_loss(monkeypatch):
 
 @pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
 def test_another_seed_reaches_its_lone_loss_in_one_trial(monkeypatch):
-    monkeypatch.syspath_prepend(str(BENCHMARKS))
-    module = importlib.import_module("speedup_compare")
+    monkeypatch.syspath_prepend(str(BENCHMARKS.parent))
+    module = importlib.import_module("benchmarks.speedup.compare")
     lone, trials = module.Trial("cnn", 256, 0.1, 2), set()
 
     def run(trial):  # four peers need 100 steps with the first seed, and 110 with the second
@@ -60,8 +60,8 @@ def test_another_seed_reaches_its_lone_loss_in_one_trial(monkeypatch):
 
 @pytest.mark.skipif(not BENCHMARKS.exists(), reason="needs a clone")
 def test_runs_share_the_machine_and_a_failure_spares_the_others(monkeypatch, tmp_path):
-    monkeypatch.syspath_prepend(str(BENCHMARKS))
-    module = importlib.import_module("speedup_runs")
+    monkeypatch.syspath_prepend(str(BENCHMARKS.parent))
+    module = importlib.import_module("benchmarks.speedup.runs")
     options = argparse.Namespace(results=tmp_path / "results.json", again=False, images=tmp_path)
     trials = [module.Trial("cnn", 8, 0.1, seed, peers, "arm") for seed, peers in enumerate([2, 2, 8, 3])]
     together, running, loads = threading.Barrier(2), [], []

@@ -11,8 +11,8 @@ import pytest
 # One row of a small table is half a point, so accuracies are means over seeds.
 @pytest.mark.parametrize("name, seeds", [("breast-cancer", 4), ("diabetes", 1), ("digits", 4)])
 def test_sites_match_the_pooled_model(name, seeds, tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(str(Path(__file__).parents[3] / "benchmarks"))
-    tables = importlib.import_module("tables")
+    monkeypatch.syspath_prepend(str(Path(__file__).parents[3]))
+    tables = importlib.import_module("benchmarks.tables")
     table = tables.TABLES[name]
 
     def compare(seed):

@@ -1,0 +1,1 @@
+"""Starling beside DistributedDataParallel and hivemind."""

@@ -1,0 +1,1 @@
+"""The modules that several benchmarks use. They import no benchmark."""

@@ -1,0 +1,1 @@
+"""The example pretrained.py, alone and on two peers."""

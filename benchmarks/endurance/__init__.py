@@ -1,0 +1,1 @@
+"""Memory and loss during a long run."""

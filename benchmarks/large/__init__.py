@@ -1,0 +1,1 @@
+"""The cost of a large model in memory, time and checkpoints."""

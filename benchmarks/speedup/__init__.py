@@ -1,0 +1,1 @@
+"""How much sooner several peers finish than one machine."""
