@@ -85,7 +85,7 @@ func TestEveryOptionIsDrawn(t *testing.T) {
 
 // settlesIn returns the range in which the mean estimate settles on skewedData, where peer a has different data and may
 // be four times slower. It is 1 if the data of all peers count equally, and 0 if those of a are lost. If every peer
-// counts by its work, which for a is 0.25 of 5.25, it is 0.29. docs/reference/RECIPE-BENCHMARKS.md lists the
+// counts by its work, which for a is 0.25 of 5.25, it is 0.29. docs/lab/RECIPE-BENCHMARKS.md lists the
 // exceptions to 1.
 func settlesIn(o Options, slow bool) (low, high float64) {
 	mutual := traitsOf(o)&recipe.Agreed != 0

@@ -29,5 +29,5 @@
 // continues on a direct connection when there is one (move.go).
 //
 // A new transport belongs in transport, and NAT traversal in reach. A new protocol is a package like transfer, which
-// gets its streams from admission. docs/PROTOCOL.md specifies the wire protocol.
+// gets its streams from admission. docs/reference/PROTOCOL.md specifies the wire protocol.
 package gossip

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures the recipe comparison and updates docs/reference/RECIPE-BENCHMARKS.md, in about eight minutes on two cores.
+# Measures the recipe comparison and updates docs/lab/RECIPE-BENCHMARKS.md, in about eight minutes on two cores.
 # An interrupted call resumes; delete FOLDER to measure again.
 #
 #   scripts/compare.sh [FOLDER]

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Draws the plots of docs/reference/ALGORITHMS.md: every recipe beside dpsgd and auto in the network of
+# Draws the plots of docs/lab/ALGORITHMS.md: every recipe beside dpsgd and auto in the network of
 # testnet/networks/stragglers.yaml, three seeds. For coded the graph is full. It takes a minute and is deterministic.
 #
 #   scripts/recipe-plots.sh [FOLDER]

@@ -4,5 +4,5 @@
 //
 // It also defines the units and sections that agent configurations (package node/config) and testnet manifests
 // (package testnet) share, so that other modules can load and build both. See docs/LIBRARY.md for examples and
-// docs/CONFIGURATION.md for the keys.
+// docs/reference/CONFIGURATION.md for the keys.
 package settings

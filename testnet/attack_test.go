@@ -9,7 +9,7 @@ import (
 )
 
 // Runs every attack of byzantine.yaml with a smaller model. Several attacks must harm unprotected peers, and each
-// robust rule must keep accuracy near that without the attack. docs/reference/RECIPE-BENCHMARKS.md has the figures
+// robust rule must keep accuracy near that without the attack. docs/lab/RECIPE-BENCHMARKS.md has the figures
 // for the full model.
 func TestRulesHoldAgainstEveryAttack(t *testing.T) {
 	testkit.Study(t)

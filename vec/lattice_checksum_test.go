@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// checksumOf follows docs/PROTOCOL.md for whole numbers of steps.
+// checksumOf follows docs/reference/PROTOCOL.md for whole numbers of steps.
 func checksumOf(x *values) uint32 {
 	var data []byte
 	for lo := 0; lo < len(x); lo += 16 {

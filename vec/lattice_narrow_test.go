@@ -68,7 +68,7 @@ func TestDecodeGivesTheRoundedValuesOfTheSender(t *testing.T) {
 	}
 }
 
-// The expected bytes were computed separately from the format in docs/PROTOCOL.md.
+// The expected bytes were computed separately from the format in docs/reference/PROTOCOL.md.
 func TestNarrowVector(t *testing.T) {
 	var codes nibbles
 	var narrow [NarrowBytes]byte

@@ -26,7 +26,7 @@ func decodeDifference(x, y *values, step float32) (d values, ok bool) {
 	return d, sent.Sum == received.Sum
 }
 
-// The expected values were computed separately from the format in docs/PROTOCOL.md.
+// The expected values were computed separately from the format in docs/reference/PROTOCOL.md.
 func TestLatticeVector(t *testing.T) {
 	var x, y values
 	for i := range x {

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-ml/starling/internal/test/property"
 )
 
-// twin is the encoder written a second time, straight from the tables of docs/PROTOCOL.md: a list of
+// twin is the encoder written a second time, straight from the tables of docs/reference/PROTOCOL.md: a list of
 // fields, each written as its Go type says, with nothing shared with the real one but the constants.
 func twin(f Format, p Packet) []byte {
 	version, number, fields := byte(Version), byte(0), []any(nil)

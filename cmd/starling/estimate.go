@@ -19,7 +19,7 @@ func newEstimate() *cobra.Command {
 			"from the size of its model, its steps, their time and the links.\n\n" +
 			"With a manifest, simulates the network without training to show how round time\n" +
 			"and throughput change with the number of peers, and where sending takes longer\n" +
-			"than training. docs/reference/SIMULATOR.md describes both methods.",
+			"than training. docs/lab/SIMULATOR.md describes both methods.",
 		Example: "  starling estimate --parameters 82M --steps 5000 --step-time 1s --link 20Mbit\n" +
 			"  starling estimate stragglers.yaml --only dpsgd\n" +
 			"  starling estimate stragglers.yaml --set peers.defaults.link.up=8Mbit/s --json",

@@ -9,8 +9,9 @@ func newExec() *cobra.Command {
 		Use: "exec [flags] -- COMMAND [ARGUMENT...]", Short: "run a training script as a peer",
 		Args: arguments(1, 1000),
 		Long: "Runs a peer like starling up, but your script trains the model. The script\n" +
-			"connects to the agent at STARLING_SOCKET (docs/TRAINER.md) and is restarted if\n" +
-			"it fails. If an agent with worker.kind: attach is running, the script uses it.",
+			"connects to the agent at STARLING_SOCKET (docs/reference/TRAINER.md) and is\n" +
+			"restarted if it fails. If an agent with worker.kind: attach is running, the\n" +
+			"script uses it.",
 		Example: "  starling exec -- python3 train.py\n  starling exec -f agent.yaml -- torchrun --nproc_per_node 2 train.py",
 	}
 	u.flags(cmd)

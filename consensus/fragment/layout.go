@@ -3,7 +3,7 @@
 // keeps three bytes for every 256 of them. It keeps up to an eighth of a model for moves that wait for the end of a
 // block, and a slow peer keeps as much to measure its progress; see baseline.go.
 //
-// docs/PROTOCOL.md has the formats of an ask, an answer, a part and a patch.
+// docs/reference/PROTOCOL.md has the formats of an ask, an answer, a part and a patch.
 package fragment
 
 import (

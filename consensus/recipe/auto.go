@@ -20,7 +20,7 @@ var autoRecipe = definition{
 			"in int8 where sending takes more than a quarter of a block",
 		Equation: "x += c D in pieces, one per beat, c = s_i/s_fastest; x += sum_j v_ij (rep_j - x), " +
 			"v = w with slow peers scaled down until sum_slow v_ij c_j <= K",
-		Source:  "this project (docs/reference/ALGORITHMS.md)",
+		Source:  "this project (docs/lab/ALGORITHMS.md)",
 		When:    "the default: two or more peers of any speeds, with identical or skewed data",
 		WhenNot: "every peer must have the same weight, whatever that costs in time: use pulse or dpsgd",
 	},

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// The constants were chosen by simulation; docs/ARCHITECTURE.md has the alternatives.
+// The constants were chosen by simulation; docs/internals/ARCHITECTURE.md has the alternatives.
 const (
 	// stepNoise is the relative difference between two single step times that counts as noise. Equally fast peers
 	// must not enlarge their updates: their learning rate may be tuned to the limit of stability.

@@ -20,7 +20,7 @@ var pulseRecipe = definition{
 			"publishes and mixes in the middle of its block",
 		Mix:      "the newest estimate of every live neighbour",
 		Equation: "x += c D in round(c) pieces, one per beat, c = s_i/m_i; x += sum_j w_ij (rep_j - x)",
-		Source:   "this project (docs/reference/ALGORITHMS.md)",
+		Source:   "this project (docs/lab/ALGORITHMS.md)",
 		When:     "some peers are slow and hold unique data",
 		WhenNot:  "a mix takes a slow peer half a beat or more: that peer then behaves as in quorum",
 	},

@@ -15,7 +15,7 @@ var trickleRecipe = definition{
 			"step time allow; a peer that is c times slower has a weight of up to 1/c, " +
 			"or more if its training loss is higher",
 		Equation: "for one fragment: x_j += (c - 1) D_j; d = Q4(x_j - x_i); x_i += w d; x_j -= (1 - w) d",
-		Source:   "this project (docs/reference/ALGORITHMS.md); the code follows Moniqua, 2002.11787",
+		Source:   "this project (docs/lab/ALGORITHMS.md); the code follows Moniqua, 2002.11787",
 		When:     "the model is large or the links are slow; auto selects it for large models",
 		WhenNot:  "a whole model can be sent after every step: auto then gets more out of slow peers",
 		Options: []Option{
@@ -37,7 +37,7 @@ var trickleRecipe = definition{
 }
 
 // These are the numbers of parameters from which Select prefers trickle, without and with Options.Compress.
-// docs/reference/RECIPE-BENCHMARKS.md has the measurement.
+// docs/lab/RECIPE-BENCHMARKS.md has the measurement.
 const (
 	LargeModel      = 4_000_000
 	CompressedModel = 1_000_000

@@ -1,5 +1,5 @@
 // Package warning is the table of Starling's warnings. The dashboard shows its entries, and make generate writes
-// docs/WARNINGS.md from them.
+// docs/reference/WARNINGS.md from them.
 package warning
 
 import "slices"

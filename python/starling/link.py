@@ -1,4 +1,4 @@
-"""Messages between a training loop and the agent beside it, as docs/TRAINER.md describes them."""
+"""Messages between a training loop and the agent beside it, as docs/reference/TRAINER.md describes them."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ def test_links_lead_somewhere_from_an_index() -> None:
 
 def test_nothing_asks_an_index_for_the_names_of_other_projects() -> None:
     root = pathlib.Path(__file__).parents[2]
-    patterns = "*.md", "docs/*.md", "python/*.md", "python/starling/**/*.py", "cmd/**/*.go", "internal/**/*.go"
+    patterns = "*.md", "docs/**/*.md", "python/*.md", "python/starling/**/*.py", "cmd/**/*.go", "internal/**/*.go"
     files = [file for pattern in patterns for file in root.glob(pattern) if not file.name.endswith("_test.go")]
     bare = re.compile(r"""pip3? install (-\S+ )*["']?starling(-ml)?(?![-\w]|(\[\S*\])? @)""")
     assert bare.search('pip install -U "starling-ml[trl]"')

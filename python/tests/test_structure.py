@@ -120,7 +120,7 @@ def test_only_hooks_inspect_the_interpreter():
 
 @pytest.mark.parametrize("name", HOOKS)
 def test_each_hook_is_in_the_manual_and_is_defeated_in_its_test(name):
-    assert f"\n| `{name}` |" in (PYTHON.parent / "docs" / "PYTHON-HOOKS.md").read_text()
+    assert f"\n| `{name}` |" in (PYTHON.parent / "docs/reference/PYTHON-HOOKS.md").read_text()
     declared = re.findall(r"(?m)^(\w+) = Hook\(", SOURCES[f"_hooks.{name}"].read_text())
     defeated = re.findall(r"warning_of\((.*?)\)", (PYTHON / "tests" / "hooks" / f"test_{name}.py").read_text())
     assert declared and set(declared) <= set(re.findall(r"\w+", " ".join(defeated)))

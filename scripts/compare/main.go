@@ -1,4 +1,4 @@
-// Command compare updates the recipe comparison in docs/reference/RECIPE-BENCHMARKS.md, and its plot, from the
+// Command compare updates the recipe comparison in docs/lab/RECIPE-BENCHMARKS.md, and its plot, from the
 // summaries that scripts/compare.sh collects in a folder. Run it in the repository's root:
 //
 //	go run ./scripts/compare FOLDER
@@ -16,7 +16,7 @@ import (
 )
 
 // pageName is the path of the page below the directory docs.
-const pageName = "reference/RECIPE-BENCHMARKS.md"
+const pageName = "lab/RECIPE-BENCHMARKS.md"
 
 // marked matches a generated table with its markers. The first marker names the summary file and the table.
 var marked = regexp.MustCompile(`(<!-- compare: (\w+) (\w+) -->\n)(?:\|.*\n|\n)*<!-- end -->`)

@@ -1,5 +1,5 @@
 # Two of twelve peers attack: every attack against every robust rule, for the tables in
-# docs/reference/RECIPE-BENCHMARKS.md. The honest peers have the same step times, data and initial model in all runs,
+# docs/lab/RECIPE-BENCHMARKS.md. The honest peers have the same step times, data and initial model in all runs,
 # and only they are measured.
 #
 #   plain   the default recipe without a rule: trusts every neighbour

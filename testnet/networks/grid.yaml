@@ -1,4 +1,4 @@
-# Every recipe in every case; see docs/reference/RECIPE-BENCHMARKS.md. Each case changes one thing in one of two base
+# Every recipe in every case; see docs/lab/RECIPE-BENCHMARKS.md. Each case changes one thing in one of two base
 # cases: iid (equal speeds, IID data) and exclusive (peer 3 is ten times slower and the only one with the digit 7). The
 # learning rate is tuned for each recipe and case on separate seeds.
 #

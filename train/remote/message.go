@@ -1,5 +1,5 @@
-// Package remote lets a training loop in another process train for an agent. docs/TRAINER.md describes the protocol.
-// Listener and Trainer are the agent's side, and Client is a minimal client.
+// Package remote lets a training loop in another process train for an agent. docs/reference/TRAINER.md describes
+// the protocol. Listener and Trainer are the agent's side, and Client is a minimal client.
 package remote
 
 import (

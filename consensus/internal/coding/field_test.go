@@ -31,7 +31,7 @@ func TestFieldAgreesWithBigIntegers(t *testing.T) {
 	})
 }
 
-// docs/reference/ALGORITHMS.md states these figures.
+// docs/lab/ALGORITHMS.md states these figures.
 func TestPrecisionOfUpdates(t *testing.T) {
 	for _, c := range []struct {
 		peak       float32

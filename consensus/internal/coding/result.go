@@ -33,7 +33,7 @@ type result struct {
 	arrived protocol.Time
 }
 
-// The frame of a result has a header, its terms and its values. docs/PROTOCOL.md describes it.
+// The frame of a result has a header, its terms and its values. docs/reference/PROTOCOL.md describes it.
 const headerBytes, termBytes = 11, 9
 
 func (r *result) frame() []byte {

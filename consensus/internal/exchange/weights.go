@@ -11,8 +11,8 @@ import (
 // Exchanges keep a weighted mean of the models. A peer that is c times slower would hold that mean back, so it
 // multiplies its progress by a gain of c and has a weight of up to 1/c. One of its steps is then worth up to one step
 // of a fast peer. If its training loss is the higher one, the model lacks its data, and that worth rises towards c,
-// where the data of both peers count equally. The constants were chosen by simulation; docs/ARCHITECTURE.md has
-// alternatives.
+// where the data of both peers count equally. The constants were chosen by simulation;
+// docs/internals/ARCHITECTURE.md has alternatives.
 const (
 	// slowRatio is the ratio of step times from which a peer counts as slow.
 	slowRatio = 1.2

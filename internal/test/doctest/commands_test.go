@@ -83,7 +83,7 @@ func TestCommands(t *testing.T) {
 
 // notCommands are code spans of pages that only look like commands.
 var notCommands = map[string]string{
-	"starling run key 1":  "bytes that are hashed", // docs/PROTOCOL.md
+	"starling run key 1":  "bytes that are hashed", // docs/reference/PROTOCOL.md
 	"starling run name 1": "bytes that are hashed",
 }
 

@@ -29,7 +29,7 @@ func parseSchema(t *testing.T, text string) *jsonschema.Schema {
 	return &s
 }
 
-// keyReference returns the tables of docs/CONFIGURATION.md by section name.
+// keyReference returns the tables of docs/reference/CONFIGURATION.md by section name.
 func keyReference(agent, manifest *jsonschema.Schema) map[string]string {
 	var seen sections
 	agentKeys, manifestKeys := seen.flatten("", agent), seen.flatten("", manifest)

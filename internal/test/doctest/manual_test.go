@@ -24,8 +24,9 @@ func TestReleasesAreNamedByVersion(t *testing.T) {
 	t.Parallel()
 	vague := regexp.MustCompile(`(?i)\b(first\s+release|(earlier|older|previous)\s+(release|agent))s?\b`)
 	for _, p := range pages(t) {
-		if found := vague.FindString(p.prose()); found != "" && p.path != "docs/WARNINGS.md" {
-			t.Errorf("%s says %q: name the version, and put upgrade steps in docs/UPGRADING.md", p.path, found)
+		if found := vague.FindString(p.prose()); found != "" && p.path != "docs/reference/WARNINGS.md" {
+			t.Errorf("%s says %q: name the version, and put upgrade steps in docs/reference/UPGRADING.md",
+				p.path, found)
 		}
 	}
 }

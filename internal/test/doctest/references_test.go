@@ -88,10 +88,10 @@ func TestEveryNetworkIsNamed(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no networks: %v", err)
 	}
-	text := read(t, "docs/reference/SIMULATOR.md")
+	text := read(t, "docs/lab/SIMULATOR.md")
 	for _, file := range files {
 		if name := strings.TrimSuffix(filepath.Base(file), ".yaml"); !strings.Contains(text, "`"+name+"`") {
-			t.Errorf("docs/reference/SIMULATOR.md does not list %s", file)
+			t.Errorf("docs/lab/SIMULATOR.md does not list %s", file)
 		}
 	}
 }

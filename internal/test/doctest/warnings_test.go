@@ -39,7 +39,7 @@ func warningReference() string {
 // sources returns the files with an extension by name, without tests and without the table of warnings.
 func sources(t *testing.T, extension string) map[string]string {
 	t.Helper()
-	excluded := regexp.MustCompile(`_test\.go$|/(tests|testdata)/|^internal/warning/|^docs/WARNINGS\.md$`)
+	excluded := regexp.MustCompile(`_test\.go$|/(tests|testdata)/|^internal/warning/|^docs/reference/WARNINGS\.md$`)
 	all := map[string]string{}
 	for _, name := range files(t) {
 		if path.Ext(name) == extension && !excluded.MatchString(name) {

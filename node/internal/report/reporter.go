@@ -114,7 +114,7 @@ func (r *Reporter) warn(id, label, text string) {
 	r.sayWarning(id, label, text)
 }
 
-// sayWarning prints a warning with the number under which docs/WARNINGS.md lists it.
+// sayWarning prints a warning with the number under which docs/reference/WARNINGS.md lists it.
 func (r *Reporter) sayWarning(id, label, text string) { r.Say("%-10s %s (%s)", label, text, id) }
 
 // debouncer follows a condition, but ignores changes that last less than minInterval.

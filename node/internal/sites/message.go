@@ -20,7 +20,7 @@ import (
 	"github.com/starling-ml/starling/wire"
 )
 
-// message is what sites send in both directions. docs/PROTOCOL.md describes its fields.
+// message is what sites send in both directions. docs/reference/PROTOCOL.md describes its fields.
 type message struct {
 	// A site without a schema lists the sites that it knows.
 	Sites []entry `json:"sites,omitempty"`

@@ -1,6 +1,6 @@
 """The catalog at the end of a saved state, which tells `starling model export` where averaged models lie in it.
 
-docs/TRAINER.md describes the format. The fields entry and array let the package read it back.
+docs/reference/TRAINER.md describes the format. The fields entry and array let the package read it back.
 """
 
 from __future__ import annotations

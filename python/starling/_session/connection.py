@@ -1,4 +1,4 @@
-"""The conversation with the agent, as docs/TRAINER.md describes it: attaching, turns and leaving."""
+"""The conversation with the agent, as docs/reference/TRAINER.md describes it: attaching, turns and leaving."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ def chunks(t: Any) -> Iterator[torch.Tensor]:
 
 
 def digest(parts: Iterator[torch.Tensor]) -> str:
-    """Return the hash that the agent computes for a frozen tensor (docs/TRAINER.md)."""
+    """Return the hash that the agent computes for a frozen tensor (docs/reference/TRAINER.md)."""
     sha = hashlib.sha256()
     for part in parts:
         flat = part.cpu().contiguous().reshape(-1)
