@@ -95,13 +95,13 @@ func TestAlertRules(t *testing.T) {
 
 func TestAlertsAreExplained(t *testing.T) {
 	t.Parallel()
-	tests, manual := read(t, "prometheus/alerts_test.yml"), read(t, "../docs/MONITORING.md")
+	tests, manual := read(t, "prometheus/alerts_test.yml"), read(t, "../docs/reference/FIGURES.md")
 	for _, a := range alerts(t) {
 		if a.Annotations.Summary == "" || a.Annotations.Description == "" {
 			t.Errorf("%s needs a summary, and the next step as its description", a.Alert)
 		}
 		if !strings.Contains(tests, "- alertname: "+a.Alert+"\n") || !strings.Contains(manual, "| `"+a.Alert+"` |") {
-			t.Errorf("%s needs a case in alerts_test.yml and a row in docs/MONITORING.md", a.Alert)
+			t.Errorf("%s needs a case in alerts_test.yml and a row in docs/reference/FIGURES.md", a.Alert)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func floodConns(t *testing.T, p *testPeer) {
 	all.Wait()
 }
 
-// pendingConnCost is the memory bound in docs/SECURITY.md for a pending connection and its streams.
+// pendingConnCost is the memory bound in docs/reference/THREATS.md for a pending connection and its streams.
 const pendingConnCost = 400 << 10
 
 // During a flood of unauthenticated connections, links stay up, a new peer can join and memory is bounded.

@@ -11,7 +11,7 @@ import (
 )
 
 func TestGain(t *testing.T) {
-	// The values were computed independently from the formula in docs/reference/CLOCK.md.
+	// The values were computed independently from the formula in docs/lab/ALGORITHMS.md.
 	for _, c := range []struct{ peers, interval, similarity, decay, want float64 }{
 		{8, 1, 0, 1, 5.164},
 		{8, 8, 0, 1, 2.961},

@@ -1,5 +1,5 @@
 # Cases in which the default is slower than dpsgd or than the fastest peer alone, or recalls a class less often than
-# with equal weights (pulse). docs/BENCHMARKS.md explains them.
+# with equal weights (pulse). docs/lab/RECIPE-BENCHMARKS.md explains them.
 #
 #   starling testnet run testnet/networks/auto-limits.yaml
 version: 1

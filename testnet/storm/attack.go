@@ -12,7 +12,7 @@ import (
 // harmless lists the attacks that need no robust rule: they only cost time, or every peer rejects them.
 var harmless = []attack.Kind{attack.Silence, attack.SlowLoris, attack.Flood, attack.Explode, attack.Boast}
 
-// stalling lists the attacks that may block other peers for as long as they last. See docs/SECURITY.md.
+// stalling lists the attacks that may block other peers for as long as they last. See docs/reference/THREATS.md.
 var stalling = []attack.Kind{attack.Silence, attack.SlowLoris, attack.Boast}
 
 // attack adds one or two temporary attackers, and a robust rule if the recipe and graph allow one. Otherwise it uses a

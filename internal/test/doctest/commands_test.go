@@ -17,7 +17,6 @@ import (
 // install builds the binary once and returns its directory.
 func install(t *testing.T) string {
 	t.Helper()
-	testkit.Slow(t)
 	dir, err := installed()
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +49,7 @@ func TestMain(m *testing.M) {
 
 // TestCommands runs each page's commands in order, in a directory per page.
 func TestCommands(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	programs := install(t)
 	for _, p := range pages(t) {
@@ -87,13 +87,13 @@ var notCommands = map[string]string{
 	"starling run name 1": "bytes that are hashed",
 }
 
-// TestInlineToolCommands checks the go test and make commands in inline code.
+// TestInlineToolCommands checks the tests, make targets and benchmarks that inline code runs.
 func TestInlineToolCommands(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	r := newReader(t)
 	for _, p := range pages(t) {
-		for _, begin := range []string{"go test", "make"} {
+		for _, begin := range []string{"go test", "TEST_TIER=study go test", "make", "python3 -m"} {
 			for _, text := range p.mentions(begin) {
 				if err := ruleOf(text).try(r, command{text: text}); err != nil {
 					t.Errorf("%s: %s: %v", p.path, text, err)
@@ -105,6 +105,7 @@ func TestInlineToolCommands(t *testing.T) {
 
 // TestInlineStarlingCommands checks that the commands and flags in inline code and in manifest comments exist.
 func TestInlineStarlingCommands(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	r := newReader(t)
 	r.installed = install(t)
@@ -158,6 +159,7 @@ func (r *reader) checkUsage(text string) error {
 }
 
 func TestCheckUsage(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	r := newReader(t)
 	r.installed = install(t)

@@ -1,6 +1,7 @@
 package doctest
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,9 +14,28 @@ func TestIndexListsEveryPage(t *testing.T) {
 	t.Parallel()
 	listed := page{index, read(t, index)}.targets()
 	for _, p := range pages(t) {
-		if strings.HasPrefix(p.path, "docs/") && p.path != index && !slices.Contains(listed, target{path: p.path}) {
+		if !strings.HasPrefix(p.path, "docs/") || p.path == index || p.moved() {
+			continue
+		}
+		if !slices.Contains(listed, target{path: p.path}) {
 			t.Errorf("%s does not list %s", index, p.path)
 		}
+	}
+}
+
+// maxWords bounds the tutorial, the concepts and the guides, so that a user can read them all.
+const maxWords = 15_500
+
+func TestTheUsersManualIsShort(t *testing.T) {
+	t.Parallel()
+	words := 0
+	for _, p := range pages(t) {
+		if path.Dir(p.path) == "docs" {
+			words += len(strings.Fields(p.text))
+		}
+	}
+	if words > maxWords {
+		t.Errorf("the pages in docs have %d words, more than %d: move details to docs/reference", words, maxWords)
 	}
 }
 

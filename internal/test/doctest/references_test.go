@@ -40,7 +40,7 @@ func TestEveryPageIsReachable(t *testing.T) {
 	}
 	follow("README.md")
 	for _, p := range all {
-		if !reached[p.path] {
+		if !reached[p.path] && !p.moved() {
 			t.Errorf("no links lead from README.md to %s", p.path)
 		}
 	}
@@ -49,7 +49,7 @@ func TestEveryPageIsReachable(t *testing.T) {
 // TestNamedPagesExist checks the pages that comments, messages, scripts and manifests refer to.
 func TestNamedPagesExist(t *testing.T) {
 	t.Parallel()
-	all := files(t)
+	all, moved := files(t), movedPages(t)
 	named := regexp.MustCompile(`docs/[\w/-]+\.md`)
 	for _, file := range all {
 		if strings.HasPrefix(file, "internal/test/compat/testdata/") { // written by the released version
@@ -58,6 +58,8 @@ func TestNamedPagesExist(t *testing.T) {
 		for _, name := range named.FindAllString(read(t, file), -1) {
 			if !slices.Contains(all, name) { // unlike os.Stat, case-sensitive on every system
 				t.Errorf("%s names %s: no such page", file, name)
+			} else if moved[name] {
+				t.Errorf("%s names %s, which has moved", file, name)
 			}
 		}
 	}

@@ -110,6 +110,16 @@ var rules = []rule{
 		func(r *reader, c command) error { return r.checkUsage(c.text) },
 	},
 	{
+		regexp.MustCompile(`^python3 -m benchmarks\.`), "needs packages and minutes: the module must exist",
+		func(_ *reader, c command) error {
+			module := strings.ReplaceAll(strings.Fields(c.text)[2], ".", "/")
+			if !exists(module+".py") && !exists(module+"/__main__.py") {
+				return errors.New("no such benchmark")
+			}
+			return nil
+		},
+	},
+	{
 		regexp.MustCompile(`^(pip install|python3) \S+`), "needs packages or minutes: the path must exist",
 		func(_ *reader, c command) error {
 			named, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(c.text, "pip install "), "python3 "), " ")
@@ -286,7 +296,7 @@ func TestRules(t *testing.T) {
 	for _, bad := range []string{
 		"go test ./nowhere", "go test ./vec -run TestNothingOfThatName", "make tea", "make fuzz TEA=1m", "false",
 		"git clone elsewhere", "go test", "go test -bench=NoSuch ./vec", "echo x > nowhere/y",
-		"go test ./vec -rewrite", "go test ./consensus -run Survivor",
+		"go test ./vec -rewrite", "go test ./consensus -run Survivor", "python3 -m benchmarks.tea",
 	} {
 		if ruleOf(bad).try(r, command{text: bad}) == nil {
 			t.Errorf("no error for %q", bad)

@@ -22,6 +22,7 @@ var (
 // TestTutorial follows the page as a reader does: it saves the scripts, makes the changes and runs every command. Its
 // hosts are folders of this machine.
 func TestTutorial(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	r, bin := newReader(t), t.TempDir()
 	r.dir, r.installed = filepath.Join(t.TempDir(), "spirals"), install(t)
