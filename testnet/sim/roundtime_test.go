@@ -47,7 +47,7 @@ func TestBarrierRoundIsHarmonic(t *testing.T) {
 // The mean of the c-th smallest of N exponential times is H_N - H_(N-c). On a full graph, backup closes a round when
 // the fastest peer has its quorum. (With a quorum below half, the remaining peers could close a separate round.)
 func TestBackupRoundIsAnOrderStatistic(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	const n = 8
 	for fraction, c := range map[float64]int{0.5: 5, 0.75: 7, 1: 8} { // itself and ceil(fraction * 7)
 		options := consensus.Options{Recipe: "backup", Mix: consensus.Mutual, Fraction: fraction, Late: consensus.Abort}
@@ -67,7 +67,7 @@ type roundCase struct {
 
 // The durations of dybw's rounds relative to a global barrier, without message delay.
 func TestDybwRoundTimes(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, c := range []roundCase{
 		{"exp N=6", 6, 9, exponential, nil, .373, .689, .378},
 		{"exp N=10", 10, 21, exponential, nil, .235, .558, .238},
@@ -168,7 +168,7 @@ func checkRoundsMatchReference(t *testing.T, l fixture, horizon int) {
 // Rounds per unit of time of plain D-PSGD on circulant graphs of 100 peers. The machines follow the reference model
 // exactly, so the long runs that a precise mean needs use only the model.
 func TestCirculantThroughput(t *testing.T) {
-	testkit.Numerical(t)
+	testkit.Study(t)
 	for _, c := range []struct {
 		name       string
 		law        law
