@@ -10,6 +10,7 @@ SOAK      ?= 1h
 UPLOT     ?= 1.6.32
 SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 RELEASE   ?= bin/release
+PARTS     ?=
 
 GOFUMPT   := bin/gofumpt-v0.12.0
 HATCHLING := bin/hatchling-1.27.0
@@ -33,15 +34,23 @@ release: $(HATCHLING) ## build programs, wheels, archives and checksums for SYST
 	PYTHONPATH=$(HATCHLING) $(PYTHON) scripts/wheel/release.py $(RELEASE) $(SYSTEMS)
 
 .PHONY: quick
-quick: ## run the quick tests of Go and Python, in about a minute
+quick: ## run the quickest Go tests
 	$(GO) test -short -vet=off -p 4 ./...
 
 .PHONY: test
-test: ## run all tests
+test: ## run the default tier of tests, in about 3 minutes; it needs only Go
 	$(GO) test ./...
 
+.PHONY: python-test
+python-test: ## install PyTorch and other libraries into bin/, and run the Python tests
+	.ci/run python
+
+.PHONY: release-check
+release-check: ## run what a release must pass besides CI, or only PARTS of it (see .ci/release-check)
+	.ci/release-check $(PARTS)
+
 .PHONY: race
-race: ## run the tests in random order with the race detector
+race: ## run the short tests in random order with the race detector
 	.ci/run race
 
 # The agents of these tests are mostly idle, so all tests run at once.
@@ -87,11 +96,12 @@ build-time: ## measure the time of a first build, with an empty cache
 
 .PHONY: sim
 sim: ## run the included manifests in virtual time
-	.ci/run simulations
+	$(GO) test ./testnet -run TestNetworks
+	.ci/release-check comparisons
 
 .PHONY: study
 study: ## run the recipe comparison tests with ten seeds instead of three
-	STARLING_SEEDS=10 go test ./testnet/sim -run TestStudy -v
+	TEST_TIER=study STARLING_SEEDS=10 $(GO) test ./testnet/sim -run TestStudy -v
 
 .PHONY: campaign
 campaign: build ## simulate SEEDS (1000) random networks with faults, from seed FIRST (1)
@@ -134,7 +144,7 @@ pytorch-newest: build ## test python/ with the newest PyTorch, JAX, Lightning an
 	cd python && PATH="$(CURDIR)/bin:$$PATH" OMP_NUM_THREADS=1 ../bin/newest/bin/python -m pytest -rs
 
 .PHONY: ci
-ci: ## run all CI checks
+ci: ## run all CI checks, in about 20 minutes
 	.ci/run
 
 .PHONY: clean

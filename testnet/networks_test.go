@@ -47,7 +47,7 @@ func TestNetworks(t *testing.T) {
 				open(t, path, "runtime=process")
 			}
 			l := open(t, path, "output.keep=none")
-			if l.Quick != nil || l.Name == "thousand" { // too long for a test: .ci/run comparisons runs them
+			if l.Quick != nil || l.Name == "thousand" { // too long for a test: make release-check runs them
 				return
 			}
 			if testing.Short() || testkit.Race {

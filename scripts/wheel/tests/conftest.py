@@ -12,7 +12,7 @@ import sys
 import pytest
 
 ROOT = pathlib.Path(__file__).parents[3]
-UNOPTIMISED = "-gcflags=all=-N -l -dwarf=false"  # as in .ci/run systems
+UNOPTIMISED = "-gcflags=all=-N -l -dwarf=false"
 SYSTEMS = [f"{system}/{arch}" for system in ("linux", "darwin", "windows") for arch in ("amd64", "arm64")]
 
 

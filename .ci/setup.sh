@@ -1,0 +1,131 @@
+# shellcheck shell=bash
+# Installs what .ci/run and .ci/release-check need. Both source this file in the root of the repository.
+
+GOLANGCI_LINT=v2.12.2
+GOFUMPT=v0.12.0
+RUFF=0.17.8
+AXE_CORE=4.14.1
+TYPESCRIPT=5.9.3
+
+# The environment of the Python tests.
+TORCH=2.14
+LIBRARIES=(
+  'accelerate==1.16.*' 'datasets==5.2.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.20.*'
+  'deepspeed==0.20.*' 'jax==0.12.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest tensorboard
+  'opacus==1.6.*' 'ipykernel==7.4.*' 'jupyter_client==8.10.*'
+)
+
+PATH+=":$PWD/bin/prometheus/usr/bin" # see programs
+export CGO_ENABLED=0 # as in a release, so that installs finds the compiled dependencies in the cache
+
+# tool installs a program at a version once, into the ignored bin/.
+tool() { # name version package
+  local program="bin/$1-$2"
+  if [[ ! -x $program ]]; then
+    GOGC=400 GOBIN="$PWD/bin/install" go install "$3@$2"
+    mv "bin/install/$1" "$program"
+    rmdir bin/install
+  fi
+}
+
+# built_tool is like tool, but takes conda-forge's build if micromamba is present and finds one.
+built_tool() { # name version package
+  if [[ ! -x bin/$1-$2 ]] && command -v micromamba >/dev/null &&
+    micromamba create -qy -p "$PWD/bin/conda" --override-channels -c conda-forge --no-deps "$1=${2#v}"; then
+    cp "bin/conda/bin/$1" "bin/$1-$2"
+  fi
+  rm -rf bin/conda
+  tool "$@"
+}
+
+tools() { # golangci-lint takes minutes to compile
+  built_tool golangci-lint "$GOLANGCI_LINT" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+  tool gofumpt "$GOFUMPT" mvdan.cc/gofumpt
+}
+
+# apt_install installs Debian packages. Only one call may run at a time.
+apt_install() {
+  apt_update
+  DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "$@"
+}
+
+apt_update() {
+  if [[ -z ${apt_updated-} ]]; then
+    apt-get update -q
+    apt_updated=1
+  fi
+}
+
+emulator() { hash qemu-aarch64 2>/dev/null || apt_install qemu-user; }
+
+network_programs() {
+  hash make ip tc nft conntrack ssh crontab 2>/dev/null || apt_install make iproute2 nftables conntrack openssh-client cron
+  if [[ ! -x /usr/sbin/sshd ]]; then
+    mkdir -p /etc/ssh
+    touch /etc/ssh/sshd_not_to_be_run # Debian's service then never starts; the tests run their own sshd
+    apt_install openssh-server
+  fi
+}
+
+# programs installs a browser and promtool. Debian's prometheus is only unpacked, because installing it starts a service.
+programs() {
+  if ! hash chromium 2>/dev/null || [[ ! -f /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf ]]; then
+    apt_install chromium fonts-dejavu-core
+  fi
+  if ! hash promtool 2>/dev/null; then
+    apt_update
+    rm -rf bin/prometheus
+    mkdir -p bin/prometheus
+    (cd bin/prometheus && apt-get download -q prometheus && dpkg -x prometheus_*.deb . && rm prometheus_*.deb)
+  fi
+}
+
+# npm_package unpacks a package from npm once, into bin/NAME-VERSION.
+npm_package() { # name version
+  local dir="bin/$1-$2"
+  if [[ ! -f $dir/package.json ]]; then
+    hash npm 2>/dev/null || apt_install npm
+    mkdir -p "$dir"
+    (cd "$dir" && tar xzf "$(npm pack --silent "$1@$2")" --strip-components=1 && rm ./*.tgz)
+  fi
+}
+
+axe() {
+  npm_package axe-core "$AXE_CORE"
+  cp "bin/axe-core-$AXE_CORE/axe.min.js" bin/
+}
+
+# packages installs Debian's Python, with the oldest PyTorch that the package supports, and mypy. PYTHON makes the Go
+# tests that need them fail where they would be skipped.
+packages() {
+  export PYTHON=/usr/bin/python3
+  if ! "$PYTHON" -c 'import mypy, numpy, pip, pytest, torch' 2>/dev/null || [[ ! -d /usr/share/datasets/fashion-mnist ]]; then
+    apt_install python3-mypy python3-numpy python3-pip python3-pytest python3-torch dataset-fashion-mnist
+  fi
+  "$PYTHON" -m compileall -q python/starling # the tests write no bytecode, and each script would compile the package
+}
+
+# libraries installs TORCH and LIBRARIES once, into bin/current. conda-forge has a build for CPUs only, whereas pip
+# also downloads gigabytes of CUDA libraries on Linux.
+libraries() {
+  local dir=$PWD/bin/current wanted="$TORCH ${LIBRARIES[*]}"
+  if [[ -f $dir/installed && $(<"$dir/installed") == "$wanted" ]]; then
+    return
+  fi
+  rm -rf "$dir"
+  if ! command -v micromamba >/dev/null ||
+    ! micromamba create -qy -p "$dir" --override-channels -c conda-forge python=3.13 pip "pytorch-cpu=$TORCH"; then
+    python3 -m venv --clear "$dir"
+  fi
+  "$dir/bin/python" -m pip install --quiet --no-compile "torch==$TORCH.*" "${LIBRARIES[@]}"
+  printf '%s\n' "$wanted" >"$dir/installed"
+}
+
+# run_ruff installs the pinned ruff once, into bin/, and runs it.
+run_ruff() {
+  local dir="bin/ruff-$RUFF"
+  if [[ ! -x $dir/bin/ruff ]]; then
+    /usr/bin/python3 -m pip install --quiet --upgrade --only-binary :all: --target "$dir" "ruff==$RUFF" >&2
+  fi
+  "$dir/bin/ruff" "$@" --no-cache --config ruff.toml
+}
