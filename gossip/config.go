@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/internal/testhook"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -215,6 +216,14 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
 		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal, Relay: c.traverses(),
-		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, QUIC: c.extra,
+		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, QUIC: c.quicOptions(),
 	}
+}
+
+// quicOptions returns nil, except in tests on a simulated network.
+func (c Config) quicOptions() []quicreuse.Option {
+	if testhook.QUICOptions != nil {
+		return testhook.QUICOptions()
+	}
+	return c.extra
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/internal/members"
 )
 
@@ -43,19 +42,19 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 }
 
 func TestRobustQuorumWarning(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
-	var s console
-	c := agentConfig(t, "a")
-	c.Train.Robust, c.Train.Attackers, c.Train.Recipe = "clip", 1, "quorum"
-	a := startWithConsole(t, c, &s)
-	d := agentConfig(t, "b", a.Addrs()...)
-	d.Train.Robust, d.Train.Attackers, d.Train.Recipe = "clip", 1, "quorum"
-	b := start(open(t, d))
-	s.eventually(t, "robust     too few neighbours for clip, 1 of the 3 that it needs: none is mixed")
-	b.stop(t)
-	a.stop(t)
-	if a.State().Warning == "" {
-		t.Error("the state has no warning")
-	}
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		var s console
+		c := sim.config(t, "a")
+		c.Train.Robust, c.Train.Attackers, c.Train.Recipe = "clip", 1, "quorum"
+		a := startWithConsole(t, c, &s)
+		d := sim.config(t, "b", a.Addrs()...)
+		d.Train.Robust, d.Train.Attackers, d.Train.Recipe = "clip", 1, "quorum"
+		b := start(t, open(t, d))
+		s.eventually(t, "robust     too few neighbours for clip, 1 of the 3 that it needs: none is mixed")
+		b.stop(t)
+		a.stop(t)
+		if a.State().Warning == "" {
+			t.Error("the state has no warning")
+		}
+	})
 }

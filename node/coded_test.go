@@ -11,9 +11,10 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-func codedConfig(t *testing.T, name string, peers ...string) *Config {
-	c := oneJob(agentConfig(t, name, peers...), "coded", 3)
-	c.Topology.Graph, c.Network.DeadAfter = "full", settings.Duration(time.Minute)
+// codedConfig makes an agent one of three with recipe coded.
+func codedConfig(c *Config) *Config {
+	oneJob(c, "coded", 3)
+	c.Topology.Graph = "full"
 	c.Train.Stop.Steps, c.Train.LRSchedule = 30, train.Schedule{Kind: "cosine", Steps: 30}
 	return c
 }
@@ -41,33 +42,34 @@ func descend(t *testing.T, n *Node) []float32 {
 
 // Peer b never finishes a block.
 func TestCodedPeersEndWithTheModelOfSynchronousSGD(t *testing.T) {
-	t.Parallel()
-	var peers []*running
-	var addrs []string
-	for _, name := range []string{"a", "b", "c"} {
-		c := codedConfig(t, name, addrs...)
-		if name == "b" {
-			c.Worker.Compute.Step.Duration = settings.Duration(time.Hour)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		var peers []*running
+		var addrs []string
+		for _, name := range []string{"a", "b", "c"} {
+			c := codedConfig(sim.config(t, name, addrs...))
+			if name == "b" {
+				c.Worker.Compute.Step.Duration = settings.Duration(time.Hour)
+			}
+			peers = append(peers, start(t, open(t, c)))
+			addrs = peers[0].Addrs()
 		}
-		peers = append(peers, start(open(t, c)))
-		addrs = peers[0].Addrs()
-	}
-	for _, p := range peers {
-		<-p.done
-		check(t, p.err)
-		if r := p.result; r.Steps != 30 || !slices.Equal(r.Params, peers[0].result.Params) {
-			t.Errorf("%s ends at step %d (%s), or with another model than a", p.config.Name, r.Steps, r.Reason)
+		for _, p := range peers {
+			<-p.done
+			check(t, p.err)
+			if r := p.result; r.Steps != 30 || !slices.Equal(r.Params, peers[0].result.Params) {
+				t.Errorf("%s ends at step %d (%s), or with another model than a", p.config.Name, r.Steps, r.Reason)
+			}
 		}
-	}
-	if apart := vec.Peak(vec.Difference(1, descend(t, peers[0].Node), peers[0].result.Params)); apart > 1e-4 {
-		t.Errorf("a parameter differs by %g from that of one trainer", apart)
-	}
+		if apart := vec.Peak(vec.Difference(1, descend(t, peers[0].Node), peers[0].result.Params)); apart > 1e-4 {
+			t.Errorf("a parameter differs by %g from that of one trainer", apart)
+		}
+	})
 }
 
 func TestCodedPeersNeedTheSameUpdates(t *testing.T) {
 	t.Parallel()
 	terms := func(change func(*settings.Train)) string {
-		c := codedConfig(t, "a")
+		c := codedConfig(agentConfig(t, "a"))
 		change(&c.Train.Train)
 		n := open(t, c)
 		defer n.Close()

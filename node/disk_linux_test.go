@@ -38,6 +38,7 @@ func fullDisk(t *testing.T, size string, bytes int) (dir, filler string) {
 
 // Checkpoints go to a real file system that is full at first.
 func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)
@@ -69,6 +70,7 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 
 // The disk fills up while the model is staged. The trainer stays attached and the last checkpoint intact.
 func TestFullDiskInPlace(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)
@@ -200,6 +202,7 @@ func runInMountNamespace(t *testing.T) {
 
 // The disk has room for the model, but not for the estimates of the neighbour as well.
 func TestTheLastModelIsSavedWithoutItsLinksOnAFullDisk(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/remote"
@@ -14,7 +13,6 @@ import (
 // TestEndings ends one of two peers in each way. It checks what that peer says and saves, and how its neighbour, which
 // keeps training, sees it leave.
 func TestEndings(t *testing.T) {
-	testkit.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		recipe settings.Recipe
@@ -98,7 +96,7 @@ func sharedInitial(t *testing.T) settings.Path {
 func stepOnce(t *testing.T, c *Config) {
 	c.Train.Stop.Steps = 1
 	loop := trainLoop(t, c, 1)
-	<-start(open(t, c)).done
+	<-start(t, open(t, c)).done
 	<-loop
 }
 

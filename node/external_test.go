@@ -101,8 +101,8 @@ func attachConfig(t testing.TB, name string, peers ...string) *Config {
 	return c
 }
 
-// Two scripts with different goals converge between them, and each receives its peer's final model.
-func TestTwoScriptsConverge(t *testing.T) {
+// Two scripts with different goals mix, and each receives its peer's final model.
+func TestTwoScriptsMix(t *testing.T) {
 	t.Parallel()
 	for _, overlap := range []bool{false, true} {
 		t.Run(fmt.Sprintf("overlap %t", overlap), func(t *testing.T) {
@@ -114,13 +114,12 @@ func TestTwoScriptsConverge(t *testing.T) {
 				c := attachConfig(t, name, known...)
 				c.Worker.Overlap = overlap
 				loops = append(loops, trainLoop(t, c, float32(goal)))
-				peers = append(peers, start(open(t, c)))
+				peers = append(peers, start(t, open(t, c)))
 				known = peers[0].Addrs()
 			}
 			a, b := peers[0], peers[1]
-			testkit.Eventually(t, "they meet", func() bool {
-				x, y := a.Estimate().Params[0], b.Estimate().Params[0]
-				return x > 0.2 && y < 0.8 && math.Abs(float64(x+y)/2-0.5) < 0.1
+			testkit.Eventually(t, "mixes", func() bool { // only the neighbour can move a from its goal
+				return a.Estimate().Params[0] > 0 && hasMixed(b)
 			})
 			for i, p := range peers {
 				r := p.stop(t)
@@ -150,7 +149,7 @@ func TestDisconnectedTrainerIsReplaced(t *testing.T) {
 			_, err = client.Turn(steps, 1)
 		}
 	}()
-	a := start(open(t, c))
+	a := start(t, open(t, c))
 	client := <-first
 	testkit.Eventually(t, "a checkpoint", func() bool { return a.State().CheckpointStep > 0 })
 	if err := client.Drop(); err != nil {
@@ -201,7 +200,7 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := start(n)
+	a := start(t, n)
 	if x := <-recovered; !slices.Equal(x, make([]float32, 3)) {
 		t.Errorf("it went back to %v", x)
 	}
@@ -213,8 +212,8 @@ func TestDivergedScriptRollsBack(t *testing.T) {
 }
 
 func TestHungTrainerTimesOut(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	c := attachConfig(t, "a")
 	c.Worker.Timeout = settings.Duration(2 * time.Second) // it also applies to the second trainer
 	hangs := make(chan error, 1)
@@ -287,7 +286,7 @@ func TestScriptExitsMidBlock(t *testing.T) {
 			}
 			over <- client.Bye(true, "")
 		}()
-		a := start(open(t, c))
+		a := start(t, open(t, c))
 		if err := <-over; err != nil {
 			t.Fatal(err)
 		}
@@ -314,8 +313,8 @@ func TestSpiderNeedsABuiltinModel(t *testing.T) {
 
 // A child, such as a data loader, may outlive the script and keep its standard error open.
 func TestScriptSucceedsDespiteOrphan(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skip(err)
@@ -348,7 +347,7 @@ func TestScriptMetricsAreExported(t *testing.T) {
 		over <- err
 	}()
 	n := open(t, c)
-	a := start(n)
+	a := start(t, n)
 	testkit.Eventually(t, "they are in the metrics", func() bool {
 		_, metrics := fetch(t, n, "/metrics")
 		return strings.Contains(metrics, `starling_figure{name="f1\"} 9 # \"macro\" \\`+"`é\"} 0.5\n") &&

@@ -26,7 +26,7 @@ network:
   listen: [/ip4/127.0.0.1/tcp/0]
   peers: [%s]
   discovery: {mdns: false}
-  dead_after: 2s
+  dead_after: 1m
 train:
   recipe: quorum
   eval_every: 0
@@ -46,15 +46,20 @@ func agentConfig(t testing.TB, name string, peers ...string) *Config {
 	return c
 }
 
+func setStep(c *Config, step time.Duration) { c.Worker.Compute.Step.Duration = settings.Duration(step) }
+
 func open(t testing.TB, c *Config) *Node {
 	t.Helper()
-	n, err := Open(c, Options{Version: "test", Minimal: true, Say: func(format string, args ...any) {
-		t.Logf(c.Name+": "+format, args...)
-	}})
+	n, err := Open(c, Options{Version: "test", Minimal: true, Say: logTo(t, c.Name)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return n
+}
+
+// logTo returns an Options.Say that writes to the log of a test.
+func logTo(t testing.TB, name string) func(string, ...any) {
+	return func(format string, args ...any) { t.Logf(name+": "+format, args...) }
 }
 
 // running is a node whose Run is in progress.
@@ -69,7 +74,8 @@ type running struct {
 // longestRun ends a node that a test would otherwise wait for until the whole package times out.
 const longestRun = 3 * time.Minute
 
-func start(n *Node) *running {
+// start runs a node. It kills one that outlasts its test.
+func start(t testing.TB, n *Node) *running {
 	ctx, kill := context.WithCancelCause(context.Background())
 	limit := time.AfterFunc(longestRun, func() { kill(ErrKilled) })
 	r := &running{Node: n, kill: kill, done: make(chan struct{})}
@@ -78,12 +84,32 @@ func start(n *Node) *running {
 		defer limit.Stop()
 		r.result, r.err = n.Run(ctx)
 	}()
+	t.Cleanup(r.crash)
 	return r
 }
 
 func (r *running) stop(t testing.TB) Result {
 	t.Helper()
 	r.kill(nil)
+	return r.wait(t)
+}
+
+// crash ends the node without a goodbye or a checkpoint.
+func (r *running) crash() {
+	r.kill(ErrKilled)
+	<-r.done
+}
+
+// awaitSteps waits until the node is some steps further.
+func (r *running) awaitSteps(t testing.TB, steps uint64) {
+	t.Helper()
+	until := r.Estimate().Steps + steps
+	testkit.Eventually(t, "steps of "+r.config.Name, func() bool { return r.Estimate().Steps >= until })
+}
+
+// wait returns the result of a run that must end without an error.
+func (r *running) wait(t testing.TB) Result {
+	t.Helper()
 	<-r.done
 	if r.err != nil {
 		t.Fatal(r.err)
@@ -126,7 +152,7 @@ func startWithConsole(t *testing.T, c *Config, s *console) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return start(n)
+	return start(t, n)
 }
 
 // soloConfig configures an agent without peers or pacing.
@@ -144,7 +170,7 @@ func runToEnd(t *testing.T, c *Config) (Result, string, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := start(n)
+	r := start(t, n)
 	<-r.done
 	return r.result, s.text(), r.err
 }

@@ -46,19 +46,18 @@ func zeros(metrics string, names []string) (missing []string) {
 
 func TestMetricsAndStateRoutes(t *testing.T) {
 	t.Parallel()
-	testkit.Slow(t)
 	config := agentConfig(t, "a")
 	config.Train.EvalEvery = settings.Duration(1)
 	n := open(t, config)
 	if status, body := fetch(t, n, "/readyz"); status != http.StatusServiceUnavailable || body != "starting\n" {
 		t.Errorf("before the run: %d %q", status, body)
 	}
-	a := start(n)
+	a := start(t, n)
 	testkit.Eventually(t, "ready, alone", func() bool {
 		status, _ := fetch(t, n, "/readyz")
 		return status == http.StatusOK
 	})
-	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
+	b := start(t, open(t, agentConfig(t, "b", a.Addrs()...)))
 	names := []string{
 		"starling_steps_total", "starling_step", `starling_loss{split="train"}`, `starling_loss{split="eval"}`,
 		`starling_accuracy_ratio{split="eval"}`, "starling_mixes_total", `starling_neighbors{path="direct"}`,
@@ -103,6 +102,7 @@ func TestMetricsAndStateRoutes(t *testing.T) {
 }
 
 func TestControlRoutes(t *testing.T) {
+	t.Parallel()
 	c := agentConfig(t, "slow")
 	c.Testnet = &Testnet{Control: true}
 	n := open(t, c)

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/gossip"
-	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/wire"
 )
 
 // TestPrivateRun checks that two agents with the key connect, and that a third learns only why it is rejected.
 func TestPrivateRun(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if _, _, err := gossip.LoadOrCreateRunKey(filepath.Join(dir, "run.key")); err != nil {
 		t.Fatal(err)
@@ -87,32 +87,31 @@ func TestRunKeySources(t *testing.T) {
 
 // Peers with different run keys cannot discover each other, so the hint is the user's only diagnostic.
 func TestDiscoveryHint(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
-	for name, want := range map[string]string{
-		"":        "check that it prints run lonely, or",
-		"run.key": "check that it prints run lonely and run key ",
-	} {
-		c := agentConfig(t, "a")
-		c.Run = "lonely"
-		if name != "" {
-			path := filepath.Join(t.TempDir(), name)
-			key, _, err := gossip.LoadOrCreateRunKey(path)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		for name, want := range map[string]string{
+			"":        "check that it prints run lonely, or",
+			"run.key": "check that it prints run lonely and run key ",
+		} {
+			c := sim.config(t, "a")
+			c.Run = "lonely"
+			if name != "" {
+				path := filepath.Join(t.TempDir(), name)
+				key, _, err := gossip.LoadOrCreateRunKey(path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				c.Access.KeyFile = settings.Path(path)
+				want += key.Fingerprint()
+			}
+			var s console
+			n, err := Open(c, Options{Minimal: true, Say: s.say})
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.Access.KeyFile = settings.Path(path)
-			want += key.Fingerprint()
+			c.Network.Discovery.MDNS = true // after Open, so that nothing is multicast
+			r := start(t, n)
+			s.eventually(t, want)
+			r.stop(t)
 		}
-		var s console
-		n, err := Open(c, Options{Minimal: true, Say: s.say})
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.origin = n.origin.Add(-time.Minute) // skip the delay before the message
-		c.Network.Discovery.MDNS = true       // after Open, so that nothing is multicast
-		r := start(n)
-		s.eventually(t, want)
-		r.stop(t)
-	}
+	})
 }

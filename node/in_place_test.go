@@ -79,6 +79,13 @@ func (s *counter) step() remote.Answer {
 	return answer
 }
 
+// take takes some steps without a pause.
+func (s *counter) take(steps int) {
+	for range steps {
+		s.step()
+	}
+}
+
 func (s *counter) stepUntil(what string, met func() bool) {
 	s.t.Helper()
 	testkit.Eventually(s.t, what, func() bool { return met() || s.step() == remote.Stop })
@@ -121,7 +128,7 @@ func startInPlace(t *testing.T, c *Config, say func(string, ...any), change ...f
 		}
 		n, err := Open(c, options)
 		if err == nil {
-			agent = start(n)
+			agent = start(t, n)
 		}
 		done <- err
 	}()
@@ -333,23 +340,24 @@ func TestInPlaceInitialModel(t *testing.T) {
 }
 
 func TestTrickleWithBuiltinModel(t *testing.T) {
-	t.Parallel()
-	first := agentConfig(t, "a")
-	first.Train.Recipe = "trickle"
-	a := start(open(t, first))
-	testkit.Eventually(t, "a trains", func() bool { return a.Estimate().Steps > 50 })
-	c := agentConfig(t, "b", a.Addrs()...)
-	c.Train.Recipe, c.Train.Stop.Steps = "trickle", int(a.Estimate().Steps)+400
-	r, said, err := runToEnd(t, c)
-	a.stop(t)
-	if check(t, err); r.Reason != reasonSteps || r.Score.Accuracy < 0.85 {
-		t.Errorf("it ended for %q with the accuracy %v", r.Reason, r.Score.Accuracy)
-	}
-	for _, want := range []string{"state      fetched the model", "final      averaging the model with 1"} {
-		if !strings.Contains(said, want) {
-			t.Errorf("no %q in:\n%s", want, said)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		first := sim.config(t, "a")
+		first.Train.Recipe = "trickle"
+		a := start(t, open(t, first))
+		testkit.Eventually(t, "a trains", func() bool { return a.Estimate().Steps > 50 })
+		c := sim.config(t, "b", a.Addrs()...)
+		c.Train.Recipe, c.Train.Stop.Steps = "trickle", int(a.Estimate().Steps)+400
+		r, said, err := runToEnd(t, c)
+		a.stop(t)
+		if check(t, err); r.Reason != reasonSteps || r.Score.Accuracy < 0.85 {
+			t.Errorf("it ended for %q with the accuracy %v", r.Reason, r.Score.Accuracy)
 		}
-	}
+		for _, want := range []string{"state      fetched the model", "final      averaging the model with 1"} {
+			if !strings.Contains(said, want) {
+				t.Errorf("no %q in:\n%s", want, said)
+			}
+		}
+	})
 }
 
 func TestScriptOutlivesItsAgent(t *testing.T) {
@@ -358,7 +366,7 @@ func TestScriptOutlivesItsAgent(t *testing.T) {
 		r := startScripted(t, c, mode, 1).end(t)
 		n, err := Open(c, Options{Minimal: true, InPlace: true})
 		check(t, err)
-		a := &scriptedPeer{running: start(n)}
+		a := &scriptedPeer{running: start(t, n)}
 		client, err := remote.Resume(awaitSocket(t, c), mode, counterModel, r.Steps+5)
 		check(t, err)
 		if a.script = newCounter(t, client, 2, counterModel); a.script.params()[0] != 2 || a.script.restored != "" {
@@ -402,7 +410,7 @@ func TestFetchingPeerIsNotReadyAndSavesNothing(t *testing.T) {
 	}()
 	n, err := Open(c, Options{Minimal: true, InPlace: true})
 	check(t, err)
-	b := start(n)
+	b := start(t, n)
 	testkit.Eventually(t, "a link", func() bool { return b.Standing().Links == 1 })
 	if _, text := fetch(t, n, "/readyz"); !strings.Contains(text, "joining") {
 		t.Errorf("/readyz: %s", text)

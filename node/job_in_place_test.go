@@ -15,6 +15,7 @@ import (
 
 // A script that is trained in place holds its peer's only model.
 func TestAScriptThatIsDownAtTheEndOfTheRun(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		mode           string
 		neighbourStays bool

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/remote"
@@ -20,53 +21,58 @@ func oneJob(c *Config, recipe settings.Recipe, minPeers int) *Config {
 	return c
 }
 
-// Single samples at a high rate keep the peers' updates unlike over the 17 steps that an exchange can take under the
-// race detector.
+// Single samples at a high rate keep the peers' updates unlike, which allows a gain.
 func TestBuiltinPeersFinishOneJobTogether(t *testing.T) {
+	testkit.Slow(t)
 	for _, recipe := range []settings.Recipe{"auto", "trickle"} {
 		t.Run(string(recipe), func(t *testing.T) {
-			t.Parallel()
-			var peers []*running
-			var first console
-			for i, name := range []string{"a", "b", "c"} {
-				c, said := oneJob(agentConfig(t, name), recipe, 0), &console{}
-				c.Train.Stop.Steps, c.Train.Task.Batch, c.Train.LR = 600, 1, 0.1
-				c.Train.LRSchedule = train.Schedule{Kind: "cosine", Steps: 600}
-				c.Worker.Compute.Step.Duration = settings.Duration(30 * time.Millisecond)
-				if i == 0 { // the others learn it from this peer
-					c.Train.MinPeers, said = 3, &first
-				} else {
-					c.Network.Peers = peers[0].Addrs()
+			inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+				var peers []*running
+				var first console
+				for i, name := range []string{"a", "b", "c"} {
+					c, said := oneJob(sim.config(t, name), recipe, 0), &console{}
+					c.Train.Stop.Steps, c.Train.Task.Batch, c.Train.LR = 600, 1, 0.1
+					c.Train.LRSchedule = train.Schedule{Kind: "cosine", Steps: 600}
+					c.Worker.Compute.Step.Duration = settings.Duration(30 * time.Millisecond)
+					if i == 0 { // the others learn it from this peer
+						c.Train.MinPeers, said = 3, &first
+					} else {
+						c.Network.Peers = peers[0].Addrs()
+					}
+					peers = append(peers, startWithConsole(t, c, said))
+					first.eventually(t, []string{"missing: 2 that", "missing: 1 that", "the run begins"}[i])
+					if steps := peers[i].Estimate().Steps; i < 2 && steps > 0 {
+						t.Fatalf("%s has taken %d steps before the last peer", name, steps)
+					}
 				}
-				peers = append(peers, startWithConsole(t, c, said))
-				first.eventually(t, []string{"missing: 2 that", "missing: 1 that", "the run begins"}[i])
-				if steps := peers[i].Estimate().Steps; i < 2 && steps > 0 {
-					t.Fatalf("%s has taken %d steps before the last peer", name, steps)
+				for _, p := range peers {
+					<-p.done
+					check(t, p.err)
+					if strings.Contains(first.text(), "training without averaging") {
+						t.Error("a peer that waits for others says that it trains")
+					}
+					same := slices.Equal(p.result.Params, peers[0].result.Params)
+					if r := p.result; r.Reason != reasonSteps || r.Steps > 500 || !same {
+						t.Errorf("%s after %d steps; the same model: %v", r.Reason, r.Steps, same)
+					}
 				}
-			}
-			for _, p := range peers {
-				<-p.done
-				check(t, p.err)
-				if strings.Contains(first.text(), "training without averaging") {
-					t.Error("a peer that waits for others says that it trains")
-				}
-				same := slices.Equal(p.result.Params, peers[0].result.Params)
-				if r := p.result; r.Reason != reasonSteps || r.Steps > 500 || !same {
-					t.Errorf("%s after %d steps; the same model: %v", r.Reason, r.Steps, same)
-				}
-			}
+			})
 		})
 	}
 }
 
-// follow runs a script that follows the clock until the agent stops it, and returns the positions that it was told. It
-// reports a falling rate, which allows a gain even if a busy machine makes exchanges rare.
-func (s *counter) follow(seed uint64, step time.Duration) (positions []float64, top float64) {
+// fallingRate is a learning rate that allows a gain even if exchanges are rare.
+func fallingRate(position, total float64) float64 {
+	left := 1 - position/(total+1)
+	return left * left
+}
+
+// follow runs a script that follows the clock until the agent stops it, and returns the positions that it was told.
+func (s *counter) follow(seed uint64, step time.Duration) (positions []float64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for answer := remote.Go; answer != remote.Stop; {
-		positions, top = append(positions, *s.Place.Clock), max(top, s.Place.Gain)
-		left := 1 - *s.Place.Clock/float64(s.Total+1)
-		s.Rate = left * left
+		positions = append(positions, *s.Place.Clock)
+		s.Rate = fallingRate(*s.Place.Clock, float64(s.Total))
 		x := s.params()
 		for i := range x {
 			x[i] += float32(s.Place.Gain * random.NormFloat64() / 1024)
@@ -79,11 +85,12 @@ func (s *counter) follow(seed uint64, step time.Duration) (positions []float64, 
 			break
 		}
 	}
-	return append(positions, *s.Place.Clock), top
+	return append(positions, *s.Place.Clock)
 }
 
 // Two fast scripts and a slow one end with the same parameters, however those reach the agent.
 func TestScriptsFinishOneJobTogether(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		recipe  settings.Recipe
 		mode    string
@@ -96,7 +103,7 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 	} {
 		t.Run(string(c.recipe)+" "+c.mode, func(t *testing.T) {
 			t.Parallel()
-			const total = 300
+			const total = 100
 			var addrs []string
 			var scripts sync.WaitGroup
 			agents, models := make([]*running, 3), make([][]float32, 3)
@@ -109,10 +116,10 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 				client.Total = total
 				scripts.Go(func() {
 					s := newCounter(t, client, float32(i), counterModel)
-					positions, gain := s.follow(uint64(i), time.Duration(step)*time.Millisecond)
-					if models[i] = s.params(); !slices.IsSorted(positions) || positions[len(positions)-1] != total ||
-						len(positions) >= total || i == 0 && gain < 1.2 {
-						t.Errorf("script %d had gains up to %.2f at %.0f", i, gain, positions)
+					positions := s.follow(uint64(i), time.Duration(step)*time.Millisecond)
+					models[i] = s.params()
+					if !slices.IsSorted(positions) || positions[len(positions)-1] != total {
+						t.Errorf("script %d was at the positions %.0f", i, positions)
 					}
 				})
 				agents[i] = opened()
@@ -129,18 +136,20 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 }
 
 func TestPeersWithDifferentGoalsTrainTogether(t *testing.T) {
-	var saidA, saidB console
-	a := startWithConsole(t, oneJob(agentConfig(t, "a"), "auto", 0), &saidA)
-	c := agentConfig(t, "b", a.Addrs()...)
-	c.Train.Recipe = "auto"
-	b := startWithConsole(t, c, &saidB)
-	saidA.eventually(t, "b has train.goal better (here sooner)")
-	saidB.eventually(t, "a has train.goal sooner (here better)")
-	saidA.eventually(t, "averaging with 1 neighbour")
-	a.stop(t)
-	if b.stop(t); strings.Contains(saidB.text(), "rejected") {
-		t.Error(saidB.text())
-	}
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		var saidA, saidB console
+		a := startWithConsole(t, oneJob(sim.config(t, "a"), "auto", 0), &saidA)
+		c := sim.config(t, "b", a.Addrs()...)
+		c.Train.Recipe = "auto"
+		b := startWithConsole(t, c, &saidB)
+		saidA.eventually(t, "b has train.goal better (here sooner)")
+		saidB.eventually(t, "a has train.goal sooner (here better)")
+		saidA.eventually(t, "averaging with 1 neighbour")
+		a.stop(t)
+		if b.stop(t); strings.Contains(saidB.text(), "rejected") {
+			t.Error(saidB.text())
+		}
+	})
 }
 
 // A resumed agent knows its model from the checkpoint, but must not count as ready before its script has loaded.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -27,7 +28,9 @@ func TestMain(m *testing.M) {
 		child(dir, strings.Fields(peers)...)
 		return
 	}
-	testkit.Overlap(6)
+	testkit.Overlap(12)
+	ballast := make([]byte, 64<<20) // see testkit.RunWithBallast
+	defer runtime.KeepAlive(ballast)
 	goleak.VerifyTestMain(m)
 }
 
@@ -48,6 +51,7 @@ func child(dir string, peers ...string) {
 type process struct {
 	cmd   *exec.Cmd
 	lines chan string
+	said  string // the lines that await has read
 }
 
 func launch(t *testing.T, dir string, peers []string) *process {
@@ -84,6 +88,7 @@ func (p *process) await(t *testing.T, word string) string {
 	t.Helper()
 	for line := range p.lines {
 		t.Log("child: " + line)
+		p.said += line + "\n"
 		if strings.HasPrefix(line, word) {
 			return line
 		}
@@ -94,16 +99,12 @@ func (p *process) await(t *testing.T, word string) string {
 
 func TestKilledProcessResumes(t *testing.T) {
 	t.Parallel()
-	a := start(open(t, agentConfig(t, "a")))
-	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
+	a := start(t, open(t, agentConfig(t, "a")))
+	b := start(t, open(t, agentConfig(t, "b", a.Addrs()...)))
 	dir := t.TempDir()
 	first := launch(t, dir, a.Addrs())
 	first.await(t, "joined")
-	saved := func() bool {
-		found, err := filepath.Glob(filepath.Join(dir, "ckpt", "ckpt-*"))
-		return err == nil && len(found) > 0
-	}
-	testkit.Eventually(t, "a checkpoint", saved)
+	awaitCheckpoint(t, dir)
 	first.kill()
 	before := [2]uint64{a.Estimate().Steps, b.Estimate().Steps}
 	testkit.Eventually(t, "the others go on", func() bool {
@@ -124,9 +125,9 @@ func TestKilledProcessResumes(t *testing.T) {
 }
 
 // losses returns the training losses in an agent's event log, one slice per start.
-func losses(t *testing.T, dir string) [][]float64 {
+func losses(t *testing.T, c *Config) [][]float64 {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(dir, "events.jsonl"))
+	text, err := os.ReadFile(string(c.Observe.Events.File))
 	if err != nil {
 		return nil // it has not begun
 	}
@@ -159,9 +160,8 @@ func mean(x []float64) float64 {
 }
 
 func TestWholeMeshResumesAfterKill(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
-	const some = 10 // blocks over which a loss is averaged
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	life := func() (all []*process) {
 		first := launch(t, dirs[0], nil)
@@ -174,32 +174,70 @@ func TestWholeMeshResumesAfterKill(t *testing.T) {
 	}
 	mesh := life()
 	for _, dir := range dirs {
-		awaitLosses(t, dir, "a peer learns", func(lives [][]float64) bool {
-			return lives != nil && len(lives[0]) > 10*some && mean(lives[0][len(lives[0])-some:]) < 0.4*mean(lives[0][:some])
-		})
+		awaitCheckpoint(t, dir)
 	}
 	for _, p := range mesh {
 		p.kill()
 	}
 	for _, p := range life() {
 		p.await(t, "joined")
-	}
-	for _, dir := range dirs {
-		lives := awaitLosses(t, dir, "a peer trains again", func(lives [][]float64) bool {
-			return len(lives) == 2 && len(lives[1]) > some
-		})
-		// Only the first peer started untrained, at a loss of ln 10.
-		if begun, again := losses(t, dirs[0])[0][0], lives[1][0]; again > begun/2 {
-			t.Errorf("the loss was %.3f at first, and begins again at %.3f", begun, again)
+		if !strings.Contains(p.said, "resumed ") {
+			t.Errorf("a peer has not resumed:\n%s", p.said)
 		}
 	}
 }
 
+// awaitCheckpoint waits until the agent in a folder has a checkpoint.
+func awaitCheckpoint(t *testing.T, dir string) {
+	t.Helper()
+	testkit.Eventually(t, "a checkpoint", func() bool {
+		found, err := filepath.Glob(filepath.Join(dir, "ckpt", "ckpt-*"))
+		return err == nil && len(found) > 0
+	})
+}
+
+func TestAKilledMeshKeepsWhatItHasLearned(t *testing.T) {
+	testkit.Slow(t)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		const some = 10 // blocks over which a loss is averaged
+		configs := []*Config{sim.config(t, "a"), sim.config(t, "b"), sim.config(t, "c")}
+		life := func() (all []*running) {
+			for _, c := range configs {
+				c.Observe.Events.Level = "step"
+				if all != nil {
+					c.Network.Peers = all[0].Addrs()
+				}
+				all = append(all, start(t, open(t, c)))
+			}
+			return all
+		}
+		mesh := life()
+		for _, c := range configs {
+			awaitLosses(t, c, "a peer learns", func(lives [][]float64) bool {
+				return lives != nil && len(lives[0]) > 10*some && mean(lives[0][len(lives[0])-some:]) < 0.4*mean(lives[0][:some])
+			})
+		}
+		for _, r := range mesh {
+			r.crash()
+		}
+		life()
+		for _, c := range configs {
+			lives := awaitLosses(t, c, "a peer trains again", func(lives [][]float64) bool {
+				return len(lives) == 2 && len(lives[1]) > some
+			})
+			// Only the first peer started untrained, at a loss of ln 10.
+			if begun, again := losses(t, configs[0])[0][0], lives[1][0]; again > begun/2 {
+				t.Errorf("the loss was %.3f at first, and begins again at %.3f", begun, again)
+			}
+		}
+	})
+}
+
 // awaitLosses returns the losses in an agent's log as soon as they meet a condition.
-func awaitLosses(t *testing.T, dir, what string, met func([][]float64) bool) (lives [][]float64) {
+func awaitLosses(t *testing.T, c *Config, what string, met func([][]float64) bool) (lives [][]float64) {
 	t.Helper()
 	testkit.Retry(t, what, func() error {
-		if lives = losses(t, dir); !met(lives) {
+		if lives = losses(t, c); !met(lives) {
 			return fmt.Errorf("the losses are %.2f", lives)
 		}
 		return nil

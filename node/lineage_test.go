@@ -36,7 +36,7 @@ func inBothFamilies(t *testing.T, test func(t *testing.T, config func(name strin
 func trainAlone(t *testing.T, c *Config, value float32, steps int) {
 	t.Helper()
 	p := startScripted(t, c, remote.Shared, value)
-	p.script.stepUntil("the steps", func() bool { return p.script.steps >= steps })
+	p.script.take(steps)
 	p.end(t)
 }
 
@@ -45,7 +45,7 @@ func TestANewPeerThatStartedFirstTakesTheTrainedModel(t *testing.T) {
 		trained, fresh := config("a"), config("b")
 		trainAlone(t, trained, 1, 300)
 		b := startScripted(t, fresh, remote.Shared, -5)
-		b.script.stepUntil("some steps", func() bool { return b.script.steps >= 40 })
+		b.script.take(40)
 		waitB := b.script.runOn()
 		trained.Network.Peers = b.Addrs()
 		a := startScripted(t, trained, remote.Shared, 0)
@@ -63,7 +63,9 @@ func TestANewPeerThatStartedFirstTakesTheTrainedModel(t *testing.T) {
 		tensors, _, err := checkpoint.ReadModel(strings.Fields(kept)[0])
 		check(t, err)
 		state, err := os.ReadFile(filepath.Join(strings.Fields(kept)[0], "trainer.bin"))
-		if x := tensors[0].Values[0]; err != nil || x < -5+40.0/1024 || x > -4 || state[0] != '-' {
+		x := tensors[0].Values[0]
+		own := x >= -5+40.0/1024 && x <= -5+float32(b.script.steps)/1024
+		if err != nil || !own || state[0] != '-' {
 			t.Errorf("the kept checkpoint has %v and the optimizer state %s: %v", x, state, err)
 		}
 		if x := b.script.params()[0]; x < 1.25 {
@@ -73,12 +75,15 @@ func TestANewPeerThatStartedFirstTakesTheTrainedModel(t *testing.T) {
 }
 
 func TestTwoTrainedModelsAreNotAveraged(t *testing.T) {
+	testkit.Process(t)
 	inBothFamilies(t, func(t *testing.T, config func(string) *Config) {
 		for _, released := range []bool{false, true} {
 			configs, values := []*Config{config("a"), config("b")}, []float32{1, -5}
 			var peers []*scriptedPeer
 			for i, c := range configs {
-				if trainAlone(t, c, values[i], 300); released {
+				trainAlone(t, c, values[i], 300)
+				values[i] = savedCounter(t, string(c.Checkpoint.Dir))
+				if released {
 					removeLineage(t, c)
 				}
 			}
@@ -93,8 +98,8 @@ func TestTwoTrainedModelsAreNotAveraged(t *testing.T) {
 				p.said.eventually(t, "up --fresh")
 				testkit.Eventually(t, "W140", func() bool { return hasWarning(p.running, "W140") })
 				p.script.stepUntil("more steps", func() bool { return p.script.steps >= 50 })
-				if x := p.script.params()[0] - values[i]; x < 0.3 || x > 0.5 {
-					t.Errorf("released %t: the model of %s has moved by %v", released, p.config.Name, x)
+				if x, want := p.script.params()[0], values[i]+float32(p.script.steps)/1024; x != want {
+					t.Errorf("released %t: the model of %s is %v, want %v", released, p.config.Name, x, want)
 				}
 				p.said.eventually(t, "puts its checkpoints aside (W140)")
 				if hasWarning(p.running, "W103") {
@@ -159,7 +164,7 @@ func hasWarning(r *running, id string) bool {
 
 // The script of the first peer has ended, so its agent has no links.
 func TestALatePeerSaysWhereTheFinalModelIs(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	a := startScripted(t, trickleConfig(t, "a"), remote.Shared, 1)
 	a.script.step()
@@ -173,7 +178,7 @@ func TestALatePeerSaysWhereTheFinalModelIs(t *testing.T) {
 
 // The upload limit makes a transfer of the model take longer than the rest of the donor's run.
 func TestADonorStaysUntilTheJoinerHasTheFinalModel(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	model := tensor.Spec{Name: "large", Shape: []int{60_000}, Type: tensor.F32}
 	first := attachConfig(t, "a")

@@ -13,8 +13,6 @@ import (
 )
 
 func TestMismatchedPeersRejectEachOther(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
 	for _, c := range []struct {
 		name   string
 		change func(*Config)
@@ -26,56 +24,58 @@ func TestMismatchedPeersRejectEachOther(t *testing.T) {
 		{"topology", func(c *Config) { c.Topology.Graph = "ring" }, "has graph "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			var sa, sb console
-			a := startWithConsole(t, agentConfig(t, "a"), &sa)
-			config := agentConfig(t, "b", a.Addrs()...)
-			c.change(config)
-			b := startWithConsole(t, config, &sb)
-			for _, s := range []*console{&sa, &sb} {
-				s.eventually(t, "refused    ")
-				s.eventually(t, c.want)
-				s.eventually(t, "alone; training")
-				if strings.Contains(s.text(), "nobody answers") {
-					t.Errorf("a refusal does not stand alone:\n%s", s.text())
+			inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+				var sa, sb console
+				a := startWithConsole(t, sim.config(t, "a"), &sa)
+				config := sim.config(t, "b", a.Addrs()...)
+				c.change(config)
+				b := startWithConsole(t, config, &sb)
+				for _, s := range []*console{&sa, &sb} {
+					s.eventually(t, "refused    ")
+					s.eventually(t, c.want)
+					s.eventually(t, "alone; training")
+					if strings.Contains(s.text(), "nobody answers") {
+						t.Errorf("a refusal does not stand alone:\n%s", s.text())
+					}
 				}
-			}
-			before := [2]uint64{a.Estimate().Steps, b.Estimate().Steps}
-			testkit.Eventually(t, "both train on", func() bool {
-				return a.Estimate().Steps > before[0] && b.Estimate().Steps > before[1]
+				before := [2]uint64{a.Estimate().Steps, b.Estimate().Steps}
+				testkit.Eventually(t, "both train on", func() bool {
+					return a.Estimate().Steps > before[0] && b.Estimate().Steps > before[1]
+				})
+				for _, r := range []*running{a, b} {
+					if n := len(r.mesh.Stats().Neighbours); n != 0 {
+						t.Errorf("%s has %d neighbours", r.config.Name, n)
+					}
+					r.stop(t)
+				}
 			})
-			for _, r := range []*running{a, b} {
-				if n := len(r.mesh.Stats().Neighbours); n != 0 {
-					t.Errorf("%s has %d neighbours", r.config.Name, n)
-				}
-				r.stop(t)
-			}
 		})
 	}
 }
 
 func TestDivergenceDoesNotSpread(t *testing.T) {
-	t.Parallel()
-	a := start(open(t, agentConfig(t, "a")))
-	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
-	config := agentConfig(t, "c", a.Addrs()...)
-	diverge(config)
-	config.Train.LocalSteps = 8
-	c := start(open(t, config))
-	<-c.done
-	if !errors.Is(c.err, ErrDiverged) {
-		t.Errorf("c ended in round %d with %v", c.result.Round, c.err)
-	}
-	for _, r := range []*running{a, b} {
-		testkit.Eventually(t, "one neighbour", func() bool { return len(r.mesh.Stats().Neighbours) == 1 })
-		before := r.Estimate().Round
-		testkit.Eventually(t, "more rounds", func() bool { return r.Estimate().Round > before+5 })
-	}
-	for _, r := range []*running{a, b} {
-		if result := r.stop(t); !vec.Finite(result.Params) {
-			t.Errorf("%s has parameters that are not finite", r.config.Name)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		a := start(t, open(t, sim.config(t, "a")))
+		b := start(t, open(t, sim.config(t, "b", a.Addrs()...)))
+		config := sim.config(t, "c", a.Addrs()...)
+		diverge(config)
+		config.Train.LocalSteps = 8
+		c := start(t, open(t, config))
+		<-c.done
+		if !errors.Is(c.err, ErrDiverged) {
+			t.Errorf("c ended in round %d with %v", c.result.Round, c.err)
 		}
-	}
+		for _, r := range []*running{a, b} {
+			testkit.Eventually(t, "one neighbour", func() bool { return len(r.mesh.Stats().Neighbours) == 1 })
+			before := r.Estimate().Round
+			testkit.Eventually(t, "more rounds", func() bool { return r.Estimate().Round > before+5 })
+		}
+		for _, r := range []*running{a, b} {
+			if result := r.stop(t); !vec.Finite(result.Params) {
+				t.Errorf("%s has parameters that are not finite", r.config.Name)
+			}
+		}
+	})
 }
 
 func TestUnreachableBootstrapPeer(t *testing.T) {
@@ -90,7 +90,7 @@ func TestUnreachableBootstrapPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.origin = n.origin.Add(-5 * time.Second) // skip the delay before the message
-	r := start(n)
+	r := start(t, n)
 	s.eventually(t, "no peer reached yet (1 address, 0 answered); retrying\n  "+addr+": refused")
 	before := r.Estimate().Steps
 	testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > before })
@@ -105,34 +105,34 @@ func TestUnreachableBootstrapPeer(t *testing.T) {
 }
 
 func TestDifferingSettingsWarnOnce(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
-	var sa, sb console
-	ca := agentConfig(t, "a")
-	ca.Train.LR, ca.Train.Task.Batch = 0.05, 8
-	a := startWithConsole(t, ca, &sa)
-	cb := agentConfig(t, "b", a.Addrs()...)
-	cb.Train.LR, cb.Train.Task.Batch, cb.Train.LocalSteps = 0.1, 8, 3
-	b := startWithConsole(t, cb, &sb)
-	sa.eventually(t, "differs    b has train.local_steps 3 (here 1), train.lr 0.1 (here 0.05) (W105)\n")
-	sb.eventually(t, "differs    a has train.local_steps 1 (here 3), train.lr 0.05 (here 0.1) (W105)\n")
-	before := a.Estimate().Round
-	testkit.Eventually(t, "rounds", func() bool { return a.Estimate().Round > before+5 })
-	b.stop(t)
-	again := startWithConsole(t, cb, &sb)
-	testkit.Eventually(t, "b is back", func() bool { return strings.Contains(sa.text(), "joined     b again") })
-	again.stop(t)
-	a.stop(t)
-	if told := strings.Count(sa.text(), "differs"); told != 1 {
-		t.Errorf("a said it %d times:\n%s", told, sa.text())
-	}
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		var sa, sb console
+		ca := sim.config(t, "a")
+		ca.Train.LR, ca.Train.Task.Batch = 0.05, 8
+		a := startWithConsole(t, ca, &sa)
+		cb := sim.config(t, "b", a.Addrs()...)
+		cb.Train.LR, cb.Train.Task.Batch, cb.Train.LocalSteps = 0.1, 8, 3
+		b := startWithConsole(t, cb, &sb)
+		sa.eventually(t, "differs    b has train.local_steps 3 (here 1), train.lr 0.1 (here 0.05) (W105)\n")
+		sb.eventually(t, "differs    a has train.local_steps 1 (here 3), train.lr 0.05 (here 0.1) (W105)\n")
+		before := a.Estimate().Round
+		testkit.Eventually(t, "rounds", func() bool { return a.Estimate().Round > before+5 })
+		b.stop(t)
+		again := startWithConsole(t, cb, &sb)
+		testkit.Eventually(t, "b is back", func() bool { return strings.Contains(sa.text(), "joined     b again") })
+		again.stop(t)
+		a.stop(t)
+		if told := strings.Count(sa.text(), "differs"); told != 1 {
+			t.Errorf("a said it %d times:\n%s", told, sa.text())
+		}
+	})
 }
 
 func TestNeighbourDetectsCrash(t *testing.T) {
 	t.Parallel()
 	var s console
 	a := startWithConsole(t, agentConfig(t, "a"), &s)
-	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
+	b := start(t, open(t, agentConfig(t, "b", a.Addrs()...)))
 	s.eventually(t, "joined     b")
 	b.kill(ErrKilled)
 	<-b.done
@@ -143,39 +143,41 @@ func TestNeighbourDetectsCrash(t *testing.T) {
 }
 
 func TestFixedMembersFollowGraph(t *testing.T) {
-	t.Parallel()
-	ca, cb, cc := agentConfig(t, "a"), agentConfig(t, "b"), agentConfig(t, "c")
-	var ids []string
-	for _, c := range []*Config{ca, cb, cc} {
-		n := open(t, c) // makes the identity
-		ids = append(ids, string(n.ID()))
-		n.Close()
-	}
-	for _, c := range []*Config{ca, cb, cc} {
-		c.Topology.Topology = settings.Topology{Graph: "edges", Edges: [][]float64{{0, 1}, {1, 2}}}
-		c.Topology.Members = ids
-	}
-	b := start(open(t, cb))
-	ca.Network.Peers, cc.Network.Peers = b.Addrs(), b.Addrs()
-	a, c := start(open(t, ca)), start(open(t, cc))
-	for r, want := range map[*running]int{a: 1, b: 2, c: 1} {
-		testkit.Eventually(t, fmt.Sprintf("%s has %d neighbours", r.config.Name, want), func() bool {
-			return len(r.mesh.Stats().Neighbours) == want
-		})
-		before := r.Estimate().Round
-		testkit.Eventually(t, "rounds", func() bool { return r.Estimate().Round > before+10 })
-	}
-	a.stop(t)
-	testkit.Eventually(t, "b has lost one", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
-	b.stop(t)
-	if got := len(b.members.List()); got != 3 {
-		t.Errorf("b counts %d members of 3", got)
-	}
-	c.stop(t)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		ca, cb, cc := sim.config(t, "a"), sim.config(t, "b"), sim.config(t, "c")
+		var ids []string
+		for _, c := range []*Config{ca, cb, cc} {
+			n := open(t, c) // makes the identity
+			ids = append(ids, string(n.ID()))
+			n.Close()
+		}
+		for _, c := range []*Config{ca, cb, cc} {
+			c.Topology.Topology = settings.Topology{Graph: "edges", Edges: [][]float64{{0, 1}, {1, 2}}}
+			c.Topology.Members = ids
+		}
+		b := start(t, open(t, cb))
+		ca.Network.Peers, cc.Network.Peers = b.Addrs(), b.Addrs()
+		a, c := start(t, open(t, ca)), start(t, open(t, cc))
+		for r, want := range map[*running]int{a: 1, b: 2, c: 1} {
+			testkit.Eventually(t, fmt.Sprintf("%s has %d neighbours", r.config.Name, want), func() bool {
+				return len(r.mesh.Stats().Neighbours) == want
+			})
+			before := r.Estimate().Round
+			testkit.Eventually(t, "rounds", func() bool { return r.Estimate().Round > before+10 })
+		}
+		a.stop(t)
+		testkit.Eventually(t, "b has lost one", func() bool { return len(b.mesh.Stats().Neighbours) == 1 })
+		b.stop(t)
+		if got := len(b.members.List()); got != 3 {
+			t.Errorf("b counts %d members of 3", got)
+		}
+		c.stop(t)
+	})
 }
 
 // The neighbour is suspended, so it stays connected but reads nothing.
 func TestShutdownWithUnresponsiveNeighbour(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	var s console
 	a := startWithConsole(t, agentConfig(t, "a"), &s)

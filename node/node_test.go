@@ -11,32 +11,33 @@ import (
 )
 
 func TestThreePeersWithRestart(t *testing.T) {
-	t.Parallel()
 	testkit.Slow(t)
-	a := start(open(t, agentConfig(t, "a")))
-	b := start(open(t, agentConfig(t, "b", a.Addrs()...)))
-	configC := agentConfig(t, "c", a.Addrs()...)
-	c := start(open(t, configC))
-	for _, r := range []*running{a, b, c} {
-		testkit.Eventually(t, "two neighbours", func() bool { return len(r.mesh.Stats().Neighbours) == 2 })
-		testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 400 })
-	}
-	saved := c.stop(t)
-	before := a.Estimate().Steps
-	testkit.Eventually(t, "the others go on", func() bool { return a.Estimate().Steps > before+20 })
-
-	again := open(t, configC)
-	if got := again.Estimate(); got.Steps != saved.Steps || got.Round != saved.Round {
-		t.Errorf("resumed at step %d, round %d, stopped at %d, %d", got.Steps, got.Round, saved.Steps, saved.Round)
-	}
-	c = start(again)
-	testkit.Eventually(t, "c has neighbours again", func() bool { return len(c.mesh.Stats().Neighbours) == 2 })
-	testkit.Eventually(t, "c trains again", func() bool { return c.Estimate().Steps > saved.Steps+50 })
-	for _, r := range []*running{a, b, c} {
-		if score := r.stop(t).Score; score.Accuracy < 0.9 {
-			t.Errorf("accuracy of %s is %.3f, want 0.9", r.config.Name, score.Accuracy)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		a := start(t, open(t, sim.config(t, "a")))
+		b := start(t, open(t, sim.config(t, "b", a.Addrs()...)))
+		configC := sim.config(t, "c", a.Addrs()...)
+		c := start(t, open(t, configC))
+		for _, r := range []*running{a, b, c} {
+			testkit.Eventually(t, "two neighbours", func() bool { return len(r.mesh.Stats().Neighbours) == 2 })
+			testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 400 })
 		}
-	}
+		saved := c.stop(t)
+		before := a.Estimate().Steps
+		testkit.Eventually(t, "the others go on", func() bool { return a.Estimate().Steps > before+20 })
+
+		again := open(t, configC)
+		if got := again.Estimate(); got.Steps != saved.Steps || got.Round != saved.Round {
+			t.Errorf("resumed at step %d, round %d, stopped at %d, %d", got.Steps, got.Round, saved.Steps, saved.Round)
+		}
+		c = start(t, again)
+		testkit.Eventually(t, "c has neighbours again", func() bool { return len(c.mesh.Stats().Neighbours) == 2 })
+		testkit.Eventually(t, "c trains again", func() bool { return c.Estimate().Steps > saved.Steps+50 })
+		for _, r := range []*running{a, b, c} {
+			if score := r.stop(t).Score; score.Accuracy < 0.9 {
+				t.Errorf("accuracy of %s is %.3f, want 0.9", r.config.Name, score.Accuracy)
+			}
+		}
+	})
 }
 
 func TestHeartbeatScalesWithDeadAfter(t *testing.T) {
@@ -53,6 +54,7 @@ func TestHeartbeatScalesWithDeadAfter(t *testing.T) {
 }
 
 func TestOpenErrors(t *testing.T) {
+	t.Parallel()
 	first := open(t, soloConfig(t))
 	t.Cleanup(first.Close)
 	tcp, _, _ := strings.Cut(first.Addrs()[0], "/p2p/")
@@ -104,6 +106,7 @@ func TestOpenErrors(t *testing.T) {
 }
 
 func TestMisuseReturnsErrors(t *testing.T) {
+	t.Parallel()
 	if _, err := Open(nil, Options{}); err == nil {
 		t.Error("Open accepts a nil configuration")
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/remote"
 )
@@ -45,6 +46,7 @@ func slowSocket(t *testing.T, c *Config) *Config {
 // A peer exchanges fragments only once it has timed a block. Under goal sooner, it reads a sample of the parameters
 // before every block, which here takes as long as a step.
 func TestScriptsWithShortStepsExchangeFragments(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	begin := func(name string, peers ...string) *scriptedPeer {
 		c, p := trickleConfig(t, name, peers...), &scriptedPeer{}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -34,6 +35,7 @@ func startLarge(t *testing.T, c *Config, overlaps *atomic.Int64) *scriptedPeer {
 }
 
 func TestALargeModelIsComparedDuringStepsAndSavedWhole(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	var overlaps atomic.Int64
 	first := trickleConfig(t, "a")

@@ -20,13 +20,13 @@ func BenchmarkOverlap(b *testing.B) {
 			first := attachConfig(b, "a")
 			first.Worker.Overlap, first.Checkpoint.Every = i == 2, settings.Duration(time.Hour)
 			count := stepping(first, model, step)
-			a := start(open(b, first))
+			a := start(b, open(b, first))
 			peers := []*running{a}
 			if i > 0 {
 				second := attachConfig(b, "b", a.Addrs()...)
 				second.Checkpoint.Every = first.Checkpoint.Every
 				stepping(second, model, step)
-				peers = append(peers, start(open(b, second)))
+				peers = append(peers, start(b, open(b, second)))
 			}
 			for i > 0 && a.State().ReceivedBytes < 10*4_000_000 || len(count) < 20 { // they mix
 				time.Sleep(step)

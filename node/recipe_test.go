@@ -44,8 +44,8 @@ func TestSelectedRecipeIsReported(t *testing.T) {
 
 // A checkpoint of a large model holds no replica, and the peer mixes again after resuming from it.
 func TestLargeWholeModelCheckpoint(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
-	testkit.Large(t)
 	a := startScripted(t, largeConfig(t, "a"), remote.Shared, 1, largeTensor)
 	wait := a.script.runOn()
 	c := attachConfig(t, "b", a.Addrs()...)
@@ -64,8 +64,8 @@ func TestLargeWholeModelCheckpoint(t *testing.T) {
 }
 
 func TestLargeWholeModelIsAnchored(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
-	testkit.Large(t)
 	a := startScripted(t, largeConfig(t, "a"), remote.Shared, 1, largeTensor)
 	wait := a.script.runOn()
 	c := largeConfig(t, "b", a.Addrs()...)
@@ -73,12 +73,8 @@ func TestLargeWholeModelIsAnchored(t *testing.T) {
 	b.script.stepUntil("mixes", func() bool { return hasMixed(b.running) })
 	a.stop(t)
 	wait()
-	b.script.stepUntil("a step that is held back", func() bool {
-		before := b.script.params()[0]
-		alone := b.Standing().Links == 0
-		b.script.step()
-		return alone && b.script.params()[0] < before+0.95/1024
-	})
+	b.script.stepUntil("the departure", func() bool { return b.Standing().Links == 0 })
+	b.script.stepUntilHeldBack()
 	b.end(t)
 
 	b = startScripted(t, c, remote.Shared, 1, largeTensor)

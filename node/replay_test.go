@@ -43,52 +43,51 @@ func (r *tape) watch(_ consensus.Time, effect consensus.Effect, _ consensus.Dura
 
 // TestReplay feeds a real node's events to a new machine, which must return the same effects.
 func TestReplay(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
 	for _, recipe := range []string{"quorum", "pulse", "dybw"} {
 		t.Run(recipe, func(t *testing.T) {
-			t.Parallel()
-			ca, cb := agentConfig(t, "a"), agentConfig(t, "b")
-			ca.Train.Recipe, cb.Train.Recipe = settings.Recipe(recipe), settings.Recipe(recipe)
-			r := tape{kinds: map[string]bool{}}
-			a, err := Open(ca, Options{Minimal: true, Tape: r.tell, Watch: r.watch})
-			if err != nil {
-				t.Fatal(err)
-			}
-			config, err := a.machineConfig()
-			if err != nil {
-				t.Fatal(err)
-			}
-			config.Params = a.machine.Params()
-			cb.Network.Peers = a.Addrs()
-			ra, rb := start(a), start(open(t, cb))
-			testkit.Eventually(t, "all kinds of events", func() bool {
-				return r.has("wake", "rewired", "joined", "received", "trained", "sent", "mix-took")
-			})
-			before := ra.Estimate().Round
-			testkit.Eventually(t, "rounds", func() bool { return ra.Estimate().Round > before+20 })
-			rb.stop(t)
-			testkit.Eventually(t, "a goodbye", func() bool { return r.has("left") })
-			end := ra.stop(t)
+			inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+				ca, cb := sim.config(t, "a"), sim.config(t, "b")
+				ca.Train.Recipe, cb.Train.Recipe = settings.Recipe(recipe), settings.Recipe(recipe)
+				r := tape{kinds: map[string]bool{}}
+				a, err := Open(ca, Options{Minimal: true, Tape: r.tell, Watch: r.watch})
+				if err != nil {
+					t.Fatal(err)
+				}
+				config, err := a.machineConfig()
+				if err != nil {
+					t.Fatal(err)
+				}
+				config.Params = a.machine.Params()
+				cb.Network.Peers = a.Addrs()
+				ra, rb := start(t, a), start(t, open(t, cb))
+				testkit.Eventually(t, "all kinds of events", func() bool {
+					return r.has("wake", "rewired", "joined", "received", "trained", "sent", "mix-took")
+				})
+				before := ra.Estimate().Round
+				testkit.Eventually(t, "rounds", func() bool { return ra.Estimate().Round > before+20 })
+				rb.stop(t)
+				testkit.Eventually(t, "a goodbye", func() bool { return r.has("left") })
+				end := ra.stop(t)
 
-			machine, err := lifecycle.New(config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for i, ev := range r.events {
-				var got []string
-				for _, effect := range machine.Step(r.at[i], ev) {
-					got = append(got, fmt.Sprint(effect))
+				machine, err := lifecycle.New(config)
+				if err != nil {
+					t.Fatal(err)
 				}
-				if strings.Join(got, "\n") != strings.Join(r.effects[i], "\n") {
-					t.Fatalf("event %d, %s, gives\n%s\nand gave\n%s", i, ev,
-						strings.Join(got, "\n"), strings.Join(r.effects[i], "\n"))
+				for i, ev := range r.events {
+					var got []string
+					for _, effect := range machine.Step(r.at[i], ev) {
+						got = append(got, fmt.Sprint(effect))
+					}
+					if strings.Join(got, "\n") != strings.Join(r.effects[i], "\n") {
+						t.Fatalf("event %d, %s, gives\n%s\nand gave\n%s", i, ev,
+							strings.Join(got, "\n"), strings.Join(r.effects[i], "\n"))
+					}
 				}
-			}
-			if machine.Steps() != end.Steps || machine.Round() != end.Round {
-				t.Errorf("the replay ends at step %d, round %d; the run at %d, %d",
-					machine.Steps(), machine.Round(), end.Steps, end.Round)
-			}
+				if machine.Steps() != end.Steps || machine.Round() != end.Round {
+					t.Errorf("the replay ends at step %d, round %d; the run at %d, %d",
+						machine.Steps(), machine.Round(), end.Steps, end.Round)
+				}
+			})
 		})
 	}
 }

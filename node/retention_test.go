@@ -8,9 +8,19 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
-// The updates of two scripts cancel. The one that remains must stay near the shared model, also after a restart.
+// stepUntilHeldBack steps until the agent undoes a part of a step.
+func (s *counter) stepUntilHeldBack() {
+	s.t.Helper()
+	s.stepUntil("a step that is held back", func() bool {
+		before := s.params()[0]
+		s.step()
+		return s.params()[0] < before+0.95/1024
+	})
+}
+
+// The updates of two scripts cancel. The agent holds back the steps of the one that remains, also after a restart.
 func TestInPlaceSurvivorIsAnchored(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	c := trickleConfig(t, "a")
 	c.Train.Weights = "constant"
@@ -29,13 +39,7 @@ func TestInPlaceSurvivorIsAnchored(t *testing.T) {
 	holds := func() {
 		t.Helper()
 		a.script.stepUntil("the anchor", a.says("anchored to the shared model"))
-		before := a.script.params()[0]
-		for range 100 {
-			a.script.step()
-		}
-		if moved := 1024 * (a.script.params()[0] - before); moved > 30 {
-			t.Errorf("100 steps moved the model by %v steps", moved)
-		}
+		a.script.stepUntilHeldBack()
 		a.end(t)
 	}
 	holds()

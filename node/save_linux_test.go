@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/capacity"
 	"github.com/starling-ml/starling/settings"
@@ -17,6 +18,7 @@ import (
 // Two checkpoints and another file fill a real file system. Periodic checkpoints fail, and the final one replaces the
 // older of the two, however the run ends.
 func TestTheLastModelReplacesAnOlderCheckpoint(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	if os.Getenv(smallDisk) == "" {
 		runInMountNamespace(t)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestTrainingSurvivesFailedCheckpoints(t *testing.T) {
+	t.Parallel()
 	c := soloConfig(t)
 	var s console
 	n, err := Open(c, Options{Minimal: true, Say: s.say})
@@ -22,7 +23,7 @@ func TestTrainingSurvivesFailedCheckpoints(t *testing.T) {
 	if err := os.RemoveAll(string(c.Checkpoint.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	r := start(n)
+	r := start(t, n)
 	testkit.Eventually(t, "a failed checkpoint", func() bool { return strings.Contains(s.text(), "checkpoint failed: ") })
 	before := r.Estimate().Steps
 	testkit.Eventually(t, "training continues", func() bool { return r.Estimate().Steps > before+10 })
@@ -36,6 +37,7 @@ func TestTrainingSurvivesFailedCheckpoints(t *testing.T) {
 }
 
 func TestForeignCheckpointsNeedFresh(t *testing.T) {
+	t.Parallel()
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 10
 	runToEnd(t, c)
@@ -69,6 +71,7 @@ func reopened(t *testing.T, c *Config) (steps uint64, text string) {
 }
 
 func TestResumeSkipsDamagedCheckpoint(t *testing.T) {
+	t.Parallel()
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 20
 	runToEnd(t, c)
@@ -94,6 +97,7 @@ func TestResumeSkipsDamagedCheckpoint(t *testing.T) {
 
 // These checkpoints pass verification but cannot be restored.
 func TestResumeSkipsUnrestorableCheckpoint(t *testing.T) {
+	t.Parallel()
 	c := soloConfig(t)
 	c.Train.Stop.Steps = 10
 	result, _, _ := runToEnd(t, c)
@@ -146,9 +150,10 @@ func TestResumeSkipsUnrestorableCheckpoint(t *testing.T) {
 }
 
 func TestKilledNodesTakeNoCheckpoint(t *testing.T) {
+	t.Parallel()
 	c := agentConfig(t, "a")
 	c.Checkpoint.Every = 1e18
-	r := start(open(t, c))
+	r := start(t, open(t, c))
 	testkit.Eventually(t, "steps", func() bool { return r.Estimate().Steps > 5 })
 	if s := r.Standing(); s.Trained < 5 || s.Asked == 0 {
 		t.Errorf("standing %+v", s)

@@ -2,12 +2,19 @@ package tidy
 
 var gossipRules = map[string]importRule{
 	"gossip": {
-		may: []string{"consensus", "consensus/protocol", "wire", "gossip/internal/...", "internal/charset", "internal/disk"},
+		may: []string{
+			"consensus", "consensus/protocol", "wire", "gossip/internal/...", "internal/charset", "internal/disk",
+			"internal/testhook",
+		},
 		others: []string{
 			"github.com/libp2p/", "github.com/multiformats/", "go.uber.org/zap", "golang.org/x/time/rate",
 			"golang.org/x/sync/semaphore",
 		},
 		why: "the network carries messages and does not know what a model is",
+	},
+	"internal/testhook": {
+		others: []string{"github.com/libp2p/"},
+		why:    "the tests of node simulate the network of a mesh without a public API for it",
 	},
 	"gossip/internal/transport": {
 		may: []string{"consensus", "wire", "internal/seed"},
