@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -47,12 +48,26 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestCommands runs each page's commands in order, in a directory per page.
 func TestCommands(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
+	runCommands(t, slices.DeleteFunc(pages(t), page.inLaboratory))
+}
+
+// TestCommandsOfTheLaboratory is long, because those pages simulate whole comparisons.
+func TestCommandsOfTheLaboratory(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	runCommands(t, slices.DeleteFunc(pages(t), func(p page) bool { return !p.inLaboratory() }))
+}
+
+func (p page) inLaboratory() bool { return strings.HasPrefix(p.path, "docs/lab/") }
+
+// runCommands runs each page's commands in order, in a directory per page.
+func runCommands(t *testing.T, all []page) {
+	t.Helper()
 	programs := install(t)
-	for _, p := range pages(t) {
+	for _, p := range all {
 		list, err := p.commands()
 		if err != nil {
 			t.Error(err)

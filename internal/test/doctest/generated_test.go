@@ -53,7 +53,7 @@ func recipeReference() string {
 			fmt.Fprintf(&b, " ([plot](../%s))", plot)
 		}
 		fmt.Fprintf(&b, "\n- **Waits:** %s\n- **Mixes:** %s\n- **Equation:** `%s`\n", r.Wait, r.Mix, r.Equation)
-		fmt.Fprintf(&b, "- **Use when:** %s\n- **Avoid when:** %s\n- **Source:** %s\n", r.When, r.WhenNot, r.Source)
+		fmt.Fprintf(&b, "- **Source:** %s\n", r.Source)
 	}
 	return b.String()
 }

@@ -143,7 +143,7 @@ var rules = []rule{
 	},
 	{
 		regexp.MustCompile(`^starling testnet run (dybw-paper|coded)$`),
-		"takes minutes: .ci/run comparisons runs its quick section",
+		"takes minutes: make release-check runs its quick section",
 		func(r *reader, c command) error { return r.run(strings.Replace(c.text, " run ", " check ", 1)) },
 	},
 	{
