@@ -20,13 +20,20 @@ const module = "github.com/starling-ml/starling/"
 // apidiff is readable only by some versions of golang.org/x/tools.
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
-	current, aliases := moduleAPI(t, root)
-	for i, line := range current {
-		current[i] = resolve(line, aliases)
-	}
+	var released, packages []string
 	for _, line := range lines(recorded(t, "api.txt")) {
 		line = strings.TrimPrefix(line, "internal/") // the first release had package settings there
-		if !slices.Contains(current, resolve(line, aliases)) {
+		path, _, _ := strings.Cut(line, ".")
+		released, packages = append(released, line), append(packages, module+path)
+	}
+	slices.Sort(packages)
+	api, aliases := moduleAPI(t, slices.Compact(packages))
+	current := map[string]bool{}
+	for _, line := range api {
+		current[resolve(line, aliases)] = true
+	}
+	for _, line := range released {
+		if !current[resolve(line, aliases)] {
 			t.Errorf("released, but missing or changed: %s", line)
 		}
 	}
@@ -43,12 +50,14 @@ func resolve(line string, aliases map[string]string) string {
 	})
 }
 
-func moduleAPI(t *testing.T, dir string) (api []string, aliases map[string]string) {
+// moduleAPI lists the features and the aliases of some packages, and of those of this module that they import.
+func moduleAPI(t *testing.T, paths []string) (api []string, aliases map[string]string) {
 	t.Helper()
 	// Clients could not name the type of State.Stake.
 	aliases = map[string]string{"consensus.participation": "protocol.Participation"}
 	files := map[string]string{}
-	list := command(t, dir, "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...")
+	args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}
+	list := command(t, root, "go", append(args, paths...)...)
 	for _, line := range lines(output(t, list)) {
 		path, file, _ := strings.Cut(line, " ")
 		files[path] = file

@@ -25,6 +25,7 @@ const (
 const (
 	first  = "cc5144126e91"
 	second = "9adf36b573a1"
+	third  = "cc14d165ea3b"
 )
 
 // programDir is the folder of the binary under test.
@@ -37,7 +38,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	defer os.RemoveAll(programDir)
-	testkit.Overlap(4)
+	testkit.Overlap(8) // a resumed agent is idle for seconds while it looks for its former neighbours
 	m.Run()
 }
 
@@ -111,10 +112,10 @@ func read(t *testing.T, path ...string) string {
 	return string(content)
 }
 
-// recorded returns a file of the first release, followed by what the second release added to it.
+// recorded returns a list of the first release, followed by what the later releases added to it.
 func recorded(t *testing.T, name string) string {
 	t.Helper()
-	return read(t, "testdata", first, name) + read(t, "testdata", second, name)
+	return read(t, "testdata", first, name) + read(t, "testdata", second, name) + read(t, "testdata", third, name)
 }
 
 func lines(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }

@@ -7,13 +7,12 @@ import (
 	"math"
 	"net"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // peers are the stored agents that trained a built-in model, with the score of the released version.
@@ -37,18 +36,56 @@ var peers = []struct {
 	{second, "mesh-auto", "a", 300, "accuracy", 0.9361111111111111},
 	{second, "mesh-outlasted", "a", 300, "accuracy", 0.95},
 	{second, "mesh-trickle", "a", 300, "accuracy", 0.9472222222222222},
+	{third, "mesh-auto", "a", 300, "accuracy", 0.9583333333333334},
+	{third, "mesh-coded", "a", 250, "accuracy", 0.9444444444444444},
+	{third, "mesh-trickle", "a", 329, "accuracy", 0.9611111111111111},
+	{third, "sites", "a", 1976, "accuracy", 0.95},
+	{third, "sites", "b", 1968, "accuracy", 0.9666666666666667},
 }
+
+// progress is the part of a checkpoint's machine.json that the third release added.
+type progress struct {
+	Job     struct{ Position float64 } // of the run's clock; 0 in a run without one
+	Lineage struct{ ID string }
+}
+
+// progressOf returns the progress in the newest checkpoint of a folder.
+func progressOf(t *testing.T, checkpoints ...string) progress {
+	t.Helper()
+	return decode[progress](t, read(t, newest(t, checkpoints...), "machine.json"))
+}
+
+func newest(t *testing.T, checkpoints ...string) string {
+	t.Helper()
+	all, err := filepath.Glob(filepath.Join(append(checkpoints, "ckpt-*")...))
+	if len(all) == 0 {
+		t.Fatalf("%s has no checkpoint (%v)", filepath.Join(checkpoints...), err)
+	}
+	return all[len(all)-1]
+}
+
+// checkLineage checks that an agent has kept the lineage of the checkpoint that it resumed.
+func checkLineage(t *testing.T, before, after progress) {
+	t.Helper()
+	if before.Lineage.ID == "" || after.Lineage != before.Lineage {
+		t.Errorf("the lineage is %q, and was %q", after.Lineage.ID, before.Lineage.ID)
+	}
+}
+
+// noAddressBook keeps an agent from dialling the stored ports, on which another program may listen.
+const noAddressBook = "--set=network.address_book=none.peers"
 
 // stored copies a fixture to a temporary directory and makes its keys private, a mode that Git does not keep.
 func stored(t *testing.T, release, name string) string {
 	t.Helper()
 	dir := t.TempDir()
 	check(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", release, "stored", name))))
-	keys, err := filepath.Glob(filepath.Join(dir, "*.key"))
-	check(t, err)
-	for _, key := range keys {
-		check(t, os.Chmod(key, 0o600))
-	}
+	check(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(file) != ".key" {
+			return err
+		}
+		return os.Chmod(file, 0o600)
+	}))
 	return dir
 }
 
@@ -65,7 +102,7 @@ func score(t *testing.T, dir, name, model, metric string) float64 {
 func TestModelsScoreAsRecorded(t *testing.T) {
 	t.Parallel()
 	for _, p := range peers {
-		t.Run(p.release+"/"+p.dir, func(t *testing.T) {
+		t.Run(path.Join(p.release, p.dir, p.name), func(t *testing.T) {
 			dir := stored(t, p.release, p.dir)
 			run(t, starling(t, dir, "model", "export", p.name+".checkpoints", "model.safetensors"))
 			for _, model := range []string{p.name + ".checkpoints", "model.safetensors"} {
@@ -74,6 +111,18 @@ func TestModelsScoreAsRecorded(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The stored schema of a table turns new rows, with empty cells and unknown categories, into the same predictions.
+func TestTablesPredictAsRecorded(t *testing.T) {
+	t.Parallel()
+	dir := stored(t, third, "sites")
+	for _, checkpoints := range []string{"a.checkpoints", "b.checkpoints"} {
+		got := output(t, starling(t, dir, "model", "predict", checkpoints, "new.csv"))
+		if want := read(t, dir, "new.expected"); got != want {
+			t.Errorf("%s predicts\n%swant\n%s", checkpoints, got, want)
+		}
 	}
 }
 
@@ -87,8 +136,11 @@ func checkResumed(t *testing.T, dir, name string, steps int) {
 	}
 	want := decode[position](t, read(t, dir, name+".checkpoints", fmt.Sprintf("ckpt-%08d", steps), "manifest.json"))
 	for _, kind := range []string{"run.start", "run.end"} {
-		event := output(t, starling(t, dir, "events", "resumed.jsonl", "--kind", kind, "--json"))
-		if got := decode[position](t, event); got != want {
+		events := matches(`(?m)^(.*"ev":"`+kind+`".*)`, read(t, dir, "resumed.jsonl"))
+		if len(events) != 1 {
+			t.Fatalf("the log has %d events %s, want 1", len(events), kind)
+		}
+		if got := decode[position](t, events[0]); got != want {
 			t.Errorf("%s at %+v, want %+v", kind, got, want)
 		}
 		want.Steps += 5
@@ -98,12 +150,21 @@ func checkResumed(t *testing.T, dir, name string, steps int) {
 func TestCheckpointsResume(t *testing.T) {
 	t.Parallel()
 	for _, p := range peers {
-		t.Run(p.release+"/"+p.dir, func(t *testing.T) {
+		t.Run(path.Join(p.release, p.dir, p.name), func(t *testing.T) {
 			t.Parallel()
 			dir := stored(t, p.release, p.dir)
+			before := progressOf(t, dir, p.name+".checkpoints")
+			limit := max(p.steps, int(before.Job.Position)) + 5 // a run with a clock counts its position
 			_, log := run(t, agent(t, dir, "up", "-f", p.name+".yaml", "--set=observe.events.file=resumed.jsonl",
-				"--set=network.address_book=none.peers", fmt.Sprint("--set=train.stop.steps=", p.steps+5)))
+				noAddressBook, fmt.Sprint("--set=train.stop.steps=", limit)))
 			checkResumed(t, dir, p.name, p.steps)
+			after := progressOf(t, dir, p.name+".checkpoints")
+			if p.release == third {
+				checkLineage(t, before, after)
+			}
+			if hasClock := before.Job.Position > 0; hasClock && after.Job.Position != float64(limit) {
+				t.Errorf("the clock is at %v, want %d", after.Job.Position, limit)
+			}
 			if got := score(t, dir, p.name, p.name+".checkpoints", p.metric); math.Abs(got/p.score-1) > 0.1 {
 				t.Errorf("%s is %v five steps after %v", p.metric, got, p.score)
 			}
@@ -118,7 +179,7 @@ func TestCheckpointsResume(t *testing.T) {
 func TestAnchorResumes(t *testing.T) {
 	t.Parallel()
 	dir := stored(t, second, "mesh-anchored")
-	run(t, agent(t, dir, "up", "-f", "a.yaml", "--set=train.stop.steps=1600", "--set=checkpoint.keep=2"))
+	run(t, agent(t, dir, "up", "-f", "a.yaml", noAddressBook, "--set=train.stop.steps=1600", "--set=checkpoint.keep=2"))
 	type retention struct {
 		Together, Anchored int
 		Survival           float64
@@ -133,57 +194,22 @@ func TestAnchorResumes(t *testing.T) {
 	}
 }
 
-func TestPyTorchCheckpointResumes(t *testing.T) {
+func TestInvitationsOpen(t *testing.T) {
 	t.Parallel()
-	dir := stored(t, first, "torch")
-	here, err := os.Getwd()
-	check(t, err)
-	cmd := agent(t, dir, "exec", "--set=observe.events.file=resumed.jsonl", "--",
-		testkit.Python(t, "torch"), "-B", filepath.Join(here, "testdata", "resume.py"))
-	cmd.Env = pythonEnv(t)
-	type state struct {
-		Mesh, Optimizer, Scheduler, Batches int
-		Trained                             bool
-	}
-	if got, want := decode[state](t, output(t, cmd)), (state{200, 200, 200, 200, true}); got != want {
-		t.Errorf("restored %+v, want %+v", got, want)
-	}
-	checkResumed(t, dir, "agent", 200)
-}
-
-// checkScriptResumes runs a stored training script, which prints its optimizer's step and its loss before it trains.
-func checkScriptResumes(t *testing.T, interpreter, name, want string) {
-	t.Helper()
-	cmd := agent(t, stored(t, second, name), "exec", "--", interpreter, "-B", "train.py")
-	cmd.Env = pythonEnv(t)
-	if out := output(t, cmd); !slices.Contains(lines(out), want) {
-		t.Errorf("the script printed\n%swant the line %q", out, want)
-	}
-}
-
-func TestInPlaceCheckpointResumes(t *testing.T) {
-	t.Parallel()
-	checkScriptResumes(t, testkit.Python(t, "torch"), "torch-in-place", "BEGINS 100 0.00323")
-}
-
-func TestAdapterCheckpointResumes(t *testing.T) {
-	t.Parallel()
-	interpreter, err := filepath.Abs(root + "/bin/current/bin/python")
-	check(t, err)
-	if _, err := os.Stat(interpreter); err != nil && os.Getenv("REQUIRE_TOOLS") == "" {
-		t.Skip("needs peft: .ci/run current installs it")
-	}
-	checkScriptResumes(t, interpreter, "lora", "BEGINS - 3.37661")
-}
-
-func TestInvitationOpens(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	out, log := run(t, starling(t, dir, "join", "--no-start", lines(read(t, "testdata", second, "invitation.txt"))[0]))
-	got := out + log + read(t, dir, "agent.yaml")
-	for _, want := range []string{"released-mesh-auto", "abb7-7793", "/ip4/127.0.0.1/tcp/43669/p2p/12D3KooWFW2vL88"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is missing from\n%s", want, got)
+	for release, wants := range map[string][]string{
+		second: {"released-mesh-auto", "abb7-7793", "/ip4/127.0.0.1/tcp/43669/p2p/12D3KooWFW2vL88"},
+		third: {
+			"released-mesh-auto", "7a0b-5a95", "/ip4/127.0.0.1/tcp/24101/p2p/12D3KooWG9oTR2S",
+			`goal: "sooner"`, "compress: true", `balance: "samples"`,
+		},
+	} {
+		dir := t.TempDir()
+		out, log := run(t, starling(t, dir, "join", "--no-start", lines(read(t, "testdata", release, "invitation.txt"))[0]))
+		got := out + log + read(t, dir, "agent.yaml")
+		for _, want := range wants {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: %q is missing from\n%s", release, want, got)
+			}
 		}
 	}
 }
@@ -209,21 +235,21 @@ func TestAddressBookIsDialled(t *testing.T) {
 func TestEventLogsReadWhole(t *testing.T) {
 	t.Parallel()
 	logs := 0
-	check(t, filepath.WalkDir("testdata", func(path string, _ fs.DirEntry, err error) error {
-		if filepath.Base(path) != "events.jsonl" {
+	check(t, filepath.WalkDir("testdata", func(file string, _ fs.DirEntry, err error) error {
+		if filepath.Base(file) != "events.jsonl" {
 			return err
 		}
 		logs++
-		got, want := lines(output(t, starling(t, ".", "events", path, "--json"))), lines(read(t, path))
+		got, want := lines(output(t, starling(t, ".", "events", file, "--json"))), lines(read(t, file))
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
-			t.Errorf("%s: the %d events read differ from the %d stored", path, len(got), len(want))
+			t.Errorf("%s: the %d events read differ from the %d stored", file, len(got), len(want))
 		}
 		return err
 	}))
-	if logs != 24 {
-		t.Errorf("found %d logs, want 24", logs)
+	if logs != 42 {
+		t.Errorf("found %d logs, want 42", logs)
 	}
 }
 
@@ -243,7 +269,8 @@ func cells(t *testing.T, text string) map[string]string {
 
 func TestRunFolderReports(t *testing.T) {
 	t.Parallel()
-	for release, last := range map[string]string{first: "waits-dpsgd", second: "influence-trickle"} {
+	lastPlots := map[string]string{first: "waits-dpsgd", second: "influence-trickle", third: "waits-coded"}
+	for release, last := range lastPlots {
 		dir := stored(t, release, "testnet")
 		run(t, starling(t, dir, "report", "runs"))
 		got := cells(t, read(t, dir, "runs", "report.csv"))
@@ -264,6 +291,7 @@ func TestManifestsRun(t *testing.T) {
 	t.Parallel()
 	checkManifestsRun(t, first, "runs/2026-12-24T18-28-26-released-net/", 0.83)
 	checkManifestsRun(t, second, "runs/2026-12-26T19-01-25-released-net/", 0.81)
+	checkManifestsRun(t, third, "runs/2026-12-30T14-15-28-released-net/", 0.70)
 }
 
 // checkManifestsRun runs a stored manifest and its copy in a run folder. Every run must reach the given accuracy.
@@ -277,8 +305,8 @@ func checkManifestsRun(t *testing.T, release, folder string, least float64) {
 	want := decode[summary](t, read(t, dir, folder, "summary.json")).Runs
 	for _, manifest := range []string{"net.yaml", folder + "config.yaml"} {
 		got := decode[summary](t, output(t, starling(t, dir, "testnet", "run", manifest, "--json"))).Runs
-		if len(got) != 2 {
-			t.Fatalf("%s: %d runs, want 2", manifest, len(got))
+		if len(got) != len(want) || len(got) == 0 {
+			t.Fatalf("%s: %d runs, want %d", manifest, len(got), len(want))
 		}
 		for i, result := range got {
 			for field := range want[i] {

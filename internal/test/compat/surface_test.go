@@ -112,6 +112,7 @@ func TestRecipes(t *testing.T) {
 }
 
 func TestPythonNames(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	names := command(t, ".", testkit.Python(t, "ast"), "testdata/names.py", root+"/python/starling")
 	checkSurface(t, lines(output(t, names)), "python")
@@ -119,8 +120,9 @@ func TestPythonNames(t *testing.T) {
 
 // TestPythonModulesImport accepts a module that fails only for lack of the library that it integrates.
 func TestPythonModulesImport(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	modules := lines(read(t, "testdata", second, "python-modules.txt"))
+	modules := lines(read(t, "testdata", second, "python-modules.txt") + read(t, "testdata", third, "python-modules.txt"))
 	cmd := command(t, ".", testkit.Python(t, "torch"), append([]string{"-B", "testdata/imports.py"}, modules...)...)
 	cmd.Env = pythonEnv(t)
 	run(t, cmd)
@@ -129,7 +131,8 @@ func TestPythonModulesImport(t *testing.T) {
 // serve starts an agent that runs until the test ends, and returns its HTTP address.
 func serve(t *testing.T) string {
 	t.Helper()
-	cmd := agent(t, stored(t, first, "digits"), "up", "--set=worker.compute.step=20ms", "--set=checkpoint.dir=empty")
+	cmd := agent(t, stored(t, first, "digits"), "up", "--set=worker.compute.step=20ms", "--set=checkpoint.dir=empty",
+		"--set=train.goal=sooner", "--set=train.stop.steps=1000000") // some metrics need a run with a clock
 	stderr, err := cmd.StderrPipe()
 	check(t, err)
 	check(t, cmd.Start())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -19,6 +20,35 @@ var testSignature = wire.Signature{
 
 func testFormat() wire.Format {
 	return wire.Format{Run: wire.RunHash("digits-lab"), Signature: testSignature.Hash(), Params: testSignature.Params()}
+}
+
+// fragmentFormat is the format of the packets that carry data of a fragment.
+var fragmentFormat = wire.Format{Params: 1 << 16, Fragments: true}
+
+// thirdPackets are the values of the packets that the third release added.
+func thirdPackets() map[string]wire.Packet {
+	return map[string]wire.Packet{
+		"decoded": wire.Frame{Message: consensus.Decoded{Round: 1, Model: 2, Partitions: 3, Chosen: 5, Seq: 4}},
+		"progress": wire.Frame{Message: consensus.Progress{
+			Stage: 4, Position: 1.5, Total: 2, Follows: true, Awaits: 3, Steps: 4, StepTime: 5, Throughput: 6, Rate: 0.5,
+			Gain: 2, Source: "12D3KooW", Hash: 7, Agreed: 8, Wants: "b", Sketch: []byte{9, 10},
+		}},
+		"lineage": wire.Frame{Message: consensus.Lineage{
+			ID: 1, Length: 2, Steps: 3, Tolerance: 4, Signs: 5, Rate: 6, Position: 7.5, Opening: true, Solitary: true,
+			Final: true,
+		}},
+		"fragment-status": wire.Frame{Message: consensus.Fragment{
+			Seq: 1, Kind: protocol.FragmentStatus, Phase: 2, Compact: true,
+		}},
+		"hello-words": wire.Hello{
+			Version: 3, Software: "0.3.0", Name: "lab-pc", RunName: "digits-lab", Signature: testSignature,
+			Recipe: "recipe=" + wire.RecipeWeighted + " " + wire.Balance("samples"),
+			Habits: strings.Join([]string{
+				wire.KeepsLineage, wire.Samples(2000), wire.HalfHash("ab", false), wire.HalfHash("cd", true),
+			}, " "),
+			Member: []byte{1, 2},
+		},
+	}
 }
 
 // secondPackets are the values of the packets that the second release added.
@@ -91,19 +121,43 @@ func firstPackets() map[string]wire.Packet {
 // TestWireVersion3 checks both directions. Unlike the golden files of package wire, these have no rewrite flag.
 func TestWireVersion3(t *testing.T) {
 	t.Parallel()
-	checkPackets(t, first, firstPackets())
-	checkPackets(t, second, secondPackets())
+	checkPackets(t, first, testFormat(), firstPackets())
+	checkPackets(t, second, testFormat(), secondPackets())
+	checkPackets(t, third, testFormat(), thirdPackets())
+	checkPackets(t, third, fragmentFormat, map[string]wire.Packet{
+		"fragment-missing": wire.Frame{Message: consensus.Fragment{
+			Seq: 1, Kind: protocol.FragmentMissing, ID: 4, Phase: 2, Data: []byte{1},
+		}},
+	})
 }
 
-func checkPackets(t *testing.T, release string, packets map[string]wire.Packet) {
+// A compressor has choices, so only the decoding of a compressed answer is fixed.
+func TestCompressedAnswerDecodes(t *testing.T) {
+	t.Parallel()
+	want := wire.Frame{Message: consensus.Fragment{
+		Seq: 1, Kind: protocol.FragmentAnswer, ID: 4, Phase: 2, Data: bytes.Repeat([]byte{0, 0, 0, 1, 0, 2, 0, 1}, 64),
+	}}
+	got, err := fragmentFormat.Decode(releasedPacket(t, third, "fragment-compressed"))
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("decoded %+v, %v, want %+v", got, err, want)
+	}
+}
+
+func releasedPacket(t *testing.T, release, name string) []byte {
+	t.Helper()
+	packet, err := hex.DecodeString(strings.ReplaceAll(read(t, "testdata", release, "wire", name+".hex"), "\n", ""))
+	check(t, err)
+	return packet
+}
+
+func checkPackets(t *testing.T, release string, format wire.Format, packets map[string]wire.Packet) {
 	for name, packet := range packets {
 		t.Run(name, func(t *testing.T) {
-			released, err := hex.DecodeString(strings.ReplaceAll(read(t, "testdata", release, "wire", name+".hex"), "\n", ""))
-			check(t, err)
-			if got, err := testFormat().Decode(released); err != nil || !reflect.DeepEqual(got, packet) {
+			released := releasedPacket(t, release, name)
+			if got, err := format.Decode(released); err != nil || !reflect.DeepEqual(got, packet) {
 				t.Errorf("decoded %+v, %v, want %+v", got, err, packet)
 			}
-			if got, err := testFormat().Append(nil, packet); err != nil || !bytes.Equal(got, released) {
+			if got, err := format.Append(nil, packet); err != nil || !bytes.Equal(got, released) {
 				t.Errorf("encoded %x, %v, want %x", got, err, released)
 			}
 		})
