@@ -3,40 +3,16 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/starling-ml/starling/internal/test/e2e"
 	"github.com/starling-ml/starling/node/config"
 )
 
-// openTerminal returns both ends of a new pseudoterminal.
-func openTerminal(t *testing.T) (screen, terminal *os.File) {
-	t.Helper()
-	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Skip(err)
-	}
-	t.Cleanup(func() { _ = screen.Close() })
-	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err == nil {
-		terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = terminal.Close() })
-	return screen, terminal
-}
-
 func TestAnAgentsLineReplacesAProgressBar(t *testing.T) {
 	t.Setenv("TERM", "xterm")
-	screen, terminal := openTerminal(t)
+	screen, terminal := e2e.OpenTerminal(t)
 	c := config.Default()
 	c.Worker.Kind = "exec"
 	fmt.Fprint(terminal, "\r50%|##  |")

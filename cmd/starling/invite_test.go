@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
-	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 const somePeer = "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
@@ -52,26 +51,6 @@ func joiner(t *testing.T) (dir string, args []string) {
 	t.Helper()
 	dir = t.TempDir()
 	return dir, []string{"join", "-", "-f", filepath.Join(dir, "agent.yaml"), "--port", "0", "--no-start"}
-}
-
-func TestAnInvitedPeerTrainsWithItsInviter(t *testing.T) {
-	t.Parallel()
-	local := []string{
-		"--listen", "/ip4/127.0.0.1/tcp/0", "--set", "network.discovery.mdns=false", "--set", "worker.compute.step=5ms",
-	}
-	dir, _ := inviter(t)
-	file := filepath.Join(dir, "agent.yaml")
-	_, _, lines := launch(t, append([]string{"up", "-f", file, "--recipe", "quorum"}, local...)...)
-	await(t, lines, "listening")
-	addr := strings.Fields(lines.Text())[1]
-	await(t, lines, "status")
-	args := []string{"invite", strings.Fields(lines.Text())[1], "-f", file, "--address", addr}
-	expect(t, exitUsage, `the running agent has train.recipe "quorum", and the configuration "auto"`, "", args...)
-	line := expect(t, exitOK, "only machines in the same network", "", append(args, "--set", "train.recipe=quorum")...)
-
-	_, _, joined := launch(t, append(strings.Fields(line)[1:], append(local, "--port", "0")...)...)
-	await(t, joined, "private, run key")
-	await(t, joined, "members    2")
 }
 
 func TestInviteTakesAddressesFromTheAgent(t *testing.T) {
@@ -156,9 +135,8 @@ func TestAnExpiredInvitationOnlyResumes(t *testing.T) {
 	expect(t, exitOK, "for a built-in model", token(invitation.Invitation{}), append(join, "--", "python3")...)
 }
 
-func TestJoinAsksForDataAndScripts(t *testing.T) {
+func TestJoinAsksForData(t *testing.T) {
 	t.Parallel()
-	testkit.Slow(t)
 	_, invite := inviter(t, "--set", "train.task={dataset: csv, path: invite.go, label: y}")
 	line := expect(t, exitOK, "--set train.task.path=PATH", "", invite...)
 	dir, join := joiner(t)
@@ -166,23 +144,26 @@ func TestJoinAsksForDataAndScripts(t *testing.T) {
 	expect(t, exitUsage, "there is no", line, append(join, "--set", "train.task.path=missing.csv")...)
 	expect(t, exitOK, "wrote", line, append(join, "--set", "train.task.path=join.go")...)
 	expect(t, exitOK, "", "", "config", "check", filepath.Join(dir, "agent.yaml"))
+}
 
-	// Only its checkpoint shows that this run was started by starling exec.
-	from, exec := scripted(t)
-	if agent, _ := start(t, "recipe", append(exec, "3")...); agent.Wait() != nil {
-		t.Fatal(agent.ProcessState)
+func TestJoinWritesTheInvitersGoal(t *testing.T) {
+	t.Parallel()
+	dir, invite := inviter(t)
+	old := filepath.Join(dir, "old.yaml")
+	if err := writeNew(old, "version: 1\nrun: lab\n"); err != nil {
+		t.Fatal(err)
 	}
-	line = expect(t, exitOK, "-- COMMAND", "", "invite", "-f", filepath.Join(from, "a.yaml"), "--address", somePeer)
-	dir, join = joiner(t)
-	join = append(join[:len(join)-1], "--listen", "/ip4/127.0.0.1/tcp/0", "--set", "network.discovery.mdns=false")
-	expect(t, exitUsage, "Repeat the command with:\n  -- COMMAND", line, join...)
-	join[1] = strings.Fields(line)[2]
-	agent, out := start(t, "recipe", append(join, "--", "loop", "3")...)
-	if err := agent.Wait(); err != nil || !strings.HasPrefix(out.String(), "begins at step 0") {
-		t.Errorf("the script said %s, %v", out, err)
-	}
-	if text := content(t, filepath.Join(dir, "agent.yaml")); !strings.Contains(text, `command: ["loop", "3"]`) {
-		t.Errorf("starling up would not run the script:\n%s", text)
+	for want, args := range map[string][]string{
+		`goal: "sooner"`: invite,
+		`goal: "better"`: append(slices.Clone(invite), "--set", "train.goal=better"),
+		"":               {"invite", "-f", old, "--address", somePeer},
+	} {
+		to, join := joiner(t)
+		expect(t, exitOK, "wrote", expect(t, exitOK, "", "", args...), join...)
+		text := content(t, filepath.Join(to, "agent.yaml"))
+		if !strings.Contains(text, want) || want == "" && strings.Contains(text, "goal") {
+			t.Errorf("want the setting %q in\n%s", want, text)
+		}
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"fmt"
@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/internal/test/testkit"
@@ -21,13 +20,8 @@ import (
 // scripted returns a new folder and the arguments that run a peer in it whose script is loop.
 func scripted(t *testing.T) (dir string, args []string) {
 	t.Helper()
-	dir = t.TempDir()
-	config := filepath.Join(dir, "a.yaml")
-	in := agentInit{file: config}
-	if err := os.WriteFile(config, []byte(in.text("run", "a")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return dir, []string{
+	config := initAgent(t, "a.yaml")
+	return filepath.Dir(config), []string{
 		"exec", "-f", config, "--http", "", "--listen", "/ip4/127.0.0.1/tcp/0", "--set", "network.discovery.mdns=false",
 		"--set", "checkpoint.every=100ms", "--", "loop",
 	}
@@ -36,20 +30,18 @@ func scripted(t *testing.T) (dir string, args []string) {
 // appears waits for a file.
 func appears(t *testing.T, pattern string) {
 	t.Helper()
-	for {
+	testkit.Eventually(t, pattern, func() bool {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(found) > 0 {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return len(found) > 0
+	})
 }
 
 // A script that its agent started ends with it, whatever happens to the agent, and both go on from the last checkpoint.
 func TestAScriptEndsWithItsAgent(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("there nobody ends orphans")
@@ -76,8 +68,8 @@ func TestAScriptEndsWithItsAgent(t *testing.T) {
 
 // Who waits for a script that hangs learns what for, and need not wait.
 func TestAScriptThatHangs(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	dir, args := scripted(t)
 	sign := filepath.Join(dir, "hangs")
 	interrupt := func(agent *exec.Cmd) {
@@ -107,6 +99,7 @@ func TestAScriptThatHangs(t *testing.T) {
 // A script joins the agent of its configuration that waits for one, and one that fails there before it has trained is
 // not tried again.
 func TestAScriptJoinsTheAgentThatRuns(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	_, args := scripted(t)
 	args = slices.Insert(args, 1, "--set", "worker.kind=attach")

@@ -1,15 +1,18 @@
 //go:build unix
 
-package main
+package e2e
 
 import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // A script gets the signals that mean what it makes of them: loop ends with the next step.
 func TestSignalsForTheScript(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	dir, args := scripted(t)
 	agent, _ := start(t, "recipe", append(args, "1000000000")...)

@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -40,11 +41,12 @@ func openPipe(t *testing.T) (reader, writer *os.File) {
 // The reader of the output ends together with the run, as tee does on Ctrl-C. The script then prints more than a pipe
 // holds, and saves its work.
 func TestAScriptSavesAfterItsOutputIsClosed(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		open   func(*testing.T) (reader, writer *os.File)
 		signal os.Signal
-	}{"pipe": {openPipe, os.Interrupt}, "terminal": {openTerminal, syscall.SIGHUP}} {
+	}{"pipe": {openPipe, os.Interrupt}, "terminal": {OpenTerminal, syscall.SIGHUP}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, args := scripted(t)
@@ -70,6 +72,7 @@ func TestAScriptSavesAfterItsOutputIsClosed(t *testing.T) {
 }
 
 func TestAnAgentSavesWhileNothingReadsItsOutput(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	reader, writer := openPipe(t)
 	defer reader.Close()
@@ -92,8 +95,9 @@ func TestAnAgentSavesWhileNothingReadsItsOutput(t *testing.T) {
 }
 
 func TestAScriptSeesTheTerminal(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	screen, terminal := openTerminal(t)
+	screen, terminal := OpenTerminal(t)
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 30, Col: 99}); err != nil {
 		t.Fatal(err)
 	}
@@ -107,6 +111,7 @@ func TestAScriptSeesTheTerminal(t *testing.T) {
 }
 
 func TestOnlyTrainingOutlastsItsOutput(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	run := func(args ...string) *exec.Cmd {
 		reader, writer := openPipe(t)
@@ -124,10 +129,5 @@ func TestOnlyTrainingOutlastsItsOutput(t *testing.T) {
 	}
 	if status := run("recipes").ProcessState; status.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
 		t.Errorf("recipes ended with %v", status)
-	}
-	for _, path := range trainingCommands {
-		if cmd, _, err := newRoot().Find(strings.Fields(path)[1:]); err != nil || cmd.CommandPath() != path {
-			t.Errorf("%s is not a command: %v", path, err)
-		}
 	}
 }

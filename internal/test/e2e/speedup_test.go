@@ -1,6 +1,4 @@
-//go:build !race
-
-package main
+package e2e
 
 import (
 	"os/exec"
@@ -25,10 +23,10 @@ func BenchmarkSpeedup(b *testing.B) {
 		}
 		return cmd
 	}
-	command("../..", "git", "archive", "--output", filepath.Join(source, "source.tar"), firstRelease)
+	command("../../..", "git", "archive", "--output", filepath.Join(source, "source.tar"), firstRelease)
 	command(source, "tar", "xf", "source.tar")
 	command(source, "go", "build", "-o", released, "./cmd/starling")
-	command(".", "go", "build", "-o", current, ".")
+	command("../../..", "go", "build", "-o", current, "./cmd/starling")
 	for name, args := range map[string][]string{
 		"digits": {"testnet", "run", "testnet/networks/stragglers.yaml"},
 		"mnist":  {"testnet", "run", "testnet/networks/grid-mnist.yaml", "--quick"},

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package e2e
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // selftestWith runs the self-test with a PATH that holds only the given shell scripts. It returns the exit code and the
@@ -44,6 +46,7 @@ func selftestWith(t *testing.T, programs map[string]string, keeps bool, flags ..
 }
 
 func TestSelftestSaysWhatIsMissing(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	for script, want := range map[string]string{
 		"echo version":               "BIN/python3 is too old: install Python 3.9",
@@ -70,6 +73,7 @@ func TestSelftestSaysWhatIsMissing(t *testing.T) {
 }
 
 func TestSelftestUsesThePythonWithPyTorch(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	const complete = `[ "$1" = -c ] && echo nothing && exit; echo "$PYTHONPATH $3"; exit `
 	for ending, want := range map[string]int{"0": exitOK, "2": exitUsage, "4": exitExpectation, "9": exitFailed} {

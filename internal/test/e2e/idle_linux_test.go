@@ -1,11 +1,8 @@
-//go:build !race
-
-package main
+package e2e
 
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
@@ -25,7 +22,6 @@ worker: {compute: {step: 1h}}
 // memory. MB-anon is the part that is its own; the rest is the program's file, which all agents share.
 func BenchmarkIdle(b *testing.B) {
 	const members, settle, round = 20, 10 * time.Second, 6 * time.Second
-	useBuiltProgram(b)
 	var agents []*agentProcess
 	var contact []string
 	for i := range members {
@@ -57,15 +53,6 @@ func BenchmarkIdle(b *testing.B) {
 	if last := agents[members-1]; !complete(last) {
 		b.Fatalf("members are missing:\n%s", last.run("status"))
 	}
-}
-
-// useBuiltProgram makes agents run the program itself, because the test binary is larger.
-func useBuiltProgram(b *testing.B) {
-	dir := b.TempDir()
-	if out, err := exec.Command("go", "build", "-o", dir, ".").CombinedOutput(); err != nil {
-		b.Fatalf("%v\n%s", err, out)
-	}
-	b.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
 func (a *agentProcess) cpuSeconds() float64 { return bench.CPUTime(a.tb, a.cmd.Process.Pid).Seconds() }

@@ -1,19 +1,22 @@
 //go:build unix
 
-package main
+package e2e
 
 import (
-	"io"
+	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
 // Data may be large, and come slowly. Here they never come.
 func TestAnInterruptEndsTheReadingOfData(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	for _, command := range []string{"up", "model"} {
 		t.Run(command, func(t *testing.T) {
@@ -29,7 +32,9 @@ func TestAnInterruptEndsTheReadingOfData(t *testing.T) {
 				t.Fatal(err)
 			}
 			model := filepath.Join(dir, "model.safetensors")
-			if err := writeFile(model, func(out io.Writer) error { return checkpoint.WriteTensors(out, nil, nil) }); err != nil {
+			var empty bytes.Buffer
+			err := checkpoint.WriteTensors(&empty, nil, nil)
+			if err := errors.Join(err, os.WriteFile(model, empty.Bytes(), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 			args := map[string][]string{"up": {"up", "--http", ""}, "model": {"model", "eval", model}}[command]

@@ -1,4 +1,4 @@
-package main
+package e2e
 
 import (
 	"os"
@@ -12,7 +12,7 @@ import (
 
 // The example of a testnet with a script trains, and its report plots the script's figures.
 func TestTestnetTrainsTheExampleScript(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	program, out := testkit.Python(t, "numpy", "torch"), t.TempDir()
 	run := func(args ...string) string {
@@ -22,7 +22,7 @@ func TestTestnetTrainsTheExampleScript(t *testing.T) {
 		}
 		return string(printed)
 	}
-	table := run("testnet", "run", "../../python/examples/spirals.yaml", "--only", "auto", "-o", out,
+	table := run("testnet", "run", "../../../python/examples/spirals.yaml", "--only", "auto", "-o", out,
 		"--set", "script.command.0="+program, "--set", "script.flags.steps=30", "--set", "train.stop.time=3m",
 		"--set", "peers.count=2", "--set", "peers.groups=[]", "--set", "schedule=[]", "--set", "output.events=always",
 		"--set", "peers.defaults.compute.step=80ms", "--set", "expect=[{metric: figure/eval/loss, at_most: 1.7}]")
@@ -38,7 +38,7 @@ func TestTestnetTrainsTheExampleScript(t *testing.T) {
 
 // Neither a script nor its child outlives a testnet that is interrupted or killed.
 func TestNoScriptOutlivesATestnet(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	for _, sent := range []os.Signal{os.Interrupt, os.Kill} {
 		dir := t.TempDir()

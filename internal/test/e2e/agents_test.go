@@ -1,6 +1,4 @@
-//go:build !race
-
-package main
+package e2e
 
 import (
 	"fmt"
@@ -11,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/node/checkpoint"
+	"github.com/starling-ml/starling/wire"
 )
 
 // agentProcess is an agent on loopback with a folder of its own.
@@ -94,6 +94,35 @@ func (a *agentProcess) ended() bool {
 	default:
 		return false
 	}
+}
+
+// succeeds waits for the agent to end with exit code 0.
+func (a *agentProcess) succeeds() {
+	a.tb.Helper()
+	a.until("its end", a.ended)
+	if !a.cmd.ProcessState.Success() {
+		a.tb.Fatalf("%v\n%s", a.cmd.ProcessState, a.log())
+	}
+}
+
+// exportedHash exports the model of the agent's newest checkpoint, and returns the hash of its parameters.
+func (a *agentProcess) exportedHash() wire.Hash {
+	a.tb.Helper()
+	a.run("model", "export", "checkpoints", "model.safetensors")
+	return wire.ParamsHash(readParams(a.tb, filepath.Join(a.dir, "model.safetensors")))
+}
+
+// readParams returns the parameters of a model file or a folder of checkpoints.
+func readParams(tb testing.TB, path string) (params []float32) {
+	tb.Helper()
+	tensors, _, err := checkpoint.ReadModel(path)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	for _, tensor := range tensors {
+		params = append(params, tensor.Values...)
+	}
+	return params
 }
 
 // find waits for a match in the log and returns its first group.

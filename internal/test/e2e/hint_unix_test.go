@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package e2e
 
 import (
 	"bufio"
@@ -107,8 +107,8 @@ func (s shell) awaitFiles(pattern string, n int) {
 }
 
 func TestPastedHintsOfAnAgent(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	for _, file := range []string{"agent.yaml", "other.yaml", `'Ann'\''s $run (2).yaml'`} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
@@ -143,8 +143,8 @@ func TestPastedHintsOfAnAgent(t *testing.T) {
 }
 
 func TestPastedHintsOfATestnet(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	s := newShell(t)
 	const short = " --set train.stop.time=100ms -o 'my runs'"
 	s.run(s.hint(s.run(typed+" testnet init 'my net.yaml'", exitOK, ""), "testnet run")+short+" --set expect=[]",
@@ -167,6 +167,7 @@ func TestPastedHintsOfATestnet(t *testing.T) {
 }
 
 func TestPastedHintOfAKilledJob(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	s := newShell(t)
 	s.run(typed+" testnet init 'my net.yaml'", exitOK, "")
@@ -190,6 +191,7 @@ func TestPastedHintOfAKilledJob(t *testing.T) {
 }
 
 func TestStatusOfAnAgentThatWaitsForItsScript(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	s := newShell(t)
 	s.run(typed+" init lab --port 0", exitOK, "")
@@ -198,6 +200,7 @@ func TestStatusOfAnAgentThatWaitsForItsScript(t *testing.T) {
 }
 
 func TestPastedHintOfAnAgentThatCannotRecordItsAddress(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	s := newShell(t)
 	s.run(typed+" init lab --port 0", exitOK, "")
@@ -209,6 +212,7 @@ func TestPastedHintOfAnAgentThatCannotRecordItsAddress(t *testing.T) {
 }
 
 func TestPastedHintsOfMistakes(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	s := newShell(t)
 	for mistake, next := range map[string]string{
@@ -221,8 +225,8 @@ func TestPastedHintsOfMistakes(t *testing.T) {
 }
 
 func TestStatusIgnoresAnotherAgentAtTheRecordedAddress(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	s := newShell(t)
 	s.run(typed+" init first -f a.yaml", exitOK, "")
 	s.run(typed+" init second -f b.yaml --port 0", exitOK, "")

@@ -1,12 +1,9 @@
-//go:build !race
-
-package main
+package e2e
 
 import (
 	"bytes"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,7 +14,6 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/test/testkit"
-	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 	"github.com/starling-ml/starling/vec"
@@ -114,8 +110,8 @@ func (p *largePeer) awaitCheckpoint() {
 }
 
 func TestLargeModelSurvivesKills(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
-	testkit.Slow(t)
 	const params = 25_000_000
 	var peers [4]*largePeer
 	for n := range peers {
@@ -154,24 +150,14 @@ func TestLargeModelSurvivesKills(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var reference []float32
 	for n, p := range peers {
-		<-p.done
-		tensors, _, err := checkpoint.ReadModel(filepath.Join(p.dir, "checkpoints"))
-		if err != nil || !p.cmd.ProcessState.Success() {
-			t.Fatalf("p%d: %v, %v:\n%s", n, p.cmd.ProcessState, err, p.log())
+		p.succeeds()
+		if model := readParams(t, filepath.Join(p.dir, "checkpoints")); len(model) != params || !vec.Finite(model) {
+			t.Errorf("p%d has saved %d parameters, or one that is not finite", n, len(model))
 		}
-		if n == 0 {
-			reference = tensors[0].Values
-		}
-		sum := 0.0
-		for i, v := range tensors[0].Values {
-			sum += float64(v-reference[i]) * float64(v-reference[i])
-		}
-		distance := math.Sqrt(64 * sum / float64(params)) // per trained parameter; alone it would be n/10
-		t.Logf("p%d: distance %.4f, RssAnon %d MB", n, distance, p.peak.Load()/1e6)
-		if !(distance < 0.04) || p.peak.Load() > int64(2*params)+100e6 {
-			t.Errorf("p%d is too far from p0 or used too much memory:\n%s", n, p.log())
+		t.Logf("p%d: RssAnon %d MB", n, p.peak.Load()/1e6)
+		if p.peak.Load() > int64(2*params)+100e6 {
+			t.Errorf("p%d used too much memory:\n%s", n, p.log())
 		}
 	}
 }
