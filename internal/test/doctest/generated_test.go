@@ -19,9 +19,9 @@ var update = flag.Bool("update", false, "rewrite the generated sections of the m
 // -update it writes pages that other tests read.
 func TestGenerated(t *testing.T) {
 	for name, sections := range map[string]map[string]string{
-		"docs/lab/ALGORITHMS.md": {"recipes": recipeReference()},
-		"docs/reference/CONFIGURATION.md":        keyReference(readSchema(t, "agent"), readSchema(t, "testnet")),
-		"docs/reference/WARNINGS.md":             {"warnings": warningReference()},
+		"docs/lab/ALGORITHMS.md":          {"recipes": recipeReference()},
+		"docs/reference/CONFIGURATION.md": keyReference(readSchema(t, "agent"), readSchema(t, "testnet")),
+		"docs/reference/WARNINGS.md":      {"warnings": warningReference()},
 	} {
 		got := read(t, name)
 		want := got

@@ -132,7 +132,7 @@ var rules = []rule{
 		func(r *reader, c command) error { return r.run(c.text + " --seconds 1") },
 	},
 	{
-		regexp.MustCompile(`^starling testnet run python/examples/`), "needs PyTorch, and cmd/starling runs it: it must load",
+		regexp.MustCompile(`^starling testnet run python/examples/`), "needs PyTorch, and its own test runs it: it must load",
 		func(r *reader, c command) error {
 			return r.shell(root(), strings.Replace(c.text, "starling testnet run", "starling testnet check", 1))
 		},
