@@ -6,20 +6,21 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Exit codes. Scripts rely on them.
+// Short names of the exit codes.
 const (
-	exitOK          = 0
-	exitFailed      = 1
-	exitUsage       = 2 // usage or configuration
-	exitNoPeer      = 3 // no peer reached before the deadline
-	exitExpectation = 4 // an expectation of a manifest failed
-	exitStorage     = 5
-	exitWorker      = 6 // a training script failed
-	exitInterrupted = 130
+	exitOK          = exitcode.OK
+	exitFailed      = exitcode.Failed
+	exitUsage       = exitcode.Usage
+	exitNoPeer      = exitcode.NoPeer
+	exitExpectation = exitcode.Expectation
+	exitStorage     = exitcode.Storage
+	exitWorker      = exitcode.Worker
+	exitInterrupted = exitcode.Interrupted
 )
 
 // exit is an error with an exit code.

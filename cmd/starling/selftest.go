@@ -104,14 +104,13 @@ func (s selftest) run(cmd *cobra.Command, python, dir string) error {
 	child.Stdout, child.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
 	child.Cancel = func() error { return child.Process.Signal(os.Interrupt) }
 	child.WaitDelay = selftestGrace
-	subprocess.SetGroup(child, subprocess.NoSignal)
-	if err := child.Start(); err != nil {
+	started, err := subprocess.Start(child, subprocess.Options{Grace: selftestGrace})
+	if err != nil {
 		return err
 	}
-	if release, err := subprocess.Guard(child, selftestGrace); err == nil {
-		defer release()
-	} else {
+	defer started.Release()
+	if err := started.GuardErr(); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "the self-test goes on if this process is killed: %v\n", err)
 	}
-	return child.Wait()
+	return started.Wait()
 }

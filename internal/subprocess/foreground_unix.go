@@ -37,14 +37,14 @@ const (
 	monitorTimeout = 5 * time.Second
 )
 
-// Terminal shares the controlling terminal with a child that was started with SetGroup. All methods accept nil.
+// Terminal shares the controlling terminal with a Child. All methods accept nil.
 //
 // The system stops a background process group that reads or configures its terminal. A monitor in the child's group
 // reports that, and Terminal makes the group the foreground and continues it. Until Reclaim, Ctrl-C and Ctrl-Z reach
 // the child, and are passed on to the group of this process. A child that does not use the terminal never gets it.
 type Terminal struct {
 	tty         *os.File
-	child       *exec.Cmd
+	child       *Child
 	monitor     *exec.Cmd
 	input       io.Closer     // of the monitor
 	done        chan struct{} // closed when its last report has been handled
@@ -55,9 +55,10 @@ type Terminal struct {
 	lent     time.Time   // when the child got the terminal; zero after Reclaim
 }
 
-// ShareTerminal lets a child that has just started use the terminal. It returns nil if this process has none. blocked
-// is called when the child has to wait because this process is in the background. Call Close once the child has ended.
-func ShareTerminal(child *exec.Cmd, blocked func()) (*Terminal, error) {
+// ShareTerminal lets a child use the terminal. Call it from Options.BeforeWait, and call Close once the child has
+// ended. It returns nil if this process has no terminal. blocked is called when the child has to wait because this
+// process is in the background.
+func ShareTerminal(child *Child, blocked func()) (*Terminal, error) {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
 		return nil, nil //nolint:nilnil,nilerr // there is nothing to share
@@ -65,9 +66,9 @@ func ShareTerminal(child *exec.Cmd, blocked func()) (*Terminal, error) {
 	t := &Terminal{tty: tty, child: child, done: make(chan struct{})}
 	// A read would stop the monitor too, until that has set its traps. A child that has already been stopped by one
 	// repeats it when it continues.
-	_ = Send(child, Stop) // if this fails, so does the monitor
+	_ = child.Signal(Stop) // if this fails, so does the monitor
 	reports, err := t.startMonitor()
-	_ = Send(child, Continue)
+	_ = child.Signal(Continue)
 	if err != nil {
 		return nil, errors.Join(err, tty.Close())
 	}
@@ -78,7 +79,7 @@ func ShareTerminal(child *exec.Cmd, blocked func()) (*Terminal, error) {
 // startMonitor returns the signals that the child's group gets from now on.
 func (t *Terminal) startMonitor() (<-chan syscall.Signal, error) {
 	t.monitor = exec.Command("sh", "-c", reportSignals, "starling-terminal")
-	t.monitor.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: t.child.Process.Pid}
+	t.monitor.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: t.child.Pid()}
 	output, err := t.monitor.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -130,7 +131,7 @@ func (t *Terminal) serve(reports <-chan syscall.Signal, blocked func()) {
 func (t *Terminal) lend() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	fd, group := int(t.tty.Fd()), t.child.Process.Pid
+	fd, group := int(t.tty.Fd()), t.child.Pid()
 	if t.isBackground(syscall.Getpgrp()) && t.isBackground(group) {
 		return false
 	}
@@ -141,7 +142,7 @@ func (t *Terminal) lend() bool {
 		_ = unix.IoctlSetPointerInt(fd, unix.TIOCSPGRP, group) // fails if the child has ended
 	}
 	t.lent = time.Now()
-	_ = Send(t.child, Continue) // as above
+	_ = t.child.Signal(Continue) // as above
 	return true
 }
 
@@ -168,8 +169,8 @@ func (t *Terminal) passOn(sig syscall.Signal) {
 	}
 	_ = syscall.Kill(0, sig) // a process may always signal itself
 	if sig == syscall.SIGTSTP {
-		time.Sleep(foregroundPoll)  // this process stops meanwhile, until the shell continues it
-		_ = Send(t.child, Continue) // it may have ended
+		time.Sleep(foregroundPoll)   // this process stops meanwhile, until the shell continues it
+		_ = t.child.Signal(Continue) // it may have ended
 	}
 }
 
@@ -184,7 +185,7 @@ func (t *Terminal) Reclaim() {
 		return
 	}
 	t.lent = time.Time{}
-	if t.isBackground(t.child.Process.Pid) {
+	if t.isBackground(t.child.Pid()) {
 		return // a shell has taken it
 	}
 	// A process in the background must block SIGTTOU to set the foreground. Go does that only between fork and exec.

@@ -21,15 +21,11 @@ func TestMain(m *testing.M) {
 	}
 	child := exec.Command("sh", "-c", stubborn)
 	child.Stdout = os.Stdout
-	SetGroup(child, NoSignal)
-	if err := child.Start(); err != nil {
-		panic(err)
-	}
-	release, err := Guard(child, time.Second)
+	c, err := Start(child, Options{Grace: time.Second})
 	if err != nil {
 		panic(err)
 	}
-	defer release() // never runs, but keeps the garbage collector from closing the guard's pipe
+	defer c.Release() // never runs, but keeps the garbage collector from closing the guard's pipe
 	os.Stdout.WriteString("watch\n")
 	select {}
 }
@@ -72,21 +68,17 @@ func TestWhatAChildLeavesBehindIsEnded(t *testing.T) {
 	defer out.Close()
 	child := exec.Command("sh", "-c", "("+stubborn+") & exit 0")
 	child.Stdout = in
-	SetGroup(child, NoSignal)
-	if err := errors.Join(child.Start(), in.Close()); err != nil {
-		t.Fatal(err)
-	}
-	release, err := Guard(child, time.Second)
-	if err != nil {
+	c, err := Start(child, Options{Grace: time.Second})
+	if err := errors.Join(err, in.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.ReadFull(out, make([]byte, len("begun\n"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := child.Wait(); err != nil {
+	if err := c.Wait(); err != nil {
 		t.Error(err)
 	}
-	release()
+	c.Release()
 	if rest, err := io.ReadAll(out); err != nil || len(rest) > 0 {
 		t.Errorf("%q, %v", rest, err)
 	}

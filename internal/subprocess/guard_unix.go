@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/exec"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -26,47 +27,52 @@ kill -s KILL -- "-$1"`
 // releaseTimeout is how long release waits for the child's remaining descendants.
 const releaseTimeout = 2 * time.Second
 
-// Guard terminates a child that was started with SetGroup, and all its descendants, when this process ends for any
-// reason. They get the grace period to exit. Once the child has ended, call release, which terminates its remaining
-// descendants in the same way.
+// guard terminates a process group when this process ends for any reason. Its methods do nothing on nil, and only the
+// first call of either has an effect.
 //
 // The guard is a shell that waits for a pipe to close. Linux's parent-death signal is not enough: it reaches only the
 // child, is sent only once, and comes too early if a thread of the parent ends.
-func Guard(child *exec.Cmd, grace time.Duration) (release func(), err error) {
-	shell, pipe, err := startGuard(child, grace)
-	if err != nil {
-		return nil, err
-	}
-	return func() {
-		_ = pipe.Close()
-		awaitShell(shell, releaseTimeout)
-	}, nil
+type guard struct {
+	shell *exec.Cmd
+	input io.Closer // of the shell; nothing is written to it
+	once  sync.Once
 }
 
-// GuardUntilKilled is Guard for a caller that kills the child's remaining descendants itself. Its function cancel does
-// not wait for them.
-func GuardUntilKilled(child *exec.Cmd, grace time.Duration) (cancel func(), err error) {
-	shell, _, err := startGuard(child, grace)
-	if err != nil {
-		return nil, err
-	}
-	return func() {
-		_ = shell.Process.Kill() // it runs until Wait closes its input
-		_ = shell.Wait()
-	}, nil
-}
-
-func startGuard(child *exec.Cmd, grace time.Duration) (shell *exec.Cmd, pipe io.Closer, err error) {
-	group, seconds := strconv.Itoa(child.Process.Pid), strconv.Itoa(int(grace.Seconds()))
-	shell = exec.Command("sh", "-c", watch, "starling-guard", group, seconds)
+// startGuard starts a guard that gives the members of a process group a grace period to exit.
+func startGuard(group int, grace time.Duration) (*guard, error) {
+	seconds := int(grace.Seconds())
+	shell := exec.Command("sh", "-c", watch, "starling-guard", strconv.Itoa(group), strconv.Itoa(seconds))
 	SetGroup(shell, NoSignal)
-	if pipe, err = shell.StdinPipe(); err != nil {
-		return nil, nil, err
+	input, err := shell.StdinPipe()
+	if err != nil {
+		return nil, err
 	}
 	if err := shell.Start(); err != nil {
-		return nil, nil, errors.Join(err, pipe.Close())
+		return nil, errors.Join(err, input.Close())
 	}
-	return shell, pipe, nil
+	return &guard{shell: shell, input: input}, nil
+}
+
+// release lets the guard terminate the group now, and waits for that for a limited time.
+func (g *guard) release() {
+	if g == nil {
+		return
+	}
+	g.once.Do(func() {
+		_ = g.input.Close()
+		awaitShell(g.shell, releaseTimeout)
+	})
+}
+
+// cancel ends the guard, which then sends no signal.
+func (g *guard) cancel() {
+	if g == nil {
+		return
+	}
+	g.once.Do(func() {
+		_ = g.shell.Process.Kill() // it runs until Wait closes its input
+		_ = g.shell.Wait()
+	})
 }
 
 // awaitShell waits for a shell to exit, for a limited time.

@@ -13,7 +13,7 @@ import (
 // Signal is a request to a child process.
 type Signal string
 
-// The signals that Send accepts.
+// The signals that a Child accepts.
 const (
 	NoSignal  Signal = ""
 	Terminate Signal = "terminate"
@@ -25,11 +25,13 @@ const (
 // SetGroup does nothing here.
 func SetGroup(*exec.Cmd, Signal) {}
 
-// Guard does nothing here: a child outlives this process if that is killed.
-func Guard(*exec.Cmd, time.Duration) (release func(), err error) { return func() {}, nil }
+// guard has no task here: a child outlives this process if that is killed.
+type guard struct{}
 
-// GuardUntilKilled does nothing here, like Guard.
-func GuardUntilKilled(*exec.Cmd, time.Duration) (cancel func(), err error) { return func() {}, nil }
+func startGuard(int, time.Duration) (*guard, error) { return &guard{}, nil }
+
+func (*guard) release() {}
+func (*guard) cancel()  {}
 
 // Relay returns out itself here: a child fails to write if that is closed.
 func Relay(out *os.File) (file *os.File, end func()) { return out, func() {} }
@@ -38,7 +40,7 @@ func Relay(out *os.File) (file *os.File, end func()) { return out, func() {} }
 type Terminal struct{}
 
 // ShareTerminal returns nil here.
-func ShareTerminal(*exec.Cmd, func()) (*Terminal, error) { return nil, nil } //nolint:nilnil // nothing to share
+func ShareTerminal(*Child, func()) (*Terminal, error) { return nil, nil } //nolint:nilnil // nothing to share
 
 // InBackground reports false here.
 func InBackground() bool { return false }
@@ -59,10 +61,10 @@ func UserSignals() (signals <-chan os.Signal, stop func()) { return nil, func() 
 func Terminated(error) bool { return false }
 
 // End kills a child.
-func End(child *exec.Cmd, sig Signal) error { return Send(child, sig) }
+func End(child *exec.Cmd, sig Signal) error { return send(child, sig) }
 
-// Send kills a child. This system can neither request an orderly exit nor pause a process.
-func Send(child *exec.Cmd, sig Signal) error {
+// send kills a child. This system can neither request an orderly exit nor pause a process.
+func send(child *exec.Cmd, sig Signal) error {
 	if sig == Stop || sig == Continue {
 		return fmt.Errorf("%s: this system cannot pause or resume a process", sig)
 	}

@@ -14,7 +14,7 @@ import (
 // Signal is a request to a child process.
 type Signal = syscall.Signal
 
-// The signals that Send accepts.
+// The signals that a Child accepts.
 const (
 	NoSignal  Signal = 0
 	Terminate        = syscall.SIGTERM // request an orderly exit
@@ -43,13 +43,13 @@ func Terminated(err error) bool {
 
 // End sends a signal that ends a child, and continues the child so that it acts on it even if it was stopped.
 func End(child *exec.Cmd, sig Signal) error {
-	err := Send(child, sig)
-	_ = Send(child, Continue) // macOS refuses a signal to a group that has just ended
+	err := send(child, sig)
+	_ = send(child, Continue) // macOS refuses a signal to a group that has just ended
 	return err
 }
 
-// Send sends a signal to the process group of a child. It does nothing if the child has ended.
-func Send(child *exec.Cmd, sig Signal) error {
+// send sends a signal to the process group of a child. It does nothing if the child has ended.
+func send(child *exec.Cmd, sig Signal) error {
 	err := syscall.Kill(-child.Process.Pid, sig)
 	if errors.Is(err, syscall.ESRCH) {
 		return nil

@@ -10,11 +10,10 @@ import (
 	"syscall"
 )
 
-// SendTree is Send, and also reaches the descendants that have left the child's process group, as the workers of
-// torchrun do.
-func SendTree(child *exec.Cmd, sig Signal) error {
+// sendTree is send, and also reaches the descendants that have left the child's process group.
+func sendTree(child *exec.Cmd, sig Signal) error {
 	others := descendantsOutside(child.Process.Pid) // a signal that ends their parent would hide them
-	err := Send(child, sig)
+	err := send(child, sig)
 	for _, pid := range others {
 		if sent := syscall.Kill(pid, sig); sent != nil && !errors.Is(sent, syscall.ESRCH) {
 			err = errors.Join(err, fmt.Errorf("signal %s to process %d: %w", sig, pid, sent))

@@ -4,5 +4,5 @@ package subprocess
 
 import "os/exec"
 
-// SendTree is Send here: it does not reach descendants that have left the child's process group.
-func SendTree(child *exec.Cmd, sig Signal) error { return Send(child, sig) }
+// sendTree is send here: it does not reach descendants that have left the child's process group.
+func sendTree(child *exec.Cmd, sig Signal) error { return send(child, sig) }

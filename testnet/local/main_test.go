@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/settings"
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 		if err := role(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			if errors.Is(err, node.ErrDiverged) {
-				os.Exit(exitDiverged)
+				os.Exit(exitcode.Worker)
 			}
 			os.Exit(1)
 		}

@@ -18,8 +18,8 @@ func parent() error {
 	if err != nil {
 		return err
 	}
-	os.Stdout.WriteString(strconv.Itoa(c.command.Process.Pid) + "\n")
-	<-c.done
+	os.Stdout.WriteString(strconv.Itoa(c.Pid()) + "\n")
+	<-c.Done()
 	return nil
 }
 

@@ -175,9 +175,9 @@ func (p *processes) usages() []*usage {
 		if running == nil {
 			continue
 		}
-		all[v] = usageOf(running.command.Process.Pid)
+		all[v] = usageOf(running.Pid())
 		if s := running.script; all[v] != nil && s != nil && !s.ended() {
-			if u := usageOf(s.command.Process.Pid); u != nil {
+			if u := usageOf(s.Pid()); u != nil {
 				all[v] = &usage{all[v].memory + u.memory, all[v].files + u.files}
 			}
 		}
@@ -241,7 +241,7 @@ func (p *processes) shutdown(running *child, vertex int) error {
 		return err
 	}
 	select {
-	case <-running.done:
+	case <-running.Done():
 		return nil
 	case <-time.After(killGrace):
 		return running.kill()
@@ -304,7 +304,7 @@ func (p *processes) stop() error {
 			continue
 		}
 		select {
-		case <-running.done:
+		case <-running.Done():
 		case <-grace.Done():
 			errs = append(errs, running.kill())
 		}

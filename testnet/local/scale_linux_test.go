@@ -65,7 +65,7 @@ func steadyCost(b *testing.B, peers int, perPeer time.Duration, start launch) co
 	if children, ok := net.(*processes); ok {
 		pids, empty = nil, usage{}
 		for _, child := range children.peers {
-			pids = append(pids, child.command.Process.Pid)
+			pids = append(pids, child.Pid())
 		}
 	}
 	time.Sleep(interval)

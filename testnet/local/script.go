@@ -24,11 +24,10 @@ const (
 // script is the process of a peer's training script. The testnet starts it beside the agent instead of through it, so
 // that a fault reaches both at once and a failure ends the run instead of restarting the script.
 type script struct {
-	command  *exec.Cmd
+	*subprocess.Child
+
 	log      string
 	expected atomic.Bool // its exit was requested
-	done     chan struct{}
-	err      error // valid after done is closed
 }
 
 // scriptCommands returns, by vertex, the command that starts the script. Callers copy it with startScript.
@@ -88,44 +87,27 @@ func startScript(like *exec.Cmd, log string) (*script, error) {
 	}
 	defer output.Close() // the script has its own descriptor
 	command := &exec.Cmd{Path: like.Path, Args: like.Args, Dir: like.Dir, Env: like.Env, Stdout: output, Stderr: output}
-	subprocess.SetGroup(command, subprocess.NoSignal)
-	if err := command.Start(); err != nil {
+	process, err := subprocess.Start(command, subprocess.Options{Grace: killGrace, KillRemaining: true, Log: log})
+	if err != nil {
 		return nil, fmt.Errorf("start its script: %w: check script.command", err)
 	}
-	cancelGuard, err := subprocess.GuardUntilKilled(command, killGrace)
-	if err != nil {
-		_, _ = subprocess.SendTree(command, subprocess.Kill), command.Wait() // the first error is the cause
+	s := &script{Child: process, log: log}
+	if err := s.GuardErr(); err != nil {
+		_ = s.kill() // the first error is the cause
 		return nil, fmt.Errorf("start the shell that ends its script with this process: %w", err)
 	}
-	s := &script{command: command, log: log, done: make(chan struct{})}
-	go func() {
-		defer close(s.done)
-		defer cancelGuard()
-		s.err = command.Wait()
-		_ = subprocess.SendTree(command, subprocess.Kill) // what it has left behind, if anything
-	}()
 	return s, nil
 }
 
 // ended reports whether the script has exited. A nil script has not.
-func (s *script) ended() bool {
-	if s == nil {
-		return false
-	}
-	select {
-	case <-s.done:
-		return true
-	default:
-		return false
-	}
-}
+func (s *script) ended() bool { return s != nil && s.Exited() }
 
 // signal sends a signal to the script and its descendants. It does nothing on a nil script.
 func (s *script) signal(sig subprocess.Signal) error {
 	if s == nil || s.ended() {
 		return nil
 	}
-	return subprocess.SendTree(s.command, sig)
+	return s.SignalTree(sig)
 }
 
 // dismiss announces that the script's agent is about to end. It does nothing on a nil script.
@@ -142,7 +124,7 @@ func (s *script) kill() error {
 	}
 	s.dismiss()
 	err := s.signal(subprocess.Kill)
-	<-s.done
+	<-s.Done()
 	return err
 }
 
@@ -152,7 +134,7 @@ var errScript = errors.New("its script")
 // failure returns an error that says what the script did, with the end of its output and the path of its log.
 func (s *script) failure(what string) error {
 	output := "it printed nothing"
-	if lines := lastLines(s.log); strings.TrimSpace(lines) != "" {
+	if lines := lastLines(s.Child); strings.TrimSpace(lines) != "" {
 		output = "its last lines:\n" + lines
 	}
 	return fmt.Errorf("%w %s; %s\nits log is %s", errScript, what, output, s.log)

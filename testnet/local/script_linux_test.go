@@ -27,7 +27,7 @@ func awaitState(t *testing.T, pids []string, states string) {
 
 // Every fault reaches the agent, the script, and a worker of the script that has a session of its own.
 func TestFaultsReachTheScript(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	plan := scriptPlan(t, "train.recipe=auto", "schedule=[{at: 1m, do: kill, peers: 1, restart_after: 1s}]")
 	plan.Script.Command = append(plan.Script.Command, "--worker")
@@ -47,7 +47,7 @@ func TestFaultsReachTheScript(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		agent, script := p.peers[v].command.Process.Pid, p.peers[v].script.command.Process.Pid
+		agent, script := p.peers[v].Pid(), p.peers[v].script.Pid()
 		return []string{strconv.Itoa(agent), strconv.Itoa(script), strings.TrimSpace(string(worker))}
 	}
 	act := func(do testnet.ActionKind) {

@@ -24,7 +24,7 @@ func (p *processes) startScript(ctx context.Context, vertex int, agent *child) e
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-agent.done:
+		case <-agent.Done():
 			return nil // its error ends the run
 		case <-deadline:
 			return fmt.Errorf("its agent did not listen for the script within %s; its output is in %s",
@@ -46,14 +46,13 @@ func (p *processes) watch(name string, agent *child) {
 	s := agent.script
 	if s != nil {
 		select {
-		case <-agent.done:
-		case <-s.done:
-			if s.err != nil && !s.expected.Load() && !agent.diverges() {
-				report(s.failure(fmt.Sprintf("failed (%v)", s.err)))
+		case <-agent.Done():
+		case <-s.Done():
+			if err := s.Wait(); err != nil && !s.expected.Load() && !agent.diverges() {
+				report(s.failure(fmt.Sprintf("failed (%v)", err)))
 			}
 		}
 	}
-	<-agent.done
 	if err := agent.exitError(); err != nil {
 		if strings.Contains(err.Error(), initialFile) {
 			err = fmt.Errorf("%w\nthat file has the model of the first peer: make the script build the same at all peers", err)
@@ -62,7 +61,7 @@ func (p *processes) watch(name string, agent *child) {
 	}
 	if s != nil {
 		select {
-		case <-s.done:
+		case <-s.Done():
 		case <-time.After(killGrace):
 			_ = s.kill() // stop tries again, and reports the error
 		}
@@ -72,7 +71,7 @@ func (p *processes) watch(name string, agent *child) {
 // diverges reports whether the agent ends because training has diverged. Its script learns of that a moment earlier.
 func (c *child) diverges() bool {
 	select {
-	case <-c.done:
+	case <-c.Done():
 	case <-time.After(time.Second / 2):
 	}
 	return c.diverged()
@@ -96,7 +95,7 @@ func (p *processes) awaitScripts(ctx context.Context) error {
 		const advice = "call starling.wrap or starling.session in it"
 		switch s, name := p.peers[loading].script, d.plan.PeerName(loading); {
 		case s == nil:
-		case s.ended() && s.err == nil:
+		case s.ended() && s.Wait() == nil:
 			return fmt.Errorf("peer %s: %w", name, s.failure("ended without joining the run: "+advice))
 		case time.Now().After(deadline):
 			return fmt.Errorf("peer %s: %w", name, s.failure(
@@ -138,7 +137,7 @@ func (p *processes) finished() bool {
 		if running == nil {
 			continue
 		}
-		if s := running.script; !running.diverged() && (!s.ended() || s.err != nil) {
+		if s := running.script; !running.diverged() && (!s.ended() || s.Wait() != nil) {
 			return false
 		}
 		some = true
@@ -184,7 +183,7 @@ func (p *processes) endScripts(grace context.Context) error {
 	var errs []error
 	for _, s := range p.scripts {
 		select {
-		case <-s.done:
+		case <-s.Done():
 		case <-grace.Done():
 			errs = append(errs, s.kill())
 		}

@@ -30,8 +30,7 @@ type Host struct {
 
 	resolves bool // the host has its own /etc/hosts
 	client   http.Client
-	agent    *exec.Cmd     // nil unless the agent should be running
-	exited   chan struct{} // closed when agent has exited
+	agent    *subprocess.Child // nil unless the agent should be running
 }
 
 var (
@@ -87,7 +86,6 @@ func SortIDs(hosts ...*Host) {
 func (h *Host) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(h.lab.binary, args...)
 	cmd.Dir = h.Dir
-	subprocess.SetGroup(cmd, subprocess.Kill)
 	return cmd
 }
 
@@ -97,6 +95,7 @@ func (h *Host) Starling(args ...string) string {
 	var output strings.Builder
 	cmd := h.command(args...)
 	cmd.Stdout, cmd.Stderr = &output, &output
+	subprocess.SetGroup(cmd, subprocess.Kill)
 	if err := h.try(cmd.Run); err != nil {
 		h.t.Fatalf("%s: %s: %v\n%s", h.Name, cmd, err, &output)
 	}
@@ -117,19 +116,16 @@ func (h *Host) Start(flags ...string) {
 		"--set", "observe.events.file=events.jsonl", "--set", "observe.events.level=step",
 	}, flags...)...)
 	cmd.Stdout, cmd.Stderr = output, output
-	h.do(cmd.Start)
-	exited := make(chan struct{})
-	h.agent, h.exited = cmd, exited
-	go func() {
-		_ = cmd.Wait() // the result is in cmd.ProcessState
-		close(exited)
-	}()
+	h.do(func() (err error) {
+		h.agent, err = subprocess.Start(cmd, subprocess.Options{OnParentExit: subprocess.Kill})
+		return err
+	})
 }
 
 // Signal sends a signal to the agent.
 func (h *Host) Signal(signal syscall.Signal) {
 	h.t.Helper()
-	if err := subprocess.Send(h.agent, signal); err != nil {
+	if err := h.agent.Signal(signal); err != nil {
 		h.t.Fatalf("%s: %v", h.Name, err)
 	}
 }
@@ -141,7 +137,7 @@ func (h *Host) Stop(signal syscall.Signal) {
 		h.Signal(signal)
 	}
 	select {
-	case <-h.exited:
+	case <-h.agent.Done():
 		h.agent = nil
 	case <-time.After(h.lab.Patience):
 		h.t.Fatalf("%s: the agent still runs %v after the signal %q", h.Name, h.lab.Patience, signal)
@@ -152,25 +148,19 @@ func (h *Host) Stop(signal syscall.Signal) {
 func (h *Host) Finish() {
 	h.t.Helper()
 	select {
-	case <-h.exited:
+	case <-h.agent.Done():
 	case <-time.After(h.lab.Patience):
 		h.t.Fatalf("%s: the agent has not finished within %v", h.Name, h.lab.Patience)
 	}
-	state := h.agent.ProcessState
-	if h.agent = nil; !state.Success() {
-		h.t.Fatalf("%s: the agent has ended with %v", h.Name, state)
+	err := h.agent.Wait()
+	h.agent = nil
+	if err != nil {
+		h.t.Fatalf("%s: the agent has ended with %v", h.Name, err)
 	}
 }
 
 // crashed reports whether the agent has exited without a call of Stop.
-func (h *Host) crashed() bool {
-	select {
-	case <-h.exited:
-		return h.agent != nil
-	default:
-		return false
-	}
-}
+func (h *Host) crashed() bool { return h.agent != nil && h.agent.Exited() }
 
 // Listening waits for the first address that the agent prints, and returns it.
 func (h *Host) Listening() (addr string) {

@@ -65,7 +65,7 @@ func (l *Lab) Wait(what string, condition func() error) time.Duration {
 		took := time.Since(start)
 		for _, h := range l.hosts {
 			if h.crashed() {
-				l.t.Fatalf("%s: the agent on %s has exited: %v", what, h.Name, h.agent.ProcessState)
+				l.t.Fatalf("%s: the agent on %s has exited: %v", what, h.Name, h.agent.Wait())
 			}
 		}
 		if err == nil {

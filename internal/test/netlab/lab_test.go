@@ -70,7 +70,7 @@ func TestLabLeavesNothing(t *testing.T) {
 		if during, _ := os.ReadFile("/etc/hosts"); !bytes.Equal(before, during) {
 			t.Errorf("the machine's /etc/hosts has changed to %q", during)
 		}
-		for _, id := range []int{h.agent.Process.Pid, h.thread, h.router.thread, l.internet.thread} {
+		for _, id := range []int{h.agent.Pid(), h.thread, h.router.thread, l.internet.thread} {
 			paths = append(paths, fmt.Sprint("/proc/", id))
 		}
 	})

@@ -105,13 +105,17 @@ var baseRules = map[string]importRule{
 		may: []string{"observe", "internal/warning"},
 		why: "agents and testnets show the same page, which knows neither",
 	},
+	"internal/test/e2e": {
+		others: []string{"github.com/rogpeppe/go-internal/testscript", "golang.org/x/sys/unix"},
+		why:    "the program is tested as users run it",
+	},
 	"internal/test/browser": {why: "the page is tested as users run it"},
 	"cmd/starling": {
 		may: []string{
 			"node", "node/...", "testnet", "testnet/...", "topology", "consensus", "train", "train/...", "wire", "vec",
 			"observe", "observe/dashboard", "gossip", "settings", "cmd/starling/internal/...", "internal/build",
 			"internal/charset", "internal/disk", "internal/hint", "internal/seed", "internal/spreadsheet",
-			"internal/subprocess",
+			"internal/subprocess", "internal/exitcode",
 		},
 		others: []string{
 			"github.com/spf13/", "go.uber.org/zap", "golang.org/x/term", "github.com/agnivade/levenshtein",
@@ -126,6 +130,7 @@ var baseRules = map[string]importRule{
 	"internal/build":        {why: "every package that writes a file records the version"},
 	"internal/test/compat":  {why: "it has only tests, which compare the program with the released version"},
 	"internal/disk":         {why: "checkpoints, keys and logs meet the same limits of file systems"},
+	"internal/exitcode":     {why: "the program and the packages that run it as a child agree on its exit codes"},
 	"internal/test/doctest": {why: "the documentation is tested against the binary"},
 	"internal/hint":         {may: []string{"internal/disk"}, why: "all packages suggest commands in the same way"},
 	"internal/logname":      {why: "the writer and the readers of an event log must agree on the names of its files"},
@@ -147,7 +152,7 @@ var baseRules = map[string]importRule{
 		may: []string{
 			"cmd/starling/internal/launcher/project", "internal/disk", "internal/hint", "internal/subprocess", "gossip",
 			"cmd/starling/internal/address", "internal/build", "internal/seed", "node/checkpoint", "observe",
-			"internal/environ",
+			"internal/environ", "internal/exitcode",
 		},
 		why: "a host runs its agent as a separate process, and knows nothing of the other hosts' state",
 	},

@@ -85,7 +85,7 @@ var testnetRules = map[string]importRule{
 		may: []string{
 			"testnet", "testnet/attack", "node", "node/checkpoint", "gossip", "consensus", "topology", "train",
 			"train/...", "vec", "wire", "observe", "internal/build", "internal/seed", "settings",
-			"internal/subprocess", "testnet/results", "internal/disk", "internal/environ",
+			"internal/subprocess", "testnet/results", "internal/disk", "internal/environ", "internal/exitcode",
 		},
 		others: []string{"go.uber.org/zap", "golang.org/x/", "github.com/libp2p/", "github.com/multiformats/"},
 		why:    "a local network runs nodes; only commands run it",

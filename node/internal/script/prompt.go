@@ -3,7 +3,6 @@ package script
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"time"
 
 	"github.com/starling-ml/starling/internal/subprocess"
@@ -15,8 +14,8 @@ const promptNotice = 15 * time.Second
 
 // shareTerminal lets a script that has just started use the terminal, until release is called. The script keeps the
 // terminal from a read to the end of its step.
-func (s *Supervisor) shareTerminal(command *exec.Cmd) (release func()) {
-	terminal, err := subprocess.ShareTerminal(command, func() {
+func (s *Supervisor) shareTerminal(child *subprocess.Child) (release func()) {
+	terminal, err := subprocess.ShareTerminal(child, func() {
 		s.sayBelowPrompt("trainer    %s waits for the terminal: bring the agent to the foreground with fg", s)
 	})
 	if err != nil {

@@ -107,9 +107,8 @@ func (s *Supervisor) run() {
 	s.explainLauncher()
 	backoff, failures := minBackoff, 0
 	for {
-		var last stderrTail
 		began := time.Now()
-		err := s.runOnce(&last)
+		stderr, err := s.runOnce()
 		if err == nil {
 			s.exited <- Exit{Reason: ReasonDone}
 			return
@@ -131,7 +130,7 @@ func (s *Supervisor) run() {
 		incompatible := s.listener != nil && s.listener.Incompatible()
 		permanent := errors.As(err, new(permanentError)) || incompatible || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || permanent {
-			s.exited <- Exit{ReasonFailed, fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, &last)}
+			s.exited <- Exit{ReasonFailed, fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, lastLines(stderr))}
 			return
 		}
 		s.say("trainer    %s: %v; it starts again in %s", s, err, backoff)
@@ -167,10 +166,10 @@ func (s *Supervisor) endsWithTheRun(err error) bool {
 // String returns the command line.
 func (s *Supervisor) String() string { return strings.Join(s.config.Command, " ") }
 
-// runOnce starts the script and waits for it to exit.
-func (s *Supervisor) runOnce(last *stderrTail) error {
+// runOnce starts the script and waits for it to exit. It returns the end of the script's standard error.
+func (s *Supervisor) runOnce() (stderr string, err error) {
 	if len(s.config.Command) == 0 {
-		return permanentError{errors.New("worker.command is empty: name the training script")}
+		return "", permanentError{errors.New("worker.command is empty: name the training script")}
 	}
 	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // user-configured
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
@@ -179,55 +178,60 @@ func (s *Supervisor) runOnce(last *stderrTail) error {
 	}
 	stdout, endRelay := subprocess.Relay(os.Stdout)
 	defer endRelay()
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, stdout, last
+	command.Stdin, command.Stdout, command.Stderr = os.Stdin, stdout, os.Stderr
 	command.WaitDelay = time.Second // a child process may keep standard error open
-	subprocess.SetGroup(command, subprocess.NoSignal)
-	if err := command.Start(); err != nil {
-		return diagnoseStart(s.config.Command[0], err)
+	var releaseTerminal func()
+	child, err := subprocess.Start(command, subprocess.Options{
+		Grace:      killGrace,
+		KeepStderr: true,
+		BeforeWait: func(child *subprocess.Child) {
+			if err := child.GuardErr(); err != nil {
+				s.say("trainer    %s and its children may outlive this agent: %v", s, err)
+			}
+			releaseTerminal = s.shareTerminal(child)
+		},
+	})
+	if err != nil {
+		return "", diagnoseStart(s.config.Command[0], err)
 	}
-	if release, err := subprocess.Guard(command, killGrace); err == nil {
-		defer release()
-	} else {
-		s.say("trainer    %s and its children may outlive this agent: %v", s, err)
-	}
-	defer s.shareTerminal(command)()
-	exited := make(chan error, 1)
-	go func() {
-		err := command.Wait()
-		if errors.Is(err, exec.ErrWaitDelay) { // the script succeeded but left a child running
-			err = nil
-		}
-		exited <- err
-	}()
+	defer child.Release()
+	defer releaseTerminal()
+	err = s.supervise(child)
+	stderr, _ = child.Tail() // it is in memory
+	return stderr, err
+}
+
+// supervise forwards signals to the script until it exits, hangs or is stopped.
+func (s *Supervisor) supervise(child *subprocess.Child) error {
 	for {
 		select {
-		case err := <-exited:
-			return err
+		case <-child.Done():
+			return child.Wait()
 		case <-s.restart:
 			cause := "a step took longer than worker.timeout"
 			if !s.terminal.Load().Lent().IsZero() {
 				cause += ", perhaps at a prompt: it read the terminal"
 			}
-			return errors.Join(errors.New(cause), s.terminate(command, exited))
+			return errors.Join(errors.New(cause), s.terminate(child))
 		case m := <-s.signals:
-			_ = command.Process.Signal(m) // it may have just exited
+			_ = child.Forward(m) // it may have just exited
 		case <-s.stopping:
-			return s.awaitExit(command, exited)
+			return s.awaitExit(child)
 		}
 	}
 }
 
 // terminate ends a hung script.
-func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
-	err := subprocess.End(command, subprocess.Terminate)
+func (s *Supervisor) terminate(child *subprocess.Child) error {
+	err := child.End(subprocess.Terminate)
 	select {
-	case <-exited: // the exit status only reflects the signal
+	case <-child.Done(): // the exit status only reflects the signal
 	case <-s.stopping:
-		return s.awaitExit(command, exited)
+		return s.awaitExit(child)
 	case <-time.After(killGrace):
-		err = errors.Join(err, subprocess.Send(command, subprocess.Kill))
+		err = errors.Join(err, child.Signal(subprocess.Kill))
 		select {
-		case <-exited:
+		case <-child.Done():
 		case <-s.stopping:
 		}
 	}
@@ -235,7 +239,7 @@ func (s *Supervisor) terminate(command *exec.Cmd, exited <-chan error) error {
 }
 
 // awaitExit waits for the script at shutdown, escalating to SIGTERM and then SIGKILL.
-func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
+func (s *Supervisor) awaitExit(child *subprocess.Child) error {
 	wait, abort := time.Duration(0), s.abort
 	has := fmt.Sprintf("%s to end", killGrace)
 	if s.notified {
@@ -247,23 +251,23 @@ func (s *Supervisor) awaitExit(command *exec.Cmd, exited <-chan error) error {
 	}).Stop()
 	for _, sig := range []subprocess.Signal{subprocess.Terminate, subprocess.Kill} {
 		select {
-		case err := <-exited:
-			return err
+		case <-child.Done():
+			return child.Wait()
 		case <-time.After(wait):
 		case <-abort:
 			abort = nil
 		}
 		wait = killGrace
-		if err := subprocess.End(command, sig); err != nil {
+		if err := child.End(sig); err != nil {
 			return err
 		}
 	}
 	select {
-	case err := <-exited:
-		return err
+	case <-child.Done():
+		return child.Wait()
 	case <-time.After(reapTimeout):
 		s.say("trainer    %s (pid %d) has not ended %s after SIGKILL; the agent ends without it",
-			s, command.Process.Pid, reapTimeout)
+			s, child.Pid(), reapTimeout)
 		return os.ErrDeadlineExceeded
 	}
 }
@@ -302,35 +306,12 @@ func (s *Supervisor) Stop(notified bool, abort <-chan struct{}) {
 	<-s.done
 }
 
-// stderrTail forwards a script's standard error and keeps the last lines.
-type stderrTail struct {
-	mu   sync.Mutex
-	text []byte
-}
-
-const (
-	tailLines = 8
-	tailBytes = 4 << 10
-)
-
-// Write implements io.Writer.
-func (t *stderrTail) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.text = append(t.text, p...)
-	t.text = t.text[max(0, len(t.text)-tailBytes):]
-	_, _ = os.Stderr.Write(p) // an error would close the script's standard error, and so end the script
-	return len(p), nil
-}
-
-// String formats the last lines as the suffix of an error message, or returns "".
-func (t *stderrTail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	text := strings.TrimSpace(string(t.text))
-	if text == "" {
+// lastLines formats the end of a script's output as the suffix of an error message, or returns "".
+func lastLines(output string) string {
+	const most = 8
+	lines := subprocess.LastLines(output, most)
+	if lines == "" {
 		return ""
 	}
-	lines := strings.Split(text, "\n")
-	return "; its last lines:\n  " + strings.Join(lines[max(0, len(lines)-tailLines):], "\n  ")
+	return "; its last lines:\n  " + strings.ReplaceAll(lines, "\n", "\n  ")
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -61,7 +62,7 @@ func (d runDir) editCrontab(ctx context.Context, env environ.List, line string) 
 		cmd.Env, cmd.Stdin, cmd.Stderr = append(env[:len(env):len(env)], "LC_ALL=C"), strings.NewReader(input), &stderr
 		out, err := cmd.Output()
 		if err != nil {
-			err = fmt.Errorf("crontab %s: %w: %s", arg, err, lastLines(stderr.String(), 1))
+			err = fmt.Errorf("crontab %s: %w: %s", arg, err, subprocess.LastLines(stderr.String(), 1))
 		}
 		return string(out), err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-ml/starling/internal/environ"
 	"github.com/starling-ml/starling/internal/hint"
+	"github.com/starling-ml/starling/internal/subprocess"
 )
 
 //go:embed check.py
@@ -120,12 +121,12 @@ func (s *server) checkPython(ctx context.Context, env environ.List, python strin
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stderr = s.workDir(), env, strings.NewReader(checkSource), &stderr
 	out, err := cmd.Output()
 	if err == nil {
-		err = json.Unmarshal([]byte(lastLines(string(out), 1)), &result)
+		err = json.Unmarshal([]byte(subprocess.LastLines(string(out), 1)), &result)
 	}
 	switch {
 	case err != nil:
 		return Report{}, fmt.Errorf("%s does not work as Python 3.9 or later (%w: %s): install that there, or %s",
-			python, err, lastLines(stderr.String(), 1), venvAdvice)
+			python, err, subprocess.LastLines(stderr.String(), 1), venvAdvice)
 	case result.Error != "":
 		return Report{}, errors.New(result.Error)
 	case len(result.Missing) > 0:
@@ -133,10 +134,4 @@ func (s *server) checkPython(ctx context.Context, env environ.List, python strin
 			python, strings.Join(result.Missing, ", "), venvAdvice)
 	}
 	return result.Report, nil
-}
-
-// lastLines returns at most n lines from the end of a text.
-func lastLines(text string, n int) string {
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
 	"github.com/starling-ml/starling/internal/environ"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/python"
 )
@@ -239,10 +240,10 @@ func TestOutcomeOfAnAgent(t *testing.T) {
 		{reason: "stopped", asked: true, stopped: true, want: Stopped},
 		{reason: "stopped", asked: true, want: Interrupted},
 		{reason: "stopped", want: Interrupted},
-		{code: 130, want: Interrupted},
+		{code: exitcode.Interrupted, want: Interrupted},
 		{code: -1, asked: true, want: Interrupted},
 		{code: -1, want: Failed},
-		{code: exitNoPeer, reason: "trainer done", want: Failed},
+		{code: exitcode.NoPeer, reason: "trainer done", want: Failed},
 		{code: 6, reason: "trainer failed", want: Failed},
 	} {
 		dir := t.TempDir()
@@ -250,7 +251,7 @@ func TestOutcomeOfAnAgent(t *testing.T) {
 		if c.stopped {
 			write(t, dir, stopFile, "")
 		}
-		if got, err := runDir(dir).outcome(c.code, c.asked); got != c.want || (err != nil) != (got == Failed) {
+		if got, err := runDir(dir).outcome(c.code, c.asked, ""); got != c.want || (err != nil) != (got == Failed) {
 			t.Errorf("%+v: got %s, %v", c, got, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/environ"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/subprocess"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
@@ -26,8 +27,6 @@ const (
 	rejoinWithin = 10 * time.Minute
 	// saveGrace is the time that an agent has to save after its keeper was killed.
 	saveGrace = 10 * time.Minute
-	// exitNoPeer is the agent's exit code after --require-peers.
-	exitNoPeer = 3
 )
 
 // Keep runs the agent of a peer until it ends, and records how. It starts a killed agent again. If ctx ends, as when
@@ -111,27 +110,28 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 		return Failed, err
 	}
 	defer closeFiles()
-	if err := cmd.Start(); err != nil {
+	agent, err := subprocess.Start(cmd, subprocess.Options{Grace: saveGrace, Log: d.path(outputFile)})
+	if err != nil {
 		return Failed, err
 	}
-	if release, err := subprocess.Guard(cmd, saveGrace); err == nil {
-		defer release()
-	}
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		_ = cmd.Wait() // the result is in cmd.ProcessState
-	}()
+	defer agent.Release()
+	asked := d.await(ctx, agent)
+	output, _ := agent.Tail() // the exit code is reported without it
+	return d.outcome(agent.ExitCode(), asked, output)
+}
+
+// await waits for the agent to exit. It reports whether it has asked the agent to end.
+func (d runDir) await(ctx context.Context, agent *subprocess.Child) (asked bool) {
 	for !d.stopped() && !d.gone() && ctx.Err() == nil {
 		select {
-		case <-exited:
-			return d.outcome(cmd.ProcessState.ExitCode(), false)
+		case <-agent.Done():
+			return false
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-	_ = subprocess.End(cmd, subprocess.Terminate) // it may have just exited
-	<-exited
-	return d.outcome(cmd.ProcessState.ExitCode(), true)
+	_ = agent.End(subprocess.Terminate) // it may have just exited
+	<-agent.Done()
+	return true
 }
 
 func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles func(), err error) {
@@ -158,7 +158,6 @@ func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles 
 	cmd = exec.Command(program, slices.Concat(args, []string{"--"}, c.Script)...) //nolint:gosec,noctx // see runAgent
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.Dir, append(environ.Inherited(), c.Env...), both, both
 	cmd.WaitDelay = time.Second // a child of the script may keep the output open
-	subprocess.SetGroup(cmd, subprocess.NoSignal)
 	return cmd, func() { _, _ = output.Close(), printed.Close() }, nil
 }
 
@@ -174,20 +173,21 @@ func (d runDir) result() (r result) {
 }
 
 // outcome interprets the end of an agent. asked says that the keeper has told it to end.
-func (d runDir) outcome(code int, asked bool) (Phase, error) {
+func (d runDir) outcome(code int, asked bool, output string) (Phase, error) {
 	switch result := d.result(); {
-	case code == 0 && result.Reason != "" && result.Reason != "stopped":
+	case code == exitcode.OK && result.Reason != "" && result.Reason != "stopped":
 		return Finished, nil
 	case d.stopped():
 		return Stopped, nil
-	case asked || code == 0 || code == 130:
+	case asked || code == exitcode.OK || code == exitcode.Interrupted:
 		return Interrupted, nil
 	case code < 0:
 		return Failed, errKilled
-	case code == exitNoPeer:
+	case code == exitcode.NoPeer:
 		return Failed, errors.New("it has returned, but found no other peer: the run may have ended without it")
 	}
-	return Failed, fmt.Errorf("the agent has ended with code %d; its last lines:\n%s", code, lastLines(d.tail(), 12))
+	last := subprocess.LastLines(output, 12)
+	return Failed, fmt.Errorf("the agent has ended with code %d; its last lines:\n%s", code, last)
 }
 
 func (d runDir) stopped() bool {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/internal/environ"
+	"github.com/starling-ml/starling/internal/subprocess"
 )
 
 // A Job is all that a peer needs to train.
@@ -103,7 +104,8 @@ func (s *server) startKeeper(ctx context.Context, flags ...string) error {
 		select {
 		case err := <-exited:
 			if err != nil {
-				return fmt.Errorf("the keeper has failed: %w: %s", err, lastLines(dir.tail(), 1))
+				tail, _ := subprocess.ReadTail(dir.path(outputFile)) // the error is reported without it
+				return fmt.Errorf("the keeper has failed: %w: %s", err, subprocess.LastLines(tail, 1))
 			}
 			return nil
 		case <-ctx.Done():

@@ -128,10 +128,3 @@ func readFrom(name string, offset int64) (text []byte, next int64) {
 	text, _ = io.ReadAll(io.NewSectionReader(file, offset, maxOutput)) // the next request tries again
 	return text, offset + int64(len(text))
 }
-
-// tail returns the end of the peer's output.
-func (d runDir) tail() string {
-	_, size := readFrom(d.path(outputFile), -1)
-	text, _ := readFrom(d.path(outputFile), max(0, size-4096))
-	return string(text)
-}
