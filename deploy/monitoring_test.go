@@ -83,8 +83,8 @@ func dashboardQueries(t *testing.T) []string {
 }
 
 func TestAlertRules(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	for _, path := range []string{"alerts.yml", "alerts_test.yml", "prometheus.yml"} {
 		read(t, "prometheus/"+path) // go test then notices when the file changes
 	}
@@ -107,6 +107,7 @@ func TestAlertsAreExplained(t *testing.T) {
 }
 
 func TestDashboardQueries(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	rules := "groups:\n- name: dashboard\n  rules:\n"
 	for i, query := range dashboardQueries(t) {
@@ -154,6 +155,7 @@ func TestUnserved(t *testing.T) {
 
 // TestMetricsAreServed scrapes an agent as prometheus.yml does, until it has served every series that a query selects.
 func TestMetricsAreServed(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("the metrics of the process differ between systems")

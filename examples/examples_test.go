@@ -22,7 +22,7 @@ const module = "github.com/starling-ml/starling"
 
 // TestFromAnotherModule builds the examples where they cannot import internal packages, and checks their output.
 func TestFromAnotherModule(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	dir := copyToModule(t)
 	run(t, dir, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./...", "./testdata/load")
 	// Listing the sources makes the test cache notice changes to the library.

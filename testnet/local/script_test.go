@@ -18,10 +18,15 @@ import (
 // scriptPlan returns a plan whose two peers run testdata/train.py. Its time limit is never reached.
 func scriptPlan(t *testing.T, set ...string) *testnet.Plan {
 	t.Helper()
+	return scriptPlanWith(t, testkit.Python(t, "numpy"), set...)
+}
+
+func scriptPlanWith(t *testing.T, python string, set ...string) *testnet.Plan {
+	t.Helper()
 	text := `
 version: 1
 name: script
-script: {command: ["` + testkit.Python(t, "numpy") + `", train.py]}
+script: {command: ["` + python + `", train.py]}
 peers: {count: 2, defaults: {compute: {step: 5ms}}}
 topology: {graph: full}
 train: {recipe: dpsgd, local_steps: 1, stop: {time: 5m}}
@@ -43,7 +48,7 @@ train: {recipe: dpsgd, local_steps: 1, stop: {time: 5m}}
 // The scripts get their arguments and one initial model, and the run ends with them. Step times and latencies can only
 // lengthen it, so its lower bounds hold on any machine.
 func TestScriptsTrainTogether(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	for name, set := range map[string]string{
 		"slow peer": "peers.groups=[{name: slow, select: 1, compute: {step: 30x}}]",
@@ -74,7 +79,7 @@ func TestScriptsTrainTogether(t *testing.T) {
 }
 
 func TestScriptsThatFail(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		set  []string
@@ -125,7 +130,7 @@ func TestScriptsThatFail(t *testing.T) {
 
 // Training that diverges is a result, as it is for a built-in model.
 func TestScriptsThatDivergeEndTheRun(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	p := scriptPlan(t, "script.target={figure: eval/loss, at_most: 5}")
 	p.Script.Command = append(p.Script.Command, "--diverge")
@@ -136,7 +141,7 @@ func TestScriptsThatDivergeEndTheRun(t *testing.T) {
 }
 
 func TestAFigureThatTurnsNaNIsUnknown(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Process(t)
 	t.Parallel()
 	r, err := Processes{}.Run(t.Context(), scriptPlan(t, "script.flags.steps=5", "script.flags.nan=1"))
 	if err != nil {
@@ -150,7 +155,7 @@ func TestAFigureThatTurnsNaNIsUnknown(t *testing.T) {
 func TestOtherRuntimesRefuseAScript(t *testing.T) {
 	t.Parallel()
 	p := plan(t)
-	p.Script = scriptPlan(t).Script
+	p.Script = scriptPlanWith(t, "python3").Script
 	for _, runtime := range []testnet.Runtime{InProcess{}, testnet.Virtual{}} {
 		if _, err := runtime.Run(t.Context(), p); err == nil || !strings.Contains(err.Error(), "use runtime: process") {
 			t.Errorf("%T: %v", runtime, err)

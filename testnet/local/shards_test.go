@@ -5,28 +5,33 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/testnet"
 )
 
+var sharded = []string{
+	"peers.groups=[]", "train.share=shards", "train.shards.count=12", "train.recipe=quorum",
+	"schedule=[{at: 500ms, do: kill, peers: 2}]",
+}
+
 // Real peers lease shards without a coordinator. Passes complete although one peer dies, and the last checkpoint
 // records the progress.
 func TestShards(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	eachRuntime(t, func(t *testing.T, name testnet.RuntimeName, runtime testnet.Runtime) {
-		p := plan(t, "runtime="+string(name), "peers.groups=[]", "train.share=shards", "train.shards.count=12",
-			"train.recipe=quorum", "train.stop.time=1m", "train.stop.steps=150", "schedule=[{at: 500ms, do: kill, peers: 2}]")
-		p.Dir = t.TempDir()
-		r, err := runtime.Run(t.Context(), p)
-		if err != nil {
-			t.Fatal(err)
+		p := stagedPlan(t, name, sharded...)
+		killed := stage{what: "the kill", met: func(m testnet.Moment) bool { return m.At > 0.5 }}
+		passes := func() int {
+			log, _ := os.ReadFile(eventsOf(p, "0")) // the check below reports an error
+			return strings.Count(string(log), `"ev":"pass"`)
 		}
-		if r.Passes < 2 { // of 90 steps each
-			t.Errorf("%d passes in %d steps", r.Passes, r.Steps)
-		}
+		atKill := sync.OnceValue(passes)
+		twoMore := stage{what: "two passes after the kill", met: func(testnet.Moment) bool { return atKill()+2 <= passes() }}
+		r := runStages(t, runtime, p, killed, twoMore)
 		log, err := os.ReadFile(filepath.Join(p.Dir, "peers/0/events.jsonl"))
 		if err != nil {
 			t.Fatal(err)
@@ -41,7 +46,7 @@ func TestShards(t *testing.T) {
 		if err == nil {
 			err = json.Unmarshal(text, &ledger)
 		}
-		if err != nil || ledger.Shards != 12 || ledger.Passes+1 < r.Passes { // another peer may know of more
+		if err != nil || ledger.Shards != 12 || r.Passes == 0 || ledger.Passes+1 < r.Passes { // another peer may know of more
 			t.Errorf("%d passes are complete, and the ledger says\n%s\n%v", r.Passes, text, err)
 		}
 	})

@@ -33,7 +33,7 @@ func otherAgent(t *testing.T) string {
 }
 
 func TestAHostGetsTheAgentForItsSystemOnce(t *testing.T) {
-	testkit.Slow(t)
+	testkit.Processors(t)
 	file, bin := otherAgent(t), t.TempDir()
 	testkit.LocalSSH(t, bin)
 	testkit.WriteProgram(t, bin+"/uname", "#!/bin/sh\necho Linux aarch64\n")

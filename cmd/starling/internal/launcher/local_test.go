@@ -5,9 +5,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func TestTheNameOfThisMachineNeedsNoSSH(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
 	own, err := os.Hostname()
 	if _, missing := exec.LookPath("ssh"); err != nil || missing != nil {

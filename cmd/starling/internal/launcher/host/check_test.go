@@ -14,8 +14,8 @@ import (
 )
 
 func TestCheckOfAScript(t *testing.T) {
+	testkit.Process(t)
 	t.Parallel()
-	testkit.Slow(t)
 	python := testkit.Python(t, "numpy")
 	bin := t.TempDir()
 	testkit.WriteProgram(t, bin+"/torchrun", "#!"+python+"\nraise SystemExit('the check has run the program')\n")
