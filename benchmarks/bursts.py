@@ -45,7 +45,8 @@ def main() -> None:
     options = parser.parse_args()
     if options.peer is not None:
         return train(options.peer)
-    scripts = [[sys.executable, "-m", "benchmarks.bursts", f"--peer={i}"] for i in range(2)]
+    script = [sys.executable, "-m", "benchmarks.bursts", f"--binary={options.binary}"]
+    scripts = [[*script, f"--peer={i}"] for i in range(2)]
     common, kept = options.set, {}
     for setting in SETTINGS:
         options.set = [*common, setting]
