@@ -41,10 +41,6 @@ quick: ## run the quickest Go tests
 test: ## run the default tier of tests, in about 3 minutes; it needs only Go
 	$(GO) test ./...
 
-.PHONY: python-test
-python-test: ## install PyTorch and other libraries into bin/, and run the Python tests
-	.ci/run python
-
 .PHONY: release-check
 release-check: ## run what a release must pass besides CI, or only PARTS of it (see .ci/release-check)
 	.ci/release-check $(PARTS)

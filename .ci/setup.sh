@@ -11,8 +11,9 @@ TYPESCRIPT=5.9.3
 TORCH=2.14
 LIBRARIES=(
   'accelerate==1.16.*' 'datasets==5.2.*' 'lightning==2.6.*' 'peft==0.22.*' 'transformers==5.27.*' 'trl==1.20.*'
-  'deepspeed==0.20.*' 'jax==0.12.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest tensorboard
+  'deepspeed==0.20.*' 'keras==3.16.*' 'sentence-transformers==6.3.*' bitsandbytes pytest tensorboard
   'opacus==1.6.*' 'ipykernel==7.4.*' 'jupyter_client==8.10.*'
+  'jax==0.12.*; python_version >= "3.12"' 'jax; python_version < "3.12"'
 )
 
 PATH+=":$PWD/bin/prometheus/usr/bin" # see programs
@@ -115,6 +116,7 @@ libraries() {
   rm -rf "$dir"
   if ! command -v micromamba >/dev/null ||
     ! micromamba create -qy -p "$dir" --override-channels -c conda-forge python=3.13 pip "pytorch-cpu=$TORCH"; then
+    python3 -c 'import ensurepip' 2>/dev/null || apt_install python3-venv
     python3 -m venv --clear "$dir"
   fi
   "$dir/bin/python" -m pip install --quiet --no-compile "torch==$TORCH.*" "${LIBRARIES[@]}"

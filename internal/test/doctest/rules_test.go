@@ -42,6 +42,13 @@ var rules = []rule{
 		(*reader).target,
 	},
 	{
+		regexp.MustCompile(`^\.ci/run \w`), "would recurse: the script must have these parts",
+		func(r *reader, c command) error {
+			return r.shell(root(), strings.Replace(c.text, ".ci/run", "for part in", 1)+
+				`; do grep -q "^$part()" .ci/run || exit; done`)
+		},
+	},
+	{
 		regexp.MustCompile(`^` + regexp.QuoteMeta(installation) + `$`), "already run to build the binary",
 		func(*reader, command) error { _, err := installed(); return err },
 	},

@@ -24,7 +24,7 @@ func qualified(n ast.Node) string {
 // marks are the functions that put a test, or a part of it, into a tier other than the default.
 var marks = []string{"testkit.Process", "testkit.Long", "testkit.Processors", "testkit.Study", "testkit.Scale"}
 
-// hiddenMarks refuses a mark outside a test function. scripts/tier.sh would not find the test, and no tier would run it.
+// hiddenMarks refuses a mark outside a test function. scripts/tier.sh would not find it, and no tier would run it.
 func hiddenMarks(s *source) []string {
 	var found []string
 	for _, declaration := range s.tree.Decls {
