@@ -45,6 +45,13 @@ def digits(tmp_path_factory: pytest.TempPathFactory) -> list[Peer]:
     return train(tmp_path_factory.mktemp("digits"), [1, 1, 1, 10], EXAMPLES / "mnist.py", mnist, *options)
 
 
+def test_every_peer_finishes_and_saves(digits: list[Peer]) -> None:
+    for peer in digits:
+        assert peer.wait_for(r"the script finished at step (\d+)") == "157"
+        assert "1.num_batches_tracked" in torch.load(peer.folder / "model.pt")
+
+
+@pytest.mark.long
 def test_images(digits: list[Peer]) -> None:
     for peer in digits:
         assert float(peer.wait_for(r"accuracy (\S+)")) > 0.7
@@ -52,6 +59,7 @@ def test_images(digits: list[Peer]) -> None:
         assert torch.load(peer.folder / "model.pt")["1.num_batches_tracked"] > 60
 
 
+@pytest.mark.long
 def test_frozen_layers(digits: list[Peer], tmp_path: pathlib.Path) -> None:
     if not FASHION.exists():
         pytest.skip(f"no {FASHION}: install dataset-fashion-mnist")
@@ -60,6 +68,7 @@ def test_frozen_layers(digits: list[Peer], tmp_path: pathlib.Path) -> None:
         assert float(peer.wait_for(r"accuracy (\S+)")) > 0.6
 
 
+@pytest.mark.long
 def test_text(tmp_path: pathlib.Path) -> None:
     text = go_env("env", "GOROOT") / "src" / "testdata" / "Isaac.Newton-Opticks.txt"
     for peer in train(tmp_path, [1, 1], EXAMPLES / "text.py", text, "--steps", 80, "--batch", 8, "--width", 16):

@@ -9,6 +9,7 @@ import pytest
 
 
 # One row of a small table is half a point, so accuracies are means over seeds.
+@pytest.mark.long
 @pytest.mark.parametrize("name, seeds", [("breast-cancer", 4), ("diabetes", 1), ("digits", 4)])
 def test_sites_match_the_pooled_model(name, seeds, tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(str(Path(__file__).parents[3]))
