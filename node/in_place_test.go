@@ -340,6 +340,7 @@ func TestInPlaceInitialModel(t *testing.T) {
 }
 
 func TestTrickleWithBuiltinModel(t *testing.T) {
+	testkit.Slow(t)
 	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
 		first := sim.config(t, "a")
 		first.Train.Recipe = "trickle"

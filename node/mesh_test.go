@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -78,11 +79,23 @@ func TestDivergenceDoesNotSpread(t *testing.T) {
 	})
 }
 
+// refusingPort returns a port on which nothing listens. A connection occupies it, so that no other test is given it.
+func refusingPort(t *testing.T) int {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	t.Cleanup(func() { listener.Close() })
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
+	conn, err := dialer.Dial("tcp", listener.Addr().String())
+	check(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return conn.LocalAddr().(*net.TCPAddr).Port
+}
+
 func TestUnreachableBootstrapPeer(t *testing.T) {
 	t.Parallel()
 	testkit.Slow(t)
 	gone := open(t, agentConfig(t, "gone"))
-	addr := gone.Addrs()[0]
+	addr := fmt.Sprintf("/ip4/127.0.0.1/tcp/%d/p2p/%s", refusingPort(t), gone.ID())
 	gone.Close()
 	var s console
 	n, err := Open(agentConfig(t, "a", addr), Options{Minimal: true, Say: s.say})
