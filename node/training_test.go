@@ -130,10 +130,10 @@ func TestTwoFastPeersAndASlowOneShareTheSteps(t *testing.T) {
 				var peers []*running
 				var trainers []*follower
 				var known []string
-				for i, step := range []time.Duration{10, 10, 200} {
+				for i, step := range []int{10, 10, 200} {
 					c := oneJob(sim.config(t, string(rune('a'+i)), known...), recipe, 3)
 					c.Train.Stop.Steps = total
-					setStep(c, step*time.Millisecond)
+					setStep(c, time.Duration(step)*time.Millisecond)
 					trainers = append(trainers, randomWalk(uint64(i), total))
 					peers = append(peers, startTrainer(t, c, make([]float32, 3000), trainers[i]))
 					known = peers[0].Addrs()

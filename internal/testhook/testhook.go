@@ -3,6 +3,6 @@ package testhook
 
 import "github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 
-// QUICOptions, if set, is called once for each mesh that opens. Its options put the mesh on a simulated network. A test
+// QUICOptions is nil, or is called for each mesh that opens. Its options put the mesh on a simulated network. A test
 // that sets it must not run in parallel with others.
 var QUICOptions func() []quicreuse.Option
