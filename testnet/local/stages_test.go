@@ -62,11 +62,13 @@ func eventsOf(p *testnet.Plan, peer string) string {
 func logged(p *testnet.Plan, peer string, texts ...string) stage {
 	met := func(testnet.Moment) bool {
 		log, _ := os.ReadFile(eventsOf(p, peer)) // empty until the peer starts
-		rest, found := string(log), false
+		rest := string(log)
 		for _, text := range texts {
-			if _, rest, found = strings.Cut(rest, text); !found {
+			_, after, found := strings.Cut(rest, text)
+			if !found {
 				return false
 			}
+			rest = after
 		}
 		return true
 	}
