@@ -56,7 +56,7 @@ func skipOutside(t testing.TB, tier string) {
 	}
 }
 
-// Slow skips a test under -short, which is the tier of make quick.
+// Slow skips a test under -short, which make quick and the race tests of .ci/run pass.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -72,15 +72,6 @@ func Numerical(t *testing.T) {
 		t.Skip("has no concurrency of its own: run it without -race")
 	}
 	t.Parallel()
-}
-
-// Large marks a test of a large model whose goroutines other tests run with a small one. It is skipped under -short,
-// and under the race detector, which checks every access to the model.
-func Large(t *testing.T) {
-	t.Helper()
-	if Slow(t); Race {
-		t.Skip("uses a large model: run it without -race")
-	}
 }
 
 // Overlap lets at least n parallel tests run at a time, unless -parallel is given. The default is the number of cores,
