@@ -100,8 +100,9 @@ axe() {
 # tests that need them fail where they would be skipped.
 packages() {
   export PYTHON=/usr/bin/python3
-  if ! "$PYTHON" -c 'import mypy, numpy, pip, pytest, torch' 2>/dev/null || [[ ! -d /usr/share/datasets/fashion-mnist ]]; then
-    apt_install python3-mypy python3-numpy python3-pip python3-pytest python3-torch dataset-fashion-mnist
+  if ! "$PYTHON" -c 'import ensurepip, mypy, numpy, pip, pytest, torch' 2>/dev/null ||
+    [[ ! -d /usr/share/datasets/fashion-mnist ]]; then
+    apt_install python3-{mypy,numpy,pip,pytest,torch,venv} dataset-fashion-mnist
   fi
   "$PYTHON" -m compileall -q python/starling # the tests write no bytecode, and each script would compile the package
 }
