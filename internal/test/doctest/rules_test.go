@@ -285,7 +285,7 @@ func (r *reader) target(c command) error {
 	for _, word := range strings.Fields(c.text)[1:] {
 		wanted := `(?m)^` + regexp.QuoteMeta(word) + `:.* ## `
 		if name, _, assigned := strings.Cut(word, "="); assigned {
-			wanted = `(?m)^` + regexp.QuoteMeta(name) + ` +\?= `
+			wanted = `(?m)^` + regexp.QuoteMeta(name) + ` +\?=`
 		}
 		if !regexp.MustCompile(wanted).Match(text) {
 			return fmt.Errorf("the Makefile has no %s", word)
