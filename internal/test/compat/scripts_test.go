@@ -50,7 +50,7 @@ func TestAdapterCheckpointResumes(t *testing.T) {
 	interpreter, err := filepath.Abs(root + "/bin/current/bin/python")
 	check(t, err)
 	if _, err := os.Stat(interpreter); err != nil && os.Getenv("REQUIRE_TOOLS") == "" {
-		t.Skip("needs peft: .ci/run current installs it")
+		t.Skip("needs peft: .ci/run libraries installs it")
 	}
 	checkScriptResumes(t, interpreter, stored(t, second, "lora"), "BEGINS - 3.37661")
 }
