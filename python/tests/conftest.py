@@ -3,6 +3,7 @@
 import gc
 import os
 import pathlib
+import signal
 import sys
 from importlib.util import find_spec
 
@@ -13,6 +14,12 @@ sys.path.insert(0, ROOT)
 os.environ["PYTHONPATH"] = ROOT  # of the processes that tests start
 os.environ["HF_HUB_OFFLINE"] = "1"  # no downloads and no telemetry
 os.environ.pop("PYTHONUNBUFFERED", None)  # print would write a newline separately, and an agent's line could come first
+
+# A shell's & and nohup make a process ignore these signals. Scripts would inherit that, and tests send them.
+if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+    signal.signal(signal.SIGHUP, lambda *_: None)  # unlike SIG_IGN, a handler does not outlast exec
 
 CURRENT = ["deepspeed", "accelerate", "datasets", "jax", "keras", "lightning", "opacus", "peft", "sentence_transformers", "transformers", "trl"]
 LIBRARIES = {"test_tree.py": ["jax"], "current": CURRENT}
