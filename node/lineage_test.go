@@ -178,7 +178,27 @@ func TestALatePeerSaysWhereTheFinalModelIs(t *testing.T) {
 
 // The upload limit makes a transfer of the model take longer than the rest of the donor's run.
 func TestADonorStaysUntilTheJoinerHasTheFinalModel(t *testing.T) {
-	testkit.Process(t)
+	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
+		const params, total = 60_000, 10
+		first := sim.config(t, "a")
+		first.Train.Stop.Steps = total
+		first.Network.UploadLimit = 100e3
+		setStep(first, 200*time.Millisecond)
+		a := startTrainer(t, first, make([]float32, params), towards(1))
+		a.awaitSteps(t, 4)
+		second := sim.config(t, "b", a.Addrs()...)
+		second.Train.Stop.Steps = total
+		b := startTrainer(t, second, make([]float32, params), towards(-1))
+		if donor, joiner := a.wait(t).Params, b.wait(t).Params; !slices.Equal(donor, joiner) || donor[0] <= 0 {
+			t.Errorf("the donor ends with %v, and the joiner with %v", donor[0], joiner[0])
+		}
+	})
+}
+
+// This is the same with scripts. It is not in CI, because the donor must end during the transfer and the joiner must
+// ask again within the donor's grace period, and a busy machine can break both.
+func TestAScriptGetsTheFinalModelOfItsDonor(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	model := tensor.Spec{Name: "large", Shape: []int{60_000}, Type: tensor.F32}
 	first := attachConfig(t, "a")
