@@ -190,15 +190,16 @@ func writeRaw(t *testing.T, p *transport.Stream, bytes []byte) {
 
 // A link goes down if the neighbour stays connected but sends nothing.
 func TestIdleTimeout(t *testing.T) {
-	t.Parallel()
-	a := newPeer(t, "a", func(c *Config) {
-		c.Timing.Heartbeat, c.Timing.DeadAfter = 50*time.Millisecond, 300*time.Millisecond
+	inVirtualTime(t, func(t *testing.T) {
+		sim := newSimNetwork()
+		sim.net.Start()
+		t.Cleanup(func() { sim.net.Close() })
+		a := sim.peer(t, 0)
+		openRawPeer(t, a, sim.config(t, 1)).link()
+		if down := next[Down](t, a); down.Reason != DownSilent || !strings.Contains(down.Detail, "nothing received for") {
+			t.Errorf("%+v", down)
+		}
 	})
-	s := newRawPeer(t, a)
-	s.link()
-	if down := next[Down](t, a); down.Reason != DownSilent || !strings.Contains(down.Detail, "nothing received for") {
-		t.Errorf("%+v", down)
-	}
 }
 
 // Excess streams are reset, and other links keep working.

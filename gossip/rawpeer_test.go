@@ -27,7 +27,14 @@ type rawPeer struct {
 func newRawPeer(t *testing.T, with *testPeer) *rawPeer {
 	t.Helper()
 	c := testConfig(t, "raw")
-	c.Listen, c.Hello = nil, with.mesh.config.Hello
+	c.Listen = nil
+	return openRawPeer(t, with, c)
+}
+
+// openRawPeer is newRawPeer with the key and the network of a configuration.
+func openRawPeer(t *testing.T, with *testPeer, c Config) *rawPeer {
+	t.Helper()
+	c.Hello = with.mesh.config.Hello
 	h, err := transport.NewHost(c.withDefaults().transport(nil))
 	if err != nil {
 		t.Fatal(err)
