@@ -178,9 +178,11 @@ func TestMisplacedDataEndsTheLink(t *testing.T) {
 			if _, f.Fragments = test.message.(consensus.Fragment); f.Fragments {
 				f.Params = 1e6
 			}
-			if _, err := wire.NewWriter(stream.Raw, f).Write(wire.Frame{Message: test.message}); err != nil {
+			packet, err := f.Append(nil, wire.Frame{Message: test.message})
+			if err != nil {
 				t.Fatal(err)
 			}
+			stream.Raw.Write(packet) // fails if the receiver refuses the header before the rest is written
 			next[Down](t, a)
 			if got := a.mesh.Stats().Rejected; got[test.reason] != 1 || saw[Inbound](a) {
 				t.Errorf("rejected %v, delivered: %t", got, saw[Inbound](a))
