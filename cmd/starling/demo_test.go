@@ -47,6 +47,18 @@ func TestTheTableIsDrawnInPlace(t *testing.T) {
 	}
 }
 
+func TestPerturbedRunsAreNotCompared(t *testing.T) {
+	t.Parallel()
+	for orders, want := range []string{"all runs had the same seed", "the runs are not comparable"} {
+		var out bytes.Buffer
+		outcomes := make([]demo.Outcome, 3)
+		outcomes[1].Orders = orders
+		if err := screen(&out).printResults(outcomes, time.Second); err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("after %d orders: error %v, want %q in\n%s", orders, err, want, &out)
+		}
+	}
+}
+
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer

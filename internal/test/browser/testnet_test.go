@@ -3,14 +3,19 @@
 package browser
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
-	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/testnet/demo"
+	"github.com/starling-ml/starling/testnet/live"
 )
 
 const manifest = `
@@ -68,45 +73,69 @@ func TestTestnet(t *testing.T) {
 	}
 }
 
-// TestDemo checks that the page follows the demo from lane to lane, and keeps the last one after the program has
-// exited.
+// TestDemo kills a peer from the demo's page. The page keeps the lane after the program has exited.
 func TestDemo(t *testing.T) {
 	testkit.Process(t)
 	t.Parallel()
 	needBrowser(t)
-	// The demo does not wait for its page. If a busy machine misses it, the test repeats it with longer lanes.
-	var page window
-	for seconds, killed := 6, false; !killed; seconds *= 2 {
-		if seconds > 24 {
-			t.Fatal("the demo reported no kill from the page")
-		}
-		page, killed = killInDemo(t, seconds)
-	}
-	page.shows("#connection", "^the run has ended$")
-	page.shows("#chart-legend li", `\((dpsgd|auto)\)$`)
+	run := start(t, t.TempDir(), "demo", "--virtual", "--real-time", "--recipe", "auto", "--http", "127.0.0.1:0",
+		"--seconds", "600")
+	page := open(t, run.url())
+	page.shows("#totals div", "^Peers training 8 of 8$")
+	page.activate("Kill 5", "Enter")
+	page.shows("#peers tbody tr", "^5 gone")
 	page.shows("#peers tbody tr", "^3 straggling")
+
+	run.signal(os.Interrupt)
+	page.shows("#connection", "^the run has ended$")
 	page.activate("Time/step", "Enter")
 	page.activate("Time/step", "Enter")
 	page.shows("#peers tbody tr:first-child", "^3 straggling")
 }
 
-// killInDemo runs a demo of two lanes to its end, and tries to kill a peer from the page. It reports whether it could.
-func killInDemo(t *testing.T, seconds int) (page window, killed bool) {
-	demo := start(t, t.TempDir(), "demo", "--virtual", "--real-time", "--recipe", "dpsgd,auto", "--http", "127.0.0.1:0",
-		"--seconds", strconv.Itoa(seconds))
-	const verdict = `not comparable|the same seed`
-	page = load(t, demo.url())
-	testkit.Retry(t, "eight peers or the end", func() error {
-		totals := page.text("#totals div")
-		if strings.Contains(totals, "Peers training 8 of 8") {
-			return page.Eval(`document.querySelector("[aria-label='Kill 5']")?.click()`, nil)
-		}
-		return unless(regexp.MustCompile(verdict).MatchString(demo.output()), totals)
-	})
-	if demo.printed(verdict) != "not comparable" {
-		t.Logf("the page missed lanes of %d s", seconds)
-		return page, false
+// The page follows the demo from lane to lane, and keeps the curve of the earlier one. The program does not wait for
+// its page, so the test runs the lanes itself, and ends each when the page has shown it.
+func TestThePageFollowsTheLanesOfTheDemo(t *testing.T) {
+	testkit.Process(t)
+	t.Parallel()
+	needBrowser(t)
+	c := demo.Default()
+	c.Runtime = testnet.VirtualTime
+	c.Length = 10 * time.Minute
+	c.Lanes = []demo.Lane{{Recipe: "dpsgd"}, {Recipe: "auto"}}
+	plans, err := c.Plans()
+	if err != nil {
+		t.Fatal(err)
 	}
-	page.checkAtEnd(demo.url())
-	return page, true
+	server, err := live.Listen(live.Config{Addr: "127.0.0.1:0", RealTime: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(server.Close)
+
+	endFirst := showRun(t, server, plans[0])
+	page := open(t, server.URL())
+	page.shows("#charts .card", `^Held-out accuracy .*average model 0\.\d+`)
+	endFirst()
+	showRun(t, server, plans[1])
+	page.shows("header", `\(auto\)`)
+	page.shows("#chart-legend li", `\(dpsgd\)$`)
+}
+
+// showRun simulates a plan on a dashboard until end is called, or until the test ends.
+func showRun(t *testing.T, server *live.Server, plan *testnet.Plan) (end func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		_, err := server.Wrap(testnet.Virtual{}).Run(ctx, plan)
+		if err != nil && !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+	})
+	end = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(end)
+	return end
 }
