@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
@@ -59,7 +60,7 @@ func TestAnAgentWaitsForItsPredecessor(t *testing.T) {
 		waited = true
 		saved()
 	}
-	if _, err := next.claimFolder(t.Context(), ""); exitCode(err) != exitUsage {
+	if _, err := next.claimFolder(t.Context(), ""); exitCode(err) != exitcode.Usage {
 		t.Fatalf("while the first parent lives: %v", err)
 	}
 	end()

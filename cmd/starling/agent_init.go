@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/settings"
@@ -76,7 +77,7 @@ func (in *agentInit) write(cmd *cobra.Command, run string) error {
 	}
 	key, err := gossip.LoadOrCreateKey(keyFile)
 	if err != nil {
-		return exit{exitStorage, err}
+		return exit{exitcode.Storage, err}
 	}
 	command := (&inputs{files: []string{in.file}}).command
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), initReport, in.file, keyFile, key.Peer(), command("exec"), command("invite"))
@@ -101,7 +102,7 @@ func (in *agentInit) makeRunKey(cmd *cobra.Command) error {
 	}
 	key, created, err := gossip.LoadOrCreateRunKey(in.key)
 	if err != nil {
-		return exit{exitStorage, errors.Join(err, os.Remove(in.file))}
+		return exit{exitcode.Storage, errors.Join(err, os.Remove(in.file))}
 	}
 	text := "using  %s, the run's key (%s): every peer needs the same file\n"
 	if created {

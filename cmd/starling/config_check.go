@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/settings"
 )
 
@@ -59,7 +60,7 @@ func printChecked(cmd *cobra.Command, kind string, d *settings.Document, err err
 		Warnings settings.Problems `json:"warnings"`
 	}{1, kind, err == nil, problems, warnings})
 	if printed == nil && err != nil {
-		return exit{code: exitUsage} // the problems are in the output
+		return exit{code: exitcode.Usage} // the problems are in the output
 	}
 	return printed
 }

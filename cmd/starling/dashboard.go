@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/address"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/observe/dashboard"
 	"github.com/starling-ml/starling/testnet"
@@ -68,7 +69,7 @@ func serveRecord(cmd *cobra.Command, dir string, c live.Config) error {
 		return usage("%s does not exist: an agent writes it when it ends, unless observe.http is empty", path)
 	}
 	if err != nil {
-		return exit{exitStorage, err}
+		return exit{exitcode.Storage, err}
 	}
 	defer file.Close()
 	server, err := listenForPages(c, cmd.Flags().Changed("http"), func(c live.Config) (*observe.Server, error) {

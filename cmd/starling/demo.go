@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/demo"
@@ -97,7 +98,7 @@ func (f *demoFlags) config() (demo.Config, error) {
 		c.Kills = append(c.Kills, kill)
 	}
 	if err := c.Validate(); err != nil {
-		return c, exit{exitUsage, err}
+		return c, exit{exitcode.Usage, err}
 	}
 	return c, nil
 }
@@ -158,7 +159,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	restore()
 	switch {
 	case errors.Is(context.Cause(ctx), errQuit):
-		return exit{exitInterrupted, errQuit}
+		return exit{exitcode.Interrupted, errQuit}
 	case err != nil:
 		return err
 	case *f.asJSON:

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/gossip"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/testnet/eventlog"
@@ -38,7 +39,7 @@ func newDoctor() *cobra.Command {
 			err = in.printDiagnosis(cmd.OutOrStdout(), diagnosis, args)
 		}
 		if err == nil && diagnosis.Isolated() {
-			return exit{code: exitNoPeer}
+			return exit{code: exitcode.NoPeer}
 		}
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/testnet/estimate"
 )
 
@@ -48,7 +49,7 @@ func newEstimate() *cobra.Command {
 		printWarnings(cmd, loaded.Document)
 		report, err := estimate.Grow(loaded, maxPeers)
 		if err != nil {
-			return exit{exitUsage, err}
+			return exit{exitcode.Usage, err}
 		}
 		if *asJSON {
 			return report.WriteJSON(cmd.OutOrStdout())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet/estimate"
 )
@@ -40,7 +41,7 @@ func (f *jobFlags) run(cmd *cobra.Command, maxPeers int, asJSON bool) error {
 		}
 	}
 	if err := estimate.CheckPeers(maxPeers); err != nil {
-		return exit{exitUsage, err}
+		return exit{exitcode.Usage, err}
 	}
 	var sizes []int
 	listed := max(len(f.stepTimes), len(f.links))
@@ -55,7 +56,7 @@ func (f *jobFlags) run(cmd *cobra.Command, maxPeers int, asJSON bool) error {
 	}
 	forecasts, err := job.Forecasts(sizes)
 	if err != nil {
-		return exit{exitUsage, err}
+		return exit{exitcode.Usage, err}
 	}
 	if asJSON {
 		return printJSON(cmd.OutOrStdout(), map[string]any{"v": estimate.Version, "forecasts": forecasts})

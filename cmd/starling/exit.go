@@ -11,18 +11,6 @@ import (
 	"github.com/starling-ml/starling/train/data"
 )
 
-// Short names of the exit codes.
-const (
-	exitOK          = exitcode.OK
-	exitFailed      = exitcode.Failed
-	exitUsage       = exitcode.Usage
-	exitNoPeer      = exitcode.NoPeer
-	exitExpectation = exitcode.Expectation
-	exitStorage     = exitcode.Storage
-	exitWorker      = exitcode.Worker
-	exitInterrupted = exitcode.Interrupted
-)
-
 // exit is an error with an exit code.
 type exit struct {
 	code int
@@ -42,7 +30,7 @@ func (e exit) Unwrap() error { return e.err }
 
 // usage returns a command-line usage error.
 func usage(format string, args ...any) error {
-	return exit{code: exitUsage, err: fmt.Errorf(format, args...)}
+	return exit{code: exitcode.Usage, err: fmt.Errorf(format, args...)}
 }
 
 // notOneOf returns a usage error for a value that is not among the choices.
@@ -61,14 +49,14 @@ func exitCode(err error) int {
 	var file *fs.PathError
 	switch {
 	case err == nil:
-		return exitOK
+		return exitcode.OK
 	case errors.As(err, &own):
 		return own.code
 	case errors.As(err, &problems), errors.Is(err, data.ErrUnusable):
-		return exitUsage
+		return exitcode.Usage
 	case errors.As(err, &file):
-		return exitStorage
+		return exitcode.Storage
 	default:
-		return exitFailed
+		return exitcode.Failed
 	}
 }

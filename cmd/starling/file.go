@@ -7,12 +7,13 @@ import (
 	"os"
 
 	"github.com/starling-ml/starling/internal/disk"
+	"github.com/starling-ml/starling/internal/exitcode"
 )
 
 // writeFile writes a file atomically, and gives a failure the exit code of storage errors.
 func writeFile(name string, write func(io.Writer) error) error {
 	if err := replaceFile(name, write); err != nil {
-		return exit{exitStorage, fmt.Errorf("write %s: %w", name, err)}
+		return exit{exitcode.Storage, fmt.Errorf("write %s: %w", name, err)}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/settings"
@@ -51,7 +52,7 @@ var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable, host.SlowVariabl
 func (in *inputs) read() ([]settings.File, error) {
 	files, err := settings.Open(in.files...)
 	if err != nil {
-		return nil, exit{exitUsage, err}
+		return nil, exit{exitcode.Usage, err}
 	}
 	return files, nil
 }

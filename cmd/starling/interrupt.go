@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/starling-ml/starling/internal/exitcode"
 )
 
 // debounce is the time after an interrupt in which further ones are ignored. A terminal and the program that runs in it
@@ -37,7 +39,7 @@ func (c *checkedContext) Err() error {
 func (c *checkedContext) exitIfUnchecked() {
 	c.first.Do(func() {
 		fmt.Fprintln(os.Stderr, "interrupted")
-		os.Exit(exitInterrupted)
+		os.Exit(exitcode.Interrupted)
 	})
 }
 
@@ -68,7 +70,7 @@ func interruptible() (context.Context, func()) {
 			select {
 			case next := <-signals:
 				if next == os.Interrupt && time.Since(first) > debounce {
-					os.Exit(exitInterrupted)
+					os.Exit(exitcode.Interrupted)
 				}
 			case <-done:
 				return

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
+	"github.com/starling-ml/starling/internal/exitcode"
 )
 
 const somePeer = "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
@@ -42,7 +43,7 @@ func inviter(t *testing.T, flags ...string) (dir string, args []string) {
 	t.Helper()
 	dir = t.TempDir()
 	file := filepath.Join(dir, "agent.yaml")
-	expect(t, exitOK, "", "", "init", "lab", "-f", file, "--port", "0", "--key", filepath.Join(dir, "run.key"))
+	expect(t, exitcode.OK, "", "", "init", "lab", "-f", file, "--port", "0", "--key", filepath.Join(dir, "run.key"))
 	return dir, append([]string{"invite", "-f", file, "--address", somePeer}, flags...)
 }
 
@@ -61,10 +62,10 @@ func TestInviteTakesAddressesFromTheAgent(t *testing.T) {
 	}))
 	defer agent.Close()
 	file := filepath.Join(t.TempDir(), "agent.yaml")
-	made := expect(t, exitOK, "", "", "init", "lab", "-f", file, "--port", "0")
-	expect(t, exitFailed, "start the agent first", "", "invite", "-f", file)
-	expect(t, exitUsage, `the running agent has run "lab"`, "", "invite", agent.URL, "-f", file, "--set", "run=other")
-	inv, err := invitation.Decode(expect(t, exitOK, "anyone who reaches a member can join", "",
+	made := expect(t, exitcode.OK, "", "", "init", "lab", "-f", file, "--port", "0")
+	expect(t, exitcode.Failed, "start the agent first", "", "invite", "-f", file)
+	expect(t, exitcode.Usage, `the running agent has run "lab"`, "", "invite", agent.URL, "-f", file, "--set", "run=other")
+	inv, err := invitation.Decode(expect(t, exitcode.OK, "anyone who reaches a member can join", "",
 		"invite", agent.URL, "-f", file, "--address", "/dns/lab.example.org/tcp/4001", "--valid", "2d"))
 	if err != nil {
 		t.Fatal(err)
@@ -82,31 +83,32 @@ func TestInviteTakesAddressesFromTheAgent(t *testing.T) {
 func TestJoinResumesAndNeverOverwrites(t *testing.T) {
 	t.Parallel()
 	from, invite := inviter(t)
-	line := expect(t, exitOK, "it holds the run key", "", invite...)
+	line := expect(t, exitcode.OK, "it holds the run key", "", invite...)
 	dir, join := joiner(t)
-	expect(t, exitUsage, "truncated", line[:100], join...)
-	expect(t, exitOK, "wrote", "Hello,\n\n> "+line[:70]+"\n> "+line[70:]+"\nRegards\n", join...)
+	expect(t, exitcode.Usage, "truncated", line[:100], join...)
+	expect(t, exitcode.OK, "wrote", "Hello,\n\n> "+line[:70]+"\n> "+line[70:]+"\nRegards\n", join...)
 	key, file := filepath.Join(dir, "agent.run.key"), filepath.Join(dir, "agent.yaml")
 	if info, err := os.Stat(key); err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("the key file: %v, %v", info, err)
 	}
 	written := content(t, file)
-	expect(t, exitOK, "keeping", line, join...)
-	changed := func(set string) string { return expect(t, exitOK, "", "", append(invite, "--set", set)...) }
-	expect(t, exitOK, "differs from the invitation in train.lr;", changed("train.lr=0.5"), join...)
-	expect(t, exitUsage, "is for run lab, not other", changed("run=other"), join...)
-	expect(t, exitUsage, "the invitation has none", changed("access.key_file="), join...)
+	expect(t, exitcode.OK, "keeping", line, join...)
+	changed := func(set string) string { return expect(t, exitcode.OK, "", "", append(invite, "--set", set)...) }
+	expect(t, exitcode.OK, "differs from the invitation in train.lr;", changed("train.lr=0.5"), join...)
+	expect(t, exitcode.Usage, "is for run lab, not other", changed("run=other"), join...)
+	expect(t, exitcode.Usage, "the invitation has none", changed("access.key_file="), join...)
 
 	rotated, invite := inviter(t)
-	line = expect(t, exitOK, "", "", invite...)
-	expect(t, exitUsage, "holds another run key", line, join...)
+	line = expect(t, exitcode.OK, "", "", invite...)
+	expect(t, exitcode.Usage, "holds another run key", line, join...)
 	if content(t, file) != written || content(t, key) != content(t, filepath.Join(from, "run.key")) {
 		t.Error("join changed a file")
 	}
 	if err := os.Remove(key); err != nil {
 		t.Fatal(err)
 	}
-	if expect(t, exitOK, "the run key", line, join...); content(t, key) != content(t, filepath.Join(rotated, "run.key")) {
+	expect(t, exitcode.OK, "the run key", line, join...)
+	if content(t, key) != content(t, filepath.Join(rotated, "run.key")) {
 		t.Error("join did not write the new key")
 	}
 }
@@ -123,27 +125,27 @@ func TestAnExpiredInvitationOnlyResumes(t *testing.T) {
 	}
 	dir, join := joiner(t)
 	later := time.Now().Add(time.Hour).Unix()
-	expect(t, exitUsage, "expired on 1970-01-01", token(invitation.Invitation{}), join...)
-	expect(t, exitUsage, "nothing was written", token(invitation.Invitation{
+	expect(t, exitcode.Usage, "expired on 1970-01-01", token(invitation.Invitation{}), join...)
+	expect(t, exitcode.Usage, "nothing was written", token(invitation.Invitation{
 		Expires: later, Key: make([]byte, 32), Settings: map[string]any{"train.recipe": "unknown"},
 	}), join...)
 	if entries, err := os.ReadDir(dir); len(entries) > 0 || err != nil {
 		t.Errorf("join left %v (%v)", entries, err)
 	}
-	expect(t, exitOK, "wrote", token(invitation.Invitation{Expires: later}), join...)
-	expect(t, exitOK, "keeping", token(invitation.Invitation{}), join...)
-	expect(t, exitOK, "for a built-in model", token(invitation.Invitation{}), append(join, "--", "python3")...)
+	expect(t, exitcode.OK, "wrote", token(invitation.Invitation{Expires: later}), join...)
+	expect(t, exitcode.OK, "keeping", token(invitation.Invitation{}), join...)
+	expect(t, exitcode.OK, "for a built-in model", token(invitation.Invitation{}), append(join, "--", "python3")...)
 }
 
 func TestJoinAsksForData(t *testing.T) {
 	t.Parallel()
 	_, invite := inviter(t, "--set", "train.task={dataset: csv, path: invite.go, label: y}")
-	line := expect(t, exitOK, "--set train.task.path=PATH", "", invite...)
+	line := expect(t, exitcode.OK, "--set train.task.path=PATH", "", invite...)
 	dir, join := joiner(t)
-	expect(t, exitUsage, "Repeat the command with:\n  --set train.task.path=PATH", line, join...)
-	expect(t, exitUsage, "there is no", line, append(join, "--set", "train.task.path=missing.csv")...)
-	expect(t, exitOK, "wrote", line, append(join, "--set", "train.task.path=join.go")...)
-	expect(t, exitOK, "", "", "config", "check", filepath.Join(dir, "agent.yaml"))
+	expect(t, exitcode.Usage, "Repeat the command with:\n  --set train.task.path=PATH", line, join...)
+	expect(t, exitcode.Usage, "there is no", line, append(join, "--set", "train.task.path=missing.csv")...)
+	expect(t, exitcode.OK, "wrote", line, append(join, "--set", "train.task.path=join.go")...)
+	expect(t, exitcode.OK, "", "", "config", "check", filepath.Join(dir, "agent.yaml"))
 }
 
 func TestJoinWritesTheInvitersGoal(t *testing.T) {
@@ -159,7 +161,7 @@ func TestJoinWritesTheInvitersGoal(t *testing.T) {
 		"":               {"invite", "-f", old, "--address", somePeer},
 	} {
 		to, join := joiner(t)
-		expect(t, exitOK, "wrote", expect(t, exitOK, "", "", args...), join...)
+		expect(t, exitcode.OK, "wrote", expect(t, exitcode.OK, "", "", args...), join...)
 		text := content(t, filepath.Join(to, "agent.yaml"))
 		if !strings.Contains(text, want) || want == "" && strings.Contains(text, "goal") {
 			t.Errorf("want the setting %q in\n%s", want, text)

@@ -24,6 +24,7 @@ import (
 	"github.com/starling-ml/starling/cmd/starling/internal/invitation"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/internal/charset"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/config"
@@ -90,7 +91,7 @@ func (j *join) join(cmd *cobra.Command, args []string) (err error) {
 	}
 	key, err := gossip.LoadOrCreateKey(string(c.Identity.KeyFile))
 	if err != nil {
-		return exit{exitStorage, err}
+		return exit{exitcode.Storage, err}
 	}
 	next := hint.Command("up", "-f", j.files[0])
 	if c.Worker.Kind == config.KindAttach {
@@ -253,7 +254,7 @@ func (j *join) installKey(c *node.Config) error {
 			err = key.Save(path)
 		}
 		if err != nil {
-			return exit{exitStorage, err}
+			return exit{exitcode.Storage, err}
 		}
 		j.say("wrote      %s, the run key (%s)", path, key.Fingerprint())
 		return nil

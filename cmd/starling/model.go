@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -67,7 +68,7 @@ func openModel(
 ) (*task.Task, []float32, error) {
 	tensors, notes, err := readModel(stderr, path)
 	if err != nil {
-		return nil, nil, exit{exitUsage, err}
+		return nil, nil, exit{exitcode.Usage, err}
 	}
 	var saved *task.Saved
 	if note := notes[checkpoint.TaskNote]; note != "" {
@@ -81,8 +82,8 @@ func openModel(
 	}
 	params, err := checkpoint.Flatten(tensors, t.Tensors())
 	if err != nil {
-		return nil, nil, exit{exitUsage, fmt.Errorf("%s: %w: it is not of the built-in task %s, %s; name its own with -f or "+
-			"--set, or if a script trained it, export it: %s", path, err, t.Spec.Dataset, t.Spec.Model,
+		return nil, nil, exit{exitcode.Usage, fmt.Errorf("%s: %w: it is not of the built-in task %s, %s; "+
+			"name its own with -f or --set, or if a script trained it, export it: %s", path, err, t.Spec.Dataset, t.Spec.Model,
 			hint.Command("model", "export", path, "model.npz"))}
 	}
 	return t, params, nil
@@ -106,7 +107,7 @@ func (m *model) taskWithData(saved *task.Saved) (*task.Task, error) {
 	}
 	t, err := task.Load(context.Background(), spec)
 	if err != nil {
-		return nil, exit{exitUsage, fmt.Errorf("load the data: %w", err)}
+		return nil, exit{exitcode.Usage, fmt.Errorf("load the data: %w", err)}
 	}
 	return t, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/node/checkpoint"
 )
 
@@ -50,7 +51,7 @@ func exportModel(stderr io.Writer, from, to, average string) (report string, err
 	}
 	e, err := checkpoint.OpenExport(from)
 	if err != nil {
-		return "", exit{exitUsage, err}
+		return "", exit{exitcode.Usage, err}
 	}
 	defer e.Close()
 	printFallback(stderr, e.Fallback())
@@ -77,7 +78,7 @@ func chooseWeights(e *checkpoint.Export, average string) (note string, err error
 func exportNPZ(e *checkpoint.Export, _, to string) (report string, err error) {
 	tensors, notes, err := e.Tensors()
 	if err != nil {
-		return "", exit{exitUsage, err}
+		return "", exit{exitcode.Usage, err}
 	}
 	err = writeFile(to, func(out io.Writer) error { return checkpoint.WriteNPZ(out, tensors, notes) })
 	return counted(len(tensors), "tensor"), err
@@ -125,7 +126,7 @@ func exportDirectory(e *checkpoint.Export, from, dir string) (report string, err
 	for _, file := range files {
 		path := filepath.Join(dir, filepath.FromSlash(file.Name))
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return "", exit{exitStorage, err}
+			return "", exit{exitcode.Storage, err}
 		}
 		if err := writeFile(path, file.Write); err != nil {
 			return "", err

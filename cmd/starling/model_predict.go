@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/spreadsheet"
 	"github.com/starling-ml/starling/observe"
 	"github.com/starling-ml/starling/train/data"
@@ -43,7 +44,7 @@ func newModelPredict() *cobra.Command {
 		}
 		in, err := t.Inputs(cmd.Context(), args[1], format)
 		if err != nil {
-			return exit{exitUsage, err}
+			return exit{exitcode.Usage, err}
 		}
 		for _, text := range in.Warnings {
 			printDataWarning(cmd.ErrOrStderr(), text)

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	reports "github.com/starling-ml/starling/testnet/report"
+
+	"github.com/starling-ml/starling/internal/exitcode"
 )
 
 // newReport returns `starling report`.
@@ -118,7 +120,7 @@ func removeOutdatedPlots(folder string, files []reports.File) error {
 
 func writeReportFile(name string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return exit{exitStorage, fmt.Errorf("create the report's folder: %w; choose another with --output", err)}
+		return exit{exitcode.Storage, fmt.Errorf("create the report's folder: %w; choose another with --output", err)}
 	}
 	return writeFile(name, func(w io.Writer) error {
 		_, err := w.Write(content)

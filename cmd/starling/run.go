@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/settings"
 )
@@ -105,7 +106,7 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err := l.stop(context.WithoutCancel(cmd.Context())); err != nil {
 		return err
 	}
-	return exit{code: exitInterrupted}
+	return exit{code: exitcode.Interrupted}
 }
 
 // notStarted formats the problems of the hosts, one on each line.

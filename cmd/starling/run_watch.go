@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/observe"
 )
@@ -61,9 +62,9 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	board.end(views)
 	switch {
 	case errors.Is(err, launcher.ErrFailed):
-		return exit{exitWorker, errors.New(printable(err.Error()))}
+		return exit{exitcode.Worker, errors.New(printable(err.Error()))}
 	case errors.Is(err, launcher.ErrStopped):
-		return exit{exitFailed, errors.Join(err, errors.New(resumeAdvice()))}
+		return exit{exitcode.Failed, errors.Join(err, errors.New(resumeAdvice()))}
 	case err != nil:
 		return err
 	}

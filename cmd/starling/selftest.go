@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/subprocess"
 )
 
@@ -84,10 +85,10 @@ func (s selftest) inFolder(cmd *cobra.Command, python string) error {
 	case cmd.Context().Err() != nil:
 		err = cmd.Context().Err()
 	case !errors.As(err, &ended):
-	case ended.ExitCode() == exitUsage:
-		err = exit{code: exitUsage}
-	case ended.ExitCode() == exitExpectation:
-		return exit{exitExpectation, fmt.Errorf("the self-test failed; its logs are in %s", dir)}
+	case ended.ExitCode() == exitcode.Usage:
+		err = exit{code: exitcode.Usage}
+	case ended.ExitCode() == exitcode.Expectation:
+		return exit{exitcode.Expectation, fmt.Errorf("the self-test failed; its logs are in %s", dir)}
 	default:
 		return fmt.Errorf("%s: %w; the logs are in %s", python, err, dir)
 	}

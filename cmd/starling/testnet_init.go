@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 )
 
@@ -45,11 +46,11 @@ func writeNew(name, text string) error {
 		return usage("%s exists: move it away, or give another name", name)
 	}
 	if err != nil {
-		return exit{exitStorage, fmt.Errorf("write %s: %w", name, err)}
+		return exit{exitcode.Storage, fmt.Errorf("write %s: %w", name, err)}
 	}
 	_, err = file.WriteString(text)
 	if err = errors.Join(err, file.Close()); err != nil {
-		return exit{exitStorage, errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(name))}
+		return exit{exitcode.Storage, errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(name))}
 	}
 	return nil
 }

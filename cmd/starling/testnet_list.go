@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
@@ -75,7 +76,7 @@ func (in *inputs) readManifests() ([]settings.File, error) {
 			err = fmt.Errorf("%w%s", err, suggestNetwork(name))
 		}
 		if err != nil {
-			return nil, exit{exitUsage, err}
+			return nil, exit{exitcode.Usage, err}
 		}
 		files = append(files, file...)
 	}

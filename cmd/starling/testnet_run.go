@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet"
 )
@@ -84,7 +85,7 @@ func runManifest(cmd *cobra.Command, l *testnet.Loaded, page *dashboardFlags, as
 		fmt.Fprintf(cmd.ErrOrStderr(), "files  %s\nnext   %s\n", dir, hint.Command("report", dir))
 	}
 	if !summary.OK() {
-		return exit{code: exitExpectation} // the table says which
+		return exit{code: exitcode.Expectation} // the table says which
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/testnet/storm"
 )
@@ -101,7 +102,7 @@ func (s *stormLog) end() error {
 	fmt.Fprintf(s.cmd.ErrOrStderr(), "storm  %d seeds, %d events, %d broken, %s\n", s.done, s.events, s.broken,
 		time.Since(s.started).Round(time.Second))
 	if s.broken > 0 {
-		return exit{code: exitExpectation}
+		return exit{code: exitcode.Expectation}
 	}
 	return nil
 }

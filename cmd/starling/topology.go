@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/topology"
 )
@@ -56,7 +57,7 @@ func (s *source) graph(cmd *cobra.Command, name string) (*topology.Graph, error)
 		g, err = s.read(name)
 	}
 	if err != nil {
-		return nil, exit{exitUsage, err}
+		return nil, exit{exitcode.Usage, err}
 	}
 	return g, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/settings"
 	"github.com/starling-ml/starling/testnet"
 	"github.com/starling-ml/starling/testnet/estimate"
@@ -81,7 +82,7 @@ func (q *suggestFlags) rank(cmd *cobra.Command) (*estimate.Ranking, error) {
 	}
 	ranking, err := estimate.Suggest(q.Question)
 	if err != nil {
-		return nil, exit{exitUsage, err}
+		return nil, exit{exitcode.Usage, err}
 	}
 	return ranking, nil
 }
@@ -108,11 +109,11 @@ func (q *suggestFlags) read() error {
 		},
 	})
 	if err != nil {
-		return exit{exitUsage, err}
+		return exit{exitcode.Usage, err}
 	}
 	peer := loaded.Peers.Defaults
 	if q.Law, err = peer.Compute.Pace(peer.Compute.Step.Duration); err != nil {
-		return exit{exitUsage, err}
+		return exit{exitcode.Usage, err}
 	}
 	q.Up, q.Latency = 8*float64(peer.Link.Up), peer.Link.Latency.Std().Seconds()
 	return nil

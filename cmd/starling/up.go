@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/build"
+	"github.com/starling-ml/starling/internal/exitcode"
 	"github.com/starling-ml/starling/internal/hint"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -198,7 +199,7 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 	resumed := n.Estimate().Steps
 	result, err := n.Run(ctx)
 	if cause := context.Cause(ctx); errors.Is(cause, node.ErrNoPeer) {
-		return exit{exitNoPeer, fmt.Errorf("%w within %s", node.ErrNoPeer, u.require)}
+		return exit{exitcode.NoPeer, fmt.Errorf("%w within %s", node.ErrNoPeer, u.require)}
 	}
 	if *u.asJSON {
 		if err := printJSON(cmd.OutOrStdout(), jsonResult(result)); err != nil {
@@ -206,7 +207,7 @@ func (u *up) train(cmd *cobra.Command, n *node.Node) error {
 		}
 	}
 	if err == nil && u.require > 0 && !u.reached.Load() && ctx.Err() == nil && result.Steps > resumed {
-		return exit{exitNoPeer, fmt.Errorf("%w before the run ended, so this peer trained alone: "+
+		return exit{exitcode.NoPeer, fmt.Errorf("%w before the run ended, so this peer trained alone: "+
 			"--min-peers 2 holds the first step until another peer is ready", node.ErrNoPeer)}
 	}
 	return withExitCode(err)
@@ -274,15 +275,15 @@ func withExitCode(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, node.ErrData), errors.Is(err, node.ErrConfig), errors.Is(err, checkpoint.ErrForeign):
-		return exit{exitUsage, err}
+		return exit{exitcode.Usage, err}
 	case errors.Is(err, node.ErrNoPeer):
-		return exit{exitNoPeer, err}
+		return exit{exitcode.NoPeer, err}
 	case errors.Is(err, node.ErrStorage):
-		return exit{exitStorage, err}
+		return exit{exitcode.Storage, err}
 	case errors.Is(err, node.ErrDiverged), errors.Is(err, node.ErrTrainer):
-		return exit{exitWorker, err} // includes a script that cannot be executed
+		return exit{exitcode.Worker, err} // includes a script that cannot be executed
 	case errors.As(err, &file):
-		return exit{exitStorage, err}
+		return exit{exitcode.Storage, err}
 	default:
 		return err
 	}
