@@ -149,9 +149,7 @@ func raw(t *testing.T, d *Listener, bytes []byte, more ...Message) Message {
 	}
 	in := bufio.NewReader(conn)
 	for _, m := range more {
-		if err := m.Write(conn); err != nil {
-			t.Fatal(err)
-		}
+		m.Write(conn) // fails if the agent refuses the header before the blob is written
 		if m.Kind == "attach" {
 			if _, err := Read(in, 0); err != nil {
 				t.Fatal(err)
