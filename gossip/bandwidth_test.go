@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -24,21 +23,15 @@ func TestBandwidthIsShared(t *testing.T) {
 		"download": func(c *Config) { c.Download = limit },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
-				sim := newSimNetwork()
-				sim.net.Start()
-				defer sim.net.Close()
+			inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 				var peers []*testPeer
 				for host := range 4 {
-					p := newPeer(t, fmt.Sprint("peer", host), func(c *Config) {
-						c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
-						c.Timing, c.extra = Timing{}, sim.options()
-						c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
-						if host == 0 {
-							limited(c)
-						}
-					})
-					peers = append(peers, p)
+					c := sim.config(t, host)
+					c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{params}}}
+					if host == 0 {
+						limited(&c)
+					}
+					peers = append(peers, openPeer(t, c))
 				}
 				connect(t, peers...)
 				hub, others := peers[0], peers[1:]
@@ -101,17 +94,12 @@ func checkShares(t *testing.T, peers []*testPeer, all float64) {
 
 // A goodbye uses the control stream and must not overtake earlier estimates.
 func TestCloseFlushesEstimates(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		sim := newSimNetwork()
-		sim.net.Start()
-		defer sim.net.Close()
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		var peers []*testPeer
 		for host := range 2 {
-			peers = append(peers, newPeer(t, fmt.Sprint("peer", host), func(c *Config) {
-				c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
-				c.Timing, c.extra = Timing{}, sim.options()
-				c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{25_000}}}
-			}))
+			c := sim.config(t, host)
+			c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{25_000}}}
+			peers = append(peers, openPeer(t, c))
 		}
 		connect(t, peers...)
 		leaves, stays := peers[0], peers[1]

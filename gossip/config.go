@@ -65,8 +65,6 @@ type Config struct {
 	Timing Timing
 	// Log, if not nil, receives one line for each link change and each rejection.
 	Log *zap.Logger
-
-	extra []quicreuse.Option // a simulated network, in tests
 }
 
 // Timing holds the timeouts and intervals of a mesh.
@@ -216,14 +214,14 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,
 		Degree: c.Degree, Members: c.Members, Minimal: c.Minimal, Relay: c.traverses(),
-		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, QUIC: c.quicOptions(),
+		Timing: transport.Timing(c.Timing), Log: c.Log, Gater: gater, QUIC: quicOptions(),
 	}
 }
 
 // quicOptions returns nil, except in tests on a simulated network.
-func (c Config) quicOptions() []quicreuse.Option {
+func quicOptions() []quicreuse.Option {
 	if testhook.QUICOptions != nil {
 		return testhook.QUICOptions()
 	}
-	return c.extra
+	return nil
 }

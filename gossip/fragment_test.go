@@ -41,10 +41,7 @@ func requestFor(kind protocol.FragmentKind) consensus.Fragment {
 
 // inStar runs a test in virtual time on connected peers. Only the first has an upload limit.
 func inStar(t *testing.T, n int, upload float64, test func(t *testing.T, hub *testPeer, others []*testPeer)) {
-	inVirtualTime(t, func(t *testing.T) {
-		sim := newSimNetwork()
-		sim.net.Start()
-		defer sim.net.Close()
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		var peers []*testPeer
 		for host := range n {
 			c := sim.config(t, host)

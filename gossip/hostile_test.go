@@ -190,10 +190,7 @@ func writeRaw(t *testing.T, p *transport.Stream, bytes []byte) {
 
 // A link goes down if the neighbour stays connected but sends nothing.
 func TestIdleTimeout(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		sim := newSimNetwork()
-		sim.net.Start()
-		t.Cleanup(func() { sim.net.Close() })
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		a := sim.peer(t, 0)
 		openRawPeer(t, a, sim.config(t, 1)).link()
 		if down := next[Down](t, a); down.Reason != DownSilent || !strings.Contains(down.Detail, "nothing received for") {

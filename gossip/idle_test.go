@@ -9,10 +9,7 @@ import (
 
 // The two ends of an idle link take turns to ping. Neither is silent for much more than a heartbeat.
 func TestIdleLinkHasHeartbeatsInBothDirections(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		sim := newSimNetwork()
-		sim.net.Start()
-		defer sim.net.Close()
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		a, b := sim.peer(t, 0), sim.peer(t, 1)
 		defer a.mesh.Close()
 		defer b.mesh.Close()
@@ -33,10 +30,7 @@ func TestIdleLinkHasHeartbeatsInBothDirections(t *testing.T) {
 }
 
 func TestUnchangedDetailsReachALateMember(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		sim := newSimNetwork()
-		sim.net.Start()
-		defer sim.net.Close()
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		author := sim.peer(t, 0)
 		defer author.mesh.Close()
 		publishFor := func(seconds int) {

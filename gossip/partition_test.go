@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/virtual"
 )
 
 // cluster is a set of simulated hosts that, like nodes, each derive a ring from their own member list.
 type cluster struct {
-	*simNetwork
+	simNetwork
 	t     *testing.T
 	peers []*testPeer
 	nodes sync.WaitGroup
@@ -22,10 +23,8 @@ type cluster struct {
 // withCluster runs a test in virtual time, so its time limits are exact.
 func withCluster(t *testing.T, test func(l *cluster)) {
 	t.Helper()
-	inVirtualTime(t, func(t *testing.T) {
-		l := &cluster{simNetwork: newSimNetwork(), t: t}
-		l.net.Start()
-		defer l.net.Close()
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
+		l := &cluster{simNetwork: sim, t: t}
 		test(l)
 		for _, p := range l.peers {
 			p.mesh.Close()
@@ -110,13 +109,13 @@ func TestPartitionAndHeal(t *testing.T) {
 		const n = 6
 		peers := l.mesh(n)
 		left, right := slices.Clone(peers[:n/2]), slices.Clone(peers[n/2:])
-		l.drop(func(from, to int) bool { return (from < n/2) != (to < n/2) })
+		l.Drop(func(from, to int) bool { return (from < n/2) != (to < n/2) })
 		l.expectConverged(17*time.Second, "the left half is alone", left)
 		l.expectConverged(17*time.Second, "the right half is alone", right)
 		time.Sleep(time.Minute)
 		left[0].mesh.Kill()
 		l.expectConverged(12*time.Second, "the left half has lost one", left[1:])
-		l.drop(nil)
+		l.Drop(nil)
 		l.expectConverged(20*time.Second, "the halves are one", slices.Concat(left[1:], right))
 	})
 }
@@ -125,7 +124,7 @@ func TestPartitionAndHeal(t *testing.T) {
 func TestSuspectExpiresEarly(t *testing.T) {
 	withCluster(t, func(l *cluster) {
 		peers := l.mesh(5)
-		l.drop(func(from, to int) bool { return from == 2 || to == 2 }) // no connection is closed
+		l.Drop(func(from, to int) bool { return from == 2 || to == 2 }) // no connection is closed
 		l.expectConverged(12*time.Second, "the dead one is out of all lists", slices.Delete(slices.Clone(peers), 2, 3))
 	})
 }
@@ -145,7 +144,7 @@ func TestBrokenLinkKeepsMembers(t *testing.T) {
 				a := slices.IndexFunc(peers, func(p *testPeer) bool { return p.id() == ids[1] })
 				b := slices.IndexFunc(peers, func(p *testPeer) bool { return p.id() == ids[2] })
 				cutAt := time.Now()
-				l.drop(func(from, to int) bool { return from == a && to == b || both && from == b && to == a })
+				l.Drop(func(from, to int) bool { return from == a && to == b || both && from == b && to == a })
 				for _, p := range []*testPeer{peers[a], peers[b]} {
 					await(t, p, func(d Down) bool { return d.Peer == ids[1] || d.Peer == ids[2] })
 					if took := time.Since(cutAt); took > 7*time.Second {
@@ -202,7 +201,7 @@ func TestAnyOrderOfStartGivesOneMesh(t *testing.T) {
 				}
 				for _, host := range random.Perm(n) {
 					known := random.IntN(max(host, 1)) // a tree, whatever the order
-					l.follow(l.peer(l.t, host, fmt.Sprintf("/ip4/%s/udp/4001/quic-v1/p2p/%s", l.address(known).IP, ids[known])))
+					l.follow(l.peer(l.t, host, fmt.Sprintf("%s/p2p/%s", virtual.Addr(known), ids[known])))
 					time.Sleep(time.Duration(random.IntN(1000/n)) * time.Millisecond)
 				}
 				l.expectConverged(20*time.Second, "all are one", l.peers)

@@ -2,110 +2,48 @@ package gossip
 
 import (
 	"fmt"
-	"net"
-	"runtime"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
-	"github.com/marcopolo/simnet"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/internal/test/virtual"
 )
-
-// inVirtualTime runs a test in a synctest bubble with GOMAXPROCS=1. With more, simultaneous timers can crash the
-// race detector (golang/go issue 78156).
-func inVirtualTime(t *testing.T, test func(t *testing.T)) {
-	t.Helper()
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, test)
-}
-
-// simNetwork connects real hosts through a simulated network that can drop packets.
-type simNetwork struct {
-	net *simnet.Simnet
-	cut atomic.Pointer[func(from, to int) bool] // selects the packets to drop; nil drops none
-}
 
 const oneWay = 20 * time.Millisecond
 
-func newSimNetwork() *simNetwork {
-	sim := &simNetwork{}
-	sim.net = &simnet.Simnet{LatencyFunc: func(p *simnet.Packet) time.Duration {
-		if cut := sim.cut.Load(); cut != nil && (*cut)(hostOf(p.From), hostOf(p.To)) {
-			return 24 * time.Hour // longer than any test
-		}
-		return oneWay
-	}}
-	return sim
-}
+// simNetwork opens peers on a simulated network.
+type simNetwork struct{ *virtual.Network }
 
-func (sim *simNetwork) address(host int) *net.UDPAddr {
-	return &net.UDPAddr{IP: net.IPv4(10, 0, 0, byte(host+1)), Port: 4001}
-}
-
-func hostOf(address net.Addr) int {
-	return int(address.(*net.UDPAddr).IP.To4()[3]) - 1
-}
-
-// drop sets which packets are dropped. nil drops none.
-func (sim *simNetwork) drop(cut func(from, to int) bool) {
-	if cut == nil {
-		sim.cut.Store(nil)
-		return
-	}
-	sim.cut.Store(&cut)
+// inVirtualTime is virtual.Run on a wide-area network.
+func inVirtualTime(t *testing.T, test func(t *testing.T, sim simNetwork)) {
+	t.Helper()
+	virtual.Run(t, virtual.Link{Latency: oneWay, Mibps: 50}, func(t *testing.T, n *virtual.Network) {
+		test(t, simNetwork{n})
+	})
 }
 
 // config returns the configuration of a simulated host, with the default timing.
-func (sim *simNetwork) config(t *testing.T, host int) Config {
+func (simNetwork) config(t *testing.T, host int) Config {
 	c := testConfig(t, fmt.Sprint("peer", host))
-	c.Listen = []string{fmt.Sprintf("/ip4/%s/udp/4001/quic-v1", sim.address(host).IP)}
-	c.Timing, c.extra = Timing{}, sim.options()
+	c.Listen = []string{virtual.Addr(host)}
+	c.Timing = Timing{}
 	return c
 }
 
 // peer opens a simulated host with the given contacts.
-func (sim *simNetwork) peer(t *testing.T, host int, knows ...string) *testPeer {
+func (sim simNetwork) peer(t *testing.T, host int, knows ...string) *testPeer {
 	t.Helper()
 	c := sim.config(t, host)
 	c.Peers = knows
 	return openPeer(t, c)
 }
 
-// options replaces a host's UDP sockets with the simulated network.
-func (sim *simNetwork) options() []quicreuse.Option {
-	link := simnet.NodeBiDiLinkSettings{
-		Downlink: simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
-		Uplink:   simnet.LinkSettings{BitsPerSecond: 50 * simnet.Mibps},
-	}
-	source := &fixedSource{}
-	return []quicreuse.Option{
-		quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return source, nil }),
-		quicreuse.OverrideListenUDP(func(_ string, address *net.UDPAddr) (net.PacketConn, error) {
-			source.ip.Store(&address.IP)
-			return sim.net.NewEndpoint(address, link), nil
-		}),
-	}
-}
-
-type fixedSource struct{ ip atomic.Pointer[net.IP] }
-
-func (f *fixedSource) PreferredSourceIPForDestination(*net.UDPAddr) (net.IP, error) {
-	return *f.ip.Load(), nil
-}
-
 // One of ten hosts loses all packets, without its connections closing, and later recovers.
 func TestCutOff(t *testing.T) {
 	testkit.Slow(t)
-	inVirtualTime(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		const n = 10
-		sim := newSimNetwork()
-		sim.net.Start()
-		defer sim.net.Close()
 		peers := make([]*testPeer, n)
 		for host := range peers {
 			peers[host] = sim.peer(t, host)
@@ -117,7 +55,7 @@ func TestCutOff(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		cutAt := time.Now()
-		sim.drop(func(from, to int) bool { return from == 0 || to == 0 })
+		sim.Drop(func(from, to int) bool { return from == 0 || to == 0 })
 		for _, p := range []*testPeer{peers[1], peers[n-1], peers[0], peers[0]} {
 			if down := next[Down](t, p); down.Reason != DownSilent {
 				t.Errorf("%+v", down)
@@ -129,7 +67,7 @@ func TestCutOff(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second)
 		healedAt := time.Now()
-		sim.drop(nil)
+		sim.Drop(nil)
 		for _, p := range []*testPeer{peers[1], peers[n-1]} {
 			if up := next[Up](t, p); up.Peer != peers[0].id() {
 				t.Errorf("%+v", up)

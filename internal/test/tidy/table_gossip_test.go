@@ -14,7 +14,12 @@ var gossipRules = map[string]importRule{
 	},
 	"internal/testhook": {
 		others: []string{"github.com/libp2p/"},
-		why:    "the tests of node simulate the network of a mesh without a public API for it",
+		why:    "tests simulate the network of a mesh without a public API for it",
+	},
+	"internal/test/virtual": {
+		may:    []string{"internal/testhook"},
+		others: []string{"github.com/libp2p/", "github.com/marcopolo/simnet"},
+		why:    "the tests of gossip import it, so it does not know what a mesh is",
 	},
 	"gossip/internal/transport": {
 		may: []string{"consensus", "wire", "internal/seed"},
