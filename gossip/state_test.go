@@ -51,6 +51,17 @@ func newJoiner(t *testing.T, name string, change func(*Config), known ...*testPe
 	})
 }
 
+// modelPeer opens a simulated host with a model of the given size, and with the given contacts.
+func (sim simNetwork) modelPeer(t *testing.T, host, params int, known ...*testPeer) *testPeer {
+	t.Helper()
+	c := sim.config(t, host)
+	withModel(params, false)(&c)
+	for _, p := range known {
+		c.Peers = append(c.Peers, p.mesh.Addrs()...)
+	}
+	return openPeer(t, c)
+}
+
 // expectFetch fetches a state and checks that it equals want.
 func expectFetch(t *testing.T, joiner *testPeer, want consensus.Snapshot) State {
 	t.Helper()
@@ -174,7 +185,6 @@ var errGone = errors.New("gone")
 // One of two donors closes, stalls or corrupts a range during a download. The other completes it, and corruption is
 // reported.
 func TestFetchSurvivesDonorFailure(t *testing.T) {
-	t.Parallel()
 	const params = 9 * wire.RangeSize
 	for name, c := range map[string]struct {
 		fail  func(p *transport.Stream, r wire.Range) error // called from the third request on
@@ -189,70 +199,63 @@ func TestFetchSurvivesDonorFailure(t *testing.T) {
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			good, bad := newPeer(t, "good", withParams(params)), newPeer(t, "bad", withParams(params))
-			s := snapshotOf(bad, 5, params)
-			var sent, failed atomic.Int64
-			scriptDonor(bad, s, func(p *transport.Stream, r wire.Range) error {
-				if sent.Add(1) < 3 {
+			inVirtualTime(t, func(t *testing.T, sim simNetwork) {
+				good, bad := sim.modelPeer(t, 0, params), sim.modelPeer(t, 1, params)
+				s := snapshotOf(bad, 5, params)
+				var sent atomic.Int64
+				failed, markFailed := context.WithCancel(t.Context())
+				defer markFailed()
+				scriptDonor(bad, s, func(p *transport.Stream, r wire.Range) error {
+					if sent.Add(1) < 3 {
+						return p.Send(r)
+					}
+					markFailed()
+					return c.fail(p, r)
+				})
+				scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error {
+					<-failed.Done()
 					return p.Send(r)
+				})
+				joiner := sim.modelPeer(t, 2, params, good, bad)
+				state := expectFetch(t, joiner, s)
+				if !slices.Contains(state.Donors, good.id()) {
+					t.Errorf("donors are %v", state.Donors)
 				}
-				failed.Add(1)
-				return c.fail(p, r)
+				if c.named {
+					rejected := next[Rejected](t, joiner)
+					if rejected.Peer != bad.id() || rejected.Reason != wire.Checksum ||
+						!strings.Contains(rejected.Detail, "of the state at step 50 does not match its hash") {
+						t.Errorf("%+v", rejected)
+					}
+				}
 			})
-			scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error {
-				for end := time.Now().Add(time.Second / 2); failed.Load() == 0 && time.Now().Before(end); {
-					time.Sleep(time.Millisecond) // let the bad donor fail first
-				}
-				return p.Send(r)
-			})
-			var joiner *testPeer
-			var state State
-			for failed.Load() == 0 { // retry if the bad donor's offer came too late
-				joiner = newJoiner(t, "joiner", func(c *Config) {
-					withParams(params)(c)
-					c.Timing.Handshake = 2 * time.Second
-				}, good, bad)
-				state = expectFetch(t, joiner, s)
-			}
-			if !slices.Contains(state.Donors, good.id()) {
-				t.Errorf("donors are %v", state.Donors)
-			}
-			if c.named {
-				rejected := next[Rejected](t, joiner)
-				if rejected.Peer != bad.id() || rejected.Reason != wire.Checksum ||
-					!strings.Contains(rejected.Detail, "of the state at step 50 does not match its hash") {
-					t.Errorf("%+v", rejected)
-				}
-			}
 		})
 	}
 }
 
 // A donor offers the latest state but sends it byte by byte. The joiner switches to another peer's older state.
 func TestFetchAbandonsStalledDonor(t *testing.T) {
-	t.Parallel()
-	testkit.Slow(t)
 	const params = 1000
-	good, bad := newPeer(t, "good", withParams(params)), newPeer(t, "bad", withParams(params))
-	var bytesSent atomic.Int64
-	scriptDonor(bad, snapshotOf(bad, 1_000_000, params), func(p *transport.Stream, r wire.Range) error {
-		packet, err := bad.mesh.host.Format.Append(nil, r)
-		for i := 0; err == nil; i++ {
-			_, err = p.Raw.Write(packet[i : i+1])
-			bytesSent.Add(1)
-			time.Sleep(10 * time.Millisecond) // 4,000 bytes take 40 s
+	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
+		good, bad := sim.modelPeer(t, 0, params), sim.modelPeer(t, 1, params)
+		var bytesSent atomic.Int64
+		scriptDonor(bad, snapshotOf(bad, 1_000_000, params), func(p *transport.Stream, r wire.Range) error {
+			p.Raw.SetWriteDeadline(time.Time{}) // only the joiner ends the stream
+			packet, err := bad.mesh.host.Format.Append(nil, r)
+			for i := 0; err == nil; i++ {
+				_, err = p.Raw.Write(packet[i : i+1])
+				bytesSent.Add(1)
+				time.Sleep(10 * time.Millisecond) // 4,000 bytes take 40 s
+			}
+			return err
+		})
+		s := snapshotOf(good, 5, params)
+		scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
+		expectFetch(t, sim.modelPeer(t, 2, params, good, bad), s)
+		if bytesSent.Load() == 0 {
+			t.Error("the joiner never asked for the latest state")
 		}
-		return err
 	})
-	s := snapshotOf(good, 5, params)
-	scriptDonor(good, s, func(p *transport.Stream, r wire.Range) error { return p.Send(r) })
-	for bytesSent.Load() == 0 { // retry if the bad donor's offer came too late
-		expectFetch(t, newJoiner(t, "joiner", func(c *Config) {
-			withParams(params)(c)
-			c.Timing.Handshake = 2 * time.Second
-		}, good, bad), s)
-	}
 }
 
 // The only donor closes the stream after every two ranges.
