@@ -13,7 +13,7 @@ import (
 var errStalled = errors.New("the donors stalled")
 
 // stallDetector abandons donors that make no progress. Without it, a peer could claim the latest round and then
-// block a joiner indefinitely by sending an occasional byte.
+// block a joiner by sending an occasional byte, or by failing in every attempt.
 type stallDetector struct {
 	stalled []peer.ID
 	arrived atomic.Int64 // ranges received from all donors
@@ -35,11 +35,14 @@ func (d *stallDetector) preferred(sources []*source) []*source {
 }
 
 // watch resets the donors' streams if no range arrives for a period and another source is available. Call stop with
-// the result of the attempt; it returns errStalled if watch caused the failure.
+// the result of the attempt; it returns errStalled if watch caused the failure, or if another source is available and
+// the attempt failed without a range. sources must be those from which the donors were chosen, or the next attempt
+// could choose the same donors.
 func (d *stallDetector) watch(sources, donors []*source, period time.Duration) (stop func(error) error) {
 	if !slices.ContainsFunc(d.alternatives(sources), func(src *source) bool { return !slices.Contains(donors, src) }) {
 		return func(err error) error { return err }
 	}
+	atStart := d.arrived.Load()
 	done, stalled := make(chan struct{}), make(chan bool)
 	go func() {
 		ticker := time.NewTicker(period)
@@ -60,7 +63,9 @@ func (d *stallDetector) watch(sources, donors []*source, period time.Duration) (
 	}()
 	return func(err error) error {
 		close(done)
-		if !<-stalled || err == nil {
+		timedOut := <-stalled
+		madeProgress := !timedOut && d.arrived.Load() > atStart
+		if err == nil || madeProgress {
 			return err
 		}
 		for _, src := range donors {
