@@ -218,8 +218,12 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 			t.Errorf("the checkpoint has %v, the script ended with %v", x, final[0])
 		}
 
-		if b.script = attachCounter(t, c, mode, -5); !slices.Equal(b.script.params(), final) {
-			t.Errorf("the next script starts from %v, want %v", b.script.params()[0], final[0])
+		// The neighbour has trained on. If it is far ahead, the peer may catch up before the script's first step.
+		b.script = attachCounter(t, c, mode, -5)
+		got := b.script.params()
+		caughtUp := b.says("this peer takes the model of a")() && slices.Min(got) > slices.Max(final)
+		if !caughtUp && !slices.Equal(got, final) {
+			t.Errorf("the next script starts from %v, want %v", got[0], final[0])
 		}
 		b.script.stepUntil("a new link", func() bool { return b.Standing().Links == 1 })
 		if r := b.end(t); r.Params != nil {
@@ -227,6 +231,22 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		}
 		a.stop(t)
 		wait()
+	})
+}
+
+func TestInPlaceScriptStartsFromTheFinalModel(t *testing.T) {
+	inEveryMode(t, func(t *testing.T, mode string) {
+		c := trickleConfig(t, "a")
+		a := startScripted(t, c, mode, 1)
+		a.script.take(4)
+		check(t, a.script.Finish())
+		check(t, a.script.Close())
+		a.script = attachCounter(t, c, mode, -5)
+		const want = 1 + 4.0/1024
+		if got := a.script.params(); slices.Min(got) != want || slices.Max(got) != want {
+			t.Errorf("the next script starts from %v to %v, want %v", slices.Min(got), slices.Max(got), want)
+		}
+		a.end(t)
 	})
 }
 
