@@ -95,8 +95,8 @@ func (j *joiner) advanced() bool {
 func (j *joiner) try() (State, time.Duration, error) {
 	sources, silent := j.collectOffers()
 	defer resetAll(sources)
-	ofLineage := j.choose(sources)
-	best, donors := chooseSnapshot(j.stalls.preferred(ofLineage), j.download)
+	eligible := j.choose(sources)
+	best, donors := chooseSnapshot(j.stalls.preferred(eligible), j.download)
 	j.service.fetching.Store(len(donors) > 0) // joiners without a donor must not wait for each other
 	if len(sources) == 0 {
 		if j.Alone() {
@@ -105,7 +105,7 @@ func (j *joiner) try() (State, time.Duration, error) {
 		return State{}, 0, errors.New("nobody answers")
 	}
 	if len(donors) > 0 {
-		stop := j.stalls.watch(ofLineage, donors, j.service.host.Timing.Handshake)
+		stop := j.stalls.watch(eligible, donors, j.service.host.Timing.Handshake)
 		state, err := j.fetch(best, donors)
 		return state, 0, stop(err)
 	}
