@@ -48,9 +48,6 @@ func TestBandwidthIsShared(t *testing.T) {
 					time.Sleep(time.Second / 20)
 				}
 				checkShares(t, peers, limit*seconds/(4*params))
-				for _, p := range peers {
-					p.mesh.Close()
-				}
 			})
 		})
 	}
@@ -95,14 +92,8 @@ func checkShares(t *testing.T, peers []*testPeer, all float64) {
 // A goodbye uses the control stream and must not overtake earlier estimates.
 func TestCloseFlushesEstimates(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
-		var peers []*testPeer
-		for host := range 2 {
-			c := sim.config(t, host)
-			c.Hello.Signature = wire.Signature{{Name: "w", Shape: []int{25_000}}}
-			peers = append(peers, openPeer(t, c))
-		}
-		connect(t, peers...)
-		leaves, stays := peers[0], peers[1]
+		leaves, stays := sim.modelPeer(t, 0, 25_000), sim.modelPeer(t, 1, 25_000)
+		connect(t, leaves, stays)
 		for seq := range uint64(3) {
 			leaves.mesh.Send(stays.id(), consensus.Estimate{Seq: seq + 1, Params: make([]float32, 25_000)}, false)
 			leaves.mesh.Send(stays.id(), consensus.Intent{Round: seq}, false)
@@ -122,6 +113,5 @@ func TestCloseFlushesEstimates(t *testing.T) {
 		if arrived != 6 {
 			t.Errorf("%d of 6 messages arrived before the goodbye", arrived)
 		}
-		stays.mesh.Close()
 	})
 }

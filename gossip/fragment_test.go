@@ -48,7 +48,6 @@ func inStar(t *testing.T, n int, upload float64, test func(t *testing.T, hub *te
 			fragmented(&c)
 			c.Upload, upload = upload, 0
 			peers = append(peers, openPeer(t, c))
-			defer peers[host].mesh.Close()
 		}
 		connect(t, peers...)
 		test(t, peers[0], peers[1:])

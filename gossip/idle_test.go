@@ -11,8 +11,6 @@ import (
 func TestIdleLinkHasHeartbeatsInBothDirections(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		a, b := sim.peer(t, 0), sim.peer(t, 1)
-		defer a.mesh.Close()
-		defer b.mesh.Close()
 		connect(t, a, b)
 		for _, p := range []*testPeer{a, b} {
 			link := func() Neighbour { return p.mesh.Stats().Neighbours[0] }
@@ -32,7 +30,6 @@ func TestIdleLinkHasHeartbeatsInBothDirections(t *testing.T) {
 func TestUnchangedDetailsReachALateMember(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
 		author := sim.peer(t, 0)
-		defer author.mesh.Close()
 		publishFor := func(seconds int) {
 			for range seconds {
 				author.mesh.PublishDetails(wire.Details{StepRate: 2})
@@ -41,7 +38,6 @@ func TestUnchangedDetailsReachALateMember(t *testing.T) {
 		}
 		publishFor(15)
 		late := sim.peer(t, 1, author.mesh.Addrs()...)
-		defer late.mesh.Close()
 		publishFor(10)
 		if got, _ := late.mesh.Details(author.id()); got.StepRate != 2 {
 			t.Errorf("the late member has %+v", got)

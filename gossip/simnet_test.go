@@ -86,9 +86,6 @@ func TestCutOff(t *testing.T) {
 				}
 			}
 		}
-		for _, p := range peers {
-			p.mesh.Close()
-		}
 	})
 }
 

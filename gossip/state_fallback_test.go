@@ -57,19 +57,19 @@ func TestFetchKeepsDonorThatMakesProgress(t *testing.T) {
 func TestAnotherLineageIsNoAlternativeToASlowDonor(t *testing.T) {
 	const params = wire.RangeSize
 	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
-		open := func(host int, contacts ...string) *testPeer {
+		open := func(host int, known ...*testPeer) *testPeer {
 			c := sim.config(t, host)
 			withModel(params, false)(&c)
 			c.Hello.Habits = wire.KeepsLineage
 			c.Upload = LeastBandwidth
 			c.Timing.Handshake = 5 * time.Second
-			c.Peers = contacts
+			c.Peers = addrsOf(known)
 			return openPeer(t, c)
 		}
 		slow, other := open(0), open(1)
 		trained := offerLineage(slow, 5, params, consensus.Lineage{ID: 1, Length: 50, Established: true})
 		offerLineage(other, 1, params, consensus.Lineage{ID: 2, Length: 10})
-		joiner := open(2, append(slow.mesh.Addrs(), other.mesh.Addrs()...)...)
+		joiner := open(2, slow, other)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

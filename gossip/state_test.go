@@ -44,11 +44,14 @@ func always(all ...consensus.Snapshot) func() []consensus.Snapshot {
 // newJoiner opens a peer with the given contacts.
 func newJoiner(t *testing.T, name string, change func(*Config), known ...*testPeer) *testPeer {
 	t.Helper()
-	return newPeer(t, name, change, func(c *Config) {
-		for _, p := range known {
-			c.Peers = append(c.Peers, p.mesh.Addrs()...)
-		}
-	})
+	return newPeer(t, name, change, func(c *Config) { c.Peers = addrsOf(known) })
+}
+
+func addrsOf(peers []*testPeer) (addrs []string) {
+	for _, p := range peers {
+		addrs = append(addrs, p.mesh.Addrs()...)
+	}
+	return addrs
 }
 
 // modelPeer opens a simulated host with a model of the given size, and with the given contacts.
@@ -56,9 +59,7 @@ func (sim simNetwork) modelPeer(t *testing.T, host, params int, known ...*testPe
 	t.Helper()
 	c := sim.config(t, host)
 	withModel(params, false)(&c)
-	for _, p := range known {
-		c.Peers = append(c.Peers, p.mesh.Addrs()...)
-	}
+	c.Peers = addrsOf(known)
 	return openPeer(t, c)
 }
 
