@@ -1,8 +1,11 @@
 package live
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"reflect"
 	"strings"
@@ -45,6 +48,13 @@ func watch(t *testing.T, realTime bool) *Server {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
+	openStream(t, s)
+	return s
+}
+
+// openStream returns the messages that a new page receives.
+func openStream(t *testing.T, s *Server) io.Reader {
+	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL()+"/dashboard/stream", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +64,43 @@ func watch(t *testing.T, realTime bool) *Server {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { response.Body.Close() })
-	return s
+	return response.Body
+}
+
+// shownLoss returns the loss of the average model that a new page shows.
+func shownLoss(t *testing.T, s *Server) float32 {
+	t.Helper()
+	line, err := bufio.NewReader(openStream(t, s)).ReadString('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	var message struct {
+		Mesh struct{ Model map[string]float32 }
+	}
+	if err := json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), &message); err != nil {
+		t.Fatal(err)
+	}
+	return message.Mesh.Model["eval/loss"]
+}
+
+// A time limit ends the run at the time of its last poll, and a step limit ends it between two polls.
+func TestThePageShowsTheLastEvaluation(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []string{"train.stop.time=2s", "train.stop.steps=7"} {
+		plans, err := load(t, "peers.defaults.compute.step=4ms", limit).Plans()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var want float32
+		plans[0].Watch = func(e testnet.Moment) { want = float32(e.Loss) }
+		s := watch(t, false)
+		if _, err := s.Wrap(testnet.Virtual{}).Run(t.Context(), plans[0]); err != nil {
+			t.Fatal(err)
+		}
+		if got := shownLoss(t, s); got != want {
+			t.Errorf("%s: the page shows a loss of %v, want %v", limit, got, want)
+		}
+	}
 }
 
 func TestWatchingDoesNotChangeASimulation(t *testing.T) {

@@ -29,6 +29,7 @@ type monitor struct {
 	start     time.Time // of a simulation in real time
 	polled    consensus.Time
 	latest    dashboard.Sample // of the last poll, with the newest scores of the average model
+	unshown   bool             // the board lacks those scores
 
 	ordering sync.Mutex // admits one order at a time
 	mu       sync.Mutex
@@ -76,8 +77,9 @@ func newMonitor(board *dashboard.Board, p *testnet.Plan, t *task.Task, realTime 
 func (m *monitor) end() {
 	close(m.ended)
 	m.scorer.stop()
-	if m.latest.ModelTime > m.latest.Time && m.latest.Peers != nil { // the result
-		m.latest.Time, m.latest.Scored = m.latest.ModelTime, false
+	if m.unshown && m.latest.Peers != nil {
+		m.latest.Time = max(m.latest.Time, m.latest.ModelTime)
+		m.latest.Scored = false
 		m.board.Update(m.latest)
 	}
 	m.board.End("the run has ended")
@@ -110,6 +112,7 @@ func (m *monitor) Poll(ctx context.Context, now consensus.Time, read func(estima
 		m.scorer.start(samples)
 	}
 	m.board.Update(m.latest)
+	m.unshown = false
 }
 
 func (m *monitor) awaitWallClock(ctx context.Context, now consensus.Time) {
@@ -160,6 +163,7 @@ func (m *monitor) sample(now consensus.Time, samples []plan.PeerSample) dashboar
 // Evaluated implements plan.Monitor.
 func (m *monitor) Evaluated(e testnet.Moment) {
 	m.latest.Model, m.latest.ModelTime = scores(m.scorer.task, e.Loss, e.Accuracy, e.RMSE), e.At
+	m.unshown = true
 }
 
 // Applied implements plan.Monitor.
