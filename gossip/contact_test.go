@@ -20,6 +20,7 @@ import (
 	"github.com/starling-ml/starling/gossip/internal/membership"
 	"github.com/starling-ml/starling/gossip/internal/transport"
 	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/internal/test/virtual"
 	"github.com/starling-ml/starling/wire"
 )
 
@@ -113,6 +114,28 @@ func TestContactBreaksProtocol(t *testing.T) {
 			t.Errorf("%s: %+v", name, c)
 		}
 		a.mesh.Close()
+	}
+}
+
+// Later attempts fail because this peer has banned the contact. Its state still names the cause of the ban.
+func TestBannedContactKeepsItsReason(t *testing.T) {
+	for name, withID := range map[string]bool{"with an ID": true, "without an ID": false} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, sim simNetwork) {
+				s := openRawPeer(t, sim.peer(t, 0), sim.config(t, 1))
+				s.answer(wire.Ping{})
+				addr := virtual.Addr(1)
+				if withID {
+					addr += "/p2p/" + s.host.ID().String()
+				}
+				a := sim.peer(t, 2, addr)
+				time.Sleep(DefaultTiming().RetryMax)
+				c := a.mesh.Contacts()[0]
+				if c.State != ContactRejected || !strings.Contains(c.Detail, "unexpected packet wire.Ping") {
+					t.Errorf("the banned contact is %+v", c)
+				}
+			})
+		})
 	}
 }
 

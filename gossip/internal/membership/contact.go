@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"github.com/starling-ml/starling/gossip/internal/transport"
+	"github.com/starling-ml/starling/wire"
 )
 
 // ContactStatus is the result of the last attempt to join through a contact.
@@ -90,7 +91,9 @@ func (s *Service) maintain(ctx context.Context, c *contact) {
 		if err == nil {
 			err = s.join(info)
 		}
-		s.setStatus(c, err)
+		if !s.explainsBan(s.status(c)) {
+			s.setStatus(c, err)
+		}
 		if err != nil {
 			s.admission.ReportError(info.ID, err)
 			retry.Wait(ctx, c.wake, err)
@@ -105,6 +108,13 @@ func (s *Service) maintain(ctx context.Context, c *contact) {
 		retry.Reset()
 		retry.Wait(ctx, nil, nil)
 	}
+}
+
+// explainsBan reports whether a contact is banned and its status names the invalid packet. Attempts during the ban
+// fail with errors that do not.
+func (s *Service) explainsBan(status ContactStatus) bool {
+	var invalid *wire.Error
+	return errors.As(status.Err, &invalid) && s.admission.Banned(status.ID)
 }
 
 // locate returns the peer of a contact. For a seed, it asks which peer listens there now.
