@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -80,16 +79,24 @@ func TestJoinersDoNotWaitForEachOtherOnceTheDonorHasLeft(t *testing.T) {
 
 // With more joiners than upload slots, some find the donor busy when they ask for its final model.
 func TestADonorThatEndsDuringUploadsServesItsFinalModel(t *testing.T) {
-	testkit.Process(t)
-	t.Parallel()
+	inVirtualTime(t, testDonorEndsDuringUploads)
+}
+
+func testDonorEndsDuringUploads(t *testing.T, sim simNetwork) {
 	const params, joiners = wire.RangeSize, 6
-	a := newPeer(t, "a", withLineage(params), func(c *Config) { c.Upload = 16 * params })
+	open := func(host int, known ...*testPeer) *testPeer {
+		c := sim.config(t, host)
+		withLineage(params)(&c)
+		c.Peers = addrsOf(known)
+		return openPeer(t, c)
+	}
+	a := open(0)
 	offerLineage(a, 5, params, consensus.Lineage{ID: 1, Length: 50})
 	final := snapshotOf(a, 6, params)
 	final.Lineage = consensus.Lineage{ID: 1, Length: 60, Final: true}
 	var peers []*testPeer
 	for i := range joiners {
-		peers = append(peers, newJoiner(t, fmt.Sprint("joiner-", i), withLineage(params), a))
+		peers = append(peers, open(1+i, a))
 	}
 	var fetches sync.WaitGroup
 	defer fetches.Wait()

@@ -225,7 +225,12 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		if !caughtUp && !slices.Equal(got, final) {
 			t.Errorf("the next script starts from %v, want %v", got[0], final[0])
 		}
-		b.script.stepUntil("a new link", func() bool { return b.Standing().Links == 1 })
+		// A link is not enough: the peer may still be fetching, and would then stop without a model for its script.
+		before := b.Standing().Rounds
+		b.script.stepUntil("a mix with the neighbour", func() bool {
+			s := b.Standing()
+			return s.Rounds > before && len(s.Influence) == 2
+		})
 		if r := b.end(t); r.Params != nil {
 			t.Error("the agent holds a vector")
 		}
