@@ -45,6 +45,7 @@ func TestFullCheckpointDiskIsReportedOnce(t *testing.T) {
 		return
 	}
 	c := soloConfig(t)
+	c.Observe.Events.Level = DefaultConfig().Observe.Events.Level // an event for every step can overflow the log's queue
 	dir, filler := fullDisk(t, "128k", 120<<10)
 	c.Checkpoint.Dir, c.Checkpoint.Keep = settings.Path(filepath.Join(dir, "ckpt")), 1
 	var s console
