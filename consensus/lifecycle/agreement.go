@@ -13,7 +13,7 @@ type agreement struct {
 	offer
 	wanted   offer // that of offer.wants, when it was requested
 	copier   copier
-	radius   int            // hops to the furthest member
+	radius   int            // hops to the furthest member, plus one for a member whose link is not up yet
 	progress consensus.Time // of the last change
 }
 
@@ -58,7 +58,7 @@ type copier interface {
 const agreementTimeout = 600 * consensus.Second
 
 func newAgreement(m *Machine, e *ending) *agreement {
-	a := &agreement{copier: newWholeCopier(), progress: m.now, radius: m.eccentricity()}
+	a := &agreement{copier: newWholeCopier(), progress: m.now, radius: m.eccentricity() + 1}
 	if m.fragmented {
 		a.copier = newFragmentCopier(m, e)
 	}

@@ -109,7 +109,7 @@ func (m *Machine) report() {
 	j := m.job
 	stage, agreement := m.stage(), m.ending.offer()
 	awaits := 0
-	if stage == protocol.StageWaiting && !m.start.resumes {
+	if stage == protocol.StageWaiting && !m.start.begun {
 		awaits = m.config.MinPeers
 	}
 	urgent := stage != j.sent.Stage || awaits != j.sent.Awaits || agreement != offerOf(j.sent) ||

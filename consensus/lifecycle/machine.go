@@ -129,9 +129,9 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 	}
 	m := wrap(c, recipe, lineage.Restore(s, c.Lineage, c.Signs))
 	m.guard.Restore(s, len(c.Params))
-	if m.start.resumes = s.Steps > 0; m.job != nil {
+	if m.start.begun = s.Steps > 0; m.job != nil {
 		m.job.Restore(s)
-		m.start.resumes = m.job.Status().Averaged // steps that it took alone may have been a trial
+		m.start.begun = m.job.Status().Averaged // steps that it took alone may have been a trial
 	}
 	return m, nil
 }

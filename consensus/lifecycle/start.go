@@ -12,7 +12,7 @@ import (
 // said how far the run is. Meanwhile the recipe gets blocks without steps, so that it serves joining peers.
 type firstStep struct {
 	over    bool
-	resumes bool // the checkpoint is of a run that has begun, whose other peers may never return
+	begun   bool // a checkpoint or a neighbour has shown that the run has begun; its other peers may never return
 	held    *consensus.Train
 	since   consensus.Time // when the recipe began it
 	contact consensus.Time // when to stop waiting for the neighbours' positions; 0: no block was held yet
@@ -49,12 +49,17 @@ func (m *Machine) continueStart() {
 		s.next = m.now.Add(pollInterval)
 	}
 	m.tell(holding)
+	// A peer that has waited with the initial model begins with its first neighbour. A short run could end before its
+	// other links are up.
+	released := holding.Needed > 1 && m.neighbourTrains()
+	beginsTogether := released && m.Steps() == 0
+	s.begun = s.begun || released
 	switch block := *s.held; {
 	case holding.Ready < holding.Needed:
 		if s.contact = m.now.Add(job.ContactTimeout); polled && (m.fragmented || !s.idled || !m.servesState()) {
 			m.idle()
 		}
-	case m.job != nil && m.now < s.contact && (!m.linkedToAll() || m.awaitsReport() || m.job.ExpectsOthers()):
+	case !beginsTogether && m.now < s.contact && m.awaitsPositions():
 		// A member may open its links only when it has this peer's initial model.
 		if polled && m.config.OwnInitial && !m.fragmented && !m.linkedToAll() && !m.servesState() {
 			m.idle()
@@ -102,7 +107,7 @@ func (m *Machine) tell(h consensus.Holding) {
 
 // neededPeers returns how many peers begin the run: the highest number that this peer or a neighbour asks for.
 func (m *Machine) neededPeers() int {
-	if m.start.resumes {
+	if m.start.begun {
 		return 1
 	}
 	needed := m.config.MinPeers
@@ -155,6 +160,11 @@ func (m *Machine) linkedToAll() bool {
 		_, linked := m.neighbours.progress[peer]
 		return !linked
 	})
+}
+
+// awaitsPositions reports whether some neighbour may yet say how far the run is.
+func (m *Machine) awaitsPositions() bool {
+	return m.job != nil && (!m.linkedToAll() || m.awaitsReport() || m.job.ExpectsOthers())
 }
 
 // awaitsReport reports whether a linked neighbour that has a clock has not sent its position yet.

@@ -1,0 +1,77 @@
+package lifecycle
+
+import (
+	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// lackingALink returns the configuration of a peer that waits for three peers, and has no link to c.
+func lackingALink(t *testing.T, recipe string) Config {
+	c := testConfig(t, recipe)
+	c.Clock = true
+	c.MinPeers = 3
+	c.Connected = []consensus.Peer{"a"}
+	return c
+}
+
+func (p *peer) hearTraining(from consensus.Peer, position float64) {
+	p.do(consensus.Received{From: from, Message: protocol.Progress{Stage: protocol.StageTraining, Position: position}})
+}
+
+func TestAWaitingPeerBeginsWithItsFirstNeighbour(t *testing.T) {
+	for _, recipe := range []string{"auto", "trickle"} {
+		p := start(t, lackingALink(t, recipe))
+		if p.block.Steps > 0 {
+			t.Fatalf("%s: the peer has not waited", recipe)
+		}
+		p.hearTraining("a", 0)
+		if p.block.Steps == 0 {
+			t.Errorf("%s: the run has begun without the peer: %v", recipe, p.log)
+		}
+	}
+}
+
+func TestAPeerDoesNotWaitAgainOnceTheRunHasBegun(t *testing.T) {
+	trial := consensus.State{Steps: 5, Vectors: map[string][]float32{"estimate": {0}}}
+	m, err := Restore(lackingALink(t, "auto"), trial)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &peer{Machine: m, t: t}
+	p.do(consensus.Wake{})
+	p.hearTraining("a", 100)
+	if p.block.Steps > 0 {
+		t.Fatal("a peer with a trained model has not waited for the position of c")
+	}
+	p.do(consensus.Left{Peer: "a"})
+	for deadline := p.now.Add(job.ContactTimeout); p.now < deadline; {
+		p.wait()
+	}
+	if p.block.Steps == 0 {
+		t.Errorf("the peer still waits: %v", p.start.told)
+	}
+}
+
+// Peer c is two hops away, although the graph has an edge to it. Peer a may yet take the model of c.
+func TestAgreementReachesAMemberWithoutALink(t *testing.T) {
+	c := lackingALink(t, "auto")
+	c.Limits.Steps = 1
+	p := start(t, c)
+	p.hearTraining("a", 0)
+	p.train()
+	report := protocol.Progress{Stage: protocol.StageAgreeing, Position: 1, Total: 1}
+	report.Source = "a"
+	report.Hash = fragment.Hash(p.Params())
+	p.do(consensus.Received{From: "a", Message: report})
+	p.do(consensus.Finish{})
+	p.acknowledge()
+	p.expectPhase(Finishing)
+
+	report.Agreed = 1
+	p.do(consensus.Received{From: "a", Message: report})
+	expect(p, consensus.Agreed{Source: "a", Complete: true})
+}
