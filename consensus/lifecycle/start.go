@@ -51,9 +51,9 @@ func (m *Machine) continueStart() {
 	m.tell(holding)
 	// A peer that has waited with the initial model begins with its first neighbour. A short run could end before its
 	// other links are up.
-	released := holding.Needed > 1 && m.neighbourTrains()
-	beginsTogether := released && m.Steps() == 0
-	s.begun = s.begun || released
+	waitIsOver := holding.Needed > 1 && m.neighbourTrains()
+	beginsTogether := waitIsOver && m.Steps() == 0
+	s.begun = s.begun || waitIsOver
 	switch block := *s.held; {
 	case holding.Ready < holding.Needed:
 		if s.contact = m.now.Add(job.ContactTimeout); polled && (m.fragmented || !s.idled || !m.servesState()) {
