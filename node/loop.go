@@ -168,8 +168,7 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 	for _, effect := range effects {
 		l.apply(effect)
 		l.observe(now, effect, took)
-		_, mix := effect.(consensus.Mixed)
-		mixed = mixed || mix
+		mixed = mixed || mixesParameters(effect)
 	}
 	l.storeEstimate()
 	if l.external != nil {
@@ -181,6 +180,13 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 	}
 	l.schedule()
 	l.updateReadiness()
+}
+
+// mixesParameters reports whether an effect is a mix that has worked on the parameters. The time of an empty mix is
+// mostly noise, for which recipe auto would lengthen its blocks.
+func mixesParameters(effect consensus.Effect) bool {
+	mix, ok := effect.(consensus.Mixed)
+	return ok && (len(mix.Used) > 0 || mix.Passes > 0)
 }
 
 // schedule arms the timer for the machine's next wake-up.

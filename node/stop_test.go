@@ -16,6 +16,24 @@ import (
 	"github.com/starling-ml/starling/settings"
 )
 
+// A script that fails loses the steps of its open block, so a lone peer must not lengthen its blocks to spare mixes.
+func TestLonePeerTimesNoMixes(t *testing.T) {
+	t.Parallel()
+	c := soloConfig(t)
+	c.Train.Recipe = "auto"
+	c.Train.Stop.Steps = 30
+	timed := 0
+	n, err := Open(c, Options{Minimal: true, Tape: func(_ consensus.Time, ev consensus.Event) {
+		if _, ok := ev.(consensus.MixTook); ok {
+			timed++
+		}
+	}})
+	check(t, err)
+	if result := start(t, n).wait(t); timed > 0 || result.Round != 30 {
+		t.Errorf("%d timed mixes and %d blocks, want 0 and 30", timed, result.Round)
+	}
+}
+
 func TestStopAtStepLimit(t *testing.T) {
 	t.Parallel()
 	c := soloConfig(t)
