@@ -57,19 +57,16 @@ func TestFetchKeepsDonorThatMakesProgress(t *testing.T) {
 func TestAnotherLineageIsNoAlternativeToASlowDonor(t *testing.T) {
 	const params = wire.RangeSize
 	inVirtualTime(t, func(t *testing.T, sim simNetwork) {
-		open := func(host int, known ...*testPeer) *testPeer {
-			c := sim.config(t, host)
-			withModel(params, false)(&c)
+		slowLink := func(c *Config) {
+			withModel(params, false)(c)
 			c.Hello.Habits = wire.KeepsLineage
 			c.Upload = LeastBandwidth
 			c.Timing.Handshake = 5 * time.Second
-			c.Peers = addrsOf(known)
-			return openPeer(t, c)
 		}
-		slow, other := open(0), open(1)
+		slow, other := sim.joiner(t, 0, slowLink), sim.joiner(t, 1, slowLink)
 		trained := offerLineage(slow, 5, params, consensus.Lineage{ID: 1, Length: 50, Established: true})
 		offerLineage(other, 1, params, consensus.Lineage{ID: 2, Length: 10})
-		joiner := open(2, slow, other)
+		joiner := sim.joiner(t, 2, slowLink, slow, other)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -84,19 +84,13 @@ func TestADonorThatEndsDuringUploadsServesItsFinalModel(t *testing.T) {
 
 func testDonorEndsDuringUploads(t *testing.T, sim simNetwork) {
 	const params, joiners = wire.RangeSize, 6
-	open := func(host int, known ...*testPeer) *testPeer {
-		c := sim.config(t, host)
-		withLineage(params)(&c)
-		c.Peers = addrsOf(known)
-		return openPeer(t, c)
-	}
-	a := open(0)
+	a := sim.joiner(t, 0, withLineage(params))
 	offerLineage(a, 5, params, consensus.Lineage{ID: 1, Length: 50})
 	final := snapshotOf(a, 6, params)
 	final.Lineage = consensus.Lineage{ID: 1, Length: 60, Final: true}
 	var peers []*testPeer
 	for i := range joiners {
-		peers = append(peers, open(1+i, a))
+		peers = append(peers, sim.joiner(t, 1+i, withLineage(params), a))
 	}
 	var fetches sync.WaitGroup
 	defer fetches.Wait()

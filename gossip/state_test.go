@@ -57,8 +57,14 @@ func addrsOf(peers []*testPeer) (addrs []string) {
 // modelPeer opens a simulated host with a model of the given size, and with the given contacts.
 func (sim simNetwork) modelPeer(t *testing.T, host, params int, known ...*testPeer) *testPeer {
 	t.Helper()
+	return sim.joiner(t, host, withModel(params, false), known...)
+}
+
+// joiner is newJoiner for a simulated host.
+func (sim simNetwork) joiner(t *testing.T, host int, change func(*Config), known ...*testPeer) *testPeer {
+	t.Helper()
 	c := sim.config(t, host)
-	withModel(params, false)(&c)
+	change(&c)
 	c.Peers = addrsOf(known)
 	return openPeer(t, c)
 }

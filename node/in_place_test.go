@@ -229,7 +229,7 @@ func TestInPlaceJoinAndFinish(t *testing.T) {
 		before := b.Standing().Rounds
 		b.script.stepUntil("a mix with the neighbour", func() bool {
 			s := b.Standing()
-			return s.Rounds > before && len(s.Influence) == 2
+			return s.Links == 1 && s.Rounds > before && len(s.Influence) == 2
 		})
 		if r := b.end(t); r.Params != nil {
 			t.Error("the agent holds a vector")
