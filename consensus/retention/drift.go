@@ -23,6 +23,9 @@ type drift struct {
 	// survival is the smoothed share of sum that mixing leaves, times the number of peers: about 1 for independent
 	// updates, 0 for opposed ones and until it is measured.
 	survival float64
+	// credit is what survival lacks because its average begins at 0. It is 1 before any measurement, then the mean
+	// of the measurements until survival has a value, and from then on it decays.
+	credit float64
 }
 
 const (
@@ -49,6 +52,7 @@ func (d *drift) update(x []float32, peers int) {
 	if d.mean == nil {
 		d.mean, d.sum = vec.Clone(x), make([]float32, len(x))
 		d.pending, d.measured, d.high = 0, 0, true
+		d.credit = 1
 	}
 	if d.pending < driftStride {
 		return
@@ -56,17 +60,25 @@ func (d *drift) update(x []float32, peers int) {
 	window := min(driftWindow, d.measured/20)
 	window = max(window, min(driftBlocks*d.pending, d.measured/8))
 	rate := float32(d.pending) / float32(d.pending+window)
+	steps := d.pending
 	d.pending = 0
 	if d.anchor == nil {
+		now := min(max(d.moved(x)*float64(peers), -1), 1)
+		if d.survival == 0 {
+			d.credit += float64(float64(steps) / float64(max(d.measured, steps)) * (now - d.credit))
+		}
 		if d.measured >= driftSamples {
-			now := min(max(d.moved(x)*float64(peers), -1), 1)
 			d.survival += float64(float64(rate) / 2 * (now - d.survival))
+			d.credit -= float64(float64(rate) / 2 * d.credit)
 		}
 		d.high = d.survival < driftLimit
 		vec.Axpy(d.sum, -rate, d.sum)
 	}
 	vec.MoveInto(d.mean, d.mean, rate, d.mean, x)
 }
+
+// skewed reports whether drift is high by measurement, and not for lack of one.
+func (d *drift) skewed() bool { return d.high && d.survival+d.credit < driftLimit }
 
 // moved returns how far the estimate moved along sum, as a fraction of sum. Tensors are weighted by size, not by
 // magnitude, so that batch normalisation statistics do not dominate.

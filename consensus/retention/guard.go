@@ -22,8 +22,8 @@ type Config struct {
 	Disabled    bool        // the guard only counts partners
 }
 
-// Guard anchors training to the shared model while drift is high and either all neighbours are gone or some have
-// finished. A single failure in a larger run does not trigger it, so that it does not slow the other peers.
+// Guard anchors training to the shared model if it has measured high drift and either all neighbours are gone or some
+// have finished. A single failure in a larger run does not trigger it, so that it does not slow the other peers.
 type Guard struct {
 	drift
 	config  Config
@@ -69,7 +69,7 @@ func (r *Guard) Anchored() bool { return r.anchor != nil }
 func (r *Guard) Drifts() bool { return r.config.InPlace && r.high }
 
 // AnchorDue reports whether the peer is alone and the next block will be the first that is constrained.
-func (r *Guard) AnchorDue() bool { return r.high && r.anchor == nil && r.Alone() }
+func (r *Guard) AnchorDue() bool { return r.skewed() && r.anchor == nil && r.Alone() }
 
 // Partners returns the number of linked neighbours that the peer has mixed with.
 func (r *Guard) Partners() int { return len(r.present) }
@@ -167,7 +167,7 @@ func (r *Guard) updateAnchor() {
 	switch {
 	case !r.Alone() && len(r.finished) <= r.config.Attackers:
 		r.anchor, r.anchorAge = nil, 0
-	case !r.high || float64(r.anchorAge) > maxAnchorAge*r.sharedSteps():
+	case !r.skewed() || float64(r.anchorAge) > maxAnchorAge*r.sharedSteps():
 		r.finished, r.anchorAge = nil, 0
 		if r.anchor != nil || r.Alone() {
 			r.together = 0

@@ -98,6 +98,33 @@ func TestEarlySurvivorKeepsLearning(t *testing.T) {
 	}
 }
 
+func TestASurvivorIsAnchoredOnlyIfSkewWasMeasured(t *testing.T) {
+	config := Config{Tensors: []vec.Range{{Hi: 1}}}
+	for _, survives := range []float32{0.1, 1} {
+		for together := range 100 {
+			r, x := New(config), []float32{0}
+			from := []consensus.Source{{Peer: "b", Weight: 0.5, Fresh: true}}
+			r.Mixed(from, x)
+			for range together {
+				r.Trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{x[0] + 1}, Steps: 1})
+				x = []float32{x[0] + survives}
+				r.Mixed(from, x)
+			}
+			r.Left("b", 6, false)
+			restored, state := New(config), consensus.State{Vectors: map[string][]float32{}}
+			r.Save(&state)
+			restored.Restore(state, 1)
+			r.updateAnchor()
+			restored.updateAnchor()
+			want := survives < 1 && together >= driftStride
+			if r.Anchored() != want || restored.Anchored() != want {
+				t.Errorf("%g of %d steps survives: anchored is %t, and %t after a restart",
+					survives, together, r.Anchored(), restored.Anchored())
+			}
+		}
+	}
+}
+
 func TestAnchorConditions(t *testing.T) {
 	robust := Config{MinPartners: 3, Attackers: 1}
 	for _, c := range []struct {
@@ -119,6 +146,8 @@ func TestAnchorConditions(t *testing.T) {
 			all = append(all, consensus.Source{Peer: consensus.Peer(name), Weight: 0.1, Fresh: true})
 		}
 		r.Mixed(all, x)
+		r.Trained(consensus.Train{Params: x}, consensus.Trained{Params: []float32{1}, Steps: driftStride})
+		r.Mixed(all, x) // cancels the update
 		for _, s := range all[:c.leave] {
 			r.Left(s.Peer, 1, c.finished)
 		}

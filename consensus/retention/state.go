@@ -14,9 +14,9 @@ const (
 	anchorVector = "retention/anchor"
 )
 
-// Save adds the guard's state to s. It adds nothing if drift is low.
+// Save adds the guard's state to s. It adds nothing unless the guard has measured high drift.
 func (r *Guard) Save(s *protocol.State) {
-	if !r.high {
+	if !r.skewed() {
 		return
 	}
 	if r.mean != nil {
