@@ -135,7 +135,7 @@ func (d *download) fetch(stream *transport.Stream) (got int, err error) {
 		}
 		r, err := transport.Expect[wire.Range](stream)
 		if err != nil {
-			return got, err
+			return got, fmt.Errorf("range %d of %d from %s: %w", pending[0]+1, len(d.ranges), stream.Peer(), err)
 		}
 		if r.Number != pending[0] {
 			return got, transport.Unexpected(r)

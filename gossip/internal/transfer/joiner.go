@@ -38,7 +38,6 @@ type joiner struct {
 	service       *Service
 	ctx           context.Context
 	download      *download // kept between attempts; nil before the first
-	lastMissing   int       // ranges missing after the previous attempt
 	silentRetries int
 	stalls        stallDetector
 }
@@ -56,6 +55,7 @@ func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 	for tries, waits := 0, 0; tries < MaxAttempts && waits < maxWaits; {
 		var state State
 		var wait time.Duration
+		partial, arrived := j.download, j.stalls.arrived.Load()
 		state, wait, err = j.try()
 		switch {
 		case ctx.Err() != nil:
@@ -71,24 +71,19 @@ func (s *Service) Fetch(ctx context.Context, r Request) (State, error) {
 		case errors.Is(err, errStalled): // at most once per donor
 			continue
 		}
-		if j.advanced() {
+		// The ranges of a new download are no progress, or a donor could offer another snapshot in every attempt.
+		advanced := j.download == partial && j.stalls.arrived.Load() > arrived
+		if advanced {
 			waits++
-		} else if tries++; tries == MaxAttempts {
+		} else {
+			tries++
+		}
+		if tries == MaxAttempts {
 			break
 		}
 		retry.Wait(ctx, nil, err)
 	}
 	return State{}, fmt.Errorf("%w in %d attempts: %w", ErrNoDonor, MaxAttempts, err)
-}
-
-// advanced reports whether the last attempt resumed a download and made progress.
-func (j *joiner) advanced() bool {
-	if j.download == nil {
-		return false
-	}
-	before := j.lastMissing
-	j.lastMissing = j.download.missing()
-	return j.lastMissing < before
 }
 
 // try makes one attempt. A non-zero duration means that the donors are busy and is the time to wait.
@@ -150,7 +145,6 @@ func (j *joiner) fetch(snap wire.Snapshot, donors []*source) (State, error) {
 			memory = j.download.params
 		}
 		j.download = newDownload(j.service.host.Format, snap, contents, memory)
-		j.lastMissing = 0
 		j.download.hedge, j.download.arrived = j.service.host.Timing.Handshake/5, &j.stalls.arrived
 	}
 	j.download.snapshot = snap

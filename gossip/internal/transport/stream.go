@@ -95,7 +95,7 @@ func Expect[P wire.Packet](s *Stream) (P, error) {
 	var zero P
 	packet, _, err := s.Receive()
 	if err != nil {
-		return zero, fmt.Errorf("read the handshake: %w", err)
+		return zero, fmt.Errorf("read the peer's next message: %w", err)
 	}
 	switch packet := packet.(type) {
 	case wire.Refuse:
