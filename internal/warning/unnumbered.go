@@ -172,6 +172,11 @@ var python = []Entry{
 		"Pass that loader to starling.epochs.",
 	},
 	{
+		"this loop took no training step",
+		"The last iterations of the loop trained nothing.",
+		"Check whether the loop catches an exception and continues.",
+	},
+	{
 		"has changed its shape, and is no longer averaged",
 		"The script has resized a buffer.",
 		"If peers must average it, give it its final shape before the script joins.",

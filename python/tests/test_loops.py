@@ -68,6 +68,16 @@ def test_a_number_is_otherwise_an_integer():
     assert {type(each) for each in (copy.deepcopy(step), plain.loads(pickle.dumps([step % 5]))[0])} == {int}
 
 
+@pytest.mark.parametrize("stops_at", [50, 99])
+def test_a_loop_that_has_stopped_training_warns(tmp_path, monkeypatch, caplog, stops_at):
+    with clocked(tmp_path, monkeypatch, advance=1):
+        model, optimizer = parts()
+        for step in starling.steps(100):
+            if step < stops_at:
+                update(model, optimizer)
+    assert ("took no training step" in caplog.text) == (stops_at == 50)
+
+
 @pytest.mark.parametrize("join", ["wrap", "session"])
 def test_gain_schedule_and_last_step(tmp_path, monkeypatch, caplog, join):
     with clocked(tmp_path, monkeypatch, advance=3.5) as run:

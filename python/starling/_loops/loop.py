@@ -106,6 +106,11 @@ class Loop:
             if self._clock.reading.finished:
                 self._scale()
             self.schedules.end()
+            if self.stride and self._since > MAX_UNSEEN * self.stride:
+                log.warning(
+                    "this loop took no training step in its last %d iterations: check whether it hides an exception",
+                    self._since,
+                )
             self._clock.end(early=self.position < self._length)
             self._mesh.session.loop = None
 
