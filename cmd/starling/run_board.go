@@ -74,7 +74,7 @@ func (b *runBoard) show(views []launcher.View) {
 	defer b.mu.Unlock()
 	b.views = views
 	for _, v := range views {
-		name, state := v.Peer.Name, peerState(v)
+		name, state := v.Peer.Name, string(v.Activity())
 		if !v.Seen || state == b.states[name] {
 			continue
 		}
@@ -119,7 +119,7 @@ func (b *runBoard) end(views []launcher.View) {
 	fmt.Fprint(b.out, b.erase())
 	var names []string
 	for _, v := range views {
-		if v.Phase == host.Finished {
+		if v.Complete() {
 			names = append(names, v.Peer.Name)
 		}
 	}
@@ -140,32 +140,12 @@ func (b *runBoard) answering() (launcher.Peer, bool) {
 	return launcher.Peer{}, false
 }
 
-func peerState(v launcher.View) string {
-	switch s := v.State; {
-	case v.Err != nil:
-		return "unreachable"
-	case v.Phase == host.Absent:
-		return "not started"
-	case v.Phase != host.Running:
-		return string(v.Phase)
-	case v.Silent && v.Answered:
-		return "busy"
-	case s == nil && !v.Answered:
-		return "loading"
-	case s == nil || s.Status == "stopped" || s.Status == "finished" || s.Progress != nil && s.Progress.Done():
-		return "ending"
-	case s.Step == 0 || s.Status != "training":
-		return "waiting for peers"
-	}
-	return "training"
-}
-
 func peerTable(views []launcher.View) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "PEER\tSTATE\tSTEP TIME\tLOSS\tNEIGHBOURS")
 	for _, v := range views {
-		state, figures := peerState(v), "\t\t"
+		state, figures := string(v.Activity()), "\t\t"
 		if v.Phase == host.Absent && v.Err == nil && !v.Seen {
 			state = "connecting"
 		}

@@ -51,3 +51,15 @@ func TestAHostCannotControlTheTerminal(t *testing.T) {
 		t.Errorf("got %q, want %q", &out, want)
 	}
 }
+
+func TestAPeerWithStepsLeftHasNotFinished(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	newRunBoard(&out).end([]launcher.View{
+		{Peer: launcher.Peer{Name: "a"}, Status: host.Status{Phase: host.Finished}},
+		{Peer: launcher.Peer{Name: "b"}, Status: host.Status{Phase: host.Finished, StepsLeft: 1}},
+	})
+	if want := "finished   a\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}

@@ -29,6 +29,9 @@ json.dump({"args": sys.argv[1:], "env": dict(os.environ), "agent": os.getppid(),
            "package": starling.__file__}, open("seen.json", "w"))
 if os.environ.get("FAIL_ON", "nobody") in os.getcwd():
     raise ValueError("no data on this host")
+if os.environ.get("HANG_ON", "nobody") in os.getcwd():
+    print("hanging")
+    time.sleep(3600)
 sleep, pauses = time.sleep, []
 time.sleep = lambda seconds: (pauses.append(seconds), sleep(seconds))
 model, random = {"w": np.zeros(4, np.float32)}, np.random.default_rng()
@@ -269,6 +272,15 @@ func TestRunEndsIfAScriptFailsAtItsStart(t *testing.T) {
 		`^warning +peer-1: plain.py does not mention starling`, `ended without joining: call starling.wrap`)
 }
 
+func TestRunBeginsWithoutAPeerThatEndsWhileLoading(t *testing.T) {
+	testkit.Process(t)
+	w := newWorkplace(t)
+	run := w.train("--peers 2 --env HANG_ON=peer-1").await(`^peer-1 +\| hanging`)
+	syscall.Kill(w.seen("peer-1").Agent, syscall.SIGTERM)
+	run.finish(0, `^waiting +for peer-1`, `the run begins without peer-1`, `^finished +peer-2$`)
+	w.checkTrained("model.safetensors")
+}
+
 func TestRunKeepsTextAsText(t *testing.T) {
 	testkit.Process(t)
 	w := newWorkplace(t)
@@ -341,7 +353,8 @@ func TestRunPassesOverAScriptThatEndsEarly(t *testing.T) {
 		return strings.Contains(w.read(".starling/logs/peer-1.log"), "\ndone ")
 	})
 	os.Remove(w.hold())
-	run.finish(0, `^model +model.safetensors .*, from peer-2$`, `peer-1 has finished with a different model`)
+	run.finish(0, `^model +model.safetensors .*, from peer-2$`, `^finished +peer-2$`,
+		`^warning +peer-1 has ended with \d+ of the run's steps left`)
 	w.start("fetch", "peer-1").finish(0, `^model +model-peer-1.safetensors`, `with \d+ of the run's steps left`)
 }
 

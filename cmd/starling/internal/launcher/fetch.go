@@ -28,9 +28,9 @@ func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 	return views
 }
 
-// rank orders the peers that have a checkpoint, best first: finished ones, then by the number of peers with the same
-// model, then by how close they came to the run's last step. Of the rest the earliest comes first, because a later one
-// may have trained on alone.
+// rank orders the peers that have a checkpoint, best first: finished ones, then by how close they came to the run's
+// last step, then by the number of peers with the same model. Of the rest the earliest comes first, because a later
+// one may have trained on alone.
 func rank(views []View) []View {
 	ranked := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Saved.Steps == 0 })
 	slices.SortStableFunc(ranked, func(a, b View) int {
@@ -38,8 +38,8 @@ func rank(views []View) []View {
 		case aDone && bDone && a.Saved.Hash == b.Saved.Hash:
 			return 0
 		case aDone && bDone:
-			return cmp.Or(cmp.Compare(len(sharing(views, b)), len(sharing(views, a))),
-				cmp.Compare(a.StepsLeft, b.StepsLeft), a.Ended.Compare(b.Ended))
+			return cmp.Or(cmp.Compare(a.StepsLeft, b.StepsLeft),
+				cmp.Compare(len(sharing(views, b)), len(sharing(views, a))), a.Ended.Compare(b.Ended))
 		case aDone:
 			return -1
 		case bDone:
@@ -148,30 +148,49 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 	switch {
 	case from.Phase != host.Finished:
 		l.Say("model", "%s (%s), a checkpoint of %s from before the end of the run", written, report, from.Peer.Name)
-	case len(same) == len(views) && len(views) > 1:
+	case len(same) == len(r.Peers) && len(same) > 1:
 		l.Say("model", "%s (%s), the same on all peers", written, report)
 	default:
 		l.Say("model", "%s (%s), from %s", written, report, abridge(same))
 	}
 	if from.StepsLeft > 0 {
-		l.Say("note", "%s has finished with %d of the run's steps left", from.Peer.Name, from.StepsLeft)
+		l.Say("note", "%s has ended with %d of the run's steps left", from.Peer.Name, from.StepsLeft)
 	}
 	for note := range strings.Lines(notes) {
 		l.Say("note", "%s", strings.TrimSpace(strings.TrimPrefix(note, "note")))
 	}
 	for _, v := range views {
-		switch {
-		case from.Phase != host.Finished && v.Err != nil:
-			l.Say("warning", "a later model may be on %v", v.Err)
-		case from.Phase != host.Finished || slices.Contains(same, v.Peer.Name):
-		case v.Phase == host.Finished:
-			l.Say("warning", "%s has finished with a different model: %s exports it", v.Peer.Name,
-				hint.Command("run", "fetch", v.Peer.Name))
-		default:
-			l.Say("warning", "%s has not finished, so its data count only until it left", v.Peer.Name)
+		if text := caveat(v, from); text != "" {
+			l.Say("warning", "%s", text)
+		}
+		if v.restarts > 0 {
+			l.Say("warning", "the script of %s has failed during the run (restarts: %d), so its data count less: %s "+
+				"prints the errors", v.Peer.Name, v.restarts, hint.Command("run", "logs", v.Peer.Name))
 		}
 	}
 	if r.steps > 0 && !slices.ContainsFunc(views, func(v View) bool { return v.Saved.Steps > r.steps }) {
 		l.Say("note", "the run had finished before, and has trained nothing more: --fresh begins a new one")
 	}
+}
+
+// caveat returns what the user must know about the peer v if the model is that of from, or "".
+func caveat(v, from View) string {
+	name := v.Peer.Name
+	switch {
+	case from.Phase != host.Finished && v.Err != nil:
+		return fmt.Sprintf("a later model may be on %v", v.Err)
+	case from.Phase != host.Finished:
+		return ""
+	case v.Phase == host.Running:
+		return fmt.Sprintf("%s has not finished, and still runs (%s): %s waits for it, and %s ends it", name, v.Activity(),
+			hint.Command("run", "attach"), hint.Command("run", "stop"))
+	case v.Phase != host.Finished:
+		return name + " has not finished, so its data count only until it left"
+	case v.Saved.Hash == from.Saved.Hash && v.Complete() == from.Complete():
+		return ""
+	case !v.Complete():
+		return fmt.Sprintf("%s has ended with %d of the run's steps left, so its data count only until then: %s prints "+
+			"its output", name, v.StepsLeft, hint.Command("run", "logs", name))
+	}
+	return fmt.Sprintf("%s has finished with a different model: %s exports it", name, hint.Command("run", "fetch", name))
 }

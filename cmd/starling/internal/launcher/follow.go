@@ -1,10 +1,12 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +32,31 @@ type View struct {
 
 	asked     time.Time // when the launcher began the request that this view answers
 	mayRejoin bool      // it was found interrupted on a new connection
+
+	total     uint64        // the step at which its run ends, as last reported; 0: unknown
+	loadTime  time.Duration // for which the launcher has seen it load
+	result    string        // what its agent has said of the run at its end
+	wasEnding bool          // that was its activity when its agent last answered
+	restarts  int           // of its script, as far as the launcher has seen them
+}
+
+// record stores the answer to a request that began at the given time.
+func (v *View) record(status host.Status, asked time.Time) {
+	if v.Activity() == loading {
+		v.loadTime += asked.Sub(v.asked)
+	}
+	sameAgent := status.Phase == host.Running && status.Starts == v.Starts
+	v.Answered = status.State != nil || v.Answered && sameAgent
+	if status.State != nil && status.State.Progress != nil {
+		v.total = cmp.Or(status.State.Progress.Total, v.total)
+	}
+	v.Status = status
+	v.Seen = true
+	v.Err = nil
+	v.asked = asked
+	if !v.Silent {
+		v.wasEnding = v.Activity() == ending
+	}
 }
 
 // Errors of Follow for a run that has ended without a final model.
@@ -48,12 +75,20 @@ type follower struct {
 	warnings map[string]bool // those that were printed
 	busy     bool            // another command was changing the run at the last snapshot
 	settled  time.Time       // since when none is
+
+	// Only the goroutine of Follow uses these.
+	waiting  waitList
+	exported bool // it has tried to write the model before the last peer has ended
 }
 
-// Follow watches a run until no peer trains any more, and returns the peers' last states. It calls show a few times a
-// second. It starts a peer again that it finds interrupted when it reaches its host. If ctx ends, the run continues.
+// Follow watches a run until it has no peer left to wait for, and returns the peers' last states. It calls show a few
+// times a second. It starts a peer again that it finds interrupted when it reaches its host. If ctx ends, the run
+// continues.
 func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]View, error) {
 	f := &follower{Launcher: l, run: r, warnings: map[string]bool{}}
+	f.waiting.fixedMinPeers = slices.ContainsFunc(r.Set, func(pair string) bool {
+		return strings.HasPrefix(pair, "train.min_peers=")
+	})
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	watching, cancel := context.WithCancel(ctx)
@@ -69,12 +104,19 @@ func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]Vie
 		views, stopped, trained := f.snapshot()
 		show(views)
 		switch {
-		case !trained && cannotBegin(views):
+		case !seen(views):
+		case !trained && failedAtStart(views):
 			cancel()
 			watchers.Wait()
 			return views, errors.Join(failure(views), l.Stop(ctx, r))
-		case over(views, stopped):
-			return views, l.conclude(ctx, r, views, stopped)
+		default:
+			f.waiting.update(views, stopped)
+			if f.waiting.over() && f.waiting.stage != beginning {
+				cancel()
+				watchers.Wait()
+				return views, f.conclude(ctx, r, views, stopped)
+			}
+			f.attend(ctx, r, views)
 		}
 		select {
 		case <-ctx.Done():
@@ -132,46 +174,92 @@ func seen(views []View) bool {
 	return !slices.ContainsFunc(views, func(v View) bool { return !v.Seen })
 }
 
-// cannotBegin reports whether a peer has failed, for which the others would wait forever. A host or an agent that does
-// not answer may have begun.
-func cannotBegin(views []View) bool {
-	return seen(views) && count(views, host.Failed) > 0 &&
-		!slices.ContainsFunc(views, func(v View) bool { return v.Err != nil || v.Silent })
+// failedAtStart reports whether a peer has failed in a run in which no step was seen. That is most likely a mistake
+// in the script. A host or an agent that does not answer may have begun.
+func failedAtStart(views []View) bool {
+	return count(views, host.Failed) > 0 && len(doing(views, unreachable, silent)) == 0
 }
 
-// over reports whether there is nothing left to wait for. A host that does not answer may still train, and matters
-// until another peer has finished.
-func over(views []View, stopped bool) bool {
-	finished := count(views, host.Finished) > 0
-	return seen(views) && !slices.ContainsFunc(views, func(v View) bool {
-		return v.More || v.mayRejoin || v.Phase == host.Running && (!finished || !v.tooLate()) ||
-			v.Err != nil && !finished && !stopped
-	})
-}
-
-// tooLate reports whether a peer is alone, and has either returned or not yet begun.
-func (v View) tooLate() bool {
-	if v.State == nil || v.State.Progress != nil && v.State.Progress.Done() {
-		return false
+// attend says for whom the launcher waits, and does what need not wait for them any longer.
+func (f *follower) attend(ctx context.Context, r *Run, views []View) {
+	for _, w := range f.waiting.news() {
+		if w.limit == noLimit {
+			f.Say("waiting", "for %s (%s); %s ends the run", w.Peer.Name, w.Activity(), hint.Command("run", "stop"))
+		} else {
+			f.Say("waiting", "for %s (%s), for up to %s", w.Peer.Name, w.Activity(), w.limit.Round(time.Second))
+		}
 	}
-	return len(v.State.Peers) <= 1 && (v.Returned || v.State.Step == 0)
+	switch {
+	case f.waiting.over():
+		f.begin(ctx, r, doing(views, ready))
+	case f.waiting.modelDue() && !f.exported:
+		f.exported = true
+		finished := doing(views, Activity(host.Finished))
+		if len(rank(finished)) > 0 {
+			_ = f.Fetch(ctx, r, finished, Wanted{}) // the export at the end reports a failure
+		}
+	}
 }
 
-// conclude stops the peers that have come too late, and returns the error of a run without a final model.
-func (l *Launcher) conclude(ctx context.Context, r *Run, views []View, stopped bool) error {
+// begin lets the ready peers train without the others. If it fails, it runs again after another wait.
+func (f *follower) begin(ctx context.Context, r *Run, present []View) {
+	for _, w := range f.waiting.waits {
+		f.Say("warning", "the run begins without %s (%s), which may join later; the ready peers start again",
+			w.Peer.Name, w.Activity())
+	}
+	f.waiting.waits = nil
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	err := each(present, func(v View) error {
+		return f.with(ctx, r, v.Peer, func(s *session) error { return s.SetMinPeers(len(present)) })
+	})
+	if err != nil {
+		f.Say("warning", "the run cannot begin: %v: stop it, and start it on the hosts that work", err)
+	}
+}
+
+// conclude stops the peers that can add nothing, and returns the error of a run without a final model.
+func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped bool) error {
+	interrupted := doing(views, Activity(host.Interrupted))
 	switch {
 	case count(views, host.Finished) > 0:
-		for i, v := range views {
-			if v.Phase == host.Running || v.Phase == host.Interrupted {
-				views[i].Status, views[i].Err = l.stopPeer(ctx, r, v.Peer)
-			}
+		f.stopRemaining(ctx, r, views)
+		if ranked := rank(views); len(ranked) > 0 && ranked[0].result != "" {
+			f.Say("result", "%s", ranked[0].result)
 		}
-		return nil
-	case count(views, host.Failed) > 0 && !stopped:
+		return ctx.Err()
+	case stopped:
+	case count(views, host.Failed) > 0:
 		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", failure(views),
 			hint.Command("run", "fetch"))
+	case len(interrupted) > 0:
+		return fmt.Errorf("%w: %s was interrupted, and no other peer runs", ErrStopped, interrupted[0].Peer.Name)
 	}
 	return ErrStopped
+}
+
+// stopRemaining stops the superseded and the interrupted peers of a finished run, and updates their views. A peer that
+// may be doing useful work keeps running.
+func (f *follower) stopRemaining(ctx context.Context, r *Run, views []View) {
+	var remaining []*View
+	for i, v := range views {
+		superseded := v.Phase == host.Running && limitAtEnd(v, views) == shortLimit
+		if superseded {
+			f.Say("stopping", "%s (%s), because the run has finished without it", v.Peer.Name, v.Activity())
+		}
+		if superseded || v.Phase == host.Interrupted {
+			remaining = append(remaining, &views[i])
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, shortLimit) // the request to stop stays on the host
+	defer cancel()
+	_ = each(remaining, func(v *View) error { // the summary names a peer that has not stopped
+		status, err := f.stopPeer(ctx, r, v.Peer)
+		if err == nil {
+			v.Status = status
+		}
+		return err
+	})
 }
 
 // failure gives the reasons of the failed peers. It gives the output of only one, because scripts tend to fail alike.

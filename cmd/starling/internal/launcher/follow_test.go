@@ -9,45 +9,9 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
-	"github.com/starling-ml/starling/observe"
 )
 
 func view(phase host.Phase) View { return View{Seen: true, Status: host.Status{Phase: phase}} }
-
-func TestWhenARunIsOver(t *testing.T) {
-	t.Parallel()
-	running, finished, failed := view(host.Running), view(host.Finished), view(host.Failed)
-	down := View{Seen: true, Err: errors.New("no route")}
-	returning, alone, together, talking := view(host.Interrupted), running, running, finished
-	returning.mayRejoin, talking.More = true, true
-	alone.Returned, alone.State = true, &observe.State{Peers: make([]observe.PeerState, 1)}
-	together.Returned, together.State = true, &observe.State{Peers: make([]observe.PeerState, 2)}
-	late, outlasting := running, running
-	late.State, outlasting.State = &observe.State{}, &observe.State{Step: 9}
-	for name, c := range map[string]struct {
-		views         []View
-		stopped, want bool
-	}{
-		"all have finished":                 {views: []View{finished, finished}, want: true},
-		"one still trains":                  {views: []View{finished, running}},
-		"one has not been asked":            {views: []View{finished, {}}},
-		"output remains":                    {views: []View{talking}},
-		"a dead host after the end":         {views: []View{finished, down}, want: true},
-		"the laptop is offline":             {views: []View{down, down}},
-		"only a silent host may train":      {views: []View{failed, down}},
-		"a silent host after a stop":        {views: []View{view(host.Stopped), down}, stopped: true, want: true},
-		"all return from a power failure":   {views: []View{returning, returning}},
-		"a peer has returned after the end": {views: []View{finished, alone}, want: true},
-		"a new peer waits after the end":    {views: []View{finished, late}, want: true},
-		"a peer outlasts its neighbours":    {views: []View{finished, outlasting}},
-		"a peer has returned first":         {views: []View{down, alone}},
-		"a returned peer has a neighbour":   {views: []View{finished, together}},
-	} {
-		if got := over(c.views, c.stopped); got != c.want {
-			t.Errorf("%s: got %t", name, got)
-		}
-	}
-}
 
 func TestAPeerRejoinsOnlyARunInProgress(t *testing.T) {
 	t.Parallel()
@@ -114,13 +78,16 @@ func TestWhichModelIsFetched(t *testing.T) {
 			Phase: phase, Saved: host.Saved{Steps: uint64(steps), Hash: hash}, Ended: time.Unix(int64(ended), 0),
 		}}
 	}
+	left := peer("left", host.Finished, "x", 5, 1)
+	left.StepsLeft = 4
 	for want, views := range map[string][]View{
 		"finished": {peer("ahead", host.Running, "x", 900, 0), peer("finished", host.Finished, "y", 5, 0)},
 		"majority": {
 			peer("odd", host.Finished, "x", 9, 1), peer("majority", host.Finished, "y", 5, 3),
 			peer("other", host.Finished, "y", 6, 2),
 		},
-		"early": {peer("alone", host.Finished, "x", 900, 60), peer("early", host.Finished, "y", 5, 1)},
+		"complete": {left, left, peer("complete", host.Finished, "y", 9, 2)},
+		"early":    {peer("alone", host.Finished, "x", 900, 60), peer("early", host.Finished, "y", 5, 1)},
 		"furthest": {
 			peer("new", host.Running, "", 0, 0), peer("a", host.Failed, "x", 5, 0), peer("furthest", host.Stopped, "y", 6, 0),
 		},
@@ -139,10 +106,10 @@ func TestAFailureStopsOnlyARunThatHasSurelyNotBegun(t *testing.T) {
 		other View
 		want  bool
 	}{
-		"loading": {view(host.Running), true}, "silent agent": {other: silent}, "not asked": {},
+		"loading": {view(host.Running), true}, "silent agent": {other: silent},
 		"silent host": {other: View{Seen: true, Err: errors.New("no route")}},
 	} {
-		if got := cannotBegin([]View{view(host.Failed), c.other}); got != c.want {
+		if got := failedAtStart([]View{view(host.Failed), c.other}); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
@@ -155,7 +122,8 @@ func TestAPeerThatAnotherCommandRestartsDoesNotEndTheRun(t *testing.T) {
 	f.run.Peers = []Peer{stopped.Peer}
 	isOver := func() bool {
 		views, _, _ := f.snapshot()
-		return over(views, false)
+		f.waiting.update(views, false)
+		return seen(views) && f.waiting.over()
 	}
 	unlock, err := f.lock()
 	if err != nil {
@@ -173,5 +141,23 @@ func TestAPeerThatAnotherCommandRestartsDoesNotEndTheRun(t *testing.T) {
 	}
 	if stopped.asked = time.Now(); !isOver() {
 		t.Error("a new answer does not count")
+	}
+}
+
+func TestTheSummaryNamesAPeerThatHasNotFinished(t *testing.T) {
+	t.Parallel()
+	early, restarted := view(host.Finished), view(host.Finished)
+	early.StepsLeft = 7
+	restarted.restarts = 3
+	for want, other := range map[string]View{ // all have the same model
+		"has not finished, so": view(host.Stopped), "still runs": view(host.Running),
+		"7 of the run's steps left": early, "restarts: 3": restarted,
+	} {
+		var said string
+		l := &Launcher{Say: func(_, format string, args ...any) { said += fmt.Sprintf(format, args...) }}
+		l.reportModel(&Run{}, []View{view(host.Finished), other}, view(host.Finished), "model.npz", "")
+		if !strings.Contains(said, want) {
+			t.Errorf("got %q, want %q in it", said, want)
+		}
 	}
 }

@@ -28,7 +28,9 @@ func (l *Launcher) openLog(peer string) *log {
 // poll returns the peer's status and stores its new output. It writes at the offset that the host has, so that
 // several commands can do so at once. If the file cannot be written, a later command copies the output again.
 func (g *log) poll(s *session) (host.Status, error) {
+	timeout := time.AfterFunc(answerTimeout, s.close) // as when the host's disk hangs
 	status, err := s.Status(g.next)
+	timeout.Stop()
 	if err != nil {
 		return status, err
 	}

@@ -42,15 +42,24 @@ func (l *Launcher) stopPeers(ctx context.Context, r *Run, peers []Peer) error {
 	})
 }
 
+// stopPeer stops a peer, and waits until it has ended or its keeper should have killed it.
 func (l *Launcher) stopPeer(ctx context.Context, r *Run, p Peer) (status host.Status, err error) {
+	const limit = host.SaveGrace + shortLimit
+	notice := time.AfterFunc(noticeAfter, func() { l.Say("waiting", "for %s to stop", p.Name) })
+	defer notice.Stop()
 	err = l.with(ctx, r, p, func(s *session) error {
+		if err := s.Stop(); err != nil {
+			return err
+		}
 		log := l.openLog(p.Name)
-		for err = s.Stop(); err == nil; time.Sleep(pollInterval / 5) {
-			if status, err = log.poll(s); status.Phase != host.Running && !status.More {
-				break
+		for began := time.Now(); time.Since(began) < limit; time.Sleep(pollInterval / 5) {
+			status, err = log.poll(s)
+			ended := status.Phase != host.Running && !status.More
+			if err != nil || ended {
+				return err
 			}
 		}
-		return err
+		return fmt.Errorf("it has not stopped within %s: end its processes on the host", limit)
 	})
 	return status, err
 }

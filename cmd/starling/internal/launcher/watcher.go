@@ -2,8 +2,6 @@ package launcher
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
@@ -34,7 +32,7 @@ func (f *follower) watch(ctx context.Context, r *Run, v *View) {
 			return
 		}
 		f.mu.Lock()
-		*v = View{Peer: peer, Seen: true, Err: err, asked: time.Now()}
+		*v = View{Peer: peer, Seen: true, Err: err, asked: time.Now(), total: v.total, restarts: v.restarts}
 		f.mu.Unlock()
 		select {
 		case <-ctx.Done():
@@ -73,8 +71,7 @@ func (w *watcher) update(status host.Status, first bool) (rejoin, stop bool) {
 	defer w.mu.Unlock()
 	w.print(status)
 	v := w.view
-	v.Status, v.Seen, v.Err, v.asked = status, true, nil, w.asked
-	v.Answered = status.State != nil || v.Answered && status.Phase == host.Running
+	v.record(status, w.asked)
 	v.mayRejoin = (first || v.mayRejoin) && status.Phase == host.Interrupted && !w.run.Stopped
 	w.trained = w.trained || status.Saved.Steps > 0 || status.State != nil && status.State.Step > 0
 	if !v.mayRejoin {
@@ -89,32 +86,4 @@ func (w *watcher) update(status host.Status, first bool) (rejoin, stop bool) {
 	}
 	v.mayRejoin = count(views, host.Finished) == 0
 	return v.mayRejoin, false
-}
-
-// print shows the output and the result of the first running peer, and each warning of an agent once.
-func (w *watcher) print(status host.Status) {
-	name := w.view.Peer.Name
-	shown := w.views[max(0, slices.IndexFunc(w.views, func(v *View) bool {
-		return !v.Seen || v.Phase == host.Running || v.Phase == host.Finished
-	}))]
-	for _, line := range w.printed.add(status.Printed) {
-		if shown == w.view && status.Phase != host.Failed {
-			w.Say(name, "| %s", line)
-		}
-	}
-	for _, line := range w.output.add(status.Output) {
-		if text, ok := strings.CutPrefix(line, "result     "); ok && shown == w.view {
-			w.Say("result", "%s", text)
-		}
-		text, begins := strings.CutPrefix(line, "warning    ")
-		if begins {
-			w.inWarning, w.warnings[text] = !w.warnings[text], true
-		}
-		switch w.inWarning = w.inWarning && (begins || strings.HasPrefix(line, "           ")); {
-		case w.inWarning && begins:
-			w.Say("warning", "%s: %s", name, text)
-		case w.inWarning:
-			w.Say("", "%s", strings.TrimSpace(line))
-		}
-	}
 }

@@ -132,6 +132,9 @@ func (c *Client) Start(j Job) (Started, error) { return call[Started](c, opStart
 // Rejoin starts an interrupted peer as it was started before.
 func (c *Client) Rejoin() error { return c.do(opRejoin, nil) }
 
+// SetMinPeers asks the keeper to start the agent again with another train.min_peers. It does not wait.
+func (c *Client) SetMinPeers(n int) error { return c.do(opMinPeers, n) }
+
 // Stop asks the keeper to stop the peer. It does not wait.
 func (c *Client) Stop() error { return c.do(opStop, nil) }
 

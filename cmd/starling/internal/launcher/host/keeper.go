@@ -25,8 +25,8 @@ const (
 	steadyAfter = 10 * time.Minute
 	// rejoinWithin is how long a returning peer looks for the others, which may have finished without it.
 	rejoinWithin = 10 * time.Minute
-	// saveGrace is the time that an agent has to save after its keeper was killed.
-	saveGrace = 10 * time.Minute
+	// SaveGrace is the time that an agent has to save after it was told to end, or its keeper was killed.
+	SaveGrace = 10 * time.Minute
 )
 
 // Keep runs the agent of a peer until it ends, and records how. It starts a killed agent again. If ctx ends, as when
@@ -56,7 +56,7 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		dir.cancelBoot(ctx)
 		return nil
 	}
-	r = record{Phase: Running, Starts: r.Starts + 1, Rejoin: rejoin}
+	r = record{Phase: Running, Starts: r.Starts + 1}
 	if err := writeJSON(dir.path(recordFile), r); err != nil {
 		return err
 	}
@@ -66,9 +66,14 @@ func Keep(ctx context.Context, folder string, rejoin bool) error {
 		if time.Since(began) > steadyAfter {
 			kills = 0
 		}
-		if kills++; errors.Is(err, errKilled) && kills <= maxKills {
+		if errors.Is(err, errKilled) && kills < maxKills {
+			kills++
 			r.Phase, err = Running, nil
-			time.Sleep(time.Second) // its script is ending
+		}
+		if r.Phase == Running {
+			r.Starts++
+			_ = writeJSON(dir.path(recordFile), r) // the agent can train on a full disk
+			time.Sleep(time.Second)                // its script is ending
 		}
 	}
 	if dir.gone() {
@@ -95,6 +100,7 @@ func (d runDir) gone() bool {
 
 var errKilled = errors.New("the agent was killed repeatedly, perhaps for lack of memory")
 
+// runAgent runs the agent once. It returns Running if the agent must start again with another train.min_peers.
 func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, error) {
 	if d.stopped() {
 		return Stopped, nil
@@ -105,33 +111,53 @@ func (d runDir) runAgent(ctx context.Context, c command, rejoin bool) (Phase, er
 	}
 	defer os.RemoveAll(sockets)
 	c.Env = append(slices.Clip(c.Env), "STARLING_WORKER__SOCKET="+filepath.Join(sockets, "agent.sock"))
+	minPeers := d.minPeers()
+	if minPeers > 0 {
+		c.Flags = append(slices.Clip(c.Flags), fmt.Sprint("--set=train.min_peers=", minPeers))
+	}
 	cmd, closeFiles, err := d.agentCommand(c, rejoin)
 	if err != nil {
 		return Failed, err
 	}
 	defer closeFiles()
-	agent, err := subprocess.Start(cmd, subprocess.Options{Grace: saveGrace, Log: d.path(outputFile)})
+	agent, err := subprocess.Start(cmd, subprocess.Options{Grace: SaveGrace, Log: d.path(outputFile)})
 	if err != nil {
 		return Failed, err
 	}
 	defer agent.Release()
-	asked := d.await(ctx, agent)
+	outdated := func() bool { return d.minPeers() != minPeers && !d.gone() }
+	asked := awaitAgent(agent, func() bool { return d.stopped() || d.gone() || ctx.Err() != nil || outdated() })
+	switch {
+	case asked && outdated():
+		// The agent has nothing to save. After SIGTERM the script would take the untrained model for its result.
+		_ = agent.End(subprocess.Kill) // it may have just exited
+		<-agent.Done()
+		return Running, nil
+	case asked:
+		terminate(agent)
+	}
 	output, _ := agent.Tail() // the exit code is reported without it
 	return d.outcome(agent.ExitCode(), asked, output)
 }
 
-// await waits for the agent to exit. It reports whether it has asked the agent to end.
-func (d runDir) await(ctx context.Context, agent *subprocess.Child) (asked bool) {
-	for !d.stopped() && !d.gone() && ctx.Err() == nil {
+// awaitAgent waits until the agent exits or mustEnd holds. It reports whether the caller must end the agent.
+func awaitAgent(agent *subprocess.Child, mustEnd func() bool) bool {
+	for !mustEnd() {
 		select {
 		case <-agent.Done():
 			return false
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-	_ = agent.End(subprocess.Terminate) // it may have just exited
-	<-agent.Done()
 	return true
+}
+
+// terminate tells an agent to save and end, and waits for that. It kills the agent after SaveGrace.
+func terminate(agent *subprocess.Child) {
+	_ = agent.End(subprocess.Terminate) // it may have just exited
+	kill := time.AfterFunc(SaveGrace, func() { _ = agent.End(subprocess.Kill) })
+	defer kill.Stop()
+	<-agent.Done()
 }
 
 func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles func(), err error) {

@@ -27,19 +27,20 @@ const maxLine = 64 << 20
 
 // Operations.
 const (
-	opOpen    = "open"
-	opPlan    = "plan"
-	opPut     = "put"
-	opCheck   = "check"
-	opListen  = "listen"
-	opDial    = "dial"
-	opStart   = "start"
-	opRejoin  = "rejoin"
-	opStop    = "stop"
-	opStatus  = "status"
-	opExport  = "export"
-	opCollect = "collect"
-	opTunnel  = "tunnel"
+	opOpen     = "open"
+	opPlan     = "plan"
+	opPut      = "put"
+	opCheck    = "check"
+	opListen   = "listen"
+	opDial     = "dial"
+	opStart    = "start"
+	opRejoin   = "rejoin"
+	opMinPeers = "min_peers"
+	opStop     = "stop"
+	opStatus   = "status"
+	opExport   = "export"
+	opCollect  = "collect"
+	opTunnel   = "tunnel"
 )
 
 type message struct {
@@ -93,11 +94,12 @@ const (
 	CheckpointsDir = "checkpoints"
 	ConfigFile     = "agent.yaml"
 
-	commandFile = "command.json" // how the keeper starts the agent
-	recordFile  = "keeper.json"
-	lockFile    = "keeper.lock" // locked while the keeper runs
-	stopFile    = "stop"        // exists if the user has stopped the peer
-	resultFile  = "result.json" // what the agent prints for --json
-	outputFile  = "output.log"  // all output of the agent and the script
-	printedFile = "script.log"  // the script's output alone
+	commandFile  = "command.json" // how the keeper starts the agent
+	recordFile   = "keeper.json"
+	lockFile     = "keeper.lock"    // locked while the keeper runs
+	stopFile     = "stop"           // exists if the user has stopped the peer
+	minPeersFile = "min_peers.json" // overrides train.min_peers until the next start
+	resultFile   = "result.json"    // what the agent prints for --json
+	outputFile   = "output.log"     // all output of the agent and the script
+	printedFile  = "script.log"     // the script's output alone
 )

@@ -91,6 +91,8 @@ func (s *server) handle(ctx context.Context, m message) (any, error) {
 		return apply(ctx, m, s.start)
 	case opRejoin:
 		return nil, s.startKeeper(ctx, "--rejoin")
+	case opMinPeers:
+		return apply(ctx, m, s.setMinPeers)
 	case opStop:
 		return nil, s.stop(ctx)
 	case opStatus:

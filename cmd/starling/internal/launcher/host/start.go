@@ -62,7 +62,7 @@ func (s *server) start(ctx context.Context, job Job) (started Started, err error
 	}
 	if err := errors.Join(
 		WritePrivate(dir.path(ConfigFile), []byte(job.Config)), WritePrivate(dir.path(RunKeyFile), []byte(job.RunKey)),
-		writeJSON(dir.path(commandFile), c), remove(dir.path(stopFile)),
+		writeJSON(dir.path(commandFile), c), remove(dir.path(stopFile)), remove(dir.path(minPeersFile)),
 	); err != nil {
 		return started, err
 	}
@@ -114,6 +114,16 @@ func (s *server) startKeeper(ctx context.Context, flags ...string) error {
 		}
 	}
 	return nil
+}
+
+func (s *server) setMinPeers(_ context.Context, n int) (struct{}, error) {
+	return struct{}{}, writeJSON(s.place.runDir().path(minPeersFile), n)
+}
+
+// minPeers returns the value of the last SetMinPeers since the peer was started, or 0.
+func (d runDir) minPeers() (n int) {
+	_ = readJSON(d.path(minPeersFile), &n) // usually there is none
+	return n
 }
 
 func (s *server) stop(ctx context.Context) error {

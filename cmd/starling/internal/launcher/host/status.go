@@ -3,11 +3,13 @@ package host
 import (
 	"context"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/address"
+	"github.com/starling-ml/starling/internal/disk"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/observe"
 )
@@ -29,7 +31,6 @@ const (
 type record struct {
 	Phase  Phase     `json:"phase"`
 	Starts int       `json:"starts"`
-	Rejoin bool      `json:"rejoin,omitempty"`
 	Error  string    `json:"error,omitempty"`
 	Ended  time.Time `json:"ended,omitzero"`
 }
@@ -56,8 +57,14 @@ type Status struct {
 	StepsLeft uint64 `json:"steps_left,omitempty"`
 	// Silent says that the agent has an HTTP server, which has not answered.
 	Silent bool `json:"silent,omitempty"`
-	// Returned says that the peer was last started after an interruption.
-	Returned bool `json:"returned,omitempty"`
+	// Position is the step of the run's clock at which the peer has finished, or 0.
+	Position uint64 `json:"position,omitempty"`
+	// Starts rises whenever the keeper starts an agent.
+	Starts int `json:"starts,omitempty"`
+	// MinPeers is the value of the last SetMinPeers, or 0.
+	MinPeers int `json:"min_peers,omitempty"`
+	// DiskFull says that the peer's folder has no room even for its output.
+	DiskFull bool `json:"disk_full,omitempty"`
 
 	Output  []byte  `json:"output,omitempty"`
 	Printed []byte  `json:"printed,omitempty"`
@@ -77,10 +84,16 @@ const maxOutput = 1 << 20
 func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	dir := s.place.runDir()
 	kept, r := dir.kept(), dir.record() // in this order, because a keeper writes its record before it ends
-	status := Status{Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: dir.saved(), Returned: r.Rejoin}
+	saved, folder := dir.saved()
+	free, known := disk.Free(string(dir))
+	status := Status{
+		Phase: r.Phase, Error: r.Error, Ended: r.Ended, Saved: saved, Starts: r.Starts, MinPeers: dir.minPeers(),
+		DiskFull: known && free < maxOutput,
+	}
 	switch {
 	case r.Phase == Finished:
 		status.StepsLeft = dir.result().StepsLeft
+		status.Position = position(folder)
 	case kept && r.Phase == Running:
 		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model
 			state, err := recorded.Ask(ctx, "")
@@ -102,7 +115,7 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 func (d runDir) addressPath() string { return address.Path(d.path(IdentityFile)) }
 
 // saved reads the newest manifest without verifying the checkpoint, which would read all of it.
-func (d runDir) saved() (newest Saved) {
+func (d runDir) saved() (newest Saved, folder string) {
 	entries, _ := os.ReadDir(d.path(CheckpointsDir)) // the agent creates the folder
 	for _, entry := range entries {
 		var m checkpoint.Manifest
@@ -110,9 +123,23 @@ func (d runDir) saved() (newest Saved) {
 			readJSON(filepath.Join(d.path(CheckpointsDir), entry.Name(), "manifest.json"), &m) == nil &&
 			m.Steps > newest.Steps {
 			newest = Saved{Steps: m.Steps, Hash: m.Files[checkpoint.ModelFile].SHA256}
+			folder = filepath.Join(d.path(CheckpointsDir), entry.Name())
 		}
 	}
-	return newest
+	return newest, folder
+}
+
+// position returns the step of the run's clock in a checkpoint, or 0 if there is no checkpoint or no clock.
+func position(folder string) uint64 {
+	var machine struct {
+		Job struct {
+			Position float64 `json:"position"`
+		} `json:"Job"`
+	}
+	if folder == "" || readJSON(filepath.Join(folder, "machine.json"), &machine) != nil {
+		return 0
+	}
+	return uint64(math.Ceil(machine.Job.Position))
 }
 
 // readFrom returns at most maxOutput bytes of a file, and the offset after them.

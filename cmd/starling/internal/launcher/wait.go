@@ -1,0 +1,257 @@
+package launcher
+
+// This file decides for whom the launcher waits, and for how long. There is one rule: a peer that holds up the others
+// gets a limited time. That happens before the first step, once another peer is ready, and at the end, once another
+// peer has finished.
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
+)
+
+const (
+	// shortLimit is the limit for a peer that can add nothing to the run.
+	shortLimit = 15 * time.Second
+	// loadLimit is the least limit for a peer that may still be loading when the others are ready.
+	loadLimit = 45 * time.Second
+	// longLimit is the limit for a peer that may be doing useful work, which the launcher cannot observe.
+	longLimit = 10 * time.Minute
+	noLimit   = time.Duration(math.MaxInt64)
+	// noticeAfter is the time after which the launcher says for whom it waits.
+	noticeAfter = 5 * time.Second
+)
+
+// An Activity is what a peer is doing, in the words that the user sees.
+type Activity string
+
+// The activities. That of a peer which is not running is the name of its phase.
+const (
+	unreachable Activity = "unreachable"
+	notStarted  Activity = "not started"
+	loading     Activity = "loading"
+	ready       Activity = "waiting for peers" // it has taken no step since its agent started
+	training    Activity = "training"
+	stalled     Activity = "stalled" // its script has been at one step for unusually long
+	silent      Activity = "busy"    // its agent does not answer
+	ending      Activity = "ending"  // it has taken its last step; its script may evaluate or save
+)
+
+// stallWarning is part of the agent's warning about a step that does not end. Its number also stands for a divergence.
+const stallWarning = "has been at one step for"
+
+// Activity returns what the peer is doing.
+func (v View) Activity() Activity {
+	s := v.State
+	switch {
+	case v.Err != nil:
+		return unreachable
+	case v.Phase == host.Absent:
+		return notStarted
+	case v.Phase != host.Running:
+		return Activity(v.Phase)
+	case v.Silent:
+		return silent
+	case s == nil && !v.Answered:
+		return loading
+	case s == nil:
+		return ending
+	case strings.Contains(s.Warning, stallWarning):
+		return stalled
+	case s.Status == "stopped" || s.Status == "finished" || s.Progress != nil && s.Progress.Done():
+		return ending
+	case s.Status == "training" && s.StepTime > 0:
+		return training
+	}
+	return ready
+}
+
+// Complete reports whether the peer has finished, and not before the run's last step.
+func (v View) Complete() bool { return v.Phase == host.Finished && v.StepsLeft == 0 }
+
+// mayRun reports whether the peer runs, or would not be seen if it did.
+func (v View) mayRun() bool { return v.Phase == host.Running || v.Err != nil }
+
+// doing returns the views of the peers that have one of the activities.
+func doing(views []View, activities ...Activity) []View {
+	return slices.DeleteFunc(slices.Clone(views), func(v View) bool { return !slices.Contains(activities, v.Activity()) })
+}
+
+// A stage says what the launcher waits for.
+type stage int
+
+const (
+	underWay  stage = iota // for the run itself: no peer holds up another
+	beginning              // for the peers without which the ready ones take no step
+	finishing              // for the peers that remain after one has finished
+)
+
+func stageOf(views []View) stage {
+	if count(views, host.Finished) > 0 {
+		return finishing
+	}
+	present := doing(views, ready)
+	held := slices.ContainsFunc(present, func(v View) bool { return cmp.Or(v.MinPeers, len(views)) > len(present) })
+	if held && len(present) < len(views) && len(doing(views, training, stalled, ending)) == 0 {
+		return beginning
+	}
+	return underWay
+}
+
+// A wait is the launcher's wait for one peer. It begins anew when the stage or its limit changes.
+type wait struct {
+	View
+	limit     time.Duration
+	since     time.Time // never after View.asked
+	idleSince time.Time // since when it has had any limit; never after since
+	told      bool      // the user knows of it
+}
+
+// elapsed ends at the latest request to the peer, so a launcher that has slept asks again before it gives up.
+func (w wait) elapsed() time.Duration { return w.asked.Sub(w.since) }
+
+func (w wait) expired() bool { return w.elapsed() >= w.limit }
+
+// A waitList holds the launcher's waits. It does no I/O and reads no clock.
+type waitList struct {
+	stage    stage
+	waits    []wait        // in the order of the peers
+	loadTime time.Duration // the longest that a ready peer had taken to load when the stage began
+	// fixedMinPeers says that the user has set train.min_peers, so the launcher must not lower it.
+	fixedMinPeers bool
+}
+
+// update replaces the waits with those for the given views, all of which must have been seen.
+func (l *waitList) update(views []View, stopped bool) {
+	stage := stageOf(views)
+	if stage != l.stage {
+		*l = waitList{stage: stage, fixedMinPeers: l.fixedMinPeers}
+		for _, v := range doing(views, ready) {
+			l.loadTime = max(l.loadTime, v.loadTime)
+		}
+	}
+	var waits []wait
+	for _, v := range views {
+		w := wait{limit: l.limit(v, views), since: v.asked, idleSince: v.asked}
+		if w.limit == 0 || stopped && v.Err != nil {
+			continue
+		}
+		at := slices.IndexFunc(l.waits, func(old wait) bool { return old.Peer.Name == v.Peer.Name })
+		switch {
+		case at < 0:
+		case l.waits[at].limit == w.limit:
+			w = l.waits[at]
+		case l.waits[at].limit != noLimit:
+			w.idleSince = l.waits[at].idleSince
+		}
+		w.View = v
+		waits = append(waits, w)
+	}
+	l.waits = waits
+}
+
+// limit returns how long the launcher waits for a peer, or 0 if it does not.
+func (l *waitList) limit(v View, views []View) time.Duration {
+	switch {
+	case l.stage == beginning:
+		return l.limitAtStart(v)
+	case v.mayRejoin || v.More && !v.mayRun():
+		return noLimit // its watcher settles both with its next requests
+	case !v.mayRun():
+		return 0
+	case l.stage == finishing:
+		return limitAtEnd(v, views)
+	}
+	return noLimit
+}
+
+func (l *waitList) limitAtStart(v View) time.Duration {
+	switch {
+	case v.Activity() == ready:
+		return 0
+	case l.fixedMinPeers:
+		return noLimit
+	case v.mayRun():
+		return loadLimit + 2*l.loadTime // to begin without it, the others must load again
+	}
+	return shortLimit
+}
+
+func limitAtEnd(v View, views []View) time.Duration {
+	activity := v.Activity()
+	hasResult := slices.ContainsFunc(views, View.Complete)
+	evaluates := activity == ending || activity == silent && v.wasEnding
+	mayFetch := activity == ready && v.hasNeighbour()
+	switch {
+	case activity == unreachable && hasResult:
+		return 0
+	case evaluates && !hasResult:
+		return noLimit
+	case evaluates, mayFetch:
+		return longLimit
+	case slices.ContainsFunc(views, v.supersededBy):
+		return shortLimit
+	case activity == training:
+		return noLimit
+	}
+	return longLimit
+}
+
+func (v View) hasNeighbour() bool {
+	for _, p := range v.State.Peers {
+		if p.Neighbour {
+			return true
+		}
+	}
+	return false
+}
+
+// supersededBy reports whether another peer has the result towards which v works. That is so if the other has reached
+// the total of v, or if v has not begun. A peer that trains without a total has a schedule of its own.
+func (v View) supersededBy(other View) bool {
+	if !other.Complete() {
+		return false
+	}
+	if v.total > 0 {
+		return other.Position >= v.total
+	}
+	hasSteps := v.Saved.Steps > 0 || v.State != nil && v.State.Step > 0
+	return !hasSteps && !v.Silent
+}
+
+// over reports whether the launcher has nobody left to wait for in this stage.
+func (l *waitList) over() bool {
+	return !slices.ContainsFunc(l.waits, func(w wait) bool { return !w.expired() })
+}
+
+// modelDue reports whether the launcher should write the model although it still waits: no peer trains any more.
+func (l *waitList) modelDue() bool {
+	early := slices.ContainsFunc(l.waits, func(w wait) bool {
+		return w.limit == noLimit || w.asked.Sub(w.idleSince) < shortLimit
+	})
+	return l.stage == finishing && !early
+}
+
+// news returns the waits that the user should now hear of. It returns each wait once.
+func (l *waitList) news() (news []wait) {
+	works := slices.ContainsFunc(l.waits, func(w wait) bool {
+		return slices.Contains([]Activity{loading, ready, training}, w.Activity())
+	})
+	if l.stage == underWay && works {
+		for i := range l.waits {
+			l.waits[i].since = l.waits[i].asked
+		}
+		return nil
+	}
+	for i, w := range l.waits {
+		if !w.told && w.elapsed() >= noticeAfter {
+			l.waits[i].told = true
+			news = append(news, w)
+		}
+	}
+	return news
+}
