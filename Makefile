@@ -100,7 +100,7 @@ study: ## run the recipe comparison tests with ten seeds instead of three
 	TEST_TIER=study STARLING_SEEDS=10 $(GO) test ./testnet/sim -run TestStudy -v
 
 .PHONY: campaign
-campaign: build ## simulate SEEDS (1000) random networks with faults, from seed FIRST (1)
+campaign: build ## simulate SEEDS (1000) random jobs with faults, from seed FIRST (1)
 	bin/starling testnet storm --first $(FIRST) --seeds $(SEEDS)
 
 .PHONY: soak

@@ -14,33 +14,43 @@ import (
 // newTestnetStorm returns `starling testnet storm`.
 func newTestnetStorm() *cobra.Command {
 	var first, count uint64
-	var smallest, meetings bool
+	var smallest, meetings, recipes bool
 	cmd := &cobra.Command{
 		Use: "storm", Short: "test random networks with random faults", Args: arguments(0, 0),
-		Long: "Generates a network from each seed and runs it in virtual time: a recipe with\n" +
-			"options, slow peers, bad links, kills, pauses and partitions. Checks that no\n" +
-			"peer stalls, leaks memory or fails to reach consensus. Exits with 4 if an\n" +
-			"invariant is violated, and prints the command that repeats the failure.\n\n" +
+		Long: "Generates a job with the settings of a new run from each seed, and runs it in\n" +
+			"virtual time with slow peers, bad links, bad steps, kills, pauses and\n" +
+			"partitions. Checks that the peers end with one model or say that they do not,\n" +
+			"and that the model is as good as one machine's. Exits with 4 if an invariant\n" +
+			"is violated, and prints the command that repeats the failure.\n\n" +
+			"With --recipes, each network has a random recipe with options, and no clock.\n" +
+			"Checks that no peer stalls, leaks memory or fails to reach consensus.\n\n" +
 			"With --meetings, each peer begins with its own weights. Peers start in any\n" +
 			"order and return with old checkpoints. Checks that the best model's loss\n" +
 			"never jumps and that no peer waits for ever.",
 		Example: "  starling testnet storm --seeds 5000\n" +
-			"  starling testnet storm --first 1234 --seeds 1 --smallest > found.yaml",
+			"  starling testnet storm --recipes --first 12 --seeds 1 --smallest > found.yaml",
 	}
 	cmd.Flags().Uint64Var(&first, "first", 1, "the first seed")
 	cmd.Flags().Uint64Var(&count, "seeds", 100, "number of seeds")
 	cmd.Flags().BoolVar(&smallest, "smallest", false,
-		"print the smallest manifest that violates the same invariant")
+		"print the smallest failing manifest; implies --recipes")
+	cmd.Flags().BoolVar(&recipes, "recipes", false, "test all recipes and options, without a clock")
 	cmd.Flags().BoolVar(&meetings, "meetings", false, "test models with different histories")
 	cmd.MarkFlagsMutuallyExclusive("smallest", "meetings")
+	cmd.MarkFlagsMutuallyExclusive("recipes", "meetings")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s := &stormLog{
 			cmd: cmd, count: count, next: first, ahead: map[uint64]bool{},
 			started: time.Now(), printed: time.Now(), smallest: smallest, command: hint.Program() + " testnet storm",
 		}
-		campaign := storm.Campaign
-		if meetings {
-			campaign, s.command = storm.Meetings, s.command+" --meetings"
+		campaign := storm.Jobs
+		switch {
+		case meetings:
+			campaign = storm.Meetings
+			s.command += " --meetings"
+		case recipes || smallest:
+			campaign = storm.Campaign
+			s.command += " --recipes"
 		}
 		if err := campaign(cmd.Context(), first, count, s.update); err != nil {
 			fmt.Fprintf(cmd.ErrOrStderr(),
@@ -91,7 +101,11 @@ func (s *stormLog) update(o storm.Outcome) {
 func (s *stormLog) end() error {
 	if s.smallest && len(s.found) > 0 {
 		first := s.found[0]
-		text, err := storm.Text(storm.Shrink(first.Manifest, first.Findings[0].Rule))
+		smallest, err := storm.ShrinkContext(s.cmd.Context(), first.Manifest, first.Findings[0].Rule)
+		if err != nil {
+			return err
+		}
+		text, err := storm.Text(smallest)
 		if err != nil {
 			return err
 		}

@@ -7,12 +7,13 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-ml/starling/testnet"
+	"github.com/starling-ml/starling/testnet/sim"
 )
 
 // Outcome is the manifest and the report of one seed.
 type Outcome struct {
 	Seed     uint64
-	Manifest *testnet.Manifest // nil for a meeting
+	Manifest *testnet.Manifest // nil for a job or a meeting
 	Recipe   string
 	Peers    int
 	Report
@@ -22,16 +23,26 @@ type Outcome struct {
 const repeatEvery = 16
 
 // Campaign runs count seeds starting at first, in parallel, and calls report for each. Calls are not concurrent.
+// If ctx is cancelled, Campaign abandons the seeds that are running and does not report them.
 func Campaign(ctx context.Context, first, count uint64, report func(Outcome)) error {
-	return campaign(ctx, Try, first, count, report)
+	return campaign(ctx, tryManifest, first, count, report)
+}
+
+// Jobs is Campaign for networks with the settings of a new run; see job.go.
+func Jobs(ctx context.Context, first, count uint64, report func(Outcome)) error {
+	return campaign(ctx, tryJob, first, count, report)
 }
 
 // Meetings is Campaign for networks in which models with different histories meet; see meeting.go.
 func Meetings(ctx context.Context, first, count uint64, report func(Outcome)) error {
-	return campaign(ctx, TryMeeting, first, count, report)
+	return campaign(ctx, tryMeeting, first, count, report)
 }
 
-func campaign(ctx context.Context, try func(uint64) (Outcome, error), first, count uint64, report func(Outcome)) error {
+// trial generates and runs the network of a seed. The observer may be nil. If ctx is cancelled, a trial returns after
+// the current event, and its outcome is meaningless.
+type trial func(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error)
+
+func campaign(ctx context.Context, try trial, first, count uint64, report func(Outcome)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Uint64
@@ -40,8 +51,8 @@ func campaign(ctx context.Context, try func(uint64) (Outcome, error), first, cou
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < count && ctx.Err() == nil; i = next.Add(1) - 1 {
-				outcome, err := try(first + i)
-				if err != nil {
+				outcome, err := try(ctx, first+i, nil)
+				if err != nil || ctx.Err() != nil {
 					cancel(err)
 					return
 				}
@@ -56,19 +67,27 @@ func campaign(ctx context.Context, try func(uint64) (Outcome, error), first, cou
 }
 
 // Try generates and runs the network of a seed.
-func Try(root uint64) (Outcome, error) {
+func Try(root uint64) (Outcome, error) { return tryManifest(context.Background(), root, nil) }
+
+func tryManifest(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
 	o := Outcome{Seed: root, Manifest: Draw(root)}
 	o.Recipe, o.Peers = string(o.Manifest.Train.Recipe), o.Manifest.Peers.Count
 	plan, err := Load(o.Manifest)
 	if err != nil {
 		return o, err
 	}
-	if o.Report, err = Run(plan, nil); err != nil || root%repeatEvery != 0 {
+	o.Report, err = runPlan(ctx, plan, observer)
+	if err != nil || root%repeatEvery != 0 {
 		return o, err
 	}
-	again, err := Run(plan, nil)
-	if err == nil && (again.Hash != o.Hash || again.Events != o.Events) {
+	again, err := runPlan(ctx, plan, nil)
+	o.checkRepeat(again)
+	return o, err
+}
+
+// checkRepeat adds a finding if a second run of the seed had another result.
+func (o *Outcome) checkRepeat(again Report) {
+	if again.Hash != o.Hash || again.Events != o.Events {
 		o.Findings = append(o.Findings, Finding{Rule: "hash", Text: "two runs of this seed differ"})
 	}
-	return o, err
 }

@@ -2,6 +2,7 @@ package storm
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -18,6 +19,7 @@ type checker struct {
 	plan         *testnet.Plan
 	observer     sim.Observer // optional; called first
 	network      *sim.Network
+	watchdog     *watchdog
 	findings     []Finding
 	peers        map[consensus.Peer]*peerState
 	lastFault    consensus.Time
@@ -26,8 +28,6 @@ type checker struct {
 	settledAt    consensus.Time // when membership and training became stable; 0 before
 	asymmetric   bool           // an estimate was lost or a link changed after settledAt
 	pulled       bool           // an anchor moved an estimate after settledAt
-	instant      consensus.Time // of the last event
-	events       int            // number of events at that instant
 }
 
 // peerState is the checker's record of a peer.
@@ -48,8 +48,9 @@ type value struct {
 	params []float32
 }
 
-func newChecker(plan *testnet.Plan, observer sim.Observer) *checker {
+func newChecker(ctx context.Context, plan *testnet.Plan, observer sim.Observer) *checker {
 	c := &checker{plan: plan, observer: observer, peers: map[consensus.Peer]*peerState{}}
+	c.watchdog = newWatchdog(ctx, manifestBudget)
 	for vertex, m := range plan.Members {
 		c.peers[consensus.Peer(m.Name)] = &peerState{vertex: vertex}
 	}
@@ -81,20 +82,6 @@ func (c *checker) recordFault(at consensus.Time, a testnet.Action) {
 	}
 }
 
-// maxEventsPerInstant exceeds what even flooding peers cause in one instant.
-const maxEventsPerInstant = 3_000_000
-
-// checkLivelock detects endless events while the clock does not advance.
-func (c *checker) checkLivelock(at consensus.Time, self consensus.Peer, ev consensus.Event) {
-	if at != c.instant {
-		c.instant, c.events = at, 0
-	}
-	if c.events++; c.events > maxEventsPerInstant {
-		c.failf("busy", "peer %s receives %T endlessly at %s", self, ev, formatTime(at))
-		c.network.Stop()
-	}
-}
-
 // maxNorm bounds every estimate. The optima are within 1 of zero, and a step moves a tenth of the way.
 const maxNorm = 50
 
@@ -102,7 +89,11 @@ func (c *checker) observe(at consensus.Time, self consensus.Peer, ev consensus.E
 	if c.observer != nil {
 		c.observer(at, self, ev, effects)
 	}
-	c.checkLivelock(at, self, ev)
+	err := c.watchdog.count(at, self, ev)
+	if err != nil {
+		c.failf("busy", "%v at %s", err, formatTime(at))
+		c.network.Stop()
+	}
 	p := c.peers[self]
 	switch ev.(type) {
 	case consensus.Trained:

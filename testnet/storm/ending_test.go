@@ -14,7 +14,7 @@ func recovered(t *testing.T, seed uint64) *run {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &run{plan: plan, checker: newChecker(plan, nil)}
+	r := &run{plan: plan, checker: newChecker(t.Context(), plan, nil)}
 	if err := r.build(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package storm
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -27,16 +28,16 @@ var meetingRecipes = []string{
 }
 
 // TryMeeting generates and runs the meeting of a seed.
-func TryMeeting(root uint64) (Outcome, error) { return tryMeeting(root, nil) }
+func TryMeeting(root uint64) (Outcome, error) { return tryMeeting(context.Background(), root, nil) }
 
-func tryMeeting(root uint64, observer sim.Observer) (o Outcome, err error) {
+func tryMeeting(ctx context.Context, root uint64, observer sim.Observer) (o Outcome, err error) {
 	d := generator{seed.Stream(root, "meeting")}
 	config, err := d.meeting(root)
 	if err != nil {
 		return o, err
 	}
 	o = Outcome{Seed: root, Recipe: config.Options.Recipe, Peers: len(config.Peers)}
-	c := newMeetingChecker(config, observer)
+	c := newMeetingChecker(ctx, config, observer)
 	defer func() {
 		if broken := recover(); broken != nil {
 			c.failf("panic", "%v in %s", broken, panicSites())

@@ -1,6 +1,7 @@
 package storm
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -20,6 +21,7 @@ import (
 type meetingChecker struct {
 	network  *sim.Network
 	observer sim.Observer // optional
+	watchdog *watchdog
 	findings []Finding
 	delay    float64 // the steps that a peer takes while it sends its model to all others
 
@@ -36,7 +38,7 @@ type meetingChecker struct {
 // the steps that a transfer takes, whether or not peers meet.
 const minLoss, lossShare = 64, 6
 
-func newMeetingChecker(config sim.Config, observer sim.Observer) *meetingChecker {
+func newMeetingChecker(ctx context.Context, config sim.Config, observer sim.Observer) *meetingChecker {
 	delay := 0.0
 	if rate := config.Peers[0].Link.Rate; rate > 0 {
 		copies := float64(len(config.Peers) - 1)
@@ -46,6 +48,7 @@ func newMeetingChecker(config sim.Config, observer sim.Observer) *meetingChecker
 		observer: observer, delay: delay, worth: map[consensus.Peer]float64{}, peak: map[consensus.Peer]float64{},
 		basins: map[uint64]uint64{}, trained: map[consensus.Peer]consensus.Time{},
 		unrelated: map[[2]consensus.Peer]bool{}, linked: map[[2]consensus.Peer]bool{},
+		watchdog: newWatchdog(ctx, honestBudget),
 	}
 }
 
@@ -80,6 +83,10 @@ func (c *meetingChecker) forgetStopped() {
 func (c *meetingChecker) observe(at consensus.Time, self consensus.Peer, ev consensus.Event, all []consensus.Effect) {
 	if c.observer != nil {
 		c.observer(at, self, ev, all)
+	}
+	err := c.watchdog.count(at, self, ev)
+	if err != nil {
+		c.failf("busy", "%v", err)
 	}
 	switch e := ev.(type) {
 	case consensus.Trained:

@@ -6,15 +6,21 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/internal/test/testkit"
+	"github.com/starling-ml/starling/testnet/sim"
 )
 
 var traced = flag.Uint64("meeting", 0, "print the events of the meeting with this seed")
 
+func logEvents(t *testing.T) sim.Observer {
+	t.Helper()
+	return func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
+		t.Log(formatTime(at), self, ev, effects)
+	}
+}
+
 func TestMeetingsLoseNoModel(t *testing.T) {
 	if *traced > 0 {
-		o, _ := tryMeeting(*traced, func(at consensus.Time, self consensus.Peer, ev consensus.Event, e []consensus.Effect) {
-			t.Log(formatTime(at), self, ev, e)
-		})
+		o, _ := tryMeeting(t.Context(), *traced, logEvents(t))
 		t.Fatal(o.Findings)
 	}
 	err := Meetings(t.Context(), 1, testkit.Scale[uint64](20, 60), func(o Outcome) {

@@ -1,6 +1,7 @@
 package storm
 
 import (
+	"context"
 	"reflect"
 	"slices"
 
@@ -11,22 +12,29 @@ import (
 // Shrink minimises a failing manifest. It removes faults, options, slow groups, link settings and peers as long as the
 // rule is still violated, with one run per attempt.
 func Shrink(m *testnet.Manifest, rule string) *testnet.Manifest {
+	smallest, _ := ShrinkContext(context.Background(), m, rule) // only cancellation is an error
+	return smallest
+}
+
+// ShrinkContext is like [Shrink]. If ctx is cancelled, it returns the smallest manifest so far and the context's error.
+func ShrinkContext(ctx context.Context, m *testnet.Manifest, rule string) (*testnet.Manifest, error) {
 	for {
-		smaller := slices.IndexFunc(simplifications(m), func(try *testnet.Manifest) bool { return violates(try, rule) })
-		if smaller < 0 {
-			return m
+		candidates := simplifications(m)
+		smaller := slices.IndexFunc(candidates, func(try *testnet.Manifest) bool { return violates(ctx, try, rule) })
+		if smaller < 0 || ctx.Err() != nil {
+			return m, ctx.Err()
 		}
-		m = simplifications(m)[smaller]
+		m = candidates[smaller]
 	}
 }
 
 // violates reports whether a manifest is valid and its run violates the rule.
-func violates(m *testnet.Manifest, rule string) bool {
+func violates(ctx context.Context, m *testnet.Manifest, rule string) bool {
 	plan, err := Load(m)
 	if err != nil {
 		return false
 	}
-	report, err := Run(plan, nil)
+	report, err := runPlan(ctx, plan, nil)
 	return err == nil && slices.ContainsFunc(report.Findings, func(f Finding) bool { return f.Rule == rule })
 }
 

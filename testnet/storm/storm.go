@@ -1,9 +1,16 @@
-// Package storm is a randomised fault-injection test in virtual time. [Draw] generates a network, a recipe and faults
-// from a seed. [Run] injects the faults while checking invariants, and then checks that the peers recover, reach
-// consensus and end. [Shrink] minimises a failure. Start reading at Run, then checker.go.
+// Package storm is a randomised fault-injection test in virtual time. It generates three kinds of networks from seeds.
+//
+// [Jobs] tests the settings of a new run, from the first step to the final model. Start reading at job.go.
+//
+// [Meetings] tests peers whose models have different histories. Start reading at meeting.go.
+//
+// [Campaign] tests all recipes and their options without a clock. [Draw] generates a manifest. [Run] injects its faults
+// while checking invariants, and then checks that the peers recover, reach consensus and end. [Shrink] minimises a
+// failure. Start reading at Run, then checker.go.
 package storm
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"runtime/debug"
@@ -41,8 +48,12 @@ const (
 )
 
 // Run runs a plan in virtual time and stops at the first finding. The observer may be nil.
-func Run(plan *testnet.Plan, observer sim.Observer) (report Report, err error) {
-	r := &run{plan: plan, checker: newChecker(plan, observer)}
+func Run(plan *testnet.Plan, observer sim.Observer) (Report, error) {
+	return runPlan(context.Background(), plan, observer)
+}
+
+func runPlan(ctx context.Context, plan *testnet.Plan, observer sim.Observer) (report Report, err error) {
+	r := &run{plan: plan, checker: newChecker(ctx, plan, observer)}
 	defer func() {
 		if broken := recover(); broken != nil {
 			r.checker.failf("panic", "%v at %s in %s", broken, formatTime(r.now()), panicSites())

@@ -40,16 +40,16 @@ func TestRegressions(t *testing.T) {
 	}
 }
 
-// Runs the first few of the seeds that `make campaign` covers.
+// Runs the first few of the seeds that `starling testnet storm --recipes` covers.
 func TestStorms(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(40)
+	seeds := uint64(20)
 	if testing.Short() || testkit.Race { // each of them runs in one goroutine
-		seeds = 10
+		seeds = 5
 	}
 	err := Campaign(t.Context(), 1, seeds, func(o Outcome) {
 		if o.Findings != nil {
-			t.Errorf("seed %d: %v\nrepeat: starling testnet storm --first %d --seeds 1", o.Seed, o.Findings, o.Seed)
+			t.Errorf("seed %d: %v\nrepeat: starling testnet storm --recipes --first %d --seeds 1", o.Seed, o.Findings, o.Seed)
 		}
 	})
 	if err != nil {

@@ -1,0 +1,164 @@
+package storm
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/testnet/sim"
+)
+
+// jobRun is the state of a running job. It removes each fault from the job when it schedules it.
+type jobRun struct {
+	*job
+	network  *sim.Network
+	observer sim.Observer // optional
+	watchdog *watchdog
+	findings []Finding // at most one
+
+	peers map[consensus.Peer]*jobPeer // the latest incarnation of every peer
+	ended []*jobPeer                  // every incarnation that has ended, in that order
+
+	nearEndAt   consensus.Time // when the first clock reached nearEnd; Never before
+	faultsEnd   consensus.Time // no scheduled fault lasts beyond it
+	lastAction  consensus.Time // like faultsEnd, but without the permanent faults
+	lastStep    consensus.Time // of any peer
+	hasNewcomer bool           // a peer has started without a checkpoint since nearEndAt
+}
+
+// jobPeer is the record of one incarnation of a peer.
+type jobPeer struct {
+	name     consensus.Peer
+	faulty   bool              // this incarnation or an earlier one has had a fault
+	hung     bool              // its step never returns
+	saved    bool              // it has a checkpoint
+	knowsJob bool              // it has started from a checkpoint or has met another peer
+	failed   bool              // it has reported that it stops without a model
+	agreed   *consensus.Agreed // nil until it reports the agreement
+	model    []float32         // nil until it has ended
+}
+
+func runJob(ctx context.Context, root uint64, observer sim.Observer) (Outcome, error) {
+	j, err := drawJob(root)
+	if err != nil {
+		return Outcome{}, err
+	}
+	r, err := newJobRun(ctx, j, observer)
+	if err != nil {
+		return Outcome{}, err
+	}
+	r.run()
+	var models [][]float32
+	for _, p := range r.ended {
+		models = append(models, p.model)
+	}
+	report := Report{Findings: r.findings, Hash: sim.Hash(models), Events: r.network.Events()}
+	return Outcome{Seed: root, Recipe: j.config.Options.Recipe, Peers: len(j.config.Peers), Report: report}, nil
+}
+
+func newJobRun(ctx context.Context, j *job, observer sim.Observer) (*jobRun, error) {
+	r := &jobRun{
+		job: j, observer: observer, watchdog: newWatchdog(ctx, honestBudget),
+		peers: map[consensus.Peer]*jobPeer{}, nearEndAt: consensus.Never,
+	}
+	for _, p := range j.config.Peers {
+		r.peers[p.Name] = &jobPeer{name: p.Name}
+	}
+	j.config.Observe = r.observe
+	var err error
+	r.network, err = sim.New(j.config)
+	return r, err
+}
+
+// failf records the first finding and stops the simulation.
+func (r *jobRun) failf(rule, format string, args ...any) {
+	if len(r.findings) == 0 {
+		text := fmt.Sprintf(format, args...) + " at " + formatTime(r.network.Now())
+		r.findings = append(r.findings, Finding{Rule: rule, Text: text})
+		r.network.Stop()
+	}
+}
+
+// run runs the job until its peers have ended or an invariant is violated.
+func (r *jobRun) run() {
+	defer func() {
+		if broken := recover(); broken != nil {
+			r.failf("panic", "%v in %s", broken, panicSites())
+		}
+	}()
+	for len(r.findings) == 0 && !r.over() {
+		r.network.Run(r.network.Now() + checkInterval)
+		if err := r.network.Err(); err != nil {
+			r.failf("panic", "%v", err)
+		}
+		r.checkProgress()
+	}
+	r.checkReports()
+	r.checkAgreement()
+	r.checkErrors()
+}
+
+func (r *jobRun) over() bool { return r.network.Now() > r.lastAction && len(r.awaited()) == 0 }
+
+// awaited returns the running peers that must end.
+func (r *jobRun) awaited() []consensus.Peer {
+	return slices.DeleteFunc(r.network.Running(), func(name consensus.Peer) bool {
+		p := r.peers[name]
+		awaitsNewRun := p.faulty && !p.knowsJob && r.config.MinPeers > 1
+		return p.hung || awaitsNewRun
+	})
+}
+
+func (r *jobRun) observe(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
+	if r.observer != nil {
+		r.observer(at, self, ev, effects)
+	}
+	err := r.watchdog.count(at, self, ev)
+	if err != nil {
+		r.failf("busy", "%v", err)
+	}
+	p := r.peers[self]
+	switch ev.(type) {
+	case consensus.Trained:
+		r.lastStep = at
+	case consensus.Received:
+		p.knowsJob = true
+	}
+	r.reach(r.network.Machine(self).Position() / float64(r.problem.total))
+	for _, effect := range effects {
+		r.record(p, effect)
+	}
+}
+
+// reach records that a peer's clock has reached a share of the total.
+func (r *jobRun) reach(progress float64) {
+	if progress >= nearEnd {
+		r.nearEndAt = min(r.nearEndAt, r.network.Now())
+	}
+	r.scheduleFaults(progress)
+}
+
+func (r *jobRun) record(p *jobPeer, effect consensus.Effect) {
+	switch e := effect.(type) {
+	case consensus.Halt:
+		if e.Limit == consensus.StepLimit {
+			r.reach(1)
+		}
+	case consensus.Save:
+		p.saved = true
+	case consensus.Diverged:
+		p.failed = p.failed || e.Tries == 0
+	case consensus.Stranded:
+		p.failed = true
+		r.ended = append(r.ended, p)
+	case consensus.Agreed:
+		p.agreed = &e
+	case consensus.Ended:
+		r.ended = append(r.ended, p)
+		r.network.At(r.network.Now(), func() { // the simulator stores the model after this event
+			p.model = r.network.Final(p.name)
+			p.saved = p.saved || p.model != nil
+		})
+	}
+}
