@@ -17,7 +17,11 @@ type flood struct {
 const copies = 16
 
 // Alter implements Adversary.
-func (f *flood) Alter(_ consensus.Event, effects []consensus.Effect) []consensus.Effect {
+func (f *flood) Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
+	// Recipe coded answers an Intent with estimates. If junk followed those, two flooding peers would multiply each
+	// other's messages without bound.
+	received, _ := ev.(consensus.Received)
+	_, answers := received.Message.(consensus.Intent)
 	var altered []consensus.Effect
 	for _, effect := range effects {
 		altered = append(altered, effect)
@@ -28,7 +32,7 @@ func (f *flood) Alter(_ consensus.Event, effects []consensus.Effect) []consensus
 		_, own := send.Message.(consensus.Estimate) // junk after forwarded messages would multiply around cycles
 		for range copies {
 			altered = append(altered, send)
-			if !own {
+			if !own || answers {
 				continue
 			}
 			for _, message := range f.junk() {

@@ -56,3 +56,12 @@ func TestStorms(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// Two neighbours flood each other under recipe coded, which answers their junk with estimates.
+func TestTwoFloodsDoNotMultiply(t *testing.T) {
+	testkit.Numerical(t)
+	o, err := Try(1242)
+	if err != nil || o.Findings != nil || o.Recipe != "coded" {
+		t.Errorf("recipe %s: findings %v, error %v", o.Recipe, o.Findings, err)
+	}
+}
