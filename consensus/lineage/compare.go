@@ -52,7 +52,7 @@ func compareLineages(own, theirs protocol.Lineage) protocol.Verdict {
 // worthKeeping reports whether only a user may give up lineage r for another. One that is not established yet counts if
 // it already has clearly more training than one that is.
 func worthKeeping(r, other protocol.Lineage) bool {
-	return r.Established || other.Established && r.Length >= resumedLength && leads(r.Length, other.Length)
+	return r.Established || other.Established && leads(r.Length, other.Length)
 }
 
 func keepsIf(keeps bool) protocol.Verdict {
