@@ -135,6 +135,9 @@ func (c *meetingChecker) run(peers []sim.Peer) {
 		c.at(meetingFaults, func() error { return n.Restart(p.Name, false) })
 	}
 	n.Run(consensus.Time(meetingFaults + meetingRest))
+	if len(c.findings) > 0 {
+		return
+	}
 	for _, name := range n.Running() {
 		if m := n.Machine(name); n.Now().Sub(c.trained[name]) > patience && m.Phase() < lifecycle.Finishing {
 			c.failf("stalled", "peer %s is %s, and has taken no step since %s", name, m.Phase(), formatTime(c.trained[name]))
