@@ -21,6 +21,8 @@ topology: {graph: exponential}
 
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
+  goal: sooner
+  compress: true
   lr: 0.3
   stop: {time: 1h, target: {metric: eval/accuracy, at_least: 0.95}}
 

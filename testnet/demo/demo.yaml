@@ -15,6 +15,8 @@ topology: {graph: circulant, degree: 4}
 
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
+  goal: sooner
+  compress: true
   lr: 0.3
   stop: {time: 12s, target: {metric: eval/accuracy, at_least: 0.95}}
 

@@ -24,7 +24,10 @@ train:
   stop: {time: 15s, target: {metric: eval/accuracy, at_least: 0.95}}
 
 sweep:
-  train.recipe: [dpsgd, auto]
+  train.recipe:
+    - dpsgd
+    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 
 expect:
   - {metric: time_to_target_s, recipe: auto, of: dpsgd, at_most: 0.7}

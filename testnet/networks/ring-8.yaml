@@ -1,5 +1,5 @@
-# A minimal example: eight equal peers on a ring, each with a share of the handwritten digits. Without stragglers, the
-# default recipe behaves like waiting for all neighbours.
+# A minimal example: eight equal peers on a ring, each with a share of the handwritten digits. They have the settings
+# of a new run.
 #
 #   starling testnet run testnet/networks/ring-8.yaml
 #   starling testnet run testnet/networks/ring-8.yaml --set runtime=process
@@ -19,7 +19,9 @@ topology: {graph: ring}
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
   recipe: auto
-  lr: 0.8
+  goal: sooner
+  compress: true
+  lr: 0.3
   stop: {time: 12s, target: {metric: eval/accuracy, at_least: 0.95}}
 
 expect:

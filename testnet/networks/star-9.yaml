@@ -27,7 +27,10 @@ schedule:
   - {at: 8s, do: kill, peers: hub, restart_after: 3s}
 
 sweep:
-  train.recipe: [dpsgd, auto]
+  train.recipe:
+    - dpsgd
+    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 
 expect:
   - {metric: waiting_ratio, recipe: dpsgd, at_least: 0.3}

@@ -31,7 +31,14 @@ train:
   stop: {time: 20s, target: {metric: eval/accuracy, at_least: 0.95}}
 
 sweep:
-  train.recipe: [dpsgd, backup, dybw, quorum, pulse, auto]
+  train.recipe:
+    - dpsgd
+    - backup
+    - dybw
+    - quorum
+    - pulse
+    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 
 expect:
   - {metric: steps_per_s, recipe: quorum, of: dpsgd, at_least: 5}

@@ -19,7 +19,9 @@ topology: {graph: circulant, degree: 4}
 
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
-  lr: 0.8
+  goal: sooner                   # as in a new run: the peers share a clock and raise the learning rate
+  compress: true                 # as in a new run: auto sends fewer bytes
+  lr: 0.3
   stop: {time: 20s, target: {metric: eval/accuracy, at_least: 0.95}}
 
 # schedule:                      # faults, and when they occur
