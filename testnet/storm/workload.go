@@ -57,7 +57,7 @@ func (s *workload) newTrainer(plan *testnet.Plan, vertex int) *trainer {
 func (t *trainer) drawFrom(random *rand.Rand) {
 	t.noise = random
 	for i := range t.centre {
-		t.centre[i] = 2*t.noise.Float32() - 1
+		t.centre[i] = float32(2*t.noise.Float32()) - 1
 	}
 }
 
@@ -85,9 +85,9 @@ func (t *trainer) Step(params []float32) (float32, error) {
 		side = -1
 	}
 	for i, w := range params {
-		gap := w - side*t.centre[i%numParams] + noise*(2*t.noise.Float32()-1)
-		loss += gap * gap / 2
-		params[i] = w - rate*gap
+		gap := w - float32(side*t.centre[i%numParams]) + float32(noise*(float32(2*t.noise.Float32())-1))
+		loss += float32(gap * gap / 2)
+		params[i] = w - float32(rate*gap)
 	}
 	return loss, nil
 }
