@@ -41,6 +41,8 @@ func TestRareMeetings(t *testing.T) {
 		"backup, a peer has gone far ahead alone":        5288,
 		"trickle, the donor stops before the first part": 7174,
 		"auto, the established lineage is the shorter":   8407,
+		"cutoff, a lone peer outruns slow links":         8210,
+		"pulse, a lone peer outruns slow links":          9296,
 	} {
 		if o, err := TryMeeting(root); err != nil || len(o.Findings) > 0 {
 			t.Errorf("%s (seed %d): %v, error %v", name, root, o.Findings, err)

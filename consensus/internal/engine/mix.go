@@ -41,7 +41,12 @@ func (x *Mix) Add(n *Neighbour, e *protocol.Estimate, arrived protocol.Time, wei
 }
 
 // AddReplica adds the newest estimate of n.
-func (x *Mix) AddReplica(n *Neighbour, weight float64) { x.Add(n, &n.Replica, n.Arrived, weight) }
+func (x *Mix) AddReplica(n *Neighbour, weight float64) {
+	x.Add(n, &n.Replica, n.Arrived, weight)
+	if x.Base == nil { // a mix with an earlier base keeps the progress since then
+		x.machine.timing.drag.add(x.Used[len(x.Used)-1])
+	}
+}
 
 // Miss records a live neighbour that has no estimate to mix.
 func (x *Mix) Miss(n *Neighbour) { x.Missing = append(x.Missing, n.Name) }
@@ -79,6 +84,7 @@ func (m *Machine) MixMidBlock() { m.runMix(true) }
 
 // runMix mixes with the policy's mix set. It emits Mixed even if the set is empty.
 func (m *Machine) runMix(midBlock bool) {
+	m.timing.drag.advance(m.now)
 	x := &m.mix
 	x.Base, x.Weights, x.Inputs, x.Used, x.Missing = nil, x.Weights[:0], x.Inputs[:0], x.Used[:0], x.Missing[:0]
 	x.residuals = x.residuals[:0]

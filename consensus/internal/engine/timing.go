@@ -17,6 +17,7 @@ type Timing struct {
 	median    protocol.Duration // the last result of MedianStep
 	slow      bool              // this peer is a straggler
 	paused    bool              // the last block was a pause
+	drag      drag
 	scratch   []protocol.Duration
 }
 
@@ -58,8 +59,12 @@ func (m *Machine) MedianStep() protocol.Duration {
 }
 
 // AverageStep returns the time in which the average of the neighbourhood advances by one step, or 0 if it is unknown.
-// Slow peers hold the average back, unless the recipe makes up for that.
 func (m *Machine) AverageStep() protocol.Duration {
+	return m.undelayedStep().Times(m.timing.drag.slowdown())
+}
+
+// undelayedStep is AverageStep on fast links. Slow peers hold the average back, unless the recipe makes up for that.
+func (m *Machine) undelayedStep() protocol.Duration {
 	if m.policy.MedianPace || m.policy.Normalise || m.timing.Step == 0 {
 		return m.MedianStep()
 	}

@@ -147,6 +147,7 @@ func (m *Machine) handleSent(to protocol.Peer, seq uint64) {
 		m.ignore(to, protocol.ReasonNoPublish)
 		return
 	}
+	m.recordTransit(n, seq)
 	if seq <= n.resolved { // a newer estimate has already failed
 		m.ignore(to, protocol.ReasonNoPublish)
 	} else {
