@@ -56,6 +56,7 @@ type core interface {
 type position interface {
 	Round() uint64
 	Steps() uint64
+	Position() float64
 	AwaitsNeighbours() bool
 }
 
@@ -135,6 +136,9 @@ func (m *Machine) Round() uint64 { return m.core.Round() }
 
 // Steps returns the total number of local steps in the estimate.
 func (m *Machine) Steps() uint64 { return m.core.Steps() }
+
+// Position returns the position of the estimate; see Estimate.Position.
+func (m *Machine) Position() float64 { return m.core.Position() }
 
 // State returns what Restore needs.
 func (m *Machine) State() State { return m.core.State() }

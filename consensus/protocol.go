@@ -25,6 +25,7 @@ type (
 	Fragment    = protocol.Fragment
 	Lease       = protocol.Lease
 	Progress    = protocol.Progress
+	Agreement   = protocol.Agreement
 	Lineage     = protocol.Lineage
 )
 

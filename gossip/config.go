@@ -210,6 +210,7 @@ func (c Config) transport(gater connmgr.ConnectionGater) transport.Config {
 		Key: c.Key.private, Software: c.Hello.Software,
 		Format: wire.Format{
 			Run: wire.RunHash(c.Hello.RunName), Signature: model.Hash(), Params: model.Params(), Fragments: c.Fragments,
+			Parts:        wire.HasClock(c.Hello.Habits),
 			AnySignature: c.Hello.HasHalfHash(),
 		},
 		Listen: c.Listen, Announce: c.Announce, Upload: c.Upload, Download: c.Download,

@@ -47,7 +47,7 @@ func (l *loop) apply(effect consensus.Effect) {
 	case consensus.Discrepancy:
 		l.report.Discrepancy(e)
 	case consensus.Agreed:
-		l.report.Agreed(e)
+		l.report.Agreed(l.machine.Final(), l.machine.Unconfirmed())
 	case consensus.Fetched:
 		if e.From != "" && (e.Done == 1 || e.Last) { // its first part has arrived, or it began with the same parameters
 			l.takeBuffers(e.From)

@@ -80,6 +80,9 @@ func (n *Node) advisorySettings() string {
 	t := n.config.Train
 	text := fmt.Sprintf("train.local_steps=%d %s%s", max(1, n.recipeOptions().LocalSteps), goalSetting, n.goal())
 	text += " " + wire.KeepsLineage
+	if n.clocked() {
+		text += " " + wire.CarriesPosition
+	}
 	if n.weight > 0 {
 		text += " " + wire.Samples(n.weight)
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/starling-ml/starling/consensus"
@@ -36,7 +35,7 @@ func (l *loop) joined(e gossip.Up) consensus.Joined {
 	if !strings.Contains(e.Settings, goalSetting) {
 		l.report.NoClock(e.Peer)
 	}
-	joined.NoClock = !slices.Contains(strings.Fields(e.Settings), goalSetting+string(settings.Sooner))
+	joined.NoClock = !wire.HasClock(e.Settings)
 	return joined
 }
 

@@ -36,6 +36,7 @@ type loop struct {
 	stepped       bool             // a block has been completed since the start
 	expectsLink   bool             // the peer has found a run to join, and has not begun a block since
 	stalled       bool             // the training script was stuck in a step at the last tick
+	rewireDue     bool             // the members have changed during a final average
 	loggedMembers []consensus.Peer // the member list as of the last logged change
 
 	trainerDone     bool   // the trainer waits for the final model
@@ -75,6 +76,9 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 	if n.model.InPlace {
 		n.external.SetAlloc(n.mesh.Buffer)
 	}
+	if n.external != nil {
+		n.external.Resume(n.machine.ModelPosition())
+	}
 	go n.worker.Run()
 	l.start()
 	if n.board != nil {
@@ -84,6 +88,8 @@ func (n *Node) Run(ctx context.Context) (Result, error) {
 		switch phase := n.machine.Phase(); {
 		case l.finishDue:
 			l.finishJob()
+		case l.rewireDue && !l.machine.NeedsLinks():
+			l.onMembersChanged()
 		case phase == lifecycle.Finishing && l.stopReason != reasonKilled:
 			l.handleNext()
 		case l.stopReason != "" && l.results != nil:
@@ -164,6 +170,9 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 	adversary := l.adversary.Load() // a later one must not see ev, which Step may recycle
 	effects := alter(adversary, ev, l.machine.Step(now, ev))
 	took += consensus.Duration(time.Since(began))
+	if l.external != nil { // before an effect lets the worker save the model
+		l.external.SetClock(l.machine.Position(), l.machine.ModelPosition())
+	}
 	mixed := false
 	for _, effect := range effects {
 		l.apply(effect)
@@ -171,9 +180,6 @@ func (l *loop) stepAfter(ev consensus.Event, took consensus.Duration) {
 		mixed = mixed || mixesParameters(effect)
 	}
 	l.storeEstimate()
-	if l.external != nil {
-		l.external.SetClock(l.machine.Position())
-	}
 	if mixed {
 		l.step(consensus.MixTook{Duration: took})
 		return
@@ -230,6 +236,7 @@ func (l *loop) onTick() {
 	}
 	l.announce()
 	l.report.Tick(l.status())
+	l.report.Awaiting(l.ID(), l.machine.Awaited())
 	l.report.Flush(&l.scriptMetrics, l.machine.Steps())
 	if job, ok := l.machine.Job(); ok && l.trains() && l.stepped {
 		l.report.AdviseOnGain(job)

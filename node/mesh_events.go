@@ -97,7 +97,9 @@ func (l *loop) onUndelivered(e gossip.Undelivered) {
 // onMembersChanged rebuilds the graph and passes it to the machine.
 func (l *loop) onMembersChanged() {
 	// The links stay as they are during a final average, and until the trainer is dismissed or the mesh closes.
-	if l.machine.NeedsLinks() || l.machine.Phase() == lifecycle.Ended && !l.idle() {
+	l.rewireDue = l.machine.NeedsLinks()
+	leaving := l.machine.Phase() == lifecycle.Ended && !l.idle()
+	if l.rewireDue || leaving {
 		return
 	}
 	for _, change := range l.members.Changes(l.loggedMembers) {

@@ -23,7 +23,7 @@ type Result struct {
 	Params []float32 // nil with Options.InPlace
 	// Late is the time by which steps overran worker.compute.step, as a fraction of the scheduled time.
 	Late float64
-	// StepsLeft is the number of steps by which the run's clock was short of its total. It is 0 without a total.
+	// StepsLeft is the number of steps by which the model is short of the run's total. It is 0 without a total.
 	StepsLeft uint64
 }
 
@@ -126,6 +126,8 @@ func (l *loop) shutDown() (Result, error) {
 	}
 	if s, _ := l.machine.Job(); s.Total > 0 && !s.Done() {
 		result.StepsLeft = s.Total - uint64(s.Position)
+	} else if final := l.machine.Final(); final != nil {
+		result.StepsLeft = final.Shortfall
 	}
 	l.announce()
 	usable := !l.hasDiverged() && l.stopReason != reasonKilled

@@ -19,6 +19,8 @@ type Format struct {
 	Params    int // length of the parameter vector: bounds what a decoder allocates
 	// Fragments allows the data of consensus.Fragment messages, and refuses estimates and state transfers.
 	Fragments bool
+	// Parts allows those of kind part without Fragments, because a run with a clock copies its final model in parts.
+	Parts bool
 	// AnySignature allows frames with another Signature, because the handshake admits some; see Hello.HasHalfHash.
 	AnySignature bool
 }
@@ -109,8 +111,11 @@ func (f Format) appendBody(dst []byte, p Packet) ([]byte, error) {
 }
 
 func version(p Packet) uint8 {
-	if hello, ok := p.(Hello); ok {
-		return hello.version()
+	switch p := p.(type) {
+	case Hello:
+		return p.version()
+	case Frame:
+		return p.version()
 	}
 	return Version
 }
@@ -122,6 +127,8 @@ func (f Format) limit(k kind) uint64 {
 		return f.maxEstimate()
 	case kindFragment:
 		return f.maxFragment()
+	case kindAgreement:
+		return maxAgreement
 	case kindHello:
 		return MaxHello
 	case kindSummary:

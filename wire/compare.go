@@ -12,7 +12,7 @@ import (
 func Compare(mine, theirs Hello) *Refuse {
 	for _, check := range []func(mine, theirs Hello) *Refuse{
 		compareProtocol, compareRun, compareModelSettings, compareSchema, compareModel, compareInitial, compareBalance,
-		compareRecipe,
+		compareRecipe, compareClock,
 	} {
 		if refuse := check(mine, theirs); refuse != nil {
 			return refuse

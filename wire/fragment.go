@@ -26,6 +26,7 @@ func (e *encoder) fragment(f Format, m consensus.Fragment) {
 	e.f32(m.Gain)
 	e.u8(flagsOf(m))
 	e.f32(m.Share)
+	e.position(m.Position)
 }
 
 func (d *decoder) fragment() consensus.Fragment {
@@ -80,7 +81,9 @@ func (f Format) checkFragment(m consensus.Fragment, length int) *Error {
 }
 
 func (f Format) maxData(m consensus.Fragment) int {
-	if !f.Fragments || f.Params < 1 {
+	isPart := f.Parts && m.Kind == protocol.FragmentPart
+	allowed := f.Fragments || isPart
+	if !allowed || f.Params < 1 {
 		return 0
 	}
 	return fragment.NewLayout(f.Params).MaxLength(m)
@@ -88,7 +91,8 @@ func (f Format) maxData(m consensus.Fragment) int {
 
 // maxFragment returns the largest body of a fragment message. That is a patch.
 func (f Format) maxFragment() uint64 {
-	return fragmentMeta + uint64(f.maxData(consensus.Fragment{Kind: protocol.FragmentPart, Compact: true}))
+	return fragmentMeta + positionSize +
+		uint64(f.maxData(consensus.Fragment{Kind: protocol.FragmentPart, Compact: true}))
 }
 
 // excludes reports whether k carries a whole model although the run exchanges fragments.
@@ -97,14 +101,15 @@ func (f Format) excludes(k kind) bool {
 }
 
 // fragment reads the body of a fragment message. It allocates the data only if all fields are valid.
-func (r *Reader) fragment(length int) (Packet, error) {
-	meta, err := r.grow(min(length, fragmentMeta))
+func (r *Reader) fragment(version uint8, length int) (Packet, error) {
+	meta, err := r.grow(min(length, fragmentMeta+positionBytes(version)))
 	if err != nil {
 		return nil, err
 	}
 	d, rest := decoder{bytes: meta}, length-len(meta)
 	frame := d.frame(r.format, kindFragment)
 	m := frame.Message.(consensus.Fragment)
+	m.Position = d.position(version)
 	if d.err == nil {
 		d.err = r.format.checkFragment(m, rest)
 	}

@@ -51,6 +51,8 @@ func (e *encoder) frame(f Format, frame Frame) {
 		e.fragment(f, m)
 	case consensus.Progress:
 		e.progress(m)
+	case consensus.Agreement:
+		e.agreement(m)
 	case consensus.Lineage:
 		e.lineage(m)
 	case consensus.Decoded:
@@ -77,6 +79,7 @@ func (e *encoder) estimate(f Format, m consensus.Estimate) {
 	s := payloadOf(Frame{Message: m}).shape()
 	e.shape(s)
 	e.bool(m.Last)
+	e.position(m.Position)
 	if len(m.Frame) > 0 && len(m.Params) > 0 {
 		e.fail(Schema, "estimate with %d parameters beside a frame of %d bytes", len(m.Params), len(m.Frame))
 	} else if refusal := s.check(f); refusal != nil {
@@ -118,6 +121,8 @@ func (d *decoder) frame(f Format, k kind) Frame {
 		frame.Message = d.fragment()
 	case kindProgress:
 		frame.Message = d.progress()
+	case kindAgreement:
+		frame.Message = d.agreement()
 	case kindLineage:
 		frame.Message = d.lineage()
 	case kindDecoded:

@@ -144,6 +144,7 @@ const (
 	kindProgress    kind = 9
 	kindLineage     kind = 10
 	kindDecoded     kind = 11
+	kindAgreement   kind = 12
 	kindHello       kind = 16
 	kindWelcome     kind = 17
 	kindRefuse      kind = 18
@@ -189,6 +190,8 @@ func (f Frame) kind() kind {
 		return kindLineage
 	case consensus.Decoded:
 		return kindDecoded
+	case consensus.Agreement:
+		return kindAgreement
 	}
 	return 0
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 var testSignature = Signature{
@@ -31,12 +32,22 @@ func testPackets() map[string]Packet {
 		"estimate-frame": Frame{Replace: true, Message: consensus.Estimate{
 			Epoch: 1, Round: 2, Seq: 3, Work: 7, Base: 2, Frame: []byte{0xff, 1, 2, 3, 4}, Extra: []float32{1, 2, 3},
 		}},
-		"established": Frame{Message: consensus.Established{Epoch: 1, Cycle: 2, Round: 3, U: "a", V: "b"}},
-		"intent":      Frame{Age: 9, Message: consensus.Intent{Epoch: 1, Round: 2, Include: true}},
-		"degree":      Frame{Message: consensus.Degree{Epoch: 1, Round: 2, Active: 3}},
-		"decoded":     Frame{Message: consensus.Decoded{Round: 1, Model: 2, Partitions: 3, Chosen: 5, Seq: 4}},
-		"done":        Frame{Message: consensus.Done{Epoch: 1, Round: 2, Peer: "12D3KooW", Gone: true}},
-		"speed":       Frame{Message: consensus.Speed{Epoch: 1, Peer: "12D3KooW", Version: 2, StepTime: 3}},
+		"established":       Frame{Message: consensus.Established{Epoch: 1, Cycle: 2, Round: 3, U: "a", V: "b"}},
+		"intent":            Frame{Age: 9, Message: consensus.Intent{Epoch: 1, Round: 2, Include: true}},
+		"degree":            Frame{Message: consensus.Degree{Epoch: 1, Round: 2, Active: 3}},
+		"estimate-position": Frame{Message: consensus.Estimate{Seq: 1, Params: []float32{1, -2, 3.5}, Position: 2.5}},
+		"fragment-position": Frame{Message: consensus.Fragment{Kind: 2, Phase: 2, Position: 2.5}},
+		"agreement-empty":   Frame{Message: consensus.Agreement{Activity: 1}},
+		"agreement": Frame{Message: consensus.Agreement{
+			Activity: 1, Peers: []protocol.PeerState{{Peer: "a", Standing: protocol.Confirmed}},
+			Final: &protocol.Final{
+				Total: 600, Shortfall: 2, Source: "a", Contributors: []consensus.Peer{"a", "b"},
+				Parts: []uint64{3, 4}, Hash: protocol.HashOf([]uint64{3, 4}),
+			},
+		}},
+		"decoded": Frame{Message: consensus.Decoded{Round: 1, Model: 2, Partitions: 3, Chosen: 5, Seq: 4}},
+		"done":    Frame{Message: consensus.Done{Epoch: 1, Round: 2, Peer: "12D3KooW", Gone: true}},
+		"speed":   Frame{Message: consensus.Speed{Epoch: 1, Peer: "12D3KooW", Version: 2, StepTime: 3}},
 		"leases": Frame{Message: consensus.Leases{
 			Epoch: 1, Pass: 2, List: []consensus.Lease{{Shard: 3, Issued: 4, Holder: "12D3KooW", Done: 5}, {Shard: 6}},
 		}},

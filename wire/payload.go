@@ -97,14 +97,15 @@ func (f Format) dense() uint64 { return 4 * uint64(max(f.Params, 0)) }
 func (f Format) maxFrame() uint64 { return 2*f.dense() + 1024 }
 
 // maxEstimate returns the largest body of an estimate, which has a frame and an extra vector.
-func (f Format) maxEstimate() uint64 { return estimateMeta + f.maxFrame() + f.dense() }
+func (f Format) maxEstimate() uint64 { return estimateMeta + positionSize + f.maxFrame() + f.dense() }
 
 // EstimateSize returns the length in bytes of a packet with only dense parameters.
 func (f Format) EstimateSize() int { return headerSize + estimateMeta + int(f.dense()) + checksumSize }
 
 // SizeOf returns the length in bytes of the packet that carries e. It does not depend on f.
 func (f Format) SizeOf(e consensus.Estimate) int {
-	return headerSize + estimateMeta + payloadOf(Frame{Message: e}).size() + checksumSize
+	frame := Frame{Message: e}
+	return headerSize + estimateMeta + positionBytes(frame.version()) + payloadOf(frame).size() + checksumSize
 }
 
 // BulkSize returns the length in bytes of the packet that carries an estimate or a fragment, and 0 for other messages.
@@ -113,7 +114,7 @@ func BulkSize(m consensus.Message) int {
 	case consensus.Estimate:
 		return Format{}.SizeOf(m)
 	case consensus.Fragment:
-		return headerSize + fragmentMeta + len(m.Data) + checksumSize
+		return headerSize + fragmentMeta + positionBytes(Frame{Message: m}.version()) + len(m.Data) + checksumSize
 	}
 	return 0
 }

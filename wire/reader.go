@@ -48,11 +48,11 @@ func (r *Reader) Next() (Packet, int, error) {
 func (r *Reader) packet(k kind, version uint8, length int) (Packet, int, error) {
 	size := headerSize + length + checksumSize
 	if k == kindEstimate {
-		p, err := r.estimate(length)
+		p, err := r.estimate(version, length)
 		return p, size, err
 	}
 	if k == kindFragment {
-		p, err := r.fragment(length)
+		p, err := r.fragment(version, length)
 		return p, size, err
 	}
 	if k == kindRange {
@@ -89,7 +89,7 @@ func (r *Reader) header() (k kind, version uint8, length int, err error) {
 		return 0, 0, 0, fatal(Schema, "packet starts with %q, not \"STRL\"", h[:4])
 	case r.format.limit(k) == 0 && k != kindWelcome:
 		return 0, 0, 0, fatal(Schema, "packet of unknown kind %d", k)
-	case version != Version && !k.versionless():
+	case !k.allows(version):
 		return 0, 0, 0, fatal(Schema, "packet of protocol version %d, this is %d", version, Version)
 	case h[6] != 0 || h[7] != 0:
 		return 0, 0, 0, fatal(Schema, "reserved bytes of the header are %d and %d, not 0", h[6], h[7])
@@ -155,15 +155,16 @@ func (r *Reader) checksum() error {
 
 // estimate reads the body of an estimate in chunks. It reads to the end even if a field is invalid, so that the next
 // packet can be found.
-func (r *Reader) estimate(length int) (Packet, error) {
-	meta, err := r.grow(estimateMeta)
+func (r *Reader) estimate(version uint8, length int) (Packet, error) {
+	meta, err := r.grow(min(length, estimateMeta+positionBytes(version)))
 	if err != nil {
 		return nil, err
 	}
 	d := decoder{bytes: meta}
 	frame := d.frame(r.format, kindEstimate)
 	estimate := frame.Message.(consensus.Estimate)
-	rest := length - estimateMeta
+	estimate.Position = d.position(version)
+	rest := length - len(meta)
 	if d.shape.size() != uint64(rest) {
 		d.fail(Size, "payload of %d and extra of %d bytes, %d follow", d.shape.params, d.shape.extra, rest)
 	}

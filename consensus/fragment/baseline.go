@@ -21,6 +21,8 @@ type baselineGroup struct {
 	codes [vec.LatticeBytes]byte
 	sum   uint32
 	scale scale // 0: no codes
+
+	trained float64 // the Task.Trained from which the progress counts
 }
 
 // set reports whether any group has codes.
@@ -64,7 +66,37 @@ func (s *runner) measureProgress(t protocol.Task, x []float32) {
 		default:
 			p.step, p.next = c.step(), c
 		}
+		switch {
+		case p.step == 0 || t.Trained == 0:
+		case t.Gain > 1 && stats.Largest <= 1: // the gain would mostly enlarge rounding errors
+			p.step = 0
+		default:
+			s.includeSmallProgress(p, &a.groups[g], s.group(x, g))
+		}
 	}
+}
+
+// includeSmallProgress replaces the result of Lattice.Diff, which omits differences of less than a step, by the
+// difference of two roundings. That is right on average, as the position of the fragment requires.
+func (s *runner) includeSmallProgress(p *progress, a *baselineGroup, group *[vec.LatticeValues]float32) {
+	s.lattice.Encode(&s.codes, group, 1/a.scale.step())
+	for i, code := range a.codes {
+		p.diff[i] = (code-s.codes[i])&0x0f | (code&0xf0 - s.codes[i]&0xf0)
+	}
+}
+
+// gainWithinRoom returns the gain of a task, lowered as far as its Room requires.
+func (s *runner) gainWithinRoom(t protocol.Task) float32 {
+	if t.Gain <= 1 || t.Room == 0 {
+		return t.Gain
+	}
+	gain := float64(t.Gain)
+	for g, a := range s.baselines[t.Index].groups {
+		if s.progress[g].step != 0 && t.Trained > a.trained {
+			gain = min(gain, 1+t.Room/(t.Trained-a.trained))
+		}
+	}
+	return float32(gain)
 }
 
 // withProgress returns group g of x with its progress multiplied by gain. It does not change x.
@@ -89,6 +121,9 @@ func (s *runner) renewBaseline(t protocol.Task, x []float32) {
 		taken := min(t.Gain, 1)
 		if s.records[g].tag == tagSample {
 			taken = 0
+		}
+		if taken == 1 || s.progress[g].step == 0 {
+			a.trained = t.Trained
 		}
 		stats := s.lattice.Encode(&a.codes, s.withProgress(x, g, taken), 1/a.scale.step())
 		if a.sum = stats.Sum; !a.scale.holds(stats.Peak) {

@@ -121,6 +121,7 @@ func (s *runner) answer(t protocol.Task, x []float32) protocol.Outcome {
 	if t.Gain > 1 && !s.baselines[t.Index].set() { // progress that is not enlarged holds the faster peer back
 		t.Share = 1 - (1-t.Share)/t.Gain
 	}
+	t.Gain = s.gainWithinRoom(t)
 	for g := range s.records {
 		r := &s.records[g]
 		peak = max(peak, s.compare(x, g, max(t.Gain, 1), data[len(data)+1:len(data)+1+vec.LatticeBytes]))

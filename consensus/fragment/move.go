@@ -46,6 +46,10 @@ func (s *runner) move(t protocol.Task, x []float32, sign float32) protocol.Outco
 		if r.tag == tagSample || out.Share == 0 {
 			continue
 		}
+		if t.Gain > 1 && s.progress[g].step != 0 {
+			progress := t.Trained - s.baselines[t.Index].groups[g].trained
+			out.Enlarged += float64(factor*(t.Gain-1)) * progress / float64(decoded)
+		}
 		group := s.withProgress(x, g, 1+float32(factor*max(t.Gain-1, 0)))
 		if r.tag == tagDiff {
 			vec.LatticeAdd(group, nibbles(r.body), sign*out.Share*r.scale.step())

@@ -23,7 +23,7 @@ func (s *runner) read(t protocol.Task, x []float32) protocol.Outcome {
 func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
 	part, missing := t.Data, []byte(nil)
 	if t.Compact {
-		part, missing = s.expandPatch(t.Data, x)
+		part, missing = s.expandPatch(t.Data, s.patchBase(t, x))
 	}
 	peak := peakOf(part)
 	switch {
@@ -31,6 +31,10 @@ func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
 		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	case t.Limit > 0 && float64(peak) > t.Limit && float64(peak) > t.Limit*float64(vec.Peak(x)):
 		return protocol.Outcome{Fault: protocol.FaultExploded}
+	case t.Expect != nil && missing != nil:
+		return protocol.Outcome{Data: missing}
+	case t.Expect != nil && hashOfPart(part) != t.Expect.Hash:
+		return protocol.Outcome{Fault: protocol.FaultMalformed}
 	}
 	for i := range x {
 		x[i] = floatAt(part, i)
@@ -41,6 +45,31 @@ func (s *runner) write(t protocol.Task, x []float32) protocol.Outcome {
 		clear(s.scalesOf(class, t.Index))
 	}
 	return protocol.Outcome{Share: 1, Data: missing}
+}
+
+// patchBase returns the values to which the patch of a task applies. It does not change x.
+func (s *runner) patchBase(t protocol.Task, x []float32) []float32 {
+	if t.Expect == nil || t.Expect.Patch == nil {
+		return x
+	}
+	part, _ := s.expandPatch(t.Expect.Patch, x)
+	if part == nil {
+		return x
+	}
+	base := make([]float32, len(x))
+	for i := range base {
+		base[i] = floatAt(part, i)
+	}
+	return base
+}
+
+// hashOfPart is Hash for encoded values.
+func hashOfPart(data []byte) uint64 {
+	sum := uint64(hashOffset)
+	for ; len(data) >= 4; data = data[4:] {
+		sum = (sum ^ uint64(binary.LittleEndian.Uint32(data))) * hashPrime
+	}
+	return sum
 }
 
 func appendFloats(data []byte, x []float32) []byte {

@@ -93,11 +93,13 @@ func (s *runner) group(x []float32, g int) *[vec.LatticeValues]float32 {
 	return &s.padded
 }
 
+const hashOffset, hashPrime = 14695981039346656037, 1099511628211
+
 // Hash is FNV-1a over 32-bit words. It tells models apart, and does not resist an attacker.
 func Hash(x []float32) uint64 {
-	sum := uint64(14695981039346656037)
+	sum := uint64(hashOffset)
 	for _, v := range x {
-		sum = (sum ^ uint64(math.Float32bits(v))) * 1099511628211
+		sum = (sum ^ uint64(math.Float32bits(v))) * hashPrime
 	}
 	return sum
 }

@@ -50,7 +50,7 @@ func TestAnyReportsInAnyOrder(t *testing.T) {
 				Sketch: make([]byte, random.IntN(3)*protocol.SketchSize/2),
 			}
 			if seed%2 == 0 {
-				lie.StepTime, ratio = protocol.Duration(random.Int64N(10)-2), MaxSpeedRatio
+				lie.StepTime, ratio = protocol.Duration(random.Int64N(10)-2), CeilingSpeedRatio
 			}
 			j.Hear("honest", honest)
 			j.Hear("liar", lie)
@@ -74,9 +74,7 @@ func TestTwoWitnessesAreBelieved(t *testing.T) {
 	if j.Hear("b", far); j.Position() < 5000-slack || !j.Behind() {
 		t.Errorf("two move it to %v; behind: %v", j.Position(), j.Behind())
 	}
-	for range 2 * catchUp {
-		j.Mixed([]protocol.Source{{Weight: 0.5, Fresh: true}})
-	}
+	j.Mixed([]protocol.Source{{Weight: 0.5, Fresh: true}})
 	if j.Behind() {
 		t.Error("the model does not catch up")
 	}
@@ -104,20 +102,18 @@ func TestOnlyAPauseLeavesASlowerPeerBehind(t *testing.T) {
 	}
 }
 
-// A peer that began alone takes the position of the run that it then meets, unless it has long been training.
-func TestOnlyANewPeerBelievesItsFirstNeighbour(t *testing.T) {
-	for alone, believes := range map[protocol.Duration]bool{protocol.Second: true, 2 * trustWindow: false} {
-		j := New(Config{})
-		j.Tick(1)
-		for range alone / stepTime {
-			train(j, protocol.Course{Follows: true, Total: 1e6})
-		}
-		j.Rewire(2, 1)
-		j.Link("a")
-		j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Position: 1e6, StepTime: stepTime})
-		if j.Done() != believes {
-			t.Errorf("after %d ns alone, the clock moves to %v", alone, j.Position())
-		}
+// A peer that began alone takes the position of the run that it then meets, as it takes the model.
+func TestAPeerBelievesOnlyItsFirstContact(t *testing.T) {
+	j, course := New(Config{}), protocol.Course{Follows: true, Total: 1e6}
+	j.Tick(1)
+	train(j, course)
+	j.Rewire(2, 1)
+	j.Link("a")
+	j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Position: 5000, StepTime: stepTime})
+	train(j, course)
+	j.Hear("a", protocol.Progress{Stage: protocol.StageTraining, Position: 1e6, StepTime: stepTime})
+	if j.Position() < 5000 || j.Position() > 5050 {
+		t.Errorf("the clock has moved to %v", j.Position())
 	}
 }
 

@@ -58,7 +58,7 @@ func (j *Job) compare(n *neighbour) (changes []protocol.Discrepancy) {
 		check(&n.rate, protocol.OtherRate, own, theirs, max(own, theirs) >= rateRatio*min(own, theirs))
 	}
 	if !j.trusting && j.stepTime.count > 0 && !j.Done() {
-		doubted := p.Position > max(j.ceiling(), j.position+float64(minJump*j.block.Advance))
+		doubted := p.Position > j.ceiling() && j.Lags(j.position, p.Position)
 		check(&n.position, protocol.TooFarClock, j.position, p.Position, doubted)
 	}
 	return changes

@@ -19,7 +19,6 @@ type gain struct {
 	lastMix  protocol.Time // with a new estimate; 0: there was none since the start
 	// These are sums over the recent exchanges.
 	mixTime, mixWeight, mixAge float64
-	pendingWeight              float64 // of the exchange that counts towards catchUp
 }
 
 const (
@@ -82,8 +81,8 @@ func (j *Job) ExchangeWorth() float64 {
 	return j.gainWith(peers, interval/2)/j.gainWith(peers, interval) - 1
 }
 
-// sharedGain returns the mean of the allowed gains in the neighbourhood, weighted by speed. The model advances with the
-// mean of the peers' gains and the clock with the highest, so they must be about equal.
+// sharedGain returns the mean of the allowed gains in the neighbourhood, weighted by speed. Unequal gains would
+// give the peers' data unequal weights.
 func (j *Job) sharedGain(peers, slowness float64) float64 {
 	if j.allowed == 0 || j.losses.alarm == 1 {
 		return 1
@@ -165,14 +164,19 @@ func (j *Job) Mixed(used []protocol.Source) {
 		j.mixWeight, j.mixAge = float64(keep*j.mixWeight)+weight, float64(keep*j.mixAge)+float64(weight*age)
 	}
 	j.lastMix, j.averaged = max(j.now, 1), true
-	for j.pendingWeight += weight; j.pendingWeight >= 1; j.pendingWeight-- {
-		j.unsettled, j.missed = max(j.unsettled-1, 0), 0
+	if !j.placed() {
+		j.model = j.position
 	}
 }
 
 // interval returns the local steps of the fastest peer from one exchange of the whole model to the next, plus the age
 // of the estimates. It is at least 1, and 0 before the second exchange.
-func (j *Job) interval() float64 {
+func (j *Job) interval() float64 { return j.intervalAfter(j.now.Sub(j.lastMix)) }
+
+// usualInterval is interval without the time since the last exchange, which may be a pause.
+func (j *Job) usualInterval() float64 { return j.intervalAfter(0) }
+
+func (j *Job) intervalAfter(silence protocol.Duration) float64 {
 	if j.mixWeight == 0 || j.stepTime.count == 0 {
 		return 0
 	}
@@ -182,7 +186,7 @@ func (j *Job) interval() float64 {
 			step = min(step, max(float64(p.StepTime), j.stepTime.value/MaxSpeedRatio))
 		}
 	}
-	between := max(j.mixTime/j.mixWeight, float64(j.now.Sub(j.lastMix)))
+	between := max(j.mixTime/j.mixWeight, float64(silence))
 	return max((between+j.mixAge/j.mixWeight)/(step*j.stride()), 1)
 }
 

@@ -2,8 +2,8 @@
 // multiplies its learning rate by the gain with which it advances that clock. The sum of the learning rates is then
 // that of a lone run, and is reached in fewer steps.
 //
-// A [Job] is one peer's part. It is a pure function of its inputs, and package lifecycle drives it. Read clock.go for
-// the clock and its bound on false reports, then gain.go.
+// A [Job] is one peer's part. It is a pure function of its inputs, and package lifecycle drives it. Read clock.go
+// first, then belief.go for the bound on false reports, and gain.go.
 package job
 
 import (
@@ -22,6 +22,9 @@ type Config struct {
 	Deadline protocol.Time
 	// Gains says that the recipe advances the model at the pace of the fastest peer, which the gain needs.
 	Gains bool
+	// Placed says that the recipe carries the position with the model. The driver adds Worth to it for each block, and
+	// passes it to Place.
+	Placed bool
 	// Fragmented says that the recipe exchanges fragments in pairs.
 	Fragmented bool
 	// Attackers is the number of neighbours that a robust rule tolerates.
@@ -45,8 +48,10 @@ type Job struct {
 	course     protocol.Course // as the trainer last reported it
 	steps      uint64          // trained by this peer
 	block      protocol.Clock  // of the latest block
+	planned    int             // the steps that the recipe wanted for it
 	worth      float64         // of each of its steps, in steps of the script as written
-	counted    float64         // by which each of its steps moves the clock
+	counted    float64         // by which each of its steps moves the position
+	hurry      float64         // by which each must move the clock to meet the deadline; 0: the gain suffices
 	began      protocol.Time   // of that block
 	neighbours []*neighbour    // the linked ones that have a clock, sorted by name
 	finished   []NeighbourStatus
@@ -54,6 +59,7 @@ type Job struct {
 	adjacent   int // neighbours in the graph, linked or not
 
 	clock
+	belief
 	gain
 	pace
 }
@@ -83,13 +89,16 @@ func (j *Job) Restore(s protocol.State) {
 	}
 	j.position, j.steps, j.peakRate = min(max(saved.Position, 0), protocol.MaxPosition), saved.Steps, saved.PeakRate
 	j.averaged, j.alone, j.elapsed = saved.Averaged, saved.Alone, saved.Elapsed
-	j.base, j.trusting, j.restored = j.position, true, true
+	j.capacity = j.alone
+	j.model = j.position
+	j.restored = true
+	j.trust()
 }
 
 // State returns what Restore needs.
 func (j *Job) State() *protocol.JobState {
 	return &protocol.JobState{
-		Position: j.position, Steps: j.steps, PeakRate: j.peakRate, Averaged: j.averaged, Alone: j.alone,
+		Position: j.model, Steps: j.steps, PeakRate: j.peakRate, Averaged: j.averaged, Alone: j.alone,
 		Elapsed: j.elapsed,
 	}
 }
@@ -124,7 +133,14 @@ func (j *Job) Unlink(peer protocol.Peer) []protocol.Discrepancy {
 		j.finished = append(j.finished, s)
 	}
 	j.neighbours = slices.Delete(j.neighbours, at, at+1)
+	j.weighClaims()
 	return n.close(peer)
+}
+
+// Linked reports whether a peer is a linked neighbour that has a clock.
+func (j *Job) Linked(peer protocol.Peer) bool {
+	_, found := j.search(peer)
+	return found
 }
 
 func (j *Job) search(peer protocol.Peer) (int, bool) {
@@ -160,6 +176,7 @@ func (j *Job) Hear(from protocol.Peer, p protocol.Progress) (changes []protocol.
 		}
 		n.theirStep(j.sketch.latest, p.Sketch)
 	}
+	j.weighClaims()
 	j.Follow()
 	return j.compare(n), ""
 }
@@ -177,7 +194,7 @@ func valid(p protocol.Progress) bool {
 // Report returns this peer's Progress, without the fields that its phase determines.
 func (j *Job) Report() protocol.Progress {
 	return protocol.Progress{
-		Position: j.position, Total: j.Total(), Follows: j.course.Follows, Restored: j.Restored(),
+		Position: j.reported(), Total: j.Total(), Follows: j.course.Follows, Restored: j.Restored(),
 		Steps: j.steps, StepTime: protocol.Duration(j.stepTime.value), Throughput: j.throughput(),
 		Rate: float32(j.course.Rate), Gain: float32(j.allowed), Sketch: j.sketch.latest,
 	}
@@ -185,23 +202,41 @@ func (j *Job) Report() protocol.Progress {
 
 // Begin returns the clock for a block of at most the given steps, and how many of them remain before the total.
 func (j *Job) Begin(steps int) (protocol.Clock, int) {
-	peers, slowness := j.peers(), j.slowness()
-	j.allowed = j.allowedGain(peers)
-	g := j.sharedGain(peers, slowness)
-	if j.worth = max(g*j.averagePace(slowness), 1); j.config.RoundSteps > 0 {
-		j.worth, slowness = g*float64(j.config.RoundSteps)/float64(max(steps, 1)), 1
-	}
-	j.counted = max(j.worth*j.stride(), j.neededAdvance())
-	advance := max(j.worth*slowness*j.stride(), j.counted)
-	j.block, j.began = protocol.Clock{Position: j.position, Advance: advance, Gain: g}, j.now
+	j.plan(steps)
+	j.planned = steps
+	j.began = j.now
 	if total := j.Total(); total > 0 {
 		for steps > 1 && j.block.At(steps-1) >= float64(total) {
 			steps = min(steps-1, int((float64(total)-j.position)/j.block.Advance)+1)
 		}
 	}
 	steps = max(steps, 1)
-	j.expected = float64(float64(steps) * advance)
 	return j.block, steps
+}
+
+// plan sets the gain of the next block, and what its steps count for.
+func (j *Job) plan(steps int) {
+	peers, slowness := j.peers(), j.slowness()
+	j.allowed = j.allowedGain(peers)
+	g := j.sharedGain(peers, slowness)
+	pace := j.averagePace(slowness)
+	scale := slowness * pace // the run's advance during a step, over what that step adds
+	if j.config.RoundSteps > 0 {
+		scale = float64(j.config.RoundSteps) / float64(max(steps, 1))
+	}
+	j.worth = max(g, 1/pace) // the average must keep up with the step numbers of the fastest peer
+	j.hurry = j.neededAdvance()
+	if j.hurry <= j.worth*scale*j.stride() {
+		j.hurry = 0
+	}
+	advance := max(j.worth*scale*j.stride(), j.hurry, 1)
+	if j.hurry == 0 && j.config.Samples == nil { // a higher gain would change the weight of this peer's samples
+		extra := min(j.makeUp(max(steps, 1), slowness), max(float64(j.members)-g, 0))
+		g += extra
+		j.worth += extra
+	}
+	j.counted = max(j.worth*j.stride(), j.hurry/scale)
+	j.block = protocol.Clock{Position: j.position, Advance: advance, Gain: g}
 }
 
 // Trained records the block that Begin announced. done.Change must be set if the peer has neighbours.
@@ -219,9 +254,9 @@ func (j *Job) Trained(done protocol.Trained) {
 	j.topSpeed = max(j.topSpeed, j.throughput())
 	slowness := j.slowness()
 	j.recordBlock(done, slowness)
-	j.move(j.block.Position + float64(float64(done.Steps)*max(j.counted, j.worth*j.stride())))
-	j.missed, j.expected = j.missed-float64(float64(done.Steps)*j.block.Advance), 0
 	j.recordSpeedup(done, slowness)
+	j.countBlock(done.Steps, slowness)
+	j.trusting = j.trusting && !j.claimed
 }
 
 // Steps returns the steps that this peer has trained itself.
@@ -241,4 +276,7 @@ func (j *Job) Total() uint64 {
 	return min(j.config.Limit, j.course.Total)
 }
 
-func (j *Job) stride() float64 { return float64(max(j.course.Stride, 1)) }
+// Stride returns the steps of the script as written that one local step covers.
+func (j *Job) Stride() int { return max(j.course.Stride, 1) }
+
+func (j *Job) stride() float64 { return float64(j.Stride()) }

@@ -13,6 +13,7 @@ type pace struct {
 	lastTrained protocol.Time
 
 	alone, elapsed float64 // see protocol.JobState
+	capacity       float64 // elapsed times the combined speed, which bounds the reported speed-up
 	witnessed      float64 // the position up to which they are counted
 	moved, took    average // the clock's advance in a block, and the time for it
 }
@@ -27,6 +28,9 @@ const (
 	// MaxSpeedRatio is how many times faster than the second fastest peer one neighbour is believed to be. Under a robust
 	// rule, the tolerated neighbours are believed to be robustRatio times as fast as the next.
 	MaxSpeedRatio, robustRatio = 64, 1.5
+	// CeilingSpeedRatio replaces MaxSpeedRatio in the bound on false positions. A peer that is slower still cannot follow
+	// a single neighbour.
+	CeilingSpeedRatio = 256
 	// slowWorth is the worth of a slower peer's step. The recipe enlarges its updates, which are stale and noisy.
 	slowWorth = 0.9
 	// reportDelay is the time by which a neighbour's report may be late for other reasons than its step.
@@ -78,6 +82,7 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 			alone = took
 		}
 		j.alone, j.elapsed = j.alone+alone, j.elapsed+took
+		j.capacity += float64(took * j.combinedSpeed(1))
 		j.moved.add(moved, 4*paceWindow)
 		j.took.add(took, 4*paceWindow)
 	}
@@ -96,18 +101,23 @@ func (j *Job) stepTimes(all []float64, followers bool) []float64 {
 	if j.stepTime.count == 0 {
 		return all
 	}
-	all = append(all, j.stepTime.value)
+	return j.boundedTimes(append(all, j.stepTime.value), followers, MaxSpeedRatio)
+}
+
+// boundedTimes is stepTimes for a given ratio. all holds this peer's own step time.
+func (j *Job) boundedTimes(all []float64, followers bool, ratio float64) []float64 {
+	own := all[0]
 	for _, n := range j.neighbours {
 		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && (p.Follows || !followers) {
 			all = append(all, j.stepTimeOf(n))
 		}
 	}
 	slices.Sort(all)
-	doubted, ratio := 1, float64(MaxSpeedRatio)
+	doubted := 1
 	if j.config.Attackers > 0 {
 		doubted, ratio = j.config.Attackers, robustRatio
 	}
-	least := min(all[min(doubted, len(all)-1)]/ratio, j.stepTime.value)
+	least := min(all[min(doubted, len(all)-1)]/ratio, own)
 	for i := range all {
 		all[i] = max(all[i], least)
 	}
@@ -141,9 +151,12 @@ func (j *Job) reach() float64 {
 	return min(max(float64(j.members)/float64(j.adjacent+1), 1), float64(max(j.adjacent, 1)))
 }
 
-// peers returns the combined speed of the peers that follow the clock, in units of the fastest. Members beyond the
-// neighbours count like the slowest peer of the neighbourhood.
-func (j *Job) peers() float64 {
+// peers returns the combined speed as far as the gain can use it.
+func (j *Job) peers() float64 { return min(j.combinedSpeed(slowWorth), j.effectivePeers()) }
+
+// combinedSpeed returns the speed of the peers that follow the clock, in units of the fastest, and with a factor on the
+// slower ones. Members beyond the neighbours count like the slowest peer of the neighbourhood.
+func (j *Job) combinedSpeed(slowFactor float64) float64 {
 	var buffer [16]float64
 	times := j.stepTimes(buffer[:0], true)
 	if len(times) < 2 {
@@ -152,28 +165,29 @@ func (j *Job) peers() float64 {
 	sum, worth, fastest := 0.0, 0.0, reference(times)
 	for _, t := range times {
 		if worth = fastest / t; t > equalRatio*times[0] {
-			worth *= slowWorth
+			worth *= slowFactor
 		}
 		sum += worth
 	}
 	count := float64(len(times))
-	return min(min(sum, count)+float64((j.reach()-1)*count*worth), j.effectivePeers())
+	return min(sum, count) + float64((j.reach()-1)*count*worth)
 }
 
-// throughput returns the steps per second of all peers, or 0 before this peer has timed a step.
+// throughput returns the steps per second of all peers. A step that is not timed yet counts as slow.
 func (j *Job) throughput() float64 {
 	var buffer [16]float64
-	times := j.stepTimes(buffer[:0], false)
-	if len(times) == 0 {
-		return 0
+	own := j.stepTime.value
+	if j.stepTime.count == 0 {
+		own = float64(ContactTimeout)
 	}
+	times := j.boundedTimes(append(buffer[:0], own), false, CeilingSpeedRatio)
 	sum := 0.0
 	for _, t := range times {
 		sum += 1 / seconds(t)
 	}
 	sum *= j.reach()
 	if j.members > j.adjacent+1 && j.config.Attackers == 0 { // a much faster peer may be further away
-		limit := MaxSpeedRatio / seconds(times[min(1, len(times)-1)])
+		limit := CeilingSpeedRatio / seconds(times[min(1, len(times)-1)])
 		for _, n := range j.neighbours {
 			sum = max(sum, min(hopDecay*n.report.Throughput, limit))
 		}

@@ -46,7 +46,7 @@ func (j *Job) Status() Status {
 		Neighbours: slices.Clone(j.finished),
 	}
 	if j.elapsed > 0 {
-		s.Speedup = j.alone / j.elapsed
+		s.Speedup = min(j.alone, j.capacity) / j.elapsed
 	}
 	if left := float64(s.Total) - s.Position; left > 0 && j.moved.value > 0 {
 		s.Remaining = protocol.Second.Times(min(left*j.took.value/j.moved.value, maxRemaining))

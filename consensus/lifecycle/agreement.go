@@ -1,160 +1,217 @@
 package lifecycle
 
 import (
+	"slices"
+
 	"github.com/starling-ml/starling/consensus"
-	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// agreement gives all peers that end together the same model. Final averages differ if the graph is not complete or the
-// recipe rounds. Each peer therefore offers its own, and replaces it by that of any neighbour whose source has a lower
-// name. It ends when it knows that all peers, up to the furthest, have the same source.
+// agreement gives all peers that end together the same model. Final averages differ if the graph is not complete, the
+// recipe rounds, or a peer had a fault. So each peer commits a record of its own, and fetches the model of any neighbour
+// whose record precedes it.
+//
+//	undecided --> committing --> holding --> (ended)
+//	   ^  |                       ^  |
+//	   |  +-----> fetching -------+  |
+//	   +-----------+    ^------------+
+//
+// A peer reports only a record whose model it can serve, so no record outlives the last peer that holds its model.
 type agreement struct {
-	offer
-	wanted   offer // that of offer.wants, when it was requested
-	copier   copier
-	radius   int            // hops to the furthest member, plus one for a member whose link is not up yet
-	progress consensus.Time // of the last change
+	state agreementState
+	// own is the record that the peer would commit, without its hashes.
+	own protocol.Final
+	// held describes the parameters. It is nil unless the state is holding.
+	held *protocol.Final
+	// census says who else has the model of held.
+	census census
+	// download is nil unless the state is fetching.
+	download *download
+	uploads  uploads
+	parts    *parts
+	// refused holds the neighbours whose parts did not match their record.
+	refused map[consensus.Peer]bool
 }
 
-// offer is the part of protocol.Progress that describes a final model.
-type offer struct {
-	source consensus.Peer
-	hash   uint64
-	agreed int
-	wants  consensus.Peer
-}
+type agreementState int
 
-func offerOf(p protocol.Progress) offer { return offer{p.Source, p.Hash, p.Agreed, p.Wants} }
-
-// offer returns what the peer reports about its final model. e may be nil.
-func (e *ending) offer() offer {
-	if e == nil || e.agreement == nil {
-		return offer{}
-	}
-	return e.agreement.offer
-}
-
-// precedes reports whether o has a model that replaces that of other.
-func (o offer) precedes(other offer) bool {
-	return o.source != "" && (other.source == "" || o.source < other.source)
-}
-
-// copier moves final models between neighbours: wholeCopier or fragmentCopier.
-type copier interface {
-	// hash identifies this peer's own final average.
-	hash(m *Machine, e *ending) uint64
-	// request begins to copy the model of a.wants.
-	request(a *agreement)
-	// handle reports whether an event was the copier's.
-	handle(m *Machine, a *agreement, ev consensus.Event) bool
-	// advance serves the neighbours' requests and continues this peer's, which ends with a.adopt. It reports whether the
-	// parameters are in use.
-	advance(m *Machine, a *agreement) (busy bool)
-}
-
-// agreementTimeout bounds a wait for neighbours that are linked but make no progress. It allows for a script that
-// evaluates its model while it holds the only copy.
-const agreementTimeout = 600 * consensus.Second
+const (
+	undecided  agreementState = iota
+	committing                // the peer hashes its own model
+	fetching                  // it copies a neighbour's
+	holding                   // it serves its model until the others have confirmed it
+)
 
 func newAgreement(m *Machine, e *ending) *agreement {
-	a := &agreement{copier: newWholeCopier(), progress: m.now, radius: m.eccentricity() + 1}
-	if m.fragmented {
-		a.copier = newFragmentCopier(m, e)
+	a := &agreement{
+		own:   protocol.Final{Total: m.job.Total(), Shortfall: m.job.Shortfall(), Source: m.config.Self},
+		parts: newParts(m, e), uploads: uploads{}, refused: map[consensus.Peer]bool{},
 	}
 	if e.average {
-		a.source, a.hash = m.config.Self, a.copier.hash(m, e)
+		a.own.Contributors = slices.Sorted(slices.Values(append(e.contributors, m.config.Self)))
+	}
+	if stored := m.storedFinal(); stored != nil {
+		a.becomeHolding(m, stored)
+		for _, peer := range m.job.confirmed {
+			a.census.raise(peer, protocol.Confirmed)
+		}
 	}
 	return a
 }
 
-func (a *agreement) handle(m *Machine, ev consensus.Event) bool {
-	return !m.ending.ended && a.copier.handle(m, a, ev)
+func (a *agreement) becomeCommitting(m *Machine) {
+	a.state = committing
+	a.parts.seal(m, func(hashes []uint64) {
+		record := a.own
+		record.Parts = hashes
+		record.Hash = protocol.HashOf(hashes)
+		a.becomeHolding(m, &record)
+	})
 }
 
-// adopt records that the peer now holds the model of o.
-func (a *agreement) adopt(m *Machine, o offer) {
-	a.offer, a.progress = offer{source: o.source, hash: o.hash}, m.now
+func (a *agreement) becomeFetching(record *protocol.Final) {
+	a.state = fetching
+	a.held = nil
+	a.census = census{}
+	a.download = newDownload(record)
+	a.parts.discardDraft()
+}
+
+// becomeUndecided gives up a download that has no donor left.
+func (a *agreement) becomeUndecided() {
+	if a.parts.inPlace() && a.download.written > 0 { // the parameters are no longer this peer's average
+		a.own.Contributors = nil
+	}
+	a.state = undecided
+	a.download = nil
+	a.parts.discardDraft()
+}
+
+// becomeHolding is also called in that state, for a preceding record of the same model.
+func (a *agreement) becomeHolding(m *Machine, record *protocol.Final) {
+	a.state = holding
+	a.held = record
+	a.own = *record // if a later download fails, the peer commits this model again
+	a.download = nil
+	a.census.raise(m.config.Self, protocol.Confirmed)
+	for _, p := range m.job.partners.sorted {
+		a.hear(p)
+	}
+	m.job.Settle(record.Shortfall)
+	m.ending.progressed(m.now)
+}
+
+// holds reports whether the peer has the model of a record, which may be nil.
+func (a *agreement) holds(record *protocol.Final) bool {
+	return a.held != nil && record != nil && record.Hash == a.held.Hash
+}
+
+// hear takes what a partner has last said about the model that this peer holds.
+func (a *agreement) hear(p *partner) {
+	if a.holds(p.agreement.Final) {
+		for _, state := range p.agreement.Peers {
+			a.census.raise(state.Peer, state.Standing)
+		}
+	}
+}
+
+// handle passes an event to the transfers, and reports whether it needs no further handling.
+func (a *agreement) handle(m *Machine, ev consensus.Event) bool {
+	switch e := ev.(type) {
+	case consensus.Accessed:
+		return a.parts.handleAccessed(e)
+	case consensus.Sent:
+		if a.uploads.resolve(e.To, e.Seq) {
+			m.ending.progressed(m.now)
+		}
+	case consensus.SendFailed:
+		a.uploads.resolve(e.To, e.Seq) // the neighbour repeats its request
+	case consensus.Left:
+		delete(a.uploads, e.Peer)
+	case consensus.Received:
+		f, ok := e.Message.(consensus.Fragment)
+		if ok && f.Index >= 0 && f.Index < a.parts.layout.Count && m.job.Linked(e.From) {
+			return a.serve(m, e.From, f) || a.receivePart(m, e.From, f)
+		}
+	}
+	return false
 }
 
 // advance runs after every event. It reports true once the agreement is over.
 func (a *agreement) advance(m *Machine, e *ending) bool {
-	e.deadline = m.now.Add(pollInterval)
-	a.choose(m, e)
-	busy := a.copier.advance(m, a)
-	a.agreed = a.radius
-	for _, p := range m.job.Neighbours {
-		if !m.endsWith(p) {
-			continue
-		}
-		if a.agreed = min(a.agreed, min(p.Agreed, a.radius)+1); p.Source != a.source {
-			a.agreed = 0
-		}
+	if e.hurried {
+		return true
 	}
-	if a.source == "" || a.wants != "" {
-		a.agreed = 0
+	a.parts.run(m)
+	for before := agreementState(-1); a.state != before && !a.parts.busy(); {
+		before = a.state
+		a.decide(m, e)
+		a.parts.run(m)
 	}
-	complete := a.agreed >= a.radius
-	if !e.hurried && (busy || !complete && m.now < a.progress.Add(agreementTimeout)) {
-		return false
-	}
-	m.emit(consensus.Agreed{Source: a.source, Complete: complete})
-	return true
-}
-
-// choose requests the best model that a neighbour offers. If none will, the peer offers its own.
-func (a *agreement) choose(m *Machine, e *ending) {
-	best, from, expected := a.offer, consensus.Peer(""), false
-	for peer, p := range m.job.Neighbours {
-		if !m.endsWith(p) {
-			continue
-		}
-		o := offerOf(p)
-		expected = expected || p.Stage != protocol.StageAgreeing || o.wants != ""
-		if o.precedes(best) || peer == a.wants && o.source == best.source && from != "" {
-			best, from = o, peer
-		}
-	}
-	switch {
-	case from == "":
-		if a.wants = ""; a.source == "" && !expected {
-			a.adopt(m, offer{source: m.config.Self, hash: a.copier.hash(m, e)})
-		}
-	case a.source != "" && best.hash == a.hash:
-		a.adopt(m, best)
-	case from != a.wants || best.hash != a.wanted.hash:
-		a.wants, a.wanted = from, best
-		a.copier.request(a)
-	default:
-		a.wanted = best
-	}
-}
-
-// endsWith reports whether a neighbour ends with this peer: it has reached the same total, or is about to.
-func (m *Machine) endsWith(p protocol.Progress) bool {
-	if p.Total != m.job.Total() || p.Stage < protocol.StageTraining {
-		return false
-	}
-	return p.Stage > protocol.StageTraining || m.ending == nil ||
-		m.now < m.ending.began.Add(job.ContactTimeout+m.job.TimeLeft())
-}
-
-// hasCompany reports whether any neighbour ends with this peer.
-func (m *Machine) hasCompany() bool {
-	for _, p := range m.job.Neighbours {
-		if m.endsWith(p) {
-			return true
-		}
+	switch a.state {
+	case fetching:
+		a.requestParts(m, e.retrying)
+	case holding:
+		a.countPartners(m)
+		m.inviteJoiners(e.retrying)
+		settled := len(a.awaited(m)) == 0 && a.neighboursKnow(m)
+		return !a.parts.busy() && (settled || e.expired(m.now))
+	case undecided, committing:
 	}
 	return false
 }
 
-// offered reports whether a neighbour offers a final model.
-func (m *Machine) offered() bool {
-	for _, p := range m.job.Neighbours {
-		if m.endsWith(p) && p.Source != "" {
-			return true
+// decide makes the transition that the neighbours' records call for, if any. No task is using the parameters.
+func (a *agreement) decide(m *Machine, e *ending) {
+	if a.state == fetching && e.expired(m.now) {
+		a.refused[a.download.donor] = true
+	}
+	best := a.bestOffer(m)
+	switch a.state {
+	case undecided:
+		switch {
+		case best.Precedes(&a.own) && m.fragmented: // two peers never end with the same bits, so hashing would be in vain
+			a.becomeFetching(best)
+		case m.job.Done() || !m.job.hasNeighbours() || e.expired(m.now):
+			a.becomeCommitting(m)
+		}
+	case fetching:
+		switch record := a.download.record; {
+		case a.download.complete():
+			e.model = a.parts.keepDraft()
+			a.becomeHolding(m, record)
+		case best == nil || best.Hash != record.Hash:
+			a.becomeUndecided()
+		}
+	case holding:
+		switch {
+		case !best.Precedes(a.held):
+		case a.holds(best):
+			a.becomeHolding(m, best)
+		default:
+			a.becomeFetching(best)
+		}
+	case committing:
+	}
+}
+
+// bestOffer returns the first of the neighbours' records, or nil.
+func (a *agreement) bestOffer(m *Machine) (best *protocol.Final) {
+	for peer, p := range m.job.partners.sorted {
+		if offer := p.offer(a.own.Total); offer.Precedes(best) && !a.refused[peer] {
+			best = offer
 		}
 	}
-	return false
+	return best
+}
+
+// conclude stores the result, and reports it.
+func (a *agreement) conclude(m *Machine) {
+	m.job.final = a.held
+	m.job.confirmed = a.census.with(protocol.Confirmed)
+	agreed := consensus.Agreed{}
+	if a.held != nil {
+		agreed = consensus.Agreed{Source: a.held.Source, Hash: a.held.Hash, Complete: len(m.Unconfirmed()) == 0}
+	}
+	m.emit(agreed)
 }

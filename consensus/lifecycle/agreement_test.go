@@ -129,7 +129,7 @@ func TestAnInterruptEndsTheAgreement(t *testing.T) {
 		r := newRun(t, recipe, 100, equal(2), func(r *run) { r.config.Peers[1].Limits.Steps = 0 })
 		r.Turn("p1", liar(func(p *consensus.Progress) { p.Total, p.Stage = 100, protocol.StageAveraging }))
 		r.runUntil(func() bool { return r.done("p0") })
-		r.Run(r.Now().Add(60 * consensus.Second))
+		r.Run(r.Now().Add(20 * consensus.Second))
 		if r.Machine("p0") == nil {
 			t.Fatalf("%s: p0 does not wait for its neighbour", recipe)
 		}
@@ -141,13 +141,19 @@ func TestAnInterruptEndsTheAgreement(t *testing.T) {
 	}
 }
 
-func TestANeighbourThatNeverEndsIsNotAwaited(t *testing.T) {
+func TestTheWaitForANeighbourThatNeverEndsIsBounded(t *testing.T) {
 	for _, recipe := range gaining {
 		r := newRun(t, recipe, 100, equal(3), func(r *run) { r.config.Peers[2].Limits.Steps = 0 })
 		r.Turn("p2", liar(func(p *consensus.Progress) { p.Total = 100 }))
 		r.runUntil(func() bool { return r.done("p0") })
-		r.Run(r.Now().Add(7 * consensus.Second))
+		m := r.Machine("p0")
+		r.wait(20 * consensus.Second)
+		awaited := m.Awaited()
+		r.wait(22 * consensus.Second) // 10 s for its final estimate, 30 s for its confirmation
 		r.requireOneModel(0, 1)
+		if want := []consensus.Peer{"p2"}; !slices.Equal(awaited, want) || !slices.Equal(m.Unconfirmed(), want) {
+			t.Errorf("%s: p0 waits for %v, and ends without %v", recipe, awaited, m.Unconfirmed())
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package lifecycle_test
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -30,7 +31,7 @@ func TestPeersOnSlowLinksTakeTheFinalModelAsPatches(t *testing.T) {
 		})
 		r.finish()
 		r.requireOneModel()
-		if got := bits["p1"]; got < want[0] || got > want[1] || (patches > 0) != (rate > 0) {
+		if got := slices.Min(slices.Collect(maps.Values(bits))); got < want[0] || got > want[1] || (patches > 0) != (rate > 0) {
 			t.Errorf("rate %v: the copies take %v bits a value in %d patches, want %v", rate, bits, patches, want)
 		}
 	}

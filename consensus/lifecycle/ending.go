@@ -1,6 +1,11 @@
 package lifecycle
 
-import "github.com/starling-ml/starling/consensus"
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
 
 // ending is the state of a peer from Finish or Leaving on.
 type ending struct {
@@ -11,9 +16,15 @@ type ending struct {
 	began        consensus.Time
 
 	procedure
-	agreement *agreement                // follows the procedure if the peers end together
-	deadline  consensus.Time            // of the current wait; Never if only the recipe waits
-	pending   map[consensus.Peer]uint64 // sequence numbers of the last estimates that await delivery
+	deadline consensus.Time            // of the current wait; Never if only the recipe waits
+	pending  map[consensus.Peer]uint64 // the Seq of the last estimates that await delivery; 0: it failed
+
+	// These are used if the peers end together.
+	watchdog
+	contributors []consensus.Peer   // the neighbours in the final average
+	agreement    *agreement         // follows the procedure
+	told         protocol.Agreement // the last message to the neighbours
+	toldAt       consensus.Time
 
 	ended  bool
 	model  []float32 // the result; nil in place
@@ -30,6 +41,22 @@ type procedure interface {
 // agrees reports whether the peers end with one model. Under a robust rule, no peer takes another's.
 func (m *Machine) agrees() bool { return m.ending.together && m.config.Options.Robust == "" }
 
+// endsTogether reports whether the peer has begun to end at the run's total.
+func (m *Machine) endsTogether() bool { return m.ending != nil && m.ending.together }
+
+// noteContributors records a mix.
+func (m *Machine) noteContributors(used []consensus.Source) {
+	for _, s := range used {
+		m.forgetFinal()
+		if e := m.ending; m.endsTogether() {
+			e.busy(m.now)
+			if !slices.Contains(e.contributors, s.Peer) {
+				e.contributors = append(e.contributors, s.Peer)
+			}
+		}
+	}
+}
+
 func (m *Machine) beginEnding(e *ending) {
 	if m.ending != nil {
 		m.emit(consensus.Ignored{Reason: consensus.ReasonGone})
@@ -40,8 +67,15 @@ func (m *Machine) beginEnding(e *ending) {
 		e.procedure = &fragmentEnding{}
 	}
 	m.ending, m.join, e.began = e, nil, m.now
-	if m.agrees() && (m.job.Behind() || !m.job.Done()) && m.hasCompany() {
-		e.average = false // its model lacks the end of the run, so it takes that of its neighbours
+	if e.together {
+		e.watchdog = m.newWatchdog()
+	}
+	if m.agrees() {
+		lacksTheEnd := m.job.hasNeighbours() && (m.job.Behind() || !m.job.Done())
+		e.average = !lacksTheEnd && m.storedFinal() == nil && !m.offered()
+		if m.meetings != nil {
+			m.reopenUnused()
+		}
 	}
 	e.begin(m, e)
 }
@@ -54,28 +88,43 @@ func (m *Machine) handleLeaving(ev consensus.Leaving) {
 	m.beginEnding(&ending{keepEstimate: ev.KeepEstimate})
 }
 
+// continueEnding runs after every event.
 func (m *Machine) continueEnding() {
 	e := m.ending
-	if e.ended || e.agreement == nil && !e.advance(m, e) {
+	if e.ended {
 		return
 	}
-	if e.agreement == nil && m.agrees() && !e.hurried && m.hasCompany() {
-		e.agreement = newAgreement(m, e)
+	if e.together {
+		e.tick(m.now)
+		e.deadline = e.retryAt
 	}
-	if e.agreement != nil && !e.agreement.advance(m, e) {
-		return
+	if e.agreement == nil {
+		if !e.advance(m, e) {
+			return
+		}
+		clear(m.neighbours.finals)
+		if m.agrees() && !m.Fetching() {
+			e.agreement = newAgreement(m, e)
+		}
 	}
-	if e.together && !e.hurried {
-		m.job.Complete()
+	switch {
+	case e.agreement != nil:
+		if !e.agreement.advance(m, e) {
+			return
+		}
+		e.agreement.conclude(m)
+	case e.together && !e.hurried:
+		m.job.Settle(m.job.Shortfall())
 	}
-	e.ended, e.deadline = true, consensus.Never
-	clear(m.neighbours.finals)
+	e.ended = true
+	e.deadline = consensus.Never
 	m.emit(e.report)
 }
 
-// ownModel returns the best model that the peer has without a final average.
+// ownModel returns the best model that the peer has without a final average. Peers that end together need no moving
+// average, which would lack the last steps: their drifts cancel in the final average.
 func (m *Machine) ownModel() []float32 {
-	if m.ending.keepEstimate {
+	if m.ending.keepEstimate || m.ending.together {
 		return m.recipe.Params()
 	}
 	return m.Model()
@@ -91,10 +140,19 @@ func (e *ending) expect(s consensus.Send) {
 	}
 }
 
-// settle records that a message was delivered or has failed. e may be nil.
+// settle records that a message needs no further wait. e may be nil.
 func (e *ending) settle(to consensus.Peer, seq uint64) {
 	if e != nil && e.pending[to] == seq {
 		delete(e.pending, to)
+	}
+}
+
+// fail records that a message will not arrive. Peers that end together send it again. e may be nil.
+func (e *ending) fail(to consensus.Peer, seq uint64) {
+	if e != nil && e.together && e.pending[to] == seq {
+		e.pending[to] = 0
+	} else {
+		e.settle(to, seq)
 	}
 }
 
@@ -121,6 +179,9 @@ func (f *fragmentEnding) begin(m *Machine, e *ending) {
 	if !e.average {
 		return
 	}
+	if m.agrees() {
+		m.dropLaggards()
+	}
 	m.forward(consensus.Finish{Drifts: !e.together && m.guard.Drifts(), Agrees: m.agrees()})
 	neighbours := len(m.neighbours.progress)
 	if f.averages = m.recipe.Finishing() && neighbours > 0; f.averages {
@@ -140,4 +201,13 @@ func (f *fragmentEnding) advance(m *Machine, e *ending) bool {
 		e.model = m.ownModel()
 	}
 	return true
+}
+
+// dropLaggards keeps the neighbours that lag out of the final exchanges. They fetch the result instead.
+func (m *Machine) dropLaggards() {
+	for peer, p := range m.job.Neighbours {
+		if m.neighbours.progress[peer].hasModel && m.job.Lags(p.Position, m.job.ModelPosition()) {
+			m.forward(consensus.Left{Peer: peer})
+		}
+	}
 }

@@ -26,7 +26,8 @@ const (
 	handoverTimeout = 5 * consensus.Second
 	// finalWait is how long a peer waits for neighbours to finish once they have its final estimate.
 	finalWait = 2 * consensus.Second
-	// finalTimeout bounds the whole final average.
+	// finalTimeout bounds the final average of a peer that ends alone. For as long, peers that end together wait for a
+	// neighbour to stop training, or to return after its link has gone down.
 	finalTimeout = 10 * consensus.Second
 )
 
@@ -37,7 +38,7 @@ func (*wholeEnding) begin(m *Machine, e *ending) {
 
 func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 	if w.stage == handover {
-		if len(e.pending) > 0 && m.now < e.deadline {
+		if len(e.pending) > 0 && m.now < e.began.Add(handoverTimeout) {
 			return false
 		}
 		e.report.Unacknowledged, e.model = len(e.pending), m.ownModel()
@@ -49,34 +50,36 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 			return true
 		}
 		m.sendFinal(e)
-		w.stage, e.deadline = delivery, m.now.Add(finalTimeout)
+		w.stage = delivery
+		if !e.together {
+			e.deadline = m.now.Add(finalTimeout)
+		}
 	}
 	if w.waits(m, e) && !e.hurried {
 		return false
 	}
 	finals := map[consensus.Peer][]float32{}
 	for peer, f := range m.neighbours.finals {
-		finals[peer] = f.params
+		lags := m.agrees() && m.job.placed && m.job.Lags(f.position, m.recipe.Position())
+		if !lags {
+			finals[peer] = f.params
+		}
 	}
 	averaged := consensus.Averaged{Training: len(m.neighbours.progress)}
 	e.model, averaged.Finished = m.recipe.FinalAverage(e.model, finals)
+	if averaged.Finished > 0 {
+		m.forgetFinal()
+		e.contributors = slices.Collect(maps.Keys(finals))
+	}
 	m.emit(averaged)
 	return true
 }
 
-// waits reports whether a delivery or a final estimate is outstanding. Peers that end together wait for each other as
-// long as their links last, because their final models would otherwise differ.
+// waits reports whether a delivery or a final estimate is outstanding.
 func (w *wholeEnding) waits(m *Machine, e *ending) bool {
 	if e.together {
-		e.deadline = m.now.Add(pollInterval)
-		for peer, p := range m.job.Neighbours {
-			_, unsent := e.pending[peer]
-			_, unheard := m.neighbours.progress[peer]
-			if m.endsWith(p) && (unsent || unheard && p.Stage != protocol.StageAgreeing) {
-				return m.now < e.began.Add(agreementTimeout)
-			}
-		}
-		return m.now < e.began.Add(finalTimeout) && m.owesFinal(e)
+		m.repeatFinal(e)
+		return len(m.averagesWith()) > 0 && !e.expired(m.now)
 	}
 	if w.stage == delivery && len(e.pending) == 0 {
 		w.stage, e.deadline = collection, min(e.deadline, m.now.Add(finalWait))
@@ -84,28 +87,62 @@ func (w *wholeEnding) waits(m *Machine, e *ending) bool {
 	return m.now < e.deadline && (w.stage == delivery || m.expectsFinal())
 }
 
-// owesFinal reports whether the final estimate has yet to reach a neighbour with another total, or without a clock.
-// That neighbour would otherwise take the peer for lost.
-func (m *Machine) owesFinal(e *ending) bool {
-	others := len(e.pending)
-	for peer, p := range m.job.Neighbours {
-		if _, unsent := e.pending[peer]; unsent && p.Total == m.job.Total() {
-			others--
+// repeatFinal sends the final estimate again where it has failed.
+func (m *Machine) repeatFinal(e *ending) {
+	if !e.retrying {
+		return
+	}
+	for peer, p := range m.job.partners.sorted {
+		switch seq, unsent := e.pending[peer]; {
+		case !unsent || !p.linked:
+		case seq == 0:
+			m.sendFinalTo(e, peer)
+		default:
+			e.busy(m.now) // the driver ends a send that stalls
 		}
 	}
-	return others > 0
+}
+
+// averagesWith returns the neighbours with which a final estimate is outstanding, in either direction. One with another
+// total needs it too, because it would otherwise take this peer for lost.
+func (m *Machine) averagesWith() (peers []consensus.Peer) {
+	early := m.now < m.ending.began.Add(finalTimeout)
+	for peer, p := range m.job.partners.sorted {
+		_, unsent := m.ending.pending[peer]
+		_, unheard := m.neighbours.progress[peer]
+		sameTotal := p.report.Total == m.job.Total()
+		var waits bool
+		switch {
+		case !p.linked:
+		case sameTotal && p.report.Stage == protocol.StageAveraging:
+			waits = unsent || unheard
+		case sameTotal && p.report.Stage == protocol.StageTraining:
+			waits = early && (unsent || unheard) && !m.job.Lags(p.report.Position, m.job.ModelPosition())
+		case !sameTotal:
+			waits = early && unsent
+		}
+		if waits {
+			peers = append(peers, peer)
+		}
+	}
+	return peers
 }
 
 // sendFinal sends the peer's model to the neighbours that are training or have just finished.
 func (m *Machine) sendFinal(e *ending) {
 	clear(e.pending)
-	final := m.recipe.FinalEstimate(e.model)
-	m.lastSeq = max(m.lastSeq, final.Seq)
 	peers := slices.AppendSeq(slices.Collect(maps.Keys(m.neighbours.progress)), maps.Keys(m.neighbours.finals))
 	slices.Sort(peers)
+	m.sendFinalTo(e, peers...)
+}
+
+func (m *Machine) sendFinalTo(e *ending, peers ...consensus.Peer) {
+	final := m.recipe.FinalEstimate(e.model)
+	m.lastSeq = max(m.lastSeq+1, final.Seq)
+	final.Seq = m.lastSeq
 	for _, peer := range peers {
 		e.pending[peer] = final.Seq
-		m.emit(consensus.Send{To: peer, Message: final})
+		m.emit(m.addressed(consensus.Send{To: peer, Message: final}))
 	}
 }
 

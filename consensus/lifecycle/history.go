@@ -20,26 +20,25 @@ func (m *Machine) Lineage() consensus.Lineage {
 		// An attacker could claim any length, and a robust rule leaves out old estimates anyway.
 		Keeps: m.recipe.Options().Robust != "",
 	})
-	r.Steps, r.Position = min(m.Steps(), protocol.MaxLead), m.modelPosition()
-	r.Final = m.Phase() == Ended && (m.ending.average || m.ending.together)
+	r.Steps, r.Position = min(m.Steps(), protocol.MaxLead), m.ModelPosition()
+	r.Final = m.holdsFinal() && (m.ending.average || m.ending.together)
 	return r
 }
 
-func (m *Machine) opening() consensus.Lineage {
+// opening returns the first report on a link. A peer that has stopped at the total averages with no new neighbour, so
+// the link may be used however far apart the two models are.
+func (m *Machine) opening(link consensus.Joined) consensus.Lineage {
 	r := m.Lineage()
 	r.Opening = true
+	r.Final = m.endsTogether() && m.agrees() && !link.NoClock
 	return r
 }
 
-// lags reports whether fragments of the model lack progress that the neighbours and the clock already show.
-func (m *Machine) lags() bool { return m.recipe.Behind() && (m.ending == nil || !m.ending.together) }
-
-// modelPosition returns the position of the clock up to which the model is trained.
-func (m *Machine) modelPosition() float64 {
-	if m.meetings != nil && m.lags() {
-		return min(m.Position(), float64(m.meetings.history.State().Length))
-	}
-	return m.Position()
+// setHistory begins to follow another model.
+func (m *Machine) setHistory(h *lineage.History, position float64) {
+	length := h.State().Length
+	m.meetings.history = h
+	m.meetings.unclocked = length - min(uint64(position), length)
 }
 
 // recordBlock adds a block to the history.
@@ -52,9 +51,7 @@ func (m *Machine) recordBlock(done consensus.Trained) {
 	if m.config.Options.Coded() { // the length is the steps of the model; see recordMix
 		share = 0
 	}
-	if m.meetings.history.Trained(m.now, done.Steps, share, took); !m.meetings.heldBack {
-		m.meetings.history.Reached(m.now, uint64(m.modelPosition()))
-	}
+	m.meetings.history.Trained(m.now, done.Steps, share, took)
 }
 
 // stepTimes returns the recipe's StepTimes if slow peers hold its average back, and otherwise zeros.
@@ -81,7 +78,7 @@ func (m *Machine) recordMix(used []consensus.Source) {
 	if len(used) == 0 {
 		return
 	}
-	h, lags := m.meetings.history, m.lags()
+	h, lags := m.meetings.history, m.recipe.Behind()
 	_, average := m.stepTimes()
 	for _, s := range used {
 		t := m.meetings.with[s.Peer]
@@ -92,7 +89,8 @@ func (m *Machine) recordMix(used []consensus.Source) {
 			t.grown += float64(stepShare(p.stepTime, average) * float64(p.steps-t.latest.Steps))
 			t.latest.Steps = p.steps
 		}
-		if h.Mixed(t.latest); !lags && !m.config.Options.Coded() {
+		h.Mixed(t.latest)
+		if !lags && !m.placed() && !m.config.Options.Coded() {
 			h.Reached(m.now, t.latest.Length+uint64(min(t.grown, protocol.MaxLead)))
 		}
 	}
@@ -102,6 +100,9 @@ func (m *Machine) recordMix(used []consensus.Source) {
 // length has left its steps behind, which matters to peers that are not adjacent to the fastest.
 func (m *Machine) update() {
 	const minChange, changeShare = 16, 16
+	if m.placed() && m.Phase() != Joining {
+		m.meetings.history.Place(m.now, m.meetings.unclocked+uint64(m.ModelPosition()))
+	}
 	s, told := m.meetings.history.State(), &m.meetings.told
 	inferred := told.Length + m.Steps() - min(told.Steps, m.Steps())
 	due := s.Established != told.Established && m.config.OwnInitial || s.Untracked != told.Untracked ||
@@ -126,7 +127,7 @@ func (m *Machine) Snapshots() []consensus.Snapshot {
 	all := m.recipe.Snapshots()
 	// A joining peer is offered no estimate of round 0. It needs one only if it has other initial parameters.
 	published := slices.ContainsFunc(all, func(s consensus.Snapshot) bool { return s.Round > 0 })
-	if m.Phase() == Ended || !published && (m.Round() > 0 || m.config.OwnInitial) {
+	if m.holdsFinal() || !published && (m.Round() > 0 || m.config.OwnInitial) {
 		own := m.recipe.FinalEstimate(m.Params())
 		all = []consensus.Snapshot{{
 			Origin: m.config.Self, Seq: own.Seq, Round: max(own.Round, 1), Steps: own.Steps, Params: own.Params,

@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"slices"
+
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -10,10 +12,19 @@ import (
 // clocked is the state of a peer with Config.Clock.
 type clocked struct {
 	*job.Job
-	sample []vec.Range
-	sent   protocol.Progress // the last report
-	sentAt consensus.Time
-	untold []consensus.Peer // new neighbours
+	placed    bool // see job.Config.Placed
+	sample    []vec.Range
+	sent      protocol.Progress // the last report
+	sentClock float64           // the clock at that time
+	sentAt    consensus.Time
+	untold    []consensus.Peer // new neighbours
+
+	running  bool
+	started  consensus.Time // of the first Step
+	partners partners       // includes every linked neighbour
+	// final describes the parameters, and confirmed lists who else has held them. See Machine.Final.
+	final     *protocol.Final
+	confirmed []consensus.Peer
 }
 
 const (
@@ -35,12 +46,36 @@ func newClocked(c Config, o consensus.Options) *clocked {
 	j := job.New(job.Config{
 		Limit: c.Limits.Steps, Gains: consensus.NoGain(o) == "", Fragmented: o.Fragmented(), Attackers: o.Attackers,
 		Deadline: c.Limits.Time, Founder: !c.Join, Sample: sample, Self: c.Self, Samples: c.Samples,
-		RoundSteps: o.RoundSteps(),
+		RoundSteps: o.RoundSteps(), Placed: c.placed(),
 	})
+	linked := partners{}
 	for _, peer := range c.Connected {
+		linked[peer] = &partner{linked: true}
 		j.Link(peer)
 	}
-	return &clocked{Job: j, sample: sample, untold: append([]consensus.Peer(nil), c.Connected...)}
+	return &clocked{Job: j, placed: c.placed(), sample: sample, untold: slices.Clone(c.Connected), partners: linked}
+}
+
+// tickJob precedes every event.
+func (m *Machine) tickJob() {
+	j := m.job
+	if !j.running {
+		j.running = true
+		j.started = m.now
+		for _, p := range j.partners {
+			p.seen = m.now
+		}
+		m.rewirePartners()
+	}
+	j.Stay(m.fetch != nil && !m.fetch.received)
+	j.Tick(m.now)
+}
+
+func (j *clocked) hasNeighbours() bool {
+	for range j.Neighbours {
+		return true
+	}
+	return false
 }
 
 // Job returns the state of the run's clock. It reports false if the run has none.
@@ -51,35 +86,54 @@ func (m *Machine) Job() (job.Status, bool) {
 	return m.job.Status(), true
 }
 
-// Position returns the run's clock, or 0 if the run has none.
-func (m *Machine) Position() float64 {
-	if m.job == nil {
-		return 0
-	}
-	return m.job.Position()
-}
-
 // observeEvent passes the events that concern the clock to the job, before the rest of the machine sees them. It
 // reports whether the event needs no further handling.
 func (m *Machine) observeEvent(ev consensus.Event) (handled bool) {
 	switch e := ev.(type) {
 	case consensus.Joined:
+		*m.job.partners.add(e.Peer, m.now) = partner{linked: true, exempt: e.NoClock}
 		if !e.NoClock {
 			m.emitAll(m.job.Link(e.Peer))
 			m.job.untold = append(m.job.untold, e.Peer)
 		}
 	case consensus.Left:
+		m.partnerLeft(e)
 		m.emitAll(m.job.Unlink(e.Peer))
 	case consensus.Received:
-		if p, ok := e.Message.(protocol.Progress); ok {
-			changes, reason := m.job.Hear(e.From, p)
-			if m.emitAll(changes); reason != "" {
-				m.emit(consensus.Ignored{From: e.From, Reason: reason})
-			}
+		switch message := e.Message.(type) {
+		case protocol.Progress:
+			m.ignore(e.From, m.hearProgress(e.From, message))
+			return true
+		case protocol.Agreement:
+			m.ignore(e.From, m.hearAgreement(e.From, message))
 			return true
 		}
 	}
-	return m.ending != nil && m.ending.agreement != nil && m.ending.agreement.handle(m, ev)
+	return m.Phase() == Finishing && m.ending.agreement != nil && m.ending.agreement.handle(m, ev)
+}
+
+// ignore reports why a message was ignored, unless the reason is empty.
+func (m *Machine) ignore(from consensus.Peer, reason string) {
+	if reason != "" {
+		m.emit(consensus.Ignored{From: from, Reason: reason})
+	}
+}
+
+// hearProgress handles a neighbour's report, and returns "" or the reason for ignoring it.
+func (m *Machine) hearProgress(from consensus.Peer, report protocol.Progress) string {
+	changes, reason := m.job.Hear(from, report)
+	if reason != "" {
+		return reason
+	}
+	m.emitAll(changes)
+	p := m.job.partners[from]
+	nearsTheEnd := report.Position > max(p.report.Position, m.job.ModelPosition()) &&
+		report.Position <= float64(m.job.Total())
+	if m.ending != nil && nearsTheEnd {
+		m.ending.busy(m.now)
+	}
+	p.report = report
+	return ""
 }
 
 func (m *Machine) emitAll(changes []protocol.Discrepancy) {
@@ -101,29 +155,38 @@ func (m *Machine) countBlock(done consensus.Trained) {
 	if done.Params != nil && len(m.neighbours.progress) > 0 {
 		done.Change = job.Change(m.job.sample, m.block.Params, done.Params)
 	}
+	if done.Steps > 0 {
+		m.forgetFinal()
+	}
 	m.job.Trained(done)
 }
 
 // report sends this peer's Progress to its neighbours if it has changed.
 func (m *Machine) report() {
 	j := m.job
-	stage, agreement := m.stage(), m.ending.offer()
+	if e := m.ending; e != nil && e.together {
+		m.reportAgreement(e)
+	}
+	stage := m.stage()
 	awaits := 0
 	if stage == protocol.StageWaiting && !m.start.begun {
 		awaits = m.config.MinPeers
 	}
-	urgent := stage != j.sent.Stage || awaits != j.sent.Awaits || agreement != offerOf(j.sent) ||
-		j.Total() != j.sent.Total || j.sent.Restored && !j.Restored()
-	relays := j.Position() > j.sent.Position+relayAfter && m.now >= j.sentAt.Add(relayInterval)
+	compared := j.sent.Restored && !j.Restored()
+	settled := m.holdsFinal() && j.sent.Position < j.ModelPosition()
+	urgent := stage != j.sent.Stage || awaits != j.sent.Awaits || j.Total() != j.sent.Total || compared || settled
+	relays := j.Position() > j.sentClock+relayAfter && m.now >= j.sentAt.Add(relayInterval)
 	due := urgent || relays || j.Steps() != j.sent.Steps && m.now >= j.sentAt.Add(reportInterval)
 	if !due && len(j.untold) == 0 {
 		return
 	}
 	p := j.Report()
 	p.Stage, p.Awaits = stage, awaits
-	p.Source, p.Hash, p.Agreed, p.Wants = agreement.source, agreement.hash, agreement.agreed, agreement.wants
 	if due {
-		j.sent, j.sentAt, j.untold = p, m.now, j.untold[:0]
+		j.sent = p
+		j.sentAt = m.now
+		j.sentClock = j.Position()
+		j.untold = j.untold[:0]
 		for peer := range j.Neighbours {
 			j.untold = append(j.untold, peer)
 		}
@@ -136,7 +199,7 @@ func (m *Machine) report() {
 
 func (m *Machine) stage() protocol.Stage {
 	switch {
-	case m.ending != nil && m.ending.agreement != nil:
+	case m.ending != nil && m.ending.agreement != nil && m.job.Done():
 		return protocol.StageAgreeing
 	case m.job.Done() && !m.Fetching() && (m.ending == nil || m.ending.together):
 		return protocol.StageAveraging

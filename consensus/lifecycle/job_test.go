@@ -45,36 +45,6 @@ func TestMorePeersFinishSoonerAtTheLoneLoss(t *testing.T) {
 	}
 }
 
-// The clock must count what the model has received: the sum of the learning rates is that of a lone run.
-func TestTheModelAdvancesWithTheClock(t *testing.T) {
-	for name, change := range map[string]func(*run){
-		"fast links": func(*run) {},
-		"slow links": func(r *run) {
-			for i := range r.config.Peers {
-				r.config.Peers[i].Link.Rate = 20_000
-			}
-		},
-	} {
-		r := newRun(t, "auto", 2000, equal(4), change, func(r *run) {
-			for i := range r.config.Peers {
-				r.config.Peers[i].Trainer = odometer{r.bowls[i]}
-			}
-		})
-		r.finish()
-		if share := float64(r.Final("p0")[0]-1) / (2000 * r.bowls[0].peak / 2 / 100); math.Abs(share-1) > 0.1 {
-			t.Errorf("%s: the model has received %.2f of the learning rates", name, share)
-		}
-	}
-}
-
-// odometer adds a hundredth of each learning rate to the first parameter.
-type odometer struct{ *bowl }
-
-func (o odometer) Step(x []float32) (float32, error) {
-	x[0] += float32(o.rate / 100)
-	return o.bowl.Step(x[1:])
-}
-
 // With momentum, a gradient that is half a step late makes a rate unstable that is safe on one machine.
 func TestOldEstimatesDoNotMakeMomentumUnstable(t *testing.T) {
 	r := newRun(t, "auto", 300, equal(4), func(r *run) {

@@ -112,19 +112,25 @@ func (m *Machine) awaitsInitialModel(stateless []consensus.Peer) bool {
 func (m *Machine) adopt(s consensus.Snapshot) {
 	config := m.recipeConfig()
 	config.Blocks, config.Transfer = m.lastBlock, m.now.Sub(m.join.began)
+	if s.Lineage.ID == 0 || !lineage.Valid(s.Lineage) {
+		s.Lineage = consensus.Lineage{}
+	}
+	donor := s.Lineage
+	if m.recipe.Options().Attackers > 0 { // the neighbours' estimates will say how far the run is
+		s.Lineage.Position = 0
+	}
 	recipe, err := consensus.Join(config, s)
 	if err != nil {
 		m.emit(consensus.Ignored{From: s.Origin, Reason: consensus.ReasonWrongLength})
 		return
 	}
-	if m.recipe = recipe; s.Lineage.ID == 0 || !lineage.Valid(s.Lineage) {
-		s.Lineage = consensus.Lineage{}
-	}
-	m.inherit(s.Lineage, m.join.began)
+	m.recipe = recipe
+	m.inherit(donor, m.join.began)
 }
 
 // inherit records that the peer now holds a donor's model. A donor without a lineage is of an earlier release.
 func (m *Machine) inherit(donor consensus.Lineage, began consensus.Time) {
+	m.forgetFinal()
 	m.guard = m.newGuard()
 	m.guard.Joined(m.Steps())
 	if m.job != nil {
@@ -136,7 +142,7 @@ func (m *Machine) inherit(donor consensus.Lineage, began consensus.Time) {
 	if donor.ID == 0 {
 		donor = consensus.Lineage{ID: m.config.Lineage, Length: m.Steps(), Untracked: true}
 	}
-	m.meetings.history = lineage.Inherit(donor, began)
+	m.setHistory(lineage.Inherit(donor, began), donor.Position)
 }
 
 // beginFetch prepares a peer of recipe trickle to open its links and fetch fragments.
@@ -166,8 +172,23 @@ func (m *Machine) noteFetched(e consensus.Fetched) {
 	default:
 		if e.Done == e.Of || e.From != "" {
 			m.inherit(m.meetings.source, f.began)
+			m.place()
 		}
-		m.fetch, m.undecided = nil, true
+		m.fetch = nil
 		m.reopen() // before the status which says that the peer has a model
 	}
+}
+
+// handleRefetch continues with a new trainer, which holds an older model.
+func (m *Machine) handleRefetch(e consensus.Refetch) {
+	m.accessing = false // the access in flight has failed
+	m.lost = true
+	m.forgetFinal()
+	if m.ending == nil {
+		m.halted = false                   // the limit is reached again once the model has arrived
+		if m.job != nil && !m.job.Done() { // a run that has finished is not trained again unasked
+			m.job.Rewind(e.Position)
+		}
+	}
+	m.forward(e)
 }

@@ -15,8 +15,8 @@
 // With Config.Lineage, two neighbours compare their models before they use a link (meeting.go). A peer that gives up
 // its model for the other's joins again.
 //
-// The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose peers agree
-// on one final model before they end (agreement.go).
+// The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose position travels
+// with the model (position.go), and whose peers agree on one final model before they end (agreement.go).
 package lifecycle
 
 import (
@@ -123,6 +123,9 @@ func New(c Config) (*Machine, error) {
 func Restore(c Config, s consensus.State) (*Machine, error) {
 	c = c.resolve()
 	c.Join = false
+	if c.placed() {
+		s = placeState(s)
+	}
 	recipe, err := consensus.Restore(c.Config, s)
 	if err = cmp.Or(err, c.check()); err != nil {
 		return nil, err
@@ -131,7 +134,11 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 	m.guard.Restore(s, len(c.Params))
 	if m.start.begun = s.Steps > 0; m.job != nil {
 		m.job.Restore(s)
+		m.restoreEnding(s.Ending)
 		m.start.begun = m.job.Status().Averaged // steps that it took alone may have been a trial
+	}
+	if m.meetings != nil {
+		m.setHistory(m.meetings.history, m.ModelPosition())
 	}
 	return m, nil
 }
@@ -169,8 +176,7 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	clear(m.effects)
 	m.now, m.effects = now, m.effects[:0]
 	if m.job != nil {
-		m.job.Stay(m.fetch != nil && !m.fetch.received)
-		m.job.Tick(now)
+		m.tickJob()
 	}
 	if e, ok := ev.(consensus.Joined); ok {
 		m.noteSamples(e)
@@ -181,6 +187,9 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 	if m.undecided {
 		m.undecided = false
 		m.decideAll()
+	}
+	if m.job != nil {
+		m.followStop()
 	}
 	if m.ending == nil {
 		m.continueStart()
@@ -204,7 +213,7 @@ func (m *Machine) Step(now consensus.Time, ev consensus.Event) []consensus.Effec
 // handle passes an event to the clock, and then to the rest of the machine.
 func (m *Machine) handle(ev consensus.Event) {
 	if m.job == nil || !m.observeEvent(ev) {
-		m.dispatch(ev)
+		m.dispatch(m.believed(ev))
 	}
 }
 
@@ -219,13 +228,16 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster
 		if m.job != nil {
 			m.job.Rewire(len(c.Members), m.degree())
+			m.rewirePartners()
 		}
 		m.forward(ev)
 	case consensus.Joined:
 		if !m.NeedsLinks() { // the participants of a final average are fixed when the peer begins to end
 			m.neighbours.add(e.Peer)
 		}
-		m.forward(ev)
+		if !m.endsTogether() { // the two models may be far apart; see opening
+			m.forward(ev)
+		}
 	case consensus.Left:
 		m.handleLeft(e)
 		m.forward(ev)
@@ -250,16 +262,14 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.ending.settle(e.To, e.Seq)
 		m.forward(ev)
 	case consensus.SendFailed:
-		m.ending.settle(e.To, e.Seq)
+		m.ending.fail(e.To, e.Seq)
 		m.forward(ev)
 	case consensus.Finish:
-		m.beginEnding(&ending{average: true, together: m.ending == nil && m.job != nil && m.job.Conclude()})
+		m.beginEnding(&ending{average: true, together: m.ending == nil && m.job != nil && m.conclude()})
 	case consensus.Leaving:
 		m.handleLeaving(e)
 	case consensus.Refetch:
-		m.halted = m.halted && m.ending != nil // the limit is reached again once the model has arrived
-		m.accessing, m.lost = false, true      // the access in flight has failed
-		m.forward(ev)
+		m.handleRefetch(e)
 	case consensus.Restart:
 		m.handleRestart()
 	default:
@@ -295,6 +305,7 @@ func (m *Machine) handleWake() {
 // forward passes an event to the recipe's machine, and its effects on to the driver.
 func (m *Machine) forward(ev consensus.Event) {
 	effects := m.recipe.Step(m.now, ev)
+	m.place()
 	reached := m.halted || m.LimitReached(m.now) != ""
 	for _, effect := range effects {
 		switch e := effect.(type) {
@@ -320,6 +331,7 @@ func (m *Machine) forward(ev consensus.Event) {
 			effect = e
 		default:
 			m.note(effect)
+			effect = m.addressed(effect)
 		}
 		m.emit(effect)
 	}
@@ -333,6 +345,7 @@ func (m *Machine) note(effect consensus.Effect) {
 		m.lastSeq = max(m.lastSeq, seq)
 		m.ending.expect(e)
 	case consensus.Mixed:
+		m.noteContributors(e.Used)
 		m.guard.Mixed(m.neighbours.training(e.Used), m.recipe.Params())
 		if m.job != nil && m.start.over {
 			m.job.Mixed(e.Used)
@@ -369,6 +382,9 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 	if m.job != nil {
 		m.countBlock(done)
 		done.Similarity, changed = m.job.Similarity(), true
+		if m.job.placed {
+			done.Advance = m.job.Worth(done.Steps)
+		}
 		if m.fragmented {
 			done.ExchangeWorth = m.job.ExchangeWorth()
 		}

@@ -18,7 +18,9 @@ type meetings struct {
 	source  consensus.Lineage // trickle: of the donors from which the peer fetches; no ID: none is chosen
 	told    consensus.Lineage // the last update sent to all neighbours
 
-	heldBack bool // the recipe lets slow peers hold the average back; see stepTimes
+	// unclocked is the part of the length that was trained without the clock. With Config.placed, the rest is the position.
+	unclocked uint64
+	heldBack  bool // the recipe lets slow peers hold the average back; see stepTimes
 }
 
 // meeting is the state of one link.
@@ -86,7 +88,7 @@ func (m *Machine) linkUp(e consensus.Joined) {
 	if t.joined = e; !e.Compares {
 		t.verdict = protocol.Mix
 	} else if !again {
-		t.own = m.opening()
+		t.own = m.opening(e)
 	}
 	if e.Compares {
 		m.emit(consensus.Send{To: e.Peer, Message: t.own})

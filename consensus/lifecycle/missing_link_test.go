@@ -63,15 +63,19 @@ func TestAgreementReachesAMemberWithoutALink(t *testing.T) {
 	p := start(t, c)
 	p.hearTraining("a", 0)
 	p.train()
-	report := protocol.Progress{Stage: protocol.StageAgreeing, Position: 1, Total: 1}
-	report.Source = "a"
-	report.Hash = fragment.Hash(p.Params())
-	p.do(consensus.Received{From: "a", Message: report})
+	parts := []uint64{fragment.Hash(p.Params())}
+	final := &protocol.Final{
+		Total: 1, Source: "a", Contributors: []consensus.Peer{"a"}, Parts: parts, Hash: protocol.HashOf(parts),
+	}
+	hear := func(standing protocol.Standing) {
+		peers := []protocol.PeerState{{Peer: "a", Standing: protocol.Confirmed}, {Peer: "c", Standing: standing}}
+		p.do(consensus.Received{From: "a", Message: protocol.Agreement{Final: final, Peers: peers}})
+	}
+	p.hearReport("a", protocol.Progress{Stage: protocol.StageAgreeing, Position: 1, Total: 1})
+	hear(protocol.Awaited)
 	p.do(consensus.Finish{})
-	p.acknowledge()
 	p.expectPhase(Finishing)
 
-	report.Agreed = 1
-	p.do(consensus.Received{From: "a", Message: report})
-	expect(p, consensus.Agreed{Source: "a", Complete: true})
+	hear(protocol.Confirmed)
+	expect(p, consensus.Agreed{Source: "a", Complete: true, Hash: final.Hash})
 }

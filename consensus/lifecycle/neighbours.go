@@ -26,7 +26,8 @@ type progress struct {
 
 // finalEstimate is the contribution of a finished neighbour to the final average.
 type finalEstimate struct {
-	params []float32
+	params   []float32
+	position float64
 	// It is stale after this time or this local step, whichever comes first.
 	expires  consensus.Time
 	lastStep uint64
@@ -70,6 +71,9 @@ func (n *neighbours) training(used []consensus.Source) []consensus.Source {
 
 // Finished reports whether a linked neighbour has sent its final estimate or has begun its final average.
 func (m *Machine) Finished(peer consensus.Peer) bool {
+	if m.job != nil && m.job.Linked(peer) && m.job.partners[peer].stopped() {
+		return true
+	}
 	p, training := m.neighbours.progress[peer]
 	return (!training || p.finishing) && (m.meetings == nil || m.meetings.with[peer].open())
 }
@@ -79,14 +83,15 @@ func (m *Machine) Finished(peer consensus.Peer) bool {
 func (m *Machine) hear(from consensus.Peer, message consensus.Message) (final bool) {
 	n := &m.neighbours
 	p, linked := n.progress[from]
-	var params []float32
+	var estimate consensus.Estimate
 	switch e := message.(type) {
 	case consensus.Fragment:
 		if !e.Kind.HasData() { // data may arrive late
 			p = progress{e.Steps, e.StepTime, e.Phase > protocol.PhaseJoining, e.Phase == protocol.PhaseFinishing}
 		}
 	case consensus.Estimate:
-		p, params, final = progress{steps: e.Steps, stepTime: e.StepTime}, e.Params, e.Final()
+		p = progress{steps: e.Steps, stepTime: e.StepTime}
+		estimate, final = e, e.Final()
 	}
 	if !linked {
 		return final
@@ -96,20 +101,20 @@ func (m *Machine) hear(from consensus.Peer, message consensus.Message) (final bo
 		m.guard.Finishing(from)
 	}
 	if final {
-		m.keepFinal(from, params)
+		m.keepFinal(from, estimate)
 		m.shareTimeLimit()
 		m.removeNeighbour(from, true, true)
 	}
 	return final
 }
 
-func (m *Machine) keepFinal(from consensus.Peer, params []float32) {
+func (m *Machine) keepFinal(from consensus.Peer, e consensus.Estimate) {
 	finals := m.neighbours.finals
 	if len(finals) > spareFinals && len(finals) > m.degree()+spareFinals {
 		return
 	}
 	steps := m.Steps()
-	finals[from] = finalEstimate{params, m.now.Add(finalTimeout), steps + steps/4 + minFinalSteps}
+	finals[from] = finalEstimate{e.Params, e.Position, m.now.Add(finalTimeout), steps + steps/4 + minFinalSteps}
 }
 
 // degree returns this peer's degree in the graph.
@@ -128,14 +133,6 @@ func (m *Machine) adjacent() (peers []consensus.Peer) {
 		}
 	}
 	return peers
-}
-
-// eccentricity returns the distance in hops to the furthest member, and at least 1.
-func (m *Machine) eccentricity() int {
-	if vertex := slices.Index(m.config.Members, m.config.Self); vertex >= 0 {
-		return max(m.config.Graph.Eccentricity(vertex), 1)
-	}
-	return 1
 }
 
 // expireFinals drops stale final estimates.

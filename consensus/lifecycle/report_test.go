@@ -51,6 +51,7 @@ func trainingPeer(t *testing.T) *peer {
 
 func TestTheFirstBlockWaitsForThePositionsOfAllNeighbours(t *testing.T) {
 	c := clockedConfig(t, "a", "c")
+	c.Options.Recipe = "quorum" // its clock follows the reports
 	m, err := Restore(c, consensus.State{Steps: 10, Vectors: map[string][]float32{"estimate": {0}}})
 	if err != nil {
 		t.Fatal(err)
@@ -123,9 +124,13 @@ func TestAPeerRelaysTheClockWithinALongStep(t *testing.T) {
 	p := trainingPeer(t)
 	p.follow(100*consensus.Second, 1e6)
 	p.now = p.now.Add(consensus.Second)
-	far := consensus.Progress{Stage: protocol.StageTraining, Position: 2 * relayAfter, StepTime: consensus.Second}
+	far := consensus.Progress{Stage: protocol.StageTraining, Position: 8 * relayAfter, StepTime: consensus.Second}
 	p.hearReport("a", far)
-	if _, report := p.reports(); report.Position < far.Position-2 {
+	p.receive("a", consensus.Estimate{Params: []float32{0}, Position: far.Position, StepTime: far.StepTime, Weight: 1e9})
+	for p.ModelPosition() < 2*relayAfter && p.now < consensus.Time(200*consensus.Second) {
+		p.wait()
+	}
+	if report := p.job.sent; report.Position < relayAfter {
 		t.Errorf("reports %v", report)
 	}
 }
@@ -163,6 +168,7 @@ func TestASecondScriptContinuesTheClock(t *testing.T) {
 		p.follow(consensus.Second, 3)
 	}
 	expect(p, consensus.Halt{Limit: consensus.StepLimit})
+	p.now = consensus.Time(finalTimeout) // its neighbours never came
 	p.do(consensus.Finish{})
 	expect(p, consensus.Ended{})
 	p.do(consensus.Restart{})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lineage"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // This file chooses the donors of a peer of recipe trickle, which fetches its model over its links.
@@ -54,13 +55,28 @@ func (m *Machine) chooseSource() {
 
 // reopen sends a new opening report on every link, once a peer of recipe trickle has its model.
 func (m *Machine) reopen() {
-	own := m.opening()
 	for _, peer := range m.meetings.peers() {
-		if t := m.meetings.with[peer]; t.joined.Compares {
-			if t.own = own; !t.open() {
-				t.verdict = ""
-			}
-			m.emit(consensus.Send{To: peer, Message: own})
+		m.reopenLink(m.meetings.with[peer])
+	}
+}
+
+// reopenUnused does so on the links that are not in use, once a peer has stopped at the total.
+func (m *Machine) reopenUnused() {
+	for _, peer := range m.meetings.peers() {
+		if t := m.meetings.with[peer]; !t.open() && t.verdict != protocol.Unrelated {
+			m.reopenLink(t)
 		}
 	}
+}
+
+func (m *Machine) reopenLink(t *meeting) {
+	if !t.joined.Compares {
+		return
+	}
+	t.own = m.opening(t.joined)
+	if !t.open() {
+		t.verdict = ""
+	}
+	m.undecided = true
+	m.emit(consensus.Send{To: t.joined.Peer, Message: t.own})
 }

@@ -51,10 +51,10 @@ func (m *Machine) Fetching() bool { return m.fragmented && m.recipe.Expects() }
 // trained since. What a new trainer holds is then older than the peer's steps and clock, and must not be saved.
 func (m *Machine) ModelLost() bool { return m.lost }
 
-// NeedsLinks reports whether the peer is waiting for the last estimates on its current links. Until it has ended, the
+// NeedsLinks reports whether the peer is waiting for the last estimates on its current links. Meanwhile the
 // driver must not replace those links because of a new graph.
 func (m *Machine) NeedsLinks() bool {
-	return m.Phase() == Finishing && (!m.fragmented || m.ending.together)
+	return m.Phase() == Finishing && m.ending.agreement == nil && (!m.fragmented || m.ending.together)
 }
 
 // Status describes a peer's relation to its neighbours.
@@ -79,7 +79,7 @@ func (m *Machine) Status() Status {
 
 // Params returns the current estimate or, once the peer has ended, its final model. It is nil with Config.InPlace.
 func (m *Machine) Params() []float32 {
-	if m.Phase() == Ended {
+	if m.holdsFinal() {
 		return m.ending.model
 	}
 	return m.recipe.Params()
@@ -99,7 +99,10 @@ func (m *Machine) State() consensus.State {
 	s := m.recipeState()
 	if m.job != nil {
 		s.Job = m.job.State()
-		s.Job.Position = m.modelPosition()
+		s.Ending = m.job.endingState()
+	}
+	if !m.config.placed() { // the recipe has not kept them up to date
+		s.Position, s.Positions = 0, nil
 	}
 	if m.meetings != nil {
 		s.Lineage = new(m.meetings.history.State())
@@ -135,6 +138,9 @@ func (m *Machine) savesGuard() bool {
 // recipeState returns the state of the recipe's machine, with the final model if there is one.
 func (m *Machine) recipeState() consensus.State {
 	s := m.recipe.State()
+	if m.Phase() == Ended && m.ending.together && m.job.placed {
+		s.Position, s.Positions = m.job.ModelPosition(), nil
+	}
 	if m.Phase() == Ended && !slices.Equal(m.ending.model, m.recipe.Params()) {
 		s.SetVector("estimate", m.ending.model)
 		// These estimates predate the final average. A resumed peer would pass them to a joining one.

@@ -29,6 +29,8 @@ func Compare(own, theirs protocol.Lineage, first bool) protocol.Verdict {
 		return protocol.Mix
 	case own.ID != theirs.ID:
 		return compareLineages(own, theirs)
+	case own.Final || theirs.Final: // they do not average, but agree on the final model over this link
+		return protocol.Mix
 	case behind(own, theirs):
 		return protocol.Take
 	case behind(theirs, own):

@@ -102,6 +102,13 @@ func (h *History) Reached(now protocol.Time, length uint64) {
 	}
 }
 
+// Place is Reached for a length that may also fall, as the position of a model does.
+func (h *History) Place(now protocol.Time, length uint64) {
+	h.state.Length = 0
+	h.markLength = min(h.markLength, length)
+	h.Reached(now, length)
+}
+
 // growth returns the growth of the length per second since the mark.
 func (h *History) growth(now protocol.Time) float64 {
 	return float64(h.state.Length-h.markLength) / seconds(max(now.Sub(h.markedAt), 1))

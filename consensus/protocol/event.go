@@ -72,7 +72,10 @@ type Trained struct {
 	// A run with a clock reads these.
 	Course Course
 	Change []float32 // in place: the block's update at the positions of Train.Sample
+	Saved  float64   // in place: the position of the parameters that the trainer returns to if it diverges
 
+	// Advance is what the block's update adds to the position of the model. Package lifecycle sets it.
+	Advance float64
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
 	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for

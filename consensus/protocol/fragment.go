@@ -25,6 +25,9 @@ type Fragment struct {
 	Gain   float32 // ask: factor on the receiver's own progress, at least 1; 0: the receiver is not slower
 	Data   []byte  // see package fragment
 
+	// Position is that of the sender's values in an ask, an answer or a part; see Estimate.Position.
+	Position float64
+
 	// Compact in a status says that the sender accepts compact asks and answers. A compact ask has narrow codes. The link
 	// compresses a compact answer, and delivers it without this flag. A compact part is a patch.
 	Compact bool
@@ -91,6 +94,19 @@ type Task struct {
 	// Compact selects narrow codes for OpEncode and OpAnswer, and patches for OpRead and OpWrite.
 	Compact bool
 	Within  []vec.Range // OpRound: the parameters that may change
+
+	// Trained is, for OpAnswer and OpApply, the sum of Trained.Advance over all blocks so far.
+	Trained float64
+	// Room, unless 0, bounds what the gain of an OpAnswer adds to the position.
+	Room float64
+	// Expect, if set, makes an OpWrite change either the whole fragment or nothing.
+	Expect *Expected
+}
+
+// Expected describes the result of an OpWrite. Other values are FaultMalformed.
+type Expected struct {
+	Hash  uint64 // as from OpHash
+	Patch []byte // an earlier patch whose missing groups the task's data supply, or nil
 }
 
 // ScaleClasses is the number of values of Task.Class.
@@ -127,6 +143,7 @@ type Outcome struct {
 	Rest     float32 // OpAnswer: the fraction by which the asking peer must move
 	Hash     uint64  // OpHash
 	Decoded  float64 // fraction of the blocks that were averaged
+	Enlarged float64 // OpAnswer: what the gain has added to the position of those blocks, on average
 	Distance float64 // Euclidean, between the two peers' fragments before the exchange
 	Norm     float64 // Euclidean length of the local fragment, from a sample
 }
@@ -144,7 +161,9 @@ const (
 
 // Refetch is the event that the trainer has lost its parameters. It abandons the Train or Access in flight. The
 // machine fetches the model from its neighbours, or else continues with whatever the trainer now holds.
-type Refetch struct{}
+type Refetch struct {
+	Position float64 // of the parameters that the trainer now holds, in a run with a clock
+}
 
 // Finish is the event that training has ended. It abandons the block in flight. A machine of recipe trickle exchanges
 // every fragment a last time and then stops; see consensus.Machine.Finishing. A machine of package lifecycle takes the
@@ -175,7 +194,8 @@ func (f Fragment) String() string {
 	return newLine("fragment").int("kind", int64(f.Kind)).uint("seq", f.Seq).uint("id", f.ID).
 		int("index", int64(f.Index)).int("phase", int64(f.Phase)).uint("round", f.Round).uint("steps", f.Steps).
 		int("step-time", int64(f.StepTime)).float32("loss", f.Loss).flag("behind", f.Behind).
-		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).flag("compact", f.Compact).String()
+		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).flag("compact", f.Compact).
+		float64("position", f.Position).String()
 }
 
 // String returns the canonical line.
@@ -192,7 +212,7 @@ func (f Fetched) String() string {
 		flag("last", f.Last).String()
 }
 
-func (Refetch) String() string { return "refetch" }
+func (e Refetch) String() string { return newLine("refetch").float64("position", e.Position).String() }
 
 func (Finish) String() string { return "finish" }
 
@@ -201,6 +221,6 @@ func (f *fields) fragment(round uint64) Fragment {
 		Kind: FragmentKind(f.uint("kind")), Seq: f.uint("seq"), ID: f.uint("id"), Index: int(f.int("index")),
 		Phase: Phase(f.uint("phase")), Round: round, Steps: f.uint("steps"), StepTime: Duration(f.int("step-time")),
 		Loss: f.float32("loss"), Behind: f.flag("behind"), Share: f.float32("share"), Gain: f.float32("gain"),
-		Data: f.bytes("data"), Compact: f.flag("compact"),
+		Data: f.bytes("data"), Compact: f.flag("compact"), Position: f.float64("position"),
 	}
 }

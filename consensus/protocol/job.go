@@ -2,11 +2,11 @@ package protocol
 
 // This file has the values that only a run with a clock uses. See package job.
 
-// Progress is the message by which neighbours keep the run's clock, measure the gain and agree on the final model. Each
+// Progress is the message by which neighbours say how far the run is, and measure the gain. Each
 // replaces the sender's previous one.
 type Progress struct {
 	Stage    Stage
-	Position float64 // the sender's clock
+	Position float64 // of the sender's model
 	Total    uint64  // at which its run ends; 0: unknown
 	Follows  bool    // its trainer follows the clock
 	Restored bool    // it has resumed from a checkpoint and has not compared its clock with a neighbour's yet
@@ -19,7 +19,7 @@ type Progress struct {
 	Gain       float32  // that its own measurements allow; 0: it applies none
 	Sketch     []byte   // of its recent updates: SketchSize signed bytes, or none
 
-	// These describe the sender's final model in StageAgreeing.
+	// Release 0.3.0 described the sender's final model with these. Agreement has replaced them, and they are zero.
 	Source Peer   // the peer that computed it; empty: it has none yet
 	Hash   uint64 // of the model
 	Agreed int    // all peers within this many hops have the same Source
@@ -98,8 +98,9 @@ const (
 
 // Agreed observes the end of the agreement on the final model.
 type Agreed struct {
-	Source   Peer // the peer whose final average this peer now holds
-	Complete bool // every neighbour that finished with this peer holds the same model
+	Source   Peer   // the peer whose final average this peer now holds
+	Complete bool   // every other peer of the run has confirmed that model
+	Hash     uint64 // see Final
 }
 
 func (Progress) message()   {}
@@ -150,5 +151,5 @@ func (e Discrepancy) String() string {
 
 // String returns the canonical line.
 func (e Agreed) String() string {
-	return newLine("agreed").peer("source", e.Source).flag("complete", e.Complete).String()
+	return newLine("agreed").peer("source", e.Source).flag("complete", e.Complete).uint("hash", e.Hash).String()
 }

@@ -11,13 +11,13 @@ type Lineage struct {
 	Steps     uint64  // the sender's own count at that time, as in its estimates
 	Tolerance uint64  // the lead in Length beyond which the sender takes the receiver's model
 	Rate      float64 // the fastest growth of Length so far, per second; 0: not measured
-	Position  float64 // the sender's clock, if the run has one
+	Position  float64 // of the sender's model, if the run has a clock
 
 	Established bool   // the lineage has so much training that no peer gives it up for another
 	Solitary    bool   // the sender has trained most of Length since it last mixed
 	Untracked   bool   // a part of the history lies with agents that kept no lineage
 	Signs       uint64 // Untracked: the signs of 64 parameters when the lineage was assigned; 0: unknown
-	Final       bool   // the sender has ended, and this is its final model
+	Final       bool   // this is the sender's final model; with Opening, it has stopped at the run's total
 }
 
 // LineageState is the checkpointed history of a model. The JSON names are part of the checkpoint format.

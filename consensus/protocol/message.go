@@ -1,9 +1,9 @@
 package protocol
 
 // Message is sent from one peer to another. It is one of Estimate, Established, Intent, Degree, Done, Speed,
-// Leases, Decoded, Fragment, Progress and Lineage.
+// Leases, Decoded, Fragment, Progress, Agreement and Lineage.
 //
-// All but the last four carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree
+// All but the last five carry an Epoch, the fingerprint of the sender's member list. Estimate, Intent and Degree
 // concern one edge and are accepted from any epoch. An Established from another epoch closes its round but does not
 // count towards the cycle.
 type Message interface {
@@ -23,6 +23,9 @@ type Estimate struct {
 	Work     int      // local steps of the last block; 0 in the middle of a block
 	Params   []float32
 	Last     bool // the sender is leaving
+
+	// Position counts the steps of the run's clock whose training Params holds. It is 0 in a run without a clock.
+	Position float64 `json:",omitempty"`
 
 	// The remaining fields are used only by some recipes and by codecs. Recipes d2 and gt put the round of the
 	// next reset in Base, except that gt with running sums puts its generation in Weight instead.

@@ -77,6 +77,7 @@ func (f *fields) event() Event {
 		return Trained{
 			Block: f.uint("block"), Params: f.vector("params"), Steps: int(f.int("steps")), Loss: f.float32("loss"),
 			Untimed: f.flag("untimed"), Course: f.course(), Device: f.device(),
+			Advance: f.float64("advance"), Saved: f.float64("saved"),
 		}
 	case "sent":
 		return Sent{To: f.peer("to"), Seq: f.uint("seq")}
@@ -89,7 +90,7 @@ func (f *fields) event() Event {
 	case "restart":
 		return Restart{}
 	case "refetch":
-		return Refetch{}
+		return Refetch{Position: f.float64("position")}
 	case "finish":
 		return Finish{}
 	case "mix-took":
@@ -136,8 +137,10 @@ func (f *fields) message(word string) Message {
 			StepTime: Duration(f.int("step-time")), Degree: int(f.int("degree")),
 			Loss: f.float32("loss"), Work: int(f.int("work")), Params: f.vector("params"),
 			Base: f.uint("base"), Answer: f.uint("answer"), Weight: f.float64("weight"),
-			Extra: f.vector("extra"), Frame: f.bytes("frame"), Last: f.flag("last"),
+			Extra: f.vector("extra"), Frame: f.bytes("frame"), Last: f.flag("last"), Position: f.float64("position"),
 		}
+	case "agreement":
+		return f.agreement()
 	case "established":
 		return Established{Epoch: epoch, Cycle: f.uint("cycle"), Round: round, U: f.peer("u"), V: f.peer("v")}
 	case "intent":

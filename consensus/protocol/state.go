@@ -37,7 +37,13 @@ type State struct {
 	Division   *DivisionState // pooled data
 	Done, Gone []uint64       // barrier, dybw, aau: by vertex, 1 + the latest round announced
 
+	// See Estimate.Position. Checkpoints of earlier releases have none of these.
+	Position     float64   `json:",omitempty"` // of the estimate
+	Positions    []float64 `json:",omitempty"` // trickle: by fragment
+	PieceAdvance float64   `json:",omitempty"` // pulse, auto: what one piece adds to Position
+
 	Job       *JobState            `json:",omitempty"` // of package lifecycle; nil in a run without a clock
+	Ending    *EndingState         `json:",omitempty"` // of package lifecycle; nil in a run without a clock
 	Lineage   *LineageState        `json:",omitempty"` // of package lifecycle; nil in checkpoints of earlier releases
 	Retention *RetentionState      `json:"-"`          // of package lifecycle; nil if drift is low
 	Vectors   map[string][]float32 `json:"-"`
@@ -105,6 +111,8 @@ type CycleState struct {
 	Began   Time
 	Last    Duration // length of the previous cycle
 	Distant bool
+
+	Positions [2]float64 `json:",omitzero"` // of those vectors
 }
 
 // GainState is found in older dbw checkpoints. Restore ignores it.

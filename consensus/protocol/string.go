@@ -129,6 +129,7 @@ func (e Received) String() string {
 func (e Trained) String() string {
 	return newLine("trained").uint("block", e.Block).int("steps", int64(e.Steps)).
 		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).
+		float64("advance", e.Advance).float64("saved", e.Saved).
 		flag("asynchronous", e.Device.Asynchronous).int("queued", int64(e.Device.Queued)).
 		int("waited", int64(e.Device.Waited)).flag("readable", e.Device.Readable).vector("params", e.Params).String()
 }
@@ -152,7 +153,8 @@ func (e Estimate) String() string {
 		uint("steps", e.Steps).int("step-time", int64(e.StepTime)).int("degree", int64(e.Degree)).
 		float32("loss", e.Loss).int("work", int64(e.Work)).vector("params", e.Params).
 		uint("base", e.Base).uint("answer", e.Answer).float64("weight", e.Weight).
-		vectorOrNone("extra", e.Extra).bytes("frame", e.Frame).flag("last", e.Last).String()
+		vectorOrNone("extra", e.Extra).bytes("frame", e.Frame).flag("last", e.Last).
+		float64("position", e.Position).String()
 }
 
 func (e Established) String() string {

@@ -117,6 +117,9 @@ func (a *auto) Receive(m *engine.Machine, from *engine.Neighbour, message protoc
 	reason := a.Plain.Receive(m, from, message)
 	if reason == "" {
 		*lossOf(from) = smoothLoss(*lossOf(from), from.Replica.Loss)
+		if a.clocked {
+			reportsOf(from).record(m, from, a.Loss)
+		}
 	}
 	return reason
 }
@@ -131,7 +134,8 @@ func (a *auto) Tick(m *engine.Machine) {
 // block was shorter than expected, and a newer gradient replaces them.
 func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 	a.setBeat(m)
-	a.nextPulse, a.piece, a.pieces = protocol.Never, nil, 0
+	a.nextPulse = protocol.Never
+	a.piece, a.pieces = engine.Point{}, 0
 	a.Loss = smoothLoss(a.Loss, done.Loss)
 	gain, pieces := a.gain(m, a.beat), 1
 	if a.beat > 0 {
@@ -139,8 +143,8 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 		pieces = int(min(beats+0.5, maxGain))
 	}
 	if a.clocked && slownessOf(m, m.Timing().Step, a.reference(m, a.beat)) == 1 {
-		a.forecast.record(done)
-		gain = min(gain, 1+a.Lag) // the clock counts all fast peers alike, however their step times vary
+		a.forecast.record(m, done)
+		gain = min(gain, 1+a.Lag) // all fast peers count alike, however their step times vary
 	}
 	gain = min(gain, a.stableGain(done.Steps, pieces))
 	if pieces <= 1 || m.Degree() == 0 {
@@ -182,7 +186,7 @@ func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 	terms := append(make([]term, 0, 32), term{1, slownessOf(m, m.Timing().Step, reference)})
 	sources := make([]*engine.Neighbour, 0, 32)
 	for n, weight := range mix.Candidates() {
-		slowness := slownessOf(m, n.StepTime, reference)
+		slowness := slownessOfNeighbour(m, n, reference)
 		if cyclesOf(n).Distant && slowness == 1 {
 			mixDistant(m, mix, n, weight)
 			continue

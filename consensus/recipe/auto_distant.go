@@ -30,9 +30,9 @@ const (
 // last one began.
 type cycles struct {
 	protocol.CycleState
-	started bool         // Began is set
-	due     bool         // the cycle begins with this mix
-	past    [2][]float32 // this peer's estimates when the last two cycles of a distant neighbour began, oldest first
+	started bool            // Began is set
+	due     bool            // the cycle begins with this mix
+	past    [2]engine.Point // own estimates when the last two cycles of a distant neighbour began, oldest first
 }
 
 func cyclesOf(n *engine.Neighbour) *cycles { return &engine.PerLink[autoLink](n).cycles }
@@ -56,30 +56,32 @@ func markDistant(m *engine.Machine, beat protocol.Duration) {
 	for n := range m.Live() {
 		c, limit := cyclesOf(n), max(beat.Times(distantBeats), 2*lengths[(len(lengths)-1)/2])
 		if c.Distant = beat > 0 && c.length(now) > limit; !c.Distant {
-			c.past = [2][]float32{}
+			c.past = [2]engine.Point{}
 		}
 	}
 }
 
 // mixDistant adds the estimate of a distant neighbour, moved by the progress of this peer that it lacks.
 func mixDistant(m *engine.Machine, mix *engine.Mix, n *engine.Neighbour, weight float64) {
-	c, e, x := cyclesOf(n), n.Replica, m.Params()
+	c, e, x := cyclesOf(n), n.Replica, m.Point()
 	if !c.due {
 		return
 	}
 	old := c.past[0]
-	if old != nil && vec.Distance(old, e.Params) < maxDetour*vec.Distance(x, e.Params) {
-		e.Params = vec.MoveBy(e.Params, 1, old, x)
+	if old.Params != nil && vec.Distance(old.Params, e.Params) < maxDetour*vec.Distance(x.Params, e.Params) {
+		moved := engine.PointOf(&e).MoveBy(1, old, x)
+		e.Params, e.Position = moved.Params, moved.Position
 	}
-	if c.past = [2][]float32{c.past[1], x}; old == nil {
+	c.past = [2]engine.Point{c.past[1], x}
+	if old.Params == nil {
 		c.past[0] = x
 	}
 	weight = min(distantGain*weight, maxDistantWeight)
 	mix.Add(n, &e, n.Arrived, weight)
 	for other := range m.Live() { // if the move counted as progress, two sites would oscillate
 		for i, y := range cyclesOf(other).past {
-			if y != nil {
-				cyclesOf(other).past[i] = vec.MoveBy(y, float32(weight), x, e.Params)
+			if y.Params != nil {
+				cyclesOf(other).past[i] = y.MoveBy(float32(weight), x, engine.PointOf(&e))
 			}
 		}
 	}
@@ -91,7 +93,8 @@ func (c *cycles) save(s *protocol.State, saved *protocol.NeighbourState) {
 	}
 	saved.Cycle = new(c.CycleState)
 	for i, x := range c.past {
-		s.SetVector(pastName(saved.Name, i), x)
+		s.SetVector(pastName(saved.Name, i), x.Params)
+		saved.Cycle.Positions[i] = x.Position
 	}
 }
 
@@ -101,7 +104,7 @@ func (c *cycles) load(s protocol.State, saved protocol.NeighbourState) {
 	}
 	c.CycleState, c.started = *saved.Cycle, true
 	for i := range c.past {
-		c.past[i] = s.Vectors[pastName(saved.Name, i)]
+		c.past[i] = engine.Point{Params: s.Vectors[pastName(saved.Name, i)], Position: c.Positions[i]}
 	}
 }
 

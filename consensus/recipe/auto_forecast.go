@@ -3,7 +3,6 @@ package recipe
 import (
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/vec"
 )
 
 // forecast restores the progress that a mix without a wait undoes, because the neighbours have trained on since they
@@ -13,16 +12,17 @@ import (
 // delays the gradient, and with momentum a small delay makes a high learning rate unstable. Or it can take its own
 // update for theirs, and add that after the mix. This has no delay, but suits only updates that are alike.
 type forecast struct {
-	trained []float32 // the result of the block that the next mix closes
-	share   float64   // of the second way
-	blocks  float64   // the factor on the update that is added after the mix
+	trained engine.Point // the result of the block that the next mix closes
+	share   float64      // of the second way
+	blocks  float64      // the factor on the update that is added after the mix
 }
 
 // alikeFrom is the cosine between peers' updates from which a peer's own stands for the others'.
 const alikeFrom = 0.3
 
-func (f *forecast) record(done protocol.Trained) {
-	f.trained, f.share = done.Params, min(max(done.Similarity/alikeFrom, 0), 1)
+func (f *forecast) record(m *engine.Machine, done protocol.Trained) {
+	f.trained = m.Block().Result(done)
+	f.share = min(max(done.Similarity/alikeFrom, 0), 1)
 }
 
 // divide takes the blocks of progress that a mix undoes, and returns the part that the next update must restore.
@@ -33,14 +33,14 @@ func (f *forecast) divide(behind float64) float64 {
 
 // apply adds the rest after the mix that closes a round.
 func (f *forecast) apply(m *engine.Machine) {
-	if f.blocks > 0 && f.trained != nil {
-		m.SetParams(vec.MoveBy(m.Params(), float32(f.blocks), m.Block().Start, f.trained))
+	if f.blocks > 0 && f.trained.Params != nil {
+		m.MoveTo(m.Point().MoveBy(float32(f.blocks), m.Block().Origin(), f.trained))
 	}
-	f.trained = nil
+	f.trained = engine.Point{}
 }
 
 // beatsBehind returns how long ago n published its estimate, in beats. Mixing it with weight w undoes w times that many
-// beats of progress, which the run's clock has counted.
+// beats of progress.
 func beatsBehind(m *engine.Machine, n *engine.Neighbour, beat protocol.Duration) float64 {
 	const (
 		transit = 0.7 // of the time to send to all neighbours, on average

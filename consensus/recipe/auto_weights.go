@@ -55,8 +55,9 @@ func smoothLoss(mean float64, loss float32) float64 {
 
 // autoLink is what auto keeps about a neighbour while its link is up.
 type autoLink struct {
-	loss   float64
-	cycles cycles
+	loss    float64
+	cycles  cycles
+	reports slowReports
 }
 
 // lossOf returns the moving average of a neighbour's training loss; 0: it reports none.
@@ -100,7 +101,11 @@ func (b *balance) reference(m *engine.Machine, beat protocol.Duration) float64 {
 	}
 	count(m.Timing().Step, b.Loss)
 	for n := range m.Active() {
-		count(n.StepTime, *lossOf(n))
+		loss := *lossOf(n)
+		if float64(n.StepTime) >= slowFrom(m)*fastest {
+			loss = currentLoss(n, b.Loss)
+		}
+		count(n.StepTime, loss)
 	}
 	if fast.count == 0 || slow.count == 0 {
 		return fastest

@@ -59,7 +59,7 @@ type pacer struct {
 	beat      protocol.Duration // of this block; 0: no step time is known yet
 	nextPulse protocol.Time
 
-	piece  []float32
+	piece  engine.Point
 	pieces int // remaining
 }
 
@@ -81,7 +81,8 @@ func uplinkBeat(m *engine.Machine) protocol.Duration {
 
 // split divides gain times the block's update into pieces and adds the first.
 func (p *pacer) split(m *engine.Machine, done protocol.Trained, gain float64, pieces int) {
-	p.piece, p.pieces = vec.Difference(float32(gain/float64(pieces)), m.Block().Start, done.Params), pieces
+	p.piece = m.Block().Update(done, float32(gain/float64(pieces)))
+	p.pieces = pieces
 	p.addPieces(m, 1)
 }
 
@@ -92,7 +93,7 @@ func (p *pacer) addPieces(m *engine.Machine, count int) {
 	}
 	count = min(count, p.pieces)
 	if count > 0 {
-		m.SetParams(vec.AddScaled(m.Params(), float32(count), p.piece))
+		m.MoveTo(m.Point().AddScaled(float32(count), p.piece))
 		p.pieces -= count
 	}
 }
@@ -107,13 +108,15 @@ func (p *pacer) runPulse(m *engine.Machine) {
 func (p *pacer) Save(_ *engine.Machine, s *protocol.State) {
 	s.Pieces = p.pieces
 	if p.pieces > 0 {
-		s.SetVector("piece", p.piece)
+		s.SetVector("piece", p.piece.Params)
+		s.PieceAdvance = p.piece.Position
 	}
 }
 
 func (p *pacer) Load(_ *engine.Machine, s protocol.State) {
 	if piece := s.Vectors["piece"]; piece != nil {
-		p.piece, p.pieces = piece, s.Pieces
+		p.piece = engine.Point{Params: piece, Position: s.PieceAdvance}
+		p.pieces = s.Pieces
 	}
 }
 
@@ -186,7 +189,7 @@ func (p *pulse) Apply(m *engine.Machine, done protocol.Trained) {
 	p.nextPulse = protocol.Never
 	p.setBeat(m)
 	p.addPieces(m, p.pieces)
-	p.piece = nil
+	p.piece = engine.Point{}
 	switch c := policy.Slowness(m, float64(p.options.MaxPieces)); {
 	case p.suspended: // one step of c times the size would be unstable
 		m.Advance(done, 1)

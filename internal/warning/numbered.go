@@ -88,7 +88,10 @@ var running = []Entry{
 	},
 	{"W131", "The peers' learning rates differ widely.", "Give all peers the same rate, and a schedule by steps."},
 	{"W132", "A neighbour reports an implausible step.", "If its report is true, restart the peer that warns."},
-	{"W133", "The peers have not confirmed one final model.", "Export the model on one of them."},
+	{
+		"W133", "Some peers have not confirmed the final model. They have failed, or may have ended with another.",
+		"Compare the peers' lines that begin with final, and export the model that is the average of most peers.",
+	},
 	{
 		"W134", "Under recipe coded, two peers computed different updates from one partition.",
 		"Give all peers the same data, with their rows in the same order.",
@@ -96,6 +99,10 @@ var running = []Entry{
 	{
 		"W135", "Under recipe coded, an update was far larger than the model, and was clamped.",
 		"Scale the columns and the label, lower the learning rate, or use recipe dpsgd.",
+	},
+	{
+		"W136", "The final model lacks the training of some of the run's steps.",
+		"Run the same command again, which trains those steps.",
 	},
 	{
 		"W140", "A neighbour has trained a model that began from other initial weights, so the two are not averaged.",

@@ -26,8 +26,14 @@ func (n *Network) access(p *peer, a consensus.Access) {
 		if size > len(n.zeros) {
 			n.zeros = make([]byte, size)
 		}
-		done.Outcomes = append(done.Outcomes,
-			protocol.Outcome{Data: n.zeros[:size], Share: t.Share, Decoded: 1, Distance: 1, Norm: 1})
+		out := protocol.Outcome{Share: t.Share, Decoded: 1, Distance: 1, Norm: 1}
+		if size > 0 {
+			out.Data = n.zeros[:size]
+		}
+		if t.Op == protocol.OpHash && p.halted { // no two peers end with the same bits
+			out.Hash = uint64(p.vertex)
+		}
+		done.Outcomes = append(done.Outcomes, out)
 	}
 	n.after(p, 0, func() { n.step(p, done) })
 }

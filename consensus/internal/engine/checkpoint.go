@@ -14,7 +14,7 @@ func (m *Machine) State() protocol.State {
 	t := m.timing
 	s := protocol.State{
 		Now: m.now, Epoch: m.Epoch(), Round: m.Round(), Seq: m.Seq(), Block: m.block.Number, Steps: m.Steps(),
-		Loss: m.Loss(), Slow: t.slow, Join: m.Joining(), Saved: m.lastSave,
+		Loss: m.Loss(), Slow: t.slow, Join: m.Joining(), Saved: m.lastSave, Position: m.Position(),
 		Step: t.Step, Timed: t.Samples, Send: t.Send, Mix: t.Mix, Whole: t.denseSend,
 		Influence: m.influence.own, Influenced: -1, MixPeriod: m.influence.period,
 		Vectors: map[string][]float32{"estimate": m.Params()},
@@ -45,6 +45,7 @@ func Restore(c Config, p Policy, s protocol.State) *Machine {
 	m := build(c, p)
 	m.phase, m.startup.checkpointTime, m.lastSave = restored, s.Now, s.Saved
 	m.adopt(s.Vectors["estimate"])
+	m.model.position = s.Position
 	m.round.number, m.model.steps, m.model.loss = s.Round, s.Steps, s.Loss
 	m.block.Number = max(s.Block, 1) - 1 // BeginBlock repeats the block
 	m.timing = Timing{

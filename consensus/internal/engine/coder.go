@@ -44,15 +44,15 @@ func (m *Machine) AdoptModel(e protocol.Estimate) {
 func (n *Neighbour) Resolved(seq uint64) bool { return seq <= n.resolved }
 
 // joinLatest ends a join with the most advanced of the neighbours' models.
-func (m *Machine) joinLatest(models [][]float32) {
+func (m *Machine) joinLatest(models []Point) {
 	var latest protocol.Estimate
 	for n := range m.Live() {
 		e := n.Replica
-		same := func(x []float32) bool { return e.Params != nil && &x[0] == &e.Params[0] }
+		same := func(x Point) bool { return e.Params != nil && &x.Params[0] == &e.Params[0] }
 		if slices.ContainsFunc(models, same) && (latest.Params == nil || e.Round > latest.Round) {
 			latest = e
 		}
 	}
-	m.restartFrom(latest.Params)
+	m.restartFrom(PointOf(&latest))
 	m.round.number, m.model.steps = latest.Round, latest.Steps
 }

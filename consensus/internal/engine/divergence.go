@@ -52,10 +52,10 @@ func (m *Machine) expel(n *Neighbour, seq uint64, bad []float32) {
 }
 
 // withoutExploded returns the inputs whose magnitude is within health.MaxGrowth of the median.
-func withoutExploded(inputs [][]float32) (kept [][]float32) {
+func withoutExploded(inputs []Point) (kept []Point) {
 	peaks := make([]float32, len(inputs))
 	for i, input := range inputs {
-		peaks[i] = vec.Peak(input)
+		peaks[i] = vec.Peak(input.Params)
 	}
 	median := max(1, slices.Sorted(slices.Values(peaks))[(len(peaks)-1)/2])
 	for i, input := range inputs {
@@ -71,6 +71,7 @@ func (m *Machine) recordHealthyBlock(done protocol.Trained) {
 	g := &m.guard
 	g.updateLength = max(updateDecay*g.updateLength, math.Sqrt(squaredDistance(m.block.Start, done.Params)))
 	g.failures.Healthy()
+	m.startup.trained = m.startup.trained || done.Steps > 0
 }
 
 // rollBack discards a diverged block and trains again, or stops the peer if no tries remain.
@@ -82,15 +83,15 @@ func (m *Machine) rollBack(d protocol.Diverged, steps int) {
 	case d.Tries == 0:
 		m.phase = stopped
 		return
-	case m.startup.stage == unverified: // the bootstrap peer's estimate may be the cause
-		m.restartFrom(m.config.Params)
+	case m.startup.stage == unverified && !m.startup.trained: // the bootstrap peer's estimate may be the cause
+		m.restartFrom(Point{Params: m.config.Params})
 		if m.coder != nil { // no neighbour must prefer the initial model to its own
 			m.round.number, m.model.steps = 0, 0
 		}
 	case m.policy.Conserves || m.coder != nil || len(replicas) == 0:
-		m.SetParams(m.block.Start)
+		m.MoveTo(m.block.Origin())
 	default:
-		m.SetParams(m.average(replicas))
+		m.MoveTo(m.meanOf(replicas))
 	}
 	m.BeginBlock()
 }

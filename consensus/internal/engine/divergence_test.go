@@ -23,9 +23,9 @@ func TestDistanceOfLongVectors(t *testing.T) {
 // A joining peer has no reference of its own, so it compares magnitudes with their median.
 func TestJoinAverageOmitsExplodedInputs(t *testing.T) {
 	m := newMachine(1, Settings{})
-	got := m.average(withoutExploded([][]float32{{300}, {1e9}, {500}}))
-	if got[0] != 400 {
-		t.Errorf("average is %v, want 400", got)
+	got := m.meanOf(withoutExploded([]Point{{[]float32{300}, 10}, {[]float32{1e9}, 1e6}, {[]float32{500}, 20}}))
+	if got.Params[0] != 400 || got.Position != 15 {
+		t.Errorf("average is %v, want 400 at position 15", got)
 	}
 }
 

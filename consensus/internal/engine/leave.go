@@ -24,7 +24,7 @@ func (m *Machine) handleLeaving() {
 func (m *Machine) FinalEstimate(x []float32) protocol.Estimate {
 	return protocol.Estimate{
 		Epoch: m.Epoch(), Round: m.Round(), Seq: m.Seq() + 1, Steps: m.Steps(), StepTime: m.timing.Step,
-		Params: x, Last: true,
+		Params: x, Last: true, Position: m.Position(),
 	}
 }
 

@@ -226,7 +226,7 @@ func (m *Machine) releaseVectors() {
 	clear(m.mix.Inputs)
 	clear(m.mix.residuals)
 	m.mix.Base = nil
-	if m.startup.stage == synced { // only an unverified peer falls back on the initial parameters
+	if m.startup.stage == synced || m.startup.trained { // rollBack no longer needs the initial parameters
 		m.config.Params = nil
 	}
 }

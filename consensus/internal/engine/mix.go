@@ -20,6 +20,7 @@ type Mix struct {
 	Missing []protocol.Peer
 
 	machine   *Machine
+	positions []float64        // by index in Used
 	distances []float64        // from the base to each input
 	residuals []codec.Residual // yet to be added to Inputs, if any; see residual.go
 }
@@ -36,6 +37,7 @@ func (x *Mix) Add(n *Neighbour, e *protocol.Estimate, arrived protocol.Time, wei
 		Age: m.now.Sub(arrived), Staleness: int64(m.Round()) - int64(e.Round), Fresh: e.Seq > n.Used,
 	})
 	x.Weights = append(x.Weights, w)
+	x.positions = append(x.positions, e.Position)
 	x.addInput(n, e.Params)
 	n.Used = max(n.Used, e.Seq)
 }
@@ -88,6 +90,7 @@ func (m *Machine) runMix(midBlock bool) {
 	x := &m.mix
 	x.Base, x.Weights, x.Inputs, x.Used, x.Missing = nil, x.Weights[:0], x.Inputs[:0], x.Used[:0], x.Missing[:0]
 	x.residuals = x.residuals[:0]
+	x.positions = x.positions[:0]
 	m.policy.Mix.Gather(m, x)
 	if m.policy.Robust != "" {
 		m.policy.Robust.reweigh(x, m.policy.Attackers)
@@ -110,7 +113,7 @@ func (m *Machine) runMix(midBlock bool) {
 		if x.Base != nil {
 			result = vec.MoveBy(m.Params(), 1, x.Base, result)
 		}
-		m.SetParams(result)
+		m.MoveTo(Point{result, x.position()})
 	}
 	m.Emit(mixed)
 }

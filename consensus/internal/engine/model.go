@@ -10,6 +10,7 @@ import (
 // model is this peer's estimate. Its vectors are replaced, never modified.
 type model struct {
 	params   []float32
+	position float64 // of params; see Point
 	steps    uint64  // total local steps
 	loss     float32 // of the last block
 	momentum []float32
@@ -35,7 +36,7 @@ func (m *Machine) Steps() uint64 { return m.model.steps }
 // Loss returns the training loss of the last block.
 func (m *Machine) Loss() float32 { return m.model.loss }
 
-// SetParams replaces the estimate. The update of a block in flight is later added to the new one.
+// SetParams replaces the estimate and keeps its position. The update of a block in flight is later added to it.
 func (m *Machine) SetParams(x []float32) { m.model.params, m.block.moved = x, true }
 
 // Advance adds scale times the block's update to the estimate, corrected for unequal work as the settings require.
@@ -48,6 +49,7 @@ func (m *Machine) Advance(done protocol.Trained, scale float32) {
 		work *= float32(min(m.block.batch, max(maxBatchScale, MaxScale(done.Steps))))
 	}
 	scale *= work
+	m.model.position += float64(float64(scale) * done.Advance)
 	if scale == 1 && !m.block.moved {
 		m.model.params = done.Params
 		return

@@ -81,14 +81,14 @@ func (m *Machine) endPause() (single bool) {
 	if !single {
 		return false
 	}
-	var ahead [][]float32
+	var ahead []Point
 	for n := range m.Active() {
 		if float64(n.rhythm.sinceOwn) >= m.pauseAfter && n.Replica.Params != nil {
-			ahead = append(ahead, n.Replica.Params)
+			ahead = append(ahead, PointOf(&n.Replica))
 		}
 	}
 	if len(ahead) > 0 {
-		m.SetParams(m.average(ahead))
+		m.MoveTo(m.meanOf(ahead))
 	}
 	return true
 }

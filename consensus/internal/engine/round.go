@@ -21,9 +21,10 @@ type Block struct {
 	Requested int       // local steps
 	Done      int       // local steps; set after UpdateRule.Apply
 
-	moved bool    // the estimate no longer equals Start
-	cut   bool    // CutTrain was emitted
-	batch float64 // pooled data: the batch size relative to the normal one
+	position float64 // of Start
+	moved    bool    // the estimate no longer equals Start
+	cut      bool    // CutTrain was emitted
+	batch    float64 // pooled data: the batch size relative to the normal one
 }
 
 // Round returns the current round, which is the number of rounds closed or skipped.
@@ -39,7 +40,7 @@ func (m *Machine) BeginBlock() {
 		m.lastSave = m.now
 		m.Emit(protocol.Save{Round: m.Round()})
 	}
-	m.block = Block{Number: m.block.Number + 1, Began: m.now, Start: m.model.params}
+	m.block = Block{Number: m.block.Number + 1, Began: m.now, Start: m.model.params, position: m.model.position}
 	for _, n := range m.view.neighbours {
 		n.rhythm.sinceOwn = 0
 	}

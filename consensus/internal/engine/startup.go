@@ -24,6 +24,7 @@ type startup struct {
 	stage          stage
 	deadline       protocol.Time // bootstrapping: when to train without neighbours; 0 before the first Wake
 	bootstrapPeer  protocol.Peer // unverified: the only peer heard so far, if any
+	trained        bool          // a block has not diverged, so the fetched estimate is usable
 	checkpointTime protocol.Time // phase restored: State.Now
 }
 
@@ -47,6 +48,7 @@ func Join(c Config, p Policy, s protocol.Snapshot) *Machine {
 	c.Join = true
 	m := build(c, p)
 	m.adopt(s.Params)
+	m.model.position = s.Lineage.Position
 	m.round.number, m.model.steps, m.startup.stage = s.Round, s.Steps, bootstrapping
 	m.block.Number = c.Blocks
 	return m
@@ -147,9 +149,9 @@ func (m *Machine) finishJoin() {
 	}
 }
 
-func (m *Machine) joinAverage(inputs [][]float32) {
+func (m *Machine) joinAverage(inputs []Point) {
 	fromSnapshot := m.startup.stage == bootstrapping
-	m.restartFrom(m.average(inputs))
+	m.restartFrom(m.meanOf(inputs))
 
 	var round uint64
 
@@ -182,7 +184,7 @@ func (s *startup) continueAlone() {
 func (m *Machine) reconcileBootstrap(from protocol.Peer, e protocol.Estimate) {
 	switch peak := m.guard.peak; {
 	case peak > health.MaxGrowth && peak > health.MaxGrowth*max(1, vec.Peak(e.Params)):
-		m.restartFrom(e.Params)
+		m.restartFrom(PointOf(&e))
 		if m.phase == training {
 			m.CancelBlock(protocol.ReasonJoining)
 			m.BeginBlock()
@@ -195,9 +197,10 @@ func (m *Machine) reconcileBootstrap(from protocol.Peer, e protocol.Estimate) {
 }
 
 // restartFrom adopts x and expels the neighbours whose estimates were accepted only for lack of a reference.
-func (m *Machine) restartFrom(x []float32) {
+func (m *Machine) restartFrom(x Point) {
 	m.startup.stage = synced
-	m.adopt(x)
+	m.adopt(x.Params)
+	m.model.position = x.Position
 	for n := range m.Live() {
 		if bad := m.outOfBounds(n.Replica); bad != nil {
 			m.expel(n, n.Replica.Seq, bad)

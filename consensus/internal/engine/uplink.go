@@ -33,7 +33,7 @@ func (m *Machine) NextEstimate() protocol.Estimate {
 	m.uplink.seq++
 	return protocol.Estimate{
 		Epoch: m.Epoch(), Round: m.Round(), Seq: m.Seq(), Steps: m.Steps(), StepTime: m.timing.Step,
-		Degree: m.Degree(), Loss: m.Loss(), Params: m.Params(),
+		Degree: m.Degree(), Loss: m.Loss(), Params: m.Params(), Position: m.Position(),
 	}
 }
 

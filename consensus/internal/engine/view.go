@@ -115,11 +115,11 @@ func (m *Machine) Any(f func(*Neighbour) bool) bool {
 // Degree returns the number of live neighbours.
 func (m *Machine) Degree() int { return m.Count(func(*Neighbour) bool { return true }) }
 
-// replicas returns the parameters of the live neighbours that have a replica.
-func (m *Machine) replicas() (all [][]float32) {
+// replicas returns the models of the live neighbours that have a replica.
+func (m *Machine) replicas() (all []Point) {
 	for n := range m.Live() {
 		if n.Replica.Params != nil {
-			all = append(all, n.Replica.Params)
+			all = append(all, PointOf(&n.Replica))
 		}
 	}
 	return all

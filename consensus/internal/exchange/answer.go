@@ -88,11 +88,14 @@ func (m *Machine) planAnswers() {
 		share, gain := m.settle(p)
 		task := m.moveTask(protocol.OpAnswer, p.from, p.index, p.ask.Data, share)
 		task.Gain, task.Compact = gain, p.ask.Compact
+		task.Room = m.roomFor(p, gain)
 		m.add(task, func(out protocol.Outcome) {
 			reply := protocol.Fragment{Kind: protocol.FragmentDecline, ID: p.id, Index: p.index}
 			if m.exchanged(p.from, p.index, nil, out) {
 				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, out.Rest, out.Data
 				reply.Compact = m.compacts(p.from)
+				m.noteLag(p.from, own, p.ask.Position, out)
+				reply.Position = own.answer(p.ask.Position, out)
 			}
 			m.send(p.from, reply)
 		})

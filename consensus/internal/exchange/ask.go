@@ -19,6 +19,7 @@ type ask struct {
 	data        []byte // of the ask until it is sent, later of the answer
 	share, gain float32
 	compact     bool
+	own, theirs float64 // the positions of the values in the ask, and of those that the answer compares with them
 }
 
 type stage int
@@ -165,6 +166,7 @@ func (m *Machine) beginAsk(a *ask) {
 	m.add(task, func(out protocol.Outcome) {
 		if m.fragments[a.index].ask == a {
 			a.data = out.Data
+			a.own = m.fragments[a.index].position
 			m.offer(a)
 		}
 	})
@@ -193,11 +195,15 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		}
 		m.send(n, protocol.Fragment{
 			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data, Compact: a.compact,
-			Behind: m.behind(n, a.index), Share: share, Gain: gain,
+			Behind: m.behind(n, a.index), Share: share, Gain: gain, Position: a.own,
 		})
 		a.stage, a.data, a.gain = asked, nil, gain
 	case f.Kind == protocol.FragmentAnswer && a.stage == asked:
 		a.stage, a.data, a.share, m.turn.due = answered, f.Data, f.Share, true
+		a.theirs = f.Position
+		if m.placedWith(n) && f.Share == 0 { // n has lagged, so its loss said nothing about its data
+			n.losses = losses{}
+		}
 		m.adjustWindow(n, m.now.Sub(a.began), len(f.Data))
 	case f.Kind == protocol.FragmentDecline && (a.stage == offered || a.stage == asked):
 		m.offerElsewhere(a)
@@ -247,9 +253,14 @@ func (m *Machine) planApplies() {
 		}
 		if m.config.Attackers > 0 {
 			a.share = 0.5
+		} else if a.share == 1 {
+			a.share = m.takenShare(a)
 		}
 		m.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) {
-			m.exchanged(a.to, i, a, out)
+			if m.exchanged(a.to, i, a, out) {
+				m.noteLag(a.to, &m.fragments[i], a.theirs, out)
+				m.fragments[i].move(a.theirs-a.own, out)
+			}
 		})
 		m.markMet(a.to, i)
 		m.closeAsk(a)

@@ -23,6 +23,10 @@ type training struct {
 	worth    float64 // see protocol.Trained.ExchangeWorth
 	readable bool    // see protocol.Device.Readable
 
+	blockAdvance float64 // protocol.Trained.Advance of the last block with steps
+	trained      float64 // the sum of all
+	saved        float64 // see protocol.Trained.Saved
+
 	failures health.Failures
 
 	clock
@@ -62,6 +66,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		return
 	}
 	m.inFlight = false
+	m.saved = done.Saved
 	if fault := health.CheckBlock(done.Loss, nil, 1); fault != nil {
 		m.diverge(*fault, done.Steps)
 		m.refetch()
@@ -72,6 +77,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	m.failures.Healthy()
 	if done.Steps > 0 { // a peer that waits for others to start takes turns without steps
 		m.tick()
+		m.advanceAll(done.Advance)
 	}
 	if !done.Untimed && done.Steps > 0 {
 		m.recordStep(max(1, (m.now.Sub(m.began)+done.Device.Queued)/protocol.Duration(done.Steps)))

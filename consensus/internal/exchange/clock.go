@@ -70,6 +70,9 @@ func (m *Machine) fallBehind(rounds uint64) {
 // behind reports whether this peer takes a fragment from n instead of averaging it. That discards its own training,
 // so it ends when the peer has gained as many blocks on n as it had missed.
 func (m *Machine) behind(n *neighbour, index int) bool {
+	if m.placedWith(n) {
+		return m.fragments[index].takes > 0
+	}
 	l := m.fragments[index].lag
 	gained := float64(m.blocks-l.since) * (1 - 1/max(m.slowness(n), slowRatio))
 	return m.missed && m.phase == protocol.PhaseTraining || l.exchanges > 0 && gained < float64(l.rounds)

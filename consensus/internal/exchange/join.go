@@ -26,11 +26,12 @@ type join struct {
 func (j *join) matched() bool { return j.twin != "" }
 
 type part struct {
-	from    *neighbour // nil: not received
-	data    []byte     // until it is written
-	round   uint64     // of the donor
-	steps   uint64     // of the donor
-	doubted *neighbour // sent implausible values, which another donor should confirm
+	from     *neighbour // nil: not received
+	data     []byte     // until it is written
+	round    uint64     // of the donor
+	steps    uint64     // of the donor
+	position float64    // of the data
+	doubted  *neighbour // sent implausible values, which another donor should confirm
 }
 
 // request is a neighbour's fetch.
@@ -68,6 +69,7 @@ func (m *Machine) refetch() {
 		return
 	}
 	m.cancelBlock()
+	m.placeAll(m.saved)
 	m.beginJoin(m.phase != protocol.PhaseJoining || m.join.again)
 	m.turn = turn{number: m.turn.number}
 	for i, f := range m.fragments {
@@ -246,6 +248,7 @@ func (m *Machine) receivePart(n *neighbour, f protocol.Fragment) string {
 		return protocol.ReasonKnown
 	}
 	p.from, p.data, p.round, p.steps, m.origin = n, f.Data, f.Round, f.Steps, 0
+	p.position = f.Position
 	return ""
 }
 
@@ -263,6 +266,7 @@ func (m *Machine) planWrites() {
 		m.add(task, func(out protocol.Outcome) {
 			switch out.Fault {
 			case 0:
+				m.fragments[index].position = p.position
 				j.done, j.progress = j.done+1, m.now
 				m.emit(protocol.Fetched{From: p.from.name, Done: j.done, Of: len(j.parts)})
 			case protocol.FaultExploded:
@@ -311,7 +315,9 @@ func (m *Machine) planReads() {
 		m.turn.served = true
 		m.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
 			m.noteServed()
-			m.send(r.from, protocol.Fragment{Kind: protocol.FragmentPart, Index: r.index, Data: out.Data})
+			m.send(r.from, protocol.Fragment{
+				Kind: protocol.FragmentPart, Index: r.index, Data: out.Data, Position: m.fragments[r.index].position,
+			})
 		})
 		return true
 	})

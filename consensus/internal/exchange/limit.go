@@ -23,10 +23,10 @@ const (
 
 // moveTask returns a task that moves a fragment towards n, with a bound on how far.
 func (m *Machine) moveTask(op protocol.Op, n *neighbour, index int, data []byte, share float32) protocol.Task {
-	t := protocol.Task{Op: op, Index: index, Data: data, Share: share, Limit: math.MaxFloat32}
+	t := protocol.Task{Op: op, Index: index, Data: data, Share: share, Limit: math.MaxFloat32, Trained: m.trained}
 	if f := m.fragments[index]; m.config.Attackers > 0 {
 		t.Limit, t.Robust = robustLimit*m.honestDistance(n, index), true
-	} else if f.usual > 0 && f.lag.exchanges == 0 {
+	} else if f.usual > 0 && f.lag.exchanges == 0 && f.takes == 0 {
 		t.Limit = usualLimit * f.usual
 	}
 	return t

@@ -38,6 +38,7 @@ type Config struct {
 	SaveEvery  protocol.Duration
 	Split      func(n int, run func(lo, hi int)) // for the store of a Vector
 
+	Clocked      bool
 	LocalSteps   int
 	EqualWeights bool
 	RateCap      float64
@@ -74,6 +75,8 @@ type Machine struct {
 
 // fragmentState is what a peer knows about one of its fragments.
 type fragmentState struct {
+	position float64       // see position.go
+	takes    int           // see noteLag
 	ask      *ask          // nil: none is open
 	promised int           // promises that have no task yet
 	answers  int           // since the last ask
@@ -92,7 +95,7 @@ type fragmentState struct {
 func New(c Config) *Machine {
 	m := &Machine{
 		config: c, layout: fragment.NewLayout(c.Params), random: seed.Stream(c.Seed, "trickle", string(c.Self)),
-		phase: protocol.PhaseTraining, view: view{linked: map[protocol.Peer]bool{}},
+		phase: protocol.PhaseTraining, view: view{linked: map[protocol.Peer]bool{}, withoutClock: map[protocol.Peer]bool{}},
 	}
 	m.fragments, m.large = make([]fragmentState, m.layout.Count), m.layout.Large()
 	for _, name := range c.Connected {
@@ -111,6 +114,8 @@ func Restore(c Config, s protocol.State) *Machine {
 	c.Join = c.Join || s.Join
 	m := New(c)
 	m.join.spoilt = interrupted
+	m.restorePositions(s)
+	m.saved = s.Position
 	m.round, m.steps, m.loss, m.block = s.Round, s.Steps, s.Loss, max(s.Block, 1)-1
 	return m
 }
@@ -121,6 +126,7 @@ func (m *Machine) State() protocol.State {
 	return protocol.State{
 		Now: m.now, Saved: m.lastSave, Epoch: m.membership.Epoch, Round: round, Block: m.block, Steps: m.steps,
 		Loss: m.loss, Step: m.stepTime, Join: m.AwaitsNeighbours(), Influenced: -1, Vectors: map[string][]float32{},
+		Position: m.Position(), Positions: m.positions(),
 	}
 }
 
@@ -167,9 +173,11 @@ func (m *Machine) dispatch(ev protocol.Event) {
 		m.rewire(ev)
 	case protocol.Joined:
 		m.linked[ev.Peer] = true
+		m.withoutClock[ev.Peer] = ev.NoClock
 		m.rewire(m.membership)
 	case protocol.Left:
 		delete(m.linked, ev.Peer)
+		delete(m.withoutClock, ev.Peer)
 		m.rewire(m.membership)
 	case protocol.Received:
 		if reason := m.receive(ev.From, ev.Message); reason != "" {
@@ -186,6 +194,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	case protocol.MixTook:
 		m.budget.measure(ev.Duration)
 	case protocol.Refetch:
+		m.saved = ev.Position
 		m.refetch()
 	case protocol.Finish:
 		m.beginFinish(ev)

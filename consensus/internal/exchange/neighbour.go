@@ -9,10 +9,11 @@ import (
 
 // view is this peer's knowledge of the membership.
 type view struct {
-	membership protocol.Rewired
-	linked     map[protocol.Peer]bool // neighbours or not
-	adjacent   int                    // neighbours in the graph, linked or not
-	neighbours []*neighbour           // the linked ones, sorted by name
+	membership   protocol.Rewired
+	linked       map[protocol.Peer]bool // neighbours or not
+	withoutClock map[protocol.Peer]bool // see protocol.Joined.NoClock
+	adjacent     int                    // neighbours in the graph, linked or not
+	neighbours   []*neighbour           // the linked ones, sorted by name
 }
 
 // neighbour is the state of one link.

@@ -82,7 +82,8 @@ func (v *Vector) first(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	fault := health.CheckBlock(done.Loss, done.Params, max(v.peak, 1))
 	if fault == nil {
 		v.params = done.Params
-		return v.Machine.Step(now, ev)
+		done.Saved = v.Position() + done.Advance // no checkpoint replaces these parameters
+		return v.Machine.Step(now, done)
 	}
 	v.advance(now)
 	v.inFlight = false

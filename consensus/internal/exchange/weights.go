@@ -70,12 +70,13 @@ func ramp(x, lo, hi, low, high float64) float64 {
 // settle returns the fraction of the difference by which this peer moves when it answers p, and its gain.
 func (m *Machine) settle(p *promise) (share, gain float32) {
 	drift, drifts := m.driftShare(p.from, p.index)
-	switch behind := m.behind(p.from, p.index); {
+	behind, askerBehind := m.laggards(p)
+	switch {
 	case m.config.Attackers > 0: // an attacker proposes whatever gives it weight
 		return 0.5, 0
-	case behind && !p.ask.Behind:
+	case behind && !askerBehind:
 		return 1, 0
-	case p.ask.Behind && !behind:
+	case askerBehind && !behind:
 		return 0, 0
 	case drifts:
 		return drift, 0

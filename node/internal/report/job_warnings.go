@@ -17,6 +17,9 @@ type jobWarnings struct {
 	advised     bool                      // about the gain
 	undecodable bool                      // about results that disagree
 	clamped     bool                      // about an update that was clamped
+
+	awaited    []consensus.Peer // by the ending
+	awaitedFor int              // calls of Awaiting with those peers
 }
 
 // conflictWarnings has the warning for each kind of discrepancy.
@@ -99,12 +102,55 @@ func (r *Reporter) Discrepancy(d consensus.Discrepancy) {
 	}
 }
 
-// Agreed warns if the peers may have ended with different models.
-func (r *Reporter) Agreed(e consensus.Agreed) {
-	if !e.Complete {
-		r.warn("W133", "warning", "the peers have not confirmed one final model, so theirs may differ slightly: "+
-			"export the model on one of them")
+// Agreed says with which model the run has ended, and warns if other peers may have another. final is nil if the ending
+// was interrupted.
+func (r *Reporter) Agreed(final *protocol.Final, unconfirmed []consensus.Peer) {
+	if len(unconfirmed) > 0 {
+		r.warn("W133", "warning", fmt.Sprintf("agreement on the final model is incomplete: %s did not confirm this peer's; "+
+			"if they ended with another, export the one that is the average of most peers", r.nameSome(unconfirmed)))
 	}
+	if final == nil {
+		return
+	}
+	if final.Shortfall > 0 {
+		r.warn("W136", "warning", fmt.Sprintf("the final model holds the training of %d of the run's %d steps: "+
+			"run the same command again to train the rest", final.Total-final.Shortfall, final.Total))
+	}
+	if len(final.Contributors) > 1 {
+		r.Say("final      model %016x, the average of %s", final.Hash, r.nameSome(final.Contributors))
+	} else if len(unconfirmed) > 0 {
+		r.Say("final      model %016x, from %s", final.Hash, r.Members.Name(final.Source))
+	}
+}
+
+// Awaiting is called once a second with the peers for which the ending waits. It names them when that has lasted.
+func (r *Reporter) Awaiting(self consensus.Peer, peers []consensus.Peer) {
+	const lasting = 2 // calls
+	if !slices.Equal(peers, r.awaited) {
+		r.awaited, r.awaitedFor = peers, 0
+	}
+	r.awaitedFor++
+	switch {
+	case len(peers) == 0 || r.awaitedFor != lasting:
+	case slices.Contains(peers, self):
+		r.Say("waiting    for this peer's script to end its step, because it holds the model")
+	default:
+		r.Say("waiting    for %s to agree on the final model; Ctrl-C skips that", r.nameSome(peers))
+	}
+}
+
+// nameSome lists the names of some peers, and counts those beyond the first few.
+func (r *Reporter) nameSome(peers []consensus.Peer) string {
+	const most = 8
+	var names []string
+	for _, peer := range peers {
+		names = append(names, r.Members.Name(peer))
+	}
+	slices.Sort(names)
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }
 
 // AdviseOnGain says once why more peers do not shorten the run, if they do not.

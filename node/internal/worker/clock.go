@@ -10,8 +10,21 @@ import (
 // reasonFinished tells a script that the run's clock has reached its total.
 const reasonFinished = "finished"
 
-// SetClock sets the run's position. It may move on while a block waits for a trainer, or during a long step.
-func (e *External) SetClock(position float64) { e.position.Store(math.Float64bits(position)) }
+// SetClock sets the run's clock, and the position of the model. They may move on while a block waits for a trainer, or
+// during a long step.
+func (e *External) SetClock(clock, model float64) {
+	e.position.Store(math.Float64bits(clock))
+	e.modelAt.Store(math.Float64bits(model))
+}
+
+// Resume sets the position of the state that was passed to Restore, if any.
+func (e *External) Resume(position float64) {
+	e.SetClock(position, position)
+	e.savedAt.Store(math.Float64bits(position))
+}
+
+// SavedPosition returns the position of the parameters to which a trainer that trains in place is rolled back.
+func (e *External) SavedPosition() float64 { return math.Float64frombits(e.savedAt.Load()) }
 
 // Total returns the steps that the trainer has declared, or 0 if it does not follow the run's clock.
 func (e *External) Total() uint64 { return e.total.Load() }

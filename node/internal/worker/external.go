@@ -41,6 +41,8 @@ type External struct {
 	attached    atomic.Pointer[remote.Trainer]    // copy of trainer, for other goroutines to close
 	longestStep atomic.Int64                      // in nanoseconds
 	position    atomic.Uint64                     // bits of the run's clock; set by the event loop
+	modelAt     atomic.Uint64                     // the same for the position of the model
+	savedAt     atomic.Uint64                     // modelAt when the tensors were last saved
 	total       atomic.Uint64                     // see Total
 	diverged    atomic.Bool                       // the trainer must be rolled back before the next block
 	download    atomic.Pointer[download]          // of the buffers that the trainer must get before the next block

@@ -143,6 +143,7 @@ func (e *External) stageTensors(spool checkpoint.Spool, match func(tensor.Spec) 
 	e.saved.Tensors.Release()
 	e.saved.Frozen.Release()
 	e.saved.Tensors, e.saved.Frozen, e.saved.FrozenSum = tensors, frozen, sum
+	e.savedAt.Store(e.modelAt.Load())
 	return nil
 }
 

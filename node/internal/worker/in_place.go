@@ -235,6 +235,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 			}
 		}
 	}
+	r.Saved = p.SavedPosition()
 	r.Untimed = p.overhead.rises(time.Since(began), r.Busy) || !p.warmedUp
 	p.warmedUp = p.warmedUp || r.Steps > 0
 	if p.trainer != nil && r.Steps > 0 && !r.Last {

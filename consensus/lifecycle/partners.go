@@ -1,0 +1,135 @@
+package lifecycle
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// partners are the peers that this peer expects to confirm the final model: its neighbours, and those that it has lost.
+// A lost neighbour stays a partner, because it may be training on the other side of a partition.
+type partners map[consensus.Peer]*partner
+
+type partner struct {
+	linked bool
+	seen   consensus.Time // when it became a partner, or its link last went down
+	exempt bool           // see protocol.Exempt
+
+	// These belong to the current link.
+	report    protocol.Progress
+	agreement protocol.Agreement
+}
+
+// add returns a partner, which is new if the peer was none. The table forgets lost partners when it is full.
+func (all partners) add(peer consensus.Peer, now consensus.Time) *partner {
+	if all[peer] != nil {
+		return all[peer]
+	}
+	if len(all) >= protocol.MaxListed {
+		maps.DeleteFunc(all, func(_ consensus.Peer, p *partner) bool { return !p.linked })
+	}
+	all[peer] = &partner{seen: now}
+	return all[peer]
+}
+
+// sorted iterates over the partners by name.
+func (all partners) sorted(yield func(consensus.Peer, *partner) bool) {
+	for _, peer := range slices.Sorted(maps.Keys(all)) {
+		if !yield(peer, all[peer]) {
+			return
+		}
+	}
+}
+
+// stopped reports whether the partner has reached its total.
+func (p *partner) stopped() bool { return p.report.Stage >= protocol.StageAveraging }
+
+// endsAt reports whether the partner ends at a total. A peer learns its total with its first steps.
+func (p *partner) endsAt(total uint64) bool {
+	unknown := p.report.Total == 0 && p.report.StepTime == 0
+	return !p.exempt && (p.report.Total == total || unknown)
+}
+
+// offer returns the record of the model that the partner serves, if it is for the given total.
+func (p *partner) offer(total uint64) *protocol.Final {
+	if f := p.agreement.Final; f != nil && f.Total == total {
+		return f
+	}
+	return nil
+}
+
+// rewirePartners adds the neighbours in the current graph. Other members are the partners of their own neighbours.
+func (m *Machine) rewirePartners() {
+	adjacent := m.adjacent()
+	maps.DeleteFunc(m.job.partners, func(peer consensus.Peer, p *partner) bool {
+		return !p.linked && !p.exempt && !slices.Contains(adjacent, peer) && slices.Contains(m.config.Members, peer)
+	})
+	for _, peer := range adjacent {
+		m.job.partners.add(peer, m.now)
+	}
+}
+
+func (m *Machine) partnerLeft(e consensus.Left) {
+	p := m.job.partners[e.Peer]
+	if p == nil || !p.linked {
+		return
+	}
+	leftEarly := e.Cause == consensus.Graceful && !p.stopped()
+	otherTotal := m.job.Total() > 0 && !p.endsAt(m.job.Total())
+	*p = partner{seen: m.now, exempt: p.exempt || leftEarly || otherTotal || e.Cause == consensus.Banned}
+	if e.Cause == consensus.Moved {
+		m.rewirePartners()
+	}
+}
+
+// followStop ends training if a neighbour has reached the total. A less trained model stops nobody, and a peer that
+// lags trains on until there is a final model to fetch.
+func (m *Machine) followStop() {
+	j := m.job
+	if j.Done() || j.Total() == 0 || m.Phase() == Joining {
+		return
+	}
+	for peer, p := range j.Neighbours {
+		if p.Stage < protocol.StageAveraging || p.Total != j.Total() || j.Lags(p.Position, j.ModelPosition()) {
+			continue
+		}
+		canFinish := !j.Lags(j.ModelPosition(), p.Position) || j.partners[peer].offer(j.Total()) != nil
+		if canFinish && j.BelievesEnd() {
+			j.Complete()
+		}
+	}
+}
+
+// conclude reports whether a trainer that ends by itself has ended with the run. One that finds the run finished takes
+// no step, and so never declares its total.
+func (m *Machine) conclude() bool {
+	if f := m.job.final; f != nil {
+		m.job.Assume(f.Total)
+	}
+	for _, p := range m.job.Neighbours {
+		m.job.Assume(p.Total)
+	}
+	return m.job.Conclude()
+}
+
+// offered reports whether a neighbour serves a final model that lacks no more training than this peer's.
+func (m *Machine) offered() bool {
+	for _, p := range m.job.partners {
+		if f := p.offer(m.job.Total()); f != nil && f.Shortfall <= m.job.Shortfall() {
+			return true
+		}
+	}
+	return false
+}
+
+// required returns the partners that are not exempt, sorted.
+func (all partners) required() (peers []consensus.Peer) {
+	for peer, p := range all.sorted {
+		if !p.exempt {
+			peers = append(peers, peer)
+		}
+	}
+	return peers
+}

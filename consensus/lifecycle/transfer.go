@@ -1,0 +1,211 @@
+package lifecycle
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// This file copies a final model between neighbours, in parts. The receiver repeats a request until the part has
+// arrived, and writes only a part that has the hash in the record.
+
+// download is a copy in progress. It continues with any neighbour that holds the same model.
+type download struct {
+	record  *protocol.Final
+	donor   consensus.Peer
+	parts   []wantedPart // by fragment
+	written int
+	largest int  // bytes of a part that has arrived
+	moving  bool // a part has arrived since the last retry
+}
+
+type wantedPart struct {
+	state partState
+	patch []byte // an earlier one, of which some groups did not decode
+}
+
+type partState int
+
+const (
+	unrequested partState = iota
+	requested
+	arrived
+	written
+)
+
+const (
+	// copyWindow is the size of the parts that one peer requests ahead.
+	copyWindow = 8 << 20
+	// maxPartGrowth bounds the magnitude of a part, relative to this peer's values.
+	maxPartGrowth = 1e4
+)
+
+func newDownload(record *protocol.Final) *download {
+	return &download{record: record, parts: make([]wantedPart, len(record.Parts)), moving: true}
+}
+
+func (d *download) complete() bool { return d.written == len(d.parts) }
+
+// chooseDonor keeps the donor while it has the model. Otherwise it prefers the source, since a trainer with narrower
+// types does not store the exact values.
+func (a *agreement) chooseDonor(m *Machine) (donor consensus.Peer) {
+	d := a.download
+	for peer, p := range m.job.partners.sorted {
+		switch offer := p.offer(d.record.Total); {
+		case offer == nil || offer.Hash != d.record.Hash || a.refused[peer]:
+		case peer == d.donor:
+			return peer
+		case donor == "" || peer == d.record.Source:
+			donor = peer
+		}
+	}
+	return donor
+}
+
+// requestParts fills the window. Until a part has arrived, it expects them in float32.
+func (a *agreement) requestParts(m *Machine, retrying bool) {
+	d, donor := a.download, a.chooseDonor(m)
+	if donor == "" {
+		return
+	}
+	stalled := retrying && !d.moving
+	again := stalled || donor != d.donor
+	d.donor = donor
+	d.moving = d.moving && !retrying
+	window := max(copyWindow/cmp.Or(d.largest, 4*a.parts.layout.Size), 2)
+	for index := range min(d.written+window, len(d.parts)) {
+		p := &d.parts[index]
+		if again && p.state == requested {
+			p.state = unrequested
+		}
+		if p.state == unrequested {
+			p.state = requested
+			m.sendFragment(donor, consensus.Fragment{Kind: protocol.FragmentFetch, ID: d.record.Hash, Index: index})
+		}
+	}
+}
+
+// receivePart reports whether a message is a part that the peer has requested.
+func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fragment) bool {
+	d := a.download
+	if d == nil || f.Kind != protocol.FragmentPart || from != d.donor || f.ID != d.record.Hash {
+		return false
+	}
+	p := &d.parts[f.Index]
+	if p.state != requested {
+		return false
+	}
+	p.state = arrived
+	d.moving = true
+	d.largest = max(d.largest, len(f.Data))
+	a.parts.rounded = f.Compact
+	task := protocol.Task{
+		Op: protocol.OpWrite, Index: f.Index, Data: f.Data, Compact: f.Compact, Limit: maxPartGrowth,
+		Expect: &protocol.Expected{Hash: d.record.Parts[f.Index], Patch: p.patch},
+	}
+	if f.Compact && p.patch == nil {
+		p.patch = slices.Clone(f.Data) // the driver reuses the data of a task
+	}
+	a.parts.add(task, func(out protocol.Outcome) {
+		switch {
+		case out.Fault != 0:
+			*p = wantedPart{}
+			a.refused[from] = true
+			m.emit(consensus.Ignored{From: from, Reason: protocol.ReasonMalformed})
+		case out.Data != nil:
+			p.state = requested
+			m.sendFragment(from, consensus.Fragment{Kind: protocol.FragmentMissing, ID: f.ID, Index: f.Index, Data: out.Data})
+		default:
+			*p = wantedPart{state: written}
+			d.written++
+			m.ending.progressed(m.now)
+		}
+	})
+	return true
+}
+
+// uploads holds the parts that are being read or sent, by neighbour. A repeated request for one is ignored.
+type uploads map[consensus.Peer][]*upload
+
+type upload struct {
+	kind  protocol.FragmentKind // of the request
+	index int
+	seq   uint64 // 0: not read yet
+}
+
+// resolve reports whether a message that was sent or has failed is a part.
+func (all uploads) resolve(to consensus.Peer, seq uint64) bool {
+	at := slices.IndexFunc(all[to], func(u *upload) bool { return u.seq == seq })
+	if at >= 0 {
+		all[to] = slices.Delete(all[to], at, at+1)
+	}
+	return at >= 0
+}
+
+// serve reports whether a message requests a part of the model that the peer holds. A joining peer of recipe trickle
+// asks for any model, and has no values that a patch could start from.
+func (a *agreement) serve(m *Machine, to consensus.Peer, f consensus.Fragment) bool {
+	task := protocol.Task{Op: protocol.OpRead, Index: f.Index}
+	joins := f.Kind == protocol.FragmentFetch && f.Phase == protocol.PhaseJoining
+	switch {
+	case joins && a.held == nil: // it asks again
+		m.sendFragment(to, consensus.Fragment{Kind: protocol.FragmentCancel, Index: f.Index})
+		return true
+	case joins:
+	case a.held == nil || f.ID != a.held.Hash:
+		return false
+	case f.Kind == protocol.FragmentFetch:
+		task.Compact = a.parts.rounded
+	case f.Kind == protocol.FragmentMissing && len(f.Data) == a.parts.layout.MaxLength(f):
+		task.Compact, task.Data = true, f.Data
+	default:
+		return false
+	}
+	// A request for missing groups may overtake the acknowledgement of its patch.
+	answers := func(u *upload) bool {
+		return u.index == f.Index && (u.kind == f.Kind || f.Kind == protocol.FragmentFetch)
+	}
+	if slices.ContainsFunc(a.uploads[to], answers) {
+		m.ending.busy(m.now) // the link is slow, and the neighbour still waits
+		return true
+	}
+	u := &upload{kind: f.Kind, index: f.Index}
+	a.uploads[to] = append(a.uploads[to], u)
+	a.parts.add(task, func(out protocol.Outcome) {
+		if out.Fault != 0 { // this peer's own model has diverged
+			m.ending.hurried = true
+			return
+		}
+		u.seq = m.sendFragment(to, consensus.Fragment{
+			Kind: protocol.FragmentPart, ID: f.ID, Index: f.Index, Data: out.Data, Compact: task.Compact,
+			Position: m.ModelPosition(),
+		})
+	})
+	return true
+}
+
+// inviteJoiners tells the neighbours of recipe trickle that have not stopped that this peer has a model.
+func (m *Machine) inviteJoiners(retrying bool) {
+	if !m.fragmented {
+		return
+	}
+	for peer, p := range m.job.Neighbours {
+		if p.Stage < protocol.StageAveraging && (retrying || slices.Contains(m.job.untold, peer)) {
+			m.sendFragment(peer, consensus.Fragment{Kind: protocol.FragmentStatus})
+		}
+	}
+}
+
+// sendFragment sends a message for the recipe, which has stopped. It returns the sequence number.
+func (m *Machine) sendFragment(to consensus.Peer, f consensus.Fragment) uint64 {
+	f.Phase = protocol.PhaseFinishing
+	f.Round, f.Steps = m.Round(), m.Steps()
+	if f.Kind.HasData() {
+		m.lastSeq++
+		f.Seq = m.lastSeq
+	}
+	m.emit(consensus.Send{To: to, Message: f})
+	return f.Seq
+}

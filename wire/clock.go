@@ -1,0 +1,152 @@
+package wire
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// clockVersion is in the header of the packets that only peers with CarriesPosition send each other: an agreement, and
+// an estimate or a fragment with a position. All other packets keep Version, so that released agents can read them.
+const clockVersion = 4
+
+// Words in Hello.Habits.
+const (
+	// KeepsClock says that the peer keeps the run's clock.
+	KeepsClock = "train.goal=sooner"
+	// CarriesPosition is the capability for the packets of version 4. Two peers with KeepsClock must both have it.
+	CarriesPosition = "position=1"
+)
+
+func carriesPosition(h Hello) bool { return slices.Contains(strings.Fields(h.Habits), CarriesPosition) }
+
+// HasClock reports whether the habits of a hello include KeepsClock.
+func HasClock(habits string) bool { return slices.Contains(strings.Fields(habits), KeepsClock) }
+
+// compareClock refuses a peer that keeps the clock by the rules of release 0.3.0. That peer prints the text, so it names
+// both.
+func compareClock(mine, theirs Hello) *Refuse {
+	newer, older := mine, theirs
+	if !carriesPosition(mine) {
+		newer, older = theirs, mine
+	}
+	differ := carriesPosition(newer) && !carriesPosition(older)
+	if !differ || !HasClock(mine.Habits) || !HasClock(theirs.Habits) {
+		return nil
+	}
+	return NewRefuse(CodeProtocol, "%s keeps the run's clock with protocol %d, and %s with protocol %d: upgrade starling "+
+		"on %[1]s, which then continues from its checkpoint", older.Name, Version, newer.Name, clockVersion)
+}
+
+// positionSize is the length of a position, which follows the other fields of an estimate or a fragment.
+const positionSize = 8
+
+// positionOf returns the position of the parameters in a message, or 0.
+func positionOf(m consensus.Message) float64 {
+	switch m := m.(type) {
+	case consensus.Estimate:
+		return m.Position
+	case consensus.Fragment:
+		return m.Position
+	}
+	return 0
+}
+
+func (f Frame) version() uint8 {
+	if f.kind() == kindAgreement || positionOf(f.Message) != 0 {
+		return clockVersion
+	}
+	return Version
+}
+
+// allows reports whether a packet of this kind may have a version.
+func (k kind) allows(version uint8) bool {
+	switch k {
+	case kindAgreement:
+		return version == clockVersion
+	case kindEstimate, kindFragment:
+		return version == Version || version == clockVersion
+	}
+	return version == Version || k.versionless()
+}
+
+// positionBytes returns what the position adds to an estimate or a fragment of a version.
+func positionBytes(version uint8) int {
+	if version == clockVersion {
+		return positionSize
+	}
+	return 0
+}
+
+func (e *encoder) position(v float64) {
+	if v != 0 {
+		e.weight(v)
+	}
+}
+
+func (d *decoder) position(version uint8) float64 {
+	if version != clockVersion {
+		return 0
+	}
+	v := d.weight()
+	if v == 0 {
+		d.fail(Schema, "packet of version %d without a position", version)
+	}
+	return v
+}
+
+// maxAgreement is the largest body of an agreement: two lists of names, and the other fields.
+const maxAgreement = 2*protocol.MaxListed*(MaxName+3) + MaxControl
+
+// agreement appends an Agreement. Package lifecycle checks that its record fits the model.
+func (e *encoder) agreement(a protocol.Agreement) {
+	e.u64(a.Activity)
+	e.count(len(a.Peers), protocol.MaxListed, "peers")
+	for _, p := range a.Peers {
+		e.text(string(p.Peer), MaxName)
+		e.u8(uint8(p.Standing))
+	}
+	e.bool(a.Final != nil)
+	if a.Final != nil {
+		e.final(a.Final)
+	}
+}
+
+func (e *encoder) final(f *protocol.Final) {
+	e.u64(f.Total)
+	e.u64(f.Shortfall)
+	e.text(string(f.Source), MaxName)
+	e.count(len(f.Contributors), protocol.MaxListed, "contributors")
+	for _, peer := range f.Contributors {
+		e.text(string(peer), MaxName)
+	}
+	e.count(len(f.Parts), protocol.MaxFragments, "hashes")
+	for _, hash := range f.Parts {
+		e.u64(hash)
+	}
+}
+
+func (d *decoder) agreement() protocol.Agreement {
+	a := protocol.Agreement{Activity: d.u64()}
+	for n := d.count(protocol.MaxListed, "peers"); n > 0 && d.err == nil; n-- {
+		a.Peers = append(a.Peers, protocol.PeerState{Peer: d.peer(), Standing: protocol.Standing(d.u8())})
+	}
+	if d.bool() {
+		a.Final = d.final()
+	}
+	return a
+}
+
+func (d *decoder) final() *protocol.Final {
+	f := &protocol.Final{Total: d.u64(), Shortfall: d.u64(), Source: d.peer()}
+	for n := d.count(protocol.MaxListed, "contributors"); n > 0 && d.err == nil; n-- {
+		f.Contributors = append(f.Contributors, d.peer())
+	}
+	for n := d.count(protocol.MaxFragments, "hashes"); n > 0 && d.err == nil; n-- {
+		f.Parts = append(f.Parts, d.u64())
+	}
+	f.Hash = protocol.HashOf(f.Parts)
+	return f
+}
