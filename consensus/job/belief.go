@@ -3,6 +3,7 @@ package job
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -35,7 +36,7 @@ const (
 	// ceilingHeadroom is the ceiling's initial lead, in steps of each member.
 	ceilingHeadroom = 16
 	// ContactTimeout bounds the wait for the first reports of all neighbours.
-	ContactTimeout = 5 * protocol.Second
+	ContactTimeout = health.ContactTimeout
 )
 
 // trust lets the next neighbours say how far the run is.

@@ -137,10 +137,10 @@ func (j *Job) Assume(total uint64) {
 // neededAdvance returns the advance per step with which the schedule ends just before the deadline, or 0. A run that
 // stopped in the middle of its schedule would end at a high learning rate.
 func (j *Job) neededAdvance() float64 {
-	if j.config.Deadline == 0 || !j.course.Follows || j.stepTime.count < paceWindow/4 {
+	if j.config.Deadline == 0 || !j.course.Follows || j.stepTime.Samples < health.StepWindow/2 {
 		return 0
 	}
-	steps := float64(j.config.Deadline.Sub(j.now)) / (j.stepTime.value * j.stride())
+	steps := float64(j.config.Deadline.Sub(j.now)) / (j.stepTime.Nanoseconds() * j.stride())
 	return (float64(j.Total()) - j.position) / max(steps-slack, 1)
 }
 
@@ -203,5 +203,5 @@ func (j *Job) Follow() {
 //
 // Deprecated: A neighbour reports when it has stopped.
 func (j *Job) TimeLeft() protocol.Duration {
-	return protocol.Duration(min(2*slack*j.stepTime.value*j.stride(), float64(health.MaxStepTime)))
+	return protocol.Duration(min(2*slack*j.stepTime.Nanoseconds()*j.stride(), float64(health.MaxStepTime)))
 }

@@ -57,7 +57,7 @@ func (j *Job) compare(n *neighbour) (changes []protocol.Discrepancy) {
 		n.checked = j.now
 		check(&n.rate, protocol.OtherRate, own, theirs, max(own, theirs) >= rateRatio*min(own, theirs))
 	}
-	if !j.trusting && j.stepTime.count > 0 && !j.Done() {
+	if !j.trusting && j.stepTime.Samples > 0 && !j.Done() {
 		doubted := p.Position > j.ceiling() && j.Lags(j.position, p.Position)
 		check(&n.position, protocol.TooFarClock, j.position, p.Position, doubted)
 	}

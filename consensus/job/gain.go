@@ -94,7 +94,7 @@ func (j *Job) sharedGain(peers, slowness float64) float64 {
 	sum, weights := j.allowed, 1.0
 	for _, n := range j.neighbours {
 		if p := &n.report; p.Stage == protocol.StageTraining && p.Gain >= 1 && p.StepTime > 0 {
-			weight := min(j.stepTime.value/j.stepTimeOf(n), slowness)
+			weight := min(j.stepTime.Nanoseconds()/j.stepTimeOf(n), slowness)
 			sum, weights = sum+float64(weight*min(float64(p.Gain), limit)), weights+weight
 		}
 	}
@@ -109,7 +109,7 @@ func (j *Job) Similarity() float64 {
 	for _, n := range j.neighbours {
 		switch {
 		case !n.report.Follows || n.covered == 0:
-		case float64(n.report.StepTime) <= maxOutlier*j.stepTime.value:
+		case float64(n.report.StepTime) <= maxOutlier*j.stepTime.Nanoseconds():
 			all = append(all, n.cosine)
 		case math.Abs(n.cosine) < math.Abs(slow):
 			slow = n.cosine
@@ -177,13 +177,13 @@ func (j *Job) interval() float64 { return j.intervalAfter(j.now.Sub(j.lastMix)) 
 func (j *Job) usualInterval() float64 { return j.intervalAfter(0) }
 
 func (j *Job) intervalAfter(silence protocol.Duration) float64 {
-	if j.mixWeight == 0 || j.stepTime.count == 0 {
+	if j.mixWeight == 0 || j.stepTime.Samples == 0 {
 		return 0
 	}
-	step := j.stepTime.value
+	step := j.stepTime.Nanoseconds()
 	for _, n := range j.neighbours {
 		if p := &n.report; p.Stage == protocol.StageTraining && p.StepTime > 0 {
-			step = min(step, max(float64(p.StepTime), j.stepTime.value/MaxSpeedRatio))
+			step = min(step, max(float64(p.StepTime), j.stepTime.Nanoseconds()/MaxSpeedRatio))
 		}
 	}
 	between := max(j.mixTime/j.mixWeight, float64(silence))

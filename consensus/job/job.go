@@ -195,7 +195,7 @@ func valid(p protocol.Progress) bool {
 func (j *Job) Report() protocol.Progress {
 	return protocol.Progress{
 		Position: j.reported(), Total: j.Total(), Follows: j.course.Follows, Restored: j.Restored(),
-		Steps: j.steps, StepTime: protocol.Duration(j.stepTime.value), Throughput: j.throughput(),
+		Steps: j.steps, StepTime: j.stepTime.Mean, Throughput: j.throughput(),
 		Rate: float32(j.course.Rate), Gain: float32(j.allowed), Sketch: j.sketch.latest,
 	}
 }

@@ -3,13 +3,14 @@ package job
 import (
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // pace measures this peer's speed and the run's. Step times are in nanoseconds per step of the script as written.
 type pace struct {
-	stepTime    average // including waits for neighbours
-	computeTime average // without them
+	stepTime    health.StepTime // including waits for neighbours
+	computeTime health.StepTime // without them
 	lastTrained protocol.Time
 
 	alone, elapsed float64 // see protocol.JobState
@@ -19,12 +20,10 @@ type pace struct {
 }
 
 const (
-	// paceWindow is the number of blocks over which times are averaged.
-	paceWindow = 32
+	// paceWindow is the number of blocks over which the clock's pace is averaged.
+	paceWindow = 128
 	// maxOutlier bounds a sample relative to the mean, so that a pause does not make a peer slow.
 	maxOutlier = 4
-	// equalRatio is the ratio of step times up to which peers count as equally fast.
-	equalRatio = 1.2
 	// MaxSpeedRatio is how many times faster than the second fastest peer one neighbour is believed to be. Under a robust
 	// rule, the tolerated neighbours are believed to be robustRatio times as fast as the next.
 	MaxSpeedRatio, robustRatio = 64, 1.5
@@ -47,21 +46,17 @@ func (a *average) add(x, window float64) {
 	a.value += (x - a.value) / a.count
 }
 
-// addTime adds a duration, bounded by maxOutlier.
-func (a *average) addTime(x float64) {
-	if a.count > 0 {
-		x = min(x, maxOutlier*a.value)
-	}
-	a.add(max(x, 1), paceWindow)
-}
-
 func seconds(nanoseconds float64) float64 { return nanoseconds / float64(protocol.Second) }
 
 func (j *Job) recordTimes(done protocol.Trained) {
-	if steps := float64(done.Steps) * j.stride(); !done.Untimed {
-		j.computeTime.addTime(float64(j.now.Sub(j.began)+done.Device.Queued) / steps)
-		j.stepTime.addTime(float64(j.now.Sub(j.blockStart())+done.Device.Queued-done.Device.Waited) / steps)
+	if done.Untimed {
+		return
 	}
+	share := 1 / (float64(done.Steps) * j.stride())
+	computed := j.now.Sub(j.began) + done.Device.Queued
+	elapsed := j.now.Sub(j.blockStart()) + done.Device.Queued - done.Device.Waited
+	j.computeTime.AddAtMost(computed.Times(share), maxOutlier)
+	j.stepTime.AddAtMost(elapsed.Times(share), maxOutlier)
 }
 
 // blockStart returns the end of the previous block, or else the beginning of this one.
@@ -76,15 +71,15 @@ func (j *Job) blockStart() protocol.Time {
 func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 	took, moved := seconds(float64(j.now.Sub(j.blockStart()))), j.position-j.witnessed
 	if j.lastTrained != 0 && !done.Untimed {
-		alone := float64(moved * seconds(j.computeTime.value/slowness))
+		alone := float64(moved * seconds(j.computeTime.Nanoseconds()/slowness))
 		alone *= min(j.worth*j.stride()/j.counted, 1) // steps skipped for a deadline were not trained sooner
 		if len(j.neighbours) == 0 {
 			alone = took
 		}
 		j.alone, j.elapsed = j.alone+alone, j.elapsed+took
 		j.capacity += float64(took * j.combinedSpeed(1))
-		j.moved.add(moved, 4*paceWindow)
-		j.took.add(took, 4*paceWindow)
+		j.moved.add(moved, paceWindow)
+		j.took.add(took, paceWindow)
 	}
 	j.lastTrained, j.witnessed = j.now, j.position
 }
@@ -98,10 +93,10 @@ func (j *Job) stepTimeOf(n *neighbour) float64 {
 // stepTimes appends the step times of this peer and of the neighbours that train, shortest first. The shortest is
 // bounded by MaxSpeedRatio.
 func (j *Job) stepTimes(all []float64, followers bool) []float64 {
-	if j.stepTime.count == 0 {
+	if j.stepTime.Samples == 0 {
 		return all
 	}
-	return j.boundedTimes(append(all, j.stepTime.value), followers, MaxSpeedRatio)
+	return j.boundedTimes(append(all, j.stepTime.Nanoseconds()), followers, MaxSpeedRatio)
 }
 
 // boundedTimes is stepTimes for a given ratio. all holds this peer's own step time.
@@ -129,7 +124,7 @@ func (j *Job) boundedTimes(all []float64, followers bool, ratio float64) []float
 func reference(times []float64) float64 {
 	var fast average
 	for _, t := range times {
-		if t <= equalRatio*times[0] {
+		if t <= health.SlowRatio*times[0] {
 			fast.add(t, float64(len(times)))
 		}
 	}
@@ -140,10 +135,10 @@ func reference(times []float64) float64 {
 func (j *Job) slowness() float64 {
 	var buffer [16]float64
 	times := j.stepTimes(buffer[:0], false)
-	if len(times) == 0 || j.stepTime.value <= equalRatio*times[0] {
+	if len(times) == 0 || j.stepTime.Nanoseconds() <= health.SlowRatio*times[0] {
 		return 1
 	}
-	return j.stepTime.value / reference(times)
+	return j.stepTime.Nanoseconds() / reference(times)
 }
 
 // reach returns the members for each peer of this neighbourhood, as far as they are within two hops.
@@ -164,7 +159,7 @@ func (j *Job) combinedSpeed(slowFactor float64) float64 {
 	}
 	sum, worth, fastest := 0.0, 0.0, reference(times)
 	for _, t := range times {
-		if worth = fastest / t; t > equalRatio*times[0] {
+		if worth = fastest / t; t > health.SlowRatio*times[0] {
 			worth *= slowFactor
 		}
 		sum += worth
@@ -176,8 +171,8 @@ func (j *Job) combinedSpeed(slowFactor float64) float64 {
 // throughput returns the steps per second of all peers. A step that is not timed yet counts as slow.
 func (j *Job) throughput() float64 {
 	var buffer [16]float64
-	own := j.stepTime.value
-	if j.stepTime.count == 0 {
+	own := j.stepTime.Nanoseconds()
+	if j.stepTime.Samples == 0 {
 		own = float64(ContactTimeout)
 	}
 	times := j.boundedTimes(append(buffer[:0], own), false, CeilingSpeedRatio)

@@ -185,7 +185,7 @@ func TestTheWaitForADeviceIsSpreadOverItsSteps(t *testing.T) {
 		j.Tick(j.now.Add(launch))
 		j.Trained(protocol.Trained{Steps: 1, Loss: 1, Device: device})
 	}
-	if want := float64(stepTime); !near(j.stepTime.value, want) || !near(j.computeTime.value, want) {
-		t.Errorf("got %v with waits and %v without, want %v", j.stepTime.value, j.computeTime.value, want)
+	if want := float64(stepTime); !near(j.stepTime.Nanoseconds(), want) || !near(j.computeTime.Nanoseconds(), want) {
+		t.Errorf("got %v with waits and %v without, want %v", j.stepTime.Nanoseconds(), j.computeTime.Nanoseconds(), want)
 	}
 }

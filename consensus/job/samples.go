@@ -21,7 +21,7 @@ func (j *Job) effectivePeers() float64 {
 // averagePace returns the speed of the average model relative to the fastest peers. It is below 1 only where fragments
 // are weighed by samples: that average advances at the mean step time of all samples.
 func (j *Job) averagePace(slowness float64) float64 {
-	s, own := j.config.Samples, j.stepTime.value
+	s, own := j.config.Samples, j.stepTime.Nanoseconds()
 	if s == nil || !j.config.Fragmented || own == 0 {
 		return 1
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -47,7 +48,7 @@ func (c *census) list() (all []protocol.PeerState) {
 	return all
 }
 
-// awaits reports whether this peer waits for a partner to confirm its model. One without a link has finalTimeout to
+// awaits reports whether this peer waits for a partner to confirm its model. One without a link has health.AbsenceTimeout to
 // return.
 func (a *agreement) awaits(m *Machine, peer consensus.Peer, p *partner) bool {
 	switch {
@@ -56,7 +57,7 @@ func (a *agreement) awaits(m *Machine, peer consensus.Peer, p *partner) bool {
 	case p.linked:
 		return !a.holds(p.agreement.Final)
 	}
-	return a.census.standings[peer] != protocol.Confirmed && m.now < p.seen.Add(finalTimeout)
+	return a.census.standings[peer] != protocol.Confirmed && m.now < p.seen.Add(health.AbsenceTimeout)
 }
 
 // countPartners enters this peer's partners in the census.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -86,8 +87,8 @@ func TestAPeerWaitsOnlyForNeighboursNearTheLimit(t *testing.T) {
 func TestTheFinalAverageEndsWithoutAcknowledgements(t *testing.T) {
 	p := trained(t, Limits{})
 	p.do(consensus.Finish{})
-	if waited := p.wait(); waited != finalTimeout {
-		t.Errorf("waited %d ns, want %d", waited, finalTimeout)
+	if waited := p.wait(); waited != health.AbsenceTimeout {
+		t.Errorf("waited %d ns, want %d", waited, health.AbsenceTimeout)
 	}
 	expect(p, consensus.Averaged{Training: 2})
 	p.expectPhase(Ended)
@@ -108,7 +109,7 @@ func TestFinalEstimatesExpire(t *testing.T) {
 	p.receiveFinal("a", 3)
 	p.receiveFinal("c", 3)
 	expect(p, consensus.Alone{})
-	p.now = p.now.Add(finalTimeout + 1)
+	p.now = p.now.Add(health.AbsenceTimeout + 1)
 	p.do(consensus.Finish{})
 	if p.expectPhase(Ended); len(only[consensus.Send](p)) > 0 || p.Params()[0] != 1 {
 		t.Errorf("ended with %v and the effects %v", p.Params(), p.log)
@@ -127,7 +128,7 @@ func TestTheHandoverWaitsForMatchingDeliveries(t *testing.T) {
 		p.do(consensus.SendFailed{To: "a", Seq: seq})
 		p.expectPhase(Finishing)
 		p.do(consensus.Sent{To: "c", Seq: seq + uint64(late)})
-		if late > 0 && p.wait() != handoverTimeout {
+		if late > 0 && p.wait() != health.ContactTimeout {
 			t.Errorf("gave up at %d ns", p.now)
 		}
 		expect(p, consensus.Ended{Unacknowledged: late})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -22,23 +23,18 @@ const (
 )
 
 const (
-	// handoverTimeout bounds the delivery of the handover.
-	handoverTimeout = 5 * consensus.Second
 	// finalWait is how long a peer waits for neighbours to finish once they have its final estimate.
 	finalWait = 2 * consensus.Second
-	// finalTimeout bounds the final average of a peer that ends alone. For as long, peers that end together wait for a
-	// neighbour to stop training, or to return after its link has gone down.
-	finalTimeout = 10 * consensus.Second
 )
 
 func (*wholeEnding) begin(m *Machine, e *ending) {
-	e.deadline = m.now.Add(handoverTimeout)
+	e.deadline = m.now.Add(health.ContactTimeout)
 	m.forward(consensus.Leaving{})
 }
 
 func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 	if w.stage == handover {
-		if len(e.pending) > 0 && m.now < e.began.Add(handoverTimeout) {
+		if len(e.pending) > 0 && m.now < e.began.Add(health.ContactTimeout) {
 			return false
 		}
 		e.report.Unacknowledged, e.model = len(e.pending), m.ownModel()
@@ -52,7 +48,7 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 		m.sendFinal(e)
 		w.stage = delivery
 		if !e.together {
-			e.deadline = m.now.Add(finalTimeout)
+			e.deadline = m.now.Add(health.AbsenceTimeout)
 		}
 	}
 	if w.waits(m, e) && !e.hurried {
@@ -106,7 +102,7 @@ func (m *Machine) repeatFinal(e *ending) {
 // averagesWith returns the neighbours with which a final estimate is outstanding, in either direction. One with another
 // total needs it too, because it would otherwise take this peer for lost.
 func (m *Machine) averagesWith() (peers []consensus.Peer) {
-	early := m.now < m.ending.began.Add(finalTimeout)
+	early := m.now < m.ending.began.Add(health.AbsenceTimeout)
 	for peer, p := range m.job.partners.sorted {
 		_, unsent := m.ending.pending[peer]
 		_, unheard := m.neighbours.progress[peer]

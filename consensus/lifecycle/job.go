@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -30,8 +31,8 @@ type clocked struct {
 const (
 	// reportInterval is the least time between two reports that differ only by further steps.
 	reportInterval = consensus.Second / 200
-	// Within a long step, a peer relays the clock when it has moved by relayAfter steps, at most once in relayInterval.
-	relayAfter, relayInterval = 16, consensus.Second / 4
+	// Within a long step, a peer relays the clock when it has moved by relayAfter steps.
+	relayAfter = 16
 )
 
 func newClocked(c Config, o consensus.Options) *clocked {
@@ -175,7 +176,7 @@ func (m *Machine) report() {
 	compared := j.sent.Restored && !j.Restored()
 	settled := m.holdsFinal() && j.sent.Position < j.ModelPosition()
 	urgent := stage != j.sent.Stage || awaits != j.sent.Awaits || j.Total() != j.sent.Total || compared || settled
-	relays := j.Position() > j.sentClock+relayAfter && m.now >= j.sentAt.Add(relayInterval)
+	relays := j.Position() > j.sentClock+relayAfter && m.now >= j.sentAt.Add(health.MinTimeout)
 	due := urgent || relays || j.Steps() != j.sent.Steps && m.now >= j.sentAt.Add(reportInterval)
 	if !due && len(j.untold) == 0 {
 		return

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/lineage"
 )
 
@@ -15,9 +16,6 @@ type join struct {
 	retries int
 	giver   consensus.Peer // has yet to confirm this peer's report, if any
 }
-
-// confirmTimeout bounds the wait for that confirmation.
-const confirmTimeout = consensus.Second
 
 // confirm handles a neighbour's update, with which it confirms that it has received this peer's report. FetchState
 // closes the links, and could otherwise discard the report that tells the neighbour why.
@@ -35,11 +33,8 @@ type fetch struct {
 	received bool // a part
 }
 
-// Retry policy while another peer initialises the run.
-const (
-	joinRetries       = 40
-	joinRetryInterval = consensus.Second / 4
-)
+// joinRetries bounds how often a peer asks again while another peer initialises the run.
+const joinRetries = 40
 
 // beginJoin prepares to fetch a model like the one in a report, or any model if that has no ID.
 func (m *Machine) beginJoin(like consensus.Lineage) {
@@ -75,7 +70,7 @@ func (m *Machine) maybeFetch() {
 		return
 	}
 	if m.accessing { // its answer must not reach the next machine of the recipe
-		m.join.fetchAt = m.now.Add(pollInterval)
+		m.join.fetchAt = m.now.Add(health.PollInterval)
 		return
 	}
 	m.join.fetchAt, m.join.began, m.join.giver = consensus.Never, m.now, ""
@@ -94,7 +89,7 @@ func (m *Machine) handleStateFetched(e consensus.StateFetched) {
 		m.adopt(e.Snapshot)
 	case m.awaitsInitialModel(e.Stateless) && m.join.retries < joinRetries:
 		m.join.retries++
-		m.join.fetchAt = m.now.Add(joinRetryInterval)
+		m.join.fetchAt = m.now.Add(health.MinTimeout)
 		return
 	}
 	m.join = nil

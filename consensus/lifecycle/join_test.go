@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 )
 
 func joining(t *testing.T, recipe string, ownInitial bool) *peer {
@@ -51,7 +52,7 @@ func TestOnlyIndependentModelsWaitForALowerName(t *testing.T) {
 		p, retries := joining(t, c.recipe, c.ownInitial), 0
 		none := consensus.StateFetched{Stateless: []consensus.Peer{"b", c.other}}
 		for p.do(none); len(only[consensus.Connect](p)) == 0; p.do(none) {
-			if retries++; p.wait() != joinRetryInterval {
+			if retries++; p.wait() != health.MinTimeout {
 				t.Fatalf("%+v: retry %d at %d ns", c, retries, p.now)
 			}
 			expect(p, consensus.FetchState{})

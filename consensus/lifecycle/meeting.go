@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/lineage"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
@@ -148,7 +149,7 @@ func (m *Machine) decide(peer consensus.Peer, t *meeting) {
 	case verdict == protocol.Take:
 		m.emit(met)
 		m.rejoin(t.theirs)
-		m.join.giver, m.join.fetchAt = peer, m.now.Add(confirmTimeout)
+		m.join.giver, m.join.fetchAt = peer, m.now.Add(health.RepeatInterval)
 	case verdict == protocol.Give:
 		m.emit(met)
 		m.emit(consensus.Send{To: peer, Message: m.Lineage()}) // see join.confirm

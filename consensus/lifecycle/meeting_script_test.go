@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -141,7 +142,7 @@ func TestAPeerClosesItsLinksOnlyOnceItsReportHasArrived(t *testing.T) {
 	}
 	p := comparing(t)
 	p.report("a", consensus.Lineage{ID: 4})
-	if p.do(consensus.Received{From: "c", Message: sends[0].Message}); p.Wake() != p.now.Add(confirmTimeout) {
+	if p.do(consensus.Received{From: "c", Message: sends[0].Message}); p.Wake() != p.now.Add(health.RepeatInterval) {
 		t.Errorf("without a confirmation it fetches after %v", p.Wake().Sub(p.now))
 	}
 	p.do(consensus.Received{From: "a", Message: sends[0].Message})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -114,7 +115,7 @@ func (m *Machine) keepFinal(from consensus.Peer, e consensus.Estimate) {
 		return
 	}
 	steps := m.Steps()
-	finals[from] = finalEstimate{e.Params, e.Position, m.now.Add(finalTimeout), steps + steps/4 + minFinalSteps}
+	finals[from] = finalEstimate{e.Params, e.Position, m.now.Add(health.AbsenceTimeout), steps + steps/4 + minFinalSteps}
 }
 
 // degree returns this peer's degree in the graph.

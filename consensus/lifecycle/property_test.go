@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -48,7 +49,7 @@ func TestEveryRecipeEnds(t *testing.T) {
 					p.randomEvent(r)
 				}
 				p.do(consensus.Finish{})
-				ended, deadline := len(only[consensus.Ended](p)), p.now.Add(handoverTimeout+finalTimeout+consensus.Second)
+				ended, deadline := len(only[consensus.Ended](p)), p.now.Add(health.ContactTimeout+health.AbsenceTimeout+consensus.Second)
 				for p.Phase() == Finishing && p.now <= deadline {
 					p.randomEvent(r)
 					if ended += len(only[consensus.Ended](p)); len(only[consensus.Train](p)) > 0 {

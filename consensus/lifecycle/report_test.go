@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
@@ -168,7 +169,7 @@ func TestASecondScriptContinuesTheClock(t *testing.T) {
 		p.follow(consensus.Second, 3)
 	}
 	expect(p, consensus.Halt{Limit: consensus.StepLimit})
-	p.now = consensus.Time(finalTimeout) // its neighbours never came
+	p.now = consensus.Time(health.AbsenceTimeout) // its neighbours never came
 	p.do(consensus.Finish{})
 	expect(p, consensus.Ended{})
 	p.do(consensus.Restart{})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
@@ -21,9 +22,6 @@ type firstStep struct {
 	delayed uint64         // the block that was held, whose duration says nothing
 	told    consensus.Holding
 }
-
-// pollInterval is the time between two checks of a wait.
-const pollInterval = consensus.Second / 10
 
 func (s *firstStep) hold(block consensus.Train, now consensus.Time) {
 	if s.held, s.since = &block, now; s.contact == 0 {
@@ -46,7 +44,7 @@ func (m *Machine) continueStart() {
 	}
 	holding, polled := m.readiness(), m.now >= s.next
 	if polled {
-		s.next = m.now.Add(pollInterval)
+		s.next = m.now.Add(health.PollInterval)
 	}
 	m.tell(holding)
 	// A peer that has waited with the initial model begins with its first neighbour. A short run could end before its

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -19,11 +20,9 @@ type watchdog struct {
 }
 
 const (
-	retryInterval = consensus.Second
-	// The timeout is a share of the run's time plus two steps of the slowest neighbour, within these bounds. A script that
-	// trains in place answers only between its steps, and may be evaluating its model.
-	minPatience, maxPatience = 30 * consensus.Second, 600 * consensus.Second
-	patienceShare            = 0.1
+	// patienceShare is the share of the run's time for which peers wait, besides two steps of the slowest neighbour. A
+	// script that trains in place answers only between its steps, and may be evaluating its model.
+	patienceShare = 0.1
 	// progressBudget allows for 64 copies of the largest model.
 	progressBudget = 64 * protocol.MaxFragments
 )
@@ -31,12 +30,12 @@ const (
 func (m *Machine) newWatchdog() watchdog {
 	var step consensus.Duration
 	for _, p := range m.job.Neighbours {
-		step = max(step, min(p.StepTime, maxPatience))
+		step = max(step, min(p.StepTime, health.StallTimeout))
 	}
 	patience := m.now.Sub(m.job.started).Times(patienceShare) + step.Times(2*float64(m.job.Stride()))
 	return watchdog{
-		retryAt: m.now.Add(retryInterval), anyAt: m.now, ownAt: m.now, budget: progressBudget,
-		patience: min(max(patience, minPatience), maxPatience),
+		retryAt: m.now.Add(health.RepeatInterval), anyAt: m.now, ownAt: m.now, budget: progressBudget,
+		patience: min(max(patience, health.MaxLatency), health.StallTimeout),
 	}
 }
 
@@ -44,7 +43,7 @@ func (m *Machine) newWatchdog() watchdog {
 func (w *watchdog) tick(now consensus.Time) {
 	w.retrying = now >= w.retryAt
 	if w.retrying {
-		w.retryAt = now.Add(retryInterval)
+		w.retryAt = now.Add(health.RepeatInterval)
 	}
 }
 
@@ -68,7 +67,7 @@ func (w *watchdog) hear(now consensus.Time, activity uint64) {
 	}
 }
 
-// expired reports whether the peer stops waiting. The word of its neighbours holds it for at most maxPatience.
+// expired reports whether the peer stops waiting. The word of its neighbours holds it for at most health.StallTimeout.
 func (w *watchdog) expired(now consensus.Time) bool {
-	return now >= min(w.anyAt.Add(w.patience), w.ownAt.Add(maxPatience))
+	return now >= min(w.anyAt.Add(w.patience), w.ownAt.Add(health.StallTimeout))
 }

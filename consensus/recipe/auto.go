@@ -48,9 +48,6 @@ const (
 	maxPulses = 64
 	// hopPenalty lengthens a relayed step time at every hop, so that it expires when its source has left.
 	hopPenalty = 1.1
-	// stepWindow is the number of blocks over which the step time is averaged. Weights follow the shortest step
-	// time, which is more sensitive to noise than a median.
-	stepWindow = 20
 )
 
 type auto struct {
@@ -72,7 +69,7 @@ func buildAuto(o Options) engine.Policy {
 	}
 	a := &auto{pacer: pacer{fixedSteps: o.LocalSteps, nextPulse: protocol.Never}, clocked: o.Clocked}
 	return engine.Policy{
-		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, StepWindow: stepWindow,
+		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, SteadyStep: true,
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
 )
@@ -29,7 +30,7 @@ func TestBoundStaleness(t *testing.T) {
 		for i := range terms {
 			terms[i] = term{1 / float64(len(terms)), 1}
 			if i > 0 && r.IntN(3) > 0 {
-				terms[i].slowness = slowRatio + 20*r.Float64()*r.Float64()
+				terms[i].slowness = health.SlowRatio + 20*r.Float64()*r.Float64()
 			}
 		}
 		boundStaleness(terms)

@@ -14,8 +14,6 @@ const (
 	// stepNoise is the relative difference between two single step times that counts as noise. Equally fast peers
 	// must not enlarge their updates: their learning rate may be tuned to the limit of stability.
 	stepNoise = 0.3
-	// slowRatio is the ratio of step times from which a peer counts as slow.
-	slowRatio = 1.2
 	// maxGain bounds how many times over a slow peer adds its update.
 	maxGain = 8
 	// maxSlowShare bounds the total weight of slow peers in a mix.
@@ -40,7 +38,7 @@ func noiseRatio(m *engine.Machine) float64 {
 }
 
 // slowFrom is the ratio of measured step times from which a peer counts as slow.
-func slowFrom(m *engine.Machine) float64 { return max(slowRatio, noiseRatio(m)) }
+func slowFrom(m *engine.Machine) float64 { return max(health.SlowRatio, noiseRatio(m)) }
 
 // smoothLoss adds a training loss to a moving average. A negative loss has no meaningful ratio and resets it.
 func smoothLoss(mean float64, loss float32) float64 {

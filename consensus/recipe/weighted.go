@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
@@ -29,7 +30,7 @@ var weightedRecipe = definition{
 	},
 	build: func(o Options) engine.Policy {
 		w := weighted{pooled: o.Share != ""}
-		return engine.Policy{Rule: w, Wait: policy.AllPartners, Mix: w, StepWindow: stepWindow}
+		return engine.Policy{Rule: w, Wait: policy.AllPartners, Mix: w, SteadyStep: true}
 	},
 }
 
@@ -101,7 +102,7 @@ func (w weighted) Steps(m *engine.Machine) int {
 	for n := range m.Live() {
 		fastest = engine.Shorter(fastest, n.StepTime)
 	}
-	round := float64(slowRatio*float64(fastest)*full) + float64(roundSlack)
+	round := float64(health.SlowRatio*float64(fastest)*full) + float64(roundSlack)
 	limit := stableScale(m, func(step protocol.Duration) float64 { return full * float64(step) / round })
 	return int(min(max(round/float64(own), math.Ceil(full/limit)), full))
 }

@@ -21,7 +21,7 @@ type Policy struct {
 	SkipBusy      bool // publishes are skipped while the uplink is busy, and failed sends are not retried
 	BypassLagging bool // with SkipBusy, a link much slower than the others does not count as a busy uplink
 	MedianPace    bool // updates are scaled so that every peer contributes like the median one; see AverageStep
-	StepWindow    int  // blocks over which the step time is averaged; 0: exponential smoothing
+	SteadyStep    bool // the step time is a health.StepTime, as weights need; otherwise it is smoothed like other times
 
 	Settings
 }

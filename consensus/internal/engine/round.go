@@ -85,7 +85,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	if m.endPause() || done.Untimed {
 		took = 0
 	}
-	m.timing.recordBlock(took, done.Steps, m.policy.StepWindow)
+	m.timing.recordBlock(took, done.Steps, m.policy.SteadyStep)
 	m.model.loss = done.Loss
 	if m.Joining() && len(m.replicas()) > 0 {
 		m.finishJoin()

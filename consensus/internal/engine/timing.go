@@ -8,7 +8,7 @@ import (
 // Timing holds the moving averages of the times that a peer measures. Zero means not measured yet.
 type Timing struct {
 	Step    protocol.Duration // one local step
-	Samples int               // blocks averaged in Step, up to Policy.StepWindow
+	Samples int               // blocks averaged in Step, with Policy.SteadyStep
 	Send    protocol.Duration // from a publish until its last copy is sent, except on lagging links
 	Mix     protocol.Duration // one mix, as the driver reports it
 
@@ -31,17 +31,18 @@ func smooth(mean, sample protocol.Duration) protocol.Duration {
 	return mean + (sample - mean).Times(Smoothing)
 }
 
-func (t *Timing) recordBlock(took protocol.Duration, steps, window int) {
+func (t *Timing) recordBlock(took protocol.Duration, steps int, steady bool) {
 	if steps <= 0 || took <= 0 {
 		return
 	}
 	step := took / protocol.Duration(steps)
-	if window == 0 {
+	if !steady {
 		t.Step = smooth(t.Step, step)
 		return
 	}
-	t.Samples = min(t.Samples, window-1) + 1
-	t.Step += (step - t.Step) / protocol.Duration(t.Samples)
+	estimate := health.StepTime{Mean: t.Step, Samples: t.Samples}
+	estimate.Add(step)
+	t.Step, t.Samples = estimate.Mean, estimate.Samples
 }
 
 // Timing returns this peer's measured times.

@@ -41,16 +41,16 @@ func TestMedianIsTheUpperOne(t *testing.T) {
 // The first measurement counts in full, later ones a fifth.
 func TestTimesAreAveraged(t *testing.T) {
 	var p Timing
-	p.recordBlock(4000, 4, 0)
+	p.recordBlock(4000, 4, false)
 	if p.Step != 1000 {
 		t.Errorf("first: %d", p.Step)
 	}
-	p.recordBlock(2000, 1, 0)
+	p.recordBlock(2000, 1, false)
 	if p.Step != 1200 {
 		t.Errorf("second: %d", p.Step)
 	}
-	p.recordBlock(9000, 0, 0)
-	p.recordBlock(0, 5, 0)
+	p.recordBlock(9000, 0, false)
+	p.recordBlock(0, 5, false)
 	if p.Step != 1200 {
 		t.Errorf("an empty or untimed block changed the step time to %d", p.Step)
 	}

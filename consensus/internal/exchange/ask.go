@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -45,13 +46,13 @@ const (
 
 // slowness returns the step time of n over this peer's, or 1 if either is unknown.
 func (m *Machine) slowness(n *neighbour) float64 {
-	if m.stepTime == 0 || n.stepTime == 0 {
+	if m.stepTime.Mean == 0 || n.stepTime == 0 {
 		return 1
 	}
-	return float64(n.stepTime) / float64(m.stepTime)
+	return float64(n.stepTime) / float64(m.stepTime.Mean)
 }
 
-func (m *Machine) slowerThan(n *neighbour) bool { return slowRatio*m.slowness(n) < 1 }
+func (m *Machine) slowerThan(n *neighbour) bool { return health.SlowRatio*m.slowness(n) < 1 }
 
 // classOf groups neighbours by slowness, with which their distance grows.
 func (m *Machine) classOf(n *neighbour) int {
@@ -75,7 +76,7 @@ func (m *Machine) ready(n *neighbour) bool {
 // turnIsNear reports whether n is not faster than this peer and is about to end its block. An earlier ask would grow
 // stale, and would keep the fragment from other neighbours. That matters less the rarer exchanges are.
 func (m *Machine) turnIsNear(n *neighbour) bool {
-	if m.stepTime == 0 || n.stepTime == 0 || m.slowerThan(n) {
+	if m.stepTime.Mean == 0 || n.stepTime == 0 || m.slowerThan(n) {
 		return false
 	}
 	lead := max(m.blockTime().Times(1.5)+2*n.rtt, m.period/3)
@@ -215,7 +216,7 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 
 func (m *Machine) offerElsewhere(a *ask) {
 	if m.phase == protocol.PhaseFinishing { // no block delays its next offer
-		a.to.resumeAt = max(a.to.resumeAt, m.now.Add(idleInterval/2))
+		a.to.resumeAt = max(a.to.resumeAt, m.now.Add(health.PollInterval/2))
 	}
 	a.declined = append(a.declined, a.to)
 	next := m.partnerFor(a.index, a.declined)
@@ -233,7 +234,7 @@ func (m *Machine) offerElsewhere(a *ask) {
 // adjustWindow widens the window while exchanges take no longer than their round trips and turns, and narrows it when
 // they queue for a link, where they would only grow stale.
 func (m *Machine) adjustWindow(n *neighbour, took protocol.Duration, bytes int) {
-	n.latency += (min(took, maxLatency) - n.latency) / 4
+	n.latency += (min(took, health.MaxLatency) - n.latency) / 4
 	switch {
 	case took > 3*n.rtt+m.blockTime().Times(0.75+m.slowness(n)):
 		n.window -= 0.25

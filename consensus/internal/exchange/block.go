@@ -16,8 +16,7 @@ type training struct {
 	blocks   uint64 // since the machine started
 	lastBusy uint64 // blocks at the last turn with a task other than a check
 	loss     float32
-	stepTime protocol.Duration
-	timed    int // blocks averaged in stepTime
+	stepTime health.StepTime
 	slow     bool
 	onDevice bool    // a turn with tasks waits for an accelerator
 	worth    float64 // see protocol.Trained.ExchangeWorth
@@ -33,14 +32,12 @@ type training struct {
 }
 
 const (
-	// stepWindow is the number of blocks over which the step time is averaged.
-	stepWindow = 20
 	// maxOutlier bounds a sample relative to the mean step time, so that a pause does not make a peer a straggler.
 	maxOutlier = 8
 )
 
 func (m *Machine) blockTime() protocol.Duration {
-	return protocol.Duration(min(float64(m.stepTime)*float64(m.config.LocalSteps), float64(health.MaxStepTime)))
+	return protocol.Duration(min(float64(m.stepTime.Mean)*float64(m.config.LocalSteps), float64(health.MaxStepTime)))
 }
 
 func (m *Machine) beginBlock() {
@@ -80,11 +77,11 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		m.advanceAll(done.Advance)
 	}
 	if !done.Untimed && done.Steps > 0 {
-		m.recordStep(max(1, (m.now.Sub(m.began)+done.Device.Queued)/protocol.Duration(done.Steps)))
+		m.stepTime.AddAtMost((m.now.Sub(m.began)+done.Device.Queued)/protocol.Duration(done.Steps), maxOutlier)
 	}
 	m.followLoss()
 	for _, n := range m.neighbours {
-		if m.slowerThan(n) || m.timed == 1 { // n times its asks by this
+		if m.slowerThan(n) || m.stepTime.Samples == 1 { // n times its asks by this
 			m.sendStatus(n)
 		}
 	}
@@ -97,17 +94,9 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 }
 
-func (m *Machine) recordStep(took protocol.Duration) {
-	if m.timed > 0 {
-		took = min(took, maxOutlier*m.stepTime)
-	}
-	m.timed = min(m.timed+1, stepWindow)
-	m.stepTime = min(m.stepTime+(took-m.stepTime)/protocol.Duration(m.timed), health.MaxStepTime)
-}
-
 // stalled reports whether a block and its turn take far longer than usual, as when a script evaluates its model.
 func (m *Machine) stalled() bool {
-	return m.phase == protocol.PhaseTraining && m.now.Sub(m.began) > minTimeout+maxOutlier*m.blockTime()
+	return m.phase == protocol.PhaseTraining && m.now.Sub(m.began) > health.MinTimeout+maxOutlier*m.blockTime()
 }
 
 // diverge reports a divergence, and stops the peer if it was the last try.

@@ -48,7 +48,7 @@ func TestRareDivergencesDoNotStopAPeer(t *testing.T) {
 func TestPausesHardlyChangeTheStepTime(t *testing.T) {
 	for untimed, most := range map[bool]float64{true: 1, false: 1.4} {
 		s := newScript(t)
-		for range stepWindow {
+		for range health.StepWindow {
 			s.train(1)
 		}
 		s.at = s.at.Add(3600 * protocol.Second)
@@ -112,7 +112,7 @@ func TestVectorModeDiscardsADivergedBlock(t *testing.T) {
 
 func TestTheStepTimeIncludesTheWorkOfADevice(t *testing.T) {
 	s := newScript(t)
-	for range 10 * stepWindow {
+	for range 10 * health.StepWindow {
 		s.at = s.at.Add(scriptStep)
 		s.do(protocol.Trained{Block: s.block, Steps: 1, Device: protocol.Device{Queued: 4 * scriptStep}})
 	}

@@ -1,6 +1,9 @@
 package exchange
 
-import "github.com/starling-ml/starling/consensus/protocol"
+import (
+	"github.com/starling-ml/starling/consensus/internal/health"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
 
 // clock is a logical clock that counts the blocks of the run's fastest peer. A peer that finds it far ahead has slept
 // or was restored from a checkpoint. Averaging its model would undo half of the progress that it missed, so it takes
@@ -74,7 +77,7 @@ func (m *Machine) behind(n *neighbour, index int) bool {
 		return m.fragments[index].takes > 0
 	}
 	l := m.fragments[index].lag
-	gained := float64(m.blocks-l.since) * (1 - 1/max(m.slowness(n), slowRatio))
+	gained := float64(m.blocks-l.since) * (1 - 1/max(m.slowness(n), health.SlowRatio))
 	return m.missed && m.phase == protocol.PhaseTraining || l.exchanges > 0 && gained < float64(l.rounds)
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -21,14 +22,10 @@ type finish struct {
 }
 
 const (
-	// minPatience and maxPatience bound the wait for the next exchange.
-	minPatience, maxPatience = 5 * protocol.Second, 60 * protocol.Second
 	// maxFinalCopies bounds how many times over a finishing peer sends its model to joining neighbours.
 	maxFinalCopies = 16
 	// driftLead is the inverse of the share of the run up to which a peer's lead may be drift rather than progress.
 	driftLead = 8
-	// finishTimeout bounds the final average.
-	finishTimeout = 600 * protocol.Second
 )
 
 // Finishing reports whether the final average is in progress.
@@ -43,7 +40,7 @@ func (m *Machine) beginFinish(ev protocol.Finish) {
 	m.missed = m.missed && !drifts
 	m.recordMissed()
 	m.phase, m.finish = protocol.PhaseFinishing, finish{began: m.now, progress: m.now, drifts: drifts, agrees: ev.Agrees}
-	m.finish.enough = m.now.Add(max(m.now.Sub(m.startedAt).Times(fragment.FinalShare), minPatience))
+	m.finish.enough = m.now.Add(max(m.now.Sub(m.startedAt).Times(fragment.FinalShare), health.ContactTimeout))
 	m.announce()
 }
 
@@ -51,7 +48,7 @@ func (m *Machine) beginFinish(ev protocol.Finish) {
 // others, because it has no scales and a narrow window.
 func (m *Machine) noteOffer(n *neighbour) {
 	if !m.finish.agrees && n.phase == protocol.PhaseFinishing {
-		m.finish.needed = m.now.Add(statusInterval)
+		m.finish.needed = m.now.Add(health.RepeatInterval)
 	}
 }
 
@@ -87,11 +84,11 @@ func (m *Machine) countFinal(n *neighbour, f *fragmentState, asked bool) {
 }
 
 func (m *Machine) patience() protocol.Duration {
-	wait := minPatience
+	wait := health.ContactTimeout
 	for _, n := range m.neighbours {
-		wait = max(wait, 4*n.latency, min(n.stepTime, maxPatience).Times(3*float64(m.config.LocalSteps)))
+		wait = max(wait, 4*n.latency, min(n.stepTime, health.RequestTimeout).Times(3*float64(m.config.LocalSteps)))
 	}
-	return min(wait, maxPatience)
+	return min(wait, health.RequestTimeout)
 }
 
 func (n *neighbour) joins() bool { return n.phase == protocol.PhaseJoining }
@@ -109,7 +106,7 @@ func (m *Machine) noteServed() {
 
 // Serves reports whether a joining neighbour's transfer is making progress.
 func (m *Machine) Serves() bool {
-	return m.served > 0 && m.now.Sub(m.served) < requestTimeout && slices.ContainsFunc(m.neighbours, (*neighbour).joins)
+	return m.served > 0 && m.now.Sub(m.served) < health.RequestTimeout && slices.ContainsFunc(m.neighbours, (*neighbour).joins)
 }
 
 // finished reports whether the final average has ended. The peer also stays for a neighbour that fetches the model.
@@ -118,7 +115,7 @@ func (m *Machine) finished() bool {
 	switch {
 	case m.phase != protocol.PhaseFinishing || m.turn.open() || m.Serves():
 		return false
-	case m.now.Sub(max(m.finish.progress, began)) >= m.patience() || m.now.Sub(began) >= finishTimeout:
+	case m.now.Sub(max(m.finish.progress, began)) >= m.patience() || m.now.Sub(began) >= health.StallTimeout:
 		return true
 	case slices.ContainsFunc(m.neighbours, (*neighbour).joins):
 		return false

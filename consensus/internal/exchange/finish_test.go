@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -54,7 +55,7 @@ func TestFinishAlwaysEnds(t *testing.T) {
 		w.run(second)
 		fault(w.peers[1])
 		w.peers[0].after(second, protocol.Finish{})
-		if w.run(2*second + maxPatience); !w.peers[0].stopped {
+		if w.run(2*second + health.RequestTimeout); !w.peers[0].stopped {
 			t.Errorf("the neighbour %s, and the final average has not ended", name)
 		}
 	}
@@ -90,10 +91,10 @@ func TestAFinishingDonorStaysOnlyWhileATransferAdvances(t *testing.T) {
 		w.lose = func(_, _ *peer, f *protocol.Fragment) bool { return lose(f) }
 		donor := w.peers[0]
 		donor.after(second, protocol.Finish{})
-		if w.run(4 * minPatience); donor.stopped || !donor.Serves() {
+		if w.run(4 * health.ContactTimeout); donor.stopped || !donor.Serves() {
 			t.Errorf("the joining peer %s, and the donor has left as early as without a transfer", name)
 		}
-		if w.run(finishTimeout / 2); !donor.stopped {
+		if w.run(health.StallTimeout / 2); !donor.stopped {
 			t.Errorf("the joining peer %s, and the donor has not ended", name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -43,15 +44,6 @@ type request struct {
 const (
 	// noRoute is the distance of a peer that knows of no peer with the model.
 	noRoute = 64
-	// settleTime is how long a founding peer waits to hear of a model beyond its neighbours.
-	settleTime = protocol.Second
-	// lonelyTimeout is how long a peer waits without a route. All but the first member wait half as long again,
-	// and one settleTime for each further member before them, in case the first has failed.
-	lonelyTimeout = 10 * protocol.Second
-	// stallTimeout is how long a peer waits for a part while it has a route.
-	stallTimeout = 600 * protocol.Second
-	// requestTimeout is how long a donor may leave a fetch unanswered before it is sent again.
-	requestTimeout = 60 * protocol.Second
 	// partGrowth is the magnitude of a part, relative to the initial parameters, that needs a second donor.
 	partGrowth = 1e4
 	// minWindowBytes is the least size of the parts that may be in flight.
@@ -121,7 +113,7 @@ func (m *Machine) continueJoin() {
 	// Part of a trained model is useless beside initial values, and would damage a donor that returns.
 	mustComplete := j.spoilt || !j.again && j.done > 0 &&
 		(m.steps > 0 || slices.ContainsFunc(j.parts, func(p part) bool { return p.round > minLag }))
-	stalled := m.now.Sub(j.progress) >= stallTimeout
+	stalled := m.now.Sub(j.progress) >= health.StallTimeout
 	timedOut := stalled || j.hopeless || !routed && m.mayFound()
 	if mustComplete && stalled && !j.stranded {
 		j.stranded = true
@@ -134,7 +126,8 @@ func (m *Machine) continueJoin() {
 }
 
 // mayFound reports whether a peer without a route starts from its own parameters. Scripts initialise their models
-// independently, so of the peers that start together only the first member does.
+// independently, so of the peers that start together only the first member does. The others wait half as long again,
+// and a little more for each further member before them, in case the first has failed.
 func (m *Machine) mayFound() bool {
 	waited := m.now.Sub(m.join.routed)
 	rank := 0
@@ -147,12 +140,12 @@ func (m *Machine) mayFound() bool {
 	case m.join.again || m.adjacent == 0 && m.join.done == 0:
 		return true
 	case rank > 0:
-		return waited >= lonelyTimeout*3/2+min(settleTime*protocol.Duration(rank-1), lonelyTimeout)
+		return waited >= health.AbsenceTimeout*3/2+min(health.RepeatInterval*protocol.Duration(rank-1), health.AbsenceTimeout)
 	case m.join.done > 0 || len(m.neighbours) < m.adjacent ||
 		slices.ContainsFunc(m.neighbours, func(n *neighbour) bool { return n.phase == 0 }):
-		return waited >= lonelyTimeout
+		return waited >= health.AbsenceTimeout
 	}
-	return m.adjacent == len(m.membership.Members)-1 || waited >= settleTime
+	return m.adjacent == len(m.membership.Members)-1 || waited >= health.RepeatInterval
 }
 
 func (m *Machine) endJoin() {
@@ -200,13 +193,13 @@ func (m *Machine) requestParts() {
 	var donors []*neighbour
 	latest, room := uint64(0), m.partWindow()
 	for _, n := range m.neighbours {
-		maps.DeleteFunc(n.requested, func(_ int, at protocol.Time) bool { return m.now.Sub(at) >= requestTimeout })
+		maps.DeleteFunc(n.requested, func(_ int, at protocol.Time) bool { return m.now.Sub(at) >= health.RequestTimeout })
 		if n.hasModel() {
 			donors, latest = append(donors, n), max(latest, n.round)
 		}
 	}
 	donors = slices.DeleteFunc(donors, func(n *neighbour) bool { return m.now < n.resumeAt })
-	if m.config.Attackers == 0 && m.now.Sub(m.join.progress) < requestTimeout {
+	if m.config.Attackers == 0 && m.now.Sub(m.join.progress) < health.RequestTimeout {
 		donors = slices.DeleteFunc(donors, func(n *neighbour) bool { return n.round+minLag < latest/2 })
 	}
 	for _, p := range m.join.parts {
@@ -234,7 +227,7 @@ func (m *Machine) requestParts() {
 func (m *Machine) expected(n *neighbour, index int) bool {
 	return slices.ContainsFunc(m.neighbours, func(other *neighbour) bool {
 		at, ok := other.requested[index]
-		return ok && (other == n || m.now.Sub(max(at, m.join.progress)) < minTimeout+2*min(n.stepTime, maxLatency))
+		return ok && (other == n || m.now.Sub(max(at, m.join.progress)) < health.MinTimeout+2*min(n.stepTime, health.MaxLatency))
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/internal/seed"
 )
@@ -125,7 +126,7 @@ func (m *Machine) State() protocol.State {
 	round := m.round - min(m.unrecovered(), m.round)
 	return protocol.State{
 		Now: m.now, Saved: m.lastSave, Epoch: m.membership.Epoch, Round: round, Block: m.block, Steps: m.steps,
-		Loss: m.loss, Step: m.stepTime, Join: m.AwaitsNeighbours(), Influenced: -1, Vectors: map[string][]float32{},
+		Loss: m.loss, Step: m.stepTime.Mean, Join: m.AwaitsNeighbours(), Influenced: -1, Vectors: map[string][]float32{},
 		Position: m.Position(), Positions: m.positions(),
 	}
 }
@@ -210,14 +211,6 @@ func (m *Machine) dispatch(ev protocol.Event) {
 	}
 }
 
-const (
-	// statusInterval is the time between two statuses of a peer that trains. Timeouts are also checked after every
-	// block.
-	statusInterval = protocol.Second
-	// idleInterval is the same for a peer that joins or finishes.
-	idleInterval = protocol.Second / 10
-)
-
 // Wake returns the time at which the driver must next deliver a Wake event.
 func (m *Machine) Wake() protocol.Time {
 	if m.stopped {
@@ -241,9 +234,9 @@ func (m *Machine) announce() {
 	if !m.started {
 		return
 	}
-	m.nextStatus = m.now.Add(statusInterval)
+	m.nextStatus = m.now.Add(health.RepeatInterval)
 	if m.phase != protocol.PhaseTraining {
-		m.nextStatus = m.now.Add(idleInterval)
+		m.nextStatus = m.now.Add(health.PollInterval)
 	}
 	for _, n := range m.neighbours {
 		m.sendStatus(n)

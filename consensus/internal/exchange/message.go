@@ -30,7 +30,7 @@ func (m *Machine) receive(from protocol.Peer, message protocol.Message) string {
 	case protocol.FragmentCancel:
 		if _, waiting := n.requested[f.Index]; waiting && f.ID == 0 {
 			delete(n.requested, f.Index)
-			n.resumeAt = max(n.resumeAt, m.now.Add(idleInterval)) // another donor gets the request
+			n.resumeAt = max(n.resumeAt, m.now.Add(health.PollInterval)) // another donor gets the request
 		}
 		m.removePromises(func(p *promise) bool { return p.from == n && p.id == f.ID })
 	case protocol.FragmentAccept, protocol.FragmentDecline, protocol.FragmentAnswer:
@@ -93,7 +93,7 @@ func (m *Machine) send(n *neighbour, f protocol.Fragment) {
 	if n.gone {
 		return
 	}
-	f.Phase, f.Round, f.Steps, f.StepTime, f.Loss = m.phase, m.round, m.steps, m.stepTime, m.loss
+	f.Phase, f.Round, f.Steps, f.StepTime, f.Loss = m.phase, m.round, m.steps, m.stepTime.Mean, m.loss
 	if f.Kind.HasData() {
 		m.lastSeq++
 		if f.Seq = m.lastSeq; len(n.unsent) == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -124,16 +125,12 @@ func (n *neighbour) hasModel() bool { return n.phase >= protocol.PhaseTraining &
 const (
 	// minRate is the uplink rate, in bytes per second, that a timeout allows for before anything is measured.
 	minRate = 125_000
-	// minTimeout covers delays of scheduling.
-	minTimeout = protocol.Second / 4
-	// maxLatency bounds the growth of timeouts and backoffs.
-	maxLatency = 30 * protocol.Second
 )
 
 // timeout returns how long an exchange with n may take if n is not a straggler.
 func (m *Machine) timeout(n *neighbour) protocol.Duration {
 	transmit := protocol.Second.Times(float64(m.layout.MaxData(protocol.FragmentAsk, 0)) / minRate)
-	return minTimeout + 4*(2*m.blockTime()+max(n.latency, transmit))
+	return health.MinTimeout + 4*(2*m.blockTime()+max(n.latency, transmit))
 }
 
 // timedOut lengthens the timeout for n, and backs off after repeated timeouts.
@@ -142,8 +139,8 @@ func (m *Machine) timedOut(n *neighbour) {
 		return
 	}
 	n.timeouts, n.window = min(n.timeouts+1, 8), 1
-	n.latency = min(m.timeout(n)/3, maxLatency)
-	n.resumeAt = m.now.Add(min(m.timeout(n)<<n.timeouts/8, maxLatency))
+	n.latency = min(m.timeout(n)/3, health.MaxLatency)
+	n.resumeAt = m.now.Add(min(m.timeout(n)<<n.timeouts/8, health.MaxLatency))
 }
 
 // expire ends the exchanges whose timeout has passed.

@@ -3,6 +3,7 @@ package exchange
 import (
 	"math/bits"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -45,7 +46,7 @@ func (m *Machine) receiveMatch(n *neighbour, f protocol.Fragment) string {
 	if f.ID != 0 && f.ID == m.claimedOrigin() {
 		m.join.twin = n.name
 	} else { // it sends a part in response to the next fetch
-		m.origin, n.resumeAt = 0, max(n.resumeAt, m.now.Add(idleInterval))
+		m.origin, n.resumeAt = 0, max(n.resumeAt, m.now.Add(health.PollInterval))
 	}
 	return ""
 }

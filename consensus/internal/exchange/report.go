@@ -71,12 +71,12 @@ func (m *Machine) updateInfluence() []protocol.Influence {
 
 // updateStragglers emits Straggling for this peer and for each neighbour whose status has changed.
 func (m *Machine) updateStragglers() {
-	steps := append(make([]protocol.Duration, 0, 16), m.stepTime)
+	steps := append(make([]protocol.Duration, 0, 16), m.stepTime.Mean)
 	for _, n := range m.neighbours {
 		steps = append(steps, n.stepTime)
 	}
-	median := health.MedianStep(steps, m.stepTime)
-	if e, changed := health.CheckStraggler(m.config.Self, m.stepTime, median, &m.slow); changed {
+	median := health.MedianStep(steps, m.stepTime.Mean)
+	if e, changed := health.CheckStraggler(m.config.Self, m.stepTime.Mean, median, &m.slow); changed {
 		m.emit(e)
 	}
 	for _, n := range m.neighbours {

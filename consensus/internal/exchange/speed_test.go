@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -84,12 +85,12 @@ func TestFinishedPeersStayForANeighbourThatStillAsks(t *testing.T) {
 			f := protocol.Fragment{Kind: kind, ID: id + 1, Phase: protocol.PhaseFinishing}
 			s.do(protocol.Received{From: s.names[0], Message: f})
 		}
-		s.fragments[0].finals, s.at = fragment.FinalExchanges, s.at.Add(statusInterval/2)
+		s.fragments[0].finals, s.at = fragment.FinalExchanges, s.at.Add(health.RepeatInterval/2)
 		if s.do(protocol.Wake{}); s.stopped {
 			t.Fatalf("the peer has left after offer %d", id+1)
 		}
 	}
-	s.at = s.at.Add(statusInterval)
+	s.at = s.at.Add(health.RepeatInterval)
 	if s.do(protocol.Wake{}); !s.stopped {
 		t.Error("the peer stays after the last offer")
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -14,8 +15,6 @@ import (
 // where the data of both peers count equally. The constants were chosen by simulation;
 // docs/internals/ARCHITECTURE.md has alternatives.
 const (
-	// slowRatio is the ratio of step times from which a peer counts as slow.
-	slowRatio = 1.2
 	// staleBudget bounds how far one step of all slow neighbours moves the mean, in steps of a peer that is alone.
 	staleBudget = 1.25
 	// budgetPerPeer lowers it in a small neighbourhood, which averages out less noise.
@@ -33,14 +32,14 @@ func (m *Machine) propose(n *neighbour) (share, gain float32) {
 	switch {
 	case m.config.Samples != nil:
 		return m.shareBySamples(n), 0
-	case m.config.EqualWeights || max(c, 1/c) <= slowRatio:
+	case m.config.EqualWeights || max(c, 1/c) <= health.SlowRatio:
 		return 0.5, 0
 	case c < 1:
 		return float32(1 / (1 + c)), 0
 	}
 	slow := 0
 	for _, other := range m.neighbours {
-		if m.slowness(other) > slowRatio {
+		if m.slowness(other) > health.SlowRatio {
 			slow++
 		}
 	}
@@ -81,7 +80,7 @@ func (m *Machine) settle(p *promise) (share, gain float32) {
 	case drifts:
 		return drift, 0
 	case p.asksByDrift():
-	case m.slowness(p.from) > slowRatio: // a slower peer asks when it finishes, and does not enlarge its progress
+	case m.slowness(p.from) > health.SlowRatio: // a slower peer asks when it finishes, and does not enlarge its progress
 		share, gain = m.propose(p.from)
 		return share / max(gain, 1), 0
 	}
