@@ -42,7 +42,6 @@ with starling.session(model) as mesh:
         x = random.normal(size=(8, 4))
         error = x @ (model["w"] - np.arange(4))
         model["w"] -= 0.008 * (x.T @ error / 8).astype(np.float32)
-        sleep(0.001)  # the peers must not compete for the cores
         mesh.step(float(error @ error / 8))
         if step >= 600 and os.path.exists(os.environ["HOLD"]):
             print("held")
