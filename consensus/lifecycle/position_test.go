@@ -87,3 +87,30 @@ func TestTheModelHoldsTheTrainingOfTheScript(t *testing.T) {
 		}
 	}
 }
+
+// faulty yields NaN in one step.
+type faulty struct {
+	odometer
+	step int
+}
+
+func (f faulty) Step(x []float32) (float32, error) {
+	if len(f.gains) == f.step {
+		x[0] = float32(math.NaN())
+	}
+	return f.odometer.Step(x)
+}
+
+func TestANaNCostsAPeerThatHasJoinedOnlyThatStep(t *testing.T) {
+	for _, step := range []int{1, 50} {
+		r := newRun(t, "auto", 600, equal(2), late(1), withOdometers(10), func(r *run) {
+			r.config.Peers[1].Trainer = faulty{odometer{r.bowls[1]}, step}
+		})
+		r.runSteps(400)
+		r.restart(1, true)
+		r.finish()
+		if share := r.share("p0"); math.Abs(share-1) > 0.03 {
+			t.Errorf("after a NaN in step %d, the share is %.3f", step, share)
+		}
+	}
+}

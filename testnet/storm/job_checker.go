@@ -14,7 +14,8 @@ import (
 //	silent      it reports whether the agreement is complete
 //	split       all peers that report a complete agreement have the same bits
 //	incomplete  all peers report a complete agreement, unless a fault lasted until near the end
-//	error       a model is as good as one machine's, unless its peer has had a fault and is incomplete
+//	error       a model is as good as one machine's, unless its peer is incomplete, and has either had a fault or has
+//	            missed the final average and reports the steps that it lacks
 //
 // A peer that starts without a checkpoint and never meets another cannot know of the job. It need not agree, and it may
 // wait for sim.Config.MinPeers.
@@ -73,7 +74,7 @@ func (r *jobRun) checkErrors() {
 	lone := r.problem.loneError(1)
 	limit := r.problem.maxError() / lone
 	for _, p := range r.ended {
-		excused := p.faulty && !p.complete()
+		excused := (p.faulty || p.short) && !p.complete()
 		ratio := squaredError(p.model) / lone
 		if !excused && !(ratio <= limit) {
 			r.failf("error", "peer %s has %.3g times the error of one machine, over the limit of %.3g", p.name, ratio, limit)

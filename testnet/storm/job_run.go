@@ -35,6 +35,7 @@ type jobPeer struct {
 	saved    bool              // it has a checkpoint
 	knowsJob bool              // it has started from a checkpoint or has met another peer
 	failed   bool              // it has reported that it stops without a model
+	short    bool              // it has missed the final average, and its record states a shortfall
 	agreed   *consensus.Agreed // nil until it reports the agreement
 	model    []float32         // nil until it has ended
 }
@@ -153,6 +154,8 @@ func (r *jobRun) record(p *jobPeer, effect consensus.Effect) {
 		p.failed = true
 		r.ended = append(r.ended, p)
 	case consensus.Agreed:
+		final := r.network.Machine(p.name).Final()
+		p.short = final != nil && final.Shortfall > 0 && len(final.Contributors) == 0
 		p.agreed = &e
 	case consensus.Ended:
 		r.ended = append(r.ended, p)

@@ -74,6 +74,13 @@ func (m *Machine) recordHealthyBlock(done protocol.Trained) {
 	m.startup.trained = m.startup.trained || done.Steps > 0
 }
 
+// suspectsDonor reports whether a peer whose block has diverged gives up the estimate that it has fetched. In a run with
+// a clock that needs a robust rule, because the initial parameters would undo the training of its neighbours.
+func (m *Machine) suspectsDonor() bool {
+	untested := m.startup.stage == unverified && !m.startup.trained
+	return untested && (m.block.position == 0 || m.policy.Robust != "")
+}
+
 // rollBack discards a diverged block and trains again, or stops the peer if no tries remain.
 func (m *Machine) rollBack(d protocol.Diverged, steps int) {
 	d.Steps, d.Tries = m.Steps()+uint64(steps), m.guard.failures.Add()
@@ -83,7 +90,7 @@ func (m *Machine) rollBack(d protocol.Diverged, steps int) {
 	case d.Tries == 0:
 		m.phase = stopped
 		return
-	case m.startup.stage == unverified && !m.startup.trained: // the bootstrap peer's estimate may be the cause
+	case m.suspectsDonor():
 		m.restartFrom(Point{Params: m.config.Params})
 		if m.coder != nil { // no neighbour must prefer the initial model to its own
 			m.round.number, m.model.steps = 0, 0
