@@ -19,7 +19,7 @@
 //	internal/ledger  running sums on a lossy link
 //	codec            compression with error feedback
 //	shard            division of pooled data, and leases
-//	internal/health  the limits for divergence and stragglers
+//	internal/health  step times, and the limits for divergence, stragglers, lag and waits
 //	protocol         events, effects, messages and checkpointed state
 package consensus
 

@@ -25,8 +25,8 @@ func carriesPosition(h Hello) bool { return slices.Contains(strings.Fields(h.Hab
 // HasClock reports whether the habits of a hello include KeepsClock.
 func HasClock(habits string) bool { return slices.Contains(strings.Fields(habits), KeepsClock) }
 
-// compareClock refuses a peer that keeps the clock by the rules of release 0.3.0. That peer prints the text, so it names
-// both.
+// compareClock refuses a peer that keeps the clock by the rules of release 0.3.0. That peer prints the text, so it
+// names both.
 func compareClock(mine, theirs Hello) *Refuse {
 	newer, older := mine, theirs
 	if !carriesPosition(mine) {

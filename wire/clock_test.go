@@ -1,8 +1,15 @@
 package wire
 
 import (
+	"bytes"
+	"errors"
+	"math"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 func TestOnlyAnOlderAgentWithAClockMustUpgrade(t *testing.T) {
@@ -15,6 +22,98 @@ func TestOnlyAnOlderAgentWithAClockMustUpgrade(t *testing.T) {
 			advised := refusal != nil && strings.Contains(refusal.Text, "upgrade starling on old")
 			if (refusal != nil) != refused || advised != refused {
 				t.Errorf("habits %q: %v", habits, refusal)
+			}
+		}
+	}
+}
+
+// clockPacket writes a frame by the tables of docs/reference/PROTOCOL.md.
+func clockPacket(version, number byte, fields ...any) []byte {
+	f := testFormat()
+	return twinPacket(version, number, append([]any{f.Run, f.Signature, uint64(0), false}, fields...))
+}
+
+func estimatePacket(version byte, position ...any) []byte {
+	fields := []any{make([]byte, 5*8+3*4+3*8), codecDense, uint64(12), uint64(0), false}
+	return clockPacket(version, 1, slices.Concat(fields, position, []any{[]float32{1, 2, 3}})...)
+}
+
+func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
+	final := &protocol.Final{
+		Total: 2, Shortfall: 1, Source: "b", Contributors: []consensus.Peer{"c"},
+		Parts: []uint64{7}, Hash: protocol.HashOf([]uint64{7}),
+	}
+	for _, c := range []struct {
+		message consensus.Message
+		packet  []byte
+	}{
+		{consensus.Estimate{Params: []float32{1, 2, 3}}, estimatePacket(3)},
+		{consensus.Estimate{Params: []float32{1, 2, 3}, Position: 0.1}, estimatePacket(4, 0.1)},
+		{
+			consensus.Agreement{Activity: 9, Peers: []protocol.PeerState{{Peer: "a", Standing: 5}}, Final: final},
+			clockPacket(4, 12, uint64(9), uint16(1), "a", byte(5), true, uint64(2), uint64(1), "b", []string{"c"},
+				uint16(1), uint64(7)),
+		},
+	} {
+		got, err := testFormat().Append(nil, Frame{Message: c.message})
+		if err != nil || !bytes.Equal(got, c.packet) {
+			t.Errorf("%v encodes to %x, %v; want %x", c.message, got, err, c.packet)
+		}
+		if _, bulk := consensus.Bulk(c.message); bulk && BulkSize(c.message) != len(c.packet) {
+			t.Errorf("%v has %d bytes, not %d", c.message, len(c.packet), BulkSize(c.message))
+		}
+	}
+}
+
+func TestMalformedPacketsOfVersion4AreRefused(t *testing.T) {
+	for name, packet := range map[string][]byte{
+		"no position":             estimatePacket(4),
+		"a position of 0":         estimatePacket(4, 0.0),
+		"a negative position":     estimatePacket(4, -1.0),
+		"NaN":                     estimatePacket(4, math.NaN()),
+		"a position in version 3": estimatePacket(3, 1.0),
+		"version 5":               estimatePacket(5, 1.0),
+		"an intent":               clockPacket(4, 3, uint64(0), uint64(0), false),
+		"an agreement of 3":       clockPacket(3, 12, uint64(0), uint16(0), false),
+		"too many peers":          clockPacket(4, 12, uint64(0), uint16(protocol.MaxListed+1)),
+		"half a record":           clockPacket(4, 12, uint64(0), uint16(0), true, uint64(1)),
+	} {
+		got, err := testFormat().Decode(packet)
+		if _, refused := errors.AsType[*Error](err); !refused {
+			t.Errorf("%s: decoded %v, %v", name, got, err)
+		}
+	}
+}
+
+func TestTheLargestAgreementFits(t *testing.T) {
+	name := consensus.Peer(strings.Repeat("n", MaxName))
+	packet, err := testFormat().Append(nil, Frame{Message: consensus.Agreement{
+		Peers: slices.Repeat([]protocol.PeerState{{Peer: name}}, protocol.MaxListed),
+		Final: &protocol.Final{
+			Source: name, Contributors: slices.Repeat([]consensus.Peer{name}, protocol.MaxListed),
+			Parts: make([]uint64, protocol.MaxFragments),
+		},
+	}})
+	if err == nil {
+		_, err = testFormat().Decode(packet)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyPartsHaveDataBesideWholeModels(t *testing.T) {
+	for _, parts := range []bool{false, true} {
+		for kind := protocol.FragmentAsk; kind <= protocol.FragmentMissing; kind++ {
+			f := testFormat()
+			f.Parts = parts
+			message := consensus.Fragment{Kind: kind, Phase: protocol.PhaseFinishing, Data: []byte{1}, Position: 1}
+			packet, err := f.Append(nil, Frame{Message: message})
+			if err == nil {
+				_, err = f.Decode(packet)
+			}
+			if allowed := parts && kind == protocol.FragmentPart; (err == nil) != allowed {
+				t.Errorf("kind %d with Parts %t: %v", kind, parts, err)
 			}
 		}
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // agreement gives all peers that end together the same model. Final averages differ if the graph is not complete, the
-// recipe rounds, or a peer had a fault. So each peer commits a record of its own, and fetches the model of any neighbour
-// whose record precedes it.
+// recipe rounds, or a peer had a fault. So each peer commits a record of its own, and fetches the model of any
+// neighbour whose record precedes it.
 //
 //	undecided --> committing --> holding --> (ended)
 //	   ^  |                       ^  |

@@ -48,8 +48,8 @@ func (c *census) list() (all []protocol.PeerState) {
 	return all
 }
 
-// awaits reports whether this peer waits for a partner to confirm its model. One without a link has health.AbsenceTimeout to
-// return.
+// awaits reports whether this peer waits for a partner to confirm its model. One without a link has
+// health.AbsenceTimeout to return.
 func (a *agreement) awaits(m *Machine, peer consensus.Peer, p *partner) bool {
 	switch {
 	case !p.endsAt(a.own.Total) || a.refused[peer]:

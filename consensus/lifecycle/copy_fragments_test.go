@@ -229,3 +229,28 @@ func TestAFinishingPeerDoesNotUndoItsNeighboursProgress(t *testing.T) {
 		}
 	}
 }
+
+// A script that trains in place runs an Access only after its step.
+func TestAVerySlowScriptTakesTheModelWithoutSpoilingIt(t *testing.T) {
+	const total = 300
+	quiet := func(_ *lifecycle.Config, p *holder) { p.bowl.noise = 0.1 }
+	without := runInPlace(t, total, equal(2), quiet)
+	with := runInPlace(t, total, []float64{0.01, 1, 1}, quiet)
+	zero := make([]float32, len(with[0].params))
+	for _, p := range with {
+		ratio := vec.Distance(p.params, zero) / vec.Distance(without[0].params, zero)
+		if p.ended == 0 || !slices.Equal(p.params, with[1].params) || ratio > 1.1 {
+			t.Errorf("%s ends at %d, %.2f times as far from the optimum", p.name, p.ended, ratio)
+		}
+	}
+}
+
+func TestAScriptThatHangsIsNamed(t *testing.T) {
+	peers := runInPlace(t, 300, []float64{1, 1, 1e-6})
+	for _, p := range peers[:2] {
+		missing := p.machine.Unconfirmed()
+		if p.ended == 0 || !slices.Equal(p.params, peers[0].params) || !slices.Equal(missing, []consensus.Peer{"p2"}) {
+			t.Errorf("%s ends at %d without %v", p.name, p.ended, missing)
+		}
+	}
+}

@@ -31,7 +31,8 @@ func TestPeersOnSlowLinksTakeTheFinalModelAsPatches(t *testing.T) {
 		})
 		r.finish()
 		r.requireOneModel()
-		if got := slices.Min(slices.Collect(maps.Values(bits))); got < want[0] || got > want[1] || (patches > 0) != (rate > 0) {
+		got := slices.Min(slices.Collect(maps.Values(bits))) // at a neighbour of the source
+		if got < want[0] || got > want[1] || (patches > 0) != (rate > 0) {
 			t.Errorf("rate %v: the copies take %v bits a value in %d patches, want %v", rate, bits, patches, want)
 		}
 	}

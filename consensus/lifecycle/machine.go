@@ -15,8 +15,8 @@
 // With Config.Lineage, two neighbours compare their models before they use a link (meeting.go). A peer that gives up
 // its model for the other's joins again.
 //
-// The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose position travels
-// with the model (position.go), and whose peers agree on one final model before they end (agreement.go).
+// The first block may wait for other peers (start.go). With Config.Clock the run is one job (job.go), whose position
+// travels with the model (position.go), and whose peers agree on one final model before they end (agreement.go).
 package lifecycle
 
 import (

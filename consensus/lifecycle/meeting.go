@@ -19,7 +19,7 @@ type meetings struct {
 	source  consensus.Lineage // trickle: of the donors from which the peer fetches; no ID: none is chosen
 	told    consensus.Lineage // the last update sent to all neighbours
 
-	// unclocked is the part of the length that was trained without the clock. With Config.placed, the rest is the position.
+	// unclocked is the length that was trained without the clock. With Config.placed, the rest is the position.
 	unclocked uint64
 	heldBack  bool // the recipe lets slow peers hold the average back; see stepTimes
 }
@@ -84,6 +84,9 @@ func (m *Machine) meet(ev consensus.Event) bool {
 }
 
 func (m *Machine) linkUp(e consensus.Joined) {
+	if m.job != nil { // if it first takes this peer's model, the ending waits for it
+		m.job.partners.add(e.Peer, m.now).seen = m.now
+	}
 	t := m.meetings.of(e.Peer)
 	again := t.joined.Peer != ""
 	if t.joined = e; !e.Compares {

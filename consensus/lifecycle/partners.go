@@ -14,7 +14,7 @@ type partners map[consensus.Peer]*partner
 
 type partner struct {
 	linked bool
-	seen   consensus.Time // when it became a partner, or its link last went down
+	seen   consensus.Time // when it became a partner, or its link last changed
 	exempt bool           // see protocol.Exempt
 
 	// These belong to the current link.

@@ -49,7 +49,8 @@ func TestEveryRecipeEnds(t *testing.T) {
 					p.randomEvent(r)
 				}
 				p.do(consensus.Finish{})
-				ended, deadline := len(only[consensus.Ended](p)), p.now.Add(health.ContactTimeout+health.AbsenceTimeout+consensus.Second)
+				ended := len(only[consensus.Ended](p))
+				deadline := p.now.Add(health.ContactTimeout + health.AbsenceTimeout + consensus.Second)
 				for p.Phase() == Finishing && p.now <= deadline {
 					p.randomEvent(r)
 					if ended += len(only[consensus.Ended](p)); len(only[consensus.Train](p)) > 0 {

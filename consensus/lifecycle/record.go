@@ -10,8 +10,8 @@ import (
 
 // This file sends, receives and stores the records of final models.
 
-// Final returns the record of the peer's model. It is nil unless the peer has ended a run with a clock at its total, and
-// has not changed the model since.
+// Final returns the record of the peer's model. It is nil unless the peer has ended a run with a clock at its total,
+// and has not changed the model since.
 func (m *Machine) Final() *protocol.Final {
 	if m.job == nil {
 		return nil

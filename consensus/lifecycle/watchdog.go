@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/internal/health"
-	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // watchdog holds the two timers of peers that end together. One repeats the requests that have no answer. The other
@@ -23,8 +22,10 @@ const (
 	// patienceShare is the share of the run's time for which peers wait, besides two steps of the slowest neighbour. A
 	// script that trains in place answers only between its steps, and may be evaluating its model.
 	patienceShare = 0.1
-	// progressBudget allows for 64 copies of the largest model.
-	progressBudget = 64 * protocol.MaxFragments
+	// maxCopies is the number of copies of the model whose parts count as progress.
+	maxCopies = 16
+	// maxActivityStep bounds what one message adds to the activity, so that a false one does not exhaust the numbers.
+	maxActivityStep = 1 << 24
 )
 
 func (m *Machine) newWatchdog() watchdog {
@@ -34,7 +35,7 @@ func (m *Machine) newWatchdog() watchdog {
 	}
 	patience := m.now.Sub(m.job.started).Times(patienceShare) + step.Times(2*float64(m.job.Stride()))
 	return watchdog{
-		retryAt: m.now.Add(health.RepeatInterval), anyAt: m.now, ownAt: m.now, budget: progressBudget,
+		retryAt: m.now.Add(health.RepeatInterval), anyAt: m.now, ownAt: m.now, budget: maxCopies * m.layout().Count,
 		patience: min(max(patience, health.MaxLatency), health.StallTimeout),
 	}
 }
@@ -52,8 +53,8 @@ func (w *watchdog) progressed(now consensus.Time) {
 	if w.budget > 0 {
 		w.budget--
 		w.ownAt = now
-		w.busy(now)
 	}
+	w.busy(now)
 }
 
 // busy records work that is under way.
@@ -62,7 +63,7 @@ func (w *watchdog) busy(now consensus.Time) { w.hear(now, w.activity+1) }
 // hear takes the activity that a neighbour reports.
 func (w *watchdog) hear(now consensus.Time, activity uint64) {
 	if activity > w.activity {
-		w.activity = min(activity, w.activity+progressBudget) // a false one must not exhaust the numbers
+		w.activity = min(activity, w.activity+maxActivityStep)
 		w.anyAt = now
 	}
 }

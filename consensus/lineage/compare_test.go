@@ -124,3 +124,12 @@ func TestChoose(t *testing.T) {
 		}
 	}
 }
+
+func TestAPeerThatHasStoppedLinksOnlyWithItsOwnLineage(t *testing.T) {
+	stopped := protocol.Lineage{ID: 1, Length: 1000, Final: true}
+	for id, want := range map[uint64]protocol.Verdict{1: protocol.Mix, 2: protocol.Take} {
+		if got := Compare(protocol.Lineage{ID: id, Length: 10}, stopped, true); got != want {
+			t.Errorf("lineage %d: %s, want %s", id, got, want)
+		}
+	}
+}

@@ -114,3 +114,14 @@ func TestReportsOutOfRangeAreInvalid(t *testing.T) {
 		t.Errorf("a peer that believed the largest valid numbers reports %v", r)
 	}
 }
+
+func TestALengthFallsWithThePosition(t *testing.T) {
+	const second = protocol.Time(protocol.Second)
+	h := Found(1)
+	h.Place(second, 100)
+	h.Place(2*second, 300)
+	h.Place(3*second, 50)
+	if r := h.Report(3*second, Situation{}); r.Length != 50 || r.Rate != 200 {
+		t.Errorf("after a rollback the report is %v", r)
+	}
+}

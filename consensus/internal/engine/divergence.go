@@ -74,8 +74,8 @@ func (m *Machine) recordHealthyBlock(done protocol.Trained) {
 	m.startup.trained = m.startup.trained || done.Steps > 0
 }
 
-// suspectsDonor reports whether a peer whose block has diverged gives up the estimate that it has fetched. In a run with
-// a clock that needs a robust rule, because the initial parameters would undo the training of its neighbours.
+// suspectsDonor reports whether a peer whose block has diverged gives up the estimate that it has fetched. In a run
+// with a clock that needs a robust rule, because the initial parameters would undo the training of its neighbours.
 func (m *Machine) suspectsDonor() bool {
 	untested := m.startup.stage == unverified && !m.startup.trained
 	return untested && (m.block.position == 0 || m.policy.Robust != "")

@@ -106,7 +106,8 @@ func (m *Machine) noteServed() {
 
 // Serves reports whether a joining neighbour's transfer is making progress.
 func (m *Machine) Serves() bool {
-	return m.served > 0 && m.now.Sub(m.served) < health.RequestTimeout && slices.ContainsFunc(m.neighbours, (*neighbour).joins)
+	recent := m.served > 0 && m.now.Sub(m.served) < health.RequestTimeout
+	return recent && slices.ContainsFunc(m.neighbours, (*neighbour).joins)
 }
 
 // finished reports whether the final average has ended. The peer also stays for a neighbour that fetches the model.

@@ -227,7 +227,8 @@ func (m *Machine) requestParts() {
 func (m *Machine) expected(n *neighbour, index int) bool {
 	return slices.ContainsFunc(m.neighbours, func(other *neighbour) bool {
 		at, ok := other.requested[index]
-		return ok && (other == n || m.now.Sub(max(at, m.join.progress)) < health.MinTimeout+2*min(n.stepTime, health.MaxLatency))
+		onTime := m.now.Sub(max(at, m.join.progress)) < health.MinTimeout+2*min(n.stepTime, health.MaxLatency)
+		return ok && (other == n || onTime)
 	})
 }
 

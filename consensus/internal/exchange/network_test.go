@@ -189,6 +189,9 @@ func (p *peer) carryOut(effect protocol.Effect) {
 
 func (p *peer) train(block uint64) {
 	done := protocol.Trained{Block: block, Steps: 1, Loss: 1, Device: protocol.Device{Readable: p.readable}}
+	if p.setup.Clocked {
+		done.Advance = 1
+	}
 	if p.inFlight && p.block == block {
 		shift(p.x, p.drift)
 	}

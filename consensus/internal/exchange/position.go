@@ -5,8 +5,8 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// Each fragment has a position: the steps of the run's clock whose training it holds. Whatever a task does to the values
-// of a fragment, the machine does to its position. Positions stay zero in a run without a clock.
+// Each fragment has a position: the steps of the run's clock whose training it holds. Whatever a task does to the
+// values of a fragment, the machine does to its position. Positions stay zero in a run without a clock.
 
 // answer follows an OpAnswer to an ask at the given position. It returns the position that the store has compared.
 func (f *fragmentState) answer(asked float64, out protocol.Outcome) float64 {

@@ -1,5 +1,5 @@
-// Package health has the limits by which both state machines judge a peer: whether its training has diverged, and
-// whether it is a straggler.
+// Package health has the limits by which the state machines judge a peer: whether its training has diverged,
+// whether it is a straggler, whether its model lags, and how long it may take to answer.
 package health
 
 import (

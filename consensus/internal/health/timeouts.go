@@ -2,7 +2,8 @@ package health
 
 import "github.com/starling-ml/starling/consensus/protocol"
 
-// The waits of joining, exchanging and ending share these durations. Those that depend on a link or a step are measured.
+// The waits of joining, exchanging and ending share these durations. Those that depend on a link or a step are
+// measured.
 const (
 	// PollInterval is the time between two checks of a peer that waits instead of training.
 	PollInterval = protocol.Second / 10

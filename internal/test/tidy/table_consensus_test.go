@@ -12,7 +12,7 @@ var consensusRules = map[string]importRule{
 	"consensus/lifecycle": {
 		may: []string{
 			"consensus", "consensus/protocol", "consensus/retention", "consensus/job", "consensus/fragment", "vec",
-			"consensus/lineage", "internal/seed",
+			"consensus/lineage", "consensus/internal/health",
 		},
 		why:  "joining and ending use only the public interface of a recipe's machine",
 		pure: true,
@@ -48,7 +48,7 @@ var consensusRules = map[string]importRule{
 		pure: true,
 	},
 	"consensus/job": {
-		may:  []string{"consensus/protocol", "vec", "internal/seed"},
+		may:  []string{"consensus/protocol", "consensus/internal/health", "vec", "internal/seed"},
 		why:  "the run's clock and the gain are arithmetic on reports and need no machine",
 		pure: true,
 	},
