@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 	"github.com/starling-ml/starling/vec"
 )
 
@@ -30,6 +31,7 @@ func (r *run) checkPositions(what string) {
 
 // Pieces, forecasts, distant neighbours, pauses, joins and checkpoints must all treat the position like a parameter.
 func TestThePositionIsACoordinateOfAWholeModel(t *testing.T) {
+	testkit.Numerical(t)
 	for seed := range uint64(*faultSeeds / 2) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		recipe := []string{"auto", "auto", "dpsgd", "weighted"}[seed%4]
@@ -48,6 +50,7 @@ func TestThePositionIsACoordinateOfAWholeModel(t *testing.T) {
 
 // A fault that lasts for the rest of the run begins after a tenth of it.
 func TestABadPeerCostsOnlyItsOwnWork(t *testing.T) {
+	testkit.Numerical(t)
 	const total = 400
 	quiet := eachPeer(func(r *run, i int) {
 		r.config.Tensors = []vec.Range{{Hi: dimension}}
@@ -108,6 +111,7 @@ func TestAPeerThatReturnsAfterTheEndNamesTheOthers(t *testing.T) {
 }
 
 func TestPeersAgreeOverLossyLinks(t *testing.T) {
+	testkit.Numerical(t)
 	for seed := range uint64(*faultSeeds / 2) {
 		r := newRun(t, gaining[seed%2], 60, equal(5), onGraph("ring"), eachPeer(func(r *run, i int) {
 			r.config.Seed = seed
@@ -124,6 +128,7 @@ func TestPeersAgreeOverLossyLinks(t *testing.T) {
 // The slow peer's data pull the model towards 1, and those of the three others towards -1. With equal weights it ends
 // at -0.5, and without the slow peer at -1.
 func TestTheDataOfASlowPeerStillCount(t *testing.T) {
+	testkit.Numerical(t)
 	for _, recipe := range gaining {
 		r := newRun(t, recipe, 1000, []float64{0.15, 1, 1, 1}, eachPeer(func(r *run, i int) {
 			r.bowls[i].centre, r.bowls[i].noise = -1, 1

@@ -62,11 +62,12 @@ func (m *Machine) beginEnding(e *ending) {
 		m.emit(consensus.Ignored{Reason: consensus.ReasonGone})
 		return
 	}
-	e.procedure, e.deadline, e.pending = &wholeEnding{}, consensus.Never, map[consensus.Peer]uint64{}
-	if m.fragmented {
-		e.procedure = &fragmentEnding{}
-	}
-	m.ending, m.join, e.began = e, nil, m.now
+	e.procedure = m.family.newProcedure()
+	e.began = m.now
+	e.deadline = consensus.Never
+	e.pending = map[consensus.Peer]uint64{}
+	m.ending = e
+	m.join = nil
 	if e.together {
 		e.watchdog = m.newWatchdog()
 	}

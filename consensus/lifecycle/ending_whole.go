@@ -11,7 +11,10 @@ import (
 
 // wholeEnding ends a recipe that sends whole models. The peer hands over what its recipe conserves, such as the mass
 // of push-sum. For a final average it then sends its model to its neighbours, and collects theirs.
-type wholeEnding struct{ stage stage }
+type wholeEnding struct {
+	stage  stage
+	shared bool // every neighbour shares the model, even if none of its results was used
+}
 
 // stage is what a wholeEnding waits for.
 type stage int
@@ -39,7 +42,7 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 		}
 		e.report.Unacknowledged, e.model = len(e.pending), m.ownModel()
 		partners := m.guard.Partners()
-		if m.config.Options.Coded() { // a neighbour shares the model even if none of its results was used
+		if w.shared {
 			partners = len(m.neighbours.progress)
 		}
 		if m.expireFinals(); !e.average || partners+len(m.neighbours.finals) == 0 {

@@ -1,8 +1,6 @@
 package lifecycle
 
 import (
-	"slices"
-
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lineage"
 	"github.com/starling-ml/starling/consensus/protocol"
@@ -41,6 +39,11 @@ func (m *Machine) setHistory(h *lineage.History, position float64) {
 	m.meetings.unclocked = length - min(uint64(position), length)
 }
 
+// placedLength is family.length for a recipe that may carry a position.
+func (m *Machine) placedLength() (uint64, bool) {
+	return m.meetings.unclocked + uint64(m.ModelPosition()), m.placed()
+}
+
 // recordBlock adds a block to the history.
 func (m *Machine) recordBlock(done consensus.Trained) {
 	took := m.now.Sub(m.blockBegan) + done.Device.Queued
@@ -48,7 +51,7 @@ func (m *Machine) recordBlock(done consensus.Trained) {
 		took = 0
 	}
 	share := stepShare(m.stepTimes())
-	if m.config.Options.Coded() { // the length is the steps of the model; see recordMix
+	if _, known := m.family.length(m); known {
 		share = 0
 	}
 	m.meetings.history.Trained(m.now, done.Steps, share, took)
@@ -72,13 +75,11 @@ func stepShare(step, average consensus.Duration) float64 {
 
 // recordMix adds a mix to the history. A neighbour's length follows from its last report and its steps since then.
 func (m *Machine) recordMix(used []consensus.Source) {
-	if m.config.Options.Coded() {
-		m.meetings.history.Reached(m.now, m.Steps())
-	}
 	if len(used) == 0 {
 		return
 	}
 	h, lags := m.meetings.history, m.recipe.Behind()
+	_, known := m.family.length(m)
 	_, average := m.stepTimes()
 	for _, s := range used {
 		t := m.meetings.with[s.Peer]
@@ -90,7 +91,7 @@ func (m *Machine) recordMix(used []consensus.Source) {
 			t.latest.Steps = p.steps
 		}
 		h.Mixed(t.latest)
-		if !lags && !m.placed() && !m.config.Options.Coded() {
+		if !lags && !known {
 			h.Reached(m.now, t.latest.Length+uint64(min(t.grown, protocol.MaxLead)))
 		}
 	}
@@ -100,8 +101,8 @@ func (m *Machine) recordMix(used []consensus.Source) {
 // length has left its steps behind, which matters to peers that are not adjacent to the fastest.
 func (m *Machine) update() {
 	const minChange, changeShare = 16, 16
-	if m.placed() && m.Phase() != Joining {
-		m.meetings.history.Place(m.now, m.meetings.unclocked+uint64(m.ModelPosition()))
+	if length, known := m.family.length(m); known && m.Phase() != Joining {
+		m.meetings.history.Place(m.now, length)
 	}
 	s, told := m.meetings.history.State(), &m.meetings.told
 	inferred := told.Length + m.Steps() - min(told.Steps, m.Steps())
@@ -121,18 +122,10 @@ func (m *Machine) update() {
 // Snapshots returns the estimates from which a joining peer can start, each with this peer's Lineage. It returns nil
 // under recipe trickle, whose machines serve joining peers themselves.
 func (m *Machine) Snapshots() []consensus.Snapshot {
-	if m.join != nil || m.fragmented {
+	if m.join != nil {
 		return nil
 	}
-	all := m.recipe.Snapshots()
-	// A joining peer is offered no estimate of round 0. It needs one only if it has other initial parameters.
-	published := slices.ContainsFunc(all, func(s consensus.Snapshot) bool { return s.Round > 0 })
-	if m.holdsFinal() || !published && (m.Round() > 0 || m.config.OwnInitial) {
-		own := m.recipe.FinalEstimate(m.Params())
-		all = []consensus.Snapshot{{
-			Origin: m.config.Self, Seq: own.Seq, Round: max(own.Round, 1), Steps: own.Steps, Params: own.Params,
-		}}
-	}
+	all := m.family.snapshots(m)
 	for i := range all {
 		all[i].Lineage = m.Lineage()
 	}

@@ -77,23 +77,15 @@ func (m *Machine) maybeFetch() {
 	m.emit(m.join.want)
 }
 
-// handleStateFetched adopts the fetched state. Without one, the peer's own parameters remain.
 func (m *Machine) handleStateFetched(e consensus.StateFetched) {
-	switch {
-	case m.join == nil:
+	if m.join == nil {
 		m.emit(consensus.Ignored{Reason: consensus.ReasonKnown})
 		return
-	case m.fragmented: // the recipe fetches the model over its links
-		m.beginFetch()
-	case e.Snapshot.Params != nil:
-		m.adopt(e.Snapshot)
-	case m.awaitsInitialModel(e.Stateless) && m.join.retries < joinRetries:
-		m.join.retries++
-		m.join.fetchAt = m.now.Add(health.MinTimeout)
-		return
 	}
-	m.join = nil
-	m.emit(consensus.Connect{})
+	if m.family.take(m, e) {
+		m.join = nil
+		m.emit(consensus.Connect{})
+	}
 }
 
 // awaitsInitialModel reports whether another peer must supply the initial model. The average of independently

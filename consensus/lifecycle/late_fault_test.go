@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 func (r *run) wait(d consensus.Duration) { r.Run(r.Now().Add(d)) }
@@ -36,6 +37,7 @@ var lateFaults = map[string]func(r *run, vertex int){
 
 // One peer has a fault during the last 5 % of the run, or during the ending.
 func TestAFaultNearTheEndLeavesOneModel(t *testing.T) {
+	testkit.Numerical(t)
 	const total = 200
 	for name, fault := range lateFaults {
 		for seed := range uint64(*faultSeeds) {

@@ -81,6 +81,7 @@ func (c Config) check() error {
 type Machine struct {
 	config     Config // with the current members, and without parameters
 	fragmented bool   // the recipe is trickle
+	family     family
 	recipe     *consensus.Machine
 	guard      *retention.Guard
 
@@ -145,7 +146,9 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 
 func wrap(c Config, recipe *consensus.Machine, history *lineage.History) *Machine {
 	o := recipe.Options()
-	m := &Machine{config: c, fragmented: o.Fragmented(), recipe: recipe, neighbours: newNeighbours(c.Connected)}
+	m := &Machine{
+		config: c, fragmented: o.Fragmented(), family: familyOf(o), recipe: recipe, neighbours: newNeighbours(c.Connected),
+	}
 	if m.start.over = !c.Clock && c.MinPeers <= 1; c.Clock {
 		m.job = newClocked(c, o)
 		m.job.Rewire(len(c.Members), m.degree())
@@ -382,7 +385,7 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 	if m.job != nil {
 		m.countBlock(done)
 		done.Similarity, changed = m.job.Similarity(), true
-		if m.job.placed {
+		if m.placed() {
 			done.Advance = m.job.Worth(done.Steps)
 		}
 		if m.fragmented {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // odometer adds each learning rate to every parameter. Its noise cancels in pairs, so the mean of the parameters is the
@@ -72,6 +73,7 @@ var timings = map[string]func(r *run, vertex int){
 
 // With little noise the peers' updates are alike, and the gain is 1.
 func TestTheModelHoldsTheTrainingOfTheScript(t *testing.T) {
+	testkit.Numerical(t)
 	for name, timing := range timings {
 		for _, recipe := range gaining {
 			for _, noise := range []float64{10, 0.5} {

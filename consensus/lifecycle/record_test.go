@@ -11,6 +11,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/test/testkit"
 )
 
 // forger rewrites the messages of a peer.
@@ -115,6 +116,7 @@ func TestAModelWithTheWrongHashIsRefused(t *testing.T) {
 
 // Whatever a member says about final models, the others end in time with a model that matches their record.
 func TestFalseRecordsAreBounded(t *testing.T) {
+	testkit.Numerical(t)
 	for seed := range uint64(*faultSeeds) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		r := newRun(t, gaining[seed%2], 60, equal(3))
@@ -135,6 +137,7 @@ func TestFalseRecordsAreBounded(t *testing.T) {
 }
 
 func TestFalsePositionsOfParametersAreBounded(t *testing.T) {
+	testkit.Numerical(t)
 	const total = 600
 	for _, recipe := range gaining {
 		for _, lie := range []float64{0, total, math.NaN(), math.Inf(1)} {

@@ -54,12 +54,13 @@ func (m *Machine) continueStart() {
 	s.begun = s.begun || waitIsOver
 	switch block := *s.held; {
 	case holding.Ready < holding.Needed:
-		if s.contact = m.now.Add(job.ContactTimeout); polled && (m.fragmented || !s.idled || !m.servesState()) {
+		s.contact = m.now.Add(job.ContactTimeout)
+		if polled && (m.fragmented || !s.idled || m.family.mustPublish(m)) {
 			m.idle()
 		}
 	case !beginsTogether && m.now < s.contact && m.awaitsPositions():
 		// A member may open its links only when it has this peer's initial model.
-		if polled && m.config.OwnInitial && !m.fragmented && !m.linkedToAll() && !m.servesState() {
+		if polled && m.config.OwnInitial && !m.linkedToAll() && m.family.mustPublish(m) {
 			m.idle()
 		}
 	default:
@@ -81,15 +82,9 @@ func (m *Machine) idle() {
 	block := m.start.held
 	m.start.held, m.start.idled = nil, true
 	m.forward(consensus.Trained{Block: block.Block, Params: block.Params, Untimed: true})
-	if !m.fragmented && !m.servesState() {
+	if m.family.mustPublish(m) {
 		m.start.next = m.now // a joining peer that finds no state meanwhile may keep its own initial model
 	}
-}
-
-// servesState reports whether the peer has published an estimate after round 0, which is what its recipe offers to
-// joining peers. Recipe coded closes no round without steps, and its peers all have the initial model.
-func (m *Machine) servesState() bool {
-	return m.Round() > 1 || m.config.Options.Coded()
 }
 
 // tell emits Holding if it has changed. Only a peer that has had to wait reports that all are ready.
