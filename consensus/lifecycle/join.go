@@ -44,6 +44,7 @@ func (m *Machine) beginJoin(like consensus.Lineage) {
 
 // rejoin stops training and fetches a neighbour's model. The peer continues with its own if that fails.
 func (m *Machine) rejoin(like consensus.Lineage) {
+	m.start.begun = m.start.begun || like.Final
 	m.beginJoin(like)
 	m.closeLinks()
 	if m.block.Steps > 0 {

@@ -136,7 +136,8 @@ func Restore(c Config, s consensus.State) (*Machine, error) {
 	if m.start.begun = s.Steps > 0; m.job != nil {
 		m.job.Restore(s)
 		m.restoreEnding(s.Ending)
-		m.start.begun = m.job.Status().Averaged // steps that it took alone may have been a trial
+		together := s.Job != nil && s.Job.Together
+		m.start.begun = m.job.Status().Averaged || together // steps that it took alone may have been a trial
 	}
 	if m.meetings != nil {
 		m.setHistory(m.meetings.history, m.ModelPosition())

@@ -76,6 +76,7 @@ func (m *Machine) partnerLeft(e consensus.Left) {
 	if p == nil || !p.linked {
 		return
 	}
+	m.start.begun = m.start.begun || p.report.Stage > protocol.StageWaiting
 	leftEarly := e.Cause == consensus.Graceful && !p.stopped()
 	otherTotal := m.job.Total() > 0 && !p.endsAt(m.job.Total())
 	*p = partner{seen: m.now, exempt: p.exempt || leftEarly || otherTotal || e.Cause == consensus.Banned}

@@ -99,6 +99,7 @@ func (m *Machine) State() consensus.State {
 	s := m.recipeState()
 	if m.job != nil {
 		s.Job = m.job.State()
+		s.Job.Together = m.start.begun || m.neighbourTrains()
 		s.Ending = m.job.endingState()
 	}
 	if !m.config.placed() { // the recipe has not kept them up to date

@@ -70,6 +70,8 @@ type JobState struct {
 	Averaged bool    `json:"averaged"`  // with any neighbour
 	Alone    float64 `json:"alone"`     // seconds that the fastest peer would have needed for the witnessed steps
 	Elapsed  float64 `json:"elapsed"`   // seconds that they took
+
+	Together bool `json:"together,omitempty"` // the run has begun with other peers; package lifecycle sets it
 }
 
 // Holding observes that the first step waits for more peers, whenever the figures change.

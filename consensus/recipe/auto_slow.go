@@ -25,6 +25,7 @@ func (r *slowReports) record(m *engine.Machine, n *engine.Neighbour, own float64
 	if r.since == 0 && m.Timing().Step > 0 {
 		r.since = m.Now()
 		r.atBlock = own
+		r.steps = n.Replica.Steps
 	}
 	if n.Replica.Steps != r.steps {
 		r.steps = n.Replica.Steps
@@ -33,10 +34,14 @@ func (r *slowReports) record(m *engine.Machine, n *engine.Neighbour, own float64
 	r.delayed = smoothLoss(r.delayed, float32(r.atLoss))
 }
 
-// currentLoss returns the loss of n, lowered by the factor by which this peer's has fallen since it was measured.
+// currentLoss returns the loss of n, lowered by the factor by which this peer's has fallen since it was measured. It is
+// 0 if that was before this peer had a loss.
 func currentLoss(n *engine.Neighbour, own float64) float64 {
-	if then := reportsOf(n).delayed; own > 0 && then > own {
-		return *lossOf(n) * own / then
+	switch r := reportsOf(n); {
+	case r.since > 0 && r.delayed == 0:
+		return 0
+	case own > 0 && r.delayed > own:
+		return *lossOf(n) * own / r.delayed
 	}
 	return *lossOf(n)
 }

@@ -24,3 +24,21 @@ func TestJobsEndWithOneGoodModel(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestJobsThatHaveFailed(t *testing.T) {
+	testkit.Numerical(t)
+	for root, cause := range map[uint64]string{
+		115:  "the moving average of a hung peer entered the final average",
+		178:  "a late answer added progress twice",
+		372:  "a peer that had met a finished one waited for train.min_peers",
+		3008: "the old loss of a much slower peer passed for skew",
+		3662: "a restarted peer that had never mixed waited for train.min_peers",
+		5021: "a donor stopped with requests of a joining peer open",
+		5417: "one coarse exchange gave a lagging fragment its neighbour's position",
+	} {
+		o, err := TryJob(root)
+		if err != nil || len(o.Findings) > 0 {
+			t.Errorf("seed %d, in which %s: %v, %v", root, cause, o.Findings, err)
+		}
+	}
+}

@@ -316,3 +316,12 @@ func (m *Machine) planReads() {
 		return true
 	})
 }
+
+// cancelRequests makes joining neighbours repeat the fetches that a stopped machine will not serve. Package lifecycle
+// answers them from the final model.
+func (m *Machine) cancelRequests() {
+	for _, r := range m.requests {
+		m.send(r.from, protocol.Fragment{Kind: protocol.FragmentCancel, Index: r.index})
+	}
+	m.requests = nil
+}

@@ -152,6 +152,9 @@ func (m *Machine) Step(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	}
 	m.dispatch(ev)
 	m.proceed()
+	if m.stopped && m.config.Clocked {
+		m.cancelRequests()
+	}
 	if _, ok := ev.(protocol.Wake); ok && len(m.effects) == 0 {
 		m.ignore("", protocol.ReasonNothingDue)
 	}

@@ -16,8 +16,14 @@ func (f *fragmentState) answer(asked float64, out protocol.Outcome) float64 {
 	return compared
 }
 
+// takenPart is the part of a long distance that one exchange covers, because its code is coarse.
+const takenPart = 2.0 / 3
+
 // move adds the part of a difference by which a task has moved the fragment.
 func (f *fragmentState) move(difference float64, out protocol.Outcome) {
+	if f.takes > 0 {
+		difference *= takenPart
+	}
 	f.position = max(f.position+float64(float64(out.Share)*out.Decoded*difference), 0)
 }
 
@@ -109,8 +115,8 @@ func (m *Machine) lags(n *neighbour, position, other float64) bool {
 	return m.placedWith(n) && health.Lags(position, other, m.blockAdvance, blocks*max(1/slowness, 1)*m.blockAdvance)
 }
 
-// noteLag is called before the position of a fragment moves towards that of n. A code leaves a part of a long distance
-// that the position does not show, so a fragment that has lagged takes its neighbours' values catchUp times.
+// noteLag is called before the position of a fragment moves towards that of n. A fragment that has lagged takes its
+// neighbours' values catchUp times.
 func (m *Machine) noteLag(n *neighbour, f *fragmentState, theirs float64, out protocol.Outcome) {
 	if m.lags(n, f.position, theirs) {
 		f.takes = catchUp

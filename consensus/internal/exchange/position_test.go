@@ -61,7 +61,7 @@ func TestTheLessTrainedFragmentTakesTheOther(t *testing.T) {
 		want float64
 	}{
 		"close":                      {protocol.Fragment{Position: 510}, 505},
-		"far ahead":                  {protocol.Fragment{Position: 900}, 900},
+		"far ahead":                  {protocol.Fragment{Position: 800}, 700},
 		"far behind":                 {protocol.Fragment{Position: 100}, 500},
 		"catching up":                {protocol.Fragment{Position: 490, Behind: true}, 500},
 		"catching up, but now ahead": {protocol.Fragment{Position: 510, Behind: true}, 505},
@@ -76,7 +76,7 @@ func TestTheLessTrainedFragmentTakesTheOther(t *testing.T) {
 }
 
 func TestALateAnswerDoesNotAddProgressTwice(t *testing.T) {
-	for trained, want := range map[float64]float64{0: 200, 60: 200, 150: 250} {
+	for trained, want := range map[float64]float64{10: 170, 70: 190, 150: 250} {
 		s := placedScript(t, 100)
 		to, ask := s.ask()
 		s.advanceAll(trained)
