@@ -168,7 +168,7 @@ func (j *Job) combinedSpeed(slowFactor float64) float64 {
 	return min(sum, count) + float64((j.reach()-1)*count*worth)
 }
 
-// throughput returns the steps per second of all peers. A step that is not timed yet counts as slow.
+// throughput returns the steps per second of all peers. This peer counts as slow until it has timed a step.
 func (j *Job) throughput() float64 {
 	var buffer [16]float64
 	own := j.stepTime.Nanoseconds()

@@ -44,7 +44,7 @@ func (m *Machine) agrees() bool { return m.ending.together && m.config.Options.R
 // endsTogether reports whether the peer has begun to end at the run's total.
 func (m *Machine) endsTogether() bool { return m.ending != nil && m.ending.together }
 
-// noteContributors records a mix.
+// noteContributors records a mix, which outdates a stored record and may be part of the final average.
 func (m *Machine) noteContributors(used []consensus.Source) {
 	for _, s := range used {
 		m.forgetFinal()

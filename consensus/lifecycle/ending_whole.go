@@ -25,10 +25,8 @@ const (
 	collection              // the final estimates of the neighbours
 )
 
-const (
-	// finalWait is how long a peer waits for neighbours to finish once they have its final estimate.
-	finalWait = 2 * consensus.Second
-)
+// finalWait is how long a peer waits for neighbours to finish once they have its final estimate.
+const finalWait = 2 * consensus.Second
 
 func (*wholeEnding) begin(m *Machine, e *ending) {
 	e.deadline = m.now.Add(health.ContactTimeout)
@@ -59,7 +57,7 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 	}
 	finals := map[consensus.Peer][]float32{}
 	for peer, f := range m.neighbours.finals {
-		lags := m.agrees() && m.job.placed && m.job.Lags(f.position, m.recipe.Position())
+		lags := m.agrees() && m.placed() && m.job.Lags(f.position, m.recipe.Position())
 		if !lags {
 			finals[peer] = f.params
 		}

@@ -173,8 +173,9 @@ func (m *Machine) handleRefetch(e consensus.Refetch) {
 	m.lost = true
 	m.forgetFinal()
 	if m.ending == nil {
-		m.halted = false                   // the limit is reached again once the model has arrived
-		if m.job != nil && !m.job.Done() { // a run that has finished is not trained again unasked
+		m.halted = false // the limit is reached again once the model has arrived
+		// A run that has finished is not trained again unasked.
+		if m.job != nil && !m.job.Done() {
 			m.job.Rewind(e.Position)
 		}
 	}

@@ -79,3 +79,26 @@ func TestAgreementReachesAMemberWithoutALink(t *testing.T) {
 	hear(protocol.Confirmed)
 	expect(p, consensus.Agreed{Source: "a", Complete: true, Hash: final.Hash})
 }
+
+func TestAPeerThatHasBegunWithOthersDoesNotWaitAfterARestart(t *testing.T) {
+	p := start(t, lackingALink(t, "auto"))
+	p.hearTraining("a", 0)
+	m, err := Restore(lackingALink(t, "auto"), p.State())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m.Status().Holding {
+		t.Error("it waits for peers that may have finished")
+	}
+}
+
+func TestAPeerThatHasOnlyWaitedWaitsAgainAfterARestart(t *testing.T) {
+	p := start(t, lackingALink(t, "auto"))
+	m, err := Restore(lackingALink(t, "auto"), p.State())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !m.Status().Holding {
+		t.Error("it begins alone")
+	}
+}

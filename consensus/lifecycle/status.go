@@ -102,7 +102,7 @@ func (m *Machine) State() consensus.State {
 		s.Job.Together = m.start.begun || m.neighbourTrains()
 		s.Ending = m.job.endingState()
 	}
-	if !m.config.placed() { // the recipe has not kept them up to date
+	if !m.placed() { // the recipe has not kept them up to date
 		s.Position, s.Positions = 0, nil
 	}
 	if m.meetings != nil {
@@ -139,7 +139,7 @@ func (m *Machine) savesGuard() bool {
 // recipeState returns the state of the recipe's machine, with the final model if there is one.
 func (m *Machine) recipeState() consensus.State {
 	s := m.recipe.State()
-	if m.Phase() == Ended && m.ending.together && m.job.placed {
+	if m.Phase() == Ended && m.ending.together && m.placed() {
 		s.Position, s.Positions = m.job.ModelPosition(), nil
 	}
 	if m.Phase() == Ended && !slices.Equal(m.ending.model, m.recipe.Params()) {

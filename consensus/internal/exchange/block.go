@@ -31,10 +31,8 @@ type training struct {
 	clock
 }
 
-const (
-	// maxOutlier bounds a sample relative to the mean step time, so that a pause does not make a peer a straggler.
-	maxOutlier = 8
-)
+// maxOutlier bounds a sample relative to the mean step time, so that a pause does not make a peer a straggler.
+const maxOutlier = 8
 
 func (m *Machine) blockTime() protocol.Duration {
 	return protocol.Duration(min(float64(m.stepTime.Mean)*float64(m.config.LocalSteps), float64(health.MaxStepTime)))
