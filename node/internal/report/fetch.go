@@ -74,7 +74,9 @@ func (r *Reporter) printFetch(links int) {
 	if f == nil || time.Since(f.printed) < max(time.Second/2, time.Since(f.began)/10) {
 		return
 	}
-	if f.last.Done == 0 || links == 0 {
+	isMember := func(peer consensus.Peer) bool { return slices.Contains(r.Members.List(), peer) }
+	hasDonor := links > 0 && slices.ContainsFunc(f.donors(), isMember) // a link may be to another joining peer
+	if !hasDonor {
 		if time.Since(f.printed) >= minInterval {
 			f.printed = time.Now()
 			r.warn("W141", "fetching", "waiting for "+f.awaited())

@@ -56,4 +56,11 @@ func TestFetchWithoutDonorIsNotReportedAsTraining(t *testing.T) {
 	if said != "fetching   waiting for another donor after 9 of 32 fragments; start a peer that has the model (W141)" {
 		t.Errorf("printed %q", said)
 	}
+	want := said
+	said = ""
+	r.fetch.printed = time.Time{}
+	r.printFetch(1)
+	if said != want {
+		t.Errorf("with a link to another joining peer: printed %q", said)
+	}
 }
