@@ -67,10 +67,12 @@ func TestLargeWholeModelIsAnchored(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	a := startScripted(t, largeConfig(t, "a"), remote.Shared, 1, largeTensor)
+	a.script.down = true // so the two peers' updates cancel
 	wait := a.script.runOn()
 	c := largeConfig(t, "b", a.Addrs()...)
 	b := startScripted(t, c, remote.Shared, 1, largeTensor)
 	b.script.stepUntil("mixes", func() bool { return hasMixed(b.running) })
+	b.script.take(40) // in which it measures that
 	a.stop(t)
 	wait()
 	b.script.stepUntil("the departure", func() bool { return b.Standing().Links == 0 })
