@@ -20,7 +20,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
-// lineScript learns the weights 0 to 3. While the file in HOLD exists, the second half of its run is slow.
+// lineScript learns the weights 0 to 3. While the file in HOLD exists, the second half of its run is slow, and the
+// peer in FAIL_ON does not fail yet.
 const lineScript = `import json, os, sys, time
 import numpy as np
 import starling
@@ -28,6 +29,8 @@ import starling
 json.dump({"args": sys.argv[1:], "env": dict(os.environ), "agent": os.getppid(), "files": sorted(os.listdir()),
            "package": starling.__file__}, open("seen.json", "w"))
 if os.environ.get("FAIL_ON", "nobody") in os.getcwd():
+    while os.path.exists(os.environ["HOLD"]):
+        time.sleep(0.01)
     raise ValueError("no data on this host")
 if os.environ.get("HANG_ON", "nobody") in os.getcwd():
     print("hanging")
@@ -262,8 +265,13 @@ func TestRunStopsAndResumes(t *testing.T) {
 func TestRunEndsIfAScriptFailsAtItsStart(t *testing.T) {
 	testkit.Process(t)
 	w := newWorkplace(t)
-	w.train("--peers 2 --env FAIL_ON=peer-2").finish(exitWorker, `failed: peer-2$`, `ValueError: no data on this host`,
-		`run logs peer-2 prints all its output`)
+	w.write(w.hold(), "")
+	run := w.train("--peers 2 --env FAIL_ON=peer-2")
+	testkit.Eventually(t, "the script of peer-1 has noted its agent", func() bool {
+		return json.Valid([]byte(w.read(".starling/peers/peer-1/project/seen.json")))
+	})
+	os.Remove(w.hold())
+	run.finish(exitWorker, `failed: peer-2$`, `ValueError: no data on this host`, `run logs peer-2 prints all its output`)
 	w.checkEnded("peer-1", "peer-2")
 
 	w.write("plain.py", "print('training alone')\n")
