@@ -73,6 +73,9 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 	for _, p := range m.promises {
 		if p.from == n && p.id == f.ID && p.index == f.Index && p.ask.Data == nil {
 			p.ask, m.turn.due = f, true
+			if m.lags(n, m.fragments[f.Index].position, f.Position) {
+				m.catchUpWith(n, f.Index)
+			}
 			return ""
 		}
 	}
@@ -86,6 +89,10 @@ func (m *Machine) planAnswers() {
 			return false
 		}
 		share, gain := m.settle(p)
+		catchesUp := m.lags(p.from, own.position, p.ask.Position)
+		if catchesUp {
+			share = 0
+		}
 		task := m.moveTask(protocol.OpAnswer, p.from, p.index, p.ask.Data, share)
 		task.Gain, task.Compact = gain, p.ask.Compact
 		task.Room = m.roomFor(p, gain)
@@ -94,7 +101,9 @@ func (m *Machine) planAnswers() {
 			if m.exchanged(p.from, p.index, nil, out) {
 				reply.Kind, reply.Share, reply.Data = protocol.FragmentAnswer, out.Rest, out.Data
 				reply.Compact = m.compacts(p.from)
-				m.noteLag(p.from, own, p.ask.Position, out)
+				if catchesUp {
+					reply.Share = 0
+				}
 				reply.Position = own.answer(p.ask.Position, out)
 			}
 			m.send(p.from, reply)

@@ -205,6 +205,10 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		if m.placedWith(n) && f.Share == 0 { // n has lagged, so its loss said nothing about its data
 			n.losses = losses{}
 		}
+		hasLagged := f.Share == 1 && m.config.Attackers == 0
+		if hasLagged && f.Position > m.fragments[f.Index].position {
+			m.catchUpWith(n, f.Index)
+		}
 		m.adjustWindow(n, m.now.Sub(a.began), len(f.Data))
 	case f.Kind == protocol.FragmentDecline && (a.stage == offered || a.stage == asked):
 		m.offerElsewhere(a)
@@ -254,12 +258,11 @@ func (m *Machine) planApplies() {
 		}
 		if m.config.Attackers > 0 {
 			a.share = 0.5
-		} else if a.share == 1 {
-			a.share = m.takenShare(a)
+		} else if a.share == 1 && m.placedWith(a.to) { // it catches up instead
+			a.share = 0
 		}
 		m.add(m.moveTask(protocol.OpApply, a.to, i, a.data, a.share), func(out protocol.Outcome) {
 			if m.exchanged(a.to, i, a, out) {
-				m.noteLag(a.to, &m.fragments[i], a.theirs, out)
 				m.fragments[i].move(a.theirs-a.own, out)
 			}
 		})

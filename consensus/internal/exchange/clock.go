@@ -73,8 +73,8 @@ func (m *Machine) fallBehind(rounds uint64) {
 // behind reports whether this peer takes a fragment from n instead of averaging it. That discards its own training,
 // so it ends when the peer has gained as many blocks on n as it had missed.
 func (m *Machine) behind(n *neighbour, index int) bool {
-	if m.placedWith(n) {
-		return m.fragments[index].takes > 0
+	if m.placedWith(n) { // see catch_up.go
+		return false
 	}
 	l := m.fragments[index].lag
 	gained := float64(m.blocks-l.since) * (1 - 1/max(m.slowness(n), health.SlowRatio))

@@ -44,8 +44,6 @@ type request struct {
 const (
 	// noRoute is the distance of a peer that knows of no peer with the model.
 	noRoute = 64
-	// partGrowth is the magnitude of a part, relative to the initial parameters, that needs a second donor.
-	partGrowth = 1e4
 	// minWindowBytes is the least size of the parts that may be in flight.
 	minWindowBytes = 16 << 20
 )
@@ -65,7 +63,9 @@ func (m *Machine) refetch() {
 	m.beginJoin(m.phase != protocol.PhaseJoining || m.join.again)
 	m.turn = turn{number: m.turn.number}
 	for i, f := range m.fragments {
-		if m.fragments[i].held = false; f.ask != nil {
+		m.fragments[i].held = false
+		m.fragments[i].fetched = nil
+		if f.ask != nil {
 			m.cancelAsk(f.ask)
 		}
 	}
@@ -179,6 +179,9 @@ func (m *Machine) endJoin() {
 		m.recordMissed()
 		m.heard = 0
 	}
+	if m.config.Clocked && j.done > 0 { // the loss of the replaced model would pass for skew
+		m.loss = 0
+	}
 	m.phase, m.join = protocol.PhaseTraining, join{}
 	m.announce()
 }
@@ -193,7 +196,7 @@ func (m *Machine) requestParts() {
 	var donors []*neighbour
 	latest, room := uint64(0), m.partWindow()
 	for _, n := range m.neighbours {
-		maps.DeleteFunc(n.requested, func(_ int, at protocol.Time) bool { return m.now.Sub(at) >= health.RequestTimeout })
+		n.expireRequests(m.now)
 		if n.hasModel() {
 			donors, latest = append(donors, n), max(latest, n.round)
 		}
@@ -216,11 +219,19 @@ func (m *Machine) requestParts() {
 				break
 			}
 			if p.from == nil && (p.doubted != n || len(donors) == 1) && !m.expected(n, index) {
-				n.requested[index] = m.now
-				m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, ID: m.claimedOrigin(), Index: index})
+				m.requestPart(n, index)
 			}
 		}
 	}
+}
+
+func (m *Machine) requestPart(n *neighbour, index int) {
+	n.requested[index] = m.now
+	m.send(n, protocol.Fragment{Kind: protocol.FragmentFetch, ID: m.claimedOrigin(), Index: index})
+}
+
+func (n *neighbour) expireRequests(now protocol.Time) {
+	maps.DeleteFunc(n.requested, func(_ int, at protocol.Time) bool { return now.Sub(at) >= health.RequestTimeout })
 }
 
 // expected reports whether a part was requested from n, or from another donor that is not late yet.
@@ -237,6 +248,10 @@ func (m *Machine) receivePart(n *neighbour, f protocol.Fragment) string {
 		return protocol.ReasonNoExchange
 	}
 	delete(n.requested, f.Index)
+	if m.phase != protocol.PhaseJoining {
+		m.fragments[f.Index].fetched = &part{from: n, data: f.Data, position: f.Position}
+		return ""
+	}
 	p := &m.join.parts[f.Index]
 	if p.from != nil {
 		return protocol.ReasonKnown
@@ -255,7 +270,7 @@ func (m *Machine) planWrites() {
 		}
 		task := protocol.Task{Op: protocol.OpWrite, Index: index, Data: p.data}
 		if p.data = nil; p.doubted == nil {
-			task.Limit = partGrowth
+			task.Limit = health.MaxPartGrowth
 		}
 		m.add(task, func(out protocol.Outcome) {
 			switch out.Fault {
@@ -286,7 +301,7 @@ func (m *Machine) receiveFetch(n *neighbour, f protocol.Fragment) string {
 	return ""
 }
 
-// planReads serves the fetches of joining neighbours, which share the window equally. Another half of a window is
+// planReads serves the fetches of neighbours, which share the window equally. Another half of a window is
 // reserved for neighbours with no part in flight, so that one that never reads cannot block them.
 func (m *Machine) planReads() {
 	if len(m.requests) == 0 {
@@ -297,7 +312,7 @@ func (m *Machine) planReads() {
 		queued[r.from] = r.from.queued(protocol.FragmentPart)
 	}
 	m.requests = slices.DeleteFunc(m.requests, func(r request) bool {
-		if r.from.phase != protocol.PhaseJoining {
+		if !r.from.joins() && !m.placedWith(r.from) {
 			return true
 		}
 		if own := queued[r.from]; room <= -m.partWindow()/2 ||
@@ -306,7 +321,7 @@ func (m *Machine) planReads() {
 		}
 		room--
 		queued[r.from]++
-		m.turn.served = true
+		m.turn.copied = true
 		m.add(protocol.Task{Op: protocol.OpRead, Index: r.index}, func(out protocol.Outcome) {
 			m.noteServed()
 			m.send(r.from, protocol.Fragment{

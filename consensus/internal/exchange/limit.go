@@ -26,7 +26,7 @@ func (m *Machine) moveTask(op protocol.Op, n *neighbour, index int, data []byte,
 	t := protocol.Task{Op: op, Index: index, Data: data, Share: share, Limit: math.MaxFloat32, Trained: m.trained}
 	if f := m.fragments[index]; m.config.Attackers > 0 {
 		t.Limit, t.Robust = robustLimit*m.honestDistance(n, index), true
-	} else if f.usual > 0 && f.lag.exchanges == 0 && f.takes == 0 {
+	} else if f.usual > 0 && f.lag.exchanges == 0 {
 		t.Limit = usualLimit * f.usual
 	}
 	return t

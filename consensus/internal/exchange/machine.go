@@ -65,7 +65,7 @@ type Machine struct {
 	turn      turn
 	fragments []fragmentState
 	promises  []*promise        // oldest first
-	requests  []request         // of joining neighbours, oldest first
+	requests  []request         // for parts, oldest first
 	served    protocol.Time     // when a part was last read or delivered
 	period    protocol.Duration // mean time between two exchanges of a fragment
 	budget    budget
@@ -77,7 +77,7 @@ type Machine struct {
 // fragmentState is what a peer knows about one of its fragments.
 type fragmentState struct {
 	position float64       // see position.go
-	takes    int           // see noteLag
+	fetched  *part         // see catch_up.go; nil: none waits for the turn
 	ask      *ask          // nil: none is open
 	promised int           // promises that have no task yet
 	answers  int           // since the last ask

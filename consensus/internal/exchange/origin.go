@@ -26,7 +26,7 @@ func (m *Machine) planHashes() {
 // claimedOrigin returns the hash for a fetch. Under a robust rule there is none, because one neighbour's word that the
 // parameters match must not end the join.
 func (m *Machine) claimedOrigin() uint64 {
-	if m.config.Attackers > 0 {
+	if m.phase != protocol.PhaseJoining || m.config.Attackers > 0 {
 		return 0
 	}
 	return m.origin

@@ -1,9 +1,6 @@
 package exchange
 
-import (
-	"github.com/starling-ml/starling/consensus/internal/health"
-	"github.com/starling-ml/starling/consensus/protocol"
-)
+import "github.com/starling-ml/starling/consensus/protocol"
 
 // Each fragment has a position: the steps of the run's clock whose training it holds. Whatever a task does to the
 // values of a fragment, the machine does to its position. Positions stay zero in a run without a clock.
@@ -16,14 +13,8 @@ func (f *fragmentState) answer(asked float64, out protocol.Outcome) float64 {
 	return compared
 }
 
-// takenPart is the part of a long distance that one exchange covers, because its code is coarse.
-const takenPart = 2.0 / 3
-
 // move adds the part of a difference by which a task has moved the fragment.
 func (f *fragmentState) move(difference float64, out protocol.Outcome) {
-	if f.takes > 0 {
-		difference *= takenPart
-	}
 	f.position = max(f.position+float64(float64(out.Share)*out.Decoded*difference), 0)
 }
 
@@ -85,43 +76,11 @@ func (m *Machine) roomFor(p *promise, gain float32) float64 {
 	return max(p.ask.Position-m.fragments[p.index].position, 0) + float64(float64(gain)*m.blockAdvance)
 }
 
-// laggards reports which side of an exchange lacks much of the other's training, and so takes its values.
+// laggards reports which side of an exchange lacks much of the other's training.
 func (m *Machine) laggards(p *promise) (own, theirs bool) {
+	if !m.placedWith(p.from) {
+		return m.behind(p.from, p.index), p.ask.Behind
+	}
 	position := m.fragments[p.index].position
-	switch {
-	case m.lags(p.from, position, p.ask.Position):
-		return true, false
-	case m.lags(p.from, p.ask.Position, position):
-		return false, true
-	case m.placedWith(p.from): // less trained values never replace more trained ones
-		return m.behind(p.from, p.index) && position <= p.ask.Position, p.ask.Behind && p.ask.Position <= position
-	}
-	return m.behind(p.from, p.index), p.ask.Behind
-}
-
-// takenShare returns the share of an answer whose sender has not moved, because the ask lagged. The fragment may only
-// have seemed to, while the ask waited. What it has gained since then must not be added a second time.
-func (m *Machine) takenShare(a *ask) float32 {
-	if !m.placedWith(a.to) || a.theirs <= a.own {
-		return 1
-	}
-	return float32(min(max(a.theirs-m.fragments[a.index].position, 0)/(a.theirs-a.own), 1))
-}
-
-// lags is health.Lags for two positions of a fragment, one here and one at n.
-func (m *Machine) lags(n *neighbour, position, other float64) bool {
-	slowness := m.slowness(n)
-	blocks := max(float64(m.period)/float64(max(m.blockTime(), 1)), 1, slowness) // of this peer, between two exchanges
-	return m.placedWith(n) && health.Lags(position, other, m.blockAdvance, blocks*max(1/slowness, 1)*m.blockAdvance)
-}
-
-// noteLag is called before the position of a fragment moves towards that of n. A fragment that has lagged takes its
-// neighbours' values catchUp times.
-func (m *Machine) noteLag(n *neighbour, f *fragmentState, theirs float64, out protocol.Outcome) {
-	if m.lags(n, f.position, theirs) {
-		f.takes = catchUp
-	}
-	if out.Decoded >= 0.5 {
-		f.takes = max(f.takes-1, 0)
-	}
+	return m.lags(p.from, position, p.ask.Position), m.lags(p.from, p.ask.Position, position)
 }

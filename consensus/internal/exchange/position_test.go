@@ -54,34 +54,3 @@ func placedScript(t *testing.T, position float64) *script {
 	s.placeAll(position)
 	return s
 }
-
-func TestTheLessTrainedFragmentTakesTheOther(t *testing.T) {
-	for name, c := range map[string]struct {
-		ask  protocol.Fragment
-		want float64
-	}{
-		"close":                      {protocol.Fragment{Position: 510}, 505},
-		"far ahead":                  {protocol.Fragment{Position: 800}, 700},
-		"far behind":                 {protocol.Fragment{Position: 100}, 500},
-		"catching up":                {protocol.Fragment{Position: 490, Behind: true}, 500},
-		"catching up, but now ahead": {protocol.Fragment{Position: 510, Behind: true}, 505},
-	} {
-		s := placedScript(t, 500)
-		c.ask.Share = 0.5
-		s.answer(c.ask)
-		_, answer := s.expect(protocol.FragmentAnswer)
-		near(t, name+": the position", s.Position(), c.want)
-		near(t, name+": the position in the answer", answer.Position, 500)
-	}
-}
-
-func TestALateAnswerDoesNotAddProgressTwice(t *testing.T) {
-	for trained, want := range map[float64]float64{10: 170, 70: 190, 150: 250} {
-		s := placedScript(t, 100)
-		to, ask := s.ask()
-		s.advanceAll(trained)
-		s.tell(to, protocol.Fragment{Kind: protocol.FragmentAnswer, ID: ask.ID, Share: 1, Position: 200})
-		s.train(1)
-		near(t, fmt.Sprintf("the position after %v further steps", trained), s.Position(), want)
-	}
-}

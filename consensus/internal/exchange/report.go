@@ -15,7 +15,7 @@ const influenceWindow = 10
 func (m *Machine) report(tasks int) {
 	t, count := &m.turn, float64(m.layout.Count)
 	// Parts cost far more than exchanges, and the first exchange of a fragment, which only finds its scales, far less.
-	if m.budget.unmeasured = tasks; t.served || t.ownWeight == 0 && m.budget.time == 0 {
+	if m.budget.unmeasured = tasks; t.copied || t.ownWeight == 0 && m.budget.time == 0 {
 		m.budget.unmeasured = 0
 	}
 	if t.sentBytes > 0 {

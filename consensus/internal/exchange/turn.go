@@ -17,7 +17,7 @@ type turn struct {
 	encoded    int   // asks that were encoded during the block
 	due        bool  // there may be a new task for the block
 	afterBlock bool
-	served     bool // a joining peer
+	copied     bool // a part was read or written
 
 	// These are reported at the end of the turn.
 	steps        int
@@ -70,6 +70,7 @@ func (m *Machine) plan() {
 		m.planLater()
 		m.planApplies()
 		m.planAnswers()
+		m.planCatchUp()
 		m.planReads()
 		if !m.overlaps() {
 			m.planAsks()

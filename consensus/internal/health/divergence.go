@@ -67,3 +67,6 @@ func (f *Failures) Add() int {
 	f.count, f.healthy = f.count+1, 0
 	return MaxFailures - f.count
 }
+
+// MaxPartGrowth bounds the magnitude of a fetched part, relative to the values that it replaces.
+const MaxPartGrowth = 1e4
