@@ -195,7 +195,7 @@ func (r *Guard) similarity() float64 {
 	if r.lead > 0 {
 		scale = min(max(r.lead, minScale), maxScale)
 	}
-	ratio := min(max(r.survival, 0), 1) / scale / iidSurvival
+	ratio := min(max(r.survival+r.credit, 0), 1) / scale / iidSurvival
 	return float64((ratio * ratio) * (ratio * ratio))
 }
 

@@ -81,7 +81,7 @@ func TestAnchoredTrainingIsReproducible(t *testing.T) {
 	t.Parallel()
 	_, whole := outlast(t, halvesByClass, 300)
 	inPlace := outlastInPlace(t, halvesByClass, 300)
-	got, want := [2]float64{whole.Loss, inPlace.Loss}, [2]float64{0.46358802899563556, 1.1293117735508948}
+	got, want := [2]float64{whole.Loss, inPlace.Loss}, [2]float64{0.46423697466201586, 1.1293117735508948}
 	if runtime.GOARCH == "amd64" && got != want {
 		t.Errorf("the losses with vectors and in place are %v, want %v", got, want)
 	}
