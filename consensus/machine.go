@@ -211,3 +211,6 @@ func (m *Machine) FinalAverage(own []float32, finals map[Peer][]float32) (x []fl
 	}
 	return m.engine.FinalAverage(own, finals)
 }
+
+// Admits reports whether FinalAverage would use a neighbour's estimate.
+func (m *Machine) Admits(x []float32) bool { return m.engine != nil && m.engine.Admits(x) }

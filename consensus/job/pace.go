@@ -77,7 +77,7 @@ func (j *Job) recordSpeedup(done protocol.Trained, slowness float64) {
 			alone = took
 		}
 		j.alone, j.elapsed = j.alone+alone, j.elapsed+took
-		j.capacity += float64(took * j.combinedSpeed(1))
+		j.capacity += float64(took * j.combinedSpeed(1, follows))
 		j.moved.add(moved, paceWindow)
 		j.took.add(took, paceWindow)
 	}
@@ -92,18 +92,18 @@ func (j *Job) stepTimeOf(n *neighbour) float64 {
 
 // stepTimes appends the step times of this peer and of the neighbours that train, shortest first. The shortest is
 // bounded by MaxSpeedRatio.
-func (j *Job) stepTimes(all []float64, followers bool) []float64 {
+func (j *Job) stepTimes(all []float64, counts func(*protocol.Progress) bool) []float64 {
 	if j.stepTime.Samples == 0 {
 		return all
 	}
-	return j.boundedTimes(append(all, j.stepTime.Nanoseconds()), followers, MaxSpeedRatio)
+	return j.boundedTimes(append(all, j.stepTime.Nanoseconds()), counts, MaxSpeedRatio)
 }
 
 // boundedTimes is stepTimes for a given ratio. all holds this peer's own step time.
-func (j *Job) boundedTimes(all []float64, followers bool, ratio float64) []float64 {
+func (j *Job) boundedTimes(all []float64, counts func(*protocol.Progress) bool, ratio float64) []float64 {
 	own := all[0]
 	for _, n := range j.neighbours {
-		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && (p.Follows || !followers) {
+		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && counts(p) {
 			all = append(all, j.stepTimeOf(n))
 		}
 	}
@@ -134,7 +134,7 @@ func reference(times []float64) float64 {
 // slowness returns this peer's step time over that of the fastest peers, or 1 if it is one of them.
 func (j *Job) slowness() float64 {
 	var buffer [16]float64
-	times := j.stepTimes(buffer[:0], false)
+	times := j.stepTimes(buffer[:0], anyPeer)
 	if len(times) == 0 || j.stepTime.Nanoseconds() <= health.SlowRatio*times[0] {
 		return 1
 	}
@@ -147,13 +147,21 @@ func (j *Job) reach() float64 {
 }
 
 // peers returns the combined speed as far as the gain can use it.
-func (j *Job) peers() float64 { return min(j.combinedSpeed(slowWorth), j.effectivePeers()) }
+func (j *Job) peers() float64 { return min(j.combinedSpeed(slowWorth, j.averages), j.effectivePeers()) }
 
-// combinedSpeed returns the speed of the peers that follow the clock, in units of the fastest, and with a factor on the
+// averages reports whether a neighbour's steps offset the noise of this peer's. Those of a lagging model are discarded.
+func (j *Job) averages(p *protocol.Progress) bool {
+	return p.Follows && !(j.placed() && j.Lags(p.Position, j.model))
+}
+
+func follows(p *protocol.Progress) bool { return p.Follows }
+func anyPeer(*protocol.Progress) bool   { return true }
+
+// combinedSpeed returns the speed of the peers that count, in units of the fastest, and with a factor on the
 // slower ones. Members beyond the neighbours count like the slowest peer of the neighbourhood.
-func (j *Job) combinedSpeed(slowFactor float64) float64 {
+func (j *Job) combinedSpeed(slowFactor float64, counts func(*protocol.Progress) bool) float64 {
 	var buffer [16]float64
-	times := j.stepTimes(buffer[:0], true)
+	times := j.stepTimes(buffer[:0], counts)
 	if len(times) < 2 {
 		return 1
 	}
@@ -163,6 +171,9 @@ func (j *Job) combinedSpeed(slowFactor float64) float64 {
 			worth *= slowFactor
 		}
 		sum += worth
+	}
+	if len(times) <= len(j.neighbours) { // the slowest adds nothing
+		worth = 0
 	}
 	count := float64(len(times))
 	return min(sum, count) + float64((j.reach()-1)*count*worth)
@@ -175,7 +186,7 @@ func (j *Job) throughput() float64 {
 	if j.stepTime.Samples == 0 {
 		own = float64(ContactTimeout)
 	}
-	times := j.boundedTimes(append(buffer[:0], own), false, CeilingSpeedRatio)
+	times := j.boundedTimes(append(buffer[:0], own), anyPeer, CeilingSpeedRatio)
 	sum := 0.0
 	for _, t := range times {
 		sum += 1 / seconds(t)

@@ -128,6 +128,8 @@ func (m *Machine) Unconfirmed() []consensus.Peer {
 	peers := slices.Concat(m.config.Members, slices.Collect(maps.Keys(standings)), m.job.partners.required())
 	slices.Sort(peers)
 	return slices.DeleteFunc(slices.Compact(peers), func(peer consensus.Peer) bool {
-		return peer == m.config.Self || standings[peer] == protocol.Confirmed || standings[peer] == protocol.Exempt
+		p := m.job.partners[peer] // it may have been awaited before it stated another total
+		exempt := standings[peer] == protocol.Exempt || p != nil && !p.endsAt(m.job.Total())
+		return peer == m.config.Self || standings[peer] == protocol.Confirmed || exempt
 	})
 }

@@ -58,7 +58,7 @@ func (w *wholeEnding) advance(m *Machine, e *ending) bool {
 	finals := map[consensus.Peer][]float32{}
 	for peer, f := range m.neighbours.finals {
 		lags := m.agrees() && m.placed() && m.job.Lags(f.position, m.recipe.Position())
-		if !lags {
+		if !lags && m.recipe.Admits(f.params) {
 			finals[peer] = f.params
 		}
 	}

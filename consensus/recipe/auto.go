@@ -124,7 +124,12 @@ func (a *auto) Receive(m *engine.Machine, from *engine.Neighbour, message protoc
 func (a *auto) Tick(m *engine.Machine) {
 	a.nextPulse = m.Now().Add(max(a.beat, beatsPerMix*m.Timing().Mix, m.Now().Sub(m.Block().Began)/maxPulses))
 	a.Loss = smoothLoss(a.Loss, m.Loss())
-	a.runPulse(m)
+	averaged := m.Any(func(n *engine.Neighbour) bool { return m.Now().Sub(n.Arrived) < silentBeats*a.beat })
+	if a.clocked && !averaged { // the next piece waits for a mix that scales it down
+		a.runPulse(m, 0)
+		return
+	}
+	a.runPulse(m, 1)
 }
 
 // Apply adds the block's update, or its first piece. Pieces that are left of the previous update are dropped: the

@@ -98,9 +98,9 @@ func (p *pacer) addPieces(m *engine.Machine, count int) {
 	}
 }
 
-// runPulse adds a piece, publishes, and mixes without waiting.
-func (p *pacer) runPulse(m *engine.Machine) {
-	p.addPieces(m, 1)
+// runPulse adds up to the given pieces, publishes, and mixes without waiting.
+func (p *pacer) runPulse(m *engine.Machine, pieces int) {
+	p.addPieces(m, pieces)
 	m.TryPublish(0, true)
 	m.MixMidBlock()
 }
@@ -181,7 +181,7 @@ func (p *pulse) Tick(m *engine.Machine) {
 	if p.nextPulse <= m.Now() {
 		p.nextPulse = m.Now().Add(p.beat)
 	}
-	p.runPulse(m)
+	p.runPulse(m, 1)
 }
 
 // Apply adds the remaining pieces, then the block's update or its first piece.

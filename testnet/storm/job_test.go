@@ -32,9 +32,15 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		178:  "a late answer added progress twice",
 		372:  "a peer that had met a finished one waited for train.min_peers",
 		3008: "the old loss of a much slower peer passed for skew",
+		3615: "the loss of a replaced model passed for skew",
 		3662: "a restarted peer that had never mixed waited for train.min_peers",
+		4905: "lagging neighbours counted for the gain",
 		5021: "a donor stopped with requests of a joining peer open",
 		5417: "one coarse exchange gave a lagging fragment its neighbour's position",
+		5538: "a pause of the sender passed for a slow link",
+		7386: "a lagging fragment took coarse values",
+		9184: "a slow peer that was cut off enlarged its update",
+		9771: "a short measurement of skew gave the strongest anchor",
 	} {
 		o, err := TryJob(root)
 		if err != nil || len(o.Findings) > 0 {

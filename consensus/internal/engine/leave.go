@@ -36,7 +36,7 @@ func (m *Machine) FinalAverage(own []float32, finals map[protocol.Peer][]float32
 	var inputs [][]float32
 	var peers []protocol.Peer
 	for _, peer := range slices.Sorted(maps.Keys(all)) {
-		if x := all[peer]; peer == m.Self() || len(x) == len(own) && vec.Within(x, m.paramLimit()) {
+		if x := all[peer]; peer == m.Self() || m.Admits(x) {
 			inputs, peers = append(inputs, x), append(peers, peer)
 		}
 	}
@@ -58,4 +58,9 @@ func (m *Machine) FinalAverage(own []float32, finals map[protocol.Peer][]float32
 		weights[i] = float32(m.Samples().Of(peer) / total)
 	}
 	return m.Blend(make([]float32, len(own)), weights, inputs), neighbours
+}
+
+// Admits reports whether FinalAverage would use a neighbour's estimate.
+func (m *Machine) Admits(x []float32) bool {
+	return len(x) == len(m.Params()) && vec.Within(x, m.paramLimit())
 }

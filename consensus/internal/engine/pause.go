@@ -83,7 +83,8 @@ func (m *Machine) endPause() (single bool) {
 	}
 	var ahead []Point
 	for n := range m.Active() {
-		if float64(n.rhythm.sinceOwn) >= m.pauseAfter && n.Replica.Params != nil {
+		trainedOn := float64(n.rhythm.sinceOwn) >= m.pauseAfter && n.Replica.Params != nil
+		if trainedOn && n.Replica.Position >= m.Position() {
 			ahead = append(ahead, PointOf(&n.Replica))
 		}
 	}

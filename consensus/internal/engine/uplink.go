@@ -200,7 +200,9 @@ func (m *Machine) resolveCopy() {
 		return
 	}
 	b.pending--
-	if b.pending == 0 && b.lastSent > b.began {
+	// A pause of this peer would pass for a slow link, and lengthen its blocks. Runs without a clock keep their results.
+	paused := m.Position() > 0 && (m.overdue() || m.timing.paused)
+	if b.pending == 0 && b.lastSent > b.began && !paused {
 		took := b.lastSent.Sub(b.began)
 		m.timing.Send = smooth(m.timing.Send, took)
 		m.timing.denseSend = smooth(m.timing.denseSend, took.Times(float64(b.denseBytes)/float64(b.bytes)))
