@@ -92,7 +92,7 @@ func (j *Job) stepTimeOf(n *neighbour) float64 {
 
 // stepTimes appends the step times of this peer and of the neighbours that train, shortest first. The shortest is
 // bounded by MaxSpeedRatio.
-func (j *Job) stepTimes(all []float64, counts func(*protocol.Progress) bool) []float64 {
+func (j *Job) stepTimes(all []float64, counts func(*neighbour) bool) []float64 {
 	if j.stepTime.Samples == 0 {
 		return all
 	}
@@ -100,10 +100,10 @@ func (j *Job) stepTimes(all []float64, counts func(*protocol.Progress) bool) []f
 }
 
 // boundedTimes is stepTimes for a given ratio. all holds this peer's own step time.
-func (j *Job) boundedTimes(all []float64, counts func(*protocol.Progress) bool, ratio float64) []float64 {
+func (j *Job) boundedTimes(all []float64, counts func(*neighbour) bool, ratio float64) []float64 {
 	own := all[0]
 	for _, n := range j.neighbours {
-		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && counts(p) {
+		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && counts(n) {
 			all = append(all, j.stepTimeOf(n))
 		}
 	}
@@ -149,17 +149,23 @@ func (j *Job) reach() float64 {
 // peers returns the combined speed as far as the gain can use it.
 func (j *Job) peers() float64 { return min(j.combinedSpeed(slowWorth, j.averages), j.effectivePeers()) }
 
-// averages reports whether a neighbour's steps offset the noise of this peer's. Those of a lagging model are discarded.
-func (j *Job) averages(p *protocol.Progress) bool {
-	return p.Follows && !(j.placed() && j.Lags(p.Position, j.model))
+// averages reports whether a neighbour's steps offset the noise of this peer's. Those of a lagging model are discarded,
+// so a neighbour stops counting at half of that lead. The lower gain then lets it keep up.
+func (j *Job) averages(n *neighbour) bool {
+	p := &n.report
+	unreported := float64(float64(j.now.Sub(n.stepped)) / j.stepTime.Nanoseconds() * j.counted) // its current block
+	lead := j.model - p.Position - unreported
+	overdue := j.stepTimeOf(n) > float64(p.StepTime)
+	keepsUp := !overdue && !j.Lags(j.model-float64(2*lead), j.model)
+	return p.Follows && (keepsUp || !j.placed())
 }
 
-func follows(p *protocol.Progress) bool { return p.Follows }
-func anyPeer(*protocol.Progress) bool   { return true }
+func follows(n *neighbour) bool { return n.report.Follows }
+func anyPeer(*neighbour) bool   { return true }
 
 // combinedSpeed returns the speed of the peers that count, in units of the fastest, and with a factor on the
 // slower ones. Members beyond the neighbours count like the slowest peer of the neighbourhood.
-func (j *Job) combinedSpeed(slowFactor float64, counts func(*protocol.Progress) bool) float64 {
+func (j *Job) combinedSpeed(slowFactor float64, counts func(*neighbour) bool) float64 {
 	var buffer [16]float64
 	times := j.stepTimes(buffer[:0], counts)
 	if len(times) < 2 {

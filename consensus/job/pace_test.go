@@ -189,3 +189,17 @@ func TestTheWaitForADeviceIsSpreadOverItsSteps(t *testing.T) {
 		t.Errorf("got %v with waits and %v without, want %v", j.stepTime.Nanoseconds(), j.computeTime.Nanoseconds(), want)
 	}
 }
+
+func TestANeighbourThatTrailsStopsCounting(t *testing.T) {
+	for lead, want := range map[float64]float64{-100: 6, 5: 6, 20: 2, 500: 2} {
+		j := among(1, 1)
+		j.config.Placed = true
+		j.Rewire(100, 2)
+		j.Place(1000)
+		j.neighbours[0].report.Position = 1000
+		j.neighbours[1].report.Position = 1000 - lead
+		if !near(j.peers(), want) {
+			t.Errorf("with a lead of %v: %.2f peers, want %v", lead, j.peers(), want)
+		}
+	}
+}

@@ -13,7 +13,7 @@ type slowReports struct {
 	steps uint64        // in the neighbour's latest estimate
 
 	// These are moving averages of this peer's loss.
-	atBlock float64 // when the neighbour's current block began
+	atBlock float64 // when the neighbour's current block began; 0: that was before since
 	atLoss  float64 // when the block began whose loss it reports
 	delayed float64 // atLoss, averaged like the neighbour's loss
 }
@@ -24,12 +24,14 @@ func reportsOf(n *engine.Neighbour) *slowReports { return &engine.PerLink[autoLi
 func (r *slowReports) record(m *engine.Machine, n *engine.Neighbour, own float64) {
 	if r.since == 0 && m.Timing().Step > 0 {
 		r.since = m.Now()
-		r.atBlock = own
 		r.steps = n.Replica.Steps
 	}
 	if n.Replica.Steps != r.steps {
 		r.steps = n.Replica.Steps
 		r.atLoss, r.atBlock = r.atBlock, own
+	}
+	if r.since > 0 && r.atLoss == 0 { // both averages must cover the same reports
+		*lossOf(n) = 0
 	}
 	r.delayed = smoothLoss(r.delayed, float32(r.atLoss))
 }

@@ -50,7 +50,9 @@ func (m *Machine) recordProgress(n *Neighbour, e protocol.Estimate) {
 // Paused reports whether n has gone without a step for much longer than usual.
 func (m *Machine) Paused(n *Neighbour) bool {
 	r := &n.rhythm
-	return m.pauseAfter > 0 && r.usual > 0 && float64(m.now.Sub(r.last)) > m.pauseAfter*float64(max(r.usual, n.StepTime))
+	// With a clock its step time suffices, since it may hang before a second estimate. Other runs keep their results.
+	timed := r.usual > 0 || r.last > 0 && n.StepTime > 0 && n.Replica.Position > 0
+	return m.pauseAfter > 0 && timed && float64(m.now.Sub(r.last)) > m.pauseAfter*float64(max(r.usual, n.StepTime))
 }
 
 // spent reports whether n has paused, and this peer has mixed its last steps.
