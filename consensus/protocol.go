@@ -93,6 +93,9 @@ type (
 	Agreed       = protocol.Agreed
 	Met          = protocol.Met
 	Stranded     = protocol.Stranded
+
+	FetchBuffers   = protocol.FetchBuffers
+	BuffersFetched = protocol.BuffersFetched
 )
 
 // Values of Departure and Limit.

@@ -16,20 +16,23 @@ import (
 //	   |  +-----> fetching -------+  |
 //	   +-----------+    ^------------+
 //
+// With Config.Buffers, it passes through completing before it holds a neighbour's record (buffers.go).
+//
 // A peer reports only a record whose model it can serve, so no record outlives the last peer that holds its model.
 type agreement struct {
-	state agreementState
-	// own is the record that the peer would commit, without its hashes.
+	state   agreementState
+	buffers bool // Config.Buffers
+	// own is the record that the peer would commit. Its hashes are valid only in holding and completing.
 	own protocol.Final
 	// held describes the parameters. It is nil unless the state is holding.
 	held *protocol.Final
 	// census says who else has the model of held.
 	census census
-	// download is nil unless the state is fetching.
+	// download is nil unless the state is fetching or completing.
 	download *download
 	uploads  uploads
 	parts    *parts
-	// refused holds the neighbours whose parts did not match their record.
+	// refused holds the neighbours whose parts did not match their record, or from which a transfer has failed.
 	refused map[consensus.Peer]bool
 }
 
@@ -39,13 +42,14 @@ const (
 	undecided  agreementState = iota
 	committing                // the peer hashes its own model
 	fetching                  // it copies a neighbour's
+	completing                // it has those parameters, and waits for the buffers
 	holding                   // it serves its model until the others have confirmed it
 )
 
 func newAgreement(m *Machine, e *ending) *agreement {
 	a := &agreement{
 		own:   protocol.Final{Total: m.job.Total(), Shortfall: m.job.Shortfall(), Source: m.config.Self},
-		parts: newParts(m, e), uploads: uploads{}, refused: map[consensus.Peer]bool{},
+		parts: newParts(m, e), uploads: uploads{}, refused: map[consensus.Peer]bool{}, buffers: m.config.Buffers,
 	}
 	if e.average {
 		a.own.Contributors = slices.Sorted(slices.Values(append(e.contributors, m.config.Self)))
@@ -103,7 +107,7 @@ func (a *agreement) becomeHolding(m *Machine, record *protocol.Final) {
 
 // holds reports whether the peer has the model of a record, which may be nil.
 func (a *agreement) holds(record *protocol.Final) bool {
-	return a.held != nil && record != nil && record.Hash == a.held.Hash
+	return a.sameModel(a.held, record)
 }
 
 // hear takes what a partner has last said about the model that this peer holds.
@@ -140,6 +144,7 @@ func (a *agreement) handle(m *Machine, ev consensus.Event) bool {
 // advance runs after every event. It reports true once the agreement is over.
 func (a *agreement) advance(m *Machine, e *ending) bool {
 	if e.hurried {
+		a.withdrawRequest(m)
 		return true
 	}
 	a.parts.run(m)
@@ -156,14 +161,14 @@ func (a *agreement) advance(m *Machine, e *ending) bool {
 		m.inviteJoiners(e.retrying)
 		settled := len(a.awaited(m)) == 0 && a.neighboursKnow(m)
 		return !a.parts.busy() && (settled || e.expired(m.now))
-	case undecided, committing:
+	case undecided, committing, completing:
 	}
 	return false
 }
 
 // decide makes the transition that the neighbours' records call for, if any. No task is using the parameters.
 func (a *agreement) decide(m *Machine, e *ending) {
-	if a.state == fetching && e.expired(m.now) {
+	if a.download != nil && e.expired(m.now) {
 		a.refused[a.download.donor] = true
 	}
 	best := a.bestOffer(m)
@@ -179,19 +184,36 @@ func (a *agreement) decide(m *Machine, e *ending) {
 		switch record := a.download.record; {
 		case a.download.complete():
 			e.model = a.parts.keepDraft()
-			a.becomeHolding(m, record)
+			a.holdFetched(m, best)
 		case best == nil || best.Hash != record.Hash:
 			a.becomeUndecided()
 		}
+	case completing:
+		a.decideCompleting(m, best)
 	case holding:
 		switch {
 		case !best.Precedes(a.held):
 		case a.holds(best):
 			a.becomeHolding(m, best)
+		case best.Hash == a.held.Hash:
+			a.becomeCompleting(m, best)
 		default:
 			a.becomeFetching(best)
 		}
 	case committing:
+	}
+}
+
+// holdFetched follows a complete download. Until the buffers arrive too, this peer is the source of what it has.
+func (a *agreement) holdFetched(m *Machine, best *protocol.Final) {
+	record := *a.download.record
+	if a.buffers {
+		record.Source = m.config.Self
+		record.Contributors = nil
+	}
+	a.becomeHolding(m, &record)
+	if a.buffers && best != nil && best.Hash == record.Hash {
+		a.becomeCompleting(m, best)
 	}
 }
 

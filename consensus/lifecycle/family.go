@@ -40,11 +40,15 @@ type wholeModels struct{}
 func (wholeModels) take(m *Machine, e consensus.StateFetched) bool {
 	switch {
 	case e.Snapshot.Params != nil:
-		m.adopt(e.Snapshot)
+		m.adopt(e.Snapshot, e.Donors)
 	case m.awaitsInitialModel(e.Stateless) && m.join.retries < joinRetries:
 		m.join.retries++
 		m.join.fetchAt = m.now.Add(health.MinTimeout)
 		return false
+	case !m.config.OwnInitial && m.Steps() == 0 && len(e.Stateless) > 0: // all begin with the same parameters
+		if first := slices.Min(e.Stateless); first < m.config.Self {
+			m.fetchBuffers(first)
+		}
 	}
 	return true
 }

@@ -97,7 +97,7 @@ func (m *Machine) awaitsInitialModel(stateless []consensus.Peer) bool {
 }
 
 // adopt replaces the recipe's machine with one that starts from s.
-func (m *Machine) adopt(s consensus.Snapshot) {
+func (m *Machine) adopt(s consensus.Snapshot, donors []consensus.Peer) {
 	config := m.recipeConfig()
 	config.Blocks, config.Transfer = m.lastBlock, m.now.Sub(m.join.began)
 	if s.Lineage.ID == 0 || !lineage.Valid(s.Lineage) {
@@ -114,6 +114,7 @@ func (m *Machine) adopt(s consensus.Snapshot) {
 	}
 	m.recipe = recipe
 	m.inherit(donor, m.join.began)
+	m.fetchBuffers(donors...)
 }
 
 // inherit records that the peer now holds a donor's model. A donor without a lineage is of an earlier release.
@@ -149,6 +150,9 @@ func (m *Machine) beginFetch() {
 
 // noteFetched follows the recipe's fetch of fragments.
 func (m *Machine) noteFetched(e consensus.Fetched) {
+	if e.From != "" && (e.Done == 1 || e.Last) { // its first part has arrived, or it began with the same parameters
+		m.fetchBuffers(e.From)
+	}
 	m.lost = m.lost && e.Done < e.Of
 	switch f := m.fetch; {
 	case f == nil:

@@ -55,6 +55,8 @@ type Config struct {
 	Lineage uint64
 	// Signs holds the signs of 64 parameters of such a checkpoint, at positions that all peers agree on; 0: unknown.
 	Signs uint64
+	// Buffers says that the model may have tensors beside its parameters, and that the driver handles FetchBuffers.
+	Buffers bool
 }
 
 // resolve returns the configuration that a machine keeps.
@@ -227,6 +229,8 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.handleWake()
 	case consensus.StateFetched:
 		m.handleStateFetched(e)
+	case consensus.BuffersFetched:
+		m.handleBuffersFetched(e)
 	case consensus.Rewired:
 		c := &m.config
 		c.Epoch, c.Members, c.Graph, c.Slow, c.Roster = e.Epoch, e.Members, e.Graph, e.Slow, e.Roster

@@ -19,6 +19,8 @@ type download struct {
 	written int
 	largest int  // bytes of a part that has arrived
 	moving  bool // a part has arrived since the last retry
+
+	hasBuffers bool // the driver has fetched them; only in the state completing, which has no parts
 }
 
 type wantedPart struct {
@@ -55,6 +57,7 @@ func (a *agreement) chooseDonor(m *Machine) (donor consensus.Peer) {
 	for peer, p := range m.job.partners.sorted {
 		switch offer := p.offer(d.record.Total); {
 		case offer == nil || offer.Hash != d.record.Hash || a.refused[peer]:
+		case a.state == completing && offer.Source != d.record.Source:
 		case peer == d.donor:
 			return peer
 		case donor == "" || peer == d.record.Source:
@@ -90,7 +93,7 @@ func (a *agreement) requestParts(m *Machine, retrying bool) {
 // receivePart reports whether a message is a part that the peer has requested.
 func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fragment) bool {
 	d := a.download
-	if d == nil || f.Kind != protocol.FragmentPart || from != d.donor || f.ID != d.record.Hash {
+	if a.state != fetching || f.Kind != protocol.FragmentPart || from != d.donor || f.ID != d.record.Hash {
 		return false
 	}
 	p := &d.parts[f.Index]

@@ -6,6 +6,7 @@ package protocol
 type StateFetched struct {
 	Snapshot  Snapshot // without Params if there is none, or if the transfer failed
 	Stateless []Peer   // the members that were found, if all of them answered that they have no state yet
+	Donors    []Peer   // that have sent Snapshot; see FetchBuffers
 }
 
 // Restart is the event that a peer which has ended trains again, from its final model.
@@ -73,7 +74,8 @@ func (Ended) effect()      {}
 func (e StateFetched) String() string {
 	s := e.Snapshot
 	return newLine("state-fetched").peer("origin", s.Origin).uint("seq", s.Seq).uint("round", s.Round).
-		uint("steps", s.Steps).vectorOrNone("params", s.Params).lineage(s.Lineage).peers("stateless", e.Stateless).String()
+		uint("steps", s.Steps).vectorOrNone("params", s.Params).lineage(s.Lineage).peers("stateless", e.Stateless).
+		peers("donors", e.Donors).String()
 }
 
 func (f *fields) stateFetched() StateFetched {
@@ -82,7 +84,7 @@ func (f *fields) stateFetched() StateFetched {
 			Origin: f.peer("origin"), Seq: f.uint("seq"), Round: f.uint("round"), Steps: f.uint("steps"),
 			Params: f.vector("params"), Lineage: f.lineage(),
 		},
-		Stateless: f.peers("stateless"),
+		Stateless: f.peers("stateless"), Donors: f.peers("donors"),
 	}
 }
 

@@ -87,6 +87,8 @@ func (f *fields) event() Event {
 		return Leaving{KeepEstimate: f.flag("keep-estimate")}
 	case "state-fetched":
 		return f.stateFetched()
+	case "buffers-fetched":
+		return BuffersFetched{Partly: f.flag("partly"), Failed: f.flag("failed")}
 	case "restart":
 		return Restart{}
 	case "refetch":

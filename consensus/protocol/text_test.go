@@ -49,6 +49,7 @@ func drawEvent(r *rapid.T) Event {
 		return StateFetched{
 			Snapshot:  Snapshot{Origin: peer.Draw(r, "origin"), Steps: number.Draw(r, "steps"), Params: vector.Draw(r, "x")},
 			Stateless: rapid.SliceOfN(peer, 1, 2).Draw(r, "stateless"),
+			Donors:    rapid.SliceOfN(peer, 1, 2).Draw(r, "donors"),
 		}
 	case 7:
 		return Rewired{

@@ -273,7 +273,7 @@ func (n *Network) execute(p *peer, effect consensus.Effect) {
 		n.chargeMix(p, cmp.Or(e.Passes, float64(len(e.Used))))
 	case consensus.Published, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,
 		consensus.Fetched, consensus.Alone, consensus.Averaging, consensus.Averaged, consensus.Ended, consensus.Ignored,
-		consensus.Holding, consensus.Discrepancy, consensus.Agreed, consensus.Met:
+		consensus.Holding, consensus.Discrepancy, consensus.Agreed, consensus.Met, consensus.FetchBuffers:
 		// for observers
 	default:
 		panic(fmt.Sprintf("sim: unknown effect %T", effect))

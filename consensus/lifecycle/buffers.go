@@ -1,0 +1,67 @@
+package lifecycle
+
+import (
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// With Config.Buffers, a peer that takes the parameters of others also takes their buffers. No hash covers those, so a
+// final model is then identified by its hash and its source. A peer holds a record only once it has the source's
+// buffers. Its donor therefore waits for it, and it can pass the buffers on.
+
+// fetchBuffers is called wherever the peer takes a model on which it may train.
+func (m *Machine) fetchBuffers(donors ...consensus.Peer) {
+	if m.config.Buffers && len(donors) > 0 {
+		m.emit(consensus.FetchBuffers{From: donors})
+	}
+}
+
+// sameModel reports whether two records, which may be nil, describe the same parameters and buffers.
+func (a *agreement) sameModel(x, y *protocol.Final) bool {
+	return x != nil && y != nil && x.Hash == y.Hash && (!a.buffers || x.Source == y.Source)
+}
+
+// becomeCompleting requests the buffers of a neighbour's record. The peer has its parameters, and a.own their hashes.
+func (a *agreement) becomeCompleting(m *Machine, record *protocol.Final) {
+	a.state = completing
+	a.held = nil
+	a.census = census{}
+	a.download = &download{record: record}
+	a.download.donor = a.chooseDonor(m)
+	m.ending.progressed(m.now)
+	m.emit(consensus.FetchBuffers{From: []consensus.Peer{a.download.donor}, Final: true})
+}
+
+// decideCompleting holds the record once its buffers have arrived. If they will not, or a better record is on offer,
+// the peer holds the parameters with the buffers that it has.
+func (a *agreement) decideCompleting(m *Machine, best *protocol.Final) {
+	switch d := a.download; {
+	case d.hasBuffers:
+		a.becomeHolding(m, d.record)
+	case !a.sameModel(best, d.record) || a.chooseDonor(m) != d.donor:
+		a.withdrawRequest(m)
+		own := a.own
+		a.becomeHolding(m, &own)
+	}
+}
+
+func (a *agreement) withdrawRequest(m *Machine) {
+	if a.state == completing {
+		m.emit(consensus.FetchBuffers{Final: true})
+	}
+}
+
+func (m *Machine) handleBuffersFetched(ev consensus.BuffersFetched) {
+	e := m.ending
+	requested := m.Phase() == Finishing && e.agreement != nil && e.agreement.state == completing
+	switch {
+	case !requested:
+		m.emit(consensus.Ignored{Reason: consensus.ReasonKnown})
+	case ev.Partly:
+		e.busy(m.now)
+	case ev.Failed:
+		e.agreement.refused[e.agreement.download.donor] = true
+	default:
+		e.agreement.download.hasBuffers = true
+	}
+}
