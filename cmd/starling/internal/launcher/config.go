@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/starling-ml/starling/cmd/starling/internal/launcher/host"
@@ -45,6 +46,17 @@ func (r *Run) config(p Peer) string {
 		"observe":    section{"http": "127.0.0.1:0"},
 	}, "", "  ")
 	return "# starling run writes this file at each start.\n" + string(text) + "\n"
+}
+
+// minPeers returns the number of peers that the user's train.min_peers awaits, or 0 if the user has set none.
+func (r *Run) minPeers() (n int) {
+	for _, pair := range r.Set {
+		if value, ok := strings.CutPrefix(pair, "train.min_peers="); ok {
+			given, _ := strconv.Atoi(strings.TrimSpace(value)) // checkSettings has accepted it
+			n = max(given, 1)
+		}
+	}
+	return n
 }
 
 // managed lists the settings on which the launcher relies.

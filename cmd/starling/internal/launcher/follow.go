@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -86,9 +85,7 @@ type follower struct {
 // continues.
 func (l *Launcher) Follow(ctx context.Context, r *Run, show func([]View)) ([]View, error) {
 	f := &follower{Launcher: l, run: r, warnings: map[string]bool{}}
-	f.waiting.fixedMinPeers = slices.ContainsFunc(r.Set, func(pair string) bool {
-		return strings.HasPrefix(pair, "train.min_peers=")
-	})
+	f.waiting.minPeers = r.minPeers()
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	watching, cancel := context.WithCancel(ctx)
@@ -229,6 +226,12 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		}
 		return ctx.Err()
 	case stopped:
+	case f.waiting.stage == lacking:
+		return f.leaveRunning(fmt.Sprintf("the run has waited %s for the %d peers of train.min_peers", longLimit,
+			f.waiting.minPeers), "start the missing peers, or stop the run and lower train.min_peers")
+	case f.waiting.stage == hanging:
+		return f.leaveRunning(fmt.Sprintf("the launcher has seen no step for %s", longLimit),
+			"if the script hangs, stop the run and set worker.timeout")
 	case count(views, host.Failed) > 0:
 		return fmt.Errorf("%w\n%s exports the last checkpoint, and the same command resumes from it", failure(views),
 			hint.Command("run", "fetch"))
@@ -236,6 +239,17 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 		return fmt.Errorf("%w: %s was interrupted, and no other peer runs", ErrStopped, interrupted[0].Peer.Name)
 	}
 	return ErrStopped
+}
+
+// leaveRunning returns the error of a launcher that gives up waiting. It stops no peer, because a script may be
+// evaluating, and peers from outside may yet join.
+func (f *follower) leaveRunning(problem, advice string) error {
+	var peers []string
+	for _, w := range f.waiting.waits {
+		peers = append(peers, fmt.Sprintf("%s (%s)", w.Peer.Name, w.Activity()))
+	}
+	return fmt.Errorf("%s: %s\n%s\nthe run continues: %s shows it again, and %s ends it", problem, abridge(peers), advice,
+		hint.Command("run", "attach"), hint.Command("run", "stop"))
 }
 
 // stopRemaining stops the superseded and the interrupted peers of a finished run, and updates their views. A peer that

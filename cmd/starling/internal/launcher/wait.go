@@ -2,7 +2,7 @@ package launcher
 
 // This file decides for whom the launcher waits, and for how long. There is one rule: a peer that holds up the others
 // gets a limited time. That happens before the first step, once another peer is ready, and at the end, once another
-// peer has finished.
+// peer has finished. A run in which no peer can continue also gets a limited time.
 
 import (
 	"cmp"
@@ -76,6 +76,11 @@ func (v View) Complete() bool { return v.Phase == host.Finished && v.StepsLeft =
 // mayRun reports whether the peer runs, or would not be seen if it did.
 func (v View) mayRun() bool { return v.Phase == host.Running || v.Err != nil }
 
+// evaluates reports whether the peer is past its last step, as far as the launcher knows.
+func (v View) evaluates() bool {
+	return v.Activity() == ending || v.Activity() == silent && v.wasEnding
+}
+
 // doing returns the views of the peers that have one of the activities.
 func doing(views []View, activities ...Activity) []View {
 	return slices.DeleteFunc(slices.Clone(views), func(v View) bool { return !slices.Contains(activities, v.Activity()) })
@@ -88,16 +93,25 @@ const (
 	underWay  stage = iota // for the run itself: no peer holds up another
 	beginning              // for the peers without which the ready ones take no step
 	finishing              // for the peers that remain after one has finished
+	lacking                // for more peers, because too few of its own remain for the user's train.min_peers
+	hanging                // for any peer to end its step, because none makes progress
 )
 
-func stageOf(views []View) stage {
+func (l *waitList) stageOf(views []View) stage {
 	if count(views, host.Finished) > 0 {
 		return finishing
 	}
 	present := doing(views, ready)
-	held := slices.ContainsFunc(present, func(v View) bool { return cmp.Or(v.MinPeers, len(views)) > len(present) })
-	if held && len(present) < len(views) && len(doing(views, training, stalled, ending)) == 0 {
+	needsMore := func(v View) bool { return cmp.Or(v.MinPeers, l.minPeers, len(views)) > len(present) }
+	held := slices.ContainsFunc(present, needsMore) && len(doing(views, training, stalled, ending)) == 0
+	works := len(doing(views, loading, ready, training)) > 0 || slices.ContainsFunc(views, View.evaluates)
+	switch {
+	case held && len(doing(views, loading, ready)) < l.minPeers:
+		return lacking
+	case held && len(present) < len(views):
 		return beginning
+	case !works && len(doing(views, stalled, silent)) > 0:
+		return hanging
 	}
 	return underWay
 }
@@ -121,15 +135,15 @@ type waitList struct {
 	stage    stage
 	waits    []wait        // in the order of the peers
 	loadTime time.Duration // the longest that a ready peer had taken to load when the stage began
-	// fixedMinPeers says that the user has set train.min_peers, so the launcher must not lower it.
-	fixedMinPeers bool
+	// minPeers is the user's train.min_peers, which the launcher must not lower. It is 0 if the user has set none.
+	minPeers int
 }
 
 // update replaces the waits with those for the given views, all of which must have been seen.
 func (l *waitList) update(views []View, stopped bool) {
-	stage := stageOf(views)
+	stage := l.stageOf(views)
 	if stage != l.stage {
-		*l = waitList{stage: stage, fixedMinPeers: l.fixedMinPeers}
+		*l = waitList{stage: stage, minPeers: l.minPeers}
 		for _, v := range doing(views, ready) {
 			l.loadTime = max(l.loadTime, v.loadTime)
 		}
@@ -159,10 +173,14 @@ func (l *waitList) limit(v View, views []View) time.Duration {
 	switch {
 	case l.stage == beginning:
 		return l.limitAtStart(v)
+	case l.stage == lacking:
+		return longLimit
 	case v.mayRejoin || v.More && !v.mayRun():
 		return noLimit // its watcher settles both with its next requests
 	case !v.mayRun():
 		return 0
+	case l.stage == hanging:
+		return longLimit
 	case l.stage == finishing:
 		return limitAtEnd(v, views)
 	}
@@ -173,7 +191,7 @@ func (l *waitList) limitAtStart(v View) time.Duration {
 	switch {
 	case v.Activity() == ready:
 		return 0
-	case l.fixedMinPeers:
+	case l.minPeers > 0: // enough peers are loading
 		return noLimit
 	case v.mayRun():
 		return loadLimit + 2*l.loadTime // to begin without it, the others must load again
@@ -184,14 +202,13 @@ func (l *waitList) limitAtStart(v View) time.Duration {
 func limitAtEnd(v View, views []View) time.Duration {
 	activity := v.Activity()
 	hasResult := slices.ContainsFunc(views, View.Complete)
-	evaluates := activity == ending || activity == silent && v.wasEnding
 	mayFetch := activity == ready && v.hasNeighbour()
 	switch {
 	case activity == unreachable && hasResult:
 		return 0
-	case evaluates && !hasResult:
+	case v.evaluates() && !hasResult:
 		return noLimit
-	case evaluates, mayFetch:
+	case v.evaluates(), mayFetch:
 		return longLimit
 	case slices.ContainsFunc(views, v.supersededBy):
 		return shortLimit

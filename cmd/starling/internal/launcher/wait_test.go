@@ -65,10 +65,12 @@ func TestHowLongTheLauncherWaits(t *testing.T) {
 		loadLimit: {"ready+loading", "ready+down", "ready+frozen", "ready+loading+dead"},
 		longLimit: {
 			"finished+evaluating", "finished+swapping", "finished+fetching", "finished+own-stall", "early+down", "early+hung",
+			"hung", "hung+hung", "hung+frozen", "hung+down", "hung+failed",
 		},
 		noLimit: {
 			"loading+dead", "ready+ready", "released+dead", "ready+training+dead", "down+down", "failed+down", "talking",
 			"returning+returning", "evaluating+hung", "finished+own", "finished+longer", "early+training", "early+evaluating",
+			"training+hung", "reloading+hung", "swapping+hung",
 		},
 	} {
 		for _, kinds := range runs {
@@ -102,7 +104,7 @@ func TestWhatChangesALimit(t *testing.T) {
 		t.Errorf("a script that loads for an hour gets %s", got)
 	}
 
-	fixed := waitList{fixedMinPeers: true}
+	fixed := waitList{minPeers: 2}
 	fixed.update(views, false)
 	if got := fixed.waits[0].limit; got != noLimit {
 		t.Errorf("the user's train.min_peers holds for only %s", got)
@@ -115,6 +117,49 @@ func TestWhatChangesALimit(t *testing.T) {
 	}
 	if !changed.modelDue() {
 		t.Error("a new limit delays the model")
+	}
+}
+
+func TestTheLauncherLeavesARunThatCannotContinue(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ kinds, minPeers, want string }{
+		{"hung+failed+frozen", "3", "no step for 10m0s: 0 (stalled), 2 (busy)"},
+		{"ready+dead", "2", "the 2 peers of train.min_peers: 0 (waiting for peers), 1 (interrupted)"},
+		{"ready+down", "2", "1 (unreachable)"},
+		{"ready+ready", "3", "the 3 peers of train.min_peers"},
+		{"ready+loading+dead", "2", ""},
+		{"ready+ready+dead", "2", ""},
+		{"ready+training", "3", ""},
+		{"ready+dead", "0", ""},
+	} {
+		var r Run
+		r.Set = []string{"train.min_peers=9", "train.min_peers=" + c.minPeers}
+		f := follower{waiting: waitList{minPeers: r.minPeers()}}
+		for at := time.Duration(0); at <= longLimit; at += noticeAfter {
+			f.waiting.update(viewsAt(c.kinds, at), false)
+			f.waiting.news()
+			if due := at == longLimit && c.want != ""; f.waiting.over() != due {
+				t.Fatalf("%+v: after %s, over is %t", c, at, !due)
+			}
+		}
+		if c.want == "" {
+			continue
+		}
+		got := fmt.Sprint(f.conclude(t.Context(), &r, viewsAt(c.kinds, longLimit), false))
+		if !strings.Contains(got, c.want) || !strings.Contains(got, "run attach") {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestAStepRestartsTheWaitForAStalledRun(t *testing.T) {
+	t.Parallel()
+	var l waitList
+	l.update(viewsAt("hung+hung", 0), false)
+	l.update(viewsAt("hung+training", time.Minute), false)
+	l.update(viewsAt("hung+hung", longLimit), false)
+	if l.over() {
+		t.Error("an earlier stall counts towards the limit")
 	}
 }
 
