@@ -11,6 +11,8 @@ func (l *loop) apply(effect consensus.Effect) {
 	switch e := effect.(type) {
 	case consensus.FetchState:
 		l.startFetch(e)
+	case consensus.FetchBuffers:
+		l.fetchBuffers(e)
 	case consensus.Train:
 		if l.trains() {
 			if l.beginBlock(e); l.scores != nil {
@@ -49,9 +51,6 @@ func (l *loop) apply(effect consensus.Effect) {
 	case consensus.Agreed:
 		l.report.Agreed(l.machine.Final(), l.machine.Unconfirmed())
 	case consensus.Fetched:
-		if e.From != "" && (e.Done == 1 || e.Last) { // its first part has arrived, or it began with the same parameters
-			l.takeBuffers(e.From)
-		}
 		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())
 	case consensus.Connect: // onFetchResult opens the links, because that steps the machine
 	case consensus.Published, consensus.Mixed, consensus.Lost, consensus.Straggling, consensus.Leased, consensus.Pass,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -34,20 +33,13 @@ func (l *loop) onFetchResult(r fetchResult) {
 	// The event that announces the members may still be queued, and a machine that starts alone fetches nothing.
 	members := l.mesh.Members()
 	l.members.Update(gossip.MembersChanged{Members: members}, time.Now())
-	ev := consensus.StateFetched{Snapshot: r.state.Snapshot}
+	ev := consensus.StateFetched{Snapshot: r.state.Snapshot, Donors: r.state.Donors}
 	if errors.Is(r.err, gossip.ErrNoState) {
 		if errors.Unwrap(r.err) != nil && l.machine.Steps() == 0 {
 			l.options.Say("state      %v, so the run begins anew", r.err)
 		}
 		for _, m := range members {
 			ev.Stateless = append(ev.Stateless, m.Peer)
-		}
-	}
-	if r.err == nil {
-		l.takeBuffers(r.state.Donors...)
-	} else if l.config.Train.Initial != "" && !l.model.InPlace && l.machine.Steps() == 0 && len(ev.Stateless) > 0 {
-		if first := slices.Min(ev.Stateless); first < l.ID() { // the file lacks the buffers that a script does not save
-			l.takeBuffers(first)
 		}
 	}
 	if l.step(ev); l.machine.AwaitsState() {

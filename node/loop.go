@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
@@ -30,6 +31,9 @@ type loop struct {
 
 	overlapped   <-chan consensus.Accessed // for the last Access with Overlaps
 	overlapTasks []protocol.Task           // of that Access
+
+	finalBuffers *worker.Download // nil unless the machine waits for BuffersFetched
+	buffersMoved atomic.Bool      // a download has set it since the last tick
 
 	frameBytes    int64            // encoded size of the last estimate sent
 	unreachable   int              // announced members that could not be reached
@@ -148,6 +152,8 @@ func (l *loop) handleNext() {
 		l.onEvaluated(s)
 	case r := <-l.fetched:
 		l.onFetchResult(r)
+	case <-l.finalBuffers.Done():
+		l.onFinalBuffers()
 	case done := <-l.saved:
 		l.onSaved(done)
 		l.startKeep()
@@ -234,6 +240,7 @@ func (l *loop) onTick() {
 	if l.members.Refresh(time.Now()) {
 		l.onMembersChanged()
 	}
+	l.noteBuffersMoved()
 	l.announce()
 	l.report.Tick(l.status())
 	l.report.Awaiting(l.ID(), l.machine.Awaited())

@@ -26,6 +26,7 @@ func (l *loop) restart() {
 		return
 	}
 	l.endSaved = false
+	l.external.Continue()
 	l.step(consensus.Restart{})
 	l.updateProgress()
 	rewired, err := l.rewire()

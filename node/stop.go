@@ -110,6 +110,9 @@ func (l *loop) stopTraining() {
 
 // finish begins the final average, unless the parameters have gone with the trainer.
 func (l *loop) finish() {
+	if l.external != nil {
+		l.external.BeginEnding(l.worker)
+	}
 	if l.external != nil && !l.external.HasParameters() {
 		l.leaveWithoutModel()
 	} else {
@@ -131,6 +134,10 @@ func (l *loop) shutDown() (Result, error) {
 	}
 	l.announce()
 	usable := !l.hasDiverged() && l.stopReason != reasonKilled
+	l.finalBuffers.Discard()
+	if usable && l.external != nil {
+		l.external.SettleBuffers(l.ctx)
+	}
 	if usable && l.scores != nil { // the other sites need it before the mesh closes
 		result.Score = l.finalScore(result.Params)
 	}

@@ -71,3 +71,38 @@ def test_all_ranks_get_a_buffer_that_they_have_in_common(tmp_path):
         peer.kill()
     assert shown(peer, "rank0", ["features"]) == shown(peer, "rank1", ["features"]) == want
     assert shown(peer, "rank1", ["own"])["own"][0] >= 10
+
+
+@pytest.mark.parametrize(
+    ("count", "recipe", "parameters", "settings"),
+    [
+        (2, "auto", "shared", []),
+        (2, "auto", "copied", ["worker.overlap=true"]),
+        (2, "trickle", "copied", []),
+        (2, "trickle", "shared", ["train.stop.steps=100"]),
+        (4, "auto", "sent", ["train.stop.steps=100", "topology.graph=ring"]),
+    ],
+)
+@pytest.mark.slow
+def test_peers_end_with_the_same_buffers(tmp_path, count, recipe, parameters, settings):
+    command = *python("torch"), SCRIPTS / "final_buffers.py", parameters, 200
+    flags = f"--recipe={recipe}", f"--min-peers={count}", *(f"--set={s}" for s in ["train.goal=sooner", *settings])
+    peers = []
+    try:
+        for i in range(count):
+            peers.append(Peer(tmp_path / str(i), *command, flags=flags, beside=peers[0] if peers else None))
+        for peer in peers:
+            peer.end()
+    finally:
+        for peer in peers:
+            peer.kill()
+    want = shown(peers[0], "ended", ["weight", "mask", "ranges"])
+    assert shown(peers[0], "ended", ["own"]) != shown(peers[1], "ended", ["own"])
+    for peer in peers:
+        assert shown(peer, "ended", want) == want
+        assert "incomplete" not in peer.log.read_text()
+        if "saved in" not in peer.log.read_text():  # the others have finished before its first step
+            continue
+        subprocess.run(["starling", "model", "export", "agent.checkpoints", "out.npz"], cwd=peer.folder, check=True)
+        exported = np.load(peer.folder / "out.npz")
+        assert {name: exported[name].tolist() for name in want} == want

@@ -11,27 +11,36 @@ import (
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/internal/model"
 	"github.com/starling-ml/starling/node/internal/script"
+	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
 // Buffers are the tensors that a model needs beside its parameter vector, such as a random permutation or a pruning
 // mask. A peer that takes the parameters of another also takes its buffers, as one safetensors file.
 
-// Download fetches the buffers of a donor, and returns them with the donor's name.
-type Download func(ctx context.Context) (file *checkpoint.Staged, donor string, err error)
+// Fetch fetches the buffers of a donor, and returns them with the donor's name.
+type Fetch func(ctx context.Context) (file *checkpoint.Staged, donor string, err error)
 
-// download is a call of a Download. Its results are valid once done is closed.
-type download struct {
+// Download is a call of a Fetch. Its results are valid once done is closed.
+type Download struct {
 	cancel context.CancelFunc
 	done   chan struct{}
-	states int // the calls of State before it, which are about the model that the peer gives up
+	states int // the calls of State before TakeBuffers, which are about the model that the peer gives up
 	file   *checkpoint.Staged
 	donor  string
 	err    error
 }
 
-// discard ends a download, which may be nil.
-func (d *download) discard() {
+// Done is closed when the download has ended. It is nil if d is.
+func (d *Download) Done() <-chan struct{} {
+	if d == nil {
+		return nil
+	}
+	return d.done
+}
+
+// Discard ends a download, which may be nil.
+func (d *Download) Discard() {
 	if d != nil {
 		d.cancel()
 		<-d.done
@@ -60,25 +69,55 @@ func (o offer) sendTo(send func(*io.SectionReader) error) error {
 // maxBufferRequests bounds the queue of OfferBuffers.
 const maxBufferRequests = 8
 
-// TakeBuffers starts a download. The trainer takes no further block until it has the result. The event loop calls it
-// when the peer takes the parameters of another, before their first block is submitted.
-func (e *External) TakeBuffers(w *Worker, fetch Download) {
-	if t := e.attached.Load(); t != nil && !t.HasBuffers() {
-		return
-	}
+func (e *External) noteBuffers(t *remote.Trainer) {
+	has := t.HasBuffers()
+	e.hasBuffers.Store(&has)
+}
+
+// MayHaveBuffers reports false if a trainer has said that it needs no buffers from a donor.
+func (e *External) MayHaveBuffers() bool {
+	has := e.hasBuffers.Load()
+	return has == nil || *has
+}
+
+func (e *External) knownToHaveBuffers() bool {
+	has := e.hasBuffers.Load()
+	return has != nil && *has
+}
+
+// StartDownload calls fetch in the background. If the trainer needs no buffers, it ends at once without a file.
+func (e *External) StartDownload(w *Worker, fetch Fetch) *Download {
 	ctx, cancel := context.WithCancel(context.Background())
-	d := &download{cancel: cancel, done: make(chan struct{}), states: e.statesAsked}
-	e.download.Swap(d).discard()
+	d := &Download{cancel: cancel, done: make(chan struct{})}
 	go func() {
-		d.file, d.donor, d.err = fetch(ctx)
+		if e.MayHaveBuffers() {
+			d.file, d.donor, d.err = fetch(ctx)
+		}
 		close(d.done)
 		w.nudge()
 	}()
+	return d
 }
 
-// OfferBuffers calls send with the buffers for a joining peer. It waits for the end of the trainer's step, or for the
-// first trainer. Any goroutine may call it.
+// TakeBuffers takes ownership of a download. The trainer takes no further block until it has the result. The event loop
+// calls it when the peer takes the parameters of another, before their first block is submitted.
+func (e *External) TakeBuffers(w *Worker, d *Download) {
+	if !e.MayHaveBuffers() {
+		d.Discard()
+		return
+	}
+	d.states = e.statesAsked
+	e.download.Swap(d).Discard()
+	w.nudge()
+}
+
+// OfferBuffers calls send with the buffers for a peer that takes the model. Unless they are those of TakeFinalBuffers,
+// it waits for the end of the trainer's step, or for the first trainer. Any goroutine may call it.
 func (e *External) OfferBuffers(ctx context.Context, w *Worker, send func(*io.SectionReader) error) error {
+	if file := e.final.retain(); file != nil {
+		defer file.Release()
+		return file.Read(send)
+	}
 	request := bufferRequest{make(chan offer), ctx}
 	queue := e.bufferRequests
 	for {
@@ -97,7 +136,7 @@ func (e *External) OfferBuffers(ctx context.Context, w *Worker, send func(*io.Se
 	}
 }
 
-// EndOffers fixes the answer to all further calls of OfferBuffers. With keep that is the trainer's last buffers, which
+// EndOffers fixes the trainer's answer to further calls of OfferBuffers. With keep that is its last buffers, which
 // stay in the spool until the returned function is called. The event loop calls it once, after the worker has stopped.
 func (e *External) EndOffers(keep bool) (release func()) {
 	e.lastOffer.err = errors.New("the run has ended")
@@ -106,7 +145,10 @@ func (e *External) EndOffers(keep bool) (release func()) {
 		e.lastOffer.file, e.lastOffer.err = e.stageOffer()
 	}
 	close(e.offersEnded)
-	return e.lastOffer.file.Release
+	return func() {
+		e.lastOffer.file.Release()
+		e.final.set(nil)
+	}
 }
 
 // canOffer reports whether this peer has its own buffers.
@@ -116,6 +158,9 @@ func (e *External) canOffer() bool {
 
 // idle receives and offers buffers outside a block.
 func (e *External) idle() {
+	if whole, ok := e.mode.(*wholeModel); ok && e.ending.Load() && len(e.bufferRequests) > 0 {
+		whole.rest()
+	}
 	if e.overlapping || e.diverged.Load() { // the next block must see to the trainer first
 		return
 	}
@@ -128,15 +173,20 @@ func (e *External) awaitBuffers(w *Worker, block uint64) {
 	if e.download.Load() == nil {
 		return
 	}
-	defer time.AfterFunc(script.NoticeAfter, func() {
-		e.say("buffers    waiting for those of the peer that sent the model")
-	}).Stop()
+	defer e.noticeDownload()()
 	for e.receiveBuffers(); e.download.Load() != nil && e.trainer != nil && !w.interrupted(block); e.receiveBuffers() {
 		select {
 		case <-w.nudged:
 		case <-w.wake: // may be stale; check again
 		}
 	}
+}
+
+// noticeDownload says what the peer waits for, unless the returned function is called soon.
+func (e *External) noticeDownload() (stop func() bool) {
+	return time.AfterFunc(script.NoticeAfter, func() {
+		e.say("buffers    waiting for those of the peer that sent the model")
+	}).Stop
 }
 
 // receiveBuffers gives the trainer the result of a download that has ended.
@@ -159,7 +209,7 @@ func (e *External) receiveBuffers() {
 		return
 	}
 	if !e.trainer.HasBuffers() {
-		d.discard()
+		d.Discard()
 		return
 	}
 	err := d.err
@@ -168,12 +218,12 @@ func (e *External) receiveBuffers() {
 	}
 	if err != nil && e.trainer.Gone() { // the next trainer needs them
 		if !e.download.CompareAndSwap(nil, d) {
-			d.discard()
+			d.Discard()
 		}
 		e.detach(err)
 		return
 	}
-	if d.discard(); err != nil {
+	if d.Discard(); err != nil {
 		e.say("warning    the model came without its buffers (%v), so this peer keeps its own: upgrade starling and its "+
 			"Python package on all peers, or set the same seed on all if the script draws buffers at random", err)
 	}

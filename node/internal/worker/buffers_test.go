@@ -74,10 +74,16 @@ func ones(t *testing.T, names ...string) []byte {
 	return file.Bytes()
 }
 
-func take(e *External, w *Worker, file []byte) {
-	e.TakeBuffers(w, func(context.Context) (*checkpoint.Staged, string, error) {
+func downloaded(e *External, w *Worker, file []byte) *Download {
+	d := e.StartDownload(w, func(context.Context) (*checkpoint.Staged, string, error) {
 		return checkpoint.InMemory(file), "donor", nil
 	})
+	<-d.Done()
+	return d
+}
+
+func take(e *External, w *Worker, file []byte) {
+	e.TakeBuffers(w, downloaded(e, w, file))
 	e.awaitBuffers(w, noBlock)
 }
 
@@ -148,5 +154,46 @@ func TestAnEndedWorkerOffersItsLastBuffers(t *testing.T) {
 		if release(); (err == nil) != keep || !slices.Equal(got, want) {
 			t.Errorf("keep %t: got %v, %v; want %v", keep, got, err, want)
 		}
+	}
+}
+
+func TestFinalBuffersArePassedOnAndSavedAfterTheWorkerHasStopped(t *testing.T) {
+	e, w := withBuffers(t, &strings.Builder{})
+	w.Halt()
+	w.Run()
+	defer e.EndOffers(true)()
+	want := ones(t, "copied")
+	if err := e.TakeFinalBuffers(w, downloaded(e, w, want)); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.TakeFinalBuffers(w, downloaded(e, w, want[1:])); err == nil {
+		t.Error("a damaged file is accepted")
+	}
+	var offered []byte
+	err := e.OfferBuffers(t.Context(), w, func(r *io.SectionReader) (err error) {
+		offered, err = io.ReadAll(r)
+		return err
+	})
+	if err != nil || !bytes.Equal(offered, want) {
+		t.Errorf("the peer offers %q, %v", offered, err)
+	}
+	e.SettleBuffers(t.Context())
+	if got := valuesOf(t, e.saved.Tensors); !slices.Equal(got, []string{"copied[1]", "kept[0]"}) {
+		t.Errorf("the peer has saved %v", got)
+	}
+}
+
+func TestAPeerThatIsStoppedDuringADownloadWarns(t *testing.T) {
+	var said strings.Builder
+	e, w := withBuffers(t, &said)
+	e.TakeBuffers(w, e.StartDownload(w, func(ctx context.Context) (*checkpoint.Staged, string, error) {
+		<-ctx.Done()
+		return nil, "", ctx.Err()
+	}))
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	e.SettleBuffers(stopped)
+	if !strings.Contains(said.String(), "ended before its script had them") {
+		t.Errorf("the peer says %q", &said)
 	}
 }

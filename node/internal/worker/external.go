@@ -45,7 +45,9 @@ type External struct {
 	savedAt     atomic.Uint64                     // modelAt when the tensors were last saved
 	total       atomic.Uint64                     // see Total
 	diverged    atomic.Bool                       // the trainer must be rolled back before the next block
-	download    atomic.Pointer[download]          // of the buffers that the trainer must get before the next block
+	download    atomic.Pointer[Download]          // of the buffers that the trainer must get before the next block
+	hasBuffers  atomic.Pointer[bool]              // of the last trainer; nil before the first
+	ending      atomic.Bool                       // see BeginEnding
 	settings    atomic.Pointer[map[string]string] // of the model, with those that later trainers have added
 	samples     atomic.Uint64                     // that the last trainer has declared
 
@@ -53,6 +55,7 @@ type External struct {
 	bufferRequests chan bufferRequest
 	offersEnded    chan struct{} // closed by EndOffers, which has then set lastOffer
 	lastOffer      offer
+	final          finalBuffers
 	statesAsked    int // calls of State; owned by the event loop
 
 	// The worker goroutine owns these fields while it runs; the event loop owns them before and after.
@@ -165,6 +168,7 @@ func (e *External) attach(t *remote.Trainer) {
 	e.trainer, e.overlapping, e.warmedUp, e.told = t, false, false, 0
 	e.total.Store(0)
 	e.attached.Store(t)
+	e.noteBuffers(t)
 	_ = os.Remove(e.result) // an earlier trainer's result, if any, is outdated
 	layout := t.Model()
 	tensors := fmt.Sprintf("%d tensors", len(layout.Specs))
@@ -427,7 +431,7 @@ func (e *External) stop(params []float32, why string) (notified bool) {
 func (e *External) Close(params []float32, why string) error {
 	defer e.saved.Release()
 	defer e.reserve.close()
-	e.download.Swap(nil).discard()
+	e.download.Swap(nil).Discard()
 	if e.inPlace != nil {
 		defer e.inPlace.retention.Reset()
 	}

@@ -26,6 +26,7 @@ func (e *External) AwaitModel() (*model.Model, error) {
 // AwaitTrainer waits for the first trainer, after ExpectModel. The first block gives it the state of the checkpoint.
 func (e *External) AwaitTrainer() (err error) {
 	if e.early, err = e.awaitFirst(); err == nil {
+		e.noteBuffers(e.early)
 		e.model.Samples = e.early.Identity().Samples
 		e.samples.Store(e.model.Samples)
 	}
