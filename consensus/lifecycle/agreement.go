@@ -168,7 +168,7 @@ func (a *agreement) advance(m *Machine, e *ending) bool {
 
 // decide makes the transition that the neighbours' records call for, if any. No task is using the parameters.
 func (a *agreement) decide(m *Machine, e *ending) {
-	if a.download != nil && e.expired(m.now) {
+	if a.download != nil && (e.expired(m.now) || a.buffersOverdue(m)) {
 		a.refused[a.download.donor] = true
 	}
 	best := a.bestOffer(m)

@@ -26,7 +26,7 @@ func (a *agreement) becomeCompleting(m *Machine, record *protocol.Final) {
 	a.state = completing
 	a.held = nil
 	a.census = census{}
-	a.download = &download{record: record}
+	a.download = &download{record: record, movedAt: m.now}
 	a.download.donor = a.chooseDonor(m)
 	m.ending.progressed(m.now)
 	m.emit(consensus.FetchBuffers{From: []consensus.Peer{a.download.donor}, Final: true})
@@ -45,6 +45,12 @@ func (a *agreement) decideCompleting(m *Machine, best *protocol.Final) {
 	}
 }
 
+// buffersOverdue reports whether the donor has used up the watchdog's patience. The activity of other peers does not
+// count: if they wait for the same script, each one that gave up would make the rest wait again.
+func (a *agreement) buffersOverdue(m *Machine) bool {
+	return a.state == completing && m.now >= a.download.movedAt.Add(m.ending.patience)
+}
+
 func (a *agreement) withdrawRequest(m *Machine) {
 	if a.state == completing {
 		m.emit(consensus.FetchBuffers{Final: true})
@@ -58,6 +64,7 @@ func (m *Machine) handleBuffersFetched(ev consensus.BuffersFetched) {
 	case !requested:
 		m.emit(consensus.Ignored{Reason: consensus.ReasonKnown})
 	case ev.Partly:
+		e.agreement.download.movedAt = m.now
 		e.busy(m.now)
 	case ev.Failed:
 		e.agreement.refused[e.agreement.download.donor] = true

@@ -135,6 +135,15 @@ func TestBuffersThatKeepArrivingProlongTheWaitWithinALimit(t *testing.T) {
 	}
 }
 
+func TestTheActivityOfOthersDoesNotProlongTheWaitForBuffers(t *testing.T) {
+	p, _ := completer(t, 1)
+	for limit := p.now.Add(health.MaxLatency); p.now < limit; p.wait() {
+		p.expectState(completing)
+		p.do(consensus.Received{From: "a", Message: protocol.Agreement{Activity: p.ending.activity + 1}})
+	}
+	p.expectState(holding)
+}
+
 func TestAnInterruptWithdrawsTheRequestForBuffers(t *testing.T) {
 	p, _ := completer(t, 1)
 	p.do(consensus.Leaving{})

@@ -20,7 +20,9 @@ type download struct {
 	largest int  // bytes of a part that has arrived
 	moving  bool // a part has arrived since the last retry
 
-	hasBuffers bool // the driver has fetched them; only in the state completing, which has no parts
+	// The state completing uses these, and no parts.
+	hasBuffers bool           // the driver has fetched them
+	movedAt    consensus.Time // when they were requested, or bytes last arrived
 }
 
 type wantedPart struct {

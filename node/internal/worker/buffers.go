@@ -139,6 +139,7 @@ func (e *External) OfferBuffers(ctx context.Context, w *Worker, send func(*io.Se
 // EndOffers fixes the trainer's answer to further calls of OfferBuffers. With keep that is its last buffers, which
 // stay in the spool until the returned function is called. The event loop calls it once, after the worker has stopped.
 func (e *External) EndOffers(keep bool) (release func()) {
+	e.ending.Store(true)
 	e.lastOffer.err = errors.New("the run has ended")
 	if keep && e.canOffer() {
 		defer e.limitTurn()()
@@ -158,8 +159,9 @@ func (e *External) canOffer() bool {
 
 // idle receives and offers buffers outside a block.
 func (e *External) idle() {
-	if whole, ok := e.mode.(*wholeModel); ok && e.ending.Load() && len(e.bufferRequests) > 0 {
-		whole.rest()
+	if e.ending.Load() && len(e.bufferRequests) > 0 {
+		e.pause()
+		e.serveBufferRequests()
 	}
 	if e.overlapping || e.diverged.Load() { // the next block must see to the trainer first
 		return
@@ -286,6 +288,9 @@ func (e *External) serveBufferRequests() {
 // stageOffer returns the buffers of the trainer, or of the saved state if it has gone. It leaves out frozen tensors
 // that have not changed, because all peers began with equal ones.
 func (e *External) stageOffer() (*checkpoint.Staged, error) {
+	if e.withholdsBuffers() {
+		return nil, errors.New("the trainer has failed")
+	}
 	saved, err := checkpoint.NewIndex(e.saved.Tensors, e.saved.Frozen)
 	if err != nil {
 		return nil, err

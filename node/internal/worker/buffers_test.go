@@ -183,6 +183,19 @@ func TestFinalBuffersArePassedOnAndSavedAfterTheWorkerHasStopped(t *testing.T) {
 	}
 }
 
+func TestTheBuffersOfAFailedTrainerDoNotBecomeFinal(t *testing.T) {
+	e, w := withBuffers(t, &strings.Builder{})
+	take(e, w, ones(t, "copied"))
+	e.detach(io.ErrUnexpectedEOF)
+	if _, err := e.stageOffer(); err != nil {
+		t.Errorf("a joining peer gets %v", err)
+	}
+	e.BeginEnding(w)
+	if _, err := e.stageOffer(); err == nil {
+		t.Error("the peer offers its saved buffers at the end")
+	}
+}
+
 func TestAPeerThatIsStoppedDuringADownloadWarns(t *testing.T) {
 	var said strings.Builder
 	e, w := withBuffers(t, &said)

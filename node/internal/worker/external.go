@@ -64,6 +64,7 @@ type External struct {
 	overlapping   bool            // the trainer is stepping without waiting for the mix
 	loss          float32         // last reported loss
 	warmedUp      bool            // the trainer has completed a block
+	failed        bool            // the last trainer has gone without ending normally
 	told          float64         // the last position that it was told
 	saved         State           // restored into the next trainer that attaches
 	buffersStaged bool            // saved.Buffers and offered are those of a trainer
@@ -168,6 +169,7 @@ func (e *External) attach(t *remote.Trainer) {
 	e.trainer, e.overlapping, e.warmedUp, e.told = t, false, false, 0
 	e.total.Store(0)
 	e.attached.Store(t)
+	e.failed = false
 	e.noteBuffers(t)
 	_ = os.Remove(e.result) // an earlier trainer's result, if any, is outdated
 	layout := t.Model()
@@ -267,6 +269,7 @@ func (e *External) recordLoss(r *Result, done remote.Step) {
 func (e *External) detach(err error) {
 	e.say("trainer    %v", err)
 	e.attached.Store(nil)
+	e.failed = !e.trainer.Left()
 	e.mode.leave(err)
 	e.release()
 }

@@ -42,14 +42,10 @@ func (e *External) Continue() {
 	e.final.set(nil)
 }
 
-// rest does for the trainer what the next block would have done first.
-func (e *wholeModel) rest() {
-	e.pause()
-	if e.trainer != nil && e.diverged.Swap(false) {
-		if err := e.resume(); err != nil {
-			e.detach(err)
-		}
-	}
+// withholdsBuffers reports whether the peer ends after a failure of its trainer. The saved buffers may be much older
+// than the model, and must not replace those of the other peers.
+func (e *External) withholdsBuffers() bool {
+	return e.ending.Load() && (e.diverged.Load() || e.trainer == nil && e.failed)
 }
 
 // TakeFinalBuffers is TakeBuffers for a download that has ended, and also offers the file to other peers. After an

@@ -20,4 +20,4 @@ for _ in starling.steps(int(sys.argv[2])):
     optimizer.zero_grad()
     model(torch.randn(64) * model.mask).square().mean().backward()
     optimizer.step()
-print("ended", json.dumps({name: t.tolist() for name, t in model.state_dict().items()}) + "\n", end="", flush=True)
+print("ended " + json.dumps({name: t.tolist() for name, t in model.state_dict().items()}) + "\n", end="", flush=True)
