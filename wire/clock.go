@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -43,19 +42,9 @@ func compareClock(mine, theirs Hello) *Refuse {
 // positionSize is the length of a position, which follows the other fields of an estimate or a fragment.
 const positionSize = 8
 
-// positionOf returns the position of the parameters in a message, or 0.
-func positionOf(m consensus.Message) float64 {
-	switch m := m.(type) {
-	case consensus.Estimate:
-		return m.Position
-	case consensus.Fragment:
-		return m.Position
-	}
-	return 0
-}
-
 func (f Frame) version() uint8 {
-	if f.kind() == kindAgreement || positionOf(f.Message) != 0 {
+	position, _ := protocol.PositionIn(f.Message)
+	if f.kind() == kindAgreement || position != 0 {
 		return clockVersion
 	}
 	return Version

@@ -55,9 +55,13 @@ func (j *Job) reported() float64 {
 // Place records the position that the recipe gives for the model. See Config.Placed.
 func (j *Job) Place(position float64) {
 	if j.placed() {
-		j.advance(position)
-		j.model = min(position, j.position)
+		j.moveModel(position)
 	}
+}
+
+func (j *Job) moveModel(position float64) {
+	j.advance(position)
+	j.model = min(position, j.position)
 }
 
 // Rewind sets the clock back for a trainer that starts again from an older model, so that it repeats the lost steps.
@@ -71,8 +75,7 @@ func (j *Job) Rewind(position float64) {
 // neighbours that it meets, as after its start.
 func (j *Job) Adopt(position float64) {
 	if j.config.Attackers == 0 {
-		j.advance(position)
-		j.model = min(position, j.position)
+		j.moveModel(position)
 	}
 	j.witnessed = j.position
 	j.restored = false

@@ -176,34 +176,45 @@ func TestANeighbourWithAnotherTotalGetsTheFinalEstimate(t *testing.T) {
 }
 
 // poison replaces the parameters in final estimates and parts by huge values.
-type poison struct{}
-
-func (poison) Alter(_ consensus.Event, effects []consensus.Effect) []consensus.Effect {
-	effects = slices.Clone(effects)
-	for i, effect := range effects {
-		send, _ := effect.(consensus.Send)
-		switch m := send.Message.(type) {
-		case consensus.Estimate:
-			if m.Final() {
-				m.Params = slices.Repeat([]float32{1e30}, len(m.Params))
-				send.Message = m
-				effects[i] = send
-			}
-		case consensus.Fragment:
-			if m.Kind == protocol.FragmentPart {
-				m.Data = slices.Repeat([]byte{0x71}, len(m.Data))
-				send.Message = m
-				effects[i] = send
-			}
-		}
+func poison(message consensus.Message) consensus.Message {
+	if e, ok := message.(consensus.Estimate); ok && e.Final() {
+		e.Params = slices.Repeat([]float32{1e30}, len(e.Params))
+		return e
 	}
-	return effects
+	if f, _ := message.(consensus.Fragment); f.Kind == protocol.FragmentPart {
+		f.Data = slices.Repeat([]byte{0x71}, len(f.Data))
+		return f
+	}
+	return message
+}
+
+func TestARefusedEstimateIsNoContribution(t *testing.T) {
+	r := newRun(t, "auto", 100, equal(3))
+	m := r.Machine("p1")
+	r.Turn("p0", forger(poison))
+	r.finish()
+	if got := m.Final().Contributors; !slices.Equal(got, []consensus.Peer{"p1", "p2"}) {
+		t.Errorf("the contributors are %v", got)
+	}
+}
+
+func TestAnAwaitedPeerThatStatesAnotherTotalNeedNotConfirm(t *testing.T) {
+	r := newRun(t, "auto", 100, equal(2), func(r *run) { r.config.Peers[1].Limits.Steps = 2000 })
+	r.Turn("p1", liar(func(p *consensus.Progress) {
+		if r.Now() < consensus.Time(20*consensus.Second) {
+			p.Total = 100
+		}
+	}))
+	r.wait(25 * consensus.Second)
+	if !r.agreed("p0").Complete {
+		t.Error(r.effects["p0"])
+	}
 }
 
 func TestAnExplodedFinalModelIsNotAdopted(t *testing.T) {
 	for _, recipe := range gaining {
 		r := newRun(t, recipe, 300, equal(2))
-		r.Turn("p0", poison{})
+		r.Turn("p0", forger(poison))
 		r.finish()
 		for _, v := range r.Final("p1") {
 			if !(math.Abs(float64(v)) < 100) {

@@ -16,7 +16,8 @@ func (m *Machine) Lineage() consensus.Lineage {
 	r := m.meetings.history.Report(m.now, lineage.Situation{
 		Recovers: len(m.neighbours.progress) > 0 || m.fragmented,
 		// An attacker could claim any length, and a robust rule leaves out old estimates anyway.
-		Keeps: m.recipe.Options().Robust != "",
+		Keeps:  m.recipe.Options().Robust != "",
+		Placed: m.placed(),
 	})
 	r.Steps, r.Position = min(m.Steps(), protocol.MaxLead), m.ModelPosition()
 	r.Final = m.holdsFinal() && (m.ending.average || m.ending.together)

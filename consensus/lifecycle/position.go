@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // This file connects the position that the recipe carries with its model to the run's clock.
@@ -39,33 +40,10 @@ func (m *Machine) place() {
 	}
 }
 
-// positionIn returns the position of the parameters in a message. It reports false if the message has no parameters.
-func positionIn(message consensus.Message) (float64, bool) {
-	switch m := message.(type) {
-	case consensus.Estimate:
-		return m.Position, true
-	case consensus.Fragment:
-		return m.Position, m.Kind.HasData()
-	}
-	return 0, false
-}
-
-func withPosition(message consensus.Message, position float64) consensus.Message {
-	switch m := message.(type) {
-	case consensus.Estimate:
-		m.Position = position
-		return m
-	case consensus.Fragment:
-		m.Position = position
-		return m
-	}
-	return message
-}
-
 // believed returns an event with the position of its parameters, if any, within the bounds of package job.
 func (m *Machine) believed(ev consensus.Event) consensus.Event {
 	e, _ := ev.(consensus.Received)
-	claim, has := positionIn(e.Message)
+	claim, has := protocol.PositionIn(e.Message)
 	position := 0.0
 	if has && m.placed() {
 		position = m.job.Believe(e.From, claim)
@@ -73,7 +51,7 @@ func (m *Machine) believed(ev consensus.Event) consensus.Event {
 	if position == claim {
 		return ev
 	}
-	e.Message = withPosition(e.Message, position)
+	e.Message = protocol.WithPosition(e.Message, position)
 	return e
 }
 
@@ -81,12 +59,12 @@ func (m *Machine) believed(ev consensus.Event) consensus.Event {
 // could not decode one.
 func (m *Machine) addressed(effect consensus.Effect) consensus.Effect {
 	send, _ := effect.(consensus.Send)
-	position, _ := positionIn(send.Message)
+	position, _ := protocol.PositionIn(send.Message)
 	hasClock := m.job != nil && m.job.Linked(send.To)
 	if position == 0 || hasClock {
 		return effect
 	}
-	send.Message = withPosition(send.Message, 0)
+	send.Message = protocol.WithPosition(send.Message, 0)
 	return send
 }
 

@@ -143,15 +143,7 @@ func TestFalsePositionsOfParametersAreBounded(t *testing.T) {
 		for _, lie := range []float64{0, total, math.NaN(), math.Inf(1)} {
 			r := newRun(t, recipe, total, equal(4))
 			r.Turn("p3", forger(func(message consensus.Message) consensus.Message {
-				switch m := message.(type) {
-				case consensus.Estimate:
-					m.Position = lie
-					return m
-				case consensus.Fragment:
-					m.Position = lie
-					return m
-				}
-				return message
+				return protocol.WithPosition(message, lie)
 			}))
 			r.finish()
 			least := (total - 4*16) / (1.25 * 4) * 0.95 // see TestFalseReportsAreBounded

@@ -89,7 +89,7 @@ func TestANeighbourWithoutAClockGetsNoPositions(t *testing.T) {
 	p.follow(consensus.Second, 100)
 	sent := map[consensus.Peer]float64{}
 	for _, s := range only[consensus.Send](p) {
-		if position, has := positionIn(s.Message); has {
+		if position, has := protocol.PositionIn(s.Message); has {
 			sent[s.To] = position
 		}
 	}

@@ -196,16 +196,12 @@ func (r *run) discrepancies(vertex int) (kinds []string) {
 // liar rewrites the reports of a peer.
 type liar func(*consensus.Progress)
 
-func (l liar) Alter(_ consensus.Event, effects []consensus.Effect) []consensus.Effect {
-	effects = slices.Clone(effects)
-	for i, effect := range effects {
-		if send, ok := effect.(consensus.Send); ok {
-			if p, ok := send.Message.(consensus.Progress); ok {
-				l(&p)
-				send.Message = p
-				effects[i] = send
-			}
+func (l liar) Alter(ev consensus.Event, effects []consensus.Effect) []consensus.Effect {
+	return forger(func(message consensus.Message) consensus.Message {
+		if p, ok := message.(consensus.Progress); ok {
+			l(&p)
+			return p
 		}
-	}
-	return effects
+		return message
+	}).Alter(ev, effects)
 }

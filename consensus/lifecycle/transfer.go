@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -39,12 +40,8 @@ const (
 	written
 )
 
-const (
-	// copyWindow is the size of the parts that one peer requests ahead.
-	copyWindow = 8 << 20
-	// maxPartGrowth bounds the magnitude of a part, relative to this peer's values.
-	maxPartGrowth = 1e4
-)
+// copyWindow is the size of the parts that one peer requests ahead.
+const copyWindow = 8 << 20
 
 func newDownload(record *protocol.Final) *download {
 	return &download{record: record, parts: make([]wantedPart, len(record.Parts)), moving: true}
@@ -107,7 +104,7 @@ func (a *agreement) receivePart(m *Machine, from consensus.Peer, f consensus.Fra
 	d.largest = max(d.largest, len(f.Data))
 	a.parts.rounded = f.Compact
 	task := protocol.Task{
-		Op: protocol.OpWrite, Index: f.Index, Data: f.Data, Compact: f.Compact, Limit: maxPartGrowth,
+		Op: protocol.OpWrite, Index: f.Index, Data: f.Data, Compact: f.Compact, Limit: health.MaxPartGrowth,
 		Expect: &protocol.Expected{Hash: d.record.Parts[f.Index], Patch: p.patch},
 	}
 	if f.Compact && p.patch == nil {

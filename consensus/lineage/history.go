@@ -3,6 +3,7 @@ package lineage
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -118,6 +119,7 @@ func (h *History) growth(now protocol.Time) float64 {
 type Situation struct {
 	Recovers bool // it makes up for a small lead without a fetch, through its other neighbours or its recipe
 	Keeps    bool // it takes no model of its own lineage
+	Placed   bool // its model has a position, so the test for lagging that applies during the run also applies here
 }
 
 // Report describes the model.
@@ -143,6 +145,12 @@ func (h *History) tolerance(now protocol.Time, at Situation) uint64 {
 	switch {
 	case at.Keeps:
 		return Unlimited
+	case at.Placed:
+		period := s.Alone
+		if at.Recovers {
+			period = s.Length
+		}
+		lead = max(minLead, uint64(health.MaxLead(float64(s.Length), 0, float64(period))))
 	case at.Recovers:
 		lead = max(lead, s.Length/leadShare)
 	}

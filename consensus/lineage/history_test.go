@@ -125,3 +125,23 @@ func TestALengthFallsWithThePosition(t *testing.T) {
 		t.Errorf("after a rollback the report is %v", r)
 	}
 }
+
+func TestAModelWithAPositionToleratesTheLeadAtWhichItLags(t *testing.T) {
+	for name, c := range map[string]struct {
+		alone    int
+		recovers bool
+		want     uint64
+	}{
+		"just restarted":        {0, false, minLead},
+		"briefly alone":         {10, false, 56},
+		"long alone":            {700, false, 116},
+		"with other neighbours": {0, true, 116},
+	} {
+		h := Found(1)
+		h.Trained(1, c.alone, 0, 0)
+		h.Place(1, 800)
+		if got := h.Report(1, Situation{Placed: true, Recovers: c.recovers}).Tolerance; got != c.want {
+			t.Errorf("%s: a tolerance of %d, want %d", name, got, c.want)
+		}
+	}
+}

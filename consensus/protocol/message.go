@@ -149,3 +149,27 @@ func Bulk(m Message) (seq uint64, bulk bool) {
 	}
 	return 0, false
 }
+
+// PositionIn returns the position of the parameters in a message. It reports false if the message has no parameters.
+func PositionIn(message Message) (float64, bool) {
+	switch m := message.(type) {
+	case Estimate:
+		return m.Position, true
+	case Fragment:
+		return m.Position, m.Kind.HasData()
+	}
+	return 0, false
+}
+
+// WithPosition returns a message with another position for its parameters, if it has any.
+func WithPosition(message Message, position float64) Message {
+	switch m := message.(type) {
+	case Estimate:
+		m.Position = position
+		return m
+	case Fragment:
+		m.Position = position
+		return m
+	}
+	return message
+}

@@ -43,6 +43,7 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		5646: "a loss from before a restart passed for skew",
 		7386: "a lagging fragment took coarse values",
 		9184: "a slow peer that was cut off enlarged its update",
+		9359: "neighbours behind a partition counted for the gain",
 		9771: "a short measurement of skew gave the strongest anchor",
 	} {
 		o, err := TryJob(root)

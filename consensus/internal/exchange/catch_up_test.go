@@ -75,7 +75,7 @@ func TestALaggingModelGetsTheExactValues(t *testing.T) {
 		want := slices.Clone(ahead.x)
 		w.run(20 * second)
 		if !slices.Equal(ahead.x, want) || !slices.Equal(behind.x, want) {
-			t.Errorf("%s: the models are at %v and %v, and differ from the better one", name, ahead.Position(), behind.Position())
+			t.Errorf("%s: the models are at %v and %v, with other values", name, ahead.Position(), behind.Position())
 		}
 	}
 }

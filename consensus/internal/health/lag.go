@@ -12,7 +12,10 @@ const (
 // Lags reports whether a model at position own lacks so much of the training of one at position other that their
 // average would undo it. block is what one block adds to a position, and period what the run usually advances between
 // two exchanges of these models.
-func Lags(own, other, block, period float64) bool {
-	usual := min(lagPeriods*period, lagShare*other)
-	return other-own > minLag+max(usual, lagPeriods*block)
+func Lags(own, other, block, period float64) bool { return other-own > MaxLead(other, block, period) }
+
+// MaxLead returns the difference up to which two models near a position may be averaged. See Lags.
+func MaxLead(position, block, period float64) float64 {
+	usual := min(lagPeriods*period, lagShare*position)
+	return minLag + max(usual, lagPeriods*block)
 }

@@ -53,7 +53,7 @@ var consensusRules = map[string]importRule{
 		pure: true,
 	},
 	"consensus/lineage": {
-		may:  []string{"consensus/protocol"},
+		may:  []string{"consensus/internal/health", "consensus/protocol"},
 		why:  "comparing two models is arithmetic on reports, which donors and simulations share with the lifecycle",
 		pure: true,
 	},
