@@ -135,6 +135,27 @@ func TestScriptsFinishOneJobTogether(t *testing.T) {
 	}
 }
 
+// A loop that is told to go on after its last step ends without the final model.
+func TestOverlapEndsBeforeTheLastStep(t *testing.T) {
+	t.Parallel()
+	const total = 20
+	config := oneJob(attachConfig(t, "a"), "auto", 0)
+	config.Worker.Overlap = true
+	opened := startInPlace(t, config, nil)
+	client, err := remote.Attach(awaitSocket(t, config), remote.Copied, counterModel)
+	check(t, err)
+	client.Total = total
+	var script sync.WaitGroup
+	script.Go(func() {
+		if positions := newCounter(t, client, 0, counterModel).follow(1, 0); len(positions) != total+1 {
+			t.Errorf("the script was at the positions %.0f", positions)
+		}
+	})
+	agent := opened()
+	script.Wait()
+	agent.stop(t)
+}
+
 func TestPeersWithDifferentGoalsTrainTogether(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, sim *simNetwork) {
 		var saidA, saidB console

@@ -126,10 +126,30 @@ func (e *wholeModel) runSteps(w *Worker, job consensus.Train, r *Result) error {
 	r.Params, e.latest = params, params
 	r.Untimed, e.warmedUp = !e.warmedUp, true // scripts load data and compile in their first steps
 	if e.overlap && !w.halted.Load() && !t.Left() && !r.Last {
-		e.overlapping, e.overlapStart = true, time.Now()
-		return t.RunAhead(e.current(place.After(r.Steps)), max(0, job.Steps-1))
+		return e.runAhead(place, r, max(0, job.Steps-1))
 	}
 	return nil
+}
+
+// runAhead lets the trainer continue after the block that began at place, for up to more steps beyond the next one.
+//
+// A loop that follows the clock ends after its last step, so that step's turn must bring the final model. The trainer
+// therefore waits near the total, and is never told a position that the run's clock may fall short of.
+func (e *wholeModel) runAhead(place remote.Place, r *Result, more int) error {
+	total := float64(e.Total())
+	next := place.After(r.Steps)
+	if total > 0 && r.Steps > 0 {
+		next = place.After(r.Steps - 1)
+		next.Advance = float64(max(r.Course.Stride, 1))
+		next = next.After(1)
+	}
+	next = e.current(next)
+	if total > 0 && *next.After(more + 1).Clock >= total {
+		return nil
+	}
+	e.overlapping = true
+	e.overlapStart = time.Now()
+	return e.trainer.RunAhead(next, more)
 }
 
 // loadParams sends the block's parameters to the trainer. With overlap, the steps taken since the last block count
