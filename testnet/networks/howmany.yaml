@@ -30,7 +30,12 @@ cases:
   - {name: slow-7, set: {peers.groups: [{name: slow, select: "0-6", compute: {step: 5x}}]}}
 
 sweep:
-  train.recipe: [dpsgd, quorum, auto]
+  train.recipe:
+    - dpsgd
+    - quorum
+    - auto
+    # The settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: new-run, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 seeds: 3
 
 quick:
@@ -38,5 +43,6 @@ quick:
 
 expect:
   - {metric: time_to_target_s, recipe: auto, of: "dpsgd, quorum", at_most: 0.75}
+  - {metric: time_to_target_s, recipe: new-run, of: dpsgd, at_most: 0.75}
 
 output: {events: none}

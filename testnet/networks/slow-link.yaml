@@ -34,11 +34,18 @@ cases:
     set: {peers.groups: [{name: slow, select: 0, link: {up: 800kbit, down: 800kbit}, data: {only_classes: [7]}}]}
 
 sweep:
-  train.recipe: [dpsgd, quorum, pulse, trickle, auto]
+  train.recipe:
+    - dpsgd
+    - quorum
+    - pulse
+    - trickle
+    - auto
+    # The settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: new-run, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 seeds: 9
 
 quick:
-  sweep: {train.recipe: [auto]}
+  sweep: {train.recipe: [auto, new-run]}
 
 expect:
   - {metric: time_to_target_s, recipe: auto, when: case = down, at_most: 1.8}
@@ -46,5 +53,9 @@ expect:
   - {metric: time_to_target_s, recipe: auto, when: case = both, at_most: 1.9}
   - {metric: time_to_target_s, recipe: auto, when: case = both-skewed, at_most: 3.5}
   - {metric: recall/7, recipe: auto, when: case = both-owner, at_least: 0.85}
+  - {metric: time_to_target_s, recipe: new-run, when: case = down, at_most: 2.5}
+  - {metric: time_to_target_s, recipe: new-run, when: case = up, at_most: 2.5}
+  - {metric: time_to_target_s, recipe: new-run, when: case = both, at_most: 2.5}
+  - {metric: time_to_target_s, recipe: new-run, when: case = both-skewed, at_most: 3.5}
 
 output: {events: none}

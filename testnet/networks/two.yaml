@@ -28,15 +28,23 @@ cases:
   - {name: fast-two}
 
 sweep:
-  train.recipe: [dpsgd, quorum, pulse, auto]
+  train.recipe:
+    - dpsgd
+    - quorum
+    - pulse
+    - auto
+    # The settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: new-run, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 seeds: 15
 
 quick:
-  sweep: {train.recipe: [dpsgd, auto]}
+  sweep: {train.recipe: [dpsgd, auto, new-run]}
 
 expect:
   - {metric: time_to_target_s, recipe: auto, of: "dpsgd, quorum, pulse", at_most: 1.05}
   - {metric: time_to_target_s, recipe: auto, when: case = alone, at_least: 2.6}
   - {metric: time_to_target_s, recipe: auto, at_most: 2.73}
+  - {metric: time_to_target_s, recipe: new-run, when: case = alone, at_least: 3.45}
+  - {metric: time_to_target_s, recipe: new-run, at_most: 3.62}
 
 output: {events: none}
