@@ -153,8 +153,9 @@ func (j *Job) peers() float64 { return min(j.combinedSpeed(slowWorth, j.averages
 // so a neighbour stops counting at half of that lead. The lower gain then lets it keep up.
 func (j *Job) averages(n *neighbour) bool {
 	p := &n.report
-	unreported := float64(float64(j.now.Sub(n.stepped)) / j.stepTime.Nanoseconds() * j.counted) // its current block
-	lead := j.model - p.Position - unreported
+	silent := float64(j.now.Sub(n.stepped)) / (j.stepTime.Nanoseconds() * j.stride()) // in local steps
+	// Its current block makes up for those.
+	lead := j.model - p.Position - float64(silent*j.counted)
 	overdue := j.stepTimeOf(n) > float64(p.StepTime)
 	keepsUp := !overdue && !j.Lags(j.model-float64(2*lead), j.model)
 	return p.Follows && (keepsUp || !j.placed())
