@@ -202,6 +202,11 @@ func TestARestoredGuardContinuesIdentically(t *testing.T) {
 	if got, want := step(restored, x), step(r, x); !restored.Anchored() || !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+	r.survival, r.credit = 0, driftLimit/2 // as after a short measurement
+	r.Save(&state)
+	if restored.Restore(state, 2); restored.similarity() != r.similarity() {
+		t.Errorf("restored a similarity of %v, want %v", restored.similarity(), r.similarity())
+	}
 	other := New(config)
 	if other.Restore(state, 3); other.Anchored() {
 		t.Error("restored the vectors of another model")

@@ -28,7 +28,7 @@ func (r *Guard) Save(s *protocol.State) {
 	}
 	s.Retention = &protocol.RetentionState{
 		Together: r.together, Lead: r.lead, AnchorAge: r.anchorAge, Finished: slices.Clone(r.finished),
-		Survival: r.survival,
+		Survival: r.survival + r.credit,
 	}
 }
 
