@@ -165,6 +165,8 @@ func (m *Machine) noteFetched(e consensus.Fetched) {
 		if e.Done == e.Of || e.From != "" {
 			m.inherit(m.meetings.source, f.began)
 			m.place()
+		} else if !f.received {
+			m.meetings.unserved = f.want
 		}
 		m.fetch = nil
 		m.reopen() // before the status which says that the peer has a model

@@ -19,6 +19,9 @@ type meetings struct {
 	source  consensus.Lineage // trickle: of the donors from which the peer fetches; no ID: none is chosen
 	told    consensus.Lineage // the last update sent to all neighbours
 
+	// unserved is the last fetch of fragments that received none. The peer does not stop training for that model again.
+	unserved consensus.FetchState
+
 	// unclocked is the length that was trained without the clock. With Config.placed, the rest is the position.
 	unclocked uint64
 	heldBack  bool // the recipe lets slow peers hold the average back; see stepTimes
@@ -58,6 +61,10 @@ func (all *meetings) of(peer consensus.Peer) *meeting {
 }
 
 func (all *meetings) peers() []consensus.Peer { return slices.Sorted(maps.Keys(all.with)) }
+
+func (all *meetings) wasUnserved(r consensus.Lineage) bool {
+	return r.ID == all.unserved.Lineage && r.Length == all.unserved.Length
+}
 
 // meet handles an event that concerns a link whose use is not decided. It reports false for any other.
 func (m *Machine) meet(ev consensus.Event) bool {
@@ -149,6 +156,7 @@ func (m *Machine) decide(peer consensus.Peer, t *meeting) {
 			m.handle(consensus.Received{From: peer, Message: message})
 		}
 	case t.own.ID == 0 || verdict == protocol.Take && (m.ending != nil || m.halted): // it has nothing to act on
+	case verdict == protocol.Take && m.meetings.wasUnserved(t.theirs):
 	case verdict == protocol.Take:
 		m.emit(met)
 		m.rejoin(t.theirs)

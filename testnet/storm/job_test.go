@@ -45,6 +45,8 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		9184: "a slow peer that was cut off enlarged its update",
 		9359: "neighbours behind a partition counted for the gain",
 		9771: "a short measurement of skew gave the strongest anchor",
+
+		20411: "a peer kept asking for the model of a neighbour that hung",
 	} {
 		o, err := TryJob(root)
 		if err != nil || len(o.Findings) > 0 {
