@@ -103,7 +103,7 @@ func (j *Job) stepTimes(all []float64, counts func(*neighbour) bool) []float64 {
 func (j *Job) boundedTimes(all []float64, counts func(*neighbour) bool, ratio float64) []float64 {
 	own := all[0]
 	for _, n := range j.neighbours {
-		if p := &n.report; p.Stage >= protocol.StageTraining && p.StepTime > 0 && counts(n) {
+		if n.trains() && counts(n) {
 			all = append(all, j.stepTimeOf(n))
 		}
 	}
@@ -117,6 +117,10 @@ func (j *Job) boundedTimes(all []float64, counts func(*neighbour) bool, ratio fl
 		all[i] = max(all[i], least)
 	}
 	return all
+}
+
+func (n *neighbour) trains() bool {
+	return n.report.Stage >= protocol.StageTraining && n.report.StepTime > 0
 }
 
 // reference returns the mean step time of the fastest peers, given the result of stepTimes. The shortest alone would
@@ -179,8 +183,8 @@ func (j *Job) combinedSpeed(slowFactor float64, counts func(*neighbour) bool) fl
 		}
 		sum += worth
 	}
-	if len(times) <= len(j.neighbours) { // the slowest adds nothing
-		worth = 0
+	if slices.ContainsFunc(j.neighbours, func(n *neighbour) bool { return n.trains() && !counts(n) }) {
+		worth = 0 // the slowest adds nothing
 	}
 	count := float64(len(times))
 	return min(sum, count) + float64((j.reach()-1)*count*worth)
