@@ -202,7 +202,9 @@ func (m *Machine) resolveCopy() {
 	b.pending--
 	// A pause of this peer would pass for a slow link, and lengthen its blocks. Runs without a clock keep their results.
 	paused := m.Position() > 0 && (m.overdue() || m.timing.paused)
-	if b.pending == 0 && b.lastSent > b.began && !paused {
+	// A send that takes no time must count too, or a single slow one would be the mean for ever.
+	timed := b.lastSent > b.began || m.Position() > 0 && b.lastSent == b.began
+	if b.pending == 0 && timed && !paused {
 		took := b.lastSent.Sub(b.began)
 		m.timing.Send = smooth(m.timing.Send, took)
 		m.timing.denseSend = smooth(m.timing.denseSend, took.Times(float64(b.denseBytes)/float64(b.bytes)))
