@@ -18,7 +18,7 @@
 //	internal/engine  the loop: phases, start-up, membership view, timing, uplink, mixing
 //	internal/ledger  running sums on a lossy link
 //	codec            compression with error feedback
-//	shard            division of pooled data, and leases
+//	shard            division of pooled data and of batches, and leases
 //	internal/health  step times, and the limits for divergence, stragglers, lag and waits
 //	protocol         events, effects, messages and checkpointed state
 package consensus
@@ -214,3 +214,6 @@ func (m *Machine) FinalAverage(own []float32, finals map[Peer][]float32) (x []fl
 
 // Admits reports whether FinalAverage would use a neighbour's estimate.
 func (m *Machine) Admits(x []float32) bool { return m.engine != nil && m.engine.Admits(x) }
+
+// Waiting reports whether the peer has published its whole model for a round, and has not mixed yet.
+func (m *Machine) Waiting() bool { return m.engine != nil && m.engine.Waiting() }

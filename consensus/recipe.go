@@ -83,3 +83,16 @@ func RobustAdvice(suspects int, fragments bool) string {
 
 // NoGain calls [recipe.NoGain].
 func NoGain(o Options) string { return recipe.NoGain(o) }
+
+// Batches is recipe.Batches.
+type Batches = recipe.Batches
+
+// Values of Batches.
+const (
+	WholeBatches  = recipe.WholeBatches
+	AutoBatches   = recipe.AutoBatches
+	SharedBatches = recipe.SharedBatches
+)
+
+// NoSharing returns why the other options rule out shared batches, or "" if they do not.
+func NoSharing(o Options) string { return recipe.NoSharing(o) }

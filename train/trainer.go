@@ -27,6 +27,15 @@ type Follower interface {
 	Follow(position, gain float64) (rate float64)
 }
 
+// Accumulator is a Follower whose step consists of micro-batches, which peers can divide.
+type Accumulator interface {
+	Follower
+	// Take limits the next step to count of the micro-batches, from index first on. The gradient is their mean.
+	Take(first, count int)
+	// MicroBatches returns the number in a whole step.
+	MicroBatches() int
+}
+
 // Part selects the samples on which a block trains. Without Shards, batches are drawn from the range [From, From+Size),
 // in fractions of the data. A batch has Batch times its configured size, and at least one sample.
 type Part struct {

@@ -69,6 +69,37 @@ func positionBytes(version uint8) int {
 	return 0
 }
 
+// contributionSize is the length of a Contribution, which follows the position of an estimate.
+const contributionSize = 3*4 + 8 + 1
+
+// clockBytes returns what the position and the contribution add to an estimate of a version.
+func clockBytes(version uint8) int {
+	if version == clockVersion {
+		return positionSize + contributionSize
+	}
+	return 0
+}
+
+func (e *encoder) contribution(c protocol.Contribution) {
+	for _, n := range []int{c.First, c.Count, c.Of} {
+		e.number(n, protocol.MaxMicroBatches, "micro-batches")
+	}
+	e.u64(uint64(c.Time))
+	e.bool(c.Spare)
+}
+
+func (d *decoder) contribution() (c protocol.Contribution) {
+	for _, n := range []*int{&c.First, &c.Count, &c.Of} {
+		*n = d.number(protocol.MaxMicroBatches, "micro-batches")
+	}
+	c.Time = d.duration("time of a micro-batch")
+	c.Spare = d.bool()
+	if !c.Valid() {
+		d.fail(Schema, "portion of %d micro-batches from index %d, in a batch of %d", c.Count, c.First, c.Of)
+	}
+	return c
+}
+
 func (e *encoder) position(v float64) {
 	if v != 0 {
 		e.weight(v)

@@ -38,6 +38,12 @@ func estimatePacket(version byte, position ...any) []byte {
 	return clockPacket(version, 1, slices.Concat(fields, position, []any{[]float32{1, 2, 3}})...)
 }
 
+var unshared = make([]byte, 21)
+
+func portionPacket(first, count, of uint32) []byte {
+	return estimatePacket(4, 1.0, first, count, of, uint64(9), true)
+}
+
 func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 	final := &protocol.Final{
 		Total: 2, Shortfall: 1, Source: "b", Contributors: []consensus.Peer{"c"},
@@ -48,7 +54,13 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 		packet  []byte
 	}{
 		{consensus.Estimate{Params: []float32{1, 2, 3}}, estimatePacket(3)},
-		{consensus.Estimate{Params: []float32{1, 2, 3}, Position: 0.1}, estimatePacket(4, 0.1)},
+		{consensus.Estimate{Params: []float32{1, 2, 3}, Position: 0.1}, estimatePacket(4, 0.1, unshared)},
+		{
+			consensus.Estimate{Params: []float32{1, 2, 3}, Position: 1, Batch: protocol.Contribution{
+				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Time: 9, Spare: true,
+			}},
+			portionPacket(2, 3, 8),
+		},
 		{
 			consensus.Agreement{Activity: 9, Peers: []protocol.PeerState{{Peer: "a", Standing: 5}}, Final: final},
 			clockPacket(4, 12, uint64(9), uint16(1), "a", byte(5), true, uint64(2), uint64(1), "b", []string{"c"},
@@ -68,9 +80,13 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 func TestMalformedPacketsOfVersion4AreRefused(t *testing.T) {
 	for name, packet := range map[string][]byte{
 		"no position":             estimatePacket(4),
-		"a position of 0":         estimatePacket(4, 0.0),
-		"a negative position":     estimatePacket(4, -1.0),
-		"NaN":                     estimatePacket(4, math.NaN()),
+		"a position of 0":         estimatePacket(4, 0.0, unshared),
+		"a negative position":     estimatePacket(4, -1.0, unshared),
+		"NaN":                     estimatePacket(4, math.NaN(), unshared),
+		"no portion":              estimatePacket(4, 1.0),
+		"a portion past the end":  portionPacket(6, 3, 8),
+		"a portion of no batch":   portionPacket(0, 1, 0),
+		"too many micro-batches":  portionPacket(0, 1, protocol.MaxMicroBatches+1),
 		"a position in version 3": estimatePacket(3, 1.0),
 		"version 5":               estimatePacket(5, 1.0),
 		"an intent":               clockPacket(4, 3, uint64(0), uint64(0), false),
@@ -115,6 +131,21 @@ func TestOnlyPartsHaveDataBesideWholeModels(t *testing.T) {
 			if allowed := parts && kind == protocol.FragmentPart; (err == nil) != allowed {
 				t.Errorf("kind %d with Parts %t: %v", kind, parts, err)
 			}
+		}
+	}
+}
+
+func TestAPortionTravelsOnlyWithAPosition(t *testing.T) {
+	batch := protocol.Contribution{Portion: protocol.Portion{First: 6, Count: 2, Of: 8}, Time: 5}
+	for position, want := range map[float64]protocol.Contribution{0: {}, 1: batch} {
+		sent := consensus.Estimate{Params: []float32{1, 2, 3}, Position: position, Batch: batch}
+		packet, err := testFormat().Append(nil, Frame{Message: sent})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := testFormat().Decode(packet)
+		if err != nil || got.(Frame).Message.(consensus.Estimate).Batch != want {
+			t.Errorf("position %v: decoded %v, %v", position, got, err)
 		}
 	}
 }

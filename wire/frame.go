@@ -80,6 +80,9 @@ func (e *encoder) estimate(f Format, m consensus.Estimate) {
 	e.shape(s)
 	e.bool(m.Last)
 	e.position(m.Position)
+	if m.Position != 0 {
+		e.contribution(m.Batch)
+	}
 	if len(m.Frame) > 0 && len(m.Params) > 0 {
 		e.fail(Schema, "estimate with %d parameters beside a frame of %d bytes", len(m.Params), len(m.Frame))
 	} else if refusal := s.check(f); refusal != nil {

@@ -97,7 +97,9 @@ func (f Format) dense() uint64 { return 4 * uint64(max(f.Params, 0)) }
 func (f Format) maxFrame() uint64 { return 2*f.dense() + 1024 }
 
 // maxEstimate returns the largest body of an estimate, which has a frame and an extra vector.
-func (f Format) maxEstimate() uint64 { return estimateMeta + positionSize + f.maxFrame() + f.dense() }
+func (f Format) maxEstimate() uint64 {
+	return estimateMeta + positionSize + contributionSize + f.maxFrame() + f.dense()
+}
 
 // EstimateSize returns the length in bytes of a packet with only dense parameters.
 func (f Format) EstimateSize() int { return headerSize + estimateMeta + int(f.dense()) + checksumSize }
@@ -105,7 +107,7 @@ func (f Format) EstimateSize() int { return headerSize + estimateMeta + int(f.de
 // SizeOf returns the length in bytes of the packet that carries e. It does not depend on f.
 func (f Format) SizeOf(e consensus.Estimate) int {
 	frame := Frame{Message: e}
-	return headerSize + estimateMeta + positionBytes(frame.version()) + payloadOf(frame).size() + checksumSize
+	return headerSize + estimateMeta + clockBytes(frame.version()) + payloadOf(frame).size() + checksumSize
 }
 
 // BulkSize returns the length in bytes of the packet that carries an estimate or a fragment, and 0 for other messages.

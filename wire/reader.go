@@ -156,7 +156,7 @@ func (r *Reader) checksum() error {
 // estimate reads the body of an estimate in chunks. It reads to the end even if a field is invalid, so that the next
 // packet can be found.
 func (r *Reader) estimate(version uint8, length int) (Packet, error) {
-	meta, err := r.grow(min(length, estimateMeta+positionBytes(version)))
+	meta, err := r.grow(min(length, estimateMeta+clockBytes(version)))
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +164,9 @@ func (r *Reader) estimate(version uint8, length int) (Packet, error) {
 	frame := d.frame(r.format, kindEstimate)
 	estimate := frame.Message.(consensus.Estimate)
 	estimate.Position = d.position(version)
+	if version == clockVersion {
+		estimate.Batch = d.contribution()
+	}
 	rest := length - len(meta)
 	if d.shape.size() != uint64(rest) {
 		d.fail(Size, "payload of %d and extra of %d bytes, %d follow", d.shape.params, d.shape.extra, rest)

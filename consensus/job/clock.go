@@ -17,6 +17,7 @@ type clock struct {
 	// step, and only Rewind lowers it.
 	position float64
 	model    float64
+	trained  float64 // the clock after the last shared step, which Place makes visible; see Shares
 
 	stays bool // see Stay
 }
@@ -55,6 +56,7 @@ func (j *Job) reported() float64 {
 // Place records the position that the recipe gives for the model. See Config.Placed.
 func (j *Job) Place(position float64) {
 	if j.placed() {
+		j.advance(j.trained)
 		j.moveModel(position)
 	}
 }
@@ -69,6 +71,7 @@ func (j *Job) Rewind(position float64) {
 	j.position = position
 	j.model = position
 	j.witnessed = position
+	j.trained = 0
 }
 
 // Adopt records that the peer has taken the model of a donor whose clock read position. It then believes the first
@@ -171,9 +174,12 @@ func (j *Job) Worth(steps int) float64 { return float64(steps) * max(j.counted, 
 // countBlock moves the clock past the steps of a block.
 func (j *Job) countBlock(steps int, slowness float64) {
 	worth := j.Worth(steps)
-	if j.placed() {
+	switch {
+	case j.Shares():
+		j.trained = j.block.At(steps)
+	case j.placed():
 		j.advance(j.block.At(steps-1) + max(j.stride(), j.hurry))
-	} else {
+	default:
 		j.advance(j.block.Position + worth)
 		j.model = min(j.model+float64(worth*slowness), j.position) // at its usual pace a slower peer misses nothing
 	}

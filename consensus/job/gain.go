@@ -15,6 +15,8 @@ type gain struct {
 	sketch   sketch
 	losses   lossWatch
 
+	direction []float32 // the last shared update over its learning rate, at the positions of the sample
+
 	averaged bool
 	lastMix  protocol.Time // with a new estimate; 0: there was none since the start
 	// These are sums over the recent exchanges.
@@ -130,10 +132,19 @@ func (j *Job) recordBlock(done protocol.Trained, slowness float64) {
 		j.sketch.reset()
 		return
 	}
-	steps, interval := float64(done.Steps)*slowness, j.interval()
-	j.sketch.add(done.Change, steps, interval)
+	if j.Shares() {
+		j.recordPortion(done.Change)
+		return
+	}
+	j.direction = nil
+	j.compareUpdates(done.Change, float64(done.Steps)*slowness, j.interval())
+}
+
+// compareUpdates adds a change to the sketch, and compares that with the neighbours'.
+func (j *Job) compareUpdates(change []float32, steps, interval float64) {
+	j.sketch.add(change, steps, interval)
 	for _, n := range j.neighbours {
-		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval)
+		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval, j.Shares())
 	}
 }
 

@@ -45,15 +45,16 @@ type Job struct {
 	config Config
 	now    protocol.Time
 
-	course     protocol.Course // as the trainer last reported it
-	steps      uint64          // trained by this peer
-	block      protocol.Clock  // of the latest block
-	planned    int             // the steps that the recipe wanted for it
-	worth      float64         // of each of its steps, in steps of the script as written
-	counted    float64         // by which each of its steps moves the position
-	hurry      float64         // by which each must move the clock to meet the deadline; 0: the gain suffices
-	began      protocol.Time   // of that block
-	neighbours []*neighbour    // the linked ones that have a clock, sorted by name
+	course     protocol.Course   // as the trainer last reported it
+	steps      uint64            // trained by this peer
+	block      protocol.Clock    // of the latest block
+	division   protocol.Division // of its batch
+	planned    int               // the steps that the recipe wanted for it
+	worth      float64           // of each of its steps, in steps of the script as written
+	counted    float64           // by which each of its steps moves the position
+	hurry      float64           // by which each must move the clock to meet the deadline; 0: the gain suffices
+	began      protocol.Time     // of that block
+	neighbours []*neighbour      // the linked ones that have a clock, sorted by name
 	finished   []NeighbourStatus
 	members    int // of the run
 	adjacent   int // neighbours in the graph, linked or not
@@ -216,6 +217,10 @@ func (j *Job) Begin(steps int) (protocol.Clock, int) {
 
 // plan sets the gain of the next block, and what its steps count for.
 func (j *Job) plan(steps int) {
+	if j.Shares() {
+		j.planShared()
+		return
+	}
 	peers, slowness := j.peers(), j.slowness()
 	j.allowed = j.allowedGain(peers)
 	g := j.sharedGain(peers, slowness)

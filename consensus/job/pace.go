@@ -55,6 +55,10 @@ func (j *Job) recordTimes(done protocol.Trained) {
 	share := 1 / (float64(done.Steps) * j.stride())
 	computed := j.now.Sub(j.began) + done.Device.Queued
 	elapsed := j.now.Sub(j.blockStart()) + done.Device.Queued - done.Device.Waited
+	if j.Shares() { // the wait makes all peers equally fast
+		computed = computed.Times(1 / j.division.Fraction())
+		elapsed = computed
+	}
 	j.computeTime.AddAtMost(computed.Times(share), maxOutlier)
 	j.stepTime.AddAtMost(elapsed.Times(share), maxOutlier)
 }

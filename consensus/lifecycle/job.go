@@ -20,6 +20,9 @@ type clocked struct {
 	sentAt    consensus.Time
 	untold    []consensus.Peer // new neighbours
 
+	obstacle  string // see Config.noSharing
+	divisible bool   // the trainer could share its batches
+
 	running  bool
 	started  consensus.Time // of the first Step
 	partners partners       // includes every linked neighbour
@@ -54,7 +57,10 @@ func newClocked(c Config, o consensus.Options) *clocked {
 		linked[peer] = &partner{linked: true}
 		j.Link(peer)
 	}
-	return &clocked{Job: j, placed: c.placed(), sample: sample, untold: slices.Clone(c.Connected), partners: linked}
+	return &clocked{
+		Job: j, placed: c.placed(), sample: sample, untold: slices.Clone(c.Connected), partners: linked,
+		obstacle: c.noSharing(o),
+	}
 }
 
 // tickJob precedes every event.
@@ -145,6 +151,10 @@ func (m *Machine) emitAll(changes []protocol.Discrepancy) {
 
 // clockBlock gives a block its place in the run, and shortens it to fit the total.
 func (m *Machine) clockBlock(block *consensus.Train) {
+	if m.job.obstacle != "" && m.job.divisible {
+		block.Division.Obstacle = m.job.obstacle
+	}
+	block.Division = m.job.Divide(block.Division)
 	block.Clock, block.Steps = m.job.Begin(block.Steps)
 	if m.config.InPlace > 0 && len(m.neighbours.progress) > 0 {
 		block.Sample = m.job.sample

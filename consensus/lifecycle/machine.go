@@ -57,12 +57,27 @@ type Config struct {
 	Signs uint64
 	// Buffers says that the model may have tensors beside its parameters, and that the driver handles FetchBuffers.
 	Buffers bool
+	// Overlap says that the trainer begins its next step before the mix, which rules out shared batches.
+	Overlap bool
 }
 
 // resolve returns the configuration that a machine keeps.
 func (c Config) resolve() Config {
 	c.Options.Clocked, c.Samples = c.Clock, maps.Clone(c.Samples)
 	return c
+}
+
+// noSharing returns why the configuration rules out the shared batches that it asks for, or "".
+func (c *Config) noSharing(o consensus.Options) string {
+	switch {
+	case !o.Batches.MayShare():
+		return ""
+	case c.Overlap:
+		return "worker.overlap is set"
+	case c.Limits.Time > 0:
+		return "train.stop.time may have to skip steps"
+	}
+	return consensus.NoSharing(o)
 }
 
 func (c Config) check() error {
@@ -339,7 +354,7 @@ func (m *Machine) forward(ev consensus.Event) {
 			effect = e
 		default:
 			m.note(effect)
-			effect = m.addressed(effect)
+			effect = m.addressed(m.keepLastPortion(effect))
 		}
 		m.emit(effect)
 	}
@@ -388,6 +403,10 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 		return done, false
 	}
 	if m.job != nil {
+		m.job.divisible = done.Course.MicroBatches > 1
+		if m.job.obstacle != "" {
+			done.Course.MicroBatches = 0
+		}
 		m.countBlock(done)
 		done.Similarity, changed = m.job.Similarity(), true
 		if m.placed() {

@@ -88,6 +88,9 @@ func (m *Machine) partnerLeft(e consensus.Left) {
 // followStop ends training if a neighbour has reached the total. A less trained model stops nobody, and a peer that
 // lags trains on until there is a final model to fetch.
 func (m *Machine) followStop() {
+	if m.awaitsPortions() { // a report may overtake the last portion
+		return
+	}
 	j := m.job
 	if j.Done() || j.Total() == 0 || m.Phase() == Joining {
 		return

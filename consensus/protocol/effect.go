@@ -19,6 +19,8 @@ type Train struct {
 	Drift  []float32 // added to the parameters after every local step; may be nil
 	Share  Share
 
+	Division Division // of the batch, under Options.Batches
+
 	// Package lifecycle sets these.
 	Anchoring Anchoring   // for a model that is trained in place
 	Clock     Clock       // in a run with a clock

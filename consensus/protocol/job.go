@@ -60,6 +60,11 @@ type Course struct {
 	Total   uint64  // the position at which its schedule ends; 0: unknown
 	Rate    float64 // its own learning rate in the last step, before the gain; 0: unknown
 	Stride  int     // steps of the script as written that one local step covers; 0: 1
+
+	// MicroBatches is the number in a step, if the trainer can train a Portion of them. It needs Follows and no Stride.
+	MicroBatches int
+	// Momentum is the share of the previous update that the optimizer keeps, from 0 to 1. Only shared steps need it.
+	Momentum float64
 }
 
 // JobState is the checkpointed state of the run's clock. The JSON names are part of the checkpoint format.
@@ -130,12 +135,14 @@ func (f *fields) progress() Progress {
 }
 
 func (l *line) course(c Course) *line {
-	return l.flag("follows", c.Follows).uint("total", c.Total).float64("rate", c.Rate).int("stride", int64(c.Stride))
+	return l.flag("follows", c.Follows).uint("total", c.Total).float64("rate", c.Rate).int("stride", int64(c.Stride)).
+		int("micro-batches", int64(c.MicroBatches)).float64("momentum", c.Momentum)
 }
 
 func (f *fields) course() Course {
 	return Course{
 		Follows: f.flag("follows"), Total: f.uint("total"), Rate: f.float64("rate"), Stride: int(f.int("stride")),
+		MicroBatches: int(f.int("micro-batches")), Momentum: f.float64("momentum"),
 	}
 }
 

@@ -26,6 +26,8 @@ type Estimate struct {
 
 	// Position counts the steps of the run's clock whose training Params holds. It is 0 in a run without a clock.
 	Position float64 `json:",omitempty"`
+	// Batch is set by a peer that shares batches. It is sent only with a Position, and is not checkpointed.
+	Batch Contribution `json:"-"`
 
 	// The remaining fields are used only by some recipes and by codecs. Recipes d2 and gt put the round of the
 	// next reset in Base, except that gt with running sums puts its generation in Weight instead.

@@ -140,6 +140,7 @@ func (f *fields) message(word string) Message {
 			Loss: f.float32("loss"), Work: int(f.int("work")), Params: f.vector("params"),
 			Base: f.uint("base"), Answer: f.uint("answer"), Weight: f.float64("weight"),
 			Extra: f.vector("extra"), Frame: f.bytes("frame"), Last: f.flag("last"), Position: f.float64("position"),
+			Batch: f.contribution(),
 		}
 	case "agreement":
 		return f.agreement()

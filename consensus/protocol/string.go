@@ -15,7 +15,8 @@ func (e Train) String() string {
 		float64("batch", e.Share.Batch).uint("pass", e.Share.Pass).ints("shards", e.Share.Shards).
 		ints("skip", e.Share.Skip).int("of", int64(e.Share.Of)).uint("draw", e.Share.Draw).
 		uint("step", e.Share.Step).float64("position", e.Clock.Position).
-		float64("advance", e.Clock.Advance).float64("gain", e.Clock.Gain).String()
+		float64("advance", e.Clock.Advance).float64("gain", e.Clock.Gain).
+		portion(e.Division.Portion).float64("noise", e.Division.Noise).String()
 }
 
 func (e CutTrain) String() string { return newLine("cut-train").uint("block", e.Block).String() }
@@ -154,7 +155,7 @@ func (e Estimate) String() string {
 		float32("loss", e.Loss).int("work", int64(e.Work)).vector("params", e.Params).
 		uint("base", e.Base).uint("answer", e.Answer).float64("weight", e.Weight).
 		vectorOrNone("extra", e.Extra).bytes("frame", e.Frame).flag("last", e.Last).
-		float64("position", e.Position).String()
+		float64("position", e.Position).contribution(e.Batch).String()
 }
 
 func (e Established) String() string {

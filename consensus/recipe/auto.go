@@ -68,9 +68,14 @@ func buildAuto(o Options) engine.Policy {
 		return p.policy(wait)
 	}
 	a := &auto{pacer: pacer{fixedSteps: o.LocalSteps, nextPulse: protocol.Never}, clocked: o.Clocked}
-	return engine.Policy{
+	p := engine.Policy{
 		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, SteadyStep: true,
 	}
+	if o.Clocked && o.Batches.MayShare() { // package lifecycle applies NoSharing
+		s := &sharing{auto: a, forced: o.Batches == SharedBatches, patience: 1}
+		p.Rule, p.Wait, p.Mix = s, s, s
+	}
+	return p
 }
 
 // meshStep returns the shortest step time in the mesh, or 0 if none is known.

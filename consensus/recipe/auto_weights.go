@@ -56,6 +56,7 @@ type autoLink struct {
 	loss    float64
 	cycles  cycles
 	reports slowReports
+	partner partner
 }
 
 // lossOf returns the moving average of a neighbour's training loss; 0: it reports none.

@@ -50,7 +50,7 @@ func Select(o Options, params int) Options {
 	if o.Compress {
 		least = CompressedModel
 	}
-	if params < least || !oneOf(o.Recipe, autoRecipe.Name) {
+	if params < least || !oneOf(o.Recipe, autoRecipe.Name) || o.Batches == SharedBatches {
 		return o
 	}
 	selected := o

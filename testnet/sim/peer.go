@@ -101,7 +101,7 @@ func (n *Network) startBlock(p *peer, t consensus.Train) {
 	p.block = &block{train: t, steps: make([]consensus.Duration, t.Steps)}
 	took := p.mixDebt
 	p.mixDebt = 0
-	work := p.slow
+	work := p.slow * t.Division.Fraction()
 	if t.Share.Batch > 0 {
 		work *= t.Share.Batch
 	}
@@ -169,6 +169,7 @@ func (n *Network) finishBlock(p *peer) {
 		for k := range t.Steps {
 			if follows && n.config.Clock {
 				done.Course = consensus.Course{Follows: true, Rate: follower.Follow(t.Clock.At(k), t.Clock.Gain)}
+				done.Course.MicroBatches = takePortion(follower, t)
 			}
 			loss, err := p.Trainer.Step(done.Params)
 			if err != nil {
@@ -182,6 +183,20 @@ func (n *Network) finishBlock(p *peer) {
 		}
 	}
 	n.step(p, done)
+}
+
+// takePortion gives a trainer its part of the next batch, and returns its number of micro-batches, or 0.
+func takePortion(trainer train.Follower, t consensus.Train) int {
+	a, accumulates := trainer.(train.Accumulator)
+	if !accumulates {
+		return 0
+	}
+	if d := t.Division; d.Count < d.Of {
+		a.Take(d.First, d.Count)
+	} else {
+		a.Take(0, a.MicroBatches())
+	}
+	return a.MicroBatches()
 }
 
 // chargeMix adds the time of a mix to the peer's current block, or else to its next.

@@ -44,10 +44,13 @@ func tryJob(ctx context.Context, root uint64, observer sim.Observer) (Outcome, e
 	return o, err
 }
 
+// The job of every accumulateEvery-th seed has micro-batches, which its peers may share.
+const accumulateEvery = 11
+
 // drawJob generates the job of a seed. The job holds random streams, so it can run only once.
 func drawJob(root uint64) (*job, error) {
 	d := generator{seed.Stream(root, "job")}
-	options := consensus.Options{Recipe: pick(d, "auto", "trickle"), Compress: true}
+	options := consensus.Options{Recipe: pick(d, "auto", "trickle"), Compress: true, Batches: consensus.AutoBatches}
 	if d.chance(0.15) {
 		options.Recipe = pick(d, "weighted", "dpsgd")
 	}
@@ -58,6 +61,10 @@ func drawJob(root uint64) (*job, error) {
 	}
 	if d.chance(0.2) {
 		j.graph = pick(d, "ring", "ring", "full")
+	}
+	if root%accumulateEvery == 0 {
+		options.Recipe = "auto"
+		j.problem.micro = pick(d, 4, 8, 8, 16)
 	}
 	if options.Fragmented() {
 		j.problem.size *= 1 + d.IntN(3)

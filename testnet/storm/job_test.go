@@ -31,10 +31,12 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		115:  "the moving average of a hung peer entered the final average",
 		178:  "a late answer added progress twice",
 		372:  "a peer that had met a finished one waited for train.min_peers",
+		462:  "the low weight of a small portion passed for skew",
 		1318: "a peer that hung just after it had linked kept its weight",
 		3008: "the old loss of a much slower peer passed for skew",
 		3615: "the loss of a replaced model passed for skew",
 		3662: "a restarted peer that had never mixed waited for train.min_peers",
+		4455: "one slow send remained the mean of a link that takes no time",
 		4720: "the fastest peer kept its gain until its neighbours lagged",
 		4905: "lagging neighbours counted for the gain",
 		5021: "a donor stopped with requests of a joining peer open",
@@ -42,10 +44,12 @@ func TestJobsThatHaveFailed(t *testing.T) {
 		5538: "a pause of the sender passed for a slow link",
 		5646: "a loss from before a restart passed for skew",
 		7386: "a lagging fragment took coarse values",
+		8195: "losses from before the shared steps passed for skew",
 		9184: "a slow peer that was cut off enlarged its update",
 		9359: "neighbours behind a partition counted for the gain",
 		9771: "a short measurement of skew gave the strongest anchor",
 
+		11209: "a shared step that diverged fell back on the old model of a slow peer",
 		20411: "a peer kept asking for the model of a neighbour that hung",
 	} {
 		o, err := TryJob(root)

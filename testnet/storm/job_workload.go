@@ -12,6 +12,7 @@ type quadratic struct {
 	size  int     // parameters
 	total int     // steps of one machine
 	noise float64 // standard deviation of each coordinate of a gradient
+	micro int     // micro-batches in a step; 0: it has none
 }
 
 const (
@@ -69,12 +70,13 @@ func (q quadratic) maxError() float64 {
 	return q.loneError(minShare) * (1 + float64(2*(math.Sqrt(t)+t)))
 }
 
-// descent is a peer's stochastic gradient descent on a quadratic. It implements train.Follower.
+// descent is a peer's stochastic gradient descent on a quadratic. It implements train.Accumulator.
 type descent struct {
 	quadratic
 	random *rand.Rand
 	rate   float32 // of the next step, with the gain
 	nans   int     // the number of following steps that yield NaN
+	taken  int     // micro-batches of the next step
 }
 
 func (d *descent) Follow(position, gain float64) float64 {
@@ -82,6 +84,9 @@ func (d *descent) Follow(position, gain float64) float64 {
 	d.rate = float32(rate * gain)
 	return rate
 }
+
+func (d *descent) Take(_, count int) { d.taken = count }
+func (d *descent) MicroBatches() int { return d.micro }
 
 // Step adds noise of a fixed magnitude and a random sign, which costs one random bit for each parameter.
 func (d *descent) Step(x []float32) (float32, error) {
@@ -93,7 +98,11 @@ func (d *descent) Step(x []float32) (float32, error) {
 		return x[0], nil
 	}
 	loss := squaredError(x)
-	noise := [2]float32{float32(d.noise), -float32(d.noise)}
+	deviation := d.noise
+	if d.taken > 0 {
+		deviation *= math.Sqrt(float64(d.micro) / float64(d.taken))
+	}
+	noise := [2]float32{float32(deviation), -float32(deviation)}
 	var signs uint64
 	for i, v := range x {
 		if i%64 == 0 {

@@ -24,6 +24,7 @@ type Block struct {
 	position float64 // of Start
 	moved    bool    // the estimate no longer equals Start
 	cut      bool    // CutTrain was emitted
+	division protocol.Division
 	batch    float64 // pooled data: the batch size relative to the normal one
 }
 
@@ -48,6 +49,10 @@ func (m *Machine) BeginBlock() {
 	train := protocol.Train{Block: m.block.Number, Params: m.model.params, Steps: m.block.Requested}
 	if c, ok := m.policy.Rule.(Corrector); ok {
 		train.Drift = c.Correction()
+	}
+	if d, ok := m.policy.Rule.(BatchDivider); ok {
+		train.Division = d.Division()
+		m.block.division = train.Division
 	}
 	if m.divider != nil {
 		train.Share = m.divider.Next(train.Steps)
@@ -85,7 +90,8 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	if m.endPause() || done.Untimed {
 		took = 0
 	}
-	m.timing.recordBlock(took, done.Steps, m.policy.SteadyStep)
+	wholeBatches := took.Times(1 / m.block.division.Fraction())
+	m.timing.recordBlock(wholeBatches, done.Steps, m.policy.SteadyStep)
 	m.model.loss = done.Loss
 	if m.Joining() && len(m.replicas()) > 0 {
 		m.finishJoin()

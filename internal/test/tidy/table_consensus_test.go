@@ -88,7 +88,7 @@ var consensusRules = map[string]importRule{
 		may: []string{
 			"consensus/protocol", "consensus/codec", "consensus/internal/health",
 			"consensus/internal/engine", "consensus/internal/policy", "consensus/internal/ledger",
-			"consensus/internal/coding", "vec", "topology", "internal/seed",
+			"consensus/internal/coding", "consensus/shard", "vec", "topology", "internal/seed",
 		},
 		why:  "a recipe combines policies and does not construct machines",
 		pure: true,

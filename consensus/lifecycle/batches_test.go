@@ -1,0 +1,295 @@
+package lifecycle_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/internal/seed"
+	"github.com/starling-ml/starling/vec"
+)
+
+const sharedSteps = 200
+
+// accumulator is plain SGD on a bowl. The noise of a micro-batch depends only on its step and its index.
+type accumulator struct {
+	*bowl
+	micro, first, count int
+	trained             map[[2]int]int // how often all peers have trained each micro-batch
+}
+
+func (a *accumulator) Take(first, count int) { a.first, a.count = first, count }
+func (a *accumulator) MicroBatches() int     { return a.micro }
+
+func (a *accumulator) Step(x []float32) (float32, error) {
+	step := int(a.positions[len(a.positions)-1])
+	gradient := slices.Clone(x)
+	for index := a.first; index < a.first+a.count; index++ {
+		a.trained[[2]int{step, index}]++
+		random := rand.New(rand.NewPCG(uint64(step), uint64(index)))
+		for i := range gradient {
+			gradient[i] += float32(a.noise*(random.Float64()-0.5)) / float32(a.count)
+		}
+	}
+	for i := range x {
+		x[i] -= float32(a.rate) * (gradient[i] - a.centre)
+	}
+	return 1, nil
+}
+
+// sharedRun is a run whose trainers accumulate micro-batches.
+type sharedRun struct {
+	*run
+	micro     int
+	trained   map[[2]int]int
+	divisions map[consensus.Peer]protocol.Division // of the latest block
+}
+
+func newSharedRun(t *testing.T, micro int, speeds []float64, change ...func(*run)) *sharedRun {
+	t.Helper()
+	s := &sharedRun{micro: micro, trained: map[[2]int]int{}, divisions: map[consensus.Peer]protocol.Division{}}
+	share := func(r *run) {
+		r.config.Options.Batches = consensus.AutoBatches
+		for i, b := range r.bowls {
+			r.config.Peers[i].Trainer = &accumulator{bowl: b, micro: micro, trained: s.trained}
+		}
+		withLatency(stepTime / 1000)(r)
+		r.config.Observe = func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
+			r.observe(at, self, ev, effects)
+			for _, effect := range effects {
+				if block, ok := effect.(consensus.Train); ok {
+					s.divisions[self] = block.Division
+				}
+			}
+		}
+	}
+	s.run = newRun(t, "auto", sharedSteps, speeds, append([]func(*run){share}, change...)...)
+	return s
+}
+
+func withLatency(latency consensus.Duration) func(*run) {
+	return func(r *run) {
+		for i := range r.config.Peers {
+			r.config.Peers[i].Link.Latency = latency
+		}
+	}
+}
+
+func forceSharing(r *run) { r.config.Options.Batches = consensus.SharedBatches }
+
+// inexact returns the micro-batches after the first step that were missed, and those that were repeated.
+func (s *sharedRun) inexact() (missed, repeated int) {
+	for step := 1; step < sharedSteps; step++ {
+		for index := range s.micro {
+			count := s.trained[[2]int{step, index}]
+			missed += max(1-count, 0)
+			repeated += max(count-1, 0)
+		}
+	}
+	return missed, repeated
+}
+
+// scriptAlone returns the model of a script that runs without an agent.
+func scriptAlone(micro int) []float32 {
+	a := accumulator{
+		bowl: &bowl{total: sharedSteps, peak: 0.02, noise: 10}, micro: micro, count: micro, trained: map[[2]int]int{},
+	}
+	x := slices.Repeat([]float32{1}, dimension)
+	for step := range sharedSteps {
+		a.Follow(float64(step), 1)
+		_, _ = a.Step(x)
+	}
+	return x
+}
+
+// deviation returns the distance of the final model from the script's, relative to the norm of that.
+func (s *sharedRun) deviation() float64 {
+	alone := scriptAlone(s.micro)
+	return vec.Distance(s.Final("p0"), alone) / vec.Distance(alone, make([]float32, dimension))
+}
+
+func TestALonePeerThatCouldShareTrainsAsTheScript(t *testing.T) {
+	r := newSharedRun(t, 8, equal(1))
+	if r.finish(); !slices.Equal(r.Final("p0"), scriptAlone(8)) {
+		t.Errorf("the model differs from the script's by %v", r.deviation())
+	}
+}
+
+func TestSharedSGDEqualsTheLoneRun(t *testing.T) {
+	for s := range uint64(8) {
+		random := seed.Stream(s, "speeds")
+		speeds := make([]float64, 2+random.IntN(4))
+		for i := range speeds {
+			speeds[i] = 0.6 + 0.4*random.Float64()
+		}
+		r := newSharedRun(t, 2*len(speeds)+random.IntN(8), speeds)
+		r.finish()
+		r.requireOneModel()
+		if missed, repeated := r.inexact(); missed+repeated > 0 || r.deviation() > 1e-5 {
+			t.Errorf("seed %d: %d micro-batches missed, %d repeated, deviation %v", s, missed, repeated, r.deviation())
+		}
+	}
+}
+
+func TestPortionsFollowSpeeds(t *testing.T) {
+	for _, c := range []struct {
+		micro  int
+		speeds []float64
+		sooner float64
+	}{
+		{8, equal(2), 1.9},
+		{8, equal(3), 2.5},
+		{8, equal(4), 3.7},
+		{8, equal(8), 7},
+		{16, []float64{1, 1, 0.5, 0.25}, 2.5},
+		{8, []float64{1, 1, 0.01}, 1.9},
+	} {
+		r := newSharedRun(t, c.micro, c.speeds)
+		sooner := r.finish()
+		r.requireOneModel()
+		reported := r.status["p0"].Speedup
+		if sooner < c.sooner || reported > 1.1*sooner || reported < 0.9*sooner || r.deviation() > 0.1 {
+			t.Errorf("%+v: %.2f times sooner, reported as %.2f, with deviation %.3f", c, sooner, reported, r.deviation())
+		}
+	}
+}
+
+func TestTheOthersTakeOverAPortion(t *testing.T) {
+	kill := func(r *run) { r.Kill("p3") }
+	pause := func(r *run) { r.Pause("p3") }
+	for name, c := range map[string]struct {
+		fault, repair func(*run)
+		during        int // peers with a portion
+	}{
+		"restart": {kill, func(r *run) { r.restart(3, false) }, 3},
+		"join":    {kill, func(r *run) { r.restart(3, true) }, 3},
+		"pause":   {pause, func(r *run) { r.Resume("p3") }, 3},
+		"slower":  {func(r *run) { r.Slow("p3", 8) }, func(r *run) { r.Slow("p3", 1) }, 3},
+	} {
+		r := newSharedRun(t, 8, equal(4))
+		r.runSteps(22)
+		c.fault(r.run)
+		r.runSteps(32)
+		during := r.divisions["p0"].Peers
+		c.repair(r.run)
+		r.finish()
+		r.requireOneModel()
+		missed, repeated := r.inexact()
+		if after := r.divisions["p0"].Peers; during != c.during || after != 4 || max(missed, repeated) > 3*r.micro {
+			t.Errorf("%s: %d and then %d peers; %d micro-batches missed, %d repeated", name, during, after, missed, repeated)
+		}
+	}
+}
+
+func TestASurvivorTakesWholeBatches(t *testing.T) {
+	r := newSharedRun(t, 8, equal(2))
+	r.runSteps(50)
+	r.Kill("p1")
+	r.finish()
+	if missed, _ := r.inexact(); r.divisions["p0"].Count != 8 || r.divisions["p0"].Noise != 1 || missed > 4 {
+		t.Errorf("it ends with %+v, and %d micro-batches were missed", r.divisions["p0"], missed)
+	}
+}
+
+func TestTheDataOfAPeerWithoutAPortionCount(t *testing.T) {
+	mean := func(centre float32) (sum float32) {
+		r := newSharedRun(t, 8, []float64{1, 1, 0.1}, func(r *run) { r.bowls[2].centre = centre })
+		r.finish()
+		for _, v := range r.Final("p0") {
+			sum += v / dimension
+		}
+		return sum
+	}
+	// It trains one micro-batch while the others train 24.
+	if weight := mean(1) - mean(0); weight < 0.02 || weight > 0.06 {
+		t.Errorf("its data have a weight of %v", weight)
+	}
+}
+
+func TestPeersSayWhyTheyTakeWholeBatches(t *testing.T) {
+	trainerOf := func(r *run, vertex int) *accumulator { return r.config.Peers[vertex].Trainer.(*accumulator) }
+	for want, change := range map[string]func(*run){
+		"topology.graph":    onGraph("ring"),
+		"timed out":         withLatency(2 * stepTime),
+		"in fragments":      func(r *run) { r.config.Options.Recipe = "trickle" },
+		"recipe dpsgd":      func(r *run) { r.config.Options.Recipe = "dpsgd" },
+		"local_steps":       func(r *run) { r.config.Options.LocalSteps = 2 },
+		"train.stop.time":   func(r *run) { r.config.Peers[0].Limits.Time = consensus.Time(1000 * consensus.Second) },
+		"2 micro-batches":   func(r *run) { trainerOf(r, 0).micro = 2 },
+		"16 at a neighbour": func(r *run) { trainerOf(r, 1).micro = 16 },
+		"a neighbour does":  func(r *run) { trainerOf(r, 1).micro = 1 },
+	} {
+		r := newSharedRun(t, 8, equal(4), change)
+		r.finish()
+		r.requireOneModel()
+		said := false
+		for peer, d := range r.divisions {
+			said = said || strings.Contains(d.Obstacle, want)
+			if d.Shared() {
+				t.Errorf("%s: %s ends with %+v", want, peer, d)
+			}
+		}
+		if !said {
+			t.Errorf("no peer says %q: %+v", want, r.divisions)
+		}
+	}
+}
+
+func TestSharingCanBeForced(t *testing.T) {
+	for name, r := range map[string]*sharedRun{
+		"slow links":        newSharedRun(t, 8, equal(4), forceSharing, withLatency(stepTime)),
+		"few micro-batches": newSharedRun(t, 4, equal(6), forceSharing),
+	} {
+		r.finish()
+		r.requireOneModel()
+		if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > 0.5 {
+			t.Errorf("%s: the run ends with %+v and deviation %v", name, d, r.deviation())
+		}
+	}
+}
+
+func TestTheSettingChangesNothingWithoutMicroBatches(t *testing.T) {
+	var models [][]float32
+	for _, batches := range []consensus.Batches{"", consensus.AutoBatches} {
+		r := newRun(t, "auto", sharedSteps, []float64{1, 1, 0.2}, func(r *run) { r.config.Options.Batches = batches })
+		r.finish()
+		models = append(models, r.Final("p0"))
+	}
+	if !slices.Equal(models[0], models[1]) {
+		t.Error("the final models differ")
+	}
+}
+
+func TestAFalseTimeForAMicroBatchDelaysNoPeer(t *testing.T) {
+	r := newSharedRun(t, 8, equal(3))
+	r.Turn("p2", forger(func(message consensus.Message) consensus.Message {
+		if e, ok := message.(consensus.Estimate); ok {
+			e.Batch.Time = 1 << 62
+			return e
+		}
+		return message
+	}))
+	if sooner := r.finish(); sooner < 1.9 {
+		t.Errorf("the run ends %.2f times sooner, less than with two peers", sooner)
+	}
+}
+
+func TestARunThatSharesBatchesResumes(t *testing.T) {
+	r := newSharedRun(t, 8, equal(4))
+	r.runSteps(30)
+	for i := range 4 {
+		r.Kill(peerName(i))
+	}
+	for i := range 4 {
+		r.runSteps(float64(31 + i))
+		r.restart(i, false)
+	}
+	r.finish()
+	r.requireOneModel()
+	if missed, _ := r.inexact(); r.divisions["p0"].Peers != 4 || missed > 0 || r.deviation() > 0.1 {
+		t.Errorf("it ends with %+v, %d missed micro-batches and deviation %v", r.divisions["p0"], missed, r.deviation())
+	}
+}
