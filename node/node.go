@@ -169,6 +169,7 @@ func (n *Node) machineConfig() (lifecycle.Config, error) {
 		Limits:  lifecycle.Limits{Steps: uint64(max(stop.Steps, 0)), Time: consensus.Time(stop.Time.Core())},
 		Tensors: n.model.Averaged(), OwnInitial: n.model.InitialHash == wire.Hash{}, Large: n.model.Large(),
 		Body: n.model.Body(), Clock: n.clocked(), MinPeers: n.config.Train.MinPeers, Lineage: n.newLineage(),
+		Overlap: n.config.Worker.Overlap,
 		Buffers: n.external != nil && n.external.MayHaveBuffers(),
 	}
 	if n.weight > 0 {

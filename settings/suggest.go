@@ -145,7 +145,8 @@ func (x *keyIndex) hint(section, key string, names []string) string {
 	if strings.HasPrefix(folded, "optim") {
 		return "built-in models use SGD: set train.lr, train.momentum and train.weight_decay"
 	}
-	if hint := suggestWithin(key, names, 1); hint != "" {
+	misplaced := len(x.byName[folded]) > 0 // train.batch means train.task.batch, not train.batches
+	if hint := suggestWithin(key, names, 1); hint != "" && !misplaced {
 		return hint
 	}
 	for _, p := range countPrefixes {

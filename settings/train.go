@@ -19,6 +19,11 @@ type Train struct {
 	// better, every peer runs the whole schedule, which reaches a lower loss in the same time. The default is better,
 	// and starling init writes sooner.
 	Goal Goal `yaml:"goal,omitempty" jsonschema:"enum=sooner,enum=better"`
+	// Batches says whether the peers of a run with goal sooner divide each batch of a script that accumulates
+	// micro-batches. With auto they do so where the model and the links allow it, and otherwise use the gain. With shared
+	// they also do so for a large model, on slow links, and with more peers than micro-batches. The default is whole,
+	// which always uses the gain, and starling init writes auto. Give all peers the same value.
+	Batches consensus.Batches `yaml:"batches,omitempty" jsonschema:"enum=auto,enum=shared,enum=whole"`
 	// Balance says what counts equally in the model, whatever the speed of a peer: samples, or peers. It applies to a
 	// table, to partitions, and to a script that declares its samples, and makes recipe auto select weighted for a small
 	// model. By default a peer counts as the recipe's speed allows, unless its script declares samples. starling init
@@ -314,6 +319,9 @@ func (t Train) Options() consensus.Options {
 	o.Shards, o.Lease = t.Shards.Count, t.Shards.Lease.Core()
 	o.Codec, o.Schedule = t.Codec.core(), topology.ScheduleSpec(t.Schedule)
 	o.NoNormalise, o.Compress = t.NoNormalise, t.Compress && t.Codec.Kind == ""
+	if t.Goal == Sooner {
+		o.Batches = t.Batches
+	}
 	o.Coding = consensus.CodingOptions(t.Coding)
 	if t.Pulse != nil {
 		o.Pulse = &consensus.PulseOptions{

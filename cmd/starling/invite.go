@@ -99,7 +99,7 @@ func parseValidity(text string) (time.Duration, error) {
 	return valid, nil
 }
 
-// load reads the configuration and the run key. The goal, min_peers and compress are those of the running agent, which
+// load reads the configuration and the run key. Four settings of train are those of the running agent, which
 // may have them from its flags, unless --set names them.
 func (in *invite) load() (err error) {
 	in.config, _, err = in.loadAgent(hint.Command("init") + " writes one, or name the agent's configuration with -f")
@@ -117,6 +117,9 @@ func (in *invite) load() (err error) {
 	}
 	if in.given("train.min_peers") == "" {
 		in.config.Train.MinPeers = in.agent.MinPeers
+	}
+	if in.given("train.batches") == "" {
+		in.config.Train.Batches = in.agent.Batches
 	}
 	if in.given("train.compress") == "" {
 		in.config.Train.Compress = in.agent.Compress

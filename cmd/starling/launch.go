@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/gossip"
 	"github.com/starling-ml/starling/node"
 	"github.com/starling-ml/starling/node/checkpoint"
@@ -17,15 +18,16 @@ import (
 // launchRecord tells starling invite how an agent was started. The agent writes it before it waits for its script to
 // load the model or for other sites, when it serves no HTTP yet, and locks the file for as long as it runs.
 type launchRecord struct {
-	Run      string        `json:"run"`
-	RunKey   string        `json:"run_key"` // fingerprint
-	Recipe   string        `json:"recipe"`
-	Topology string        `json:"topology"`
-	Goal     settings.Goal `json:"goal"`
-	MinPeers int           `json:"min_peers"`
-	Compress bool          `json:"compress"`
-	Script   bool          `json:"script"`
-	Entry    []string      `json:"entry"` // where the agent will listen, without its peer ID
+	Run      string            `json:"run"`
+	RunKey   string            `json:"run_key"` // fingerprint
+	Recipe   string            `json:"recipe"`
+	Topology string            `json:"topology"`
+	Goal     settings.Goal     `json:"goal"`
+	MinPeers int               `json:"min_peers"`
+	Compress bool              `json:"compress"`
+	Batches  consensus.Batches `json:"batches"`
+	Script   bool              `json:"script"`
+	Entry    []string          `json:"entry"` // where the agent will listen, without its peer ID
 }
 
 // state returns the part of the agent's state that an invitation needs.
@@ -58,7 +60,7 @@ func recordLaunch(c *node.Config) (remove func()) {
 	}
 	record := launchRecord{
 		Run: c.Run, RunKey: key.Fingerprint(), Recipe: string(c.Train.Recipe), Topology: string(c.Topology.Graph),
-		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Compress: c.Train.Compress,
+		Goal: c.Train.Goal, MinPeers: c.Train.MinPeers, Compress: c.Train.Compress, Batches: c.Train.Batches,
 		Script: script, Entry: expectedEntry(c),
 	}
 	if file.Truncate(0) == nil {

@@ -199,6 +199,11 @@ var python = []Entry{
 		"Use the model of one peer, or turn the option off.",
 	},
 	{
+		"this peer does not share its batches",
+		"The script accumulates micro-batches, but the peers cannot divide them. They use the gain instead.",
+		"Remove the cause that the message names, or set train.batches: whole.",
+	},
+	{
 		"lr was edited to", "The restored scheduler overrides a new learning rate.",
 		"To begin anew with that rate, use --fresh.",
 	},

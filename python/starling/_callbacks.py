@@ -113,6 +113,11 @@ def adopt_shares(loader: Any, skips: bool) -> bool:
     return bool(views)
 
 
+def has_shares(loader: Any) -> bool:
+    """Report whether a loader reads a result of starling.shard."""
+    return any(True for _ in _views(loader))
+
+
 def _views(owner: Any) -> Iterator[View]:
     if isinstance(owner, View):
         yield owner

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 from typing import Any
 
@@ -12,10 +13,13 @@ except ModuleNotFoundError as error:
 
 from . import _callbacks as callbacks
 from ._hooks import trainer as trainer_hooks
+from ._trainer_batches import TrainerBatches, obstacle
 from ._trainer_clock import TrainerClock, can_follow
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
+
+log = logging.getLogger("starling")
 
 
 class MeshCallback(TrainerCallback):
@@ -38,6 +42,7 @@ class MeshCallback(TrainerCallback):
         self._keeps_layers = "keep" in (policies or {}).values()  # such as an embedding for this peer's own vocabulary
         self._overrides: trainer_hooks.Overrides | None = None
         self._clock: TrainerClock | None = None
+        self._batches: TrainerBatches | None = None
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         self._release()  # the Trainer has no event for a failed train()
@@ -48,16 +53,22 @@ class MeshCallback(TrainerCallback):
         trainer = trainer_hooks.find(Trainer)
         if trainer is not None:
             self._overrides = trainer_hooks.Overrides(trainer)
-            self._overrides.record_losses()
             self._declare_split(trainer)
         clock = self.mesh.session.clock
         if clock.reading.clocked and state.max_steps > 0 and can_follow(args, given["optimizer"]):
             self._clock = TrainerClock(clock, self._overrides, args, state, given)
+            self._share(trainer, given["train_dataloader"], state.global_step - self._clock.skipped_at_start)
+        if self._overrides:
+            self._overrides.record_losses()
         if self._overrides and (self.mesh.stopped or callbacks.has_finished(self.mesh)):
             self._overrides.withhold_batches()  # the Trainer would take one step before it reads the flag
             control.should_training_stop = True
 
     def on_epoch_begin(self, args: Any, state: Any, control: Any, **given: Any) -> None:
+        if self._batches:
+            self._batches.begin_pass()
+            if self._batches.common_order:
+                return
         start = self._clock.skipped_at_start if self._clock else 0  # a restarted peer must not repeat its batches
         callbacks.separate(given["train_dataloader"], self.mesh, int(state.epoch or 0) + start)
 
@@ -102,6 +113,18 @@ class MeshCallback(TrainerCallback):
         self.mesh.close()
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)
 
+    def _share(self, trainer: Any, loader: Any, resumed: int) -> None:
+        """Offer to share the micro-batches of each step with the other peers."""
+        if self._overrides is None or trainer.args.gradient_accumulation_steps == 1:
+            return
+        clock = self.mesh.session.clock
+        if why := obstacle(trainer, loader, self.mesh):
+            if clock.portion:
+                log.warning("this peer does not share its batches: %s", why)
+            return
+        clock.micro_batches = trainer.args.gradient_accumulation_steps
+        self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, resumed)
+
     def _with_vocabulary(self, given: Mapping[str, Any]) -> dict[str, Any]:
         """Return the options with the Trainer's tokenizer as a fact, because the script may have several."""
         processor = given.get("processing_class", given.get("tokenizer"))
@@ -121,4 +144,4 @@ class MeshCallback(TrainerCallback):
             self._overrides.release()
         if self._clock:
             self._clock.gain.after_step()
-        self._overrides = self._clock = None
+        self._overrides = self._clock = self._batches = None

@@ -9,16 +9,21 @@ from agent import agent
 class Run:
     """The state of the fake run, and the step messages that it has received."""
 
-    def __init__(self, advance, start):
+    def __init__(self, advance, start, portions):
+        self.portions = portions
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
 
     def count(self):
         return self.first + len(self.steps)
 
+    def portion(self):
+        portion = self.portions and self.portions(self.clock)
+        return {"portion": portion} if portion else {}
+
     def talk(self, a):
         self.copied = a.welcome(clocked=True, result="")["parameters"] == "copied"
-        a.turn(step=self.count(), clock=self.clock, advance=1, gain=1)
+        a.turn(step=self.count(), clock=self.clock, advance=1, gain=1, **self.portion())
         while (body := a.link.read()[0])["kind"] != "bye":
             if body["kind"] == "step":
                 self.answer(a, body)
@@ -39,13 +44,13 @@ class Run:
             self.clock, self.total = self.total, 0
             a.go("stop", self.count(), why="finished", clock=self.clock, advance=1, gain=1)
         else:
-            a.go("go", self.count(), clock=self.clock, advance=gain, gain=gain)
+            a.go("go", self.count(), clock=self.clock, advance=gain, gain=gain, **self.portion())
 
 
 @contextmanager
-def clocked(folder, monkeypatch, advance=1, start=0, attaches=1):
+def clocked(folder, monkeypatch, advance=1, start=0, attaches=1, portions=None):
     """Yield a Run. The first step of a loop advances by 1, because the agent does not know its total before."""
-    run = Run(advance, start)
+    run = Run(advance, start, portions)
     monkeypatch.chdir(folder)
     monkeypatch.setattr(starling.Mesh, "current", None)
     with agent(folder, *[run.talk] * attaches) as at, monkeypatch.context() as patch:

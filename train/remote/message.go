@@ -81,6 +81,9 @@ type Message struct {
 	Rate    float64 `json:"rate,omitempty"`
 	Stride  int     `json:"stride,omitempty"`
 
+	MicroBatches int     `json:"micro_batches,omitempty"` // step: see Step
+	Momentum     float64 `json:"momentum,omitempty"`
+
 	*Place
 
 	Why  string `json:"why,omitempty"`
@@ -102,6 +105,16 @@ type Place struct {
 	Clock   *float64 `json:"clock,omitempty"`   // the run's position, in steps of the script as written
 	Advance float64  `json:"advance,omitempty"` // by which the step is expected to move it
 	Gain    float64  `json:"gain,omitempty"`    // factor on the learning rate
+	Portion *Portion `json:"portion,omitempty"` // nil: whole batches, in an order of this peer's own
+}
+
+// Portion is the part of the next batch that a client trains: Count of the Of micro-batches, from index First on.
+type Portion struct {
+	First int `json:"first"`
+	Count int `json:"count"`
+	Of    int `json:"of"`
+	// Noise divides the gradient and the weight decay, and multiplies the learning rate.
+	Noise float64 `json:"noise"`
 }
 
 // After returns the place after some steps.

@@ -27,6 +27,7 @@ topology:
 
 train:                           # your script chooses the model, the data and the learning rate
   goal: sooner                   # more peers finish the run sooner; better: a lower loss in the same time
+  batches: auto                  # peers divide each batch where that pays; or shared, or whole
   # min_peers: 0                 # hold the first step until this many peers are ready
   recipe: auto                   # how peers wait and mix: starling recipes
   compress: true                 # auto sends fewer bytes; the same on all peers

@@ -46,6 +46,8 @@ type Reporter struct {
 	fingerprints
 	meetings
 	fetch *fetch // nil unless the model is being fetched
+
+	divisions divisions
 }
 
 // Status is the state of the peer at a tick.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/train/remote"
 )
 
@@ -35,6 +36,9 @@ func (e *External) placeOf(job consensus.Train) remote.Place {
 	if e.clocked {
 		place.Clock, place.Advance, place.Gain = &job.Clock.Position, job.Clock.Advance, job.Clock.Gain
 	}
+	if d := job.Division; d.Shared() {
+		place.Portion = &remote.Portion{First: d.First, Count: d.Count, Of: d.Of, Noise: d.Noise}
+	}
 	return place
 }
 
@@ -61,5 +65,9 @@ func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {
 		e.total.Store(done.Total)
 		r.Course = consensus.Course{Follows: done.Total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
+		if r.Course.Follows && done.Stride <= 1 && done.MicroBatches <= protocol.MaxMicroBatches {
+			r.Course.MicroBatches = done.MicroBatches
+			r.Course.Momentum = done.Momentum
+		}
 	}
 }

@@ -14,6 +14,7 @@ import torch
 from torch.utils.data import SequentialSampler
 
 from .._hooks.iteration import Change, intercept
+from .._hooks.samplers import COMMON
 from ..mesh import Mesh
 
 
@@ -33,7 +34,9 @@ def install() -> None:
 
 def _in_training(prepare: Callable[[Mesh, Any], Change], iterable: Any) -> Change:
     mesh = Mesh.current
-    return prepare(mesh, iterable) if mesh is not None and mesh.active and torch.is_grad_enabled() else None
+    if mesh is None or not mesh.active or not torch.is_grad_enabled() or hasattr(iterable, COMMON):
+        return None
+    return prepare(mesh, iterable)
 
 
 def _load(mesh: Mesh, loader: Any) -> None:

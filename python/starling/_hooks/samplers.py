@@ -15,6 +15,7 @@ SEEDS = Hook(
     "seed the trainer's sampler for this peer",
     "peers with equal seeds may draw equal batches, so use starling.shard",
 )
+COMMON = "_common_order"  # marks a sampler whose order must not differ between peers
 
 
 def chain(owner: Any) -> Iterator[Any]:
@@ -27,11 +28,25 @@ def chain(owner: Any) -> Iterator[Any]:
             return
 
 
+def share_order(loader: Any, epoch: int, run_seed: int) -> None:
+    """Make a loader read the same order at all peers: the script's for that epoch, if its sampler has a seed."""
+    with SEEDS.guard():
+        for owner in loader, *chain(loader):
+            if hasattr(owner, "set_epoch"):
+                owner.set_epoch(epoch)
+        for sampler in chain(loader):
+            fields = vars(sampler)
+            fields[COMMON] = True
+            if _seed_name(fields) is None:
+                _reseed(fields, "", epoch, run_seed, 1)
+
+
 def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> bool:
     """Derive the seeds of a loader's samplers from the script's, and report whether it has any that shuffle."""
     changed = False
     with SEEDS.guard():
         for sampler in chain(loader):
+            vars(sampler).pop(COMMON, None)
             if _reseed(vars(sampler), peer, epoch, run_seed, ranks):
                 changed = True
             elif isinstance(sampler, RandomSampler):
@@ -39,8 +54,12 @@ def reseed(loader: Any, peer: str, epoch: int, run_seed: int, ranks: int) -> boo
     return changed
 
 
+def _seed_name(fields: dict[str, Any]) -> str | None:
+    return next((name for name in ("initial_seed", "seed") if isinstance(fields.get(name), int)), None)
+
+
 def _reseed(fields: dict[str, Any], peer: str, epoch: int, run_seed: int, ranks: int) -> bool:
-    name = next((name for name in ("initial_seed", "seed") if isinstance(fields.get(name), int)), None)
+    name = _seed_name(fields)
     if name is None and "generator" not in fields:
         return False
     generator = fields.get("generator")

@@ -5,6 +5,7 @@ A callback receives neither the Trainer nor the loss of a step, and cannot preve
 
 from __future__ import annotations
 
+import functools
 import inspect
 from collections.abc import Callable
 from typing import Any
@@ -91,6 +92,10 @@ class Overrides:
         with BATCHES.guard():
             self._replace("get_batch_samples", lambda *_, **__: ([], None))
 
+    def wrap(self, name: str, wrapper: Callable[..., Any]) -> None:
+        """Replace a method by a function that gets the method as its first argument."""
+        self._replace(name, functools.partial(wrapper, getattr(self._trainer, name)))
+
     def release(self) -> None:
         """Restore the methods."""
         for name, method in self._replaced.items():
@@ -104,4 +109,4 @@ class Overrides:
         getattr(self._trainer, name)  # setattr would silently add a method that was removed
         previous = vars(self._trainer).get(name)
         setattr(self._trainer, name, method)
-        self._replaced[name] = previous
+        self._replaced.setdefault(name, previous)

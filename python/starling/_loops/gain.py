@@ -26,7 +26,8 @@ class RateGain:
         if self._stepping is None and rates.adjustable([optimizer]):
             self._stepping = optimizer
             clock.rate = max(clock.rate or 0.0, clock.rates.largest([optimizer]) or 0.0)
-            self._gain.apply(optimizer, clock.reading.gain)
+            clock.momentum = rates.momentum_of(optimizer)
+            self._gain.apply(optimizer, clock.reading.gain, clock.noise)
 
     def after_step(self, optimizer: Any = None) -> None:
         """Restore the rates. None stands for any optimizer, whose step may have raised an exception."""

@@ -7,6 +7,7 @@ import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from .portions import Portion
 from .rates import Rates
 
 log = logging.getLogger("starling")
@@ -34,7 +35,15 @@ class Clock:
         self.stride = 1  # iterations of that loop in the current optimizer step; 0 if an earlier step has covered them
         self.rate: float | None = None  # the script's learning rate in the current step
         self.skipped = False  # the run had passed the end of a loop before that began
+        self.portion: Portion | None = None  # of the next batch; None if each peer takes its own batches
+        self.micro_batches = 0  # in a step of the loop, if it trains only that portion
+        self.momentum = 0.0  # of the optimizer in the current step
         self._total = 0
+
+    @property
+    def noise(self) -> float:
+        """The factor by which the loop has divided the gradient of the current step."""
+        return self.portion.noise if self.portion and self.micro_batches else 1.0
 
     @property
     def step(self) -> int:
@@ -65,6 +74,7 @@ class Clock:
         """End the loop. early says that the script has left it before its last step."""
         self.origin += self.step if early else self.length
         self.length, self.stride = 0, 1
+        self.micro_batches = 0
         self.reading = self.reading._replace(gain=1.0, finished=False)
 
     def read(self, answer: Mapping[str, Any]) -> None:
@@ -73,6 +83,12 @@ class Clock:
             finished = self.length > 0 and answer["kind"] == "stop" and answer.get("why") == "finished"
             position = max(self.reading.position, answer.get("clock", 0.0))
             self.reading = Reading(True, position, answer.get("gain", 1.0), finished)
+            self.portion = Portion.read(answer["portion"]) if "portion" in answer else None
+
+    def detach(self) -> None:
+        """Train as the script is written, because the agent is gone."""
+        self.reading = self.reading._replace(gain=1.0)
+        self.portion = self.portion and Portion()
 
     def fields(self, steps: int) -> dict[str, float]:
         """Return the clock's fields of a step message."""
@@ -84,6 +100,9 @@ class Clock:
             fields["total"] = self._total
         if steps and self.stride > 1:
             fields["stride"] = self.stride
+        if steps and self.micro_batches:
+            fields["micro_batches"] = self.micro_batches
+            fields["momentum"] = self.momentum
         if steps and rate is not None and math.isfinite(rate):
             fields["rate"] = rate
         return fields if self.reading.clocked else {}

@@ -102,7 +102,7 @@ class Connection:
         if self.link is not None:
             self.link.close()
         self.link = None
-        self.session.clock.reading = self.session.clock.reading._replace(gain=1.0)
+        self.session.clock.detach()
 
     def rest(self, link: Link) -> None:
         """Say goodbye when the run has finished. The session stays open for a further loop of the script."""

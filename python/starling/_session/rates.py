@@ -36,34 +36,48 @@ def adjustable(optimizers: Iterable[Any]) -> bool:
     return bool(groups) and all(group.get("lr") is not None and not group.get("relative_step") for group in groups)
 
 
+def momentum_of(optimizer: Any) -> float:
+    """Return the share of the previous update that an optimizer keeps, or 0 if it is unknown."""
+    group = optimizer.param_groups[0]
+    betas = group.get("betas")
+    value = betas[0] if isinstance(betas, (tuple, list)) else group.get("momentum", group.get("beta1"))
+    return value if isinstance(value, float) else 0.0  # reading a tensor would wait for its device
+
+
 class Gain:
     """Multiplies learning rates for one optimizer step. Schedulers, logs and checkpoints see the script's own."""
 
     def __init__(self) -> None:
         self._saved: list[tuple[dict[str, Any], Any]] = []
         self._raised: list[Any] = []
-        self._betas: list[tuple[dict[str, Any], Any, Any]] = []  # of a group: the script's, and the shortened ones
+        self._others: list[tuple[dict[str, Any], str, Any, Any]] = []  # group, key, the script's value, the new one
 
-    def apply(self, optimizer: Any, gain: float) -> None:
-        """Multiply the rates until restore is called."""
+    def apply(self, optimizer: Any, gain: float, noise: float = 1.0) -> None:
+        """Multiply the rates until restore is called. noise has divided the gradient, but not the weight decay."""
         self.restore()
-        if gain == 1:
+        if gain == noise == 1:
             return
         groups = optimizer.param_groups
         self._saved = [(group, copy_of(group["lr"])) for group in groups]
         for group, rate in self._saved:  # groups may share one tensor
-            assign(group, "lr", rate * gain)
+            assign(group, "lr", rate * (gain * noise))
         self._raised = [group["lr"] for group in groups]
-        if _is_adam(optimizer):
+        if gain != 1 and _is_adam(optimizer):
             self._shorten_momentum(groups, gain)
+        for group in groups:
+            if noise != 1 and group.get("weight_decay"):
+                self._set(group, "weight_decay", group["weight_decay"] / noise)
+
+    def _set(self, group: dict[str, Any], key: str, value: Any) -> None:
+        self._others.append((group, key, group[key], value))
+        group[key] = value
 
     def _shorten_momentum(self, groups: list[dict[str, Any]], gain: float) -> None:
         """Each step covers gain steps of the schedule, so Adam's mean gradient would be that many times older."""
         for group in groups:
             betas = group["betas"]
             if not any(map(is_tensor, (group["lr"], *betas))):  # a compiled step would be compiled again
-                group["betas"] = (betas[0] ** ((1 + gain) / 2), betas[1])
-                self._betas.append((group, betas, group["betas"]))
+                self._set(group, "betas", (betas[0] ** ((1 + gain) / 2), betas[1]))
 
     def restore(self) -> None:
         """Put back the exact values, unless the script has set others since."""
@@ -71,10 +85,10 @@ class Gain:
         for (group, rate), raised in zip(saved, self._raised):
             if group["lr"] is raised:
                 assign(group, "lr", rate)
-        while self._betas:
-            group, betas, shortened = self._betas.pop()
-            if group["betas"] is shortened:
-                group["betas"] = betas
+        while self._others:
+            group, key, own, changed = self._others.pop()
+            if group[key] is changed:
+                group[key] = own
 
 
 def _is_adam(optimizer: Any) -> bool:

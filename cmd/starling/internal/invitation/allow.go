@@ -25,7 +25,7 @@ var allowed = strings.Fields(`
 	train.task.dataset train.task.label train.task.kind train.task.scale train.task.classes train.task.columns
 	train.task.missing train.task.test_fraction train.task.model train.task.batch
 	train.task.ignore train.task.categorical
-	train.goal train.min_peers train.compress train.balance train.tune
+	train.goal train.min_peers train.batches train.compress train.balance train.tune
 	train.recipe train.local_steps train.lr train.lr_schedule train.momentum train.weight_decay train.estimator
 	train.wait train.late train.mix train.weights train.static_degrees train.participation
 	train.quasi_global_momentum train.pulse train.budget train.normalise train.gamma train.rate_cap train.overlap
@@ -75,6 +75,9 @@ func New(c *config.Config, script bool) (*Invitation, error) {
 	applies := func(key string) bool {
 		if key == "train.tune" || key == "train.lr" { // a learning rate turns tuning off
 			return tuned == (key == "train.tune")
+		}
+		if key == "train.batches" { // released agents do not know it, and can join a run without a clock
+			return c.Train.Clocked()
 		}
 		return !script || !strings.HasPrefix(key, "train.task.")
 	}

@@ -37,16 +37,28 @@ func (r *Run) config(p Peer) string {
 	if p.Link != "" {
 		network["upload_limit"], network["download_limit"] = p.Link, p.Link
 	}
-	text, _ := json.MarshalIndent(section{ //nolint:errchkjson // all values have plain types
+	train := section{"goal": "sooner", "min_peers": len(r.Peers), "compress": r.Compress}
+	config := section{
 		"version": 1, "run": r.Name, "name": p.Name, "network": network,
 		"identity":   section{"key_file": host.IdentityFile},
 		"access":     section{"key_file": host.RunKeyFile},
-		"train":      section{"goal": "sooner", "min_peers": len(r.Peers), "compress": r.Compress},
+		"train":      train,
 		"checkpoint": section{"dir": host.CheckpointsDir},
 		"observe":    section{"http": "127.0.0.1:0"},
-	}, "", "  ")
+	}
+	if r.Shares {
+		train["batches"] = "auto"
+	}
+	if r.Shares && len(r.Peers) >= minSparse && len(r.Peers) <= maxFull {
+		config["topology"] = section{"graph": "full"}
+	}
+	text, _ := json.MarshalIndent(config, "", "  ") //nolint:errchkjson // all values have plain types
 	return "# starling run writes this file at each start.\n" + string(text) + "\n"
 }
+
+// Peers share batches only if all are neighbours. The default graph lacks edges from minSparse peers on, and up to
+// maxFull peers it lacks at most two at each.
+const minSparse, maxFull = 6, 8
 
 // minPeers returns the number of peers that the user's train.min_peers awaits, or 0 if the user has set none.
 func (r *Run) minPeers() (n int) {

@@ -47,14 +47,15 @@ func TestOneScriptAndEachWarningArePrinted(t *testing.T) {
 	}
 	status := host.Status{
 		Phase: host.Running, Printed: []byte("100%s\n"),
-		Output: []byte("joined     x\nwarning    W1: slow\n           next: wait\nstep 1\n           detail\n"),
+		Output: []byte("joined     x\nbatches    y\nwarning    W1: slow\n           next: wait\nstep 1\n           detail\n"),
 	}
 	a, b := &watcher{follower: f, view: f.views[0]}, &watcher{follower: f, view: f.views[1]}
 	a.update(status, true)
 	b.update(status, true)
 	a.update(host.Status{Phase: host.Failed}, false)
 	b.update(host.Status{Phase: host.Running, Printed: []byte("on\n")}, false)
-	if want := []string{"a | 100%s", "warning a: W1: slow", " next: wait", "b | on"}; !slices.Equal(said, want) {
+	want := []string{"a | 100%s", "batches y", "warning a: W1: slow", " next: wait", "b | on"}
+	if !slices.Equal(said, want) {
 		t.Errorf("got %q, want %q", said, want)
 	}
 }

@@ -25,6 +25,7 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 	_, _ = rand.Read(key) // it cannot fail
 	r := &Run{V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key)}
 	r.Settings, r.Peers, r.Compress = settings, slices.Clone(settings.Peers), true
+	r.Shares = true
 	if last == nil {
 		return r, r.checkSettings()
 	}
@@ -45,6 +46,7 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 			"one; %s", last.Name, strings.TrimPrefix(hint.WithScript("", last.Command), " -- "), fresh)
 	}
 	r.Name, r.Key, r.Written, r.Compress = last.Name, last.Key, last.Written, last.Compress
+	r.Shares = last.Shares
 	for i, p := range r.Peers {
 		if at := last.find(p); at >= 0 {
 			r.Peers[i].Program, r.Peers[i].Endpoint = last.Peers[at].Program, last.Peers[at].Endpoint

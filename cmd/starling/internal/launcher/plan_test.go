@@ -46,9 +46,9 @@ func TestWhichStartResumes(t *testing.T) {
 		case err != nil:
 			got = err.Error()
 		case r.Project != "p" || r.Stopped || r.Ended:
-		case r.Name == "r" && r.Key == "k" && len(r.Written) == 1 && !r.Compress:
+		case r.Name == "r" && r.Key == "k" && len(r.Written) == 1 && !r.Compress && !r.Shares:
 			got = "resumes on " + joined(r.Peers)
-		case r.Name != "r" && len(r.Key) == 64 && r.Written == nil && r.Compress:
+		case r.Name != "r" && len(r.Key) == 64 && r.Written == nil && r.Compress && r.Shares:
 			got = "begins on " + joined(r.Peers)
 		}
 		if got != c.want && (err == nil || !strings.Contains(got, c.want)) {

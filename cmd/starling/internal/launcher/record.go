@@ -63,6 +63,7 @@ type Run struct {
 	Settings
 
 	Compress bool   `json:"compress,omitempty"` // train.compress, which stays as the run began
+	Shares   bool   `json:"shares,omitempty"`   // it began with train.batches: auto
 	Loopback bool   `json:"loopback,omitempty"` // all peers are on the launcher's machine
 	Stopped  bool   `json:"stopped,omitempty"`  // the user has stopped it, so no peer may return
 	Ended    bool   `json:"ended,omitempty"`    // its model was fetched, or it ended without training

@@ -53,6 +53,9 @@ func (w *watcher) print(status host.Status) {
 		if text, ok := strings.CutPrefix(line, "result     "); ok {
 			w.view.result = text
 		}
+		if text, ok := strings.CutPrefix(line, "batches    "); ok && shown {
+			w.Say("batches", "%s", text)
+		}
 		w.printTrouble(line)
 	}
 	// A peer whose disk is full cannot write its output.

@@ -1,0 +1,45 @@
+package report
+
+import (
+	"fmt"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// divisions follows how the peers divide their batches.
+type divisions struct {
+	latest, said string
+	blocks       int // in a row that latest describes
+}
+
+// steadyBlocks is the number of blocks for which a division must last to be reported.
+const steadyBlocks = 4
+
+// Division is called for each block, and prints how the peers divide a batch when that has changed.
+func (r *Reporter) Division(d protocol.Division) {
+	s := &r.divisions
+	if text := describeDivision(d); text != s.latest {
+		s.latest = text
+		s.blocks = 0
+	}
+	s.blocks++
+	if s.blocks == steadyBlocks && s.latest != s.said && s.latest != "" {
+		s.said = s.latest
+		r.Say("batches    %s", s.said)
+	}
+}
+
+// describeDivision returns "" if the trainer has no micro-batches.
+func describeDivision(d protocol.Division) string {
+	switch {
+	case d.Obstacle != "":
+		return "each peer takes whole batches: " + d.Obstacle
+	case d.Peers == 0:
+		return ""
+	case d.Peers == 1:
+		return fmt.Sprintf("one peer takes all %d micro-batches", d.Of)
+	case d.Least == d.Most:
+		return fmt.Sprintf("each of %d peers takes %d of %d micro-batches", d.Peers, d.Most, d.Of)
+	}
+	return fmt.Sprintf("each of %d peers takes %d to %d of %d micro-batches", d.Peers, d.Least, d.Most, d.Of)
+}

@@ -1,0 +1,38 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
+	t.Parallel()
+	var said []string
+	r := Reporter{Config: Config{
+		Say: func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) },
+	}}
+	repeat := func(blocks int, d protocol.Division) {
+		for range blocks {
+			r.Division(d)
+		}
+	}
+	four := protocol.Division{Portion: protocol.Portion{Of: 8}, Peers: 4, Least: 2, Most: 2}
+	three := protocol.Division{Portion: protocol.Portion{Of: 8}, Peers: 3, Least: 2, Most: 3}
+	repeat(9, protocol.Division{})
+	repeat(9, four)
+	repeat(2, three)
+	repeat(9, four)
+	repeat(9, three)
+	repeat(9, protocol.Division{Obstacle: "a reason"})
+	want := []string{
+		"batches    each of 4 peers takes 2 of 8 micro-batches",
+		"batches    each of 3 peers takes 2 to 3 of 8 micro-batches",
+		"batches    each peer takes whole batches: a reason",
+	}
+	if !slices.Equal(said, want) {
+		t.Errorf("printed %q", said)
+	}
+}

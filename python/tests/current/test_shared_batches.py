@@ -1,0 +1,134 @@
+"""The Trainer of Hugging Face trains its portion of each batch."""
+
+import time
+
+import pytest
+import torch
+from clocked import clocked
+from forked import Host
+from starling.huggingface import MeshCallback
+from test_huggingface import QUIET, ROWS, stream, trainer_of
+from torch.nn.utils import parameters_to_vector
+from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainingArguments
+
+OPTIONS = {"gradient_accumulation_steps": 4, "save_strategy": "no", "max_steps": 20}  # 8 steps in an epoch
+
+
+def portion(first, count, noise=1):
+    return lambda step: {"first": first, "count": count, "of": 4, "noise": noise}
+
+
+@pytest.fixture
+def train(tmp_path_factory, monkeypatch):
+    """Train with an agent that gives a portion for each step or, for None, without Starling."""
+
+    def run(portions, make=trainer_of, start=0, advance=1, resume=None, **options):
+        folder = tmp_path_factory.mktemp("peer")
+        monkeypatch.chdir(folder)
+        trainer = make(**{**OPTIONS, **options})
+        if portions is None:
+            trainer.remove_callback(MeshCallback)
+            trainer.train()
+        else:
+            with clocked(folder, monkeypatch, advance, start, portions=portions) as agent:
+                trainer.train(resume)
+            trainer.messages = agent.steps
+        trainer.folder = folder
+        return trainer
+
+    return run
+
+
+def weights(trainer):
+    return parameters_to_vector(trainer.model.parameters()).detach()
+
+
+def batches(trainer, rows=16):
+    seen = trainer.model.seen
+    return [seen[i : i + rows] for i in range(0, len(seen), rows)]
+
+
+def test_a_lone_peer_has_the_bits_of_the_script(train):
+    shared = train(portion(0, 4), data=ROWS[:102])
+    assert torch.equal(weights(shared), weights(train(None, data=ROWS[:102])))
+    assert {(body["micro_batches"], body["momentum"]) for body in shared.messages} == {(4, 0.9)}
+    assert not {"training_step", "get_batch_samples"} & set(vars(shared))
+
+
+def test_the_peers_read_each_batch_of_the_script_once(train):
+    a, b = batches(train(portion(0, 1)), 4), batches(train(portion(1, 3)), 12)
+    assert [sorted(x + y) for x, y in zip(a, b)] == [sorted(batch) for batch in batches(train(None))]
+
+
+def test_a_short_last_batch_is_covered(train):
+    peers = [train(portion(i, 1), data=ROWS[:22], max_steps=2) for i in range(4)]
+    assert {row for peer in peers for row in peer.model.seen} == set(range(22))
+    assert [peer.state.global_step for peer in peers] == [2] * 4
+
+
+@pytest.mark.parametrize(("start", "advance"), [(3, 1), (16, 1), (0, 3), (5, 11)])
+def test_a_peer_that_skips_steps_reads_the_batch_of_the_run(train, start, advance):
+    steps = [start, *range(start + 1, 20, advance)]
+    whole = batches(train(None))
+    assert batches(train(portion(0, 4), start=start, advance=advance)) == [whole[step] for step in steps]
+
+
+@pytest.mark.parametrize(("start", "steps"), [(10, range(10, 20)), (13, range(13, 20)), (17, [10, 18, 19])])
+def test_a_resumed_trainer_reads_the_batch_of_the_run(train, start, steps):
+    alone = train(None, save_strategy="steps", save_steps=10)
+    resumed = train(portion(0, 4), start=start, resume=str(alone.folder / "out/checkpoint-10"))
+    assert batches(resumed) == [batches(alone)[step] for step in steps]
+
+
+def test_whole_batches_come_in_an_order_of_the_peer(train):
+    own = batches(train(lambda step: portion(0, 4)(step) if step < 3 else None))
+    assert [a == b for a, b in zip(own, batches(train(None)))] == [True] * 3 + [False] * 17
+
+
+def language_model(**options):
+    torch.manual_seed(0)
+    sizes = {"vocab_size": 16, "n_embd": 8, "n_layer": 1, "n_head": 1, "bos_token_id": 0, "eos_token_id": 0}
+    model = GPT2LMHeadModel(GPT2Config(**sizes, resid_pdrop=0, embd_pdrop=0, attn_pdrop=0))
+    tokens = torch.randint(16, (16, 20))
+    rows = [{"input_ids": x, "labels": x.where(torch.arange(20) > i, -100)} for i, x in enumerate(tokens)]
+    return Trainer(model, TrainingArguments("out", **QUIET, **options), train_dataset=rows, callbacks=[MeshCallback()])
+
+
+@pytest.mark.parametrize("make", [trainer_of, language_model])
+def test_the_average_of_sgd_is_the_step_of_the_script(train, make):
+    options = {"optim": "sgd", "learning_rate": 0.5, "weight_decay": 0.1, "max_grad_norm": 0, "max_steps": 1}
+    a, b, alone = (train(each, make, **options) for each in (portion(0, 1, 1.9), portion(1, 3, 1.1), None))
+    torch.testing.assert_close((weights(a) + 3 * weights(b)) / 4, weights(alone))
+    losses = [each.state.log_history[-1]["train_loss"] for each in (a, b, alone)]
+    assert (losses[0] + 3 * losses[1]) / 4 == pytest.approx(losses[2], rel=1e-5)
+
+
+@pytest.mark.parametrize("optim", ["adamw_torch", "adamw_torch_fused", "adamw_8bit", "rmsprop", "sgd"])
+def test_the_noise_lengthens_a_normalised_or_clipped_step(train, optim):
+    start = weights(trainer_of())
+    plain, noisy = (weights(train(portion(0, 1, noise), optim=optim, max_steps=1)) - start for noise in (1, 2))
+    torch.testing.assert_close(noisy, 2 * plain)
+
+
+def test_a_stream_is_trained_whole(train, caplog):
+    assert len(train(portion(0, 1), data=stream(), max_steps=3).model.seen) == 48
+    assert "does not share its batches: its data set has no length" in caplog.text
+
+
+def test_real_peers_divide_the_batches(tmp_path):
+    def script():
+        trainer = trainer_of(**OPTIONS)
+        trainer.model.register_forward_hook(lambda *_: time.sleep(0.05))  # the time of a micro-batch
+        trainer.train()
+        return len(trainer.model.seen), weights(trainer)
+
+    a, b = (Host(tmp_path / name, "sooner", min_peers=2) for name in "ab")
+    a.start(script)
+    b.start(script, beside=a)
+    try:
+        (rows_a, model_a), (rows_b, model_b) = a.result(), b.result()
+    finally:
+        b.kill()
+    assert torch.equal(model_a, model_b)
+    assert rows_a + rows_b < 2 * 20 * 16
+    assert "batches    each of 2 peers takes" in a.peer.log.read_text()
