@@ -2,14 +2,17 @@ package report
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // divisions follows how the peers divide their batches.
 type divisions struct {
-	latest, said string
-	blocks       int // in a row that latest describes
+	latest string
+	blocks int      // in a row that latest describes
+	peers  int      // in the last printed division
+	said   []string // the printed divisions among that many peers
 }
 
 // steadyBlocks is the number of blocks for which a division must last to be reported.
@@ -23,9 +26,16 @@ func (r *Reporter) Division(d protocol.Division) {
 		s.blocks = 0
 	}
 	s.blocks++
-	if s.blocks == steadyBlocks && s.latest != s.said && s.latest != "" {
-		s.said = s.latest
-		r.Say("batches    %s", s.said)
+	if s.blocks != steadyBlocks || s.latest == "" {
+		return
+	}
+	if d.Peers != s.peers {
+		s.peers = d.Peers
+		s.said = nil
+	}
+	if !slices.Contains(s.said, s.latest) { // noise in the step times moves a micro-batch back and forth
+		s.said = append(s.said, s.latest)
+		r.Say("batches    %s", s.latest)
 	}
 }
 

@@ -25,10 +25,13 @@ func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
 	repeat(9, four)
 	repeat(2, three)
 	repeat(9, four)
+	repeat(9, protocol.Division{Portion: four.Portion, Peers: 4, Least: 1, Most: 3})
+	repeat(9, four)
 	repeat(9, three)
 	repeat(9, protocol.Division{Obstacle: "a reason"})
 	want := []string{
 		"batches    each of 4 peers takes 2 of 8 micro-batches",
+		"batches    each of 4 peers takes 1 to 3 of 8 micro-batches",
 		"batches    each of 3 peers takes 2 to 3 of 8 micro-batches",
 		"batches    each peer takes whole batches: a reason",
 	}
