@@ -2,14 +2,17 @@
 
 import time
 
+import datasets
 import pytest
+import tokenizers
 import torch
 from clocked import clocked
 from forked import Host
 from starling.huggingface import MeshCallback
 from test_huggingface import QUIET, ROWS, stream, trainer_of
 from torch.nn.utils import parameters_to_vector
-from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainingArguments
+from transformers import GPT2Config, GPT2LMHeadModel, PreTrainedTokenizerFast, Trainer, TrainingArguments
+from trl import SFTConfig, SFTTrainer
 
 OPTIONS = {"gradient_accumulation_steps": 4, "save_strategy": "no", "max_steps": 20}  # 8 steps in an epoch
 
@@ -94,7 +97,16 @@ def language_model(**options):
     return Trainer(model, TrainingArguments("out", **QUIET, **options), train_dataset=rows, callbacks=[MeshCallback()])
 
 
-@pytest.mark.parametrize("make", [trainer_of, language_model])
+def packed_by_trl(**options):
+    model = language_model().model
+    words = tokenizers.Tokenizer(tokenizers.models.WordLevel({str(i): i for i in range(16)}, "0"))
+    tokenizer = PreTrainedTokenizerFast(tokenizer_object=words, eos_token="0")
+    rows = datasets.Dataset.from_dict({"input_ids": [torch.randint(16, (3 + i % 9,)).tolist() for i in range(64)]})
+    arguments = SFTConfig("out", bf16=False, packing=True, max_length=16, **QUIET, **options)
+    return SFTTrainer(model, arguments, train_dataset=rows, processing_class=tokenizer, callbacks=[MeshCallback()])
+
+
+@pytest.mark.parametrize("make", [trainer_of, language_model, packed_by_trl])
 def test_the_average_of_sgd_is_the_step_of_the_script(train, make):
     options = {"optim": "sgd", "learning_rate": 0.5, "weight_decay": 0.1, "max_grad_norm": 0, "max_steps": 1}
     a, b, alone = (train(each, make, **options) for each in (portion(0, 1, 1.9), portion(1, 3, 1.1), None))

@@ -1,0 +1,1 @@
+"""Measures peers that share each batch."""
