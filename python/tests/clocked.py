@@ -9,7 +9,7 @@ from agent import agent
 class Run:
     """The state of the fake run, and the step messages that it has received."""
 
-    def __init__(self, advance, start, portions):
+    def __init__(self, advance, start, portions=None):
         self.portions = portions
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0

@@ -31,6 +31,7 @@ ORDER = [
     "tree",
     "__init__",
     "_callbacks",
+    "_trainer_batches",
     "_trainer_clock",
     "huggingface",
     "_lightning_clock",
