@@ -57,6 +57,10 @@ type auto struct {
 	forecast forecast
 }
 
+func newAuto(fixedSteps int, clocked bool) *auto {
+	return &auto{pacer: pacer{fixedSteps: fixedSteps, nextPulse: protocol.Never}, clocked: clocked}
+}
+
 func buildAuto(o Options) engine.Policy {
 	// A robust rule must not give a peer more weight for reporting a short step time, and share already divides
 	// the work by speed. Both keep the equal weights of pulse.
@@ -67,7 +71,7 @@ func buildAuto(o Options) engine.Policy {
 		}
 		return p.policy(wait)
 	}
-	a := &auto{pacer: pacer{fixedSteps: o.LocalSteps, nextPulse: protocol.Never}, clocked: o.Clocked}
+	a := newAuto(o.LocalSteps, o.Clocked)
 	p := engine.Policy{
 		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, SteadyStep: true,
 	}

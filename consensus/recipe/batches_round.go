@@ -146,7 +146,7 @@ func (s *sharing) Apply(m *engine.Machine, done protocol.Trained) {
 
 // resetAuto drops what auto has measured. If the peers return to it, old losses would pass for skew.
 func (s *sharing) resetAuto(m *engine.Machine) {
-	*s.auto = auto{pacer: pacer{fixedSteps: s.fixedSteps, nextPulse: protocol.Never}, clocked: true}
+	*s.auto = *newAuto(s.fixedSteps, s.clocked)
 	for n := range m.Live() {
 		link := engine.PerLink[autoLink](n)
 		*link = autoLink{partner: link.partner}

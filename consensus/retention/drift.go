@@ -37,9 +37,9 @@ const (
 	driftLimit = 0.7
 )
 
-// record adds the update of a block to sum, without the correction that the recipe applied to it.
-func (d *drift) record(job protocol.Train, done protocol.Trained) {
-	vec.MoveInto(d.sum, d.sum, 1, job.Params, done.Params)
+// record adds the weighted update of a block to sum, without the correction that the recipe applied to it.
+func (d *drift) record(job protocol.Train, done protocol.Trained, weight float32) {
+	vec.MoveInto(d.sum, d.sum, weight, job.Params, done.Params)
 	if job.Drift != nil {
 		vec.Axpy(d.sum, -float32(done.Steps), job.Drift)
 	}

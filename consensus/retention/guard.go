@@ -131,19 +131,18 @@ func (r *Guard) trainedVector(job protocol.Train, done protocol.Trained) []float
 			r.restart(job.Params)
 		}
 		r.together += uint64(done.Steps)
-		r.record(job, r.weighed(job, done))
+		r.record(job, done, r.weightOf(job.Division))
 	}
 	return done.Params
 }
 
-// weighed scales the update of a shared batch by its weight in the average, relative to an equal one. A small portion
-// would otherwise seem to be cancelled by the neighbours' data.
-func (r *Guard) weighed(job protocol.Train, done protocol.Trained) protocol.Trained {
-	if d := job.Division; d.Peers > 0 {
-		weight := d.Fraction() * float64(len(r.present)+1)
-		done.Params = vec.MoveBy(job.Params, float32(weight), job.Params, done.Params)
+// weightOf returns the weight of a block in the average, relative to an equal one. Without it, a small portion of a
+// shared batch would seem to be cancelled by the neighbours' data.
+func (r *Guard) weightOf(d protocol.Division) float32 {
+	if d.Peers == 0 {
+		return 1
 	}
-	return done
+	return float32(d.Fraction() * float64(len(r.present)+1))
 }
 
 // trainedInPlace updates r.anchoring. Drift counts as low until it is measured.

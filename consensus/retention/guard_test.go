@@ -176,7 +176,7 @@ func TestModelOfAShortRunHasItsLastSteps(t *testing.T) {
 	d := drift{tensors: []vec.Range{{Hi: 1}}}
 	d.update([]float32{0}, 2)
 	x := []float32{3}
-	d.record(consensus.Train{Params: []float32{0}}, consensus.Trained{Steps: 3, Params: x})
+	d.record(consensus.Train{Params: []float32{0}}, consensus.Trained{Steps: 3, Params: x}, 1)
 	if d.update(x, 2); d.Model(x)[0] != 3 {
 		t.Errorf("got %v, want %v", d.Model(x), x)
 	}
