@@ -8,12 +8,15 @@ import (
 	"github.com/starling-ml/starling/topology"
 )
 
+var fourMicroBatches = protocol.Layout{MicroBatches: 4}
+
 // sharer is peer a of two, with one parameter and four micro-batches of a second each. The test plays peer b.
 type sharer struct {
 	*Machine
 	t     *testing.T
 	now   Time
 	seq   uint64
+	fixed Duration // in each step of both peers
 	block Train    // the latest
 	sent  Estimate // the latest
 }
@@ -55,10 +58,13 @@ func (s *sharer) step(ev Event) {
 }
 
 func (s *sharer) train(update float32) {
-	s.now = s.now.Add(Second.Times(4 * s.block.Division.Fraction()))
+	course := Course{Follows: true, Layout: fourMicroBatches}
+	portion := s.block.Division.For(course).Portion
+	course.Work = Second.Times(4 * portion.Fraction())
+	s.now = s.now.Add(s.fixed + course.Work)
 	s.step(Trained{
 		Block: s.block.Block, Params: []float32{s.block.Params[0] + update}, Steps: 1, Advance: 1,
-		Course: Course{Follows: true, MicroBatches: 4},
+		Course: course, Portion: portion,
 	})
 }
 
@@ -67,7 +73,11 @@ func (s *sharer) hear(step float64, count int, time Duration, x float32) {
 	s.seq++
 	s.step(Received{From: "b", Message: Estimate{
 		Seq: s.seq, Steps: s.seq, Work: 1, Degree: 1, Params: []float32{x}, Position: step,
-		Batch: protocol.Contribution{Portion: protocol.Portion{First: 4 - count, Count: count, Of: 4}, Time: time},
+		Batch: protocol.Contribution{
+			Portion: protocol.Portion{First: 4 - count, Count: count, Of: 4},
+			Layout:  fourMicroBatches,
+			Cost:    protocol.Cost{Fixed: s.fixed, Work: 4 * time},
+		},
 	}})
 }
 
@@ -170,6 +180,24 @@ func TestOnlyForcedSharingSendsALargeModelWhole(t *testing.T) {
 	for batches, want := range map[Batches]string{AutoBatches: "trickle", SharedBatches: "auto"} {
 		if got := Select(Options{Recipe: "auto", Batches: batches}, 1e7).Recipe; got != want {
 			t.Errorf("%s selects %s", batches, got)
+		}
+	}
+}
+
+func TestPeersStopSharingIfItSavesLittleTime(t *testing.T) {
+	for fixed, want := range map[Duration]string{
+		3 * Second: "",
+		5 * Second: "a shared step was not much shorter than a whole one",
+	} {
+		s := newSharer(t, Second)
+		s.fixed = fixed
+		for step := 2.0; step < 30 && s.block.Division.Shared(); step++ {
+			theirs := 4 - s.block.Division.Count
+			s.train(0)
+			s.hear(step, max(theirs, 1), Second, 0)
+		}
+		if got := s.block.Division.Obstacle; got != want {
+			t.Errorf("with a fixed time of %v: got %q", fixed, got)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (n *Node) openExternal() error {
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
 		Spool:   cmp.Or(string(c.Checkpoint.Dir), os.TempDir()),
-		InPlace: n.decideInPlace(), Clocked: n.clocked(),
+		InPlace: n.decideInPlace(), Clocked: n.clocked(), Sharing: n.clocked() && n.config.Train.Batches.MayShare(),
 	}, n.store.Spool(), n.options.Cancel)
 	if err != nil {
 		return socketError(err)

@@ -30,10 +30,10 @@ type Follower interface {
 // Accumulator is a Follower whose step consists of micro-batches, which peers can divide.
 type Accumulator interface {
 	Follower
-	// Take limits the next step to count of the micro-batches, from index first on. The gradient is their mean.
-	Take(first, count int)
-	// MicroBatches returns the number in a whole step.
-	MicroBatches() int
+	// Take limits the next step to count equal parts of its batch, from index first on. The gradient is their mean.
+	Take(first, count, parts int)
+	// Batch returns the micro-batches of a whole step, and their rows if Take can divide those too, or else 0.
+	Batch() (microBatches, rows int)
 }
 
 // Part selects the samples on which a block trains. Without Shards, batches are drawn from the range [From, From+Size),

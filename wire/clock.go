@@ -70,7 +70,7 @@ func positionBytes(version uint8) int {
 }
 
 // contributionSize is the length of a Contribution, which follows the position of an estimate.
-const contributionSize = 3*4 + 8 + 1
+const contributionSize = 5*4 + 2*8 + 2
 
 // clockBytes returns what the position and the contribution add to an estimate of a version.
 func clockBytes(version uint8) int {
@@ -81,21 +81,27 @@ func clockBytes(version uint8) int {
 }
 
 func (e *encoder) contribution(c protocol.Contribution) {
-	for _, n := range []int{c.First, c.Count, c.Of} {
+	for _, n := range []int{c.First, c.Count, c.Of, c.Layout.MicroBatches} {
 		e.number(n, protocol.MaxMicroBatches, "micro-batches")
 	}
-	e.u64(uint64(c.Time))
+	e.number(c.Layout.Rows, protocol.MaxRows, "rows")
+	e.bool(c.Layout.Splits)
+	e.u64(uint64(c.Cost.Fixed))
+	e.u64(uint64(c.Cost.Work))
 	e.bool(c.Spare)
 }
 
 func (d *decoder) contribution() (c protocol.Contribution) {
-	for _, n := range []*int{&c.First, &c.Count, &c.Of} {
+	for _, n := range []*int{&c.First, &c.Count, &c.Of, &c.Layout.MicroBatches} {
 		*n = d.number(protocol.MaxMicroBatches, "micro-batches")
 	}
-	c.Time = d.duration("time of a micro-batch")
+	c.Layout.Rows = d.number(protocol.MaxRows, "rows")
+	c.Layout.Splits = d.bool()
+	c.Cost.Fixed = d.duration("fixed time of a step")
+	c.Cost.Work = d.duration("time of a batch")
 	c.Spare = d.bool()
 	if !c.Valid() {
-		d.fail(Schema, "portion of %d micro-batches from index %d, in a batch of %d", c.Count, c.First, c.Of)
+		d.fail(Schema, "portion of %d parts from index %d, in a batch of %d", c.Count, c.First, c.Of)
 	}
 	return c
 }

@@ -38,10 +38,10 @@ func estimatePacket(version byte, position ...any) []byte {
 	return clockPacket(version, 1, slices.Concat(fields, position, []any{[]float32{1, 2, 3}})...)
 }
 
-var unshared = make([]byte, 21)
+var unshared = make([]byte, 38)
 
 func portionPacket(first, count, of uint32) []byte {
-	return estimatePacket(4, 1.0, first, count, of, uint64(9), true)
+	return estimatePacket(4, 1.0, first, count, of, uint32(4), uint32(32), true, uint64(7), uint64(9), true)
 }
 
 func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
@@ -57,7 +57,9 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 		{consensus.Estimate{Params: []float32{1, 2, 3}, Position: 0.1}, estimatePacket(4, 0.1, unshared)},
 		{
 			consensus.Estimate{Params: []float32{1, 2, 3}, Position: 1, Batch: protocol.Contribution{
-				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Time: 9, Spare: true,
+				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Spare: true,
+				Layout: protocol.Layout{MicroBatches: 4, Rows: 32, Splits: true},
+				Cost:   protocol.Cost{Fixed: 7, Work: 9},
 			}},
 			portionPacket(2, 3, 8),
 		},
@@ -79,20 +81,24 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 
 func TestMalformedPacketsOfVersion4AreRefused(t *testing.T) {
 	for name, packet := range map[string][]byte{
-		"no position":             estimatePacket(4),
-		"a position of 0":         estimatePacket(4, 0.0, unshared),
-		"a negative position":     estimatePacket(4, -1.0, unshared),
-		"NaN":                     estimatePacket(4, math.NaN(), unshared),
-		"no portion":              estimatePacket(4, 1.0),
-		"a portion past the end":  portionPacket(6, 3, 8),
-		"a portion of no batch":   portionPacket(0, 1, 0),
-		"too many micro-batches":  portionPacket(0, 1, protocol.MaxMicroBatches+1),
-		"a position in version 3": estimatePacket(3, 1.0),
-		"version 5":               estimatePacket(5, 1.0),
-		"an intent":               clockPacket(4, 3, uint64(0), uint64(0), false),
-		"an agreement of 3":       clockPacket(3, 12, uint64(0), uint16(0), false),
-		"too many peers":          clockPacket(4, 12, uint64(0), uint16(protocol.MaxListed+1)),
-		"half a record":           clockPacket(4, 12, uint64(0), uint16(0), true, uint64(1)),
+		"no position":              estimatePacket(4),
+		"a position of 0":          estimatePacket(4, 0.0, unshared),
+		"a negative position":      estimatePacket(4, -1.0, unshared),
+		"NaN":                      estimatePacket(4, math.NaN(), unshared),
+		"no portion":               estimatePacket(4, 1.0),
+		"a portion past the end":   portionPacket(6, 3, 8),
+		"a portion of no batch":    portionPacket(0, 1, 0),
+		"too many micro-batches":   portionPacket(0, 1, protocol.MaxMicroBatches+1),
+		"too many rows":            estimatePacket(4, 1.0, unshared[:16], uint32(protocol.MaxRows+1), unshared[20:]),
+		"negative fixed time":      estimatePacket(4, 1.0, unshared[:21], uint64(1<<63), unshared[29:]),
+		"negative time of a batch": estimatePacket(4, 1.0, unshared[:29], uint64(1<<63), unshared[37:]),
+		"splits is not a bool":     estimatePacket(4, 1.0, unshared[:20], []byte{2}, unshared[21:]),
+		"a position in version 3":  estimatePacket(3, 1.0),
+		"version 5":                estimatePacket(5, 1.0),
+		"an intent":                clockPacket(4, 3, uint64(0), uint64(0), false),
+		"an agreement of 3":        clockPacket(3, 12, uint64(0), uint16(0), false),
+		"too many peers":           clockPacket(4, 12, uint64(0), uint16(protocol.MaxListed+1)),
+		"half a record":            clockPacket(4, 12, uint64(0), uint16(0), true, uint64(1)),
 	} {
 		got, err := testFormat().Decode(packet)
 		if _, refused := errors.AsType[*Error](err); !refused {
@@ -136,7 +142,7 @@ func TestOnlyPartsHaveDataBesideWholeModels(t *testing.T) {
 }
 
 func TestAPortionTravelsOnlyWithAPosition(t *testing.T) {
-	batch := protocol.Contribution{Portion: protocol.Portion{First: 6, Count: 2, Of: 8}, Time: 5}
+	batch := protocol.Contribution{Portion: protocol.Portion{First: 6, Count: 2, Of: 8}, Cost: protocol.Cost{Work: 5}}
 	for position, want := range map[float64]protocol.Contribution{0: {}, 1: batch} {
 		sent := consensus.Estimate{Params: []float32{1, 2, 3}, Position: position, Batch: batch}
 		packet, err := testFormat().Append(nil, Frame{Message: sent})

@@ -17,12 +17,13 @@ import (
 type jobFlags struct {
 	parameters       string
 	steps            int
+	microBatches     int
 	stepTimes, links []string
 	cpu              bool
 }
 
 // jobFlagNames are their names. The first three are required.
-var jobFlagNames = []string{"parameters", "steps", "step-time", "link", "cpu"}
+var jobFlagNames = []string{"parameters", "steps", "step-time", "link", "cpu", "micro-batches"}
 
 func (f *jobFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -30,6 +31,7 @@ func (f *jobFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.steps, "steps", 0, "optimizer steps of the script on one machine")
 	flags.StringSliceVar(&f.stepTimes, "step-time", nil, "time of a step, for all machines or for each, as in 1s,1s,3s")
 	flags.StringSliceVar(&f.links, "link", nil, "rate of the slower direction, for all machines or for each (no limit)")
+	flags.IntVar(&f.microBatches, "micro-batches", 1, "micro-batches that the script accumulates in a step")
 	flags.BoolVar(&f.cpu, "cpu", false, "the script trains on the CPU instead of a GPU")
 }
 
@@ -72,6 +74,7 @@ func (f *jobFlags) job(machines int) (estimate.Job, error) {
 		return job, usage("--parameters %s: give a number from 1 to 2B, as in 82M", f.parameters)
 	}
 	job.Params = int(params)
+	job.MicroBatches = f.microBatches
 	if min(len(f.stepTimes), len(f.links)) > 1 && len(f.stepTimes) != len(f.links) {
 		return job, usage("--step-time has %d values and --link %d: give one for all machines, or one for each",
 			len(f.stepTimes), len(f.links))

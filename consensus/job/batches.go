@@ -10,7 +10,7 @@ import (
 // Divide records how the recipe has divided the batch of the next block, and returns the division with its Noise. It
 // precedes Begin.
 func (j *Job) Divide(d protocol.Division) protocol.Division {
-	if d.Shared() {
+	if d.Shared() || d.Opening.Of > 0 {
 		d.Noise = noiseOf(d.Fraction(), j.Similarity())
 	}
 	j.division = d
@@ -26,7 +26,7 @@ func noiseOf(fraction, similarity float64) float64 {
 
 // Shares reports whether the latest block is a step that the peers take together. Such a step counts only after its
 // average, so the driver calls Place then, and not during the wait.
-func (j *Job) Shares() bool { return j.division.Shared() && j.course.MicroBatches > 1 }
+func (j *Job) Shares() bool { return j.division.Shared() }
 
 // planShared is plan for a shared step, which is one step of the script.
 func (j *Job) planShared() {

@@ -9,6 +9,8 @@ import (
 	"github.com/starling-ml/starling/vec"
 )
 
+var eight = protocol.Layout{MicroBatches: 8}
+
 var quarter = protocol.Division{Portion: protocol.Portion{Count: 2, Of: 8}, Peers: 4}
 
 // measureNoise returns the Noise of two peers whose gradients have a common part and an independent one of variance 1.
@@ -22,7 +24,7 @@ func measureNoise(momentum float64, common func(step int) float64) (noise float6
 		jobs[i].Link("other")
 	}
 	for step := 1; step <= 100; step++ {
-		course := protocol.Course{Follows: true, Rate: float64(step), MicroBatches: 8, Momentum: momentum}
+		course := protocol.Course{Follows: true, Rate: float64(step), Layout: eight, Momentum: momentum}
 		for i, j := range jobs {
 			noise = j.Divide(quarter).Noise
 			j.Begin(1)
@@ -76,7 +78,7 @@ func TestASharedStepCountsAfterItsAverage(t *testing.T) {
 		if clock, _ := j.Begin(1); clock != (protocol.Clock{Position: float64(step), Advance: 1, Gain: 1}) {
 			t.Errorf("step %d has the clock %+v", step, clock)
 		}
-		j.Trained(protocol.Trained{Steps: 1, Course: protocol.Course{Follows: true, MicroBatches: 8}})
+		j.Trained(protocol.Trained{Steps: 1, Course: protocol.Course{Follows: true, Layout: eight}})
 		if j.Position() != float64(step) {
 			t.Errorf("the clock reads %v during the average of step %d", j.Position(), step)
 		}
@@ -88,5 +90,22 @@ func TestASharedStepCountsAfterItsAverage(t *testing.T) {
 	j.Rewind(1)
 	if j.Place(1); j.Position() != 1 {
 		t.Errorf("the clock reads %v after it was set back to 1", j.Position())
+	}
+}
+
+func TestTheTimeOfAWholeStepCountsTheFixedTimeOnce(t *testing.T) {
+	j := New(Config{Placed: true, Founder: true})
+	rows := quarter
+	rows.Rows = true
+	now := protocol.Time(0)
+	for i, d := range []protocol.Division{quarter, rows} { // the second must not change it
+		j.Divide(d)
+		j.Begin(1)
+		now = now.Add(protocol.Duration(3+i) * protocol.Second)
+		j.Tick(now)
+		j.Trained(protocol.Trained{Steps: 1, Course: protocol.Course{Follows: true, Layout: eight, Work: protocol.Second}})
+		if got := j.Report().StepTime; got != 6*protocol.Second {
+			t.Errorf("%+v: a whole step takes %v, want 2 s and four times 1 s", d, got)
+		}
 	}
 }

@@ -250,6 +250,7 @@ func (j *Job) Trained(done protocol.Trained) {
 		return
 	}
 	j.course = done.Course
+	j.division = j.division.For(done.Course)
 	j.course.Total = min(j.course.Total, protocol.MaxPosition)
 	if !(j.course.Rate >= 0 && j.course.Rate <= maxRate) {
 		j.course.Rate = 0

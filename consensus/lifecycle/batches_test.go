@@ -18,11 +18,30 @@ const sharedSteps = 200
 type accumulator struct {
 	*bowl
 	micro, first, count int
+	group               int            // if set, the micro-batches stand for rows, and this many are reported as one
 	trained             map[[2]int]int // how often all peers have trained each micro-batch
 }
 
-func (a *accumulator) Take(first, count int) { a.first, a.count = first, count }
-func (a *accumulator) MicroBatches() int     { return a.micro }
+func (a *accumulator) Take(first, count, parts int) {
+	a.first = first * a.micro / parts
+	a.count = count * a.micro / parts
+}
+
+func (a *accumulator) Batch() (microBatches, rows int) {
+	if a.group == 0 {
+		return a.micro, 0
+	}
+	return a.micro / a.group, a.micro
+}
+
+// withRows sets the rows in a micro-batch of each peer.
+func withRows(rows ...int) func(*run) {
+	return func(r *run) {
+		for i, group := range rows {
+			r.config.Peers[i].Trainer.(*accumulator).group = group
+		}
+	}
+}
 
 func (a *accumulator) Step(x []float32) (float32, error) {
 	step := int(a.positions[len(a.positions)-1])
@@ -80,9 +99,9 @@ func withLatency(latency consensus.Duration) func(*run) {
 
 func forceSharing(r *run) { r.config.Options.Batches = consensus.SharedBatches }
 
-// inexact returns the micro-batches after the first step that were missed, and those that were repeated.
+// inexact returns the micro-batches that were missed, and those that were repeated.
 func (s *sharedRun) inexact() (missed, repeated int) {
-	for step := 1; step < sharedSteps; step++ {
+	for step := range sharedSteps {
 		for index := range s.micro {
 			count := s.trained[[2]int{step, index}]
 			missed += max(1-count, 0)
@@ -241,7 +260,7 @@ func TestPeersSayWhyTheyTakeWholeBatches(t *testing.T) {
 func TestSharingCanBeForced(t *testing.T) {
 	for name, r := range map[string]*sharedRun{
 		"slow links":        newSharedRun(t, 8, equal(4), forceSharing, withLatency(stepTime)),
-		"few micro-batches": newSharedRun(t, 4, equal(6), forceSharing),
+		"few micro-batches": newSharedRun(t, 4, equal(9), forceSharing),
 	} {
 		r.finish()
 		r.requireOneModel()
@@ -267,7 +286,7 @@ func TestAFalseTimeForAMicroBatchDelaysNoPeer(t *testing.T) {
 	r := newSharedRun(t, 8, equal(3))
 	r.Turn("p2", forger(func(message consensus.Message) consensus.Message {
 		if e, ok := message.(consensus.Estimate); ok {
-			e.Batch.Time = 1 << 62
+			e.Batch.Cost = protocol.Cost{Fixed: 1 << 62, Work: 1 << 62}
 			return e
 		}
 		return message
@@ -291,5 +310,59 @@ func TestARunThatSharesBatchesResumes(t *testing.T) {
 	r.requireOneModel()
 	if missed, _ := r.inexact(); r.divisions["p0"].Peers != 4 || missed > 0 || r.deviation() > 0.1 {
 		t.Errorf("it ends with %+v, %d missed micro-batches and deviation %v", r.divisions["p0"], missed, r.deviation())
+	}
+}
+
+func TestPeersWithoutMicroBatchesShareRows(t *testing.T) {
+	r := newSharedRun(t, 16, equal(4), withRows(16, 16, 16, 16))
+	sooner := r.finish()
+	r.requireOneModel()
+	reported := r.status["p0"].Speedup
+	if d := r.divisions["p0"]; !d.Rows || d.Count != 4 || sooner < 3.6 || reported > 1.1*sooner || r.deviation() > 0.1 {
+		t.Errorf("it ends with %+v, %.2f times sooner, reported as %.2f, deviation %v", d, sooner, reported, r.deviation())
+	}
+}
+
+func TestAJoiningPeerDoesNotInterruptSharedRows(t *testing.T) {
+	r := newSharedRun(t, 12, equal(4), withRows(12, 12, 12, 12))
+	r.runSteps(22)
+	r.Kill("p3")
+	r.runSteps(30)
+	r.restart(3, true)
+	for at := 30.0; at < 45; at += 0.25 {
+		if r.runSteps(at); !r.divisions["p0"].Rows {
+			t.Fatalf("after the time of %v steps: %+v", at, r.divisions["p0"])
+		}
+	}
+	if d := r.divisions["p3"]; d.Count != 3 {
+		t.Errorf("the joining peer has %+v", d)
+	}
+}
+
+func TestAPeerMayHaveSmallerMicroBatches(t *testing.T) {
+	r := newSharedRun(t, 32, equal(4), withRows(4, 4, 2, 1))
+	sooner := r.finish()
+	r.requireOneModel()
+	missed, repeated := r.inexact()
+	if d := r.divisions["p3"]; d.Rows || d.Of != 8 || sooner < 3.7 || missed+repeated > 0 || r.deviation() > 0.1 {
+		t.Errorf("it ends with %+v, %.2f times sooner; %d rows missed, %d repeated", d, sooner, missed, repeated)
+	}
+}
+
+func TestOnePeerMoreThanMicroBatchesCostsNoSpeed(t *testing.T) {
+	r := newSharedRun(t, 4, equal(5))
+	if sooner := r.finish(); sooner < 3.7 || r.divisions["p0"].Peers != 4 {
+		t.Errorf("it ends with %+v, %.2f times sooner", r.divisions["p0"], sooner)
+	}
+}
+
+func TestPeersShareAgainWhenTheOneWithASlowLinkHasLeft(t *testing.T) {
+	r := newSharedRun(t, 8, equal(3), func(r *run) { r.config.Peers[2].Link.Latency = stepTime })
+	r.runSteps(40)
+	before := r.divisions["p0"]
+	r.Kill("p2")
+	r.finish()
+	if after := r.divisions["p0"]; before.Shared() || after.Peers != 2 {
+		t.Errorf("%+v, and then %+v", before, after)
 	}
 }

@@ -151,10 +151,7 @@ func (m *Machine) emitAll(changes []protocol.Discrepancy) {
 
 // clockBlock gives a block its place in the run, and shortens it to fit the total.
 func (m *Machine) clockBlock(block *consensus.Train) {
-	if m.job.obstacle != "" && m.job.divisible {
-		block.Division.Obstacle = m.job.obstacle
-	}
-	block.Division = m.job.Divide(block.Division)
+	block.Division = m.job.Divide(m.amend(block.Division))
 	block.Clock, block.Steps = m.job.Begin(block.Steps)
 	if m.config.InPlace > 0 && len(m.neighbours.progress) > 0 {
 		block.Sample = m.job.sample

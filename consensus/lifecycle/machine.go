@@ -27,6 +27,7 @@ import (
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lineage"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/retention"
 	"github.com/starling-ml/starling/vec"
 )
@@ -65,19 +66,6 @@ type Config struct {
 func (c Config) resolve() Config {
 	c.Options.Clocked, c.Samples = c.Clock, maps.Clone(c.Samples)
 	return c
-}
-
-// noSharing returns why the configuration rules out the shared batches that it asks for, or "".
-func (c *Config) noSharing(o consensus.Options) string {
-	switch {
-	case !o.Batches.MayShare():
-		return ""
-	case c.Overlap:
-		return "worker.overlap is set"
-	case c.Limits.Time > 0:
-		return "train.stop.time may have to skip steps"
-	}
-	return consensus.NoSharing(o)
 }
 
 func (c Config) check() error {
@@ -403,10 +391,11 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 		return done, false
 	}
 	if m.job != nil {
-		m.job.divisible = done.Course.MicroBatches > 1
+		m.job.divisible = done.Course.Layout.Divisible()
 		if m.job.obstacle != "" {
-			done.Course.MicroBatches = 0
+			done.Course.Layout = protocol.Layout{}
 		}
+		done.Portion = m.block.Division.For(done.Course).Portion
 		m.countBlock(done)
 		done.Similarity, changed = m.job.Similarity(), true
 		if m.placed() {

@@ -76,6 +76,8 @@ type Trained struct {
 
 	// Advance is what the block's update adds to the position of the model. Package lifecycle sets it.
 	Advance float64
+	// Portion is what the trainer has taken of a shared batch. Package lifecycle sets it; see Division.For.
+	Portion Portion
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
 	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for

@@ -61,8 +61,12 @@ type Course struct {
 	Rate    float64 // its own learning rate in the last step, before the gain; 0: unknown
 	Stride  int     // steps of the script as written that one local step covers; 0: 1
 
-	// MicroBatches is the number in a step, if the trainer can train a Portion of them. It needs Follows and no Stride.
-	MicroBatches int
+	// Layout is set if the trainer can train a Portion of a batch. It needs Follows and no Stride.
+	Layout Layout
+	// Whole says that it has trained the whole batch in place of its Portion.
+	Whole bool
+	// Work is the time of the forward and backward passes of the last step; 0: all of the step's time.
+	Work Duration
 	// Momentum is the share of the previous update that the optimizer keeps, from 0 to 1. Only shared steps need it.
 	Momentum float64
 }
@@ -136,13 +140,13 @@ func (f *fields) progress() Progress {
 
 func (l *line) course(c Course) *line {
 	return l.flag("follows", c.Follows).uint("total", c.Total).float64("rate", c.Rate).int("stride", int64(c.Stride)).
-		int("micro-batches", int64(c.MicroBatches)).float64("momentum", c.Momentum)
+		layout(c.Layout).flag("whole", c.Whole).int("work-time", int64(c.Work)).float64("momentum", c.Momentum)
 }
 
 func (f *fields) course() Course {
 	return Course{
 		Follows: f.flag("follows"), Total: f.uint("total"), Rate: f.float64("rate"), Stride: int(f.int("stride")),
-		MicroBatches: int(f.int("micro-batches")), Momentum: f.float64("momentum"),
+		Layout: f.layout(), Whole: f.flag("whole"), Work: Duration(f.int("work-time")), Momentum: f.float64("momentum"),
 	}
 }
 

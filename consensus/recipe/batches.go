@@ -19,7 +19,7 @@ type Batches string
 // Values of Batches. The empty one means WholeBatches.
 const (
 	WholeBatches  Batches = "whole"  // never
-	AutoBatches   Batches = "auto"   // if each peer can have a micro-batch, and their estimates arrive in time
+	AutoBatches   Batches = "auto"   // if that saves more time than the gain
 	SharedBatches Batches = "shared" // however many peers there are, and however slow the links
 )
 
@@ -52,52 +52,68 @@ func (s *sharing) ownObstacle(m *engine.Machine) string {
 		return "not all peers are neighbours; set topology.graph: full"
 	case s.forced:
 		return ""
-	case peers > s.microBatches:
-		return fmt.Sprintf("a step has only %d micro-batches for %d peers", s.microBatches, peers)
-	case s.missesOften():
+	case s.record.incomplete.often():
 		return "most shared steps timed out, because the links are slow or the step times vary"
+	case s.record.slow.often():
+		return "a shared step was not much shorter than a whole one"
 	}
 	return ""
 }
 
-// obstacle returns why the peers do not share the batches of this peer's trainer, or "".
-func (s *sharing) obstacle(m *engine.Machine) string {
+// grain returns how the peers cut the batch of this peer's trainer, or else why they do not share it.
+func (s *sharing) grain(m *engine.Machine) (g shard.Grain, obstacle string) {
 	if own := s.ownObstacle(m); own != "" {
-		return own
+		return g, own
 	}
+	layout := s.layout
 	for n := range m.Live() {
-		switch link := partnerOf(n); {
-		case !link.trained || link.offer == s.microBatches:
-		case link.offer == 0:
-			return "a neighbour does not share them; its output says why"
-		default:
-			return fmt.Sprintf("a step has %d micro-batches here and %d at a neighbour", s.microBatches, link.offer)
+		link := partnerOf(n)
+		if !link.trained {
+			continue
+		}
+		if !link.offer.Divisible() {
+			return g, "a neighbour does not share them; see its output, its script and its train.batches"
+		}
+		if layout, obstacle = shard.Common(layout, link.offer); obstacle != "" {
+			return g, obstacle
 		}
 	}
-	return ""
+	g, obstacle = shard.Cut(layout, len(m.Neighbours())+1, s.forced)
+	sharesRows := func(n *engine.Neighbour) bool { return n.Replica.Batch.Of == g.Parts }
+	if g.Rows && !s.forced && s.timing.whole() == 0 && !m.Any(sharesRows) {
+		return shard.Grain{}, "they are timed first, for a comparison with shared rows"
+	}
+	return g, obstacle
+}
+
+// obstructed reports whether the peers do not share the batches of this peer's trainer.
+func (s *sharing) obstructed(m *engine.Machine) bool {
+	g, _ := s.grain(m)
+	return g.Parts <= 1
 }
 
 // divide divides the next batch among this peer and the awaited neighbours, and stops awaiting those that get nothing.
 // Peers that have closed a round with the same estimates compute the same portions.
-func (s *sharing) divide(m *engine.Machine, lastBlock protocol.Duration) {
+func (s *sharing) divide(m *engine.Machine, g shard.Grain, lastBlock protocol.Duration) {
 	var crew []*engine.Neighbour // by name, with nil for this peer
-	var times []protocol.Duration
+	var costs []protocol.Cost
 	for n := range m.Live() {
 		if partnerOf(n).awaited {
 			crew = append(crew, n)
-			times = append(times, min(n.Replica.Batch.Time, health.MaxStepTime))
+			costs = append(costs, n.Replica.Batch.Cost)
 		}
 	}
 	self := m.Count(func(n *engine.Neighbour) bool { return partnerOf(n).awaited && n.Name < m.Self() })
 	crew = slices.Insert(crew, self, nil)
-	times = slices.Insert(times, self, s.microTime())
-	timed := slices.Max(times) > 0
-	for i := range times { // a joining peer gets no portion until it has timed a spare one
-		times[i] = cmp.Or(times[i], health.MaxStepTime)
+	costs = slices.Insert(costs, self, s.timing.cost())
+	timed := slices.ContainsFunc(costs, func(c protocol.Cost) bool { return c.Work > 0 })
+	for i, c := range costs { // a joining peer gets no portion until it has timed a spare one
+		costs[i].Fixed = min(c.Fixed, health.MaxStepTime)
+		costs[i].Work = min(cmp.Or(c.Work, health.MaxStepTime), health.MaxStepTime)
 	}
-	portions := shard.Apportion(s.microBatches, times)
+	portions := shard.Apportion(g.Parts, costs)
 
-	d := protocol.Division{Portion: portions[self], Least: s.microBatches}
+	d := protocol.Division{Portion: portions[self], Rows: g.Rows, Least: g.Parts}
 	for i, p := range portions {
 		if i != self {
 			partnerOf(crew[i]).awaited = p.Count > 0
@@ -106,7 +122,7 @@ func (s *sharing) divide(m *engine.Machine, lastBlock protocol.Duration) {
 			d.Peers++
 			d.Least = min(d.Least, p.Count)
 			d.Most = max(d.Most, p.Count)
-			s.round.expected = max(s.round.expected, times[i].Times(float64(p.Count)))
+			s.round.expected = max(s.round.expected, costs[i].For(p.Fraction()))
 		}
 	}
 	if !timed {
@@ -114,16 +130,8 @@ func (s *sharing) divide(m *engine.Machine, lastBlock protocol.Duration) {
 	}
 	if d.Count == 0 { // its data may differ from the others', so it trains all the same
 		s.round.spare = true
-		d.First = self % s.microBatches
+		d.First = self % g.Parts
 		d.Count = 1
 	}
 	s.round.Division = d
-}
-
-// microTime returns the time of one micro-batch, or 0. The median ignores a step that includes an evaluation.
-func (s *sharing) microTime() protocol.Duration {
-	if len(s.microTimes) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(s.microTimes))[(len(s.microTimes)-1)/2]
 }

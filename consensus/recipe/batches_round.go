@@ -2,11 +2,9 @@ package recipe
 
 import (
 	"math"
-	"math/bits"
 
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/health"
-	"github.com/starling-ml/starling/consensus/internal/policy"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
 )
@@ -14,20 +12,21 @@ import (
 // sharing is recipe auto for peers that may divide each batch. A round in which they do not is a round of auto.
 //
 // A shared round is one step of the script. Each peer trains its portion, publishes, and waits for the other portions
-// until a deadline. It then averages the estimates of that step, weighted by their micro-batches, and divides the next
-// batch among the peers that it has heard from. Nothing of this is checkpointed: a peer begins with a whole batch.
+// until a deadline. It then averages the estimates of that step, weighted by their portions, and divides the next
+// batch among the peers that it has heard from. Nothing of this is checkpointed.
 type sharing struct {
 	*auto
 	forced bool // see SharedBatches
 
-	microBatches int                 // in a step of the trainer; 0 before its first step, 1 if it cannot share
-	microTimes   []protocol.Duration // of the last timeWindow blocks
-	misses       uint16              // a bit for each recent divided batch, set if the average lacked a part of it
-	patience     float64             // the longest wait, in durations of a step
-	round        sharedRound
+	layout   protocol.Layout
+	opened   bool // the trainer has taken a step, so layout is known
+	timing   stepTiming
+	record   sharingRecord
+	patience float64 // the longest wait, in durations of a step
+	round    sharedRound
 }
 
-// sharedRound is the state of one round. Only its Obstacle is set in a round of auto.
+// sharedRound is the state of one round. Only its Opening and Obstacle are set in a round of auto.
 type sharedRound struct {
 	protocol.Division
 	expected protocol.Duration // of the longest portion
@@ -36,27 +35,18 @@ type sharedRound struct {
 	update   engine.Point      // of a following peer
 	step     float64           // the position after the round, a whole number; 0 until the block is applied
 	origin   engine.Point      // the model before that step
-	averaged int               // micro-batches in the mix
+	averaged int               // parts in the mix
 	took     protocol.Duration // by the block
 	deadline protocol.Time
 }
 
 // partner is what sharing keeps about a neighbour while its link is up.
 type partner struct {
-	trained bool // it has published the result of a block
-	offer   int  // Contribution.Of in that result
-	awaited bool // it has a portion in this round
-	heard   bool // it has published a portion during this round
+	trained bool            // it has published the result of a block
+	offer   protocol.Layout // in that result
+	awaited bool            // it has a portion in this round
+	heard   bool            // it has published a portion during this round
 }
-
-const (
-	// timeWindow is the number of blocks from which a peer takes its time for a micro-batch.
-	timeWindow = 5
-	// maxMisses is how many of the last 16 divided batches may have been incomplete.
-	maxMisses = 8
-	// maxPatience bounds the wait on slow links under SharedBatches.
-	maxPatience = 64
-)
 
 func partnerOf(n *engine.Neighbour) *partner { return &engine.PerLink[autoLink](n).partner }
 
@@ -67,8 +57,6 @@ func stepOf(n *engine.Neighbour) float64 {
 	}
 	return math.Round(n.Replica.Position)
 }
-
-func (s *sharing) missesOften() bool { return bits.OnesCount16(s.misses) > maxMisses }
 
 // Division implements engine.BatchDivider.
 func (s *sharing) Division() protocol.Division { return s.round.Division }
@@ -82,24 +70,27 @@ func (s *sharing) Steps(m *engine.Machine) int {
 		p.awaited = stepOf(n) > 0 && !early && (p.heard || stepOf(n) >= last.step)
 		p.heard = false
 	}
-	switch s.microBatches {
-	case 0: // the trainer has yet to say whether it can share
-		s.round.Portion = protocol.Portion{Count: 1, Of: 1}
-		return s.auto.Steps(m)
-	case 1:
-		return s.auto.Steps(m)
+	if s.record.neighbours != len(m.Neighbours()) {
+		s.record = sharingRecord{neighbours: len(m.Neighbours())}
 	}
-	if s.round.Obstacle = s.obstacle(m); s.round.Obstacle != "" {
+	var grain shard.Grain
+	switch {
+	case !s.opened:
+		s.round.Opening = protocol.Portion{Count: 1, Of: 1}
+	case s.layout.Divisible():
+		grain, s.round.Obstacle = s.grain(m)
+	}
+	if grain.Parts <= 1 {
 		return s.auto.Steps(m)
 	}
 	s.nextPulse = protocol.Never
-	s.divide(m, last.took)
+	s.divide(m, grain, last.took)
 	return 1
 }
 
 func (s *sharing) Receive(m *engine.Machine, from *engine.Neighbour, message protocol.Message) string {
 	var reason string
-	if s.round.Of > 1 { // a shared round has no pulses
+	if s.round.Shared() { // a shared round has no pulses
 		reason = s.Plain.Receive(m, from, message)
 	} else {
 		reason = s.auto.Receive(m, from, message)
@@ -107,7 +98,7 @@ func (s *sharing) Receive(m *engine.Machine, from *engine.Neighbour, message pro
 	if e := &from.Replica; reason == "" && (e.Work > 0 || e.Batch.Spare) {
 		p := partnerOf(from)
 		p.trained = true
-		p.offer = e.Batch.Of
+		p.offer = e.Batch.Layout
 		p.heard = true
 	}
 	return reason
@@ -115,15 +106,16 @@ func (s *sharing) Receive(m *engine.Machine, from *engine.Neighbour, message pro
 
 func (s *sharing) Apply(m *engine.Machine, done protocol.Trained) {
 	took := m.Now().Sub(m.Block().Began)
-	s.recordTrainer(done, took)
 	r := &s.round
-	if !r.Shared() || done.Steps != 1 || s.microBatches == 1 || s.obstacle(m) != "" {
+	r.Portion = done.Portion
+	s.recordTrainer(done, took)
+	if !r.Shared() || done.Steps != 1 || s.obstructed(m) {
 		*r = sharedRound{}
 		s.auto.Apply(m, done)
 		return
 	}
-	if r.Of != s.microBatches { // the trainer's first step, which all peers that start together take whole
-		r.Portion = protocol.Portion{Count: s.microBatches, Of: s.microBatches}
+	if r.Opening.Of > 0 {
+		took = took.Times(1 / r.Fraction()) // the portions ignore speeds, so the wait may take as long as a whole batch
 		for n := range m.Live() {
 			partnerOf(n).awaited = true
 		}
@@ -163,10 +155,11 @@ func (s *sharing) recordTrainer(done protocol.Trained, took protocol.Duration) {
 	if done.Steps == 0 {
 		return
 	}
-	s.microBatches = max(done.Course.MicroBatches, 1)
-	if !done.Untimed && s.microBatches > 1 {
-		trained := s.round.Fraction() * float64(s.microBatches*done.Steps)
-		s.microTimes = policy.Push(s.microTimes, took.Times(1/trained), timeWindow)
+	s.opened = true
+	s.layout = done.Course.Layout
+	if !done.Untimed && s.layout.Divisible() {
+		step := took.Times(1 / float64(done.Steps))
+		s.timing.add(s.round.CostOf(step, done.Course.Work), s.round.Rows)
 	}
 }
 
@@ -182,10 +175,10 @@ func (s *sharing) Publish(m *engine.Machine, steps int) {
 
 func (s *sharing) Annotate(m *engine.Machine, e *protocol.Estimate) {
 	s.auto.Annotate(m, e)
-	if s.microBatches <= 1 || s.ownObstacle(m) != "" {
+	if !s.layout.Divisible() || s.ownObstacle(m) != "" {
 		return
 	}
-	e.Batch = protocol.Contribution{Portion: protocol.Portion{Of: s.microBatches}, Time: s.microTime()}
+	e.Batch = protocol.Contribution{Layout: s.layout, Cost: s.timing.cost()}
 	if s.round.step > 0 {
 		e.Batch.Portion = s.round.Portion
 		e.Batch.Spare = s.round.role == contributing
@@ -203,7 +196,7 @@ func (s *sharing) inStep(n *engine.Neighbour) bool {
 }
 
 func (s *sharing) Poll(m *engine.Machine) bool {
-	return m.Now() >= s.round.deadline || !m.Any(s.awaits) || s.obstacle(m) != ""
+	return m.Now() >= s.round.deadline || !m.Any(s.awaits) || s.obstructed(m)
 }
 
 func (s *sharing) Deadline(*engine.Machine) protocol.Time { return s.round.deadline }
@@ -236,7 +229,7 @@ func (s *sharing) Gather(m *engine.Machine, mix *engine.Mix) {
 		}
 	}
 	if r.Count < r.Of && r.role == regular {
-		s.recordCoverage(shard.Covers(r.Of, portions))
+		s.recordOutcome(m, shard.Covers(r.Of, portions))
 	}
 }
 
@@ -252,17 +245,5 @@ func (s *sharing) Mixed(m *engine.Machine, mix *engine.Mix) {
 	case r.averaged < r.Of:
 		length := math.Sqrt(float64(r.averaged) / float64(r.Of))
 		m.SetParams(r.origin.MoveBy(float32(length), r.origin, m.Point()).Params)
-	}
-}
-
-// recordCoverage records whether the average of a divided batch was complete.
-func (s *sharing) recordCoverage(complete bool) {
-	s.misses <<= 1
-	if !complete {
-		s.misses |= 1
-	}
-	if s.forced && s.missesOften() {
-		s.patience = min(4*s.patience, maxPatience)
-		s.misses = 0
 	}
 }

@@ -57,7 +57,7 @@ func (s *sharing) endFollowing(m *engine.Machine) {
 	}
 }
 
-// PlanRound implements engine.RoundPlanner. A late update counts as one micro-batch, however many it had.
+// PlanRound implements engine.RoundPlanner. A late update counts as one part, however many it had.
 func (s *sharing) PlanRound(m *engine.Machine) (train bool) {
 	r := &s.round
 	if r.role != following {

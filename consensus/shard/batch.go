@@ -7,14 +7,14 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// Apportion divides a batch among peers so that the last one finishes as early as possible. times holds what each needs
-// for one micro-batch, and none is 0. The portions cover the batch once, and that of a slow peer may be empty.
-func Apportion(microBatches int, times []protocol.Duration) []protocol.Portion {
-	portions := make([]protocol.Portion, len(times))
-	withOneMore := func(i int) float64 { return float64(portions[i].Count+1) * float64(times[i]) }
-	for range microBatches {
+// Apportion divides a batch among peers with the given costs, so that the last one finishes as early as possible. The
+// portions cover the batch once, and that of a slow peer may be empty.
+func Apportion(parts int, costs []protocol.Cost) []protocol.Portion {
+	portions := make([]protocol.Portion, len(costs))
+	withOneMore := func(i int) protocol.Duration { return costs[i].For(float64(portions[i].Count+1) / float64(parts)) }
+	for range parts {
 		best := 0
-		for i := range times {
+		for i := range costs {
 			if withOneMore(i) < withOneMore(best) {
 				best = i
 			}
@@ -24,14 +24,14 @@ func Apportion(microBatches int, times []protocol.Duration) []protocol.Portion {
 	first := 0
 	for i := range portions {
 		portions[i].First = first
-		portions[i].Of = microBatches
+		portions[i].Of = parts
 		first += portions[i].Count
 	}
 	return portions
 }
 
-// Covers reports whether every micro-batch of a batch is in one of the portions. It sorts them.
-func Covers(microBatches int, portions []protocol.Portion) bool {
+// Covers reports whether every part of a batch is in one of the portions. It sorts them.
+func Covers(parts int, portions []protocol.Portion) bool {
 	slices.SortFunc(portions, func(a, b protocol.Portion) int { return cmp.Compare(a.First, b.First) })
 	end := 0
 	for _, p := range portions {
@@ -39,5 +39,5 @@ func Covers(microBatches int, portions []protocol.Portion) bool {
 			end = max(end, p.First+p.Count)
 		}
 	}
-	return end >= microBatches
+	return end >= parts
 }

@@ -11,25 +11,30 @@ func TestPortionsCoverABatchOnceAndEndEarliest(t *testing.T) {
 	for s := range uint64(2000) {
 		r := seed.Stream(s, "portions")
 		size := 1 + r.IntN(64)
-		times := make([]protocol.Duration, 1+r.IntN(12))
-		for i := range times {
-			times[i] = protocol.Duration(1 + r.IntN(1<<r.IntN(20)))
+		costs := make([]protocol.Cost, 1+r.IntN(12))
+		for i := range costs {
+			costs[i].Fixed = protocol.Duration(r.IntN(1 << r.IntN(20)))
+			costs[i].Work = protocol.Duration(1 + r.IntN(1<<r.IntN(24)))
 		}
-		portions := Apportion(size, times)
+		portions := Apportion(size, costs)
 		next, end := 0, protocol.Duration(0)
 		for i, p := range portions {
 			if p.First != next || !p.Valid() {
 				t.Fatalf("seed %d: portions %v overlap or leave a gap", s, portions)
 			}
 			next += p.Count
-			end = max(end, times[i]*protocol.Duration(p.Count))
+			if p.Count > 0 {
+				end = max(end, costs[i].For(p.Fraction()))
+			}
 		}
 		earlier := 0
-		for _, time := range times {
-			earlier += int((end - 1) / time)
+		for _, cost := range costs {
+			for count := 1; count <= size && cost.For(float64(count)/float64(size)) < end; count++ {
+				earlier++
+			}
 		}
 		if next != size || earlier >= size {
-			t.Fatalf("seed %d: portions %v for times %v; %d micro-batches fit in less time", s, portions, times, earlier)
+			t.Fatalf("seed %d: portions %v for costs %v; %d micro-batches fit in less time", s, portions, costs, earlier)
 		}
 	}
 }

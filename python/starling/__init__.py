@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any
 from . import _aliases
 from ._agent.facts import encode as _encode_facts
 from ._agent.installation import VERSION as _VERSION
+from ._loops.inner import accumulate
+from ._loops.inner import enumerate as enumerate  # not in __all__, where it would hide the built-in
 from ._loops.ranges import epochs, steps
 from ._session.own_agent import Run, start
 from ._session.stopping import Stopped
@@ -37,6 +39,7 @@ __all__ = [
     "Run",
     "Stopped",
     "Tensor",
+    "accumulate",
     "epochs",
     "session",
     "shard",

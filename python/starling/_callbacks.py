@@ -11,7 +11,7 @@ from torch.utils import data
 
 from . import session
 from ._agent.zero import saved_as
-from ._data.sharding import IndexedView, StreamView, View
+from ._data.sharding import IndexedView, StreamView, views_of
 from ._hooks import samplers
 from ._torch.buffers import is_unsaved, slots
 from .mesh import Mesh
@@ -104,25 +104,10 @@ def adopt_shares(loader: Any, skips: bool) -> bool:
     skips says that the trainer itself skips the batches that it has trained.
     """
     plain = any(isinstance(each, (data.RandomSampler, data.SequentialSampler)) for each in samplers.chain(loader))
-    views = list(_views(loader))
+    views = list(views_of(loader))
     for view in views:
         if isinstance(view, IndexedView):
             view._share.keep_length(reorder=plain, resume=not skips)
         elif isinstance(view, StreamView) and skips:
             view._share.rewind()
     return bool(views)
-
-
-def has_shares(loader: Any) -> bool:
-    """Report whether a loader reads a result of starling.shard."""
-    return any(True for _ in _views(loader))
-
-
-def _views(owner: Any) -> Iterator[View]:
-    if isinstance(owner, View):
-        yield owner
-    elif isinstance(owner, (data.ConcatDataset, data.ChainDataset)):
-        for part in owner.datasets:
-            yield from _views(part)
-    elif hasattr(owner, "dataset"):
-        yield from _views(owner.dataset)

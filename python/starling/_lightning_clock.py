@@ -9,9 +9,9 @@ from operator import length_hint
 from typing import Any
 
 from ._hooks import batches, fit_loop
+from ._loops.cycle import Cycle
 from ._loops.gain import RateGain
 from ._loops.numbers import Numbering
-from ._loops.passes import Cycle
 from ._session import rates
 from ._session.clock import Clock
 

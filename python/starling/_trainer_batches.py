@@ -5,45 +5,44 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterator
-from itertools import islice
-from operator import length_hint
+from itertools import chain, cycle, islice
 from typing import Any
 
 import torch
 
 from . import _callbacks as callbacks
+from . import _trainer_rows as rows
 from ._hooks import samplers
 from ._hooks.trainer import Overrides
+from ._loops import sharing
+from ._session.portions import Batch, Layout
 from .mesh import Mesh
 
 
 def obstacle(trainer: Any, loader: Any, mesh: Mesh) -> str:
     """Return why a Trainer cannot share its micro-batches, or an empty string."""
-    if mesh.ranks > 1:
-        return "it has several processes"
     if not hasattr(trainer, "get_batch_samples"):
         return "that needs transformers 4.46 or later"
     if any(hasattr(trainer.args, name) for name in ("steps_per_generation", "num_generations")):
         return "its trainer generates completions for several micro-batches at once"
-    if callbacks.has_shares(loader):
-        return "starling.shard divides its data"
-    if not length_hint(loader):
-        return "its data set has no length"
-    return ""
+    return sharing.obstacle(mesh, loader)
 
 
 class TrainerBatches:
     """The batches of one call of train.
 
     The Trainer still reads every micro-batch, so its counts of tokens, steps and epochs are those of one machine. Only
-    training_step is skipped. All peers read the script's order, until the agent first asks for whole batches.
+    the computation is skipped. All peers read the script's order, except while the agent asks for whole batches.
     """
 
-    def __init__(self, mesh: Mesh, trainer: Any, overrides: Overrides, loader: Any, resumed: int) -> None:
+    def __init__(
+        self, mesh: Mesh, trainer: Any, overrides: Overrides, loader: Any, layout: Layout, resumed: int
+    ) -> None:
         """resumed is the step of the Trainer's own checkpoint, up to which it skips batches itself."""
         self._mesh, self._trainer, self._loader = mesh, trainer, loader
         self._clock = mesh.session.clock
-        self._size = self._clock.micro_batches
+        self._layout = layout
+        self._size = layout.micro_batches
         self._per_epoch = math.ceil(len(loader) / self._size)
         self.common_order = self._clock.portion is not None
         self._resumed = resumed if resumed % self._per_epoch and not trainer.args.ignore_data_skip else 0
@@ -53,22 +52,39 @@ class TrainerBatches:
         self._count = self._index = 0  # of the micro-batches in the current step
         overrides.wrap("get_batch_samples", self._read)
         overrides.wrap("training_step", self._train)
+        overrides.wrap("floating_point_ops", self._count_operations)
+        self._factor = 1.0  # on the loss of the current micro-batch
+        if layout.splits:
+            overrides.wrap("compute_loss", self._compute_loss)
 
     def begin_pass(self) -> None:
         """Prepare for a new iterator of the Trainer."""
         self._next = self._own_pass = None
 
-    def _read(self, read: Callable[..., Any], iterator: Iterator[Any], *args: Any, **options: Any) -> Any:
+    def _read(self, read: Callable[..., Any], iterator: Iterator[Any], wanted: int, *args: Any, **options: Any) -> Any:
         step = int(self._trainer.state.global_step)
-        if self.common_order and self._clock.portion is None:
-            self.common_order = False
-            callbacks.separate(self._loader, self._mesh, step)
-            self._own_pass = iter(self._loader)
+        portion = self._clock.portion
+        if self.common_order != (portion is not None):
+            self._change_order(step)
+        iterator = self._own_pass or iterator
         if self.common_order and not self._seek(iterator, step):
             return [], None
-        batches, items = read(iterator if self._own_pass is None else self._own_pass, *args, **options)
-        self._count, self._index = len(batches), 0
+        # After skipped steps, a short last batch may come where the Trainer counts on a full one.
+        batches, items = read(cycle(islice(iterator, wanted)), wanted, *args, **options)
+        self._count = len(batches)
+        self._index = 0
+        if batches:
+            trained = sharing.trained_by([self._trainer.optimizer])
+            self._clock.batch = Batch(self._layout, portion, self._count, self._epoch, trained)
         return batches, items
+
+    def _change_order(self, step: int) -> None:
+        self.common_order = not self.common_order
+        self._next = None
+        self._resumed = 0
+        if not self.common_order:
+            callbacks.separate(self._loader, self._mesh, step)
+        self._own_pass = chain(self._loader)  # begins with its first batch, after _seek has set the order
 
     def _seek(self, iterator: Iterator[Any], step: int) -> bool:
         """Move the iterator to the batch of a step. Report False if that is in a later pass."""
@@ -84,16 +100,39 @@ class TrainerBatches:
         self._next = step + 1
         return True
 
-    def _train(self, train: Callable[..., Any], *args: Any, **options: Any) -> Any:
-        portion = self._clock.portion
-        if portion is None or self._index >= self._count:  # the second: a subclass has its own loop
-            return train(*args, **options)
-        place = (self._index + self._epoch) % self._count  # a peer with unshuffled data of its own must see them all
+    def _train(self, train: Callable[..., Any], model: Any, inputs: Any, *args: Any, **options: Any) -> Any:
+        batch = self._clock.batch
+        if batch is None or not batch.divided or self._index >= self._count:  # the last: a subclass has its own loop
+            return train(model, inputs, *args, **options)
+        parts = batch.own.get(self._index)
         self._index += 1
-        if place in portion.among(self._count):
-            loss = train(*args, **options) * portion.weight(self._count)
+        if parts:
+            batch.begin_work()
+            loss = train(model, self._select(inputs, parts, batch.grain), *args, **options) * batch.weight
+            batch.end_work()
+            self._factor = 1.0
         else:
             loss = torch.zeros((), device=self._trainer.args.device)
         if self._index == self._count:
-            portion.scale_gradients(self._trainer.model.parameters(), self._count)
+            batch.scale_gradients()
         return loss
+
+    def _count_operations(self, count: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        """Estimate the batch's operations from this peer's micro-batches. Each count walks through the whole model."""
+        batch = self._clock.batch
+        if batch is None or not batch.divided:
+            return count(*args, **options)
+        return count(*args, **options) * self._count / len(batch.own) if self._index - 1 in batch.own else 0
+
+    def _select(self, inputs: Any, parts: list[int], grain: int) -> Any:
+        """Return this peer's rows, or all if they cannot be divided, and make the loss count for this peer's share."""
+        if len(parts) == grain:
+            return inputs
+        selected = rows.select(inputs, parts, grain)
+        if selected is None or not rows.sums_tokens(self._trainer):
+            self._factor = len(parts) / grain
+        return selected or inputs
+
+    def _compute_loss(self, compute: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        loss = compute(*args, **options)
+        return loss if self._factor == 1 else loss * self._factor

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 from typing import Any
 
@@ -13,13 +12,13 @@ except ModuleNotFoundError as error:
 
 from . import _callbacks as callbacks
 from ._hooks import trainer as trainer_hooks
+from ._loops import sharing
 from ._trainer_batches import TrainerBatches, obstacle
 from ._trainer_clock import TrainerClock, can_follow
+from ._trainer_rows import are_independent
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
-
-log = logging.getLogger("starling")
 
 
 class MeshCallback(TrainerCallback):
@@ -35,8 +34,14 @@ class MeshCallback(TrainerCallback):
         samples: int | None = None,
         parameters: str = "",
         socket: str = "",
+        share_rows: bool | None = None,
     ) -> None:
-        """Take the options of starling.session."""
+        """Take the options of starling.session.
+
+        share_rows says whether the loss is a mean over independent rows, so that peers may divide a micro-batch. By
+        default they do so only for the models and trainers of which that is known.
+        """
+        self._rows = share_rows
         self._options = {"policies": policies, "samples": samples, "parameters": parameters, "socket": socket}
         self._facts = facts or {}
         self._keeps_layers = "keep" in (policies or {}).values()  # such as an embedding for this peer's own vocabulary
@@ -114,16 +119,17 @@ class MeshCallback(TrainerCallback):
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)
 
     def _share(self, trainer: Any, loader: Any, resumed: int) -> None:
-        """Offer to share the micro-batches of each step with the other peers."""
-        if self._overrides is None or trainer.args.gradient_accumulation_steps == 1:
+        """Offer to share the batch of each step with the other peers."""
+        if self._overrides is None or not self.mesh.session.clock.reading.sharing:
             return
-        clock = self.mesh.session.clock
+        layout = sharing.layout_of(loader, trainer.args.gradient_accumulation_steps)
+        if layout.rows > layout.micro_batches:
+            layout = layout._replace(splits=are_independent(trainer) if self._rows is None else self._rows)
         if why := obstacle(trainer, loader, self.mesh):
-            if clock.portion:
-                log.warning("this peer does not share its batches: %s", why)
-            return
-        clock.micro_batches = trainer.args.gradient_accumulation_steps
-        self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, resumed)
+            if layout.micro_batches > 1 or self._rows:
+                sharing.decline(self.mesh, why)
+        elif layout.micro_batches > 1 or layout.splits:
+            self._batches = TrainerBatches(self.mesh, trainer, self._overrides, loader, layout, resumed)
 
     def _with_vocabulary(self, given: Mapping[str, Any]) -> dict[str, Any]:
         """Return the options with the Trainer's tokenizer as a fact, because the script may have several."""

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 from . import _callbacks as callbacks
 from ._hooks import fit_loop
+from ._lightning_batches import LightningBatches, obstacle
 from ._lightning_clock import LightningClock, can_follow
+from ._loops import sharing
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -52,11 +54,12 @@ class MeshCallback(_Callback):
         self._losses: list[Any] = []
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None
+        self._batches: LightningBatches | None = None
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the connection when a script copies or pickles its Trainer."""
         kept = {name: value for name, value in vars(self).items() if name not in ("mesh", "_overflows")}
-        return kept | {"_clock": None}
+        return kept | {"_clock": None, "_batches": None}
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         self.mesh = callbacks.join(module, trainer.optimizers, trainer.global_step > 0, self._options)
@@ -68,7 +71,9 @@ class MeshCallback(_Callback):
         if self.mesh.session.clock.reading.clocked and can_follow(trainer):
             self._clock = LightningClock(self.mesh.session.clock, trainer)
             loader, *others = _loaders(trainer)
-            if not changed and not others and not hasattr(loader, "state_dict"):
+            if self._share(trainer):
+                changed = True
+            elif not changed and not others and not hasattr(loader, "state_dict"):
                 changed = self._clock.continue_passes(loader)
         if changed and self.mesh.peer and not restored:
             fit_loop.restart_epoch(trainer)
@@ -76,12 +81,19 @@ class MeshCallback(_Callback):
             _stop(trainer)
 
     def on_train_epoch_start(self, trainer: Any, module: Any) -> None:
-        self._prepare_loaders(trainer)
+        if not self._batches:
+            self._prepare_loaders(trainer)
 
     def on_train_batch_start(self, trainer: Any, module: Any, batch: Any, index: int) -> None:
         self.steps = int(trainer.global_step)  # the clock may have moved it
 
+    def on_after_backward(self, trainer: Any, module: Any) -> None:
+        if self._batches and (batch := self.mesh.session.clock.batch):
+            batch.end_work()
+
     def on_before_optimizer_step(self, trainer: Any, module: Any, optimizer: Any) -> None:
+        if batch := self.mesh.session.clock.batch:
+            batch.scale_gradients()
         if self._clock:
             self._clock.before_step(optimizer)
         self._has_gradients |= any(p.grad is not None for group in optimizer.param_groups for p in group["params"])
@@ -129,7 +141,21 @@ class MeshCallback(_Callback):
             self.mesh.close(exception)
         self._release()
 
+    def _share(self, trainer: Any) -> bool:
+        """Offer to share the micro-batches of each step with the other peers, and report whether that works."""
+        if trainer.accumulate_grad_batches == 1 or not self.mesh.session.clock.reading.sharing:
+            return False
+        loaders = list(_loaders(trainer))
+        if why := obstacle(trainer, loaders, self.mesh):
+            sharing.decline(self.mesh, why)
+            return False
+        self._batches = LightningBatches(self.mesh, trainer, loaders[0])
+        return True
+
     def _release(self) -> None:
+        batches, self._batches = self._batches, None
+        if batches:
+            batches.release()
         clock, self._clock = self._clock, None
         if clock:
             clock.release()

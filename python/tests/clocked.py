@@ -22,7 +22,8 @@ class Run:
         return {"portion": portion} if portion else {}
 
     def talk(self, a):
-        self.copied = a.welcome(clocked=True, result="")["parameters"] == "copied"
+        sharing = {"sharing": True} if self.portions else {}
+        self.copied = a.welcome(clocked=True, result="", **sharing)["parameters"] == "copied"
         a.turn(step=self.count(), clock=self.clock, advance=1, gain=1, **self.portion())
         while (body := a.link.read()[0])["kind"] != "bye":
             if body["kind"] == "step":

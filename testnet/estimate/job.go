@@ -10,6 +10,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/topology"
 )
 
@@ -20,6 +21,8 @@ type Job struct {
 	Machines []Machine
 	// Shared says that the scripts train on the CPU, in memory that they share with their agents.
 	Shared bool
+	// MicroBatches is the number that the script accumulates in a step; 0: one.
+	MicroBatches int
 }
 
 // Machine is one of those.
@@ -35,6 +38,8 @@ type Forecast struct {
 	Training float64 `json:"training_s"`
 	Ending   float64 `json:"ending_s"` // the final average, and the copy of the final model
 	Speedup  float64 `json:"speedup"`  // over the fastest machine alone
+	// Portion is the micro-batches of the fastest machine if the peers share each batch, and 0 if they use the gain.
+	Portion int `json:"portion,omitempty"`
 }
 
 // These constants summarise docs/BENCHMARKS.md. The first three are of a typical model, and cannot be known for
@@ -59,6 +64,9 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 	if j.Params < 1 || j.Steps < 1 || slices.ContainsFunc(j.Machines, func(m Machine) bool { return m.Step <= 0 }) {
 		return nil, errors.New("the parameters, the steps and each step time must be above 0")
 	}
+	if !j.layout().Valid() {
+		return nil, fmt.Errorf("%d micro-batches: give a number from 1 to %d", j.MicroBatches, protocol.MaxMicroBatches)
+	}
 	machines := slices.Clone(j.Machines)
 	slices.SortStableFunc(machines, func(a, b Machine) int { return cmp.Compare(a.Step, b.Step) })
 	var all []Forecast
@@ -71,7 +79,11 @@ func (j Job) Forecasts(sizes []int) ([]Forecast, error) {
 			return nil, err
 		}
 		j.Machines = machines[:size]
-		all = append(all, j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0))))
+		f, shares := j.forecastShared()
+		if !shares {
+			f = j.forecast(float64(graph.Degree(0)), float64(graph.Eccentricity(0)))
+		}
+		all = append(all, f)
 	}
 	return all, nil
 }

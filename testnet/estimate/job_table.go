@@ -21,7 +21,11 @@ func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 	fmt.Fprintln(table, "peers\tsteps per exchange\ttraining\tending\tspeed-up\t")
 	best := Forecast{Peers: 1, Speedup: 1}
 	for _, f := range forecasts {
-		fmt.Fprintf(table, "%d\t%.1f\t%s\t%s\t%.1fx\t\n", f.Peers, f.Interval, clock(f.Training), clock(f.Ending), f.Speedup)
+		fmt.Fprintf(table, "%d\t%.1f\t%s\t%s\t%.1fx\t", f.Peers, f.Interval, clock(f.Training), clock(f.Ending), f.Speedup)
+		if f.Portion > 0 {
+			fmt.Fprintf(table, "  each takes up to %d of %d micro-batches", f.Portion, j.MicroBatches)
+		}
+		fmt.Fprintln(table)
 		if f.Speedup >= worthwhile*best.Speedup {
 			best = f
 		}

@@ -27,16 +27,16 @@ func TestForecastsAreWithinAFifthOfMeasuredRuns(t *testing.T) {
 		job      Job
 		measured float64
 	}{
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true}, 1.72},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true}, 2.33},
-		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true}, 2.53},
-		{Job{lora, 1024, equalMachines(2, 2, 0), true}, 1.82},
-		{Job{lora, 1024, equalMachines(4, 2, 0), true}, 3.03},
-		{Job{lora, 1024, equalMachines(8, 2, 0), true}, 4.22},
-		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true}, 1.81},
-		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true}, 3.07},
-		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true}, 4.39},
-		{Job{transformer, 2048, uneven, true}, 2.16},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 20), true, 1}, 1.58},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 100), true, 1}, 1.99},
+		{Job{distilgpt2, 256, equalMachines(4, 2.5, 1000), true, 1}, 2.39},
+		{Job{lora, 1024, equalMachines(2, 2, 0), true, 1}, 1.82},
+		{Job{lora, 1024, equalMachines(4, 2, 0), true, 1}, 3.03},
+		{Job{lora, 1024, equalMachines(8, 2, 0), true, 1}, 4.22},
+		{Job{transformer, 2048, equalMachines(2, 0.25, 0), true, 1}, 1.74},
+		{Job{transformer, 2048, equalMachines(4, 0.25, 0), true, 1}, 2.91},
+		{Job{transformer, 2048, equalMachines(8, 0.25, 0), true, 1}, 4.25},
+		{Job{transformer, 2048, uneven, true, 1}, 2.00},
 	} {
 		got := speedupOf(t, c.job)
 		if t.Logf("%v: %.2fx for %.2fx", c.job, got, c.measured); math.Abs(got/c.measured-1) > 0.2 {

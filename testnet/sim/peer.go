@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/vec"
 )
@@ -101,7 +103,7 @@ func (n *Network) startBlock(p *peer, t consensus.Train) {
 	p.block = &block{train: t, steps: make([]consensus.Duration, t.Steps)}
 	took := p.mixDebt
 	p.mixDebt = 0
-	work := p.slow * t.Division.Fraction()
+	work := p.slow * p.portionOf(t).Fraction()
 	if t.Share.Batch > 0 {
 		work *= t.Share.Batch
 	}
@@ -169,7 +171,11 @@ func (n *Network) finishBlock(p *peer) {
 		for k := range t.Steps {
 			if follows && n.config.Clock {
 				done.Course = consensus.Course{Follows: true, Rate: follower.Follow(t.Clock.At(k), t.Clock.Gain)}
-				done.Course.MicroBatches = takePortion(follower, t)
+				done.Course.Layout = p.layout()
+				if a, accumulates := follower.(train.Accumulator); accumulates {
+					portion := p.portionOf(t)
+					a.Take(portion.First, portion.Count, portion.Of)
+				}
 			}
 			loss, err := p.Trainer.Step(done.Params)
 			if err != nil {
@@ -185,18 +191,19 @@ func (n *Network) finishBlock(p *peer) {
 	n.step(p, done)
 }
 
-// takePortion gives a trainer its part of the next batch, and returns its number of micro-batches, or 0.
-func takePortion(trainer train.Follower, t consensus.Train) int {
-	a, accumulates := trainer.(train.Accumulator)
+// layout describes the batch of the peer's trainer.
+func (p *peer) layout() protocol.Layout {
+	a, accumulates := p.Trainer.(train.Accumulator)
 	if !accumulates {
-		return 0
+		return protocol.Layout{}
 	}
-	if d := t.Division; d.Count < d.Of {
-		a.Take(d.First, d.Count)
-	} else {
-		a.Take(0, a.MicroBatches())
-	}
-	return a.MicroBatches()
+	microBatches, rows := a.Batch()
+	return protocol.Layout{MicroBatches: microBatches, Rows: rows, Splits: rows > 0}
+}
+
+// portionOf returns the part of each batch of a block that the peer's trainer takes.
+func (p *peer) portionOf(t consensus.Train) protocol.Portion {
+	return cmp.Or(t.Division.For(consensus.Course{Layout: p.layout()}).Portion, protocol.Portion{Count: 1, Of: 1})
 }
 
 // chargeMix adds the time of a mix to the peer's current block, or else to its next.

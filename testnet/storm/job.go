@@ -64,7 +64,10 @@ func drawJob(root uint64) (*job, error) {
 	}
 	if root%accumulateEvery == 0 {
 		options.Recipe = "auto"
-		j.problem.micro = pick(d, 4, 8, 8, 16)
+		j.problem.micro = pick(d, 4, 8, 1, 16)
+		if j.problem.micro == 1 {
+			j.problem.rows = 16
+		}
 	}
 	if options.Fragmented() {
 		j.problem.size *= 1 + d.IntN(3)

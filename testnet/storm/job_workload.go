@@ -13,6 +13,7 @@ type quadratic struct {
 	total int     // steps of one machine
 	noise float64 // standard deviation of each coordinate of a gradient
 	micro int     // micro-batches in a step; 0: it has none
+	rows  int     // in a step, if peers can divide them
 }
 
 const (
@@ -73,10 +74,10 @@ func (q quadratic) maxError() float64 {
 // descent is a peer's stochastic gradient descent on a quadratic. It implements train.Accumulator.
 type descent struct {
 	quadratic
-	random *rand.Rand
-	rate   float32 // of the next step, with the gain
-	nans   int     // the number of following steps that yield NaN
-	taken  int     // micro-batches of the next step
+	random   *rand.Rand
+	rate     float32 // of the next step, with the gain
+	nans     int     // the number of following steps that yield NaN
+	variance float64 // of the next gradient, over that of a whole batch
 }
 
 func (d *descent) Follow(position, gain float64) float64 {
@@ -85,8 +86,8 @@ func (d *descent) Follow(position, gain float64) float64 {
 	return rate
 }
 
-func (d *descent) Take(_, count int) { d.taken = count }
-func (d *descent) MicroBatches() int { return d.micro }
+func (d *descent) Take(_, count, parts int)        { d.variance = float64(parts) / float64(count) }
+func (d *descent) Batch() (microBatches, rows int) { return d.micro, d.rows }
 
 // Step adds noise of a fixed magnitude and a random sign, which costs one random bit for each parameter.
 func (d *descent) Step(x []float32) (float32, error) {
@@ -98,10 +99,7 @@ func (d *descent) Step(x []float32) (float32, error) {
 		return x[0], nil
 	}
 	loss := squaredError(x)
-	deviation := d.noise
-	if d.taken > 0 {
-		deviation *= math.Sqrt(float64(d.micro) / float64(d.taken))
-	}
+	deviation := d.noise * math.Sqrt(max(d.variance, 1))
 	noise := [2]float32{float32(deviation), -float32(deviation)}
 	var signs uint64
 	for i, v := range x {

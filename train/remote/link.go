@@ -59,10 +59,8 @@ type Step struct {
 	// a step covers, or 0 for one.
 	Rate   float64
 	Stride int
-	// MicroBatches is the number in a step, if the client trains the Portion that it is given, and otherwise 0.
-	MicroBatches int
-	// Momentum is the share of the previous update that its optimizer keeps.
-	Momentum float64
+	// Batch is set if the client trains the Portion that it is given.
+	Batch Batch
 }
 
 func (s *Step) add(other Step) {
@@ -70,8 +68,7 @@ func (s *Step) add(other Step) {
 	s.Last, s.Abort = other.Last, other.Abort
 	if other.Steps > 0 {
 		s.Total, s.Rate, s.Stride = other.Total, other.Rate, other.Stride
-		s.MicroBatches = other.MicroBatches
-		s.Momentum = other.Momentum
+		s.Batch = other.Batch
 	}
 	s.Batches, s.Split = cmp.Or(other.Batches, s.Batches), cmp.Or(other.Split, s.Split)
 	s.LossNotFinite = s.LossNotFinite || other.LossNotFinite
@@ -158,7 +155,7 @@ func (m Message) step() Step {
 	s := Step{
 		Steps: 1, Loss: m.Loss, LossNotFinite: m.LossNotFinite, Last: m.Last, Abort: m.Last && m.Abort,
 		Batches: m.Batches, Split: m.Split, Total: m.Total, Rate: m.Rate, Stride: min(max(m.Stride, 0), 1<<20),
-		MicroBatches: m.MicroBatches, Momentum: min(max(m.Momentum, 0), 1),
+		Batch: m.Batch,
 	}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)

@@ -38,6 +38,8 @@ type Config struct {
 	Result string
 	// Clocked says that the run has a clock, which every Place then carries.
 	Clocked bool
+	// Sharing says that the run's settings let its peers share batches.
+	Sharing bool
 }
 
 // Listener listens on a Unix socket, and accepts one trainer at a time.
@@ -236,6 +238,7 @@ func (l *Listener) welcome(t *Trainer) error {
 		Identity: tensor.Identity{Samples: t.hello.Samples},
 	}
 	welcome.Result, welcome.Clocked, welcome.Asynchronous = l.config.Result, l.config.Clocked, t.Asynchronous()
+	welcome.Sharing = l.config.Sharing
 	if t.slot != nil {
 		welcome.Bytes, welcome.Offsets = t.slot.size, nil
 	}

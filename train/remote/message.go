@@ -81,8 +81,8 @@ type Message struct {
 	Rate    float64 `json:"rate,omitempty"`
 	Stride  int     `json:"stride,omitempty"`
 
-	MicroBatches int     `json:"micro_batches,omitempty"` // step: see Step
-	Momentum     float64 `json:"momentum,omitempty"`
+	Sharing bool  `json:"sharing,omitempty"` // welcome: see Config.Sharing
+	Batch   Batch `json:"batch,omitzero"`    // step: see Step
 
 	*Place
 
@@ -108,11 +108,23 @@ type Place struct {
 	Portion *Portion `json:"portion,omitempty"` // nil: whole batches, in an order of this peer's own
 }
 
-// Portion is the part of the next batch that a client trains: Count of the Of micro-batches, from index First on.
+// Batch describes the batch of a client's last step.
+type Batch struct {
+	MicroBatches int     `json:"micro_batches"`
+	Rows         int     `json:"rows,omitempty"`     // in all of them
+	Splits       bool    `json:"splits,omitempty"`   // the client accepts Portion.Rows
+	Whole        bool    `json:"whole,omitempty"`    // it has trained the whole batch in place of its Portion
+	Work         float64 `json:"work,omitempty"`     // seconds in forward and backward passes
+	Momentum     float64 `json:"momentum,omitempty"` // the share of the previous update that its optimizer keeps
+}
+
+// Portion is the range of the next batch that a client trains: Count of its Of equal parts, from index First on.
 type Portion struct {
 	First int `json:"first"`
 	Count int `json:"count"`
 	Of    int `json:"of"`
+	// Rows says that the parts are rows. Otherwise the client rounds the range to micro-batches, and takes at least one.
+	Rows bool `json:"rows,omitempty"`
 	// Noise divides the gradient and the weight decay, and multiplies the learning rate.
 	Noise float64 `json:"noise"`
 }

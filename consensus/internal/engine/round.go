@@ -90,7 +90,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	if m.endPause() || done.Untimed {
 		took = 0
 	}
-	wholeBatches := took.Times(1 / m.block.division.Fraction())
+	wholeBatches := took.Times(1 / done.Portion.Fraction())
 	m.timing.recordBlock(wholeBatches, done.Steps, m.policy.SteadyStep)
 	m.model.loss = done.Loss
 	if m.Joining() && len(m.replicas()) > 0 {

@@ -93,7 +93,7 @@ var testnetRules = map[string]importRule{
 	"testnet/estimate": {
 		may: []string{
 			"testnet", "consensus", "topology", "testnet/sim", "train", "train/pace", "train/task", "wire", "vec",
-			"internal/hint", "settings", "consensus/job", "consensus/fragment",
+			"internal/hint", "settings", "consensus/job", "consensus/fragment", "consensus/protocol", "consensus/shard",
 		},
 		why: "an estimate is a simulation without training; sockets would make it slow and nondeterministic",
 	},

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
@@ -36,8 +37,9 @@ func (e *External) placeOf(job consensus.Train) remote.Place {
 	if e.clocked {
 		place.Clock, place.Advance, place.Gain = &job.Clock.Position, job.Clock.Advance, job.Clock.Gain
 	}
-	if d := job.Division; d.Shared() {
-		place.Portion = &remote.Portion{First: d.First, Count: d.Count, Of: d.Of, Noise: d.Noise}
+	d := job.Division
+	if p := cmp.Or(d.Portion, d.Opening); p.Of > 0 {
+		place.Portion = &remote.Portion{First: p.First, Count: p.Count, Of: p.Of, Rows: d.Rows, Noise: d.Noise}
 	}
 	return place
 }
@@ -65,9 +67,20 @@ func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {
 		e.total.Store(done.Total)
 		r.Course = consensus.Course{Follows: done.Total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
-		if r.Course.Follows && done.Stride <= 1 && done.MicroBatches <= protocol.MaxMicroBatches {
-			r.Course.MicroBatches = done.MicroBatches
-			r.Course.Momentum = done.Momentum
+		if r.Course.Follows && done.Stride <= 1 {
+			recordBatch(&r.Course, done.Batch)
 		}
 	}
+}
+
+// recordBatch adds to a course what the trainer reports about a batch that it can divide.
+func recordBatch(c *consensus.Course, b remote.Batch) {
+	layout := protocol.Layout{MicroBatches: b.MicroBatches, Rows: b.Rows, Splits: b.Splits}
+	if !layout.Valid() {
+		return
+	}
+	c.Layout = layout
+	c.Whole = b.Whole
+	c.Work = protocol.Second.Times(min(max(b.Work, 0), math.MaxInt32))
+	c.Momentum = min(max(b.Momentum, 0), 1)
 }

@@ -135,3 +135,14 @@ class StreamView(View, IterableDataset):
         if isinstance(self._dataset, Iterator) and not _is_stream(self._dataset):
             self._numbered = numbered  # a generator continues where the last loop left it
         yield from self._share.select(numbered)
+
+
+def views_of(owner: Any) -> Iterator[View]:
+    """Yield the results of starling.shard that a loader or a dataset reads."""
+    if isinstance(owner, View):
+        yield owner
+    elif isinstance(getattr(owner, "datasets", None), (list, tuple)):  # ConcatDataset and ChainDataset
+        for part in owner.datasets:
+            yield from views_of(part)
+    elif hasattr(owner, "dataset"):
+        yield from views_of(owner.dataset)

@@ -53,6 +53,12 @@ def has_counters(trainer: Any) -> bool:
     return False
 
 
+def reads_on_demand(trainer: Any) -> bool:
+    """Report whether Lightning reads each batch just before it trains on it."""
+    fetcher = getattr(trainer.fit_loop, "_data_fetcher", None)
+    return hasattr(fetcher, "prefetch_batches") and getattr(fetcher, "length", None) is not None
+
+
 def precede(trainer: Any, name: str, first: Callable[[], None]) -> Callable[[], None]:
     """Call a function before each call of a method of the epoch loop. Return a function that undoes this."""
     loop = trainer.fit_loop.epoch_loop

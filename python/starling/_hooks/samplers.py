@@ -37,7 +37,9 @@ def share_order(loader: Any, epoch: int, run_seed: int) -> None:
         for sampler in chain(loader):
             fields = vars(sampler)
             fields[COMMON] = True
-            if _seed_name(fields) is None:
+            if name := _seed_name(fields):
+                fields[name] = fields.get("_script_seed", fields[name])
+            else:
                 _reseed(fields, "", epoch, run_seed, 1)
 
 

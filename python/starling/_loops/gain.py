@@ -23,10 +23,14 @@ class RateGain:
     def before_step(self, optimizer: Any) -> None:
         """Raise the rates, and record the script's own for the agent."""
         clock = self._clock
+        if clock.batch:
+            clock.batch.end_work()
         if self._stepping is None and rates.adjustable([optimizer]):
             self._stepping = optimizer
             clock.rate = max(clock.rate or 0.0, clock.rates.largest([optimizer]) or 0.0)
             clock.momentum = rates.momentum_of(optimizer)
+            if clock.batch:
+                clock.moments.before_step(optimizer, clock.batch)
             self._gain.apply(optimizer, clock.reading.gain, clock.noise)
 
     def after_step(self, optimizer: Any = None) -> None:
@@ -93,3 +97,34 @@ class Snapshot:
 
 def _scaled(before: Any, now: Any, gain: float) -> Any:
     return before + (now - before) * gain if gain else before
+
+
+class GradientScale:
+    """Multiplies gradients as they are computed, because a plain loop clips them before Starling has its turn."""
+
+    def __init__(self) -> None:
+        self._hooks: list[Any] = []
+        self._factor = 1.0
+        self._used = False
+
+    def scale(self, parameters: list[Any], factor: float) -> None:
+        """Multiply the gradients of some parameters until release is called."""
+        self.release()
+        self._factor = factor
+        self._used = False
+        if factor != 1:
+            self._hooks = [parameter.register_hook(self._multiply) for parameter in parameters]
+
+    def scale_further(self, factor: float) -> None:
+        """Use another factor for further terms of the loss, unless the first backward pass is yet to come."""
+        if self._used:
+            self._factor = factor
+
+    def release(self) -> None:
+        """Remove the hooks."""
+        while self._hooks:
+            self._hooks.pop().remove()
+
+    def _multiply(self, gradient: Any) -> Any:
+        self._used = True
+        return None if gradient is None else gradient * self._factor

@@ -35,11 +35,15 @@ class Loop:
             mesh.session.loop.close()
         optimizers, schedulers = _find(mesh)
         self._rates = gain.RateGain(self._clock) if rates.adjustable(optimizers) else None
+        self._found = optimizers
         self._watch(optimizers)
+        self.gradients = gain.GradientScale()
+        self.nested: dict[int, Any] = {}  # the inner loops of starling.accumulate, by the id of their loader
+        self.flat: Any = None  # the inner loop of starling.epochs, if it accumulates
         self._snapshot: gain.Snapshot | None = None
         self.stride = 0  # the greatest common divisor of the iterations between optimizer steps; 0 until it is known
         self._since = 0  # iterations since the last optimizer step, including the current one
-        self._steps, self._stepped = 0, False  # in the loop, and in the current iteration
+        self._steps, self.stepped = 0, False  # in the loop, and in the current iteration
         self._entered = False  # an iteration has begun
         self._unseen = 0  # consecutive steps in which no optimizer's step method ran
         self.bypassed = False  # the script trains outside the iterations, so the loop was closed
@@ -51,6 +55,16 @@ class Loop:
         self.position = self._clock.step  # the lowest number that the next iteration can have
         self.schedules = Schedules(schedulers, _bases, length, epoch)
         self.schedules.begin(self.position)
+
+    @property
+    def optimizers(self) -> list[Any]:
+        """The model's optimizers, including any that the script has registered since the loop began."""
+        return [*self._found, *self._mesh.session.parts("param_groups")]
+
+    @property
+    def sets_rates(self) -> bool:
+        """Whether the loop can multiply the learning rates."""
+        return self._rates is not None
 
     def upcoming(self) -> int | None:
         """Return the number of the next iteration, or None at the end."""
@@ -85,15 +99,15 @@ class Loop:
         self.schedules.leave()
         if self._clock.reading.finished:
             self._scale()
-        if self._stepped:
+        if self.stepped:
             if self._steps:  # the first step may have had only a part of its iterations
                 self.stride = math.gcd(self.stride, self._since)
             self.schedules.stepped(self._since, self.position)
-            self._steps, self._since, self._stepped = self._steps + 1, 0, False
+            self._steps, self._since, self.stepped = self._steps + 1, 0, False
 
     def withdraw(self) -> bool:
         """Take back the current iteration unless it had an optimizer step, and report whether it was taken back."""
-        if self._stepped:
+        if self.stepped:
             return False
         self.leave()
         self.position, self._since = self.position - 1, self._since - 1
@@ -103,6 +117,7 @@ class Loop:
         """End the loop."""
         if self._mesh.session.loop is self:
             self.after_step(None)
+            self.gradients.release()
             if self._clock.reading.finished:
                 self._scale()
             self.schedules.end()
@@ -134,6 +149,7 @@ class Loop:
     def before_turn(self, steps: int) -> None:
         """Complete a step. The total counts iterations, so a second step in one iteration must not move the clock."""
         self._scale()
+        self.gradients.release()
         self._unseen += steps
         if self._unseen > MAX_UNSEEN:  # as when a CUDA graph is replayed: the gain must then scale the change itself
             self._rates = None
@@ -142,7 +158,7 @@ class Loop:
             self.bypassed = True
             self.close()
         elif steps:
-            self._clock.stride, self._stepped = 0 if self._stepped else max(1, self._since), True
+            self._clock.stride, self.stepped = 0 if self.stepped else max(1, self._since), True
 
     def after_turn(self) -> None:
         """Prepare for another step in the same iteration."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -9,51 +10,36 @@ from itertools import chain, islice, takewhile
 from typing import Any
 
 from .._data.shares import undivided
+from .._hooks import accelerator
 from ..mesh import Mesh
+from .cycle import Cycle
 from .loop import Loop
 from .numbers import number
-
-
-class Cycle:
-    """Consecutive passes over a loader."""
-
-    def __init__(self) -> None:
-        self._pass: Iterator[Any] = iter(())
-        self._read = 0  # batches of that pass
-
-    def take(self, begin: Callable[[], Iterator[Any]]) -> list[Any]:
-        """Return the next batch, from a new pass if necessary, or none if the loader is empty."""
-        batch = list(islice(self._pass, 1))
-        if not batch:
-            self._pass, self._read = chain(begin()), 0  # a loader may reuse its iterator
-            batch = list(islice(self._pass, 1))
-        self._read += 1
-        return batch
-
-    def drop_new_pass(self) -> None:
-        """Begin again if the last batch was the first of its pass."""
-        if self._read == 1:
-            self._pass = iter(())
-
-    def end_after(self, size: int) -> None:
-        """Read past the last batch, as a loop does. A sampler may draw numbers there, and workers end."""
-        if self._read == size:
-            self._pass = chain(list(islice(self._pass, 1)), self._pass)
 
 
 class Passes:
     """Cuts consecutive passes over a loader into the epochs of the run."""
 
-    def __init__(self, mesh: Mesh, loader: Any, total: int) -> None:
+    def __init__(self, mesh: Mesh, loader: Any, total: int, accumulation: int) -> None:
+        """An iteration of the run's loop has accumulation batches, or as many as accelerate accumulates."""
         self._mesh, self._loader, self._total = mesh, loader, total
         self._cycle = Cycle()
+        self._counter = accelerator.counter_of(loader) if mesh.session.clock.reading.sharing else None
+        self._accumulation = self._counter.size if self._counter else accumulation
+        self._flat: Any = None
         self._begun = self._over = False  # the current epoch
 
     def epochs(self) -> Iterator[int]:
         """Yield the number of each epoch in which this peer trains."""
         with undivided(self._mesh):
-            self._size = len(self._loader)
+            self._length = len(self._loader)
+        self._size = math.ceil(self._length / self._accumulation)
         with closing(Loop(self._mesh, self._total * self._size, self._size)) as self._loop:
+            if self._accumulation > 1:
+                from .accumulation import Flat  # imports PyTorch
+
+                self._flat = Flat(self._mesh, self._loop, self._loader, self._accumulation, self._counter)
+                self._loop.flat = self._flat
             previous = self._loop.position // self._size - 1
             while (upcoming := self._loop.upcoming()) is not None:
                 self._epoch, self._begun, self._over = upcoming // self._size, False, False
@@ -76,13 +62,14 @@ class Passes:
 
     def _batches(self, original: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         while (upcoming := self._loop.upcoming()) is not None and upcoming // self._size == self._epoch:
-            batch = self._cycle.take(original)
+            batches = self._iteration(original, upcoming)
+            batch = list(islice(batches, 1))
             if not batch:
                 return
             epoch, first, self._begun = self._epoch, not self._begun, True
             self._loop.enter(upcoming)
             try:
-                yield batch[0]
+                yield from chain(batch, batches)
             except GeneratorExit:
                 # next(iter(loader)) only looks at a batch, and the script's inner loop is yet to come.
                 if first and epoch == self._epoch and self._mesh.session.loop is self._loop and self._loop.withdraw():
@@ -92,3 +79,8 @@ class Passes:
             self._loop.leave()
         self._over = True
         self._cycle.end_after(self._size)
+
+    def _iteration(self, original: Callable[[], Iterator[Any]], number: int) -> Iterator[Any]:
+        if self._flat is None:
+            return iter(self._cycle.take(original))
+        return iter(self._flat.step(original, *divmod(number, self._size), self._length))

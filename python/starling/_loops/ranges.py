@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import operator
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -11,6 +12,7 @@ from typing import Any
 from .._hooks import batches
 from .._session import own_agent
 from ..mesh import Mesh
+from .inner import micro_batches
 from .loop import Loop
 from .numbers import Numbering
 from .passes import Passes
@@ -28,13 +30,17 @@ def steps(total: int) -> Numbers:
     return Numbers(total, lambda: _steps(total))
 
 
-def epochs(total: int, loader: Any) -> Numbers:
+def epochs(total: int, loader: Any, *, accumulation: int = 1) -> Numbers:
     """Return the epoch numbers of a loop that follows the run's clock, for use in place of range(total).
 
     The inner loop over loader ends when the run has reached the end of the epoch. The next one continues with the
     batches that it has not read.
+
+    If the optimizer steps after every few batches, give their number as accumulation, and count them with
+    starling.enumerate. The peers can then divide them. A loop that uses Accelerator.accumulate needs neither.
     """
     total = _count("epochs", total)
+    accumulation = micro_batches("epochs", accumulation)
     try:
         len(loader)
     except TypeError:
@@ -42,7 +48,7 @@ def epochs(total: int, loader: Any) -> Numbers:
             f"starling.epochs got a {type(loader).__name__} without a length: pass the DataLoader, or loop over "
             "starling.steps if it reads a stream"
         ) from None
-    return Numbers(total, lambda: _epochs(total, loader))
+    return Numbers(total, lambda: _epochs(total, loader, accumulation))
 
 
 class Numbers:
@@ -103,15 +109,15 @@ def _own(mesh: Mesh, total: int, steps_in_one: int) -> Iterator[int]:
         clock.origin = min(mesh.steps, clock.origin + total * steps_in_one)
 
 
-def _epochs(total: int, loader: Any) -> Iterator[int]:
+def _epochs(total: int, loader: Any, accumulation: int) -> Iterator[int]:
     mesh = _joined()
     if mesh is None or not len(loader):
         yield from range(total)
         return
-    passes = Passes(mesh, loader, total)
+    passes = Passes(mesh, loader, total, accumulation)
     undo = batches.intercept(loader, passes.iterate) if mesh.session.clock.reading.clocked else None
     if undo is None:
-        yield from _own(mesh, total, len(loader))
+        yield from _own(mesh, total, math.ceil(len(loader) / accumulation))
         return
     try:
         yield from passes.epochs()

@@ -83,6 +83,11 @@ class Schedules:
                 if group["lr"] < 0:  # the guess has passed the end of a linear decay
                     assign(group, "lr", 0.0)
 
+    @property
+    def moved(self) -> bool:
+        """Whether the script has stepped a scheduler in the current iteration."""
+        return self._counts != [each.count for each in self._all]
+
     def enter(self) -> None:
         """Note that the script begins an iteration."""
         self._counts = [each.count for each in self._all]

@@ -7,7 +7,8 @@ import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from .portions import Portion
+from .moments import SecondMoments
+from .portions import Batch, Portion
 from .rates import Rates
 
 log = logging.getLogger("starling")
@@ -22,6 +23,7 @@ class Reading(NamedTuple):
     position: float = 0.0  # before the next step, in steps of the script as written
     gain: float = 1.0  # factor on the learning rate of the next step
     finished: bool = False  # the clock has reached the total, and the model is final
+    sharing: bool = False  # the run's settings let its peers share batches
 
 
 class Clock:
@@ -36,14 +38,15 @@ class Clock:
         self.rate: float | None = None  # the script's learning rate in the current step
         self.skipped = False  # the run had passed the end of a loop before that began
         self.portion: Portion | None = None  # of the next batch; None if each peer takes its own batches
-        self.micro_batches = 0  # in a step of the loop, if it trains only that portion
+        self.batch: Batch | None = None  # of the current step, if the loop can divide it
         self.momentum = 0.0  # of the optimizer in the current step
+        self.moments = SecondMoments()
         self._total = 0
 
     @property
     def noise(self) -> float:
         """The factor by which the loop has divided the gradient of the current step."""
-        return self.portion.noise if self.portion and self.micro_batches else 1.0
+        return self.batch.noise if self.batch else 1.0
 
     @property
     def step(self) -> int:
@@ -74,7 +77,7 @@ class Clock:
         """End the loop. early says that the script has left it before its last step."""
         self.origin += self.step if early else self.length
         self.length, self.stride = 0, 1
-        self.micro_batches = 0
+        self.batch = None
         self.reading = self.reading._replace(gain=1.0, finished=False)
 
     def read(self, answer: Mapping[str, Any]) -> None:
@@ -82,27 +85,28 @@ class Clock:
         if self.reading.clocked:
             finished = self.length > 0 and answer["kind"] == "stop" and answer.get("why") == "finished"
             position = max(self.reading.position, answer.get("clock", 0.0))
-            self.reading = Reading(True, position, answer.get("gain", 1.0), finished)
-            self.portion = Portion.read(answer["portion"]) if "portion" in answer else None
+            self.reading = self.reading._replace(position=position, gain=answer.get("gain", 1.0), finished=finished)
+            if not finished:
+                self.portion = Portion.read(answer["portion"]) if "portion" in answer else None
 
     def detach(self) -> None:
         """Train as the script is written, because the agent is gone."""
         self.reading = self.reading._replace(gain=1.0)
         self.portion = self.portion and Portion()
 
-    def fields(self, steps: int) -> dict[str, float]:
+    def fields(self, steps: int) -> dict[str, Any]:
         """Return the clock's fields of a step message."""
         rate, self.rate = self.rate, None
+        batch, self.batch = self.batch, None
         if steps and not self.length:
             self._total = 0
-        fields: dict[str, float] = {}
+        fields: dict[str, Any] = {}
         if self._total:
             fields["total"] = self._total
         if steps and self.stride > 1:
             fields["stride"] = self.stride
-        if steps and self.micro_batches:
-            fields["micro_batches"] = self.micro_batches
-            fields["momentum"] = self.momentum
+        if steps and batch:
+            fields["batch"] = {**batch.fields(), "momentum": self.momentum}
         if steps and rate is not None and math.isfinite(rate):
             fields["rate"] = rate
         return fields if self.reading.clocked else {}

@@ -86,7 +86,7 @@ class Connection:
         mesh.run, mesh.peer, mesh.name = (welcome.get(key, "") for key in ("run", "peer", "name"))
         mesh.seed = welcome.get("seed", 0)
         clock = self.session.clock
-        clock.reading = clock.reading._replace(clocked=bool(welcome.get("clocked")))
+        clock.reading = clock.reading._replace(clocked=bool(welcome.get("clocked")), sharing="sharing" in welcome)
         self._mode = parameters
         self.in_place = welcome.get("in_place", False)
         self._has_last_turn = self.in_place or "result" in welcome

@@ -62,7 +62,7 @@ class Gain:
         for group, rate in self._saved:  # groups may share one tensor
             assign(group, "lr", rate * (gain * noise))
         self._raised = [group["lr"] for group in groups]
-        if gain != 1 and _is_adam(optimizer):
+        if gain != 1 and is_adam(optimizer):
             self._shorten_momentum(groups, gain)
         for group in groups:
             if noise != 1 and group.get("weight_decay"):
@@ -91,7 +91,7 @@ class Gain:
                 group[key] = own
 
 
-def _is_adam(optimizer: Any) -> bool:
+def is_adam(optimizer: Any) -> bool:
     """Report whether it is PyTorch's Adam or AdamW. Other optimizers give their betas other meanings."""
     kind = type(getattr(optimizer, "optimizer", optimizer))  # accelerate wraps them
     return kind.__module__.startswith("torch.optim.") and kind.__name__ in ("Adam", "AdamW")

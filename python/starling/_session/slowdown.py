@@ -6,11 +6,16 @@ import os
 import time
 
 
+def factor() -> float:
+    """Return how many times slower this peer is to be."""
+    return max(float(os.environ.get("STARLING_SLOWDOWN") or 1), 1)
+
+
 class Slowdown:
     """Stretches the script's time between two turns of the agent by the factor in STARLING_SLOWDOWN."""
 
     def __init__(self) -> None:
-        self._extra = float(os.environ.get("STARLING_SLOWDOWN") or 1) - 1
+        self._extra = factor() - 1
         self._began: float | None = None
 
     def begin_step(self) -> None:

@@ -6,6 +6,7 @@ import datasets
 import pytest
 import tokenizers
 import torch
+import transformers
 from clocked import clocked
 from forked import Host
 from starling.huggingface import MeshCallback
@@ -54,7 +55,7 @@ def batches(trainer, rows=16):
 def test_a_lone_peer_has_the_bits_of_the_script(train):
     shared = train(portion(0, 4), data=ROWS[:102])
     assert torch.equal(weights(shared), weights(train(None, data=ROWS[:102])))
-    assert {(body["micro_batches"], body["momentum"]) for body in shared.messages} == {(4, 0.9)}
+    assert {(body["batch"]["rows"], body["batch"]["momentum"]) for body in shared.messages} == {(16, 0.9)}
     assert not {"training_step", "get_batch_samples"} & set(vars(shared))
 
 
@@ -84,8 +85,8 @@ def test_a_resumed_trainer_reads_the_batch_of_the_run(train, start, steps):
 
 
 def test_whole_batches_come_in_an_order_of_the_peer(train):
-    own = batches(train(lambda step: portion(0, 4)(step) if step < 3 else None))
-    assert [a == b for a, b in zip(own, batches(train(None)))] == [True] * 3 + [False] * 17
+    own = batches(train(lambda step: portion(0, 4)(step) if step < 3 or step > 5 else None))
+    assert [a == b for a, b in zip(own, batches(train(None)))] == [True] * 3 + [False] * 3 + [True] * 14
 
 
 def language_model(**options):
@@ -97,19 +98,87 @@ def language_model(**options):
     return Trainer(model, TrainingArguments("out", **QUIET, **options), train_dataset=rows, callbacks=[MeshCallback()])
 
 
-def packed_by_trl(**options):
+def by_trl(**options):
     model = language_model().model
     words = tokenizers.Tokenizer(tokenizers.models.WordLevel({str(i): i for i in range(16)}, "0"))
     tokenizer = PreTrainedTokenizerFast(tokenizer_object=words, eos_token="0")
     rows = datasets.Dataset.from_dict({"input_ids": [torch.randint(16, (3 + i % 9,)).tolist() for i in range(64)]})
-    arguments = SFTConfig("out", bf16=False, packing=True, max_length=16, **QUIET, **options)
+    arguments = SFTConfig("out", bf16=False, max_length=16, **QUIET, **options)
     return SFTTrainer(model, arguments, train_dataset=rows, processing_class=tokenizer, callbacks=[MeshCallback()])
+
+
+def packed_by_trl(**options):
+    return by_trl(packing=True, **options)
+
+
+def classifier(**options):
+    torch.manual_seed(0)
+    config = transformers.DistilBertConfig(
+        vocab_size=16, dim=8, hidden_dim=8, n_layers=1, n_heads=1, dropout=0, attention_dropout=0, seq_classif_dropout=0
+    )
+    model = transformers.DistilBertForSequenceClassification(config)
+    rows = [{"input_ids": x, "labels": int(x[0] > 5)} for x in torch.randint(16, (14, 6))]
+    return Trainer(model, TrainingArguments("out", **QUIET, **options), train_dataset=rows, callbacks=[MeshCallback()])
+
+
+def rows_on_request(**options):
+    trainer = trainer_of(**options)
+    trainer.remove_callback(MeshCallback)
+    trainer.add_callback(MeshCallback(share_rows=True))
+    return trainer
+
+
+def rows(first, count, of):
+    return lambda step: {"first": first, "count": count, "of": of, "noise": 1.3, "rows": True}
+
+
+SGD = {"optim": "sgd", "learning_rate": 0.5, "weight_decay": 0.1, "max_grad_norm": 0, "max_steps": 1}
+
+
+@pytest.mark.parametrize("make", [rows_on_request, language_model, by_trl, classifier])
+@pytest.mark.parametrize("micro_batches", [1, 4])
+def test_the_average_over_rows_is_the_step_of_the_script(train, make, micro_batches):
+    size = 4 * micro_batches
+    options = {**SGD, "gradient_accumulation_steps": micro_batches}
+    a, b, alone = (train(each, make, **options) for each in (rows(0, size - 1, size), rows(size - 1, 1, size), None))
+    assert not torch.allclose(weights(b), weights(alone))
+    torch.testing.assert_close(((size - 1) * weights(a) + weights(b)) / size, weights(alone))
+
+
+def with_batch_norm(**options):
+    trainer = language_model(**options)
+    trainer.model.transformer.ln_f = torch.nn.BatchNorm1d(20)
+    return trainer
+
+
+def with_own_loss(**options):
+    trainer = language_model(**options)
+    trainer.compute_loss = lambda model, inputs, **_: model(**inputs).logits.var(0).mean()
+    return trainer
+
+
+@pytest.mark.parametrize("make", [trainer_of, packed_by_trl, with_batch_norm, with_own_loss])
+def test_rows_that_may_depend_on_each_other_are_not_offered(train, make):
+    assert not train(portion(0, 4), make, max_steps=1).messages[0]["batch"]["splits"]
+
+
+def test_a_peer_with_smaller_micro_batches_trains_the_same_rows(train):
+    smaller = train(portion(1, 2), gradient_accumulation_steps=8, per_device_train_batch_size=2)
+    assert smaller.model.seen == train(portion(1, 2)).model.seen
+
+
+def test_the_count_of_operations_is_that_of_the_script(train):
+    shared, alone = (train(each, language_model, max_steps=2) for each in (portion(1, 1), None))
+    assert shared.state.total_flos == alone.state.total_flos > 0
+
+
+def test_a_joining_peer_passes_a_short_last_batch(train):
+    assert len(train(portion(0, 1), start=3, data=ROWS[:102]).messages) == 17
 
 
 @pytest.mark.parametrize("make", [trainer_of, language_model, packed_by_trl])
 def test_the_average_of_sgd_is_the_step_of_the_script(train, make):
-    options = {"optim": "sgd", "learning_rate": 0.5, "weight_decay": 0.1, "max_grad_norm": 0, "max_steps": 1}
-    a, b, alone = (train(each, make, **options) for each in (portion(0, 1, 1.9), portion(1, 3, 1.1), None))
+    a, b, alone = (train(each, make, **SGD) for each in (portion(0, 1, 1.9), portion(1, 3, 1.1), None))
     torch.testing.assert_close((weights(a) + 3 * weights(b)) / 4, weights(alone))
     losses = [each.state.log_history[-1]["train_loss"] for each in (a, b, alone)]
     assert (losses[0] + 3 * losses[1]) / 4 == pytest.approx(losses[2], rel=1e-5)

@@ -1,0 +1,43 @@
+package estimate
+
+import (
+	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/shard"
+)
+
+// turnTime is the seconds that the agents' turns and the latency of a local network add to a shared step.
+const turnTime = 0.02
+
+func (j Job) layout() protocol.Layout { return protocol.Layout{MicroBatches: j.MicroBatches} }
+
+// forecastShared estimates the job with shared batches, and reports whether its agents would choose those. It assumes
+// that all peers are neighbours, and that the micro-batches take the whole time of a step. j.Machines are sorted.
+func (j Job) forecastShared() (f Forecast, shares bool) {
+	if j.fragmented() || !j.layout().Divisible() {
+		return f, false
+	}
+	grain, obstacle := shard.Cut(j.layout(), len(j.Machines), false)
+	if obstacle != "" {
+		return f, false
+	}
+	fastest := j.Machines[0].Step
+	degree := float64(len(j.Machines) - 1)
+	costs := make([]protocol.Cost, len(j.Machines))
+	for i, m := range j.Machines {
+		costs[i].Work = protocol.Second.Times(min(m.Step/fastest, 2*protocol.MaxMicroBatches)) // only ratios matter
+	}
+	portions := shard.Apportion(grain.Parts, costs)
+	var training, exchange float64
+	for i, m := range j.Machines {
+		if portions[i].Count > 0 {
+			training = max(training, m.Step*portions[i].Fraction())
+			exchange = max(exchange, turnTime+j.send(m, degree)) // in int8
+		}
+	}
+	step := training + exchange
+	f = Forecast{Peers: len(j.Machines), Interval: 1, Portion: portions[0].Count, Training: float64(j.Steps) * step}
+	f.Ending = j.ending(f.Training, degree, 1)
+	f.Speedup = float64(j.Steps) * fastest / (f.Training + f.Ending)
+	meetsDeadline := exchange <= training
+	return f, meetsDeadline && grain.Pays(step/fastest, portions[0].Fraction())
+}

@@ -1,0 +1,34 @@
+package estimate
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+func TestAForecastSharesBatchesWhereTheAgentsWould(t *testing.T) {
+	equal := func(n int, rate float64) []Machine { return slices.Repeat([]Machine{{Step: 8, Rate: rate}}, n) }
+	for name, c := range map[string]struct {
+		params, microBatches int
+		machines             []Machine
+		portion              int
+		sooner               float64
+	}{
+		"equal":             {5e5, 8, equal(4, 0), 2, 4},
+		"three":             {5e5, 8, equal(3, 0), 3, 8.0 / 3},
+		"unequal":           {5e5, 8, []Machine{{Step: 24}, {Step: 8}}, 6, 8.0 / 6},
+		"a second to send":  {5e5, 8, equal(4, 1.5e6), 2, 8.0 / 3},
+		"slow links":        {5e5, 8, equal(4, 3e5), 0, 0},
+		"few micro-batches": {5e5, 2, equal(4, 0), 0, 0},
+		"a large model":     {1e8, 8, equal(4, 0), 0, 0},
+	} {
+		job := Job{Params: c.params, Steps: 1000, MicroBatches: c.microBatches, Machines: c.machines}
+		forecasts, err := job.Forecasts([]int{len(c.machines)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f := forecasts[0]; f.Portion != c.portion || c.portion > 0 && math.Abs(f.Speedup/c.sooner-1) > 0.02 {
+			t.Errorf("%s: got %+v", name, f)
+		}
+	}
+}
