@@ -1,6 +1,7 @@
 """The training script of the benchmark. Its arguments are a job, a seed, the seconds of a micro-batch and a fate.
 
-It writes result.json. With the fate killed, it kills its agent and itself half-way.
+It writes result.json. With the fate killed, it kills its agent and itself half-way. Under torchrun it trains with
+DDP on the same total batch, and the seconds are a list with one entry for each rank.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ def prepare(name: str, seed: int) -> tuple[Any, Callable[[], float]]:
         "warmup_steps": job.steps // 10,
         "learning_rate": job.lr,
         "lr_scheduler_type": "cosine",
-        "gradient_accumulation_steps": job.micro_batches,
+        "gradient_accumulation_steps": job.micro_batches // int(os.environ.get("WORLD_SIZE", "1")),
         "per_device_train_batch_size": job.rows,
         "seed": seed,
         "save_strategy": "no",
@@ -73,7 +74,11 @@ def with_trl(options: dict[str, Any], seed: int) -> tuple[Any, Callable[[], floa
 
 def main(name: str, seed: str, pace: str, fate: str) -> None:
     trainer, held_out_loss = prepare(name, int(seed))
-    train, starts = trainer.training_step, []
+    train = trainer.training_step
+    starts: list[float] = []
+    computed: list[float] = []
+    rank = trainer.args.process_index
+    paces = [float(each) for each in pace.split(",")]
 
     def paced(*args: Any, **options: Any) -> Any:
         if fate == "killed" and trainer.state.global_step >= trainer.state.max_steps / 2:
@@ -81,14 +86,17 @@ def main(name: str, seed: str, pace: str, fate: str) -> None:
             os.kill(os.getpid(), signal.SIGKILL)
         starts.append(time.monotonic())
         loss = train(*args, **options)
-        time.sleep(max(0.0, starts[-1] + float(pace) - time.monotonic()))
+        computed.append(time.monotonic() - starts[-1])
+        time.sleep(max(0.0, paces[rank] - computed[-1]))
         return loss
 
     trainer.training_step = paced
     if "STARLING_SOCKET" in os.environ:
         trainer.add_callback(MeshCallback())
     trainer.train()
-    result = {"began": starts[0], "ended": time.monotonic(), "micro_batches": len(starts)}
+    result = {"began": starts[0], "ended": time.monotonic(), "micro_batches": len(starts), "computed": sum(computed)}
+    if rank > 0:
+        return
     with torch.no_grad():
         Path("result.json").write_text(json.dumps({**result, "loss": held_out_loss()}))
 

@@ -26,11 +26,12 @@ class Arm(NamedTuple):
     killed: bool = False  # the last one dies half-way
     paced: bool = True
     mbit: float = 0
+    ddp: bool = False  # PyTorch's DistributedDataParallel in place of Starling
 
 
 JOBS = {
-    "transformer": Job("transformer", 200, 16, 2, 0.01, 0.06),
-    "cnn": Job("cnn", 200, 8, 16, 0.1, 0.12),
+    "transformer": Job("transformer", 200, 16, 2, 0.01, 0.15),
+    "cnn": Job("cnn", 200, 8, 16, 0.1, 0.3),
     "lora": Job("lora", 100, 8, 1, 2e-3, 1.4),
     "lora-2e-4": Job("lora", 100, 8, 1, 2e-4, 1.4),
 }
@@ -42,4 +43,6 @@ ARMS = {
     "killed": Arm((1,) * 4, killed=True),
     "100-mbit": Arm((1,) * 4, mbit=100),
     "unpaced": Arm((1, 1), paced=False),
+    **{f"ddp-{n}": Arm((1,) * n, ddp=True) for n in (2, 4, 8)},
+    "ddp-uneven": Arm((1, 1, 0.5, 0.25), ddp=True),
 }
