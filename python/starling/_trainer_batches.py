@@ -54,6 +54,7 @@ class TrainerBatches:
         overrides.wrap("training_step", self._train)
         overrides.wrap("floating_point_ops", self._count_operations)
         self._factor = 1.0  # on the loss of the current micro-batch
+        self._selected = False  # that factor is also the share of its rows that the model gets
         if layout.splits:
             overrides.wrap("compute_loss", self._compute_loss)
 
@@ -129,10 +130,14 @@ class TrainerBatches:
         if len(parts) == grain:
             return inputs
         selected = rows.select(inputs, parts, grain)
-        if selected is None or not rows.sums_tokens(self._trainer):
-            self._factor = len(parts) / grain
+        self._factor = len(parts) / grain
+        self._selected = selected is not None
         return selected or inputs
 
     def _compute_loss(self, compute: Callable[..., Any], *args: Any, **options: Any) -> Any:
-        loss = compute(*args, **options)
-        return loss if self._factor == 1 else loss * self._factor
+        """Scale a mean over some rows. For a sum that is divided by the step's tokens, the two factors cancel."""
+        if self._factor == 1:
+            return compute(*args, **options)
+        if self._selected and options.get("num_items_in_batch") is not None:
+            options["num_items_in_batch"] = options["num_items_in_batch"] * self._factor
+        return compute(*args, **options) * self._factor

@@ -14,20 +14,9 @@ OVER_TOKENS = ("ForCausalLM", "LMHeadModel")
 OVER_ROWS = ("ForSequenceClassification", "ForImageClassification")
 
 
-def _base(trainer: Any) -> Any:
-    model = trainer.model
-    return model.get_base_model() if hasattr(model, "get_base_model") else model
-
-
-def sums_tokens(trainer: Any) -> bool:
-    """Report whether the loss is a sum that the model divides by the tokens of the whole step."""
-    counts = getattr(trainer, "model_accepts_loss_kwargs", False)
-    return bool(counts) and type(_base(trainer)).__name__.endswith(OVER_TOKENS)
-
-
 def are_independent(trainer: Any) -> bool:
     """Report whether the loss of a micro-batch is known to be a mean of the losses of its rows."""
-    model = _base(trainer)
+    model = trainer.model.get_base_model() if hasattr(trainer.model, "get_base_model") else trainer.model
     methods = trainer.training_step, trainer.compute_loss
     plain = all(getattr(method, "__module__", "") in PLAIN_TRAINERS for method in methods)
     if not plain or getattr(trainer, "compute_loss_func", None) or trainer.label_smoother:
@@ -39,7 +28,8 @@ def are_independent(trainer: Any) -> bool:
     joins_rows = getattr(trainer.args, "packing", False) or getattr(trainer.args, "padding_free", False)
     if balances_experts or has_statistics or joins_rows:
         return False
-    return sums_tokens(trainer) or type(model).__name__.endswith(OVER_ROWS)
+    counts_tokens = getattr(trainer, "model_accepts_loss_kwargs", False)  # those of the whole step
+    return type(model).__name__.endswith(OVER_ROWS + OVER_TOKENS if counts_tokens else OVER_ROWS)
 
 
 def select(inputs: Any, rows: list[int], size: int) -> dict[str, Any] | None:

@@ -41,19 +41,19 @@ func (r *Reporter) Division(d protocol.Division) {
 
 // describeDivision returns "" if the trainer cannot divide its batches.
 func describeDivision(d protocol.Division) string {
-	unit := "micro-batches"
-	if d.Rows {
-		unit = "rows"
-	}
 	switch {
 	case d.Obstacle != "":
 		return "each peer takes whole batches: " + d.Obstacle
 	case d.Peers == 0:
 		return ""
+	case d.Rows && d.Peers == 1:
+		return fmt.Sprintf("one peer takes all %d rows", d.Of)
+	case d.Rows: // the portions change with every step
+		return fmt.Sprintf("%d peers divide the %d rows of each batch", d.Peers, d.Of)
 	case d.Peers == 1:
-		return fmt.Sprintf("one peer takes all %d %s", d.Of, unit)
+		return fmt.Sprintf("one peer takes all %d micro-batches", d.Of)
 	case d.Least == d.Most:
-		return fmt.Sprintf("each of %d peers takes %d of %d %s", d.Peers, d.Most, d.Of, unit)
+		return fmt.Sprintf("each of %d peers takes %d of %d micro-batches", d.Peers, d.Most, d.Of)
 	}
-	return fmt.Sprintf("each of %d peers takes %d to %d of %d %s", d.Peers, d.Least, d.Most, d.Of, unit)
+	return fmt.Sprintf("each of %d peers takes %d to %d of %d micro-batches", d.Peers, d.Least, d.Most, d.Of)
 }

@@ -28,11 +28,13 @@ func TestOnlyALastingDivisionIsPrinted(t *testing.T) {
 	repeat(9, protocol.Division{Portion: four.Portion, Peers: 4, Least: 1, Most: 3})
 	repeat(9, four)
 	repeat(9, three)
+	repeat(9, protocol.Division{Portion: four.Portion, Rows: true, Peers: 2})
 	repeat(9, protocol.Division{Obstacle: "a reason"})
 	want := []string{
 		"batches    each of 4 peers takes 2 of 8 micro-batches",
 		"batches    each of 4 peers takes 1 to 3 of 8 micro-batches",
 		"batches    each of 3 peers takes 2 to 3 of 8 micro-batches",
+		"batches    2 peers divide the 8 rows of each batch",
 		"batches    each peer takes whole batches: a reason",
 	}
 	if !slices.Equal(said, want) {

@@ -46,10 +46,17 @@ class Accumulation:
 class Nested(Accumulation):
     """The inner loop of starling.accumulate."""
 
+    _iteration = 0  # the loop's position at the previous call
+    _end = 0  # of the previous call's micro-batches, in the endless sequence of the loader's
+
     def step(self, size: int) -> Iterator[Any]:
         """Yield this peer's micro-batches of the current step, or their indexes if there is no loader."""
         self._mesh.separate_generators()
-        first = (self._loop.position - 1) * size
+        if self._iteration == self._loop.position:
+            self._decline("it calls starling.accumulate more than once in an iteration")
+        self._iteration = self._loop.position
+        first = max((self._mesh.session.clock.origin + self._iteration - 1) * size, self._end)
+        self._end = first + size
         length = length_hint(self._loader) or size
         batch = self._divide(size, size, first // length)
         for index in batch.own:
@@ -72,7 +79,7 @@ class Flat(Accumulation):
         self._size = size
         self._counter = counter
         self._follows = False  # the last full step has ended where it should
-        self._enumerated = False  # the script takes those numbers
+        self._enumerated = False  # the script uses starling.enumerate
         self._number: int | None = None  # of a new micro-batch; those of a step count up to its last index in the epoch
 
     def step(self, begin: Callable[[], Iterator[Any]], epoch: int, step: int, length: int) -> Iterator[Any]:

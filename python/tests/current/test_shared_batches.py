@@ -122,7 +122,8 @@ def classifier(**options):
 
 
 def rows_on_request(**options):
-    trainer = trainer_of(**options)
+    trainer = language_model(**options)
+    trainer.compute_loss = lambda model, inputs, **_: model(**inputs).logits.square().mean()
     trainer.remove_callback(MeshCallback)
     trainer.add_callback(MeshCallback(share_rows=True))
     return trainer
@@ -189,6 +190,12 @@ def test_the_noise_lengthens_a_normalised_or_clipped_step(train, optim):
     start = weights(trainer_of())
     plain, noisy = (weights(train(portion(0, 1, noise), optim=optim, max_steps=1)) - start for noise in (1, 2))
     torch.testing.assert_close(noisy, 2 * plain)
+
+
+def test_the_second_moments_of_adam_do_not_depend_on_the_noise(train):
+    peers = [train(portion(0, 1, noise), adam_beta2=0.5, max_grad_norm=0, learning_rate=1e-3) for noise in (1, 2)]
+    plain, noisy = (peer.optimizer.state[peer.model.layer.bias]["exp_avg_sq"].item() for peer in peers)
+    assert noisy == pytest.approx(plain, rel=0.1)
 
 
 def test_a_stream_is_trained_whole(train, caplog):

@@ -216,6 +216,29 @@ def test_a_loop_that_sharing_would_change_trains_whole_batches(train, caplog, lo
     assert caplog.text.count(why) == 1
 
 
+def test_two_inner_loops_read_different_batches(train, caplog):
+    def twice(job):
+        starling.wrap(job.optimizer, job)
+        for _ in starling.steps(2):
+            for _ in range(2):
+                sum(map(job, starling.accumulate(4, job.loader))).backward()
+            job.step()
+
+    assert train(twice, portion(0, 4)).seen == list(range(32))
+    assert "more than once in an iteration" in caplog.text
+
+
+def test_a_later_loop_continues_with_the_unread_batches(tmp_path, monkeypatch):
+    job = Job()
+    with clocked(tmp_path, monkeypatch, attaches=2, portions=portion(0, 4)):
+        starling.wrap(job.optimizer, job)
+        for steps in 1, 3:
+            for _ in starling.steps(steps):
+                sum(map(job, starling.accumulate(4, job.loader))).backward()
+                job.step()
+    assert job.seen == list(range(32))
+
+
 def test_a_sampler_that_divides_the_data_keeps_its_part(train, caplog):
     sampler = torch.utils.data.DistributedSampler(range(32), num_replicas=2, rank=1)
     part = list(sampler)
