@@ -53,7 +53,7 @@ func (r *Reporter) checkRetention(s Status) {
 		text = "training alone, anchored to the shared model so as not to forget the data of the others; " + remedy
 	case s.Anchored:
 		text = "some neighbours have left; training is anchored to the shared model so as not to forget their data"
-	case s.Partners == 0 && s.Training == 0 && len(r.sharers) > 0:
+	case s.Partners == 0 && s.Training == 0 && len(r.sharers) > 0 && s.Steps > 0:
 		text = "training alone, on this peer's data only; " + remedy
 	}
 	if text != "" && s.Shared != "" && s.Partners == 0 {

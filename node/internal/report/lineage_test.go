@@ -15,12 +15,12 @@ func TestOnlyNeighboursWithTheSameModelAreMissed(t *testing.T) {
 		r, out := newReporter(0)
 		r.LinkUp(gossip.Up{Peer: "b"})
 		r.Met(consensus.Met{Peer: "b", Verdict: verdict})
-		if r.checkRetention(Status{}); strings.Contains(out.String(), "W120") {
+		if r.checkRetention(Status{Steps: 1}); strings.Contains(out.String(), "W120") {
 			t.Errorf("%v: printed\n%s", verdict, out)
 		}
 		r.Parted("b")
 		r.LinkUp(gossip.Up{Peer: "b"})
-		if r.checkRetention(Status{}); !strings.Contains(out.String(), "to include their data (W120)") {
+		if r.checkRetention(Status{Steps: 1}); !strings.Contains(out.String(), "to include their data (W120)") {
 			t.Errorf("%v: printed, after a second link\n%s", verdict, out)
 		}
 	}
@@ -57,6 +57,15 @@ func TestOnlyTheConsoleLineOfW140HasTheNextStep(t *testing.T) {
 		t.Errorf("the warning is %q", text)
 	}
 	if !strings.Contains(out.String(), "both train on. To choose, stop all peers of the model that you give up") {
+		t.Errorf("printed\n%s", out)
+	}
+}
+
+func TestAPeerThatWaitsForItsFirstStepDoesNotTrainAlone(t *testing.T) {
+	t.Parallel()
+	r, out := newReporter(0)
+	r.LinkUp(gossip.Up{Peer: "b"})
+	if r.checkRetention(Status{}); strings.Contains(out.String(), "W120") {
 		t.Errorf("printed\n%s", out)
 	}
 }
