@@ -86,8 +86,20 @@ func (a *agreement) awaited(m *Machine) []consensus.Peer {
 			peers = append(peers, peer)
 		}
 	}
+	if len(peers) == 0 && m.now < m.ending.began.Add(health.AbsenceTimeout) {
+		peers = a.unlisted(m)
+	}
 	slices.Sort(peers)
 	return slices.Compact(peers)
+}
+
+// unlisted returns the members that no peer has entered in the census. A short run can end before the neighbours of a
+// new member have heard of it, and that member would wait for the run forever.
+func (a *agreement) unlisted(m *Machine) []consensus.Peer {
+	return slices.DeleteFunc(slices.Clone(m.config.Members), func(peer consensus.Peer) bool {
+		_, listed := a.census.standings[peer]
+		return listed || peer == m.config.Self || m.job.partners[peer] != nil
+	})
 }
 
 // neighboursKnow reports whether no neighbour with the same model still needs this peer's census. The driver may then
