@@ -10,7 +10,6 @@ func (s *Stream) Read(b []byte) (int, error) {
 
 // Write writes bytes for Read.
 func (s *Stream) Write(b []byte) (int, error) {
-	n, err := (*deadlineWriter)(s).Write(b)
-	s.host.Sent.Frame.Add(int64(n))
-	return n, err
+	s.sent = &s.host.Sent.Frame
+	return (*deadlineWriter)(s).Write(b)
 }

@@ -122,6 +122,9 @@ func (s *deadlineWriter) writeAll(b []byte) (int, error) {
 			return 0, err
 		}
 	}
+	// The remote peer can answer before the write returns, and the counters must then include these bytes.
+	s.sent.Add(int64(len(b)))
+	s.activity.Sent.Add(int64(len(b)))
 	return s.Raw.Write(b)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,6 +25,7 @@ type Stream struct {
 	reader       *wire.Reader
 	writer       *wire.Writer
 	activity     *Activity
+	sent         *atomic.Int64 // the host's counter for the bytes being written
 	up, down     share
 	throttleDone <-chan struct{} // nil: never throttled
 
@@ -85,7 +87,7 @@ func (s *Stream) Receive() (wire.Packet, int, error) {
 		s.host.Received.Control.Add(int64(n))
 		return nil, n, err
 	}
-	s.host.Received.add(packet, n)
+	s.host.Received.counter(packet).Add(int64(n))
 	s.activity.Received.Add(int64(n))
 	return packet, n, nil
 }
@@ -114,10 +116,8 @@ func (s *Stream) Send(packet wire.Packet) error {
 
 // SendSized is like Send but also returns the number of bytes written.
 func (s *Stream) SendSized(packet wire.Packet) (int, error) {
-	n, err := s.writer.Write(packet)
-	s.host.Sent.add(packet, n)
-	s.activity.Sent.Add(int64(n))
-	return n, err
+	s.sent = s.host.Sent.counter(packet)
+	return s.writer.Write(packet)
 }
 
 // Close ends the stream. Unlike Reset, it lets the packets already sent arrive.

@@ -14,12 +14,11 @@ import (
 // Traffic counts a host's bytes in one direction. Frame counts packets with parameters, Control all others.
 type Traffic struct{ Frame, Control atomic.Int64 }
 
-func (t *Traffic) add(packet wire.Packet, bytes int) {
+func (t *Traffic) counter(packet wire.Packet) *atomic.Int64 {
 	if HasParams(packet) {
-		t.Frame.Add(int64(bytes))
-	} else {
-		t.Control.Add(int64(bytes))
+		return &t.Frame
 	}
+	return &t.Control
 }
 
 // HasParams reports whether a packet is an estimate, a range of one, or a fragment with data.
