@@ -2,10 +2,11 @@
 
 make build && python3 -m benchmarks.batches
 
-Real agents train in real time, so leave the machine idle. Each micro-batch is stretched to a fixed time, which grows
-with the peers beyond four. A run's time is from its first step to the last peer's final model. One machine trains
-without pacing, and the time of each of its micro-batches is then replaced by that pace. The arm unpaced compares two
-measured times. The arms of DDP run the same script under torchrun.
+Real agents train in real time, so leave the machine idle. Each micro-batch is stretched to a fixed time, in proportion
+to the combined speed of the peers. That leaves the cores mostly idle, so the seeds of a paced arm run at once. A run's
+time is from its first step to the last peer's final model. One machine trains without pacing, and the time of each of
+its micro-batches is then replaced by that pace. The arm unpaced compares two measured times. The arms of DDP run the
+same script under torchrun. Runs that have a file in --results are not repeated.
 
 Needs Linux, Go and transformers. The job cnn needs Debian's dataset-fashion-mnist, and lora needs peft and trl.
 """
@@ -17,12 +18,15 @@ import json
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
 
-from benchmarks.batches.plan import ARMS, JOBS, Arm
-from benchmarks.common import agents
+from benchmarks import ROOT
+from benchmarks.batches.plan import ARMS, JOBS, PUBLISHED, Arm
+from benchmarks.common import agents, files, plot
 
 
 class Result(NamedTuple):
@@ -66,23 +70,46 @@ def run_peers(job: str, seed: int, arm: Arm, pace: float, options: argparse.Name
         scripts[-1] = script(job, seed, pace / arm.speeds[-1], "killed")
     settings = ["train.goal=sooner", f"train.min_peers={len(scripts)}", "topology.graph=full"]
     settings += ["observe.events.level=window", *agents.link_limits(arm.mbit), *options.set]
-    with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts) as started:
+    with agents.start(argparse.Namespace(**{**vars(options), "set": settings}), scripts, arm.delay) as started:
         survivors = started[:-1] if arm.killed else started
         agents.watch(survivors, interval=0.5)
         return read([peer.folder for peer in survivors])
 
 
-def compare(job: str, arm: Arm, lone: dict[int, Result], options: argparse.Namespace) -> str:
-    """Return the cells of an arm's row, given the lone run of each seed."""
-    pace = JOBS[job].pace * max(len(arm.speeds) / 4, 1) if arm.paced else 0
-    sooner, worse = [], []
-    for seed, alone in lone.items():
-        result = run_peers(job, seed, arm, pace, options)
-        print(job, seed, arm, result, file=sys.stderr, flush=True)
+def stored(path: Path, run: Callable[[], Result]) -> Result:
+    """Return the result in a file, which run provides if it is missing."""
+    if not path.exists():
+        files.save(path, run()._asdict())
+    return Result(**json.loads(path.read_text()))
+
+
+def run_alone(job: str, seed: int, options: argparse.Namespace, name: str = "alone") -> Result:
+    return stored(options.results / f"{job}-{name}-{seed}.json", lambda: run_baseline(script(job, seed, 0)))
+
+
+def compare(job: str, name: str, options: argparse.Namespace) -> list[tuple[float, float]]:
+    """Return an arm's speed-up, and its loss minus one machine's, for each seed."""
+    arm = ARMS[name]
+    pace = JOBS[job].pace * sum(arm.speeds) / 4 if arm.paced else 0
+
+    def one(seed: int) -> tuple[float, float]:
+        alone = run_alone(job, seed, options, "alone" if arm.paced else "timed")  # the speed of a machine drifts
+        result = stored(options.results / f"{job}-{name}-{seed}.json", lambda: run_peers(job, seed, arm, pace, options))
         lone_seconds = alone.seconds + (alone.micro_batches[0] * pace - alone.computed if arm.paced else 0)
-        sooner.append(lone_seconds / result.seconds)
-        worse.append(result.loss - alone.loss)
-    return f"{fmean(sooner):.2f}x | {fmean(worse):+.3f}"
+        return lone_seconds / result.seconds, result.loss - alone.loss
+
+    with ThreadPoolExecutor(options.at_once if arm.paced else 1) as pool:
+        return list(pool.map(one, options.seeds))
+
+
+def draw(job: str, sooner: dict[str, float], folder: Path) -> None:
+    """Plot the speed-ups of a job's arms, if they include several numbers of equal peers."""
+    curves = {
+        label: [(1, 1.0), *((n, sooner[f"{prefix}-{n}"]) for n in (2, 4, 8) if f"{prefix}-{n}" in sooner)]
+        for label, prefix in (("Starling", "equal"), ("DDP", "ddp"))
+    }
+    if len(curves["Starling"]) > 2:
+        (folder / f"{job}.svg").write_text(plot.svg("Times sooner than one machine", "equal peers", curves))
 
 
 def main() -> None:
@@ -90,17 +117,25 @@ def main() -> None:
         "python3 -m benchmarks.batches", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--jobs", nargs="+", choices=JOBS, default=list(JOBS))
-    parser.add_argument("--arms", nargs="+", choices=ARMS, default=list(ARMS))
+    parser.add_argument("--arms", nargs="+", choices=ARMS, help="default: those of the manual")
+    parser.add_argument("--at-once", type=int, default=3, help="paced runs; default: 3")
+    parser.add_argument("--results", type=Path, default=ROOT / "bin/batches", help="default: bin/batches")
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3], help="default: 1 2 3")
     agents.add_options(parser)
     options = parser.parse_args()
     agents.ENVIRONMENT.update(agents.KEEP_HEAP, GLOO_SOCKET_IFNAME="lo")
-    print("| job | peers | sooner | loss minus one machine's |\n|---|---|---|---|")
+    options.results.mkdir(parents=True, exist_ok=True)
+    print("| job | peers | sooner | loss minus one machine's | by seed |\n|---|---|---|---|---|")
     for job in options.jobs:
-        lone = {seed: run_baseline(script(job, seed, 0)) for seed in options.seeds}
-        print(f"| {job} | alone | | ({', '.join(f'{result.loss:.3f}' for result in lone.values())}) |", flush=True)
-        for name in options.arms:
-            print(f"| {job} | {name} | {compare(job, ARMS[name], lone, options)} |", flush=True)
+        losses = ", ".join(f"{run_alone(job, seed, options).loss:.3f}" for seed in options.seeds)
+        print(f"| {job} | alone | | | {losses} |", flush=True)
+        sooner = {}
+        for name in options.arms or PUBLISHED[job]:
+            ratios, worse = zip(*compare(job, name, options))
+            sooner[name] = fmean(ratios)
+            seeds = ", ".join(f"{each:+.3f}" for each in worse)
+            print(f"| {job} | {name} | {sooner[name]:.2f}x | {fmean(worse):+.3f} | {seeds} |", flush=True)
+        draw(job, sooner, options.results)
 
 
 if __name__ == "__main__":

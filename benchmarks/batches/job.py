@@ -19,7 +19,7 @@ import torch
 import transformers
 from starling.huggingface import MeshCallback
 
-from benchmarks.batches.plan import IMAGES, JOBS
+from benchmarks.batches.plan import IMAGES, JOBS, MODEL
 from benchmarks.speedup import tasks
 
 
@@ -51,7 +51,7 @@ def prepare(name: str, seed: int) -> tuple[Any, Callable[[], float]]:
         "use_cpu": True,
     }
     if job.task == "lora":
-        return with_trl(options, seed)
+        return with_trl(options, seed, job.rank)
     task = tasks.load(job.task, seed, IMAGES)
     task.optimizer.param_groups[0]["lr"] = job.lr
     rows = [{"index": i} for i in range(task.rows)]
@@ -60,13 +60,13 @@ def prepare(name: str, seed: int) -> tuple[Any, Callable[[], float]]:
     return trainer, task.held_out_loss
 
 
-def with_trl(options: dict[str, Any], seed: int) -> tuple[Any, Callable[[], float]]:
+def with_trl(options: dict[str, Any], seed: int, rank: int) -> tuple[Any, Callable[[], float]]:
     import datasets
     import trl
 
     from benchmarks.finetune.task import Task
 
-    task = Task("lora", seed)
+    task = Task("lora", seed, MODEL, rank)
     rows = datasets.Dataset.from_dict({"input_ids": task.train.tolist()})
     arguments = trl.SFTConfig("out", bf16=False, gradient_checkpointing=False, loss_type="nll", **options)
     return trl.SFTTrainer(task.model, arguments, train_dataset=rows), task.held_out_loss

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks import ROOT
+from benchmarks.common import latency
 
 ENVIRONMENT = {
     **{name: value for name, value in os.environ.items() if not name.startswith("STARLING_")},
@@ -81,10 +82,20 @@ class Agent:
         self._port = socket.create_server(("127.0.0.1", 0))  # reserved until start
         self._listen = f"/ip4/127.0.0.1/tcp/{self._port.getsockname()[1]}"
         self.address = self._listen + "/p2p/" + re.findall(r"12D3\w+", output)[0]
+        self._announce: list[str] = []
+
+    @contextmanager
+    def delayed(self, seconds: float) -> Iterator[None]:
+        """Make the other peers reach this one with a delay in each direction."""
+        with latency.proxy(self._port.getsockname()[1], seconds) as port:
+            outer = f"/ip4/127.0.0.1/tcp/{port}"
+            self.address = self.address.replace(self._listen, outer)
+            self._announce = [f"network.announce=[{outer}]"]
+            yield
 
     def start(self, script: Sequence[str], others: Sequence[Agent]) -> None:
         """Start the agent, which starts the script."""
-        settings = ["network.discovery.mdns=false", "worker.restarts=0", "train.goal=better"]
+        settings = ["network.discovery.mdns=false", "worker.restarts=0", "train.goal=better", *self._announce]
         settings += ["observe.events.file=events", "observe.events.level=step", *self._options.set]
         command = [self._options.binary, "exec", "--listen", self._listen, "--http", ""]
         command += [f"--set={setting}" for setting in settings] + [f"--peer={other.address}" for other in others]
@@ -135,10 +146,12 @@ class Agent:
 
 
 @contextmanager
-def start(options: argparse.Namespace, scripts: Sequence[Sequence[str]]) -> Iterator[list[Agent]]:
-    """Start one peer for each script, all at once, in a temporary directory."""
+def start(options: argparse.Namespace, scripts: Sequence[Sequence[str]], delay: float = 0) -> Iterator[list[Agent]]:
+    """Start one peer for each script, all at once, in a temporary directory. delay is in seconds, each way."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         agents = [Agent(Path(folder, str(i)), options) for i in range(len(scripts))]
+        for agent in agents if delay else ():
+            stack.enter_context(agent.delayed(delay))
         for agent, script in zip(agents, scripts):
             agent.start(script, [other for other in agents if other is not agent])
             stack.callback(agent.close)

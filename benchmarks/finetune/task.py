@@ -20,7 +20,7 @@ PEERS = 4
 class Task:
     """A language model on Go source. A peer gets the same sequences in every arm, one per step."""
 
-    def __init__(self, method: str, seed: int, model: str = MODEL) -> None:
+    def __init__(self, method: str, seed: int, model: str = MODEL, rank: int = 8) -> None:
         torch.manual_seed(0)
         text = source_text().decode(errors="replace")
         tokens = torch.tensor(AutoTokenizer.from_pretrained(model)(text, verbose=False).input_ids)
@@ -30,7 +30,7 @@ class Task:
         self.train = sequences[HELD_OUT:][torch.randperm(len(sequences) - HELD_OUT)]
         self.model = AutoModelForCausalLM.from_pretrained(model).float()
         if method == "lora":
-            config = peft.LoraConfig(r=8, lora_alpha=16, target_modules="all-linear", fan_in_fan_out=True)
+            config = peft.LoraConfig(r=rank, lora_alpha=16, target_modules="all-linear", fan_in_fan_out=True)
             self.model = peft.get_peft_model(self.model, config)
         self.model.eval()  # no dropout
         self.trained = [p for p in self.model.parameters() if p.requires_grad]
