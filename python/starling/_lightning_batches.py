@@ -15,6 +15,8 @@ from .mesh import Mesh
 
 def obstacle(trainer: Any, loaders: list[Any], mesh: Mesh) -> str:
     """Return why a Trainer cannot share its micro-batches, or an empty string."""
+    if not trainer.lightning_module.automatic_optimization:
+        return "it steps its optimizers itself"
     if len(loaders) > 1 or trainer.reload_dataloaders_every_n_epochs:
         return "it reads several loaders"
     if hasattr(loaders[0], "state_dict"):
@@ -31,7 +33,9 @@ class LightningBatches:
     This peer's own come first in a step. In place of the others, Lightning gets the last batch and its output again.
     """
 
-    def __init__(self, mesh: Mesh, trainer: Any, loader: Any) -> None:
+    def __init__(self, mesh: Mesh, trainer: Any, loader: Any, splits: bool) -> None:
+        self._splits = splits
+        self._share = 1.0  # of the rows of the current micro-batch
         self._clock = mesh.session.clock
         self._trainer = trainer
         self._loader = loader
@@ -55,7 +59,7 @@ class LightningBatches:
         while (first := fit_loop.batches(trainer)[0]) < trainer.num_training_batches:
             size = trainer.accumulate_grad_batches
             count = min(size - first % size, trainer.num_training_batches - first)
-            layout = sharing.layout_of(self._loader, size)
+            layout = sharing.layout_of(self._loader, size, self._splits)
             trained = sharing.trained_by(trainer.optimizers)
             batch = self._clock.batch = Batch(layout, self._clock.portion, count, trainer.current_epoch, trained)
             self._repeats = False
@@ -64,10 +68,12 @@ class LightningBatches:
                 items = self._reader.take(begin, trainer.current_epoch, first + index)
                 if not items:
                     return
-                yield copy.copy(items[0]) if batch.divided else items[0]  # a hook may remove entries
+                self._share = batch.share_of(index)
+                item = sharing.own_rows(items[0], batch, index)
+                yield copy.copy(item) if batch.divided else item  # a hook may remove entries
             self._repeats = True
             for _ in range(count - len(batch.own)):
-                yield copy.copy(items[0])
+                yield copy.copy(item)
 
     def _train(self, train: Callable[..., Any], *args: Any, **options: Any) -> Any:
         batch = self._clock.batch
@@ -79,7 +85,10 @@ class LightningBatches:
         output = train(*args, **options)
         if output is not None:
             self._output = output
-            self._losses.append((output["loss"] if isinstance(output, Mapping) else output).detach())
+            loss = output["loss"] if isinstance(output, Mapping) else output
+            self._losses.append(loss.detach())
+            if self._share < 1:  # the hooks still get the mean loss of a row
+                loss.register_hook(lambda gradient: gradient * self._share)
         return output
 
     def _repeat(self) -> Any:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterator
+from copy import copy
 from itertools import chain, cycle, islice
 from typing import Any
 
 import torch
 
 from . import _callbacks as callbacks
-from . import _trainer_rows as rows
 from ._hooks import samplers
 from ._hooks.trainer import Overrides
 from ._loops import sharing
@@ -70,8 +70,9 @@ class TrainerBatches:
         iterator = self._own_pass or iterator
         if self.common_order and not self._seek(iterator, step):
             return [], None
-        # After skipped steps, a short last batch may come where the Trainer counts on a full one.
-        batches, items = read(cycle(islice(iterator, wanted)), wanted, *args, **options)
+        # After skipped steps, a short last batch may come where the Trainer counts on a full one. Its micro-batches
+        # are then repeated, as shallow copies because compute_loss may remove their labels.
+        batches, items = read(map(copy, cycle(islice(iterator, wanted))), wanted, *args, **options)
         self._count = len(batches)
         self._index = 0
         if batches:
@@ -129,10 +130,10 @@ class TrainerBatches:
         """Return this peer's rows, or all if they cannot be divided, and make the loss count for this peer's share."""
         if len(parts) == grain:
             return inputs
-        selected = rows.select(inputs, parts, grain)
+        selected = sharing.select_rows(inputs, parts, grain)
         self._factor = len(parts) / grain
         self._selected = selected is not None
-        return selected or inputs
+        return inputs if selected is None else selected
 
     def _compute_loss(self, compute: Callable[..., Any], *args: Any, **options: Any) -> Any:
         """Scale a mean over some rows. For a sum that is divided by the step's tokens, the two factors cancel."""

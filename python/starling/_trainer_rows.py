@@ -1,11 +1,8 @@
-"""Decides whether peers may divide the rows of a Hugging Face Trainer's micro-batch, and selects them."""
+"""Decides whether peers may divide the rows of a Hugging Face Trainer's micro-batch."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
-
-import torch
 
 # The modules whose training_step and compute_loss are known not to relate the rows of a batch.
 PLAIN_TRAINERS = ("transformers.trainer", "trl.trainer.sft_trainer")
@@ -30,11 +27,3 @@ def are_independent(trainer: Any) -> bool:
         return False
     counts_tokens = getattr(trainer, "model_accepts_loss_kwargs", False)  # those of the whole step
     return type(model).__name__.endswith(OVER_ROWS + OVER_TOKENS if counts_tokens else OVER_ROWS)
-
-
-def select(inputs: Any, rows: list[int], size: int) -> dict[str, Any] | None:
-    """Return some rows of a micro-batch, or None unless each of its values is a tensor with size rows."""
-    values = inputs.values() if isinstance(inputs, Mapping) else [None]
-    if all(isinstance(value, torch.Tensor) and value.shape[:1] == (size,) for value in values):
-        return {name: value[rows] for name, value in inputs.items()}
-    return None

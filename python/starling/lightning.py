@@ -47,8 +47,13 @@ class MeshCallback(_Callback):
         samples: int | None = None,
         parameters: str = "",
         socket: str = "",
+        share_rows: bool = False,
     ) -> None:
-        """Take the options of starling.session."""
+        """Take the options of starling.session.
+
+        share_rows says that the loss is a mean over independent rows, so that peers may divide a micro-batch.
+        """
+        self._rows = share_rows
         self._options: dict[str, Any] = {"policies": policies, "facts": facts, "samples": samples}
         self._options.update(parameters=parameters, socket=socket)
         self._losses: list[Any] = []
@@ -143,13 +148,14 @@ class MeshCallback(_Callback):
 
     def _share(self, trainer: Any) -> bool:
         """Offer to share the micro-batches of each step with the other peers, and report whether that works."""
-        if trainer.accumulate_grad_batches == 1 or not self.mesh.session.clock.reading.sharing:
+        divisible = trainer.accumulate_grad_batches > 1 or self._rows
+        if not divisible or not self.mesh.session.clock.reading.sharing:
             return False
         loaders = list(_loaders(trainer))
         if why := obstacle(trainer, loaders, self.mesh):
             sharing.decline(self.mesh, why)
             return False
-        self._batches = LightningBatches(self.mesh, trainer, loaders[0])
+        self._batches = LightningBatches(self.mesh, trainer, loaders[0], self._rows)
         return True
 
     def _release(self) -> None:

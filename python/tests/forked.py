@@ -23,7 +23,8 @@ PLACEHOLDER = 'echo "script socket $STARLING_SOCKET;"; until [ -e ended ]; do sl
 class Host:
     """A folder in which scripts run one after another, each resuming the agent's checkpoint."""
 
-    def __init__(self, folder: pathlib.Path, goal: str = "better", min_peers: int = 0) -> None:
+    def __init__(self, folder: pathlib.Path, goal: str = "better", min_peers: int = 0, recipe: str = "") -> None:
+        self._recipe = ("--set", f"train.recipe={recipe}") if recipe else ()
         self.folder, self._goal, self._min_peers = folder, goal, min_peers
         self.peer: Any = None
 
@@ -32,6 +33,7 @@ class Host:
         limit = f"train.stop.steps={stop}"
         if self.peer is None:
             flags = "--set", f"train.goal={self._goal}", "--min-peers", str(self._min_peers), "--set", limit
+            flags = *self._recipe, *flags
             self.peer = Peer(self.folder, "sh", "-c", PLACEHOLDER, beside=beside and beside.peer, flags=flags)
         else:
             self.peer._command[self.peer._command.index("--") - 1] = limit

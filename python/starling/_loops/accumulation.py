@@ -22,6 +22,7 @@ class Accumulation:
         self._loader = loader
         self._reader = sharing.Reader(mesh, loader)
         self._offers = True
+        self._splits = False  # it also offers to divide rows
         if why := sharing.obstacle(mesh, loader):
             self._decline(why)
 
@@ -37,9 +38,10 @@ class Accumulation:
             self._decline("its optimizer has no learning rate that Starling can set")
         portion = clock.portion if self._offers and not whole else None
         trained = sharing.trained_by(self._loop.optimizers)
-        batch = Batch(sharing.layout_of(self._loader, size), portion, count, epoch, trained)
+        batch = Batch(sharing.layout_of(self._loader, size, self._splits), portion, count, epoch, trained)
         clock.batch = batch if self._offers else None
-        self._loop.gradients.scale(trained, batch.weight / batch.noise)
+        share = batch.share_of(0) if self._splits else 1  # the script takes the mean of those rows
+        self._loop.gradients.scale(trained, share * batch.weight / batch.noise)
         return batch
 
 
@@ -49,11 +51,14 @@ class Nested(Accumulation):
     _iteration = 0  # the loop's position at the previous call
     _end = 0  # of the previous call's micro-batches, in the endless sequence of the loader's
 
-    def step(self, size: int) -> Iterator[Any]:
+    def step(self, size: int, splits: bool) -> Iterator[Any]:
         """Yield this peer's micro-batches of the current step, or their indexes if there is no loader."""
+        self._splits = splits
         self._mesh.separate_generators()
-        if self._iteration == self._loop.position:
-            self._decline("it calls starling.accumulate more than once in an iteration")
+        earlier = [other for other in self._loop.nested.values() if other._iteration == self._loop.position]
+        for other in earlier:
+            other._decline("it calls starling.accumulate more than once in an iteration")
+            self._offers = False
         self._iteration = self._loop.position
         first = max((self._mesh.session.clock.origin + self._iteration - 1) * size, self._end)
         self._end = first + size
@@ -63,7 +68,7 @@ class Nested(Accumulation):
             place = divmod(first + index, length)
             for item in [index] if self._loader is None else self._reader.take(lambda: iter(self._loader), *place):
                 batch.begin_work()
-                yield item
+                yield sharing.own_rows(item, batch, index)
                 batch.end_work()
         self._loop.gradients.scale_further(1 / batch.noise)
 

@@ -30,7 +30,7 @@ class RateGain:
             clock.rate = max(clock.rate or 0.0, clock.rates.largest([optimizer]) or 0.0)
             clock.momentum = rates.momentum_of(optimizer)
             if clock.batch:
-                clock.moments.before_step(optimizer, clock.batch)
+                clock.moments.before_step(optimizer, clock.batch, clock.reading.gain)
             self._gain.apply(optimizer, clock.reading.gain, clock.noise)
 
     def after_step(self, optimizer: Any = None) -> None:

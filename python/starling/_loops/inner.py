@@ -16,15 +16,19 @@ T = TypeVar("T")
 _cycles: weakref.WeakKeyDictionary[Any, Cycle] = weakref.WeakKeyDictionary()  # by loader, outside a clocked loop
 
 
-def accumulate(count: int, loader: Any = None) -> Iterator[Any]:
+def accumulate(count: int, loader: Any = None, *, share_rows: bool = False) -> Iterator[Any]:
     """Return this peer's share of the count micro-batches of one step, for use in place of range(count).
 
     With a loader, the items are its batches instead of indexes, and a new pass begins when one ends. Use it inside
     starling.steps, and keep dividing each loss by count: Starling scales the gradients.
+
+    share_rows says that the loss is a mean over independent rows, so that peers may divide the one batch of a step.
     """
     count = micro_batches("accumulate", count)
     if isinstance(loader, (list, tuple, range)):
         raise TypeError(f"starling.accumulate got a {type(loader).__name__}: pass a DataLoader, or only the count")
+    if share_rows and (count > 1 or loader is None):
+        raise ValueError("share_rows divides one batch: call starling.accumulate(1, loader, share_rows=True)")
     mesh = Mesh.current
     loop = mesh.session.loop if mesh else None
     if mesh is None or loop is None or not loop.optimizers or loop.flat:
@@ -33,7 +37,7 @@ def accumulate(count: int, loader: Any = None) -> Iterator[Any]:
         from .accumulation import Nested  # imports PyTorch
 
         loop.nested[id(loader)] = Nested(mesh, loop, loader)
-    return iter(loop.nested[id(loader)].step(count))
+    return iter(loop.nested[id(loader)].step(count, share_rows))
 
 
 def _all(count: int, loader: Any) -> Iterator[Any]:

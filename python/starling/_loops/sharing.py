@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, MutableMapping
+from copy import copy
 from itertools import islice
 from operator import length_hint
 from typing import Any
 
+import torch
+
 from .._data.sharding import views_of
 from .._hooks import samplers
-from .._session.portions import Layout
+from .._session.portions import Batch, Layout
 from .._session.watch import is_private
 from ..mesh import Mesh
 from ..sampler import DistributedSampler
@@ -44,10 +47,33 @@ def decline(mesh: Mesh, why: str) -> None:
         log.warning("this peer does not share its batches: %s", why)
 
 
-def layout_of(loader: Any, micro_batches: int) -> Layout:
-    """Return the layout of a step whose micro-batches come from a loader."""
+def layout_of(loader: Any, micro_batches: int, splits: bool = False) -> Layout:
+    """Return the layout of a step whose micro-batches come from a loader. splits offers to divide their rows."""
     sizes = (getattr(owner, "batch_size", None) for owner in (loader, *samplers.chain(loader)))
-    return Layout(micro_batches, micro_batches * next((size for size in sizes if isinstance(size, int)), 0))
+    rows = next((size for size in sizes if isinstance(size, int)), 0)
+    return Layout(micro_batches, micro_batches * rows, splits and rows > 1)
+
+
+def select_rows(item: Any, rows: list[int], size: int) -> Any:
+    """Return some rows of a micro-batch, or None unless it consists of tensors with size rows."""
+    if isinstance(item, torch.Tensor):
+        return item[rows] if item.shape[:1] == (size,) else None
+    if not isinstance(item, MutableMapping) and type(item) not in (list, tuple):
+        return None
+    parts = [select_rows(value, rows, size) for value in (item.values() if isinstance(item, MutableMapping) else item)]
+    if any(part is None for part in parts):
+        return None
+    if not isinstance(item, MutableMapping):
+        return type(item)(parts)
+    selected = copy(item)
+    selected.update(zip(item, parts))
+    return selected
+
+
+def own_rows(item: Any, batch: Batch, index: int) -> Any:
+    """Return this peer's rows of the micro-batch at an index, or all if they cannot be divided."""
+    selected = select_rows(item, batch.own[index], batch.grain) if batch.share_of(index) < 1 else None
+    return item if selected is None else selected
 
 
 def trained_by(optimizers: Iterable[Any]) -> list[Any]:

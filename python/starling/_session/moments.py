@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .portions import Batch
+from .portions import Batch, Portion
 from .rates import is_adam
 
 MAX_PARAMETERS = 1 << 24  # the correction keeps five copies of them on their device
@@ -37,8 +37,8 @@ class SecondMoments:
         self._steps: list[tuple[Any, list[Any], Step]] = []  # since the last turn, with optimizer and parameters
         self._position = 0.0
 
-    def before_step(self, optimizer: Any, batch: Batch) -> None:
-        """Record the settings of a step, before the noise changes them."""
+    def before_step(self, optimizer: Any, batch: Batch, gain: float = 1.0) -> None:
+        """Record the settings of a step, before the gain and the noise change them."""
         groups = optimizer.param_groups
         if not batch.divided or not is_adam(optimizer):
             return
@@ -46,13 +46,15 @@ class SecondMoments:
             return
         decoupled = type(getattr(optimizer, "optimizer", optimizer)).__name__ == "AdamW"
         for group in groups:
-            rate = group["lr"]
+            rate = group["lr"] * gain
             if isinstance(rate, float) and rate > 0:
                 decay = rate * group["weight_decay"] if group.get("decoupled_weight_decay", decoupled) else 0.0
                 self._steps.append((optimizer, group["params"], Step(rate, decay, group["betas"], group["eps"], batch)))
 
-    def after_turn(self, position: float) -> None:
-        """Correct the moments, given that the model is now the peers' average."""
+    def after_turn(self, position: float, portion: Portion | None = None) -> None:
+        """Correct the moments if the model is now the peers' average. portion is that of the next step."""
+        if portion and portion.inexact:
+            self._steps.clear()
         consecutive = round(position - self._position) == 1
         previous = self._groups if consecutive else {}
         self._position = position

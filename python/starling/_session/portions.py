@@ -17,11 +17,13 @@ class Portion(NamedTuple):
     of: int = 1
     noise: float = 1.0  # the norm of its gradient over that of the whole batch
     rows: bool = False  # the parts are rows
+    inexact: bool = False  # the model is not the average of all peers' last steps
 
     @classmethod
     def read(cls, fields: Mapping[str, Any]) -> Portion:
         """Return the portion in a message of the agent."""
-        return cls(fields["first"], fields["count"], fields["of"], fields["noise"], fields.get("rows", False))
+        flags = fields.get("rows", False), fields.get("inexact", False)
+        return cls(fields["first"], fields["count"], fields["of"], fields["noise"], *flags)
 
     def among(self, parts: int, epoch: int) -> list[int]:
         """Return this peer's indexes in a batch with another number of parts. Every peer takes at least one.
@@ -66,6 +68,10 @@ class Batch:
     def divided(self) -> bool:
         """Whether other peers train a part of the batch."""
         return self.weight != 1
+
+    def share_of(self, index: int) -> float:
+        """Return the fraction of the rows of one of its micro-batches that this peer has."""
+        return len(self.own[index]) / self.grain
 
     def begin_work(self) -> None:
         """Start the timer for one of this peer's micro-batches."""

@@ -142,7 +142,7 @@ class Session:
         """Take note of the parameters that the agent has left, and return changed."""
         if changed:
             self.update_copies()
-        self.clock.moments.after_turn(self.clock.reading.position)
+        self.clock.moments.after_turn(self.clock.reading.position, self.clock.portion)
         self.watch.mark()
         if self.unregistered is not None:
             self.unregistered.after_turn(self.steps, self.process_trained)

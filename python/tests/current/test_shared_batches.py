@@ -198,19 +198,28 @@ def test_the_second_moments_of_adam_do_not_depend_on_the_noise(train):
     assert noisy == pytest.approx(plain, rel=0.1)
 
 
+def test_an_inexact_average_does_not_change_them(train):
+    def second_moment(noise):
+        peer = train(lambda step: {**portion(0, 1, noise)(step), "inexact": True}, max_grad_norm=0, learning_rate=1e-4)
+        return peer.optimizer.state[peer.model.layer.bias]["exp_avg_sq"].item()
+
+    assert second_moment(2) == pytest.approx(second_moment(1) / 4, rel=0.02)
+
+
 def test_a_stream_is_trained_whole(train, caplog):
     assert len(train(portion(0, 1), data=stream(), max_steps=3).model.seen) == 48
     assert "does not share its batches: its data set has no length" in caplog.text
 
 
-def test_real_peers_divide_the_batches(tmp_path):
+@pytest.mark.parametrize("recipe", ["auto", "trickle"])
+def test_real_peers_divide_the_batches(tmp_path, recipe):
     def script():
         trainer = trainer_of(**OPTIONS)
         trainer.model.register_forward_hook(lambda *_: time.sleep(0.05))  # the time of a micro-batch
         trainer.train()
         return len(trainer.model.seen), weights(trainer)
 
-    a, b = (Host(tmp_path / name, "sooner", min_peers=2) for name in "ab")
+    a, b = (Host(tmp_path / name, "sooner", min_peers=2, recipe=recipe) for name in "ab")
     a.start(script)
     b.start(script, beside=a)
     try:

@@ -7,6 +7,7 @@ import starling
 import torch
 from clocked import clocked
 from forked import Host
+from starling._loops.sharing import select_rows
 from starling.lightning import MeshCallback
 from torch.nn.utils import clip_grad_norm_, parameters_to_vector
 from torch.utils.data import DataLoader
@@ -98,10 +99,12 @@ def accelerated(job):
                 optimizer.zero_grad()
 
 
-def fit(job, **options):
+def fit(job, count=4, share_rows=False, **options):
     quiet = dict.fromkeys(["logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"], False)
-    options.update(max_epochs=job.epochs, accumulate_grad_batches=4, gradient_clip_val=job.clip, **quiet)
-    lightning.Trainer(accelerator="cpu", callbacks=[MeshCallback()], **options).fit(job, job.loader)
+    options.update(max_epochs=job.epochs, accumulate_grad_batches=count, gradient_clip_val=job.clip, **quiet)
+    lightning.Trainer(accelerator="cpu", callbacks=[MeshCallback(share_rows=share_rows)], **options).fit(
+        job, job.loader
+    )
 
 
 LOOPS = [nested, flat, accelerated, fit]
@@ -216,6 +219,37 @@ def test_a_loop_that_sharing_would_change_trains_whole_batches(train, caplog, lo
     assert caplog.text.count(why) == 1
 
 
+def by_rows(job):
+    starling.wrap(job.optimizer, job)
+    for _ in starling.steps(1):
+        for rows in starling.accumulate(1, job.loader, share_rows=True):
+            job(rows).backward()
+        job.step()
+
+
+@pytest.mark.parametrize(
+    ("loop", "rows", "cut"),
+    [(by_rows, 2, 1), (lambda job: fit(job, 1, True), 2, 1), (lambda job: fit(job, 4, True), 8, 3)],
+)
+def test_rows_are_shared_on_request(train, loop, rows, cut):
+    def of_rows(first, count):
+        return lambda step: {"first": first, "count": count, "of": rows, "noise": 1.3, "rows": True}
+
+    a, b, alone = (train(loop, each, epochs=1, rows=rows) for each in (of_rows(0, cut), of_rows(cut, rows - cut), None))
+    assert a.seen + b.seen == alone.seen
+    assert a.messages[0]["batch"]["splits"]
+    torch.testing.assert_close((cut * a.weights() + (rows - cut) * b.weights()) / rows, alone.weights())
+
+
+def test_only_tensors_of_rows_are_divided():
+    x = torch.arange(3)
+    assert select_rows((x, {"y": [x]}), [2], 3) == (2, {"y": [2]})
+    for item in (x, ["a", "b", "c"]), {"x": x, "y": x[:2]}, x[0]:
+        assert select_rows(item, [2], 3) is None
+    with pytest.raises(ValueError, match="divides one batch"):
+        starling.accumulate(2, Job().loader, share_rows=True)
+
+
 def test_two_inner_loops_read_different_batches(train, caplog):
     def twice(job):
         starling.wrap(job.optimizer, job)
@@ -226,6 +260,19 @@ def test_two_inner_loops_read_different_batches(train, caplog):
 
     assert train(twice, portion(0, 4)).seen == list(range(32))
     assert "more than once in an iteration" in caplog.text
+
+
+def test_inner_loops_over_two_loaders_are_not_shared(train, caplog):
+    def twice(job):
+        starling.wrap(job.optimizer, job)
+        loaders = job.loader, Job().loader
+        for _ in starling.steps(2):
+            for loader in loaders:
+                sum(map(job, starling.accumulate(4, loader))).backward()
+            job.step()
+
+    assert not any("batch" in body for body in train(twice, portion(0, 4)).messages)
+    assert caplog.text.count("more than once in an iteration") == 1
 
 
 def test_a_later_loop_continues_with_the_unread_batches(tmp_path, monkeypatch):
