@@ -215,5 +215,10 @@ func (m *Machine) FinalAverage(own []float32, finals map[Peer][]float32) (x []fl
 // Admits reports whether FinalAverage would use a neighbour's estimate.
 func (m *Machine) Admits(x []float32) bool { return m.engine != nil && m.engine.Admits(x) }
 
-// Waiting reports whether the peer has published its whole model for a round, and has not mixed yet.
-func (m *Machine) Waiting() bool { return m.engine != nil && m.engine.Waiting() }
+// Waiting reports whether the peer has ended a block, and waits for its neighbours before the next.
+func (m *Machine) Waiting() bool {
+	if m.engine == nil {
+		return m.exchange.Waiting()
+	}
+	return m.engine.Waiting()
+}

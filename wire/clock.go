@@ -61,18 +61,10 @@ func (k kind) allows(version uint8) bool {
 	return version == Version || k.versionless()
 }
 
-// positionBytes returns what the position adds to an estimate or a fragment of a version.
-func positionBytes(version uint8) int {
-	if version == clockVersion {
-		return positionSize
-	}
-	return 0
-}
+// contributionSize is the length of a Contribution, which follows the position.
+const contributionSize = 6*4 + 2*8 + 2
 
-// contributionSize is the length of a Contribution, which follows the position of an estimate.
-const contributionSize = 5*4 + 2*8 + 2
-
-// clockBytes returns what the position and the contribution add to an estimate of a version.
+// clockBytes returns what the position and the contribution add to an estimate or a fragment of a version.
 func clockBytes(version uint8) int {
 	if version == clockVersion {
 		return positionSize + contributionSize
@@ -89,6 +81,7 @@ func (e *encoder) contribution(c protocol.Contribution) {
 	e.u64(uint64(c.Cost.Fixed))
 	e.u64(uint64(c.Cost.Work))
 	e.bool(c.Spare)
+	e.number(c.Peers, maxDegree, "averaging peers")
 }
 
 func (d *decoder) contribution() (c protocol.Contribution) {
@@ -100,6 +93,7 @@ func (d *decoder) contribution() (c protocol.Contribution) {
 	c.Cost.Fixed = d.duration("fixed time of a step")
 	c.Cost.Work = d.duration("time of a batch")
 	c.Spare = d.bool()
+	c.Peers = d.number(maxDegree, "averaging peers")
 	if !c.Valid() {
 		d.fail(Schema, "portion of %d parts from index %d, in a batch of %d", c.Count, c.First, c.Of)
 	}

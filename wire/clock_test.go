@@ -38,10 +38,10 @@ func estimatePacket(version byte, position ...any) []byte {
 	return clockPacket(version, 1, slices.Concat(fields, position, []any{[]float32{1, 2, 3}})...)
 }
 
-var unshared = make([]byte, 38)
+var unshared = make([]byte, 42)
 
 func portionPacket(first, count, of uint32) []byte {
-	return estimatePacket(4, 1.0, first, count, of, uint32(4), uint32(32), true, uint64(7), uint64(9), true)
+	return estimatePacket(4, 1.0, first, count, of, uint32(4), uint32(32), true, uint64(7), uint64(9), true, uint32(5))
 }
 
 func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
@@ -57,7 +57,7 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 		{consensus.Estimate{Params: []float32{1, 2, 3}, Position: 0.1}, estimatePacket(4, 0.1, unshared)},
 		{
 			consensus.Estimate{Params: []float32{1, 2, 3}, Position: 1, Batch: protocol.Contribution{
-				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Spare: true,
+				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Spare: true, Peers: 5,
 				Layout: protocol.Layout{MicroBatches: 4, Rows: 32, Splits: true},
 				Cost:   protocol.Cost{Fixed: 7, Work: 9},
 			}},
@@ -153,5 +153,20 @@ func TestAPortionTravelsOnlyWithAPosition(t *testing.T) {
 		if err != nil || got.(Frame).Message.(consensus.Estimate).Batch != want {
 			t.Errorf("position %v: decoded %v, %v", position, got, err)
 		}
+	}
+}
+
+func TestAStatusCarriesAContribution(t *testing.T) {
+	batch := protocol.Contribution{
+		Portion: protocol.Portion{First: 6, Count: 2, Of: 8}, Layout: protocol.Layout{MicroBatches: 8}, Spare: true,
+	}
+	sent := consensus.Fragment{Kind: protocol.FragmentStatus, Phase: protocol.PhaseTraining, Position: 3, Batch: batch}
+	packet, err := testFormat().Append(nil, Frame{Message: sent})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := testFormat().Decode(packet)
+	if err != nil || got.(Frame).Message.String() != sent.String() {
+		t.Errorf("decoded %v, %v", got, err)
 	}
 }

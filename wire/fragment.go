@@ -27,6 +27,9 @@ func (e *encoder) fragment(f Format, m consensus.Fragment) {
 	e.u8(flagsOf(m))
 	e.f32(m.Share)
 	e.position(m.Position)
+	if m.Position != 0 {
+		e.contribution(m.Batch)
+	}
 }
 
 func (d *decoder) fragment() consensus.Fragment {
@@ -91,7 +94,7 @@ func (f Format) maxData(m consensus.Fragment) int {
 
 // maxFragment returns the largest body of a fragment message. That is a patch.
 func (f Format) maxFragment() uint64 {
-	return fragmentMeta + positionSize +
+	return fragmentMeta + positionSize + contributionSize +
 		uint64(f.maxData(consensus.Fragment{Kind: protocol.FragmentPart, Compact: true}))
 }
 
@@ -102,7 +105,7 @@ func (f Format) excludes(k kind) bool {
 
 // fragment reads the body of a fragment message. It allocates the data only if all fields are valid.
 func (r *Reader) fragment(version uint8, length int) (Packet, error) {
-	meta, err := r.grow(min(length, fragmentMeta+positionBytes(version)))
+	meta, err := r.grow(min(length, fragmentMeta+clockBytes(version)))
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +113,9 @@ func (r *Reader) fragment(version uint8, length int) (Packet, error) {
 	frame := d.frame(r.format, kindFragment)
 	m := frame.Message.(consensus.Fragment)
 	m.Position = d.position(version)
+	if version == clockVersion {
+		m.Batch = d.contribution()
+	}
 	if d.err == nil {
 		d.err = r.format.checkFragment(m, rest)
 	}

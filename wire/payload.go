@@ -116,7 +116,7 @@ func BulkSize(m consensus.Message) int {
 	case consensus.Estimate:
 		return Format{}.SizeOf(m)
 	case consensus.Fragment:
-		return headerSize + fragmentMeta + positionBytes(Frame{Message: m}.version()) + len(m.Data) + checksumSize
+		return headerSize + fragmentMeta + clockBytes(Frame{Message: m}.version()) + len(m.Data) + checksumSize
 	}
 	return 0
 }

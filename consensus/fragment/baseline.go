@@ -70,18 +70,9 @@ func (s *runner) measureProgress(t protocol.Task, x []float32) {
 		case p.step == 0 || t.Trained == 0:
 		case t.Gain > 1 && stats.Largest <= 1: // the gain would mostly enlarge rounding errors
 			p.step = 0
-		default:
-			s.includeSmallProgress(p, &a.groups[g], s.group(x, g))
+		default: // the position of the fragment counts all progress
+			s.nearestDiff(&p.diff, &a.groups[g].codes, s.group(x, g), 1/c.step())
 		}
-	}
-}
-
-// includeSmallProgress replaces the result of Lattice.Diff, which omits differences of less than a step, by the
-// difference of two roundings. That is right on average, as the position of the fragment requires.
-func (s *runner) includeSmallProgress(p *progress, a *baselineGroup, group *[vec.LatticeValues]float32) {
-	s.lattice.Encode(&s.codes, group, 1/a.scale.step())
-	for i, code := range a.codes {
-		p.diff[i] = (code-s.codes[i])&0x0f | (code&0xf0 - s.codes[i]&0xf0)
 	}
 }
 

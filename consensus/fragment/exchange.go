@@ -124,7 +124,7 @@ func (s *runner) answer(t protocol.Task, x []float32) protocol.Outcome {
 	t.Gain = s.gainWithinRoom(t)
 	for g := range s.records {
 		r := &s.records[g]
-		peak = max(peak, s.compare(x, g, max(t.Gain, 1), data[len(data)+1:len(data)+1+vec.LatticeBytes]))
+		peak = max(peak, s.compare(x, g, &t, data[len(data)+1:len(data)+1+vec.LatticeBytes]))
 		data = append(data, r.tag)[:len(data)+1+int(answerSizes[r.tag])]
 	}
 	if out := s.check(t.Index, x, peak); out.Fault != 0 {
@@ -148,9 +148,9 @@ func (s *runner) answer(t protocol.Task, x []float32) protocol.Outcome {
 }
 
 // compare turns group g of an ask into that of the answer, whose bytes go to body. It returns the group's peak.
-func (s *runner) compare(x []float32, g int, gain float32, body []byte) float32 {
+func (s *runner) compare(x []float32, g int, t *protocol.Task, body []byte) float32 {
 	r := &s.records[g]
-	ask, group := r.body, s.withProgress(x, g, gain)
+	ask, group := r.body, s.withProgress(x, g, max(t.Gain, 1))
 	*r = record{tag: tagSample, scale: scale(r.tag), body: body}
 	var stats vec.LatticeStats
 	if r.scale == 0 {
@@ -160,6 +160,12 @@ func (s *runner) compare(x []float32, g int, gain float32, body []byte) float32 
 		codes, complete := s.codesOf(ask[4:], group, inverse)
 		stats = s.lattice.Diff(nibbles(body), codes, group, inverse)
 		if complete && r.scale.holds(stats.Peak) && stats.Sum == binary.LittleEndian.Uint32(ask) {
+			if t.Nearest {
+				s.nearestDiff(nibbles(body), codes, group, inverse)
+				measured := vec.LatticeMeasure(nibbles(body))
+				stats.Largest = measured.Largest
+				stats.Squares = measured.Squares
+			}
 			r.tag = tagEqual + byte(min(stats.Largest, 1))
 		} else {
 			stats.Squares = undecodedSquares
@@ -172,6 +178,15 @@ func (s *runner) compare(x []float32, g int, gain float32, body []byte) float32 
 		}
 	}
 	return stats.Peak
+}
+
+// nearestDiff replaces the result of Lattice.Diff, which omits differences of less than a step, by the difference of
+// two roundings. That is right on average.
+func (s *runner) nearestDiff(diff, codes *[vec.LatticeBytes]byte, y *[vec.LatticeValues]float32, inverse float32) {
+	s.lattice.Encode(diff, y, inverse)
+	for i, code := range codes {
+		diff[i] = (code-diff[i])&0x0f | (code&0xf0 - diff[i]&0xf0)
+	}
 }
 
 // codesOf returns the 4-bit codes of a group of an ask, and reports whether they could be restored.

@@ -73,3 +73,25 @@ func TestEqualGroupsCostOneByteInAnAnswer(t *testing.T) {
 		t.Errorf("answer %x", got)
 	}
 }
+
+func TestNearestRoundingLeavesNoPeerCloserToItsOwnValues(t *testing.T) {
+	for nearest, want := range map[bool]float64{false: 0.09, true: 0} {
+		a, b := pair(t, 8*smallSize, 1, 1e-2)
+		first, second := slices.Clone(a.x), slices.Clone(b.x)
+		for range 4 { // the first exchanges find the scales
+			copy(a.x, first)
+			copy(b.x, second)
+			ask := a.run(protocol.Task{Op: protocol.OpEncode}).Data
+			answer := b.run(protocol.Task{Op: protocol.OpAnswer, Data: ask, Share: 0.5, Limit: 100, Nearest: nearest}).Data
+			a.run(protocol.Task{Op: protocol.OpApply, Data: answer, Share: 0.5, Limit: 100})
+		}
+		var left, all float64
+		for i := range smallSize {
+			left += float64((a.x[i] - b.x[i]) * (first[i] - second[i]))
+			all += float64((first[i] - second[i]) * (first[i] - second[i]))
+		}
+		if math.Abs(left/all-want) > 0.03 {
+			t.Errorf("nearest %t: %.3f of the difference is left, want %v", nearest, left/all, want)
+		}
+	}
+}

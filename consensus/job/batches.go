@@ -3,6 +3,7 @@ package job
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/vec"
 )
@@ -12,6 +13,9 @@ import (
 func (j *Job) Divide(d protocol.Division) protocol.Division {
 	if d.Shared() || d.Opening.Of > 0 {
 		d.Noise = noiseOf(d.Fraction(), j.Similarity())
+	}
+	if total := j.Total(); total > 0 {
+		j.advance(min(d.From, float64(total-1)))
 	}
 	j.division = d
 	return d
@@ -28,13 +32,33 @@ func noiseOf(fraction, similarity float64) float64 {
 // average, so the driver calls Place then, and not during the wait.
 func (j *Job) Shares() bool { return j.division.Shared() }
 
-// planShared is plan for a shared step, which is one step of the script.
+// SharedStep returns the clock after the latest block if that was a shared step, and otherwise 0.
+func (j *Job) SharedStep() float64 {
+	if !j.Shares() {
+		return 0
+	}
+	return math.Floor(j.block.Position) + 1
+}
+
+// keepsStep reports whether exchanges in flight explain the lead of a model, so that the peer must not skip a batch.
+func (j *Job) keepsStep(position float64) bool {
+	return j.config.Fragmented && j.Shares() && !health.Lags(j.position, position, 1, 0)
+}
+
+// maxSharedMakeUp is maxMakeUp for a shared step, for which no gain is measured.
+const maxSharedMakeUp = 0.25
+
+// planShared is plan for a shared step, which is one step of the script. An exchange of fragments with a late peer
+// sets the model back, and the peers make up for that.
 func (j *Job) planShared() {
 	j.allowed = 0
 	j.hurry = 0
 	j.worth = 1
-	j.counted = 1
-	j.block = protocol.Clock{Position: j.position, Advance: 1, Gain: 1}
+	if j.config.Fragmented && len(j.neighbours) > 0 {
+		j.worth += min(max(j.position-j.model-slack, 0)/makeUpBlocks, maxSharedMakeUp)
+	}
+	j.counted = j.worth
+	j.block = protocol.Clock{Position: j.position, Advance: 1, Gain: j.worth}
 }
 
 // recordPortion is the part of recordBlock for a shared step. It compares the peers' gradients instead of their
@@ -42,7 +66,7 @@ func (j *Job) planShared() {
 func (j *Job) recordPortion(change []float32) {
 	previous := j.direction
 	j.direction = nil
-	if length := j.course.Rate * j.division.Noise; length > 0 {
+	if length := j.course.Rate * j.division.Noise * j.worth; length > 0 {
 		j.direction = vec.AddScaled(make([]float32, len(change)), float32(1/length), change)
 	}
 	measurable := j.division.Count < j.division.Of && len(previous) == len(j.direction)

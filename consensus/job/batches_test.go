@@ -109,3 +109,14 @@ func TestTheTimeOfAWholeStepCountsTheFixedTimeOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstSharedStepOfASlowPeerCountsAsOne(t *testing.T) {
+	j := New(Config{Placed: true, Founder: true, Limit: 100})
+	j.Divide(protocol.Division{Opening: protocol.Portion{Count: 1, Of: 1}})
+	j.Begin(1)
+	j.block.Advance = 300 // as for a peer that has been 100 times slower than three others
+	j.Trained(protocol.Trained{Steps: 1, Course: protocol.Course{Follows: true, Layout: eight}})
+	if j.Place(1); j.Position() != 1 {
+		t.Errorf("the clock is at %v", j.Position())
+	}
+}

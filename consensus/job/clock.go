@@ -57,6 +57,9 @@ func (j *Job) reported() float64 {
 func (j *Job) Place(position float64) {
 	if j.placed() {
 		j.advance(j.trained)
+		if j.keepsStep(position) {
+			position = min(position, j.position)
+		}
 		j.moveModel(position)
 	}
 }
@@ -176,7 +179,7 @@ func (j *Job) countBlock(steps int, slowness float64) {
 	worth := j.Worth(steps)
 	switch {
 	case j.Shares():
-		j.trained = j.block.At(steps)
+		j.trained = j.block.Position + float64(steps) // a first block was planned with the Advance of whole batches
 	case j.placed():
 		j.advance(j.block.At(steps-1) + max(j.stride(), j.hurry))
 	default:

@@ -67,7 +67,7 @@ type sharedRun struct {
 	divisions map[consensus.Peer]protocol.Division // of the latest block
 }
 
-func newSharedRun(t *testing.T, micro int, speeds []float64, change ...func(*run)) *sharedRun {
+func newSharedRun(t *testing.T, recipe string, micro int, speeds []float64, change ...func(*run)) *sharedRun {
 	t.Helper()
 	s := &sharedRun{micro: micro, trained: map[[2]int]int{}, divisions: map[consensus.Peer]protocol.Division{}}
 	share := func(r *run) {
@@ -85,8 +85,15 @@ func newSharedRun(t *testing.T, micro int, speeds []float64, change ...func(*run
 			}
 		}
 	}
-	s.run = newRun(t, "auto", sharedSteps, speeds, append([]func(*run){share}, change...)...)
+	s.run = newRun(t, recipe, sharedSteps, speeds, append([]func(*run){share}, change...)...)
 	return s
+}
+
+func bothRecipes(t *testing.T, test func(t *testing.T, recipe string)) {
+	t.Helper()
+	for _, recipe := range []string{"auto", "trickle"} {
+		t.Run(recipe, func(t *testing.T) { test(t, recipe) })
+	}
 }
 
 func withLatency(latency consensus.Duration) func(*run) {
@@ -127,14 +134,16 @@ func scriptAlone(micro int) []float32 {
 // deviation returns the distance of the final model from the script's, relative to the norm of that.
 func (s *sharedRun) deviation() float64 {
 	alone := scriptAlone(s.micro)
-	return vec.Distance(s.Final("p0"), alone) / vec.Distance(alone, make([]float32, dimension))
+	return vec.Distance(s.Final("p0")[:dimension], alone) / vec.Distance(alone, make([]float32, dimension))
 }
 
 func TestALonePeerThatCouldShareTrainsAsTheScript(t *testing.T) {
-	r := newSharedRun(t, 8, equal(1))
-	if r.finish(); !slices.Equal(r.Final("p0"), scriptAlone(8)) {
-		t.Errorf("the model differs from the script's by %v", r.deviation())
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 8, equal(1))
+		if r.finish(); !slices.Equal(r.Final("p0"), scriptAlone(8)) {
+			t.Errorf("the model differs from the script's by %v", r.deviation())
+		}
+	})
 }
 
 func TestSharedSGDEqualsTheLoneRun(t *testing.T) {
@@ -144,7 +153,7 @@ func TestSharedSGDEqualsTheLoneRun(t *testing.T) {
 		for i := range speeds {
 			speeds[i] = 0.6 + 0.4*random.Float64()
 		}
-		r := newSharedRun(t, 2*len(speeds)+random.IntN(8), speeds)
+		r := newSharedRun(t, "auto", 2*len(speeds)+random.IntN(8), speeds)
 		r.finish()
 		r.requireOneModel()
 		if missed, repeated := r.inexact(); missed+repeated > 0 || r.deviation() > 1e-5 {
@@ -166,7 +175,7 @@ func TestPortionsFollowSpeeds(t *testing.T) {
 		{16, []float64{1, 1, 0.5, 0.25}, 2.5},
 		{8, []float64{1, 1, 0.01}, 1.9},
 	} {
-		r := newSharedRun(t, c.micro, c.speeds)
+		r := newSharedRun(t, "auto", c.micro, c.speeds)
 		sooner := r.finish()
 		r.requireOneModel()
 		reported := r.status["p0"].Speedup
@@ -177,97 +186,106 @@ func TestPortionsFollowSpeeds(t *testing.T) {
 }
 
 func TestTheOthersTakeOverAPortion(t *testing.T) {
-	kill := func(r *run) { r.Kill("p3") }
-	pause := func(r *run) { r.Pause("p3") }
-	for name, c := range map[string]struct {
-		fault, repair func(*run)
-		during        int // peers with a portion
-	}{
-		"restart": {kill, func(r *run) { r.restart(3, false) }, 3},
-		"join":    {kill, func(r *run) { r.restart(3, true) }, 3},
-		"pause":   {pause, func(r *run) { r.Resume("p3") }, 3},
-		"slower":  {func(r *run) { r.Slow("p3", 8) }, func(r *run) { r.Slow("p3", 1) }, 3},
-	} {
-		r := newSharedRun(t, 8, equal(4))
-		r.runSteps(22)
-		c.fault(r.run)
-		r.runSteps(32)
-		during := r.divisions["p0"].Peers
-		c.repair(r.run)
-		r.finish()
-		r.requireOneModel()
-		missed, repeated := r.inexact()
-		if after := r.divisions["p0"].Peers; during != c.during || after != 4 || max(missed, repeated) > 3*r.micro {
-			t.Errorf("%s: %d and then %d peers; %d micro-batches missed, %d repeated", name, during, after, missed, repeated)
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		kill := func(r *run) { r.Kill("p3") }
+		pause := func(r *run) { r.Pause("p3") }
+		for name, c := range map[string]struct {
+			fault, repair func(*run)
+			during        int // peers with a portion
+		}{
+			"restart": {kill, func(r *run) { r.restart(3, false) }, 3},
+			"join":    {kill, func(r *run) { r.restart(3, true) }, 3},
+			"pause":   {pause, func(r *run) { r.Resume("p3") }, 3},
+			"slower":  {func(r *run) { r.Slow("p3", 8) }, func(r *run) { r.Slow("p3", 1) }, 3},
+		} {
+			r := newSharedRun(t, recipe, 8, equal(4))
+			r.runSteps(22)
+			c.fault(r.run)
+			r.runSteps(32)
+			during := r.divisions["p0"].Peers
+			c.repair(r.run)
+			r.finish()
+			r.requireOneModel()
+			missed, repeated := r.inexact()
+			if after := r.divisions["p0"].Peers; during != c.during || after != 4 || max(missed, repeated) > 3*r.micro {
+				t.Errorf("%s: %d and then %d peers; %d micro-batches missed, %d repeated", name, during, after, missed, repeated)
+			}
 		}
-	}
+	})
 }
 
 func TestASurvivorTakesWholeBatches(t *testing.T) {
-	r := newSharedRun(t, 8, equal(2))
-	r.runSteps(50)
-	r.Kill("p1")
-	r.finish()
-	if missed, _ := r.inexact(); r.divisions["p0"].Count != 8 || r.divisions["p0"].Noise != 1 || missed > 4 {
-		t.Errorf("it ends with %+v, and %d micro-batches were missed", r.divisions["p0"], missed)
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 8, equal(2))
+		r.runSteps(50)
+		r.Kill("p1")
+		r.finish()
+		if missed, _ := r.inexact(); r.divisions["p0"].Count != 8 || r.divisions["p0"].Noise != 1 || missed > 4 {
+			t.Errorf("it ends with %+v, and %d micro-batches were missed", r.divisions["p0"], missed)
+		}
+	})
 }
 
 func TestTheDataOfAPeerWithoutAPortionCount(t *testing.T) {
-	mean := func(centre float32) (sum float32) {
-		r := newSharedRun(t, 8, []float64{1, 1, 0.1}, func(r *run) { r.bowls[2].centre = centre })
-		r.finish()
-		for _, v := range r.Final("p0") {
-			sum += v / dimension
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		mean := func(centre float32) (sum float32) {
+			r := newSharedRun(t, recipe, 8, []float64{1, 1, 0.1}, func(r *run) { r.bowls[2].centre = centre })
+			r.finish()
+			for _, v := range r.Final("p0") {
+				sum += v / dimension
+			}
+			return sum
 		}
-		return sum
-	}
-	// It trains one micro-batch while the others train 24.
-	if weight := mean(1) - mean(0); weight < 0.02 || weight > 0.06 {
-		t.Errorf("its data have a weight of %v", weight)
-	}
+		// It trains one micro-batch while the others train 24.
+		if weight := mean(1) - mean(0); weight < 0.02 || weight > 0.06 {
+			t.Errorf("its data have a weight of %v", weight)
+		}
+	})
 }
 
 func TestPeersSayWhyTheyTakeWholeBatches(t *testing.T) {
-	trainerOf := func(r *run, vertex int) *accumulator { return r.config.Peers[vertex].Trainer.(*accumulator) }
-	for want, change := range map[string]func(*run){
-		"topology.graph":    onGraph("ring"),
-		"timed out":         withLatency(2 * stepTime),
-		"in fragments":      func(r *run) { r.config.Options.Recipe = "trickle" },
-		"recipe dpsgd":      func(r *run) { r.config.Options.Recipe = "dpsgd" },
-		"local_steps":       func(r *run) { r.config.Options.LocalSteps = 2 },
-		"train.stop.time":   func(r *run) { r.config.Peers[0].Limits.Time = consensus.Time(1000 * consensus.Second) },
-		"2 micro-batches":   func(r *run) { trainerOf(r, 0).micro = 2 },
-		"16 at a neighbour": func(r *run) { trainerOf(r, 1).micro = 16 },
-		"a neighbour does":  func(r *run) { trainerOf(r, 1).micro = 1 },
-	} {
-		r := newSharedRun(t, 8, equal(4), change)
-		r.finish()
-		r.requireOneModel()
-		said := false
-		for peer, d := range r.divisions {
-			said = said || strings.Contains(d.Obstacle, want)
-			if d.Shared() {
-				t.Errorf("%s: %s ends with %+v", want, peer, d)
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		trainerOf := func(r *run, vertex int) *accumulator { return r.config.Peers[vertex].Trainer.(*accumulator) }
+		for want, change := range map[string]func(*run){
+			"topology.graph":    onGraph("ring"),
+			"timed out":         withLatency(2 * stepTime),
+			"recipe dpsgd":      func(r *run) { r.config.Options.Recipe = "dpsgd" },
+			"local_steps":       func(r *run) { r.config.Options.LocalSteps = 2 },
+			"train.stop.time":   func(r *run) { r.config.Peers[0].Limits.Time = consensus.Time(1000 * consensus.Second) },
+			"2 micro-batches":   func(r *run) { trainerOf(r, 0).micro = 2 },
+			"16 at a neighbour": func(r *run) { trainerOf(r, 1).micro = 16 },
+			"a neighbour does":  func(r *run) { trainerOf(r, 1).micro = 1 },
+		} {
+			r := newSharedRun(t, recipe, 8, equal(4), change)
+			r.finish()
+			r.requireOneModel()
+			said := false
+			for peer, d := range r.divisions {
+				said = said || strings.Contains(d.Obstacle, want)
+				if d.Shared() {
+					t.Errorf("%s: %s ends with %+v", want, peer, d)
+				}
+			}
+			if !said {
+				t.Errorf("no peer says %q: %+v", want, r.divisions)
 			}
 		}
-		if !said {
-			t.Errorf("no peer says %q: %+v", want, r.divisions)
-		}
-	}
+	})
 }
 
 func TestSharingCanBeForced(t *testing.T) {
-	for name, r := range map[string]*sharedRun{
-		"slow links":        newSharedRun(t, 8, equal(4), forceSharing, withLatency(stepTime)),
-		"few micro-batches": newSharedRun(t, 4, equal(9), forceSharing),
-	} {
-		r.finish()
-		r.requireOneModel()
-		if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > 0.5 {
-			t.Errorf("%s: the run ends with %+v and deviation %v", name, d, r.deviation())
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		for name, r := range map[string]*sharedRun{
+			"slow links":        newSharedRun(t, recipe, 8, equal(4), forceSharing, withLatency(stepTime)),
+			"few micro-batches": newSharedRun(t, recipe, 4, equal(9), forceSharing),
+		} {
+			r.finish()
+			r.requireOneModel()
+			if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > 0.5 {
+				t.Errorf("%s: the run ends with %+v and deviation %v", name, d, r.deviation())
+			}
 		}
-	}
+	})
 }
 
 func TestTheSettingChangesNothingWithoutMicroBatches(t *testing.T) {
@@ -283,86 +301,106 @@ func TestTheSettingChangesNothingWithoutMicroBatches(t *testing.T) {
 }
 
 func TestAFalseTimeForAMicroBatchDelaysNoPeer(t *testing.T) {
-	r := newSharedRun(t, 8, equal(3))
-	r.Turn("p2", forger(func(message consensus.Message) consensus.Message {
-		if e, ok := message.(consensus.Estimate); ok {
-			e.Batch.Cost = protocol.Cost{Fixed: 1 << 62, Work: 1 << 62}
-			return e
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 8, equal(3))
+		r.Turn("p2", forger(func(message consensus.Message) consensus.Message {
+			if e, ok := message.(consensus.Estimate); ok {
+				e.Batch.Cost = protocol.Cost{Fixed: 1 << 62, Work: 1 << 62}
+				return e
+			}
+			if f, ok := message.(consensus.Fragment); ok {
+				f.Batch.Cost = protocol.Cost{Fixed: 1 << 62, Work: 1 << 62}
+				return f
+			}
+			return message
+		}))
+		if sooner := r.finish(); sooner < 1.9 {
+			t.Errorf("the run ends %.2f times sooner, less than with two peers", sooner)
 		}
-		return message
-	}))
-	if sooner := r.finish(); sooner < 1.9 {
-		t.Errorf("the run ends %.2f times sooner, less than with two peers", sooner)
-	}
+	})
 }
 
 func TestARunThatSharesBatchesResumes(t *testing.T) {
-	r := newSharedRun(t, 8, equal(4))
-	r.runSteps(30)
-	for i := range 4 {
-		r.Kill(peerName(i))
-	}
-	for i := range 4 {
-		r.runSteps(float64(31 + i))
-		r.restart(i, false)
-	}
-	r.finish()
-	r.requireOneModel()
-	if missed, _ := r.inexact(); r.divisions["p0"].Peers != 4 || missed > 0 || r.deviation() > 0.1 {
-		t.Errorf("it ends with %+v, %d missed micro-batches and deviation %v", r.divisions["p0"], missed, r.deviation())
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 8, equal(4))
+		r.runSteps(30)
+		for i := range 4 {
+			r.Kill(peerName(i))
+		}
+		for i := range 4 {
+			r.runSteps(float64(31 + i))
+			r.restart(i, false)
+		}
+		r.finish()
+		r.requireOneModel()
+		if missed, _ := r.inexact(); r.divisions["p0"].Peers != 4 || missed > 0 || r.deviation() > 0.1 {
+			t.Errorf("it ends with %+v, %d missed micro-batches and deviation %v", r.divisions["p0"], missed, r.deviation())
+		}
+	})
 }
 
 func TestPeersWithoutMicroBatchesShareRows(t *testing.T) {
-	r := newSharedRun(t, 16, equal(4), withRows(16, 16, 16, 16))
-	sooner := r.finish()
-	r.requireOneModel()
-	reported := r.status["p0"].Speedup
-	if d := r.divisions["p0"]; !d.Rows || d.Count != 4 || sooner < 3.6 || reported > 1.1*sooner || r.deviation() > 0.1 {
-		t.Errorf("it ends with %+v, %.2f times sooner, reported as %.2f, deviation %v", d, sooner, reported, r.deviation())
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		least := map[string]float64{"auto": 3.6, "trickle": 3.5}[recipe] // four round trips take 3 % of a step
+		r := newSharedRun(t, recipe, 16, equal(4), withRows(16, 16, 16, 16))
+		sooner := r.finish()
+		r.requireOneModel()
+		reported := r.status["p0"].Speedup
+		if d := r.divisions["p0"]; !d.Rows || d.Count != 4 || sooner < least || reported > 1.1*sooner ||
+			r.deviation() > 0.1 {
+			t.Errorf("it ends with %+v, %.2f times sooner, reported as %.2f, deviation %v", d, sooner, reported, r.deviation())
+		}
+	})
 }
 
 func TestAJoiningPeerDoesNotInterruptSharedRows(t *testing.T) {
-	r := newSharedRun(t, 12, equal(4), withRows(12, 12, 12, 12))
-	r.runSteps(22)
-	r.Kill("p3")
-	r.runSteps(30)
-	r.restart(3, true)
-	for at := 30.0; at < 45; at += 0.25 {
-		if r.runSteps(at); !r.divisions["p0"].Rows {
-			t.Fatalf("after the time of %v steps: %+v", at, r.divisions["p0"])
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 12, equal(4), withRows(12, 12, 12, 12))
+		r.runSteps(22)
+		r.Kill("p3")
+		r.runSteps(30)
+		r.restart(3, true)
+		for at := 30.0; at < 45; at += 0.25 {
+			if r.runSteps(at); !r.divisions["p0"].Rows {
+				t.Fatalf("after the time of %v steps: %+v", at, r.divisions["p0"])
+			}
 		}
-	}
-	if d := r.divisions["p3"]; d.Count != 3 {
-		t.Errorf("the joining peer has %+v", d)
-	}
+		if d := r.divisions["p3"]; d.Count != 3 {
+			t.Errorf("the joining peer has %+v", d)
+		}
+	})
 }
 
 func TestAPeerMayHaveSmallerMicroBatches(t *testing.T) {
-	r := newSharedRun(t, 32, equal(4), withRows(4, 4, 2, 1))
-	sooner := r.finish()
-	r.requireOneModel()
-	missed, repeated := r.inexact()
-	if d := r.divisions["p3"]; d.Rows || d.Of != 8 || sooner < 3.7 || missed+repeated > 0 || r.deviation() > 0.1 {
-		t.Errorf("it ends with %+v, %.2f times sooner; %d rows missed, %d repeated", d, sooner, missed, repeated)
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 32, equal(4), withRows(4, 4, 2, 1))
+		sooner := r.finish()
+		r.requireOneModel()
+		missed, repeated := r.inexact()
+		if d := r.divisions["p3"]; d.Rows || d.Of != 8 || sooner < 3.7 || missed+repeated > 0 || r.deviation() > 0.1 {
+			t.Errorf("it ends with %+v, %.2f times sooner; %d rows missed, %d repeated", d, sooner, missed, repeated)
+		}
+	})
 }
 
 func TestOnePeerMoreThanMicroBatchesCostsNoSpeed(t *testing.T) {
-	r := newSharedRun(t, 4, equal(5))
-	if sooner := r.finish(); sooner < 3.7 || r.divisions["p0"].Peers != 4 {
-		t.Errorf("it ends with %+v, %.2f times sooner", r.divisions["p0"], sooner)
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 4, equal(5))
+		if sooner := r.finish(); sooner < 3.7 || r.divisions["p0"].Peers != 4 {
+			t.Errorf("it ends with %+v, %.2f times sooner", r.divisions["p0"], sooner)
+		}
+	})
 }
 
 func TestPeersShareAgainWhenTheOneWithASlowLinkHasLeft(t *testing.T) {
-	r := newSharedRun(t, 8, equal(3), func(r *run) { r.config.Peers[2].Link.Latency = stepTime })
-	r.runSteps(40)
-	before := r.divisions["p0"]
-	r.Kill("p2")
-	r.finish()
-	if after := r.divisions["p0"]; before.Shared() || after.Peers != 2 {
-		t.Errorf("%+v, and then %+v", before, after)
-	}
+	bothRecipes(t, func(t *testing.T, recipe string) {
+		r := newSharedRun(t, recipe, 8, equal(3), func(r *run) { r.config.Peers[2].Link.Latency = stepTime })
+		r.runSteps(40)
+		before := r.divisions["p0"]
+		r.Kill("p2")
+		r.finish()
+		if after := r.divisions["p0"]; before.Shared() || after.Peers != 2 {
+			t.Errorf("%+v, and then %+v", before, after)
+		}
+	})
 }

@@ -65,12 +65,14 @@ func (p Portion) CostOf(took, work Duration) Cost {
 	return Cost{Fixed: took - work, Work: work.Times(1 / p.Fraction())}
 }
 
-// Contribution describes the last step in an Estimate. It is zero if the sender does not offer to share batches.
+// Contribution describes the last step in an Estimate or a status. It is zero unless the sender offers to share.
 type Contribution struct {
 	Portion // zero if the sender has trained a batch of its own
 	Layout  Layout
 	Cost    Cost
 	Spare   bool // no peer has counted on this portion
+	// Peers is the number with which the sender of a status averages the step, itself included; 0: it still waits.
+	Peers int
 }
 
 // Division says how the peers divide the batch of one step.
@@ -85,6 +87,11 @@ type Division struct {
 	// Noise is the norm of the portion's gradient over that of the whole batch. A trainer divides its gradient by Noise,
 	// and multiplies its learning rate by it. Package lifecycle sets it.
 	Noise float64
+	// From is the least position at which the step begins. Recipe trickle sets it, because a late peer must read the
+	// batch of the others before its model has reached them.
+	From float64
+	// Inexact says that the model is not the average of all peers' last steps.
+	Inexact bool
 
 	Peers       int // that have a portion
 	Least, Most int // parts in their portions
@@ -128,7 +135,8 @@ func (f *fields) layout() Layout {
 
 func (l *line) contribution(c Contribution) *line {
 	return l.portion(c.Portion).layout(c.Layout).
-		int("fixed-time", int64(c.Cost.Fixed)).int("work-time", int64(c.Cost.Work)).flag("spare", c.Spare)
+		int("fixed-time", int64(c.Cost.Fixed)).int("work-time", int64(c.Cost.Work)).flag("spare", c.Spare).
+		int("averaging", int64(c.Peers))
 }
 
 func (f *fields) contribution() Contribution {
@@ -137,5 +145,6 @@ func (f *fields) contribution() Contribution {
 		Layout:  f.layout(),
 		Cost:    Cost{Fixed: Duration(f.int("fixed-time")), Work: Duration(f.int("work-time"))},
 		Spare:   f.flag("spare"),
+		Peers:   int(f.int("averaging")),
 	}
 }

@@ -78,6 +78,8 @@ type Trained struct {
 	Advance float64
 	// Portion is what the trainer has taken of a shared batch. Package lifecycle sets it; see Division.For.
 	Portion Portion
+	// Step is the run's clock after a shared step. Package lifecycle sets it.
+	Step float64
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
 	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for

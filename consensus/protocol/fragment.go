@@ -26,7 +26,9 @@ type Fragment struct {
 	Data   []byte  // see package fragment
 
 	// Position is that of the sender's values in an ask, an answer or a part; see Estimate.Position.
+	// In a status with a Batch, it is the step of that.
 	Position float64
+	Batch    Contribution
 
 	// Compact in a status says that the sender accepts compact asks and answers. A compact ask has narrow codes. The link
 	// compresses a compact answer, and delivers it without this flag. A compact part is a patch.
@@ -101,6 +103,10 @@ type Task struct {
 	Room float64
 	// Expect, if set, makes an OpWrite change either the whole fragment or nothing.
 	Expect *Expected
+
+	// Nearest makes OpAnswer round each difference to the nearest step, instead of dropping those below one step.
+	// The peers then end about as far apart, but neither stays closer to its own values.
+	Nearest bool
 }
 
 // Expected describes the result of an OpWrite. Other values are FaultMalformed.
@@ -195,7 +201,7 @@ func (f Fragment) String() string {
 		int("index", int64(f.Index)).int("phase", int64(f.Phase)).uint("round", f.Round).uint("steps", f.Steps).
 		int("step-time", int64(f.StepTime)).float32("loss", f.Loss).flag("behind", f.Behind).
 		float32("share", f.Share).float32("gain", f.Gain).bytes("data", f.Data).flag("compact", f.Compact).
-		float64("position", f.Position).String()
+		float64("position", f.Position).contribution(f.Batch).String()
 }
 
 // String returns the canonical line.
@@ -221,6 +227,6 @@ func (f *fields) fragment(round uint64) Fragment {
 		Kind: FragmentKind(f.uint("kind")), Seq: f.uint("seq"), ID: f.uint("id"), Index: int(f.int("index")),
 		Phase: Phase(f.uint("phase")), Round: round, Steps: f.uint("steps"), StepTime: Duration(f.int("step-time")),
 		Loss: f.float32("loss"), Behind: f.flag("behind"), Share: f.float32("share"), Gain: f.float32("gain"),
-		Data: f.bytes("data"), Compact: f.flag("compact"), Position: f.float64("position"),
+		Data: f.bytes("data"), Compact: f.flag("compact"), Position: f.float64("position"), Batch: f.contribution(),
 	}
 }

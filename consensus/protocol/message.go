@@ -152,13 +152,13 @@ func Bulk(m Message) (seq uint64, bulk bool) {
 	return 0, false
 }
 
-// PositionIn returns the position of the parameters in a message. It reports false if the message has no parameters.
+// PositionIn returns the position of the parameters or the contribution in a message, if it has either.
 func PositionIn(message Message) (float64, bool) {
 	switch m := message.(type) {
 	case Estimate:
 		return m.Position, true
 	case Fragment:
-		return m.Position, m.Kind.HasData()
+		return m.Position, m.Kind.HasData() || m.Batch.Layout.Divisible()
 	}
 	return 0, false
 }

@@ -76,7 +76,8 @@ func buildAuto(o Options) engine.Policy {
 		Rule: a, Wait: a, Mix: a, Replace: true, SkipBusy: true, BypassLagging: true, SteadyStep: true,
 	}
 	if o.Clocked && o.Batches.MayShare() { // package lifecycle applies NoSharing
-		s := &sharing{auto: a, forced: o.Batches == SharedBatches, patience: 1}
+		s := &sharing{auto: a}
+		s.planner.Forced = o.Batches == SharedBatches
 		p.Rule, p.Wait, p.Mix = s, s, s
 	}
 	return p

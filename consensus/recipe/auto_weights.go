@@ -3,6 +3,7 @@ package recipe
 import (
 	"math"
 
+	"github.com/starling-ml/starling/consensus/internal/batches"
 	"github.com/starling-ml/starling/consensus/internal/engine"
 	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/internal/policy"
@@ -56,7 +57,7 @@ type autoLink struct {
 	loss    float64
 	cycles  cycles
 	reports slowReports
-	partner partner
+	partner batches.Partner
 }
 
 // lossOf returns the moving average of a neighbour's training loss; 0: it reports none.

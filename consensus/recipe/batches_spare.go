@@ -16,42 +16,23 @@ const (
 	contributing             // it publishes that average plus the update for the step after, and does not train
 )
 
-// regularStep is stepOf without spare portions, which may be for a step that the other peers have not begun.
-func regularStep(n *engine.Neighbour) float64 {
-	if n.Replica.Batch.Spare {
-		return 0
-	}
-	return stepOf(n)
-}
-
-// front returns the latest step of which a neighbour has published a regular portion.
-func front(m *engine.Machine) (step float64) {
-	for n := range m.Live() {
-		step = max(step, regularStep(n))
-	}
-	return step
-}
-
 // becomeFollowing handles a block that the neighbours have not waited for.
 func (s *sharing) becomeFollowing(m *engine.Machine, done protocol.Trained) {
 	r := &s.round
 	r.role = following
-	r.step = max(r.step, front(m))
-	staleness := r.step - r.origin.Position
+	r.CatchUp(groupOf(m))
+	staleness := r.Step - r.origin.Position
 	r.update = m.Block().Update(done, float32(min(maxGain/staleness, 1)))
-	for n := range m.Live() {
-		partnerOf(n).awaited = regularStep(n) >= max(r.step-1, 1)
-	}
 	// Late in a step, its contribution would not arrive in time, and with steady speeds it never would.
-	if r.spare && !m.Any(s.awaits) {
-		r.step++
+	if r.Spare && !r.Awaits(groupOf(m)) {
+		r.Step++
 	}
 }
 
 // endFollowing chooses the step whose average a following peer takes. It keeps its own block if there is none.
 func (s *sharing) endFollowing(m *engine.Machine) {
 	r := &s.round
-	r.step = max(front(m), m.Position())
+	r.Step = max(groupOf(m).Front(), m.Position())
 	if !m.Any(s.inStep) {
 		r.role = regular
 	}
@@ -66,8 +47,8 @@ func (s *sharing) PlanRound(m *engine.Machine) (train bool) {
 	r.role = contributing
 	r.Count = 1
 	r.origin = m.Point()
-	r.step++
-	r.deadline = m.Now().Add(r.expected + s.margin())
-	m.MoveTo(engine.Point{Params: r.origin.AddScaled(1, r.update).Params, Position: r.step})
+	r.Step++
+	r.Deadline = m.Now().Add(r.Expected + r.Margin)
+	m.MoveTo(engine.Point{Params: r.origin.AddScaled(1, r.update).Params, Position: r.Step})
 	return false
 }

@@ -10,7 +10,7 @@ import (
 var trickleRecipe = definition{
 	RecipeInfo: RecipeInfo{
 		Name: "trickle", Title: "fragments in 2 to 4 bits, for large models",
-		Wait: "never",
+		Wait: "never, unless the peers share each batch",
 		Mix: "one fragment at a time with one neighbour that is ready, as often as the links and a share of the " +
 			"step time allow; a peer that is c times slower has a weight of up to 1/c, " +
 			"or more if its training loss is higher",
@@ -50,7 +50,7 @@ func Select(o Options, params int) Options {
 	if o.Compress {
 		least = CompressedModel
 	}
-	if params < least || !oneOf(o.Recipe, autoRecipe.Name) || o.Batches == SharedBatches {
+	if params < least || !oneOf(o.Recipe, autoRecipe.Name) {
 		return o
 	}
 	selected := o

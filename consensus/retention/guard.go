@@ -113,7 +113,7 @@ func (r *Guard) Trained(job protocol.Train, done protocol.Trained) []float32 {
 	switch {
 	case r.config.Disabled:
 	case r.config.InPlace:
-		r.trainedInPlace(done)
+		r.trainedInPlace(done, r.weightOf(job.Division.For(done.Course)))
 	default:
 		return r.trainedVector(job, done)
 	}
@@ -131,7 +131,7 @@ func (r *Guard) trainedVector(job protocol.Train, done protocol.Trained) []float
 			r.restart(job.Params)
 		}
 		r.together += uint64(done.Steps)
-		r.record(job, done, r.weightOf(job.Division))
+		r.record(job, done, r.weightOf(job.Division.For(done.Course)))
 	}
 	return done.Params
 }
@@ -146,9 +146,9 @@ func (r *Guard) weightOf(d protocol.Division) float32 {
 }
 
 // trainedInPlace updates r.anchoring. Drift counts as low until it is measured.
-func (r *Guard) trainedInPlace(done protocol.Trained) {
+func (r *Guard) trainedInPlace(done protocol.Trained, weight float32) {
 	if done.Survival != nil && !r.Alone() && !r.Anchored() {
-		r.survival = *done.Survival * float64(len(r.present)+len(r.finished)+1)
+		r.survival = *done.Survival * float64(len(r.present)+len(r.finished)+1) / float64(weight)
 		r.high = r.survival < driftLimit
 	}
 	horizon := 0.0

@@ -1,6 +1,9 @@
 package estimate
 
 import (
+	"math/bits"
+
+	"github.com/starling-ml/starling/consensus/fragment"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
 )
@@ -13,7 +16,7 @@ func (j Job) layout() protocol.Layout { return protocol.Layout{MicroBatches: j.M
 // forecastShared estimates the job with shared batches, and reports whether its agents would choose those. It assumes
 // that all peers are neighbours, and that the micro-batches take the whole time of a step. j.Machines are sorted.
 func (j Job) forecastShared() (f Forecast, shares bool) {
-	if j.fragmented() || !j.layout().Divisible() {
+	if !j.layout().Divisible() {
 		return f, false
 	}
 	grain, obstacle := shard.Cut(j.layout(), len(j.Machines), false)
@@ -31,13 +34,26 @@ func (j Job) forecastShared() (f Forecast, shares bool) {
 	for i, m := range j.Machines {
 		if portions[i].Count > 0 {
 			training = max(training, m.Step*portions[i].Fraction())
-			exchange = max(exchange, turnTime+j.send(m, degree)) // in int8
+			exchange = max(exchange, turnTime+j.average(m))
 		}
 	}
 	step := training + exchange
 	f = Forecast{Peers: len(j.Machines), Interval: 1, Portion: portions[0].Count, Training: float64(j.Steps) * step}
 	f.Ending = j.ending(f.Training, degree, 1)
 	f.Speedup = float64(j.Steps) * fastest / (f.Training + f.Ending)
-	meetsDeadline := exchange <= training
+	meetsDeadline := exchange <= training || j.fragmented() && exchange <= 2*training
 	return f, meetsDeadline && grain.Pays(step/fastest, portions[0].Fraction())
+}
+
+// average returns the seconds in which m averages a shared step.
+func (j Job) average(m Machine) float64 {
+	peers := len(j.Machines)
+	if !j.fragmented() {
+		return j.send(m, float64(peers-1)) // in int8
+	}
+	exchanges := bits.Len(uint(peers)) - 1 // see the butterfly in package exchange
+	if peers > 1<<exchanges {
+		exchanges += 2
+	}
+	return float64(exchanges) * (j.exchange(m) + fragment.CopiedCost*float64(j.Params))
 }

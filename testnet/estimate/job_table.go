@@ -12,6 +12,9 @@ import (
 // worthwhile is the least factor by which more peers must shorten a job to be recommended.
 const worthwhile = 1.1
 
+// alwaysNeighbours is the number of peers up to which the default graph is full, as shared batches need.
+const alwaysNeighbours = 5
+
 // WriteTable writes forecasts of the job as text, with advice.
 func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 	var text strings.Builder
@@ -24,6 +27,9 @@ func (j Job) WriteTable(w io.Writer, forecasts []Forecast) error {
 		fmt.Fprintf(table, "%d\t%.1f\t%s\t%s\t%.1fx\t", f.Peers, f.Interval, clock(f.Training), clock(f.Ending), f.Speedup)
 		if f.Portion > 0 {
 			fmt.Fprintf(table, "  each takes up to %d of %d micro-batches", f.Portion, j.MicroBatches)
+		}
+		if f.Portion > 0 && f.Peers > alwaysNeighbours {
+			fmt.Fprint(table, ", on a full graph")
 		}
 		fmt.Fprintln(table)
 		if f.Speedup >= worthwhile*best.Speedup {

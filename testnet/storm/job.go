@@ -63,7 +63,9 @@ func drawJob(root uint64) (*job, error) {
 		j.graph = pick(d, "ring", "ring", "full")
 	}
 	if root%accumulateEvery == 0 {
-		options.Recipe = "auto"
+		if !options.Fragmented() {
+			options.Recipe = "auto"
+		}
 		j.problem.micro = pick(d, 4, 8, 1, 16)
 		if j.problem.micro == 1 {
 			j.problem.rows = 16

@@ -127,6 +127,8 @@ type Portion struct {
 	Rows bool `json:"rows,omitempty"`
 	// Noise divides the gradient and the weight decay, and multiplies the learning rate.
 	Noise float64 `json:"noise"`
+	// Inexact says that the model is not the average of all peers' last steps.
+	Inexact bool `json:"inexact,omitempty"`
 }
 
 // After returns the place after some steps.

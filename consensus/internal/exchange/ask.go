@@ -17,9 +17,10 @@ type ask struct {
 	id          uint64
 	began       protocol.Time // of the offer
 	deadline    protocol.Time
-	data        []byte // of the ask until it is sent, later of the answer
-	share, gain float32
+	data        []byte  // of the ask until it is sent, later of the answer
+	share, gain float32 // a share before the answer is that of a route
 	compact     bool
+	step        float64 // the shared step after which it was offered
 	own, theirs float64 // the positions of the values in the ask, and of those that the answer compares with them
 }
 
@@ -46,7 +47,7 @@ const (
 
 // slowness returns the step time of n over this peer's, or 1 if either is unknown.
 func (m *Machine) slowness(n *neighbour) float64 {
-	if m.stepTime.Mean == 0 || n.stepTime == 0 {
+	if m.stepTime.Mean == 0 || n.stepTime == 0 || m.keepsStepWith(n) {
 		return 1
 	}
 	return float64(n.stepTime) / float64(m.stepTime.Mean)
@@ -99,7 +100,7 @@ func (m *Machine) partnerFor(index int, except []*neighbour) (best *neighbour) {
 
 // planAsks encodes the fragments that are most overdue, as many as the links and the time budget allow.
 func (m *Machine) planAsks() {
-	if m.batchIsFull() {
+	if m.batchIsFull() || m.shares() {
 		return
 	}
 	type candidate struct {
@@ -137,7 +138,7 @@ func (m *Machine) planAsks() {
 		if room--; room < 0 || m.phase == protocol.PhaseTraining && !m.budget.takeAsk() {
 			return
 		}
-		m.beginAsk(&ask{index: c.index, to: n})
+		m.beginAsk(&ask{index: c.index, to: n}, m.classOf(n))
 	}
 }
 
@@ -158,12 +159,12 @@ func (m *Machine) justAnswered(index int) []*neighbour {
 	return nil
 }
 
-func (m *Machine) beginAsk(a *ask) {
+func (m *Machine) beginAsk(a *ask, class int) {
 	m.fragments[a.index].ask, m.fragments[a.index].answers = a, 0
 	a.to.asks++
 	// Narrow codes would leave the peers further apart after a final average that no agreement follows.
 	a.compact = m.compacts(a.to) && (m.phase != protocol.PhaseFinishing || m.finish.agrees)
-	task := protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: m.classOf(a.to), Compact: a.compact}
+	task := protocol.Task{Op: protocol.OpEncode, Index: a.index, Class: class, Compact: a.compact}
 	m.add(task, func(out protocol.Outcome) {
 		if m.fragments[a.index].ask == a {
 			a.data = out.Data
@@ -175,6 +176,7 @@ func (m *Machine) beginAsk(a *ask) {
 
 func (m *Machine) offer(a *ask) {
 	m.lastID++
+	a.step = m.sharing.own.Step
 	a.id, a.stage, a.began, a.deadline = m.lastID, offered, m.now, m.now.Add(m.timeout(a.to))
 	a.deadline = a.deadline.Add(m.blockTime().Times(min(m.slowness(a.to), maxHold)))
 	m.send(a.to, protocol.Fragment{Kind: protocol.FragmentOffer, ID: a.id, Index: a.index})
@@ -193,6 +195,8 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 		share, gain := m.propose(n)
 		if s, ok := m.driftShare(n, a.index); ok {
 			share, gain = s, 0
+		} else if a.share > 0 {
+			share, gain = a.share, 0
 		}
 		m.send(n, protocol.Fragment{
 			Kind: protocol.FragmentAsk, ID: a.id, Index: a.index, Data: a.data, Compact: a.compact,
@@ -221,6 +225,12 @@ func (m *Machine) receiveReply(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) offerElsewhere(a *ask) {
 	if m.phase == protocol.PhaseFinishing { // no block delays its next offer
 		a.to.resumeAt = max(a.to.resumeAt, m.now.Add(health.PollInterval/2))
+	}
+	if m.shares() || a.share > 0 { // the next step brings another try
+		m.sharing.passed(a.to, a.index, a.step)
+		m.sharing.irregular = true
+		m.closeAsk(a)
+		return
 	}
 	a.declined = append(a.declined, a.to)
 	next := m.partnerFor(a.index, a.declined)
@@ -267,6 +277,7 @@ func (m *Machine) planApplies() {
 			}
 		})
 		m.markMet(a.to, i)
+		m.sharing.passed(a.to, i, a.step)
 		m.closeAsk(a)
 	}
 }

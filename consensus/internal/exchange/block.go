@@ -45,7 +45,7 @@ func (m *Machine) beginBlock() {
 		m.lastSave = m.now
 		m.emit(protocol.Save{Round: m.round})
 	}
-	m.emit(protocol.Train{Block: m.block, Steps: m.config.LocalSteps})
+	m.emit(protocol.Train{Block: m.block, Steps: m.config.LocalSteps, Division: m.divide()})
 }
 
 func (m *Machine) cancelBlock() {
@@ -74,12 +74,13 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 		m.tick()
 		m.advanceAll(done.Advance)
 	}
+	took := m.endPortion(done)
 	if !done.Untimed && done.Steps > 0 {
-		m.stepTime.AddAtMost((m.now.Sub(m.began)+done.Device.Queued)/protocol.Duration(done.Steps), maxOutlier)
+		m.stepTime.AddAtMost((took+done.Device.Queued)/protocol.Duration(done.Steps), maxOutlier)
 	}
 	m.followLoss()
 	for _, n := range m.neighbours {
-		if m.slowerThan(n) || m.stepTime.Samples == 1 { // n times its asks by this
+		if m.slowerThan(n) || m.stepTime.Samples == 1 || done.Course.Layout.Divisible() { // n times its asks by this
 			m.sendStatus(n)
 		}
 	}
@@ -94,7 +95,8 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 
 // stalled reports whether a block and its turn take far longer than usual, as when a script evaluates its model.
 func (m *Machine) stalled() bool {
-	return m.phase == protocol.PhaseTraining && m.now.Sub(m.began) > health.MinTimeout+maxOutlier*m.blockTime()
+	return m.phase == protocol.PhaseTraining && !m.Waiting() &&
+		m.now.Sub(m.began) > health.MinTimeout+maxOutlier*m.blockTime()
 }
 
 // diverge reports a divergence, and stops the peer if it was the last try.

@@ -23,6 +23,7 @@ func (m *Machine) receive(from protocol.Peer, message protocol.Message) string {
 	switch f.Kind {
 	case protocol.FragmentStatus:
 		n.hops, n.lastID, n.compact = min(f.Index, noRoute), f.ID, f.Compact
+		n.hearBatch(f)
 	case protocol.FragmentOffer:
 		return m.receiveOffer(n, f)
 	case protocol.FragmentAsk:
@@ -51,7 +52,7 @@ func (m *Machine) valid(f protocol.Fragment) bool {
 		f.Phase >= protocol.PhaseJoining && f.Phase <= protocol.PhaseFinishing &&
 		f.Index >= 0 && (f.Index < m.layout.Count || f.Kind == protocol.FragmentStatus) &&
 		f.Kind.HasData() == (len(f.Data) > 0) && len(f.Data) <= m.layout.MaxData(f.Kind, f.Index) &&
-		f.Share >= 0 && f.Share <= 1 && (f.Gain == 0 || f.Gain >= 1) && f.StepTime >= 0 &&
+		f.Share >= 0 && f.Share <= 1 && (f.Gain == 0 || f.Gain >= 1) && f.StepTime >= 0 && f.Batch.Valid() &&
 		!protocol.TooFarAhead(f.Round, m.round) && !protocol.TooFarAhead(f.Steps, m.steps)
 }
 
@@ -77,7 +78,9 @@ func (m *Machine) hear(n *neighbour, f protocol.Fragment) {
 
 func (m *Machine) sendStatus(n *neighbour) {
 	if m.started {
-		m.send(n, protocol.Fragment{Kind: protocol.FragmentStatus, ID: m.lastID, Index: m.hops(), Compact: true})
+		status := protocol.Fragment{Kind: protocol.FragmentStatus, ID: m.lastID, Index: m.hops(), Compact: true}
+		m.describeBatch(&status)
+		m.send(n, status)
 	}
 }
 

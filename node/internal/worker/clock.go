@@ -39,7 +39,9 @@ func (e *External) placeOf(job consensus.Train) remote.Place {
 	}
 	d := job.Division
 	if p := cmp.Or(d.Portion, d.Opening); p.Of > 0 {
-		place.Portion = &remote.Portion{First: p.First, Count: p.Count, Of: p.Of, Rows: d.Rows, Noise: d.Noise}
+		place.Portion = &remote.Portion{
+			First: p.First, Count: p.Count, Of: p.Of, Rows: d.Rows, Noise: d.Noise, Inexact: d.Inexact,
+		}
 	}
 	return place
 }
