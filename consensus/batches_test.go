@@ -176,10 +176,11 @@ func TestAnEvaluationDoesNotChangeThePortions(t *testing.T) {
 	s.requireBlock(2, 2, 2)
 }
 
-func TestOnlyForcedSharingSendsALargeModelWhole(t *testing.T) {
-	for batches, want := range map[Batches]string{AutoBatches: "trickle", SharedBatches: "auto"} {
-		if got := Select(Options{Recipe: "auto", Batches: batches}, 1e7).Recipe; got != want {
-			t.Errorf("%s selects %s", batches, got)
+func TestALargeModelSharesItsBatchesInFragments(t *testing.T) {
+	for _, batches := range []Batches{AutoBatches, SharedBatches} {
+		selected := Select(Options{Recipe: "auto", Batches: batches}, 10_000_000)
+		if !selected.Fragmented() || NoSharing(selected) != "" {
+			t.Errorf("%s selects %s: %s", batches, selected.Recipe, NoSharing(selected))
 		}
 	}
 }

@@ -57,8 +57,8 @@ func (m *Machine) accepts(n *neighbour, f protocol.Fragment) bool {
 		return false
 	case slices.ContainsFunc(m.promises, func(p *promise) bool { return p.from == n && p.index == f.Index }):
 		return false
-	case m.Waiting() && n.batch.Step > 0 && own.ask == nil:
-		return n.promises+n.queued(protocol.FragmentAnswer) < slots
+	case m.Waiting() && n.batch.Step > 0 && (own.ask == nil || own.ask.stage > offered):
+		return len(m.promises)+m.queued(protocol.FragmentAnswer) < 2*slots // asks wait for earlier ones of their routes
 	case len(m.promises)+m.queued(protocol.FragmentAnswer) >= slots:
 		return false
 	case n.promises+n.queued(protocol.FragmentAnswer) >= m.fairShare(slots):
@@ -90,7 +90,8 @@ func (m *Machine) receiveAsk(n *neighbour, f protocol.Fragment) string {
 func (m *Machine) planAnswers() {
 	m.removePromises(func(p *promise) bool {
 		own := &m.fragments[p.index]
-		if p.ask.Data == nil || own.ask != nil || m.held(p.index) || m.batchIsFull() || m.Waiting() && m.sharing.isEarly(p) {
+		early := m.Waiting() && m.sharing.isEarly(p)
+		if p.ask.Data == nil || own.ask != nil || m.held(p.index) || m.batchIsFull() || early {
 			return false
 		}
 		share, gain := m.settle(p)

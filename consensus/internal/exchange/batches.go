@@ -26,8 +26,12 @@ type sharing struct {
 	average
 }
 
-// These bound the wait for the exchanges of a step, and the further wait of a spare peer, in durations of a portion.
-const averageWait, spareWait = 2, 8
+const (
+	// averageWait bounds the wait for the exchanges of a step, in units of Round.Margin.
+	averageWait = 2
+	// spareWait bounds the wait of a spare peer for its asks, in durations of a portion.
+	spareWait = 8
+)
 
 type sharingStage int
 
@@ -170,7 +174,7 @@ func (m *Machine) endAverage(g batches.Group) {
 	s.routes = nil
 	s.round = s.planner.Plan(s.round, g)
 	s.round.Inexact = s.irregular || unfinished || s.own.Spare
-	if s.round.Spare && s.own.Spare {
+	if s.round.Spare && s.own.Spare { // any other new round has a Deadline of 0
 		s.round.Deadline = m.now.Add(spareWait * s.round.Expected)
 	}
 }

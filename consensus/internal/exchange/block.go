@@ -80,7 +80,8 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.followLoss()
 	for _, n := range m.neighbours {
-		if m.slowerThan(n) || m.stepTime.Samples == 1 || done.Course.Layout.Divisible() { // n times its asks by this
+		timesItsAsks := m.slowerThan(n) || m.stepTime.Samples == 1
+		if timesItsAsks || done.Course.Layout.Divisible() {
 			m.sendStatus(n)
 		}
 	}

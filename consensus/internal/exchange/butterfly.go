@@ -48,5 +48,5 @@ func butterfly(weights []float64, self int) (all []pairing) {
 	return all
 }
 
-// isEven reports whether a peer's number has an even number of bits.
+// isEven reports whether a peer's number has an even number of ones.
 func isEven(peer int) bool { return bits.OnesCount(uint(peer))%2 == 0 }
