@@ -126,7 +126,7 @@ func (f Format) limit(k kind) uint64 {
 	case kindEstimate:
 		return f.maxEstimate()
 	case kindFragment:
-		return f.maxFragment()
+		return f.maxFragment(clockVersion)
 	case kindAgreement:
 		return maxAgreement
 	case kindHello:

@@ -93,8 +93,8 @@ func (f Format) maxData(m consensus.Fragment) int {
 }
 
 // maxFragment returns the largest body of a fragment message. That is a patch.
-func (f Format) maxFragment() uint64 {
-	return fragmentMeta + positionSize + contributionSize +
+func (f Format) maxFragment(version uint8) uint64 {
+	return fragmentMeta + uint64(clockBytes(version)) +
 		uint64(f.maxData(consensus.Fragment{Kind: protocol.FragmentPart, Compact: true}))
 }
 

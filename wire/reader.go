@@ -97,6 +97,9 @@ func (r *Reader) header() (k kind, version uint8, length int, err error) {
 		return 0, 0, 0, fatal(Schema, "a whole model in a run that exchanges fragments")
 	case claimed > r.format.limit(k):
 		return 0, 0, 0, fatal(Size, "packet of %d bytes, kind %d has at most %d", claimed, k, r.format.limit(k))
+	case k == kindFragment && claimed > r.format.maxFragment(version):
+		return 0, 0, 0, fatal(Size, "fragment of %d bytes, version %d has at most %d",
+			claimed, version, r.format.maxFragment(version))
 	case k == kindEstimate && claimed < estimateMeta:
 		return 0, 0, 0, fatal(Size, "estimate of %d bytes, its fields alone have %d", claimed, estimateMeta)
 	case k == kindRange && claimed < 4:
