@@ -62,7 +62,7 @@ func (k kind) allows(version uint8) bool {
 }
 
 // contributionSize is the length of a Contribution, which follows the position.
-const contributionSize = 6*4 + 2*8 + 2
+const contributionSize = 7*4 + 2*8 + 2
 
 // clockBytes returns what the position and the contribution add to an estimate or a fragment of a version.
 func clockBytes(version uint8) int {
@@ -82,6 +82,7 @@ func (e *encoder) contribution(c protocol.Contribution) {
 	e.u64(uint64(c.Cost.Work))
 	e.bool(c.Spare)
 	e.number(c.Peers, maxDegree, "averaging peers")
+	e.number(c.Span, maxDegree, "span of a step")
 }
 
 func (d *decoder) contribution() (c protocol.Contribution) {
@@ -94,6 +95,7 @@ func (d *decoder) contribution() (c protocol.Contribution) {
 	c.Cost.Work = d.duration("time of a batch")
 	c.Spare = d.bool()
 	c.Peers = d.number(maxDegree, "averaging peers")
+	c.Span = d.number(maxDegree, "span of a step")
 	if !c.Valid() {
 		d.fail(Schema, "portion of %d parts from index %d, in a batch of %d", c.Count, c.First, c.Of)
 	}

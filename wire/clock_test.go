@@ -57,7 +57,7 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 		{consensus.Estimate{Params: []float32{1, 2, 3}, Position: 0.1}, estimatePacket(4, 0.1, unshared)},
 		{
 			consensus.Estimate{Params: []float32{1, 2, 3}, Position: 1, Batch: protocol.Contribution{
-				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Spare: true, Peers: 5,
+				Portion: protocol.Portion{First: 2, Count: 3, Of: 8}, Spare: true, Peers: 5, Span: 2,
 				Layout: protocol.Layout{MicroBatches: 4, Rows: 32, Splits: true},
 				Cost:   protocol.Cost{Fixed: 7, Work: 9},
 			}},

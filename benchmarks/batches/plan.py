@@ -35,9 +35,9 @@ class Arm(NamedTuple):
 JOBS = {
     "transformer": Job("transformer", 150, 16, 2, 0.02, 0.4),
     "cnn": Job("cnn", 150, 8, 16, 0.1, 0.8),
-    "lora": Job("lora", 100, 8, 1, 1e-3, 1.6),
-    "lora-2e-4": Job("lora", 100, 8, 1, 2e-4, 1.6),
-    "lora-large": Job("lora", 100, 8, 1, 1e-3, 1.6, rank=128),
+    "lora": Job("lora", 100, 8, 1, 1e-3, 2.4),
+    "lora-2e-4": Job("lora", 100, 8, 1, 2e-4, 2.4),
+    "lora-large": Job("lora", 100, 8, 1, 1e-3, 2.4, rank=128),
 }
 ARMS = {
     "equal-2": Arm((1, 1)),

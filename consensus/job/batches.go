@@ -16,6 +16,10 @@ func (j *Job) Divide(d protocol.Division) protocol.Division {
 	}
 	if total := j.Total(); total > 0 {
 		j.advance(min(d.From, float64(total-1)))
+		if j.position+d.Steps() > float64(total) { // the other peers have proposed it
+			d.Span = 1
+			d.Offset = 0
+		}
 	}
 	j.division = d
 	return d
@@ -37,7 +41,36 @@ func (j *Job) SharedStep() float64 {
 	if !j.Shares() {
 		return 0
 	}
-	return math.Floor(j.block.Position) + 1
+	return math.Floor(j.sharedEnd())
+}
+
+func (j *Job) sharedEnd() float64 {
+	return j.block.Position - float64(j.division.Offset) + j.division.Steps()
+}
+
+// AllowedSpan returns this peer's proposal for protocol.Division.Span after the latest block, or 0 without teams. The
+// script's last step is always taken by itself, because every trainer must see its number.
+func (j *Job) AllowedSpan() int {
+	d := j.division
+	if d.Teams <= 1 {
+		return 0
+	}
+	ofBatches := float64(math.Abs(j.Similarity()) * d.Noise * d.Noise)
+	span := SpanAt(d.Teams, ofBatches+j.losses.alarm)
+	if total := j.Total(); total > 0 {
+		span = min(span, int(total)-1-int(j.SharedStep()))
+	}
+	return max(span, 1)
+}
+
+// spanRounding is the most by which a span exceeds the gain that it stands for.
+const spanRounding = 0.25
+
+// SpanAt returns the steps of the script that some teams can take at once, if the gradients of two batches have the
+// given cosine. It is the factor by which averaging the teams lowers the squared norm of the gradient, as in AdaScale.
+func SpanAt(teams int, similarity float64) int {
+	gain := float64(teams) / (1 + float64(float64(teams-1)*similarity))
+	return max(int(gain+spanRounding), 1)
 }
 
 // keepsStep reports whether exchanges in flight explain the lead of a model, so that the peer must not skip a batch.
@@ -48,17 +81,17 @@ func (j *Job) keepsStep(position float64) bool {
 // maxSharedMakeUp is maxMakeUp for a shared step, for which no gain is measured.
 const maxSharedMakeUp = 0.25
 
-// planShared is plan for a shared step, which is one step of the script. An exchange of fragments with a late peer
-// sets the model back, and the peers make up for that.
+// planShared is plan for a shared step. An exchange of fragments with a late peer sets the model back, and the peers
+// make up for that.
 func (j *Job) planShared() {
 	j.allowed = 0
 	j.hurry = 0
-	j.worth = 1
+	j.worth = j.division.Steps()
 	if j.config.Fragmented && len(j.neighbours) > 0 {
 		j.worth += min(max(j.position-j.model-slack, 0)/makeUpBlocks, maxSharedMakeUp)
 	}
 	j.counted = j.worth
-	j.block = protocol.Clock{Position: j.position, Advance: 1, Gain: j.worth}
+	j.block = protocol.Clock{Position: j.position + float64(j.division.Offset), Advance: j.division.Steps(), Gain: j.worth}
 }
 
 // recordPortion is the part of recordBlock for a shared step. It compares the peers' gradients instead of their
@@ -75,4 +108,16 @@ func (j *Job) recordPortion(change []float32) {
 		return
 	}
 	j.compareUpdates(vec.AddScaled(j.direction, -float32(j.course.Momentum), previous), 1, 1)
+}
+
+// pairingOf is called at the end of a block. Peers begin a shared step together, when the reports of the previous one
+// are arriving. A portion that a peer has trained in less than a quarter of this one's time is rare.
+func (j *Job) pairingOf(n *neighbour) pairing {
+	switch {
+	case !j.Shares():
+		return unknownStep
+	case n.stepped.Sub(j.began) <= j.now.Sub(j.began)/4:
+		return previousStep
+	}
+	return latestStep
 }

@@ -25,15 +25,18 @@ func measureNoise(momentum float64, common func(step int) float64) (noise float6
 	}
 	for step := 1; step <= 100; step++ {
 		course := protocol.Course{Follows: true, Rate: float64(step), Layout: eight, Momentum: momentum}
-		for i, j := range jobs {
-			noise = j.Divide(quarter).Noise
+		for _, j := range jobs {
+			j.Divide(quarter)
 			j.Begin(1)
+			j.Tick(protocol.Time(step) * protocol.Time(protocol.Second))
+		}
+		for i, j := range jobs {
+			noise = j.division.Noise
 			change := make([]float32, size)
 			for k := range change {
 				velocity[i][k] = momentum*velocity[i][k] + common(step) + random.NormFloat64()
 				change[k] = float32(course.Rate * noise * velocity[i][k])
 			}
-			j.Tick(protocol.Time(step) * protocol.Time(protocol.Second))
 			j.Trained(protocol.Trained{Steps: 1, Course: course, Change: change})
 			report := j.Report()
 			report.Stage = protocol.StageTraining
@@ -51,7 +54,7 @@ func TestTheNoiseOfAPortionDoesNotDependOnMomentum(t *testing.T) {
 			"oscillating": func(step int) float64 { return signal * float64(1-step&2) },
 		} {
 			for _, momentum := range []float64{0, 0.9} {
-				if got := measureNoise(momentum, common); math.Abs(got/want-1) > 0.07 {
+				if got := measureNoise(momentum, common); math.Abs(got/want-1) > 0.04 {
 					t.Errorf("%s signal %v, momentum %v: noise %.2f, want %.2f", name, signal, momentum, got, want)
 				}
 			}

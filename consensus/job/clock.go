@@ -179,7 +179,7 @@ func (j *Job) countBlock(steps int, slowness float64) {
 	worth := j.Worth(steps)
 	switch {
 	case j.Shares():
-		j.trained = j.block.Position + float64(steps) // a first block was planned with the Advance of whole batches
+		j.trained = j.sharedEnd() + float64(steps-1)
 	case j.placed():
 		j.advance(j.block.At(steps-1) + max(j.stride(), j.hurry))
 	default:

@@ -121,6 +121,9 @@ func (j *Job) Similarity() float64 {
 		return slow
 	}
 	slices.SortStableFunc(all, func(a, b float64) int { return cmp.Compare(math.Abs(a), math.Abs(b)) })
+	if j.Shares() { // up to half of them may train the same part as this peer
+		return all[(len(all)-1)/2]
+	}
 	return all[len(all)/2]
 }
 
@@ -144,7 +147,7 @@ func (j *Job) recordBlock(done protocol.Trained, slowness float64) {
 func (j *Job) compareUpdates(change []float32, steps, interval float64) {
 	j.sketch.add(change, steps, interval)
 	for _, n := range j.neighbours {
-		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval, j.Shares())
+		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval, j.pairingOf(n))
 	}
 }
 

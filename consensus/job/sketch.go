@@ -153,17 +153,24 @@ func (s *similarity) theirStep(own, theirs []byte) {
 	}
 }
 
+// pairing says to which of this peer's steps the latest sketch of a neighbour belongs.
+type pairing int
+
+const (
+	unknownStep pairing = iota
+	previousStep
+	latestStep
+)
+
 // ownStep adds a sample after this peer's block. The neighbour's sketch is either from the same step as this peer's
-// new one or from the same as its previous one, so the larger of the two cosines counts. That is by magnitude,
-// except for the gradients of a shared batch, which may be opposed to those of the previous step.
-func (s *similarity) ownStep(own, theirs []byte, steps, interval float64, shared bool) {
+// new one or from the same as its previous one, so the larger of the two cosines counts, by magnitude,
+// unless the pairing is known.
+func (s *similarity) ownStep(own, theirs []byte, steps, interval float64, p pairing) {
 	if s.steps += steps; own == nil || theirs == nil || !s.arrived {
 		return
 	}
 	sample := cosine(own, theirs)
-	if shared {
-		sample = max(sample, s.arrival)
-	} else if math.Abs(s.arrival) > math.Abs(sample) {
+	if p == previousStep || p == unknownStep && math.Abs(s.arrival) > math.Abs(sample) {
 		sample = s.arrival
 	}
 	window := min(max(similarityWindow, interval), priorSteps+s.covered)

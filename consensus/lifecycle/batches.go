@@ -14,6 +14,8 @@ func (c *Config) noSharing(o consensus.Options) string {
 		return ""
 	case c.Overlap:
 		return "worker.overlap is set"
+	case c.Samples != nil:
+		return "the peers count by their numbers of samples"
 	case c.Limits.Time > 0:
 		return "train.stop.time may have to skip steps"
 	}

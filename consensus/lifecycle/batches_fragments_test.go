@@ -67,7 +67,7 @@ func TestFragmentsAreAveragedBeforeTheNextStep(t *testing.T) {
 		// Without an exchange, two of n peers would be sqrt(2n) times as far apart as their mean moves by its noise.
 		moved := vec.Distance(before, models["p0"])
 		for i := range peers {
-			if apart := vec.Distance(models[peerName(i)], models["p0"]); apart > moved {
+			if apart := vec.Distance(models[peerName(i)], models["p0"]); apart >= moved {
 				t.Errorf("peer %d of %d is %v from the first, after a step of %v", i, peers, apart, moved)
 			}
 		}
@@ -137,7 +137,7 @@ func TestASparePeerFollowsTheModelInFragments(t *testing.T) {
 	}
 }
 
-func TestAFalseStepInAStatusSkipsLittleOfTheRun(t *testing.T) {
+func TestAFalseStepInAStatusIsBoundedLikeAFalsePosition(t *testing.T) {
 	r := newSharedRun(t, "trickle", 8, equal(4))
 	r.Turn("p3", forger(func(message consensus.Message) consensus.Message {
 		if f, ok := message.(consensus.Fragment); ok && f.Kind == protocol.FragmentStatus {
@@ -232,5 +232,12 @@ func varyingBy(spread float64) func(*run) {
 		for i := range r.config.Peers {
 			r.config.Peers[i].Pace = func() consensus.Duration { return stepTime.Times(vec.Exp(spread * random.NormFloat64())) }
 		}
+	}
+}
+
+func TestPeersThatCountByTheirSamplesTakeWholeBatches(t *testing.T) {
+	r := newSharedRun(t, "trickle", 8, equal(2), func(r *run) { r.config.Samples = consensus.Samples{"p0": 1, "p1": 9} })
+	if r.finish(); r.divisions["p0"].Shared() || r.divisions["p0"].Obstacle == "" {
+		t.Errorf("it ends with %+v", r.divisions["p0"])
 	}
 }

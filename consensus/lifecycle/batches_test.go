@@ -76,14 +76,7 @@ func newSharedRun(t *testing.T, recipe string, micro int, speeds []float64, chan
 			r.config.Peers[i].Trainer = &accumulator{bowl: b, micro: micro, trained: s.trained}
 		}
 		withLatency(stepTime / 1000)(r)
-		r.config.Observe = func(at consensus.Time, self consensus.Peer, ev consensus.Event, effects []consensus.Effect) {
-			r.observe(at, self, ev, effects)
-			for _, effect := range effects {
-				if block, ok := effect.(consensus.Train); ok {
-					s.divisions[self] = block.Division
-				}
-			}
-		}
+		onBlock(func(self consensus.Peer, block consensus.Train) { s.divisions[self] = block.Division })(r)
 	}
 	s.run = newRun(t, recipe, sharedSteps, speeds, append([]func(*run){share}, change...)...)
 	return s
@@ -275,15 +268,11 @@ func TestPeersSayWhyTheyTakeWholeBatches(t *testing.T) {
 
 func TestSharingCanBeForced(t *testing.T) {
 	bothRecipes(t, func(t *testing.T, recipe string) {
-		for name, r := range map[string]*sharedRun{
-			"slow links":        newSharedRun(t, recipe, 8, equal(4), forceSharing, withLatency(stepTime)),
-			"few micro-batches": newSharedRun(t, recipe, 4, equal(9), forceSharing),
-		} {
-			r.finish()
-			r.requireOneModel()
-			if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > 0.5 {
-				t.Errorf("%s: the run ends with %+v and deviation %v", name, d, r.deviation())
-			}
+		r := newSharedRun(t, recipe, 8, equal(4), forceSharing, withLatency(stepTime))
+		r.finish()
+		r.requireOneModel()
+		if d := r.divisions["p0"]; d.Peers != 4 || r.deviation() > 0.5 {
+			t.Errorf("the run ends with %+v and deviation %v", d, r.deviation())
 		}
 	})
 }

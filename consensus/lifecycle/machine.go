@@ -398,6 +398,7 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 		done.Portion = m.block.Division.For(done.Course).Portion
 		m.countBlock(done)
 		done.Step = m.job.SharedStep()
+		done.Span = m.job.AllowedSpan()
 		done.Similarity, changed = m.job.Similarity(), true
 		if m.placed() {
 			done.Advance = m.job.Worth(done.Steps)

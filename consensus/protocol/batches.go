@@ -73,6 +73,8 @@ type Contribution struct {
 	Spare   bool // no peer has counted on this portion
 	// Peers is the number with which the sender of a status averages the step, itself included; 0: it still waits.
 	Peers int
+	// Span is the sender's proposal for Division.Span in the next step.
+	Span int
 }
 
 // Division says how the peers divide the batch of one step.
@@ -90,8 +92,13 @@ type Division struct {
 	// From is the least position at which the step begins. Recipe trickle sets it, because a late peer must read the
 	// batch of the others before its model has reached them.
 	From float64
-	// Inexact says that the model is not the average of all peers' last steps.
+	// Inexact says that the model is not the average of all peers' last steps on one batch.
 	Inexact bool
+
+	// If there are more peers than parts, they form Teams, and each team trains a whole batch. The step covers Span
+	// steps of the script with a gain of Span, and this peer's portion is of the one at Offset.
+	// Offset < Span <= Teams, unless all are 0.
+	Teams, Span, Offset int
 
 	Peers       int // that have a portion
 	Least, Most int // parts in their portions
@@ -101,6 +108,9 @@ type Division struct {
 
 // Shared reports whether the block is one step that the peers take together.
 func (d Division) Shared() bool { return d.Of > 0 }
+
+// Steps returns the steps of the script that a shared step covers.
+func (d Division) Steps() float64 { return float64(max(d.Span, 1)) }
 
 // For returns the division as a trainer with the given course applies it.
 func (d Division) For(c Course) Division {
@@ -136,7 +146,7 @@ func (f *fields) layout() Layout {
 func (l *line) contribution(c Contribution) *line {
 	return l.portion(c.Portion).layout(c.Layout).
 		int("fixed-time", int64(c.Cost.Fixed)).int("work-time", int64(c.Cost.Work)).flag("spare", c.Spare).
-		int("averaging", int64(c.Peers))
+		int("averaging", int64(c.Peers)).int("span", int64(c.Span))
 }
 
 func (f *fields) contribution() Contribution {
@@ -146,5 +156,6 @@ func (f *fields) contribution() Contribution {
 		Cost:    Cost{Fixed: Duration(f.int("fixed-time")), Work: Duration(f.int("work-time"))},
 		Spare:   f.flag("spare"),
 		Peers:   int(f.int("averaging")),
+		Span:    int(f.int("span")),
 	}
 }

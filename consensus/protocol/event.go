@@ -80,6 +80,8 @@ type Trained struct {
 	Portion Portion
 	// Step is the run's clock after a shared step. Package lifecycle sets it.
 	Step float64
+	// Span is the gain that this peer's measurements allow the next shared step. Package lifecycle sets it.
+	Span int
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
 	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for

@@ -9,7 +9,7 @@ type Batches string
 const (
 	WholeBatches  Batches = "whole"  // never
 	AutoBatches   Batches = "auto"   // if that saves more time than the gain
-	SharedBatches Batches = "shared" // however many peers there are, and however slow the links
+	SharedBatches Batches = "shared" // however slow the links are
 )
 
 // MayShare reports whether the setting lets peers divide batches.

@@ -11,7 +11,7 @@ import (
 
 // sharing is recipe auto for peers that may divide each batch. A round in which they do not is a round of auto.
 //
-// A shared round is one step of the script. Each peer trains its portion, publishes, and waits for the other portions
+// A shared round is one optimizer step. Each peer trains its portion, publishes, and waits for the other portions
 // until a deadline. It then averages the estimates of that step, weighted by their portions, and divides the next
 // batch among the peers that it has heard from. Nothing of this is checkpointed.
 type sharing struct {
@@ -75,7 +75,7 @@ func (s *sharing) Apply(m *engine.Machine, done protocol.Trained) {
 	}
 	s.resetAuto(m)
 	r.origin = m.Block().Origin()
-	r.Step = math.Round(r.origin.Position) + 1
+	r.Step = math.Round(r.origin.Position) + r.Steps()
 	m.MoveTo(engine.Point{Params: done.Params, Position: r.Step})
 	if r.Spare || groupOf(m).Front() > r.Step {
 		s.becomeFollowing(m, done)
@@ -117,7 +117,8 @@ func (s *sharing) inStep(n *engine.Neighbour) bool {
 }
 
 func (s *sharing) Poll(m *engine.Machine) bool {
-	return m.Now() >= s.round.Deadline || !s.round.Awaits(groupOf(m)) || s.planner.Obstructed(groupOf(m))
+	g := groupOf(m)
+	return m.Now() >= s.round.Deadline || !s.round.Awaits(g) || s.planner.Obstructed(g)
 }
 
 func (s *sharing) Deadline(*engine.Machine) protocol.Time { return s.round.Deadline }
@@ -156,15 +157,17 @@ func (s *sharing) Gather(m *engine.Machine, mix *engine.Mix) {
 
 // Mixed shortens the step of an incomplete batch, so that it adds no more noise than a whole one.
 func (s *sharing) Mixed(m *engine.Machine, mix *engine.Mix) {
-	switch r := &s.round; {
+	r := &s.round
+	arrived := float64(r.averaged) / (float64(r.Of) * r.Steps())
+	switch {
 	case r.Step == 0:
 		s.auto.Mixed(m, mix)
 	case r.role == following:
 		m.MoveTo(engine.Point{Params: m.Params(), Position: r.Step}) // the weights were rounded
 	case r.role == contributing && groupOf(m).Front() < r.Step: // the neighbours have not taken this step
 		m.MoveTo(r.origin)
-	case r.averaged < r.Of:
-		length := math.Sqrt(float64(r.averaged) / float64(r.Of))
+	case arrived < 1:
+		length := math.Sqrt(arrived)
 		m.SetParams(r.origin.MoveBy(float32(length), r.origin, m.Point()).Params)
 	}
 }

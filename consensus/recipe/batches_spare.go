@@ -25,7 +25,7 @@ func (s *sharing) becomeFollowing(m *engine.Machine, done protocol.Trained) {
 	r.update = m.Block().Update(done, float32(min(maxGain/staleness, 1)))
 	// Late in a step, its contribution would not arrive in time, and with steady speeds it never would.
 	if r.Spare && !r.Awaits(groupOf(m)) {
-		r.Step++
+		r.Skip(groupOf(m))
 	}
 }
 
@@ -47,7 +47,7 @@ func (s *sharing) PlanRound(m *engine.Machine) (train bool) {
 	r.role = contributing
 	r.Count = 1
 	r.origin = m.Point()
-	r.Step++
+	r.Skip(groupOf(m))
 	r.Deadline = m.Now().Add(r.Expected + r.Margin)
 	m.MoveTo(engine.Point{Params: r.origin.AddScaled(1, r.update).Params, Position: r.Step})
 	return false

@@ -30,6 +30,61 @@ func Apportion(parts int, costs []protocol.Cost) []protocol.Portion {
 	return portions
 }
 
+// Seat is a peer's portion of the batch of one team.
+type Seat struct {
+	protocol.Portion
+	Team int
+}
+
+// teamDelay is the factor by which a further team may lengthen a step.
+const teamDelay = 1.25
+
+// FormTeams apportions a batch to team 0, and forms further teams of the remaining peers that are fast enough. Those take
+// one part each. It returns the number of complete teams.
+//
+// absent holds the costs of the peers that miss this step. A team that they would complete is begun without them, because
+// they may never all return in the same step.
+func FormTeams(parts int, costs, absent []protocol.Cost) (seats []Seat, teams int) {
+	var longest protocol.Duration
+	for i, portion := range Apportion(parts, costs) {
+		seats = append(seats, Seat{Portion: portion})
+		if portion.Count > 0 {
+			longest = max(longest, costs[i].For(portion.Fraction()))
+		}
+	}
+	slow := func(c protocol.Cost) bool { return c.For(1/float64(parts)) > longest.Times(teamDelay) }
+	var free []int
+	for i, seat := range seats {
+		if seat.Count == 0 && !slow(costs[i]) {
+			free = append(free, i)
+		}
+	}
+	candidates := len(free) + len(slices.DeleteFunc(slices.Clone(absent), slow))
+	free = free[:min(len(free), candidates-candidates%parts)]
+	for _, i := range free {
+		seats[i].Count = 1
+	}
+	if len(free) > 0 {
+		arrange(seats, parts)
+	}
+	return seats, 1 + len(free)/parts
+}
+
+// arrange fills the teams with the larger portions first, which all fit into team 0, and then in the order of the peers.
+// Noise in the costs therefore moves no peer, and those whose gradients are compared keep different parts.
+func arrange(seats []Seat, parts int) {
+	place := 0
+	for _, larger := range []bool{true, false} {
+		for i := range seats {
+			if s := &seats[i]; s.Count > 0 && (s.Count > 1) == larger {
+				s.First = place % parts
+				s.Team = place / parts
+				place += s.Count
+			}
+		}
+	}
+}
+
 // Covers reports whether every part of a batch is in one of the portions. It sorts them.
 func Covers(parts int, portions []protocol.Portion) bool {
 	slices.SortFunc(portions, func(a, b protocol.Portion) int { return cmp.Compare(a.First, b.First) })

@@ -55,3 +55,45 @@ func TestCovers(t *testing.T) {
 		}
 	}
 }
+
+func TestEachTeamCoversABatchOnce(t *testing.T) {
+	for s := range uint64(200) {
+		random := seed.Stream(s, "teams")
+		parts := 2 + random.IntN(4)
+		costs := make([]protocol.Cost, 1+random.IntN(20))
+		for i := range costs {
+			costs[i].Work = protocol.Second.Times(1 + random.Float64())
+		}
+		seats, teams := FormTeams(parts, costs, nil)
+		portions := make([][]protocol.Portion, teams)
+		total := 0
+		for _, seat := range seats {
+			portions[seat.Team] = append(portions[seat.Team], seat.Portion)
+			total += seat.Count
+		}
+		for team := range teams {
+			if !Covers(parts, portions[team]) || total != teams*parts {
+				t.Fatalf("seed %d: %+v", s, seats)
+			}
+		}
+	}
+}
+
+func TestWhoJoinsAFurtherTeam(t *testing.T) {
+	fast, slow := protocol.Cost{Work: 100}, protocol.Cost{Work: 150}
+	for name, c := range map[string]struct {
+		further, absent []protocol.Cost
+		seated, teams   int
+	}{
+		"enough peers":        {[]protocol.Cost{fast, fast}, nil, 1, 2},
+		"too few":             {[]protocol.Cost{fast}, nil, 0, 1},
+		"one is slow":         {[]protocol.Cost{fast, slow}, nil, 0, 1},
+		"one is absent":       {[]protocol.Cost{fast}, []protocol.Cost{fast}, 1, 1},
+		"one absent and slow": {[]protocol.Cost{fast}, []protocol.Cost{slow}, 0, 1},
+	} {
+		seats, teams := FormTeams(2, append([]protocol.Cost{fast, fast}, c.further...), c.absent)
+		if seats[2].Count != c.seated || teams != c.teams {
+			t.Errorf("%s: %d teams with %+v", name, teams, seats)
+		}
+	}
+}

@@ -41,14 +41,14 @@ func gcd(a, b int) int {
 }
 
 // Cut returns the grain for a number of peers, or else why they should use the gain. It prefers micro-batches, because
-// fewer rows do not shorten a step on every device. forced accepts any grain with more than one part.
-func Cut(l protocol.Layout, peers int, forced bool) (_ Grain, obstacle string) {
-	suffices := func(parts int) bool { return saves(1/float64(parts), 1/float64(peers), smallBatchSaving) }
+// fewer rows do not shorten a step on every device.
+func Cut(l protocol.Layout, peers int) (_ Grain, obstacle string) {
+	suffices := saves(1/float64(l.MicroBatches), 1/float64(peers), smallBatchSaving)
 	g := Grain{Parts: l.MicroBatches}
-	if !suffices(g.Parts) && l.Splits && l.Rows > g.Parts && l.Rows <= protocol.MaxMicroBatches {
+	if !suffices && l.Splits && l.Rows > g.Parts && l.Rows <= protocol.MaxMicroBatches {
 		g = Grain{Parts: l.Rows, Rows: true}
 	}
-	if suffices(g.Parts) || forced && g.Parts > 1 {
+	if suffices || g.Parts > 1 {
 		return g, ""
 	}
 	return Grain{}, fmt.Sprintf("a step has only %v for %d peers", g, peers)

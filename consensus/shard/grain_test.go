@@ -15,19 +15,17 @@ func TestCut(t *testing.T) {
 	for _, c := range []struct {
 		layout protocol.Layout
 		peers  int
-		forced bool
 		want   string
 	}{
-		{layoutOf(8, 32, true), 4, false, "8 micro-batches"},
-		{layoutOf(4, 32, false), 8, false, "4 micro-batches"},
-		{layoutOf(2, 32, true), 4, false, "32 rows"},
-		{layoutOf(1, 32, true), 1, false, "1 micro-batch"},
-		{layoutOf(2, 32, false), 4, false, "a step has only 2 micro-batches for 4 peers"},
-		{layoutOf(2, 32, false), 4, true, "2 micro-batches"},
-		{layoutOf(1, 2, true), 4, false, "a step has only 2 rows for 4 peers"},
-		{layoutOf(1, protocol.MaxRows, true), 4, true, "a step has only 1 micro-batch for 4 peers"},
+		{layoutOf(8, 32, true), 4, "8 micro-batches"},
+		{layoutOf(4, 32, false), 8, "4 micro-batches"},
+		{layoutOf(2, 32, true), 4, "32 rows"},
+		{layoutOf(1, 32, true), 1, "1 micro-batch"},
+		{layoutOf(2, 32, false), 4, "2 micro-batches"},
+		{layoutOf(1, 2, true), 4, "2 rows"},
+		{layoutOf(1, protocol.MaxRows, true), 4, "a step has only 1 micro-batch for 4 peers"},
 	} {
-		grain, obstacle := Cut(c.layout, c.peers, c.forced)
+		grain, obstacle := Cut(c.layout, c.peers)
 		if got := cmp.Or(obstacle, grain.String()); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}

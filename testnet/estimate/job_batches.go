@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/starling-ml/starling/consensus/fragment"
+	"github.com/starling-ml/starling/consensus/job"
 	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/consensus/shard"
 )
@@ -19,7 +20,7 @@ func (j Job) forecastShared() (f Forecast, shares bool) {
 	if !j.layout().Divisible() {
 		return f, false
 	}
-	grain, obstacle := shard.Cut(j.layout(), len(j.Machines), false)
+	grain, obstacle := shard.Cut(j.layout(), len(j.Machines))
 	if obstacle != "" {
 		return f, false
 	}
@@ -29,7 +30,7 @@ func (j Job) forecastShared() (f Forecast, shares bool) {
 	for i, m := range j.Machines {
 		costs[i].Work = protocol.Second.Times(min(m.Step/fastest, 2*protocol.MaxMicroBatches)) // only ratios matter
 	}
-	portions := shard.Apportion(grain.Parts, costs)
+	portions, teams := shard.FormTeams(grain.Parts, costs, nil)
 	var training, exchange float64
 	for i, m := range j.Machines {
 		if portions[i].Count > 0 {
@@ -38,7 +39,8 @@ func (j Job) forecastShared() (f Forecast, shares bool) {
 		}
 	}
 	step := training + exchange
-	f = Forecast{Peers: len(j.Machines), Interval: 1, Portion: portions[0].Count, Training: float64(j.Steps) * step}
+	steps := float64(j.Steps) / float64(job.SpanAt(teams, lateSimilarity))
+	f = Forecast{Peers: len(j.Machines), Interval: 1, Portion: portions[0].Count, Training: steps * step}
 	f.Ending = j.ending(f.Training, degree, 1)
 	f.Speedup = float64(j.Steps) * fastest / (f.Training + f.Ending)
 	meetsDeadline := exchange <= training || j.fragmented() && exchange <= 2*training

@@ -66,6 +66,20 @@ func (r *Round) Includes(n *Partner) bool { return n.Step == r.Step && n.Of == r
 func (r *Round) CatchUp(g Group) {
 	r.Step = max(r.Step, g.Front())
 	for _, n := range g.Partners {
-		n.Awaited = n.RegularStep() >= max(r.Step-1, 1)
+		n.Awaited = n.RegularStep() >= max(r.Step-float64(max(r.Teams, 1)), 1)
 	}
+}
+
+// Skip moves the round to the step that the awaited partners take next.
+func (r *Round) Skip(g Group) { r.Step += float64(spanOf(g.Partners, r.Teams)) }
+
+// spanOf returns the median of the spans that the awaited peers propose, as far as there are teams for it.
+func spanOf(peers []*Partner, teams int) int {
+	var spans []int
+	for _, n := range peers {
+		if n.Awaited {
+			spans = append(spans, n.Span)
+		}
+	}
+	return max(min(median(spans), teams), 1)
 }

@@ -3,7 +3,6 @@
 package batches
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/internal/health"
@@ -13,7 +12,7 @@ import (
 
 // Planner is one peer's part. The zero value is ready for use.
 type Planner struct {
-	Forced bool // the peers share however many they are, and however slow the links
+	Forced bool // the peers share however slow the links are
 
 	layout              protocol.Layout
 	opened              bool // the trainer has taken a step, so layout is known
@@ -21,6 +20,7 @@ type Planner struct {
 	timing              stepTiming
 	record              record
 	backoffs            int
+	span                int // see protocol.Trained
 }
 
 // Group is a peer's view of the run.
@@ -63,7 +63,9 @@ func (p *Planner) Plan(last Round, g Group) (r Round) {
 	if grain.Parts <= 1 {
 		return r
 	}
-	return p.divide(grain, g, last.took)
+	r = p.divide(grain, g, last.took)
+	r.Inexact = last.Span > 1
+	return r
 }
 
 // Trained records the block of a round, and reports whether it was a shared step. If not, it clears the round.
@@ -95,7 +97,9 @@ func (p *Planner) recordTrainer(r *Round, done protocol.Trained) {
 		return
 	}
 	p.opened = true
+	p.span = done.Span
 	p.layout = done.Course.Layout
+	p.layout.Splits = p.layout.Splits && !p.record.keepsRows
 	if !done.Untimed && p.layout.Divisible() {
 		step := r.took.Times(1 / float64(done.Steps))
 		p.timing.add(r.CostOf(step, done.Course.Work), r.Rows)
@@ -109,7 +113,7 @@ func (p *Planner) Offer() (protocol.Contribution, bool) {
 	if !p.layout.Divisible() || p.ownObstacle() != "" {
 		return protocol.Contribution{}, false
 	}
-	return protocol.Contribution{Layout: p.layout, Cost: p.timing.cost()}, true
+	return protocol.Contribution{Layout: p.layout, Cost: p.timing.cost(), Span: p.span}, true
 }
 
 // Obstructed reports whether the peers do not share the batches of this peer's trainer.
@@ -150,45 +154,10 @@ func (p *Planner) grain(g Group) (grain shard.Grain, obstacle string) {
 			return grain, obstacle
 		}
 	}
-	grain, obstacle = shard.Cut(layout, g.Neighbours+1, p.Forced)
+	grain, obstacle = shard.Cut(layout, g.Neighbours+1)
 	sharesRows := func(n *Partner) bool { return n.Of == grain.Parts }
 	if grain.Rows && !p.Forced && p.timing.whole() == 0 && !slices.ContainsFunc(g.Partners, sharesRows) {
 		return shard.Grain{}, "they are timed first, for a comparison with shared rows"
 	}
 	return grain, obstacle
-}
-
-// divide divides the next batch among this peer and the awaited partners, and stops awaiting those that get nothing.
-// Peers that have closed a round with the same contributions compute the same portions.
-func (p *Planner) divide(grain shard.Grain, g Group, lastBlock protocol.Duration) Round {
-	own := &Partner{Contribution: protocol.Contribution{Cost: p.timing.cost()}, Awaited: true}
-	peers := slices.Insert(slices.Clone(g.Partners), g.Before, own)
-	peers = slices.DeleteFunc(peers, func(n *Partner) bool { return !n.Awaited })
-	self := slices.Index(peers, own)
-	costs := make([]protocol.Cost, len(peers))
-	for i, n := range peers { // a joining peer gets no portion until it has timed a spare one
-		costs[i].Fixed = min(n.Cost.Fixed, health.MaxStepTime)
-		costs[i].Work = min(cmp.Or(n.Cost.Work, health.MaxStepTime), health.MaxStepTime)
-	}
-	portions := shard.Apportion(grain.Parts, costs)
-
-	r := Round{Division: protocol.Division{Portion: portions[self], Rows: grain.Rows, Least: grain.Parts}}
-	for i, portion := range portions {
-		peers[i].Awaited = portion.Count > 0
-		if portion.Count > 0 {
-			r.Peers++
-			r.Least = min(r.Least, portion.Count)
-			r.Most = max(r.Most, portion.Count)
-			r.Expected = max(r.Expected, costs[i].For(portion.Fraction()))
-		}
-	}
-	if timed := slices.ContainsFunc(peers, func(n *Partner) bool { return n.Cost.Work > 0 }); !timed {
-		r.Expected = lastBlock
-	}
-	if r.Count == 0 { // its data may differ from the others', so it trains all the same
-		r.Spare = true
-		r.First = self % grain.Parts
-		r.Count = 1
-	}
-	return r
 }

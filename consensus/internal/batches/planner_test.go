@@ -129,3 +129,21 @@ func TestALatePeerAwaitsOnlyThePartnersAtTheFront(t *testing.T) {
 		t.Error("it still waits")
 	}
 }
+
+func TestMicroBatchesReplaceRowsThatSaveNoTime(t *testing.T) {
+	layout := protocol.Layout{MicroBatches: 2, Rows: 16, Splits: true}
+	p, g := timed(false)
+	p.layout = layout
+	for _, n := range g.Partners {
+		n.offer = layout
+	}
+	for step := range 20 {
+		r := p.Plan(Round{Step: 2}, g)
+		if !r.Shared() || r.Rows != (step < 10) {
+			t.Fatalf("step %d: %+v", step, r)
+		}
+		done := protocol.Trained{Steps: 1, Untimed: true, Portion: r.Portion, Course: protocol.Course{Layout: layout}}
+		p.Trained(&r, g, done, 0, protocol.Time(protocol.Second/2))
+		p.Record(r.Division, protocol.Second/2, true)
+	}
+}

@@ -36,7 +36,7 @@ func (t *stepTiming) add(c protocol.Cost, rows bool) {
 }
 
 func (t *stepTiming) cost() protocol.Cost {
-	return protocol.Cost{Fixed: medianTime(t.fixed), Work: medianTime(t.work)}
+	return protocol.Cost{Fixed: median(t.fixed), Work: median(t.work)}
 }
 
 // spread returns the longest recent time over the shortest, between 1 and maxSpread.
@@ -52,18 +52,19 @@ func (t *stepTiming) whole() protocol.Duration {
 	if len(t.wholes) < 2 {
 		return 0
 	}
-	return medianTime(t.wholes)
+	return median(t.wholes)
 }
 
 func push(times []protocol.Duration, t protocol.Duration, window int) []protocol.Duration {
 	return append(times[max(len(times)+1-window, 0):], t)
 }
 
-func medianTime(times []protocol.Duration) protocol.Duration {
-	if len(times) == 0 {
+// median returns the lower median, or 0.
+func median[T int | protocol.Duration](values []T) T {
+	if len(values) == 0 {
 		return 0
 	}
-	return slices.Sorted(slices.Values(times))[(len(times)-1)/2]
+	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }
 
 // outcomes has a bit for each of the last 16 divided batches.
@@ -83,6 +84,7 @@ func (o *outcomes) often() bool { return bits.OnesCount16(uint16(*o)) > 8 }
 type record struct {
 	incomplete outcomes // the average lacked a part of the batch
 	slow       outcomes // the step saved less time than the gain would have
+	keepsRows  bool     // that was so for rows, and the peer now offers only whole micro-batches
 }
 
 // Record is called when a peer with a regular portion of a divided batch ends its wait, which took includes.
@@ -96,5 +98,8 @@ func (p *Planner) Record(d protocol.Division, took protocol.Duration, complete b
 	if whole := p.timing.whole(); whole > 0 && fastest {
 		share := float64(took) / float64(whole)
 		p.record.slow.add(!shard.Grain{Parts: d.Of, Rows: d.Rows}.Pays(share, d.Fraction()))
+	}
+	if d.Rows && !p.Forced && p.record.slow.often() && p.layout.MicroBatches > 1 {
+		p.record = record{keepsRows: true}
 	}
 }

@@ -124,7 +124,7 @@ func (m *Machine) joinNextStep(g batches.Group) {
 	r := &m.sharing.round
 	r.CatchUp(g)
 	if g.Front() == r.Step && !r.Awaits(g) {
-		r.Step++
+		r.Skip(g)
 	}
 	r.Spare = true
 	r.Count = 1
@@ -173,7 +173,7 @@ func (m *Machine) endAverage(g batches.Group) {
 	s.stage = planned
 	s.routes = nil
 	s.round = s.planner.Plan(s.round, g)
-	s.round.Inexact = s.irregular || unfinished || s.own.Spare
+	s.round.Inexact = s.round.Inexact || s.irregular || unfinished || s.own.Spare
 	if s.round.Spare && s.own.Spare { // any other new round has a Deadline of 0
 		s.round.Deadline = m.now.Add(spareWait * s.round.Expected)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
+	"github.com/starling-ml/starling/consensus/shard"
 )
 
 // divisions follows how the peers divide their batches.
@@ -46,6 +47,8 @@ func describeDivision(d protocol.Division) string {
 		return "each peer takes whole batches: " + d.Obstacle
 	case d.Peers == 0:
 		return ""
+	case d.Teams > 1:
+		return describeTeams(d)
 	case d.Rows && d.Peers == 1:
 		return fmt.Sprintf("one peer takes all %d rows", d.Of)
 	case d.Rows: // the portions change with every step
@@ -56,4 +59,12 @@ func describeDivision(d protocol.Division) string {
 		return fmt.Sprintf("each of %d peers takes %d of %d micro-batches", d.Peers, d.Most, d.Of)
 	}
 	return fmt.Sprintf("each of %d peers takes %d to %d of %d micro-batches", d.Peers, d.Least, d.Most, d.Of)
+}
+
+func describeTeams(d protocol.Division) string {
+	grain := shard.Grain{Parts: d.Of, Rows: d.Rows}
+	if d.Span == 1 {
+		return fmt.Sprintf("a step has only %v for %d peers, and its gradient allows no gain so far", grain, d.Peers)
+	}
+	return fmt.Sprintf("%d peers divide %d batches of %v in each step, for a gain of %[2]d", d.Peers, d.Span, grain)
 }
