@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import math
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -61,11 +62,12 @@ class LightningBatches:
             count = min(size - first % size, trainer.num_training_batches - first)
             layout = sharing.layout_of(self._loader, size, self._splits)
             trained = sharing.trained_by(trainer.optimizers)
-            batch = self._clock.batch = Batch(layout, self._clock.portion, count, trainer.current_epoch, trained)
+            epoch, start = self._place(first, count)
+            batch = self._clock.batch = Batch(layout, self._clock.portion, count, epoch, trained)
             self._repeats = False
             self._losses = []
             for index in batch.own:
-                items = self._reader.take(begin, trainer.current_epoch, first + index)
+                items = self._reader.take(begin, epoch, start + index)
                 if not items:
                     return
                 self._share = batch.share_of(index)
@@ -74,6 +76,16 @@ class LightningBatches:
             self._repeats = True
             for _ in range(count - len(batch.own)):
                 yield copy.copy(item)
+
+    def _place(self, first: int, count: int) -> tuple[int, int]:
+        """Return the epoch and first micro-batch of the run's step. Lightning stops short of it to log or validate."""
+        trainer = self._trainer
+        size, length = trainer.accumulate_grad_batches, trainer.num_training_batches
+        ahead = max(self._clock.step - int(trainer.global_step), 0)
+        epochs, start = divmod(first + ahead * size, math.ceil(length / size) * size)
+        if start + count > length:
+            return trainer.current_epoch, first
+        return trainer.current_epoch + epochs, start
 
     def _train(self, train: Callable[..., Any], *args: Any, **options: Any) -> Any:
         batch = self._clock.batch

@@ -189,6 +189,16 @@ def test_a_joining_peer_reads_the_batch_of_the_run(train, loop):
 
 
 @pytest.mark.parametrize("loop", LOOPS)
+@pytest.mark.parametrize("advance", [2, 3])
+def test_a_member_of_a_team_reads_the_batch_at_its_clock(train, loop, advance):
+    whole, member = (train(loop, portion(0, 4), advance=each, shuffle=True, epochs=8) for each in (1, advance))
+    steps = range(1, 32, advance)[2:]  # a plain loop skips nothing until it has watched its scheduler
+    expected = [row for step in steps for row in whole.seen[8 * step : 8 * step + 8]]
+    assert member.seen[24 : 24 + len(expected)] == expected
+    assert member.scheduler.last_epoch == 32
+
+
+@pytest.mark.parametrize("loop", LOOPS)
 def test_a_peer_returns_to_the_common_order(train, loop):
     common = train(loop, portion(0, 4), shuffle=True).seen
     own = train(loop, lambda step: None if 2 <= step < 6 else portion(0, 4)(step), shuffle=True).seen
