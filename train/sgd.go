@@ -1,6 +1,7 @@
 package train
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -57,6 +58,7 @@ type SGD struct {
 	grad     []float32
 	follows  bool // Follow has set the rate of the next step
 	rate     float64
+	taken    int // the rows to which Take has limited the next step, or 0
 
 	first, count int // the range of samples from which batches are drawn
 	shards       shardReader
@@ -114,17 +116,31 @@ func (s *SGD) Follow(position, gain float64) float64 {
 	return rate
 }
 
+// Batch implements Accumulator. The spider estimator and StepLimit need all rows of a batch.
+func (s *SGD) Batch() (microBatches, rows int) {
+	if s.spider != nil || s.config.StepLimit > 0 || s.batch.Rows == 1 {
+		return 1, 0
+	}
+	return 1, s.batch.Rows
+}
+
+// Take implements Accumulator. Rows are drawn independently, so only their number matters.
+func (s *SGD) Take(_, count, parts int) { s.taken = max(s.batch.Rows*count/parts, 1) }
+
 // Step implements Trainer. It allocates nothing after the first call.
 func (s *SGD) Step(params []float32) (float32, error) {
 	if len(params) != len(s.grad) {
 		return 0, fmt.Errorf("%d parameters for a model of %d", len(params), len(s.grad))
 	}
-	s.fill(s.batch, func(int) int { return s.draw() })
+	rows := cmp.Or(s.taken, s.batch.Rows)
+	s.taken = 0
+	batch := Batch{Rows: rows, X: s.batch.X[:rows*s.samples.Features()], Y: s.batch.Y[:rows]}
+	s.fill(batch, func(int) int { return s.draw() })
 	var loss float32
 	if s.spider != nil {
 		loss = s.spiderGradient(params)
 	} else {
-		loss = s.model.Gradient(params, s.batch, s.grad)
+		loss = s.model.Gradient(params, batch, s.grad)
 	}
 	s.update(params)
 	s.step++

@@ -295,3 +295,35 @@ func TestShareDrawsFromAPart(t *testing.T) {
 		}
 	}
 }
+
+func TestTakeLimitsOneStepToSomeRows(t *testing.T) {
+	t.Parallel()
+	shared, x := newSGD(t, train.SGDConfig{Batch: 16, Rate: 0.1})
+	small, y := newSGD(t, train.SGDConfig{Batch: 4, Rate: 0.1})
+	shared.Take(8, 4, 16)
+	for step, want := range []bool{true, false} {
+		steps(t, shared, x, 1)
+		steps(t, small, y, 1)
+		if slices.Equal(x, y) != want {
+			t.Errorf("step %d equals one with a batch of 4: %t", step, !want)
+		}
+	}
+}
+
+func TestWhichStepsOfferTheirRows(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		config train.SGDConfig
+		rows   int
+	}{
+		{train.SGDConfig{Batch: 16, Rate: 0.1}, 16},
+		{train.SGDConfig{Batch: 1, Rate: 0.1}, 0},
+		{train.SGDConfig{Batch: 16, Rate: 0.1, StepLimit: 1}, 0},
+		{train.SGDConfig{Batch: 16, Rate: 0.1, Estimator: train.Estimator{Kind: train.Spider}}, 0},
+	} {
+		s, _ := newSGD(t, c.config)
+		if _, rows := s.Batch(); rows != c.rows {
+			t.Errorf("%+v: got %d rows", c, rows)
+		}
+	}
+}

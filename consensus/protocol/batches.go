@@ -15,6 +15,14 @@ type Layout struct {
 	Splits       bool // the trainer can also train some of the rows of a micro-batch
 }
 
+// LayoutOf returns the layout of a trainer in Go, from the result of its method Batch; see train.Accumulator.
+func LayoutOf(microBatches, rows int) Layout {
+	if l := (Layout{MicroBatches: microBatches, Rows: rows, Splits: rows > 0}); l.Valid() {
+		return l
+	}
+	return Layout{}
+}
+
 // Valid reports whether the numbers are within their limits.
 func (l Layout) Valid() bool {
 	return l.MicroBatches >= 0 && l.MicroBatches <= MaxMicroBatches && l.Rows >= 0 && l.Rows <= MaxRows

@@ -197,8 +197,7 @@ func (p *peer) layout() protocol.Layout {
 	if !accumulates {
 		return protocol.Layout{}
 	}
-	microBatches, rows := a.Batch()
-	return protocol.Layout{MicroBatches: microBatches, Rows: rows, Splits: rows > 0}
+	return protocol.LayoutOf(a.Batch())
 }
 
 // portionOf returns the part of each batch of a block that the peer's trainer takes.

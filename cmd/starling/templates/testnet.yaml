@@ -20,6 +20,7 @@ topology: {graph: circulant, degree: 4}
 train:
   task: {dataset: digits, model: mlp-48, batch: 16}
   goal: sooner                   # as in a new run: the peers share a clock and raise the learning rate
+  batches: auto                  # or divide each batch, where that pays and all are neighbours
   compress: true                 # as in a new run: auto sends fewer bytes
   lr: 0.3
   stop: {time: 20s, target: {metric: eval/accuracy, at_least: 0.95}}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-ml/starling/consensus"
+	"github.com/starling-ml/starling/consensus/protocol"
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/train"
 	"github.com/starling-ml/starling/train/pace"
@@ -37,7 +38,7 @@ func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
 	due := time.Now()
 	for w.continues(job, r.Steps) {
 		began := time.Now()
-		loss, err := l.step(&r, job.Clock)
+		loss, err := l.step(&r, job)
 		if err != nil {
 			r.Err = fmt.Errorf("local step: %w", err)
 			return r
@@ -49,7 +50,7 @@ func (l *Local) runBlock(w *Worker, job consensus.Train) Result {
 		r.Loss = loss
 		r.Steps++
 		if l.clock != nil {
-			step := l.clock.Next()
+			step := time.Duration(float64(l.clock.Next()) * job.Division.For(r.Course).Fraction())
 			if job.Share.Batch > 0 {
 				step = time.Duration(float64(step) * job.Share.Batch)
 			}
@@ -74,11 +75,17 @@ func (l *Local) share(part consensus.Share) {
 }
 
 // step takes the next step of a block.
-func (l *Local) step(r *Result, clock consensus.Clock) (float32, error) {
+func (l *Local) step(r *Result, job consensus.Train) (float32, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if f, ok := l.trainer.(train.Follower); ok && clock.Gain > 0 {
-		r.Course = consensus.Course{Follows: true, Rate: f.Follow(clock.At(r.Steps), clock.Gain)}
+	if f, ok := l.trainer.(train.Follower); ok && job.Clock.Gain > 0 {
+		r.Course = consensus.Course{Follows: true, Rate: f.Follow(job.Clock.At(r.Steps), job.Clock.Gain)}
+	}
+	if a, ok := l.trainer.(train.Accumulator); ok && r.Course.Follows {
+		r.Course.Layout = protocol.LayoutOf(a.Batch())
+		if d := job.Division.For(r.Course); d.Shared() {
+			a.Take(d.First, d.Count, d.Of)
+		}
 	}
 	return l.trainer.Step(r.Params)
 }
