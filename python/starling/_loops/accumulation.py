@@ -22,7 +22,7 @@ class Accumulation:
         self._loader = loader
         self._reader = sharing.Reader(mesh, loader)
         self._offers = True
-        self._splits = False  # it also offers to divide rows
+        self.splits = False  # it also offers to divide rows
         if why := sharing.obstacle(mesh, loader):
             self._decline(why)
 
@@ -38,11 +38,18 @@ class Accumulation:
             self._decline("its optimizer has no learning rate that Starling can set")
         portion = clock.portion if self._offers and not whole else None
         trained = sharing.trained_by(self._loop.optimizers)
-        batch = Batch(sharing.layout_of(self._loader, size, self._splits), portion, count, epoch, trained)
+        batch = Batch(sharing.layout_of(self._loader, size, self.splits), portion, count, epoch, trained)
         clock.batch = batch if self._offers else None
-        share = batch.share_of(0) if self._splits else 1  # the script takes the mean of those rows
-        self._loop.gradients.scale(trained, share * batch.weight / batch.noise)
+        self._loop.gradients.scale(trained, batch.weight / batch.noise)
         return batch
+
+    def _begin_work(self, item: Any, batch: Batch, index: int) -> Any:
+        """Return this peer's rows of a micro-batch."""
+        if batch.grain > 1:  # the script takes the mean of those rows
+            trained = sharing.trained_by(self._loop.optimizers)
+            self._loop.gradients.scale(trained, batch.share_of(index) * batch.weight / batch.noise)
+        batch.begin_work()
+        return sharing.own_rows(item, batch, index)
 
 
 class Nested(Accumulation):
@@ -53,7 +60,7 @@ class Nested(Accumulation):
 
     def step(self, size: int, splits: bool) -> Iterator[Any]:
         """Yield this peer's micro-batches of the current step, or their indexes if there is no loader."""
-        self._splits = splits
+        self.splits = splits
         self._mesh.separate_generators()
         earlier = [other for other in self._loop.nested.values() if other._iteration == self._loop.position]
         for other in earlier:
@@ -67,8 +74,7 @@ class Nested(Accumulation):
         for index in batch.own:
             place = divmod(first + index, length)
             for item in [index] if self._loader is None else self._reader.take(lambda: iter(self._loader), *place):
-                batch.begin_work()
-                yield sharing.own_rows(item, batch, index)
+                yield self._begin_work(item, batch, index)
                 batch.end_work()
         self._loop.gradients.scale_further(1 / batch.noise)
 
@@ -97,8 +103,7 @@ class Flat(Accumulation):
                 self._number = number
                 if self._counter:
                     self._counter.set(ends_step=number == end - 1, ends_epoch=number == length - 1)
-                batch.begin_work()
-                yield item
+                yield self._begin_work(item, batch, index)
                 batch.end_work()
             if number < end - 1:
                 self._check_within_step()

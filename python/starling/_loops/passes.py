@@ -20,12 +20,13 @@ from .numbers import number
 class Passes:
     """Cuts consecutive passes over a loader into the epochs of the run."""
 
-    def __init__(self, mesh: Mesh, loader: Any, total: int, accumulation: int) -> None:
+    def __init__(self, mesh: Mesh, loader: Any, total: int, accumulation: int, splits: bool) -> None:
         """An iteration of the run's loop has accumulation batches, or as many as accelerate accumulates."""
         self._mesh, self._loader, self._total = mesh, loader, total
         self._cycle = Cycle()
         self._counter = accelerator.counter_of(loader) if mesh.session.clock.reading.sharing else None
         self._accumulation = self._counter.size if self._counter else accumulation
+        self._splits = splits and mesh.session.clock.reading.sharing
         self._flat: Any = None
         self._begun = self._over = False  # the current epoch
 
@@ -35,10 +36,11 @@ class Passes:
             self._length = len(self._loader)
         self._size = math.ceil(self._length / self._accumulation)
         with closing(Loop(self._mesh, self._total * self._size, self._size)) as self._loop:
-            if self._accumulation > 1:
+            if self._accumulation > 1 or self._splits:
                 from .accumulation import Flat  # imports PyTorch
 
                 self._flat = Flat(self._mesh, self._loop, self._loader, self._accumulation, self._counter)
+                self._flat.splits = self._splits
                 self._loop.flat = self._flat
             previous = self._loop.position // self._size - 1
             while (upcoming := self._loop.upcoming()) is not None:

@@ -30,7 +30,7 @@ def steps(total: int) -> Numbers:
     return Numbers(total, lambda: _steps(total))
 
 
-def epochs(total: int, loader: Any, *, accumulation: int = 1) -> Numbers:
+def epochs(total: int, loader: Any, *, accumulation: int = 1, share_rows: bool = False) -> Numbers:
     """Return the epoch numbers of a loop that follows the run's clock, for use in place of range(total).
 
     The inner loop over loader ends when the run has reached the end of the epoch. The next one continues with the
@@ -38,6 +38,8 @@ def epochs(total: int, loader: Any, *, accumulation: int = 1) -> Numbers:
 
     If the optimizer steps after every few batches, give their number as accumulation, and count them with
     starling.enumerate. The peers can then divide them. A loop that uses Accelerator.accumulate needs neither.
+
+    share_rows says that the loss of each batch is a mean over independent rows, so that peers may also divide those.
     """
     total = _count("epochs", total)
     accumulation = micro_batches("epochs", accumulation)
@@ -48,7 +50,7 @@ def epochs(total: int, loader: Any, *, accumulation: int = 1) -> Numbers:
             f"starling.epochs got a {type(loader).__name__} without a length: pass the DataLoader, or loop over "
             "starling.steps if it reads a stream"
         ) from None
-    return Numbers(total, lambda: _epochs(total, loader, accumulation))
+    return Numbers(total, lambda: _epochs(total, loader, accumulation, share_rows))
 
 
 class Numbers:
@@ -109,12 +111,12 @@ def _own(mesh: Mesh, total: int, steps_in_one: int) -> Iterator[int]:
         clock.origin = min(mesh.steps, clock.origin + total * steps_in_one)
 
 
-def _epochs(total: int, loader: Any, accumulation: int) -> Iterator[int]:
+def _epochs(total: int, loader: Any, accumulation: int, splits: bool) -> Iterator[int]:
     mesh = _joined()
     if mesh is None or not len(loader):
         yield from range(total)
         return
-    passes = Passes(mesh, loader, total, accumulation)
+    passes = Passes(mesh, loader, total, accumulation, splits)
     undo = batches.intercept(loader, passes.iterate) if mesh.session.clock.reading.clocked else None
     if undo is None:
         yield from _own(mesh, total, math.ceil(len(loader) / accumulation))

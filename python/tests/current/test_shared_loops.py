@@ -84,11 +84,11 @@ def flat(job, numbered=starling.enumerate, period=4, each=lambda job: None):
                 job.step()
 
 
-def accelerated(job):
-    accelerator = accelerate.Accelerator(cpu=True, gradient_accumulation_steps=4)
+def accelerated(job, count=4, share_rows=False):
+    accelerator = accelerate.Accelerator(cpu=True, gradient_accumulation_steps=count)
     model, optimizer, loader, scheduler = accelerator.prepare(job, job.optimizer, job.loader, job.scheduler)
     optimizer = starling.wrap(optimizer, model)
-    for _ in starling.epochs(job.epochs, loader):
+    for _ in starling.epochs(job.epochs, loader, share_rows=share_rows):
         for rows in loader:
             with accelerator.accumulate(model):
                 accelerator.backward(model(rows))
@@ -229,6 +229,25 @@ def test_a_loop_that_sharing_would_change_trains_whole_batches(train, caplog, lo
     assert caplog.text.count(why) == 1
 
 
+def cut_rows(rows, cut):
+    """Return the portions of two peers, and None for the script alone."""
+
+    def of_rows(first, count):
+        return lambda step: {"first": first, "count": count, "of": rows, "noise": 1.3, "rows": True}
+
+    return of_rows(0, cut), of_rows(cut, rows - cut), None
+
+
+@pytest.mark.parametrize(("count", "cut"), [(1, 1), (4, 3)])
+def test_a_loop_over_epochs_shares_rows_from_its_second_step(train, count, cut):
+    rows = 2 * count
+    a, b, alone = (
+        train(lambda job: accelerated(job, count, True), each, epochs=1, rows=2 * rows) for each in cut_rows(rows, cut)
+    )
+    assert a.seen + b.seen[rows:] == alone.seen
+    torch.testing.assert_close((cut * a.weights() + (rows - cut) * b.weights()) / rows, alone.weights())
+
+
 def by_rows(job):
     starling.wrap(job.optimizer, job)
     for _ in starling.steps(1):
@@ -242,10 +261,7 @@ def by_rows(job):
     [(by_rows, 2, 1), (lambda job: fit(job, 1, True), 2, 1), (lambda job: fit(job, 4, True), 8, 3)],
 )
 def test_rows_are_shared_on_request(train, loop, rows, cut):
-    def of_rows(first, count):
-        return lambda step: {"first": first, "count": count, "of": rows, "noise": 1.3, "rows": True}
-
-    a, b, alone = (train(loop, each, epochs=1, rows=rows) for each in (of_rows(0, cut), of_rows(cut, rows - cut), None))
+    a, b, alone = (train(loop, each, epochs=1, rows=rows) for each in cut_rows(rows, cut))
     assert a.seen + b.seen == alone.seen
     assert a.messages[0]["batch"]["splits"]
     torch.testing.assert_close((cut * a.weights() + (rows - cut) * b.weights()) / rows, alone.weights())
