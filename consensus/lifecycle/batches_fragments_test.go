@@ -241,3 +241,20 @@ func TestPeersThatCountByTheirSamplesTakeWholeBatches(t *testing.T) {
 		t.Errorf("it ends with %+v", r.divisions["p0"])
 	}
 }
+
+func TestASparePeerThatIsLeftAloneBeginsNoFurtherPortion(t *testing.T) {
+	for s := range uint64(8) {
+		alone := false
+		r := newSharedRun(t, "trickle", 16, []float64{1, 0.05}, onBlock(func(_ consensus.Peer, b consensus.Train) {
+			if alone && b.Division.Fraction() < 1 {
+				t.Errorf("seed %d: it takes %+v", s, b.Division.Portion)
+			}
+		}))
+		at := 60 + 4*seed.Stream(s, "fault").Float64()
+		r.runSteps(at)
+		r.Kill("p0")
+		r.runSteps(at + 0.1)
+		alone = true
+		r.runSteps(at + 40)
+	}
+}

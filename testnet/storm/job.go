@@ -66,7 +66,10 @@ func drawJob(root uint64) (*job, error) {
 		if !options.Fragmented() {
 			options.Recipe = "auto"
 		}
-		j.problem.micro = pick(d, 4, 8, 1, 16, 2)
+		j.problem.micro = pick(d, 4, 8, 1, 16)
+		if j.problem.micro == 4 && root%3 == 1 { // few enough for teams
+			j.problem.micro = 2
+		}
 		if j.problem.micro == 1 {
 			j.problem.rows = 16
 		}

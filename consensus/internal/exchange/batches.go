@@ -147,12 +147,19 @@ func (m *Machine) continueWait() bool {
 	if s.stage == averaging && (over() || s.own.Spare || m.averageIsDone()) {
 		m.endAverage(g)
 	}
+	// The peers with the portions have left, so none would average the noise of a spare one.
+	if s.stage == planned && s.round.Spare && !slices.ContainsFunc(g.Partners, isAwaited) {
+		s.round = s.planner.Plan(batches.Round{Step: s.own.Step}, g)
+		s.round.Inexact = true
+	}
 	if s.stage == planned && (over() || m.averageIsDone()) {
 		return false
 	}
 	m.plan()
 	return true
 }
+
+func isAwaited(n *batches.Partner) bool { return n.Awaited }
 
 func (m *Machine) beginAverage() {
 	s := &m.sharing
