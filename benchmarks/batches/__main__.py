@@ -6,7 +6,7 @@ Real agents train in real time, so leave the machine idle. Each micro-batch is s
 to the combined speed of the peers. That leaves the cores mostly idle, so the seeds of a paced arm run at once. A run's
 time is from its first step to the last peer's final model. One machine trains without pacing, and the time of each of
 its micro-batches is then replaced by that pace. The arm unpaced compares two measured times. The arms of DDP run the
-same script under torchrun. Runs that have a file in --results are not repeated.
+same script under torchrun. Runs that have a file in --results are not repeated; use a new folder for a new build.
 
 Needs Linux, Go and transformers. The job cnn needs Debian's dataset-fashion-mnist, and lora needs peft and trl.
 """
@@ -23,6 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
+from urllib.parse import quote
 
 from benchmarks import ROOT
 from benchmarks.batches.plan import ARMS, JOBS, PUBLISHED, Arm
@@ -91,10 +92,11 @@ def compare(job: str, name: str, options: argparse.Namespace) -> list[tuple[floa
     """Return an arm's speed-up, and its loss minus one machine's, for each seed."""
     arm = ARMS[name]
     pace = JOBS[job].pace * sum(arm.speeds) / 4 if arm.paced else 0
+    variant = quote("-".join([job, name, f"{pace:g}", *options.set]), safe="=")
 
     def one(seed: int) -> tuple[float, float]:
         alone = run_alone(job, seed, options, "alone" if arm.paced else "timed")  # the speed of a machine drifts
-        result = stored(options.results / f"{job}-{name}-{seed}.json", lambda: run_peers(job, seed, arm, pace, options))
+        result = stored(options.results / f"{variant}-{seed}.json", lambda: run_peers(job, seed, arm, pace, options))
         lone_seconds = alone.seconds + (alone.micro_batches[0] * pace - alone.computed if arm.paced else 0)
         return lone_seconds / result.seconds, result.loss - alone.loss
 

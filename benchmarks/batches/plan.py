@@ -34,7 +34,10 @@ class Arm(NamedTuple):
 
 JOBS = {
     "transformer": Job("transformer", 150, 16, 2, 0.02, 0.4),
+    "transformer-512": Job("transformer", 100, 16, 32, 0.02, 1.2),
     "cnn": Job("cnn", 150, 8, 16, 0.1, 0.8),
+    "transformer-teams": Job("transformer", 600, 2, 4, 0.01, 0.5),
+    "cnn-teams": Job("cnn", 600, 2, 16, 0.05, 0.5),
     "lora": Job("lora", 100, 8, 1, 1e-3, 2.4),
     "lora-2e-4": Job("lora", 100, 8, 1, 2e-4, 2.4),
     "lora-large": Job("lora", 100, 8, 1, 1e-3, 2.4, rank=128),
@@ -48,13 +51,17 @@ ARMS = {
     "100-mbit": Arm((1,) * 4, mbit=100, delay=0.04),
     "unpaced": Arm((1, 1), paced=False),
     **{f"ddp-{n}": Arm((1,) * n, ddp=True) for n in (2, 4, 8)},
+    "ddp-unpaced": Arm((1, 1), paced=False, ddp=True),
     "ddp-uneven": Arm((1, 1, 0.5, 0.25), ddp=True),
 }
 # The arms that each job runs by default. Eight micro-batches cannot be divided in proportion to the uneven speeds.
 PUBLISHED = {
     "transformer": ["equal-2", "equal-4", "equal-8", "uneven", "killed", "ddp-2", "ddp-4", "ddp-8", "ddp-uneven"],
-    "cnn": ["equal-4", "unpaced"],
-    "lora": ["equal-4", "100-mbit", "unpaced", "ddp-4"],
+    "transformer-512": ["unpaced"],
+    "cnn": ["equal-4"],
+    "transformer-teams": ["equal-4"],
+    "cnn-teams": ["equal-4"],
+    "lora": ["equal-4", "100-mbit", "unpaced", "ddp-unpaced"],
     "lora-2e-4": ["equal-4"],
-    "lora-large": ["equal-4", "100-mbit"],
+    "lora-large": ["equal-4"],
 }
