@@ -19,10 +19,9 @@ type Train struct {
 	// better, every peer runs the whole schedule, which reaches a lower loss in the same time. The default is better,
 	// and starling init writes sooner.
 	Goal Goal `yaml:"goal,omitempty" jsonschema:"enum=sooner,enum=better"`
-	// Batches says whether the peers of a run with goal sooner divide each batch of a script that accumulates
-	// micro-batches. With auto they do so where the model and the links allow it, and otherwise use the gain. With shared
-	// they also do so on slow links, and with more peers than micro-batches. The default is whole,
-	// which always uses the gain, and starling init writes auto. Give all peers the same value.
+	// Batches says whether the peers of a run with goal sooner divide each batch. With auto they do so where the
+	// model and the links allow it, and otherwise use the gain. With shared they also do so on slow links. The default is
+	// whole, which always uses the gain, and starling init writes auto. Give all peers the same value.
 	Batches consensus.Batches `yaml:"batches,omitempty" jsonschema:"enum=auto,enum=shared,enum=whole"`
 	// Balance says what counts equally in the model, whatever the speed of a peer: samples, or peers. It applies to a
 	// table, to partitions, and to a script that declares its samples, and makes recipe auto select weighted for a small

@@ -39,11 +39,11 @@ type Seat struct {
 // teamDelay is the factor by which a further team may lengthen a step.
 const teamDelay = 1.25
 
-// FormTeams apportions a batch to team 0, and forms further teams of the remaining peers that are fast enough. Those take
-// one part each. It returns the number of complete teams.
+// FormTeams apportions a batch to team 0, and forms further teams of the remaining peers that are fast enough. Those
+// take one part each. It returns the number of complete teams.
 //
-// absent holds the costs of the peers that miss this step. A team that they would complete is begun without them, because
-// they may never all return in the same step.
+// absent holds the costs of the peers that miss this step. A team that they would complete is begun without them,
+// because they may never all return in the same step.
 func FormTeams(parts int, costs, absent []protocol.Cost) (seats []Seat, teams int) {
 	var longest protocol.Duration
 	for i, portion := range Apportion(parts, costs) {
@@ -70,7 +70,7 @@ func FormTeams(parts int, costs, absent []protocol.Cost) (seats []Seat, teams in
 	return seats, 1 + len(free)/parts
 }
 
-// arrange fills the teams with the larger portions first, which all fit into team 0, and then in the order of the peers.
+// arrange fills the teams with the larger portions first, which all fit into team 0, and then in the peers' order.
 // Noise in the costs therefore moves no peer, and those whose gradients are compared keep different parts.
 func arrange(seats []Seat, parts int) {
 	place := 0

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/starling-ml/starling/consensus/protocol"
-	"github.com/starling-ml/starling/consensus/shard"
 )
 
 // divisions follows how the peers divide their batches.
@@ -62,7 +61,10 @@ func describeDivision(d protocol.Division) string {
 }
 
 func describeTeams(d protocol.Division) string {
-	grain := shard.Grain{Parts: d.Of, Rows: d.Rows}
+	grain := fmt.Sprintf("%d micro-batches", d.Of)
+	if d.Rows {
+		grain = fmt.Sprintf("%d rows", d.Of)
+	}
 	if d.Span == 1 {
 		return fmt.Sprintf("a step has only %v for %d peers, and its gradient allows no gain so far", grain, d.Peers)
 	}
