@@ -39,12 +39,18 @@ func (j Job) forecastShared() (f Forecast, shares bool) {
 		}
 	}
 	step := training + exchange
-	steps := float64(j.Steps) / float64(job.SpanAt(teams, lateSimilarity))
+	steps := j.sharedSteps(teams)
 	f = Forecast{Peers: len(j.Machines), Interval: 1, Portion: portions[0].Count, Training: steps * step}
 	f.Ending = j.ending(f.Training, degree, 1)
 	f.Speedup = float64(j.Steps) * fastest / (f.Training + f.Ending)
 	meetsDeadline := exchange <= training || j.fragmented() && exchange <= 2*training
 	return f, meetsDeadline && grain.Pays(step/fastest, portions[0].Fraction())
+}
+
+// sharedSteps returns the steps that some teams take. In the benchmarks, they gain little in about half of a run.
+func (j Job) sharedSteps(teams int) float64 {
+	half := float64(j.Steps) / 2
+	return half/float64(job.SpanAt(teams, firstSimilarity)) + half/float64(job.SpanAt(teams, lateSimilarity))
 }
 
 // average returns the seconds in which m averages a shared step.
