@@ -39,8 +39,8 @@ JOBS = {
     "transformer-teams": Job("transformer", 600, 2, 4, 0.01, 0.5),
     "cnn-teams": Job("cnn", 600, 2, 16, 0.05, 0.5),
     "lora": Job("lora", 100, 8, 1, 1e-3, 2.4),
-    "lora-2e-4": Job("lora", 100, 8, 1, 2e-4, 2.4),
-    "lora-large": Job("lora", 100, 8, 1, 1e-3, 2.4, rank=128),
+    "lora-2e-4": Job("lora", 100, 8, 1, 2e-4, 1.6),
+    "lora-large": Job("lora", 100, 8, 1, 1e-3, 1.6, rank=128),
 }
 ARMS = {
     "equal-2": Arm((1, 1)),
@@ -56,7 +56,7 @@ ARMS = {
 }
 # The arms that each job runs by default. Eight micro-batches cannot be divided in proportion to the uneven speeds.
 PUBLISHED = {
-    "transformer": ["equal-2", "equal-4", "equal-8", "uneven", "killed", "ddp-2", "ddp-4", "ddp-8", "ddp-uneven"],
+    "transformer": ["equal-2", "equal-4", "equal-8", "uneven", "killed", "ddp-2", "ddp-4", "ddp-8"],
     "transformer-512": ["unpaced"],
     "cnn": ["equal-4"],
     "transformer-teams": ["equal-4"],
