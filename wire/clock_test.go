@@ -38,10 +38,11 @@ func estimatePacket(version byte, position ...any) []byte {
 	return clockPacket(version, 1, slices.Concat(fields, position, []any{[]float32{1, 2, 3}})...)
 }
 
-var unshared = make([]byte, 42)
+var unshared = make([]byte, 46)
 
 func portionPacket(first, count, of uint32) []byte {
-	return estimatePacket(4, 1.0, first, count, of, uint32(4), uint32(32), true, uint64(7), uint64(9), true, uint32(5))
+	return estimatePacket(4, 1.0, first, count, of, uint32(4), uint32(32), true, uint64(7), uint64(9), true,
+		uint32(5), uint32(2))
 }
 
 func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
