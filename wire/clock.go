@@ -7,8 +7,9 @@ import (
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
-// clockVersion is in the header of the packets that only peers with CarriesPosition send each other: an agreement, and
-// an estimate or a fragment with a position. All other packets keep Version, so that released agents can read them.
+// clockVersion is in the header of the packets that only peers with CarriesPosition send each other: an agreement, an
+// estimate or a fragment with a position, and a progress with a coverage. All other packets keep Version, so that
+// released agents can read them.
 const clockVersion = 4
 
 // Words in Hello.Habits.
@@ -44,7 +45,8 @@ const positionSize = 8
 
 func (f Frame) version() uint8 {
 	position, _ := protocol.PositionIn(f.Message)
-	if f.kind() == kindAgreement || position != 0 {
+	progress, _ := f.Message.(protocol.Progress)
+	if f.kind() == kindAgreement || position != 0 || progress.Coverage.Samples != 0 {
 		return clockVersion
 	}
 	return Version
@@ -55,7 +57,7 @@ func (k kind) allows(version uint8) bool {
 	switch k {
 	case kindAgreement:
 		return version == clockVersion
-	case kindEstimate, kindFragment:
+	case kindEstimate, kindFragment, kindProgress:
 		return version == Version || version == clockVersion
 	}
 	return version == Version || k.versionless()
@@ -117,6 +119,31 @@ func (d *decoder) position(version uint8) float64 {
 		d.fail(Schema, "packet of version %d without a position", version)
 	}
 	return v
+}
+
+func (e *encoder) coverage(c protocol.Coverage) {
+	if c.Samples == 0 {
+		return
+	}
+	e.u64(c.Samples)
+	e.u32(c.Key)
+	e.count(c.Parts, protocol.MaxParts, "parts")
+	e.count(len(c.Missing), protocol.MaxParts/8, "bytes of a set of parts")
+	for _, b := range []byte(c.Missing) {
+		e.u8(b)
+	}
+}
+
+func (d *decoder) coverage() protocol.Coverage {
+	if d.version != clockVersion {
+		return protocol.Coverage{}
+	}
+	c := protocol.Coverage{Samples: d.u64(), Key: d.u32(), Parts: d.count(protocol.MaxParts, "parts")}
+	c.Missing = protocol.PartSet(d.take(d.count(protocol.MaxParts/8, "bytes of a set of parts")))
+	if !c.Valid() {
+		d.fail(Schema, "coverage of %d samples in %d parts, with a set of %d bytes", c.Samples, c.Parts, len(c.Missing))
+	}
+	return c
 }
 
 // maxAgreement is the largest body of an agreement: two lists of names, and the other fields.

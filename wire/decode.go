@@ -30,7 +30,7 @@ func (f Format) Decode(b []byte) (Packet, error) {
 
 // body decodes a complete body. For an estimate, b excludes the payload.
 func (f Format) body(k kind, version uint8, b []byte) (Packet, *Error) {
-	d := decoder{bytes: b}
+	d := decoder{bytes: b, version: version}
 	p := d.packet(f, k, version)
 	if d.err == nil && len(d.bytes) > 0 {
 		d.fail(Size, "%d bytes follow the last field of kind %d", len(d.bytes), k)
@@ -82,9 +82,10 @@ func (d *decoder) packet(f Format, k kind, version uint8) Packet {
 
 // decoder consumes fields from the front of bytes, and records the first error. After an error all fields are zero.
 type decoder struct {
-	bytes []byte
-	err   *Error
-	shape shape // of the payload that follows an estimate
+	bytes   []byte
+	err     *Error
+	shape   shape // of the payload that follows an estimate
+	version uint8 // in the header; only a progress needs it
 }
 
 func (d *decoder) take(n int) []byte {

@@ -28,6 +28,7 @@ func (e *encoder) progress(p consensus.Progress) {
 	for _, b := range p.Sketch {
 		e.u8(b)
 	}
+	e.coverage(p.Coverage)
 }
 
 func (d *decoder) progress() consensus.Progress {
@@ -40,5 +41,6 @@ func (d *decoder) progress() consensus.Progress {
 	if n := d.count(protocol.SketchSize, "bytes of a sketch"); n > 0 {
 		p.Sketch = slices.Clone(d.take(n))
 	}
+	p.Coverage = d.coverage()
 	return p
 }

@@ -27,6 +27,8 @@ const (
 	slack = 2
 	// makeUpBlocks is the number of blocks over which a peer spreads the training that its model lacks.
 	makeUpBlocks = 4
+	// limitedMakeUpBlocks replaces it beyond the highest stable gain, where a peer should only offset what mixes undo.
+	limitedMakeUpBlocks = 24
 	// maxMakeUp bounds what one step makes up, in steps of the script as written.
 	maxMakeUp = 1
 	// shortShare is the share of the run that a final model may lack without a warning.
@@ -114,12 +116,14 @@ func (j *Job) Shortfall() uint64 {
 
 // makeUp returns the addition to the gain with which the model catches up with the clock. A slower peer adds less,
 // because the recipe enlarges its updates. A lone one adds nothing, because no mix would average its larger steps.
-func (j *Job) makeUp(steps int, slowness float64) float64 {
+func (j *Job) makeUp(steps int, slowness, gain float64) float64 {
 	if !j.placed() || j.allowed == 0 || len(j.neighbours) == 0 {
 		return 0
 	}
 	lacking := (j.position-j.model)/j.stride() - float64(slack*steps)
-	return float64(min(max(lacking, 0)/float64(makeUpBlocks*steps), maxMakeUp) * (1 - j.losses.alarm) / slowness)
+	perBlock := max(lacking, 0) / float64(steps)
+	extra := max(min(perBlock/makeUpBlocks, j.stableGain()-gain), perBlock/limitedMakeUpBlocks)
+	return float64(min(extra, maxMakeUp) * (1 - j.losses.alarm) / slowness)
 }
 
 // Conclude is called when the trainer ends by itself. It reports whether that is the end of the run for this peer. A

@@ -67,11 +67,15 @@ func (j *Job) allowedGain(peers float64) float64 {
 }
 
 func (j *Job) gainWith(peers, interval float64) float64 {
-	decay := 1.0
-	if j.course.Rate > 0 {
-		decay = j.course.Rate / j.peakRate
+	return gainFor(peers, redundancy(interval, j.Similarity(), j.decay())+j.losses.alarm)
+}
+
+// decay returns the script's learning rate over its highest so far.
+func (j *Job) decay() float64 {
+	if j.course.Rate == 0 {
+		return 1
 	}
-	return gainFor(peers, redundancy(interval, j.Similarity(), decay)+j.losses.alarm)
+	return j.course.Rate / j.peakRate
 }
 
 // ExchangeWorth returns the fraction by which the gain would rise if the peers exchanged twice as often.
@@ -149,12 +153,6 @@ func (j *Job) compareUpdates(change []float32, steps, interval float64) {
 	for _, n := range j.neighbours {
 		n.ownStep(j.sketch.latest, n.report.Sketch, steps, interval, j.pairingOf(n))
 	}
-}
-
-// Diverged makes the gain start again from 1.
-func (j *Job) Diverged() {
-	j.losses.alarm = 1
-	j.sketch.reset()
 }
 
 // Mixed records a mix. Only new estimates count as an exchange.

@@ -3,7 +3,7 @@
 // that of a lone run, and is reached in fewer steps.
 //
 // A [Job] is one peer's part. It is a pure function of its inputs, and package lifecycle drives it. Read clock.go
-// first, then belief.go for the bound on false reports, and gain.go.
+// first, then belief.go for the bound on false reports, gain.go and limits.go.
 package job
 
 import (
@@ -56,12 +56,14 @@ type Job struct {
 	began      protocol.Time     // of that block
 	neighbours []*neighbour      // the linked ones that have a clock, sorted by name
 	finished   []NeighbourStatus
+	coverage   protocol.Coverage
 	members    int // of the run
 	adjacent   int // neighbours in the graph, linked or not
 
 	clock
 	belief
 	gain
+	limits
 	pace
 }
 
@@ -91,6 +93,8 @@ func (j *Job) Restore(s protocol.State) {
 	j.position, j.steps, j.peakRate = min(max(saved.Position, 0), protocol.MaxPosition), saved.Steps, saved.PeakRate
 	j.averaged, j.alone, j.elapsed = saved.Averaged, saved.Alone, saved.Elapsed
 	j.capacity = j.alone
+	j.coverage = saved.Coverage
+	j.safeRate = saved.SafeRate
 	j.model = j.position
 	j.restored = true
 	j.trust()
@@ -100,7 +104,7 @@ func (j *Job) Restore(s protocol.State) {
 func (j *Job) State() *protocol.JobState {
 	return &protocol.JobState{
 		Position: j.model, Steps: j.steps, PeakRate: j.peakRate, Averaged: j.averaged, Alone: j.alone,
-		Elapsed: j.elapsed,
+		Elapsed: j.elapsed, Coverage: j.coverage, SafeRate: j.safeRate,
 	}
 }
 
@@ -177,6 +181,7 @@ func (j *Job) Hear(from protocol.Peer, p protocol.Progress) (changes []protocol.
 		}
 		n.theirStep(j.sketch.latest, p.Sketch)
 	}
+	j.coverage = j.coverage.With(p.Coverage)
 	j.weighClaims()
 	j.Follow()
 	return j.compare(n), ""
@@ -197,7 +202,7 @@ func (j *Job) Report() protocol.Progress {
 	return protocol.Progress{
 		Position: j.reported(), Total: j.Total(), Follows: j.course.Follows, Restored: j.Restored(),
 		Steps: j.steps, StepTime: j.stepTime.Mean, Throughput: j.throughput(),
-		Rate: float32(j.course.Rate), Gain: float32(j.allowed), Sketch: j.sketch.latest,
+		Rate: float32(j.course.Rate), Gain: float32(j.allowed), Sketch: j.sketch.latest, Coverage: j.coverage,
 	}
 }
 
@@ -222,8 +227,9 @@ func (j *Job) plan(steps int) {
 		return
 	}
 	peers, slowness := j.peers(), j.slowness()
-	j.allowed = j.allowedGain(peers)
-	g := j.sharedGain(peers, slowness)
+	limit, _ := j.limit()
+	j.allowed = min(j.allowedGain(peers), limit)
+	g := min(j.sharedGain(peers, slowness), limit)
 	pace := j.averagePace(slowness)
 	scale := slowness * pace // the run's advance during a step, over what that step adds
 	if j.config.RoundSteps > 0 {
@@ -236,7 +242,7 @@ func (j *Job) plan(steps int) {
 	}
 	advance := max(j.worth*scale*j.stride(), j.hurry, 1)
 	if j.hurry == 0 && j.config.Samples == nil { // a higher gain would change the weight of this peer's samples
-		extra := min(j.makeUp(max(steps, 1), slowness), max(float64(j.members)-g, 0))
+		extra := min(j.makeUp(max(steps, 1), slowness, g), max(float64(j.members)-g, 0))
 		g += extra
 		j.worth += extra
 	}
@@ -249,6 +255,7 @@ func (j *Job) Trained(done protocol.Trained) {
 	if done.Steps == 0 {
 		return
 	}
+	previousRate := j.course.Rate
 	j.course = done.Course
 	j.division = j.division.For(done.Course)
 	j.course.Total = min(j.course.Total, protocol.MaxPosition)
@@ -260,6 +267,8 @@ func (j *Job) Trained(done protocol.Trained) {
 	j.topSpeed = max(j.topSpeed, j.throughput())
 	slowness := j.slowness()
 	j.recordBlock(done, slowness)
+	j.recordCoverage(done.Course.Coverage)
+	j.recordStability(done, previousRate)
 	j.recordSpeedup(done, slowness)
 	j.countBlock(done.Steps, slowness)
 	j.trusting = j.trusting && !j.claimed

@@ -34,6 +34,15 @@ func SampleOf(tensors []vec.Range) []vec.Range {
 	return sample
 }
 
+// Gather returns the parameters at the positions of a sample.
+func Gather(sample []vec.Range, params []float32) []float32 {
+	values := make([]float32, 0, len(sample)*runLength)
+	for _, r := range sample {
+		values = append(values, params[r.Lo:r.Hi]...)
+	}
+	return values
+}
+
 // Change returns after - before at the positions of a sample.
 func Change(sample []vec.Range, before, after []float32) []float32 {
 	change := make([]float32, 0, len(sample)*runLength)
@@ -89,7 +98,7 @@ func (s *sketch) add(change []float32, steps, window float64) {
 	vec.Combine(s.recent, change, keep, s.recent)
 	var sums [protocol.SketchSize]float64
 	at, peak := 0, 0.0
-	for run, scale := range s.scales() {
+	for run, scale := range scales(s.sample, s.recent) {
 		for end := at + s.sample[run].Hi - s.sample[run].Lo; at < end; at++ {
 			sums[at%len(sums)] += float64(scale * float64(s.signs[at]*s.recent[at]))
 		}
@@ -107,10 +116,10 @@ func (s *sketch) add(change []float32, steps, window float64) {
 	}
 }
 
-// scales returns the factor for each range that enforces maxRunShare.
-func (s *sketch) scales() []float64 {
-	norms, rest := make([]float64, len(s.sample)), s.recent
-	for run, r := range s.sample {
+// scales returns the factor for each range of an update that enforces maxRunShare.
+func scales(sample []vec.Range, update []float32) []float64 {
+	norms, rest := make([]float64, len(sample)), update
+	for run, r := range sample {
 		for _, v := range rest[:r.Hi-r.Lo] {
 			norms[run] += float64(float64(v) * float64(v))
 		}

@@ -24,6 +24,9 @@ type Status struct {
 	Speedup   float64
 	Remaining protocol.Duration // estimated; 0: unknown
 
+	Holds    Holds
+	Coverage protocol.Coverage
+
 	Neighbours []NeighbourStatus // sorted by name; includes those that have finished
 }
 
@@ -43,7 +46,7 @@ func (j *Job) Status() Status {
 	s := Status{
 		Position: j.position, Total: j.Total(), Follows: j.course.Follows, Steps: j.steps,
 		Gain: max(j.block.Gain, 1), Peers: j.peers(), Interval: j.interval(), Averaged: j.averaged,
-		Neighbours: slices.Clone(j.finished),
+		Neighbours: slices.Clone(j.finished), Holds: j.holds, Coverage: j.coverage,
 	}
 	if j.elapsed > 0 {
 		s.Speedup = min(j.alone, j.capacity) / j.elapsed

@@ -20,11 +20,14 @@ func highestSpan(span *int) func(*run) {
 
 func TestPeersBeyondTheMicroBatchesAddAGain(t *testing.T) {
 	bothRecipes(t, func(t *testing.T, recipe string) {
-		for _, c := range []struct{ micro, peers int }{{2, 4}, {2, 5}, {2, 8}, {4, 8}, {4, 9}} {
+		for _, c := range []struct {
+			micro, peers int
+			sooner       float64
+		}{{2, 4, 3.5}, {2, 5, 3.5}, {2, 8, 5}, {4, 8, 6.5}, {4, 9, 6.3}} {
 			span := 0
 			r := newSharedRun(t, recipe, c.micro, equal(c.peers), withNoise(100), highestSpan(&span))
 			sooner := r.finish()
-			if span < 2 || span > c.peers/c.micro || sooner < 1.5*float64(c.micro) {
+			if span < 2 || span > c.peers/c.micro || sooner < c.sooner {
 				t.Errorf("%+v: %.2f times sooner, with a span of up to %d", c, sooner, span)
 			}
 			r.requireOneModel()

@@ -20,6 +20,7 @@ type clocked struct {
 	sentAt    consensus.Time
 	untold    []consensus.Peer // new neighbours
 
+	mayShare  bool   // the configuration allows shared batches
 	obstacle  string // see Config.noSharing
 	divisible bool   // the trainer could share its batches
 
@@ -59,7 +60,7 @@ func newClocked(c Config, o consensus.Options) *clocked {
 	}
 	return &clocked{
 		Job: j, placed: c.placed(), sample: sample, untold: slices.Clone(c.Connected), partners: linked,
-		obstacle: c.noSharing(o),
+		obstacle: c.noSharing(o), mayShare: o.Batches.MayShare() && c.noSharing(o) == "",
 	}
 }
 
@@ -91,6 +92,14 @@ func (m *Machine) Job() (job.Status, bool) {
 		return job.Status{}, false
 	}
 	return m.job.Status(), true
+}
+
+// Coverage returns the parts of the training set that no peer is known to have trained.
+func (m *Machine) Coverage() protocol.Coverage {
+	if m.job == nil {
+		return protocol.Coverage{}
+	}
+	return m.job.Coverage()
 }
 
 // observeEvent passes the events that concern the clock to the job, before the rest of the machine sees them. It
@@ -161,6 +170,7 @@ func (m *Machine) clockBlock(block *consensus.Train) {
 // countBlock advances the clock for the block in flight.
 func (m *Machine) countBlock(done consensus.Trained) {
 	if done.Params != nil && len(m.neighbours.progress) > 0 {
+		done.Start = job.Gather(m.job.sample, m.block.Params)
 		done.Change = job.Change(m.job.sample, m.block.Params, done.Params)
 	}
 	if done.Steps > 0 {

@@ -392,12 +392,14 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 	}
 	if m.job != nil {
 		m.job.divisible = done.Course.Layout.Divisible()
-		if m.job.obstacle != "" {
+		if !m.job.mayShare {
 			done.Course.Layout = protocol.Layout{}
 		}
 		done.Portion = m.block.Division.For(done.Course).Portion
 		m.countBlock(done)
 		done.Step = m.job.SharedStep()
+		done.Stability = m.job.Stability()
+		done.Limited = m.job.Limited()
 		done.Span = m.job.AllowedSpan()
 		done.Similarity, changed = m.job.Similarity(), true
 		if m.placed() {

@@ -72,6 +72,7 @@ type Trained struct {
 	// A run with a clock reads these.
 	Course Course
 	Change []float32 // in place: the block's update at the positions of Train.Sample
+	Start  []float32 // in place: the parameters there before the block; nil if unknown
 	Saved  float64   // in place: the position of the parameters that the trainer returns to if it diverges
 
 	// Advance is what the block's update adds to the position of the model. Package lifecycle sets it.
@@ -82,6 +83,10 @@ type Trained struct {
 	Step float64
 	// Span is the gain that this peer's measurements allow the next shared step. Package lifecycle sets it.
 	Span int
+	// Stability says what the gain may have done to the block. Package lifecycle sets it.
+	Stability Stability
+	// Limited says that the recipe should rather wait than enlarge updates. Package lifecycle sets it.
+	Limited bool
 	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
 	Similarity float64
 	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for

@@ -18,6 +18,7 @@ type Progress struct {
 	Rate       float32  // its script's learning rate before the gain; 0: unknown
 	Gain       float32  // that its own measurements allow; 0: it applies none
 	Sketch     []byte   // of its recent updates: SketchSize signed bytes, or none
+	Coverage   Coverage // of its training set, as far as it knows
 
 	// Release 0.3.0 described the sender's final model with these. Agreement has replaced them, and they are zero.
 	Source Peer   // the peer that computed it; empty: it has none yet
@@ -69,7 +70,23 @@ type Course struct {
 	Work Duration
 	// Momentum is the share of the previous update that the optimizer keeps, from 0 to 1. Only shared steps need it.
 	Momentum float64
+
+	// MaxGain is the highest gain at which its training stays right; 0: any.
+	MaxGain float64
+	// Coverage describes its training set, and Pass is the steps of the script as written that read all of it.
+	Coverage Coverage
+	Pass     float64
 }
+
+// Stability says what the gain may have done to a block.
+type Stability uint8
+
+// Values of Stability.
+const (
+	AsWritten Stability = iota // the last blocks had about the script's own learning rate
+	Raised                     // the gain has raised it
+	Unstable                   // it has, and the updates oscillate with a growing length
+)
 
 // JobState is the checkpointed state of the run's clock. The JSON names are part of the checkpoint format.
 type JobState struct {
@@ -79,6 +96,9 @@ type JobState struct {
 	Averaged bool    `json:"averaged"`  // with any neighbour
 	Alone    float64 `json:"alone"`     // seconds that the fastest peer would have needed for the witnessed steps
 	Elapsed  float64 `json:"elapsed"`   // seconds that they took
+
+	Coverage Coverage `json:"coverage,omitzero"`
+	SafeRate float64  `json:"safe_rate,omitempty"` // the highest raised learning rate after a divergence
 
 	Together bool `json:"together,omitempty"` // the run has begun with other peers; package lifecycle sets it
 }
@@ -125,7 +145,7 @@ func (p Progress) String() string {
 		flag("follows", p.Follows).flag("restored", p.Restored).int("awaits", int64(p.Awaits)).uint("steps", p.Steps).
 		int("step-time", int64(p.StepTime)).float64("throughput", p.Throughput).float32("rate", p.Rate).
 		float32("gain", p.Gain).bytes("sketch", p.Sketch).peer("source", p.Source).uint("hash", p.Hash).
-		int("agreed", int64(p.Agreed)).peer("wants", p.Wants).String()
+		int("agreed", int64(p.Agreed)).peer("wants", p.Wants).coverage(p.Coverage).String()
 }
 
 func (f *fields) progress() Progress {
@@ -134,19 +154,21 @@ func (f *fields) progress() Progress {
 		Follows: f.flag("follows"), Restored: f.flag("restored"), Awaits: int(f.int("awaits")), Steps: f.uint("steps"),
 		StepTime: Duration(f.int("step-time")), Throughput: f.float64("throughput"), Rate: f.float32("rate"),
 		Gain: f.float32("gain"), Sketch: f.bytes("sketch"), Source: f.peer("source"), Hash: f.uint("hash"),
-		Agreed: int(f.int("agreed")), Wants: f.peer("wants"),
+		Agreed: int(f.int("agreed")), Wants: f.peer("wants"), Coverage: f.coverage(),
 	}
 }
 
 func (l *line) course(c Course) *line {
 	return l.flag("follows", c.Follows).uint("total", c.Total).float64("rate", c.Rate).int("stride", int64(c.Stride)).
-		layout(c.Layout).flag("whole", c.Whole).int("work-time", int64(c.Work)).float64("momentum", c.Momentum)
+		layout(c.Layout).flag("whole", c.Whole).int("work-time", int64(c.Work)).float64("momentum", c.Momentum).
+		float64("max-gain", c.MaxGain).coverage(c.Coverage).float64("pass", c.Pass)
 }
 
 func (f *fields) course() Course {
 	return Course{
 		Follows: f.flag("follows"), Total: f.uint("total"), Rate: f.float64("rate"), Stride: int(f.int("stride")),
 		Layout: f.layout(), Whole: f.flag("whole"), Work: Duration(f.int("work-time")), Momentum: f.float64("momentum"),
+		MaxGain: f.float64("max-gain"), Coverage: f.coverage(), Pass: f.float64("pass"),
 	}
 }
 

@@ -25,6 +25,10 @@ func TestEventsOfARunWithAClockAreReadBack(t *testing.T) {
 		"buffers-fetched partly=true",
 		"buffers-fetched failed=true",
 		"joined peer=a no-clock=true",
+		"trained block=1 steps=1 follows=true max-gain=2 samples=9 key=7 parts=9 missing=ff01 pass=3 params=[1]",
+		"trained block=1 steps=1 stability=2 limited=true params=[1]",
+		"received from=a progress stage=2 samples=9 key=7 parts=9 missing=ff01",
+		"received from=a progress stage=2 samples=9 parts=9 missing=",
 		"trained block=1 steps=2 follows=true total=100 rate=0.5 stride=4 params=[1]",
 	} {
 		ev, err := ParseEvent(text)

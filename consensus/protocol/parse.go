@@ -78,7 +78,7 @@ func (f *fields) event() Event {
 			Block: f.uint("block"), Params: f.vector("params"), Steps: int(f.int("steps")), Loss: f.float32("loss"),
 			Untimed: f.flag("untimed"), Course: f.course(), Device: f.device(),
 			Advance: f.float64("advance"), Saved: f.float64("saved"), Portion: f.portion(), Step: f.float64("step"),
-			Span: int(f.int("span")),
+			Span: int(f.int("span")), Stability: Stability(f.uint("stability")), Limited: f.flag("limited"),
 		}
 	case "sent":
 		return Sent{To: f.peer("to"), Seq: f.uint("seq")}

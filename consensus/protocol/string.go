@@ -131,7 +131,8 @@ func (e Trained) String() string {
 	return newLine("trained").uint("block", e.Block).int("steps", int64(e.Steps)).
 		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).
 		float64("advance", e.Advance).float64("saved", e.Saved).portion(e.Portion).float64("step", e.Step).
-		int("span", int64(e.Span)).flag("asynchronous", e.Device.Asynchronous).int("queued", int64(e.Device.Queued)).
+		int("span", int64(e.Span)).uint("stability", uint64(e.Stability)).flag("limited", e.Limited).
+		flag("asynchronous", e.Device.Asynchronous).int("queued", int64(e.Device.Queued)).
 		int("waited", int64(e.Device.Waited)).flag("readable", e.Device.Readable).vector("params", e.Params).String()
 }
 

@@ -53,7 +53,9 @@ const (
 type auto struct {
 	pacer
 	balance
-	clocked  bool // see Options.Clocked
+	clocked  bool    // see Options.Clocked
+	limited  bool    // see protocol.Trained.Limited
+	advance  float64 // of the last block
 	forecast forecast
 }
 
@@ -149,6 +151,8 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 	a.nextPulse = protocol.Never
 	a.piece, a.pieces = engine.Point{}, 0
 	a.Loss = smoothLoss(a.Loss, done.Loss)
+	a.limited = done.Limited
+	a.advance = done.Advance
 	gain, pieces := a.gain(m, a.beat), 1
 	if a.beat > 0 {
 		beats := float64(m.Timing().Step) * float64(done.Steps) / float64(a.beat)
@@ -169,16 +173,25 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 func (*auto) Begin(*engine.Machine) {}
 
 // Poll keeps the fastest peers of a neighbourhood in step, so that they mix estimates of the same round. Slower peers
-// neither wait nor are waited for. In a run with a clock no peer waits, because time is what that run saves.
+// neither wait nor are waited for. In a run with a clock a peer waits only if its training does not tolerate the
+// enlarged updates that make up for stale estimates.
 func (a *auto) Poll(m *engine.Machine) bool {
-	if a.clocked {
+	if a.clocked && !a.limited {
 		return true
 	}
 	fast := fastestStep(m, a.beat).Times(slowFrom(m))
 	return m.Timing().Step >= fast || m.Now() >= a.Deadline(m) || !m.Any(func(n *engine.Neighbour) bool {
-		return !n.Fresh() && n.StepTime < fast && m.Age(n) < silentBeats*a.beat && !m.Paused(n) &&
+		return a.trails(m, n) && n.StepTime < fast && m.Age(n) < silentBeats*a.beat && !m.Paused(n) &&
 			!cyclesOf(n).Distant
 	})
+}
+
+// trails reports whether the estimate of n is from an earlier round than this peer's.
+func (a *auto) trails(m *engine.Machine, n *engine.Neighbour) bool {
+	if a.limited && n.Replica.Position > 0 { // peers that have not waited so far are out of phase, and always fresh
+		return n.Replica.Position < m.Position()-a.advance/2
+	}
+	return !n.Fresh()
 }
 
 // Deadline ends the wait after half a beat, which covers jitter. On a slow link it ends sooner, because staying in
@@ -214,7 +227,8 @@ func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 	}
 	behind := 0.0
 	for i, n := range sources {
-		if t := terms[i+1]; a.clocked && t.slowness == 1 && terms[0].slowness == 1 {
+		inStep := a.limited && !a.trails(m, n)
+		if t := terms[i+1]; a.clocked && !inStep && t.slowness == 1 && terms[0].slowness == 1 {
 			behind += float64(t.weight * beatsBehind(m, n, a.beat))
 		}
 		mix.AddReplica(n, policy.Damp(terms[i+1].weight, m.Age(n), a.beat))

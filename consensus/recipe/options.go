@@ -55,7 +55,7 @@ type Options struct {
 	// Batches lets the peers of auto divide each batch, in a run with a clock. See NoSharing.
 	Batches Batches
 
-	// Clocked says that the run has a clock. Package lifecycle sets it. Under auto no peer then waits, and each enlarges
+	// Clocked says that the run has a clock. Package lifecycle sets it. Under auto peers seldom wait, and each enlarges
 	// its updates by the progress that mixing with older estimates undoes.
 	Clocked bool
 }

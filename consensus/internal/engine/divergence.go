@@ -14,6 +14,7 @@ type guard struct {
 	peak         float32 // largest magnitude in the estimate; at least 1, since an untrained model may be near zero
 	updateLength float64 // of the longest recent update
 	failures     health.Failures
+	fallback     health.Fallback
 }
 
 // adopt makes x the estimate and the reference for magnitudes.
@@ -83,13 +84,22 @@ func (m *Machine) suspectsDonor() bool {
 
 // rollBack discards a diverged block and trains again, or stops the peer if no tries remain.
 func (m *Machine) rollBack(d protocol.Diverged, steps int) {
-	d.Steps, d.Tries = m.Steps()+uint64(steps), m.guard.failures.Add()
+	earlier, position := m.guard.fallback.Take()
+	if earlier == nil { // a script must not fail because of the gain
+		m.guard.failures.Add()
+	}
+	d.Steps, d.Tries = m.Steps()+uint64(steps), m.guard.failures.Tries()
 	m.Emit(protocol.Lost{Round: m.Round(), Steps: steps, Reason: protocol.ReasonDiverged})
 	m.Emit(d)
 	switch replicas := m.replicas(); {
 	case d.Tries == 0:
 		m.phase = stopped
 		return
+	case earlier != nil:
+		m.MoveTo(Point{earlier, position})
+		for n := range m.Live() {
+			n.damaged = n.Replica.Seq
+		}
 	case m.suspectsDonor():
 		m.restartFrom(Point{Params: m.config.Params})
 		if m.coder != nil { // no neighbour must prefer the initial model to its own

@@ -59,7 +59,8 @@ func (x *Mix) Candidates() iter.Seq2[*Neighbour, float64] {
 	return func(yield func(*Neighbour, float64) bool) {
 		degree := x.machine.Degree()
 		for n := range x.machine.Live() {
-			if n.Replica.Params == nil || x.machine.spent(n) {
+			damaged := n.damaged > 0 && n.damaged == n.Replica.Seq
+			if n.Replica.Params == nil || damaged || x.machine.spent(n) {
 				x.Miss(n)
 			} else if !yield(n, Metropolis(degree, n.Degree)) {
 				return

@@ -20,9 +20,10 @@ type Neighbour struct {
 	Used    uint64            // sequence number of the newest estimate mixed
 	Inbox   Inbox
 
-	oldReplica bool // Replica may predate the link, and the neighbour may have restarted its sequence numbers
-	expelled   bool // Expel was emitted
-	outliers   int  // consecutive estimates that were too far away
+	oldReplica bool   // Replica may predate the link, and the neighbour may have restarted its sequence numbers
+	expelled   bool   // Expel was emitted
+	damaged    uint64 // the Seq of the replica when this peer last returned to its fallback
+	outliers   int    // consecutive estimates that were too far away
 	influence  float64
 	rhythm     rhythm
 

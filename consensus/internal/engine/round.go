@@ -101,7 +101,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.startup.continueAlone()
 
-	fault := health.CheckBlock(done.Loss, done.Params, m.guard.peak)
+	fault := m.guard.fallback.Check(done, m.block.Start, m.block.position, m.guard.peak)
 	if fault == nil {
 		m.policy.Rule.Apply(m, done)
 		if m.coder == nil && &m.model.params[0] != &done.Params[0] { // scaling and corrections can diverge too

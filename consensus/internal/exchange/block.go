@@ -26,7 +26,8 @@ type training struct {
 	trained      float64 // the sum of all
 	saved        float64 // see protocol.Trained.Saved
 
-	failures health.Failures
+	failures  health.Failures
+	stability protocol.Stability // of the last block
 
 	clock
 }
@@ -62,6 +63,7 @@ func (m *Machine) handleTrained(done protocol.Trained) {
 	}
 	m.inFlight = false
 	m.saved = done.Saved
+	m.stability = done.Stability
 	if fault := health.CheckBlock(done.Loss, nil, 1); fault != nil {
 		m.diverge(*fault, done.Steps)
 		m.refetch()
@@ -102,7 +104,11 @@ func (m *Machine) stalled() bool {
 
 // diverge reports a divergence, and stops the peer if it was the last try.
 func (m *Machine) diverge(d protocol.Diverged, steps int) {
-	d.Steps, d.Tries = m.steps+uint64(steps), m.failures.Add()
+	if m.stability == protocol.AsWritten { // a script must not fail because of the gain
+		m.failures.Add()
+	}
+	m.stability = protocol.AsWritten
+	d.Steps, d.Tries = m.steps+uint64(steps), m.failures.Tries()
 	if m.phase == protocol.PhaseFinishing {
 		d.Tries = 0
 	}

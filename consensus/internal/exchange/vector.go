@@ -14,11 +14,12 @@ import (
 // carry immutable parameters, and there is no Access.
 type Vector struct {
 	*Machine
-	store   *fragment.Store
-	params  []float32
-	draft   fragment.Vector // a private copy with the changes since the last block; nil: there are none
-	peak    float32
-	results []protocol.Effect
+	store    *fragment.Store
+	params   []float32
+	draft    fragment.Vector // a private copy with the changes since the last block; nil: there are none
+	peak     float32
+	fallback health.Fallback
+	results  []protocol.Effect
 }
 
 // NewVector returns m with the given parameters.
@@ -79,7 +80,7 @@ func (v *Vector) first(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	if len(done.Params) != len(v.params) {
 		panic(fmt.Sprintf("consensus: trainer returned %d parameters for %d", len(done.Params), len(v.params)))
 	}
-	fault := health.CheckBlock(done.Loss, done.Params, max(v.peak, 1))
+	fault := v.fallback.Check(done, v.params, v.Position(), max(v.peak, 1))
 	if fault == nil {
 		v.params = done.Params
 		done.Saved = v.Position() + done.Advance // no checkpoint replaces these parameters
@@ -87,6 +88,11 @@ func (v *Vector) first(now protocol.Time, ev protocol.Event) []protocol.Effect {
 	}
 	v.advance(now)
 	v.inFlight = false
+	v.stability = done.Stability
+	if earlier, position := v.fallback.Take(); earlier != nil {
+		v.params = earlier
+		v.placeAll(position)
+	}
 	v.diverge(*fault, done.Steps)
 	v.proceed()
 	return v.effects

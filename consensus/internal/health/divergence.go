@@ -62,11 +62,14 @@ func (f *Failures) Healthy() {
 	}
 }
 
-// Add records a diverged block and returns the number of tries that remain.
-func (f *Failures) Add() int {
-	f.count, f.healthy = f.count+1, 0
-	return MaxFailures - f.count
+// Add records a diverged block.
+func (f *Failures) Add() {
+	f.count++
+	f.healthy = 0
 }
+
+// Tries returns the number of tries that remain.
+func (f *Failures) Tries() int { return MaxFailures - f.count }
 
 // MaxPartGrowth bounds the magnitude of a fetched part, relative to the values that it replaces.
 const MaxPartGrowth = 1e4

@@ -38,7 +38,8 @@ func TestFailuresExpireAfterTheWindow(t *testing.T) {
 		for range healthy {
 			f.Healthy()
 		}
-		if got := f.Add(); got != want {
+		f.Add()
+		if got := f.Tries(); got != want {
 			t.Errorf("after %d healthy blocks, %d tries remain, want %d", healthy, got, want)
 		}
 	}

@@ -1,0 +1,48 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// fallbackBlocks is the number of blocks between two copies of the model.
+const fallbackBlocks = 4
+
+// Fallback keeps a model from a few blocks ago while the gain raises the learning rate. A rate that is too high damages
+// the model over several steps, and at all peers, so neither the last model nor a neighbour's is safe.
+type Fallback struct {
+	older, newer model
+	blocks       int // since newer
+}
+
+type model struct {
+	params   []float32
+	position float64
+}
+
+// Check is CheckBlock for a block that has trained from the given model, and also fails an unstable one.
+func (f *Fallback) Check(done protocol.Trained, start []float32, position float64, peak float32) *protocol.Diverged {
+	switch {
+	case done.Stability == protocol.AsWritten:
+		*f = Fallback{}
+	case f.older.params == nil:
+		f.newer = model{slices.Clone(start), position}
+		f.older = f.newer
+	case f.blocks >= fallbackBlocks:
+		*f = Fallback{older: f.newer, newer: model{slices.Clone(start), position}}
+	}
+	f.blocks++
+	fault := CheckBlock(done.Loss, done.Params, peak)
+	if fault == nil && done.Stability == protocol.Unstable {
+		return &protocol.Diverged{What: "the updates oscillate at the raised learning rate", At: -1}
+	}
+	return fault
+}
+
+// Take returns the model to continue with after a divergence, or nil if the gain cannot be its cause.
+func (f *Fallback) Take() (params []float32, position float64) {
+	f.newer = f.older
+	f.blocks = 0
+	return slices.Clone(f.older.params), f.older.position
+}

@@ -1,0 +1,141 @@
+package job
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
+
+// A Cause is a reason for which the gain is well below the combined speed of the peers.
+type Cause int
+
+// Values of Cause.
+const (
+	ByTrainer    Cause = iota // protocol.Course.MaxGain
+	ByCurvature               // the learning rate is near the highest stable one
+	ByDivergence              // training has diverged, or the loss has jumped
+	ByCoverage                // the run would end before every sample is trained
+	BySimilarity              // of the peers' updates
+	ByInterval                // between exchanges
+	causes
+)
+
+// Holds counts this peer's steps since its start, and those among them whose gain each Cause has held back.
+type Holds struct {
+	Steps int
+	By    [causes]int
+}
+
+// limits holds the bounds on the gain that a neighbour's measurements cannot raise.
+type limits struct {
+	curvature curvature
+	safeRate  float64 // the highest raised learning rate after a divergence; 0: there was none
+	raised    float64 // the last gain above raisedGain
+	suspect   int     // further blocks in which a divergence is put down to that gain
+	holds     Holds
+}
+
+const (
+	// A gain above raisedGain can explain a divergence within suspectBlocks.
+	raisedGain, suspectBlocks = 1.25, 8
+	// heldShare is the share of the combined speed below which a gain counts as held back.
+	heldShare = 0.7
+	// tightLimit is about the factor by which a recipe enlarges updates to make up for stale estimates.
+	tightLimit = 1.5
+)
+
+// limit returns the lowest bound on the gain, which is at least 1, and its cause.
+func (j *Job) limit() (float64, Cause) {
+	bounds := [...]float64{
+		ByTrainer: j.course.MaxGain, ByCurvature: j.curvature.gainOf(j.peers(), j.usualInterval()),
+		ByDivergence: j.safeRate / j.rate(), ByCoverage: j.coveringGain(),
+	}
+	lowest, cause := math.Inf(1), ByTrainer
+	for by, bound := range bounds {
+		if bound > 0 && max(bound, 1) < lowest {
+			lowest, cause = max(bound, 1), Cause(by)
+		}
+	}
+	return lowest, cause
+}
+
+// Limited reports whether training tolerates hardly more than the script's own learning rate.
+func (j *Job) Limited() bool {
+	return j.course.Follows && min(j.stableGain(), cmp.Or(j.course.MaxGain, maxBound)) < tightLimit
+}
+
+// stableGain returns the highest gain at which training stays stable.
+func (j *Job) stableGain() float64 {
+	return min(cmp.Or(j.curvature.bound, maxBound), cmp.Or(j.safeRate/j.rate(), maxBound))
+}
+
+// rate returns the script's learning rate, or 1 if it is unknown.
+func (j *Job) rate() float64 { return cmp.Or(j.course.Rate, 1) }
+
+// recordStability updates the limits after a block. before is the learning rate of the previous one.
+func (j *Job) recordStability(done protocol.Trained, before float64) {
+	j.suspect = max(j.suspect-1, 0)
+	if !j.course.Follows || len(j.neighbours) == 0 || len(done.Change) != len(j.sketch.recent) {
+		j.curvature = curvature{}
+		return
+	}
+	if gain := min(j.block.Gain, cmp.Or(j.safeRate/j.rate(), maxBound)); gain > raisedGain {
+		j.raised = gain // each divergence halves it, so a script that diverges by itself soon stops
+		j.suspect = suspectBlocks
+	}
+	if j.course.Rate > 0 && before > j.course.Rate {
+		j.curvature.relax(min(before/j.course.Rate, maxBound))
+	}
+	j.curvature.add(move{
+		start: done.Start, change: done.Change, steps: float64(done.Steps), rate: j.rate(), gain: max(j.block.Gain, 1),
+	}, j.config.Sample)
+	j.countHold(done.Steps)
+}
+
+// Stability returns what the gain may have done to the latest block.
+func (j *Job) Stability() protocol.Stability {
+	switch {
+	case j.suspect == 0:
+		return protocol.AsWritten
+	case j.curvature.exploded:
+		return protocol.Unstable
+	}
+	return protocol.Raised
+}
+
+// Diverged makes the gain start again from 1. If the gain may be the cause, it then stays below half of what it was,
+// until the script lowers its learning rate.
+func (j *Job) Diverged() {
+	j.losses.alarm = 1
+	j.sketch.reset()
+	j.curvature.update = nil
+	if j.suspect > 0 {
+		j.safeRate = j.rate() * j.raised / 2
+	}
+}
+
+// countHold attributes the steps of a block to what has held back its gain, if anything has.
+func (j *Job) countHold(steps int) {
+	j.holds.Steps += steps
+	possible := j.peers()
+	if j.Shares() {
+		possible = float64(j.division.Teams)
+	}
+	if !j.config.Gains || j.block.Gain >= heldShare*possible {
+		return
+	}
+	limit, cause := j.limit()
+	ofSimilarity := redundancy(0, j.Similarity(), 0)
+	ofInterval := redundancy(j.interval(), 0, j.decay())
+	switch {
+	case limit < heldShare*possible:
+	case j.losses.alarm > max(ofSimilarity, ofInterval):
+		cause = ByDivergence
+	case j.Shares() || ofSimilarity > ofInterval:
+		cause = BySimilarity
+	default:
+		cause = ByInterval
+	}
+	j.holds.By[cause] += steps
+}
