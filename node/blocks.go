@@ -15,6 +15,7 @@ func (l *loop) beginBlock(job consensus.Train) {
 	l.checkLinked()
 	if l.external != nil {
 		l.external.SetPosition(l.machine.Steps(), l.machine.Round(), l.scriptData(job.Share))
+		l.external.SetCoverage(l.machine.Coverage())
 	}
 	l.saveBeforeBlock()
 	l.worker.Submit(job)
@@ -53,6 +54,7 @@ func (l *loop) onTrained(r worker.Result) {
 func (l *loop) recordBlock(r worker.Result) {
 	l.counters.addBlock(r)
 	l.report.Block(r)
+	l.report.Limits(r)
 	l.report.AddFingerprints(r.Batches, r.Split)
 	loss := observe.Number(r.Loss)
 	if r.NoLoss {

@@ -61,6 +61,9 @@ type Step struct {
 	Stride int
 	// Batch is set if the client trains the Portion that it is given.
 	Batch Batch
+	// Limit and Epoch are zero unless the client reports them.
+	Limit Limit
+	Epoch Epoch
 }
 
 func (s *Step) add(other Step) {
@@ -69,6 +72,8 @@ func (s *Step) add(other Step) {
 	if other.Steps > 0 {
 		s.Total, s.Rate, s.Stride = other.Total, other.Rate, other.Stride
 		s.Batch = other.Batch
+		s.Limit = other.Limit
+		s.Epoch = other.Epoch
 	}
 	s.Batches, s.Split = cmp.Or(other.Batches, s.Batches), cmp.Or(other.Split, s.Split)
 	s.LossNotFinite = s.LossNotFinite || other.LossNotFinite
@@ -155,7 +160,7 @@ func (m Message) step() Step {
 	s := Step{
 		Steps: 1, Loss: m.Loss, LossNotFinite: m.LossNotFinite, Last: m.Last, Abort: m.Last && m.Abort,
 		Batches: m.Batches, Split: m.Split, Total: m.Total, Rate: m.Rate, Stride: min(max(m.Stride, 0), 1<<20),
-		Batch: m.Batch,
+		Batch: m.Batch, Limit: m.Limit, Epoch: m.Epoch,
 	}
 	if m.Steps != nil {
 		s.Steps = min(max(0, *m.Steps), 1<<20)

@@ -84,6 +84,9 @@ type Message struct {
 	Sharing bool  `json:"sharing,omitempty"` // welcome: see Config.Sharing
 	Batch   Batch `json:"batch,omitzero"`    // step: see Step
 
+	Limit Limit `json:"limit,omitzero"` // step: see Step
+	Epoch Epoch `json:"epoch,omitzero"`
+
 	*Place
 
 	Why  string `json:"why,omitempty"`
@@ -106,6 +109,28 @@ type Place struct {
 	Advance float64  `json:"advance,omitempty"` // by which the step is expected to move it
 	Gain    float64  `json:"gain,omitempty"`    // factor on the learning rate
 	Portion *Portion `json:"portion,omitempty"` // nil: whole batches, in an order of this peer's own
+	Missing *Parts   `json:"missing,omitempty"` // that no peer has trained; nil: unknown
+}
+
+// Limit is a client's bound on the gain.
+type Limit struct {
+	Gain float64 `json:"gain"` // 0: there is none
+	Why  string  `json:"why"`  // for the user, with the change that would allow more speed
+}
+
+// Parts is a set of parts of a training set.
+type Parts struct {
+	Key  uint32 `json:"key"`  // equal for clients that divide the same samples in the same way
+	Bits string `json:"bits"` // bytes in hexadecimal; part i is bit i%8 of byte i/8
+}
+
+// Epoch describes a client's training set.
+type Epoch struct {
+	Samples uint64  `json:"samples"`
+	Seen    uint64  `json:"seen"`  // distinct samples in the batches of the client's steps
+	Steps   float64 `json:"steps"` // of the script as written, in which it reads all samples
+	Parts   int     `json:"parts"`
+	Missing Parts   `json:"missing"`
 }
 
 // Batch describes the batch of a client's last step.

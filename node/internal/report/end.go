@@ -84,6 +84,10 @@ func (r *Reporter) printAchievement(e End, rows []observe.PeerState) {
 		r.Say("result     %s, speed-up %.1fx over the fastest peer alone", Progress(*j).Position(), j.Speedup)
 	}
 	r.Say("steps      %s", r.stepsPerPeer(e, rows))
+	if e.Job != nil {
+		r.printSamples(*e.Job)
+		r.printHolds(*e.Job)
+	}
 }
 
 // maxListed is the number of other peers whose steps the last lines list.

@@ -161,7 +161,7 @@ func (r *Reporter) AdviseOnGain(s job.Status) {
 	r.advised = true
 	if why := consensus.NoGain(r.Options); why != "" {
 		r.Say("advice     more peers do not shorten this run, because %s: use recipe auto", why)
-	} else if !s.Follows {
+	} else if !s.Follows && r.hold == "" {
 		r.Say("advice     this loop runs its own schedule, so more peers do not shorten the run: " +
 			"write it as `for step in starling.steps(T)`")
 	}

@@ -44,6 +44,7 @@ type Reporter struct {
 	advice
 	jobWarnings
 	fingerprints
+	scriptLimits
 	meetings
 	fetch *fetch // nil unless the model is being fetched
 

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"cmp"
+	"encoding/hex"
 	"math"
 
 	"github.com/starling-ml/starling/consensus"
@@ -17,6 +18,13 @@ const reasonFinished = "finished"
 func (e *External) SetClock(clock, model float64) {
 	e.position.Store(math.Float64bits(clock))
 	e.modelAt.Store(math.Float64bits(model))
+}
+
+// SetCoverage sets the parts of the training set that no peer has trained.
+func (e *External) SetCoverage(c protocol.Coverage) {
+	if c.Samples > 0 {
+		e.missing.Store(&remote.Parts{Key: c.Key, Bits: hex.EncodeToString([]byte(c.Missing))})
+	}
 }
 
 // Resume sets the position of the state that was passed to Restore, if any.
@@ -37,6 +45,7 @@ func (e *External) placeOf(job consensus.Train) remote.Place {
 	if e.clocked {
 		place.Clock, place.Advance, place.Gain = &job.Clock.Position, job.Clock.Advance, job.Clock.Gain
 	}
+	place.Missing = e.missing.Load()
 	d := job.Division
 	if p := cmp.Or(d.Portion, d.Opening); p.Of > 0 {
 		place.Portion = &remote.Portion{
@@ -69,9 +78,22 @@ func (e *External) recordCourse(r *Result, done remote.Step) {
 	if done.Steps > 0 && e.clocked {
 		e.total.Store(done.Total)
 		r.Course = consensus.Course{Follows: done.Total > 0, Total: done.Total, Rate: done.Rate, Stride: done.Stride}
+		r.Course.MaxGain = done.Limit.Gain
+		r.Hold = done.Limit.Why
+		recordEpoch(r, done.Epoch)
 		if r.Course.Follows && done.Stride <= 1 {
 			recordBatch(&r.Course, done.Batch)
 		}
+	}
+}
+
+// recordEpoch adds to a result what the trainer reports about its training set.
+func recordEpoch(r *Result, epoch remote.Epoch) {
+	c := protocol.Coverage{Samples: epoch.Samples, Key: epoch.Missing.Key, Parts: epoch.Parts}
+	if c.Missing.UnmarshalText([]byte(epoch.Missing.Bits)) == nil && c.Valid() {
+		r.Course.Coverage = c
+		r.Course.Pass = epoch.Steps
+		r.Seen = epoch.Seen
 	}
 }
 

@@ -44,6 +44,7 @@ type External struct {
 	modelAt     atomic.Uint64                     // the same for the position of the model
 	savedAt     atomic.Uint64                     // modelAt when the tensors were last saved
 	total       atomic.Uint64                     // see Total
+	missing     atomic.Pointer[remote.Parts]      // see SetCoverage
 	diverged    atomic.Bool                       // the trainer must be rolled back before the next block
 	download    atomic.Pointer[Download]          // of the buffers that the trainer must get before the next block
 	hasBuffers  atomic.Pointer[bool]              // of the last trainer; nil before the first

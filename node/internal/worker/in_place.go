@@ -240,6 +240,7 @@ func (p *inPlace) runBlock(w *Worker, job consensus.Train) Result {
 	p.warmedUp = p.warmedUp || r.Steps > 0
 	if p.trainer != nil && r.Steps > 0 && !r.Last {
 		if after := p.gather(job.Sample); len(after) > 0 && len(after) == len(before) {
+			r.Start = before
 			r.Change = vec.Difference(1, before, after)
 		}
 		if p.trainer.Asynchronous() {

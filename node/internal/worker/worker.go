@@ -80,6 +80,9 @@ type Result struct {
 	Batches, Split uint32 // see remote.Step
 	LossNotFinite  bool   // see remote.Step
 	reportedLoss   bool
+
+	Hold string // why a script limits the gain, or takes all its steps
+	Seen uint64 // see remote.Epoch
 }
 
 // Took returns the duration of the block, including pacing.
