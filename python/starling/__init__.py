@@ -16,6 +16,7 @@ from ._agent.installation import VERSION as _VERSION
 from ._loops.inner import accumulate
 from ._loops.inner import enumerate as enumerate  # not in __all__, where it would hide the built-in
 from ._loops.ranges import epochs, steps
+from ._session.kinds import allow_gain
 from ._session.own_agent import Run, start
 from ._session.stopping import Stopped
 from .link import Refused
@@ -40,6 +41,7 @@ __all__ = [
     "Stopped",
     "Tensor",
     "accumulate",
+    "allow_gain",
     "epochs",
     "session",
     "shard",

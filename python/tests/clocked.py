@@ -11,6 +11,7 @@ class Run:
 
     def __init__(self, advance, start, portions=None):
         self.portions = portions
+        self.peers = 1  # of which the script is the last
         self.first = int(start)
         self.advance, self.clock, self.steps, self.total = advance, start, [], 0
 
@@ -19,7 +20,8 @@ class Run:
 
     def portion(self):
         portion = self.portions and self.portions(self.clock)
-        return {"portion": portion} if portion else {}
+        data = {"data": {"shards": [self.peers - 1], "of": self.peers}} if self.peers > 1 else {}
+        return {"portion": portion, **data} if portion else data
 
     def talk(self, a):
         sharing = {"sharing": True} if self.portions else {}

@@ -89,6 +89,17 @@ def pair(folder: pathlib.Path, script: Callable[[], Any]) -> list[Any]:
         b.kill()
 
 
+def together(folder: pathlib.Path, script: Callable[[int], Any]) -> list[Any]:
+    """Run a script on two peers that begin a run with a clock together. It gets the peer's index."""
+    a, b = (Host(folder / name, "sooner", min_peers=2) for name in "ab")
+    a.start(lambda: script(0))
+    b.start(lambda: script(1), beside=a)
+    try:
+        return [a.result(), b.result()]
+    finally:
+        b.kill()
+
+
 def join_late(folder: pathlib.Path, script: Callable[[Callable[[int], None]], Any], at: int) -> list[Any]:
     """Run a script on two peers of a run with a clock. The second starts when the first has reached a step.
 

@@ -16,18 +16,22 @@ from torch.utils.data import SequentialSampler
 from .._hooks.iteration import Change, intercept
 from .._hooks.samplers import COMMON
 from ..mesh import Mesh
+from .coverage import Coverage
 
 
 def separate(mesh: Mesh) -> None:
     """Make PyTorch's data loaders draw this peer's own batches."""
     if mesh.peer:
         install()
+    if mesh.session.clock.reading.clocked and mesh.ranks == 1:
+        mesh.session.coverage = Coverage(mesh)
 
 
 @functools.cache
 def install() -> None:
-    """Intercept the three classes, once."""
+    """Intercept the classes, once."""
     intercept("DataLoader", functools.partial(_in_training, _load))
+    intercept("BatchSampler", _draw)
     intercept("RandomSampler", functools.partial(_in_training, _shuffle))
     intercept("DistributedSampler", functools.partial(_in_training, _shuffle_ranks))
 
@@ -43,6 +47,15 @@ def _load(mesh: Mesh, loader: Any) -> None:
     in_order = isinstance(getattr(loader.batch_sampler, "sampler", None), SequentialSampler)
     if loader.num_workers or not in_order:
         mesh.separate_generators()
+    if mesh.session.coverage is not None:
+        mesh.session.coverage.begin_loader(loader)
+
+
+def _draw(sampler: Any) -> Change:
+    mesh = Mesh.current
+    if mesh is None or not mesh.active or mesh.session.coverage is None or not torch.is_grad_enabled():
+        return None
+    return functools.partial(mesh.session.coverage.draw, sampler)
 
 
 def _shuffle(mesh: Mesh, sampler: Any) -> Change:

@@ -8,6 +8,7 @@ import sys
 import traceback
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from types import FrameType, FunctionType, ModuleType
 from typing import Any
 
@@ -25,18 +26,24 @@ PLAIN = (type(None), int, float, str, bytes, type, FunctionType, ModuleType)
 MODULE_INTERNALS = re.compile(r"_(modules|parameters|buffers|non_persistent_buffers_set|\w*hooks\w*)")
 
 
-def search(visit: Callable[[str, Any], bool]) -> None:
-    """Call visit once for each object, with the shortest expression for it. Its result says whether to look inside."""
+def search(visit: Callable[[str, Any], bool], closures: bool = False) -> None:
+    """Call visit once for each object, with the shortest expression for it. Its result says whether to look inside.
+
+    closures adds the variables that functions have captured.
+    """
     with SEARCH.guard():
         queue = deque((name, value, 0) for scope in _scopes() for name, value in list(scope.items()))
         seen: set[int] = set()
         while queue and len(seen) < MAX_OBJECTS:
             name, value, depth = queue.popleft()
+            if closures and type(value) is FunctionType and id(value) not in seen:
+                seen.add(id(value))
+                queue.extend((f"{name}.{key}", part, depth) for key, part in _captured(value))
             # isinstance would read __class__, which runs the code of a lazy proxy.
             if id(value) in seen or issubclass(type(value), PLAIN) or name.startswith(("__", "@")):
                 continue
             seen.add(id(value))
-            if not _is_ours(type(value).__module__) and visit(name, value) and depth < MAX_DEPTH:
+            if not is_ours(type(value).__module__) and visit(name, value) and depth < MAX_DEPTH:
                 queue.extend((name + step, part, depth + 1) for step, part in _parts(value))
 
 
@@ -53,13 +60,13 @@ def _scopes() -> Iterator[Any]:
     """Yield the scopes of the stack, innermost first, and of an exception that has ended the script."""
     frames = [frame for frame, _ in traceback.walk_stack(sys._getframe())]
     frames += reversed([frame for frame, _ in traceback.walk_tb(getattr(sys, "last_traceback", None))])
-    frames = [frame for frame in frames if not _is_ours(frame.f_globals.get("__name__"))]
-    yield from map(_locals, frames)
+    frames = [frame for frame in frames if not is_ours(frame.f_globals.get("__name__"))]
+    yield from map(locals_of, frames)
     yield from {id(frame.f_globals): frame.f_globals for frame in frames}.values()
     yield vars(sys.modules["__main__"])
 
 
-def _locals(frame: FrameType) -> dict[str, Any]:
+def locals_of(frame: FrameType) -> dict[str, Any]:
     """Return the variables of a frame.
 
     Before Python 3.13, a function's frame keeps the dict that f_locals fills, and with it objects that the script
@@ -74,8 +81,15 @@ def _locals(frame: FrameType) -> dict[str, Any]:
     return found
 
 
-def _is_ours(module: Any) -> bool:
+def is_ours(module: Any) -> bool:
+    """Report whether the name of a module belongs to this package."""
     return str(module).partition(".")[0] == "starling"
+
+
+def _captured(function: FunctionType) -> Iterator[tuple[str, Any]]:
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
+        with suppress(ValueError):  # the variable has no value yet
+            yield name, cell.cell_contents
 
 
 def _parts(value: Any) -> list[tuple[str, Any]]:

@@ -11,6 +11,7 @@ import keras
 import numpy as np
 
 from .._hooks import keras_fit
+from .._session import kinds
 from ..mesh import Mesh
 from . import optimizers
 
@@ -114,4 +115,5 @@ class Progress:
         else:
             rate = read(source) if isinstance(source, keras.Variable) else source()
         self._clock.rate = float(rate)
+        self._clock.limit(kinds.limit_of(self._optimizer, self._clock.rate, self.position))
         return np.float32(self._clock.rate * self._clock.reading.gain)

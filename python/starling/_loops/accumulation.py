@@ -36,7 +36,7 @@ class Accumulation:
         clock = self._mesh.session.clock
         if not self._loop.sets_rates:
             self._decline("its optimizer has no learning rate that Starling can set")
-        portion = clock.portion if self._offers and not whole else None
+        portion = clock.portion if self._offers and not whole and clock.skips else None
         trained = sharing.trained_by(self._loop.optimizers)
         batch = Batch(sharing.layout_of(self._loader, size, self.splits), portion, count, epoch, trained)
         clock.batch = batch if self._offers else None
@@ -88,6 +88,7 @@ class Flat(Accumulation):
     def __init__(self, mesh: Mesh, loop: Loop, loader: Any, size: int, counter: Counter | None) -> None:
         super().__init__(mesh, loop, loader)
         self._size = size
+        self.accumulates = size > 1
         self._counter = counter
         self._follows = False  # the last full step has ended where it should
         self._enumerated = False  # the script uses starling.enumerate

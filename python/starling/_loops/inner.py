@@ -48,12 +48,14 @@ def _all(count: int, loader: Any) -> Iterator[Any]:
 def enumerate(batches: Iterable[T], start: int = 0) -> Iterator[tuple[int, T]]:
     """Number the batches of the inner loop of starling.epochs, for use in place of the built-in enumerate.
 
+    The numbers are those of the run. Like those of starling.steps, they also stand for skipped ones.
+
     If peers divide a step, each gets the last numbers of that step. A test such as (i + 1) % accumulation == 0 then
     holds after its last micro-batch.
     """
     for index, batch in builtins.enumerate(batches):
         loop = Mesh.current.session.loop if Mesh.current else None
-        yield start + (loop.flat.take_number(index) if loop and loop.flat else index), batch
+        yield start + (loop.passes.take_number(index) if loop and loop.passes else index), batch
 
 
 def micro_batches(function: str, count: Any) -> int:

@@ -6,13 +6,15 @@ import logging
 import math
 import sys
 import weakref
+from collections import deque
 from typing import Any
 
 from .._hooks import heap
 from .._session import rates
+from .._session.limits import Limit
 from .._session.watch import ModuleWatch
 from ..mesh import Mesh
-from . import gain
+from . import counting, gain
 from .schedules import Schedules
 
 log = logging.getLogger("starling")
@@ -28,8 +30,11 @@ class Loop:
     The loop learns how many iterations an optimizer step takes, and skips only multiples of that.
     """
 
-    def __init__(self, mesh: Mesh, length: int, epoch: int = 0) -> None:
-        """Begin at the run's position. epoch is the number of iterations in one, if the loop is over epochs."""
+    def __init__(self, mesh: Mesh, length: int, epoch: int = 0, skip: bool | None = None) -> None:
+        """Begin at the run's position. epoch is the number of iterations in one, if the loop is over epochs.
+
+        skip says whether the script tolerates skipped iterations. With None, the loop finds that out.
+        """
         self._mesh, self._clock, self._length, self._epoch = mesh, mesh.session.clock, length, epoch
         if mesh.session.loop is not None:
             mesh.session.loop.close()
@@ -47,6 +52,11 @@ class Loop:
         self._entered = False  # an iteration has begun
         self._unseen = 0  # consecutive steps in which no optimizer's step method ran
         self.bypassed = False  # the script trains outside the iterations, so the loop was closed
+        self.passes: Any = None  # the inner loop of starling.epochs
+        self.limit: Limit | None = None  # on the gain
+        self._examines = skip is None
+        self._count = counting.Count("it passes skip=False", per_step=True) if skip is False else None
+        self._stepping: deque[set[int]] = deque([set()], maxlen=4)  # the optimizers of the last iterations with a step
         mesh.session.loop = self
         self._clock.begin(length)
         if not self._clock.nothing_left() and self._clock.origin:
@@ -75,13 +85,15 @@ class Loop:
         # A loop over steps skips just before an optimizer step, where scripts tend to do their periodic work. A loop
         # over epochs skips just after one, so that an epoch ends with a whole step.
         phase = 0 if self._epoch else self.stride - 1
-        if not self.stride or not self.schedules.measured or self._since != phase:
+        if self._clock.takes_all or not self.stride or not self.schedules.measured or self._since != phase:
             return self.position
         behind = min(self._clock.step + phase, self._length - 1) - self.position
         return self.position + max(0, behind) // self.stride * self.stride
 
     def enter(self, number: int) -> int:
         """Begin the iteration that upcoming has returned, and return how many were skipped."""
+        if self._examines and not self._steps and not self._since:
+            self._count = counting.find(over_epochs=self._epoch > 0)
         skipped, self.position = number - self.position, number + 1
         self.schedules.skip(skipped)
         self.schedules.enter()
@@ -102,6 +114,7 @@ class Loop:
         if self.stepped:
             if self._steps:  # the first step may have had only a part of its iterations
                 self.stride = math.gcd(self.stride, self._since)
+            self._check_alternation()
             self.schedules.stepped(self._since, self.position)
             self._steps, self._since, self.stepped = self._steps + 1, 0, False
 
@@ -137,6 +150,7 @@ class Loop:
             self._scale()
             return False
         self._unseen = 0
+        self._stepping[-1].add(id(optimizer))
         if self._rates and self._mesh.active:
             self._rates.before_step(optimizer)
         return True
@@ -159,12 +173,34 @@ class Loop:
             self.close()
         elif steps:
             self._clock.stride, self.stepped = 0 if self.stepped else max(1, self._since), True
+            self._keep_count()
+            self._clock.limit(self.limit)
 
     def after_turn(self) -> None:
         """Prepare for another step in the same iteration."""
         self._snapshot = None
         if not self._clock.reading.finished:
             self._copy_parameters()
+
+    def _keep_count(self) -> None:
+        """Take all steps if the script needs them. A lone peer does so anyway, and so do peers that share batches."""
+        clock, count = self._clock, self._count
+        if count is None:
+            return
+        clock.limit(Limit(1, f"the loop takes all its steps, because {count.why}"))
+        divisible = count.per_step or self.flat is None or not self.flat.accumulates
+        shares = divisible and clock.batch is not None and clock.portion is not None
+        if not shares and len(self._mesh.data.shards) < self._mesh.data.of:
+            clock.takes_all = True
+
+    def _check_alternation(self) -> None:
+        """A test of the step number also holds for skipped ones, so an optimizer behind it would step too often."""
+        if self._examines and len(self._stepping) == self._stepping.maxlen:
+            first, second, exception, last = self._stepping
+            if first == second == last and exception - last:
+                advice = "for more speed, choose those by a counter of your own, and pass skip=True"
+                self.limit = Limit(1, f"an optimizer steps only in some iterations; {advice}")
+        self._stepping.append(set())
 
     def _copy_parameters(self) -> None:
         if self._rates is None and self._snapshot is None and self._clock.reading.gain != 1:

@@ -11,10 +11,11 @@ from typing import Any
 
 from .._data.shares import undivided
 from .._hooks import accelerator
+from .._session.limits import whole_passes
 from ..mesh import Mesh
 from .cycle import Cycle
 from .loop import Loop
-from .numbers import number
+from .numbers import Numbering, number
 
 
 class Passes:
@@ -29,13 +30,19 @@ class Passes:
         self._splits = splits and mesh.session.clock.reading.sharing
         self._flat: Any = None
         self._begun = self._over = False  # the current epoch
+        self._numbering = Numbering()
+        self._number: int | None = None  # of a new batch in its epoch
+        self._enumerated = False  # the script reads those numbers
 
-    def epochs(self) -> Iterator[int]:
+    def epochs(self, skip: bool | None) -> Iterator[int]:
         """Yield the number of each epoch in which this peer trains."""
         with undivided(self._mesh):
             self._length = len(self._loader)
         self._size = math.ceil(self._length / self._accumulation)
-        with closing(Loop(self._mesh, self._total * self._size, self._size)) as self._loop:
+        with closing(Loop(self._mesh, self._total * self._size, self._size, skip)) as self._loop:
+            self._loop.passes = self
+            if not _is_divisible(self._loader):
+                self._loop.limit = whole_passes(self._total)
             if self._accumulation > 1 or self._splits:
                 from .accumulation import Flat  # imports PyTorch
 
@@ -62,14 +69,34 @@ class Passes:
             return original()
         return self._batches(original)
 
+    def take_number(self, default: int) -> int:
+        """Return the number of the batch that the inner loop has just yielded, or the default for any other item."""
+        if self._accumulation > 1:
+            return int(self._flat.take_number(default))
+        taken, self._number = self._number, None
+        self._enumerated |= taken is not None
+        return default if taken is None else taken
+
+    def _upcoming(self) -> int | None:
+        """Return the loop's next number. A script that reads the numbers gets the last one of each epoch."""
+        upcoming = self._loop.upcoming()
+        last = (self._epoch + 1) * self._size - 1
+        if upcoming is not None and self._enumerated and self._loop.position <= last:
+            return min(upcoming, max(last + 1 - (self._loop.stride or 1), self._loop.position))
+        return upcoming
+
     def _batches(self, original: Callable[[], Iterator[Any]]) -> Iterator[Any]:
-        while (upcoming := self._loop.upcoming()) is not None and upcoming // self._size == self._epoch:
+        while (upcoming := self._upcoming()) is not None and upcoming // self._size == self._epoch:
             batches = self._iteration(original, upcoming)
             batch = list(islice(batches, 1))
             if not batch:
                 return
             epoch, first, self._begun = self._epoch, not self._begun, True
-            self._loop.enter(upcoming)
+            index = upcoming % self._size
+            skipped = min(self._loop.enter(upcoming), index)
+            self._number = self._numbering.next(
+                index, skipped, last=index == self._size - 1, stride=self._loop.stride or 1
+            )
             try:
                 yield from chain(batch, batches)
             except GeneratorExit:
@@ -86,3 +113,13 @@ class Passes:
         if self._flat is None:
             return iter(self._cycle.take(original))
         return iter(self._flat.step(original, *divmod(number, self._size), self._length))
+
+
+def _is_divisible(loader: Any) -> bool:
+    """Report whether starling.shard or the module coverage sees to the samples of a loader."""
+    sharding = sys.modules.get("starling._data.sharding")  # importing it would import PyTorch
+    if sharding and any(True for _ in sharding.views_of(loader)):
+        return True
+    batches = getattr(loader, "batch_sampler", None)
+    has_indexes = hasattr(getattr(batches, "sampler", None), "__len__")
+    return has_indexes and type(batches).__name__ == "BatchSampler" or hasattr(batches, "batch_sampler")

@@ -20,17 +20,22 @@ from .passes import Passes
 log = logging.getLogger("starling")
 
 
-def steps(total: int) -> Numbers:
+def steps(total: int, *, skip: bool | None = None) -> Numbers:
     """Return the step numbers of a loop that follows the run's clock, for use in place of range(total).
 
     The numbers begin at the run's position and end with total - 1. With several peers some are skipped, and tests such
     as step % 100 == 0 hold if they hold for a skipped number. Join the mesh before the loop begins.
+
+    A loop that counts its steps by itself skips none. Starling finds that in its source, unless skip says whether it
+    may skip.
     """
     total = _count("steps", total)
-    return Numbers(total, lambda: _steps(total))
+    return Numbers(total, lambda: _steps(total, skip))
 
 
-def epochs(total: int, loader: Any, *, accumulation: int = 1, share_rows: bool = False) -> Numbers:
+def epochs(
+    total: int, loader: Any, *, accumulation: int = 1, share_rows: bool = False, skip: bool | None = None
+) -> Numbers:
     """Return the epoch numbers of a loop that follows the run's clock, for use in place of range(total).
 
     The inner loop over loader ends when the run has reached the end of the epoch. The next one continues with the
@@ -40,6 +45,7 @@ def epochs(total: int, loader: Any, *, accumulation: int = 1, share_rows: bool =
     starling.enumerate. The peers can then divide them. A loop that uses Accelerator.accumulate needs neither.
 
     share_rows says that the loss of each batch is a mean over independent rows, so that peers may also divide those.
+    skip is as for starling.steps.
     """
     total = _count("epochs", total)
     accumulation = micro_batches("epochs", accumulation)
@@ -50,7 +56,7 @@ def epochs(total: int, loader: Any, *, accumulation: int = 1, share_rows: bool =
             f"starling.epochs got a {type(loader).__name__} without a length: pass the DataLoader, or loop over "
             "starling.steps if it reads a stream"
         ) from None
-    return Numbers(total, lambda: _epochs(total, loader, accumulation, share_rows))
+    return Numbers(total, lambda: _epochs(total, loader, accumulation, share_rows, skip))
 
 
 class Numbers:
@@ -85,14 +91,14 @@ def _joined() -> Mesh | None:
     return None
 
 
-def _steps(total: int) -> Iterator[int]:
+def _steps(total: int, skip: bool | None) -> Iterator[int]:
     mesh = _joined()
     if mesh is None:
         yield from range(total)
     elif not mesh.session.clock.reading.clocked:
         yield from _own(mesh, total, 1)
     else:
-        with closing(Loop(mesh, total)) as loop:
+        with closing(Loop(mesh, total, skip=skip)) as loop:
             numbering = Numbering()
             while (step := loop.upcoming()) is not None:
                 yield numbering.next(step, loop.enter(step), last=step == total - 1, stride=loop.stride or 1)
@@ -111,7 +117,7 @@ def _own(mesh: Mesh, total: int, steps_in_one: int) -> Iterator[int]:
         clock.origin = min(mesh.steps, clock.origin + total * steps_in_one)
 
 
-def _epochs(total: int, loader: Any, accumulation: int, splits: bool) -> Iterator[int]:
+def _epochs(total: int, loader: Any, accumulation: int, splits: bool, skip: bool | None) -> Iterator[int]:
     mesh = _joined()
     if mesh is None or not len(loader):
         yield from range(total)
@@ -122,6 +128,6 @@ def _epochs(total: int, loader: Any, accumulation: int, splits: bool) -> Iterato
         yield from _own(mesh, total, math.ceil(len(loader) / accumulation))
         return
     try:
-        yield from passes.epochs()
+        yield from passes.epochs(skip)
     finally:
         undo()

@@ -7,6 +7,7 @@ import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from .limits import Limit
 from .moments import SecondMoments
 from .portions import Batch, Portion
 from .rates import Rates
@@ -41,7 +42,20 @@ class Clock:
         self.batch: Batch | None = None  # of the current step, if the loop can divide it
         self.momentum = 0.0  # of the optimizer in the current step
         self.moments = SecondMoments()
+        self.missing: Mapping[str, Any] = {}  # the parts of the training set that no peer has trained
+        self.takes_all = False  # the loop takes all its steps, at its own pace
+        self._limit: Limit | None = None  # the lowest of the current step
         self._total = 0
+
+    @property
+    def skips(self) -> bool:
+        """Whether a loop skips the steps that the clock does."""
+        return self.length > 0 and not self.takes_all
+
+    def limit(self, limit: Limit | None) -> None:
+        """Bound the gain of the next step."""
+        if limit and (self._limit is None or limit.gain < self._limit.gain):
+            self._limit = limit
 
     @property
     def noise(self) -> float:
@@ -59,6 +73,7 @@ class Clock:
         """Start a loop, which must apply the gain. resumed counts the steps that it takes over from an earlier one."""
         self.origin = max(0, self.origin - resumed)
         self.length, self.stride, self._total = length, 1, self.origin + length
+        self.takes_all = False
         self.reading = self.reading._replace(finished=False)
 
     def nothing_left(self) -> bool:
@@ -86,6 +101,7 @@ class Clock:
             finished = self.length > 0 and answer["kind"] == "stop" and answer.get("why") == "finished"
             position = max(self.reading.position, answer.get("clock", 0.0))
             self.reading = self.reading._replace(position=position, gain=answer.get("gain", 1.0), finished=finished)
+            self.missing = answer.get("missing", {})
             if not finished:
                 self.portion = Portion.read(answer["portion"]) if "portion" in answer else None
 
@@ -98,13 +114,16 @@ class Clock:
         """Return the clock's fields of a step message."""
         rate, self.rate = self.rate, None
         batch, self.batch = self.batch, None
+        limit, self._limit = self._limit, None
         if steps and not self.length:
             self._total = 0
         fields: dict[str, Any] = {}
-        if self._total:
+        if self._total and not self.takes_all:
             fields["total"] = self._total
         if steps and self.stride > 1:
             fields["stride"] = self.stride
+        if steps and limit:
+            fields["limit"] = limit._asdict()
         if steps and batch:
             fields["batch"] = {**batch.fields(), "momentum": self.momentum}
         if steps and rate is not None and math.isfinite(rate):

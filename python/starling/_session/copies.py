@@ -16,12 +16,14 @@ import torch
 from .._agent import zero
 from .._devices.host import fetch
 from ..link import Refused
+from . import kinds
 from .masters import Masters
 from .watch import local, sample
 
 Path = tuple[str, ...]  # attributes and keys from the optimizer to a tensor, without those that select the parameter
 Pairs = list[tuple[Any, Any]]  # parameters and their candidate copies
 
+START = "p0"  # Prodigy's copy of the first weights. It derives its rate from their distance, so they must not move.
 MAX_DEPTH = 7
 MAX_DISTANCE = 0.7  # between a copy and its parameter, relative to the spread of the parameter's values
 SEARCH_STEPS = 16  # optimizers create copies lazily: search in each of these first steps, then at powers of two
@@ -87,18 +89,30 @@ class Copies:
             return
         pairs = self._copies()
         values = _beside([(value, copy) for p, copy in pairs for value in (local(p), self._before[id(p)])])
+        shares = self._shares()
         for (_, copy), now, before in zip(pairs, values[::2], values[1::2]):
             to = local(copy)
-            to += (now.to(to) - before.to(to)).reshape(to.shape)
+            to.add_((now.to(to) - before.to(to)).reshape(to.shape), alpha=1 / shares.get(to.data_ptr(), 1))
         for key, before in self._before.items():
             before.copy_(local(self._parameters[key]))
+
+    def _shares(self) -> dict[int, float]:
+        """Return kinds.share_in_weights for the copies of Schedule-Free optimizers, by their addresses."""
+        shares = {}
+        for optimizer in map(kinds.unwrapped, self._optimizers.values()):
+            for group in optimizer.param_groups:
+                if (share := kinds.share_in_weights(optimizer, group)) != 1:
+                    states = (optimizer.state.get(p, {}) for p in group["params"])
+                    shares.update({local(state["z"]).data_ptr(): share for state in states if "z" in state})
+        return shares
 
     def forget(self) -> None:
         """Drop the pending changes, because the optimizer's state is being restored."""
         self._before = {}
 
     def _search(self) -> None:
-        new = {path: pairs for path, pairs in self._candidates().items() if path not in self._paths}
+        found = self._candidates()
+        new = {path: found[path] for path in found if path not in self._paths and path[-1] != START}
         samples = [[(sample(local(p).flatten()), sample(local(c).flatten())) for p, c in each] for each in new.values()]
         self._paths |= {path for path, each in zip(new, _on_host(samples)) if _close(each)}
 

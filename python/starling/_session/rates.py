@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from .._devices.settings import assign, copy_of, is_tensor
+from .kinds import algorithm_of
 from .late import Late
 
 
@@ -62,9 +63,9 @@ class Gain:
         for group, rate in self._saved:  # groups may share one tensor
             assign(group, "lr", rate * (gain * noise))
         self._raised = [group["lr"] for group in groups]
-        if gain != 1 and is_adam(optimizer):
-            self._shorten_momentum(groups, gain)
         for group in groups:
+            if gain != 1:
+                self._shorten_memory(optimizer, group, gain)
             if noise != 1 and group.get("weight_decay"):
                 self._set(group, "weight_decay", group["weight_decay"] / noise)
 
@@ -72,12 +73,17 @@ class Gain:
         self._others.append((group, key, group[key], value))
         group[key] = value
 
-    def _shorten_momentum(self, groups: list[dict[str, Any]], gain: float) -> None:
-        """Each step covers gain steps of the schedule, so Adam's mean gradient would be that many times older."""
-        for group in groups:
-            betas = group["betas"]
-            if not any(map(is_tensor, (group["lr"], *betas))):  # a compiled step would be compiled again
-                self._set(group, "betas", (betas[0] ** ((1 + gain) / 2), betas[1]))
+    def _shorten_memory(self, optimizer: Any, group: dict[str, Any], gain: float) -> None:
+        """Each step covers gain steps of the schedule, so the optimizer's means would be that many times older."""
+        betas: Any = group.get("betas") or []
+        if any(map(is_tensor, (group["lr"], *betas))):  # a compiled step would be compiled again
+            return
+        if is_adam(optimizer):
+            self._set(group, "betas", (betas[0] ** ((1 + gain) / 2), betas[1]))
+        elif betas and algorithm_of(optimizer) == "lion":
+            self._set(group, "betas", (betas[0], betas[1] ** gain))
+        elif "alpha" in group and algorithm_of(optimizer) == "rmsprop":
+            self._set(group, "alpha", group["alpha"] ** gain)
 
     def restore(self) -> None:
         """Put back the exact values, unless the script has set others since."""

@@ -12,7 +12,8 @@ from .._agent.zero import MasterPartition
 from .._hooks.signals import Termination
 from ..model import Model
 from ..state import State
-from .clock import Clock
+from . import kinds
+from .clock import ROUNDING, Clock
 from .generators import Generators
 from .late import Late
 from .member import Member
@@ -56,18 +57,23 @@ class Session:
         self.copies: Any = None
         self.fingerprints: Any = None
         self.unregistered: Any = None
+        self.coverage: Any = None
+        self._averages: Any = None
+        self._stepped_from: float | None = None  # the clock before the step whose turn is under way
         self._lasting: Any = None
         self._process = os.getpid()
         if socket and isinstance(self.watch, ModuleWatch):
             from .copies import Copies
             from .fingerprints import Fingerprints
             from .lasting import Lasting
+            from .moving import MovingAverages
             from .unregistered import Unregistered
 
             self.copies = mesh.state._copies = Copies(self.watch.tensors())
             if not is_private(self.watch):  # checksums of the data have no noise
                 self.fingerprints = Fingerprints(self.watch.module, mesh.state, self.late)
             self.unregistered = Unregistered(self.watch.module, mesh.state)
+            self._averages = MovingAverages(self.watch.module)
             self._lasting = Lasting(model.averaged_parameters(), self.late)
 
     @property
@@ -90,7 +96,7 @@ class Session:
         """Whether this process is a fork of the one that joined, such as a worker of a data loader."""
         return os.getpid() != self._process
 
-    def before_turn(self, steps: int) -> dict[str, int]:
+    def before_turn(self, steps: int) -> dict[str, Any]:
         """Prepare for the agent's turn, and return more fields for the step message."""
         if not self.active:
             return {}
@@ -115,7 +121,24 @@ class Session:
         self.process_trained = True
         self.succession.step()
         self.generators.step()
-        return dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
+        if self.clock.skips:
+            self._prepare_to_skip()
+        fields = dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
+        return {**fields, **self.coverage.step()} if self.coverage is not None else fields
+
+    def _prepare_to_skip(self) -> None:
+        clock = self.clock
+        for optimizer in self.parts("param_groups") if self.loop is None else self.loop.optimizers:
+            clock.limit(kinds.limit_of(optimizer, clock.rate or 0, clock.step))
+        if self._averages is not None and clock.stride:
+            self._averages.before_turn()
+            self._stepped_from = clock.reading.position
+
+    def _move_averages(self) -> None:
+        start, self._stepped_from = self._stepped_from, None
+        if start is not None:
+            skipped = (self.clock.reading.position - start) / self.clock.stride - 1
+            self._averages.after_turn(skipped if skipped > ROUNDING else 0)
 
     def prepare_parameters(self) -> None:
         """Let the copies of the parameters follow from here on, and remove the patterns of after_mix."""
@@ -143,6 +166,9 @@ class Session:
         if changed:
             self.update_copies()
         self.clock.moments.after_turn(self.clock.reading.position, self.clock.portion)
+        self._move_averages()
+        if self.coverage is not None:
+            self.coverage.after_turn()
         self.watch.mark()
         if self.unregistered is not None:
             self.unregistered.after_turn(self.steps, self.process_trained)

@@ -81,11 +81,11 @@ def _by_columns(datasets: list[Any]) -> Iterator[list[Any]]:
 def _held_out(split: Sequence[Any]) -> list[Part]:
     """Describe all parts but the largest by their first rows. Peers may shuffle or divide the largest."""
     whole = [getattr(dataset, "_dataset", dataset) for dataset in split]  # not the share of starling.shard
-    parts = sorted((len(dataset), zlib.crc32(_first_rows(dataset))) for dataset in whole)
+    parts = sorted((len(dataset), zlib.crc32(first_rows(dataset))) for dataset in whole)
     return [*parts[:-1], (parts[-1][0], 0)] if len(parts) > 1 else []
 
 
-def _first_rows(dataset: Any) -> bytes:
+def first_rows(dataset: Any) -> bytes:
     """Read stored values. Indexing could run the script's transforms, which draw random numbers."""
     if isinstance(dataset, TensorDataset):  # rounded, because machines normalise data slightly differently
         return b"".join(sample(t[:ROWS]).bfloat16().float().cpu().numpy().tobytes() for t in dataset.tensors)

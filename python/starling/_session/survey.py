@@ -23,7 +23,7 @@ class Survey:
     Of two objects with the same expression, that of the inner function is listed.
     """
 
-    def __init__(self, originals: Originals, registered: list[Any]) -> None:
+    def __init__(self, originals: Originals, registered: list[Any], closures: bool = False) -> None:
         self._originals = originals
         self._registered = registered
         self.holders: dict[str, tuple[type[Holder], Any]] = {}
@@ -32,7 +32,7 @@ class Survey:
         self._modules: dict[str, Any] = {}  # with parameters that are neither the model's nor copies
         self._averagers: dict[str, Any] = {}
         self._trainer: Any = None
-        variables.search(self._visit)
+        variables.search(self._visit, closures)
 
     def _visit(self, name: str, value: Any) -> bool:
         """Record an object, and report whether to look inside it."""

@@ -1,0 +1,90 @@
+"""Reads the source of the loop that is calling this package, and of the script's functions that the loop calls."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import linecache
+import re
+import sys
+import sysconfig
+import traceback
+from collections.abc import Iterator, Mapping
+from types import CodeType, FrameType, FunctionType, MethodType
+from typing import Any, NamedTuple
+
+from .hook import Hook
+from .variables import is_ours, locals_of
+
+READ = Hook(
+    "check what the script's loop counts",
+    "the loop may skip steps, so pass skip=False to starling.steps or starling.epochs if it counts them itself",
+)
+LIBRARIES = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+
+
+class Block(NamedTuple):
+    """A loop or a function."""
+
+    node: ast.For | ast.FunctionDef
+    scope: ast.AST  # the innermost function that is or contains it, or its module
+    file: str
+    names: Mapping[str, Any]  # the values of its variables, as far as they are known
+
+
+def calling_loop() -> Block | None:
+    """Return the for statement that is asking for its next item, or None if it has no source."""
+    for frame, line in _callers():
+        if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_code.co_name == "__next__":  # a progress bar
+            continue
+        scope: ast.AST = _parse(frame.f_code)
+        for node in ast.walk(scope):  # outer nodes come first
+            if isinstance(node, ast.FunctionDef) and node.lineno <= line <= (node.end_lineno or 0):
+                scope = node
+            if isinstance(node, ast.For) and node.lineno <= line <= (node.iter.end_lineno or 0):
+                return Block(node, scope, frame.f_code.co_filename, {**frame.f_globals, **locals_of(frame)})
+        break
+    return None
+
+
+def callee(call: ast.Call, caller: Block) -> Block | None:
+    """Return the function of a call, if it is the script's own and can be found without running any code."""
+    function = value_of(call.func, caller)
+    owner = value_of(call.func.value, caller) if isinstance(call.func, ast.Attribute) else None
+    if type(function) is MethodType:
+        function, owner = function.__func__, function.__self__
+    if type(function) is not FunctionType:
+        return None
+    function = inspect.unwrap(function)
+    code = getattr(function, "__code__", None)
+    if code is None or code.co_filename.startswith(LIBRARIES) or is_ours(function.__module__):
+        return None
+    for node in ast.walk(_parse(code)):
+        if isinstance(node, ast.FunctionDef) and [*node.decorator_list, node][0].lineno == code.co_firstlineno:
+            return Block(node, node, code.co_filename, {**function.__globals__, "self": owner})
+    return None
+
+
+def value_of(node: ast.AST, block: Block) -> Any:
+    """Return the stored value of a name or of its attributes and keys, or None."""
+    if isinstance(node, ast.Attribute):
+        return inspect.getattr_static(value_of(node.value, block), node.attr, None)
+    if isinstance(node, ast.Subscript) and isinstance(node.slice, ast.Constant):
+        owner = value_of(node.value, block)
+        return owner.get(node.slice.value) if type(owner) is dict else None
+    return block.names.get(node.id) if isinstance(node, ast.Name) else None
+
+
+def is_zipping() -> bool:
+    """Report whether a calling line pairs the items of several sequences, other than with step numbers."""
+    lines = (linecache.getline(frame.f_code.co_filename, line) for frame, line in _callers())
+    return any(re.search(r"\bzip\((?!(starling\.steps|range)\()", line) for line in lines)
+
+
+def _callers() -> Iterator[tuple[FrameType, int]]:
+    stack = traceback.walk_stack(sys._getframe())
+    return ((frame, line or 0) for frame, line in stack if not is_ours(frame.f_globals.get("__name__")))
+
+
+def _parse(code: CodeType) -> ast.Module:
+    return ast.parse("".join(linecache.getlines(code.co_filename)))
