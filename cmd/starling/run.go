@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -31,6 +32,7 @@ type runFlags struct {
 	settings              launcher.Settings
 	maxSize               string
 	fresh, resume, detach bool
+	compares              bool
 }
 
 // newRun returns `starling run`.
@@ -56,6 +58,7 @@ func newRun() *cobra.Command {
 	flags.BoolVar(&r.fresh, "fresh", false, "begin a new run in place of this folder's last one")
 	flags.BoolVar(&r.resume, "resume", false, "continue the last run although the command differs")
 	flags.BoolVar(&r.detach, "detach", false, "return as soon as the peers have started")
+	flags.BoolVar(&r.compares, "compare", false, "train on the first host alone and then on all, and compare both")
 	cmd.AddCommand(newRunAttach(), newRunLogs(), newRunAdd(), newRunStop(), newRunFetch())
 	return cmd
 }
@@ -82,20 +85,32 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer closeListener(listener)
+	switch {
+	case r.compares:
+		return r.compare(cmd.Context(), l, listener)
+	case !r.detach:
+		return l.launch(cmd.Context(), r.settings, intent, listener)
+	}
+	if _, err := l.Start(cmd.Context(), r.settings, intent); err != nil {
+		return notStarted(err)
+	}
+	l.Say("next", "%s shows the run and fetches its model", hint.Command("run", "attach"))
+	return nil
+}
+
+// launch starts a run and watches it. Ctrl-C stops it.
+func (l launched) launch(ctx context.Context, s launcher.Settings, intent launcher.Intent, page net.Listener) error {
 	pressed := make(chan os.Signal, 1) // a closed terminal also ends the context, but must not stop the run
 	signal.Notify(pressed, os.Interrupt)
 	defer signal.Stop(pressed)
-	if err := cmd.Context().Err(); err != nil {
+	err := ctx.Err()
+	if err != nil {
 		return err
 	}
-	if l.run, err = l.Start(cmd.Context(), r.settings, intent); err != nil {
+	if l.run, err = l.Start(ctx, s, intent); err != nil {
 		return notStarted(err)
 	}
-	if r.detach {
-		l.Say("next", "%s shows the run and fetches its model", hint.Command("run", "attach"))
-		return nil
-	}
-	err = l.watch(cmd.Context(), listener, "Ctrl-C stops the run; it continues if this terminal closes")
+	err = l.watch(ctx, page, "Ctrl-C stops the run; it continues if this terminal closes")
 	if signal.Stop(pressed); !errors.Is(err, context.Canceled) { // Stop waits for a signal that is being delivered
 		return err
 	}
@@ -103,7 +118,7 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 		l.Say("detached", "the run continues: %s shows it again", hint.Command("run", "attach"))
 		return err
 	}
-	if err := l.stop(context.WithoutCancel(cmd.Context())); err != nil {
+	if err := l.stop(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
 	return exit{code: exitcode.Interrupted}

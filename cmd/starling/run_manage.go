@@ -17,6 +17,9 @@ type launched struct {
 	*launcher.Launcher
 	board *runBoard
 	run   *launcher.Run
+
+	trial  *trial          // records the run for a comparison; may be nil
+	export launcher.Wanted // of its final model
 }
 
 // newLaunched returns the launcher of the current folder, without a run.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +59,12 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	}
 	board.say("logs", "%s%c", filepath.Join(launcher.StateDir, "logs"), filepath.Separator)
 	board.say("note", "%s", advice)
-	views, err := l.Follow(ctx, run, board.show)
+	views, err := l.Follow(ctx, run, func(views []launcher.View) {
+		board.show(views)
+		if l.trial != nil {
+			l.trial.observe(time.Now(), views)
+		}
+	})
 	board.end(views)
 	switch {
 	case errors.Is(err, launcher.ErrFailed):
@@ -68,7 +74,7 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	case err != nil:
 		return err
 	}
-	return l.Fetch(ctx, run, views, launcher.Wanted{})
+	return l.Fetch(ctx, run, views, l.export)
 }
 
 func resumeAdvice() string {

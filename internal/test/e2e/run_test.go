@@ -382,3 +382,16 @@ func TestRunResumesAnUnattendedRunWithAnotherCommand(t *testing.T) {
 	os.RemoveAll(configs[0] + ".part")
 	w.train("--peers 1", "--more").finish(0, `^resumed `)
 }
+
+func TestRunComparesOnePeerWithAll(t *testing.T) {
+	w := newWorkplace(t)
+	w.train("--peers 1 --compare").finish(2, "needs at least two peers")
+	w.train("--peers 2 --compare --detach").finish(2, "leave out --detach")
+	w.train("--peers 2 --compare --set train.min_peers=2").finish(0,
+		`^compared +peer-1 alone: \d.*\n +\| slowed: False\ncompared +2 peers: .* speed-up of .*\n +\| slowed: False$`)
+	w.checkTrained("model.safetensors")
+	w.checkTrained(".starling/compare/alone.safetensors")
+	if plot := w.read(".starling/compare/plot.svg"); !strings.Contains(plot, "peer-1 alone") {
+		t.Errorf("the plot is %q", plot)
+	}
+}

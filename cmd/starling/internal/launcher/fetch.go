@@ -63,13 +63,14 @@ func sharing(views []View, v View) (names []string) {
 // Wanted describes an export. Its zero value asks for the run's result.
 type Wanted struct {
 	Output  string // in place of the run's output
+	Base    string // of the name if there is no output; the default is "model"
 	Average string // as for starling model export
 	OnePeer bool   // the user has chosen the peer
 }
 
 // outputName returns the name for the model of a peer. Any model but the run's result gets a name of its own.
 func (l *Launcher) outputName(r *Run, from View, want Wanted, d host.Delivery) string {
-	base := "model"
+	base := cmp.Or(want.Base, "model")
 	if want.OnePeer || r.Final != "" && r.Final != from.Saved.Hash {
 		base += "-" + from.Peer.Name
 	}

@@ -28,13 +28,15 @@ type View struct {
 
 	// Answered says that the agent has answered since it started. It does not while its script loads, or at its end.
 	Answered bool
+	// LastLines holds the end of its script's output.
+	LastLines []string
 
 	asked     time.Time // when the launcher began the request that this view answers
 	mayRejoin bool      // it was found interrupted on a new connection
 
 	total     uint64        // the step at which its run ends, as last reported; 0: unknown
 	loadTime  time.Duration // for which the launcher has seen it load
-	result    string        // what its agent has said of the run at its end
+	summary   []string      // what its agent has said of the run at its end
 	wasEnding bool          // that was its activity when its agent last answered
 	restarts  int           // of its script, as far as the launcher has seen them
 }
@@ -221,8 +223,10 @@ func (f *follower) conclude(ctx context.Context, r *Run, views []View, stopped b
 	switch {
 	case count(views, host.Finished) > 0:
 		f.stopRemaining(ctx, r, views)
-		if ranked := rank(views); len(ranked) > 0 && ranked[0].result != "" {
-			f.Say("result", "%s", ranked[0].result)
+		if ranked := rank(views); len(ranked) > 0 {
+			for _, line := range ranked[0].summary {
+				f.sayLabelled(line)
+			}
 		}
 		return ctx.Err()
 	case stopped:

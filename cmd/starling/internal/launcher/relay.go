@@ -13,6 +13,9 @@ import (
 // labelWidth is the width of the label with which an agent begins a line, with the spaces after it.
 const labelWidth = 11
 
+// keptLines is the length of View.LastLines.
+const keptLines = 4
+
 var (
 	// restartLine matches the line with which an agent starts a failed script again.
 	restartLine = regexp.MustCompile(`^trainer    (.*; it starts again in \S+)$`)
@@ -45,16 +48,23 @@ func (w *watcher) print(status host.Status) {
 		return !v.Seen || v.Phase == host.Running || v.Phase == host.Finished
 	}))]
 	for _, line := range w.printed.add(status.Printed) {
+		if last := w.view.LastLines; strings.TrimSpace(line) != "" {
+			w.view.LastLines = slices.Concat(last[max(len(last)+1-keptLines, 0):], []string{line})
+		}
 		if shown && status.Phase != host.Failed {
 			w.Say(w.view.Peer.Name, "| %s", line)
 		}
 	}
 	for _, line := range w.output.add(status.Output) {
-		if text, ok := strings.CutPrefix(line, "result     "); ok {
-			w.view.result = text
-		}
-		if text, ok := strings.CutPrefix(line, "batches    "); ok && shown {
-			w.Say("batches", "%s", text)
+		switch line[:min(len(line), labelWidth)] {
+		case "result     ":
+			w.view.summary = []string{line}
+		case "samples    ", "held back  ":
+			w.view.summary = append(w.view.summary, line)
+		case "batches    ", "limit      ":
+			if shown {
+				w.sayLabelled(line)
+			}
 		}
 		w.printTrouble(line)
 	}
@@ -65,6 +75,11 @@ func (w *watcher) print(status host.Status) {
 	if status.DiskFull {
 		w.warn(w.view.Peer.Name, "its disk is full, so it cannot save checkpoints or output: "+host.DiskAdvice)
 	}
+}
+
+// sayLabelled prints a line of an agent under its own label.
+func (f *follower) sayLabelled(line string) {
+	f.Say(strings.TrimSpace(line[:labelWidth]), "%s", line[labelWidth:])
 }
 
 // printTrouble prints a line of the peer's output if it reports a new problem, or continues such a report.
