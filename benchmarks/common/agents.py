@@ -75,6 +75,7 @@ class Agent:
 
     def __init__(self, folder: Path, options: argparse.Namespace) -> None:
         self.folder, self._options = folder, options
+        self.socket = folder / "agent.sock"
         self.peak = 0  # RssAnon, which excludes the trainer's shared mapping
         folder.mkdir()
         init = [options.binary, "agent", "init", "benchmark", "--port", "0"]
@@ -94,10 +95,11 @@ class Agent:
             yield
 
     def start(self, script: Sequence[str], others: Sequence[Agent]) -> None:
-        """Start the agent, which starts the script."""
+        """Start the agent, which starts the script. Without one, it waits for a script at its socket."""
         settings = ["network.discovery.mdns=false", "worker.restarts=0", "train.goal=better", *self._announce]
         settings += ["observe.events.file=events", "observe.events.level=step", *self._options.set]
-        command = [self._options.binary, "exec", "--listen", self._listen, "--http", ""]
+        settings += [] if script else ["worker.kind=attach"]
+        command = [self._options.binary, "exec" if script else "up", "--listen", self._listen, "--http", ""]
         command += [f"--set={setting}" for setting in settings] + [f"--peer={other.address}" for other in others]
         cap = int(self._options.memory * 1e9 / (1 + len(others)))
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
