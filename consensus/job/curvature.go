@@ -37,7 +37,7 @@ const (
 	// maxSharpness is the sharpness up to which training counts as stable.
 	maxSharpness = 0.8
 	// Below oscillatingCosine, successive updates undo each other, and the bound falls to minBound.
-	oscillatingCosine, minBound = -0.45, 0.25
+	oscillatingCosine, minBound = -0.45, 0.5
 	// cosineWindow is short, because an unstable oscillation can ruin a model within a few steps.
 	cosineWindow = 2
 	// fitWindow is the number of blocks over which the other measurements are averaged, and minFit the least number.
