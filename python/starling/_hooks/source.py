@@ -20,7 +20,7 @@ READ = Hook(
     "check what the script's loop counts",
     "the loop may skip steps, so pass skip=False to starling.steps or starling.epochs if it counts them itself",
 )
-LIBRARIES = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+LIBRARY = re.compile(rf"^{re.escape(sysconfig.get_path('stdlib'))}|\b(site|dist)-packages\b")
 
 
 class Block(NamedTuple):
@@ -53,11 +53,12 @@ def callee(call: ast.Call, caller: Block) -> Block | None:
     owner = value_of(call.func.value, caller) if isinstance(call.func, ast.Attribute) else None
     if type(function) is MethodType:
         function, owner = function.__func__, function.__self__
-    if type(function) is not FunctionType:
+    follows_clock = any(kind.__module__.startswith("torch.optim.") for kind in type(owner).__mro__)  # as schedulers do
+    if type(function) is not FunctionType or follows_clock:
         return None
     function = inspect.unwrap(function)
     code = getattr(function, "__code__", None)
-    if code is None or code.co_filename.startswith(LIBRARIES) or is_ours(function.__module__):
+    if code is None or LIBRARY.search(code.co_filename) or is_ours(function.__module__):
         return None
     for node in ast.walk(_parse(code)):
         if isinstance(node, ast.FunctionDef) and [*node.decorator_list, node][0].lineno == code.co_firstlineno:
