@@ -17,6 +17,9 @@ var sharded = []string{
 	"schedule=[{at: 500ms, do: kill, peers: 2}]",
 }
 
+// completePass ends the last "pass" event of a pass. A peer logs one for each finished shard.
+const completePass = `"done":12,"of":12`
+
 // Real peers lease shards without a coordinator. Passes complete although one peer dies, and the last checkpoint
 // records the progress.
 func TestShards(t *testing.T) {
@@ -27,7 +30,7 @@ func TestShards(t *testing.T) {
 		killed := stage{what: "the kill", met: func(m testnet.Moment) bool { return m.At > 0.5 }}
 		passes := func() int {
 			log, _ := os.ReadFile(eventsOf(p, "0")) // the check below reports an error
-			return strings.Count(string(log), `"ev":"pass"`)
+			return strings.Count(string(log), completePass)
 		}
 		atKill := sync.OnceValue(passes)
 		twoMore := stage{what: "two passes after the kill", met: func(testnet.Moment) bool { return atKill()+2 <= passes() }}
