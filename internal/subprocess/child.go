@@ -35,7 +35,7 @@ type Child struct {
 	cmd      *exec.Cmd // has been started; only wait calls its Wait
 	options  Options
 	stderr   *tailWriter // nil unless options.KeepStderr
-	guard    *guard      // nil without options.Grace, or if guardErr is not nil
+	guard    *guard      // nil without options.Grace, or if it has not started
 	guardErr error
 
 	done chan struct{} // closed by wait
@@ -51,11 +51,15 @@ func Start(cmd *exec.Cmd, options Options) (*Child, error) {
 		cmd.Stderr = c.stderr
 	}
 	SetGroup(cmd, options.OnParentExit)
+	if options.Grace > 0 { // first, or the child would run unguarded while the shell starts
+		c.guard, c.guardErr = startGuard(options.Grace)
+	}
 	if err := cmd.Start(); err != nil {
+		c.guard.cancel()
 		return nil, err
 	}
-	if options.Grace > 0 {
-		c.guard, c.guardErr = startGuard(c.Pid(), options.Grace)
+	if err := c.guard.assign(c.Pid()); err != nil {
+		c.guardErr = err
 	}
 	if options.BeforeWait != nil {
 		options.BeforeWait(c)

@@ -11,9 +11,11 @@ import (
 	"time"
 )
 
-// watch is a shell script that waits for the end of its input, and then terminates a process group. It sends SIGTERM,
-// and SIGKILL after a grace period.
+// watch is a shell script that reads the ID of a process group, and terminates that at the end of its input. It sends
+// SIGTERM, and SIGKILL after a grace period.
 const watch = `trap '' HUP INT TERM
+read -r group || exit 0
+set -- "$group" "$1"
 read -r nothing
 kill -s TERM -- "-$1" || exit 0
 kill -s CONT -- "-$1"
@@ -28,20 +30,20 @@ kill -s KILL -- "-$1"`
 const releaseTimeout = 2 * time.Second
 
 // guard terminates a process group when this process ends for any reason. Its methods do nothing on nil, and only the
-// first call of either has an effect.
+// first call of release or cancel has an effect.
 //
 // The guard is a shell that waits for a pipe to close. Linux's parent-death signal is not enough: it reaches only the
 // child, is sent only once, and comes too early if a thread of the parent ends.
 type guard struct {
 	shell *exec.Cmd
-	input io.Closer // of the shell; nothing is written to it
+	input io.WriteCloser // of the shell
 	once  sync.Once
 }
 
 // startGuard starts a guard that gives the members of a process group a grace period to exit.
-func startGuard(group int, grace time.Duration) (*guard, error) {
+func startGuard(grace time.Duration) (*guard, error) {
 	seconds := int(grace.Seconds())
-	shell := exec.Command("sh", "-c", watch, "starling-guard", strconv.Itoa(group), strconv.Itoa(seconds))
+	shell := exec.Command("sh", "-c", watch, "starling-guard", strconv.Itoa(seconds))
 	SetGroup(shell, NoSignal)
 	input, err := shell.StdinPipe()
 	if err != nil {
@@ -51,6 +53,15 @@ func startGuard(group int, grace time.Duration) (*guard, error) {
 		return nil, errors.Join(err, input.Close())
 	}
 	return &guard{shell: shell, input: input}, nil
+}
+
+// assign tells the guard its process group.
+func (g *guard) assign(group int) error {
+	if g == nil {
+		return nil
+	}
+	_, err := io.WriteString(g.input, strconv.Itoa(group)+"\n")
+	return err
 }
 
 // release lets the guard terminate the group now, and waits for that for a limited time.

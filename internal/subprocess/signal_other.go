@@ -28,10 +28,11 @@ func SetGroup(*exec.Cmd, Signal) {}
 // guard has no task here: a child outlives this process if that is killed.
 type guard struct{}
 
-func startGuard(int, time.Duration) (*guard, error) { return &guard{}, nil }
+func startGuard(time.Duration) (*guard, error) { return &guard{}, nil }
 
-func (*guard) release() {}
-func (*guard) cancel()  {}
+func (*guard) assign(int) error { return nil }
+func (*guard) release()         {}
+func (*guard) cancel()          {}
 
 // Relay returns out itself here: a child fails to write if that is closed.
 func Relay(out *os.File) (file *os.File, end func()) { return out, func() {} }
