@@ -108,8 +108,8 @@ func TestForcedSharingWaitsLongerUpToALimit(t *testing.T) {
 		if !p.Trained(&r, g, done, 0, protocol.Time(portion)) || r.Margin != want*portion {
 			t.Fatalf("got %+v, want a margin of %d portions", r, want)
 		}
-		for range 9 {
-			p.Record(r.Division, protocol.Second, false)
+		for step := range 41 { // two of them miss the deadline within 16 steps
+			p.Record(r.Division, protocol.Second, step != 0 && step != 25 && step != 40)
 		}
 	}
 }

@@ -80,6 +80,9 @@ func (o *outcomes) add(happened bool) {
 // often reports whether more than half of the bits are set.
 func (o *outcomes) often() bool { return bits.OnesCount16(uint16(*o)) > 8 }
 
+// repeated reports whether several bits are set.
+func (o *outcomes) repeated() bool { return bits.OnesCount16(uint16(*o)) > 1 }
+
 // record says how sharing has gone since the number of neighbours last changed.
 type record struct {
 	incomplete outcomes // the average lacked a part of the batch
@@ -90,7 +93,7 @@ type record struct {
 // Record is called when a peer with a regular portion of a divided batch ends its wait, which took includes.
 func (p *Planner) Record(d protocol.Division, took protocol.Duration, complete bool) {
 	p.record.incomplete.add(!complete)
-	if p.Forced && p.record.incomplete.often() {
+	if p.Forced && p.record.incomplete.repeated() {
 		p.backoffs = min(p.backoffs+1, maxBackoffs)
 		p.record.incomplete = 0
 	}
