@@ -58,7 +58,7 @@ func (j *Job) AllowedSpan() int {
 	ofBatches := float64(math.Abs(j.Similarity()) * d.Noise * d.Noise)
 	limit, _ := j.limit()
 	span := SpanAt(d.Teams, ofBatches+j.losses.alarm)
-	span = int(min(float64(span), limit))
+	span = min(span, int(limit+spanRounding))
 	if total := j.Total(); total > 0 {
 		span = min(span, int(total)-1-int(j.SharedStep()))
 	}

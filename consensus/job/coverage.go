@@ -1,6 +1,10 @@
 package job
 
-import "github.com/starling-ml/starling/consensus/protocol"
+import (
+	"slices"
+
+	"github.com/starling-ml/starling/consensus/protocol"
+)
 
 const (
 	// usefulShare is the share of the peers' steps that trains new samples. Two peers may choose the same part.
@@ -21,6 +25,13 @@ func (j *Job) recordCoverage(own protocol.Coverage) {
 	for _, n := range j.neighbours {
 		j.coverage = j.coverage.With(n.report.Coverage)
 	}
+}
+
+// dataDiffer reports whether a neighbour has another training set, or the same in another order.
+func (j *Job) dataDiffer() bool {
+	return slices.ContainsFunc(j.neighbours, func(n *neighbour) bool {
+		return n.report.Coverage.Samples > 0 && !n.report.Coverage.SameData(j.coverage)
+	})
 }
 
 // coveringGain returns the highest gain at which the peers train the missing samples before the run ends, or 0 for no

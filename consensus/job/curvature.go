@@ -10,7 +10,8 @@ import (
 // curvature measures, from this peer's own updates, how close the raised learning rate is to the highest stable one.
 //
 // The sharpness is the learning rate times the curvature of the loss along the model's moves. Gradient descent
-// diverges at a sharpness of 2. Below that, an update reverses sharpness/2 of the previous move on average.
+// diverges at a sharpness of 2. Below that, an update reverses sharpness/2 of the previous move on average. Momentum
+// raises the highest stable rate by the factor 1+momentum, so the sharpness is divided by that.
 type curvature struct {
 	bound float64 // the highest stable gain; it may be below 1, and is 0 before the first measurement
 
@@ -26,6 +27,7 @@ type curvature struct {
 	cosine    average
 	fit       response
 	sharpness float64 // from the fit, at the script's own learning rate
+	momentum  float64 // from the fit
 	norm      average // of an update
 	exploded  bool    // the last update reversed the one before it, and was far longer than usual
 }
@@ -75,6 +77,9 @@ func (c *curvature) add(m move, sample []vec.Range) {
 // relax raises the bound by a factor.
 func (c *curvature) relax(factor float64) { c.bound = min(c.bound*factor, maxBound) }
 
+// reverses reports whether an update tends to point against the one before it.
+func (c *curvature) reverses() bool { return c.fit.up.value < 0 || c.cosine.value < oscillatingCosine }
+
 // gainOf returns the highest gain for some peers, or 0 before the first measurement. The higher the sharpness, the more
 // of its own noise a peer turns into loss before an exchange averages it.
 func (c *curvature) gainOf(peers, interval float64) float64 {
@@ -94,7 +99,9 @@ func (c *curvature) measure(m move, p products) float64 {
 	c.cosine.add(cosine, cosineWindow)
 	c.fit.add(p, c.length)
 	if c.norm.count >= minFit {
-		c.sharpness = max(m.rate*c.fit.curvature(), 0)
+		perRate, momentum := c.fit.solve()
+		c.sharpness = max(m.rate*perRate, 0)
+		c.momentum = momentum
 	}
 	switch {
 	case c.cosine.value < oscillatingCosine && m.steps == 1:
@@ -138,7 +145,7 @@ func (c *curvature) products(update, start []float32, sample []vec.Range) (sum p
 	return sum
 }
 
-// response fits u = momentum*p - sharpness/2*m by least squares. The two terms can be told apart because averaging
+// response fits u = momentum*p - reversed*m by least squares. The two terms can be told apart because averaging
 // changes the move, but not the optimizer's memory of its own update.
 type response struct{ up, um, pp, pm, mm, length average }
 
@@ -155,10 +162,13 @@ func (r *response) add(p products, length float64) {
 	r.length.add(length, fitWindow)
 }
 
-// curvature returns the sharpness over the learning rate. Without exchanges it assumes that there is no momentum.
-func (r *response) curvature() float64 {
+// solve returns the sharpness over the learning rate, and the momentum. Without exchanges it assumes the latter is 0.
+func (r *response) solve() (perRate, momentum float64) {
 	explained := r.pm.value / r.pp.value
 	covariance := r.um.value - float64(explained*r.up.value)
 	variance := r.mm.value - float64(explained*r.pm.value) + float64(ridge*r.pp.value)
-	return -2 * min(covariance/variance, r.up.value/r.pp.value) / r.length.value
+	kept := r.up.value / r.pp.value
+	reversed := -min(covariance/variance, kept)
+	momentum = min(max(kept+float64(reversed*explained), 0), 1)
+	return 2 * reversed / ((1 + momentum) * r.length.value), momentum
 }

@@ -46,8 +46,9 @@ func TestTheSharpnessIsTheRateTimesTheCurvature(t *testing.T) {
 		"skewed data":       {peers: 4, rate: 0.01, skew: 1},
 		"without exchanges": {peers: 1, rate: 0.5},
 	} {
-		if got := d.measure().sharpness; math.Abs(got-d.rate) > 0.03+0.15*d.rate {
-			t.Errorf("%s: sharpness %.3f, want %v", name, got, d.rate)
+		want := d.rate / (1 + d.momentum)
+		if got := d.measure().sharpness; math.Abs(got-want) > 0.03+0.15*want {
+			t.Errorf("%s: sharpness %.3f, want %v", name, got, want)
 		}
 	}
 }

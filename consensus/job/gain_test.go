@@ -120,6 +120,7 @@ func TestNoiseIsNoJumpOfTheLoss(t *testing.T) {
 func allowing(attackers int, gains ...float32) *Job {
 	j := among(1, 1)
 	j.config.Attackers = attackers
+	j.Rewind(16 * startSteps)
 	for i, n := range j.neighbours {
 		n.report.Gain, n.cosine, n.covered = gains[i], 0.25, 1
 	}

@@ -16,6 +16,8 @@ const (
 	ByCurvature               // the learning rate is near the highest stable one
 	ByDivergence              // training has diverged, or the loss has jumped
 	ByCoverage                // the run would end before every sample is trained
+	ByOwnData                 // likewise, and some neighbours have other samples
+	ByStart                   // of the run
 	BySimilarity              // of the peers' updates
 	ByInterval                // between exchanges
 	causes
@@ -43,13 +45,17 @@ const (
 	heldShare = 0.7
 	// tightLimit is about the factor by which a recipe enlarges updates to make up for stale estimates.
 	tightLimit = 1.5
+	// startSteps is the number of steps of the script in which the bound of startingGain rises by 1.
+	startSteps = 32
+	// highMomentum is the fitted momentum from which an optimizer counts as having one.
+	highMomentum = 0.3
 )
 
 // limit returns the lowest bound on the gain, which is at least 1, and its cause.
 func (j *Job) limit() (float64, Cause) {
 	bounds := [...]float64{
 		ByTrainer: j.course.MaxGain, ByCurvature: j.curvature.gainOf(j.peers(), j.usualInterval()),
-		ByDivergence: j.safeRate / j.rate(), ByCoverage: j.coveringGain(),
+		ByDivergence: j.safeGain(), ByCoverage: j.coveringGain(), ByStart: j.startingGain(),
 	}
 	lowest, cause := math.Inf(1), ByTrainer
 	for by, bound := range bounds {
@@ -60,15 +66,43 @@ func (j *Job) limit() (float64, Cause) {
 	return lowest, cause
 }
 
-// Limited reports whether training tolerates hardly more than the script's own learning rate.
-func (j *Job) Limited() bool {
-	return j.course.Follows && min(j.stableGain(), cmp.Or(j.course.MaxGain, maxBound)) < tightLimit
+// startingGain returns the bound early in a run. The sharpness is not measured yet, and a few steps at too high a
+// rate can leave a network whose units are dead, and which looks stable. Teams start from a high similarity instead.
+func (j *Job) startingGain() float64 {
+	if j.Shares() {
+		return maxBound
+	}
+	return 1 + j.position/(startSteps*j.stride())
 }
 
-// stableGain returns the highest gain at which training stays stable.
-func (j *Job) stableGain() float64 {
-	return min(cmp.Or(j.curvature.bound, maxBound), cmp.Or(j.safeRate/j.rate(), maxBound))
+// Limited reports whether training tolerates hardly more than the script's own learning rate.
+func (j *Job) Limited() bool {
+	return j.course.Follows && j.stableGain() < tightLimit
 }
+
+// Resonates reports whether the peers oscillate together under momentum, at a rate near the highest stable one.
+// Momentum leaves such an oscillation so little damping that a delay of a fraction of a step makes it grow.
+func (j *Job) Resonates() bool {
+	c := &j.curvature
+	return c.bound > 0 && c.bound < tightLimit && c.momentum > highMomentum && j.Similarity() > fullSimilarity
+}
+
+// Likeness returns how well this peer's update predicts the next one of a neighbour, as a cosine.
+// Updates that oscillate are similar at all peers, but predict the opposite.
+func (j *Job) Likeness() float64 {
+	if j.Limited() && j.curvature.reverses() {
+		return 0
+	}
+	return j.Similarity()
+}
+
+// stableGain returns the highest gain at which training is known to stay stable.
+func (j *Job) stableGain() float64 {
+	return min(cmp.Or(j.curvature.bound, maxBound), cmp.Or(j.course.MaxGain, maxBound), j.safeGain())
+}
+
+// safeGain returns the bound that divergences have set.
+func (j *Job) safeGain() float64 { return cmp.Or(j.safeRate/j.rate(), maxBound) }
 
 // rate returns the script's learning rate, or 1 if it is unknown.
 func (j *Job) rate() float64 { return cmp.Or(j.course.Rate, 1) }
@@ -80,7 +114,7 @@ func (j *Job) recordStability(done protocol.Trained, before float64) {
 		j.curvature = curvature{}
 		return
 	}
-	if gain := min(j.block.Gain, cmp.Or(j.safeRate/j.rate(), maxBound)); gain > raisedGain {
+	if gain := min(j.block.Gain, j.safeGain()); gain > raisedGain {
 		j.raised = gain // each divergence halves it, so a script that diverges by itself soon stops
 		j.suspect = suspectBlocks
 	}
@@ -130,6 +164,9 @@ func (j *Job) countHold(steps int) {
 	ofInterval := redundancy(j.interval(), 0, j.decay())
 	switch {
 	case limit < heldShare*possible:
+		if cause == ByCoverage && j.dataDiffer() {
+			cause = ByOwnData
+		}
 	case j.losses.alarm > max(ofSimilarity, ofInterval):
 		cause = ByDivergence
 	case j.Shares() || ofSimilarity > ofInterval:

@@ -28,6 +28,17 @@ func TestNeighboursCannotRaiseTheGainBeyondALimit(t *testing.T) {
 	}
 }
 
+func TestTheGainRisesGraduallyFromTheStart(t *testing.T) {
+	for position, want := range map[float64]float64{0: 1, 8: 1.25, 32: 2} {
+		j := allowing(0, 3, 3)
+		j.Rewind(position)
+		clock, _ := j.Begin(1)
+		if _, cause := j.limit(); !near(clock.Gain, want) || cause != ByStart {
+			t.Errorf("step %v: gain %v with cause %d, want %v", position, clock.Gain, cause, want)
+		}
+	}
+}
+
 func TestTeamsObeyTheTrainersLimit(t *testing.T) {
 	j := allowing(0, 3, 3)
 	j.division = protocol.Division{Portion: protocol.Portion{Count: 1, Of: 2}, Teams: 4, Noise: 1}
@@ -105,6 +116,19 @@ func TestTheGainLeavesTimeForEverySample(t *testing.T) {
 		j.course.Pass = 1e6 / c.epochs
 		if got := j.coveringGain(); math.Abs(got-c.want) > 0.01 {
 			t.Errorf("%s: %.2f, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestOtherDataAreNamedAsTheCause(t *testing.T) {
+	for key, want := range []Cause{ByCoverage, ByOwnData} {
+		j := covering(protocol.Coverage{Samples: 80, Key: uint32(key), Parts: 8, Missing: "\xff"})
+		j.course.Total = 1000
+		j.course.Pass = 1000
+		j.position = 900
+		j.block.Gain = 1
+		if j.countHold(7); j.holds.By[want] != 7 {
+			t.Errorf("key %d: held back by %v, want cause %d", key, j.holds.By, want)
 		}
 	}
 }

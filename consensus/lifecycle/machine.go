@@ -400,8 +400,9 @@ func (m *Machine) observeBlock(done consensus.Trained) (_ consensus.Trained, cha
 		done.Step = m.job.SharedStep()
 		done.Stability = m.job.Stability()
 		done.Limited = m.job.Limited()
+		done.Resonates = m.job.Resonates()
 		done.Span = m.job.AllowedSpan()
-		done.Similarity, changed = m.job.Similarity(), true
+		done.Similarity, changed = m.job.Likeness(), true
 		if m.placed() {
 			done.Advance = m.job.Worth(done.Steps)
 		}

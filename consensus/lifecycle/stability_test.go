@@ -75,15 +75,17 @@ func TestARunThatDivergesUnderTheGainContinuesWithLess(t *testing.T) {
 	}
 }
 
+// atLimit sets nine tenths of the highest stable rate.
+func atLimit(r *run) {
+	for _, b := range r.bowls {
+		b.peak = 1.8
+		b.noise = 1
+		b.total = 1e9 // the rate stays constant
+	}
+}
+
 // Peers that do not wait enlarge their updates by about a third, which this rate does not tolerate.
 func TestPeersAtTheLimitOfStabilityEndBelowTheLoneLoss(t *testing.T) {
-	atLimit := func(r *run) {
-		for _, b := range r.bowls {
-			b.peak = 1.8
-			b.noise = 1
-			b.total = 1e9 // the rate stays constant
-		}
-	}
 	lone := newRun(t, "auto", 400, equal(1), atLimit)
 	lone.finish()
 	for _, speeds := range [][]float64{equal(2), equal(8), {1, 0.97, 0.94, 0.9}} {
@@ -119,11 +121,43 @@ func TestAScriptThatDivergesAtAnyRateStillStops(t *testing.T) {
 				}
 			}
 		})
-		r.runSteps(100)
+		r.runSteps(60) // the gain is at its full height
 		r.bowls[0].noise = 1e30
 		r.runSteps(140)
 		if len(tries) <= 3 || len(tries) > 20 || tries[0] != 3 || tries[len(tries)-1] != 0 {
 			t.Errorf("%s: the remaining tries are %v", recipe, tries)
+		}
+	}
+}
+
+// No wait brings these peers into step, so each mix undoes a part of their progress.
+func TestLateEstimatesDoNotUpsetARateAtItsLimit(t *testing.T) {
+	lone := newRun(t, "auto", 400, equal(1), atLimit)
+	lone.finish()
+	for _, peers := range []int{2, 8} {
+		r := newRun(t, "auto", 400, equal(peers), atLimit, withLatency(3*stepTime/2))
+		r.finish()
+		r.requireOneModel()
+		if gain := slices.Max(r.bowls[0].gains[100:]); r.loss() > lone.loss() || gain > 1.1 {
+			t.Errorf("%d peers: loss %.2f, alone %.2f; gains of up to %.2f", peers, r.loss(), lone.loss(), gain)
+		}
+	}
+}
+
+func TestSlowPeersDoNotMakeMomentumUnstable(t *testing.T) {
+	for _, rate := range []float64{0.6, 1, 2} {
+		for _, speeds := range [][]float64{{1, 0.95, 0.9, 0.8}, {1, 1, 1, 0.5}, {1, 0.5, 0.3, 0.1}} {
+			r := newRun(t, "auto", 300, speeds, func(r *run) {
+				for i, b := range r.bowls {
+					b.peak = rate
+					b.noise = 0.01
+					r.config.Peers[i].Trainer = heavyBall{b, make([]float32, dimension)}
+				}
+			})
+			r.runSteps(100)
+			if x := r.Machine("p0").Params()[0]; x < -0.1 || x > 0.1 {
+				t.Errorf("rate %v, speeds %v: a parameter has moved from 1 to %v, not to 0", rate, speeds, x)
+			}
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 const MaxParts = 1024
 
 // Coverage says which parts of a training set no peer has trained yet. The zero value describes no training set. The
-// JSON names are part of the checkpoint format and of the trainer protocol.
+// JSON names are part of the checkpoint format.
 type Coverage struct {
 	Samples uint64  `json:"samples"`
 	Key     uint32  `json:"key"`   // equal for trainers that divide the same samples in the same way

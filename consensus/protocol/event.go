@@ -87,7 +87,10 @@ type Trained struct {
 	Stability Stability
 	// Limited says that the recipe should rather wait than enlarge updates. Package lifecycle sets it.
 	Limited bool
-	// Similarity is the cosine between recent updates and those of the neighbours. Package lifecycle sets it.
+	// Resonates says that stale estimates would amplify an oscillation. Package lifecycle sets it.
+	Resonates bool
+	// Similarity is the cosine between recent updates and those of the neighbours, or 0 while they oscillate. Package
+	// lifecycle sets it.
 	Similarity float64
 	// ExchangeWorth is the fraction by which twice as many exchanges would raise the gain. Package lifecycle sets it for
 	// recipe trickle.

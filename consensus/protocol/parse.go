@@ -79,6 +79,7 @@ func (f *fields) event() Event {
 			Untimed: f.flag("untimed"), Course: f.course(), Device: f.device(),
 			Advance: f.float64("advance"), Saved: f.float64("saved"), Portion: f.portion(), Step: f.float64("step"),
 			Span: int(f.int("span")), Stability: Stability(f.uint("stability")), Limited: f.flag("limited"),
+			Resonates: f.flag("resonates"),
 		}
 	case "sent":
 		return Sent{To: f.peer("to"), Seq: f.uint("seq")}

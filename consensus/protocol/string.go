@@ -132,6 +132,7 @@ func (e Trained) String() string {
 		float32("loss", e.Loss).flag("untimed", e.Untimed).course(e.Course).
 		float64("advance", e.Advance).float64("saved", e.Saved).portion(e.Portion).float64("step", e.Step).
 		int("span", int64(e.Span)).uint("stability", uint64(e.Stability)).flag("limited", e.Limited).
+		flag("resonates", e.Resonates).
 		flag("asynchronous", e.Device.Asynchronous).int("queued", int64(e.Device.Queued)).
 		int("waited", int64(e.Device.Waited)).flag("readable", e.Device.Readable).vector("params", e.Params).String()
 }

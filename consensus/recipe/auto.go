@@ -48,15 +48,19 @@ const (
 	maxPulses = 64
 	// hopPenalty lengthens a relayed step time at every hop, so that it expires when its source has left.
 	hopPenalty = 1.1
+	// resonantWeight is the factor on the weight of slow neighbours while their delay would make training unstable.
+	resonantWeight = 0.1
 )
 
 type auto struct {
 	pacer
 	balance
-	clocked  bool    // see Options.Clocked
-	limited  bool    // see protocol.Trained.Limited
-	advance  float64 // of the last block
-	forecast forecast
+	clocked   bool    // see Options.Clocked
+	limited   bool    // see protocol.Trained.Limited
+	resonates bool    // likewise
+	advance   float64 // of the last block
+	forecast  forecast
+	trend     trend
 }
 
 func newAuto(fixedSteps int, clocked bool) *auto {
@@ -152,6 +156,7 @@ func (a *auto) Apply(m *engine.Machine, done protocol.Trained) {
 	a.piece, a.pieces = engine.Point{}, 0
 	a.Loss = smoothLoss(a.Loss, done.Loss)
 	a.limited = done.Limited
+	a.resonates = done.Resonates
 	a.advance = done.Advance
 	gain, pieces := a.gain(m, a.beat), 1
 	if a.beat > 0 {
@@ -219,6 +224,9 @@ func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 		if a.clocked { // the gain enlarges the noise of its rare updates once more
 			weight *= min(maxGain/slowness, 1)
 		}
+		if a.resonates && slowness > 1 && terms[0].slowness == 1 {
+			weight *= resonantWeight
+		}
 		terms[0].weight -= weight
 		terms, sources = append(terms, term{weight, slowness}), append(sources, n)
 	}
@@ -234,9 +242,18 @@ func (a *auto) Gather(m *engine.Machine, mix *engine.Mix) {
 		mix.AddReplica(n, policy.Damp(terms[i+1].weight, m.Age(n), a.beat))
 	}
 	a.Lag = lagOf(terms) + a.forecast.divide(behind)
+	a.trend.beforeMix(m.Point(), a.advance, a.limited)
+	if a.limited { // the trend restores that progress
+		a.Lag = 0
+	}
 }
 
-func (a *auto) Mixed(m *engine.Machine, _ *engine.Mix) { a.forecast.apply(m) }
+func (a *auto) Mixed(m *engine.Machine, _ *engine.Mix) {
+	a.forecast.apply(m)
+	if a.trend.past.Params != nil {
+		m.MoveTo(a.trend.afterMix(m.Point(), a.advance, a.limited))
+	}
+}
 
 func (a *auto) Save(m *engine.Machine, s *protocol.State) {
 	a.pacer.Save(m, s)

@@ -26,8 +26,8 @@ train:
 sweep:
   train.recipe:
     - dpsgd
-    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
-    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
+    # The default has the settings of a new run.
+    - {name: auto, recipe: auto, goal: sooner, compress: true}
 
 expect:
   - {metric: time_to_target_s, recipe: auto, of: dpsgd, at_most: 0.7}

@@ -40,8 +40,8 @@ sweep:
     - pulse
     - trickle
     - auto
-    # The settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
-    - {name: new-run, recipe: auto, goal: sooner, compress: true, lr: 0.3}
+    # The settings of a new run.
+    - {name: new-run, recipe: auto, goal: sooner, compress: true}
 seeds: 9
 
 quick:

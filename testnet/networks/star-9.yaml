@@ -29,8 +29,8 @@ schedule:
 sweep:
   train.recipe:
     - dpsgd
-    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
-    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
+    # The default has the settings of a new run.
+    - {name: auto, recipe: auto, goal: sooner, compress: true}
 
 expect:
   - {metric: waiting_ratio, recipe: dpsgd, at_least: 0.3}

@@ -24,8 +24,8 @@ sweep:
   train.recipe:
     - dpsgd
     - quorum
-    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
-    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
+    # The default has the settings of a new run.
+    - {name: auto, recipe: auto, goal: sooner, compress: true}
 
 expect:
   - {metric: steps_per_s, recipe: quorum, of: dpsgd, at_least: 1.5}

@@ -33,7 +33,7 @@ sweep:
     - quorum
     - pulse
     - auto
-    # The settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    # The settings of a new run, at a lower rate.
     - {name: new-run, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 seeds: 15
 

@@ -86,6 +86,7 @@ func (m *Machine) receiveEstimate(n *Neighbour, e protocol.Estimate) (reason str
 	}
 	if n.oldReplica {
 		n.oldReplica, n.Replica.Seq, n.Used = false, 0, 0
+		n.damaged = 0
 	}
 	if e.Seq > n.Replica.Seq {
 		m.recordProgress(n, e)

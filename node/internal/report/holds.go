@@ -15,6 +15,9 @@ var holdTexts = map[job.Cause]string{
 	job.ByCurvature:  "the learning rate was near the highest stable one; peers that share batches need no higher rate",
 	job.ByDivergence: "training had diverged, or the loss had jumped",
 	job.ByCoverage:   "the run would have ended before every sample was trained",
+	job.ByOwnData: "the peers' data or their order differ, so each had to read all of its own; if the script " +
+		"shuffles or splits them, give that a seed",
+	job.ByStart: "the gain rises gradually at the start of a run",
 	job.BySimilarity: "the peers' updates were too similar, as early in a run or with a large batch, or their data " +
 		"too different",
 	job.ByInterval: "the models drifted apart between two exchanges",
