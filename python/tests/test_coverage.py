@@ -53,7 +53,8 @@ def test_a_pass_still_has_each_sample_once(tmp_path, monkeypatch, options):
     loader = DataLoader(range(203), 4, **options)
     batches, steps = read(tmp_path, monkeypatch, loader)
     rows = torch.cat(batches).tolist()
-    assert Counter(rows) == dict.fromkeys(loader.sampler, 2) and rows[:50] != sorted(rows)[:100:2]
+    assert Counter(rows) == dict.fromkeys(loader.sampler, 2)
+    assert rows[: len(loader.sampler)] != sorted(loader.sampler)
     assert steps[-1]["epoch"]["seen"] == len(loader.sampler) and steps[-1]["epoch"]["steps"] == len(loader)
     assert steps[9]["epoch"]["seen"] <= 40  # a batch that a worker has only loaded does not count
 
@@ -81,8 +82,26 @@ def test_a_peer_reads_all_of_a_loader_that_cannot_be_divided(tmp_path, monkeypat
     assert steps[-1]["limit"]["gain"] == 2
 
 
-def test_other_data_of_the_same_size_have_another_key(tmp_path_factory, monkeypatch):
-    loaders = [DataLoader(TensorDataset(torch.arange(8.0) + shift)) for shift in (0, 0, 1)]
+def test_samples_that_the_script_always_drops_are_not_counted(tmp_path, monkeypatch):
+    _, steps = read(tmp_path, monkeypatch, DataLoader(range(43), 4, drop_last=True))
+    assert steps[-1]["epoch"]["seen"] == steps[-1]["epoch"]["samples"] == 40
+
+
+class Custom:
+    def __init__(self, rows):
+        self.paths = np.array([f"/{id(self)}/{row}" for row in rows])
+        self.rows = rows.numpy()
+
+    def __len__(self):
+        return len(self.rows)
+
+    def __getitem__(self, i):
+        return self.rows[i]
+
+
+@pytest.mark.parametrize("dataset", [TensorDataset, Custom, torch.clone])
+def test_other_data_of_the_same_size_have_another_key(tmp_path_factory, monkeypatch, dataset):
+    loaders = [DataLoader(dataset(torch.arange(8.0) + shift)) for shift in (0, 0, 1)]
     a, b, c = (read(tmp_path_factory.mktemp("k"), monkeypatch, each)[1][-1]["epoch"]["missing"] for each in loaders)
     assert a["key"] == b["key"] != c["key"]
 

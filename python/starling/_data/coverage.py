@@ -17,11 +17,12 @@ from itertools import chain, islice
 from typing import Any
 
 import numpy as np
+import torch
 from torch.utils import data
 
 from .._hooks import samplers, source
 from .._session.limits import whole_passes
-from .._session.splits import first_rows
+from .._session.splits import ROWS, first_rows
 from ..mesh import Mesh
 from .parts import Parts
 from .sharding import views_of
@@ -43,6 +44,8 @@ class TrainingSet:
         self._subset = np.unique(sampler.indices) if isinstance(sampler, data.SubsetRandomSampler) else None
         distinct = len(self._dataset if self._subset is None else self._subset)
         self.reads_all = self.samples == distinct and not getattr(sampler, "replacement", False)
+        if not self.shuffled:  # drop_last then always drops the same ones
+            self.samples = min(self.samples, self.batches * self.batch_size)
         # The rows of an unshuffled loader may belong to those of another sequence.
         in_order = type(sampler) is data.SequentialSampler and not source.is_zipping()
         self.orderable = self.reads_all and (self.shuffled or in_order)
@@ -50,7 +53,7 @@ class TrainingSet:
         self.ahead: int = loader.num_workers * (loader.prefetch_factor or 0) + ("accelerate" in sys.modules)
 
     def key(self) -> int:
-        """Return a checksum of the units. Of a dataset that computes its rows, it covers only their number."""
+        """Return a checksum of the units. Of a dataset that loads its rows on demand, it covers only their number."""
         key = zlib.crc32(f"{self.samples} {self.shuffled or self.batch_size}".encode())
         dataset = self._dataset
         subsets = [] if self._subset is None else [self._subset]
@@ -60,7 +63,7 @@ class TrainingSet:
                 dataset = dataset.dataset
             for indexes in subsets:
                 key = zlib.crc32(indexes.astype("<i8").tobytes(), key)
-            key = zlib.crc32(first_rows(dataset), key)
+            key = zlib.crc32(_stored_rows(dataset), key)
         return key
 
     def units_of(self, batch: list[int]) -> Any:
@@ -76,6 +79,19 @@ class TrainingSet:
             yield from (list(range(unit * size, min((unit + 1) * size, self.samples))) for unit in units)
         while batch := list(islice(units, size)):
             yield batch if self._subset is None else self._subset[batch].tolist()
+
+
+def _stored_rows(dataset: Any) -> bytes:
+    """Return the first rows of a dataset, or of those of its attributes that have a numeric row for each sample."""
+    if isinstance(dataset, data.TensorDataset) or hasattr(dataset, "with_format"):
+        return first_rows(dataset)
+    rows = b""
+    for column in dataset, *getattr(dataset, "__dict__", {}).values():
+        with suppress(TypeError, ValueError, RuntimeError):  # it is not numeric
+            if isinstance(column, (torch.Tensor, np.ndarray)) and len(column) == len(dataset):
+                first = column[:ROWS] if isinstance(column, torch.Tensor) else torch.tensor(column[:ROWS])
+                rows += first_rows(data.TensorDataset(first))
+    return rows
 
 
 class Pass:

@@ -14,9 +14,9 @@ from .limits import Limit
 
 ALGORITHM = re.compile(
     r"(?:fused|paged|deepspeedcpu|sparse|singledevice)?"
-    r"(sgd|adam|nadam|adamax|rmsprop|lion|muon|adafactor)w?(?:\d+bit|fp8|tf|withauxadam)?"
+    r"(sgd|adam|nadam|adamax|rmsprop|lion|muon|adafactor)w?(?:\d+bit|fp8|tf|withauxadam|schedulefree)?"
 )
-OWN_RATE = re.compile(r"adadelta|adagrad|prodigy|dadapt|schedulefree|rprop|lbfgs|radam|asgd")
+OWN_RATE = re.compile(r"adadelta|adagrad|prodigy|dadapt|rprop|lbfgs|radam|asgd")
 # The packages whose optimizers only pass a step on, and the attributes that hold the inner optimizer.
 WRAPPERS = ("accelerate.", "deepspeed.", "lightning", "pytorch_lightning.", "opacus.", "torch.distributed.")
 INNER = ("optimizer", "_optimizer", "original_optimizer", "optim")
@@ -68,6 +68,8 @@ def limit_of(optimizer: Any, rate: float, step: int) -> Limit | None:
         return Limit(1, f"{name} is not known to tolerate a gain: {advice}")
     if getattr(optimizer, "use_ema", False):
         return Limit(1, "the moving average of use_ema would lag under a gain")
+    if any(group.keys() >= SCHEDULE_FREE and group["k"] < group.get("warmup_steps", 0) for group in groups):
+        return Limit(1, f"{name} counts the steps of its warm-up itself, so the gain begins after them")
     caps_rate = algorithm == "adafactor" and "relative_step" not in groups[0]  # that of transformers does not
     if caps_rate and rate > 0:
         return Limit(max(1, 1 / (rate * math.sqrt(step + 1))), "Adafactor caps the raised rate at 1 / sqrt(step)")

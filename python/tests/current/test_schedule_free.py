@@ -3,6 +3,7 @@
 import pytest
 import schedulefree
 import torch
+from starling._session import kinds
 from starling._session.copies import Copies
 
 
@@ -34,3 +35,21 @@ def test_peers_evaluate_the_same_weights(make):
         optimizer.eval()
     torch.testing.assert_close(*weights)
     assert not torch.allclose(weights[0], mean)
+
+
+@pytest.mark.parametrize(
+    ("make", "limited"),
+    [
+        (lambda p: schedulefree.AdamWScheduleFree(p, warmup_steps=3), 3),
+        (schedulefree.SGDScheduleFree, 0),
+        (schedulefree.RAdamScheduleFree, 5),
+    ],
+)
+def test_the_gain_begins_after_the_warm_up(make, limited):
+    p = torch.ones(1, requires_grad=True)
+    optimizer = make([p])
+    optimizer.train()
+    for step in range(5):
+        assert (kinds.limit_of(optimizer, 1, step) is not None) == (step < limited)
+        p.grad = torch.ones(1)
+        optimizer.step()
