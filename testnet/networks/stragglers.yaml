@@ -37,8 +37,8 @@ sweep:
     - dybw
     - quorum
     - pulse
-    # The default has the settings of a new run.
-    - {name: auto, recipe: auto, goal: sooner, compress: true}
+    # The default has the settings of a new run. Its gain multiplies the learning rate, which is therefore lower.
+    - {name: auto, recipe: auto, goal: sooner, compress: true, lr: 0.3}
 
 expect:
   - {metric: steps_per_s, recipe: quorum, of: dpsgd, at_least: 5}
