@@ -26,8 +26,9 @@ func wholeModelCopies(o consensus.Options, neighbours int) int {
 	case o.Codec.Kind != "":
 		copies = 12 + 2*neighbours
 	}
-	if o.Recipe == "auto" { // two past estimates for each distant neighbour, which at most half of them are
-		copies += 2 * (neighbours / 2)
+	if o.Recipe == "auto" {
+		copies += 2 * (neighbours / 2) // past estimates of distant neighbours, which at most half of them are
+		copies++                       // the moving average of a model whose learning rate is near its limit
 	}
 	return copies
 }

@@ -59,6 +59,9 @@ func (j *Job) AllowedSpan() int {
 	limit, _ := j.limit()
 	span := SpanAt(d.Teams, ofBatches+j.losses.alarm)
 	span = min(span, int(limit+spanRounding))
+	if j.course.MaxGain > 0 {
+		span = min(span, int(min(j.course.MaxGain, maxBound))) // the trainer's bound is exact
+	}
 	if total := j.Total(); total > 0 {
 		span = min(span, int(total)-1-int(j.SharedStep()))
 	}

@@ -162,7 +162,7 @@ func (r *response) add(p products, length float64) {
 	r.length.add(length, fitWindow)
 }
 
-// solve returns the sharpness over the learning rate, and the momentum. Without exchanges it assumes the latter is 0.
+// solve returns the sharpness over the learning rate, and the momentum.
 func (r *response) solve() (perRate, momentum float64) {
 	explained := r.pm.value / r.pp.value
 	covariance := r.um.value - float64(explained*r.up.value)

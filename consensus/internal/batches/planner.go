@@ -19,7 +19,7 @@ type Planner struct {
 	neighbours, members int  // at the last Plan
 	timing              stepTiming
 	record              record
-	backoffs            int
+	backoff             backoff
 	span                int // see protocol.Trained
 }
 
@@ -86,7 +86,7 @@ func (p *Planner) Trained(r *Round, g Group, done protocol.Trained, began, now p
 	if done.Untimed { // it includes the wait for the script
 		r.took = min(r.took, health.ContactTimeout)
 	}
-	r.Margin = max(r.took, r.Expected).Times(p.timing.spread()) << (2 * p.backoffs)
+	r.Margin = p.backoff.widen(max(r.took, r.Expected).Times(p.timing.spread()))
 	r.Deadline = max(now, began.Add(r.Expected)).Add(r.Margin)
 	return true
 }

@@ -114,6 +114,23 @@ func TestForcedSharingWaitsLongerUpToALimit(t *testing.T) {
 	}
 }
 
+func TestTheWaitShortensOnlyIfTheLinksRecover(t *testing.T) {
+	const portion = protocol.Second / 4
+	for took, want := range map[protocol.Duration]protocol.Duration{1: 1, 2: 4, 10: 16, 20: 64} {
+		p, g := timed(true)
+		var r Round
+		for step := range 300 {
+			r = p.Plan(Round{Step: 2}, g)
+			done := protocol.Trained{Steps: 1, Portion: r.Portion, Course: protocol.Course{Layout: eight}}
+			p.Trained(&r, g, done, 0, protocol.Time(portion))
+			p.Record(r.Division, took*portion, step >= 2*maxBackoffs)
+		}
+		if r.Margin != want*portion {
+			t.Errorf("steps of %d portions leave a margin of %v, want %d portions", took, r.Margin, want)
+		}
+	}
+}
+
 func TestALatePeerAwaitsOnlyThePartnersAtTheFront(t *testing.T) {
 	_, g := timed(false)
 	g.Partners[0].Step = 9

@@ -83,6 +83,31 @@ func (o *outcomes) often() bool { return bits.OnesCount16(uint16(*o)) > 8 }
 // repeated reports whether several bits are set.
 func (o *outcomes) repeated() bool { return bits.OnesCount16(uint16(*o)) > 1 }
 
+// backoff lengthens the wait of a peer that must share batches although its links are slow.
+type backoff struct {
+	count  int
+	margin protocol.Duration // the latest result of widen
+	quick  int               // successive steps for which the next shorter margin would have been enough
+}
+
+func (b *backoff) widen(margin protocol.Duration) protocol.Duration {
+	b.margin = margin << (2 * b.count)
+	return b.margin
+}
+
+func (b *backoff) grow() { *b = backoff{count: min(b.count+1, maxBackoffs)} }
+
+// observe takes the time of a step, and shortens the margin once the links have recovered.
+func (b *backoff) observe(took protocol.Duration) {
+	b.quick++
+	if took > b.margin/4 {
+		b.quick = 0
+	}
+	if b.quick == wholeWindow {
+		*b = backoff{count: max(b.count-1, 0)}
+	}
+}
+
 // record says how sharing has gone since the number of neighbours last changed.
 type record struct {
 	incomplete outcomes // the average lacked a part of the batch
@@ -94,9 +119,10 @@ type record struct {
 func (p *Planner) Record(d protocol.Division, took protocol.Duration, complete bool) {
 	p.record.incomplete.add(!complete)
 	if p.Forced && p.record.incomplete.repeated() {
-		p.backoffs = min(p.backoffs+1, maxBackoffs)
+		p.backoff.grow()
 		p.record.incomplete = 0
 	}
+	p.backoff.observe(took)
 	fastest := d.Count == d.Most
 	if whole := p.timing.whole(); whole > 0 && fastest {
 		share := float64(took) / float64(whole)
