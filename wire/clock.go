@@ -166,6 +166,7 @@ func (e *encoder) agreement(a protocol.Agreement) {
 func (e *encoder) final(f *protocol.Final) {
 	e.u64(f.Total)
 	e.u64(f.Shortfall)
+	e.u64(f.StoppedAt)
 	e.text(string(f.Source), MaxName)
 	e.count(len(f.Contributors), protocol.MaxListed, "contributors")
 	for _, peer := range f.Contributors {
@@ -189,7 +190,7 @@ func (d *decoder) agreement() protocol.Agreement {
 }
 
 func (d *decoder) final() *protocol.Final {
-	f := &protocol.Final{Total: d.u64(), Shortfall: d.u64(), Source: d.peer()}
+	f := &protocol.Final{Total: d.u64(), Shortfall: d.u64(), StoppedAt: d.u64(), Source: d.peer()}
 	for n := d.count(protocol.MaxListed, "contributors"); n > 0 && d.err == nil; n-- {
 		f.Contributors = append(f.Contributors, d.peer())
 	}

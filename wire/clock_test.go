@@ -47,7 +47,7 @@ func portionPacket(first, count, of uint32) []byte {
 
 func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 	final := &protocol.Final{
-		Total: 2, Shortfall: 1, Source: "b", Contributors: []consensus.Peer{"c"},
+		Total: 2, Shortfall: 1, StoppedAt: 3, Source: "b", Contributors: []consensus.Peer{"c"},
 		Parts: []uint64{7}, Hash: protocol.HashOf([]uint64{7}),
 	}
 	for _, c := range []struct {
@@ -66,7 +66,7 @@ func TestPacketsOfVersion4AreAsSpecified(t *testing.T) {
 		},
 		{
 			consensus.Agreement{Activity: 9, Peers: []protocol.PeerState{{Peer: "a", Standing: 5}}, Final: final},
-			clockPacket(4, 12, uint64(9), uint16(1), "a", byte(5), true, uint64(2), uint64(1), "b", []string{"c"},
+			clockPacket(4, 12, uint64(9), uint16(1), "a", byte(5), true, uint64(2), uint64(1), uint64(3), "b", []string{"c"},
 				uint16(1), uint64(7)),
 		},
 	} {

@@ -54,6 +54,10 @@ func newAgreement(m *Machine, e *ending) *agreement {
 	if e.average {
 		a.own.Contributors = slices.Sorted(slices.Values(append(e.contributors, m.config.Self)))
 	}
+	if e.stoppedAt > 0 {
+		a.own.StoppedAt = e.stoppedAt
+		a.own.Shortfall = 0
+	}
 	if stored := m.storedFinal(); stored != nil {
 		a.becomeHolding(m, stored)
 		for _, peer := range m.job.confirmed {
@@ -163,7 +167,7 @@ func (a *agreement) advance(m *Machine, e *ending) bool {
 		return !a.parts.busy() && (settled || e.expired(m.now))
 	case undecided, committing, completing:
 	}
-	return false
+	return e.hurried
 }
 
 // decide makes the transition that the neighbours' records call for, if any. No task is using the parameters.
@@ -177,7 +181,12 @@ func (a *agreement) decide(m *Machine, e *ending) {
 		switch {
 		case best.Precedes(&a.own) && m.fragmented: // two peers never end with the same bits, so hashing would be in vain
 			a.becomeFetching(best)
-		case m.job.Done() || !m.job.hasNeighbours() || e.expired(m.now):
+		case m.job.Done() || e.stoppedAt > 0:
+			a.becomeCommitting(m)
+		case m.job.hasNeighbours() && !e.expired(m.now):
+		case e.awaitsDecision: // a record of this peer would stop the others
+			e.hurried = true
+		default:
 			a.becomeCommitting(m)
 		}
 	case fetching:
@@ -210,6 +219,7 @@ func (a *agreement) holdFetched(m *Machine, best *protocol.Final) {
 	if a.buffers {
 		record.Source = m.config.Self
 		record.Contributors = nil
+		record.StoppedAt = 0
 	}
 	a.becomeHolding(m, &record)
 	if a.buffers && best != nil && best.Hash == record.Hash {

@@ -26,6 +26,11 @@ type ending struct {
 	told         protocol.Agreement // the last message to the neighbours
 	toldAt       consensus.Time
 
+	// These are set if the script has left its loop before the total; see handleEndLoop.
+	stoppedAt      uint64    // the clock at which this peer has decided to end the run
+	chosen         []float32 // the model that its script has ended with; nil in place
+	awaitsDecision bool      // another peer decides
+
 	ended  bool
 	model  []float32 // the result; nil in place
 	report consensus.Ended
@@ -72,7 +77,7 @@ func (m *Machine) beginEnding(e *ending) {
 		e.watchdog = m.newWatchdog()
 	}
 	if m.agrees() {
-		lacksTheEnd := m.job.hasNeighbours() && (m.job.Behind() || !m.job.Done())
+		lacksTheEnd := m.job.hasNeighbours() && (m.job.Behind() || !m.job.Done()) || e.stoppedAt > 0
 		e.average = !lacksTheEnd && m.storedFinal() == nil && !m.offered()
 		if m.meetings != nil {
 			m.reopenUnused()
@@ -125,6 +130,9 @@ func (m *Machine) continueEnding() {
 // ownModel returns the best model that the peer has without a final average. Peers that end together need no moving
 // average, which would lack the last steps: their drifts cancel in the final average.
 func (m *Machine) ownModel() []float32 {
+	if m.ending.chosen != nil {
+		return m.ending.chosen
+	}
 	if m.ending.keepEstimate || m.ending.together {
 		return m.recipe.Params()
 	}

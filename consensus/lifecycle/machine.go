@@ -277,6 +277,8 @@ func (m *Machine) dispatch(ev consensus.Event) {
 		m.forward(ev)
 	case consensus.Finish:
 		m.beginEnding(&ending{average: true, together: m.ending == nil && m.job != nil && m.conclude()})
+	case protocol.EndLoop:
+		m.handleEndLoop(e)
 	case consensus.Leaving:
 		m.handleLeaving(e)
 	case consensus.Refetch:

@@ -96,6 +96,9 @@ func (m *Machine) followStop() {
 		return
 	}
 	for peer, p := range j.Neighbours {
+		if m.hasStoppedEarly(peer) {
+			j.Complete()
+		}
 		if p.Stage < protocol.StageAveraging || p.Total != j.Total() || j.Lags(p.Position, j.ModelPosition()) {
 			continue
 		}

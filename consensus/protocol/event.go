@@ -4,7 +4,7 @@ import "github.com/starling-ml/starling/topology"
 
 // Event is an input of a machine. It is one of Wake, Rewired, Joined, Left, Received, Trained, Sent, SendFailed,
 // MixTook and Leaving. Recipe trickle adds Accessed, Refetch and Finish, and package lifecycle adds StateFetched,
-// BuffersFetched and Restart.
+// BuffersFetched, EndLoop and Restart.
 type Event interface {
 	event()
 	String() string

@@ -16,6 +16,8 @@ type Final struct {
 	Contributors []Peer   `json:"contributors"` // whose models Source averaged, sorted; empty: it missed the average
 	Hash         uint64   `json:"hash,string"`  // HashOf(Parts)
 	Parts        []uint64 `json:"parts"`        // the hash of each fragment's values
+	// StoppedAt is the clock at which Source has ended the run before Total, or 0; see EndLoop.
+	StoppedAt uint64 `json:"stopped_at,omitempty"`
 }
 
 // HashOf returns the content hash of a model, given those of its fragments.
@@ -34,6 +36,7 @@ func (f *Final) Precedes(other *Final) bool {
 		return f != nil
 	}
 	return cmp.Or(
+		cmp.Compare(other.StoppedAt, f.StoppedAt),
 		cmp.Compare(f.Shortfall, other.Shortfall),
 		cmp.Compare(len(other.Contributors), len(f.Contributors)),
 		cmp.Compare(f.Source, other.Source),
@@ -96,6 +99,7 @@ func (a Agreement) String() string {
 			parts = binary.BigEndian.AppendUint64(parts, part)
 		}
 		l.flag("final", true).uint("total", f.Total).uint("shortfall", f.Shortfall).peer("source", f.Source).
+			uint("stopped-at", f.StoppedAt).
 			peers("contributors", f.Contributors).bytes("parts", parts)
 	}
 	return l.String()
@@ -111,7 +115,7 @@ func (f *fields) agreement() Agreement {
 		return a
 	}
 	a.Final = &Final{
-		Total: f.uint("total"), Shortfall: f.uint("shortfall"), Source: f.peer("source"),
+		Total: f.uint("total"), Shortfall: f.uint("shortfall"), Source: f.peer("source"), StoppedAt: f.uint("stopped-at"),
 		Contributors: f.peers("contributors"),
 	}
 	for parts := f.bytes("parts"); len(parts) >= 8; parts = parts[8:] {

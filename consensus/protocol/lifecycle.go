@@ -12,6 +12,13 @@ type StateFetched struct {
 // Restart is the event that a peer which has ended trains again, from its final model.
 type Restart struct{}
 
+// EndLoop replaces Finish in a run in which one peer decides when training ends. If the trainer has left its loop before
+// the total, that peer ends the run with its model, and any other waits for the run's final model.
+type EndLoop struct {
+	Decides bool
+	Params  []float32 // that the trainer has ended with, such as its best ones; nil in place
+}
+
 // FetchState requests the state of the run from its other members. The peer has no links meanwhile, because its
 // neighbours would wait for it during the whole transfer. The driver answers with StateFetched once it has found the
 // members, even if none of them offers a state. If the peer has links, the driver first closes them, and discards what
@@ -60,6 +67,7 @@ type Ended struct {
 }
 
 func (StateFetched) event() {}
+func (EndLoop) event()      {}
 func (Restart) event()      {}
 
 func (FetchState) effect() {}
@@ -90,6 +98,11 @@ func (f *fields) stateFetched() StateFetched {
 
 // String returns the canonical line.
 func (Restart) String() string { return "restart" }
+
+// String returns the canonical line.
+func (e EndLoop) String() string {
+	return newLine("end-loop").flag("decides", e.Decides).vectorOrNone("params", e.Params).String()
+}
 
 // String returns the canonical line.
 func (e FetchState) String() string {

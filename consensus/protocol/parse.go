@@ -91,6 +91,8 @@ func (f *fields) event() Event {
 		return f.stateFetched()
 	case "buffers-fetched":
 		return BuffersFetched{Partly: f.flag("partly"), Failed: f.flag("failed")}
+	case "end-loop":
+		return EndLoop{Decides: f.flag("decides"), Params: f.vector("params")}
 	case "restart":
 		return Restart{}
 	case "refetch":

@@ -156,7 +156,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 		m.timing.Mix = smooth(m.timing.Mix, ev.Duration)
 	case protocol.Leaving:
 		m.handleLeaving()
-	case protocol.Accessed, protocol.Refetch, protocol.Finish, protocol.StateFetched, protocol.Restart,
+	case protocol.Accessed, protocol.Refetch, protocol.Finish, protocol.StateFetched, protocol.Restart, protocol.EndLoop,
 		protocol.BuffersFetched:
 		m.ignore("", protocol.ReasonNotSpoken)
 	default:

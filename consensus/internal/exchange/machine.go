@@ -212,7 +212,7 @@ func (m *Machine) dispatch(ev protocol.Event) {
 		m.stopped = true
 	case protocol.StateFetched:
 		m.giveUpJoin()
-	case protocol.Restart, protocol.BuffersFetched:
+	case protocol.Restart, protocol.EndLoop, protocol.BuffersFetched:
 		m.ignore("", protocol.ReasonNotSpoken)
 	default:
 		panic(fmt.Sprintf("consensus: unknown event %T", ev))
