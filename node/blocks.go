@@ -46,7 +46,7 @@ func (l *loop) onTrained(r worker.Result) {
 		l.step(r.Trained)
 	}
 	if r.Last && l.stopReason == "" {
-		l.finish()
+		l.finish(l.endOf(r))
 	}
 }
 

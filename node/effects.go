@@ -51,6 +51,7 @@ func (l *loop) apply(effect consensus.Effect) {
 		l.report.Discrepancy(e)
 	case consensus.Agreed:
 		l.report.Agreed(l.machine.Final(), l.machine.Unconfirmed())
+		l.confirmSpeaker()
 	case consensus.Fetched:
 		l.report.Fetching(e, l.machine.Round(), l.machine.Steps())
 	case consensus.Connect: // onFetchResult opens the links, because that steps the machine

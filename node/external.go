@@ -35,7 +35,11 @@ func (n *Node) openExternal() error {
 	if err != nil {
 		return err
 	}
-	n.external, err = worker.OpenExternal(c.Worker, remote.Config{
+	trainer, err := n.openSpeaker()
+	if err != nil {
+		return err
+	}
+	n.external, err = worker.OpenExternal(script.Config{Worker: trainer, BeforeStart: n.options.BeforeScript}, remote.Config{
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
 		Spool:   cmp.Or(string(c.Checkpoint.Dir), os.TempDir()),
@@ -142,7 +146,7 @@ func RunScript(ctx context.Context, c *Config, say func(format string, args ...a
 		return err
 	}
 	say("trainer    joins the agent at %s", socket)
-	s := script.Start(c.Worker, socket, nil, say)
+	s := script.Start(script.Config{Worker: c.Worker}, socket, nil, say)
 	s.SetResumed(false)
 	select {
 	case end := <-s.Exited():

@@ -64,7 +64,7 @@ func (l *loop) finishJob() {
 		l.trainerDone = false
 		l.onParametersLost()
 	default:
-		l.finish()
+		l.finish(consensus.Finish{})
 	}
 }
 

@@ -241,6 +241,8 @@ func (l *loop) onTick() {
 		l.onMembersChanged()
 	}
 	l.noteBuffersMoved()
+	l.linkSpeaker()
+	l.watchSpeaker()
 	l.announce()
 	l.report.Tick(l.status())
 	l.report.Awaiting(l.ID(), l.machine.Awaited())

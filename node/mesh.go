@@ -44,6 +44,9 @@ func (n *Node) openMesh() error {
 	if n.scores != nil {
 		mesh.Sites = n.scores.Answer
 	}
+	if n.speaker != nil {
+		mesh.Sites = n.speaker.Answer
+	}
 	n.mesh, err = gossip.Open(mesh)
 	return explainListen(err)
 }

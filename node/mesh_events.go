@@ -16,8 +16,10 @@ func (l *loop) onMeshEvent(ev gossip.Event) {
 	switch e := ev.(type) {
 	case gossip.Up:
 		l.onLinkUp(e)
+		l.linkSpeaker()
 	case gossip.Down:
 		l.onLinkDown(e)
+		l.linkSpeaker()
 	case gossip.Inbound:
 		l.metrics.CountExchange("received", "ok")
 		l.noteFinished(e)

@@ -55,6 +55,8 @@ type Options struct {
 	// InPlace leaves the only copy of the parameters in a training script, if the recipe is trickle. Estimate.Params
 	// and Result.Params are then nil; read the model from a checkpoint.
 	InPlace bool
+	// BeforeScript is called, if set, before each start of worker.command, on another goroutine.
+	BeforeScript func()
 }
 
 // Node is an open peer. It listens from Open on, and trains during Run.
@@ -66,6 +68,7 @@ type Node struct {
 	identity
 	network
 	training
+	speaking
 	observers
 
 	machine *lifecycle.Machine
@@ -210,6 +213,7 @@ func (n *Node) Close() {
 			n.options.Say("close the checkpoints: %v", err)
 		}
 	}
+	n.closeSpeaker()
 	n.closeIdentity()
 }
 

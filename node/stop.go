@@ -25,6 +25,8 @@ type Result struct {
 	Late float64
 	// StepsLeft is the number of steps by which the model is short of the run's total. It is 0 without a total.
 	StepsLeft uint64
+	// Role is nil without worker.speakers.
+	Role *Role
 }
 
 // Values of Result.Reason. Package script has two more.
@@ -46,6 +48,9 @@ func (l *loop) stopFor(reason string) {
 
 // abort ends the run without a final average, or cuts short the one in progress.
 func (l *loop) abort(reason string) {
+	if l.speaker != nil {
+		l.speaker.Stop()
+	}
 	if l.stopFor(reason); l.machine.Phase() == lifecycle.Finishing {
 		l.step(consensus.Leaving{})
 	}
@@ -102,21 +107,21 @@ func (l *loop) stopTraining() {
 	switch {
 	case l.stopReason == reasonKilled || l.alreadyFinished || l.hasDiverged():
 	case l.stopReason == reasonSteps || l.stopReason == reasonTime || l.stopReason == script.ReasonDone:
-		l.finish()
+		l.finish(consensus.Finish{})
 	default: // a target was met by the estimate itself
 		l.step(consensus.Leaving{KeepEstimate: l.stopReason == reasonTarget})
 	}
 }
 
 // finish begins the final average, unless the parameters have gone with the trainer.
-func (l *loop) finish() {
+func (l *loop) finish(ev consensus.Event) {
 	if l.external != nil {
 		l.external.BeginEnding(l.worker)
 	}
 	if l.external != nil && !l.external.HasParameters() {
 		l.leaveWithoutModel()
 	} else {
-		l.step(consensus.Finish{})
+		l.step(ev)
 	}
 }
 
@@ -124,6 +129,7 @@ func (l *loop) finish() {
 // never waits for the network, and the neighbours do not wait for the disk.
 func (l *loop) shutDown() (Result, error) {
 	result := l.result
+	result.Role = l.role()
 	if result.Params = l.machine.Params(); l.hasDiverged() { // the machine has not ended
 		result.Params = l.machine.Model()
 	}
@@ -176,6 +182,7 @@ func (l *loop) shutDown() (Result, error) {
 	if l.store != nil {
 		errs = append(errs, l.store.Close())
 	}
+	l.closeSpeaker()
 	l.closeIdentity()
 	return result, errors.Join(errs...)
 }

@@ -69,6 +69,11 @@ func (e *List) InstallPackage(dir, workDir string) error {
 	return nil
 }
 
+// InstallStartup makes Python run the package's sitecustomize. It must directly follow InstallPackage.
+func (e *List) InstallStartup() {
+	e.Prepend("PYTHONPATH", filepath.Join(filepath.SplitList(e.Get("PYTHONPATH"))[0], "starling", "_startup"))
+}
+
 func writePackage(dir string) error {
 	return fs.WalkDir(python.Source, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

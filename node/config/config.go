@@ -145,6 +145,10 @@ type Worker struct {
 	// Restarts is the maximum number of consecutive restarts of a failing script. A script that has never completed a
 	// step is not restarted.
 	Restarts int `yaml:"restarts,omitempty" jsonschema:"minimum=0"`
+	// Speakers lists the names of the peers that may speak for the run, in order, for kind exec. The speaker alone
+	// publishes results and decides when training ends early. With a list, a script that fails after its training is not
+	// restarted. Give all peers the same list.
+	Speakers []string `yaml:"speakers,omitempty"`
 	// Socket is the path of the Unix socket that scripts connect to. Each agent needs its own. The default is
 	// identity.key_file with the extension .sock.
 	Socket settings.Path `yaml:"socket,omitempty"`

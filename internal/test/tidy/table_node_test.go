@@ -37,6 +37,10 @@ var nodeRules = map[string]importRule{
 		may: []string{"node/config", "train/remote", "internal/subprocess"},
 		why: "supervising a process is independent of what it trains",
 	},
+	"node/internal/speaker": {
+		may: []string{"consensus", "internal/environ"},
+		why: "the speaker is chosen by name, and the notes mean nothing to the agent",
+	},
 	"node/internal/sites": {
 		may: []string{"consensus", "gossip", "observe", "train", "train/data", "wire"},
 		why: "sites agree on a schema before there is a model or a state machine",

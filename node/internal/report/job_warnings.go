@@ -112,6 +112,10 @@ func (r *Reporter) Agreed(final *protocol.Final, unconfirmed []consensus.Peer) {
 	if final == nil {
 		return
 	}
+	if final.StoppedAt > 0 {
+		r.Say("decision   the script of %s has ended training at step %d of %d, and all peers take its model",
+			r.Members.Name(final.Source), final.StoppedAt, final.Total)
+	}
 	if final.Shortfall > 0 {
 		r.warn("W136", "warning", fmt.Sprintf("the final model holds the training of %d of the run's %d steps: "+
 			"run the same command again to train the rest", final.Total-final.Shortfall, final.Total))

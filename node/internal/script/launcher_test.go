@@ -20,7 +20,7 @@ func TestAnAgentInALaterTaskWarnsOfTheLaunchersVariables(t *testing.T) {
 		}
 		t.Setenv(c.name, c.value)
 		var said strings.Builder
-		s := Start(config.Worker{Command: strings.Fields(c.command)}, "", nil,
+		s := Start(Config{Worker: config.Worker{Command: strings.Fields(c.command)}}, "", nil,
 			func(format string, args ...any) { fmt.Fprintf(&said, format, args...) })
 		s.SetResumed(false)
 		<-s.Exited() // the command does not exist

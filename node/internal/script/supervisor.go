@@ -17,15 +17,22 @@ import (
 	"github.com/starling-ml/starling/train/remote"
 )
 
+// Config configures a Supervisor.
+type Config struct {
+	config.Worker
+	BeforeStart func() // may be nil
+}
+
 // Supervisor runs a training script and restarts it when it fails.
 type Supervisor struct {
-	config   config.Worker
+	config   Config
 	socket   string
 	listener *remote.Listener // nil if the agent runs in another process
 	say      func(format string, args ...any)
 	exited   chan Exit // receives at most one value
 
 	trained     atomic.Bool      // the script has completed a step, so a restart may succeed
+	completed   atomic.Bool      // see SetCompleted
 	resumeKnown chan struct{}    // closed by SetResumed
 	signals     <-chan os.Signal // forwarded to the script
 	restart     chan struct{}    // requests a restart
@@ -75,7 +82,7 @@ const reapTimeout = 10 * time.Second
 const signalSpread = 2 * time.Second
 
 // Start runs c.Command in the background. The caller must call SetResumed.
-func Start(c config.Worker, socket string, listener *remote.Listener, say func(string, ...any)) *Supervisor {
+func Start(c Config, socket string, listener *remote.Listener, say func(string, ...any)) *Supervisor {
 	s := &Supervisor{
 		config: c, socket: socket, listener: listener, say: say,
 		exited: make(chan Exit, 1), resumeKnown: make(chan struct{}),
@@ -128,7 +135,8 @@ func (s *Supervisor) run() {
 			return
 		}
 		incompatible := s.listener != nil && s.listener.Incompatible()
-		permanent := errors.As(err, new(permanentError)) || incompatible || !s.trained.Load()
+		overwrites := s.Completed() && len(s.config.Speakers) > 0 // it would skip its loop, and save empty results
+		permanent := errors.As(err, new(permanentError)) || overwrites || incompatible || !s.trained.Load()
 		if failures++; failures > s.config.Restarts || permanent {
 			s.exited <- Exit{ReasonFailed, fmt.Errorf("%w: %s: %w%s", ErrFailed, s, err, lastLines(stderr))}
 			return
@@ -170,6 +178,9 @@ func (s *Supervisor) String() string { return strings.Join(s.config.Command, " "
 func (s *Supervisor) runOnce() (stderr string, err error) {
 	if len(s.config.Command) == 0 {
 		return "", permanentError{errors.New("worker.command is empty: name the training script")}
+	}
+	if s.config.BeforeStart != nil {
+		s.config.BeforeStart()
 	}
 	command := exec.Command(s.config.Command[0], s.config.Command[1:]...) //nolint:gosec // user-configured
 	command.Env = append(os.Environ(), "STARLING_SOCKET="+s.socket)
@@ -285,6 +296,16 @@ func (s *Supervisor) MarkTrained() {
 	s.trained.Store(true)
 	s.terminal.Load().Reclaim()
 }
+
+// SetCompleted records whether the script is past the end of its training. s may be nil.
+func (s *Supervisor) SetCompleted(completed bool) {
+	if s != nil {
+		s.completed.Store(completed)
+	}
+}
+
+// Completed returns the value of the last SetCompleted. s may be nil.
+func (s *Supervisor) Completed() bool { return s != nil && s.completed.Load() }
 
 // Restart terminates a hung script, which counts as a failure.
 func (s *Supervisor) Restart() {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAScriptThatFailsDuringShutdownIsNotRestarted(t *testing.T) {
-	s := Start(config.Worker{Command: []string{"sh", "-c", "kill -TERM $$"}, Restarts: 5}, "", nil,
+	s := Start(Config{Worker: config.Worker{Command: []string{"sh", "-c", "kill -TERM $$"}, Restarts: 5}}, "", nil,
 		func(format string, args ...any) { t.Errorf(format, args...) })
 	s.NoRestarts()
 	s.SetResumed(true)

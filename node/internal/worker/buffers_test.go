@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
@@ -21,7 +22,7 @@ import (
 func withBuffers(t *testing.T, said *strings.Builder) (*External, *Worker) {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "s")
-	e, err := OpenExternal(config.Worker{Kind: config.KindAttach}, remote.Config{
+	e, err := OpenExternal(script.Config{Worker: config.Worker{Kind: config.KindAttach}}, remote.Config{
 		Socket: socket, InPlace: func(int) bool { return false },
 		Say: func(format string, args ...any) { fmt.Fprintf(said, format, args...) },
 	}, checkpoint.Spool{}, nil)

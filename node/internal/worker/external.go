@@ -95,7 +95,7 @@ type mode interface {
 // OpenExternal listens for trainers and, with worker.kind exec, starts the script. The caller must then call either
 // ExpectModel or AwaitModel. cancel is closed when the user interrupts the run.
 func OpenExternal(
-	c config.Worker, listen remote.Config, spool checkpoint.Spool, cancel <-chan struct{},
+	c script.Config, listen remote.Config, spool checkpoint.Spool, cancel <-chan struct{},
 ) (*External, error) {
 	var err error
 	if listen.Result, err = spool.TempPath(); err != nil {
@@ -157,6 +157,9 @@ func (e *External) describe() (err error) {
 // ResultPath names the file in which the last trainer may leave tensors that it changed after its last step.
 func (e *External) ResultPath() string { return e.result }
 
+// Completed reports whether the script is past the end of its training.
+func (e *External) Completed() bool { return e.script.Completed() }
+
 // HasParameters reports whether the current parameters can be reached. In place, that needs an attached trainer.
 func (e *External) HasParameters() bool { return e.inPlace == nil || e.attached.Load() != nil }
 
@@ -171,6 +174,7 @@ func (e *External) attach(t *remote.Trainer) {
 	e.total.Store(0)
 	e.attached.Store(t)
 	e.failed = false
+	e.script.SetCompleted(false)
 	e.noteBuffers(t)
 	_ = os.Remove(e.result) // an earlier trainer's result, if any, is outdated
 	layout := t.Model()
@@ -271,6 +275,7 @@ func (e *External) detach(err error) {
 	e.say("trainer    %v", err)
 	e.attached.Store(nil)
 	e.failed = !e.trainer.Left()
+	e.script.SetCompleted(!e.failed)
 	e.mode.leave(err)
 	e.release()
 }
@@ -293,6 +298,7 @@ func (e *External) Dismiss(w *Worker, params []float32, finished bool) {
 	w.do(func() Outcome {
 		e.pause()
 		e.awaitBuffers(w, noBlock)
+		e.script.SetCompleted(!e.failed)
 		if whole, ok := e.mode.(*wholeModel); ok {
 			whole.dismiss(params, why)
 		} else {

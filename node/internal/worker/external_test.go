@@ -7,13 +7,14 @@ import (
 
 	"github.com/starling-ml/starling/node/checkpoint"
 	"github.com/starling-ml/starling/node/config"
+	"github.com/starling-ml/starling/node/internal/script"
 	"github.com/starling-ml/starling/train/remote"
 	"github.com/starling-ml/starling/train/tensor"
 )
 
 func TestAHungScriptIsDisconnected(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
-	e, err := OpenExternal(config.Worker{Kind: config.KindAttach}, remote.Config{
+	e, err := OpenExternal(script.Config{Worker: config.Worker{Kind: config.KindAttach}}, remote.Config{
 		Socket: socket, Say: t.Logf, InPlace: func(int) bool { return false },
 	}, checkpoint.Spool{}, nil)
 	if err != nil {

@@ -43,7 +43,8 @@ func (e *External) awaitFirst() (*remote.Trainer, error) {
 	case exit := <-e.script.Exited():
 		if exit.Err == nil {
 			exit.Err = fmt.Errorf("%w: %s ended without joining: call starling.wrap in it (docs/PYTORCH.md), or attach "+
-				"as docs/reference/TRAINER.md says", script.ErrFailed, e.script)
+				"as docs/reference/TRAINER.md says; run a command that only evaluates without Starling",
+				script.ErrFailed, e.script)
 		}
 		return nil, exit.Err
 	case <-e.cancel:

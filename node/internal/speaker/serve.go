@@ -1,0 +1,81 @@
+package speaker
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/starling-ml/starling/internal/environ"
+)
+
+// Variable gives a script the path of the socket.
+const Variable = "STARLING_BOARD"
+
+type request struct {
+	Post []note   `json:"post"`
+	Read []string `json:"read"` // keys
+}
+
+type reply struct {
+	Run     string                     `json:"run"`
+	Speaks  bool                       `json:"speaks"`
+	Stopped bool                       `json:"stopped"`
+	Early   bool                       `json:"early"`
+	Notes   map[string]json.RawMessage `json:"notes"`
+}
+
+// Serve answers one request on each connection to a private Unix socket. Unlike the trainer's socket, it works in any
+// process of the script, and also before and after training.
+func Serve(b *Board) (socket string, stop func(), err error) {
+	dir, err := environ.SocketDir()
+	if err != nil {
+		return "", nil, fmt.Errorf("create the socket for worker.speakers: %w", err)
+	}
+	socket = filepath.Join(dir, "board.sock")
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
+	if err != nil {
+		return "", nil, errors.Join(err, os.Remove(dir))
+	}
+	go func() {
+		defer listener.Close() // so that no script waits for an answer
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go b.serve(conn)
+		}
+	}()
+	return socket, func() { _, _ = listener.Close(), os.RemoveAll(dir) }, nil
+}
+
+// serve leaves every failure to the script, which sees that the connection ends without a reply.
+func (b *Board) serve(conn net.Conn) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	var r request
+	if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&r) == nil {
+		_ = json.NewEncoder(conn).Encode(b.handle(r)) //nolint:errchkjson // see above
+	}
+}
+
+func (b *Board) handle(r request) reply {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(r.Post) > 0 {
+		b.add(r.Post)
+		b.spread()
+	}
+	notes := map[string]json.RawMessage{}
+	for _, key := range r.Read {
+		if n, ok := b.notes[key]; ok {
+			notes[key] = n.Value
+		}
+	}
+	return reply{Run: b.run, Speaks: b.claim.Name == b.self, Stopped: b.stopped, Early: b.early, Notes: notes}
+}
