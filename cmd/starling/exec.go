@@ -3,8 +3,9 @@ package main
 import "github.com/spf13/cobra"
 
 // newExec returns `starling exec`.
-func newExec() *cobra.Command {
-	u := &up{}
+func newExec() *cobra.Command { return newExecOf(&up{}) }
+
+func newExecOf(u *up) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "exec [flags] -- COMMAND [ARGUMENT...]", Short: "run a training script as a peer",
 		Args: arguments(1, 1000),

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +34,8 @@ func newHost() *cobra.Command {
 
 // newHostAgent returns a starling exec that keeps its own output apart from that of its script.
 func newHostAgent() *cobra.Command {
-	cmd := newExec()
+	u := &up{}
+	cmd := newExecOf(u)
 	cmd.Use, cmd.Example = "agent [flags] -- COMMAND [ARGUMENT...]", ""
 	result := cmd.Flags().String("result", "", "file for the result as JSON")
 	log := cmd.Flags().String("log", "", "file to which the agent appends its lines")
@@ -48,6 +51,11 @@ func newHostAgent() *cobra.Command {
 			return err
 		}
 		defer lines.Close()
+		u.beforeScript = func() {
+			if err := host.Preserve(filepath.Dir(*result)); err != nil {
+				fmt.Fprintf(lines, "storage    the restarted script may overwrite its files: %v\n", err)
+			}
+		}
 		cmd.SetOut(out)
 		cmd.SetErr(lines)
 		if err := cmd.Flags().Set("json", "true"); err != nil {

@@ -46,7 +46,10 @@ func completeFlag(cmd *cobra.Command, flag string, words []string) {
 }
 
 // reserved lists the environment variables that begin with STARLING_ but are not configuration keys.
-var reserved = []string{"STARLING_SOCKET", node.RunKeyVariable, host.SlowVariable, startVariable, joinVariable}
+var reserved = []string{
+	"STARLING_SOCKET", "STARLING_BOARD", node.RunKeyVariable, startVariable, joinVariable,
+	host.SlowVariable, host.AttachVariable, host.CopyVariable,
+}
 
 // read reads the configuration files.
 func (in *inputs) read() ([]settings.File, error) {

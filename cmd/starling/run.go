@@ -20,7 +20,8 @@ import (
 const runLong = `Trains one model with your script on several hosts, or with several peers on
 this machine. It copies the agent and the current folder to each host over ssh,
 checks Python and the script's packages there, starts a private run, and shows
-its progress. At the end it writes the final model into the current folder.
+its progress. At the end the script's files and the final model are in the
+current folder. Hugging Face, Lightning and Keras trainers need no edit.
 
 The run continues if this terminal closes. Ctrl-C stops it, and the same command
 resumes it. The host localhost is this machine, without ssh.`
@@ -30,7 +31,7 @@ type runFlags struct {
 	hostFlags
 	watchFlags
 	settings              launcher.Settings
-	maxSize               string
+	maxSize, maxReturn    string
 	fresh, resume, detach bool
 	compares              bool
 }
@@ -54,6 +55,8 @@ func newRun() *cobra.Command {
 	flags.StringArrayVar(&r.settings.Set, "set", nil, "set a value on every agent, as in train.stop.time=1h")
 	flags.StringVar(&r.settings.SSHConfig, "ssh-config", "", "`FILE` to use in place of ~/.ssh/config")
 	flags.StringVar(&r.maxSize, "max-size", "1GB", "largest project folder to copy")
+	flags.StringVar(&r.maxReturn, "max-return", "2GB", "largest file of the script that comes back by itself")
+	flags.BoolVar(&r.settings.NoAttach, "no-attach", false, "do not attach to the trainer of an unchanged script")
 	flags.BoolVar(&r.settings.NoBoot, "no-boot", false, "do not use a host's crontab to rejoin after a reboot")
 	flags.BoolVar(&r.fresh, "fresh", false, "begin a new run in place of this folder's last one")
 	flags.BoolVar(&r.resume, "resume", false, "continue the last run although the command differs")
@@ -140,6 +143,10 @@ func (r *runFlags) parse(cmd *cobra.Command, args []string) (intent launcher.Int
 		return 0, usage("--max-size: %w", err)
 	}
 	s.Command, s.MaxSize = args, int64(size)
+	if err := size.UnmarshalText([]byte(r.maxReturn)); err != nil {
+		return 0, usage("--max-return: %w", err)
+	}
+	s.MaxReturn = int64(size)
 	if err := r.apply(cmd, s); err != nil {
 		return 0, err
 	}

@@ -139,8 +139,8 @@ func (l launched) stop(ctx context.Context) error {
 func newRunFetch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fetch [PEER]", Short: "copy the model of this folder's run to this machine", Args: arguments(0, 1),
-		Long: "Exports the final model, or the newest checkpoint of an unfinished run.\n" +
-			"With --file it copies what the script has written instead, to .starling/files.",
+		Long: "Exports the final model with the script's files, or the newest checkpoint of an\n" +
+			"unfinished run. With --file it copies only that file, to .starling/files.",
 		Example: "  starling run fetch --output tuned/\n  starling run fetch gpu2 --file results.csv",
 	}
 	output := cmd.Flags().StringP("output", "o", "", "`FILE` or DIR/ for the model, as for starling model export")
@@ -165,6 +165,6 @@ func newRunFetch() *cobra.Command {
 		if len(*files) > 0 {
 			return nil
 		}
-		return l.Fetch(ctx, l.run, views, launcher.Wanted{Output: *output, Average: *average, OnePeer: len(args) > 0})
+		return l.deliver(ctx, views, launcher.Wanted{Output: *output, Average: *average, OnePeer: len(args) > 0})
 	})
 }

@@ -74,7 +74,19 @@ func (l launched) watch(ctx context.Context, listener net.Listener, advice strin
 	case err != nil:
 		return err
 	}
-	return l.Fetch(ctx, run, views, l.export)
+	return l.deliver(ctx, views, l.export)
+}
+
+// deliver fetches the model, and the script's files if that model is the result of the run.
+func (l launched) deliver(ctx context.Context, views []launcher.View, want launcher.Wanted) error {
+	if want != (launcher.Wanted{}) {
+		return l.Fetch(ctx, l.run, views, want)
+	}
+	err := l.Deliver(ctx, l.run, views)
+	if errors.Is(err, launcher.ErrAfterTraining) {
+		return exit{exitcode.Worker, errors.New(printable(err.Error()))}
+	}
+	return err
 }
 
 func resumeAdvice() string {

@@ -60,6 +60,8 @@ type up struct {
 	require time.Duration
 	script  []string // the command of exec
 
+	beforeScript func() // see node.Options
+
 	// An embedded agent sets these.
 	launched      func(*node.Config) error // called before the agent opens, once its ports are reserved
 	formatCommand func(...string) string   // replaces commands
@@ -140,7 +142,7 @@ func (u *up) run(cmd *cobra.Command) error {
 	n, err := node.Open(config, node.Options{
 		Version: info.Version, Revision: info.Revision, ConfigHash: document.Hash(), Log: log, Say: say,
 		Adversary: adversaries(config), Fresh: u.fresh, Cancel: interrupted, PeerTimeout: u.require,
-		Command: u.commands(cmd.Flags()), Watch: u.noticePeer,
+		Command: u.commands(cmd.Flags()), Watch: u.noticePeer, BeforeScript: u.beforeScript,
 		InPlace: config.Testnet == nil, // a testnet reads the estimates of its peers
 	})
 	if attaches && node.AgentRuns(err) {
@@ -226,7 +228,8 @@ func jsonResult(r node.Result) any {
 		RMSE     *float64 `json:"rmse,omitempty"`
 
 		Scores *observe.Scores `json:"scores,omitempty"`
-	}{V: 1, Reason: r.Reason, Round: r.Round, Steps: r.Steps, Left: r.StepsLeft, Scores: r.Scores}
+		Role   *node.Role      `json:"role,omitempty"`
+	}{V: 1, Reason: r.Reason, Round: r.Round, Steps: r.Steps, Left: r.StepsLeft, Scores: r.Scores, Role: r.Role}
 	if s := r.Score; s != nil {
 		out.Loss = finite(s.Loss)
 		if s.Recall != nil {

@@ -46,6 +46,9 @@ func (r *Run) config(p Peer) string {
 		"checkpoint": section{"dir": host.CheckpointsDir},
 		"observe":    section{"http": "127.0.0.1:0"},
 	}
+	if !r.Began.IsZero() {
+		config["worker"] = section{"speakers": names(r.Peers)}
+	}
 	if r.Shares {
 		train["batches"] = "auto"
 	}

@@ -29,12 +29,14 @@ func (l *Launcher) Survey(ctx context.Context, r *Run, peers []Peer) []View {
 }
 
 // rank orders the peers that have a checkpoint, best first: finished ones, then by how close they came to the run's
-// last step, then by the number of peers with the same model. Of the rest the earliest comes first, because a later
-// one may have trained on alone.
+// last step, then by their roles, then by the number of peers with the same model. Of the rest the earliest comes
+// first, because a later one may have trained on alone.
 func rank(views []View) []View {
 	ranked := slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Saved.Steps == 0 })
 	slices.SortStableFunc(ranked, func(a, b View) int {
 		switch aDone, bDone := a.Phase == host.Finished, b.Phase == host.Finished; {
+		case aDone && bDone && a.Role != b.Role:
+			return cmp.Or(cmp.Compare(a.StepsLeft, b.StepsLeft), compareRoles(a, b))
 		case aDone && bDone && a.Saved.Hash == b.Saved.Hash:
 			return 0
 		case aDone && bDone:
@@ -48,6 +50,19 @@ func rank(views []View) []View {
 		return cmp.Compare(b.Saved.Steps, a.Saved.Steps)
 	})
 	return ranked
+}
+
+// compareRoles puts the speaker first, unless it has missed the run's last agreement.
+func compareRoles(a, b View) int {
+	switch {
+	case a.Role.Agreed > 0 && b.Role.Agreed > 0 && a.Position != b.Position:
+		return cmp.Compare(b.Position, a.Position)
+	case a.Role.Speaks == b.Role.Speaks:
+		return cmp.Compare(b.Role.Agreed, a.Role.Agreed)
+	case a.Role.Speaks:
+		return -1
+	}
+	return 1
 }
 
 // sharing returns the names of the peers that have the model of v.
@@ -161,7 +176,7 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 		l.Say("note", "%s", strings.TrimSpace(strings.TrimPrefix(note, "note")))
 	}
 	for _, v := range views {
-		if text := caveat(v, from); text != "" {
+		if text := caveat(v, from, len(views)); text != "" {
 			l.Say("warning", "%s", text)
 		}
 		if v.restarts > 0 {
@@ -175,7 +190,7 @@ func (l *Launcher) reportModel(r *Run, views []View, from View, written, report 
 }
 
 // caveat returns what the user must know about the peer v if the model is that of from, or "".
-func caveat(v, from View) string {
+func caveat(v, from View, peers int) string {
 	name := v.Peer.Name
 	switch {
 	case from.Phase != host.Finished && v.Err != nil:
@@ -187,7 +202,12 @@ func caveat(v, from View) string {
 			hint.Command("run", "attach"), hint.Command("run", "stop"))
 	case v.Phase != host.Finished:
 		return name + " has not finished, so its data count only until it left"
+	case v.Error != "" && from.Error == "":
+		return fmt.Sprintf("the script of %s has failed after its training, which the result does not depend on: %s "+
+			"prints the error", name, hint.Command("run", "logs", name))
 	case v.Saved.Hash == from.Saved.Hash && v.Complete() == from.Complete():
+		return ""
+	case from.Role.Speaks && from.Role.Agreed == peers: // each script has changed the agreed model, as to its best one
 		return ""
 	case !v.Complete():
 		return fmt.Sprintf("%s has ended with %d of the run's steps left, so its data count only until then: %s prints "+

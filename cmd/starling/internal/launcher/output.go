@@ -70,14 +70,27 @@ func (l *Launcher) owns(r *Run, name string) bool {
 	return r.Written[name] != "" && r.Written[name] == l.stamp(name)
 }
 
-// outputs returns the files that a run owns, relative to the project. No host needs them, whereas the model of an
-// earlier run may be the script's input.
-func (l *Launcher) outputs(r *Run) (names []string) {
-	for output := range r.Written {
-		if name, err := filepath.Rel(l.Root, l.resolve(output)); err == nil && l.owns(r, output) {
+// unchanged returns the stamps that their files still have.
+func (l *Launcher) unchanged(stamps ...map[string]string) map[string]string {
+	valid := map[string]string{}
+	for _, some := range stamps {
+		for name, stamp := range some {
+			if stamp != "" && stamp == l.stamp(name) {
+				valid[name] = stamp
+			}
+		}
+	}
+	return valid
+}
+
+// relative returns the paths in the project of the files that still have their stamps, sorted.
+func (l *Launcher) relative(stamps ...map[string]string) (names []string) {
+	for output := range l.unchanged(stamps...) {
+		if name, err := filepath.Rel(l.Root, l.resolve(output)); err == nil {
 			names = append(names, filepath.ToSlash(name))
 		}
 	}
+	slices.Sort(names)
 	return names
 }
 
@@ -115,6 +128,8 @@ func (l *Launcher) lockOutput(ctx context.Context, r *Run) (unlock func(), err e
 	}
 	if stored, err := l.Load(); err == nil && stored.Name == r.Name {
 		r.Written, r.Final, r.Peers = stored.Written, stored.Final, stored.Peers
+		r.Produced = stored.Produced
+		r.Returned = stored.Returned
 	}
 	return unlock, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-ml/starling/internal/hint"
 )
@@ -26,10 +27,12 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 	r := &Run{V: recordVersion, Project: l.uniqueName(), Name: l.uniqueName(), Key: fmt.Sprintf("%x", key)}
 	r.Settings, r.Peers, r.Compress = settings, slices.Clone(settings.Peers), true
 	r.Shares = true
+	r.Began = time.Now()
 	if last == nil {
 		return r, r.checkSettings()
 	}
 	r.Project = last.Project
+	r.Produced = l.unchanged(last.Produced, last.Written)
 	missing := slices.DeleteFunc(slices.Clone(last.Peers), func(p Peer) bool { return r.find(p) >= 0 })
 	samePeers := len(last.Peers) == len(r.Peers)+len(missing) &&
 		!slices.ContainsFunc(missing, func(p Peer) bool { return !p.Added })
@@ -47,6 +50,8 @@ func (l *Launcher) plan(last *Run, settings Settings, intent Intent) (*Run, erro
 	}
 	r.Name, r.Key, r.Written, r.Compress = last.Name, last.Key, last.Written, last.Compress
 	r.Shares = last.Shares
+	r.Began = last.Began
+	r.Returned = last.Returned
 	for i, p := range r.Peers {
 		if at := last.find(p); at >= 0 {
 			r.Peers[i].Program, r.Peers[i].Endpoint = last.Peers[at].Program, last.Peers[at].Endpoint

@@ -49,7 +49,9 @@ type Settings struct {
 	Agents    []string `json:"agents,omitempty"` // programs for hosts of other systems
 	MaxSize   int64    `json:"max_size"`         // of the project folder
 	NoBoot    bool     `json:"no_boot,omitempty"`
-	Defaults  Host     `json:"defaults,omitzero"` // the options from flags, which added hosts get too
+	NoAttach  bool     `json:"no_attach,omitempty"`
+	MaxReturn int64    `json:"max_return,omitempty"` // of a file that comes back by itself
+	Defaults  Host     `json:"defaults,omitzero"`    // the options from flags, which added hosts get too
 	Peers     []Peer   `json:"peers"`
 }
 
@@ -71,6 +73,13 @@ type Run struct {
 
 	// Written has the stamp of each file that the run has exported. The run may replace a file that still has it.
 	Written map[string]string `json:"exported,omitempty"`
+
+	// Began is zero for a run of a release whose peers have no speaker, and whose files do not come back.
+	Began time.Time `json:"began,omitzero"`
+	// Produced has the stamps of the files that have come back from the project's runs, and of earlier runs' exports.
+	Produced map[string]string `json:"produced,omitempty"`
+	// Returned has the steps that a peer had saved when its files came back.
+	Returned map[string]uint64 `json:"returned,omitempty"`
 
 	steps uint64 // the most that a peer had saved when this process started the run
 }

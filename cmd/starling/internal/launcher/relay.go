@@ -61,7 +61,9 @@ func (w *watcher) print(status host.Status) {
 			w.view.summary = []string{line}
 		case "samples    ", "held back  ":
 			w.view.summary = append(w.view.summary, line)
-		case "batches    ", "limit      ":
+		case "speaker    ":
+			w.sayLabelled(line)
+		case "batches    ", "limit      ", "decision   ":
 			if shown {
 				w.sayLabelled(line)
 			}

@@ -93,7 +93,14 @@ func (s *startup) selectFiles(ctx context.Context) (err error) {
 		return fmt.Errorf("%s is your home directory, whose private files would go to the hosts: move the script to a "+
 			"folder of its own, and run the command there", s.Root)
 	}
-	s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, s.outputs(s.run))
+	s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, s.relative(s.run.Written))
+	produced := s.relative(s.run.Written, s.run.Produced)
+	if err != nil && len(produced) > 0 {
+		if s.files, err = project.Select(ctx, s.Root, s.run.MaxSize, produced); err == nil {
+			s.Say("warning", "the results of earlier runs are not copied, because they exceed --max-size; raise that if the "+
+				"script reads them: %s", abridge(produced))
+		}
+	}
 	return err
 }
 
@@ -113,7 +120,7 @@ func (s *startup) retire(ctx context.Context) error {
 }
 
 func (s *startup) script(m *member) host.Script {
-	script := host.Script{Command: s.run.Command, Env: s.run.Env, Slow: m.Slow, Index: m.Index}
+	script := host.Script{Command: s.run.Command, Env: s.run.Env, Slow: m.Slow, Index: m.Index, Attach: !s.run.NoAttach}
 	for _, p := range s.run.Peers {
 		if p.Destination == m.Destination {
 			script.Of++

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import importlib.util
 import json
+import os
 import platform
 import sys
 from collections.abc import Iterator
@@ -15,6 +16,8 @@ from pathlib import Path
 
 OLDEST = (3, 9)
 SHOWN = ("torch", "jax", "transformers")  # the packages whose versions are reported
+# With one of these packages, a script attaches by itself or is told which lines to add.
+WATCHED = {"torch", "transformers", "trl", "sentence_transformers", "lightning", "pytorch_lightning", "keras"}
 
 
 class CheckError(Exception):
@@ -97,7 +100,7 @@ def check(arguments: list[str]) -> dict[str, list[str]]:
     notes = []
     if not files:
         notes.append("the command names no script of the project, so its packages were not checked")
-    elif b"starling" not in text:
+    elif b"starling" not in text and not ("STARLING_ATTACH" in os.environ and packages.keys() & WATCHED):
         notes.append(f"{files[0]} does not mention starling, without which the peers share no model")
     if missing and "numpy" not in absent and b"sys.path" in text:
         notes.append(f"Python cannot import {', '.join(missing)}, unless the script adds it to sys.path")

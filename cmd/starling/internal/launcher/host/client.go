@@ -151,6 +151,12 @@ func (c *Client) Export(f Format, store Receiver) error { return c.deliver(opExp
 // Collect passes a file or a folder of the script's working directory to store.
 func (c *Client) Collect(path string, store Receiver) error { return c.deliver(opCollect, path, store) }
 
+// Results lists what the script has written to the peer's copy of the project.
+func (c *Client) Results() ([]Result, error) { return call[[]Result](c, opWritten, nil) }
+
+// Send passes some regular files of Results to store.
+func (c *Client) Send(files []Result, store Receiver) error { return c.deliver(opSend, files, store) }
+
 func (c *Client) deliver(op string, request any, store Receiver) error {
 	d, err := call[Delivery](c, op, request)
 	if err != nil {

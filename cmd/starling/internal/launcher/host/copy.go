@@ -18,11 +18,13 @@ import (
 // reserve is the space that must remain free after the copy, for the first checkpoints and the output.
 const reserve = 50e6
 
-func (s *server) listPath() string { return filepath.Join(s.place.Dir, "project.json") }
+// copyDir is the folder of the project's copy, in that of the peer.
+const copyDir = "project"
+
+func (p Place) listPath() string { return filepath.Join(p.Dir, "project.json") }
 
 // plan returns the indexes of the files whose content the host needs. It deletes the copies of files that the project
-// no longer has, and leaves the files that the script has written. Only a new run restores a copy that the script has
-// changed.
+// no longer has. A resumed run keeps what the script has written, and a new run moves that aside.
 func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	root, err := s.openCopy()
 	if err != nil {
@@ -30,11 +32,16 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 	}
 	defer root.Close()
 	var before []project.File
-	_ = readJSON(s.listPath(), &before) // without the list, every file is copied
+	_ = readJSON(s.place.listPath(), &before) // without the list, every file is copied
 	copied, wanted := byPath(before), byPath(files)
 	s.files, s.needed = files, []int{}
 	var size int64
 	resumes, present := s.place.runDir().record().Starts > 0, slices.Clone(files)
+	if !resumes {
+		if err := s.place.clean(); err != nil {
+			return nil, fmt.Errorf("move the files of the last run aside: %w", err)
+		}
+	}
 	for i, f := range files {
 		if f.Mode.IsRegular() && (copied[f.Path] != f || !keeps(root, f, resumes)) {
 			s.needed, size = append(s.needed, i), size+f.Size
@@ -50,7 +57,7 @@ func (s *server) plan(_ context.Context, files []project.File) ([]int, error) {
 			_ = root.Remove(f.Path) // a folder stays if the script has written to it
 		}
 	}
-	return s.needed, writeJSON(s.listPath(), present)
+	return s.needed, writeJSON(s.place.listPath(), present)
 }
 
 // keeps reports whether the copy of an unchanged file may stay.
@@ -74,7 +81,7 @@ func byPath(files []project.File) map[string]project.File {
 }
 
 func (s *server) openCopy() (*os.Root, error) {
-	dir := filepath.Join(s.place.Dir, "project")
+	dir := filepath.Join(s.place.Dir, copyDir)
 	if err := s.create(dir); err != nil {
 		return nil, err
 	}
@@ -140,7 +147,7 @@ func (s *server) writeCopy(content io.Reader) error {
 			return err
 		}
 	}
-	return writeJSON(s.listPath(), s.files)
+	return writeJSON(s.place.listPath(), s.files)
 }
 
 // makeRoom renames what the script has written if a folder replaces a file, or the reverse.

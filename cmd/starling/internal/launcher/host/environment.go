@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/starling-ml/starling/internal/environ"
 )
@@ -17,6 +18,7 @@ type Script struct {
 	Slow    float64  `json:"slow,omitempty"` // the factor on the duration of its steps
 	Index   int      `json:"index"`          // of this peer among the run's peers on its host
 	Of      int      `json:"of"`
+	Attach  bool     `json:"attach,omitempty"` // trainers attach by themselves
 }
 
 // environment returns the inherited variables, followed by those for the script, and the GPU that it has assigned.
@@ -35,12 +37,26 @@ func (s *server) environment(ctx context.Context, script Script) (env environ.Li
 	if err := env.InstallPackage(dir, s.workDir()); err != nil {
 		return nil, "", err
 	}
+	if script.Attach {
+		env.InstallStartup()
+		env.Set(AttachVariable, strings.Join(script.Command, " "))
+	}
+	if s.place.Folder == "" {
+		env.Set(CopyVariable, s.workDir())
+	}
 	if script.Slow > 1 {
 		env.Set(SlowVariable, strconv.FormatFloat(script.Slow, 'g', -1, 64))
 	}
 	gpu = env.Divide(ctx, script.Index, script.Of)
 	return env, gpu, nil
 }
+
+const (
+	// AttachVariable makes trainers attach. It holds the command, whose files the Python package searches for edits.
+	AttachVariable = "STARLING_ATTACH"
+	// CopyVariable names a folder to which no other peer writes.
+	CopyVariable = "STARLING_COPY"
+)
 
 // SlowVariable makes the Python package stretch each step by a factor.
 const SlowVariable = "STARLING_SLOWDOWN"

@@ -87,6 +87,11 @@ func (s *server) deliver(dir, path string) (d Delivery, err error) {
 	}); err != nil {
 		return Delivery{}, err
 	}
+	s.sendAfterReply(dir, d)
+	return d, nil
+}
+
+func (s *server) sendAfterReply(dir string, d Delivery) {
 	cleanUp := s.then
 	s.then = func() error {
 		var err error
@@ -95,5 +100,4 @@ func (s *server) deliver(dir, path string) (d Delivery, err error) {
 		}
 		return errors.Join(err, cleanUp())
 	}
-	return d, nil
 }

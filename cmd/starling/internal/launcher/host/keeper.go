@@ -191,6 +191,7 @@ func (d runDir) agentCommand(c command, rejoin bool) (cmd *exec.Cmd, closeFiles 
 type result struct {
 	Reason    string `json:"reason"`
 	StepsLeft uint64 `json:"steps_left"`
+	Role      Role   `json:"role"`
 }
 
 func (d runDir) result() (r result) {
@@ -203,6 +204,8 @@ func (d runDir) outcome(code int, asked bool, output string) (Phase, error) {
 	switch result := d.result(); {
 	case code == exitcode.OK && result.Reason != "" && result.Reason != "stopped":
 		return Finished, nil
+	case code == exitcode.Worker && result.Role.Trained:
+		return Finished, errors.New(subprocess.LastLines(output, 12))
 	case d.stopped():
 		return Stopped, nil
 	case asked || code == exitcode.OK || code == exitcode.Interrupted:

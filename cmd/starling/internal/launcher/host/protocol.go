@@ -3,6 +3,7 @@
 // detached keeper process, and everything that the two share is in the peer's folder:
 //
 //	project/, project.json   the copy of the project, and the list of the copied files
+//	earlier/TIME/            what the script had written to the copy when a new run began
 //	python/starling/         the Python package of this program's version
 //	RUN/                     for each run: configuration, keys, checkpoints, output and the keeper's record
 //
@@ -40,6 +41,8 @@ const (
 	opStatus   = "status"
 	opExport   = "export"
 	opCollect  = "collect"
+	opWritten  = "written"
+	opSend     = "send"
 	opTunnel   = "tunnel"
 )
 

@@ -101,6 +101,10 @@ func (s *server) handle(ctx context.Context, m message) (any, error) {
 		return apply(ctx, m, s.export)
 	case opCollect:
 		return apply(ctx, m, s.collect)
+	case opWritten:
+		return s.results()
+	case opSend:
+		return apply(ctx, m, s.sendResults)
 	case opTunnel:
 		return nil, s.tunnel(ctx)
 	}
@@ -158,7 +162,7 @@ func Absolute(path string) (string, error) {
 
 // workDir returns the script's working directory.
 func (s *server) workDir() string {
-	return cmp.Or(s.place.Folder, filepath.Join(s.place.Dir, "project"))
+	return cmp.Or(s.place.Folder, filepath.Join(s.place.Dir, copyDir))
 }
 
 func writeJSON(name string, value any) error {

@@ -49,10 +49,11 @@ type Offsets struct {
 // Status is the state of a peer.
 type Status struct {
 	Phase Phase          `json:"phase"`
-	Error string         `json:"error,omitempty"` // why it has failed
+	Error string         `json:"error,omitempty"` // why it has failed, or its script after it had finished
 	Ended time.Time      `json:"ended,omitzero"`
 	State *observe.State `json:"state,omitempty"` // nil unless the agent answers
 	Saved Saved          `json:"saved,omitzero"`  // zero without a checkpoint
+	Role  Role           `json:"role,omitzero"`   // of a finished peer
 	// StepsLeft is positive if the peer has finished before the run's last step.
 	StepsLeft uint64 `json:"steps_left,omitempty"`
 	// Silent says that the agent has an HTTP server, which has not answered.
@@ -70,6 +71,13 @@ type Status struct {
 	Printed []byte  `json:"printed,omitempty"`
 	Next    Offsets `json:"next"`
 	More    bool    `json:"more,omitempty"` // the output continues at Next
+}
+
+// Role is the agent's node.Role.
+type Role struct {
+	Speaks  bool `json:"speaks"`
+	Trained bool `json:"trained"`
+	Agreed  int  `json:"agreed"`
 }
 
 // Saved describes the newest checkpoint of a peer.
@@ -92,7 +100,9 @@ func (s *server) status(ctx context.Context, from Offsets) (Status, error) {
 	}
 	switch {
 	case r.Phase == Finished:
-		status.StepsLeft = dir.result().StepsLeft
+		result := dir.result()
+		status.StepsLeft = result.StepsLeft
+		status.Role = result.Role
 		status.Position = position(folder)
 	case kept && r.Phase == Running:
 		if recorded, ok := address.Read(dir.addressPath()); ok { // there is none until the script has declared its model

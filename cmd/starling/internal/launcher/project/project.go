@@ -57,6 +57,19 @@ func (l *List) Count() (n int) {
 // never lists the names that no host needs.
 var never = []string{".git", ".hg", ".ssh", ".starling", "__pycache__", ".ipynb_checkpoints", ".DS_Store"}
 
+// IsReserved reports whether a path has a name that is copied in neither direction. Some file systems ignore case.
+func IsReserved(name string) bool {
+	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool {
+		return slices.ContainsFunc(never, func(reserved string) bool { return strings.EqualFold(part, reserved) })
+	})
+}
+
+// StaysOnItsMachine reports whether a file has a reserved name, or is a Python environment, which holds absolute paths.
+func StaysOnItsMachine(full string, isDir bool) bool {
+	has := func(name string) bool { return isDir && disk.Exists(filepath.Join(full, name)) }
+	return IsReserved(filepath.Base(full)) || has("pyvenv.cfg") || has("conda-meta")
+}
+
 type selection struct {
 	List
 	root    string
@@ -144,12 +157,11 @@ func (s *selection) readIgnoreFile(name, scope string) error {
 func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
 	full := filepath.Join(s.root, name)
 	switch {
-	case slices.Contains(never, path.Base(name)), slices.Contains(s.except, name):
+	case StaysOnItsMachine(full, isDir), slices.Contains(s.except, name):
 		return nil
-	case isDir && (disk.Exists(filepath.Join(full, "pyvenv.cfg")) || disk.Exists(filepath.Join(full, "conda-meta"))):
-		return nil // an environment holds this machine's paths
 	case s.matcher.MatchPath(path.Join(s.prefix, name), isDir):
 		if isDir {
+			s.addEmpty(name)
 			name += "/"
 		}
 		s.Ignored = append(s.Ignored, name)
@@ -169,6 +181,28 @@ func (s *selection) visit(ctx context.Context, name string, isDir bool) error {
 		return err
 	}
 	return s.walk(ctx, name)
+}
+
+// maxSearched bounds the entries of an ignored folder among which addEmpty looks for further folders.
+const maxSearched = 1000
+
+// addEmpty adds an ignored folder without its files, because the script may write there. It leaves out the checkpoints
+// of trainers, which would try to resume from an empty one.
+func (s *selection) addEmpty(dir string) {
+	searched := 0
+	_ = fs.WalkDir(os.DirFS(s.root), dir, func(name string, entry fs.DirEntry, err error) error { // it returns no error
+		switch searched++; {
+		case searched > maxSearched:
+			return fs.SkipAll
+		case err != nil || !entry.IsDir():
+		case !utf8.ValidString(name), strings.HasPrefix(entry.Name(), "checkpoint-"),
+			StaysOnItsMachine(filepath.Join(s.root, name), true):
+			return fs.SkipDir
+		default:
+			s.Files = append(s.Files, File{Path: name, Mode: fs.ModeDir | 0o755})
+		}
+		return nil
+	})
 }
 
 // describe returns a link to a file as that file, so that the copy works on a host without the target. A link to a

@@ -1,0 +1,92 @@
+package host
+
+// A restarted script begins at its first line. It has forgotten its history and its best score, so it may overwrite a
+// log or a best model. This file keeps the earlier versions.
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/starling-ml/starling/cmd/starling/internal/launcher/project"
+	"github.com/starling-ml/starling/internal/disk"
+)
+
+const (
+	preservedFile = "preserved.json"
+	// maxPreserved bounds what is copied for one restart, and so does a tenth of the free space.
+	maxPreserved = 4e9
+)
+
+// preserved lists the copies in a run's folder.
+type preserved struct {
+	Restarts int      `json:"restarts"`
+	Files    []Result `json:"files"`
+}
+
+func (d runDir) preserved() (p preserved) {
+	_ = readJSON(d.path(preservedFile), &p) // most scripts never restart
+	return p
+}
+
+// Preserve copies what the script has written since the last call into the folder of its run, the smallest files first.
+func Preserve(folder string) error {
+	dir, place := runDir(folder), Place{Dir: filepath.Dir(folder)}
+	results, err := place.written()
+	kept := dir.preserved()
+	known := map[project.File]bool{}
+	for _, r := range kept.Files {
+		known[r.File] = true
+	}
+	results = slices.DeleteFunc(results, func(r Result) bool { return !r.Mode.IsRegular() || known[r.File] })
+	if err != nil || len(results) == 0 {
+		return err
+	}
+	slices.SortFunc(results, func(a, b Result) int { return cmp.Compare(a.Size, b.Size) })
+	room := int64(maxPreserved)
+	if free, ok := disk.Free(folder); ok {
+		room = min(room, free/10)
+	}
+	kept.Restarts++
+	for _, r := range results {
+		r.Before = fmt.Sprint("before-restart-", kept.Restarts)
+		if room -= r.Size; room < 0 {
+			err = fmt.Errorf("there is no room for a copy of %s and of larger files", r.Path)
+			break
+		}
+		to := filepath.Join(folder, r.Before, r.Path)
+		if err = copyFile(to, filepath.Join(place.Dir, copyDir, r.Path), r.Size); err != nil {
+			break
+		}
+		kept.Files = append(kept.Files, r)
+	}
+	return errors.Join(err, writeJSON(dir.path(preservedFile), kept))
+}
+
+func copyFile(to, from string, size int64) error {
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	return disk.Replace(to, func(file *os.File) error { return sendFile(file, from, size) })
+}
+
+// replaced returns the preserved files whose content the copy no longer has. A file that has only grown still has it.
+func (p Place) replaced() []Result {
+	return slices.DeleteFunc(p.runDir().preserved().Files, func(r Result) bool {
+		before := hashOf(p.runDir().path(filepath.Join(r.Before, r.Path)), r.Size)
+		return before == "" || before == hashOf(filepath.Join(p.Dir, copyDir, r.Path), r.Size)
+	})
+}
+
+// hashOf returns the hash of the first bytes of a file, or "" if it has fewer.
+func hashOf(name string, size int64) string {
+	h := sha256.New()
+	if sendFile(h, name, size) != nil {
+		return ""
+	}
+	return string(h.Sum(nil))
+}
