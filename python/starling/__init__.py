@@ -11,6 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from . import _aliases
+from ._agent.board import speaks
 from ._agent.facts import encode as _encode_facts
 from ._agent.installation import VERSION as _VERSION
 from ._loops.inner import accumulate
@@ -45,6 +46,7 @@ __all__ = [
     "epochs",
     "session",
     "shard",
+    "speaks",
     "start",
     "steps",
     "wrap",

@@ -13,6 +13,7 @@ from ._loops.gain import RateGain
 from ._loops.numbers import Numbering
 from ._session import rates
 from ._session.clock import Clock
+from ._session.units import rows_of
 
 log = logging.getLogger("starling")
 
@@ -42,6 +43,7 @@ class TrainerClock:
         self._numbering = Numbering()
         self._shared = False  # the run has had other peers
         clock.begin(state.max_steps, state.global_step)
+        clock.rows = rows_of(given["train_dataloader"]) * args.gradient_accumulation_steps
         self.skipped_at_start = max(0, clock.step - state.global_step)
         self._shifted = self.skipped_at_start > 0  # the run's epochs are no longer the Trainer's passes
         if self._shifted:
@@ -57,7 +59,7 @@ class TrainerClock:
         self._shared |= peers > 1
         seen, state.global_step = state.global_step, int(state.global_step)
         before, ends_pass = state.global_step - 1, float(state.epoch).is_integer()
-        skipped = self._clock.step - state.global_step
+        skipped = self._next_stop(state) - state.global_step
         if skipped > 0:
             rates.advance(self._scheduler, skipped)
             state.global_step += skipped
@@ -89,6 +91,15 @@ class TrainerClock:
         self._epoch_done = self._epoch_due and not ends_pass and not control.should_training_stop
         if self._epoch_done:
             self._request_epoch_work(state, control, True)
+
+    def _next_stop(self, state: Any) -> int:
+        """Return the run's step, or that of a checkpoint on the way, which then has the name that it has alone."""
+        step, strategy = self._clock.step, self._args.save_strategy
+        interval = state.save_steps if strategy == "steps" else self._per_epoch if strategy == "epoch" else 0
+        if not interval or step == self._clock.length or self._clock.portion:  # a shared batch depends on the step
+            return step
+        checkpoint = step - step % int(interval)
+        return checkpoint if checkpoint >= state.global_step else step
 
     def after_pass(self, state: Any, control: Any) -> None:
         """Cancel the Trainer's work after a pass over its data, unless an epoch of the run has ended too."""

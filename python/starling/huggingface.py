@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 try:
@@ -11,6 +12,8 @@ except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"starling.huggingface: {error}: pip install torch transformers accelerate") from error
 
 from . import _callbacks as callbacks
+from ._evaluation import huggingface as evaluation
+from ._evaluation.division import can_divide
 from ._hooks import trainer as trainer_hooks
 from ._loops import sharing
 from ._trainer_batches import TrainerBatches, obstacle
@@ -43,6 +46,7 @@ class MeshCallback(TrainerCallback):
         """
         self._rows = share_rows
         self._options = {"policies": policies, "samples": samples, "parameters": parameters, "socket": socket}
+        self._policies = policies
         self._facts = facts or {}
         self._keeps_layers = "keep" in (policies or {}).values()  # such as an embedding for this peer's own vocabulary
         self._overrides: trainer_hooks.Overrides | None = None
@@ -62,6 +66,10 @@ class MeshCallback(TrainerCallback):
         clock = self.mesh.session.clock
         if clock.reading.clocked and state.max_steps > 0 and can_follow(args, given["optimizer"]):
             self._clock = TrainerClock(clock, self._overrides, args, state, given)
+            if self._overrides and can_divide(self.mesh, self._policies):
+                evaluation.divide(self.mesh, trainer, self._overrides)
+            if self._overrides and self.mesh.session.decision.applies:
+                self._overrides.wrap("_maybe_log_save_evaluate", partial(self._defer_stop, trainer))
             self._share(trainer, given["train_dataloader"], state.global_step - self._clock.skipped_at_start)
         if self._overrides:
             self._overrides.record_losses()
@@ -112,11 +120,17 @@ class MeshCallback(TrainerCallback):
 
     def on_train_end(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         state.global_step = int(state.global_step)
-        if self._clock:
+        if self._clock and not self.mesh.session.decision.applies:
             self._clock.after_training(state)
         self._release()
         self.mesh.close()
         self.mesh.session.clock.end(early=state.global_step < state.max_steps)
+
+    def _defer_stop(self, trainer: Any, after_step: Callable[..., None], *args: Any, **options: Any) -> None:
+        """Train on although a callback asks to stop, unless this peer decides."""
+        after_step(*args, **options)
+        if trainer.control.should_training_stop and self.mesh.session.decision.defers():
+            trainer.control.should_training_stop = False
 
     def _share(self, trainer: Any, loader: Any, resumed: int) -> None:
         """Offer to share the batch of each step with the other peers."""

@@ -14,7 +14,10 @@ except ModuleNotFoundError as error:
         f"starling.keras: {error}: pip install keras, and set KERAS_BACKEND to jax or torch"
     ) from error
 
+from ._evaluation import keras as evaluation
+from ._evaluation.division import can_divide
 from ._hooks import keras_fit
+from ._hooks.trainer import Overrides
 from ._keras import batches, optimizers, progress, randomness
 from ._keras.exports import load_weights
 from ._keras.variables import Variables, VariableWatch
@@ -56,6 +59,7 @@ class MeshCallback(keras.callbacks.Callback):
         self._samples = count_samples(samples)
         self._progress: progress.Progress | None = None
         self._epoch = self._first_batch = 0
+        self._overrides = Overrides(None)
 
     def on_train_begin(self, logs: Any = None) -> None:
         model, self._progress = self.model, None
@@ -73,6 +77,9 @@ class MeshCallback(keras.callbacks.Callback):
             log.warning("this fit takes all its steps and does not follow the run's clock: %s", obstacle)
         elif not obstacle and fit and keras_fit.can_move(fit, model, optimizers.inner(model.optimizer)):
             self._progress = progress.Progress(self.mesh, model, fit, self.params, iterations)
+            if can_divide(self.mesh, self._policies):
+                self._overrides = Overrides(model)
+                evaluation.divide(self.mesh, model, self._overrides, lambda: self._epoch)
         if self.mesh.stopped:
             model.stop_training = True
             keras_fit.begin_at(model, self.params["epochs"])  # Keras would take one step before it reads the flag
@@ -123,8 +130,11 @@ class MeshCallback(keras.callbacks.Callback):
 
     def on_epoch_end(self, epoch: int, logs: Any = None) -> None:
         self._report(logs)
+        if self.model.stop_training and self.mesh.session.decision.defers():
+            self.model.stop_training = False
 
     def on_train_end(self, logs: Any = None) -> None:
+        self._overrides.release()
         if self.mesh.peer:
             keras_fit.begin_at(self.model, None)
         self.mesh.close()

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from . import _callbacks as callbacks
+from ._evaluation import lightning as evaluation
+from ._evaluation.division import can_divide
 from ._hooks import fit_loop
+from ._hooks.trainer import Overrides
 from ._lightning_batches import LightningBatches, obstacle
 from ._lightning_clock import LightningClock, can_follow
 from ._loops import sharing
+from ._session.units import rows_of
 from .mesh import Mesh
 
 __all__ = ["MeshCallback"]
@@ -60,11 +65,12 @@ class MeshCallback(_Callback):
         self._has_gradients = self._partial_epoch = False
         self._clock: LightningClock | None = None
         self._batches: LightningBatches | None = None
+        self._overrides: list[Overrides] = []
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the connection when a script copies or pickles its Trainer."""
         kept = {name: value for name, value in vars(self).items() if name not in ("mesh", "_overflows")}
-        return kept | {"_clock": None, "_batches": None}
+        return kept | {"_clock": None, "_batches": None, "_overrides": []}
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         self.mesh = callbacks.join(module, trainer.optimizers, trainer.global_step > 0, self._options)
@@ -76,6 +82,9 @@ class MeshCallback(_Callback):
         if self.mesh.session.clock.reading.clocked and can_follow(trainer):
             self._clock = LightningClock(self.mesh.session.clock, trainer)
             loader, *others = _loaders(trainer)
+            self.mesh.session.clock.rows = rows_of(loader) * trainer.accumulate_grad_batches
+            if self.mesh.session.decision.applies:
+                self._follow_speaker(trainer)
             if self._share(trainer):
                 changed = True
             elif not changed and not others and not hasattr(loader, "state_dict"):
@@ -146,6 +155,21 @@ class MeshCallback(_Callback):
             self.mesh.close(exception)
         self._release()
 
+    def _follow_speaker(self, trainer: Any) -> None:
+        loop = trainer.fit_loop
+        self._overrides = [Overrides(each) for each in (loop, loop.epoch_loop, loop.epoch_loop.val_loop)]
+        *training, validation = self._overrides
+        for each in training:
+            each.wrap("on_advance_end", partial(self._defer_stop, trainer))
+        if can_divide(self.mesh, self._options["policies"]):
+            evaluation.divide(self.mesh, trainer, validation)
+
+    def _defer_stop(self, trainer: Any, end: Callable[..., None], *args: Any) -> None:
+        """Train on although a callback asks to stop, unless this peer decides."""
+        end(*args)
+        if trainer.should_stop and self.mesh.session.decision.defers():
+            trainer.should_stop = False
+
     def _share(self, trainer: Any) -> bool:
         """Offer to share the micro-batches of each step with the other peers, and report whether that works."""
         divisible = trainer.accumulate_grad_batches > 1 or self._rows
@@ -159,6 +183,8 @@ class MeshCallback(_Callback):
         return True
 
     def _release(self) -> None:
+        while self._overrides:
+            self._overrides.pop().release()
         batches, self._batches = self._batches, None
         if batches:
             batches.release()

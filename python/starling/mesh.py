@@ -208,6 +208,7 @@ class Mesh:
             error = None
         link, self.connection.link, self.idle = self.connection.link, None, False
         closed, self.session.closed = self.session.closed, True
+        self.session.decision.enforce()
         if closed or self.session.forked:
             return  # the connection of a fork is that of its parent
         self.session.generators.restore()

@@ -30,6 +30,7 @@ ORDER = [
     "pytorch",
     "tree",
     "__init__",
+    "_evaluation",
     "_callbacks",
     "_trainer_rows",
     "_trainer_batches",
@@ -40,6 +41,8 @@ ORDER = [
     "lightning",
     "_keras",
     "keras",
+    "_auto",
+    "_startup",
     "_selftest",
 ]
 

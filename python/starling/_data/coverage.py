@@ -158,7 +158,12 @@ class Coverage:
             return {}
         self._mark(this, len(this.untrained) - training_set.ahead if this in draws else self._per_step)
         seen = math.floor(self._parts.seen * training_set.samples / training_set.units)
-        sizes = {"samples": training_set.samples, "seen": seen, "steps": steps, "parts": self._parts.count}
+        sizes = {
+            "samples": training_set.samples,
+            "seen": seen,
+            "steps": math.ceil(steps * clock.unit.scale),
+            "parts": self._parts.count,
+        }
         return {"epoch": {**sizes, "missing": {"key": self._key, "bits": self._parts.missing}}}
 
     def after_turn(self) -> None:

@@ -47,6 +47,64 @@ def calling_loop() -> Block | None:
     return None
 
 
+class Call(NamedTuple):
+    """A running function or module, other than a generator."""
+
+    file: str
+    line: int
+    scope: ast.AST
+    loops: list[ast.For | ast.While]  # around the line, the innermost first
+    names: Mapping[str, Any]
+
+
+def stack(libraries: bool) -> Iterator[Call]:
+    """Yield the callers of this package that have a source, the innermost first."""
+    for frame, line in _callers():
+        file = frame.f_code.co_filename
+        is_wanted = libraries or not LIBRARY.search(file)
+        if frame.f_code.co_flags & inspect.CO_GENERATOR or not is_wanted or not linecache.getlines(file):
+            continue
+        scope: ast.AST = _parse(frame.f_code)
+        loops: list[ast.For | ast.While] = []
+        for node in ast.walk(scope):
+            if isinstance(node, (ast.FunctionDef, ast.For, ast.While)) and node.lineno <= line <= (
+                node.end_lineno or 0
+            ):
+                scope, loops = (node, []) if isinstance(node, ast.FunctionDef) else (scope, [node, *loops])
+        yield Call(file, line, scope, loops, {**frame.f_globals, **locals_of(frame)})
+
+
+def calling_modules() -> list[str]:
+    """Return the names of the modules on the stack."""
+    return [str(frame.f_globals.get("__name__")) for frame, _ in _callers()]
+
+
+def range_of(loop: ast.For | ast.While) -> ast.Call | None:
+    """Return the call of range that a loop runs over, perhaps inside a progress bar."""
+    node = loop.iter if isinstance(loop, ast.For) else None
+    while isinstance(node, ast.Call) and node.args:
+        name = ast.unparse(node.func).rpartition(".")[2]
+        if name in ("range", "trange"):
+            return node
+        node = node.args[0] if name in ("tqdm", "track") else None
+    return None
+
+
+def iterations_left(loop: ast.For | ast.While, call: Call) -> int | None:
+    """Count the iterations of a running loop over a range from the current one on, or return None."""
+    numbers = range_of(loop)
+    if numbers is None or not isinstance(loop, ast.For):
+        return None
+    calls = {ast.unparse(node.func) for arg in numbers.args for node in ast.walk(arg) if isinstance(node, ast.Call)}
+    if calls - {"int", "len", "min", "max", "math.ceil"}:  # others may have an effect
+        return None
+    with READ.guard():
+        current, *bounds = (eval(ast.unparse(node), dict(call.names)) for node in (loop.target, *numbers.args))
+        whole = range(*bounds)
+        return len(range(current, whole.stop, whole.step)) or None
+    return None
+
+
 def callee(call: ast.Call, caller: Block) -> Block | None:
     """Return the function of a call, if it is the script's own and can be found without running any code."""
     function = value_of(call.func, caller)

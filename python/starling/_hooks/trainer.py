@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from .hook import Hook
@@ -41,6 +42,7 @@ class Overrides:
         self._replaced: dict[str, Any] = {}
         self._losses: list[Any] = []
         self._added: Any = 0.0
+        self._adds = False
 
     def record_losses(self) -> None:
         """Collect the results of training_step, whose sum over the batches of a step is the loss."""
@@ -74,8 +76,9 @@ class Overrides:
     def add_loss(self, loss: Any) -> None:
         """Add to the Trainer's sum of losses before it next logs."""
         self._added = self._added + loss
-        if "_maybe_log_save_evaluate" in self._replaced:
+        if self._adds:
             return
+        self._adds = True
         with MEAN.guard():
             log = self._trainer._maybe_log_save_evaluate
 
@@ -110,3 +113,14 @@ class Overrides:
         previous = vars(self._trainer).get(name)
         setattr(self._trainer, name, method)
         self._replaced.setdefault(name, previous)
+
+
+@contextmanager
+def overriding(owner: Any, name: str, wrapper: Callable[..., Any]) -> Iterator[None]:
+    """Wrap one method of an object for the time of a with statement."""
+    overrides = Overrides(owner)
+    overrides.wrap(name, wrapper)
+    try:
+        yield
+    finally:
+        overrides.release()

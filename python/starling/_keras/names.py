@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 import keras
 
+from .._session import unfreezing
 from ..model import COPY
 
 _COUNTER = re.compile(r"_\d+(?=_|$)")
@@ -71,7 +72,7 @@ def policy(weight: Weight, given: Mapping[str, str] | None) -> str:
     for pattern, chosen in (given or {}).items():
         if fnmatchcase(weight.name, pattern):
             return _unfrozen_policy(weight) if chosen == "average" and pattern != weight.name else chosen
-    return "frozen" if _is_frozen(weight) else _unfrozen_policy(weight)
+    return "frozen" if not unfreezing.is_expected() and _is_frozen(weight) else _unfrozen_policy(weight)
 
 
 def _is_frozen(weight: Weight) -> bool:

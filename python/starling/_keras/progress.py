@@ -53,6 +53,7 @@ class Progress:
         self._accumulated = self._optimizer.gradient_accumulation_steps or 1
         if self._clocked:
             self._clock.begin(self._length)
+            self._clock.rows = int(fit.adapter.batch_size or 0)
             if self._length and not self._clock.nothing_left() and self._clock.origin:
                 mesh.push(steps=0)  # tells the agent of the new total
                 mesh.pull()

@@ -50,6 +50,12 @@ def find(over_epochs: bool) -> Count | None:
     return None
 
 
+def text_of(loop: Block) -> str:
+    """Return the source of a loop, and of the script's functions that it calls."""
+    blocks = loop, *_callees(loop, loop.node.body, MAX_DEPTH, always=False)
+    return "\n".join(ast.unparse(block.node) for block in blocks)
+
+
 def _counters(loop: Block, over_epochs: bool) -> Iterator[Count]:
     numbers = "the index of starling.enumerate(loader)" if over_epochs else "the number that starling.steps yields"
     callees = list(_callees(loop, loop.node.body, MAX_DEPTH, always=False))

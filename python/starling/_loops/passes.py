@@ -12,6 +12,7 @@ from typing import Any
 from .._data.shares import undivided
 from .._hooks import accelerator
 from .._session.limits import whole_passes
+from .._session.units import rows_of
 from ..mesh import Mesh
 from .cycle import Cycle
 from .loop import Loop
@@ -36,31 +37,38 @@ class Passes:
 
     def epochs(self, skip: bool | None) -> Iterator[int]:
         """Yield the number of each epoch in which this peer trains."""
-        with undivided(self._mesh):
-            self._length = len(self._loader)
-        self._size = math.ceil(self._length / self._accumulation)
-        with closing(Loop(self._mesh, self._total * self._size, self._size, skip)) as self._loop:
-            self._loop.passes = self
-            if not _is_divisible(self._loader):
-                self._loop.limit = whole_passes(self._total)
-            if self._accumulation > 1 or self._splits:
-                from .accumulation import Flat  # imports PyTorch
-
-                self._flat = Flat(self._mesh, self._loop, self._loader, self._accumulation, self._counter)
-                self._flat.splits = self._splits
-                self._loop.flat = self._flat
+        self._open(skip)
+        with closing(self._loop):
             previous = self._loop.position // self._size - 1
             while (upcoming := self._loop.upcoming()) is not None:
                 self._epoch, self._begun, self._over = upcoming // self._size, False, False
                 skipped, previous = self._epoch - previous - 1, self._epoch
                 self._loop.schedules.skip_epochs(skipped)
                 yield number(self._epoch, skipped)
-                if not self._over:  # the script has left its inner loop, or has none
-                    if self._begun:
-                        self._loop.leave()
-                    self._cycle, self._loop.position = Cycle(), (self._epoch + 1) * self._size
+                self._end_epoch()
         if self._loop.bypassed:
             yield from takewhile(lambda _: not self._mesh.session.stopped, range(previous + 1, self._total))
+
+    def _open(self, skip: bool | None) -> None:
+        with undivided(self._mesh):
+            self._length = len(self._loader)
+        self._size = math.ceil(self._length / self._accumulation)
+        self._loop = Loop(self._mesh, self._total * self._size, self._size, skip)
+        self._loop.passes = self
+        if not _is_divisible(self._loader):
+            self._loop.limit = whole_passes(self._total)
+        if self._accumulation > 1 or self._splits:
+            from .accumulation import Flat  # imports PyTorch
+
+            self._flat = Flat(self._mesh, self._loop, self._loader, self._accumulation, self._counter)
+            self._flat.splits = self._splits
+            self._loop.flat = self._flat
+
+    def _end_epoch(self) -> None:
+        if not self._over:  # the script has left its inner loop, or has none
+            if self._begun:
+                self._loop.leave()
+            self._cycle, self._loop.position = Cycle(), (self._epoch + 1) * self._size
 
     def iterate(self, original: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """Return the batches of the current epoch. An evaluation on the training set gets the whole loader."""
@@ -91,6 +99,8 @@ class Passes:
             batch = list(islice(batches, 1))
             if not batch:
                 return
+            clock = self._mesh.session.clock
+            clock.rows = clock.rows or rows_of(self._loader, batch[0]) * self._accumulation
             epoch, first, self._begun = self._epoch, not self._begun, True
             index = upcoming % self._size
             skipped = min(self._loop.enter(upcoming), index)

@@ -20,7 +20,7 @@ from .passes import Passes
 log = logging.getLogger("starling")
 
 
-def steps(total: int, *, skip: bool | None = None) -> Numbers:
+def steps(total: int, stop: int | None = None, *, skip: bool | None = None) -> Numbers:
     """Return the step numbers of a loop that follows the run's clock, for use in place of range(total).
 
     The numbers begin at the run's position and end with total - 1. With several peers some are skipped, and tests such
@@ -28,13 +28,16 @@ def steps(total: int, *, skip: bool | None = None) -> Numbers:
 
     A loop that counts its steps by itself skips none. Starling finds that in its source, unless skip says whether it
     may skip.
+
+    steps(start, stop) replaces range(start, stop). The run then has stop - start steps, so start must be the same at
+    all peers and after a restart.
     """
-    total = _count("steps", total)
-    return Numbers(total, lambda: _steps(total, skip))
+    numbers = _range("steps", total, stop)
+    return Numbers(numbers, lambda: _steps(len(numbers), skip))
 
 
 def epochs(
-    total: int, loader: Any, *, accumulation: int = 1, share_rows: bool = False, skip: bool | None = None
+    total: int, loader: Any, *more: Any, accumulation: int = 1, share_rows: bool = False, skip: bool | None = None
 ) -> Numbers:
     """Return the epoch numbers of a loop that follows the run's clock, for use in place of range(total).
 
@@ -45,9 +48,12 @@ def epochs(
     starling.enumerate. The peers can then divide them. A loop that uses Accelerator.accumulate needs neither.
 
     share_rows says that the loss of each batch is a mean over independent rows, so that peers may also divide those.
-    skip is as for starling.steps.
+    skip is as for starling.steps, and so is the start in epochs(start, stop, loader).
     """
-    total = _count("epochs", total)
+    if len(more) > 1:
+        raise TypeError("starling.epochs takes no step: call epochs(total, loader) or epochs(start, stop, loader)")
+    *stop, loader = loader, *more
+    numbers = _range("epochs", total, *stop)
     accumulation = micro_batches("epochs", accumulation)
     try:
         len(loader)
@@ -56,25 +62,29 @@ def epochs(
             f"starling.epochs got a {type(loader).__name__} without a length: pass the DataLoader, or loop over "
             "starling.steps if it reads a stream"
         ) from None
-    return Numbers(total, lambda: _epochs(total, loader, accumulation, share_rows, skip))
+    return Numbers(numbers, lambda: _epochs(len(numbers), loader, accumulation, share_rows, skip))
 
 
 class Numbers:
     """An iterable with a length, for progress bars."""
 
-    def __init__(self, length: int, iterate: Callable[[], Iterator[int]]) -> None:
-        self._length, self._iterate = length, iterate
+    def __init__(self, numbers: range, iterate: Callable[[], Iterator[int]]) -> None:
+        self._numbers, self._iterate = numbers, iterate
 
     def __len__(self) -> int:
-        return self._length
+        return len(self._numbers)
 
     def __iter__(self) -> Iterator[int]:
-        return self._iterate() if self._length else iter(())
+        return (number + self._numbers.start for number in self._iterate()) if self._numbers else iter(())
+
+
+def _range(what: str, first: Any, stop: Any = None) -> range:
+    return range(_count(what, first)) if stop is None else range(_count(what, first), _count(what, stop))
 
 
 def _count(what: str, total: Any) -> int:
     try:
-        return max(0, operator.index(total))
+        return operator.index(total)
     except TypeError:
         raise TypeError(f"starling.{what} got {total!r}: pass the number of {what} as an integer") from None
 

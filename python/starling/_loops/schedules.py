@@ -17,6 +17,8 @@ from .._session import rates
 WINDOWS = 3  # optimizer steps in each of which a scheduler must have moved to count as per-step
 PER_EPOCH = ("StepLR", "MultiStepLR", "ExponentialLR")  # the usual use of these classes in a loop over epochs
 
+Saved = list[tuple[Any, dict[str, Any], list[dict[str, Any]]]]  # schedulers, their states, and their groups' settings
+
 
 class Schedule:
     """One scheduler."""
@@ -59,7 +61,7 @@ class Schedules:
         self._all = [Schedule(each, bases.get(each, 0)) for each in schedulers]
         self._bases, self._length, self._epoch = bases, length, epoch
         self._counts: list[int] = []
-        self._before_guess: list[tuple[Any, dict[str, Any], list[dict[str, Any]]]] = []
+        self._before_guess: Saved = []
 
     @property
     def measured(self) -> bool:
@@ -72,9 +74,7 @@ class Schedules:
             for each in self._all:
                 each.base = each.count
             return
-        for each in self._all:
-            groups = [rates.settings_of(group) for group in each.scheduler.optimizer.param_groups]
-            self._before_guess.append((each.scheduler, dict(each.scheduler.state_dict()), groups))
+        self._before_guess = self.save()
         # A scheduler that has moved was restored from a checkpoint, and is a better start than a guess.
         fresh = [each for each in self._all if each.count <= each.base]
         self._move_to({each: each.guess(self._length, self._epoch) * position for each in fresh})
@@ -117,13 +117,25 @@ class Schedules:
         """Record where a later loop finds the schedulers."""
         self._bases.update({each.scheduler: each.count for each in self._all})
 
-    def _correct(self, position: int) -> None:
-        """Replace the guess. A scheduler that has not moved in a loop over steps may wait for its turn."""
-        for scheduler, state, groups in self._before_guess:
+    def save(self) -> Saved:
+        """Return the current state, for one call of load."""
+        saved = []
+        for each in self._all:
+            groups = [rates.settings_of(group) for group in each.scheduler.optimizer.param_groups]
+            saved.append((each.scheduler, dict(each.scheduler.state_dict()), groups))
+        return saved
+
+    def load(self, saved: Saved) -> None:
+        """Return to an earlier state."""
+        for scheduler, state, groups in saved:
             scheduler.load_state_dict(state)
             for group, settings in zip(scheduler.optimizer.param_groups, groups):
                 assign(group, "lr", settings.pop("lr"))
                 group.update(settings)
+
+    def _correct(self, position: int) -> None:
+        """Replace the guess. A scheduler that has not moved in a loop over steps may wait for its turn."""
+        self.load(self._before_guess)
         self._before_guess = []
         epochs = Fraction(position - 1, self._epoch) if self._epoch else Fraction(0)
         self._move_to({each: each.pace * position or epochs for each in self._all})

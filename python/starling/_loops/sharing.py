@@ -14,6 +14,7 @@ import torch
 from .._data.sharding import views_of
 from .._hooks import samplers
 from .._session.portions import Batch, Layout
+from .._session.units import rows_of
 from .._session.watch import is_private
 from ..mesh import Mesh
 from ..sampler import DistributedSampler
@@ -49,8 +50,7 @@ def decline(mesh: Mesh, why: str) -> None:
 
 def layout_of(loader: Any, micro_batches: int, splits: bool = False) -> Layout:
     """Return the layout of a step whose micro-batches come from a loader. splits offers to divide their rows."""
-    sizes = (getattr(owner, "batch_size", None) for owner in (loader, *samplers.chain(loader)))
-    rows = next((size for size in sizes if isinstance(size, int)), 0)
+    rows = rows_of(loader)
     return Layout(micro_batches, micro_batches * rows, splits and rows > 1)
 
 

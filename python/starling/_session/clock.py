@@ -5,12 +5,13 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from .limits import Limit
 from .moments import SecondMoments
 from .portions import Batch, Portion
 from .rates import Rates
+from .units import Shape, Unit
 
 log = logging.getLogger("starling")
 
@@ -30,6 +31,8 @@ class Reading(NamedTuple):
 class Clock:
     """Translates between the run's position and the steps of one loop. A loop begins where the previous one ended."""
 
+    loops: ClassVar[int] = 0  # that this process has begun; it identifies a loop in notes to other peers
+
     def __init__(self, rates: Rates) -> None:
         self.rates = rates
         self.reading = Reading()
@@ -46,6 +49,26 @@ class Clock:
         self.takes_all = False  # the loop takes all its steps, at its own pace
         self._limit: Limit | None = None  # the lowest of the current step
         self._total = 0
+        self.rows = 0  # in an iteration of the loop, if known
+        self.unit = Unit()
+
+    @property
+    def declares_total(self) -> bool:
+        """Whether the agent knows the end of the current loop, or of one after which the script has not trained."""
+        return self._total > 0 and not self.takes_all
+
+    def compare_batches(self) -> None:
+        """Before a turn, take over the total of a peer that has a larger batch."""
+        if self.length and self.rows and self.stride:
+            self.unit.compare(Shape(self.length, self.rows, self.stride))
+        if self.unit.run:
+            self._total = self.origin + self.unit.run.length
+
+    @property
+    def progress(self) -> float:
+        """The run's position, in iterations of this loop."""
+        unreported = self.unit.unreported * self.unit.run.stride if self.unit.run else 0
+        return (self.reading.position - self.origin + unreported) / self.unit.scale
 
     @property
     def skips(self) -> bool:
@@ -67,7 +90,7 @@ class Clock:
         """The number of the loop's steps that the run has passed."""
         if self.reading.finished:
             return self.length
-        return max(0, min(self.length, math.floor(self.reading.position + ROUNDING) - self.origin))
+        return max(0, min(self.length, math.floor(self.progress + ROUNDING)))
 
     def begin(self, length: int, resumed: int = 0) -> None:
         """Start a loop, which must apply the gain. resumed counts the steps that it takes over from an earlier one."""
@@ -75,6 +98,9 @@ class Clock:
         self.length, self.stride, self._total = length, 1, self.origin + length
         self.takes_all = False
         self.reading = self.reading._replace(finished=False)
+        self.rows = 0
+        Clock.loops += 1
+        self.unit = Unit(f"batch/{Clock.loops}", founds=self.step == 0)
 
     def nothing_left(self) -> bool:
         """Report whether the run has passed the end of the loop before it began, and tell the user if so."""
@@ -90,7 +116,8 @@ class Clock:
 
     def end(self, early: bool = False) -> None:
         """End the loop. early says that the script has left it before its last step."""
-        self.origin += self.step if early else self.length
+        self.origin += round((self.step if early else self.length) * self.unit.scale)
+        self.unit = Unit()
         self.length, self.stride = 0, 1
         self.batch = None
         self.reading = self.reading._replace(gain=1.0, finished=False)
@@ -98,12 +125,16 @@ class Clock:
     def read(self, answer: Mapping[str, Any]) -> None:
         """Take the clock from the message that ends the agent's turn."""
         if self.reading.clocked:
-            finished = self.length > 0 and answer["kind"] == "stop" and answer.get("why") == "finished"
+            at_total = answer["kind"] == "stop" and answer.get("why") == "finished"
+            finished = at_total and self.length > 0
+            if at_total and not self.length:  # the speaker has ended the loop that this peer has left
+                self.origin = max(self.origin, min(self._total, int(answer.get("clock", 0))))
+            gain = answer.get("gain", 1.0) * self.unit.share
             position = max(self.reading.position, answer.get("clock", 0.0))
-            self.reading = self.reading._replace(position=position, gain=answer.get("gain", 1.0), finished=finished)
+            self.reading = self.reading._replace(position=position, gain=gain, finished=finished)
             self.missing = answer.get("missing", {})
             if not finished:
-                self.portion = Portion.read(answer["portion"]) if "portion" in answer else None
+                self.portion = Portion.read(answer["portion"]) if "portion" in answer and not self.unit.run else None
 
     def detach(self) -> None:
         """Train as the script is written, because the agent is gone."""
@@ -118,13 +149,14 @@ class Clock:
         if steps and not self.length:
             self._total = 0
         fields: dict[str, Any] = {}
-        if self._total and not self.takes_all:
+        if self.declares_total:
             fields["total"] = self._total
-        if steps and self.stride > 1:
-            fields["stride"] = self.stride
+        stride = self.unit.run.stride if self.unit.run else self.stride
+        if steps and stride > 1:
+            fields["stride"] = stride
         if steps and limit:
             fields["limit"] = limit._asdict()
-        if steps and batch:
+        if steps and batch and not self.unit.run:
             fields["batch"] = {**batch.fields(), "momentum": self.momentum}
         if steps and rate is not None and math.isfinite(rate):
             fields["rate"] = rate

@@ -123,7 +123,7 @@ class Connection:
         fields.update(self.session.late.take_loss())
         self.send_figures(link)
         if link is self.link:
-            steps = self.session.late.discount(steps) if self.session.clock.stride else 0
+            steps = self.session.clock.unit.count(self.session.late.discount(steps)) if self.session.clock.stride else 0
             fields.update(self.session.clock.fields(steps))
         self.waits = True
         link.send("step", self._blob() if link is not self.link else b"", steps=steps, **fields)
@@ -208,6 +208,7 @@ class Connection:
         if self.finished:
             self.session.result.record()
         self._model.after_turn(changed=True, final=self.finished)  # the result brings its repairs to the checkpoint
+        self.session.decision.hear(final=self.finished and not self.in_place)  # a large model has no room for a copy
         # After close, optimizers and samplers work as without an agent.
         if self.finished and not self._closing and not self.session.clock.reading.finished:
             self.session.stopped = body.get("why") or "stopped"
@@ -251,8 +252,10 @@ class Connection:
             edited = error is None and self.edited()
             if error is None and not edited:
                 session.remove_patterns()
-            if error is None and not edited and not session.replaced and self._has_last_turn:
-                self._last_turn(link)
+            agrees = not edited or session.decision.applies
+            if error is None and agrees and not session.replaced and self._has_last_turn:
+                with session.decision.leaving(edited):
+                    self._last_turn(link)
             elif self.in_place and (self._mode != "shared" or edited):
                 return self._abort(link)
             elif not edited:

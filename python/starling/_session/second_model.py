@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import logging
 import sys
 from collections.abc import Iterator
@@ -11,6 +10,7 @@ from typing import Any
 
 from ..link import Refused
 from ..state import State
+from .decision import Values
 from .member import Member
 from .result import checksums
 
@@ -79,7 +79,7 @@ class Succession:
     @contextmanager
     def keeping_edits(self) -> Iterator[None]:
         """Keep values that the script set between two sessions, which attaching would overwrite."""
-        model, kept = self._mesh.model, []
+        kept = None
         if self.edited and self._mesh.ranks > 1:
             log.warning("the run's weights replace those that the script loaded: load them after joining instead")
         elif self.edited:
@@ -87,15 +87,11 @@ class Succession:
                 "the script changed its weights since the last session and keeps them, but other peers may still mix "
                 "the earlier model in; for an independent fold or trial, use starling exec --fresh --run NAME"
             )
-            kept = [model.read(i) for i in range(len(model.tensors))]
-            kept = [t.to("cpu", copy=True) if hasattr(t, "to") else copy.copy(t) for t in kept]
+            kept = Values(self._mesh.model)
         yield
         self.edited = self.keeps_state = self._continues = False
-        for i, value in enumerate(kept):
-            try:
-                model.copy(model.read(i), value)
-            except TypeError:  # an immutable array
-                model.write(i, value)
+        if kept is not None:
+            kept.restore()
 
 
 @contextmanager

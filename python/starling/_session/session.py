@@ -14,6 +14,7 @@ from ..model import Model
 from ..state import State
 from . import kinds
 from .clock import ROUNDING, Clock
+from .decision import Decision
 from .generators import Generators
 from .late import Late
 from .member import Member
@@ -51,6 +52,7 @@ class Session:
         self.process_trained = False  # in this run, also with an earlier mesh
         self.watch, self.result, self.generators = watch_of(model), Result(model), Generators(mesh)
         self.clock = Clock(Rates(self.late))
+        self.decision = Decision(mesh, self.clock)
         self.loop: Any = None  # of starling.steps or starling.epochs, while it follows the clock
         self.succession = Succession(None, mesh)
         self.termination = Termination(agent_can_stop)
@@ -121,6 +123,8 @@ class Session:
         self.process_trained = True
         self.succession.step()
         self.generators.step()
+        if self.decision.applies:
+            self.clock.compare_batches()
         if self.clock.skips:
             self._prepare_to_skip()
         fields = dict(self.fingerprints.step()) if self.fingerprints is not None and self.mesh.rank == 0 else {}
@@ -132,12 +136,12 @@ class Session:
             clock.limit(kinds.limit_of(optimizer, clock.rate or 0, clock.step))
         if self._averages is not None and clock.stride:
             self._averages.before_turn()
-            self._stepped_from = clock.reading.position
+            self._stepped_from = clock.progress
 
     def _move_averages(self) -> None:
         start, self._stepped_from = self._stepped_from, None
         if start is not None:
-            skipped = (self.clock.reading.position - start) / self.clock.stride - 1
+            skipped = (self.clock.progress - start) / self.clock.stride - 1
             self._averages.after_turn(skipped if skipped > ROUNDING else 0)
 
     def prepare_parameters(self) -> None:

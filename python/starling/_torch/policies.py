@@ -13,6 +13,8 @@ from typing import Any
 import torch
 from torch import nn
 
+from .._session import unfreezing
+
 # A tensor with one of these policies is not declared to the agent.
 BASE = "base"  # compared by its hash
 IGNORE = "ignore"  # not compared
@@ -100,6 +102,7 @@ class Rules:
     def __init__(self, module: nn.Module, given: Mapping[str, str] | None, adapter: set[int]) -> None:
         """adapter holds the ids of the tensors that peft saves."""
         self._given, self._adapter = given or {}, adapter
+        self._unfreezes = unfreezing.is_expected()
         adapted = [m for m in module.modules() if "peft_config" in vars(m) or "_peft_config" in vars(m)]
         if not adapted and any(p.requires_grad and _LORA.search(name) for name, p in module.named_parameters()):
             adapted = [module]
@@ -133,7 +136,7 @@ class Rules:
             if _is_frozen(t) or owner in self._quantised:
                 return BASE
         if _is_frozen(t):
-            return "frozen"
+            return "average" if self._unfreezes and t.is_floating_point() and not _is_unbounded(t) else "frozen"
         if _is_unbounded(t):
             return "keep"
         for ending, policy in _STATISTICS.items():

@@ -1,0 +1,69 @@
+"""Asks the agent which peer speaks for the run, and passes notes to the other peers' scripts.
+
+docs/reference/SPEAKER.md has the protocol. It works in any process of a script, also before and after training.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+VARIABLE = "STARLING_BOARD"
+MAX_NOTE = 60_000  # bytes of JSON; the agent drops a note that is much larger
+TIMEOUT = 60.0
+
+
+class Reply(NamedTuple):
+    """The agent's view of the run."""
+
+    speaks: bool
+    stopped: bool = False  # the user has stopped this peer
+    early: bool = False  # the speaker has ended the latest loop before its total
+    notes: Mapping[str, Any] = {}
+
+
+def exists() -> bool:
+    """Report whether the run has a speaker."""
+    return bool(os.environ.get(VARIABLE))
+
+
+def ask(**request: Any) -> Reply:
+    """Send one request. A peer whose agent is gone does not speak, because another one takes over."""
+    if not exists():
+        return Reply(speaks=True)
+    try:
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(TIMEOUT)
+            connection.connect(os.environ[VARIABLE])
+            connection.sendall(json.dumps(request).encode())
+            with connection.makefile("rb") as stream:
+                reply = json.loads(stream.readline())
+    except (OSError, ValueError, RecursionError):
+        return Reply(speaks=False)
+    return Reply(*(reply[field] for field in Reply._fields))
+
+
+def post(key: str, value: Any, version: int = 0) -> None:
+    """Pass a value to all peers, without waiting for them. Only a higher version replaces it.
+
+    A note with version 0 expires when many others follow.
+    """
+    ask(post=[{"key": key, "value": value, "version": version}])
+
+
+def read(key: str) -> Any:
+    """Return the value of a note, or None if it has not arrived. The caller must check its type."""
+    return ask(read=[key]).notes.get(key)
+
+
+def speaks() -> bool:
+    """Report whether this peer should publish the run's results, as by an upload or a write to a shared folder.
+
+    Under starling run, that holds for one peer at a time, and for none once the user has stopped the run. Another peer
+    may take over, so ask each time. Without starling run or worker.speakers, the result is always True.
+    """
+    reply = ask()
+    return reply.speaks and not reply.stopped

@@ -1,0 +1,121 @@
+"""Lets only the speaker's trainer write outside the peer's own copy of the project.
+
+Any other folder may be shared. Within its copy every peer writes, so that it has all files if it takes over.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from .._agent import board
+from .._hooks.patches import around, by_name
+
+log = logging.getLogger("starling")
+
+COPY = os.environ.get("STARLING_COPY", "")  # empty if the peer trains in a folder of the user
+
+_announced: list[str] = []
+
+
+def may_write(path: Any) -> bool:
+    """Report whether this peer may write to a path or URL."""
+    if not isinstance(path, (str, os.PathLike)):
+        return True
+    if COPY and "://" not in str(path) and Path(path).resolve().is_relative_to(Path(COPY).resolve()):
+        return True
+    speaks = board.ask().speaks
+    if speaks and COPY and not _announced:
+        _announced.append(str(path))
+        log.warning("%s is outside the project, so only this peer writes there, and the files stay there", path)
+    return speaks
+
+
+def _restrict(cls: type, methods: str, path_of: Callable[[dict[str, Any]], Any]) -> None:
+    """Make some methods do nothing unless the peer may write. path_of gets their arguments by name."""
+
+    def write(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        return original(*args, **options) if may_write(path_of(by_name(original, args, options))) else None
+
+    for name in methods.split():
+        around(cls, name, write)
+
+
+def huggingface(module: Any) -> None:
+    """Patch the module of the Trainer."""
+
+    def on_save(original: Callable[..., Any], handler: Any, args: Any, state: Any, control: Any, **given: Any) -> Any:
+        control.should_save = False
+        return original(handler, args, state, control, **given) if may_write(args.output_dir) else control
+
+    _restrict(
+        module.Trainer,
+        "_save_checkpoint _load_best_model save_model save_state save_metrics create_model_card",
+        lambda call: call.get("output_dir") or call["self"].args.output_dir,
+    )
+    _restrict(module.TrainingArguments, "should_save", lambda call: call["self"].output_dir)  # it also deletes
+    around(module.CallbackHandler, "on_save", on_save)
+
+
+def lightning(package: Any) -> None:
+    """Patch one of Lightning's two packages."""
+    saves = "_save_topk_checkpoint _save_last_checkpoint"
+    _restrict(package.callbacks.ModelCheckpoint, saves, lambda call: call["self"].dirpath)
+    for logger in package.loggers.CSVLogger, package.loggers.TensorBoardLogger:
+        _restrict(logger, "log_hyperparams log_metrics save", lambda call: call["self"].save_dir)
+
+
+def lightning_cli(module: Any) -> None:
+    """Patch the callback that writes config.yaml, and fails if another peer has done so."""
+    _restrict(module.SaveConfigCallback, "setup", lambda call: call["trainer"].log_dir)
+
+
+def keras(package: Any) -> None:
+    """Patch Keras."""
+    _restrict(package.callbacks.ModelCheckpoint, "_save_model", lambda call: call["self"].filepath)
+    _restrict(package.Model, "save", lambda call: call.get("filepath"))
+
+
+def accelerate(package: Any) -> None:
+    """Patch accelerate."""
+    _restrict(package.Accelerator, "save_state", lambda call: call.get("output_dir") or call["self"].project_dir)
+    _restrict(package.Accelerator, "save_model", lambda call: call.get("save_directory"))
+
+
+def tensorboard(module: Any) -> None:
+    """Patch the module of a SummaryWriter."""
+
+    def create(original: Callable[..., Any], folder: str, *args: Any, **options: Any) -> Any:
+        if may_write(folder):
+            return original(folder, *args, **options)
+        return _LateWriter(folder, lambda: original(folder, *args, **options))
+
+    around(module, "EventFileWriter", create)
+
+
+class _LateWriter:
+    """An EventFileWriter that creates its file when the peer has become the speaker."""
+
+    def __init__(self, folder: str, create: Callable[[], Any]) -> None:
+        self._folder = folder
+        self._create = create
+        self._writer: Any = None
+
+    def get_logdir(self) -> str:
+        return self._folder
+
+    def add_event(self, event: Any) -> None:
+        if may_write(self._folder):
+            self._writer = self._writer or self._create()
+            self._writer.add_event(event)
+
+    def flush(self) -> None:
+        if self._writer:
+            self._writer.flush()
+
+    def close(self) -> None:
+        if self._writer:
+            self._writer.close()

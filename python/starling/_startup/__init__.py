@@ -1,0 +1,1 @@
+"""The folder that starling run adds to PYTHONPATH."""
