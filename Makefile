@@ -135,7 +135,7 @@ uplot: ## replace the dashboard's copy of uPlot with version UPLOT from npm
 pytorch-newest: build ## test python/ with the newest PyTorch, JAX, Lightning and transformers (downloads gigabytes)
 	python3 -m venv bin/newest
 	bin/newest/bin/pip install --quiet --upgrade numpy pytest torch jax lightning transformers accelerate \
-	  deepspeed keras opacus schedulefree sentence-transformers \
+	  deepspeed keras opacus schedulefree sentence-transformers wandb mlflow-skinny \
 	  peft trl datasets bitsandbytes tensorboard
 	cd python && PATH="$(CURDIR)/bin:$$PATH" OMP_NUM_THREADS=1 ../bin/newest/bin/python -m pytest -rs
 

@@ -39,7 +39,8 @@ func (n *Node) openExternal() error {
 	if err != nil {
 		return err
 	}
-	n.external, err = worker.OpenExternal(script.Config{Worker: trainer, BeforeStart: n.options.BeforeScript}, remote.Config{
+	supervisor := script.Config{Worker: trainer, BeforeStart: n.options.BeforeScript}
+	n.external, err = worker.OpenExternal(supervisor, remote.Config{
 		Socket: socket, Memory: string(c.Worker.Memory), Run: c.Run, Peer: string(n.ID()), Name: c.Name,
 		Seed: c.Train.Seed, Log: n.scriptMetrics.Record, Say: n.options.Say,
 		Spool:   cmp.Or(string(c.Checkpoint.Dir), os.TempDir()),

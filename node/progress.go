@@ -80,6 +80,9 @@ func (l *loop) reportEnd(r Result) {
 	if s, clocked := l.machine.Job(); clocked {
 		end.Job = &s
 	}
+	if final := l.machine.Final(); final != nil {
+		end.StoppedAt = final.StoppedAt
+	}
 	if end.Job != nil && end.Job.Done() {
 		// The other members stop within a step, but their summaries would come too late for the stored dashboard.
 		for _, row := range l.meter.State(l.now()).Peers {

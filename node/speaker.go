@@ -33,7 +33,7 @@ func (n *Node) openSpeaker() (config.Worker, error) {
 	if len(c.Speakers) == 0 || c.Kind != config.KindExec {
 		return c, nil
 	}
-	board := speaker.New(n.config.Run, n.config.Name, c.Speakers)
+	board := speaker.New(n.config.Name, c.Speakers)
 	socket, stop, err := speaker.Serve(board)
 	if err != nil {
 		return c, err

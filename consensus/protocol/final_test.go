@@ -7,6 +7,7 @@ import (
 
 func TestRecordsHaveATotalOrder(t *testing.T) {
 	ordered := []*Final{
+		{Source: "z", StoppedAt: 7},
 		{Source: "z", Contributors: []Peer{"x", "y", "z"}},
 		{Source: "a", Contributors: []Peer{"a", "b"}, Hash: 1},
 		{Source: "a", Contributors: []Peer{"a", "b"}, Hash: 2},
@@ -45,7 +46,10 @@ func TestPositionsAndAgreementsAreReadBack(t *testing.T) {
 		Received{From: "a", Message: Agreement{}},
 		Received{From: "a", Message: Agreement{
 			Activity: 3, Peers: []PeerState{{"a,b", Confirmed}, {"c", Awaited}},
-			Final: &Final{Total: 9, Shortfall: 1, Source: "c", Contributors: []Peer{"c"}, Parts: parts, Hash: HashOf(parts)},
+			Final: &Final{
+				Total: 9, Shortfall: 1, StoppedAt: 4, Source: "c", Contributors: []Peer{"c"},
+				Parts: parts, Hash: HashOf(parts),
+			},
 		}},
 	} {
 		got, err := ParseEvent(ev.String())

@@ -12,8 +12,8 @@ type StateFetched struct {
 // Restart is the event that a peer which has ended trains again, from its final model.
 type Restart struct{}
 
-// EndLoop replaces Finish in a run in which one peer decides when training ends. If the trainer has left its loop before
-// the total, that peer ends the run with its model, and any other waits for the run's final model.
+// EndLoop replaces Finish in a run in which one peer decides when training ends. If the trainer has left its loop
+// before the total, that peer ends the run with its model, and any other waits for the run's final model.
 type EndLoop struct {
 	Decides bool
 	Params  []float32 // that the trainer has ended with, such as its best ones; nil in place

@@ -44,6 +44,9 @@ func drawEvent(r *rapid.T) Event {
 	case 8:
 		return Leaving{KeepEstimate: rapid.Bool().Draw(r, "keep")}
 	case 9:
+		if rapid.Bool().Draw(r, "ends") {
+			return EndLoop{Decides: rapid.Bool().Draw(r, "decides"), Params: vector.Draw(r, "x")}
+		}
 		return Restart{}
 	case 10:
 		return StateFetched{

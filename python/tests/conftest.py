@@ -21,7 +21,7 @@ if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
 if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
     signal.signal(signal.SIGHUP, lambda *_: None)  # unlike SIG_IGN, a handler does not outlast exec
 
-CURRENT = ["deepspeed", "accelerate", "datasets", "jax", "keras", "lightning", "opacus", "peft", "schedulefree", "sentence_transformers", "transformers", "trl"]
+CURRENT = ["deepspeed", "accelerate", "datasets", "jax", "keras", "lightning", "opacus", "peft", "schedulefree", "sentence_transformers", "transformers", "trl", "mlflow", "wandb"]
 LIBRARIES = {"test_tree.py": ["jax"], "current": CURRENT}
 collect_ignore = [path for path, libraries in LIBRARIES.items() if not all(map(find_spec, libraries))]
 collect_ignore.append("devices")  # registering a device changes all of PyTorch, so they get a process of their own

@@ -3,13 +3,15 @@ package sim
 import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/lifecycle"
+	"github.com/starling-ml/starling/consensus/protocol"
 )
 
 // ending is the simulator's part of the end of a peer.
 type ending struct {
-	halted         bool // it starts no further block, and will take a final average
-	awaitsArrivals bool // it has sent messages while finishing
-	leaving        bool // it has ended, and those messages are in flight
+	halted         bool            // it starts no further block, and will take a final average
+	endLoop        consensus.Event // replaces Finish, if set
+	awaitsArrivals bool            // it has sent messages while finishing
+	leaving        bool            // it has ended, and those messages are in flight
 }
 
 // Finish ends a peer's training after its current step, as the end of a training script does. The peer takes the final
@@ -18,6 +20,14 @@ func (n *Network) Finish(name consensus.Peer) {
 	if p := n.lookup(name); p != nil && p.machine != nil {
 		n.halt(p)
 		n.continueEnding(p)
+	}
+}
+
+// EndLoop is like Finish, in a run in which one peer decides when training ends.
+func (n *Network) EndLoop(name consensus.Peer, end protocol.EndLoop) {
+	if p := n.lookup(name); p != nil && p.machine != nil {
+		p.endLoop = end
+		n.Finish(name)
 	}
 }
 
@@ -66,7 +76,11 @@ func (n *Network) halt(p *peer) {
 func (n *Network) continueEnding(p *peer) {
 	switch phase := p.machine.Phase(); {
 	case phase < lifecycle.Finishing && p.halted && p.block == nil:
-		n.step(p, consensus.Finish{})
+		end := p.endLoop
+		if p.endLoop = nil; end == nil {
+			end = consensus.Finish{}
+		}
+		n.step(p, end)
 	case phase == lifecycle.Finishing:
 		p.awaitsArrivals = true
 	case phase == lifecycle.Ended && !p.leaving:

@@ -214,7 +214,7 @@ func TestRunOnThisMachine(t *testing.T) {
 			t.Errorf("peer %d has imported %s", i+1, seen.Package)
 		}
 		w.start("logs", fmt.Sprint("peer-", i+1)).finish(0, "^slowed: "+[]string{"False", "True"}[i])
-		if got := strings.Join(seen.Files, " "); got != ".gitignore train.py" {
+		if got := strings.Join(seen.Files, " "); got != ".gitignore old train.py" {
 			t.Errorf("peer %d has the files %s", i+1, got)
 		}
 	}
@@ -355,7 +355,7 @@ func TestRunPassesOverAScriptThatEndsEarly(t *testing.T) {
 	testkit.Process(t)
 	w := newWorkplace(t)
 	w.write(w.hold(), "")
-	run := w.train("--peers 2 --env LEAVE_ON=peer-1").await(`^peer-1 +\| slowed`)
+	run := w.train("--peers 2 --env LEAVE_ON=peer-1 --set worker.speakers=[]").await(`^peer-1 +\| slowed`)
 	testkit.Eventually(t, "peer-1 has ended", func() bool {
 		return strings.Contains(w.read(".starling/logs/peer-1.log"), "\ndone ")
 	})

@@ -23,6 +23,8 @@ type End struct {
 	Scores  *observe.Scores // of all sites, or nil
 	Job     *job.Status     // nil unless the run has a clock
 	Resumed bool            // the model is that of the checkpoint from which the peer started
+	// StoppedAt is the step at which the speaker has ended the run early, or 0. The clock is then at its total.
+	StoppedAt uint64
 }
 
 // endings has the words for the values of End.Reason that do not explain themselves.
@@ -36,6 +38,10 @@ var endings = map[string]string{
 
 // Done prints what the run achieved and where its model is.
 func (r *Reporter) Done(e End) {
+	if e.Job != nil && e.StoppedAt > 0 {
+		e.Job = new(*e.Job)
+		e.Job.Position = float64(e.StoppedAt)
+	}
 	state := r.Meter.State(r.Now())
 	ownRun := r.Agent.Testnet == nil && e.Steps > 0 // a testnet prints its own results
 	if ownRun {

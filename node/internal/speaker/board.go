@@ -45,7 +45,7 @@ const (
 
 // A Board is one peer's view of the speaker and the notes. It is safe for concurrent use.
 type Board struct {
-	run, self  string
+	self       string
 	candidates []string
 
 	mu      sync.Mutex
@@ -64,9 +64,9 @@ type Board struct {
 }
 
 // New returns the board of the peer self. The first of the candidates begins as the speaker.
-func New(run, self string, candidates []string) *Board {
+func New(self string, candidates []string) *Board {
 	return &Board{
-		run: run, self: self, candidates: candidates, claim: claim{Name: candidates[0]},
+		self: self, candidates: candidates, claim: claim{Name: candidates[0]},
 		notes: map[string]note{}, kept: map[string]bool{}, links: map[consensus.Peer]*link{},
 	}
 }

@@ -22,7 +22,6 @@ type request struct {
 }
 
 type reply struct {
-	Run     string                     `json:"run"`
 	Speaks  bool                       `json:"speaks"`
 	Stopped bool                       `json:"stopped"`
 	Early   bool                       `json:"early"`
@@ -77,5 +76,5 @@ func (b *Board) handle(r request) reply {
 			notes[key] = n.Value
 		}
 	}
-	return reply{Run: b.run, Speaks: b.claim.Name == b.self, Stopped: b.stopped, Early: b.early, Notes: notes}
+	return reply{Speaks: b.claim.Name == b.self, Stopped: b.stopped, Early: b.early, Notes: notes}
 }

@@ -21,10 +21,10 @@ JOINS = re.compile(r"\bstarling\.(wrap|session|start|Mesh|tree|pytorch)\b|MeshCa
 IMPORTS = re.compile(r"from starling\S* import (?!speaks\s)")
 OLDEST = {
     "transformers": (4, 46),
-    "lightning": (2, 0),
-    "pytorch_lightning": (2, 0),
+    "lightning": (2, 2),
+    "pytorch_lightning": (2, 2),
     "keras": (3, 0),
-    "accelerate": (1, 0),
+    "accelerate": (1, 1),
 }
 SEARCHES = ("optuna.", "keras_tuner.", "ray.tune.", "hyperopt.", "sklearn.model_selection.", "wandb.agents.")
 

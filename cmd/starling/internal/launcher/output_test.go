@@ -42,7 +42,7 @@ func TestAnExportReplacesOnlyItsOwnEarlierVersion(t *testing.T) {
 	write("model/b", "edited")
 	check("final", Wanted{}, file, "model-2.npz")
 	check("final", Wanted{}, folder, "model-2/")
-	if got := l.outputs(r); !slices.Equal(got, []string{"model/a"}) {
+	if got := l.relative(r.Written); !slices.Equal(got, []string{"model/a"}) {
 		t.Errorf("the copy leaves out %s", got)
 	}
 

@@ -65,6 +65,7 @@ func TestCopyRenamesWhatIsInItsWay(t *testing.T) {
 	write(t, root, "a/x", "", "b/x", "")
 	copyFolder(t, c, root)
 	write(t, place.Dir, "project/a/cache", "1", "project/b/cache", "2", "project/c", "3")
+	write(t, place.Dir, "run/"+recordFile, `{"starts": 1}`)
 	if err := errors.Join(os.RemoveAll(root+"/a"), os.RemoveAll(root+"/b"), os.Symlink("c", root+"/b")); err != nil {
 		t.Fatal(err)
 	}

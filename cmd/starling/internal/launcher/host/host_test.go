@@ -107,8 +107,11 @@ func TestCopySendsOnlyChanges(t *testing.T) {
 	if sent := copyFolder(t, c, root); sent != 5 {
 		t.Errorf("sent %d bytes, want 5", sent)
 	}
-	if got, want := contents(t, c), "damaged=ef edited=aa kind/y=g out/result=r same=1234 "; got != want {
+	if got, want := contents(t, c), "damaged=ef edited=aa kind/y=g same=1234 "; got != want {
 		t.Errorf("the copy holds %s, want %s", got, want)
+	}
+	if kept, _ := filepath.Glob(place.Dir + "/earlier/*/out/result"); len(kept) != 1 {
+		t.Errorf("the result of the earlier run is at %q", kept)
 	}
 	if target, err := os.Readlink(copied + "/link"); target != "out" {
 		t.Errorf("the link leads to %q, %v", target, err)
