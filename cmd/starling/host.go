@@ -46,7 +46,7 @@ func newHostAgent() *cobra.Command {
 			return err
 		}
 		defer out.Close()
-		lines, err := os.OpenFile(*log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		lines, err := host.OpenLines(*log)
 		if err != nil {
 			return err
 		}

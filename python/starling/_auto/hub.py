@@ -36,9 +36,10 @@ def restrict(module: Any) -> None:
             return original(*args, **options)
         return module.RepoUrl(by_name(original, args, options)["repo_id"])
 
-    for name in "create_repo", *UPLOADS, *OTHER_CHANGES:
+    wrappers: dict[str, Any] = {"create_repo": create, **dict.fromkeys(UPLOADS + OTHER_CHANGES, change)}
+    for name, wrapper in wrappers.items():
         if hasattr(module.HfApi, name):  # the versions differ
-            around(module.HfApi, name, create if name == "create_repo" else change)
+            around(module.HfApi, name, wrapper)
             setattr(module, name, getattr(module.api, name))
 
 

@@ -63,23 +63,23 @@ class Division:
         self._shards = set(shards)
         self._of = of
         self._next = 0  # the index of a batch
-        self._shares = True  # until a result does not fit in a note
+        self.shares = True  # until a result does not fit in a note
 
     def run(self, batches: list[Any], compute: Compute, decode: Callable[[Any], Any]) -> Iterator[Any]:
         """Yield the results of the next window in order. decode gets the notes of other peers, and may raise."""
         first = self._next
         self._next += len(batches)
-        keys = [f"{self._name}/{first + i}/{digest(batch)}" if self._shares else "" for i, batch in enumerate(batches)]
+        keys = [f"{self._name}/{first + i}/{digest(batch)}" if self.shares else "" for i, batch in enumerate(batches)]
 
         def result_of(i: int) -> Any:
-            if self._shares and (note := board.read(keys[i])) is not None:
+            if self.shares and (note := board.read(keys[i])) is not None:
                 with suppress(ValueError, TypeError, LookupError, AttributeError, RuntimeError):
                     return decode(json.loads(note))
             result, note = compute(batches[i])
             self._post(keys[i], note)
             return result
 
-        own = {i: result_of(i) for i in range(len(batches)) if self._shares and (first + i) % self._of in self._shards}
+        own = {i: result_of(i) for i in range(len(batches)) if self.shares and (first + i) % self._of in self._shards}
         for i in range(len(batches)):
             yield own.pop(i) if i in own else result_of(i)
 
@@ -87,8 +87,8 @@ class Division:
         text = ""
         with suppress(TypeError):
             text = json.dumps(note)  # as a string, in which the agent accepts NaN
-        self._shares = self._shares and note is not None and 0 < len(text) < board.MAX_NOTE
-        if self._shares:
+        self.shares = self.shares and note is not None and 0 < len(text) < board.MAX_NOTE
+        if self.shares:
             board.post(key, text)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from copy import copy
@@ -21,23 +22,48 @@ KNOWN = ("transformers.trainer", "transformers.trainer_seq2seq", "trl.trainer.sf
 
 def divide(mesh: Mesh, trainer: Any, overrides: Overrides) -> None:
     """Divide the periodic evaluations until the overrides are released."""
-    evaluations = Evaluations(mesh)
+    if trainer.args.eval_strategy != "no":
+        periodic = _Periodic(mesh, trainer)
+        overrides.wrap("evaluation_loop", periodic.evaluate)
+        overrides.wrap("_maybe_log_save_evaluate", periodic.after_step)
 
-    def evaluate(original: Callable[..., Any], loader: Any, *args: Any, **options: Any) -> Any:
-        state = trainer.state
+
+class _Periodic:
+    """Divides each evaluation if it can, and otherwise leaves it to the speaker while this peer trains."""
+
+    def __init__(self, mesh: Mesh, trainer: Any) -> None:
+        self._mesh = mesh
+        self._trainer = trainer
+        self._evaluations = Evaluations(mesh)
+        methods = type(trainer).evaluation_loop, type(trainer).prediction_step, type(trainer).compute_loss
+        self._divides = all(each.__module__ in KNOWN for each in methods) and not hasattr(trainer, "_stored_metrics")
+        self._trains_since: float | None = None
+        self._is_short = False  # the speaker is back from an evaluation before the run has reached the next
+
+    def after_step(self, original: Callable[..., None], *args: Any, **options: Any) -> None:
+        control, began = self._trainer.control, time.monotonic()
+        trains_since = self._trains_since = self._trains_since or began
+        if control.should_evaluate and not self._divides and self._is_short and self._mesh.session.decision.defers():
+            control.should_evaluate = False
+        evaluates = control.should_evaluate
+        original(*args, **options)
+        if evaluates:
+            self._trains_since = time.monotonic()
+            self._is_short = self._trains_since - began < began - trains_since
+
+    def evaluate(self, original: Callable[..., Any], loader: Any, *args: Any, **options: Any) -> Any:
+        trainer, state = self._trainer, self._trainer.state
         by_steps = trainer.args.eval_strategy == "steps"
         period = state.global_step // state.eval_steps if by_steps else int(state.epoch or 0)
-        is_periodic = trainer.control.should_evaluate and length_hint(loader) > 1
-        division = evaluations.begin(period, options.get("metric_key_prefix")) if is_periodic else None
-        with ExitStack() as patches:
-            if division:
-                _Pass(trainer, loader, division).patch(patches)
+        divides = self._divides and trainer.control.should_evaluate and length_hint(loader) > 1
+        division = self._evaluations.begin(period, options.get("metric_key_prefix")) if divides else None
+        if division is None:
             return original(loader, *args, **options)
-
-    methods = type(trainer).evaluation_loop, type(trainer).prediction_step, type(trainer).compute_loss
-    is_known = all(method.__module__ in KNOWN for method in methods) and not hasattr(trainer, "_stored_metrics")
-    if is_known and trainer.args.eval_strategy != "no":
-        overrides.wrap("evaluation_loop", evaluate)
+        with ExitStack() as patches:
+            _Pass(trainer, loader, division).patch(patches)
+            output = original(loader, *args, **options)
+        self._divides = division.shares
+        return output
 
 
 class _Pass:

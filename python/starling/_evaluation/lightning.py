@@ -65,7 +65,7 @@ class _Validations:
                     self._step(*arguments)
 
     def _compute(self, arguments: tuple[Any, ...]) -> tuple[None, Any]:
-        logs = []
+        logs: list[Any] = []
 
         def log(original: Callable[..., None], name: str, value: Any, *args: Any, **options: Any) -> None:
             original(name, value, *args, **options)

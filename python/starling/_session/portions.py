@@ -50,6 +50,7 @@ class Batch:
     def __init__(self, layout: Layout, portion: Portion | None, count: int, epoch: int, trained: Sequence[Any]) -> None:
         """count is the number of its micro-batches, which may be short. trained holds the model's parameters."""
         self._layout = layout
+        self.splits = layout.splits
         self._trained = trained
         self._whole = portion is None
         portion = portion or Portion()

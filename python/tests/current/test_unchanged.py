@@ -29,6 +29,12 @@ def test_a_trainer_attaches_and_divides_its_evaluations(tmp_path, framework):
 
 
 @pytest.mark.long
+def test_only_the_speaker_evaluates_with_an_unknown_trainer(tmp_path):
+    launch(tmp_path, "trainers.py huggingface subclass")
+    assert [each["evaluated"] // 2 for each in results(tmp_path)] == [4, 2]
+
+
+@pytest.mark.long
 def test_keras_divides_its_evaluations_under_jax(tmp_path):
     launch(tmp_path, "trainers.py keras", KERAS_BACKEND="jax")
     first, second = results(tmp_path)

@@ -1,6 +1,6 @@
-"""Trains a classifier without an edit: trainers.py FRAMEWORK [early]
+"""Trains a classifier without an edit: trainers.py FRAMEWORK [early | subclass]
 
-With early, peer-2 wants to stop after epoch 1 and peer-1 after epoch 3. Only peer-1's score has a plateau.
+With early, peer-2 wants to stop after epoch 1 and peer-1 after epoch 3.
 """
 
 import json
@@ -42,6 +42,10 @@ def huggingface():
             result["reported"] = [metrics["eval_loss"], metrics["eval_accuracy"]]
             control.should_training_stop |= state.epoch >= LAST
 
+    class Subclass(Trainer):
+        def compute_loss(self, *args, **options):
+            return super().compute_loss(*args, **options)
+
     options = TrainingArguments(
         os.environ.get("OUT", "out"),
         num_train_epochs=EPOCHS,
@@ -53,7 +57,8 @@ def huggingface():
         use_cpu=True,
     )
     rows = [[{"inputs": a, "labels": b} for a, b in part] for part in (train, held_out)]
-    trainer = Trainer(Model(layer), options, None, *rows, callbacks=[Stop()])
+    kind, options.per_device_eval_batch_size = (Subclass, 160) if "subclass" in sys.argv else (Trainer, 8)
+    trainer = kind(Model(layer), options, None, *rows, callbacks=[Stop()])
     trainer.compute_metrics = lambda p: {"accuracy": (p.predictions.argmax(1) == p.label_ids).mean()}
     trainer.train()
 
