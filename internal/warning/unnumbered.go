@@ -194,6 +194,31 @@ var python = []Entry{
 		"To run the code below the loop, break when mesh.stopped is set.",
 	},
 	{
+		"so its steps count by their samples",
+		"This host has a smaller batch than another, so several of its steps count as one.",
+		"Nothing is needed. Equal batches also let the peers share them.",
+	},
+	{
+		"this loop trains alone on each host",
+		"A plain loop takes steps before any trainer has attached.",
+		"If it is the main training, make the changes that the message shows.",
+	},
+	{
+		"this peer pushes nothing to the hub",
+		"Only the speaker uploads, and no peer does after a stop.",
+		"Nothing is needed. A stopped run uploads when it is resumed and finishes.",
+	},
+	{
+		"is outside the project, so only this peer writes there",
+		"The trainer saves to a folder from which no files come back.",
+		"To get the files, give the trainer a relative path.",
+	},
+	{
+		"the length of this loop is unknown",
+		"A loop with accelerate has no enclosing range, so it does not follow the clock.",
+		"Loop over a range of epochs, or use starling.wrap and starling.steps.",
+	},
+	{
 		"load_best_model_at_end has replaced",
 		"Each peer's Trainer loaded its own best checkpoint, so the final models differ.",
 		"Use the model of one peer, or turn the option off.",

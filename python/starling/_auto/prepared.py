@@ -51,11 +51,7 @@ class Training:
         if accelerator is not self._accelerator:
             return
         if self._mesh is None and command.may_attach():
-            self._join()
-            log.warning(
-                "the length of this loop is unknown, so the peers average their models but each takes all steps; to "
-                "finish sooner, read the prepared loader inside `for epoch in range(...)`, or use starling.steps"
-            )
+            self._join_without_total()
         if self._mesh is not None and loss.numel() == 1:
             self._mesh.log(loss=loss.detach())
 
@@ -86,6 +82,8 @@ class Training:
         is_prepared = any(each is loader for each in self._accelerator._dataloaders)  # unlike skip_first_batches
         epochs = _epochs_left()
         if not epochs or not is_prepared or not length_hint(loader):
+            if self._mesh is None:
+                self._join_without_total()  # before the loader draws its order
             return
         mesh = self._mesh or self._join()
         if mesh.session.clock.reading.clocked:
@@ -99,6 +97,13 @@ class Training:
         trained = {id(p) for group in groups for p in group["params"]}
         models = dict.fromkeys(self._accelerator._models)
         return [model for model in models if not trained.isdisjoint(map(id, model.parameters()))]
+
+    def _join_without_total(self) -> None:
+        self._join()
+        log.warning(
+            "the length of this loop is unknown, so the peers average their models but each takes all steps; to "
+            "finish sooner, read the prepared loader inside `for epoch in range(...)`, or use starling.steps"
+        )
 
     def _join(self) -> Mesh:
         command.claim("accelerate", "Accelerator")

@@ -22,6 +22,7 @@ from ..mesh import Mesh
 
 OWN_BATCHES = 8  # in a window
 MAX_WINDOW = 64
+HASHED = 1 << 16  # about that many evenly spaced elements identify a large tensor
 
 Compute = Callable[[Any], tuple[Any, Any]]  # from a batch to its result and its note; the note may be None
 
@@ -104,13 +105,13 @@ def digest(batch: Any) -> str:
     if isinstance(batch, Mapping):
         batch = sorted(batch.items(), key=lambda item: str(item[0]))
     if hasattr(batch, "detach"):
-        batch = batch.detach().cpu()
         with suppress(TypeError, RuntimeError):  # a sparse tensor
+            batch = batch.detach().flatten()[:: batch.numel() // HASHED | 1].cpu()
             batch = (batch.float() if batch.is_floating_point() else batch).numpy()
     if isinstance(batch, (list, tuple)):
         content = "".join(map(digest, batch)).encode()
     elif isinstance(batch, (np.ndarray, np.generic)):
-        content = batch.tobytes()
+        content = batch.ravel()[:: batch.size // HASHED | 1].tobytes()
     elif batch is None or isinstance(batch, (str, int, float)):
         content = repr(batch).encode()
     else:

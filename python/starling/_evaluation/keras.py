@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import chain
 from typing import Any
 
 import keras
@@ -12,7 +13,10 @@ from .._hooks.trainer import Overrides
 from ..mesh import Mesh
 from .division import Division, Evaluations, groups
 
-GROUP = 4  # batches in one call of evaluate, which takes some milliseconds by itself
+# A call of evaluate takes some milliseconds by itself, so it gets a group of batches.
+GROUPS = 16
+MAX_GROUP_BYTES = 16 << 20
+MIN_BATCHES = 9
 
 
 def divide(mesh: Mesh, model: Any, overrides: Overrides, epoch: Callable[[], int]) -> None:
@@ -37,7 +41,9 @@ def _is_known(model: Any) -> bool:
     code = model.test_step, type(model).evaluate, *(type(each).update_state for each in metrics)
     batches = model._eval_epoch_iterator.num_batches or 0
     return (
-        batches > 2 * GROUP and model.steps_per_execution == 1 and all(f.__module__.startswith("keras.") for f in code)
+        batches >= MIN_BATCHES
+        and model.steps_per_execution == 1
+        and all(f.__module__.startswith("keras.") for f in code)
     )
 
 
@@ -57,7 +63,11 @@ def _validate(model: Any, evaluate: Callable[..., Any], division: Division) -> d
     adapter = model._eval_epoch_iterator.data_adapter
     results: list[Any] = []
     adapter.on_epoch_begin()
-    for window in groups(groups(adapter.get_numpy_iterator(), GROUP), division.window):
+    batches = iter(adapter.get_numpy_iterator())
+    first = next(batches)
+    batch_bytes = max(sum(getattr(part, "nbytes", 0) for part in keras.tree.flatten(first)), 1)
+    size = 1 + min(model._eval_epoch_iterator.num_batches // GROUPS, MAX_GROUP_BYTES // batch_bytes)
+    for window in groups(groups(chain([first], batches), size), division.window):
         results += division.run(window, compute, decode)
     adapter.on_epoch_end()
     for variable, values in zip(model.metrics_variables, zip(*results)):

@@ -252,7 +252,7 @@ class Connection:
             edited = error is None and self.edited()
             if error is None and not edited:
                 session.remove_patterns()
-            agrees = not edited or session.decision.applies
+            agrees = not edited or session.decision.ends_together
             if error is None and agrees and not session.replaced and self._has_last_turn:
                 with session.decision.leaving(edited):
                     self._last_turn(link)

@@ -39,9 +39,14 @@ class Decision:
         self._chosen: Values | None = None  # by the speaker, at another peer
 
     @property
+    def ends_together(self) -> bool:
+        """Whether the agent needs a last turn, even after the script has loaded other weights."""
+        return board.exists() and self._clock.declares_total
+
+    @property
     def applies(self) -> bool:
         """Whether the speaker decides for this loop. The ranks of a group might get different answers."""
-        return board.exists() and self._clock.declares_total and self._mesh.ranks == 1
+        return self.ends_together and self._mesh.ranks == 1
 
     def defers(self) -> bool:
         """Report whether this peer should train on although its own script would stop."""
@@ -59,7 +64,7 @@ class Decision:
     @contextmanager
     def leaving(self, edited: bool) -> Iterator[None]:
         """Surround the last turn. The speaker keeps its edits, also if the others have just reached the total."""
-        speaks = board.exists() and board.ask().speaks
+        speaks = self.applies and board.ask().speaks
         if speaks:
             board.post(self._key, True, version=1)
         own = Values(self._mesh.model) if speaks and edited else None
