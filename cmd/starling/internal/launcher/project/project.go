@@ -201,7 +201,7 @@ func (s *selection) addEmpty(dir string) {
 		default:
 			s.Files = append(s.Files, File{Path: name, Mode: fs.ModeDir | 0o755})
 		}
-		return nil
+		return nil //nolint:nilerr // the script cannot write to an unreadable folder either
 	})
 }
 
