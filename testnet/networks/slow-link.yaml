@@ -53,9 +53,9 @@ expect:
   - {metric: time_to_target_s, recipe: auto, when: case = both, at_most: 1.9}
   - {metric: time_to_target_s, recipe: auto, when: case = both-skewed, at_most: 3.5}
   - {metric: recall/7, recipe: auto, when: case = both-owner, at_least: 0.85}
-  - {metric: time_to_target_s, recipe: new-run, when: case = down, at_most: 2.5}
-  - {metric: time_to_target_s, recipe: new-run, when: case = up, at_most: 2.5}
-  - {metric: time_to_target_s, recipe: new-run, when: case = both, at_most: 2.5}
+  - {metric: time_to_target_s, recipe: new-run, when: case = down, at_most: 1.8}
+  - {metric: time_to_target_s, recipe: new-run, when: case = up, at_most: 1.8}
+  - {metric: time_to_target_s, recipe: new-run, when: case = both, at_most: 1.9}
   - {metric: time_to_target_s, recipe: new-run, when: case = both-skewed, at_most: 3.5}
 
 output: {events: none}

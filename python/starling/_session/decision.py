@@ -51,7 +51,7 @@ class Decision:
     def defers(self) -> bool:
         """Report whether this peer should train on although its own script would stop."""
         session = self._mesh.session
-        if not self.applies or not session.active or session.stopped or self._clock.reading.finished:
+        if not self.applies or not session.active or session.stopped or self._clock.step >= self._clock.length:
             return False
         reply = board.ask(read=[self._key])
         return not reply.speaks and not reply.notes
