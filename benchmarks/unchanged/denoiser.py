@@ -29,7 +29,7 @@ def train(epochs: int) -> None:
     model = UNet2DModel(28, 1, 1, block_out_channels=(16, 32), layers_per_block=1, norm_num_groups=8, **blocks)
     average = EMAModel(model.parameters())
     optimizer = torch.optim.AdamW(model.parameters())
-    loader = DataLoader(images.load("train", 800), 16, shuffle=True)
+    loader = DataLoader(images.load("train", 1600), 64, shuffle=True)
     schedule = get_scheduler("cosine", optimizer, num_warmup_steps=10, num_training_steps=epochs * len(loader))
     model, optimizer, loader, schedule = accelerator.prepare(model, optimizer, loader, schedule)
     global_step = 0

@@ -16,6 +16,7 @@ type Planner struct {
 
 	layout              protocol.Layout
 	opened              bool // the trainer has taken a step, so layout is known
+	noGain              bool // the trainer allows none, so whole batches would save no time
 	neighbours, members int  // at the last Plan
 	timing              stepTiming
 	record              record
@@ -97,6 +98,7 @@ func (p *Planner) recordTrainer(r *Round, done protocol.Trained) {
 		return
 	}
 	p.opened = true
+	p.noGain = done.Course.MaxGain == 1
 	p.span = done.Span
 	p.layout = done.Course.Layout
 	p.layout.Splits = p.layout.Splits && !p.record.keepsRows

@@ -164,3 +164,17 @@ func TestMicroBatchesReplaceRowsThatSaveNoTime(t *testing.T) {
 		p.Record(r.Division, protocol.Second/2, true)
 	}
 }
+
+func TestWithoutAGainAnySavingPays(t *testing.T) {
+	for share, want := range map[float64]bool{0.9: true, 1.1: false} {
+		p, g := timed(false)
+		done := protocol.Trained{Steps: 1, Untimed: true, Course: protocol.Course{Layout: eight, MaxGain: 1}}
+		p.Trained(&Round{}, g, done, 0, 0)
+		for range 9 {
+			p.Record(p.Plan(Round{Step: 2}, g).Division, protocol.Second.Times(share), true)
+		}
+		if _, offers := p.Offer(); offers != want {
+			t.Errorf("after steps of %v times a whole one, the peer offers to share: %t", share, offers)
+		}
+	}
+}

@@ -126,7 +126,9 @@ func (p *Planner) Record(d protocol.Division, took protocol.Duration, complete b
 	fastest := d.Count == d.Most
 	if whole := p.timing.whole(); whole > 0 && fastest {
 		share := float64(took) / float64(whole)
-		p.record.slow.add(!shard.Grain{Parts: d.Of, Rows: d.Rows}.Pays(share, d.Fraction()))
+		pays := shard.Grain{Parts: d.Of, Rows: d.Rows}.Pays(share, d.Fraction())
+		hasAlternative := !p.noGain || d.Rows && p.layout.MicroBatches > 1
+		p.record.slow.add(!pays && (hasAlternative || share >= 1))
 	}
 	if d.Rows && !p.Forced && p.record.slow.often() && p.layout.MicroBatches > 1 {
 		p.record = record{keepsRows: true}
