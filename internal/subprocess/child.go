@@ -52,7 +52,7 @@ func Start(cmd *exec.Cmd, options Options) (*Child, error) {
 	}
 	SetGroup(cmd, options.OnParentExit)
 	if options.Grace > 0 { // first, or the child would run unguarded while the shell starts
-		c.guard, c.guardErr = startGuard(options.Grace)
+		c.guard, c.guardErr = startGuard(cmd, options.Grace)
 	}
 	if err := cmd.Start(); err != nil {
 		c.guard.cancel()

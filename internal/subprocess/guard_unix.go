@@ -3,6 +3,7 @@
 package subprocess
 
 import (
+	"crypto/rand"
 	"errors"
 	"io"
 	"os/exec"
@@ -13,8 +14,16 @@ import (
 
 // watch is a shell script that reads the ID of a process group, and terminates that at the end of its input. It sends
 // SIGTERM, and SIGKILL after a grace period.
+//
+// This process may die after the child has started and before it has written the ID. On Linux, the script then finds
+// the leader of the group by a mark in its environment.
 const watch = `trap '' HUP INT TERM
-read -r group || exit 0
+if ! read -r group; then
+	for pid in $(grep -lsF "$2" /proc/[0-9]*/environ | cut -d/ -f3); do
+		kill -s 0 -- "-$pid" && group=$pid && break
+	done
+fi
+[ -n "$group" ] || exit 0
 set -- "$group" "$1"
 read -r nothing
 kill -s TERM -- "-$1" || exit 0
@@ -40,10 +49,12 @@ type guard struct {
 	once  sync.Once
 }
 
-// startGuard starts a guard that gives the members of a process group a grace period to exit.
-func startGuard(grace time.Duration) (*guard, error) {
+// startGuard starts a guard that gives the members of a child's process group a grace period to exit.
+func startGuard(child *exec.Cmd, grace time.Duration) (*guard, error) {
+	mark := "_STARLING_GUARD=" + rand.Text()
+	child.Env = append(child.Environ(), mark)
 	seconds := int(grace.Seconds())
-	shell := exec.Command("sh", "-c", watch, "starling-guard", strconv.Itoa(seconds))
+	shell := exec.Command("sh", "-c", watch, "starling-guard", strconv.Itoa(seconds), mark)
 	SetGroup(shell, NoSignal)
 	input, err := shell.StdinPipe()
 	if err != nil {

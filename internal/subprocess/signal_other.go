@@ -28,7 +28,7 @@ func SetGroup(*exec.Cmd, Signal) {}
 // guard has no task here: a child outlives this process if that is killed.
 type guard struct{}
 
-func startGuard(time.Duration) (*guard, error) { return &guard{}, nil }
+func startGuard(*exec.Cmd, time.Duration) (*guard, error) { return &guard{}, nil }
 
 func (*guard) assign(int) error { return nil }
 func (*guard) release()         {}
