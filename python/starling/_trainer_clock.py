@@ -41,6 +41,7 @@ class TrainerClock:
                 self._per_epoch = math.ceil(len(given["train_dataloader"]) / args.gradient_accumulation_steps)
         self._epoch_due = self._epoch_done = False  # the work at the end of an epoch, after the current step
         self._numbering = Numbering()
+        self._held = 0  # steps by which global_step has stopped short of the run, for a checkpoint
         self._shared = False  # the run has had other peers
         clock.begin(state.max_steps, state.global_step)
         clock.rows = rows_of(given["train_dataloader"]) * args.gradient_accumulation_steps
@@ -54,14 +55,21 @@ class TrainerClock:
             if overrides:
                 overrides.count_from(state.global_step)
 
+    def before_step(self, optimizer: Any) -> None:
+        """Give the step the rate of the run's position, with the gain."""
+        rates.advance(self._scheduler, self._held)
+        self.gain.before_step(optimizer)
+
     def after_step(self, state: Any, control: Any, loss: Any, peers: int) -> None:
         """Skip to the run's position, and ask for the work that was due on the way."""
         self._shared |= peers > 1
         seen, state.global_step = state.global_step, int(state.global_step)
         before, ends_pass = state.global_step - 1, float(state.epoch).is_integer()
-        skipped = self._next_stop(state) - state.global_step
+        stop = self._next_stop(state)
+        skipped = stop - state.global_step
+        rates.advance(self._scheduler, skipped - self._held)
+        self._held = self._clock.step - stop
         if skipped > 0:
-            rates.advance(self._scheduler, skipped)
             state.global_step += skipped
             self._shifted = True
             if self._overrides and loss is not None:  # the Trainer divides by the difference of global_step

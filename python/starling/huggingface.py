@@ -87,7 +87,7 @@ class MeshCallback(TrainerCallback):
 
     def on_pre_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         if self._clock:
-            self._clock.gain.before_step(given["optimizer"])
+            self._clock.before_step(given["optimizer"])
 
     def on_optimizer_step(self, args: Any, state: Any, control: Any, **given: Any) -> None:
         if self._clock:
