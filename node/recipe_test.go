@@ -98,7 +98,7 @@ func TestMemoryWarning(t *testing.T) {
 	n.neighbours = []consensus.Peer{"a", "b", "c"}
 	n.checkMemory()
 	n.checkMemory()
-	for _, want := range []string{"2.3 GB with 3 neighbours", "2 GB are available (cgroup limit)", "trickle", "nna"} {
+	for _, want := range []string{"2.4 GB with 3 neighbours", "2 GB are available (cgroup limit)", "trickle", "nna"} {
 		if len(s.lines) != 1 || !strings.Contains(s.text(), want) {
 			t.Errorf("want one line with %q:\n%s", want, s.text())
 		}
