@@ -39,6 +39,7 @@ class Unit:
         self._founds = founds
         self._own: Shape | None = None
         self._steps = 0
+        self._next_read = 0
 
     def compare(self, own: Shape) -> None:
         """Call this in each step. It reads the other peers' note less and less often."""
@@ -46,7 +47,8 @@ class Unit:
             self._own = own
             board.post(self._key, own, version=(self._founds * LIMIT + own.rows * own.stride) * LIMIT + own.rows)
         self._steps += 1
-        if self._steps % (self._steps // 16 + 1) == 0:
+        if self._steps > self._next_read:
+            self._next_read = self._steps + self._steps // 16
             self._adopt(self._own, board.read(self._key))
 
     def _adopt(self, own: Shape, note: Any) -> None:
@@ -83,7 +85,8 @@ def rows_of(loader: Any, batch: Any = None) -> int:
     while owner is not None:
         if isinstance(size := getattr(owner, "batch_size", None), int):
             return size
-        owner = getattr(owner, "batch_sampler", None)
+        batches = getattr(owner, "batch_sampler", None)  # samplers.chain would import PyTorch
+        owner = getattr(owner, "sampler", None) if batches is None else batches
     while isinstance(batch, (Mapping, list, tuple)):
         batch = next(iter(batch.values() if isinstance(batch, Mapping) else batch), None)
     has_own_sampler = hasattr(loader, "batch_sampler")  # whose batches may differ in size
