@@ -44,7 +44,7 @@ func (m *Machine) beginJoin(like consensus.Lineage) {
 
 // rejoin stops training and fetches a neighbour's model. The peer continues with its own if that fails.
 func (m *Machine) rejoin(like consensus.Lineage) {
-	m.start.begun = m.start.begun || like.Final
+	m.start.noteModel(like)
 	m.beginJoin(like)
 	m.closeLinks()
 	if m.block.Steps > 0 {
@@ -120,6 +120,7 @@ func (m *Machine) adopt(s consensus.Snapshot, donors []consensus.Peer) {
 // inherit records that the peer now holds a donor's model. A donor without a lineage is of an earlier release.
 func (m *Machine) inherit(donor consensus.Lineage, began consensus.Time) {
 	m.forgetFinal()
+	m.start.noteModel(donor)
 	m.guard = m.newGuard()
 	m.guard.Joined(m.Steps())
 	if m.job != nil {

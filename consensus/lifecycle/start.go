@@ -29,6 +29,13 @@ func (s *firstStep) hold(block consensus.Train, now consensus.Time) {
 	}
 }
 
+// noteModel learns from a model that the peer takes whether the run has begun. The donor may finish before the two are
+// linked, and no neighbour would then say so.
+func (s *firstStep) noteModel(model consensus.Lineage) {
+	trainedTogether := model.Length > 0 && !model.Solitary
+	s.begun = s.begun || model.Final || trainedTogether
+}
+
 func (s *firstStep) wake() consensus.Time {
 	if s.held == nil {
 		return consensus.Never

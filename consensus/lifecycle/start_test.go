@@ -198,3 +198,30 @@ func TestPeersThatRestartTogetherTakeTheRunsPosition(t *testing.T) {
 		t.Errorf("p1 resumes at %.0f, and the run is at %.0f", r.bowls[1].positions[steps], position)
 	}
 }
+
+func TestAPeerThatHasFetchedTheRunsModelDoesNotWaitForPeersThatAreGone(t *testing.T) {
+	for model, want := range map[consensus.Lineage]bool{
+		{ID: 7}: false, {ID: 7, Length: 50, Solitary: true}: false, {ID: 7, Length: 50}: true,
+	} {
+		m, err := lifecycle.New(lifecycle.Config{
+			Config: consensus.Config{
+				Self: "b", Members: []consensus.Peer{"b"}, Graph: topology.New(1), Params: []float32{3, 4}, Join: true,
+				Options: consensus.Options{Recipe: "auto"},
+			},
+			Clock: true, OwnInitial: true, MinPeers: 3, Lineage: 8,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Step(0, consensus.Wake{})
+		m.Step(0, consensus.StateFetched{Snapshot: consensus.Snapshot{
+			Origin: "a", Round: 1, Steps: model.Length, Params: []float32{1, 2}, Lineage: model,
+		}})
+		for m.Wake() < consensus.Time(60*consensus.Second) && m.Status().Holding {
+			m.Step(m.Wake(), consensus.Wake{})
+		}
+		if begun := !m.Status().Holding; begun != want {
+			t.Errorf("after fetching %v, it has begun: %v", model, begun)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import time
+from contextlib import suppress
 
 from preload import python
 
@@ -57,7 +58,9 @@ class Peer:
         """Wait until the agent has ended as it should."""
         if interrupt:
             self.process.send_signal(signal.SIGINT)
-        assert self.process.wait(PATIENCE) == 0, self.log.read_text()
+        with suppress(subprocess.TimeoutExpired):
+            self.process.wait(PATIENCE)
+        assert self.process.returncode == 0, self.log.read_text()
 
     def kill(self) -> None:
         """End the agent as a power cut would."""

@@ -38,7 +38,8 @@ def supervise(client, script):
 
     def kill():
         client.recv(1)
-        os.kill(script, signal.SIGKILL)
+        with suppress(ProcessLookupError):  # the client also ends when it has the exit code
+            os.kill(script, signal.SIGKILL)
 
     threading.Thread(target=kill).start()
     try:
