@@ -39,7 +39,12 @@ def wandb(package: Any) -> None:
         run = _WandbRun(original, by_name(original, args, options), f"wandb/{next(numbers)}")
         return run.open() if board.ask().speaks else run.placeholder(package)
 
+    def publish(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        return None if board.ask().stopped else original(*args, **options)
+
     around(package, "init", init)
+    for name in "log_artifact", "log_model", "link_model":
+        around(package.sdk.wandb_run.Run, name, publish)
 
 
 class _WandbRun:

@@ -68,7 +68,7 @@ class Plateaus:
             return
         if mesh.session.decision.defers():
             self._write(scheduler, before)
-        else:
+        elif board.speaks():
             self._applied[key] = after
             board.post(key, after, version=int(mesh.session.clock.reading.position))
 

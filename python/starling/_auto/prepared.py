@@ -102,7 +102,8 @@ class Training:
         self._join()
         log.warning(
             "the length of this loop is unknown, so the peers average their models but each takes all steps; to "
-            "finish sooner, read the prepared loader inside `for epoch in range(...)`, or use starling.steps"
+            "finish sooner, read the prepared loader inside `for epoch in range(...)`, or add starling.wrap and "
+            "starling.steps"
         )
 
     def _join(self) -> Mesh:

@@ -10,7 +10,7 @@ from .._hooks.patches import around, by_name
 from ..mesh import Mesh
 from . import command
 
-TRAINS = re.compile(r"train\w*\(|\bfit\b")
+TRAINS = re.compile(r"train(?!ed\()\w*\(|\.train\b|\bfit\b")  # but not from_pretrained
 EVALUATES = re.compile(r"\.(evaluate|predict|validate|test)\(|\.py (predict|validate|test)\b")
 
 

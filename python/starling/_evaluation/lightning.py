@@ -14,6 +14,10 @@ from .division import Division, Evaluations
 
 # Hooks that may read something else that validation_step has stored or returned.
 READERS = ("on_validation_batch_end", "on_validation_epoch_end", "on_validation_end", "on_train_epoch_end")
+# The options of LightningModule.log that a peer takes from another.
+OPTIONS = {"prog_bar", "logger", "on_step", "on_epoch", "enable_graph", "sync_dist", "add_dataloader_idx", "batch_size"}
+OPTIONS |= {"sync_dist_group", "rank_zero_only", "reduce_fx"}
+VALUES = (None, "mean", "sum", "min", "max")  # besides truth values and counts
 
 
 def divide(mesh: Mesh, trainer: Any, overrides: Overrides) -> None:
@@ -82,6 +86,9 @@ class _Validations:
     def _decode(self, note: Any) -> Callable[..., None]:
         logs = []
         for name, value, args, options in note[0]:
+            is_plain = all(isinstance(each, int) or each in VALUES for each in (*args, *options.values()))
+            if not is_plain or options.keys() - OPTIONS:
+                raise ValueError(f"unknown options for the figure {name}")
             logged = self._metrics[value] if isinstance(value, str) else float(value)
             logs.append(partial(self._module.log, str(name), logged, *args, **options))
         added = tensors.decode(note[1], self._module.device)

@@ -72,7 +72,9 @@ def policy(weight: Weight, given: Mapping[str, str] | None) -> str:
     for pattern, chosen in (given or {}).items():
         if fnmatchcase(weight.name, pattern):
             return _unfrozen_policy(weight) if chosen == "average" and pattern != weight.name else chosen
-    return "frozen" if not unfreezing.is_expected() and _is_frozen(weight) else _unfrozen_policy(weight)
+    is_base = getattr(weight.layer, "lora_enabled", False) and not weight.variable.name.startswith("lora_")
+    may_train = unfreezing.is_expected() and not is_base
+    return "frozen" if not may_train and _is_frozen(weight) else _unfrozen_policy(weight)
 
 
 def _is_frozen(weight: Weight) -> bool:

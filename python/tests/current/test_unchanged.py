@@ -64,7 +64,7 @@ def test_a_loop_with_accelerate_attaches(tmp_path):
 @pytest.mark.parametrize(
     ("line", "message"),
     [
-        ("trainer.evaluate([])", "only evaluates"),
+        ("trainer.evaluate([]); trainer.model.save_pretrained('out')", "only evaluates"),
         ("trainer.hyperparameter_search()", "a hyperparameter search trains many models"),
         ("sys.modules['transformers'].__version__ = '4.30.2'; trainer.train()", "4.30.2 is too old"),
         ("trainer.train(); new().train()", "has already trained another model"),
@@ -87,7 +87,7 @@ trainer = new()
 def publish(folder, fate, code=0):
     variables = {"WANDB_MODE": "offline", "WANDB_ERROR_REPORTING": "false", "MLFLOW_DISABLE_TELEMETRY": "true"}
     with Hub() as hub:
-        variables.update(hub.environment, MLFLOW_ALLOW_FILE_STORE="true")
+        variables.update(hub.environment, MLFLOW_ALLOW_FILE_STORE="true", WANDB_DATA_DIR=str(folder / "staged"))
         launch(folder, f"publishes.py {folder} {fate}", "--peers=3", code, **variables)
     return hub.commits
 
@@ -101,9 +101,11 @@ def test_the_next_peer_publishes_when_the_speaker_dies(tmp_path):
     logged = b"".join(log.read_bytes() for log in logs)
     assert len({log.name for log in logs}) == 1
     assert b"peer-2/0/" in logged and b"peer-2/199/" in logged and b"peer-3/0/" not in logged
+    assert b"final-model" in logged
 
 
 def test_a_stopped_run_publishes_no_model(tmp_path):
     assert publish(tmp_path, "stops", code=1) == []
     assert (tmp_path / ".starling/peers/peer-1/project/author").read_text() == "peer-1 False"
     assert not (tmp_path / "author").exists()
+    assert not any(b"final-model" in log.read_bytes() for log in tmp_path.glob("wandb/offline-run-*/*.wandb"))

@@ -46,6 +46,7 @@ func (in *inbox) choose(results []host.Result) (files []host.Result) {
 		case in.repeats && in.stamp(f.Path) != "":
 		case f.Mode.IsDir():
 			_ = in.root.MkdirAll(f.Path, 0o755) // makeRoom reports its files
+		case f.Link != "" && path.Base(f.Path) == "debug-core.log": // wandb links each run to a log in the host's cache
 		case f.Link != "":
 			in.links = append(in.links, f)
 		case f.Size > in.run.MaxReturn:

@@ -30,4 +30,5 @@ with starling.session(model) as mesh, mlflow.start_run():
             os.kill(os.getppid(), signal.SIGTERM)
 upload_file(path_or_fileobj=mesh.name.encode(), path_in_repo="author", repo_id="test/model")
 Path("author").write_text(f"{mesh.name} {starling.speaks()}")
+wandb.log_artifact("author", name="final-model")
 wandb.finish()
