@@ -6,6 +6,7 @@ import (
 	"github.com/starling-ml/starling/consensus"
 	"github.com/starling-ml/starling/consensus/internal/health"
 	"github.com/starling-ml/starling/consensus/job"
+	"github.com/starling-ml/starling/consensus/lineage"
 	"github.com/starling-ml/starling/consensus/protocol"
 )
 
@@ -32,8 +33,7 @@ func (s *firstStep) hold(block consensus.Train, now consensus.Time) {
 // noteModel learns from a model that the peer takes whether the run has begun. The donor may finish before the two are
 // linked, and no neighbour would then say so.
 func (s *firstStep) noteModel(model consensus.Lineage) {
-	trainedTogether := model.Length > 0 && !model.Solitary
-	s.begun = s.begun || model.Final || trainedTogether
+	s.begun = s.begun || model.Final || lineage.TrainedTogether(model)
 }
 
 func (s *firstStep) wake() consensus.Time {

@@ -201,7 +201,7 @@ func TestPeersThatRestartTogetherTakeTheRunsPosition(t *testing.T) {
 
 func TestAPeerThatHasFetchedTheRunsModelDoesNotWaitForPeersThatAreGone(t *testing.T) {
 	for model, want := range map[consensus.Lineage]bool{
-		{ID: 7}: false, {ID: 7, Length: 50, Solitary: true}: false, {ID: 7, Length: 50}: true,
+		{ID: 7, Length: 5}: false, {ID: 7, Length: 50, Solitary: true}: false, {ID: 7, Length: 50}: true,
 	} {
 		m, err := lifecycle.New(lifecycle.Config{
 			Config: consensus.Config{

@@ -135,3 +135,9 @@ func target(reports []protocol.Lineage, want protocol.FetchState) (best protocol
 	}
 	return best
 }
+
+// TrainedTogether reports whether a model cannot be from the trial of one peer. A report does not show that for the
+// first steps, or if its sender takes no other model.
+func TrainedTogether(r protocol.Lineage) bool {
+	return r.Length > minLead && !r.Solitary && r.Tolerance != Unlimited
+}

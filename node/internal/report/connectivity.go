@@ -96,7 +96,8 @@ func (r *Reporter) checkIsolation(s Status) {
 	if r.isolatedSince.IsZero() {
 		r.isolatedSince = time.Now()
 	}
-	if !r.isolationWarned && (len(r.Members.List()) == 1 || time.Since(r.isolatedSince) >= isolationDelay) {
+	expectsOthers := len(r.Members.List()) > 1 || len(r.Agent.Worker.Speakers) > 1 && len(r.differences) == 0
+	if !r.isolationWarned && (!expectsOthers || time.Since(r.isolatedSince) >= isolationDelay) {
 		r.isolationWarned = true
 		r.warn("W103", fmt.Sprintf("step %-5d", s.Steps), "alone; training without averaging until a neighbour joins")
 	}
